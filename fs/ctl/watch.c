@@ -45,16 +45,9 @@ static size_t n_unread(const struct watch *w)
 	return w->reader.n_unread(w->reader.data);
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 static bool is_among(uint64_t id, const uint64_t *ids, size_t n)
 {
-	return n > 0 && bsearch(&id, ids, n, sizeof(id), compare_ids) != NULL;
+	return n > 0 && bsearch(&id, ids, n, sizeof(id), compare_u64) != NULL;
 }
 
 /* The evidence for a reader that has missed reports. Two counts can be compared

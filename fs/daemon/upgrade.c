@@ -448,8 +448,7 @@ static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
 {
 	uint64_t lease_ms = ring_settings(n->ring)->lease_ms;
 	uint64_t grace_ms = n->options->restart_grace_ms;
-	uint64_t notice_ms =
-		stop_notice_ms(lease_ms > grace_ms ? lease_ms : grace_ms);
+	uint64_t notice_ms = stop_notice_ms(most(lease_ms, grace_ms));
 	uint64_t ms = ring_keeps_ms(n->ring, now_ms);
 	const struct ring_election *e = NULL;
 

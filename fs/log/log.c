@@ -125,21 +125,6 @@ static void keep_tail(const char *bytes, size_t n)
 	the_log.n_said += n;
 }
 
-/* Write all bytes, or as many as possible: a full log disk must not stop the
- * daemon. */
-static void write_out(const char *bytes, size_t n)
-{
-	while (n > 0) {
-		ssize_t got = write(STDERR_FILENO, bytes, n);
-		if (got < 0 && errno == EINTR)
-			continue;
-		if (got <= 0)
-			return;
-		bytes += got;
-		n -= (size_t)got;
-	}
-}
-
 /* ---- The log file ----
  *
  * The writer has its own descriptor table, so a new file must be opened twice:
@@ -224,7 +209,7 @@ static void renew_file(bool is_asked, size_t more)
 static void say_or_queue(const struct text *x)
 {
 	if (!the_log.has_writer) {
-		write_out(x->base, x->len);
+		write_all(STDERR_FILENO, x->base, x->len);
 	} else if (the_log.waiting.len + x->len > WAIT_BYTES) {
 		the_log.n_lost++;
 	} else {
@@ -356,7 +341,7 @@ static void *writer(void *arg)
 	while (take_errand(&e)) {
 		pthread_mutex_unlock(&the_log.lock);
 		renew_file(e.reopen, e.lines.len);
-		write_out(e.lines.base, e.lines.len);
+		write_all(STDERR_FILENO, e.lines.base, e.lines.len);
 		text_finish(&e.lines);
 		if (e.n_lost > 0)
 			log_warning("%llu lines before this one were lost: the "

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Additions to the C library: the lesser of two numbers, a binary search, strings
+/* Additions to the C library: the order of two numbers, a binary search, strings
  * that cannot fail, complete writes, randomness, priority, and the two clocks. */
 #ifndef GOSSIP_BASE_UTIL_H
 #define GOSSIP_BASE_UTIL_H
@@ -13,6 +13,19 @@
 static inline uint64_t least(uint64_t a, uint64_t b)
 {
 	return a < b ? a : b;
+}
+
+static inline uint64_t most(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* Compare two uint64_t for qsort() and bsearch(). */
+static inline int compare_u64(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
 }
 
 /* Find the first index below n at which is_before is false, or n. It must be

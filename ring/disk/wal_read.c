@@ -80,13 +80,6 @@ static bool parse_name(const char *name, uint64_t *number)
 	return strcmp(name, again) == 0;
 }
 
-static int compare_numbers(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 static int wal_list(struct wal_opening *o)
 {
 	int fd = openat(o->w->dirfd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -110,7 +103,7 @@ static int wal_list(struct wal_opening *o)
 		return wal_fail(o, rc, "%s: cannot be listed: %s", o->path,
 				strerror(-rc));
 	if (o->n > 0)
-		qsort(o->number, o->n, sizeof(*o->number), compare_numbers);
+		qsort(o->number, o->n, sizeof(*o->number), compare_u64);
 	return 0;
 }
 

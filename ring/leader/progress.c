@@ -4,14 +4,11 @@
 #include <assert.h>
 #include <string.h>
 
+#include "gossip/base/util.h"
+
 /* A disk that is as slow as the majority's may have to finish one flush before it
  * begins ours. One more allows for variation. */
 #define N_FLUSHES 3
-
-static uint64_t longer(uint64_t a_ms, uint64_t b_ms)
-{
-	return a_ms > b_ms ? a_ms : b_ms;
-}
 
 const struct progress_server *progress_find(const struct progress *p,
 					    uint64_t server)
@@ -44,7 +41,7 @@ static uint64_t time_commits(struct progress *p,
 		p->timed_index = view->last > view->committed ? view->last : 0;
 		p->timed_ms = now_ms;
 	}
-	return longer(p->commit_ms, now_ms - p->timed_ms);
+	return most(p->commit_ms, now_ms - p->timed_ms);
 }
 
 /* Record ack. Returns whether the server has stored anything since the last one. */
@@ -72,9 +69,9 @@ static void judge(struct progress_server *s, bool is_keeping_up,
 		s->is_stalled = false;
 		return;
 	}
-	s->slowest_ms = longer(s->slowest_ms, wait_ms);
+	s->slowest_ms = most(s->slowest_ms, wait_ms);
 	s->is_stalled |= now_ms - s->since_ms >=
-			 longer(PROGRESS_STALL_MS, N_FLUSHES * s->slowest_ms);
+			 most(PROGRESS_STALL_MS, N_FLUSHES * s->slowest_ms);
 }
 
 void progress_update(struct progress *p, const struct progress_view *view,
@@ -83,7 +80,7 @@ void progress_update(struct progress *p, const struct progress_view *view,
 	struct progress_server servers[PROGRESS_SERVERS_MAX];
 	/* A leader that was paused has not read the acknowledgements yet. */
 	uint64_t pause_ms = p->updated_ms != 0 ? now_ms - p->updated_ms : 0;
-	uint64_t wait_ms = longer(time_commits(p, view, now_ms), pause_ms);
+	uint64_t wait_ms = most(time_commits(p, view, now_ms), pause_ms);
 
 	assert(view->n <= PROGRESS_SERVERS_MAX);
 	for (size_t i = 0; i < view->n; i++) {

@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "gossip/base/util.h"
+
 /* A restarted daemon is back within DEAD_MS, and keeps its vote. Until a dead
  * voter is replaced, the cluster bears one failure less. If the dead voter
  * comes back after that, only time was lost: it becomes a standby, and has the
@@ -45,11 +47,6 @@ static bool is_ripe(struct count *c, uint64_t at_ms)
 	if (at_ms < c->again_ms)
 		c->again_ms = at_ms;
 	return false;
-}
-
-static uint64_t most(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
 }
 
 static bool may_try(struct count *c, const struct role_node *n)

@@ -8,16 +8,11 @@
 #include <assert.h>
 #include <errno.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/lease/lease_impl.h"
 
 #define SILENT_LEASES 10 /* leases without a grant: down in any case (7) */
 #define AGAIN_MS      50 /* until a down that the log did not take is retried */
-
-static uint64_t most(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
 
 bool leader_may_act(const struct lease *l)
 {

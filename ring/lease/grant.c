@@ -16,16 +16,11 @@
  * after that. */
 #include <assert.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/lease/lease_impl.h"
 
 #define ROUND_LEAST_MS 10 /* between rounds that were not answered */
 #define ASKED_MAX      16 /* waiting renewals of one node */
-
-static uint64_t most(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
 
 bool lease_word(const struct lease *l, const struct gossip_id *id)
 {

@@ -26,17 +26,12 @@
 #define SILENCES     4	  /* after so many, the library decides alone */
 #define KEEPALIVE_MS 2000 /* between messages to the other followers */
 
-static uint64_t later(uint64_t a_ms, uint64_t b_ms)
-{
-	return a_ms > b_ms ? a_ms : b_ms;
-}
-
 /* Get the time without a heartbeat after which the leader is replaced. A longer
  * lease leaves room for a network that holds messages up for longer. */
 static uint64_t silence_ms(const struct group *g)
 {
-	return later(least(g->lease_ms / SILENCE_PART, group_election_ms(g)),
-		     SILENT_MS);
+	return most(least(g->lease_ms / SILENCE_PART, group_election_ms(g)),
+		    SILENT_MS);
 }
 
 static uint64_t round_ms(const struct group *g)
@@ -65,7 +60,7 @@ static bool is_recent(const struct group *g, uint64_t at_ms)
  * hears it only by way of others, it cannot commit. */
 static uint64_t overdue_ms(const struct group *g)
 {
-	return later(g->feed.direct_at_ms, g->election.term_ms) + silence_ms(g);
+	return most(g->feed.direct_at_ms, g->election.term_ms) + silence_ms(g);
 }
 
 /* Make the library's election timer expire now. */
@@ -130,10 +125,10 @@ uint64_t group_election_due_ms(const struct group *g)
 			return NEVER;
 		at_ms = e->split_ms + round_ms(g);
 	}
-	at_ms = later(at_ms, e->stood_ms + round_ms(g));
+	at_ms = most(at_ms, e->stood_ms + round_ms(g));
 	if (g->leader_heard_ms != NEVER)
-		at_ms = later(at_ms, g->leader_heard_ms + round_ms(g));
-	return is_recent(g, later(at_ms, g->now_ms)) ? at_ms : NEVER;
+		at_ms = most(at_ms, g->leader_heard_ms + round_ms(g));
+	return is_recent(g, most(at_ms, g->now_ms)) ? at_ms : NEVER;
 }
 
 void group_election_note_term(struct group *g)
@@ -234,7 +229,7 @@ void group_election_tick_library(struct group *g)
 	uint64_t quorum_ms = group_election_ms(g);
 
 	if (g->lease_ms != 0)
-		quorum_ms = least(later(g->lease_ms / QUORUM_PART, ELECTION_MS),
+		quorum_ms = least(most(g->lease_ms / QUORUM_PART, ELECTION_MS),
 				  quorum_ms);
 	libraft_tick_leader(g, quorum_ms);
 	if (libraft_state(g) == RAFT_LEADER || next == NULL)

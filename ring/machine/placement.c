@@ -6,7 +6,7 @@
 
 #include <xxhash.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/machine/machine.h"
 
 /* The plan has four steps:
@@ -52,13 +52,6 @@ static uint64_t pair(uint32_t high, uint32_t low)
 static uint32_t pair_low(uint64_t p)
 {
 	return (uint32_t)p;
-}
-
-static int by_pair(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
 }
 
 static int by_id(const void *a, const void *b)
@@ -246,7 +239,7 @@ static uint32_t give(struct plan *p)
 		if (rank == RING_NONE || parts_with_next(&p->shares[rank]))
 			p->gives[n++] = pair(p->table[v], v);
 	}
-	qsort(p->gives, n, sizeof(*p->gives), by_pair);
+	qsort(p->gives, n, sizeof(*p->gives), compare_u64);
 	return n;
 }
 
@@ -269,7 +262,7 @@ static uint32_t take(struct plan *p)
 			p->takes[n++] =
 				pair((uint32_t)(((2 * k + 1) << 31) / gain), i);
 	}
-	qsort(p->takes, n, sizeof(*p->takes), by_pair);
+	qsort(p->takes, n, sizeof(*p->takes), compare_u64);
 	return n;
 }
 

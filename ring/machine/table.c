@@ -281,17 +281,10 @@ void ids_shrink(struct ids *ids)
 		ids_resize(ids, ids->cap / 2);
 }
 
-static int by_number(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 void ids_sort(struct ids *ids)
 {
 	if (ids->n > 1)
-		qsort(ids->at, ids->n, sizeof(*ids->at), by_number);
+		qsort(ids->at, ids->n, sizeof(*ids->at), compare_u64);
 }
 
 void ids_finish(struct ids *ids)

@@ -110,7 +110,7 @@ static void set_lease(const struct driver *d)
 	struct loop *l = d->loop;
 	uint64_t lease_ms = cli_number_in(d->limits.base, "lease_ms");
 	uint64_t grace_ms = cli_number_in(d->limits.base, "restart_grace_ms");
-	uint64_t keep_ms = grace_ms > lease_ms ? grace_ms : lease_ms;
+	uint64_t keep_ms = most(grace_ms, lease_ms);
 	uint64_t notice_ms = stop_notice_ms(keep_ms);
 
 	l->is_reserve_short = cli_number_in(d->limits.base, "reserve_ms") == 0;

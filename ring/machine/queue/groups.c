@@ -24,6 +24,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "gossip/base/util.h"
 #include "ring/machine/queue/pace.h"
 
 #define NOWHERE	    UINT32_MAX /* as an index in a heap */
@@ -57,11 +58,6 @@ static struct key_group *group_of(const struct ring_key *key)
 static int compare_numbers(uint64_t a, uint64_t b)
 {
 	return (a > b) - (a < b);
-}
-
-static uint64_t later(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
 }
 
 /* ---- The line ---- */
@@ -351,7 +347,7 @@ static void review(struct machine *k, struct queue *q, struct key_group *g)
 			  (struct state){0, g->busy_us, g->is_pausing});
 	if (next != NULL) {
 		g->priority = next->priority;
-		g->rank = later(next->place, g->turn);
+		g->rank = most(next->place, g->turn);
 	}
 	settle(q, GROUPS_OPEN, g, next != NULL);
 	settle(q, GROUPS_LARGE, g, g->n_unfinished > 1);
@@ -510,7 +506,7 @@ static bool is_own_turn(const struct queue *q, const struct ring_key *key,
 {
 	if (key->priority != g->priority)
 		return key->priority > g->priority;
-	return later(key->place, q->groups.turn) <= g->rank;
+	return most(key->place, q->groups.turn) <= g->rank;
 }
 
 struct ring_key *groups_next(const struct machine *k, const struct queue *q)
