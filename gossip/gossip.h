@@ -96,7 +96,6 @@ enum gossip_topic {
 };
 
 #define GOSSIP_ADDR_SIZE    96 /* "ADDR:PORT" or "[IPv6]:PORT", NUL included */
-#define GOSSIP_NAME_SIZE    256
 #define GOSSIP_HELLO_MAX    1024 /* bytes of config.hello and its answer */
 #define GOSSIP_MESSAGE_MAX  (64u << 20) /* bytes of one gossip_send() */
 #define GOSSIP_KEYFILE_SIZE 1024

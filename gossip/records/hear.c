@@ -354,10 +354,8 @@ static void on_digest(struct sb *s, const struct gossip_id *from,
 static int on_delta(struct sb *s, const struct gossip_id *from,
 		    const struct sb_header *h, struct bytes_in in)
 {
-	if (h->epoch != s->epoch) {
-		s->stats.n_stale++;
+	if (h->epoch != s->epoch)
 		return -ESTALE;
-	}
 	bool has_more = s->is_push_due; /* other changes are waiting */
 	bool is_new = sb_take(s, &in);
 	s->is_settled |= !(h->flags & SB_MORE);

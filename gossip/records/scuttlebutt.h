@@ -294,12 +294,11 @@ const struct sb_source *sb_own(const struct sb *s);
 const struct sb_source *sb_next(const struct sb *s, size_t *cursor);
 
 struct sb_stats {
-	uint32_t n_sources, n_listed, n_members, n_records, n_tombs;
+	uint32_t n_listed, n_members, n_records, n_tombs;
 	uint64_t n_bytes;	  /* of records, as allocated */
 	uint64_t vector, content; /* equal for equal state */
 	uint64_t n_bad;		  /* malformed messages */
 	uint64_t n_foreign;	  /* messages of another version or channel */
-	uint64_t n_stale;	  /* answers that came too late */
 	uint64_t n_full; /* refused because of bytes_max or sources_max */
 	uint64_t n_resets, n_repairs, n_collected, n_lives, n_given_up;
 	uint64_t n_yielded; /* resets after mutual staleness */

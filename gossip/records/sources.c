@@ -314,7 +314,6 @@ void sb_stats(const struct sb *s, struct sb_stats *stats)
 	size_t at = 0;
 
 	*stats = s->stats;
-	stats->n_sources = (uint32_t)s->sources.n;
 	stats->n_members = (uint32_t)s->n_members;
 	stats->n_records = s->n_records;
 	stats->n_tombs = s->n_tombs;

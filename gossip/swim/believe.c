@@ -31,8 +31,7 @@ static void trace_status(struct swim *s, uint32_t slot, const char *cause)
 
 /* Report a change to the layer above, unless the member is known by
  * hearsay only. */
-static void show_member(struct swim *s, uint32_t slot, unsigned was,
-			uint64_t was_incarnation)
+static void show_member(struct swim *s, uint32_t slot, unsigned was)
 {
 	const struct member *m = member_at(&s->members, slot);
 
@@ -40,7 +39,6 @@ static void show_member(struct swim *s, uint32_t slot, unsigned was,
 		return;
 	swim_event(s, &(struct swim_event){.kind = SWIM_MEMBER,
 					   .id = m->facts->id,
-					   .was_incarnation = was_incarnation,
 					   .incarnation = m->incarnation,
 					   .was = (uint8_t)was,
 					   .is = m->status});
@@ -120,7 +118,7 @@ void swim_believe(struct swim *s, uint32_t slot, const struct wire_record *r,
 		members_set_verified(&s->members, slot);
 	note_change(s, slot);
 	trace_status(s, slot, cause);
-	show_member(s, slot, was, was_incarnation);
+	show_member(s, slot, was);
 }
 
 static bool has_accuser(const struct verdict *v, const struct gossip_id *id)
@@ -421,6 +419,6 @@ uint32_t swim_believe_sender(struct swim *s, const struct wire_header *h)
 	members_set_verified(&s->members, slot);
 	if (m->status == MEMBER_ALIVE)
 		trace_status(s, slot, "heard");
-	show_member(s, slot, SWIM_UNKNOWN, 0);
+	show_member(s, slot, SWIM_UNKNOWN);
 	return slot;
 }

@@ -57,8 +57,6 @@ static bool parse_one(struct facts *f, unsigned type, struct bytes_in value,
 		f->newest = bytes_u8(&value);
 		return f->oldest > 0 && f->oldest <= f->newest && !value.bad;
 	case ATTR_META:
-		f->meta_at = (uint16_t)(value.at - base);
-		f->meta_len = (uint8_t)len;
 		return len <= FACTS_META_MAX;
 	default:
 		return true;

@@ -29,8 +29,7 @@ struct facts {
 	uint32_t n_users;
 	uint8_t oldest, newest; /* protocol versions */
 	uint8_t name_len;
-	uint8_t meta_len;
-	uint16_t name_at, meta_at; /* offsets into attrs */
+	uint16_t name_at; /* offset into attrs */
 	uint16_t len;
 	uint8_t attrs[]; /* in wire format, see facts.c */
 };

@@ -425,7 +425,6 @@ bool swim_find(const struct swim *s, const struct gossip_id *id,
 void swim_stats(const struct swim *s, struct swim_stats *stats)
 {
 	*stats = (struct swim_stats){.n_members = s->members.n,
-				     .n_round = s->members.sets[IN_ROUND].n,
 				     .n_news = s->members.n_news,
 				     .health = s->health,
 				     .is_isolated = s->is_isolated,

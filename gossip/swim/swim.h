@@ -112,7 +112,7 @@ enum swim_event_kind {
 struct swim_event {
 	enum swim_event_kind kind;
 	struct gossip_id id;
-	uint64_t was_incarnation, incarnation;
+	uint64_t incarnation;
 	uint8_t was, is; /* enum member_state */
 	bool value;
 };
@@ -239,7 +239,6 @@ bool swim_find(const struct swim *s, const struct gossip_id *id,
 
 struct swim_stats {
 	uint32_t n_members; /* all that are known, including ourselves */
-	uint32_t n_round;   /* alive or suspect, without ourselves */
 	uint32_t n_news;
 	unsigned health;
 	bool is_isolated;

@@ -436,20 +436,3 @@ unsigned role_target(size_t n)
 
 	return n < 5 ? targets[n] : 5;
 }
-
-bool role_may_exit(const struct role_view *view, const struct gossip_id *id)
-{
-	bool votes = false, is_last = true;
-
-	for (size_t i = 0; i < view->n; i++) {
-		const struct role_node *n = &view->nodes[i];
-
-		if (n->state == ROLE_GONE || n->role == RING_ROLE_NONE)
-			continue;
-		if (memcmp(&n->id, id, sizeof(*id)) != 0)
-			is_last = false;
-		else if (n->role == RING_ROLE_VOTER)
-			votes = true;
-	}
-	return !view->is_changing && (!votes || is_last);
-}

@@ -93,9 +93,4 @@ unsigned role_target(size_t n);
 /* Are n_servers too few for n nodes that could vote? */
 bool role_lacks(size_t n_servers, size_t n);
 
-/* May the node with this id, which leaves, end its process (28)? It may if it
- * no longer votes, by a committed configuration, or if it is the last node of
- * all. */
-bool role_may_exit(const struct role_view *view, const struct gossip_id *id);
-
 #endif

@@ -421,16 +421,13 @@ uint64_t machine_hash(const struct machine *k);
 
 /* Put everything that has changed since the last call (at first, everything) into
  * out's empty records, in the form of store.h, and write the whole meta to out's
- * empty meta. From then on it counts as written. If the write fails, call
- * machine_dirty_again() with the same records, before the next
- * machine_collect(). The records may delete a life that the store has never
- * seen. */
+ * empty meta. From then on it counts as written. If the write fails, write the
+ * same records again. They may delete a life that the store has never seen. */
 struct store_batch;
 void machine_collect(struct machine *k, struct store_batch *out);
 /* The same, a slice at a time: call it until it gives true, and has filled out.
  * Entries may be applied in between; out is as of the first call. */
 bool machine_collect_slice(struct machine *k, struct store_batch *out);
-void machine_dirty_again(struct machine *k, const struct store_batch *batch);
 
 /* Replace the contents of record by the record of key, as it is collected. */
 void machine_encode_key(struct buf *record, const struct ring_key *key);

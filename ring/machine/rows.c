@@ -297,23 +297,6 @@ void machine_collect(struct machine *k, struct store_batch *out)
 		;
 }
 
-void machine_dirty_again(struct machine *k, const struct store_batch *batch)
-{
-	struct bytes_in r =
-		bytes_in_of(batch->records.base, batch->records.len);
-
-	while (bytes_left(&r) > 0) {
-		uint64_t id = bytes_u64(&r);
-		struct ring_key *key = machine_find_id(k, id);
-
-		bytes_take(&r, bytes_u32(&r));
-		if (key != NULL)
-			key_dirty(k, key);
-		else
-			ids_push(&k->ended, id);
-	}
-}
-
 /* ---- From the store ---- */
 
 static int bad_unless(bool cond)

@@ -366,14 +366,8 @@ static void leaving(void)
 {
 	cluster("VVVS");
 	set_state(1, ROLE_LEAVING);
-	check(!role_may_exit(&view, &nodes[1].id), "it votes");
 	expect(0, ROLE_TO_VOTER, 3);
-	check(!role_may_exit(&view, &nodes[1].id), "it votes");
 	expect(0, ROLE_TO_STANDBY, 1);
-	view.is_changing = true;
-	check(!role_may_exit(&view, &nodes[1].id), "not committed");
-	view.is_changing = false;
-	check(role_may_exit(&view, &nodes[1].id), "committed");
 	expect(0, ROLE_REMOVE, 1);
 	expect(60000, ROLE_NOTHING, 0);
 	ok("holes 28: a voter that leaves is replaced, demoted and removed");
@@ -402,7 +396,7 @@ static void leaving(void)
 	for (size_t i = 1; i < 7; i++)
 		set_state(i, ROLE_LEAVING);
 	expect_all("S1 R1 S2 R2 S3 R3 S4 R4 R5 R6");
-	check(!role_may_exit(&view, &nodes[0].id) || n_voters() == 1, "last");
+	check_int(n_voters(), 1);
 	cluster("VVVVV");
 	for (size_t i = 0; i < 4; i++)
 		set_state(i, ROLE_LEAVING);
@@ -414,9 +408,8 @@ static void leaving(void)
 	cluster("VVV");
 	for (size_t i = 0; i < 3; i++)
 		set_state(i, ROLE_LEAVING);
-	check(!role_may_exit(&view, &nodes[0].id), "others are there");
 	expect_all("S1 R1 S2 R2");
-	check(role_may_exit(&view, &nodes[0].id), "the last of all");
+	check_int(n_voters(), 1);
 	cluster("VS");
 	set_state(0, ROLE_LEAVING);
 	nodes[1].since_ms = now;
@@ -427,7 +420,7 @@ static void leaving(void)
 	nodes[2].since_ms = now;
 	set_state(1, ROLE_LEAVING);
 	expect_all("");
-	check(!role_may_exit(&view, &nodes[1].id), "it stays");
+	check_int(nodes[1].role, RING_ROLE_VOTER);
 	ok("holes 28: a voter that is still needed does not go");
 }
 

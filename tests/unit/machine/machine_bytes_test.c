@@ -178,9 +178,9 @@ static void test_store(void)
 	machine_collect(g->k, &b);
 	check_int(b.n_records, 2);
 	check_int(op(g, 0, RING_CLAIM, "c"), 0);
-	machine_dirty_again(g->k, &b);
+	mem_store_write(&s, &b);
 	mem_batch_finish(&b);
-	collect(g, &s, 3);
+	collect(g, &s, 1);
 	check_int(s.n, 2);
 	k = mem_store_load(&s, &(struct machine_events){0});
 	check(k != NULL && machine_hash(k) == machine_hash(g->k), "equal");

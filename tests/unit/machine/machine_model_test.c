@@ -337,19 +337,13 @@ static void compare(const struct machine *k, bool lists)
 			compare_view(k, view, node);
 }
 
-/* Write the changes to the store, after a failed attempt now and then. Then
- * load a new replica from it. */
+/* Write the changes to the store. Then load a new replica from it. */
 static void reload(struct machine *k, struct machine **replica,
 		   struct mem_store *store)
 {
 	struct store_batch batch = {0};
 
 	machine_collect(k, &batch);
-	if (below(3) == 0) {
-		machine_dirty_again(k, &batch);
-		mem_batch_finish(&batch);
-		machine_collect(k, &batch);
-	}
 	mem_store_write(store, &batch);
 	mem_batch_finish(&batch);
 	machine_destroy(*replica);
