@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/file.h>
 
-#include "fs/election/names.h"
 #include "fs/vfs/errand.h"
 #include "fs/posix/permit.h"
 #include "fs/vfs/save.h"
@@ -25,9 +24,16 @@ enum {
 	ELECT_GRACE_MS = 100,
 };
 
-enum {
-	TAG_NAME = 1
-}; /* in a saved file */
+#define TAG_NAME 1 /* in a saved file */
+
+/* A file in leaders/ that is open. The ring may evict its election meanwhile. The file
+ * then refers to whichever election has the same name. */
+struct file {
+	uint64_t id; /* of the election for which it was opened */
+	char *name;  /* NULL: unknown, or the election was removed on purpose */
+	size_t n_seats;
+	UT_hash_handle hh;
+};
 
 /* A flock that waits for its answer. */
 struct asker {
@@ -41,8 +47,8 @@ struct asker {
 /* The state of an open file. */
 struct seat {
 	struct tree *tree;
-	uint64_t file;	   /* id of the election for which it was opened */
-	uint64_t election; /* the same, or its successor after an eviction */
+	struct file *file;
+	uint64_t election; /* that of the file, or its successor */
 	bool as_owner;	   /* root or the mount's owner opened the file */
 	uid_t uid;	   /* the user whose lock made it a candidate */
 	uint64_t number;   /* its number as a candidate; 0: it is none */
@@ -63,7 +69,7 @@ struct seat {
 struct elect {
 	struct seat *by_number; /* all that stand, or want to */
 	struct seat *marked;	/* to be checked in this turn */
-	struct election_name *names;
+	struct file *files;	/* by id */
 	uint64_t last_number;
 	uint64_t look_ms; /* when to check all of them */
 	bool is_draining;
@@ -109,14 +115,31 @@ static void unmark(struct seat *s)
 
 /* ---- Evicted elections ---- */
 
+static struct file *find_file(const struct tree *t, uint64_t id)
+{
+	struct file *f = NULL;
+
+	HASH_FIND(hh, elect_of(t)->files, &id, sizeof(id), f);
+	return f;
+}
+
+/* Takes name. */
+static void set_name(struct file *f, char *name)
+{
+	free(f->name);
+	f->name = name;
+}
+
 bool elect_is_open(const struct tree *t, uint64_t file)
 {
-	return election_names_is_held(elect_of(t)->names, file);
+	return find_file(t, file) != NULL;
 }
 
 const char *elect_name_of(const struct tree *t, uint64_t file)
 {
-	return election_names_find(elect_of(t)->names, file);
+	const struct file *f = find_file(t, file);
+
+	return f != NULL ? f->name : NULL;
 }
 
 const struct ring_election *elect_find(const struct tree *t, uint64_t file)
@@ -290,8 +313,7 @@ static void stand(struct seat *s)
 {
 	struct elect *all = elect_of(s->tree);
 	struct standing *q = xcalloc(1, sizeof(*q));
-	const struct ring_election *e = elect_find(s->tree, s->file);
-	const char *name = elect_name_of(s->tree, s->file);
+	const struct ring_election *e = elect_find(s->tree, s->file->id);
 
 	if (s->number == 0) {
 		s->number = ++all->last_number;
@@ -299,8 +321,8 @@ static void stand(struct seat *s)
 	}
 	if (e != NULL)
 		s->election = e->id;
-	else if (name != NULL)
-		q->name = xstrdup(name);
+	else if (s->file->name != NULL)
+		q->name = xstrdup(s->file->name);
 	q->tree = s->tree;
 	q->number = s->number;
 	q->op = q->name != NULL
@@ -323,7 +345,7 @@ static void refused(struct seat *s, int rc)
 	if (rc == -EWOULDBLOCK) {
 		answer_impatient(s, rc);
 	} else if (rc == -ENOENT) {
-		if (elect_name_of(s->tree, s->file) == NULL) /* not evicted */
+		if (s->file->name == NULL) /* not evicted */
 			answer_all(s, -ESTALE);
 	} else if (s->has_stood) {
 		answer_impatient(s, -ENOLCK);
@@ -488,9 +510,10 @@ void elect_on_election(struct tree *t,
 		       const struct ring_election_change *change)
 {
 	const struct ring_candidate *c = change->candidate;
+	struct file *f = find_file(t, change->election->id);
 
-	if (change->news == RING_ELECTION_REMOVED)
-		election_names_forget(elect_of(t)->names, change->election->id);
+	if (f != NULL && change->news == RING_ELECTION_REMOVED)
+		set_name(f, NULL);
 	if (c == NULL) {
 		elect_of(t)->look_ms = 0;
 		for (c = change->election->candidates; c != NULL; c = c->next)
@@ -522,11 +545,19 @@ void elect_open(struct tree *t, struct handle *h, uint64_t file,
 		const char *name)
 {
 	struct seat *s = h->data = xcalloc(1, sizeof(*s));
+	struct file *f = find_file(t, file);
 
+	if (f == NULL) {
+		f = xcalloc(1, sizeof(*f));
+		f->id = file;
+		f->name = name != NULL ? xstrdup(name) : NULL;
+		HASH_ADD(hh, elect_of(t)->files, id, sizeof(f->id), f);
+	}
+	f->n_seats++;
 	s->tree = t;
-	s->election = s->file = file;
+	s->file = f;
+	s->election = file;
 	s->as_owner = tree_is_owner(t, h->uid);
-	election_names_hold(&elect_of(t)->names, file, name);
 }
 
 bool elect_has_lost(const struct handle *h)
@@ -639,7 +670,11 @@ void elect_release(struct tree *t, struct handle *h)
 		resign(s, NULL);
 	else
 		withdraw(s);
-	election_names_release(&elect_of(t)->names, s->file);
+	if (--s->file->n_seats == 0) {
+		HASH_DEL(elect_of(t)->files, s->file);
+		free(s->file->name);
+		free(s->file);
+	}
 	text_finish(&s->value);
 	free(s);
 	h->data = NULL;
@@ -660,7 +695,7 @@ void elect_finish(struct tree *t)
 void elect_save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct seat *s = h->data;
-	const char *name = elect_name_of(t, s->file);
+	const char *name = s->file->name;
 	struct buf fields = {0};
 
 	buf_u8(out, true); /* it has a seat */
@@ -697,15 +732,15 @@ static void load_seat(struct seat *s, struct bytes_in *in)
 	all->look_ms = 0;
 }
 
-static void load_name(struct tree *t, uint64_t file, struct bytes_in *in)
+static void load_name(struct tree *t, struct file *file, struct bytes_in *in)
 {
 	struct bytes_in fields = tree_load_fields(t, in);
 
 	for (struct field f; field_next(&fields, &f);)
 		if (f.tag == TAG_NAME)
-			election_names_learn(elect_of(t)->names, file,
-					     (const char *)f.value.at,
-					     bytes_left(&f.value));
+			set_name(file,
+				 xasprintf("%.*s", (int)bytes_left(&f.value),
+					   (const char *)f.value.at));
 }
 
 /* Releases before 1.4.0 save no name, and no seat for a file that was neither
@@ -718,7 +753,7 @@ void elect_load(struct tree *t, struct handle *h, struct bytes_in *in)
 	if (bytes_u8(in) == 0)
 		return;
 	load_seat(h->data, in);
-	load_name(t, h->id, in);
+	load_name(t, find_file(t, h->id), in);
 }
 
 void elect_save_all(struct tree *t, struct buf *out)

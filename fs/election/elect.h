@@ -28,7 +28,7 @@ bool elect_is_open(const struct tree *t, uint64_t file);
 /* Get the name of an open file, even if its election was evicted; else NULL. */
 const char *elect_name_of(const struct tree *t, uint64_t file);
 
-/* Get the election to which a file refers now (names.h), or NULL. */
+/* Get the election to which a file refers now, even after an eviction, or NULL. */
 const struct ring_election *elect_find(const struct tree *t, uint64_t file);
 
 /* For struct files. Replies: 0, EWOULDBLOCK, EINTR, ESTALE (it led, and does so
