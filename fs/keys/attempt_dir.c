@@ -116,10 +116,7 @@ static void end_attempt(struct call *c, const struct ring_key *key,
 			enum ring_op_type type)
 {
 	restrict_to(c, key);
-	c->op.type = type;
-	c->op.uid = c->uid;
-	c->op.gid = c->gid;
-	c->op.as_owner = call_may_administer(c) == 0;
+	call_set_op(c, type);
 	call_commit(c, NULL);
 }
 

@@ -515,12 +515,9 @@ void attributes_set(struct call *c, const char *value, size_t len)
 		attributes_finish(&a);
 		return;
 	}
-	c->op.type = RING_SET;
+	call_set_op(c, RING_SET);
 	c->op.name = key->name;
 	c->op.id = key->id;
-	c->op.uid = c->uid;
-	c->op.gid = c->gid;
-	c->op.as_owner = call_may_administer(c) == 0;
 	c->op.args.sets = a.sets;
 	attributes_lend(&a, &c->op.args);
 	call_commit(c, NULL);

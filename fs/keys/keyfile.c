@@ -82,10 +82,7 @@ void keyfile_receive(struct call *c, enum ring_op_type op,
 		done(c, -EPERM);
 		return;
 	}
-	c->op.type = op;
-	c->op.uid = c->uid;
-	c->op.gid = c->gid;
-	c->op.as_owner = call_may_administer(c) == 0;
+	call_set_op(c, op);
 	c->op.note = c->note.base;
 	c->op.note_len = (uint32_t)c->note.len;
 	c->op.args.queue = c->queue;
@@ -109,12 +106,9 @@ static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
 	if (op == RING_TAKE && ring_key_is_once(key) &&
 	    (c->handle == NULL || (c->handle->flags & O_SYNC) != O_SYNC))
 		return -EBUSY;
-	c->op.type = op;
+	call_set_op(c, op);
 	c->op.id = key->id;
 	c->op.token = key->token;
-	c->op.uid = c->uid;
-	c->op.gid = c->gid;
-	c->op.as_owner = call_may_administer(c) == 0;
 	c->op.args.is_unsupervised = op == RING_TAKE;
 	return 0;
 }

@@ -48,10 +48,7 @@ static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 static void commit(struct call *c, enum ring_op_type type, uint32_t queue,
 		   void (*done)(struct call *c, int rc))
 {
-	c->op.type = type;
-	c->op.uid = c->uid;
-	c->op.gid = c->gid;
-	c->op.as_owner = call_may_administer(c) == 0;
+	call_set_op(c, type);
 	c->op.args.queue = queue;
 	call_commit(c, done);
 }

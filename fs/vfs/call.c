@@ -566,6 +566,14 @@ int call_may_administer(const struct call *c)
 	return call_may(c, c->tree->uid);
 }
 
+void call_set_op(struct call *c, enum ring_op_type type)
+{
+	c->op.type = type;
+	c->op.uid = c->uid;
+	c->op.gid = c->gid;
+	c->op.as_owner = call_may_administer(c) == 0;
+}
+
 static void drain_bucket(struct call *c)
 {
 	while (c != NULL) {

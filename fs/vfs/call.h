@@ -156,6 +156,9 @@ int call_may(const struct call *c, uid_t uid);
  * or root. 0 or -EPERM. */
 int call_may_administer(const struct call *c);
 
+/* Make c->op an operation of this type, with the rights of the caller. */
+void call_set_op(struct call *c, enum ring_op_type type);
+
 /* Continue a rename: pass text, which is copied, to c->to as the contents of
  * name. Then received(c, rc) is called, which must end with call_reply(). */
 void call_hand_over(struct call *c, const char *name, const struct text *text,
