@@ -221,6 +221,9 @@ void facts_put_clock_reason(const struct facts *f, struct text *out);
 void facts_put_disk_reason(const struct facts *f, struct text *out);
 /* The same, if members of another cluster call this node. */
 void facts_put_foreign_reason(const struct facts *f, struct text *out);
+/* Name the stalled voters, and the dead ones if forgetting them would help. Needs
+ * FACTS_PEERS. */
+void facts_put_voter_reason(const struct facts *f, struct text *out);
 /* Say why this node sends no inotify events, if so. */
 void facts_put_events_reason(const struct facts *f, struct text *out);
 /* Add a sentence if the memory is full, or is foreseen to be. */

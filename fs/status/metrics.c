@@ -10,8 +10,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "fs/status/voters.h"
-
 static void head(struct text *out, const char *name, const char *type,
 		 const char *help)
 {
@@ -339,7 +337,7 @@ static void put_warnings(const struct facts *f, struct text *out)
 	} reasons[] = {{"disk", facts_put_disk_reason},
 		       {"foreign", facts_put_foreign_reason},
 		       {"memory", facts_put_memory_reason},
-		       {"voter", voters_put_reason},
+		       {"voter", facts_put_voter_reason},
 		       {"events", facts_put_events_reason}};
 
 	gauge(out, "keys_unstaffed", facts_top_lacks_workers(f),

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "fs/log/log.h"
-#include "fs/status/voters.h"
 #include "fs/status/word.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
@@ -147,7 +146,7 @@ static void put_page_head(const struct facts *f, struct text *out)
 	}
 	if (n_missing > FACTS_ROWS)
 		text_printf(out, "; and %zu more", n_missing - FACTS_ROWS);
-	put_warning(f, voters_put_reason, out);
+	put_warning(f, facts_put_voter_reason, out);
 	put_warning(f, facts_put_events_reason, out);
 	put_warning(f, facts_put_clock_reason, out);
 	put_warning(f, facts_put_disk_reason, out);

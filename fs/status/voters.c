@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/status/voters.h"
+/* The sentence that says which voters do not count, and what to do about it. */
+#include "fs/status/facts.h"
 
 #include <string.h>
 
@@ -47,7 +48,7 @@ static void put_remedy(const struct facts *f, struct text *out)
 	text_puts(out, "' lets the ring tolerate another failure");
 }
 
-void voters_put_reason(const struct facts *f, struct text *out)
+void facts_put_voter_reason(const struct facts *f, struct text *out)
 {
 	size_t n = 0;
 
