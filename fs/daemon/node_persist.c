@@ -24,6 +24,7 @@
 #include "fs/daemon/upgrade/aside.h"
 #include "fs/fuse/adopt.h"
 #include "fs/log/log.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define HERALD_MS      7000 /* a herald waits 5.5 s for commands */
@@ -293,9 +294,7 @@ void node_persist_stop(struct node *n)
 		adopt_record(n->tree, NULL);
 	journal_finish(&p->journal);
 	holder_link_stop(&p->link);
-	if (p->aside >= 0)
-		close(p->aside);
-	p->aside = -1;
+	fd_close(&p->aside);
 }
 
 void node_persist_finish(struct node *n)
@@ -303,8 +302,7 @@ void node_persist_finish(struct node *n)
 	if (n->persist != NULL)
 		free(n->persist->link.path);
 	free(n->persist);
-	if (n->herald_lock >= 0)
-		close(n->herald_lock);
+	fd_close(&n->herald_lock);
 }
 
 /* The duplicates stay open across the exec, so the holder notices nothing. */

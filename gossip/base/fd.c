@@ -13,6 +13,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+void fd_close(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+}
+
 /* Before Linux 5.9, or where a container forbids close_range(2). */
 static void close_listed(unsigned first, unsigned last)
 {

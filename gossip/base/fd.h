@@ -6,6 +6,9 @@
 
 #include <sys/types.h>
 
+/* Close *fd unless it is negative, and set it to -1. */
+void fd_close(int *fd);
+
 /* Close the descriptors from first to last, both included, like
  * close_range(2). */
 void fd_close_range(unsigned first, unsigned last);

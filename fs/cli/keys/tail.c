@@ -26,6 +26,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "gossip/base/fd.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "gossip/gossip.h"
@@ -72,13 +73,6 @@ static int open_log(int dir, const char *name, struct log *out)
 	return rc;
 }
 
-static void close_log(struct log *log)
-{
-	if (log->fd >= 0)
-		close(log->fd);
-	log->fd = -1;
-}
-
 /* Open T and T.1 as they are at one instant: try again if the log was rotated
  * in between. T.1 may be missing. 0; else a negative errno, and nothing is
  * open. */
@@ -90,8 +84,8 @@ static int open_both(int dir, const char *topic, struct log *now,
 	int rc;
 
 	do {
-		close_log(former);
-		close_log(now);
+		fd_close(&former->fd);
+		fd_close(&now->fd);
 		rc = open_log(dir, topic, now);
 		if (rc == 0)
 			rc = open_log(dir, former_name, former);
@@ -103,8 +97,8 @@ static int open_both(int dir, const char *topic, struct log *now,
 	} while (rc == 0 && st.st_ino != now->number);
 	free(former_name);
 	if (rc != 0) {
-		close_log(former);
-		close_log(now);
+		fd_close(&former->fd);
+		fd_close(&now->fd);
 	}
 	return rc;
 }
@@ -205,8 +199,8 @@ static int look(struct tail *t)
 	t->has_begun |= rc == 0 || rc == -ENOENT;
 	if (rc == 0)
 		rc = print_new(t, &now, &former);
-	close_log(&former);
-	close_log(&now);
+	fd_close(&former.fd);
+	fd_close(&now.fd);
 	close(dir);
 	return rc == -ENOENT ? 0 : rc;
 }

@@ -13,6 +13,7 @@
 
 #include "fs/cli/run/relay.h"
 #include "fs/output/wire.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define SEND_MS	       200  /* output of a running command may wait so long */
@@ -298,13 +299,6 @@ static void watch_all(struct captures *all)
 
 /* ---- Writing to the daemon ---- */
 
-static void close_ctl(struct captures *all)
-{
-	if (all->ctl >= 0)
-		close(all->ctl);
-	all->ctl = -1;
-}
-
 static int write_ctl(struct captures *all, const struct buf *message)
 {
 	if (all->ctl < 0) {
@@ -420,7 +414,7 @@ static void note_result(struct captures *all, int rc)
 	if (rc != 0)
 		all->retry_ms = now_ms + (is_busy ? BUSY_MS : RETRY_MS);
 	if (rc != 0 && !is_busy)
-		close_ctl(all);
+		fd_close(&all->ctl);
 }
 
 static void put_due(struct captures *all, uint64_t now_ms, struct buf *message)
@@ -495,7 +489,7 @@ static void ask_may_start(struct captures *all, uint64_t now_ms)
 	if (rc == 0 || rc == -ENOENT || all->pause != CAPTURES_NO_PAUSE)
 		all->is_batch = rc != -ENOENT;
 	else /* the daemon is gone, or of an older release */
-		close_ctl(all);
+		fd_close(&all->ctl);
 	if (all->pause != CAPTURES_NO_PAUSE)
 		all->ask_ms = now_ms + PAUSE_MS;
 }
@@ -587,7 +581,7 @@ void captures_destroy(struct captures *all)
 			bequeath(&c->streams[i]);
 		capture_free(c);
 	}
-	close_ctl(all);
+	fd_close(&all->ctl);
 	close(all->epoll);
 	free(all);
 }
@@ -638,7 +632,7 @@ void captures_run(struct captures *all, bool is_readable)
 	if (now_ms >= all->ask_ms)
 		ask_may_start(all, now_ms);
 	if (now_ms >= all->used_ms + IDLE_MS)
-		close_ctl(all);
+		fd_close(&all->ctl);
 	watch_all(all);
 	DL_FOREACH_SAFE(all->captures, c, next)
 	if (is_over(c))
@@ -698,9 +692,7 @@ struct capture *capture_begin(struct captures *all, uint64_t id,
 		watch_all(all);
 		return c;
 	}
-	if (fds[0] >= 0)
-		close(fds[0]);
-	fds[0] = -1;
+	fd_close(&fds[0]);
 	capture_free(c);
 	return NULL;
 }

@@ -14,6 +14,7 @@
 
 #include "fs/cli/proc.h"
 #include "fs/cli/verb.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -131,9 +132,7 @@ struct gathering {
 
 static void note(struct gathering *g, size_t i, int status)
 {
-	if (g->polls[i].fd >= 0)
-		close(g->polls[i].fd);
-	g->polls[i].fd = -1;
+	fd_close(&g->polls[i].fd);
 	g->n_left--;
 	if (status == GATHER_NOBODY)
 		g->n_nobody++;

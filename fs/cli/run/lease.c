@@ -11,6 +11,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/daemon/mount/mounts.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -101,8 +102,7 @@ static void wait_until_wanted(struct lease_watch *w, struct tracked *t)
 		w->next_daemon = -1;
 	}
 	pthread_mutex_unlock(&w->lock);
-	if (former >= 0)
-		close(former);
+	fd_close(&former);
 }
 
 /* If the daemon has no lease to report, the previous report remains valid. Returns
@@ -209,8 +209,7 @@ void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms,
 	w->next_daemon = daemon;
 	w->is_gone = w->is_stopping = w->has_successor = false;
 	pthread_mutex_unlock(&w->lock);
-	if (unused >= 0)
-		close(unused);
+	fd_close(&unused);
 	w->seen = terms->mount;
 	w->replaced_ms = UINT64_MAX;
 	lease_watch_hear(w);

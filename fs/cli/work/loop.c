@@ -19,6 +19,7 @@
 #include "fs/cli/run/relay.h"
 #include "fs/daemon/mount/mounts.h"
 #include "fs/herald/fence.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define RETURN_LOOK_MS 100 /* how often to check for the next daemon */
@@ -58,13 +59,6 @@ struct driver {
 
 /* ---- The daemon ---- */
 
-static void close_ear(struct pollfd *ear)
-{
-	if (ear->fd >= 0)
-		close(ear->fd);
-	ear->fd = -1;
-}
-
 /* Poll the daemon's file through epoll, which asks the daemon only when it is woken.
  * 0 or a negative errno. */
 static int watch_daemon(struct pollfd *ear, int daemon)
@@ -92,13 +86,11 @@ static int open_source(struct driver *d)
 	if (rc == 0)
 		rc = l->source->open(l);
 	if (rc < 0) {
-		close_ear(&d->ears[EAR_DAEMON]);
-		if (daemon >= 0)
-			close(daemon);
+		fd_close(&d->ears[EAR_DAEMON].fd);
+		fd_close(&daemon);
 		return rc;
 	}
-	if (d->daemon >= 0)
-		close(d->daemon);
+	fd_close(&d->daemon);
 	d->daemon = daemon;
 	return 0;
 }
@@ -141,7 +133,7 @@ static void on_gone(struct driver *d)
 {
 	struct loop *l = d->loop;
 
-	close_ear(&d->ears[EAR_DAEMON]);
+	fd_close(&d->ears[EAR_DAEMON].fd);
 	l->source->close(l);
 	l->left_ms = 0;
 	free(l->node);
@@ -414,7 +406,7 @@ static void hear(struct driver *d, uint64_t due_ms)
 	if (is_shown)
 		relay_put("\033[K", 3);
 	if (ears[EAR_SIGNALS].revents != 0) {
-		close_ear(&ears[EAR_SIGNALS]);
+		fd_close(&ears[EAR_SIGNALS].fd);
 		jobs_mind_signals(l);
 	}
 	if (ears[EAR_ASKED].revents != 0)
@@ -518,12 +510,11 @@ static void driver_finish(struct driver *d)
 	text_finish(&l->left);
 	text_finish(&d->limits);
 	free(l->node);
-	close_ear(&d->ears[EAR_SIGNALS]);
-	close_ear(&d->ears[EAR_CHILDREN]);
-	close_ear(&d->ears[EAR_MOUNTS]);
-	close_ear(&d->ears[EAR_DAEMON]);
-	if (d->daemon >= 0)
-		close(d->daemon);
+	fd_close(&d->ears[EAR_SIGNALS].fd);
+	fd_close(&d->ears[EAR_CHILDREN].fd);
+	fd_close(&d->ears[EAR_MOUNTS].fd);
+	fd_close(&d->ears[EAR_DAEMON].fd);
+	fd_close(&d->daemon);
 }
 
 int loop_run(struct loop *l, int asked)

@@ -14,6 +14,7 @@
 
 #include "fs/daemon/mount/mounts.h"
 #include "fs/log/log.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define ANSWER_MS    5000
@@ -31,8 +32,7 @@ int holder_clone_device(int device)
 		return fd;
 	int rc = -errno;
 
-	if (fd >= 0)
-		close(fd);
+	fd_close(&fd);
 	return rc;
 }
 
@@ -49,9 +49,7 @@ void holder_link_init(struct holder_link *l, const char *state_dir)
 
 void holder_link_decline(struct holder_link *l)
 {
-	if (l->socket >= 0)
-		close(l->socket);
-	l->socket = -1;
+	fd_close(&l->socket);
 	l->is_held = false;
 }
 
@@ -167,8 +165,7 @@ static void listen_to(struct holder_link *l, int socket)
 
 	l->socket = rc == 0 ? socket : -1;
 	if (rc != 0) {
-		if (socket >= 0)
-			close(socket);
+		fd_close(&socket);
 		fail(l, rc);
 		return;
 	}

@@ -17,13 +17,6 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-static void replace(int *fd, int by)
-{
-	if (*fd >= 0)
-		close(*fd);
-	*fd = by;
-}
-
 void holding_init(struct holding *h)
 {
 	*h = (struct holding){.device = -1, .journal = -1};
@@ -31,8 +24,8 @@ void holding_init(struct holding *h)
 
 void holding_finish(struct holding *h)
 {
-	replace(&h->device, -1);
-	replace(&h->journal, -1);
+	fd_close(&h->device);
+	fd_close(&h->journal);
 }
 
 int holder_send(int socket, enum holder_type type, const struct holding *h)
@@ -64,14 +57,16 @@ int holder_receive(int socket, struct holding *h)
 	int type = (int)bytes_u8(&in);
 
 	if (type == HOLDER_MOUNT) {
-		replace(&h->device, fd);
+		fd_close(&h->device);
+		h->device = fd;
 		h->number = bytes_u64(&in);
 		snprintf(h->dir, sizeof(h->dir), "%.*s", (int)bytes_left(&in),
 			 (const char *)in.at);
 	} else if (type == HOLDER_JOURNAL) {
-		replace(&h->journal, fd);
+		fd_close(&h->journal);
+		h->journal = fd;
 	} else {
-		replace(&fd, -1);
+		fd_close(&fd);
 	}
 	return type;
 }
@@ -93,7 +88,7 @@ static int connect_to(const struct sockaddr_un *address)
 		return fd;
 	int rc = -errno;
 
-	replace(&fd, -1);
+	fd_close(&fd);
 	return rc;
 }
 
@@ -131,7 +126,7 @@ static int start(const struct sockaddr_un *address)
 		_exit(EXIT_SUCCESS);
 	int rc = child < 0 ? -errno : 0;
 
-	replace(&listener, -1);
+	fd_close(&listener);
 	while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR)
 		continue;
 	return rc;

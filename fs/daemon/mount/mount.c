@@ -19,6 +19,7 @@
 #include "fs/fuse/raw.h"
 #include "fs/vfs/pending.h"
 #include "gossip/base/buf.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 /* Limits per turn of the loop, so that the cluster is not starved: number of
@@ -311,12 +312,9 @@ err_mount:
 static void mount_destroy(struct mount *m)
 {
 	fuse_session_destroy(m->session);
-	if (m->device >= 0)
-		close(m->device);
-	if (m->null >= 0)
-		close(m->null);
-	if (m->mounts >= 0)
-		close(m->mounts);
+	fd_close(&m->device);
+	fd_close(&m->null);
+	fd_close(&m->mounts);
 	free(m->init.base);
 	free(m->init_reply.base);
 	free(m->buf.mem);
@@ -365,8 +363,7 @@ void mount_close(struct mount *m, void (*cb)(void *data), void *data)
 	/* This closes the device, then detaches the mount, lazily. It must come
 	 * after uv_close(), because libuv must have forgotten the descriptor
 	 * before it is closed. */
-	close(m->device);
-	m->device = -1;
+	fd_close(&m->device);
 	if (is_ours)
 		fuse_session_unmount(m->session);
 }
