@@ -5,7 +5,6 @@
 #include "fs/cluster/inquiry.h"
 
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "gossip/inquiry.h"

@@ -7,7 +7,6 @@
  *	made_us:8 | chunks: identity, tree_save_dirs(), mount_save_init() */
 #include "fs/daemon/node_impl.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>

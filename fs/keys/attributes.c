@@ -9,7 +9,6 @@
 #include "fs/keys/attempts.h"
 #include "fs/keys/dirs.h"
 #include "fs/posix/permit.h"
-#include "fs/text/item.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/name.h"
 #include "gossip/base/textfile.h"

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/vfs/generation.h"
 
-#include <stdlib.h>
-
 #include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
 

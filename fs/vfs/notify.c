@@ -2,7 +2,6 @@
 #include "fs/vfs/vfs.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 

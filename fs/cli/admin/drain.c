@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <stdlib.h>
 #include <sysexits.h>
 
 #include "fs/cli/nodes.h"

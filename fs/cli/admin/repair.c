@@ -18,7 +18,6 @@
  * votes only after it has caught up with that leader (holes 21). */
 #include "fs/cli/verb.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>

@@ -2,8 +2,6 @@
 #include "fs/cli/keys/adder.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +11,6 @@
 #include "fs/cli/ctl.h"
 #include "fs/ctl/record.h"
 #include "fs/text/item.h"
-#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
 #define HEAD "records\n"

@@ -22,7 +22,6 @@
 #include "fs/cli/keys/json_line.h"
 #include "fs/cli/names.h"
 #include "gossip/base/buf.h"
-#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 #include "fs/text/item.h"

@@ -17,7 +17,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/cli/cli.h"
 #include "fs/cli/run/descendants.h"
 #include "fs/cli/run/lease.h"
 #include "fs/cli/run/proc_tree.h"

@@ -3,7 +3,6 @@
 #include "fs/cli/wait/tracker.h"
 
 #include <inttypes.h>
-#include <sysexits.h>
 
 #include "gossip/base/util.h"
 

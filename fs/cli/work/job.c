@@ -3,7 +3,6 @@
 #include "fs/cli/work/work_impl.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,6 @@
 /* Formats the outcome of an attempt, for the daemon and for messages. */
 #include "fs/cli/work/work_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -9,14 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "gossip/base/util.h"
 #include "fs/output/wire.h"
 #include "fs/cli/ctl.h"
-#include "fs/text/item.h"
 
 static struct pool given;
 static struct cli_words only;

@@ -15,7 +15,6 @@
  * machine time, so that a leader with a wrong clock cannot prolong them. */
 #include "ring/machine/machine_impl.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "gossip/base/util.h"

@@ -22,7 +22,6 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 #define SLICE 4096 /* barriers in one entry */

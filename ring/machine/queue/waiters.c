@@ -22,7 +22,6 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 /* The state of a dependency as last reported to a waiting key. */
