@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What status/ says about stalled and dead voters. */
-#include "fs/status/voters.h"
+#include "fs/status/facts.h"
 
 #include "tests/unit/status/facts_rig.h"
 
