@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,16 +80,6 @@ static bool collect(void *data, const struct mounted *m)
 	return false;
 }
 
-/* Return the mountpoint of the ring that contains fd, or NULL. free() releases it. */
-static char *ring_of(int fd)
-{
-	struct by_id by = {.id = fd_mount_id(fd)};
-
-	mounts_each(match_id, &by);
-	free(by.device);
-	return by.dir;
-}
-
 /* Find the ring that contains dir; *dir_of is NULL if there is none. 0 or a
  * negative errno. */
 static int ring_around(const char *dir, char **dir_of)
@@ -100,43 +89,12 @@ static int ring_around(const char *dir, char **dir_of)
 	*dir_of = NULL;
 	if (fd < 0)
 		return -errno;
-	*dir_of = ring_of(fd);
+	struct by_id by = {.id = fd_mount_id(fd)};
 	close(fd);
+	mounts_each(match_id, &by);
+	free(by.device);
+	*dir_of = by.dir;
 	return 0;
-}
-
-/* The nearest directory above path that exists shows where the path leads. */
-int cli_mount_error(const char *path, int rc)
-{
-	if (rc != -ENOENT)
-		return rc;
-	char *above = xstrdup(path);
-	char *ring = NULL;
-
-	do
-		rc = ring_around(dirname(above), &ring);
-	while (rc == -ENOENT && strrchr(above, '/') > above);
-	if (rc == 0 || rc == -ENOENT)
-		rc = ring != NULL ? -ENOENT : -ENOTCONN;
-	free(ring);
-	free(above);
-	return rc;
-}
-
-int cli_open_dir(const char *dir)
-{
-	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-
-	if (fd < 0)
-		return cli_mount_error(dir, -errno);
-	char *ring = ring_of(fd);
-
-	if (ring == NULL) {
-		close(fd);
-		fd = -ENOTCONN;
-	}
-	free(ring);
-	return fd;
 }
 
 /* Takes dir. */
