@@ -184,7 +184,7 @@ all_threads_use() { # LOG
 	run -1 ringfs status --check -m "$bound"
 	[[ $output == *inotify* ]]
 	jq -e .events_reason "$bound/status/json"
-	umount "$bound"
+	ringfs umount "$bound"
 }
 
 @test "files that were written while a node was down do not keep it down" {
