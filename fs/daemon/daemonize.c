@@ -185,8 +185,6 @@ int daemonize_fail(struct daemonize *d, int status, const char *errmsg)
 {
 	assert(status != 0);
 	quote_say("mount", "%s", errmsg);
-	if (d->fd >= 0)
-		close(d->fd);
-	d->fd = -1;
+	fd_close(&d->fd);
 	return status;
 }

@@ -41,6 +41,7 @@
 #include "fs/herald/wire.h"
 #include "fs/log/log.h"
 #include "gossip/base/buf.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 enum child_state {
@@ -213,11 +214,8 @@ static void start_later(struct herald *h)
 static void child_gone(struct herald *h)
 {
 	h->state = DOWN;
-	if (h->fd >= 0)
-		close(h->fd);
-	if (h->pidfd >= 0)
-		close(h->pidfd);
-	h->fd = h->pidfd = -1;
+	fd_close(&h->fd);
+	fd_close(&h->pidfd);
 	if (h->closing)
 		finish_close(h);
 	else
@@ -838,9 +836,7 @@ static bool adopt(struct herald *h, struct bytes_in *in)
 	if (!in->bad && h->fd >= 0)
 		h->pidfd = (int)syscall(SYS_pidfd_open, h->pid, 0);
 	if (h->pidfd < 0) { /* it has ended, or there was none */
-		if (h->fd >= 0)
-			close(h->fd);
-		h->fd = -1;
+		fd_close(&h->fd);
 		h->n_tids = 0;
 		herald_queue_settle(&h->queue);
 		return false;

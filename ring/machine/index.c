@@ -314,13 +314,5 @@ void index_pin_after(struct machine *k, const struct ring_key *key, int n)
 
 void index_finish(struct machine *k)
 {
-	struct pin *pin = k->pins;
-
-	HASH_CLEAR(hh, k->pins);
-	while (pin != NULL) {
-		struct pin *next = pin->hh.next;
-
-		free(pin);
-		pin = next;
-	}
+	HASH_FREE_ALL(k->pins);
 }

@@ -12,6 +12,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -55,9 +56,7 @@ void cli_daemon_find(const struct cli_mount *m, struct cli_daemon *d)
 
 void cli_daemon_finish(struct cli_daemon *d)
 {
-	if (d->fd >= 0)
-		close(d->fd);
-	d->fd = -1;
+	fd_close(&d->fd);
 }
 
 int cli_daemon_stop(const struct cli_daemon *d)

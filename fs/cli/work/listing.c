@@ -18,6 +18,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define STILL_BUSY_MS 1000  /* a command of another process has the key */
@@ -47,13 +48,6 @@ static struct {
 	uint64_t
 		linger_ms; /* with --once: when to list again without an event */
 } offers = {.inotify = -1, .idle = -1};
-
-static void close_fd(int *fd)
-{
-	if (*fd >= 0)
-		close(*fd);
-	*fd = -1;
-}
 
 static void forget_names(void)
 {
@@ -247,7 +241,7 @@ static void consider(struct loop *l, const char *key)
 	 * file belongs to one daemon, so no restart can come before the lock. */
 	if (!l->is_reserve_short &&
 	    job_has_fact(job->facts, "restarting", "1")) {
-		close_fd(&job->lock);
+		fd_close(&job->lock);
 		job->lock = -ENOENT;
 	}
 	offers.n_picked++;
@@ -344,7 +338,7 @@ static void start(struct loop *l, struct job *job)
 
 static void put_back(struct loop *l, struct job *job)
 {
-	close_fd(&job->lock);
+	fd_close(&job->lock);
 	TELL(l, job, POOL_ON_SETTLED);
 }
 
@@ -485,7 +479,7 @@ static int watch_tree(const struct loop *l)
 		rc = offers.owned =
 			watch(dir, "owned", IN_DELETE | IN_MOVED_FROM);
 	if (rc < 0)
-		close_fd(&offers.inotify);
+		fd_close(&offers.inotify);
 	return rc >= 0 || rc == -EMFILE || rc == -ENOSPC ? 0 : rc;
 }
 
@@ -558,7 +552,7 @@ static void hear(struct loop *l, const bool is_readable[2])
 static void say_idle(const struct loop *l, bool is_idle)
 {
 	if (!is_idle)
-		close_fd(&offers.idle);
+		fd_close(&offers.idle);
 	if (!is_idle || offers.idle >= 0)
 		return;
 	char *path = xasprintf("%s/recover", l->dir);
@@ -616,9 +610,9 @@ static void close_listing(struct loop *l)
 	if (offers.round.is_running)
 		hear_round(l); /* without a daemon, it fails soon */
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
-		close_fd(&job_from(j)->lock);
-	close_fd(&offers.inotify);
-	close_fd(&offers.idle);
+		fd_close(&job_from(j)->lock);
+	fd_close(&offers.inotify);
+	fd_close(&offers.idle);
 	forget_names();
 }
 
