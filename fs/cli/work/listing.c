@@ -71,16 +71,6 @@ static void mind_release(struct loop *l, struct job *job, const char *facts)
 	     .end = is_cancelled ? JOB_CANCELLED : JOB_MOVED);
 }
 
-static bool is_restarting(const struct loop *l, const struct job *job)
-{
-	char *path = work_path(l->keys_dir, "keys", job->core.key);
-	uint64_t is = 0;
-
-	work_number(path, "restarting", &is);
-	free(path);
-	return is != 0;
-}
-
 /* Without a lease a node does not show any key as its own. But within the
  * restart grace the key has not been offered to anybody else yet. Nor is a key
  * lost that a new daemon has reserved, before the core has heard of the restart. */
@@ -95,7 +85,7 @@ static void check(struct loop *l, struct job *job)
 	jobs_reap(l); /* the daemon may have hung for long */
 	l->has_lost_daemon |= work_is_gone(rc);
 	if (rc == -ENOENT &&
-	    (is_restarting(l, job) ||
+	    (work_has_flag(l->keys_dir, job->core.key, "restarting") ||
 	     (supervisor_read_lease(&left) == 0 && job_is_ours(l, job) == 0)))
 		pool_look_in(&l->core, UNSEEN_MS);
 	else if (rc == -ENOENT ||

@@ -265,20 +265,10 @@ static void fetch(struct loop *l, uint64_t token)
 	l->look_again = rc == 0;
 }
 
-static bool has_flag(const struct loop *l, const char *name)
-{
-	char *path = work_path(l->keys_dir, "keys", key);
-	uint64_t is = 0;
-
-	work_number(path, name, &is);
-	free(path);
-	return is != 0;
-}
-
 /* Is the key reserved for a command that may have survived its daemon? */
 static bool is_restarting(const struct loop *l)
 {
-	return has_flag(l, "restarting");
+	return work_has_flag(l->keys_dir, key, "restarting");
 }
 
 /* Unlike !work_is_in(), this is false if the daemon is down. */
@@ -316,7 +306,7 @@ static void look_elsewhere(struct loop *l)
 	if (rc == 0)
 		rc = cli_read_xattr(-1, path, "state", &state);
 	if (rc == 0 && runs_is_under_way(state.base))
-		has_seen_run |= has_flag(l, "once");
+		has_seen_run |= work_has_flag(l->keys_dir, key, "once");
 	if (rc < 0) {
 		l->look_again = rc == -ENOENT;
 		l->has_lost_daemon |= work_is_gone(rc);

@@ -220,3 +220,13 @@ bool work_is_gone(int rc)
 {
 	return rc == -ENOTCONN || rc == -ECONNABORTED || rc == -ENOTDIR;
 }
+
+bool work_has_flag(const char *dir, const char *key, const char *name)
+{
+	char *path = work_path(dir, "keys", key);
+	uint64_t is = 0;
+
+	work_number(path, name, &is);
+	free(path);
+	return is != 0;
+}

@@ -86,6 +86,8 @@ bool work_awaits_restart(const char *dir);
 
 /* Like cli_read_xattr(), for a number. */
 int work_number(const char *path, const char *name, uint64_t *out);
+/* Return whether the attribute name of key is set, and is not 0. */
+bool work_has_flag(const char *dir, const char *key, const char *name);
 /* Read all facts of the key that lock holds, for cli_fact_in(), with a single
  * request. */
 #define WORK_FACTS_SIZE 4096
