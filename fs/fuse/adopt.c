@@ -101,29 +101,27 @@ static void record_entry(struct tree *t, const struct node *at,
 	tree_journal_entry(t, at->queue, at->dir->which, name, true);
 }
 
-static void record(struct tree *t, enum journal_kind kind, uint64_t id,
-		   uint64_t value)
-{
-	journal_add(t->journal, (struct journal_record){kind, id, NULL, value});
-}
-
 static void record_directories(struct tree *t)
 {
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->looked_up & (size_t)1 << i)
-			record(t, JOURNAL_DIRECTORY,
-			       tree_ino_of_dir(t->dirs[i], RING_TOP), 1);
+			journal_add(t->journal, JOURNAL_DIRECTORY,
+				    tree_ino_of_dir(t->dirs[i], RING_TOP), NULL,
+				    1);
 	for (const struct known_dir *k = t->known_dirs; k; k = k->hh.next)
-		record(t, JOURNAL_DIRECTORY, k->ino, k->n_refs);
+		journal_add(t->journal, JOURNAL_DIRECTORY, k->ino, NULL,
+			    k->n_refs);
 }
 
 static void record_handles(struct tree *t)
 {
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
 		if (h->poll_handle != 0)
-			record(t, JOURNAL_POLLER, h->poll_handle, 1);
+			journal_add(t->journal, JOURNAL_POLLER, h->poll_handle,
+				    NULL, 1);
 		if (listing_is_waiter(h))
-			record(t, JOURNAL_WAITER, h->number, 1);
+			journal_add(t->journal, JOURNAL_WAITER, h->number, NULL,
+				    1);
 	}
 }
 
@@ -157,6 +155,7 @@ int adopt_screen(struct tree *t, const struct fuse_in_header *in, size_t len)
 	if (h == NULL)
 		return ENOTCONN;
 	if (h->poll_handle == 0 && (h->poll_handle = raw_poller(in, len)) != 0)
-		record(t, JOURNAL_POLLER, h->poll_handle, 1);
+		journal_add(t->journal, JOURNAL_POLLER, h->poll_handle, NULL,
+			    1);
 	return 0;
 }

@@ -23,13 +23,6 @@ struct listing {
 	bool waits;   /* DIR_AWAITED, open but not read: a worker */
 };
 
-static void journal_waiter(struct tree *t, const struct handle *h, bool waits)
-{
-	journal_add(t->journal,
-		    (struct journal_record){JOURNAL_WAITER, h->number, NULL,
-					    waits});
-}
-
 /* End the waiting of a worker. A program that reads the directory only looks,
  * or removes what it finds; keys that were sent to it would be lost. */
 static void stop_waiting(struct tree *t, const struct handle *h)
@@ -37,7 +30,7 @@ static void stop_waiting(struct tree *t, const struct handle *h)
 	struct listing *l = h->data;
 
 	if (l->waits)
-		journal_waiter(t, h, false);
+		journal_add(t->journal, JOURNAL_WAITER, h->number, NULL, false);
 	if (l->waits && --t->n_waiting == 0 && !t->draining)
 		ring_set_workers(t->ring, boot_ms(), false);
 	l->waits = false;
@@ -57,7 +50,7 @@ static void listing_begin(struct tree *t, const struct handle *h)
 	const struct listing *l = h->data;
 
 	if (l->waits)
-		journal_waiter(t, h, true);
+		journal_add(t->journal, JOURNAL_WAITER, h->number, NULL, true);
 	if (l->waits && t->n_waiting++ == 0)
 		ring_set_workers(t->ring, boot_ms(), true);
 }

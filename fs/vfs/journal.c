@@ -51,18 +51,19 @@ void journal_finish(struct journal *j)
 	*j = (struct journal){.fd = -1};
 }
 
-void journal_add(struct journal *j, struct journal_record r)
+void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
+		 const char *name, uint64_t value)
 {
 	if (j == NULL)
 		return;
-	size_t len = r.name != NULL ? strlen(r.name) : 0;
+	size_t len = name != NULL ? strlen(name) : 0;
 
 	assert(len <= UINT8_MAX);
-	buf_u8(&j->bytes, (uint8_t)r.kind);
-	buf_u64(&j->bytes, r.id);
+	buf_u8(&j->bytes, (uint8_t)kind);
+	buf_u64(&j->bytes, id);
 	buf_u8(&j->bytes, (uint8_t)len);
-	buf_put(&j->bytes, r.name, len);
-	buf_u64(&j->bytes, r.value);
+	buf_put(&j->bytes, name, len);
+	buf_u64(&j->bytes, value);
 	if (j->fd >= 0)
 		flush(j);
 }

@@ -54,7 +54,8 @@ void journal_finish(struct journal *j);
 
 /* Append a record. j may be NULL. A record that cannot be written is dropped,
  * which costs at most an inotify event after a restart. */
-void journal_add(struct journal *j, struct journal_record r);
+void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
+		 const char *name, uint64_t value);
 
 /* Return whether most records may be obsolete, so that j should be rewritten. */
 bool journal_is_long(const struct journal *j);

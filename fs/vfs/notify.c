@@ -75,19 +75,15 @@ void tree_journal_entry(struct tree *t, uint32_t queue, enum tree_dir d,
 {
 	if (t->journal == NULL || (!exists && t->journal->keeps_entries))
 		return;
-	journal_add(t->journal,
-		    (struct journal_record){JOURNAL_ENTRY,
-					    tree_ino_of_dir(t->dirs[d], queue),
-					    name, exists});
+	journal_add(t->journal, JOURNAL_ENTRY,
+		    tree_ino_of_dir(t->dirs[d], queue), name, exists);
 }
 
 static void journal_directory(struct tree *t, const struct node *at,
 			      uint64_t n_refs)
 {
-	journal_add(t->journal,
-		    (struct journal_record){JOURNAL_DIRECTORY,
-					    tree_ino_of_dir(at->dir, at->queue),
-					    NULL, n_refs});
+	journal_add(t->journal, JOURNAL_DIRECTORY,
+		    tree_ino_of_dir(at->dir, at->queue), NULL, n_refs);
 }
 
 void tree_known_add(struct tree *t, const struct node *at, int64_t n)

@@ -41,8 +41,7 @@ static void note_closed(const struct holder *h, uint64_t handle)
 {
 	struct journal j = {.fd = h->held.journal};
 
-	journal_add(&j, (struct journal_record){.kind = JOURNAL_WAITER,
-						.id = handle});
+	journal_add(&j, JOURNAL_WAITER, handle, NULL, 0);
 	free(j.bytes.base);
 }
 
