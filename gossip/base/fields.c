@@ -81,20 +81,24 @@ union word {
 	uint64_t u64;
 };
 
+/* Copies of a constant size are single loads; this runs for each field of each key. */
 uint64_t field_member_get(struct field_member m, const void *base)
 {
-	union word w = {.u64 = 0};
+	const uint8_t *at = (const uint8_t *)base + m.offset;
+	union word w;
 
-	assert(m.size <= sizeof(w));
-	memcpy(&w, (const char *)base + m.offset, m.size);
 	switch (m.size) {
 	case sizeof(w.u8):
-		return w.u8;
+		return *at;
 	case sizeof(w.u16):
+		memcpy(&w.u16, at, sizeof(w.u16));
 		return w.u16;
 	case sizeof(w.u32):
+		memcpy(&w.u32, at, sizeof(w.u32));
 		return w.u32;
 	default:
+		assert(m.size == sizeof(w.u64));
+		memcpy(&w.u64, at, sizeof(w.u64));
 		return w.u64;
 	}
 }

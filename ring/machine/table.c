@@ -166,8 +166,11 @@ struct ring_key *machine_find_meant(const struct machine *k, uint64_t id,
 				    uint32_t queue, const char *name,
 				    size_t len)
 {
-	const struct ring_key *known = id != 0 ? machine_find_id(k, id) : NULL;
+	struct ring_key *known = id != 0 ? machine_find_id(k, id) : NULL;
 
+	if (known != NULL && known->name_len == len &&
+	    memcmp(known->name, name, len) == 0)
+		return known; /* The table of names would cost a cache miss. */
 	return machine_find_in(k, known != NULL ? known->queue : queue, name,
 			       len);
 }
