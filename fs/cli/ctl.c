@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <stdio.h>
 
+#include "fs/cli/channel.h"
 #include "fs/cli/reason.h"
 #include "fs/cli/verb.h"
 #include "fs/ctl/batch.h"
@@ -559,13 +560,48 @@ int ctl_run(const struct cli *c, const struct ctl_batch *b)
 	return status;
 }
 
+struct names {
+	char **at;
+	size_t n, cap;
+};
+
+static void add_name(void *data, const struct record *r)
+{
+	struct names *all = data;
+	char *item = span_copy(record_get(r, "item"));
+	char room[ITEM_NAME_SIZE];
+
+	all->at = xgrown(all->at, all->n + 1, &all->cap, sizeof(*all->at));
+	all->at[all->n++] = xstrdup(item_name(item, room));
+	all->at[all->n] = NULL;
+	free(item);
+}
+
+/* Once a directory has been read, it might be watched, and the daemon raises an
+ * inotify event for each key that leaves it. That costs more than the change. */
+int ctl_list(struct cli *c, const char *folder)
+{
+	struct names all = {.at = xcalloc(1, sizeof(*all.at))};
+	const char *request = strcmp(folder, "parked/") == 0
+				      ? "keys state=6:parked\n"
+				      : "keys\n";
+
+	if (channel_list(c->m.keys_dir, request, add_name, &all) < 0) {
+		cli_list_free(all.at, all.n);
+		return cli_list(c->m.keys_dir, folder, &c->args, &c->n);
+	}
+	c->args = all.at;
+	c->n = all.n;
+	return 0;
+}
+
 int ctl_name_all(struct cli *c, const char *folder)
 {
 	int rc = cli_catch_up(c->m.dir);
 
 	if (rc == 0) {
 		free(c->args); /* the empty list from verb.c */
-		rc = cli_list(c->m.keys_dir, folder, &c->args, &c->n);
+		rc = ctl_list(c, folder);
 	}
 	return rc < 0 ? ctl_refused(&c->m, c->verb, folder, rc) : EX_OK;
 }

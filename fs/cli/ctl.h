@@ -29,8 +29,10 @@ int ctl_run(const struct cli *c, const struct ctl_batch *b);
 void ctl_ask(const struct cli *c, const struct ctl_batch *b, char *const *keys,
 	     size_t n, int *rcs);
 
-/* Make all keys in folder the arguments of c, which has none. Returns the exit
- * status. */
+/* Make all keys in folder, "keys/" or "parked/", the arguments of c. The old ones
+ * are not freed. 0 or a negative errno. */
+int ctl_list(struct cli *c, const char *folder);
+/* The same after catching up, for c without arguments. Returns the exit status. */
 int ctl_name_all(struct cli *c, const char *folder);
 
 /* Begin a record (fs/ctl/record.h) about the item key. */

@@ -94,3 +94,19 @@ load ../lib/batch
 	grep -qx 'ringfs_herald_failed_total 0' "$M/status/metrics.prom"
 	[ ! -e "$M/queues/q" ]
 }
+
+@test "changes to all keys of a queue raise no events if nobody has looked at its directories" {
+	batch_node
+	seq 2000 | ringfs submit -Q q -
+	wait_for 10 has_announced "$M"
+	kill -STOP "$(herald_of a)"
+	ringfs cancel -Q q --all
+	counts q parked 2000
+	ringfs retry -Q q
+	counts q waiting 2000
+	ringfs queue q --remove --force
+	local waiting
+	waiting=$(sed -n 's/^ringfs_herald_waiting //p' "$M/status/metrics.prom")
+	kill -CONT "$(herald_of a)"
+	((waiting < 10))
+}

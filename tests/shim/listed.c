@@ -1,24 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* Loaded into a verb: it is stopped when it has listed a directory named parked,
- * so that the listing can get old. */
-#include <dirent.h>
+/* Loaded into `ringfs retry`: it is stopped when it has listed the parked keys and is
+ * about to retry them, so that the listing can get old. */
 #include <dlfcn.h>
-#include <limits.h>
 #include <signal.h>
-#include <stdio.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <unistd.h>
 
-int closedir(DIR *d)
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+ssize_t write(int fd, const void *bytes, size_t n)
 {
-	int (*real)(DIR *);
-	char link[64];
-	char path[PATH_MAX] = "";
+	static atomic_flag has_stopped = ATOMIC_FLAG_INIT;
+	static const char verb[] = "unpark";
+	ssize_t (*real)(int, const void *, size_t);
 
-	*(void **)&real = dlsym(RTLD_NEXT, "closedir");
-	(void)snprintf(link, sizeof(link), "/proc/self/fd/%d", dirfd(d));
-	if (readlink(link, path, sizeof(path) - 1) > 0 &&
-	    strstr(path, "/parked") != NULL)
+	*(void **)&real = dlsym(RTLD_NEXT, "write");
+	if (n >= strlen(verb) && memcmp(bytes, verb, strlen(verb)) == 0 &&
+	    !atomic_flag_test_and_set(&has_stopped))
 		(void)raise(SIGSTOP);
-	return real(d);
+	return real(fd, bytes, n);
 }

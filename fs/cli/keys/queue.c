@@ -207,7 +207,7 @@ static int empty_queue(const struct cli *c)
 	struct cli keys = *c;
 
 	keys.n_given = 0; /* the user has named none of them */
-	int rc = cli_list(c->m.keys_dir, "keys", &keys.args, &keys.n);
+	int rc = ctl_list(&keys, "keys/");
 	int status = rc < 0 ? cli_refused(c->verb, c->m.queue, rc, "")
 			    : apply_to(&keys, "cancel");
 
@@ -215,6 +215,13 @@ static int empty_queue(const struct cli *c)
 	       cli_read_number(c->m.keys_fd, "status/running") > 0 &&
 	       boot_ms() < end_ms)
 		poll(NULL, 0, LOOK_MS);
+	/* The newest keys are at the end of the queue's heaps, and cheap to remove. */
+	for (size_t i = 0; i < keys.n / 2; i++) {
+		char *older = keys.args[i];
+
+		keys.args[i] = keys.args[keys.n - 1 - i];
+		keys.args[keys.n - 1 - i] = older;
+	}
 	if (status == EX_OK)
 		status = apply_to(&keys, "force");
 	cli_list_free(keys.args, keys.n);
