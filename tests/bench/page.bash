@@ -262,7 +262,8 @@ print_profiles() {
 		| `true` from a queue | 68 % | 22 % | 10 % |
 		| `map` with `gzip` and `wc` | 75 % | 22 % | 3 % |
 		| `submit --jsonl` with notes of 2,000 bytes | 51 % | 37 % | 12 % |
-		| `cancel --all` | 22 % | 35 % | 43 % |
+		| `retry` of a queue, daemons only | 16 % | 44 % | 40 % |
+		| `queue --remove`, daemons only | 18 % | 40 % | 42 % |
 
 		- **Files in `submit/`.** A job takes six FUSE requests. The kernel locks the directory
 		  for two of them, so producers pass one at a time. Each close also inspects its process
@@ -293,12 +294,13 @@ print_profiles() {
 		  for about a fifth of the time: the client checks all lines first, and then sends one
 		  batch at a time.
 		- **`sync` on a follower during a bulk change.** The follower must first apply all earlier
-		  commits, and the leader does not slow down for it. In `cancel --all`, applying commits
-		  takes a quarter of the time, nearly half of it to reorder the queue's heaps. Writing the
-		  stores takes another quarter.
+		  commits, and the leader does not slow down for it. During `retry` and `queue --remove`,
+		  the three event loops take three fifths of the daemons' time, and the threads that write
+		  the stores a third or more. All six share two processors with `sync`, which has a lower
+		  priority. The largest single cost, about a tenth, is finding keys by their ids.
 		- **Memory per key.** Every key has 16 bytes for its group, its submitter and the user who
-		  is charged for its memory, even if they are unused. A key with a history, as after a
-		  restart, has 16 more than in 1.1.0, because of the field for short output.
+		  is charged for its memory, even if they are unused. A history takes at least 112 bytes
+		  more. Claimed keys share the history of a restart, but only until they change again.
 		- **A node that neither votes nor works.** Its cost comes from wake-ups. Each includes a
 		  flush, and finds the caches cold because 50 nodes share two processors.
 		- **Starting a node.** Half of the time reads the store. The other half builds hash tables
