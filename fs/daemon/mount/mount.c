@@ -35,6 +35,10 @@
  * others are expected to need the loop again. */
 #define YIELD_TURNS 64
 
+/* A single caller has one request at a time, so a second read finds nothing. After
+ * this many such turns, only one turn in this many tries it. */
+#define LONE_TURNS 8
+
 #define INIT_REPLY_MAX 512 /* bytes; it has 80 so far */
 
 struct mount {
@@ -48,6 +52,7 @@ struct mount {
 	struct fuse_buf buf; /* managed by libfuse; reused for each request */
 	uv_poll_t poll;
 	unsigned n_yields; /* turns that are left since mount_yield() */
+	unsigned n_lone;   /* turns since one had a second request */
 	int id;		   /* in mountinfo; -1: it was not at dir */
 	int mounts;	   /* has POLLPRI when any mount has changed */
 	bool is_displaced;
@@ -150,6 +155,9 @@ static bool has_time(const struct mount *m, int n_requests, int n_bytes)
 {
 	bool is_alone = pending_is_empty() && m->n_yields == 0;
 
+	if (n_requests == 1 && m->n_lone > LONE_TURNS &&
+	    m->n_lone % LONE_TURNS != 0)
+		return false;
 	return n_requests < (is_alone ? REQUESTS_PER_TURN : REQUESTS_BESIDE) &&
 	       n_bytes < BYTES_PER_TURN;
 }
@@ -168,6 +176,7 @@ static void on_readable(uv_poll_t *handle, int status, int events)
 	}
 	if (m->n_yields > 0)
 		m->n_yields--;
+	m->n_lone++;
 	for (int i = 0, n_bytes = 0; has_time(m, i, n_bytes); i++) {
 		int n = fuse_session_receive_buf(m->session, &m->buf);
 
@@ -180,6 +189,8 @@ static void on_readable(uv_poll_t *handle, int status, int events)
 			return;
 		}
 		n_bytes += n;
+		if (i > 0)
+			m->n_lone = 0;
 		if (m->ready)
 			process(m, &m->buf);
 		else if (!answer_init(m, &m->buf))
