@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/uio.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -46,7 +45,7 @@ struct mount {
 	char *dir;
 	struct fuse_session *session;
 	/* A duplicate of the session's descriptor, which itself is redirected at
-	 * times: not every libfuse has hooks for replies. */
+	 * times: libfuse has no other way to intercept replies. */
 	int device;
 	int null; /* /dev/null, opened early because mount_leave() cannot fail */
 	struct fuse_buf buf; /* managed by libfuse; reused for each request */
@@ -273,40 +272,8 @@ static struct mount *mount_create(const struct mount_config *config)
 	return m;
 }
 
-/* The kernel pins the memory of each piece of a reply, which takes longer than
- * copying a short one. Later versions of libfuse may refuse such hooks. */
-#define JOINS_REPLIES (FUSE_VERSION < FUSE_MAKE_VERSION(3, 18))
-
-#if JOINS_REPLIES
-static ssize_t write_joined(int fd, struct iovec *iov, int n, void *userdata)
-{
-	const struct fuse_out_header *out = iov[0].iov_base;
-	char whole[256], *end = whole;
-
-	(void)userdata;
-	if (out->len > sizeof(whole))
-		return writev(fd, iov, n);
-	for (int i = 0; i < n; i++)
-		end = mempcpy(end, iov[i].iov_base, iov[i].iov_len);
-	return write(fd, whole, out->len);
-}
-
-static ssize_t read_request(int fd, void *buf, size_t size, void *userdata)
-{
-	(void)userdata;
-	return read(fd, buf, size);
-}
-#endif
-
 static int open_descriptors(struct mount *m)
 {
-#if JOINS_REPLIES
-	static const struct fuse_custom_io io = {.read = read_request,
-						 .writev = write_joined};
-
-	/* A failure costs only time. */
-	fuse_session_custom_io(m->session, &io, fuse_session_fd(m->session));
-#endif
 	m->null = open("/dev/null", O_WRONLY | O_CLOEXEC);
 	if (m->null < 0)
 		return -errno;
