@@ -293,8 +293,10 @@ void extra_share(struct ring_key *key)
 {
 	struct ring_extra *x = key->extra;
 
-	if (x == NULL || key->state != RING_OFFERED ||
-	    memcmp(x, &restarted, sizeof(*x)) != 0)
+	if (x == NULL || key->state != RING_OFFERED || x->n_history != 1 ||
+	    x->n_attempts != 1 || x->at_us != 0 || x->item != NULL ||
+	    x->error != NULL || x->after != NULL || x->rare != NULL ||
+	    x->output != NULL)
 		return;
 	const struct ring_attempt *e = x->history;
 

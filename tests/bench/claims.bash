@@ -60,10 +60,10 @@ touch_turn() { # PROCESSES N
 }
 
 touches() {
-	local i note="the kernel locks a directory while a file is created in it, so"
+	local note="the kernel locks a directory while a file is created in it, so"
 	note+=" each claim has a commit of its own; the clients of etcd share theirs"
 	((${#ETCD[@]} > 0)) || sample puts 0
-	for i in 1 2 3; do
+	for _ in 1 2 3; do
 		touch_turn 64 1280
 		touch_turn 1 500
 		((${#ETCD[@]} == 0)) ||
