@@ -38,15 +38,12 @@ stays() { # ID...: only one of them is left, which is $last
 	((n == 1))
 }
 
-@test "a node that leaves works on until it may go; the last one stays, with the keys" {
+@test "a node that leaves passes its keys on; the last one stays, with the keys" {
 	cluster 3
 	claim_some n3 8
 	keys=$(names n3 owned)
 	watch n3 owned status
 	echo leave >"$(mnt n3)/ctl"
-	is n3 leaving
-	refused n3 more
-	reason_has n3 'this node is leaving'
 	ended n3
 	wait_for 5 inherited "$keys" n1 n2
 	wait_for 5 agree n1 n2
@@ -178,6 +175,8 @@ stays() { # ID...: only one of them is left, which is $last
 	leave n2
 	wait_for 5 is n2 leaving
 	shows n2 owned $key
+	refused n2 more
+	reason_has n2 'this node is leaving'
 	echo resume >"$(mnt n2)/ctl"
 	kill -CONT "$(pid_of n1)"
 	wait_for 5 grep -q 'this node stays: ' "$BATS_TEST_TMPDIR/leave-n2"
