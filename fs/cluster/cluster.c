@@ -2,6 +2,7 @@
 /* The life cycle of the gossip instance, our lobby, and the ring's messages. */
 #include "fs/cluster/cluster_impl.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

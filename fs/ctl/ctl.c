@@ -23,6 +23,7 @@
  * interrupted caller may be gone, with its handle, when the ring answers. */
 #include "fs/vfs/vfs.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -4,6 +4,7 @@
  * which term, and who waits. */
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "fs/election/elect.h"

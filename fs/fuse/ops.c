@@ -2,7 +2,9 @@
 /* Passes requests of the kernel to the directory or file that they concern. */
 #include "fs/fuse/requests.h"
 
+#include <assert.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 #include <unistd.h>

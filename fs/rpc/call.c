@@ -13,6 +13,7 @@
  *
  * call/CMD/.NAME asks the member NAME. In a queue, call/CMD/K asks the node that
  * runs K. */
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

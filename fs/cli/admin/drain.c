@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <sysexits.h>
 
 #include "fs/cli/nodes.h"

@@ -3,6 +3,7 @@
 #include "fs/cli/verb.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
