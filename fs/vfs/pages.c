@@ -42,21 +42,25 @@ struct cached_inode {
 	UT_hash_handle hh;
 };
 
-/* For recently looked up inodes, a lower bound of the cached size. It holds
- * whichever replies the kernel drops, and saves raise_size() its system call. */
-#define N_BOUNDS 1021 /* a prime, so that the directory counts, too */
+/* Recently looked up inodes. If the kernel was told only one size, it has that size
+ * whichever replies it has dropped, and an open need not correct anything. */
+#define N_TOLD 1021 /* a prime, so that the directory counts, too */
 
-static struct size_bound {
+static struct told {
 	fuse_ino_t ino;
-	off_t size;
-} bounds[N_BOUNDS];
+	off_t size; /* UNKNOWN_SIZE: there were several */
+} told[N_TOLD];
 
-static void reduce_bound(fuse_ino_t ino, off_t size)
+/* Record that the kernel may cache size for ino. Returns whether it has no other. */
+static bool tell_size(fuse_ino_t ino, off_t size)
 {
-	struct size_bound *bound = &bounds[ino % N_BOUNDS];
+	struct told *t = &told[ino % N_TOLD];
 
-	if (bound->ino == ino && size < bound->size)
-		bound->size = size;
+	if (t->ino != ino)
+		return false;
+	if (t->size != size)
+		t->size = UNKNOWN_SIZE;
+	return t->size != UNKNOWN_SIZE;
 }
 
 /* The kernel's own handling is right for these: the contents of an inode never
@@ -145,24 +149,26 @@ static off_t measure(struct tree *t, const struct handle *h, uint64_t *version)
 	return st.st_size;
 }
 
+/* Remove the pages of ino from the cache, and make the kernel drop the replies that
+ * it has not processed yet. The kernel locks each page, so nobody may have the file
+ * open for reading: a request would hold a lock and wait for the loop (fuse 1). */
+static void drop_pages(const struct tree *t, fuse_ino_t ino)
+{
+	if (t->session != NULL)
+		fuse_lowlevel_notify_inval_inode(t->session, ino, 0, 0);
+}
+
 /* Make the cached size at least size, by storing a last byte. Nobody reads that
- * byte, because the kernel drops all pages when the open succeeds. The kernel
- * locks its page, so nobody may have the file open for reading: a request for
- * that page would hold the lock and wait for the loop (fuse 1). */
+ * byte, because the kernel drops all pages when the open succeeds. This locks a page,
+ * too. */
 static void raise_size(const struct tree *t, fuse_ino_t ino, off_t size)
 {
-	struct size_bound *bound = &bounds[ino % N_BOUNDS];
 	char byte = 0;
 	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
 
 	last.buf[0].mem = &byte;
-	if (t->session == NULL || size <= (bound->ino == ino ? bound->size : 0))
-		return;
-	int rc =
+	if (t->session != NULL && size > 0)
 		fuse_lowlevel_notify_store(t->session, ino, size - 1, &last, 0);
-
-	if (rc == 0 && bound->ino == ino)
-		bound->size = size;
 }
 
 static void open_first(const struct call *c, const struct node *n)
@@ -178,8 +184,14 @@ static void open_first(const struct call *c, const struct node *n)
 		inode->size = measure(c->tree, h, &inode->version);
 	inode->expected = inode->size;
 	/* The reply to a CREATE has the size, and O_TRUNC resets it. */
-	if (c->what == CALL_OPEN && !(h->flags & O_TRUNC))
-		raise_size(c->tree, h->ino, inode->size);
+	if (c->what != CALL_OPEN || h->flags & O_TRUNC ||
+	    tell_size(h->ino, inode->size))
+		return;
+	/* A short reply to a read corrects a size that is too large, unless an
+	 * older reply overtakes it. Then the kernel would pad the file with zeros. */
+	if (inode->size != ENDLESS_SIZE)
+		drop_pages(c->tree, h->ino);
+	raise_size(c->tree, h->ino, inode->size);
 }
 
 /* Return whether the reader of c can share pages with the earlier readers. */
@@ -203,7 +215,7 @@ void pages_open(const struct call *c)
 	const struct node n = tree_node(c->tree, h->ino);
 
 	if (c->what == CALL_CREATE)
-		reduce_bound(h->ino, 0);
+		tell_size(h->ino, UNKNOWN_SIZE);
 	if (h->flags & O_TRUNC)
 		pages_on_write(c->tree, h->ino, 0);
 	if ((h->flags & O_ACCMODE) == O_WRONLY || is_ordinary(n.in))
@@ -242,6 +254,10 @@ void pages_close(struct tree *t, struct handle *h)
 {
 	if (h->cached == NULL || --h->cached->n_open > 0)
 		return;
+	/* A pipe may still hold the pages. If they stayed in the cache, a new size
+	 * would overwrite their ends with zeros. */
+	if (h->cached->has_pages)
+		drop_pages(t, h->ino);
 	HASH_DEL(t->cached_inodes, h->cached);
 	free(h->cached);
 }
@@ -256,7 +272,6 @@ int pages_admit(const struct call *c)
 
 	if (inode == NULL)
 		return 0;
-	reduce_bound(h->ino, 0); /* a short read lowers the cached size */
 	if (inode->is_refused || inode->is_resized ||
 	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
 		return -EINVAL;
@@ -280,7 +295,7 @@ void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 {
 	struct cached_inode *inode = find(t, ino);
 
-	reduce_bound(ino, 0);
+	tell_size(ino, UNKNOWN_SIZE);
 	if (inode == NULL)
 		return;
 	if (inode->contents != CONTENTS_LIVE) {
@@ -341,9 +356,10 @@ int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 	cached.attr.st_size = size_to_cache(inode, e->attr.st_size);
 	if (cached.attr.st_size != e->attr.st_size)
 		cached.attr_timeout = 0;
-	if (bounds[e->ino % N_BOUNDS].ino != e->ino)
-		bounds[e->ino % N_BOUNDS] = (struct size_bound){e->ino, 0};
-	reduce_bound(e->ino, cached.attr.st_size);
+	if (told[e->ino % N_TOLD].ino != e->ino)
+		told[e->ino % N_TOLD] =
+			(struct told){e->ino, cached.attr.st_size};
+	tell_size(e->ino, cached.attr.st_size);
 	return fuse_reply_entry(req, &cached);
 }
 
@@ -353,7 +369,7 @@ int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st)
 	struct stat cached = *st;
 
 	cached.st_size = size_to_cache(inode, st->st_size);
-	reduce_bound(ino, cached.st_size);
+	tell_size(ino, cached.st_size);
 	return fuse_reply_attr(req, &cached, 0);
 }
 
@@ -361,8 +377,11 @@ int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st)
 static bool may_cache(struct cached_inode *inode, off_t size, bool is_seek)
 {
 	if (size != inode->size && keeps_size(inode, size) &&
-	    (!is_seek || inode->contents == CONTENTS_STREAM))
+	    (!is_seek || inode->contents == CONTENTS_STREAM)) {
+		/* The kernel then also ignores a short reply to a pending read. */
+		inode->is_refused |= inode->contents == CONTENTS_SNAPSHOT;
 		return false;
+	}
 	set_size(inode, size);
 	return true;
 }
@@ -379,6 +398,6 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 	if (inode != NULL && !may_cache(inode, st->st_size, is_seek) &&
 	    t->session != NULL)
 		fuse_lowlevel_notify_inval_inode(t->session, ino, -1, 0);
-	reduce_bound(ino, st->st_size);
+	tell_size(ino, st->st_size);
 	return fuse_reply_attr(req, st, timeout_s);
 }

@@ -14,6 +14,7 @@
  *     of a file that does not support splice(2), and programs then use read(2).
  *  3. A size that would cut off what a reader gets is kept out of the cache.
  *     stat(2) still shows it.
+ *  4. The last close removes the pages from the cache.
  *
  * One case is beyond the daemon's control. After an open with O_TRUNC, the
  * kernel sets the cached size to 0 until the next write, lookup or stat(2).

@@ -255,6 +255,24 @@ def grown_after_lookup():
         os.close(path)
 
 
+def waiting_in_pipe():
+    """A pipe holds the cache's own pages, which later readers must not alter."""
+    for path, target in (("model/value", "model/value"), ("keys/held", "owned/held")):
+        for new in (None, b"short", LONG):
+            put(target, LONG[:3000])
+            r, w = os.pipe()
+            with open(path, "rb") as f:
+                expect(os.splice(f.fileno(), w, 4096) == 3000, path, "is not spliced")
+            if new:
+                scratch = os.path.join(os.path.dirname(target), ".new")
+                put(scratch, new)
+                os.rename(scratch, target)
+            contents(path)
+            expect(os.read(r, 4096) == LONG[:3000], path, "changes in a pipe")
+            os.close(r)
+            os.close(w)
+
+
 def racing(holds_lock):
     """The kernel drops a size if another reply overtakes it, so many callers ask."""
     notes = [b"a" * 100, b"b" * 3000, b"c" * 700, b"d" * 1500]
@@ -289,6 +307,7 @@ def racing(holds_lock):
 def changes():
     mapped_after_write()
     grown_after_lookup()
+    waiting_in_pipe()
     # Before Linux 6.5, splice(2) is like read(2), which sees each new note.
     if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5):
         racing(holds_lock=False)
