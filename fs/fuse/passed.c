@@ -40,6 +40,7 @@ enum tag {
 	TAG_DIR = 2,
 	TAG_HANDLE = 3,
 	TAG_KNOWN_DIRS = 4,
+	TAG_GENERATION = 5,
 };
 
 /* Kinds of open files that belong to no directory; the others are numbered by
@@ -225,6 +226,10 @@ static void save(struct tree *t, struct buf *out, bool is_fixed)
 	tree_known_save(t, &item);
 	if (item.len > 0)
 		put_item(t, out, TAG_KNOWN_DIRS, &item);
+	if (!is_fixed && t->generation.last_old_key != 0) {
+		generation_save(&t->generation, &item);
+		put_item(t, out, TAG_GENERATION, &item);
+	}
 	for (struct handle *h = t->handles; h != NULL; h = h->hh.next) {
 		if (h->is_opening)
 			continue;
@@ -321,6 +326,8 @@ static void load_tagged(struct tree *t, struct bytes_in *in)
 			load_handle(t, take_kind(t, &f.value), &f.value);
 		else if (f.tag == TAG_KNOWN_DIRS)
 			tree_known_load(t, &f.value);
+		else if (f.tag == TAG_GENERATION)
+			generation_load(&t->generation, &f.value);
 		in->bad |= f.value.bad;
 	}
 }

@@ -13,12 +13,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "gossip/base/buf.h"
+
 struct generation {
-	uint32_t
-		number; /* for all files: old readers must not share their pages */
+	/* For all files: old readers must not share their pages. */
+	uint32_t number;
 	uint64_t last_old_key; /* the highest id when the mount was adopted */
-	struct renewed
-		*renewed; /* node ids of such keys that were looked up since */
+	/* The node ids of such keys that were looked up since. */
+	struct renewed *renewed;
 };
 
 /* Record a lookup of ino, which shows the key with this id. */
@@ -26,6 +28,10 @@ void generation_renew(struct generation *g, uint64_t key, uint64_t ino);
 
 /* Return whether only an earlier daemon can have given out ino. */
 bool generation_is_old(const struct generation *g, uint64_t key, uint64_t ino);
+
+/* For upgrades. The number comes from tree_config.first_id. */
+void generation_save(const struct generation *g, struct buf *out);
+void generation_load(struct generation *g, struct bytes_in *in);
 
 void generation_finish(struct generation *g);
 

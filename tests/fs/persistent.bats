@@ -220,14 +220,20 @@ one_node_elsewhere() {
 	done
 }
 
-@test "an upgrade keeps the holder, and the files of this daemon" {
+@test "an upgrade keeps the holder, and the files of this daemon but no older ones" {
 	one_node --persistent
 	holder=$(holder_pid)
+	offer old
+	exec 6<"$M/keys/old"
 	restart
 	echo note >"$M/keys/k"
-	exec 5<"$M/owned/k"
+	wait_for 20 test -e "$M/recover/old"
+	exec 5<"$M/owned/k" 7<"$M/recover/old"
 	watch_dirs owned
 	ringfs upgrade
+	run ! getfattr -n user.ring.token /dev/fd/6
+	getfattr -n user.ring.token /dev/fd/7
+	exec 6<&- 7<&-
 	[ "$(cat "$M/owned/k" - <&5)" = $'note\nnote' ]
 	exec 5<&-
 	restart
