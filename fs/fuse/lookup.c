@@ -56,7 +56,7 @@ static void lookup_in_root(fuse_req_t req, fuse_ino_t parent, const char *name)
 		fuse_reply_err(req, ENOENT);
 	} else if (d->flags & DIR_IS_FILE) {
 		tree_entry(t, d, tree_serial(t, queue), &e);
-		fuse_reply_entry(req, &e);
+		pages_reply_entry(req, &e);
 	} else {
 		reply_dir(req, d, queue);
 	}
@@ -131,7 +131,7 @@ static void refer_to(fuse_req_t req, fuse_ino_t parent, const char *name)
 		return;
 	}
 	tree_entry(t, n.dir, id, &e);
-	if (fuse_reply_entry(req, &e) == -ENOENT)
+	if (pages_reply_entry(req, &e) == -ENOENT)
 		n.dir->forget(t, id, 1);
 }
 

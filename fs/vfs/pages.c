@@ -35,6 +35,11 @@ struct cached_inode {
 	bool has_pages;
 	/* By a reply, which the kernel drops if another one overtakes it. */
 	bool is_resized;
+	/* The file had shrunk before it was opened. A short reply to a read corrects
+	 * the cached size, but if a rename overtakes it, the kernel pads the file
+	 * with zeros. So only a thread that has asked for the size gets pages. */
+	bool may_be_larger;
+	pid_t asker;
 	off_t size;	  /* what the kernel has cached, or UNKNOWN_SIZE */
 	off_t expected;	  /* what it will have cached after the writes so far */
 	uint64_t version; /* of the contents that were opened or served */
@@ -42,25 +47,27 @@ struct cached_inode {
 	UT_hash_handle hh;
 };
 
-/* Recently looked up inodes. If the kernel was told only one size, it has that size
- * whichever replies it has dropped, and an open need not correct anything. */
-#define N_TOLD 1021 /* a prime, so that the directory counts, too */
+/* For recently looked up inodes, the range of the sizes that the kernel was told. It
+ * has one of them, whichever replies it has dropped. */
+#define N_RANGES 1021 /* a prime, so that the directory counts, too */
 
-static struct told {
+static struct size_range {
 	fuse_ino_t ino;
-	off_t size; /* UNKNOWN_SIZE: there were several */
-} told[N_TOLD];
+	off_t min, max;
+} ranges[N_RANGES];
 
-/* Record that the kernel may cache size for ino. Returns whether it has no other. */
-static bool tell_size(fuse_ino_t ino, off_t size)
+/* Widen the range of ino to include size, and return it. */
+static struct size_range tell_size(fuse_ino_t ino, off_t size)
 {
-	struct told *t = &told[ino % N_TOLD];
+	struct size_range *r = &ranges[ino % N_RANGES];
 
-	if (t->ino != ino)
-		return false;
-	if (t->size != size)
-		t->size = UNKNOWN_SIZE;
-	return t->size != UNKNOWN_SIZE;
+	if (r->ino != ino)
+		return (struct size_range){ino, 0, ENDLESS_SIZE};
+	if (size < r->min)
+		r->min = size;
+	if (size > r->max)
+		r->max = size;
+	return *r;
 }
 
 /* The kernel's own handling is right for these: the contents of an inode never
@@ -184,11 +191,13 @@ static void open_first(const struct call *c, const struct node *n)
 		inode->size = measure(c->tree, h, &inode->version);
 	inode->expected = inode->size;
 	/* The reply to a CREATE has the size, and O_TRUNC resets it. */
-	if (c->what != CALL_OPEN || h->flags & O_TRUNC ||
-	    tell_size(h->ino, inode->size))
+	if (c->what != CALL_OPEN || h->flags & O_TRUNC)
 		return;
-	/* A short reply to a read corrects a size that is too large, unless an
-	 * older reply overtakes it. Then the kernel would pad the file with zeros. */
+	const struct size_range range = tell_size(h->ino, inode->size);
+
+	inode->may_be_larger = range.max > inode->size;
+	if (range.min == range.max)
+		return;
 	if (inode->size != ENDLESS_SIZE)
 		drop_pages(c->tree, h->ino);
 	raise_size(c->tree, h->ino, inode->size);
@@ -215,7 +224,7 @@ void pages_open(const struct call *c)
 	const struct node n = tree_node(c->tree, h->ino);
 
 	if (c->what == CALL_CREATE)
-		tell_size(h->ino, UNKNOWN_SIZE);
+		tell_size(h->ino, 0);
 	if (h->flags & O_TRUNC)
 		pages_on_write(c->tree, h->ino, 0);
 	if ((h->flags & O_ACCMODE) == O_WRONLY || is_ordinary(n.in))
@@ -275,6 +284,8 @@ int pages_admit(const struct call *c)
 	if (inode->is_refused || inode->is_resized ||
 	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
 		return -EINVAL;
+	if (inode->may_be_larger && inode->asker != c->pid)
+		return -EINVAL;
 	/* A file that fetches its size compares it with pages_size() itself. */
 	if (inode->contents != CONTENTS_FETCHED &&
 	    measure(c->tree, h, &version) != inode->size)
@@ -283,6 +294,7 @@ int pages_admit(const struct call *c)
 		return -EINVAL;
 	inode->version = version;
 	inode->has_pages = true;
+	inode->may_be_larger = false;
 	return 0;
 }
 
@@ -295,7 +307,9 @@ void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 {
 	struct cached_inode *inode = find(t, ino);
 
-	tell_size(ino, UNKNOWN_SIZE);
+	tell_size(ino, end);
+	if (end == 0 && ranges[ino % N_RANGES].ino == ino)
+		ranges[ino % N_RANGES].max = 0;
 	if (inode == NULL)
 		return;
 	if (inode->contents != CONTENTS_LIVE) {
@@ -304,7 +318,8 @@ void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 	}
 	inode->size = UNKNOWN_SIZE;
 	if (end == 0) /* the kernel drops all pages and pending replies */
-		inode->has_pages = inode->is_resized = false;
+		inode->has_pages = inode->is_resized = inode->may_be_larger =
+			false;
 	if (end == 0 || end > inode->expected)
 		inode->expected = end;
 }
@@ -356,9 +371,9 @@ int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 	cached.attr.st_size = size_to_cache(inode, e->attr.st_size);
 	if (cached.attr.st_size != e->attr.st_size)
 		cached.attr_timeout = 0;
-	if (told[e->ino % N_TOLD].ino != e->ino)
-		told[e->ino % N_TOLD] =
-			(struct told){e->ino, cached.attr.st_size};
+	if (ranges[e->ino % N_RANGES].ino != e->ino)
+		ranges[e->ino % N_RANGES] =
+			(struct size_range){e->ino, ENDLESS_SIZE, 0};
 	tell_size(e->ino, cached.attr.st_size);
 	return fuse_reply_entry(req, &cached);
 }
@@ -398,6 +413,8 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 	if (inode != NULL && !may_cache(inode, st->st_size, is_seek) &&
 	    t->session != NULL)
 		fuse_lowlevel_notify_inval_inode(t->session, ino, -1, 0);
+	if (inode != NULL)
+		inode->asker = fuse_req_ctx(req)->pid;
 	tell_size(ino, st->st_size);
 	return fuse_reply_attr(req, st, timeout_s);
 }

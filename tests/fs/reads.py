@@ -18,6 +18,7 @@ import time
 os.chdir(sys.argv[1])
 LONG = b"".join(b"%d\n" % i for i in range(1, 10001))  # seq 10000
 OUTPUT = b"".join(b"%d\n" % i for i in range(1, 100001))
+HAS_CACHED_SPLICE = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5)
 failures = []
 
 
@@ -273,6 +274,21 @@ def waiting_in_pipe():
             os.close(w)
 
 
+def shrunk_after_lookup():
+    """The kernel has the old size, and a rename could make it miss the correction."""
+    put("model/value", LONG)
+    path = os.open("model/value", os.O_PATH)
+    put("model/.new", b"short")
+    os.rename("model/.new", "model/value")
+    fd = os.open(f"/proc/self/fd/{path}", os.O_RDONLY)
+    if HAS_CACHED_SPLICE:
+        expect(read_on(fd, METHODS["splice"]) == (b"", errno.EINVAL), "an unsure size is used")
+    os.fstat(fd)
+    check("a value that shrank after its lookup:", fd, METHODS["splice"], b"short", False)
+    os.close(fd)
+    os.close(path)
+
+
 def racing(holds_lock):
     """The kernel drops a size if another reply overtakes it, so many callers ask."""
     notes = [b"a" * 100, b"b" * 3000, b"c" * 700, b"d" * 1500]
@@ -308,8 +324,8 @@ def changes():
     mapped_after_write()
     grown_after_lookup()
     waiting_in_pipe()
-    # Before Linux 6.5, splice(2) is like read(2), which sees each new note.
-    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5):
+    shrunk_after_lookup()
+    if HAS_CACHED_SPLICE:  # else it is like read(2), which sees each new note
         racing(holds_lock=False)
         racing(holds_lock=True)
     for how, method in METHODS.items():
