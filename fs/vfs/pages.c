@@ -39,9 +39,9 @@ struct cached_inode {
 	 * the cached size, but if a rename overtakes it, the kernel pads the file
 	 * with zeros. So only a thread that has asked for the size gets pages. */
 	bool may_be_larger;
-	pid_t asker;
-	off_t size;	  /* what the kernel has cached, or UNKNOWN_SIZE */
-	off_t expected;	  /* what it will have cached after the writes so far */
+	pid_t asker;	/* -1: none; 0 is any thread of another PID namespace */
+	off_t size;	/* what the kernel has cached, or UNKNOWN_SIZE */
+	off_t expected; /* what it will have cached after the writes so far */
 	uint64_t version; /* of the contents that were opened or served */
 	bool is_refused;  /* no pages are served until the last close */
 	UT_hash_handle hh;
@@ -118,6 +118,7 @@ static struct cached_inode *add(struct tree *t, struct inode_key key,
 	inode->key = key;
 	inode->contents = contents_of(h, is_stream);
 	inode->size = UNKNOWN_SIZE;
+	inode->asker = -1;
 	/* An append begins at the cached size, which RLIMIT_FSIZE limits. */
 	if (is_stream)
 		inode->size = h->flags & O_APPEND ? 1 : ENDLESS_SIZE;
