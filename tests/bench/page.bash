@@ -257,9 +257,9 @@ print_profiles() {
 
 		| work | kernel | libraries and commands | ringfs |
 		|---|--:|--:|--:|
-		| 64 producers write files in `submit/` | 62 % | 20 % | 18 % |
-		| `true` from the top level's `recover/` | 72 % | 20 % | 8 % |
-		| `true` from a queue | 68 % | 22 % | 10 % |
+		| 64 producers write files in `submit/` | 61 % | 19 % | 20 % |
+		| `true` from the top level's `recover/` | 69 % | 21 % | 10 % |
+		| `true` from a queue | 67 % | 23 % | 10 % |
 		| `map` with `gzip` and `wc` | 75 % | 22 % | 3 % |
 		| `submit --jsonl` with notes of 2,000 bytes | 51 % | 37 % | 12 % |
 		| `retry` of a queue, daemons only | 16 % | 44 % | 40 % |
@@ -267,10 +267,13 @@ print_profiles() {
 
 		- **Files in `submit/`.** A job takes six FUSE requests. The kernel locks the directory
 		  for two of them, so producers pass one at a time. Each close also inspects its process
-		  in `/proc` (12 % of the time) and waits for a commit, so that a job never runs with an
+		  in `/proc` (5 % of the time) and waits for a commit, so that a job never runs with an
 		  incomplete note. With many producers, a request waits up to 5 ms to share its commit.
 		  Threads of one process share a scan of their descriptors. The processors are idle for
 		  about a fifth of the time. Records on `ctl` take two requests and no lock.
+		- **A producer with many descriptors.** Each close reads all of the process's links in
+		  `/proc/PID/fd`, which takes the kernel about 4 us each. A helper thread does that, so only
+		  the producer waits. From Linux 6.2 on, a process with more than 1,024 is not scanned.
 		- **The commits of one file.** The write needs a commit, because bash ignores errors from
 		  close. The close needs one to mark the note as complete. The kernel reports only
 		  afterwards that this was the last close, so offering the job is a third commit. In a
@@ -278,7 +281,7 @@ print_profiles() {
 		- **Records on `ctl`.** More than half of the daemons' time is spent in the kernel and the
 		  C library. Unlike ringfs, NATS does not wait for a flush.
 		- **Short commands at the top level.** `true` itself uses 30 % of the time. A key
-		  costs the worker about 11 FUSE requests, and its inotify events cost about as many. The
+		  costs the worker about 12 FUSE requests, and its inotify events cost about 9. The
 		  kernel switches between threads 65 times for each key, and 4 times under xargs.
 		  There are about 4 commits for 10 keys, and each is flushed on three nodes. Reserving more
 		  keys in advance would save commits, but they count as failed if their node dies.
