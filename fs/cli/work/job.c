@@ -44,6 +44,7 @@ void job_destroy(struct job *job)
 	capture_release(job->capture);
 	text_finish(&job->note);
 	text_finish(&job->state);
+	text_finish(&job->fields);
 	free(job->facts);
 	free(job->item);
 	free(job->core.key);

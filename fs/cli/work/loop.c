@@ -221,6 +221,10 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 	case POOL_WISH_FLUSH:
 		if (job->proc.pid != 0)
 			supervisor_release(&job->proc);
+		if (l->pool.after_command != NULL)
+			l->pool.after_command(
+				job_item(job), job->facts, &job->state,
+				job->core.end != JOB_SUCCEEDED, &job->fields);
 		if (job->capture != NULL && job->core.end == JOB_LOST)
 			capture_cut(job->capture);
 		if (job->capture != NULL)

@@ -56,7 +56,8 @@ struct pool {
 	char **(*make_command)(const struct pool *p, const char *item,
 			       const char *slot);
 	/* Both or neither. before_command() saves what it needs in *state.
-	 * after_command() adds fields to the record that reports the result. */
+	 * after_command() gives fields for the record that reports the result. It
+	 * is called as the command ends; that record may be sent much later. */
 	void (*before_command)(const char *item, struct text *state);
 	void (*after_command)(const char *item, const char *facts,
 			      const struct text *state, bool has_failed,

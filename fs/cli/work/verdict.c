@@ -182,9 +182,8 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 		copy_tail(job, tail);
 		record_add_string(out, "stderr", tail);
 	}
-	if (l->pool.after_command != NULL)
-		l->pool.after_command(job_item(job), job->facts, &job->state,
-				      verdict != JOB_FINISH, out);
+	if (job->fields.len > 0)
+		text_add(out, job->fields.base, job->fields.len);
 	if (job->core.blame != BLAME_KEY)
 		record_add_number(out, "blame", job->core.blame);
 	/* With --attempts 1, no key may run twice. */

@@ -192,7 +192,7 @@ struct job {
 	uint64_t id, attempt; /* name the output of this run */
 	char *facts;	      /* of its key, when it was taken */
 	struct text note;
-	struct text state; /* see before_command in struct pool */
+	struct text state, fields; /* see before_command in struct pool */
 	int lock;	  /* the open file that holds only this key; -1: none */
 	bool is_in_round; /* with its verdict */
 	bool wants_retake;     /* in the next round */
