@@ -49,10 +49,11 @@ enum frame {
 	/* From the reader, through the agent. */
 	/* is_running u8 | began_us u64 | ended_us u64; see reuse/rule.h */
 	FRAME_VIEW,
+	FRAME_REVIEWED, /* it waits for the closed queue to be reopened */
 	FRAME_ADMITTED,
 	FRAME_OUTPUT,	 /* enum part u8 | bytes */
 	FRAME_DELIVERED, /* item u32 | has_failed u8: it ends the item's OUTPUT */
-	FRAME_COMPLETE, /* all items are delivered */
+	FRAME_COMPLETE, /* all are delivered; enum ending u8 for other keys */
 	/* From the agent. */
 	FRAME_WARNING, /* for the user, as text */
 	/* To and from the reader; see fs/batch/run/flow.h. */

@@ -199,7 +199,7 @@ static void check_ring(struct plan *p)
 		if (is_in(p, i, IN(STARTING) | IN(MEMBER)))
 			drop(p, i, p->now_ms);
 	p->ring[0] = '\0';
-	p->is_fresh = p->is_admitted = p->has_begun = false;
+	p->is_fresh = p->is_reviewed = p->is_admitted = p->has_begun = false;
 }
 
 /* ---- Starting nodes ---- */
@@ -560,7 +560,8 @@ static void direct_reader(struct plan *p, size_t ready)
 
 	if (i == PLAN_NOBODY)
 		return;
-	if (p->hosts[i].report.is_closed) {
+	if (p->hosts[i].report.is_closed &&
+	    (p->is_reviewed || p->is_admitted)) {
 		p->hosts[i].report.is_closed = false;
 		p->act(p->data, ACT_REOPEN, i);
 	}

@@ -20,8 +20,9 @@
  *
  * To pause a batch, all hosts are first told to stop their commands. If one does
  * not confirm that, the others close the queue, so the log gives it no more keys.
- * A caller that runs the batch reopens the queue whenever it is reported closed.
- * An agent never does that by itself, because its caller may be gone. */
+ * The next caller keeps it closed until its reader has removed the obsolete keys, and
+ * from then on reopens it whenever it is reported closed. An agent never does that
+ * by itself, because its caller may be gone. */
 #ifndef FS_BATCH_HOSTS_PLAN_H
 #define FS_BATCH_HOSTS_PLAN_H
 
@@ -105,6 +106,7 @@ struct plan {
 	bool leaves_note;  /* hosts keep report.discarded after the cleanup */
 	bool closes_queue; /* with END_PAUSE: some host may still have workers */
 	bool is_guest;	   /* the batch uses the ring of `up` */
+	bool is_reviewed;  /* a reader has asked to reopen this ring's queue */
 	bool is_admitted;  /* a reader has let commands run in this ring */
 	size_t reader;	   /* the host whose `map` collects the results */
 

@@ -5,6 +5,8 @@
 
 #include "fs/batch/reuse/recorder.h"
 #include "fs/batch/reuse/stored.h"
+#include "fs/cli/channel.h"
+#include "fs/ctl/record.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
@@ -222,6 +224,27 @@ static bool must_wait(struct review *r)
 	       check_shared(r, &q).verdict >= REUSE_NEVER;
 }
 
+static void on_straggler(void *data, const struct record *key)
+{
+	char *item = span_copy(record_get(key, "item"));
+
+	json_object_set_new_nocheck(data, item, json_true());
+	free(item);
+}
+
+static int list_stragglers(struct review *r)
+{
+	if (!r->was_stopped || !r->view.is_running || r->paths == NULL)
+		return 0;
+	json_decref(r->stragglers);
+	r->stragglers = json_object();
+	int rc = channel_list(r->tracker->c->m.keys_dir,
+			      "keys state=7:running details=1:1\n",
+			      on_straggler, r->stragglers);
+
+	return rc == -EINVAL ? 0 : rc; /* the daemon is older */
+}
+
 int review_look(struct review *r)
 {
 	int rc = has_work(r) ? look(r) : 0;
@@ -236,9 +259,12 @@ int review_look(struct review *r)
 		cli_say(tracker_begin_message(r->tracker),
 			"waiting for a host that missed the last stop");
 	r->is_waiting = waits;
-	if (!waits && r->share_view != NULL)
+	if (waits || r->share_view == NULL)
+		return 0;
+	rc = list_stragglers(r);
+	if (rc == 0)
 		r->share_view(&r->view);
-	return 0;
+	return rc;
 }
 
 /* The results are removed before the record is replaced, so a `map` that is killed
@@ -413,19 +439,36 @@ static int review_task(struct review *r, struct task *task,
 	return rc == -ENOENT ? 0 : rc;
 }
 
+/* Return whether task is a straggler. It stays one until it runs again. */
+static bool note_straggler(struct review *r, const struct task *task,
+			   bool runs_again)
+{
+	if (json_object_size(r->stragglers) == 0)
+		return false;
+	char *item = tasks_item(&r->tracker->tasks, task);
+	bool is_listed = json_object_get(r->stragglers, item) != NULL;
+
+	if (runs_again)
+		json_object_del(r->stragglers, item);
+	free(item);
+	return is_listed;
+}
+
 int review_tasks(struct review *r, struct task *const *tasks, size_t n)
 {
 	struct stored_changes retries = {0};
 	int rc = 0;
 
 	for (size_t i = 0; i < n && rc == 0; i++)
-		if (tasks[i]->is_old &&
+		if ((tasks[i]->is_old || note_straggler(r, tasks[i], false)) &&
 		    (tasks[i]->is_parked || !tasks[i]->has_failed))
 			rc = review_task(r, tasks[i], &retries);
 	int sent = stored_send(&r->tracker->c->m, &retries);
 
-	for (size_t i = 0; i < n && sent == 0; i++)
+	for (size_t i = 0; i < n && sent == 0; i++) {
 		tasks[i]->is_old &= tasks[i]->stage != TASK_UNKNOWN;
+		note_straggler(r, tasks[i], tasks[i]->stage == TASK_UNKNOWN);
+	}
 	return rc != 0 ? rc : sent;
 }
 
@@ -473,7 +516,7 @@ void review_tell_reused(struct review *r, size_t n)
 						: 1,
 					rounded));
 	/* Nobody edits every item just while its command runs. */
-	if (n > 1 && modified->n_items == n)
+	if (n > 1 && modified->n_items == n && r->n_outdated == 0)
 		*modified = (struct finding){0};
 	tell_doubt(r, &r->shared_doubt);
 	for (size_t i = 0; i < REUSE_NEVER; i++)
@@ -529,6 +572,7 @@ void review_conclude(struct review *r)
 void review_finish(struct review *r)
 {
 	free(r->shared);
+	json_decref(r->stragglers);
 	owners_finish(&r->owners);
 	if (r->paths != NULL)
 		inspect_await_tick();

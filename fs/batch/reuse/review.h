@@ -10,6 +10,8 @@
 #ifndef FS_BATCH_REUSE_REVIEW_H
 #define FS_BATCH_REUSE_REVIEW_H
 
+#include <jansson.h>
+
 #include "fs/batch/reuse/inspect.h"
 #include "fs/batch/reuse/owners.h"
 #include "fs/batch/reuse/rule.h"
@@ -36,6 +38,9 @@ struct review {
 	uint64_t input_ms; /* when input was last read */
 
 	bool is_waiting; /* see review_look() */
+	/* The items whose commands have outlived the last stop, as keys; or NULL.
+	 * Their results are yet to come, but belong to the earlier run. */
+	json_t *stragglers;
 	struct inspection
 		*shared; /* of each shared path, at the start; or NULL */
 	struct finding shared_doubt;		/* about reused results */

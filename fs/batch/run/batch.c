@@ -12,6 +12,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/keys/adder.h"
 #include "fs/cli/nodes.h"
+#include "fs/batch/hosts/message.h"
 #include "fs/batch/reuse/recorder.h"
 #include "fs/batch/reuse/stored.h"
 #include "gossip/base/util.h"
@@ -26,6 +27,7 @@ struct map {
 	struct messages messages;
 	int workers;	   /* see pool_child_start(); -1: none run */
 	uint64_t input_ms; /* when the input was last read */
+	bool is_closed;	   /* see struct batch_facts */
 	uint64_t bars_ms;  /* when to look for barred nodes again */
 
 	/* The tasks that are being submitted or retried. */
@@ -244,6 +246,32 @@ static int mark_open(struct map *m, const struct cli *c)
 	return rc;
 }
 
+/* A named queue in the ring of `up` is closed only by its users. */
+static bool is_closed(const struct map *m)
+{
+	const struct batch *b = m->batch;
+	char value = '0';
+
+	if (b->caller != NULL && (b->owns_queue || b->has_temporary_ring))
+		getxattr(m->tracker.c->m.keys_dir, "user.ring.closed", &value,
+			 1);
+	return value == '1';
+}
+
+/* An empty input, or a retry of only some items, must not delete the others. */
+static enum ending ending_for_foreign(const struct map *m)
+{
+	const struct batch *b = m->batch;
+	size_t n = 0, n_parked = 0;
+
+	if (b->is_fresh || (!b->retries_failed && m->tracker.tasks.n > 0))
+		return END_REMOVE;
+	if (count_foreign(m, "keys", &n) < 0 ||
+	    count_foreign(m, "parked", &n_parked) < 0 || n > n_parked)
+		return END_PAUSE;
+	return n_parked > 0 ? END_KEEP : END_REMOVE;
+}
+
 /* ---- Lost work ---- */
 
 static void on_interrupted(void *data, const struct task *task,
@@ -354,6 +382,10 @@ static void perform(struct map *m, enum batch_action action)
 	case BATCH_RENEW:
 		(void)mark_open(m, t->c); /* the next one is still in time */
 		break;
+	case BATCH_REOPEN:
+		if (m->batch->caller != NULL)
+			m->batch->caller->reopen();
+		break;
 	case BATCH_START_WORKERS:
 		start_workers(m);
 		break;
@@ -390,7 +422,7 @@ static void perform(struct map *m, enum batch_action action)
 		break;
 	case BATCH_COMPLETE:
 		if (m->batch->caller != NULL)
-			m->batch->caller->complete();
+			m->batch->caller->complete(ending_for_foreign(m));
 		break;
 	case BATCH_SAY:
 		messages_notice(&m->messages, m->core.notice);
@@ -407,12 +439,16 @@ static void perform(struct map *m, enum batch_action action)
 static void step(struct map *m)
 {
 	const struct tracker *t = &m->tracker;
+
+	if (m->core.phase < BATCH_RUNNING || m->is_closed)
+		m->is_closed = is_closed(m);
 	const struct batch_facts facts = {
 		.now_ms = boot_ms(),
 		.tasks = &t->tasks,
 		.counts = &t->counts,
 		.may_act = tracker_may_act(t),
 		.has_error = t->status != 0,
+		.is_closed = m->is_closed,
 		.is_input_over = m->batch->input->is_over,
 		.input_ms = m->input_ms,
 		.is_printing = printer_fd(&m->results.printer) >= 0,

@@ -36,8 +36,11 @@ struct batch_caller {
 	 * readers replace *view with that view. Called before any result is
 	 * sent. */
 	void (*share_view)(struct reuse_view *view);
+	void (*reopen)(void);
 	void (*start_workers)(void);
-	void (*complete)(void); /* all items have their results */
+	/* All items have their results. how is the enum ending that keeps what
+	 * the queue has besides. */
+	void (*complete)(unsigned how);
 	/* Pass the caller's reports to flow, when fd is readable. */
 	void (*hear)(struct flow *flow);
 	void (*warn)(const char *text); /* printed ahead of waiting results */

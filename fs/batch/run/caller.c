@@ -327,7 +327,7 @@ static void say_how_to_retry(const struct fleet *f)
 			f->plan.may_start_over ? " instead of --fresh" : "");
 	else
 		cli_say(f->verb,
-			"to retry the failed items, with the same input: "
+			"to retry the failed items, with the whole input: "
 			"%.*s",
 			(int)line.len, line.base);
 	cli_say(f->verb, "a retry also repeats any item whose output a host "

@@ -96,7 +96,7 @@ static enum batch_action guard(struct batch_core *b)
 	bool is_due = f->now_ms >= b->guard.due_ms;
 
 	if (!b->config.has_command || f->counts->n_left == 0 ||
-	    (is_due && !f->counts->lacks_workers)) {
+	    (is_due && !f->counts->lacks_workers && !f->is_closed)) {
 		enter(b, BATCH_REVIEWING);
 		return BATCH_REVIEW;
 	}
@@ -216,6 +216,8 @@ static enum batch_action run(struct batch_core *b)
 {
 	const struct batch_facts *f = &b->facts;
 
+	if (f->is_closed)
+		return may_take(b, BATCH_REOPEN) ? BATCH_REOPEN : BATCH_WAIT;
 	if (batch_core_is_halted(b))
 		return may_take(b, BATCH_PRINT) ? BATCH_PRINT : BATCH_WAIT;
 	note_progress(b);
@@ -350,9 +352,10 @@ static uint64_t phase_due(const struct batch_core *b)
 {
 	uint64_t now_ms = b->facts.now_ms;
 
-	if (b->phase != BATCH_RUNNING)
-		return b->guard.due_ms > now_ms ? b->guard.due_ms
-						: now_ms + POLL_MS;
+	if (b->phase != BATCH_RUNNING || b->facts.is_closed)
+		return b->phase == BATCH_GUARDING && b->guard.due_ms > now_ms
+			       ? b->guard.due_ms
+			       : now_ms + POLL_MS;
 	if (count(b, TASK_NEW) + count(b, TASK_LOST) > 0)
 		return 0;
 	return least(

@@ -13,7 +13,8 @@
  *
  * The invariants are:
  *
- * 1. Items are submitted or retried, and workers started, only in RUNNING.
+ * 1. Items are submitted or retried, workers started, and a closed queue
+ *    reopened, only in RUNNING.
  * 2. Workers take whatever is in the queue. A batch that was interrupted because
  *    its input was wrong must not be finished by the next one. So GUARDING lasts
  *    until the input has named all unfinished keys, or others work on them.
@@ -55,6 +56,7 @@ enum batch_action {
 	BATCH_DROP, /* remove keys not in the input; call batch_core_dropped() */
 	BATCH_REFUSE, /* fail because of the n_foreign keys */
 	BATCH_RENEW,  /* repeat the mark, so that the queue does not expire */
+	BATCH_REOPEN, /* ask the caller of -S to reopen the queue */
 	BATCH_START_WORKERS,
 	BATCH_FINISH_WORKERS, /* let the running commands finish */
 	BATCH_STOP_WORKERS,   /* stop the running commands */
@@ -95,6 +97,7 @@ struct batch_facts {
 	const struct queue_counts *counts;
 	bool may_act;	/* the daemon is up; no recent refusal */
 	bool has_error; /* a fatal error was reported */
+	bool is_closed; /* -S: the queue, since a host missed the last stop */
 	bool is_input_over;
 	uint64_t input_ms;   /* when the input was last read */
 	bool is_printing;    /* output is waiting to be written */

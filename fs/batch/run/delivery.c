@@ -196,6 +196,9 @@ void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
 		bytes_copy(&body, d->view, VIEW_BYTES);
 		d->has_view = true;
 		break;
+	case FRAME_REVIEWED:
+		d->plan->is_reviewed = true;
+		break;
 	case FRAME_ADMITTED:
 		plan_admitted(d->plan);
 		break;
@@ -210,6 +213,7 @@ void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
 		break;
 	case FRAME_COMPLETE:
 		d->reader.state = READER_COMPLETE;
+		d->reader.ending = (enum ending)bytes_u8(&body);
 		break;
 	case FRAME_EXITED:
 		end_reader(d, bytes_u8(&body));
@@ -262,11 +266,15 @@ bool delivery_is_receiving(const struct delivery *d)
 void delivery_flushed(struct delivery *d)
 {
 	int status = d->reader.status;
-	/* A named queue in the ring of `up` outlives the batch anyway. */
-	bool keeps = status == 1 && !(d->plan->is_guest && d->keeps_queue);
+	enum ending ending = d->reader.ending;
 
+	if (ending == END_REMOVE && status == 1)
+		ending = END_KEEP;
+	/* A named queue in the ring of `up` outlives the batch anyway. */
+	if (d->plan->is_guest && d->keeps_queue)
+		ending = END_REMOVE;
 	if (d->reader.state == READER_STOPPED)
 		plan_end(d->plan, END_PAUSE, status);
 	else if (d->reader.state == READER_FINISHED)
-		plan_end(d->plan, keeps ? END_KEEP : END_REMOVE, status);
+		plan_end(d->plan, ending, status);
 }

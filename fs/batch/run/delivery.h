@@ -57,7 +57,8 @@ struct delivery {
 	uint32_t pull_serial;	  /* of the latest pull, for any reader */
 	struct {
 		enum reader_state state;
-		int status; /* once it has exited */
+		int status;	    /* once it has exited */
+		enum ending ending; /* of FRAME_COMPLETE */
 		bool wants_items;
 		size_t n_sent;		      /* items */
 		struct extent parts[N_PARTS]; /* of the incoming result */

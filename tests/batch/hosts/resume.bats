@@ -33,13 +33,10 @@ is_paused() { # K
 	ann_on "$1" sh -c 'readlink /var/tmp/*/lifecycle' | grep ^paused
 }
 
-@test "a host that misses ^C starts no item when it is back, and the batch resumes" {
-	logins 3
-	make_job 1
-	seq 9 >items
-	local job line=(ringfs map -S 'n1,n2,n3' -j1 -k -- ./job)
-	start_as_ann items out "${line[@]}"
-	job=$!
+# Interrupt a batch of ./job while n3 is cut off, and let its command end there.
+miss_stop() { # COMMAND...
+	start_as_ann items out "$@"
+	local job=$!
 	wait_for 60 has_lines 3 starts
 	wait_for 30 knows_three_voters 1
 	split 3 0
@@ -48,18 +45,61 @@ is_paused() { # K
 	# Without this, the host would get the caller's request when it is back.
 	signal_job KILL $job
 	wait $job || true
-	# shellcheck disable=SC2016 # expanded in the host's PID namespace
-	root_on 3 sh -c 'kill -KILL $(grep -lsz "^sshd[a-z-]*: ann" /proc/[0-9]*/cmdline | cut -d / -f 3)'
 	wait_for 60 is_paused 1
 	wait_for 60 is_paused 2
 	rm hold
-	heal
-	wait_for 60 is_paused 3
-	[ "$(wc -l <starts)" = 3 ]
+	wait_for 60 root_on 3 sh -c '! grep -qsx job /proc/[0-9]*/comm'
+	# shellcheck disable=SC2016 # expanded in the host's PID namespace
+	root_on 3 sh -c 'kill -KILL $(grep -lsz "^sshd[a-z-]*: ann" /proc/[0-9]*/cmdline | cut -d / -f 3)'
+}
 
-	as_ann "${line[@]}" <items >out
-	results 9 | cmp - out
-	are_bare 1 2 3
+@test "a host that misses ^C starts no item when it is back, and its late result is checked against the files" {
+	logins 3
+	make_via
+	seq 9 >items
+	local back job line=(ringfs map --ssh 'sh via' -S 'n1,n2,n3' -j1 -k -- ./job {} 'in{}')
+	for back in before during; do
+		make_job 1
+		# shellcheck disable=SC2016 # the script's own variable
+		echo 'cat $2' >>job
+		echo old | tee in{1..9} >/dev/null
+		miss_stop "${line[@]}"
+		sed -i s/old/new/ in?
+		if [ $back = before ]; then
+			heal
+			wait_for 60 is_paused 3
+			[ "$(wc -l <starts)" = 3 ]
+			as_ann "${line[@]}" <items >out
+			are_bare 1 2 3
+		else
+			echo n3 >dead
+			start_as_ann items out "${line[@]}"
+			job=$!
+			wait_for 60 has_lines 11 starts
+			heal
+			wait $job
+		fi
+		results 9 | sed 'a new' | cmp - out
+	done
+}
+
+@test "a host that misses ^C starts no old item while --fresh waits for it" {
+	logins 3
+	make_via
+	make_job 1
+	seq 9 >items
+	local job line=(--ssh 'sh via' -S 'n1,n2,n3' -j1 -k -- ./job)
+	miss_stop ringfs map "${line[@]}"
+	: >starts
+	echo n3 >dead
+	seq 2 >items
+	start_as_ann items out ringfs map --fresh "${line[@]}"
+	job=$!
+	wait_for 60 grep 'missed the last stop' out.err
+	heal
+	wait $job
+	results 2 | cmp - out
+	[ "$(cut -d ' ' -f 1 starts | sort | xargs)" = '1 2' ]
 }
 
 # With its own boot ID, no host can tell that it shares a file with another.
@@ -182,4 +222,25 @@ last_reader() {
 	run -78 as_ann "${line[@]}" ::: 1
 	[[ $output == *'down --batch'* && $output != *resume* ]]
 	run -0 as_ann "${line[@]}" --fresh ::: 1
+}
+
+@test "an empty or partial input deletes neither failed nor unfinished items" {
+	logins 1
+	make_job 9
+	# shellcheck disable=SC2016 # the script's own variable
+	echo '[ ! -e bad$1 ]' >>job
+	local line=(-S n1 --attempts 1 -j1 -k -- ./job)
+	touch bad2 bad3
+	run -1 as_ann ringfs map "${line[@]}" ::: 1 2 3
+	rm bad?
+	run -64 as_ann ringfs map --retry-failed "${line[@]}" < <(:)
+	runs 2 2 --retry-failed "${line[@]}"
+	runs 3 3 --retry-failed "${line[@]}"
+	are_bare 1
+
+	seq 3 >items
+	stop_after_first ringfs map "${line[@]}"
+	as_ann ringfs map "${line[@]}" < <(:)
+	runs '2 3' 3 "${line[@]}"
+	are_bare 1
 }

@@ -215,6 +215,7 @@ static void pause_cluster(struct model_cluster *c)
 		return;
 	batch_totals.n_closed += !c->is_closed;
 	c->is_closed = true;
+	c->is_reviewed = false;
 }
 
 static void end(size_t i)
@@ -254,8 +255,11 @@ static void obey(size_t i, enum frame type, struct bytes_in body)
 		sim_reader_feed(body);
 		break;
 	case FRAME_REOPEN:
-		if (host_has_quorum(h))
-			h->cluster->is_closed = false;
+		if (!host_has_quorum(h))
+			break;
+		if (h->cluster->is_closed && !h->cluster->is_reviewed)
+			bw_fail("the queue is reopened before its review");
+		h->cluster->is_closed = false;
 		break;
 	case FRAME_STOP:
 		stop(i);

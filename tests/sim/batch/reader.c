@@ -201,7 +201,12 @@ static void perform(enum batch_action action)
 	case BATCH_RENEW:
 		batch_core_renewed(&reader.core, 3600, bw.now_ms);
 		break;
+	case BATCH_REOPEN:
+		reader.host->cluster->is_reviewed = true;
+		put(FRAME_REVIEWED);
+		break;
 	case BATCH_START_WORKERS:
+		reader.host->cluster->is_reviewed = true;
 		put(FRAME_ADMITTED);
 		break;
 	case BATCH_SUBMIT:
@@ -217,7 +222,8 @@ static void perform(enum batch_action action)
 		outcomes_ask_deferred(&reader.outcomes);
 		break;
 	case BATCH_COMPLETE:
-		put(FRAME_COMPLETE);
+		frames_put(reader.wire, FRAME_COMPLETE, &(uint8_t){END_REMOVE},
+			   1);
 		break;
 	case BATCH_EXIT:
 		sim_reader_exit(reader.host, reader.facts.n_failed > 0);
@@ -274,6 +280,8 @@ void sim_reader_tick(void)
 		catch_up();
 	answer();
 	reader.facts.now_ms = bw.now_ms;
+	if (reader.core.phase < BATCH_RUNNING || reader.facts.is_closed)
+		reader.facts.is_closed = reader.host->cluster->is_closed;
 	while (reader.host != NULL && bw.now_ms >= reader.due_ms) {
 		enum batch_action action =
 			batch_core_next(&reader.core, &reader.facts);

@@ -19,7 +19,8 @@
  * 6. With three or more hosts, commands start in a cluster without three voters
  *    only after a warning, and never early unless there was a fault.
  * 7. After a host with a quorum has ended its part in a paused batch, no command
- *    starts until the user runs `map` again. */
+ *    starts until the user runs `map` again. A closed queue stays closed until a
+ *    reader has reviewed it. */
 #ifndef TESTS_SIM_BATCH_WORLD_H
 #define TESTS_SIM_BATCH_WORLD_H
 
@@ -68,6 +69,7 @@ struct model_cluster {
 	unsigned caller; /* that has bootstrapped it */
 	unsigned voters, members, evicted;
 	bool is_closed;	    /* its queue */
+	bool is_reviewed;   /* by a reader, since it was paused */
 	unsigned paused_by; /* the last caller that has paused it */
 	struct model_key keys[N_ITEMS];
 };
