@@ -83,8 +83,10 @@ getent passwd ringfs >/dev/null ||
 
 %preun
 %systemd_preun ringfs.service ringfs-queue@.service ringfs-work@.service ringfs-lead@.service ringfs-serve@.service ringfs-holder.socket ringfs-holder.service
-# A persistent mount has outlived its daemon.
-[ "$1" != 0 ] || [ -d /srv/ring/keys ] || ringfs umount /srv/ring 2>/dev/null || :
+# A persistent mount has outlived its daemon. systemd unmounts it, because rpm may run
+# this script in a mount namespace of its own.
+[ "$1" != 0 ] || [ -d /srv/ring/keys ] ||
+	systemd-run -q --wait --collect ringfs umount /srv/ring 2>/dev/null || :
 
 %postun
 %systemd_postun ringfs.service
