@@ -202,7 +202,7 @@ void ctl_hint_unattended(const struct cli_mount *m, const char *key,
 	}
 }
 
-static bool is_closed(const struct cli_mount *m)
+bool ctl_is_closed(const struct cli_mount *m)
 {
 	struct text value = {0};
 	bool is = m->queue != NULL &&
@@ -239,7 +239,7 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 		find_hint(m->keys_fd, key, rc, verb, &hint);
 	else if (sentence != NULL)
 		text_printf(&hint, " (%s)", sentence);
-	else if (rc == -EROFS && is_closed(m))
+	else if (rc == -EROFS && ctl_is_closed(m))
 		text_puts(&hint, " (the queue is closed)");
 	if (rc == -ENOENT && strcmp(verb, "retry") == 0)
 		ctl_hint_unattended(m, key, "; ", &hint);

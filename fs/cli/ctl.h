@@ -57,6 +57,8 @@ int ctl_next_answer(const struct text *answer, size_t *at);
 void ctl_hint_unattended(const struct cli_mount *m, const char *key,
 			 const char *prefix, struct text *hint);
 
+bool ctl_is_closed(const struct cli_mount *m); /* its queue */
+
 /* Like cli_refused(), with a hint that is looked up in the tree. */
 int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 		int rc);

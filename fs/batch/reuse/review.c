@@ -212,14 +212,11 @@ static int look(struct review *r)
 	return rc;
 }
 
-/* A host that missed the ^C holds its keys until its lease expires. It may still
- * deliver their results, so the batch cannot start over before then. */
+/* The batch cannot start over while results of the earlier run may still come. */
 static bool must_wait(struct review *r)
 {
 	struct queue_record q;
 
-	if (!r->was_stopped || !r->view.is_running || r->paths == NULL)
-		return false;
 	return r->view.is_fresh || read_record(r, &q) < 0 ||
 	       check_shared(r, &q).verdict >= REUSE_NEVER;
 }
@@ -234,8 +231,6 @@ static void on_straggler(void *data, const struct record *key)
 
 static int list_stragglers(struct review *r)
 {
-	if (!r->was_stopped || !r->view.is_running || r->paths == NULL)
-		return 0;
 	json_decref(r->stragglers);
 	r->stragglers = json_object();
 	int rc = channel_list(r->tracker->c->m.keys_dir,
@@ -253,7 +248,10 @@ int review_look(struct review *r)
 		return rc;
 	if (r->is_waiting)
 		r->view.began_us = wall_us();
-	bool waits = must_wait(r);
+	/* A host that missed the ^C holds its keys until its lease expires. */
+	bool has_stragglers =
+		r->was_stopped && r->view.is_running && r->paths != NULL;
+	bool waits = has_stragglers && must_wait(r);
 
 	if (waits && !r->is_waiting)
 		cli_say(tracker_begin_message(r->tracker),
@@ -261,7 +259,7 @@ int review_look(struct review *r)
 	r->is_waiting = waits;
 	if (waits || r->share_view == NULL)
 		return 0;
-	rc = list_stragglers(r);
+	rc = has_stragglers ? list_stragglers(r) : 0;
 	if (rc == 0)
 		r->share_view(&r->view);
 	return rc;

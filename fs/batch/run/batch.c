@@ -12,7 +12,6 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/keys/adder.h"
 #include "fs/cli/nodes.h"
-#include "fs/batch/hosts/message.h"
 #include "fs/batch/reuse/recorder.h"
 #include "fs/batch/reuse/stored.h"
 #include "gossip/base/util.h"
@@ -142,7 +141,7 @@ static bool lacks_room(const struct cli *c)
 static void start_workers(struct map *m)
 {
 	if (m->batch->caller != NULL) {
-		m->batch->caller->start_workers();
+		m->batch->caller->tell(FRAME_ADMITTED, 0);
 		return;
 	}
 	if (lacks_room(m->tracker.c)) {
@@ -250,12 +249,9 @@ static int mark_open(struct map *m, const struct cli *c)
 static bool is_closed(const struct map *m)
 {
 	const struct batch *b = m->batch;
-	char value = '0';
 
-	if (b->caller != NULL && (b->owns_queue || b->has_temporary_ring))
-		getxattr(m->tracker.c->m.keys_dir, "user.ring.closed", &value,
-			 1);
-	return value == '1';
+	return b->caller != NULL && (b->owns_queue || b->has_temporary_ring) &&
+	       ctl_is_closed(&m->tracker.c->m);
 }
 
 /* An empty input, or a retry of only some items, must not delete the others. */
@@ -384,7 +380,7 @@ static void perform(struct map *m, enum batch_action action)
 		break;
 	case BATCH_REOPEN:
 		if (m->batch->caller != NULL)
-			m->batch->caller->reopen();
+			m->batch->caller->tell(FRAME_REVIEWED, 0);
 		break;
 	case BATCH_START_WORKERS:
 		start_workers(m);
@@ -422,7 +418,8 @@ static void perform(struct map *m, enum batch_action action)
 		break;
 	case BATCH_COMPLETE:
 		if (m->batch->caller != NULL)
-			m->batch->caller->complete(ending_for_foreign(m));
+			m->batch->caller->tell(FRAME_COMPLETE,
+					       ending_for_foreign(m));
 		break;
 	case BATCH_SAY:
 		messages_notice(&m->messages, m->core.notice);

@@ -14,13 +14,13 @@
 #define FS_BATCH_RUN_BATCH_H
 
 #include "fs/batch/run/input.h"
+#include "fs/batch/hosts/message.h"
 #include "fs/batch/reuse/paths.h"
 #include "fs/batch/reuse/rule.h"
 #include "fs/cli/work/pool.h"
 
 #define BATCH_NO_ITEM UINT32_MAX
 
-struct bytes_in;
 struct flow;
 
 /* With -S, results are sent to the caller (remote.h) instead of being printed,
@@ -36,11 +36,8 @@ struct batch_caller {
 	 * readers replace *view with that view. Called before any result is
 	 * sent. */
 	void (*share_view)(struct reuse_view *view);
-	void (*reopen)(void);
-	void (*start_workers)(void);
-	/* All items have their results. how is the enum ending that keeps what
-	 * the queue has besides. */
-	void (*complete)(unsigned how);
+	/* Send FRAME_REVIEWED, FRAME_ADMITTED or FRAME_COMPLETE. */
+	void (*tell)(enum frame type, uint8_t value);
 	/* Pass the caller's reports to flow, when fd is readable. */
 	void (*hear)(struct flow *flow);
 	void (*warn)(const char *text); /* printed ahead of waiting results */

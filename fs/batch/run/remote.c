@@ -74,22 +74,10 @@ static void share_view(struct reuse_view *view)
 	put_frame(FRAME_VIEW, &b);
 }
 
-static void reopen(void)
+static void tell(enum frame type, uint8_t value)
 {
-	put_frame(FRAME_REVIEWED, &(struct buf){0});
-}
-
-static void start_workers(void)
-{
-	put_frame(FRAME_ADMITTED, &(struct buf){0});
-}
-
-static void complete(unsigned how)
-{
-	struct buf b = {0};
-
-	buf_u8(&b, (uint8_t)how);
-	put_frame(FRAME_COMPLETE, &b);
+	if (frames_write(&wire, type, value, "", 0) < 0)
+		exit(EX_UNAVAILABLE);
 }
 
 /* The agent sends only FRAME_RECEIVED on this socket. */
@@ -147,10 +135,8 @@ static void read_exactly(uint8_t *bytes, size_t n)
 static int run_reader(struct cli *c, struct batch *b)
 {
 	static struct batch_caller caller = {
-		put_part, end_result,	 has_result, share_view,
-		reopen,	  start_workers, complete,   hear,
-		warn,	  pull,		 -1,	     false,
-		false};
+		put_part, end_result, has_result, share_view, tell, hear,
+		warn,	  pull,	      -1,	  false,      false};
 	static struct input input = {.fd = STDIN_FILENO};
 	struct bytes_in length = bytes_in_of(request, 4);
 
