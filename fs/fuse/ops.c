@@ -443,13 +443,13 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
 		fuse_reply_err(req, EPERM);
 	} else if (t->draining) {
 		fuse_reply_err(req, EROFS);
-	} else if (off < 0 || off > INT64_MAX - (off_t)size) {
+	} else if (off < 0) {
 		fuse_reply_err(req, EFBIG); /* off + size would wrap around */
 	} else {
 		struct call *c = call_on(req, CALL_WRITE, &n, fi);
 
 		c->size = size;
-		pages_on_write(t, ino, off + (off_t)size);
+		pages_on_write(t, ino, (off_t)least(off + size, INT64_MAX));
 		n.files->write(c, bytes, size, off);
 	}
 }
