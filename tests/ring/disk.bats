@@ -140,7 +140,8 @@ can_claim() {
 	wait_for 20 grep -qx "voters 3" "$M/status/quorum"
 	claim_until_refused 60000 f
 	[[ $refusal == *"No space left on device"* ]] || fail "said: $refusal"
-	grep -q "voters .*too few have room.*can be finished" "$M/status/reason"
+	# A voter may have compacted its log since, so status/reason may be empty again.
+	wait_for 10 grep -q "voters .*too few have room.*can be finished" "$(log_of a)"
 	rm "$M"/owned/*
 	wait_for 10 can_claim
 	[ "$(<"$M/status/writable")" = 1 ]
