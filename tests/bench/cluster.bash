@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/cluster.bash [PART...]
 # Parts: serial touches batch isolated elect waiters events requests grow behind work
-# jobs_rate crowds commands large_notes large_outputs growth release_claims release_queues fleet
-# options follower slow_link release_failover kill script busy freeze siege many
+# jobs_rate crowds commands large_notes large_outputs growth release_claims release_queues
+# release_commands fleet options follower slow_link release_failover kill script busy freeze siege many
 #
 # Three real daemons on one disk. The first eight parts run on loopback. They
 # compare the daemons with the floor (floor.c) and with Debian's etcd: three
@@ -410,8 +410,8 @@ need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 (($# > 0)) || set -- serial touches batch isolated elect waiters events requests grow \
 	behind work jobs_rate crowds commands large_notes large_outputs growth release_claims \
-	release_queues options follower fleet slow_link release_failover kill script \
-	busy freeze siege many
+	release_queues release_commands options follower fleet slow_link release_failover \
+	kill script busy freeze siege many
 trap clean_up EXIT
 trap 'exit 1' INT TERM
 rm -rf "$D"
@@ -421,7 +421,8 @@ for part; do
 	serial | touches | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
 	grow | behind | work | jobs_rate | fleet | follower | options) ALONE+=("$part") ;;
-	crowds | commands | large_notes | large_outputs | growth | release_claims | release_queues) ALONE+=("$part") ;;
+	crowds | commands | large_notes | large_outputs | growth) ALONE+=("$part") ;;
+	release_claims | release_queues | release_commands) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
 	script | busy | freeze | many | slow_link | release_failover) MANY+=("$part") ;;

@@ -36,7 +36,7 @@ each_group() { # FUNCTION
 	"$1" "One node" run memory durable batch read herald beside keys snapshot
 	"$1" "A large cluster" cluster fleet
 	"$1" "Membership" net 10
-	"$1" "Beside the previous release" cluster release_{claims,queues,failover}
+	"$1" "Beside the previous release" cluster release_{claims,queues,commands,failover}
 	"$1" "Beside the previous release, on one node" run release
 }
 

@@ -13,10 +13,10 @@ read -ra N_QUEUES <<<"${N_QUEUES:-1 16 256 4096}"
 # Set QUEUE to the directories of a new queue: on a follower, the leader, and the
 # other follower.
 make_queue() { # NAME
-	local id
+	local id third=${LEADER%?}$((1 + 2 + 3 - ${LEADER: -1} - ${FOLLOWER: -1}))
 	QUEUE=()
 	must wait_for 10 mkdir "$(mnt "$LEADER")/queues/$1"
-	for id in "$FOLLOWER" "$LEADER" $(others 3 "$LEADER" "$FOLLOWER"); do
+	for id in "$FOLLOWER" "$LEADER" "$third"; do
 		QUEUE+=("$(mnt "$id")/queues/$1")
 		must wait_for 10 test -d "${QUEUE[-1]}"
 	done

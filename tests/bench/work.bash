@@ -76,7 +76,8 @@ by_top_level() { # PREFIX: submits the keys, and waits until none is left
 hire_at_top_level() { # adds their pids to crew
 	local k
 	for k in 1 2 3; do
-		spawn "$RINGFS_BIN" work -j 4 -m "$(mnt "n$k")" -- /bin/true 2>>"$D/log/work"
+		spawn "$RINGFS_BIN" work -j 4 -m "$(mnt "${LEADER%?}$k")" \
+			-- /bin/true 2>>"$D/log/work"
 		crew+=($!)
 	done
 }
