@@ -7,7 +7,6 @@
  *	made_us:8 | chunks: identity, tree_save_dirs(), mount_save_init() */
 #include "fs/daemon/node_impl.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
@@ -135,25 +134,20 @@ static const char *examine(struct node *n, const struct mount_config *config,
 	return p->first_id < FIRST_ID_MAX ? NULL : "it is too old";
 }
 
-/* Replace the inherited descriptors of files in the mount at dir, while the holder
- * still answers. Later, their close would wait for this daemon itself. */
-static void disown_files(const char *dir)
+/* Replace fd if it is an inherited file of the mount with this device number. The
+ * holder must still answer: later, the close would wait for this daemon itself. */
+static void disown_file(int fd, const void *device)
 {
-	dev_t device = mounts_device_at(dir);
+	struct statx st;
+
+	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) != 0 ||
+	    makedev(st.stx_dev_major, st.stx_dev_minor) !=
+		    *(const dev_t *)device)
+		return;
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-	DIR *all = null < 0 ? NULL : opendir("/proc/self/fd");
 
-	for (const struct dirent *e; all != NULL && (e = readdir(all));) {
-		int fd = (int)strtol(e->d_name, NULL, 10);
-		struct statx st;
-
-		if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) ==
-			    0 &&
-		    makedev(st.stx_dev_major, st.stx_dev_minor) == device)
-			dup2(null, fd);
-	}
-	if (all != NULL)
-		closedir(all);
+	if (null >= 0)
+		dup2(null, fd);
 	fd_close(&null);
 }
 
@@ -163,7 +157,7 @@ static const char *take(struct node *n, const struct mount_config *config)
 	struct persist *p = n->persist;
 	struct holding held;
 
-	disown_files(config->dir);
+	fd_each(disown_file, &(dev_t){mounts_device_at(config->dir)});
 	if (!holder_link_take(&p->link, config->dir, &held))
 		return "it has no holder, or belongs to another state";
 	const char *why = examine(n, config, held.journal);

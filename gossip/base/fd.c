@@ -20,8 +20,7 @@ void fd_close(int *fd)
 	*fd = -1;
 }
 
-/* Before Linux 5.9, or where a container forbids close_range(2). */
-static void close_listed(unsigned first, unsigned last)
+void fd_each(void (*visit)(int fd, const void *data), const void *data)
 {
 	DIR *dir = opendir("/proc/thread-self/fd");
 	const struct dirent *entry;
@@ -29,20 +28,27 @@ static void close_listed(unsigned first, unsigned last)
 	if (dir == NULL)
 		return;
 	while ((entry = readdir(dir)) != NULL) {
-		char *end;
-		unsigned long fd = strtoul(entry->d_name, &end, 10);
+		int fd = (int)strtol(entry->d_name, NULL, 10);
 
-		if (*end == '\0' && fd >= first && fd <= last &&
-		    (int)fd != dirfd(dir))
-			close((int)fd);
+		if (entry->d_name[0] != '.' && fd != dirfd(dir))
+			visit(fd, data);
 	}
 	closedir(dir);
+}
+
+/* Before Linux 5.9, or where a container forbids close_range(2). */
+static void close_if_within(int fd, const void *data)
+{
+	const unsigned *range = data;
+
+	if ((unsigned)fd >= range[0] && (unsigned)fd <= range[1])
+		close(fd);
 }
 
 void fd_close_range(unsigned first, unsigned last)
 {
 	if (syscall(SYS_close_range, first, last, 0) != 0)
-		close_listed(first, last);
+		fd_each(close_if_within, (unsigned[]){first, last});
 }
 
 void fd_unshare_below(unsigned first)
@@ -50,7 +56,7 @@ void fd_unshare_below(unsigned first)
 	if (syscall(SYS_close_range, first, UINT_MAX, CLOSE_RANGE_UNSHARE) !=
 		    0 &&
 	    unshare(CLONE_FILES) == 0)
-		close_listed(first, UINT_MAX);
+		fd_each(close_if_within, (unsigned[]){first, UINT_MAX});
 }
 
 int fd_mount_id(int fd)

@@ -9,6 +9,9 @@
 /* Close *fd unless it is negative, and set it to -1. */
 void fd_close(int *fd);
 
+/* Call visit() for each open descriptor of this thread. It may close that one. */
+void fd_each(void (*visit)(int fd, const void *data), const void *data);
+
 /* Close the descriptors from first to last, both included, like
  * close_range(2). */
 void fd_close_range(unsigned first, unsigned last);

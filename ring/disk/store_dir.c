@@ -8,13 +8,14 @@
  *                   names in one step */
 #include "ring/disk/store_impl.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "gossip/base/fd.h"
 
 int store_dir_flush(const char *path)
 {
@@ -106,27 +107,14 @@ int store_dir_swap(const char *dir)
 	return 0;
 }
 
-static bool is_same(int fd, const struct stat *file)
+static void close_if_same(int fd, const void *data)
 {
+	const struct stat *file = data;
 	struct stat st;
 
-	return fstat(fd, &st) == 0 && st.st_dev == file->st_dev &&
-	       st.st_ino == file->st_ino;
-}
-
-static void close_all(const struct stat *file)
-{
-	DIR *fds = opendir("/proc/self/fd");
-	struct dirent *e;
-
-	while (fds != NULL && (e = readdir(fds)) != NULL) {
-		int fd = atoi(e->d_name);
-
-		if (e->d_name[0] != '.' && is_same(fd, file))
-			close(fd);
-	}
-	if (fds != NULL)
-		closedir(fds);
+	if (fstat(fd, &st) == 0 && st.st_dev == file->st_dev &&
+	    st.st_ino == file->st_ino)
+		close(fd);
 }
 
 void store_leave(const struct store *s)
@@ -138,6 +126,6 @@ void store_leave(const struct store *s)
 	for (size_t i = 0; i < 2; i++) {
 		name_in(name, s->path, names[i]);
 		if (stat(name, &st) == 0)
-			close_all(&st);
+			fd_each(close_if_same, &st);
 	}
 }
