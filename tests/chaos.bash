@@ -530,8 +530,9 @@ one_led() { # at a time
 
 begin_work() {
 	local k
-	insist touch "$(mnt n1)/leaders/chaos"
-	setfattr -n user.ring.ttl -v 3 "$(mnt n1)/leaders/chaos"
+	insist touch "$(mnt n1)/leaders/chaos" || broken "the lock cannot be created"
+	insist setfattr -n user.ring.ttl -v 3 "$(mnt n1)/leaders/chaos" ||
+		broken "the lock has no ttl"
 	for ((k = 1; k <= NODES; k++)); do
 		spawn "$TOOLS/history" run "n$k" "$(mnt "n$k")" "$HISTORY" \
 			$((SEED * 10 + k)) "$KEYS" "$THREADS" \
