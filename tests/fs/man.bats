@@ -144,6 +144,20 @@ run_unit() { # UNIT COMMAND
 	play ringfs-recipes.7
 }
 
+@test "the monthly line of ringfs-recipes(7) runs its job once in each calendar month" {
+	mount_ring
+	# cron takes the command after five fields, and ends it at an unescaped "%".
+	line=$(examples "$MAN/ringfs-recipes.7.md" | sed -n '/^file crontab/{n;s/^text //p}' |
+		sed -E 's/^([^ ]+ +){5}//; s/([^\\])%.*/\1/; s/\\%/%/g')
+	printf '#!/bin/sh\nexec %s -d "$TODAY" "$@"\n' "$(type -P date)" >bin/date
+	printf '#!/bin/sh\necho "$TODAY" >>ran\n' >bin/backup
+	chmod +x bin/{date,backup}
+	for day in 2027-02-01 2027-02-01 2027-03-01 2027-03-01 2028-03-01; do
+		TODAY=$day RINGFS=$HOME/ring sh -c "$line"
+	done
+	printf '%s\n' 2027-02-01 2027-03-01 2028-03-01 | diff - ran
+}
+
 @test "ringfs-queues(7)" {
 	need python3
 	play ringfs-queues.7

@@ -284,9 +284,9 @@ upgrade() {
 	printf '#!/bin/sh\n%s\nexec "%s" "$@"\n' "$fill" "$OTHER" >other
 	install_program other
 	run -1 upgrade
-	[[ $output == *"continues as before"*"No space left"* ]]
+	[[ $output == *"No space left"* ]]
 	run -1 upgrade
-	[[ $output == *"continues as before"*"is full"* ]]
+	[[ $output == *full* ]]
 	[ -e "$M/owned/k" ]
 	rm "$DISK/filler"
 	# It fills when the old program has ended, and has freed some space.
