@@ -122,10 +122,10 @@ static bool reap(struct tree_backup *b, int flags)
 	return true;
 }
 
-void tree_backup_read(struct call *c, struct tree_backup *b, size_t size)
+void tree_backup_read(struct call *c, struct tree_backup *b)
 {
-	char *bytes = xmalloc(size + 1);
-	ssize_t n = read(b->fd, bytes, size);
+	char *bytes = xmalloc(c->size + 1);
+	ssize_t n = read(b->fd, bytes, c->size);
 
 	if (n < 0)
 		call_reply(c, -errno);

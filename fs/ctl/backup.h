@@ -25,7 +25,7 @@ int tree_backup_begin(const struct call *c, struct tree_backup **out);
  * which is empty at the end; err EAGAIN: there are none yet; ENODATA: the node
  * lacks some values or events for the moment; ETIMEDOUT: the child was
  * ended. */
-void tree_backup_read(struct call *c, struct tree_backup *b, size_t size);
+void tree_backup_read(struct call *c, struct tree_backup *b);
 
 /* End b, complete or not. Takes b; accepts NULL. */
 void tree_backup_end(struct tree_backup *b);

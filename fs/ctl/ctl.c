@@ -161,13 +161,13 @@ static void write_lines(struct call *c, const char *bytes, size_t n)
 /* ---- Read-write: whole batches ---- */
 
 /* Reply with the next part of the handle's text. */
-static void give(struct call *c, size_t size)
+static void give(struct call *c)
 {
 	struct ctl *ctl = c->handle->data;
-	size_t at = ctl->at, left = c->handle->text.len - at;
 
-	ctl->at += left < size ? left : size;
-	call_reply_slice(c, &c->handle->text, size, (off_t)at);
+	c->offset = (off_t)ctl->at;
+	ctl->at += least(c->handle->text.len - ctl->at, c->size);
+	call_reply_slice(c, &c->handle->text);
 }
 
 static void batch_done(struct job *job)
@@ -185,7 +185,7 @@ static void batch_done(struct job *job)
 				     job->items[i].rc, &c->handle->text);
 	job_free(job);
 	if (waits && rc == 0)
-		give(c, c->size);
+		give(c);
 	else
 		call_reply(c, rc);
 }
@@ -341,28 +341,27 @@ static void ctl_open(struct call *c)
 /* Valid replies: buf; err EINVAL, EFBIG, EINTR, and errors with which the ring
  * refuses a whole request: then nothing was done, or the results are unknown
  * for all names. */
-static void ctl_read(struct call *c, size_t size, off_t off)
+static void ctl_read(struct call *c)
 {
 	struct ctl *ctl = c->handle->data;
 
 	if (ctl == NULL) {
-		call_reply_slice(c, &c->handle->text, size, off);
+		call_reply_slice(c, &c->handle->text);
 		return;
 	}
 	if (ctl->stream != NULL) {
-		stream_read(ctl->stream, c, size);
+		stream_read(ctl->stream, c);
 		return;
 	}
 	if (ctl->backup != NULL) {
-		tree_backup_read(c, ctl->backup, size);
+		tree_backup_read(c, ctl->backup);
 		return;
 	}
 	if (!ctl->collecting) {
-		give(c, size);
+		give(c);
 		return;
 	}
 	ctl->collecting = false;
-	c->size = size;
 	if (ctl->error != 0)
 		call_reply(c, ctl->error);
 	else

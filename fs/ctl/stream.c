@@ -164,9 +164,8 @@ static void on_left(void *stream)
 	call_reply(take_reader(stream), 0);
 }
 
-void stream_read(struct stream *s, struct call *c, size_t size)
+void stream_read(struct stream *s, struct call *c)
 {
-	c->size = size;
 	if (s->reader != NULL) {
 		call_reply(c, -EBUSY);
 	} else if (s->at < s->handle->text.len) {

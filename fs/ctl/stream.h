@@ -77,7 +77,7 @@ int stream_begin(const struct call *c, const struct stream_form *form,
  * is unread, and nothing was done; or the form's error. */
 int stream_write(struct stream *s, const struct call *c, struct span bytes);
 /* Valid replies: buf; err EAGAIN, EINTR, EROFS; EBUSY: another read waits. */
-void stream_read(struct stream *s, struct call *c, size_t size);
+void stream_read(struct stream *s, struct call *c);
 /* Takes s; accepts NULL. */
 void stream_end(struct stream *s);
 void stream_save(const struct stream *s, struct buf *out);

@@ -148,12 +148,12 @@ static void open_election(struct call *c)
 	call_reply(c, 0);
 }
 
-static void read_election(struct call *c, size_t size, off_t off)
+static void read_election(struct call *c)
 {
 	if (elect_has_lost(c->handle))
 		call_reply(c, -ESTALE);
 	else
-		call_reply_text(c, size, off);
+		call_reply_text(c);
 }
 
 static void write_value(struct call *c, const char *bytes, size_t n, off_t off)

@@ -139,12 +139,12 @@ static const struct ring_candidate *candidate_of(struct tree *t,
 	return c != NULL && c->term == *term ? c : NULL;
 }
 
-static void read_leading(struct call *c, size_t size, off_t off)
+static void read_leading(struct call *c)
 {
 	if (candidate_of(c->tree, c->handle) == NULL)
 		call_reply(c, -ESTALE);
 	else
-		call_reply_text(c, size, off);
+		call_reply_text(c);
 }
 
 static void on_said(struct call *c, int rc)

@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "fs/posix/mapping.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
 #include "fs/workarounds/workarounds.h"
@@ -415,21 +416,35 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 }
 
+static void read_file(struct call *c)
+{
+	if (c->files->read == NULL)
+		call_reply_slice(c, &c->handle->text);
+	else
+		c->files->read(c);
+}
+
+static void read_pages(struct call *c, enum pages_use use)
+{
+	if (pages_admit(c, use))
+		read_file(c);
+	else
+		call_reply(c, -EINVAL);
+}
+
 /* Valid replies: buf; err ESTALE, EINVAL (pages.h) and the files'. */
 static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		    struct fuse_file_info *fi)
 {
 	struct node n = tree_node(fuse_req_userdata(req), ino);
 	struct call *c = call_on(req, CALL_READ, &n, fi);
-	int rc = pages_are_wanted(fi) ? pages_admit(c) : 0;
 
+	c->size = size;
 	c->offset = off;
-	if (rc != 0)
-		call_reply(c, rc);
-	else if (n.files->read == NULL)
-		call_reply_slice(c, &c->handle->text, size, off);
+	if (pages_are_wanted(fi) && pages_need_admission(c->handle))
+		mapping_inspect(c, ino, read_pages);
 	else
-		n.files->read(c, size, off);
+		read_file(c);
 }
 
 /* Valid replies: write; err EPERM, EFBIG, ESTALE, EROFS and the files'. */

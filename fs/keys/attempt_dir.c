@@ -212,7 +212,7 @@ static void open_file(struct call *c)
 	call_reply(c, 0);
 }
 
-static void read_file(struct call *c, size_t size, off_t off)
+static void read_file(struct call *c)
 {
 	const struct keyfile *f = c->handle->data;
 
@@ -221,7 +221,7 @@ static void read_file(struct call *c, size_t size, off_t off)
 	if (f->truncates_later)
 		call_reply_bytes(c, NULL, 0);
 	else
-		keyfile_read(c, size, off);
+		keyfile_read(c);
 }
 
 static void write_file(struct call *c, const char *bytes, size_t n, off_t off)

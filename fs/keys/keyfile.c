@@ -519,11 +519,12 @@ static void refresh(struct text *seen, const struct ring_key *key,
 	text_add(seen, key->note, key->note_len);
 }
 
-void keyfile_read(struct call *c, size_t size, off_t off)
+void keyfile_read(struct call *c)
 {
 	const struct ring_key *key = keyfile_key_of(c->tree, c->handle);
 	struct keyfile *f = c->handle->data;
 	struct text *seen = &c->handle->text;
+	off_t off = c->offset;
 
 	if (key == NULL || key->flags & RING_FLAG_NOTE_LOST) {
 		call_reply(c, key == NULL ? -ESTALE : -ENODATA);
@@ -536,9 +537,9 @@ void keyfile_read(struct call *c, size_t size, off_t off)
 		return;
 	}
 	f->next = (off_t)seen->len;
-	if (off < f->next && size < (size_t)(f->next - off))
-		f->next = off + (off_t)size;
-	call_reply_slice(c, seen, size, off);
+	if (off < f->next && c->size < (size_t)(f->next - off))
+		f->next = off + (off_t)c->size;
+	call_reply_slice(c, seen);
 }
 
 void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)

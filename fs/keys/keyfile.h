@@ -64,7 +64,7 @@ int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op);
 int keyfile_attr(struct tree *t, uint64_t id, struct stat *st);
 /* Open the current life. With O_TRUNC the note is emptied first. */
 void keyfile_open(struct call *c);
-void keyfile_read(struct call *c, size_t size, off_t off);
+void keyfile_read(struct call *c);
 void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off);
 /* Truncate or extend the note, by handle or by path. */
 void keyfile_resize(struct call *c, off_t size);

@@ -280,12 +280,12 @@ static int render(struct tree *t, uint64_t id, struct text *out)
 	return 0;
 }
 
-static void read_note(struct call *c, size_t size, off_t off)
+static void read_note(struct call *c)
 {
 	if (c->handle->node_id != 0)
-		keyfile_read(c, size, off);
+		keyfile_read(c);
 	else
-		call_reply_slice(c, &c->handle->text, size, off);
+		call_reply_slice(c, &c->handle->text);
 }
 
 static void write_note(struct call *c, const char *bytes, size_t n, off_t off)

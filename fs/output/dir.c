@@ -142,21 +142,21 @@ static void reply_answers(struct call *c, struct bytes_in answers)
 	call_reply_bytes(c, answers.at, bytes_left(&answers));
 }
 
-static void read_ctl(struct call *c, size_t size)
+static void read_ctl(struct call *c)
 {
 	const struct text *queries = &c->handle->text;
 	const struct output_spool *spool = c->tree->output;
 
 	if (queries->len > 0) {
 		output_query(c, bytes_in_of(queries->base, queries->len),
-			     least(size, OUTPUT_READ_BYTES), reply_answers);
+			     least(c->size, OUTPUT_READ_BYTES), reply_answers);
 	} else if (spool == NULL) {
 		call_reply(c, -ESHUTDOWN);
 	} else {
 		uint64_t head =
 			htole64(output_spool_limit(spool) / OUTPUT_HEAD_SHARE);
 
-		call_reply_bytes(c, &head, least(size, sizeof(head)));
+		call_reply_bytes(c, &head, least(c->size, sizeof(head)));
 	}
 }
 
@@ -275,7 +275,7 @@ static void on_pages(struct call *c, struct bytes_in answers)
 	struct output_answer a;
 
 	output_get_answer(&answers, &a);
-	if (errors[a.state] != 0 || a.size != pages_size(c->handle) ||
+	if (errors[a.state] != 0 || !pages_fit(c->handle, a.size) ||
 	    a.at != at || (a.len == 0 && at < a.size)) {
 		call_reply(c, -EINVAL);
 		return;
@@ -284,7 +284,7 @@ static void on_pages(struct call *c, struct bytes_in answers)
 	if (c->note.len < c->size && at + a.len < a.size)
 		fill_pages(c);
 	else
-		call_reply_slice(c, &c->note, c->size, 0);
+		call_reply_bytes(c, c->note.base, least(c->note.len, c->size));
 }
 
 static int open_key(struct call *c)
@@ -345,15 +345,14 @@ static void open_output(struct call *c)
 	call_reply(c, c->id == CTL_ID ? 0 : open_key(c));
 }
 
-static void read_output(struct call *c, size_t size, off_t off)
+static void read_output(struct call *c)
 {
-	c->size = size;
 	if (c->id == CTL_ID)
-		read_ctl(c, size);
+		read_ctl(c);
 	else if (pages_are_wanted(&c->fi))
 		fill_pages(c);
 	else
-		read_key(c, (uint64_t)off);
+		read_key(c, (uint64_t)c->offset);
 }
 
 static void release(struct tree *t, struct handle *h)

@@ -64,8 +64,7 @@ static bool has_child_since(pid_t tid, pid_t since, pid_t now)
 }
 
 /* Return whether a descriptor of the thread tid is known to have another inode
- * number than ino. Linux shows it from 5.14 on; stat(2) would call us. A kernel
- * with 32 bits folds the upper half into the lower. */
+ * number than ino. Linux shows it from 5.14 on; stat(2) would call us. */
 static bool is_other_inode(pid_t tid, int fd, uint64_t ino)
 {
 	static const char label[] = "\nino:";
@@ -75,11 +74,7 @@ static bool is_other_inode(pid_t tid, int fd, uint64_t ino)
 	proc_read(tid, name, text, sizeof(text));
 	const char *line = strstr(text, label);
 
-	if (line == NULL)
-		return false;
-	uint64_t shown = strtoull(line + strlen(label), NULL, 10);
-
-	return shown != ino && shown != (uint32_t)(ino ^ ino >> 32);
+	return line != NULL && !proc_is_inode(line + strlen(label), ino);
 }
 
 /* Return whether a descriptor is open for writing to a file with this name. Its

@@ -6,7 +6,8 @@
  *   stat, syscall, exe,  The process's exec_update_lock. execve(2) holds it while it
  *   fd/N, fdinfo/N,      closes files, and so while it waits for our reply to a
  *   environ, kcmp(2)     flush. Which of these take it depends on the kernel.
- *   cmdline, environ     Its mmap_lock and its page faults, and so any filesystem.
+ *   cmdline, environ,    Its mmap_lock and its page faults, and so any filesystem.
+ *   maps
  *   fd/, fdinfo/N        The last close of any file, if the process closes it
  *                        while the kernel holds a reference for us.
  *   comm, statm, status, Only spinlocks.
@@ -39,6 +40,9 @@ bool proc_name(pid_t tid, char name[PROC_NAME_SIZE]);
 
 /* Return a field of /proc/TID/stat, or 0 if it is not known. */
 uint64_t proc_stat(pid_t tid, enum proc_field field);
+
+/* Return whether text begins with the inode number ino, as /proc shows it. */
+bool proc_is_inode(const char *text, uint64_t ino);
 
 /* Return whether two threads have the same table of descriptors. */
 bool proc_shares_files(pid_t a, pid_t b);

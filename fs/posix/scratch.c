@@ -369,11 +369,11 @@ static void open_file(struct call *c)
 	call_reply(c, rc);
 }
 
-static void read_file(struct call *c, size_t size, off_t off)
+static void read_file(struct call *c)
 {
 	const struct scratch *s = c->handle->data;
 
-	call_reply_slice(c, &s->text, size, off);
+	call_reply_slice(c, &s->text);
 }
 
 static void write_file(struct call *c, const char *bytes, size_t n, off_t off)

@@ -221,13 +221,11 @@ static bool is_duplex(const struct handle *h)
 
 /* Valid replies: buf; err EOPNOTSUPP, EBUSY, EHOSTUNREACH, EROFS, EAGAIN, EIO,
  * ECONNRESET, ENOSPC, EINTR. */
-static void call_read(struct call *c, size_t size, off_t off)
+static void call_read(struct call *c)
 {
 	struct talk_file *f = c->handle->data;
 	int rc = 0;
 
-	(void)off;
-	c->size = size;
 	if (f->end.talk == NULL)
 		rc = begin(f, c->tree, c->handle);
 	if (rc == 0 && !is_duplex(c->handle))

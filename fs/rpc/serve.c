@@ -60,10 +60,8 @@ static void serve_open(struct call *c)
 
 /* ---- Reading and writing ---- */
 
-static void serve_read(struct call *c, size_t size, off_t off)
+static void serve_read(struct call *c)
 {
-	(void)off;
-	c->size = size;
 	talk_file_do(c->handle->data, c, &talk_file_read, NULL);
 }
 

@@ -269,11 +269,11 @@ static void open_text(struct call *c)
 	call_reply(c, handle_charge(c->tree, c->handle, s->text.len));
 }
 
-static void read_text(struct call *c, size_t size, off_t off)
+static void read_text(struct call *c)
 {
 	const struct shown *s = c->handle->data;
 
-	call_reply_slice(c, &s->text, size, off);
+	call_reply_slice(c, &s->text);
 }
 
 static void release(struct tree *t, struct handle *h)

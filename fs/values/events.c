@@ -102,7 +102,7 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 /* ---- Reading the current contents ---- */
 
-static void read_log(struct call *c, size_t size, off_t off)
+static void read_log(struct call *c)
 {
 	struct gossip_log log;
 	struct text text = {0};
@@ -112,7 +112,7 @@ static void read_log(struct call *c, size_t size, off_t off)
 		text.base = (char *)(uintptr_t)log.text;
 		text.len = log.len;
 	}
-	call_reply_slice(c, &text, size, off);
+	call_reply_slice(c, &text);
 }
 
 /* ---- Writing ---- */

@@ -273,23 +273,22 @@ void call_reply_bytes(struct call *c, const void *bytes, size_t n)
 	call_free(c);
 }
 
-void call_reply_slice(struct call *c, const struct text *text, size_t size,
-		      off_t off)
+void call_reply_slice(struct call *c, const struct text *text)
 {
-	size_t at = (uint64_t)off < text->len ? (size_t)off : text->len;
-	size_t n = text->len - at < size ? text->len - at : size;
+	size_t at = least((uint64_t)c->offset, text->len);
+	size_t n = least(text->len - at, c->size);
 
 	call_reply_bytes(c, n == 0 ? NULL : text->base + at, n);
 }
 
-void call_reply_text(struct call *c, size_t size, off_t off)
+void call_reply_text(struct call *c)
 {
-	int rc = off == 0 ? handle_render(c->tree, c->handle) : 0;
+	int rc = c->offset == 0 ? handle_render(c->tree, c->handle) : 0;
 
 	if (rc != 0)
 		call_reply(c, rc);
 	else
-		call_reply_slice(c, &c->handle->text, size, off);
+		call_reply_slice(c, &c->handle->text);
 }
 
 uint64_t xattr_number(const char *value, size_t len)

@@ -83,11 +83,10 @@ void call_reply(struct call *c, int rc);
 /* Answer a CALL_READ. bytes are borrowed during the call. */
 void call_reply_bytes(struct call *c, const void *bytes, size_t n);
 
-/* Answer a CALL_READ at offset off of a file whose contents are text. */
-void call_reply_slice(struct call *c, const struct text *text, size_t size,
-		      off_t off);
+/* Answer a CALL_READ of a file whose contents are text. */
+void call_reply_slice(struct call *c, const struct text *text);
 /* The same for the handle's text. A read from the beginning renders it anew. */
-void call_reply_text(struct call *c, size_t size, off_t off);
+void call_reply_text(struct call *c);
 
 /* Submit c->op to the ring. Then done(c, rc) is called, which must end with
  * call_reply(); if done is NULL, call_reply() is called directly. If the caller

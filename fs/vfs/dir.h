@@ -100,8 +100,9 @@ struct files {
 	 * opening for writing is EPERM. */
 	void (*open)(struct call *c);
 
-	/* Reply with call_reply_bytes(). NULL: read the handle's text. */
-	void (*read)(struct call *c, size_t size, off_t off);
+	/* Read up to c->size bytes at c->offset, and reply with call_reply_bytes().
+	 * NULL: read the handle's text. */
+	void (*read)(struct call *c);
 
 	/* A reply of 0 tells the caller that all n bytes were written. bytes
 	 * are borrowed during the call. NULL: EPERM. */

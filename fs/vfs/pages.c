@@ -274,34 +274,38 @@ void pages_close(struct tree *t, struct handle *h)
 
 /* ---- Reading and writing ---- */
 
-int pages_admit(const struct call *c)
+bool pages_admit(const struct call *c, enum pages_use use)
 {
 	struct handle *h = c->handle;
 	struct cached_inode *inode = h->cached;
+	bool has_asked = inode->asker == c->pid;
 	uint64_t version = 0;
 
-	if (inode == NULL)
-		return 0;
-	if (inode->is_refused || inode->is_resized ||
-	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
-		return -EINVAL;
-	if (inode->may_be_larger && inode->asker != c->pid)
-		return -EINVAL;
-	/* A file that fetches its size compares it with pages_size() itself. */
+	if (use == PAGES_MAPPED && inode->contents != CONTENTS_STREAM) {
+		h->is_mapped = true;
+		return true;
+	}
+	if (inode->is_refused || inode->size == UNKNOWN_SIZE ||
+	    inode->size == ENDLESS_SIZE || (inode->may_be_larger && !has_asked))
+		return false;
+	/* An unknown caller may have mapped the file, and has then asked for its size. */
+	if (inode->is_resized && (use == PAGES_SPLICED || !has_asked))
+		return false;
+	/* A file that fetches its size calls pages_fit() itself. */
 	if (inode->contents != CONTENTS_FETCHED &&
 	    measure(c->tree, h, &version) != inode->size)
-		return -EINVAL;
+		return false;
 	if (inode->has_pages && version != inode->version)
-		return -EINVAL;
+		return false;
 	inode->version = version;
 	inode->has_pages = true;
 	inode->may_be_larger = false;
-	return 0;
+	return true;
 }
 
-uint64_t pages_size(const struct handle *h)
+bool pages_fit(const struct handle *h, uint64_t size)
 {
-	return (uint64_t)h->cached->size;
+	return h->is_mapped || size == (uint64_t)h->cached->size;
 }
 
 void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)

@@ -16,6 +16,10 @@
  *     stat(2) still shows it.
  *  4. The last close removes the pages from the cache.
  *
+ * A page fault has no fallback, and SIGBUS would kill the program. So a process
+ * that has mapped the file gets its pages in any case, and rule 3 does not count
+ * them. If its mappings cannot be read, the rules apply to it.
+ *
  * One case is beyond the daemon's control. After an open with O_TRUNC, the
  * kernel sets the cached size to 0 until the next write, lookup or stat(2).
  * Only a different INIT reply would prevent that, and upgrades need the same.
@@ -24,7 +28,7 @@
 #ifndef FS_VFS_PAGES_H
 #define FS_VFS_PAGES_H
 
-#include "fs/vfs/dir.h"
+#include "fs/vfs/handle.h"
 
 /* Call this before the successful reply to c, which opens or creates a file. */
 void pages_open(const struct call *c);
@@ -40,10 +44,22 @@ static inline bool pages_are_wanted(const struct fuse_file_info *fi)
 	return fi->lock_owner == 0;
 }
 
-/* Decide whether the request for pages c may be served. 0 or -EINVAL. */
-int pages_admit(const struct call *c);
-/* Return the cached size of h, for which a request was admitted. */
-uint64_t pages_size(const struct handle *h);
+enum pages_use {
+	PAGES_USE_UNKNOWN,
+	PAGES_SPLICED,
+	PAGES_MAPPED
+};
+
+/* Return whether a request for pages of h must pass pages_admit(). */
+static inline bool pages_need_admission(const struct handle *h)
+{
+	return h->cached != NULL && !h->is_mapped;
+}
+
+/* Return whether the request for pages c may be served. */
+bool pages_admit(const struct call *c, enum pages_use use);
+/* Return whether contents of this size may fill the admitted requests of h. */
+bool pages_fit(const struct handle *h, uint64_t size);
 
 /* Call this when the kernel changes the cached size of ino by itself: for a write
  * that ends at the offset end, and with an end of 0 for an open with O_TRUNC. */

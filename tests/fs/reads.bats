@@ -61,6 +61,17 @@ make_output() { # KEY COMMAND...
 	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" changes
 }
 
+@test "a mapping gets the current contents while others have the file open" {
+	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" mappings
+}
+
+@test "a process that the daemon cannot inspect maps a changed note, and gets whole values" {
+	need root setpriv
+	ON="setpriv --bounding-set -sys_ptrace" start_node b
+	seq 10000 >"$BATS_TEST_TMPDIR/b/mnt/keys/held"
+	python3 "$BATS_TEST_DIRNAME/reads.py" "$BATS_TEST_TMPDIR/b/mnt" uninspected
+}
+
 @test "files that were open during an upgrade are not cut off" {
 	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" upgrade
 }

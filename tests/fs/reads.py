@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Usage: reads.py MOUNT table|changes|upgrade
+"""Usage: reads.py MOUNT table|changes|mappings|uninspected|upgrade
 
 Reads files of the mount with each system call that can. reads.bats prepares them.
 """
@@ -234,14 +234,6 @@ def changed_value(label, method, new, head):
         check(label + " later reader", later.fileno(), method, new, False)
 
 
-def mapped_after_write():
-    for note in (b"short", LONG):
-        with open("owned/held", "w+b", 0) as f:
-            f.write(note)
-            with mmap.mmap(f.fileno(), 0, mmap.MAP_PRIVATE) as m:
-                expect(m[:] == note, "a note differs in mmap after a write")
-
-
 def grown_after_lookup():
     """An O_PATH descriptor holds the moment between a lookup and an open."""
     for _ in range(40):  # the herald's lookup often corrects the cached size
@@ -321,7 +313,6 @@ def racing(holds_lock):
 
 
 def changes():
-    mapped_after_write()
     grown_after_lookup()
     waiting_in_pipe()
     shrunk_after_lookup()
@@ -358,10 +349,79 @@ def changes():
         check("after O_TRUNC:", f.fileno(), METHODS["splice"], LONG, True)
 
 
+# ---- Mappings. A refused page kills this program with SIGBUS. ----
+
+
+def mapping(path):
+    with open(path, "rb") as f:
+        return mmap.mmap(f.fileno(), 0, mmap.MAP_PRIVATE)
+
+
+def mapped_after_write():
+    for note in (b"short", LONG):
+        with open("owned/held", "w+b", 0) as f:
+            f.write(note)
+            with mmap.mmap(f.fileno(), 0, mmap.MAP_PRIVATE) as m:
+                expect(m[:] == note, "a note differs in mmap after a write")
+
+
+def mapped_beside(holder, path, target):
+    """The contents grow, change and shrink while holder has the earlier ones."""
+    put(target, b"short")
+    for new in (LONG, LONG[::-1], b"short"):
+        with holder(path):
+            replace(target, new)
+            with mapping(path) as m:
+                expect(m[:] == new, path, "differs in mmap beside", holder.__name__)
+
+
+def descriptor(path):
+    return open(path, "rb")
+
+
+def used_mapping(path):
+    m = mapping(path)
+    expect(m[:] == contents(path), path, "differs in mmap")
+    return m
+
+
+def mappings():
+    mapped_after_write()
+    for holder in (descriptor, used_mapping):
+        mapped_beside(holder, "keys/held", "owned/held")
+        mapped_beside(holder, "model/value", "model/value")
+    with descriptor("queues/out/output/long"), mapping("queues/out/output/long") as m:
+        os.access("queues/out/output/long", os.R_OK)
+        expect(m[:] == OUTPUT, "output differs in mmap beside another reader")
+    # The kernel takes these pages inside write(2).
+    put("owned/held", b"short")
+    with descriptor("keys/held"), tempfile.TemporaryFile(buffering=0) as out:
+        replace("owned/held", LONG)
+        with mapping("keys/held") as m:
+            expect(out.write(m) == len(LONG), "a mapping cannot be written")
+    # A mapping of another file does not exempt a process from the rules.
+    put("model/value", LONG)
+    with mapping("keys/held"), descriptor("model/value") as first:
+        replace("model/value", b"short")
+        with descriptor("model/value"):
+            if HAS_CACHED_SPLICE:
+                refusal = read_on(first.fileno(), METHODS["splice"])
+                expect(refusal == (b"", errno.EINVAL), "two values share pages")
+
+
+def uninspected():
+    mapped_after_write()
+    mapped_beside(descriptor, "keys/held", "owned/held")
+    for how, method in METHODS.items():
+        changed_value(f"{how}:", method, LONG + b"more", 4096)
+
+
 def upgrade():
     put("model/value", LONG)
     files = {"serve": request(), "model": plain("model/value")(), "note": plain("keys/held")()}
+    untouched = mapping("owned/held")
     subprocess.run([os.environ["RINGFS_BIN"], "upgrade"], check=True)
+    expect(untouched[:] == LONG, "a mapping differs after an upgrade")
     replace("model/value", b"")
     for name, fd in files.items():
         os.fstat(fd)
@@ -369,5 +429,5 @@ def upgrade():
         os.close(fd)
 
 
-{"table": table, "changes": changes, "upgrade": upgrade}[sys.argv[2]]()
+{f.__name__: f for f in (table, changes, mappings, uninspected, upgrade)}[sys.argv[2]]()
 sys.exit("\n".join(failures) or None)
