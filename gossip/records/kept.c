@@ -38,18 +38,6 @@ bool sb_give_changes(struct sb *s, size_t bytes, const struct sb_keeper *keeper)
 	return true;
 }
 
-bool sb_has_changes(const struct sb *s)
-{
-	size_t at = 0;
-
-	if (s->n_journal > 0)
-		return true;
-	for (struct sb_source *src; (src = sb_each(s, &at)) != NULL;)
-		if (!is_as_kept(src))
-			return true;
-	return false;
-}
-
 /* ---- Loading ---- */
 
 void sb_load_source(struct sb *s, const struct sb_kept *kept)

@@ -327,7 +327,6 @@ struct sb_keeper {
  * some records are dropped by then, and their replacements have not arrived. */
 bool sb_give_changes(struct sb *s, size_t bytes,
 		     const struct sb_keeper *keeper);
-bool sb_has_changes(const struct sb *s);
 
 /* Load what was saved, before the first tick: first the sources, then the
  * records in order of arrival. Our former lives are sources like all others.

@@ -224,7 +224,11 @@ static inline void rig_save(struct rig_node *n)
 					   .data = &d->table[c]};
 		while (!sb_give_changes(n->sb[c], 1000, &keeper))
 			;
-		check(!sb_has_changes(n->sb[c]), "there is more");
+		struct rig_table more = {0};
+
+		keeper.data = &more;
+		check(sb_give_changes(n->sb[c], 1000, &keeper) && more.n == 0,
+		      "there is more");
 	}
 	free(d->told);
 	d->told = xcalloc(RIG_SOURCES, sizeof(*d->told));
