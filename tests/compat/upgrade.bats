@@ -152,3 +152,8 @@ end_use() {
 	mv "$path" "$M/submit/"
 	[ "$(xattr n1 k attempts)" = 0 ]
 }
+
+# Every node has edited this file. If the package's copy differs, dpkg stops at a question.
+@test "short: the package's configuration file is that of the release" {
+	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
+}
