@@ -10,6 +10,7 @@
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
 #include "fs/posix/permit.h"
+#include "fs/vfs/pages.h"
 #include "fs/workarounds/workarounds.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -530,7 +531,7 @@ void keyfile_read(struct call *c)
 		call_reply(c, key == NULL ? -ESTALE : -ENODATA);
 		return;
 	}
-	refresh(seen, key, off != 0 && off == f->next);
+	refresh(seen, key, pages_resume(c) || (off != 0 && off == f->next));
 	if (handle_charge(c->tree, c->handle, seen->len + f->old.len) != 0) {
 		text_finish(seen);
 		call_reply(c, -ENOSPC);
@@ -539,6 +540,7 @@ void keyfile_read(struct call *c)
 	f->next = (off_t)seen->len;
 	if (off < f->next && c->size < (size_t)(f->next - off))
 		f->next = off + (off_t)c->size;
+	pages_record(c);
 	call_reply_slice(c, seen);
 }
 

@@ -26,6 +26,7 @@ struct handle {
 	struct fuse_pollhandle *poller; /* private to handle.c */
 	uint64_t poll_handle;		/* private to adopt.c */
 	struct cached_inode *cached;	/* private to pages.c */
+	uint64_t n_served, n_refused;	/* for it; of requests for pages */
 	bool is_mapped;			/* also private to it */
 	fuse_ino_t ino;			/* for pages.c; 0 after an upgrade */
 

@@ -11,6 +11,8 @@
 #define UNKNOWN_SIZE ((off_t)-1)
 /* Cached instead of an unknown size. No reader gets that far. */
 #define ENDLESS_SIZE ((off_t)1 << 50)
+/* A splice asks by readahead and then for the page. A page fault asks once more. */
+#define SPLICE_ATTEMPTS 2
 
 enum contents {
 	CONTENTS_LIVE,	   /* each read returns the current contents */
@@ -42,8 +44,10 @@ struct cached_inode {
 	pid_t asker;	/* -1: none; 0 is any thread of another PID namespace */
 	off_t size;	/* what the kernel has cached, or UNKNOWN_SIZE */
 	off_t expected; /* what it will have cached after the writes so far */
-	uint64_t version; /* of the contents that were opened or served */
-	bool is_refused;  /* no pages are served until the last close */
+	uint64_t version;   /* of the contents that were opened or served */
+	bool is_refused;    /* no pages are served until the last close */
+	struct text served; /* see pages_record() */
+	uint64_t n_served;
 	UT_hash_handle hh;
 };
 
@@ -235,6 +239,7 @@ void pages_open(const struct call *c)
 		open_first(c, &n);
 	else if (!can_share(c))
 		h->cached->is_refused = true;
+	h->n_served = h->cached->n_served;
 	h->cached->n_open++;
 }
 
@@ -269,43 +274,82 @@ void pages_close(struct tree *t, struct handle *h)
 	if (h->cached->has_pages)
 		drop_pages(t, h->ino);
 	HASH_DEL(t->cached_inodes, h->cached);
+	text_finish(&h->cached->served);
 	free(h->cached);
 }
 
 /* ---- Reading and writing ---- */
 
-bool pages_admit(const struct call *c, enum pages_use use)
+/* Apply rule 2 to c. */
+static bool can_serve(const struct call *c)
 {
-	struct handle *h = c->handle;
-	struct cached_inode *inode = h->cached;
-	bool has_asked = inode->asker == c->pid;
+	struct cached_inode *inode = c->handle->cached;
 	uint64_t version = 0;
 
-	if (use == PAGES_MAPPED && inode->contents != CONTENTS_STREAM) {
-		h->is_mapped = true;
-		return true;
-	}
-	if (inode->is_refused || inode->size == UNKNOWN_SIZE ||
-	    inode->size == ENDLESS_SIZE || (inode->may_be_larger && !has_asked))
+	if (inode->is_refused || inode->is_resized ||
+	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
 		return false;
-	/* An unknown caller may have mapped the file, and has then asked for its size. */
-	if (inode->is_resized && (use == PAGES_SPLICED || !has_asked))
+	if (inode->may_be_larger && inode->asker != c->pid)
 		return false;
 	/* A file that fetches its size calls pages_fit() itself. */
 	if (inode->contents != CONTENTS_FETCHED &&
-	    measure(c->tree, h, &version) != inode->size)
+	    measure(c->tree, c->handle, &version) != inode->size)
 		return false;
 	if (inode->has_pages && version != inode->version)
 		return false;
 	inode->version = version;
 	inode->has_pages = true;
 	inode->may_be_larger = false;
+	inode->n_served++;
 	return true;
+}
+
+bool pages_admit(const struct call *c, enum pages_use use)
+{
+	struct handle *h = c->handle;
+
+	if (h->cached->contents == CONTENTS_STREAM)
+		return false;
+	if (use != PAGES_MAPPED && can_serve(c))
+		return true;
+	/* A splice that has got some pages succeeds, so its caller makes a second one. */
+	uint64_t n_splices = h->n_served == h->cached->n_served ? 1 : 2;
+
+	h->n_refused += use == PAGES_USE_UNKNOWN;
+	h->is_mapped = use == PAGES_MAPPED ||
+		       h->n_refused > n_splices * SPLICE_ATTEMPTS;
+	return h->is_mapped;
 }
 
 bool pages_fit(const struct handle *h, uint64_t size)
 {
 	return h->is_mapped || size == (uint64_t)h->cached->size;
+}
+
+void pages_record(const struct call *c)
+{
+	struct cached_inode *inode = c->handle->cached;
+
+	if (!pages_are_wanted(&c->fi) || !pages_need_admission(c->handle))
+		return;
+	inode->served.len = 0;
+	text_add(&inode->served, c->handle->text.base, c->handle->text.len);
+}
+
+bool pages_resume(const struct call *c)
+{
+	struct handle *h = c->handle;
+	const struct cached_inode *inode = h->cached;
+
+	if (inode == NULL || pages_are_wanted(&c->fi) ||
+	    h->n_served == inode->n_served)
+		return false;
+	h->n_served = inode->n_served;
+	if (c->offset == 0 || inode->served.len == 0)
+		return false;
+	h->text.len = 0;
+	text_add(&h->text, inode->served.base, inode->served.len);
+	return true;
 }
 
 void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
@@ -322,6 +366,7 @@ void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 		return;
 	}
 	inode->size = UNKNOWN_SIZE;
+	inode->served.len = 0; /* the writer must read what it has written */
 	if (end == 0) /* the kernel drops all pages and pending replies */
 		inode->has_pages = inode->is_resized = inode->may_be_larger =
 			false;

@@ -18,7 +18,8 @@
  *
  * A page fault has no fallback, and SIGBUS would kill the program. So a process
  * that has mapped the file gets its pages in any case, and rule 3 does not count
- * them. If its mappings cannot be read, the rules apply to it.
+ * them. If its mappings cannot be read, it gets them when it keeps asking, as a page
+ * fault does. A splice that the kernel restarts can then get wrong bytes.
  *
  * One case is beyond the daemon's control. After an open with O_TRUNC, the
  * kernel sets the cached size to 0 until the next write, lookup or stat(2).
@@ -60,6 +61,13 @@ static inline bool pages_need_admission(const struct handle *h)
 bool pages_admit(const struct call *c, enum pages_use use);
 /* Return whether contents of this size may fill the admitted requests of h. */
 bool pages_fit(const struct handle *h, uint64_t size);
+
+/* For files whose reads renew the handle's text. A reader may take pages from the cache
+ * without a request, and continue with read(2) at any offset. Call pages_record() before
+ * a reply from that text. pages_resume() returns whether c may continue after pages,
+ * and then sets the handle's text to their contents. */
+void pages_record(const struct call *c);
+bool pages_resume(const struct call *c);
 
 /* Call this when the kernel changes the cached size of ino by itself: for a write
  * that ends at the offset end, and with an end of 0 for an open with O_TRUNC. */

@@ -65,11 +65,15 @@ make_output() { # KEY COMMAND...
 	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" mappings
 }
 
-@test "a process that the daemon cannot inspect maps a changed note, and gets whole values" {
+@test "a process that the daemon cannot inspect maps files, and gets whole contents" {
 	need root setpriv
-	ON="setpriv --bounding-set -sys_ptrace" start_node b
-	seq 10000 >"$BATS_TEST_TMPDIR/b/mnt/keys/held"
-	python3 "$BATS_TEST_DIRNAME/reads.py" "$BATS_TEST_TMPDIR/b/mnt" uninspected
+	stop_node a
+	ON="setpriv --bounding-set -sys_ptrace" one_node
+	rm -f "$M/keys/held"
+	seq 10000 >"$M/keys/held"
+	for part in mappings changes upgrade; do
+		python3 "$BATS_TEST_DIRNAME/reads.py" "$M" $part
+	done
 }
 
 @test "files that were open during an upgrade are not cut off" {

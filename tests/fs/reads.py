@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Usage: reads.py MOUNT table|changes|mappings|uninspected|upgrade
+"""Usage: reads.py MOUNT table|changes|mappings|upgrade
 
 Reads files of the mount with each system call that can. reads.bats prepares them.
 """
@@ -281,6 +281,26 @@ def shrunk_after_lookup():
     os.close(path)
 
 
+def continued_by_read():
+    """The reader takes pages, which it or another file has requested, and then uses read(2)."""
+    for asks_itself in (True, False):
+        put("owned/held", LONG)
+        with open("owned/held", "rb", 0) as f, open("owned/held", "rb", 0) as other:
+            if not asks_itself:
+                METHODS["splice"](other.fileno(), 60000)
+            start = METHODS["splice"](f.fileno(), 5000)
+            put("owned/.new", LONG[::-1])
+            os.rename("owned/.new", "owned/held")
+            with open("owned/held", "rb", 0) as later:
+                expect(os.pread(later.fileno(), 9, 1) == LONG[::-1][1:10], "a later reader is stale")
+            check("a note that is replaced after a splice:", f.fileno(), os.read, LONG, False, start)
+            expect(os.pread(f.fileno(), 9, 1) == LONG[::-1][1:10], "a seek finds the old note")
+    with open("owned/held", "r+b", 0) as f:
+        METHODS["splice"](f.fileno(), 5000)
+        os.pwrite(f.fileno(), b"new", 1)
+        expect(os.pread(f.fileno(), 3, 1) == b"new", "a writer does not read its own write")
+
+
 def racing(holds_lock):
     """The kernel drops a size if another reply overtakes it, so many callers ask."""
     notes = [b"a" * 100, b"b" * 3000, b"c" * 700, b"d" * 1500]
@@ -316,6 +336,7 @@ def changes():
     grown_after_lookup()
     waiting_in_pipe()
     shrunk_after_lookup()
+    continued_by_read()
     if HAS_CACHED_SPLICE:  # else it is like read(2), which sees each new note
         racing(holds_lock=False)
         racing(holds_lock=True)
@@ -352,9 +373,9 @@ def changes():
 # ---- Mappings. A refused page kills this program with SIGBUS. ----
 
 
-def mapping(path):
+def mapping(path, flags=0):
     with open(path, "rb") as f:
-        return mmap.mmap(f.fileno(), 0, mmap.MAP_PRIVATE)
+        return mmap.mmap(f.fileno(), 0, mmap.MAP_PRIVATE | flags)
 
 
 def mapped_after_write():
@@ -368,10 +389,10 @@ def mapped_after_write():
 def mapped_beside(holder, path, target):
     """The contents grow, change and shrink while holder has the earlier ones."""
     put(target, b"short")
-    for new in (LONG, LONG[::-1], b"short"):
+    for new, flags in ((LONG, 0), (LONG[::-1], mmap.MAP_POPULATE), (b"short", 0)):
         with holder(path):
             replace(target, new)
-            with mapping(path) as m:
+            with mapping(path, flags) as m:
                 expect(m[:] == new, path, "differs in mmap beside", holder.__name__)
 
 
@@ -409,13 +430,6 @@ def mappings():
                 expect(refusal == (b"", errno.EINVAL), "two values share pages")
 
 
-def uninspected():
-    mapped_after_write()
-    mapped_beside(descriptor, "keys/held", "owned/held")
-    for how, method in METHODS.items():
-        changed_value(f"{how}:", method, LONG + b"more", 4096)
-
-
 def upgrade():
     put("model/value", LONG)
     files = {"serve": request(), "model": plain("model/value")(), "note": plain("keys/held")()}
@@ -429,5 +443,5 @@ def upgrade():
         os.close(fd)
 
 
-{f.__name__: f for f in (table, changes, mappings, uninspected, upgrade)}[sys.argv[2]]()
+{f.__name__: f for f in (table, changes, mappings, upgrade)}[sys.argv[2]]()
 sys.exit("\n".join(failures) or None)
