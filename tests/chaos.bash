@@ -495,6 +495,8 @@ play() {
 build_cluster() {
 	local k
 	hosts $((NODES + 1)) # the last one is for the attacker
+	# A network does not wait for a processor while the nodes are busy.
+	renice -n -20 -p "$WIRE" >/dev/null || return
 	on_disk 1 member 1 || return
 	cp -p "$(key_of n1)" "$D/key"
 	UP[1]=1
