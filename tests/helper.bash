@@ -208,7 +208,10 @@ log_of() {
 
 serves() { # ID
 	gone "$(pid_of "$1")" && return 0 # started() reports it
-	[ "$(<"$BATS_TEST_TMPDIR/$1/mnt/status/state")" = ready ]
+	[ "$(<"$BATS_TEST_TMPDIR/$1/mnt/status/state")" = ready ] || return
+	# A persistent mount has its holder only when the daemon reports that it serves.
+	local lines=$BATS_TEST_TMPDIR/$1.old-lines
+	[ ! -e "$lines" ] || tail -n "+$(($(<"$lines") + 1))" "$(log_of "$1")" | grep -q serves
 }
 
 # If ON is set, it is a command that runs the daemon somewhere else
@@ -218,6 +221,9 @@ launch_node() { # ID [ARG...]: starts it without waiting
 	shift
 	mkdir -p "$dir"
 	mkdir "$dir/mnt" 2>/dev/null || true # a dead mount cannot be looked at
+	if [[ " $* " == *' --persistent '* || -e $dir.old-lines ]]; then
+		cat "$(log_of "$id")" 2>/dev/null | wc -l >"$dir.old-lines"
+	fi
 	spawn ${ON-} "$RINGFS_BIN" mount -f --state "$dir/state" --name "$id" \
 		--bind "${BIND:-127.0.0.1:0}" "$@" "$dir/mnt" </dev/null \
 		>>"$(log_of "$id")" 2>&1
@@ -353,6 +359,7 @@ setup() {
 	trace_failures_only
 	mkdir -m 777 "$BATS_TEST_TMPDIR/log" # for the sanitizers of other users, too
 	export ASAN_OPTIONS=detect_leaks=1:log_path=$BATS_TEST_TMPDIR/log/asan
+	export LSAN_OPTIONS=print_suppressions=0:suppressions=$ROOT/tests/lsan.supp
 	export UBSAN_OPTIONS=print_stacktrace=1:log_path=$BATS_TEST_TMPDIR/log/ubsan
 	export TSAN_OPTIONS=atexit_sleep_ms=0:die_after_fork=0:suppressions=$ROOT/tests/tsan.supp:log_path=$BATS_TEST_TMPDIR/log/tsan
 	start_watchdog

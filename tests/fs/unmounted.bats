@@ -24,6 +24,7 @@ at_each_step() { # STATUS SUBCOMMAND...
 	for ((step = 1; ; step++)); do
 		mount --bind "$M" "$VIEW"
 		run env RINGFS_TEST="$BATS_TEST_TMPDIR" RINGFS="$VIEW" RINGFS_UNPLUG=$step \
+			ASAN_OPTIONS="$ASAN_OPTIONS:verify_asan_link_order=0" \
 			LD_PRELOAD="$TOOLS/../shim/unplug.so" "$RINGFS_BIN" "$@"
 		! is_mounted "$VIEW" || break
 		[[ $status == @($right|69|124) && $output != *"No such file"* ]] ||
