@@ -211,7 +211,8 @@ serves() { # ID
 	[ "$(<"$BATS_TEST_TMPDIR/$1/mnt/status/state")" = ready ] || return
 	# A persistent mount has its holder only when the daemon reports that it serves.
 	local lines=$BATS_TEST_TMPDIR/$1.old-lines
-	[ ! -e "$lines" ] || tail -n "+$(($(<"$lines") + 1))" "$(log_of "$1")" | grep -q serves
+	[ ! -e "$lines" ] || tail -n "+$(($(<"$lines") + 1))" "$(log_of "$1")" |
+		grep -q 'serves the ring'
 }
 
 # If ON is set, it is a command that runs the daemon somewhere else

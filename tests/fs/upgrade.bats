@@ -286,7 +286,7 @@ upgrade() {
 	run -1 upgrade
 	[[ $output == *"No space left"* ]]
 	run -1 upgrade
-	[[ $output == *full* ]]
+	[[ $output == *"is full"* ]]
 	[ -e "$M/owned/k" ]
 	rm "$DISK/filler"
 	# It fills when the old program has ended, and has freed some space.
