@@ -127,8 +127,12 @@ start_beside() { # PREFIX [OPTION...]: another cluster, of nodes PREFIX1 to PREF
 	must wait_for 40 voters "${1}1" 3
 }
 
+follower_of() { # LEADER: prints the name of another node of its cluster
+	if [[ $1 == *2 ]]; then echo "${1%?}3"; else echo "${1%?}2"; fi
+}
+
 follower_beside() { # PREFIX: prints its mount
-	if [ "$(leader "${1}1")" = "${1}2" ]; then mnt "${1}3"; else mnt "${1}2"; fi
+	mnt "$(follower_of "$(leader "${1}1")")"
 }
 
 etcd_addr() { # K

@@ -19,8 +19,7 @@ on_cluster() { # old|new COMMAND...
 	local RINGFS_BIN=$RINGFS_BIN LEADER FOLLOWER QUEUE prefix=${1:0:1}
 	[ "$1" = new ] || RINGFS_BIN=$OLD_BIN
 	LEADER=$(leader "${prefix}1")
-	FOLLOWER=${prefix}2
-	[ "$LEADER" != "$FOLLOWER" ] || FOLLOWER=${prefix}3
+	FOLLOWER=$(follower_of "$LEADER")
 	"${@:2}"
 	heralds_rest "$prefix"{1,2,3}
 }
