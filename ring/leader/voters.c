@@ -176,9 +176,9 @@ bool voters_want(struct ring *r, struct ring_voting own)
 		before += s == NULL && n->index < r->life.self &&
 			  strcmp(n->voting.zone, own.zone) == 0;
 	}
-	/* The leader keeps the dead voters of an elastic cluster for as long as
-	 * there is a node that could replace one. */
-	bool can_replace = own.is_elastic && servers.n_nodes < r->log.n_voters;
+	/* Dead voters keep their votes until a node offers to replace one, even
+	 * if the nodes that are left would need no more servers. */
+	bool can_replace = servers.n_nodes < r->log.n_voters;
 
 	if (!can_replace && !role_lacks(&servers, &able, own.zone)) {
 		r->voters.lacks_ms = 0;

@@ -25,6 +25,10 @@ simulate() { # SCENARIO...: see sim/node_voters.c
 	simulate lose-two two-of-six not-elastic
 }
 
+@test "the only standby is used when two of five voters die together" {
+	simulate one-standby
+}
+
 @test "elastic nodes can all stop, and start in any order" {
 	simulate restart-all
 }

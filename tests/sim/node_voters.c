@@ -412,6 +412,7 @@ static const struct scenario {
 	{"lose-two", lose_two, 5, true, ""},
 	{"two-of-six", lose_two_of_six, 6, true, ""},
 	{"not-elastic", lose_two, 5, false, ""},
+	{"one-standby", lose_two_of_six, 6, false, ""},
 	{"after-crash", stop_after_crash, 5, true, ""},
 	{"restart-all", restart_all, 9, true, ""},
 	{"lose-zone", lose_zone, 9, false, "xxxyyyzzz"},
