@@ -170,7 +170,9 @@ void facts_put_replica_reason(const struct facts *f, struct text *out)
 
 const char *facts_word(const struct facts *f)
 {
-	bool is_complete = f->replicas.n_diverged == 0;
+	bool is_complete =
+		f->replicas.n_diverged == 0 &&
+		!word_lacks_voters(f->status.n_voters, f->status.n_tolerated);
 
 	for (size_t i = 0; i < f->n_peers && is_complete; i++)
 		is_complete = f->peers[i].disk != RING_DISK_FULL &&

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "fs/status/word.h"
+
 static const char *cause_of(const struct peer *p)
 {
 	switch (p->stall) {
@@ -33,6 +35,21 @@ static void put_stalled(const struct peer *p, struct text *out)
 		text_printf(out, " (%s)", cause_of(p));
 }
 
+/* Is the ring degraded because of a voter that gossip calls alive? */
+static bool is_awaited(const struct facts *f, const struct peer *p)
+{
+	return word_lacks_voters(f->status.n_voters, f->status.n_tolerated) &&
+	       p->state == MEMBER_ALIVE && p->is_evicted &&
+	       strcmp(p->role, "voter") == 0;
+}
+
+static void put_awaited(const struct peer *p, struct text *out)
+{
+	text_puts(out, "the voter ");
+	facts_put_name(out, p->shown);
+	text_puts(out, " has not rejoined yet");
+}
+
 static void put_remedy(const struct facts *f, struct text *out)
 {
 	text_puts(out, "start the dead voters; or if they will not return, "
@@ -54,10 +71,15 @@ void facts_put_voter_reason(const struct facts *f, struct text *out)
 	size_t n = 0;
 
 	for (size_t i = 0; i < f->n_peers; i++) {
-		if (f->peers[i].stall == RING_STALL_NONE)
+		const struct peer *p = &f->peers[i];
+
+		if (p->stall == RING_STALL_NONE && !is_awaited(f, p))
 			continue;
 		text_puts(out, n++ > 0 ? "; " : "");
-		put_stalled(&f->peers[i], out);
+		if (p->stall != RING_STALL_NONE)
+			put_stalled(p, out);
+		else
+			put_awaited(p, out);
 	}
 	/* A standby would replace the dead voters without help. */
 	if (f->status.would_forget_help && f->n_standbys == 0) {

@@ -17,6 +17,11 @@ const char *word_of_cluster(const char *state, bool is_healthy,
 							       : "degraded";
 }
 
+bool word_lacks_voters(unsigned n_voters, unsigned n_tolerated)
+{
+	return n_voters >= 3 && n_tolerated == 0;
+}
+
 const char *word_of_member(const char *state, const char *reach,
 			   bool is_draining, bool is_stalled, bool is_retired)
 {

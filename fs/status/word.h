@@ -18,6 +18,10 @@
 const char *word_of_cluster(const char *state, bool is_healthy,
 			    bool is_complete);
 
+/* Return whether so many voters are out that no other may fail. After a restart,
+ * this is known seconds before gossip suspects a member. */
+bool word_lacks_voters(unsigned n_voters, unsigned n_tolerated);
+
 /* Get a member's state, or the more telling no-tcp, no-udp, stalled, draining or
  * retired. */
 const char *word_of_member(const char *state, const char *reach,

@@ -39,6 +39,7 @@ static inline struct facts make_facts(uint32_t n)
 		.index = 41,
 		.epoch = 1,
 		.n_voters = n > 3 ? 3 : n,
+		.n_tolerated = n >= 3,
 		.log_bytes = 8192,
 		.n_entries = 41,
 		.n_syncs = 40,

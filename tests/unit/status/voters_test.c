@@ -52,6 +52,19 @@ static void test_stalled(void)
 	ok("TCP is named as the cause only if gossip has found that out");
 }
 
+static void test_no_redundancy(void)
+{
+	begin(2);
+	check(strcmp(facts_word(&f), "ok") == 0,
+	      "two never tolerate a failure");
+	begin(3);
+	f.status.n_tolerated = 0;
+	check(strcmp(facts_word(&f), "degraded") == 0, "%s", facts_word(&f));
+	f.peers[2].is_evicted = true;
+	check(has("json", "node2 has not rejoined"), "the sentence");
+	ok("three voters that tolerate no failure are degraded");
+}
+
 static void test_forget(void)
 {
 	begin(5);
@@ -70,6 +83,7 @@ static void test_forget(void)
 int main(void)
 {
 	test_stalled();
+	test_no_redundancy();
 	test_forget();
 	free_facts(&f);
 	return 0;
