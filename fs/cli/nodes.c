@@ -117,15 +117,22 @@ bool nodes_is_starting(const json_t *document)
 	return json_is_true(json_object_get(document, "starting"));
 }
 
+bool nodes_has_given_up(const json_t *document)
+{
+	return nodes_is_starting(document) &&
+	       strcmp(nodes_word(document, "state"), "failed") == 0;
+}
+
 int nodes_read(const struct cli_mount *m, int wait_ms, json_t **out)
 {
 	int rc = nodes_read_any(m, wait_ms, out);
 
 	if (rc != 0 || !nodes_is_starting(*out))
 		return rc;
+	rc = nodes_has_given_up(*out) ? -EIO : -EAGAIN;
 	json_decref(*out);
 	*out = NULL;
-	return -EAGAIN;
+	return rc;
 }
 
 /* ---- Members of the document ---- */
@@ -152,11 +159,13 @@ int nodes_ask(const char *verb, const struct cli_mount *m, json_t **out)
 
 	if (status != EX_OK || !nodes_is_starting(*out))
 		return status;
-	cli_say(verb, "'%s': not ready yet: %s", m->dir,
-		nodes_word(*out, "reason"));
+	bool is_final = nodes_has_given_up(*out);
+
+	cli_say(verb, "'%s': %s%s", m->dir,
+		is_final ? "" : "not ready yet: ", nodes_word(*out, "reason"));
 	json_decref(*out);
 	*out = NULL;
-	return EX_TEMPFAIL;
+	return is_final ? EX_UNAVAILABLE : EX_TEMPFAIL;
 }
 
 int nodes_check(const char *verb, const struct cli_mount *m)

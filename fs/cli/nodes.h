@@ -29,6 +29,8 @@ int nodes_ask(const char *verb, const struct cli_mount *m, json_t **out);
 int nodes_read_any(const struct cli_mount *m, int wait_ms, json_t **out);
 int nodes_ask_any(const char *verb, const struct cli_mount *m, json_t **out);
 bool nodes_is_starting(const json_t *document);
+/* Return whether such a start has failed for good. */
+bool nodes_has_given_up(const json_t *document);
 /* Check that the daemon answers. Returns the exit status. */
 int nodes_check(const char *verb, const struct cli_mount *m);
 

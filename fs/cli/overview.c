@@ -22,12 +22,25 @@ static bool has_full_disk(const json_t *document)
 	return false;
 }
 
+/* Daemons before 1.4.0 do not report how many failures they tolerate. */
+static bool lacks_voters(const json_t *document)
+{
+	const json_t *quorum = json_object_get(document, "quorum");
+
+	return json_object_get(quorum, "tolerates") != NULL &&
+	       word_lacks_voters((unsigned)nodes_number(quorum, "voters"),
+				 (unsigned)nodes_number(quorum, "tolerates"));
+}
+
 const char *overview_word(const json_t *document)
 {
 	struct text missing = {0};
 
+	if (nodes_is_starting(document))
+		return nodes_has_given_up(document) ? "down" : "isolated";
 	overview_put_missing(document, &missing);
-	bool is_complete = missing.len == 0 && !has_full_disk(document) &&
+	bool is_complete = missing.len == 0 && !lacks_voters(document) &&
+			   !has_full_disk(document) &&
 			   json_object_get(document, "replica_reason") == NULL;
 	bool is_healthy = json_is_true(json_object_get(document, "writable")) &&
 			  !json_is_true(json_object_get(document, "disk_low"));

@@ -41,6 +41,7 @@
 #include "fs/fuse/placeholder.h"
 #include "fs/log/log.h"
 #include "fs/text/quote.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define FILES_WANTED 16384
@@ -223,8 +224,8 @@ static int open_port(struct node *n, char *errmsg)
 static void close_port(struct node *n)
 {
 	port_close(&n->port);
-	close(n->udp_fd);
-	close(n->tcp_fd);
+	fd_close(&n->udp_fd);
+	fd_close(&n->tcp_fd);
 }
 
 /* Commands are stopped if the daemon renews its lease too late, so it must not
@@ -302,6 +303,7 @@ int node_end(struct node *n, int status, const char *errmsg)
 		_exit(status); /* exit() would wait for libuv's threads */
 	node_drop_backup(n);
 	free(n->logged_reason);
+	free(n->failure);
 	free(n->repair_command);
 	free(n);
 	return status;

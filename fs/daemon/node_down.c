@@ -15,10 +15,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "fs/cluster/cluster.h"
 #include "fs/daemon/exitcode.h"
+#include "fs/fuse/placeholder.h"
 #include "fs/herald/fence.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
@@ -26,6 +28,7 @@
 #include "fs/daemon/sdnotify.h"
 #include "fs/output/spool.h"
 #include "fs/vfs/tree.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define CLOSE_MS     1000 /* time for writing the members' latest records */
@@ -124,7 +127,8 @@ void node_stop(struct node *n)
 {
 	if (n->stopping)
 		return;
-	n->is_stop_deferred = n->is_creating;
+	n->is_stop_deferred =
+		n->is_creating || (n->failure != NULL && n->cluster != NULL);
 	if (n->is_stop_deferred)
 		return;
 	n->stopping = true;
@@ -249,6 +253,44 @@ uint32_t node_stop_when_ready(struct node *n, uint64_t now_ms)
 	return n->stopping ? 0 : (uint32_t)(n->stop_ms - now_ms);
 }
 
+static void on_given_up(void *data)
+{
+	struct node *n = data;
+
+	n->cluster = NULL;
+	/* Other nodes must not wait for an answer. The disk threads may have a
+	 * copy of the descriptor. */
+	shutdown(n->tcp_fd, SHUT_RDWR);
+	fd_close(&n->tcp_fd);
+	fd_close(&n->udp_fd);
+	if (n->is_stop_deferred)
+		node_stop(n);
+}
+
+/* Keep the mount, so that status can say why the start has failed, and so that
+ * programs do not write their jobs to the directory below. */
+static void give_up(struct node *n, const char *why)
+{
+	n->failure = xasprintf(
+		"the start has failed; run 'ringfs umount', then fix this: %s",
+		why);
+	if (n->placeholder != NULL)
+		placeholder_fail(n->placeholder);
+	uv_timer_stop(&n->join);
+	ring_close(n->ring);
+	n->ring = NULL;
+	if (n->cluster != NULL)
+		cluster_close(n->cluster, on_given_up, n);
+	else
+		on_given_up(n);
+}
+
+static bool would_exit_unnoticed(const struct node *n)
+{
+	return n->is_detached && !n->options->foreground && n->tree == NULL &&
+	       n->passed == NULL && !n->stopping && n->stop_ms == 0;
+}
+
 void node_fail(struct node *n, int rc, const char *format, ...)
 {
 	char text[sizeof(n->errmsg)];
@@ -258,15 +300,19 @@ void node_fail(struct node *n, int rc, const char *format, ...)
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
 	n->status = exitcode_of(rc);
-	if (n->serving || n->is_detached) {
-		char *advice = node_advice(n->options, n->state.remedy, text);
-
-		log_error("%s", advice);
-		free(advice);
-	} else {
+	if (!n->serving && !n->is_detached) {
 		memcpy(n->errmsg, text, sizeof(text));
+		node_stop(n);
+		return;
 	}
-	node_stop(n);
+	char *advice = node_advice(n->options, n->state.remedy, text);
+
+	log_error("%s", advice);
+	if (!would_exit_unnoticed(n))
+		node_stop(n);
+	else if (n->failure == NULL)
+		give_up(n, advice);
+	free(advice);
 }
 
 void node_close_loop(struct node *n)

@@ -117,8 +117,9 @@ struct node {
 		int rc;
 	} mark; /* of this machine as a member; written once in each run */
 	bool is_creating;      /* cluster is being replaced by a new one */
-	bool is_stop_deferred; /* until that is done */
+	bool is_stop_deferred; /* until cluster is closed */
 	char *logged_reason;   /* by node_waiting_log(), or NULL */
+	char *failure;	       /* why it has given up, but stays; or NULL */
 	bool can_wait;	       /* the others of its cluster may start later */
 	bool stuck;	       /* the cluster cannot be closed */
 	int status;	       /* exit status */
@@ -238,7 +239,9 @@ void node_stop_after_hand_over(struct node *n);
 /* Do so when that time has come. Call this once per turn; returns the
  * milliseconds until the next call is due. */
 uint32_t node_stop_when_ready(struct node *n, uint64_t now_ms);
-/* Stop the node because of an error. rc determines the exit status. */
+/* Stop the node because of an error. rc determines the exit status. If --no-wait
+ * has returned and there is no tree yet, nobody would see that status. Then only
+ * the ring and the cluster are closed, and the process stays to report the error. */
 void node_fail(struct node *n, int rc, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Close the remaining handles, and the loop. */

@@ -361,6 +361,17 @@ static bool replace_mount(struct node *n)
 	return true;
 }
 
+/* Let the state record a successful start. Returns false if the node has failed. */
+static bool settle(struct node *n)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	int rc = state_settle(&n->state, errmsg);
+
+	if (rc != 0)
+		node_fail(n, rc, "%s", errmsg);
+	return rc == 0;
+}
+
 static void start_tree(struct node *n)
 {
 	const struct options *o = n->options;
@@ -387,6 +398,9 @@ static void start_tree(struct node *n)
 	struct mount_config mount = mount_config_of(n);
 	char errmsg[RING_ERRMSG_SIZE];
 
+	/* A placeholder can report a failure only until there is a tree. */
+	if (n->placeholder != NULL && !settle(n))
+		return;
 	if (n->passed == NULL)
 		changes_save(n->state.dir, o->record);
 	n->output = output_spool_create(&n->loop, n->state.dir,
@@ -400,14 +414,14 @@ static void start_tree(struct node *n)
 	mount.userdata = n->tree;
 	int rc = open_mount(n, &mount, errmsg);
 
-	/* Not earlier: a start that cannot mount must leave a state that still
-	 * allows any other start. */
-	if (rc == 0)
-		rc = state_settle(&n->state, errmsg);
 	if (rc != 0) {
 		node_fail(n, rc, "%s", errmsg);
 		return;
 	}
+	/* Not earlier: a start that cannot mount must leave a state that still
+	 * allows any other start. */
+	if (n->placeholder == NULL && !settle(n))
+		return;
 	launch_save(o);
 	/* Not earlier: until this node appears in the log, ring_settings() has
 	 * its own initial settings, not those in force. From now on, others can

@@ -63,6 +63,8 @@ char *node_waiting_reason(const struct node *n)
 {
 	struct ring_status status;
 
+	if (n->failure != NULL)
+		return xstrdup(n->failure);
 	if (n->stopping)
 		return xstrdup("this node is stopping");
 	if (n->is_creating)
@@ -91,9 +93,12 @@ static void on_asked(uv_poll_t *handle, int status, int events)
 {
 	const struct node *n = handle->data;
 	char *why = node_waiting_reason(n);
+	char *sentence = xasprintf(
+		"%s%s", n->failure == NULL ? STARTING_TEXT ": " : "", why);
 
 	(void)status, (void)events;
-	starting_answer(n->starting.fd, why, n->options->allow_other);
+	starting_answer(n->starting.fd, sentence, n->options->allow_other);
+	free(sentence);
 	free(why);
 }
 

@@ -35,6 +35,7 @@ struct placeholder {
 	struct placeholder_config config;
 	char *reasons[N_REASONS]; /* by handle */
 	uint64_t handle;	  /* of the latest reason */
+	uint64_t failed_handle;	  /* the first one since the failure, or 0 */
 	bool is_retired;
 };
 
@@ -72,14 +73,26 @@ static void update_reason(struct placeholder *p)
 	p->reasons[p->handle % N_REASONS] = reason;
 }
 
+void placeholder_fail(struct placeholder *p)
+{
+	update_reason(p);
+	p->failed_handle = p->handle;
+}
+
+static const char *state_of(const struct placeholder *p, uint64_t handle)
+{
+	return p->failed_handle != 0 && handle >= p->failed_handle ? "failed"
+								   : "joining";
+}
+
 static void put_member(struct text *out, const char *name, const char *value)
 {
 	text_printf(out, ", \"%s\": ", name);
 	json_add_string(out, value, strlen(value));
 }
 
-static void put_json(const struct placeholder *p, const char *reason,
-		     struct text *out)
+static void put_json(const struct placeholder *p, const char *state,
+		     const char *reason, struct text *out)
 {
 	text_printf(out,
 		    "{\"starting\": true, \"writable\": false, \"pid\": %d",
@@ -87,8 +100,8 @@ static void put_json(const struct placeholder *p, const char *reason,
 	put_member(out, "name", p->config.name);
 	put_member(out, "version", VERSION);
 	put_member(out, "mountpoint", p->config.mountpoint);
-	put_member(out, "state", "joining");
-	put_member(out, "reason_code", "joining");
+	put_member(out, "state", state);
+	put_member(out, "reason_code", state);
 	put_member(out, "reason", reason);
 	text_puts(out, "}\n");
 }
@@ -165,16 +178,16 @@ static int read_file(const struct placeholder *p,
 {
 	const struct fuse_read_in *args = (const void *)(in + 1);
 	const char *reason = p->reasons[args->fh % N_REASONS];
+	const char *state = state_of(p, args->fh);
 	struct text all = {0};
 
 	if (p->handle - args->fh >= N_REASONS)
 		return ESTALE;
 	if (in->nodeid == FIRST_ID + JSON)
-		put_json(p, reason, &all);
+		put_json(p, state, reason, &all);
 	else
 		text_printf(&all, "%s\n",
-			    in->nodeid == FIRST_ID + STATE ? "joining"
-							   : reason);
+			    in->nodeid == FIRST_ID + STATE ? state : reason);
 	if (args->offset < all.len)
 		text_add(out, all.base + args->offset,
 			 least(args->size, all.len - args->offset));
@@ -220,6 +233,8 @@ bool placeholder_answer(struct placeholder *p, int device,
 		return false;
 	int error = handle(p, in, &reply);
 
+	if (error == EAGAIN && p->failed_handle != 0)
+		error = EIO;
 	if (error == 0)
 		raw_reply(device, in, reply.base, reply.len);
 	else

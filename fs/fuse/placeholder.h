@@ -23,6 +23,9 @@ struct placeholder_config {
 struct placeholder *placeholder_create(const struct placeholder_config *config);
 void placeholder_destroy(struct placeholder *p);
 
+/* There will be no tree: report the state "failed", and EIO in place of EAGAIN. */
+void placeholder_fail(struct placeholder *p);
+
 /* Leave all requests to the tree, except for those about the placeholder's files. */
 void placeholder_retire(struct placeholder *p);
 

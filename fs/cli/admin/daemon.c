@@ -12,6 +12,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
+#include "fs/daemon/mount/starting.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -39,14 +40,17 @@ void cli_daemon_find(const struct cli_mount *m, struct cli_daemon *d)
 	int rc = nodes_read_any(m, ASK_MS, &document);
 
 	d->mute = rc == -ETIMEDOUT;
-	if (rc < 0)
-		return;
-	char *dir = nodes_decode(document, "mountpoint", "mountpoint_encoded");
+	if (rc == 0) {
+		char *dir = nodes_decode(document, "mountpoint",
+					 "mountpoint_encoded");
 
-	d->has_other_dir = strcmp(dir, m->dir) != 0;
-	free(dir);
-	d->pid = (pid_t)nodes_number(document, "pid");
-	json_decref(document);
+		d->has_other_dir = strcmp(dir, m->dir) != 0;
+		free(dir);
+		d->pid = (pid_t)nodes_number(document, "pid");
+		json_decref(document);
+	} else if (rc == -ENOTCONN) { /* it may be waiting to adopt the mount */
+		d->pid = starting_pid(m->dir);
+	}
 	if (d->pid <= 0)
 		return;
 	d->fd = (int)syscall(SYS_pidfd_open, d->pid, 0);

@@ -35,14 +35,11 @@ static const struct cli_option options[] = {
 
 static int status_of_word(const char *word)
 {
-	switch (word[0]) {
-	case 'o':
+	if (strcmp(word, "ok") == 0)
 		return EX_OK;
-	case 'd':
+	if (strcmp(word, "degraded") == 0)
 		return 1;
-	default:
-		return EX_TEMPFAIL;
-	}
+	return strcmp(word, "down") == 0 ? EX_UNAVAILABLE : EX_TEMPFAIL;
 }
 
 /* Print a line for each member that is missing, stalled, partly reachable or flapping. */
@@ -210,9 +207,9 @@ static int show_check(const json_t *document, const char *word)
 	long long parked =
 		nodes_number(totals != NULL ? totals : document, "parked");
 	long long failed = nodes_number(document, "once_failed");
-	int level = word[0] == 'o'   ? CHECK_OK
-		    : word[0] == 'd' ? CHECK_WARNING
-				     : CHECK_CRITICAL;
+	int level = strcmp(word, "ok") == 0	    ? CHECK_OK
+		    : strcmp(word, "degraded") == 0 ? CHECK_WARNING
+						    : CHECK_CRITICAL;
 	struct text missing = {0};
 
 	overview_put_missing(document, &missing);
@@ -303,9 +300,8 @@ static int run(struct cli *c)
 		return show_down();
 	if (status != EX_OK)
 		return status;
-	const char *word = nodes_is_starting(document)
-				   ? "isolated"
-				   : overview_word(document);
+	const char *word = overview_word(document);
+
 	status = for_nagios ? show_check(document, word) : status_of_word(word);
 	if (json)
 		show_json(document, word);

@@ -14,9 +14,8 @@
 #include "gossip/base/fd.h"
 
 #define ANSWER_MS  2000
-#define REASON_MAX 1024
+#define ANSWER_MAX 1024
 #define BACKLOG	   16
-#define PREFIX	   "the daemon is still starting"
 
 static int open_socket(const char *dir, struct sockaddr_un *address)
 {
@@ -28,13 +27,12 @@ static int open_socket(const char *dir, struct sockaddr_un *address)
 		      0);
 }
 
-static bool is_trusted(int fd)
+static bool is_trusted(int fd, struct ucred *peer)
 {
-	struct ucred peer;
-	socklen_t len = sizeof(peer);
+	socklen_t len = sizeof(*peer);
 
-	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 &&
-	       (peer.uid == 0 || peer.uid == geteuid());
+	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, peer, &len) == 0 &&
+	       (peer->uid == 0 || peer->uid == geteuid());
 }
 
 int starting_listen(const char *dir)
@@ -49,33 +47,56 @@ int starting_listen(const char *dir)
 	return fd;
 }
 
-void starting_answer(int listener, const char *reason, bool is_public)
+void starting_answer(int listener, const char *sentence, bool is_public)
 {
+	struct ucred peer;
 	int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
-	if (fd >= 0 && (is_public || is_trusted(fd)))
-		send(fd, reason, strlen(reason), MSG_NOSIGNAL);
+	if (fd >= 0 && (is_public || is_trusted(fd, &peer)))
+		send(fd, sentence, strlen(sentence), MSG_NOSIGNAL);
 	fd_close(&fd);
+}
+
+/* Return a socket that is connected to a trusted daemon, or -1. */
+static int connect_to_daemon(const char *dir, struct ucred *peer)
+{
+	struct sockaddr_un address;
+	char *real = realpath(dir, NULL);
+	int fd = open_socket(real != NULL ? real : dir, &address);
+
+	free(real);
+	if (fd >= 0 &&
+	    (connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0 ||
+	     !is_trusted(fd, peer)))
+		fd_close(&fd);
+	return fd;
 }
 
 const char *starting_ask(const char *dir)
 {
-	static char sentence[sizeof(PREFIX ": ") + REASON_MAX];
-	char reason[REASON_MAX + 1] = "";
-	struct sockaddr_un address;
-	char *real = realpath(dir, NULL);
-	int fd = open_socket(real != NULL ? real : dir, &address);
-	bool is_there = fd >= 0 &&
-			connect(fd, (struct sockaddr *)&address,
-				sizeof(address)) == 0 &&
-			is_trusted(fd);
+	static char sentence[ANSWER_MAX + 1];
+	struct ucred peer;
+	int fd = connect_to_daemon(dir, &peer);
 
-	if (is_there && poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1,
-			     ANSWER_MS) == 1)
-		recv(fd, reason, REASON_MAX, 0);
-	snprintf(sentence, sizeof(sentence), PREFIX "%s%s",
-		 reason[0] != '\0' ? ": " : "", reason);
-	fd_close(&fd);
-	free(real);
-	return is_there ? sentence : NULL;
+	if (fd < 0)
+		return NULL;
+	poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, ANSWER_MS);
+	ssize_t len = recv(fd, sentence, ANSWER_MAX, 0);
+
+	close(fd);
+	if (len <= 0)
+		return STARTING_TEXT;
+	sentence[len] = '\0';
+	return sentence;
+}
+
+pid_t starting_pid(const char *dir)
+{
+	struct ucred peer;
+	int fd = connect_to_daemon(dir, &peer);
+
+	if (fd < 0)
+		return 0;
+	close(fd);
+	return peer.pid;
 }
