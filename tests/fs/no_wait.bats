@@ -85,6 +85,58 @@ status_says() { # TEXT
 	wait_for 10 status_says 'no ringfs is mounted'
 }
 
+@test "a node that is rejected after --no-wait has returned keeps its mount, and says why" {
+	one_node
+	A=$(address a)
+	stop_node a
+	mkdir -p b/mnt
+	args=(--no-wait --join "$A" --key-file a/state/key)
+	ringfs mount "${args[@]}" --name b --state b/state --bind 127.0.0.1:0 --vnodes 16 b/mnt
+	launch_node c "${args[@]}" --vnodes 16
+	is_waiting c
+	BIND=$A start_node a
+	wait_for 20 grep -x failed b/mnt/status/state
+	run -69 ringfs status -m b/mnt
+	[ "${lines[0]}" = down ]
+	says 'vnodes'
+	run -2 ringfs status --check -m b/mnt
+	run -69 ringfs members -m b/mnt
+	run ! touch b/mnt/job
+	says 'Input/output error'
+	ringfs umount b/mnt
+	start_node b "${args[@]}"
+	# In the foreground, the exit status reports the failure.
+	wait_for 20 gone "$(pid_of c)"
+	rm c.pid
+}
+
+@test "a rejected node says why at a persistent mount, and umount stops it" {
+	one_node
+	join_node b a --client --persistent
+	A=$(address a)
+	stop_nodes
+	ringfs mount --no-wait --persistent --join "$A" --key-file a/state/key \
+		--name c --state state --bind 127.0.0.1:0 --vnodes 16 b/mnt
+	pid=$(<state/lock)
+	BIND=$A start_node a
+	RINGFS=b/mnt wait_for 20 status_says 'the start has failed.*vnodes'
+	ringfs umount b/mnt
+	wait_for 10 gone "$pid"
+}
+
+@test "status is not ok while a voter is missing after a full stop" {
+	one_node
+	for id in b c; do join_node $id a; done
+	for id in a b; do wait_for 10 grep -x 'tolerates 1' $id/mnt/status/quorum; done
+	A=$(address a) B=$(address b)
+	stop_nodes
+	BIND=$A launch_node a --no-wait
+	BIND=$B start_node b
+	started a
+	run ! ringfs status
+	says 'tolerates 0'
+}
+
 @test "without --no-wait, status tells a waiting daemon from a dead one" {
 	stopped_pair --persistent
 	status_says 'the daemon is dead'
