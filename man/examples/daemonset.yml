@@ -38,7 +38,8 @@ spec:
             - mkdir -p /srv/ring;
               grep -qs '^cluster 0*[1-9a-f]' /var/lib/ringfs/identity ||
               install -m 600 /key/key /var/lib/ringfs/key;
-              exec ringfs mount -f --allow-other --new --expect 3 --join ringfs:7400 /srv/ring
+              exec ringfs mount -f --allow-other --elastic
+              --new --expect 3 --join ringfs:7400 /srv/ring
           # All keys are in memory: see memory_used_mib in status/limits. There is no
           # limit, as a daemon that is throttled or killed loses its lease.
           resources: {requests: {cpu: 100m, memory: 256Mi}}
