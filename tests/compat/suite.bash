@@ -69,7 +69,7 @@ changed_tests() { # FILE
 		/^}$/ { name = "" }
 		END {
 			for (name in names)
-				if (is_whole || name in is_listed || text[3, name] ~ /ROOT/ ||
+				if (is_whole || name in is_listed || text[3, name] ~ /ROOT|DIRNAME/ ||
 				    text[2, name] != text[3, name])
 					print name
 		}' "$listed" <(echo; cat "$(today "$1")" 2>/dev/null) "$1"
