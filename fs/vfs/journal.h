@@ -31,7 +31,8 @@ enum journal_kind {
 	JOURNAL_POLLER,
 	/* The name of a directory. id: the node id of its parent; value: its own. */
 	JOURNAL_NAME,
-	/* A directory that only some users may search. id: its node id. */
+	/* A directory that only some users may search. id: its node id; value: the
+	 * user id of its owner, plus 1. */
 	JOURNAL_PRIVATE,
 };
 

@@ -128,7 +128,8 @@ void tree_journal_queue(struct tree *t, const char *name)
 
 	if (q != NULL) {
 		journal_add(t->journal, JOURNAL_PRIVATE, root, NULL,
-			    ring_queue_is_private(q));
+			    ring_queue_is_private(q) ? (uint64_t)q->uid + 1
+						     : 0);
 		tree_journal_root(t, q->id);
 	}
 	journal_add(t->journal, JOURNAL_NAME,

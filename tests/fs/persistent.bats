@@ -166,11 +166,14 @@ one_node_elsewhere() {
 	one_node --persistent --allow-other
 	mkdir "$M"/queues/{public,private}
 	setfattr -n user.ring.private -v 1 "$M/queues/private"
+	chown 12346 "$M/queues/private"
 	cd "$M"
 	stop_node a
 	local find=(setpriv --reuid 12345 stat --cached=always -c %i)
 	"${find[@]}" queues/public/recover
 	is_refused "${find[@]}" queues/private/recover
+	# If the owner's lookup failed, the kernel would remove the mounts on that directory.
+	setpriv --reuid 12346 stat --cached=always -c %i queues/private/recover
 }
 
 @test "a mount is not adopted in another PID namespace" {

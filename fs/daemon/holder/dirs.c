@@ -4,6 +4,7 @@
 #include <linux/fuse.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -14,6 +15,7 @@ struct held_dir {
 	uint64_t id;
 	uint64_t n_refs; /* the kernel's lookup count */
 	bool is_private, is_looked_up;
+	uid_t owner; /* if it is private */
 	UT_hash_handle hh, name_hh;
 	uint64_t parent; /* together with name, the key of by_name */
 	char name[];
@@ -44,10 +46,12 @@ static void load_property(void *all, const struct journal_record *r)
 {
 	struct held_dir *d = find(all, r->id);
 
-	if (d != NULL && r->kind == JOURNAL_PRIVATE)
+	if (d != NULL && r->kind == JOURNAL_PRIVATE) {
 		d->is_private = true;
-	else if (d != NULL)
+		d->owner = (uid_t)(r->value - 1);
+	} else if (d != NULL) {
 		d->n_refs = r->value;
+	}
 }
 
 void held_dirs_init(struct held_dirs *all, struct bytes_in records)
@@ -68,10 +72,15 @@ void held_dirs_finish(struct held_dirs *all, struct journal *j)
 	HASH_FREE_ALL(all->by_id);
 }
 
-uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
-			   const char *name, bool is_owner)
+static bool may_search(const struct held_dir *d, uid_t uid)
 {
-	const struct held_dir *above = find(all, parent);
+	return d == NULL || !d->is_private || uid == d->owner || uid == 0 ||
+	       uid == geteuid();
+}
+
+uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
+			   const char *name, uid_t uid)
+{
 	struct held_dir *d = NULL;
 	struct buf key = {0};
 
@@ -79,7 +88,7 @@ uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
 	buf_put(&key, name, strlen(name));
 	HASH_FIND(name_hh, all->by_name, key.base, key.len, d);
 	free(key.base);
-	if (d == NULL || (above != NULL && above->is_private && !is_owner))
+	if (d == NULL || !may_search(find(all, parent), uid))
 		return 0;
 	d->n_refs++;
 	d->is_looked_up = true;

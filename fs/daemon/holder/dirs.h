@@ -4,6 +4,7 @@
 #define FS_DAEMON_HOLDER_DIRS_H
 
 #include <limits.h>
+#include <sys/types.h>
 
 #include "fs/vfs/journal.h"
 
@@ -16,9 +17,9 @@ void held_dirs_init(struct held_dirs *all, struct bytes_in records);
 void held_dirs_finish(struct held_dirs *all, struct journal *j);
 
 /* Count a lookup of name in parent, and return its node id. 0: there is no such
- * directory, or parent is private and the caller does not own the mount. */
+ * directory, or parent is private and uid owns neither it nor the mount. */
 uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
-			   const char *name, bool is_owner);
+			   const char *name, uid_t uid);
 
 /* Get the path of a directory, relative to the root. False: it cannot have watchers. */
 bool held_dirs_watched_path(const struct held_dirs *all, uint64_t id,

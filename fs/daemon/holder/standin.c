@@ -57,13 +57,9 @@ static void reply_entry(const struct standin *s,
 				       .nlink = 1,
 				       .uid = geteuid(),
 				       .gid = getegid()};
-	const struct {
-		struct fuse_out_header head;
-		struct fuse_entry_out body;
-	} out = {{.len = sizeof(out), .unique = in->unique},
-		 {.nodeid = id, .attr = attr}};
+	const struct fuse_entry_out out = {.nodeid = id, .attr = attr};
 
-	write_all(s->held->device, (const char *)&out, sizeof(out));
+	raw_reply(s->held->device, in, &out, sizeof(out));
 }
 
 static bool has_child_ids(const struct standin *s,
@@ -92,8 +88,7 @@ static void recognize(struct standin *s, const struct fuse_in_header *in,
 static void look_up(struct standin *s, const struct fuse_in_header *in,
 		    const char *name)
 {
-	uint64_t id = held_dirs_look_up(&s->dirs, in->nodeid, name,
-					in->uid == 0 || in->uid == geteuid());
+	uint64_t id = held_dirs_look_up(&s->dirs, in->nodeid, name, in->uid);
 
 	recognize(s, in, name);
 	if (id != 0)
@@ -118,7 +113,7 @@ static void answer(struct standin *s, size_t len)
 	if (in->opcode == FUSE_LOOKUP) {
 		look_up(s, in, name);
 	} else if (in->opcode == FUSE_UNLINK && is_from_child(s, in)) {
-		raw_refuse(s->held->device, in, 0);
+		raw_reply(s->held->device, in, NULL, 0);
 		journal_add(&s->journal, JOURNAL_ENTRY, in->nodeid, name, 0);
 	} else {
 		raw_refuse(s->held->device, in, ENOTCONN);
