@@ -37,6 +37,7 @@
 #include "fs/ctl/session.h"
 #include "fs/posix/permit.h"
 #include "fs/vfs/save.h"
+#include "fs/vfs/turns.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
@@ -324,6 +325,7 @@ static void ctl_open(struct call *c)
 {
 	int access = c->fi.flags & O_ACCMODE;
 
+	turns_end(c->tree, c->pid);
 	if (access != O_WRONLY)
 		batch_help(&c->handle->text);
 	if (access != O_RDONLY) {
@@ -551,7 +553,7 @@ static const struct files files_ctl = {
 const struct dir dir_ctl = {
 	.which = TREE_CTL,
 	.name = "ctl",
-	.flags = DIR_IS_FILE | DIR_SHARED | DIR_IN_QUEUES,
+	.flags = DIR_IS_FILE | DIR_SHARED | DIR_IN_QUEUES | DIR_TAKES_TURNS,
 	.files = &files_ctl,
 	.on_change = on_change,
 	.on_status = streams_on_status,
