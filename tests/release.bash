@@ -18,6 +18,7 @@ stage() { # NAME MAKE_ARGUMENT...
 }
 
 stage all check-all STRICT=1
+stage shared check STRICT=1 SHARED_COMMITS=1
 for part in tests chaos suite; do stage "compat-$part" check-compat "PARTS=$part"; done
 stage systemd check-systemd
 stage deb check-deb
@@ -27,7 +28,10 @@ stage containers check-containers
 stage fleet check-fleet
 stage machines check-machines
 . tests/kernels/packages.bash
-for kernel in $(kernel_names); do stage "linux-$kernel" check-kernels "KERNELS=$kernel"; done
+for kernel in $(kernel_names); do
+	stage "linux-$kernel" check-kernels "KERNELS=$kernel"
+	stage "shared-$kernel" check-kernels "KERNELS=$kernel" SHARED_COMMITS=1
+done
 for release in 12 13 unstable; do stage "bare-$release" check-bare "RELEASE=$release"; done
 
 # A stage gets only the variables that describe this machine. Others, such as TRIALS, could

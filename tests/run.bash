@@ -289,6 +289,8 @@ stage_ci() {
 			TMPDIR=$MEMORY part "plain bats" tap real_tests build/plain "$CPUS" +plain
 		PERSISTENT=1 TMPDIR=$MEMORY part "persistent bats" tap \
 			real_tests build "$CPUS" +persistent
+		SHARED_COMMITS=1 TMPDIR=$MEMORY part "shared bats" tap \
+			real_tests build "$CPUS" +shared_commits
 	} &
 	TMPDIR=$DISK part "other bats on disk" tap real_tests build "$CPUS" -check +disk &
 	TMPDIR=$MEMORY part "other bats" tap real_tests build $((4 * CPUS)) -check -disk
@@ -309,6 +311,7 @@ stage_release() {
 	} &
 	export RINGFS_BIN=$PWD/build/ringfs
 	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
+	SHARED_COMMITS=1 part "shared chaos" one tests/chaos.bash 904 "$CHAOS_SECONDS"
 	part "jobs" one tests/jobs.bash 1 60
 	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "sanitized bats" tap sanitized \
 		real_tests build/san $((2 * CPUS)) +sanitized -sanitized-soak

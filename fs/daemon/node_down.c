@@ -27,12 +27,14 @@
 #include "fs/daemon/mount/mountpoint.h"
 #include "fs/daemon/sdnotify.h"
 #include "fs/output/spool.h"
+#include "fs/vfs/sharing.h"
 #include "fs/vfs/tree.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define CLOSE_MS     1000 /* time for writing the members' latest records */
 #define HAND_OVER_MS 800  /* time for another voter to take over the log */
+#define RETRIES_MS   1000 /* time for retrying callers to fetch their results */
 
 static void close_handle(uv_handle_t *handle, void *data)
 {
@@ -187,10 +189,23 @@ static bool is_retiring(const struct node *n)
 	return n->ring != NULL && ring_is_retiring(n->ring);
 }
 
+/* With shared commits, a caller needs further requests to receive its result. */
+static void stop_after_retries(struct node *n)
+{
+	if (n->stopping || n->tree == NULL || !sharing_is_busy(n->tree)) {
+		node_stop(n);
+		return;
+	}
+	if (!n->awaits_retries)
+		n->stop_ms = boot_ms() + RETRIES_MS;
+	n->awaits_retries = true;
+	sharing_stop(n->tree);
+}
+
 static void hand_over(struct node *n)
 {
 	if (n->stopping || !must_hand_over(n)) {
-		node_stop(n);
+		stop_after_retries(n);
 	} else if (!n->hands_over) {
 		n->hands_over = true;
 		n->stop_ms = boot_ms() + HAND_OVER_MS;
@@ -229,13 +244,17 @@ uint32_t node_stop_when_ready(struct node *n, uint64_t now_ms)
 		return UINT32_MAX;
 	bool is_late = now_ms >= n->stop_ms;
 
-	if (n->hands_over) {
+	if (n->awaits_retries && is_late) {
+		node_stop(n);
+	} else if (n->awaits_retries) {
+		stop_after_retries(n);
+	} else if (n->hands_over) {
 		bool is_done = !must_hand_over(n);
 
 		if (is_done && !gossip_id_equal(node_leader(n), &n->state.node))
 			log_info("another voter leads the log now");
 		if (is_done || is_late)
-			node_stop(n);
+			stop_after_retries(n);
 	} else if (is_late || (!must_wait(n) && !is_retiring(n))) {
 		uint32_t linger_ms =
 			n->stopping ? 0 : node_linger_ms(n, now_ms);

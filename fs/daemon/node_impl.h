@@ -99,10 +99,11 @@ struct node {
 	bool replaces_mount;	 /* a persistent one, which it cannot adopt */
 	bool has_terminal;	 /* the process has a terminal */
 	bool is_mounted, serving, stopping, has_lingered;
-	bool owes_report; /* of the upgrade that has started this program */
-	uint64_t term_ms; /* when a signal asked it to stop; or 0 */
-	uint64_t stop_ms; /* it stops by then, and waits for workers; or 0 */
-	bool hands_over;  /* it waits for the log's next leader instead */
+	bool owes_report;    /* of the upgrade that has started this program */
+	uint64_t term_ms;    /* when a signal asked it to stop; or 0 */
+	uint64_t stop_ms;    /* it stops by then, and waits for workers; or 0 */
+	bool awaits_retries; /* the stop waits for fs/vfs/sharing.h */
+	bool hands_over;     /* it waits for the log's next leader instead */
 	dev_t fence; /* the obituary waits for commands on this mount; or 0 */
 	uint64_t fence_ms; /* but only until then */
 	bool has_news;	   /* the ring's status has changed */

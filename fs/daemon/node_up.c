@@ -22,6 +22,7 @@
 #include "fs/fuse/adopt.h"
 #include "fs/fuse/placeholder.h"
 #include "fs/output/spool.h"
+#include "fs/posix/proc.h"
 #include "fs/cluster/peers.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/fd.h"
@@ -270,6 +271,12 @@ static bool is_displaced(void *data)
 	return n->mount != NULL && mount_is_displaced(n->mount);
 }
 
+static bool inherits_mount(const struct node *n)
+{
+	return n->passed != NULL || n->placeholder != NULL ||
+	       node_persist_adopts(n);
+}
+
 static struct mount_config mount_config_of(struct node *n)
 {
 	const struct options *o = n->options;
@@ -391,6 +398,11 @@ static void start_tree(struct node *n)
 				     .restart_grace_ms = o->restart_grace_ms,
 				     .recover_after_ms = o->recover_after_ms,
 				     .remind_ms = o->remind_ms,
+				     .shares_commits = o->shares_commits,
+				     .inherits_mount = inherits_mount(n),
+				     .is_user_thread = proc_is_user_thread,
+				     .thread_state = proc_state,
+				     .renames_into = proc_renames_into,
 				     .on_upgrade = node_upgrade,
 				     .write_backup = write_backup,
 				     .is_displaced = is_displaced,

@@ -42,6 +42,7 @@
 #include "fs/daemon/upgrade/keyfile.h"
 #include "fs/daemon/upgrade/passed.h"
 #include "fs/daemon/dirs.h"
+#include "fs/vfs/sharing.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "fs/herald/fence.h"
@@ -605,6 +606,8 @@ static const char *why_not_paused(struct node *n, uint64_t now_ms)
 		begin_prolonging(n, now_ms);
 	if (n->upgrade->step == PROLONGED && !prolong(n, now_ms))
 		return "the leases were not prolonged for the upgrade";
+	if (sharing_is_busy(n->tree))
+		return "a change is still in progress";
 	if (tree_is_talking(n->tree))
 		return "a request between two nodes ('ringfs call') is still "
 		       "in progress";

@@ -8,6 +8,7 @@
 
 #include "fs/fuse/raw.h"
 #include "fs/fuse/requests.h"
+#include "fs/vfs/sharing.h"
 
 typedef void (*entry_cb)(struct tree *t, const struct node *at,
 			 const char *name);
@@ -88,6 +89,7 @@ void adopt_replay(struct tree *t, struct bytes_in records)
 	journal_replay(records, JOURNAL_DIRECTORY, replay_directory, t);
 	journal_replay(records, JOURNAL_ENTRY, replay_entry, t);
 	journal_replay(records, JOURNAL_WAITER, replay_waiter, t);
+	journal_replay(records, JOURNAL_RETRY, sharing_replay, t);
 	replay_queue(t, RING_TOP);
 	while ((q = ring_next_queue(t->ring, q)) != NULL)
 		replay_queue(t, q->id);
@@ -155,6 +157,7 @@ void adopt_record(struct tree *t, struct journal *j)
 		return;
 	record_directories(t);
 	record_handles(t);
+	sharing_record(t);
 	each_entry(t, RING_TOP, TREE_LEADING, record_entry);
 	each_entry(t, RING_TOP, TREE_OWNED, record_entry);
 	tree_journal_root(t, RING_TOP);

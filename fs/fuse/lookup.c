@@ -27,7 +27,7 @@ static const struct dir *dir_named(const struct tree *t, uint32_t queue,
 	return NULL;
 }
 
-static void reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue)
+void tree_reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue)
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct node n = {.dir = d, .queue = queue};
@@ -60,7 +60,7 @@ static void lookup_in_root(fuse_req_t req, fuse_ino_t parent, const char *name)
 		tree_entry(t, d, tree_serial(t, queue), &e);
 		pages_reply_entry(req, &e);
 	} else {
-		reply_dir(req, d, queue);
+		tree_reply_dir(req, d, queue);
 	}
 }
 

@@ -12,6 +12,8 @@
 #include "fs/posix/mapping.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
+#include "fs/vfs/sharing.h"
+#include "fs/vfs/stale.h"
 #include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
@@ -33,7 +35,8 @@ static bool defers(fuse_req_t req, struct request r)
 
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	if (!defers(req,
+	if (!sharing_lookup(req, parent, name, tree_reply_dir) &&
+	    !defers(req,
 		    (struct request){REQUEST_LOOKUP, parent, name, 0, NULL}))
 		tree_lookup(req, parent, name);
 }
@@ -80,8 +83,11 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 		      mode_t mode, struct fuse_file_info *fi)
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
+	const struct sharing_change change = {
+		.parent = parent, .name = name, .flags = fi->flags | O_CREAT};
 
-	if (defers(req,
+	if (sharing_resume(req, &change) ||
+	    defers(req,
 		   (struct request){REQUEST_CREATE, parent, name, mode, fi}))
 		return;
 	if (announce_asks(fuse_req_userdata(req), req))
@@ -112,8 +118,10 @@ static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, parent);
+	const struct sharing_change change = {.parent = parent, .name = name};
 
-	if (defers(req,
+	if (sharing_resume(req, &change) ||
+	    defers(req,
 		   (struct request){REQUEST_UNLINK, parent, name, 0, NULL}))
 		return;
 	if (announce_asks(t, req)) {
@@ -130,6 +138,17 @@ static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 	else
 		(scratch ? scratch_unlink
 			 : n.dir->unlink)(call_in(req, CALL_PLAIN, &n, name));
+}
+
+static void on_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
+		      fuse_ino_t new_parent, const char *new_name,
+		      unsigned flags)
+{
+	const struct sharing_change change = {
+		.parent = parent, .name = name, .new_parent = new_parent};
+
+	if (strcmp(name, new_name) != 0 || !sharing_resume(req, &change))
+		tree_rename(req, parent, name, new_parent, new_name, flags);
 }
 
 /* mode is that of a new directory, or 0 to remove one. Valid replies: those of
@@ -244,7 +263,7 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 		fuse_reply_err(req, ENOENT);
 		return;
 	} else if (tree_attr(t, n.in, n.id, &st) != 0) {
-		fuse_reply_err(req, ESTALE);
+		stale_reply_error(req, ESTALE);
 		return;
 	} else if (n.files->get_size != NULL) {
 		n.files->get_size(call_on(req, CALL_ATTR, &n, NULL));
@@ -577,7 +596,7 @@ const struct fuse_lowlevel_ops tree_ops = {
 	.unlink = on_unlink,
 	.rmdir = on_rmdir,
 	.symlink = on_symlink,
-	.rename = tree_rename,
+	.rename = on_rename,
 	.link = on_link,
 	.open = on_open,
 	.read = on_read,

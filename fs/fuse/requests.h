@@ -9,6 +9,8 @@
 
 /* Look up a name. Replies: entry; err ENOENT, ENAMETOOLONG, ENOSPC. */
 void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
+/* Answer a lookup with the directory d of queue, which may be gone. */
+void tree_reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue);
 /* The kernel drops nlookup references that it got from lookups. */
 void tree_forget_refs(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
 void tree_forget_batch(fuse_req_t req, size_t n,

@@ -10,6 +10,7 @@
 #include "fs/keys/maker.h"
 #include "fs/keys/remind.h"
 #include "fs/posix/permit.h"
+#include "fs/vfs/sharing.h"
 #include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
@@ -79,7 +80,10 @@ void keyfile_receive(struct call *c, enum ring_op_type op,
 	c->op.note = c->note.base;
 	c->op.note_len = (uint32_t)c->note.len;
 	c->op.args.queue = c->queue;
-	call_commit(c, done);
+	if (op == RING_CLAIM && c->what == CALL_CREATE)
+		sharing_commit(c, done);
+	else
+		call_commit(c, done);
 }
 
 void keyfile_create(struct call *c, enum ring_op_type op)
@@ -117,7 +121,7 @@ static void act(struct call *c, enum ring_op_type op,
 	if (rc != 0)
 		call_reply(c, rc);
 	else
-		call_commit(c, done);
+		sharing_commit(c, done);
 }
 
 static void on_taken(struct call *c, int rc)

@@ -2,8 +2,11 @@
 #include "fs/posix/proc.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/kcmp.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,6 +83,69 @@ bool proc_name(pid_t tid, char name[PROC_NAME_SIZE])
 	proc_read(tid, "comm", name, PROC_NAME_SIZE);
 	name[strcspn(name, "\n")] = '\0';
 	return name[0] != '\0';
+}
+
+bool proc_is_user_thread(pid_t tid)
+{
+	char n_pages[2];
+
+	return proc_read(tid, "statm", n_pages, sizeof(n_pages)) > 0 &&
+	       n_pages[0] != '0';
+}
+
+char proc_state(pid_t tid)
+{
+	static const char title[] = "\nState:\t";
+	char status[256];
+
+	proc_read(tid, "status", status, sizeof(status));
+	const char *line = strstr(status, title);
+
+	if (line != NULL)
+		return line[strlen(title)];
+	return kill(tid, 0) != 0 && errno == ESRCH ? 'X' : '?';
+}
+
+/* The kernel only shows the system call once the thread sleeps, and we may have
+ * preempted it just before that. */
+long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size)
+{
+	const unsigned pause_us = 50, tries_max = wait_ms * 1000 / pause_us;
+
+	for (unsigned i = 0; i < tries_max; i++) {
+		if (proc_read(tid, "syscall", text, size) <= 0)
+			return -EACCES;
+		if (strncmp(text, "running", strlen("running")) != 0)
+			return strtol(text, NULL, 10);
+		usleep(pause_us);
+	}
+	return -ETIMEDOUT;
+}
+
+static bool is_renameat(long number)
+{
+#ifdef SYS_renameat
+	if (number == SYS_renameat)
+		return true;
+#endif
+	return number == SYS_renameat2;
+}
+
+bool proc_renames_into(pid_t tid, const char *dir)
+{
+	const unsigned wait_ms = 500;
+	char text[PATH_MAX], link[PATH_SIZE], *at = text;
+	int fd = -1;
+
+	if (!is_renameat(proc_system_call(tid, wait_ms, text, sizeof(text))))
+		return false;
+	for (int i = 0; i <= 3; i++) /* the number, then three arguments */
+		fd = (int)strtoull(at, &at, 0);
+	(void)snprintf(link, sizeof(link), "fd/%d", fd);
+	proc_readlink(tid, link, text, sizeof(text));
+	const char *slash = strrchr(text, '/');
+
+	return slash != NULL && strcmp(slash + 1, dir) == 0;
 }
 
 uint64_t proc_stat(pid_t tid, enum proc_field field)

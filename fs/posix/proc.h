@@ -38,6 +38,21 @@ ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size);
 /* Get the command name of the thread tid. Returns false if it is not known. */
 bool proc_name(pid_t tid, char name[PROC_NAME_SIZE]);
 
+/* Return whether tid is known to be a live thread of a program, not of the kernel. */
+bool proc_is_user_thread(pid_t tid);
+
+/* Return the state of the thread tid as ps(1) shows it; 'X' if there is no such thread,
+ * and '?' if the state is not known. */
+char proc_state(pid_t tid);
+
+/* Read the start of /proc/TID/syscall, for a thread that waits for a reply. Returns the
+ * number of the system call; -EACCES, or -ETIMEDOUT if it still runs after wait_ms. */
+long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size);
+
+/* Return whether tid is known to wait in a renameat(2) whose target is relative to an
+ * open directory with the name dir. */
+bool proc_renames_into(pid_t tid, const char *dir);
+
 /* Return a field of /proc/TID/stat, or 0 if it is not known. */
 uint64_t proc_stat(pid_t tid, enum proc_field field);
 

@@ -27,6 +27,7 @@
 
 #include "fs/vfs/pending.h"
 #include "fs/vfs/quota.h"
+#include "fs/vfs/stale.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -41,8 +42,7 @@
 
 /* ---- Making and answering ---- */
 
-/* Call this when the request of c has its reply. */
-static void note_reply(struct call *c)
+void call_note_reply(struct call *c)
 {
 	if (c->req != NULL)
 		pending_release(c->req);
@@ -246,6 +246,14 @@ static int errno_of(int rc)
 	return rc == -ECANCELED || rc == -EINTR ? ETIMEDOUT : -rc;
 }
 
+static void reply_error(struct call *c, int error)
+{
+	if (c->reply_error != NULL)
+		c->reply_error(c, error);
+	else
+		stale_reply_error(c->req, error);
+}
+
 void call_reply(struct call *c, int rc)
 {
 	assert(rc <= 0 && !c->waits);
@@ -258,9 +266,9 @@ void call_reply(struct call *c, int rc)
 		}
 		kept = reply_success(c) == 0;
 	} else if (c->req != NULL) {
-		fuse_reply_err(c->req, errno_of(rc));
+		reply_error(c, errno_of(rc));
 	}
-	note_reply(c);
+	call_note_reply(c);
 	settle(c, kept);
 	/* For the kernel the file was not opened, so there will be no
 	 * release. */
@@ -274,7 +282,7 @@ void call_reply_bytes(struct call *c, const void *bytes, size_t n)
 	assert(c->what == CALL_READ && !c->waits);
 	if (c->req != NULL)
 		fuse_reply_buf(c->req, bytes, n);
-	note_reply(c);
+	call_note_reply(c);
 	call_free(c);
 }
 
@@ -395,13 +403,12 @@ static void calm(struct call *c)
 	c->hurries = false;
 }
 
-/* Answer c now. When the ring answers, c is only released. */
-static void leave(struct call *c, int error)
+void call_leave(struct call *c, int error)
 {
 	assert(c->waits && c->req != NULL);
 	calm(c);
-	fuse_reply_err(c->req, c->what == CALL_LOOKUP ? ENOENT : error);
-	note_reply(c);
+	reply_error(c, c->what == CALL_LOOKUP ? ENOENT : error);
+	call_note_reply(c);
 	if (!opens(c))
 		c->handle = NULL; /* the kernel may release it before us */
 	settle(c, false);
@@ -429,7 +436,7 @@ static void enforce_limits(struct tree *t, uint64_t now_ms)
 			if (c->req == NULL || c->limit_ms == 0)
 				continue;
 			if (c->limit_ms <= now_ms)
-				leave(c, EAGAIN);
+				call_leave(c, EAGAIN);
 			else
 				t->limit_ms = least(t->limit_ms, c->limit_ms);
 		}
@@ -438,7 +445,7 @@ static void enforce_limits(struct tree *t, uint64_t now_ms)
 uint64_t call_tick(struct tree *t, uint64_t now_ms)
 {
 	while (t->hurried != NULL && t->hurried->until_ms <= now_ms)
-		leave(t->hurried, EINTR);
+		call_leave(t->hurried, EINTR);
 	if (t->limit_ms <= now_ms)
 		enforce_limits(t, now_ms);
 	return least(t->limit_ms,
@@ -451,7 +458,7 @@ void call_wait(struct call *c, void (*left)(void *data), void *data)
 	c->left_data = data;
 	waiting_add(c);
 	if (c->tree->draining)
-		leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
+		call_leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
 	else /* calls it at once if the signal came earlier */
 		fuse_req_interrupt_func(c->req, on_interrupt, c);
 }
@@ -463,6 +470,11 @@ void call_wait_long(struct call *c, void (*left)(void *data), void *data)
 	c->limit_ms = tree_wait_until(c->tree);
 	c->tree->limit_ms = least(c->tree->limit_ms, c->limit_ms);
 	call_wait(c, left, data);
+}
+
+void call_suspend(struct call *c)
+{
+	waiting_add(c);
 }
 
 void call_go_on(struct call *c)
@@ -544,7 +556,7 @@ static void on_look_again(struct call *c, int rc)
 
 	(void)rc;
 	c->look(c->req, &at, c->name);
-	note_reply(c);
+	call_note_reply(c);
 	call_free(c);
 }
 
@@ -584,7 +596,7 @@ static void drain_bucket(struct call *c)
 		struct call *next = c->next; /* left() may release c */
 
 		if (c->req != NULL)
-			leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
+			call_leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
 		c = next;
 	}
 }
@@ -596,6 +608,15 @@ void call_drain(struct tree *t)
 }
 
 /* ---- Changes ---- */
+
+static struct call *oldest_waiting(struct tree *t, const char *name)
+{
+	struct call *c = call_waiting(t, name);
+
+	while (c != NULL && c->next != NULL)
+		c = c->next;
+	return c;
+}
 
 void call_hear(struct tree *t, const struct ring_change *change)
 {
@@ -610,15 +631,19 @@ void call_hear(struct tree *t, const struct ring_change *change)
 			tree_touch_in(t, queue, t->views[v]);
 	/* release/K contains the heir, not the note. */
 	wrote &= ~(1u << RING_VIEW_RELEASE);
-	for (struct call *c = call_waiting(t, name); c != NULL; c = c->next) {
-		if (c->req == NULL || c->queue != queue ||
+	/* If calls race for a name, the oldest one wins. */
+	for (struct call *c = oldest_waiting(t, name); c != NULL; c = c->prev) {
+		if ((c->req == NULL && c->retry == NULL) || c->queue != queue ||
 		    strcmp(c->name, name) != 0)
 			continue;
-		c->heard_creates |= came & c->creates;
-		c->heard_deletes |= went & c->deletes;
+		/* No lock keeps the herald from overtaking a retry's event. */
+		unsigned held = c->retry != NULL ? c->creates | c->deletes : 0;
+
+		c->heard_creates |= came & (c->creates | held);
+		c->heard_deletes |= went & (c->deletes | held);
 		c->heard_modifies |= wrote & c->modifies;
-		came &= ~c->creates;
-		went &= ~c->deletes;
+		came &= ~(c->creates | held);
+		went &= ~(c->deletes | held);
 		wrote &= ~c->modifies;
 	}
 	post_views(t, queue, name, went, HERALD_DELETE);

@@ -49,6 +49,10 @@ struct call {
 	 * call_commit(). */
 	unsigned creates, deletes, modifies;
 
+	/* Set by sharing.c. During a retry, req is a lookup or NULL. */
+	struct retry *retry;
+	void (*reply_error)(struct call *c, int error); /* may be NULL */
+
 	/* Private to call.c. */
 	unsigned heard_creates, heard_deletes, heard_modifies;
 	struct ring_op op; /* filled in by the handler, for call_commit() */
@@ -130,6 +134,15 @@ void call_wait(struct call *c, void (*left)(void *data), void *data);
  * A signal ends it at once, and an upgrade repeats it. If the kernel limits the
  * time of requests, it gets EAGAIN before that (fuse 9). */
 void call_wait_long(struct call *c, void (*left)(void *data), void *data);
+
+/* Answer the blocked call c now. When the ring answers, c is only released. */
+void call_leave(struct call *c, int error);
+
+/* Call this after replying to c->req directly. It becomes NULL. */
+void call_note_reply(struct call *c);
+
+/* Block c, which has no request, until call_go_on(). Its events are held back. */
+void call_suspend(struct call *c);
 
 /* Unblock c once none of its requests is pending. The caller must then use
  * call_reply(), which just frees c if c->req is NULL. */

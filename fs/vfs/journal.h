@@ -34,6 +34,8 @@ enum journal_kind {
 	/* A directory that only some users may search. id: its node id; value: the
 	 * user id of its owner, plus 1. */
 	JOURNAL_PRIVATE,
+	/* A change of name that the kernel is retrying. id: the thread. */
+	JOURNAL_RETRY,
 };
 
 #define JOURNAL_URGENT 2 /* this entry is announced before the others */

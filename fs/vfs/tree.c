@@ -9,6 +9,7 @@
 
 #include "fs/vfs/errand.h"
 #include "fs/vfs/inspector.h"
+#include "fs/vfs/sharing.h"
 #include "fs/vfs/turns.h"
 #include "gossip/base/buf.h"
 #include "gossip/base/util.h"
@@ -59,6 +60,7 @@ struct tree *tree_create(const struct tree_config *config)
 	}
 	t->inspector = inspector_create(config->loop);
 	tree_lock_init(t);
+	sharing_init(t, config);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->init != NULL)
 			t->dirs[i]->init(t);
@@ -76,6 +78,7 @@ void tree_destroy(struct tree *t)
 		return;
 	inspector_destroy(t->inspector);
 	errand_finish(t);
+	sharing_finish(t);
 	for (size_t i = 0; i < CALL_BUCKETS; i++)
 		assert(t->waiting[i] == NULL);
 	while (t->handles != NULL) /* after an abort there were no releases */
@@ -178,6 +181,7 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 	uint64_t due_ms = tree_lock_tick(t, now_ms);
 
 	due_ms = least(due_ms, call_tick(t, now_ms));
+	due_ms = least(due_ms, sharing_tick(t, now_ms));
 	due_ms = least(due_ms, turns_tick(t, now_ms));
 	due_ms = least(due_ms, errand_tick(t, now_ms));
 	due_ms = least(due_ms, trim_tick(&t->trim, n_events(t),
@@ -211,4 +215,5 @@ void tree_drain(struct tree *t)
 		if (t->dirs[i]->drain != NULL)
 			t->dirs[i]->drain(t);
 	call_drain(t);
+	sharing_drain(t);
 }

@@ -50,6 +50,12 @@ struct tree_config {
 	uint64_t first_id;
 	uint32_t recover_after_ms; /* see keys/abandoned.h; 0: never */
 	uint32_t remind_ms;	   /* see keys/remind.h; 0: never */
+	/* For sharing.h. The functions are those of fs/posix/proc.h. */
+	bool shares_commits;
+	bool inherits_mount; /* others have answered its requests before */
+	bool (*is_user_thread)(pid_t tid);
+	char (*thread_state)(pid_t tid);
+	bool (*renames_into)(pid_t tid, const char *dir);
 	/* Begin an upgrade, and report its progress by tree_on_upgrade().
 	 * Return 0 or -EBUSY. May be NULL. */
 	int (*on_upgrade)(void *data, bool promotes);

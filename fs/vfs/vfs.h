@@ -70,6 +70,8 @@ struct tree {
 	size_t looked_up; /* bit set: top directories that the kernel may know */
 	struct streams *streams;	      /* private to ctl/stream.c */
 	struct assignment *assignments;	      /* private to ctl/session.c */
+	struct sharing *sharing;	      /* private to sharing.c */
+	uint8_t *stale_tids;		      /* private to stale.c */
 	struct turns *turns;		      /* private to turns.c */
 	struct cached_inode *cached_inodes;   /* private to pages.c */
 	struct fars *fars;		      /* private to rpc/client.c */

@@ -118,30 +118,17 @@ bool program_reserves_link(pid_t tid, mode_t mode, int flags)
 	       proc_name(tid, name) && strcmp(name, "tar") == 0;
 }
 
-/* Return the system call in which tid waits. The kernel only shows it once the
- * thread sleeps, and we may have preempted it just before that. Errors: -EACCES,
- * or -ETIMEDOUT. */
-static long system_call_of(pid_t tid)
-{
-	const unsigned tries_max = 500, pause_us = 50;
-	char text[sizeof("running")];
-
-	for (unsigned i = 0; i < tries_max; i++) {
-		read_start(tid, "syscall", text, sizeof(text));
-		if (strcmp(text, "running") != 0)
-			return text[0] != '\0' ? strtol(text, NULL, 10)
-					       : -EACCES;
-		usleep(pause_us);
-	}
-	return -ETIMEDOUT;
-}
-
 void program_inspect(struct identity *who)
 {
+	const unsigned wait_ms = 25;
+	char text[sizeof("running")];
+
 	who->program = identify(who->tid);
 	who->start_time = proc_stat(who->tid, PROC_START_TIME);
-	who->system_call =
-		who->wants_system_call ? system_call_of(who->tid) : -EACCES;
+	who->system_call = who->wants_system_call
+				   ? proc_system_call(who->tid, wait_ms, text,
+						      sizeof(text))
+				   : -EACCES;
 }
 
 void program_set_current(const struct identity *who)

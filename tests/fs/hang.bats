@@ -295,8 +295,9 @@ none_in_d() {
 	((${EPOCHREALTIME/./} / 1000 - begin < 1000 + LATE)) ||
 		fail "not drained in time"
 	cat "$BATS_TEST_TMPDIR"/call.*.said >"$BATS_TEST_TMPDIR/said"
-	[ "$(grep -c 'timed out' "$BATS_TEST_TMPDIR/said")" = 1 ]
-	[ "$(grep -c 'Read-only' "$BATS_TEST_TMPDIR/said")" = 19 ]
+	n=$(grep -c 'timed out' "$BATS_TEST_TMPDIR/said")
+	[[ $n == 1 || -n ${SHARED_COMMITS-} ]] # then several claims are in doubt
+	[ "$(grep -c 'Read-only' "$BATS_TEST_TMPDIR/said")" = $((20 - n)) ]
 	is_state isolated
 	[ "$(<"$M/status/writable")" = 0 ]
 	grep -q "log" "$M/status/reason"

@@ -9,7 +9,7 @@ load guards
 local_setup() {
 	need git
 	small_tree .gitignore tests/release.bash tests/kernels/packages.bash
-	printf 'check-%%:\n\t@%s\n' \
+	printf 'chec%%:\n\t@%s\n' \
 		'echo $@ $(KERNELS) $(TRIALS) >>build/ran; [ ! -e build/$@ ] || . build/$@' >Makefile
 	mkdir build
 	git init -q

@@ -9,7 +9,7 @@
 # FILES  only the tests of that list that are in these bats files
 # JOBS   how many tests run at a time; 3 by default
 #
-# boot.bash has more variables.
+# SHARED_COMMITS is passed on to the tests. boot.bash has more variables.
 HERE=$(realpath "$(dirname "$0")")
 . "$HERE/packages.bash"
 . "$HERE/../run.bash"
@@ -22,7 +22,7 @@ tests_on() { # KERNEL
 	tests/tiers/select.bash "+${LIST:-kernels}" -virtual -separate \
 		${FILES:-$(bats_files)} >"$JOB_LOGS/tests" || return
 	export LIMIT=${LIMIT:-$((1800 + 60 * $(wc -l <"$JOB_LOGS/tests")))}
-	RESULTS=$JOB_LOGS "$HERE/boot.bash" "$1" bash -c '
+	RESULTS=$JOB_LOGS "$HERE/boot.bash" "$1" env "SHARED_COMMITS=${SHARED_COMMITS-}" bash -c '
 		echo "# Linux $(uname -rv)"
 		tests/parallel.bash "$0" /run/results </run/results/tests' "${JOBS:-3}"
 }

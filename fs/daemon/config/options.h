@@ -50,6 +50,7 @@ struct options {
 	uint32_t expect; /* do not claim before so many nodes were seen */
 	bool is_new;	 /* start a new cluster although there is a key */
 	bool is_client;	 /* owns nothing; implies weight 0 */
+	bool shares_commits;
 	bool is_elastic;
 	char *zone;	   /* or NULL */
 	bool must_restore; /* --restore is on the command line; not passed on */

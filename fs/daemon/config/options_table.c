@@ -445,6 +445,9 @@ const struct cli_option options_defs[] = {
 	 .help = "keep the mount when the daemon exits: calls fail until the "
 		 "next daemon adopts it, and inotify watches and bind mounts "
 		 "keep working"},
+	{"shared-commits", OPTIONS_FLAG(shares_commits), .section = NODE,
+	 .help = "let concurrent touch, mv and rm of keys share commits, "
+		 "instead of waiting for each other"},
 	{"name", .value = "NAME", .set = set_own_name, OPTIONS_WORD(name),
 	 .section = NODE,
 	 .help = "name of this node in peers/ (default: host name)"},

@@ -1,0 +1,673 @@
+/* SPDX-License-Identifier: MIT */
+/* Lets a change wait for its commit outside the kernel's directory lock.
+ *
+ * The kernel locks a directory during a CREATE, UNLINK or RENAME (fuse 5), so the
+ * daemon sees one change at a time, and each needs its own commit. But after ESTALE,
+ * the kernel drops its locks and retries the system call once, in the same thread
+ * (do_filp_open() and retry_estale() in fs/namei.c). The retry looks up every directory
+ * in the path, even if it is cached, and holds no lock meanwhile. The caller can
+ * therefore wait in that lookup. For `touch keys/K`:
+ *
+ *   request      lock  reply                                 state afterwards
+ *   LOOKUP K     held  ENOENT
+ *   CREATE K     held  ESTALE; nothing is submitted yet      PREPARED
+ *   LOOKUP keys  free  none while another retry changes K    QUEUED
+ *                      none until the claim is committed     SUBMITTED
+ *                      the directory                         DECIDED
+ *   LOOKUP K     held  ENOENT, to this thread only
+ *   CREATE K     held  the result
+ *
+ * The kernel raises the inotify event after the last reply, as usual.
+ *
+ * The change is submitted in the last lookup before the lock. A caller that is killed
+ * or fails before that has changed nothing. If the path does not name the directory,
+ * as in `touch K`, there is no such lookup, and the second CREATE waits with the lock.
+ *
+ * The lookup in which a caller waits never fails, because the kernel would then detach
+ * all mounts on the directory. Errors are kept for the repeated request. */
+#include "fs/vfs/sharing.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/vfs/inspector.h"
+#include "fs/vfs/journal.h"
+#include "fs/vfs/pending.h"
+#include "fs/vfs/stale.h"
+#include "fs/vfs/vfs.h"
+#include "gossip/base/util.h"
+
+enum {
+	RETRIES_MAX = 1024, /* further callers wait with the lock */
+	N_RENAMERS = 256,
+	SETTLE_MS = 1000, /* for retries that the previous program has caused */
+
+	/* Retries expire after a number of sweeps, not after a time, so that a
+	 * pause of the daemon does not count. */
+	SWEEP_MS = 50,
+	PREPARED_SWEEPS = 20,
+	DECIDED_SWEEPS = 100,
+	INHERITED_SWEEPS = 4,
+	RUNNABLE_SWEEPS = 1200,
+};
+
+enum state {
+	PREPARED,
+	QUEUED,
+	SUBMITTED,
+	DECIDED,
+	INHERITED, /* from the previous daemon; the outcome is unknown */
+};
+
+/* A system call that the kernel is retrying because this module asked for it. */
+struct retry {
+	pid_t tid;
+	uid_t uid;
+	enum state state;
+	struct sharing_change change;
+	char name[RING_NAME_MAX + 1];
+	uint64_t key_id; /* of an unlink or rename */
+
+	struct call *call; /* NULL: it has ended, or goes on without a caller */
+	void (*done)(struct call *c, int rc);
+	unsigned creates, deletes; /* of the call, until it is submitted */
+	const struct dir *dir;	   /* in whose lookup it waits */
+	sharing_reply_cb reply_dir;
+	int rc; /* when DECIDED */
+
+	bool is_active;		  /* it has advanced since the last sweep */
+	unsigned age, n_runnable; /* see has_expired() */
+	UT_hash_handle hh;
+};
+
+struct sharing {
+	bool (*is_user_thread)(pid_t tid);
+	char (*thread_state)(pid_t tid);
+	bool (*renames_into)(pid_t tid, const char *dir);
+	struct retry *retries; /* by tid, oldest first */
+	/* Threads whose last rename looked up its target directory, by tid. */
+	pid_t renamers[N_RENAMERS];
+	pid_t last_tid;	   /* made the last change */
+	bool may_submit;   /* a QUEUED retry may have its turn */
+	uint64_t begin_ms; /* no retry begins earlier */
+	uint64_t sweep_ms;
+};
+
+void sharing_init(struct tree *t, const struct tree_config *config)
+{
+	struct sharing *s = t->sharing = xcalloc(1, sizeof(*s));
+
+	s->is_user_thread = config->is_user_thread;
+	s->thread_state = config->thread_state;
+	s->renames_into = config->renames_into;
+	if (config->shares_commits)
+		stale_init(t);
+	if (config->inherits_mount)
+		s->begin_ms = boot_ms() + SETTLE_MS;
+}
+
+void sharing_finish(struct tree *t)
+{
+	sharing_drain(t);
+	stale_finish(t);
+	free(t->sharing);
+}
+
+/* ---- The table of retries ---- */
+
+static struct retry *find(const struct sharing *s, pid_t tid)
+{
+	struct retry *r = NULL;
+
+	HASH_FIND_INT(s->retries, &tid, r);
+	return r;
+}
+
+static void record_retry(struct tree *t, const struct retry *r, bool exists)
+{
+	journal_add(t->journal, JOURNAL_RETRY, (uint64_t)r->tid, r->name,
+		    exists);
+}
+
+static struct retry *add(struct tree *t, pid_t tid, const char *name)
+{
+	struct retry *r = xcalloc(1, sizeof(*r));
+
+	r->tid = tid;
+	r->is_active = true;
+	memcpy(r->name, name, strlen(name) + 1);
+	HASH_ADD_INT(t->sharing->retries, tid, r);
+	record_retry(t, r, true);
+	return r;
+}
+
+static bool holds_lookup(const struct retry *r)
+{
+	return r->state == QUEUED || r->state == SUBMITTED;
+}
+
+static struct call *detach_call(struct retry *r)
+{
+	struct call *c = r->call;
+
+	c->tree->sharing->may_submit = true;
+	c->retry = NULL;
+	c->reply_error = NULL;
+	r->call = NULL;
+	return c;
+}
+
+/* End the call of r with its result. Without c->req, the herald raises the events. */
+static void deliver(struct retry *r)
+{
+	struct call *c = detach_call(r);
+
+	call_go_on(c);
+	if (c->req != NULL || r->rc == 0)
+		r->done(c, r->rc);
+	else
+		call_reply(c, r->rc);
+}
+
+/* The journal keeps the retries that a stop cuts off. */
+static void forget(struct tree *t, struct retry *r)
+{
+	if (holds_lookup(r))
+		call_leave(r->call, ETIMEDOUT);
+	else if (r->call != NULL && r->state == DECIDED)
+		deliver(r);
+	else if (r->call != NULL)
+		call_reply(detach_call(r), -ECANCELED);
+	if (!t->draining)
+		record_retry(t, r, false);
+	HASH_DEL(t->sharing->retries, r);
+	free(r);
+}
+
+/* Return whether another retry has submitted a change of the same key, and has not
+ * received its result yet. */
+static bool has_rival(const struct call *c)
+{
+	for (const struct call *other = call_waiting(c->tree, c->name);
+	     other != NULL; other = other->next)
+		if (other->retry != NULL && other->retry->state != QUEUED &&
+		    other->queue == c->queue &&
+		    strcmp(other->name, c->name) == 0)
+			return true;
+	return false;
+}
+
+static void attach_request(struct call *c, fuse_req_t req)
+{
+	c->req = req;
+	pending_hold(req);
+}
+
+/* ---- The first request ---- */
+
+/* Return whether everybody may search the directories of queue. The kernel then caches
+ * them, and so a lookup of one shows that the thread is retrying. */
+static bool is_cached(const struct tree *t, uint32_t queue)
+{
+	if (queue == RING_TOP)
+		return true;
+	const struct ring_queue *q = ring_queue_id(t->ring, queue);
+
+	return q != NULL && !(t->is_shared && ring_queue_is_private(q));
+}
+
+/* Return whether c is an open(2) that also succeeds if its file exists (fuse 6). */
+static bool accepts_existing(const struct call *c)
+{
+	return c->what == CALL_CREATE && !(c->fi.flags & O_EXCL) &&
+	       (c->dir->which != TREE_KEYS ||
+		(c->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY);
+}
+
+/* A retry would only slow down a thread that is alone. Kernel threads, such as those
+ * of nfsd, do not retry at all. */
+static bool should_retry(const struct call *c)
+{
+	const struct tree *t = c->tree;
+	const struct sharing *s = t->sharing;
+	bool is_alone = s->retries == NULL && s->last_tid == c->pid;
+
+	return !is_alone && !accepts_existing(c) && !t->is_held &&
+	       !t->draining && boot_ms() >= s->begin_ms &&
+	       HASH_COUNT(s->retries) < RETRIES_MAX && is_cached(t, c->queue) &&
+	       s->is_user_thread(c->pid);
+}
+
+static void prepare(struct call *c, void (*done)(struct call *c, int rc))
+{
+	struct retry *r = c->retry = add(c->tree, c->pid, c->name);
+
+	r->uid = c->uid;
+	r->change.parent = tree_ino_of_dir(c->dir, c->queue);
+	if (c->to != NULL)
+		r->change.new_parent = tree_ino_of_dir(c->to, c->queue);
+	if (c->what == CALL_CREATE)
+		r->change.flags = c->fi.flags | O_CREAT;
+	r->key_id = c->op.id;
+	r->call = c;
+	r->done = done != NULL ? done : call_reply;
+	r->creates = c->creates;
+	r->deletes = c->deletes;
+	c->creates = c->deletes = 0;
+	stale_reply_error(c->req, ESTALE);
+	call_note_reply(c);
+}
+
+/* If the winner of a claim had held the lock, the loser would have found the file and
+ * opened it. ESTALE lets it do that now. */
+static void fail_or_reopen(struct call *c, int error)
+{
+	stale_reply_error(c->req,
+			  error == EEXIST && has_rival(c) ? ESTALE : error);
+}
+
+void sharing_commit(struct call *c, void (*done)(struct call *c, int rc))
+{
+	struct sharing *s = c->tree->sharing;
+	bool may_retry = stale_renew(c->tree, c->pid);
+	bool retries = may_retry && should_retry(c);
+
+	if (may_retry && accepts_existing(c))
+		c->reply_error = fail_or_reopen;
+	s->last_tid = c->pid;
+	if (retries)
+		prepare(c, done);
+	else
+		call_commit(c, done);
+}
+
+/* ---- Waiting in the lookup of the directory ---- */
+
+static void decide(struct call *c, int rc)
+{
+	struct retry *r = c->retry;
+
+	r->state = DECIDED;
+	r->rc = rc;
+	r->is_active = true;
+	r->age = 0;
+	r->reply_dir(c->req, r->dir, c->queue);
+	call_note_reply(c);
+}
+
+static void on_committed(struct call *c, int rc)
+{
+	decide(c, rc);
+	call_suspend(c);
+}
+
+/* The caller was interrupted, or the mount ends. The call goes on without it. */
+static void keep_error(struct call *c, int error)
+{
+	decide(c, -error);
+	detach_call(c->retry);
+}
+
+/* Repeat the check of the name, which others may have changed since the first
+ * request. Returns 0, -EEXIST or -ENOENT. */
+static int check_name(const struct call *c)
+{
+	const struct ring *ring = c->tree->ring;
+	const struct ring_key *key = ring_find_in(ring, c->queue, c->name);
+
+	if (c->what == CALL_CREATE)
+		return key != NULL && ring_shows(ring, key, RING_VIEW_OWNED)
+			       ? -EEXIST
+			       : 0;
+	return key != NULL && ring_shows(ring, key, c->dir->view) ? 0 : -ENOENT;
+}
+
+static void submit(const struct retry *r, struct call *c,
+		   void (*done)(struct call *c, int rc))
+{
+	int rc = check_name(c);
+
+	if (rc != 0) {
+		done(c, rc);
+		return;
+	}
+	c->creates = r->creates;
+	c->deletes = r->deletes;
+	call_commit(c, done);
+}
+
+static void on_left_queue(void *call)
+{
+	call_go_on(call);
+	call_reply(call, -ECANCELED);
+}
+
+/* Changes of one key take turns, so that their events are raised in order. */
+static void wait_in_lookup(struct retry *r, fuse_req_t req)
+{
+	attach_request(r->call, req);
+	r->call->reply_error = keep_error;
+	r->state = has_rival(r->call) ? QUEUED : SUBMITTED;
+	if (r->state == QUEUED)
+		call_wait(r->call, on_left_queue, r->call);
+	else
+		submit(r, r->call, on_committed);
+}
+
+/* Returns whether there was one to submit. */
+static bool submit_queued(struct sharing *s)
+{
+	bool has_submitted = false;
+
+	s->may_submit = false;
+	for (struct retry *r = s->retries; r != NULL; r = r->hh.next) {
+		if (r->state != QUEUED || has_rival(r->call))
+			continue;
+		call_go_on(r->call);
+		r->state = SUBMITTED;
+		submit(r, r->call, on_committed);
+		has_submitted = true;
+	}
+	return has_submitted;
+}
+
+/* ---- Finding the last lookup ----
+ *
+ * A rename resolves its source first. It must not be submitted then if another path
+ * follows, which could still fail. But `mv K dir/` passes the target directory as a
+ * descriptor, and so the lookup of the source is its last. Only /proc shows that. */
+
+/* A lookup of the source directory, while its caller is inspected. */
+struct source_lookup {
+	fuse_req_t req;
+	const struct dir *dir;
+	uint32_t queue;
+	sharing_reply_cb reply_dir;
+};
+
+struct target_facts {
+	bool (*renames_into)(pid_t tid, const char *dir);
+	pid_t tid;
+	const char *dir; /* static */
+	bool is_open;
+};
+
+/* Thread: a helper. */
+static void inspect_target(void *data, size_t size)
+{
+	struct target_facts *facts = data;
+
+	(void)size;
+	facts->is_open = facts->renames_into(facts->tid, facts->dir);
+}
+
+static void on_inspected(void *data, const void *result)
+{
+	struct source_lookup *lookup = data;
+	const struct target_facts *facts = result;
+	const struct tree *t = fuse_req_userdata(lookup->req);
+	struct retry *r = find(t->sharing, fuse_req_ctx(lookup->req)->pid);
+
+	if (r != NULL && facts != NULL && facts->is_open)
+		wait_in_lookup(r, lookup->req);
+	else
+		lookup->reply_dir(lookup->req, lookup->dir, lookup->queue);
+	pending_release(lookup->req);
+	free(lookup);
+}
+
+static void inspect_rename(const struct retry *r, fuse_req_t req)
+{
+	const struct call *c = r->call;
+	const struct target_facts facts = {
+		.renames_into = c->tree->sharing->renames_into,
+		.tid = r->tid,
+		.dir = tree_dir_name(c->to),
+	};
+	struct source_lookup *lookup = xmalloc(sizeof(*lookup));
+
+	*lookup = (struct source_lookup){req, r->dir, c->queue, r->reply_dir};
+	pending_hold(req);
+	inspector_start(c->tree->inspector,
+			&(struct inspection){.uid = r->uid,
+					     .facts = &facts,
+					     .size = sizeof(facts),
+					     .run = inspect_target,
+					     .done = on_inspected,
+					     .data = lookup});
+}
+
+/* Take the lookup req of a directory in the key's queue, if it may be the last one. A
+ * thread that named its target the last time is not inspected again. */
+static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
+{
+	const struct call *c = r->call;
+	pid_t *renamer = &c->tree->sharing->renamers[r->tid % N_RENAMERS];
+	bool is_target =
+		c->to != NULL && strcmp(name, tree_dir_name(c->to)) == 0;
+
+	if (!is_target && strcmp(name, tree_dir_name(c->dir)) != 0)
+		return false;
+	r->dir = is_target ? c->to : c->dir;
+	if (c->to == NULL) {
+		wait_in_lookup(r, req);
+	} else if (is_target) {
+		*renamer = r->tid;
+		wait_in_lookup(r, req);
+	} else if (*renamer == r->tid) {
+		*renamer = 0;
+		return false;
+	} else {
+		inspect_rename(r, req);
+	}
+	return true;
+}
+
+/* ---- The repeated requests ---- */
+
+/* Find the retry of the thread that has sent req. */
+static struct retry *retry_of(struct tree *t, fuse_req_t req)
+{
+	const struct fuse_ctx *caller = fuse_req_ctx(req);
+	struct retry *r = find(t->sharing, caller->pid);
+
+	if (r == NULL || r->state == INHERITED ||
+	    (r->uid == caller->uid && !holds_lookup(r)))
+		return r;
+	forget(t, r); /* the thread id was reused */
+	return NULL;
+}
+
+/* Show the name as it was at the first request, so that the kernel repeats that
+ * request. Otherwise the caller's own change would cause EEXIST or ENOENT. */
+static void reply_as_before(fuse_req_t req, const struct retry *r,
+			    fuse_ino_t parent)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct fuse_entry_param e;
+
+	if (r->change.flags & O_CREAT || parent == r->change.new_parent) {
+		fuse_reply_err(req, ENOENT);
+		return;
+	}
+	if (tree_entry(t, tree_node(t, parent).dir, r->key_id, &e) != 0) {
+		tree_attr_default(t, &e.attr);
+		e.attr.st_ino = e.ino;
+	}
+	e.attr_timeout = 0;
+	pages_reply_entry(req, &e);
+}
+
+/* The kernel repeats a failed lookup of a cached name, so one refusal is too few. */
+static bool refuse_inherited(fuse_req_t req, struct retry *r, fuse_ino_t parent,
+			     const char *name)
+{
+	struct tree *t = fuse_req_userdata(req);
+	const struct dir *d = tree_node(t, parent).dir;
+
+	if (d == NULL || !(d->flags & DIR_VIEW) || strcmp(name, r->name) != 0)
+		return false;
+	fuse_reply_err(req, ENOTCONN);
+	r->age++;
+	return true;
+}
+
+bool sharing_lookup(fuse_req_t req, fuse_ino_t parent, const char *name,
+		    sharing_reply_cb reply_dir)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct retry *r = retry_of(t, req);
+
+	if (r == NULL)
+		return false;
+	if (r->state == INHERITED)
+		return refuse_inherited(req, r, parent, name);
+	if (r->state == PREPARED && !is_cached(t, r->call->queue)) {
+		forget(t, r); /* the queue was removed, or has become private */
+		return false;
+	}
+	const struct node at = tree_node(t, parent);
+
+	if (r->state == PREPARED && at.root && at.queue == r->call->queue) {
+		r->reply_dir = reply_dir;
+		return take_lookup(r, req, name);
+	}
+	if ((parent != r->change.parent && parent != r->change.new_parent) ||
+	    strcmp(name, r->name) != 0)
+		return false;
+	reply_as_before(req, r, parent);
+	return true;
+}
+
+static bool is_repeated(const struct retry *r,
+			const struct sharing_change *change)
+{
+	return strcmp(r->name, change->name) == 0 &&
+	       (r->state == INHERITED ||
+		(r->change.parent == change->parent &&
+		 r->change.new_parent == change->new_parent &&
+		 r->change.flags == change->flags));
+}
+
+static void resume(struct retry *r, fuse_req_t req)
+{
+	if (r->call == NULL) {
+		fuse_reply_err(req, -r->rc);
+		return;
+	}
+	attach_request(r->call, req);
+	if (r->state == PREPARED)
+		submit(r, detach_call(r), r->done);
+	else
+		deliver(r);
+}
+
+bool sharing_resume(fuse_req_t req, const struct sharing_change *change)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct retry *r = retry_of(t, req);
+
+	if (r == NULL)
+		return false;
+	bool is_ours = is_repeated(r, change);
+
+	if (is_ours) {
+		stale_renew(t, r->tid);
+		resume(r, req);
+	}
+	forget(t, r);
+	return is_ours;
+}
+
+/* ---- Callers that do not return ---- */
+
+/* The kernel does not report that a retry has ended early. A thread that waits for the
+ * lock (D) is still in it, however long that takes, and a runnable one (R) may be. One
+ * that keeps sleeping in any other way has left the system call. */
+static bool has_expired(struct retry *r, char thread_state)
+{
+	if (thread_state == 'Z' || thread_state == 'X')
+		return true;
+	if (r->state == PREPARED) /* nothing is lost if it returns later */
+		return ++r->age >= PREPARED_SWEEPS;
+	if (thread_state == 'R')
+		r->n_runnable++;
+	else if (thread_state != 'D')
+		r->age++;
+	return r->n_runnable >= RUNNABLE_SWEEPS ||
+	       r->age >= (r->state == DECIDED ? DECIDED_SWEEPS
+					      : INHERITED_SWEEPS);
+}
+
+static void sweep(struct tree *t)
+{
+	struct sharing *s = t->sharing;
+
+	for (struct retry *r = s->retries, *next = NULL; r != NULL; r = next) {
+		next = r->hh.next;
+		if (r->is_active || holds_lookup(r))
+			r->is_active = false;
+		else if (has_expired(r, s->thread_state(r->tid)))
+			forget(t, r);
+	}
+}
+
+uint64_t sharing_tick(struct tree *t, uint64_t now_ms)
+{
+	struct sharing *s = t->sharing;
+
+	if (s->retries == NULL)
+		return UINT64_MAX;
+	if (now_ms >= s->sweep_ms) {
+		s->sweep_ms = now_ms + SWEEP_MS;
+		sweep(t);
+	}
+	if (!s->may_submit)
+		return s->sweep_ms;
+	return submit_queued(s) ? now_ms : s->sweep_ms;
+}
+
+/* ---- Stops, upgrades and restarts ---- */
+
+bool sharing_is_busy(const struct tree *t)
+{
+	return t->sharing->retries != NULL;
+}
+
+void sharing_stop(struct tree *t)
+{
+	t->sharing->begin_ms = UINT64_MAX;
+	for (struct retry *r = t->sharing->retries; r != NULL; r = r->hh.next)
+		if (holds_lookup(r))
+			call_leave(r->call, ETIMEDOUT);
+}
+
+void sharing_drain(struct tree *t)
+{
+	struct retry *next = NULL;
+
+	for (struct retry *r = t->sharing->retries; r != NULL; r = next) {
+		next = r->hh.next;
+		forget(t, r);
+	}
+}
+
+void sharing_record(struct tree *t)
+{
+	for (struct retry *r = t->sharing->retries; r != NULL; r = r->hh.next)
+		record_retry(t, r, true);
+}
+
+/* Usually ringfs-holder has ended the retry with ENOTCONN. But a thread that has not
+ * run since then would take its own change for that of another caller. */
+void sharing_replay(void *tree, const struct journal_record *record)
+{
+	struct tree *t = tree;
+
+	if (find(t->sharing, (pid_t)record->id) != NULL)
+		return;
+	struct retry *r = add(t, (pid_t)record->id, record->name);
+
+	r->state = INHERITED;
+	r->rc = -ENOTCONN;
+}

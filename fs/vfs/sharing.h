@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+/* Shared commits (--shared-commits): a create, unlink or rename waits for its commit
+ * without the kernel's lock on the directory. sharing.c explains how.
+ * Thread: the loop. */
+#ifndef FS_VFS_SHARING_H
+#define FS_VFS_SHARING_H
+
+#include <fuse_lowlevel.h>
+
+#include "fs/vfs/tree.h"
+
+struct call;
+struct journal_record;
+
+/* The arguments of a CREATE, UNLINK or RENAME. */
+struct sharing_change {
+	fuse_ino_t parent;
+	const char *name;
+	fuse_ino_t new_parent; /* of a rename; otherwise 0 */
+	int flags;	       /* of a create, with O_CREAT; otherwise 0 */
+};
+
+/* Replies to a lookup with the directory d, even if its queue is gone. */
+typedef void (*sharing_reply_cb)(fuse_req_t req, const struct dir *d,
+				 uint32_t queue);
+
+void sharing_init(struct tree *t, const struct tree_config *config);
+void sharing_finish(struct tree *t);
+
+/* ---- Requests ---- */
+
+/* Like call_commit(), for the CREATE, UNLINK or RENAME of a key in a DIR_VIEW. If the
+ * caller dies, done() may be called with the result 0 and without c->req. */
+void sharing_commit(struct call *c, void (*done)(struct call *c, int rc));
+
+/* These two return whether req is part of a retry. If so, they answer it. */
+bool sharing_lookup(fuse_req_t req, fuse_ino_t parent, const char *name,
+		    sharing_reply_cb reply_dir);
+bool sharing_resume(fuse_req_t req, const struct sharing_change *change);
+
+/* Submit the changes whose turn has come, and forget callers that are gone. Returns
+ * when the next call is due. */
+uint64_t sharing_tick(struct tree *t, uint64_t now_ms);
+
+/* ---- Stops, upgrades and restarts ---- */
+
+/* Return whether a retry is in progress. It can only end while requests are received.
+ * None begins during tree_hold(). */
+bool sharing_is_busy(const struct tree *t);
+
+/* Begin no more retries, and let those that wait for a commit fail with ETIMEDOUT. */
+void sharing_stop(struct tree *t);
+
+/* Forget all retries. Call this after call_drain(). */
+void sharing_drain(struct tree *t);
+
+/* Add the retries to a new journal; and take one over from the previous daemon. */
+void sharing_record(struct tree *t);
+void sharing_replay(void *tree, const struct journal_record *record);
+
+#endif

@@ -1,0 +1,260 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# --shared-commits: what can happen while the kernel retries a call (fs/vfs/sharing.c).
+# SHARED_COMMITS=1 runs any other test with the option.
+# shellcheck disable=SC2016 # the variables of inner shells
+
+load ../helper
+
+local_setup() {
+	need fuse inotifywait
+	T=$BATS_TEST_TMPDIR
+	declare -gA CALLER=()
+	disk ok
+}
+
+local_teardown() {
+	disk ok
+	cd /
+	[ -z "${WATCHER-}" ] || kill "$WATCHER"
+}
+
+disk() { # ok | stuck
+	echo "$1" >"$T/disk.new"
+	mv "$T/disk.new" "$T/disk"
+}
+
+start() { # [ARG...]
+	RINGFS_DISK=$T/disk LD_PRELOAD=$TOOLS/../shim/disk.so \
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
+		one_node --op-timeout 60000 "$@"
+}
+
+# Requests are read in order, so one that is answered at once does not outlast ours.
+is_blocked() { # PID...
+	local files=("${@/#//proc/}") before pid
+	before=$(grep ^voluntary "${files[@]/%//status}")
+	for pid; do in_request "$pid" || return; done
+	[ -n "$(<"$M/status/state")" ] || return
+	for pid; do in_request "$pid" || return; done
+	[ "$before" = "$(grep ^voluntary "${files[@]/%//status}")" ]
+}
+
+launch() { # NAME COMMAND...
+	spawn "${@:2}" 2>"$T/$1.err"
+	CALLER[$1]=$!
+}
+
+blocks() { # NAME COMMAND...
+	launch "$@"
+	wait_for 10 is_blocked $!
+}
+
+succeeds() { # NAME
+	exits_with 0 "${CALLER[$1]}" || fail "$(<"$T/$1.err")"
+}
+
+fails_with() { # NAME MESSAGE
+	exits_with 1 "${CALLER[$1]}"
+	grep -q "$2" "$T/$1.err" || fail "$(<"$T/$1.err")"
+}
+
+# A path through a stopped daemon stalls only the retry, which does not trust the cache.
+# EARLY and LATE are paths of $M: they stall before and after a commit in keys/.
+close_gate() {
+	start_node gate
+	EARLY=$T/gate/mnt/keys/../../../a/mnt
+	LATE=$M/keys/../../../gate/mnt/keys/../../../a/mnt
+	[ -d "$LATE" ]
+	kill -STOP "$(pid_of gate)"
+}
+
+open_gate() {
+	kill -CONT "$(pid_of gate)"
+}
+
+# After a signal, the caller sleeps like one that waits for a directory's lock.
+claims_and_stalls() { # KEY
+	launch "$1" touch "$LATE/keys/$1"
+	wait_for 10 test -e "$M/owned/$1"
+	wait_for 10 is_blocked $!
+	kill -STOP $!
+	wait_for 10 grep -q '^State:.D' "/proc/$!/status"
+	kill -CONT $!
+}
+
+watch() { # DIRECTORY
+	wait_for 10 has_announced "$M"
+	spawn inotifywait -qm -e create,delete,move --format '%e:%f' "$M/$1" >"$T/events"
+	WATCHER=$!
+	wait_for 10 has_watch $!
+}
+
+all_events() {
+	wait_for 10 has_announced "$M"
+	: >"$M/owned/end"
+	wait_for 10 grep -q :end "$T/events"
+	grep -v :end "$T/events"
+}
+
+events_are() { # EVENT:NAME...
+	diff <(printf '%s\n' "$@") <(all_events)
+}
+
+# Run COMMAND for 12 keys at once. Each must wait for the disk, and none for a lock.
+share_commits() { # COMMAND..., with @ for the key
+	local k index
+	CALLER=()
+	index=$(<"$M/status/index")
+	disk stuck
+	for k in k{1..12}; do launch "$k" "${@//@/$k}"; done
+	wait_for 10 is_blocked "${CALLER[@]}"
+	ls "$M"/{keys,owned,recover} >/dev/null
+	disk ok
+	for k in k{1..12}; do succeeds "$k"; done
+	index=$(($(<"$M/status/index") - index))
+	((index <= 6)) || fail "$index commits for 12 of: $*"
+}
+
+@test "concurrent claims, takes and finishes share commits, and raise one event each" {
+	need root # to inspect mv
+	start --shared-commits
+	watch owned
+	share_commits touch "$M/keys/@"
+	wait_for 10 has_announced "$M"
+	share_commits rm "$M/owned/@"
+	printf 'offer %s\n' k{1..12} >"$M/ctl"
+	wait_for 10 test -e "$M/recover/k12"
+	share_commits mv "$M/recover/@" "$M/owned/"
+	share_commits mv "$M/owned/@" "$M/parked/@"
+	diff <(printf '%s\n' {CREATE,DELETE,MOVED_TO,MOVED_FROM}:k{1..12} | sort) <(all_events | sort)
+}
+
+@test "without the option, a call is not retried" {
+	SHARED_COMMITS='' start
+	close_gate
+	launch k touch "$EARLY/keys/k"
+	succeeds k
+}
+
+@test "a thread that is alone is not retried" {
+	start --shared-commits
+	close_gate
+	launch k touch "$M/keys/first" "$EARLY/keys/k"
+	succeeds k
+}
+
+@test "bare names, symbolic links and bind mounts work" {
+	need root
+	start --shared-commits
+	mkdir "$T/bound"
+	mount --bind "$M/keys" "$T/bound"
+	ln -s "$M/keys" "$T/link"
+	watch keys
+	cd "$M/keys"
+	for k in bare "$T/link/linked" "$T/bound/bound"; do
+		touch "$k"
+		rm "$k"
+	done
+	umount "$T/bound"
+	events_are {CREATE,DELETE}:bare {CREATE,DELETE}:linked {CREATE,DELETE}:bound
+}
+
+@test "a race for a name has one winner and one event, and a reader opens the winner's key" {
+	start --shared-commits
+	watch keys
+	disk stuck
+	blocks winner touch "$M/keys/k"
+	blocks loser touch "$M/keys/k"
+	blocks reader flock "$M/keys/k" true
+	disk ok
+	succeeds winner
+	fails_with loser 'File exists'
+	succeeds reader
+	events_are CREATE:k
+}
+
+@test "no other change of a key overtakes the event of a slow caller" {
+	start --shared-commits
+	close_gate
+	watch keys
+	claims_and_stalls k
+	blocks rm rm "$M/keys/k"
+	echo finish k >"$M/ctl"
+	wait_for 10 has_announced "$M"
+	open_gate
+	fails_with rm 'No such file'
+	events_are CREATE:k DELETE:k
+}
+
+@test "a caller that is killed has changed nothing, or its change is announced" {
+	start --shared-commits
+	close_gate
+	watch keys
+	blocks early touch "$EARLY/keys/early"
+	claims_and_stalls late
+	kill -KILL "${CALLER[@]}"
+	wait_for 10 grep -q late "$T/events"
+	[ "$(ls "$M/keys")" = late ]
+	rm "$M/keys/late"
+	events_are CREATE:late DELETE:late
+}
+
+@test "a caller whose retry is spent does not get ESTALE" {
+	start --shared-commits
+	offer k
+	disk stuck
+	blocks finish bash -c 'echo finish k >"$1"' - "$M/ctl"
+	blocks claim touch "$M/keys/k"
+	disk ok
+	succeeds claim
+	[ -e "$M/owned/k" ]
+}
+
+@test "a rename whose second path fails in the retry has changed nothing" {
+	start --shared-commits
+	close_gate
+	offer k
+	ln -s "$M" "$T/link"
+	blocks mv mv "$M/recover/k" "$T/gate/mnt/keys/../../../link/owned/k"
+	rm "$T/link"
+	open_gate
+	fails_with mv 'No such file'
+	[ -e "$M/recover/k" ]
+}
+
+@test "a finish succeeds although its queue is removed in the same commit" {
+	start --shared-commits
+	mkdir "$M/queues/q"
+	touch "$M/queues/q/keys/k"
+	disk stuck
+	blocks first touch "$M/keys/first"
+	blocks finish rm "$M/queues/q/owned/k"
+	blocks remove rmdir "$M/queues/q"
+	disk ok
+	succeeds finish
+	succeeds remove
+}
+
+@test "an upgrade is refused until a committed claim has returned" {
+	start --shared-commits
+	close_gate
+	claims_and_stalls k
+	run ! ringfs upgrade
+	[[ $output == *'a change is still in progress'* ]]
+	open_gate
+	succeeds k
+	ringfs upgrade
+}
+
+@test "after a restart, a committed claim is in doubt, and not refused" {
+	start --shared-commits --persistent
+	close_gate
+	claims_and_stalls k
+	kill_node a
+	SHARED_COMMITS='' start --persistent
+	open_gate
+	fails_with k 'not connected'
+	[ -e "$M/keys/k" ]
+	ringfs umount "$M"
+}
