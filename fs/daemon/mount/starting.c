@@ -92,7 +92,7 @@ const char *starting_ask(const char *dir)
 
 pid_t starting_pid(const char *dir)
 {
-	struct ucred peer;
+	struct ucred peer = {0};
 	int fd = connect_to_daemon(dir, &peer);
 
 	if (fd < 0)
