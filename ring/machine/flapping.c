@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* In the store:
  *
- *   streak  n_crashes u8 | is_loop u8 | began_us u64 | up_ms u64 */
+ *   streak  n_crashes u8 | is_loop u8 | began_us u64 | since_ms u64 */
 #include "ring/machine/flapping.h"
 
 #include "gossip/base/util.h"
@@ -13,7 +13,7 @@
 static bool has_streak(const struct node *n, uint64_t now_ms)
 {
 	return n->streak.n_crashes > 0 &&
-	       (!n->pub.up || now_ms < n->streak.up_ms + STABLE_MS);
+	       (!n->pub.up || now_ms < n->streak.since_ms + STABLE_MS);
 }
 
 static void set_crashes(struct node *n, unsigned n_crashes)
@@ -22,7 +22,7 @@ static void set_crashes(struct node *n, unsigned n_crashes)
 	n->pub.is_flapping = n->streak.is_loop && n_crashes >= CRASHES_MAX;
 }
 
-void flapping_clear(struct node *n)
+static void clear(struct node *n)
 {
 	n->streak = (struct streak){0};
 	n->pub.is_flapping = false;
@@ -43,62 +43,95 @@ static bool is_other_up_since(const struct machine *k, const struct node *n,
 static void count_crash(const struct machine *k, struct node *n)
 {
 	if (!has_streak(n, k->now_ms))
-		flapping_clear(n);
+		clear(n);
 	else if (is_other_up_since(k, n, n->streak.began_us))
 		n->streak.is_loop = true;
 	n->streak.began_us = n->pub.up_us;
 	set_crashes(n, n->streak.n_crashes + 1U);
 }
 
-static bool has_new_loop(const struct machine *k)
+static void damp(const struct machine *k, struct node *n)
 {
-	for (uint32_t i = 0; i < k->n_nodes; i++) {
-		const struct node *n = k->nodes[i];
+	n->streak.is_loop = true;
+	n->streak.since_ms = k->now_ms;
+	set_crashes(n, CRASHES_MAX);
+}
 
-		if (n->streak.is_loop && !n->pub.is_flapping &&
-		    has_streak(n, k->now_ms))
-			return true;
+/* If the last two or more failures of key were deaths of its nodes, get the time of
+ * the first of them. Otherwise return UINT64_MAX. */
+static uint64_t first_death_us(const struct ring_key *key)
+{
+	uint32_t i = key->extra != NULL ? key->extra->n_history : 0;
+	uint64_t first_us = UINT64_MAX;
+	unsigned n_deaths = 0;
+
+	while (i-- > 0 && n_deaths < key->attempts) {
+		const struct ring_attempt *a = &key->extra->history[i];
+
+		if (a->outcome == RING_OUTCOME_STOPPED)
+			continue;
+		if (a->outcome != RING_OUTCOME_NODE_DIED)
+			break;
+		if (++n_deaths > 1)
+			first_us = a->ended_us;
 	}
-	return false;
+	return first_us;
 }
 
-static uint64_t most_failures(const struct machine *k, const struct ids *keys)
+/* What the running keys of a crashed node have been through before. */
+struct victims {
+	bool has_failed;
+	uint64_t first_death_us;
+};
+
+static void add_victims(struct victims *v, const struct machine *k,
+			const struct ids *keys)
 {
-	uint64_t n = 0;
+	for (uint32_t i = 0; i < keys->n; i++) {
+		const struct ring_key *key = machine_find_id(k, keys->at[i]);
 
-	for (uint32_t i = 0; i < keys->n; i++)
-		n = most(n, machine_find_id(k, keys->at[i])->attempts);
-	return n;
+		if (key->attempts == 0 || fail_has_run_long(k, key))
+			continue;
+		v->has_failed = true;
+		v->first_death_us =
+			least(v->first_death_us, first_death_us(key));
+	}
 }
 
-/* A key that has failed before must not go to another node in a loop. If a loop costs
- * it a third attempt, it cannot even afford a node that has crashed only once. */
+static bool has_crashed_since(const struct node *n, uint64_t us)
+{
+	return n->streak.n_crashes > 0 && (!n->pub.up || n->pub.up_us >= us);
+}
+
 static void protect_keys(struct machine *k, const struct node *crashed)
 {
-	uint64_t n_failed = most(most_failures(k, &crashed->held),
-				 most_failures(k, &crashed->jobs));
-	bool is_urgent = n_failed > 1 && crashed->streak.is_loop;
+	struct victims v = {.first_death_us = UINT64_MAX};
 
-	for (uint32_t i = 0; n_failed > 0 && i < k->n_nodes; i++) {
+	add_victims(&v, k, &crashed->held);
+	add_victims(&v, k, &crashed->jobs);
+	bool is_urgent = v.first_death_us != UINT64_MAX &&
+			 is_other_up_since(k, crashed, v.first_death_us);
+
+	for (uint32_t i = 0; v.has_failed && i < k->n_nodes; i++) {
 		struct node *n = k->nodes[i];
 
-		if (has_streak(n, k->now_ms) &&
-		    (n->streak.is_loop || is_urgent)) {
-			n->streak.is_loop = true;
+		if (is_urgent &&
+		    (n == crashed || has_crashed_since(n, v.first_death_us)))
+			damp(k, n);
+		else if (n->streak.is_loop && has_streak(n, k->now_ms))
 			set_crashes(n, CRASHES_MAX);
-		}
 	}
 }
 
 void flapping_on_end(struct machine *k, struct node *n, enum ring_reason reason)
 {
 	if (k->level < RING_LEVEL_1_5 || reason == RING_LEFT) {
-		flapping_clear(n);
+		clear(n);
 		return;
 	}
 	count_crash(k, n);
 	/* An ordinary crash does not pay for a scan of the node's keys. */
-	if (n->streak.is_loop || has_new_loop(k))
+	if (n->n_failed > 0)
 		protect_keys(k, n);
 }
 
@@ -110,12 +143,18 @@ bool flapping_has_recovered(const struct machine *k, uint32_t node,
 	return n->pub.is_flapping && !has_streak(n, now_ms);
 }
 
+void flapping_recover(struct node *n)
+{
+	n->streak.is_loop = false;
+	n->pub.is_flapping = false;
+}
+
 void flapping_put(struct buf *b, const struct node *n)
 {
 	buf_u8(b, n->streak.n_crashes);
 	buf_u8(b, n->streak.is_loop);
 	buf_u64(b, n->streak.began_us);
-	buf_u64(b, n->streak.up_ms);
+	buf_u64(b, n->streak.since_ms);
 }
 
 bool flapping_get(struct bytes_in *r, struct node *n)
@@ -126,7 +165,7 @@ bool flapping_get(struct bytes_in *r, struct node *n)
 	n->streak.is_loop = is_loop;
 	set_crashes(n, n_crashes);
 	n->streak.began_us = bytes_u64(r);
-	n->streak.up_ms = bytes_u64(r);
+	n->streak.since_ms = bytes_u64(r);
 	return !r->bad && is_loop <= 1 && n_crashes > 0 &&
 	       n_crashes <= CRASHES_MAX;
 }

@@ -156,6 +156,7 @@ static struct machine_was as_listed(const struct ring_key *key)
 				    .is_grouped = key->group != NULL,
 				    .is_taken = ring_key_is_taken(key),
 				    .is_failing = ring_key_is_failing(key),
+				    .has_failed = key->attempts > 0,
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
@@ -203,6 +204,8 @@ static void count(struct machine *k, const struct ring_key *key,
 		staffing_on_leave(k, q, key);
 	if (was->is_taken && n < 0)
 		node->worked_us = k->wall_us;
+	if (was->has_failed && was->holder != RING_NONE)
+		node->n_failed += (uint32_t)n;
 	if (was->is_restarting)
 		q->pub.n_restarting += (uint32_t)n;
 	if (was->is_failing)

@@ -44,6 +44,7 @@ static struct machine_was was_of(const struct ring_key *key)
 				    .is_grouped = key->group != NULL,
 				    .is_taken = ring_key_is_taken(key),
 				    .is_failing = ring_key_is_failing(key),
+				    .has_failed = key->attempts > 0,
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,

@@ -6,6 +6,7 @@
  * ops.c       one function for each operation of a request
  * nodes.c     nodes up and down, and their placement
  * rows.c      to and from the store, and the hash
+ * flapping.c  nodes that keep crashing
  * moves.c     the keys that move with the nodes
  * schedule.c* when a key may start, and on which node
  * reserve.c   keys whose commands may have survived their daemon
@@ -451,8 +452,8 @@ struct node {
 	struct ids releasing;
 	struct ids submitting; /* submitted by this node, not offered yet */
 	uint64_t down_ms;      /* since when it is down */
-	uint64_t
-		worked_us; /* when a top-level attempt last ended; not stored */
+	uint64_t worked_us; /* end of its last top-level attempt; not stored */
+	uint32_t n_failed;  /* its keys that have failed before */
 	uint32_t n_candidates; /* in all elections */
 	uint32_t n_shards;     /* its loads in all queues that are spread */
 	UT_hash_handle by_id, by_name; /* by_name only while it is up */

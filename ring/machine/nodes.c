@@ -154,7 +154,7 @@ int machine_node_up(struct machine *k, struct item *item)
 	if (n->pub.up)
 		flapping_on_end(k, n,
 				item->was_stopped ? RING_LEFT : RING_RESTART);
-	n->streak.up_ms = k->now_ms;
+	n->streak.since_ms = k->now_ms;
 	machine_node_unname(k, n);
 	n->life = item->life;
 	n->pub.boot = item->origin.boot;
@@ -220,7 +220,7 @@ void machine_node_share(struct machine *k, const struct item *item)
 	    !promotes && !recovers)
 		return;
 	if (recovers)
-		flapping_clear(node_at(k, node));
+		flapping_recover(node_at(k, node));
 	n->is_client &= !promotes;
 	n->weight = item->weight;
 	n->is_draining = item->is_draining;

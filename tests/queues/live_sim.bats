@@ -26,6 +26,7 @@ live() { # ARG...
 @test "keys are not parked between several nodes that keep crashing" {
 	run -0 live --lasting crash 4
 	run -0 live --lasting crash 13
+	run -0 live --lasting rare-crash 18
 }
 
 @test "keys survive a ring owner that crashes rarely and restarts at once" {

@@ -16,7 +16,7 @@ enum fault {
 	FAULT_FULL,
 	FAULT_CUT,
 	FAULT_CRASH,
-	FAULT_RARE_CRASH, /* too rare for flap damping; only if it is selected */
+	FAULT_RARE_CRASH, /* too rare to be a loop; only if it is selected */
 	N_FAULTS
 };
 

@@ -235,12 +235,14 @@ static inline void name_of(struct rig *g, uint32_t node, char out[16])
 	}
 }
 
+static uint32_t rig_attempts = MAX_ATTEMPTS; /* for the next rig_new() */
+
 static inline struct rig *rig_new(enum ring_claims claims, int n_nodes)
 {
 	static const struct gossip_id cluster = {{7}};
 	struct ring_settings s = {.vnodes = N_VNODES,
 				  .claims = claims,
-				  .max_attempts = MAX_ATTEMPTS,
+				  .max_attempts = rig_attempts,
 				  .keep_s = KEEP_S};
 	struct rig *g = xcalloc(1, sizeof(*g));
 	struct machine_events events = {.on_key = on_key,
