@@ -30,6 +30,9 @@ static void put_cause(const struct facts *f, const struct ring_obstacle *o,
 	} else if (o->kind == RING_OBSTACLE_OWNER) {
 		text_puts(out, "a worker on ");
 		facts_put_name(out, facts_node_name(f, o->key->holder));
+	} else if (o->key->holder != RING_NONE) {
+		text_puts(out, "disk space on its ring owner, ");
+		facts_put_name(out, facts_node_name(f, o->key->holder));
 	} else {
 		text_puts(out, "a node with more disk space");
 	}

@@ -175,9 +175,10 @@ quit_workers() {
 	fill_disk a
 	start a work -j4 -- sh -c 'echo >>ran; echo step >"$RINGFS_NOTE"'
 	wait_for 30 ran 80
-	wait_for 10 warns 'cannot start: it waits for a node with more disk space'
+	wait_for 10 warns 'cannot start: it waits for disk space on its ring owner, a'
 	wait_for 10 eval '(($(ringfs list --state waiting | wc -l) == 80))'
 	[ -z "$(ls "$M/recover")" ]
+	shown 'waits_for disk space on its ring owner, a' k1
 	resize_state a 300m
 	wait_for 30 eval '[ -z "$(ls "$M/keys")" ]'
 	ran 160

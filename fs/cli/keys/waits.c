@@ -145,6 +145,20 @@ static void put_top_level(int dir_fd, const char *path, struct text *out)
 	text_finish(&holder);
 }
 
+/* Such a key has a holder only if no other node may run it. */
+static void put_space(int dir_fd, const char *path, struct text *out)
+{
+	struct text holder = {0};
+
+	cli_read_xattr(dir_fd, path, "holder", &holder);
+	if (holder.len > 0)
+		text_printf(out, "disk space on its ring owner, %s",
+			    holder.base);
+	else
+		text_puts(out, "a node with more disk space");
+	text_finish(&holder);
+}
+
 /* Describe what keeps the key from the free workers. Returns false if nothing
  * does. */
 static bool put_obstacle(int dir_fd, const char *path, struct text *out)
@@ -161,7 +175,7 @@ static bool put_obstacle(int dir_fd, const char *path, struct text *out)
 			    "crash run one at a time",
 			    ahead.at);
 	else if (strcmp(value.base, "disk") == 0)
-		text_puts(out, "a node with more disk space");
+		put_space(dir_fd, path, out);
 	else if (strcmp(value.base, "barred") == 0)
 		text_puts(out, "a free worker on a node that is not barred");
 	else if (strcmp(value.base, "backoff") == 0)
