@@ -8,6 +8,7 @@
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/pending.h"
 #include "fs/workarounds/last_file.h"
+#include "fs/workarounds/probes.h"
 #include "fs/workarounds/program.h"
 #include "fs/workarounds/replace.h"
 
@@ -15,6 +16,7 @@ struct deferred {
 	fuse_req_t req;
 	const struct fuse_lowlevel_ops *ops;
 	struct request is;
+	bool is_optional; /* it can be handled without a result */
 	struct fuse_file_info fi;
 	char name[RING_NAME_MAX + 1];
 };
@@ -60,7 +62,11 @@ static void on_inspected(void *data, const void *facts)
 {
 	struct deferred *d = data;
 	const struct tree *t = fuse_req_userdata(d->req);
+	const struct identity hidden = {.tid = fuse_req_ctx(d->req)->pid,
+					.system_call = -EACCES};
 
+	if (facts == NULL && d->is_optional)
+		facts = &hidden;
 	program_set_current(facts);
 	if (facts != NULL)
 		handle(d);
@@ -88,6 +94,12 @@ static bool depends_on_system_call(const struct tree *t,
 	return r->type == REQUEST_GETATTR && n.in == t->dirs[TREE_SUBMIT];
 }
 
+static bool is_probe(const struct tree *t, const struct request *r)
+{
+	return r->type == REQUEST_LOOKUP && r->name[0] != '.' &&
+	       depends_on_system_call(t, r);
+}
+
 bool identify_defers(fuse_req_t req, const struct request *r,
 		     const struct fuse_lowlevel_ops *ops)
 {
@@ -97,7 +109,12 @@ bool identify_defers(fuse_req_t req, const struct request *r,
 	size_t len = strlen(name);
 
 	if (caller->pid == 0 || program_is_current(caller->pid) ||
-	    len > RING_NAME_MAX || !is_needed(t, r, caller->pid))
+	    len > RING_NAME_MAX)
+		return false;
+	bool is_optional = !is_needed(t, r, caller->pid);
+
+	if (is_optional &&
+	    !(is_probe(t, r) && probes_take_inspection(caller->pid)))
 		return false;
 	const struct identity who = {
 		.tid = caller->pid,
@@ -107,6 +124,7 @@ bool identify_defers(fuse_req_t req, const struct request *r,
 
 	d->req = req;
 	d->ops = ops;
+	d->is_optional = is_optional;
 	pending_hold(req);
 	d->is = (struct request){
 		.type = r->type, .ino = r->ino, .mode = r->mode};

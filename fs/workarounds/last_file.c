@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "fs/vfs/save.h"
+#include "fs/workarounds/probes.h"
 #include "fs/workarounds/program.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/hash.h"
@@ -35,7 +36,8 @@ struct last_file {
 	bool is_empty;	 /* it was closed without a write */
 	bool is_submission;
 	bool is_exclusive;    /* it was created with O_EXCL */
-	bool is_copy;	      /* see count_lookup() */
+	bool is_copy;	      /* it was looked up as often as by shutil */
+	bool is_examined;     /* before its create, and certainly not touched */
 	bool is_certain_copy; /* it may set the times of an empty file */
 	bool is_masked;	      /* the umask alone makes a new file private */
 	enum stage stage;
@@ -89,27 +91,10 @@ void last_file_on_duplicate(const struct call *c)
 	last_file_forget(c->tree, holder_of(c, key != NULL ? key->name : ""));
 }
 
-/* Add n to the consecutive lookups of name by tid, and return their number; n = 0
- * also starts the count again. shutil examines its target twice before it opens it,
- * which tells it from other producers if we may not see their system calls. */
-static unsigned count_lookup(pid_t tid, const char *name, unsigned n)
-{
-	static struct lookups {
-		uint64_t hash;
-		unsigned n;
-	} by_tid[RECORDS_MAX];
-	struct lookups *l = &by_tid[(unsigned)tid % RECORDS_MAX];
-	uint64_t hash = hash_bytes(name, strlen(name)) ^ (uint64_t)tid;
-	unsigned total = (l->hash == hash ? l->n : 0) + n;
-
-	*l = (struct lookups){hash, n > 0 ? total : 0};
-	return total;
-}
-
 void last_file_record(const struct call *c)
 {
 	struct last_file *r = add_record(c->tree, holder_of(c, c->name));
-	unsigned n_lookups = count_lookup(c->pid, c->name, 0);
+	struct probes probes = probes_take(c->pid, c->name);
 
 	r->uid = c->uid;
 	r->queue = c->queue;
@@ -117,9 +102,10 @@ void last_file_record(const struct call *c)
 	r->is_submission = c->dir->which == TREE_SUBMIT;
 	r->handle = c->handle->number;
 	r->is_exclusive = c->fi.flags & O_EXCL;
-	r->is_copy = n_lookups >= COPY_LOOKUPS;
+	r->is_examined = probes.n_lookups > 1 && !probes.may_have_touched;
+	r->is_copy = probes.n_lookups >= COPY_LOOKUPS;
 	/* The kernel repeats one lookup if it has a stale entry for the name. */
-	r->is_certain_copy = n_lookups > COPY_LOOKUPS;
+	r->is_certain_copy = probes.n_lookups > COPY_LOOKUPS;
 	r->is_masked =
 		c->req == NULL || (~fuse_req_ctx(c->req)->umask & 066) == 0;
 	if ((c->mode & 077) == 0 && !r->is_exclusive &&
@@ -181,6 +167,18 @@ static bool is_copied_time(const struct last_file *r, const struct stat *st,
 	       ago_ms > (double)(age_ms + OLDER_MS);
 }
 
+/* Return whether setting these times may be meant to submit the name again. */
+static bool may_be_touch(const struct last_file *r, const struct stat *st,
+			 int to_set)
+{
+	if (to_set & (FUSE_SET_ATTR_ATIME_NOW | FUSE_SET_ATTR_MTIME_NOW))
+		return true;
+	if (!r->is_empty || r->is_certain_copy ||
+	    (r->is_examined && is_copied_time(r, st, to_set)))
+		return false;
+	return to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME);
+}
+
 bool last_file_allows(const struct call *c, const struct ring_key *key,
 		      const struct stat *st, int to_set)
 {
@@ -188,14 +186,15 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 		c->tree, holder_of(c, key != NULL ? key->name : ""));
 
 	/* The lookups of this call do not make the next file a copy. */
-	count_lookup(c->pid, "", 0);
-	if (r == NULL || r->uid != c->uid ||
-	    (r->is_empty && !r->is_certain_copy &&
-	     !is_copied_time(r, st, to_set) &&
-	     to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME)) ||
-	    to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_ATIME_NOW |
-		      FUSE_SET_ATTR_MTIME_NOW))
+	probes_take(c->pid, "");
+	if (r == NULL || r->uid != c->uid || to_set & FUSE_SET_ATTR_SIZE)
 		return false;
+	if (is_copied_time(r, st, to_set))
+		probes_renew_inspections(c->pid);
+	if (may_be_touch(r, st, to_set)) {
+		probes_on_refusal(c->pid, r->name);
+		return false;
+	}
 	if (key != NULL ? !is_for(r, key->queue, key->name)
 			: c->id != stub_of(r))
 		return false;
@@ -265,7 +264,7 @@ fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 {
 	const struct last_file *r = find_record(t, tid);
 
-	count_lookup(tid, name, 1);
+	probes_on_lookup(tid, name);
 	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
 		return 0;
 	/* With such a umask, the thread may be done, and be asking whether it can
@@ -317,6 +316,7 @@ void last_file_save(struct tree *t, struct buf *out)
 		buf_u64(&one, r->handle);
 		buf_u8(&one, r->is_empty);
 		buf_u8(&one, r->is_certain_copy);
+		buf_u8(&one, r->is_examined);
 		field_put_nested(&fields, TAG_RECORD, &one);
 		free(one.base);
 	}
@@ -346,6 +346,8 @@ void last_file_load(struct tree *t, struct bytes_in *in)
 			r->is_empty = bytes_u8(&f.value) != 0;
 			r->is_certain_copy = bytes_u8(&f.value) != 0;
 		}
+		if (bytes_left(&f.value) > 0) /* since 1.5.0 */
+			r->is_examined = bytes_u8(&f.value) != 0;
 		in->bad |= f.value.bad;
 	}
 }

@@ -14,7 +14,7 @@
  *
  * A producer may also set the times to learn whether the name exists, and create an
  * empty file if that fails. Success would lose its submission. So after the close of a
- * file that was never written, only a recognized copy may set the times.
+ * file that was never written, only a recognized copy (probes.h) may set the times.
  *
  * A copy may also be created private, get its mode first, and then be examined and
  * opened to get its owner and times, as by the cp of uutils. Such a thread is

@@ -252,6 +252,16 @@ check_times() {
 	check_times
 }
 
+@test "a copy can set an old time on an empty submission, unlike a producer that tried that first" {
+	need root python3 rsync
+	start_with_queue
+	touch -d yesterday synced{1..3}
+	for root in "$M" "$Q"; do
+		python3 "$BATS_TEST_DIRNAME/old_times.py" "$root"
+		rsync -a --inplace synced? "$root/submit/"
+	done
+}
+
 @test "setting the times of an empty submission fails if the daemon may not trace the caller" {
 	need root setpriv
 	ON="setpriv --bounding-set -sys_ptrace"

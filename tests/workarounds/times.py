@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Usage: times.py ROOT [again]
 
-A producer that sets the current time on a name in submit/, and creates the file only if that
+A producer that sets the times of a name in submit/, and creates the file only if that
 fails, submits a job each time. Copies of an empty file can still set their times.
 ROOT is the mount or a queue. With "again", it has that policy.
 """
@@ -35,7 +35,7 @@ def close_in_thread(fd):
 def touch(name, close=os.close):
     """Return whether the file was created."""
     try:
-        os.utime(f"{root}/submit/{name}", (int(time.time()),) * 2)
+        os.utime(f"{root}/submit/{name}", (1, 1))
         return False
     except FileNotFoundError:
         close(os.open(f"{root}/submit/{name}", os.O_WRONLY | os.O_CREAT, 0o644))
@@ -69,11 +69,6 @@ for _ in range(3):
     for n in range(2):
         assert touch("copy"), f"submission {n} was lost after a copy"
         finish("copy")
-
-os.utime("empty", (1, 1))
-shutil.copyfile("empty", f"{root}/submit/old")
-finish("old")
-shutil.copystat("empty", f"{root}/submit/old")
 
 subprocess.check_call(["install", "-p", "empty", f"{root}/submit/installed"])
 finish("installed")
