@@ -53,7 +53,8 @@ struct scratch {
 	unsigned n_open;
 	bool is_idle; /* closed and unchanged since the last check */
 	bool is_reported;
-	bool is_delivered; /* a rename has copied it, so changes would be lost */
+	bool is_delivered;	/* a rename has copied it */
+	uint64_t key_id, token; /* of the key whose note it has become, or 0 */
 	struct scratch *prev, *next;
 };
 
@@ -382,6 +383,21 @@ static int move(const struct call *c, struct scratch *s, const struct node *to,
 	return 0;
 }
 
+/* Record that the rename c has made s the note of a key, in the place of any
+ * other file. */
+static void set_key(const struct call *c, struct scratch *s)
+{
+	bool is_claim = c->op.type == RING_CLAIM;
+	uint64_t id = is_claim ? c->op.got_id : c->op.id;
+	struct scratch *other;
+
+	DL_SEARCH_SCALAR(scratches(c->tree)->files, other, key_id, id);
+	if (other != NULL)
+		other->key_id = 0;
+	s->key_id = id;
+	s->token = is_claim ? c->op.got_token : c->op.token;
+}
+
 /* The file has become something else, unless rc says otherwise. It has not changed
  * meanwhile, because the kernel locks the file during a rename. */
 static void on_received(struct call *c, int rc)
@@ -390,6 +406,8 @@ static void on_received(struct call *c, int rc)
 
 	if (rc == 0 && s != NULL && s->dir != NULL) {
 		s->is_delivered = true;
+		if (c->op.type == RING_CLAIM || c->op.type == RING_NOTE)
+			set_key(c, s);
 		remove_name(c->tree, s);
 	}
 	call_reply(c, rc);
@@ -413,6 +431,72 @@ void scratch_rename(struct call *c, const struct node *to, const char *name)
 		c->id = s->id;
 		call_hand_over(c, name, &s->text, on_received);
 	}
+}
+
+/* ---- Files that stay open after they have become a note ---- */
+
+static bool contains(const struct scratch *s, const char *bytes, size_t n)
+{
+	return s->text.len == n &&
+	       (n == 0 || memcmp(s->text.base, bytes, n) == 0);
+}
+
+/* Return the key whose note s is. Returns NULL if the attempt has ended, or if a
+ * change of s would undo that of another file. */
+static const struct ring_key *key_of(struct tree *t, const struct scratch *s)
+{
+	const struct ring_key *key = ring_find_id(t->ring, s->key_id);
+
+	if (key == NULL || key->token != s->token ||
+	    !ring_shows(t->ring, key, RING_VIEW_OWNED))
+		return NULL;
+	for (const struct call *c = call_waiting(t, key->name); c != NULL;
+	     c = c->next)
+		if (c->op.type == RING_NOTE && c->op.id == key->id &&
+		    !contains(s, c->note.base, c->note.len))
+			return NULL;
+	return contains(s, key->note, key->note_len) ? key : NULL;
+}
+
+static void on_note_written(struct call *c, int rc)
+{
+	struct scratch *s = c->handle->data;
+
+	if (rc == 0) {
+		s->text.len = 0;
+		text_add(&s->text, c->note.base, c->note.len);
+		touch(s);
+	}
+	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
+}
+
+/* Commit the contents that s has after this write, as another rename would. */
+static void write_note(struct call *c, const char *bytes, size_t n, uint64_t at)
+{
+	const struct scratch *s = c->handle->data;
+	const struct ring_key *key = key_of(c->tree, s);
+
+	if (key == NULL || at + n > RING_NOTE_MAX) {
+		call_reply(c, key == NULL ? -ESTALE : -EFBIG);
+		return;
+	}
+	size_t len = most(s->text.len, at + n);
+
+	if (len > s->text.len &&
+	    !has_room(c->tree, s->maker, s->attempt, len - s->text.len)) {
+		call_reply(c, -ENOSPC);
+		return;
+	}
+	struct text note = {.base = xcalloc(1, len + 1), .len = len};
+
+	if (s->text.len > 0)
+		memcpy(note.base, s->text.base, s->text.len);
+	memcpy(note.base + at, bytes, n);
+	c->uid = c->handle->uid;
+	c->queue = key->queue;
+	c->to = c->tree->dirs[TREE_OWNED];
+	call_hand_over(c, key->name, &note, on_note_written);
+	text_finish(&note);
 }
 
 /* ---- The files ---- */
@@ -480,9 +564,13 @@ static void write_file(struct call *c, const char *bytes, size_t n, off_t off)
 {
 	struct scratch *s = c->handle->data;
 	uint64_t at = c->fi.flags & O_APPEND ? s->text.len : (uint64_t)off;
-	int rc = s->is_delivered ? -ESTALE : 0;
+	int rc = 0;
 
-	if (rc == 0 && at + n > s->text.len)
+	if (s->is_delivered) {
+		write_note(c, bytes, n, at);
+		return;
+	}
+	if (at + n > s->text.len)
 		rc = resize(c->tree, s, at + n);
 	if (rc == 0 && n > 0) {
 		memcpy(s->text.base + at, bytes, n);
@@ -543,6 +631,8 @@ enum {
 	TAG_QUEUE = 1,	   /* one for each file, in their order */
 	TAG_ATTEMPT = 2,   /* before the TAG_QUEUE of its file */
 	TAG_DELIVERED = 3, /* likewise */
+	TAG_KEY_ID = 4,	   /* likewise */
+	TAG_TOKEN = 5,	   /* likewise */
 };
 
 /* Save all files. One without a name is needed as long as it is open. */
@@ -572,8 +662,11 @@ static void save_all(struct tree *t, struct buf *out)
 		tree_save_time(&s->ctime, out);
 		if (s->attempt != 0)
 			field_put_number(&fields, TAG_ATTEMPT, s->attempt);
-		if (s->is_delivered)
+		if (s->is_delivered) {
 			field_put_number(&fields, TAG_DELIVERED, 1);
+			field_put_number(&fields, TAG_KEY_ID, s->key_id);
+			field_put_number(&fields, TAG_TOKEN, s->token);
+		}
 		field_put_number(&fields, TAG_QUEUE, s->queue);
 	}
 	tree_save_fields(t, &fields, out);
@@ -613,6 +706,10 @@ static void load_all(struct tree *t, struct bytes_in *in)
 			next->attempt = field_number(in, f, UINT64_MAX);
 		} else if (f.tag == TAG_DELIVERED) {
 			next->is_delivered = true;
+		} else if (f.tag == TAG_KEY_ID) {
+			next->key_id = field_number(in, f, UINT64_MAX);
+		} else if (f.tag == TAG_TOKEN) {
+			next->token = field_number(in, f, UINT64_MAX);
 		} else if (f.tag == TAG_QUEUE) {
 			next->queue = (uint32_t)field_number(in, f, UINT32_MAX);
 			next = next->next;

@@ -165,11 +165,40 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	done
 }
 
-@test "writes to a scratch file fail once it has become a note or a value" {
+@test "an open scratch file that is renamed over a held key writes to its note" {
 	mkdir queues/q
-	touch keys/k keys/l
+	touch keys/k queues/q/keys/l
 	P=$(attribute path owned/k)
-	for target in "$P" owned/l keys/m submit/n queues/q/submit/o model/p; do
+	for target in "$P" queues/q/owned/l keys/m; do
+		exec 7>"${target%/*}/.a"
+		mv "${target%/*}/.a" "$target"
+		printf one >&7
+		[ "$target" != "$P" ] || ringfs upgrade
+		printf two >&7
+		run ! bash -c 'dd if=/dev/zero bs=64k count=1 >&7'
+		[[ $output == *'File too large'* ]]
+		[ "$(<"$target")" = onetwo ]
+		exec 7>&-
+	done
+}
+
+@test "a renamed scratch file cannot overwrite a newer note, or that of another attempt" {
+	local n=0
+	for change in 'echo new >owned/$k' ': >owned/.b; mv owned/.b owned/$k' 'mv owned/$k parked/' \
+		'mv owned/$k recover/; wait_for 10 mv recover/$k owned/'; do
+		k=k$((++n))
+		exec 7>owned/.a
+		mv owned/.a "owned/$k"
+		eval "$change"
+		run ! bash -c 'echo late >&7'
+		[[ $output == *'Stale file handle' ]]
+		exec 7>&-
+	done
+}
+
+@test "writes to a scratch file fail once it has become a job or a value" {
+	mkdir queues/q
+	for target in submit/n queues/q/submit/o model/p; do
 		dir=${target%/*}
 		exec 7>"$dir/.a"
 		exec 8<>"$dir/.a"
@@ -177,7 +206,6 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 		run ! mv "$dir/.b" recover/refused
 		echo early >&7
 		mv "$dir/.b" "$target"
-		[ "$target" != "$P" ] || ringfs upgrade
 		for change in 'echo late >&7' 'echo x >&8' ': >/dev/fd/7'; do
 			run ! bash -c "$change"
 			[[ $output == *'Stale file handle' ]]
