@@ -1,9 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/containers.bash [compose | daemonset]...
+# Usage: tests/containers.bash [compose | daemonset | manual]...
 #
-# Runs compose.yml and daemonset.yml of man/examples under podman, as root, after
-# `make static`. Machines are namespaces on a bridge without an uplink, so no image
+# Runs compose.yml and daemonset.yml of man/examples, and the advice on containers in
+# ringfs-operating(7), under podman, as root, after `make static`.
+# Machines are namespaces on a bridge without an uplink, so no image
 # registry is used: the Dockerfile gets Debian's BusyBox and build/ringfs-static.
 # dnsmasq stands in for the headless Service. Docker and a kubelet are not tested.
 set -u
@@ -11,7 +12,7 @@ cd "$(dirname "$0")/.." || exit
 . tests/lib/debian.bash
 ROOT=build/containers # Debian 13, because the podman of 12 cannot run the DaemonSet
 PACKAGES=aardvark-dns,busybox-static,catatonit,crun,dnsmasq-base,iproute2,mount,netavark
-PACKAGES+=,nftables,podman,podman-compose,procps
+PACKAGES+=,nftables,podman,podman-compose,procps,systemd
 D=/mnt
 
 eventually() { # COMMAND...
@@ -24,7 +25,7 @@ eventually() { # COMMAND...
 
 # All cgroups that podman creates are below one that is removed afterwards.
 if [ $$ != 1 ]; then
-	[ -d $ROOT ] || { rm -rf --one-file-system $ROOT.new &&
+	[ -e $ROOT/usr/bin/systemd-socket-activate ] || { rm -rf --one-file-system $ROOT $ROOT.new &&
 		bootstrap 13 $ROOT.new $PACKAGES && mv $ROOT.new $ROOT; } || exit
 	group=$(findmnt -fno TARGET -t cgroup2)$(sed -n 's/^0:://p' /proc/self/cgroup)/ringfs-$$
 	mkdir "$group" || exit
@@ -207,6 +208,70 @@ test_daemonset() {
 	step "daemonset.yml: a member keeps its own key file" daemonset_keeps_key
 }
 
+# ---- The manual ----
+
+advice() { # PATTERN: prints the options in the manual that start with it
+	grep -om1 -e "${1}[^\`]*" /opt/man/ringfs-operating.7.md
+}
+
+inside() { on 8 podman exec "$1" sh -ec "$2"; }
+
+start_application() { # NAME OPTIONS
+	on 8 sh -c "podman run -d --name $1 --network none $2 --entrypoint sleep ringfs:local 1d"
+}
+
+start_daemon() {
+	on 8 sh -c "podman run -d --name daemon --hostname daemon --network none \
+		$(advice '--device ') $(advice '-v /srv:/srv:rshared') $(advice '--pid ') \
+		$(advice '-v /run/ringfs') -v state:/var/lib/ringfs \
+		ringfs:local mount -f --allow-other --persistent --bind 127.0.0.1:7400 /srv/ring"
+	eventually on 8 grep -x ready /srv/ring/status/state
+}
+
+early_container_gets_mount() {
+	on 8 podman build -t ringfs:local -f "$D/src/man/examples/Dockerfile" "$D/src"
+	on 8 mkdir /srv/ring
+	start_application early "$(advice '-v /srv:/srv:rslave')"
+	start_application wrong '-v /srv/ring:/srv/ring'
+	on 8 "$D/src/built/ringfs-static" mount --allow-other --persistent \
+		--state /var/lib/ringfs --bind 127.0.0.1:7400 /srv/ring
+	inside early 'touch /srv/ring/keys/k'
+	on 8 rm /srv/ring/owned/k
+	inside wrong '[ ! -e /srv/ring/keys ]'
+	on 8 "$D/src/built/ringfs-static" umount /srv/ring
+}
+
+# systemd-socket-activate stands in for ringfs-holder.socket.
+daemon_sees_producers() {
+	on 8 systemd-socket-activate --seqpacket --listen /run/ringfs/holder \
+		bash -c "exec -a ringfs-holder $D/src/built/ringfs-static <&3 3<&-" &
+	eventually on 8 test -S /run/ringfs/holder
+	start_daemon
+	inside early 'cd /srv/ring; touch keys/k submit/whole
+		! sh -c "exec >submit/half; echo half; kill -9 \$\$"'
+	eventually on 8 test -e /srv/ring/recover/whole -a ! -e /srv/ring/keys/half
+}
+
+# A bind mount of the mount itself works only as long as that is never replaced.
+mount_outlives_container() {
+	start_application late '-v /srv/ring:/srv/ring'
+	for signal in KILL TERM; do
+		on 8 sh -ec "podman kill -s $signal daemon; podman wait daemon; podman rm daemon"
+		start_daemon
+		for name in early late; do
+			inside $name "ls /srv/ring/keys/whole; touch /srv/ring/keys/$name-$signal"
+		done
+	done
+	on 8 podman rm -af -t 0
+}
+
+test_manual() {
+	boot 8
+	step "manual: with rslave, a container may start before the mount" early_container_gets_mount
+	step "manual: a daemon in a container notices a killed producer in another" daemon_sees_producers
+	step "manual: with ringfs-holder outside, the mount outlives the container" mount_outlives_container
+}
+
 enter_root || exit
 ip link set lo up
 ip link add br0 up type bridge
@@ -217,5 +282,5 @@ dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ \
 DNSMASQ=$!
 configure_podman
 step "the sources of the image are ready" prepare_sources
-(($#)) || set -- compose daemonset
+(($#)) || set -- compose daemonset manual
 for name; do "test_$name"; done

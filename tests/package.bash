@@ -111,6 +111,14 @@ on n1 "it has the licences of the libraries that it contains" '
 		zcat -f /usr/share/doc/ringfs/examples/alerts.yml* >alerts.yml
 		promtool test rules alerts_test.yml'
 }
+within n1 systemctl -q add-wants sockets.target ringfs-holder.socket
+within n1 systemctl reboot
+wait "${init[n1]}"
+boot n1
+on n1 "the socket for a daemon in a container can start at boot" '
+	[ -S /run/ringfs/holder ]
+	[ "$(systemctl is-active ringfs)" = inactive ]
+	systemctl disable --now ringfs-holder.socket'
 on n1 "mount(8) mounts it by a line in fstab" '
 	mkdir /mnt/ring
 	echo "ring /mnt/ring ringfs state=/tmp/s,listen=127.0.0.1:7401,gid=adm,noauto" >>/etc/fstab
@@ -222,6 +230,7 @@ on n1 "a persistent mount outlives a crash, and a restart of the service" '
 	systemctl restart ringfs
 	until touch after-holder; do sleep 0.1; done'
 on n1 "removed, it is stopped, and leaves its state" '
+	cd /srv/ring/keys
 	$REMOVE
 	[ -z "$(grep " /srv/ring " /proc/mounts)" ]
 	[ -z "$(pgrep -x "ringfs(-holder)?")" ]
