@@ -15,9 +15,9 @@ enum {
 
 struct thread {
 	pid_t tid;
+	unsigned n_inspections; /* left until renew_ms */
 	struct probes probes;
 	uint64_t probed, refused; /* hashes of names, or 0 */
-	unsigned n_inspections;
 	uint64_t renew_ms;
 };
 
