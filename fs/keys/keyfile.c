@@ -148,7 +148,8 @@ static bool is_discard(const struct call *c)
 }
 
 /* Return whether the unlink c, in keys/, finishes a key whose command is run by
- * `ringfs work`. That stops the command, and counts as its success. */
+ * `ringfs work`. That stops the command, and counts as its success. Only a
+ * supervised take sets reserve_s; a claim does not. */
 static bool is_interruption(const struct call *c)
 {
 	const struct ring_key *key =
