@@ -50,7 +50,7 @@ today() { # FILE: prints where the release's FILE is now
 
 # Print the tests of the release's FILE that are listed, that read the release's
 # other files, or that today's FILE does not have word for word. These are all, if
-# it has lost a line that the tests share.
+# it has lost a line that the tests share, or such a line names a script beside it.
 changed_tests() { # FILE
 	local helper is_whole=0
 	while read -r helper; do
@@ -65,7 +65,9 @@ changed_tests() { # FILE
 		name != "" { text[part, name] = text[part, name] "\n" $0 }
 		name != "" && part == 3 { names[name] }
 		name == "" && part == 2 { shared[$0] }
-		name == "" && part == 3 && !/^[ \t]*#/ && !($0 in shared) { is_whole = 1 }
+		name == "" && part == 3 && !/^[ \t]*#/ && (!($0 in shared) || /DIRNAME/) {
+			is_whole = 1
+		}
 		/^}$/ { name = "" }
 		END {
 			for (name in names)
