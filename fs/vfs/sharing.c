@@ -27,6 +27,7 @@
  * all mounts on the directory. Errors are kept for the repeated request. */
 #include "fs/vfs/sharing.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -180,6 +181,7 @@ static void forget(struct tree *t, struct retry *r)
 		call_reply(detach_call(r), -ECANCELED);
 	if (!t->draining)
 		record_retry(t, r, false);
+	assert((r == t->sharing->retries) == (r->hh.prev == NULL));
 	HASH_DEL(t->sharing->retries, r);
 	free(r);
 }

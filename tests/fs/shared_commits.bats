@@ -236,6 +236,21 @@ share_commits() { # COMMAND..., with @ for the key
 	succeeds remove
 }
 
+@test "a claim succeeds although its queue becomes private in the same commit" {
+	need root setpriv setfattr
+	start --shared-commits --allow-other --group "$(id -gn nobody)"
+	mkdir -m 772 "$M/queues/q"
+	cd "$M/queues"
+	disk stuck
+	blocks first touch "$M/keys/first"
+	blocks claim setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups \
+		sh -c ': >q/keys/k'
+	blocks private setfattr -n user.ring.private -v 1 q
+	disk ok
+	succeeds private
+	succeeds claim
+}
+
 @test "an upgrade is refused until a committed claim has returned" {
 	start --shared-commits
 	close_gate

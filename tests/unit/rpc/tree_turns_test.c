@@ -108,10 +108,31 @@ static void test_wait_is_limited(void)
 	ok("a lookup never waits for long");
 }
 
+static void test_ctl(void)
+{
+	struct rig *r = begin();
+
+	pass(r, TURN_MS); /* the rig has looked it up */
+	for (r->pid = 1; r->pid <= 2 * N_PLACES; r->pid++) {
+		check_int(rig_lookup(r, FUSE_ROOT_ID, "ctl"), 0);
+		check_int(rig_cat(r, r->entry.nodeid), 0);
+	}
+	for (r->pid = 1; r->pid <= N_PLACES; r->pid++)
+		check_int(rig_lookup(r, FUSE_ROOT_ID, "ctl"), 0);
+	check_int(rig_lookup(r, FUSE_ROOT_ID, "ctl"), RIG_WAITS);
+	uint64_t unique = r->unique;
+
+	pass(r, TURN_MS);
+	check_int(rig_error(r, unique), 0);
+	rig_destroy(r);
+	ok("lookups of ctl take turns, even if nobody opens it");
+}
+
 int main(void)
 {
 	test_open_makes_room();
 	test_others_do_not_wait();
 	test_wait_is_limited();
+	test_ctl();
 	return 0;
 }
