@@ -10,7 +10,7 @@
 #define ATTEMPTS_DIR ".attempts"
 
 /* The directory of one attempt: the key's id, and the token with which the
- * attempt began. */
+ * attempt began. Copies of recover.sh take the token from the end of this name. */
 #define ATTEMPT_NAME_FORMAT "%" PRIu64 "-%" PRIu64
 
 /* The file in that directory has the name of the key. */

@@ -32,23 +32,21 @@ else # The getfattr of BusyBox has no long options, and always prints NAME="VALU
 	}
 fi
 
-attempt_directory() {
-	if [ -d "$root/.attempts" ]; then
-		path=$(attribute path) && echo "${path%/*}"
-	else # A daemon before 1.4.0 knows a key only by its name.
-		echo owned
-	fi
-}
-
 take_key() {
 	flock -n 9 || return # The lock takes the key, unless another worker has it.
-	RINGFS_TOKEN=$(attribute token) || return
-	directory=$(attempt_directory) || return
+	if [ -d "$root/.attempts" ]; then
+		path=$(attribute path) || return # .attempts/ID-TOKEN/KEY
+		directory=${path%/*}
+		RINGFS_TOKEN=${directory##*-}
+	else # A daemon before 1.4.0 knows a key only by its name.
+		directory=owned
+		RINGFS_TOKEN=$(attribute token) || return
+	fi
 	export RINGFS_TOKEN RINGFS_NOTE="$root/$directory/$key"
 }
 
 copy_note() { # with the token as an attribute, if the filesystem allows that
-	rm -f "$tmp/note" # A process of an earlier command may still have it open.
+	[ ! -e "$tmp/note" ] || rm -f "$tmp/note" # An earlier command may still have it open.
 	cat <&9 >"$tmp/note" || return
 	setfattr -n user.ring.token -v "$RINGFS_TOKEN" "$tmp/note" 2>/dev/null || true
 }
@@ -69,8 +67,9 @@ work_on_key() { # COMMAND...
 	case $key in -*) argument=./$key ;; esac # It must not look like an option.
 	exec "$@" "$argument" <"$tmp/note" & # In the background, so that traps run at once.
 	wait $! || { give_back $? 2>/dev/null; return; }
-	cat <&9 >/dev/null 2>&1 || return # This fails if the key has been lost.
-	rm -f "$RINGFS_NOTE"              # Finish the key.
+	# If the key has been lost, reading fails, and its name in owned/ may be another job's.
+	[ "$directory" != owned ] || cat <&9 >/dev/null 2>&1 || return
+	rm -f "$RINGFS_NOTE" "$tmp/note" # Finish the key.
 }
 
 watch() { # for one second, so that a new mount is noticed
