@@ -98,9 +98,9 @@ check-fleet:
 		unshare --mount --net bats tests/fleet.bats
 bench:
 	@fs/packaging/deps bench
-	@$(MAKE) -s -j$$(nproc) all benches tools
+	@$(MAKE) -s -j$$(nproc) all benches $(TOOL) $(SHIM)
 	@$(MAKE) -s static
-	@tests/bench/page.bash
+	@tests/bench/measure.bash
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.
 bench-quick: all benches tools
 	@tests/bench/quick.bash $(KEEP)

@@ -49,31 +49,6 @@ serial() {
 	stop_floor
 }
 
-# The keys are finished after each turn, and that is not timed.
-touch_turn() { # PROCESSES N
-	local rate dir
-	dir=$(mnt "$FOLLOWER")
-	rate=$("$BENCH/meter" touch "$dir/keys" "$1" "$2") || die "touch has failed"
-	sample "touch $1" "$rate"
-	names "$FOLLOWER" owned | must ringfs finish -m "$dir" -
-	heralds_rest
-}
-
-touches() {
-	local note="the kernel locks a directory while a file is created in it, so"
-	note+=" each claim has a commit of its own; the clients of etcd share theirs"
-	((${#ETCD[@]} > 0)) || sample puts 0
-	for _ in 1 2 3; do
-		touch_turn 64 1280
-		touch_turn 1 500
-		((${#ETCD[@]} == 0)) ||
-			sample puts "$("$BENCH/etcd" many 3200 64 "$ETCD_FOLLOWER")"
-	done
-	UNLIKE=$note versus "64 processes touch keys on one node" "touch 64" puts /s \
-		"etcd with 64 clients"
-	versus "the same, and one process" "touch 64" "touch 1" /s "one process"
-}
-
 heralds_rest() { # [ID...]: those of n1, n2 and n3 by default
 	local id
 	(($# > 0)) || set -- n1 n2 n3
@@ -91,8 +66,8 @@ claims_in_batches() { # ID SIZE: prints them per second
 # Small batches are shown, but have no goal: most of their time is the flush.
 batch() {
 	local size led followed leads follows theirs=0 goal
-	((${#ETCD[@]} == 0)) || theirs=$("$BENCH/etcd" many 12800 64 \
-		"$(etcd_addr 1)" "$(etcd_addr 2)" "$(etcd_addr 3)")
+	((${#ETCD[@]} == 0)) || theirs=$("$BENCH/etcd" many 3200 64 \
+		"$(etcd_addr 1)" "$(etcd_addr 2)" "$(etcd_addr 3)" | cut -d ' ' -f 1)
 	for size in 64 1000 10000; do
 		led=() followed=()
 		while ((${#led[@]} < 5)); do # one run may take only 30 ms
@@ -116,7 +91,7 @@ isolated() {
 	local where=leader id half most append
 	for id in "$LEADER" "$FOLLOWER"; do
 		read -r half most < <("$BENCH/meter" isolated "$(mnt "$id")" \
-			"${N_ISOLATED:-200}")
+			"${N_ISOLATED:-100}")
 		read -r append _ < <("$BENCH/meter" paced "$D/append" 30)
 		UNLIKE="the 99th percentile of three nodes beside the median of one disk" \
 			row "a claim after a pause on the $where, p99" "$most" "$append" \

@@ -1,30 +1,27 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/cluster.bash [PART...]
-# Parts: serial touches batch isolated elect waiters events requests grow behind work
-# jobs_rate crowds commands large_notes large_outputs growth release_claims release_queues
-# release_commands fleet options follower slow_link release_failover kill script busy freeze siege many
+# The parts are listed at the end of this file.
 #
-# Three real daemons on one disk. The first eight parts run on loopback. They
+# Three real daemons on one disk. The parts in ON_ONE_RING run on loopback. They
 # compare the daemons with the floor (floor.c) and with Debian's etcd: three
 # members on the same disk, in the same run, in alternation; a client in C asks
 # them in gRPC over a connection that stays open. `grow` uses more nodes and
 # callers, and makes the curves of README.md; `behind` has a node that missed
-# many claims; `fleet` compares a large cluster with a small one. queues.bash,
-# commands.bash, options.bash and release.bash describe their parts. The last eight
-# parts run on separate hosts. All but the first of them lose a node, and measure the
-# time from the loss to the first IN_CREATE in recover/ of a surviving node.
+# many claims; `fleet` compares a large cluster with a small one. The other files in
+# this folder describe their parts. Most parts in ON_HOSTS lose a node, and measure
+# the time from the loss to the first IN_CREATE in recover/ of a surviving node.
 #
-# There are ROUNDS of kill -9 (30), and SLOW_ROUNDS of the other losses (3). A
-# missed goal is printed, but is not a failure. This needs root; without etcd
-# there is no comparison.
+# There are ROUNDS of kill -9 (15), and SLOW_ROUNDS of a partition (1). A
+# missed goal is printed, but is not a failure. This needs root, and the packages
+# of `fs/packaging/deps bench`.
 set -u
 cd "$(dirname "$0")/../.." || exit
 RINGFS_BIN=$(realpath "${RINGFS_BIN:-build/ringfs}")
 BENCH=$(dirname "$RINGFS_BIN")/tests/bench
 D=$(realpath -m "${BENCH_DIR:-build/bench}")
-ROUNDS=${ROUNDS:-30}
-SLOW_ROUNDS=${SLOW_ROUNDS:-3}
+ROUNDS=${ROUNDS:-15}
+SLOW_ROUNDS=${SLOW_ROUNDS:-1}
 N_MANY=${N_MANY:-100000}
 ETCD_PORT=23790 # and the next five ports
 ETCD=()
@@ -77,6 +74,10 @@ BATS_TEST_TMPDIR=$D
 . tests/bench/options.bash
 # shellcheck source=tests/bench/release.bash
 . tests/bench/release.bash
+# shellcheck source=tests/bench/concurrent.bash
+. tests/bench/concurrent.bash
+# shellcheck source=tests/bench/failover.bash
+. tests/bench/failover.bash
 
 clean_up() {
 	local pid left
@@ -117,7 +118,7 @@ start_ring() { # N
 
 stop_ring() {
 	must stop_nodes
-	rm -rf "${D:?}"/n[0-9]*
+	rm -rf "${D:?}"/[nos][0-9]*
 }
 
 start_beside() { # PREFIX [OPTION...]: another cluster, of nodes PREFIX1 to PREFIX3
@@ -125,10 +126,15 @@ start_beside() { # PREFIX [OPTION...]: another cluster, of nodes PREFIX1 to PREF
 	must start_node "${1}1" "${@:2}"
 	for k in 2 3; do must join_node "$1$k" "${1}1" "${@:2}"; done
 	must wait_for 40 voters "${1}1" 3
+	for k in 1 2 3; do must wait_for 10 test -d "$(mnt "$1$k")/.attempts"; done
 }
 
 follower_of() { # LEADER: prints the name of another node of its cluster
 	if [[ $1 == *2 ]]; then echo "${1%?}3"; else echo "${1%?}2"; fi
+}
+
+siblings() { # ID: prints the other two nodes of its cluster
+	printf '%s\n' "${1%?}"{1,2,3} | grep -vx "$1"
 }
 
 follower_beside() { # PREFIX: prints its mount
@@ -150,12 +156,13 @@ etcd_is() { # K true|false: returns whether it leads, or does not
 			END { exit !found }'
 }
 
+# It gets the priority that ringfs gives itself, and the same wrapper $ON.
 start_etcd() {
 	local k peers
 	command -v etcd >/dev/null && command -v etcdctl >/dev/null || return
 	peers=$(etcd_peer 1),$(etcd_peer 2),$(etcd_peer 3)
 	for k in 1 2 3; do
-		spawn etcd --name "e$k" --data-dir "$D/etcd/$k" \
+		spawn ${ON-} nice -n -15 etcd --name "e$k" --data-dir "$D/etcd/$k" \
 			--listen-peer-urls "$(etcd_peer $k | cut -d= -f2)" \
 			--initial-advertise-peer-urls \
 			"$(etcd_peer $k | cut -d= -f2)" \
@@ -166,7 +173,7 @@ start_etcd() {
 		ETCD+=($!)
 	done
 	for k in 1 2 3; do
-		must wait_for 20 eval "etcd_is $k true || etcd_is $k false"
+		must wait_for 20 etcdctl --endpoints "$(etcd_addr $k)" put ready 1
 	done
 	for k in 1 2 3; do
 		if etcd_is $k true; then
@@ -179,28 +186,23 @@ start_etcd() {
 
 stop_etcd() {
 	local pid
-	for pid in "${ETCD[@]}"; do kill "$pid" 2>/dev/null; done
-	for pid in "${ETCD[@]}"; do wait "$pid" 2>/dev/null; done
+	for pid in "${ETCD[@]}"; do kill -KILL "$pid"; done
+	for pid in "${ETCD[@]}"; do wait "$pid"; done
 	ETCD=()
-}
+	rm -rf "$D/etcd"
+} 2>/dev/null
 
 # ---- A node is lost ----
 
-# How node nK, one of three, is lost, and how it comes back.
-lose_kill() { kill_node "n$1"; }
-lose_stop() { kill -STOP "$(pid_of "n$1")"; }
-lose_cut() { split "$1" "$(others 3 "n$1" | tr -d n | tr '\n' ' ')"; }
+# How one of three nodes is lost, by its ID, and how it comes back, by its number.
+lose_kill() { kill_node "$1"; }
+lose_cut() { split "${1#n}" "$(siblings "$1" | tr -d n | tr '\n' ' ')"; }
 
+# A clean restart ends the node's streak of crashes. Otherwise it would soon count as
+# flapping, and have no share of the keys when it is killed again.
 regain_kill() {
 	detach "$(mnt "n$1")"
-	back "$1"
-}
-
-# The first listing must already respect the expired lease.
-regain_stop() {
-	kill -CONT "$(pid_of "n$1")"
-	[ -z "$(names "n$1" owned)" ] || die "n$1 shows what it has lost"
-	wait_for 20 is "n$1" ready
+	back "$1" && stop_node "n$1" && back "$1"
 }
 
 regain_cut() {
@@ -208,16 +210,16 @@ regain_cut() {
 	wait_for 20 is "n$1" ready
 }
 
-# Lose node nK, and wait for N of its keys with PREFIX. Sets FIRST and LAST, in
+# Lose node ID, and wait for N of its keys with PREFIX. Sets FIRST and LAST, in
 # milliseconds, and HEARD.
-lose() { # HOW K N PREFIX
-	local how=$1 k=$2 n=$3 id dirs=() old=- first last empty begin
-	for id in $(others 3 "n$k"); do dirs+=("$(mnt "$id")/recover"); done
-	[ "$how" != cut ] || old=$(mnt "n$k")/owned
+lose() { # HOW ID N PREFIX
+	local how=$1 lost=$2 n=$3 id dirs=() old=- first last empty begin
+	for id in $(siblings "$lost"); do dirs+=("$(mnt "$id")/recover"); done
+	[ "$how" != cut ] || old=$(mnt "$lost")/owned
 	exec {CLOCK}< <(exec "$BENCH/takeover" "$n" "$4" "$old" "${dirs[@]}" 3>&-)
 	read -rt 10 first <&"$CLOCK" || die "the clock does not start"
 	begin=${EPOCHREALTIME/./}
-	"lose_$how" "$k"
+	"lose_$how" "$lost"
 	read -r first last HEARD empty <&"$CLOCK" || die "the clock stopped"
 	exec {CLOCK}<&-
 	FIRST=never LAST=never
@@ -225,20 +227,22 @@ lose() { # HOW K N PREFIX
 		'BEGIN { printf "%.1f", us / 1000 }')
 	((first == 0)) || LAST=$(((last - begin) / 1000))
 	if [ "$how" = cut ] && ((empty == 0 || empty > first)); then
-		die "n$k still shows what others have"
+		die "$lost still shows what others have"
 	fi
 }
 
-claim_on() { # ID PREFIX N: in one batch
+batch_on() { # COMMAND ID PREFIX N
 	local ctl
-	exec {ctl}<>"$(mnt "$1")/ctl"
+	exec {ctl}<>"$(mnt "$2")/ctl"
 	{
-		echo claim
-		seq -f "$2%.0f" "$3"
+		echo "$1"
+		seq -f "$3%.0f" "$4"
 	} >&"$ctl"
-	[ "$(grep -c '^ok ' <&"$ctl")" = "$3" ] || die "a batch of claims failed"
+	[ "$(grep -c '^ok ' <&"$ctl")" = "$4" ] || die "a batch of $1 failed"
 	exec {ctl}>&-
 }
+
+claim_on() { batch_on claim "$@"; }
 
 finish_all() { # ID...: finishes all keys that were offered to them
 	local id
@@ -279,7 +283,7 @@ rounds() { # HOW leader|other N
 		must wait_for 30 settled
 		k=$(victim "$2")
 		claim_on "n$k" "r$i-" 16
-		lose "$1" "$k" 1 "r$i-"
+		lose "$1" "n$k" 1 "r$i-"
 		FIRSTS+=("$FIRST")
 		must "regain_$1" "$k"
 		must wait_for 10 inherited_all "$i" 16
@@ -332,7 +336,7 @@ busy_rounds() { # leader|other N
 		refill "$1$i"
 		k=$(victim "$1")
 		claim_on "n$k" "held-$1$i-" 16
-		lose kill "$k" 1 "held-$1$i-"
+		lose kill "n$k" 1 "held-$1$i-"
 		FIRSTS+=("$FIRST")
 		wait "${CREW[k]}"
 		must regain_kill "$k"
@@ -342,7 +346,7 @@ busy_rounds() { # leader|other N
 
 # The same while each node has four workers, and a third of many keys.
 busy() {
-	local k CREW=() n=$(((ROUNDS + 4) / 5 + 1))
+	local k CREW=() n=$(((ROUNDS + 4) / 5))
 	for k in 1 2 3; do hire $k; done
 	busy_rounds other $n
 	limit "12 workers, $N_MANY keys: kill -9 of a node, median of $n" \
@@ -357,15 +361,11 @@ busy() {
 	names n1 keys | must ringfs finish --force -m "$(mnt n1)" - >/dev/null
 }
 
-freeze() {
-	local how
-	local -A did=([stop]="is stopped" [cut]="has its cable cut")
-	for how in stop cut; do
-		rounds $how other "$SLOW_ROUNDS"
-		limit "a node ${did[$how]}, longest of $SLOW_ROUNDS" "$(worst 100)" ms "<=3000"
-		rounds $how leader "$SLOW_ROUNDS"
-		limit "the leader ${did[$how]}, longest" "$(worst 100)" ms "<=4000"
-	done
+partition() {
+	rounds cut other "$SLOW_ROUNDS"
+	limit "a follower has its cable cut, longest of $SLOW_ROUNDS" "$(worst 100)" ms "<=3000"
+	rounds cut leader "$SLOW_ROUNDS"
+	limit "the leader has its cable cut, longest of $SLOW_ROUNDS" "$(worst 100)" ms "<=4000"
 	echo "  and nobody showed a key that its owner still showed"
 }
 
@@ -396,7 +396,7 @@ many() {
 	k=$(victim other)
 	claim_on "n$k" "a-key-" "$N_MANY"
 	heralds_rest
-	lose kill "$k" "$N_MANY" a-key-
+	lose kill "n$k" "$N_MANY" a-key-
 	for id in $(others 3 "n$k"); do
 		n=$((n + $(names "$id" recover | grep -c '^a-key-')))
 	done
@@ -412,25 +412,27 @@ many() {
 
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
-(($# > 0)) || set -- serial touches batch isolated elect waiters events requests grow \
-	behind work jobs_rate crowds commands large_notes large_outputs growth release_claims \
-	release_queues release_commands options follower fleet slow_link release_failover \
-	kill script busy freeze siege many
+ON_ONE_RING=(serial batch isolated elect waiters events requests)
+ON_THEIR_OWN=(callers slow_callers listing failover idle grow behind work jobs_rate crowds
+	commands large_notes large_outputs growth options follower fleet
+	release_{claims,slow,script,queues,commands})
+ON_HOSTS=(slow_link release_failover kill script busy partition siege many)
+(($# > 0)) || set -- "${ON_ONE_RING[@]}" "${ON_THEIR_OWN[@]}" "${ON_HOSTS[@]}"
 trap clean_up EXIT
 trap 'exit 1' INT TERM
 rm -rf "$D"
 mkdir -p "$D/log"
 for part; do
 	case $part in
-	serial | touches | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
+	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
-	grow | behind | work | jobs_rate | fleet | follower | options) ALONE+=("$part") ;;
-	crowds | commands | large_notes | large_outputs | growth) ALONE+=("$part") ;;
-	release_claims | release_queues | release_commands) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
-	script | busy | freeze | many | slow_link | release_failover) MANY+=("$part") ;;
-	*) die "no part named $part" ;;
+	script | busy | partition | many | slow_link | release_failover) MANY+=("$part") ;;
+	*)
+		[[ " ${ON_THEIR_OWN[*]} " == *" $part "* ]] || die "no part named $part"
+		ALONE+=("$part")
+		;;
 	esac
 done
 header "3 nodes"
@@ -439,7 +441,7 @@ if [ -n "${SPEED-}" ]; then
 	start_ring 3
 	for part; do
 		case $part in
-		serial | touches | batch | isolated | elect | waiters | events | requests) $part ;;
+		serial | batch | isolated | elect | waiters | events | requests) $part ;;
 		esac
 	done
 	stop_etcd

@@ -232,31 +232,25 @@ sync_during() { # NAME SUBCOMMAND ARG...
 	sample "$1 flush" "$(<"$D/flush")"
 }
 
-follower_turn() { # NAME PROGRAM
-	local RINGFS_BIN=$2
+follower_turn() {
 	start_ring 3
 	seq "$N_CHANGED" | must submit_to q -
 	sleep 2
-	sync_during "$1 cancel --all" cancel -Q q --all
-	sync_during "$1 retry" retry -Q q
-	sync_during "$1 queue --remove" queue --remove --force q
+	sync_during "cancel --all" cancel -Q q --all
+	sync_during "retry" retry -Q q
+	sync_during "queue --remove" queue --remove --force q
 	stop_ring
 }
 
-# The figures are the medians of three turns, in alternation with the release.
+# The figures are the medians of three turns.
 follower() {
-	local i old what flush
-	old=$(optimized_release) || exit
-	for i in 1 2 3; do
-		follower_turn old "$old"
-		follower_turn new "$RINGFS_BIN"
-	done
+	local what flush
+	for _ in 1 2 3; do follower_turn; done
 	for what in "cancel --all" retry "queue --remove"; do
-		flush=$(median "new $what flush")
+		flush=$(median "$what flush")
 		print_row "longest sync on a follower during $what of $N_CHANGED keys" \
-			"$(median "new $what")" "$flush" ms "" "<=$((flush + 100))" \
+			"$(median "$what")" "$flush" ms "" "<=$((flush + 100))" \
 			" ms, which is 100 ms beyond a bare flush"
-		versus "the same, and $BESIDE" "new $what" "old $what" ms "$BESIDE" "<=1.25"
 	done
 }
 

@@ -21,7 +21,11 @@
  *   put        reserve   beanstalkd: ADDR:PORT
  *
  * Except with `next`, a worker reports a job and asks for another in one write,
- * and waits for both answers. */
+ * and waits for both answers.
+ *
+ * For the remaining forms, TARGET is a mount. `claim`, `take` and `finish` do what
+ * touch, mv and rm do to the keys k1 to kN, and `ctl` opens ctl to claim each.
+ * `cycle` claims new keys and finishes them. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -38,6 +42,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
@@ -197,6 +202,73 @@ static void take_next(struct caller *c, size_t job)
 		die(path);
 	path_of(c, job, entry, path);
 	if (unlink(path) != 0 || close(fd) != 0)
+		die(path);
+}
+
+static void key_path(const struct caller *c, const char *dir, size_t job,
+		     char path[PATH_MAX])
+{
+	snprintf(path, PATH_MAX, "%s/%s/k%zu", c->target, dir, job + 1);
+}
+
+static void claim_key(struct caller *c, size_t job)
+{
+	char path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	key_path(c, "keys", job, path);
+	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+
+	if (fd < 0 || futimens(fd, NULL) != 0 || close(fd) != 0)
+		die(path);
+}
+
+static void take_key(struct caller *c, size_t job)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	key_path(c, "recover", job, from);
+	key_path(c, "owned", job, to);
+	if (rename(from, to) != 0)
+		die(from);
+}
+
+static void finish_key(struct caller *c, size_t job)
+{
+	char path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	key_path(c, "owned", job, path);
+	if (unlink(path) != 0)
+		die(path);
+}
+
+static void cycle_key(struct caller *c, size_t job)
+{
+	if (job == LAST)
+		return;
+	size_t unique = (size_t)run_id * n_jobs + job;
+
+	claim_key(c, unique);
+	finish_key(c, unique);
+}
+
+static void claim_by_ctl(struct caller *c, size_t job)
+{
+	char path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	path_of(c, job, "ctl", path);
+	c->fd = open(path, O_WRONLY | O_CLOEXEC);
+	if (c->fd < 0)
+		die(path);
+	say(c, "claim k%zu\n", job + 1);
+	if (close(c->fd) != 0)
 		die(path);
 }
 
@@ -404,6 +476,11 @@ static const struct form *form_named(const char *name)
 		{"pull", dial_nats, pull},
 		{"put", dial, put},
 		{"reserve", dial, reserve},
+		{"claim", NULL, claim_key},
+		{"take", NULL, take_key},
+		{"finish", NULL, finish_key},
+		{"cycle", NULL, cycle_key},
+		{"ctl", NULL, claim_by_ctl},
 	};
 
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)

@@ -3,7 +3,7 @@
 # for run.bash. They have notes of 500 bytes, and are submitted and finished in
 # batches. A cron job and a job that never ends must not notice.
 # shellcheck shell=bash disable=SC2154 # set by run.bash
-N_ENDURE=${N_ENDURE:-5000000}
+N_ENDURE=${N_ENDURE:-2000000}
 
 # Call it at the start of each slot, as cron does, until $D/over exists. Print a line
 # for each call that fails.

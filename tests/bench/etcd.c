@@ -6,8 +6,9 @@
  *   etcd serial ADDR:PORT N           microseconds (medians): put delete; N of
  *                                     each in turn, the put only if the key is
  *                                     absent
- *   etcd many N CLIENTS ADDR:PORT...  such puts per second: N in all, by CLIENTS
- *                                     at a time, each on its own connection */
+ *   etcd many N CLIENTS ADDR:PORT...  calls per second: such puts, puts if the key
+ *                                     exists, deletes; N of each, by CLIENTS at
+ *                                     a time, each on its own connection */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -51,8 +52,10 @@ struct client {
 	uint32_t stream;
 	uint8_t in[2 * (FRAME_HEADER + FRAME_MAX) + 1];
 	size_t n_in;
-	size_t n; /* puts to make */
+	size_t n; /* calls to make */
+	void (*step)(struct client *c, const char *key);
 	const char *addr;
+	pthread_t thread;
 };
 
 static void die(const char *what)
@@ -262,16 +265,18 @@ static void open_client(struct client *c)
 	send_all(c, &out);
 }
 
-/* ---- Calls: put if the key is absent, and delete ---- */
+/* ---- Calls: conditional put, and delete ---- */
 
-/* TxnRequest{1: Compare{2: CREATE, 3: key, 5: 0},
+/* TxnRequest{1: Compare{1: EQUAL or GREATER, 2: CREATE, 3: key, 5: 0},
  *            2: RequestOp{2: PutRequest{1: key, 2: value}}} */
-static void put_if_absent(struct client *c, const char *key)
+static void put_if(struct client *c, const char *key, bool exists)
 {
 	struct bytes m = {.n = 0}, compare = {.n = 0}, op = {.n = 0};
 	struct bytes request = {.n = 0};
 	size_t n = strlen(key);
 
+	if (exists)
+		put(&compare, "\x08\x01", 2);
 	put(&compare, "\x10\x01\x1a", 3);
 	put_text(&compare, key, n);
 	put(&compare, "\x28\x00", 2);
@@ -288,6 +293,16 @@ static void put_if_absent(struct client *c, const char *key)
 	call(c, "/etcdserverpb.KV/Txn", &m);
 	if (!answered(c))
 		wrong("a put was not done");
+}
+
+static void put_if_absent(struct client *c, const char *key)
+{
+	put_if(c, key, false);
+}
+
+static void put_if_present(struct client *c, const char *key)
+{
+	put_if(c, key, true);
 }
 
 static void delete_key(struct client *c, const char *key)
@@ -343,7 +358,7 @@ static void serial(const char *addr, size_t n)
 	free(deletes);
 }
 
-static void *put_many(void *data)
+static void *call_many(void *data)
 {
 	struct client *c = data;
 	char key[64];
@@ -351,34 +366,43 @@ static void *put_many(void *data)
 	for (size_t i = 0; i < c->n; i++) {
 		snprintf(key, sizeof(key), "m%zu-%d-%d", i, c->fd,
 			 (int)getpid());
-		put_if_absent(c, key);
+		c->step(c, key);
 	}
 	return NULL;
+}
+
+static double rate_of(void (*step)(struct client *c, const char *key),
+		      struct client *c, size_t n_clients)
+{
+	double begin = now();
+
+	for (size_t i = 0; i < n_clients; i++) {
+		c[i].step = step;
+		if (pthread_create(&c[i].thread, NULL, call_many, &c[i]) != 0)
+			die("thread");
+	}
+	for (size_t i = 0; i < n_clients; i++)
+		pthread_join(c[i].thread, NULL);
+	return (double)(c->n * n_clients) / (now() - begin);
 }
 
 static void many(size_t n, size_t n_clients, char *const *addrs, int n_addrs)
 {
 	struct client *c = calloc(n_clients, sizeof(*c));
-	pthread_t *threads = calloc(n_clients, sizeof(*threads));
 
-	if (!c || !threads)
+	if (!c)
 		die("calloc");
 	for (size_t i = 0; i < n_clients; i++) {
 		c[i].addr = addrs[i % (size_t)n_addrs];
 		c[i].n = n / n_clients;
 		open_client(&c[i]);
 	}
-	double begin = now();
-	for (size_t i = 0; i < n_clients; i++)
-		if (pthread_create(&threads[i], NULL, put_many, &c[i]) != 0)
-			die("thread");
-	for (size_t i = 0; i < n_clients; i++)
-		pthread_join(threads[i], NULL);
-	printf("%.0f\n", (double)(n / n_clients * n_clients) / (now() - begin));
+	printf("%.0f ", rate_of(put_if_absent, c, n_clients));
+	printf("%.0f ", rate_of(put_if_present, c, n_clients));
+	printf("%.0f\n", rate_of(delete_key, c, n_clients));
 	for (size_t i = 0; i < n_clients; i++)
 		close(c[i].fd);
 	free(c);
-	free(threads);
 }
 
 int main(int argc, char **argv)

@@ -26,19 +26,8 @@ grow_nodes() {
 		point "the same by the floor" $n \
 			"$(claim_and_finish "$D/floor/mnt" 1000)"
 		stop_floor
-		((n != 3)) || idle
 		stop_ring
 	done
-}
-
-# Measure three idle nodes, each in percent of one processor.
-idle() {
-	local before seconds=20
-	heralds_rest
-	before=$(cpu_us)
-	sleep $seconds
-	limit "processor time of an idle node" "$(awk -v us=$(($(cpu_us) - before)) \
-		-v s=$seconds 'BEGIN { printf "%.2f", us / s / 3 / 1e4 }')" % "<=0.3"
 }
 
 # Print the claims per second of N callers, who share the directories.

@@ -21,8 +21,6 @@
  *   meter beside FILE N MNT        the longest stat of FILE, in milliseconds, while
  *                                  one batch claims N in MNT, and while one
  *                                  finishes them; names per second of both
- *   meter touch DIR PROCESSES N    claims per second, N in all, with the system
- *                                  calls of touch(1); the keys stay
  *   meter producer DIR OPEN N FILE a process with OPEN more descriptors writes N
  *                                  files in DIR, while another one reads FILE.
  *                                  Microseconds (means): a write, a read
@@ -480,7 +478,6 @@ static bool is_new_child(void)
 	return pid == 0;
 }
 
-/* Without a note, set the time of each file instead, as touch(1) does. */
 static void create_files(const char *dir, size_t n, const char *note)
 {
 	char path[PATH_MAX];
@@ -490,27 +487,10 @@ static void create_files(const char *dir, size_t n, const char *note)
 			 i);
 		int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
 
-		if (fd < 0 ||
-		    (note ? write(fd, note, strlen(note))
-			  : futimens(fd, NULL)) < 0 ||
+		if (fd < 0 || write(fd, note, strlen(note)) < 0 ||
 		    close(fd) != 0)
 			die(path);
 	}
-}
-
-static void touch(const char *dir, size_t n_processes, size_t n)
-{
-	size_t each = n / n_processes;
-	double begin = now();
-
-	for (size_t i = 0; i < n_processes; i++)
-		if (is_new_child()) {
-			create_files(dir, each, NULL);
-			exit(0);
-		}
-	for (size_t i = 0; i < n_processes; i++)
-		reap(0);
-	printf("%.0f\n", (double)(each * n_processes) / (now() - begin));
 }
 
 static void produce(const char *dir, size_t n_open, size_t n)
@@ -650,8 +630,6 @@ int main(int argc, char **argv)
 		heard(a[0], count(a[1]));
 	else if (strcmp(what, "beside") == 0 && argc == 5)
 		beside(a[0], count(a[1]), a[2]);
-	else if (strcmp(what, "touch") == 0 && argc == 5)
-		touch(a[0], count(a[1]), count(a[2]));
 	else if (strcmp(what, "producer") == 0 && argc == 6)
 		producer(a[0], strtoul(a[1], NULL, 10), count(a[2]), a[3]);
 	else if (strcmp(what, "run") == 0 && argc > 3)

@@ -164,7 +164,7 @@ measure() { # uses $SYSTEM and $N
 	time_since "$begin" last all_say "$N" dead
 	: >"$(dir_of 1)/log" # forget earlier messages of serf
 	start "$N" 7500
-	time_since "$(now_ms)" restart says 1 "$N" alive
+	WAIT_S=15 time_since "$(now_ms)" restart says 1 "$N" alive
 	until_true 30 all_say "$N" alive
 	for ((k = 1; k < N; k++)); do
 		on "$k" ip route add blackhole "10.77.0.$N/32"
@@ -191,7 +191,7 @@ print_results() {
 	UNLIKE+=" herald reports a killed daemon; one trial"
 	compare first "killed: the first one knows" ">=1"
 	compare last "killed: all know" ">=1"
-	compare restart "restarted at another port: known" ">=1"
+	compare restart "restarted at another port: known within 15 s" ">=1"
 	compare unreachable "no route, for 15 s: the first one knows" ">=1"
 	# Serf rarely notices the loss, so there is nothing to compare.
 	UNLIKE='' limit "the route is back: all know, $N members" \

@@ -123,7 +123,7 @@ on_fast_disk() {
 	UNLIKE="the bare loop stores nothing" \
 		versus "64 producers write files in submit/ of one node" file bare /s \
 		"a bare FUSE loop" ">=0.4"
-	UNLIKE=$NATS_PROMISE versus "the same, and NATS" file publish /s \
+	UNLIKE=$NATS_PROMISE versus "64 producers write files, and NATS" file publish /s \
 		"NATS JetStream" ">=0.35"
 	versus_nats "" ">=1" ">=0.5"
 	versus_beanstalkd ""

@@ -1,18 +1,14 @@
 # SPDX-License-Identifier: MIT
-# This program in turn with the release $BESIDE, for cluster.bash. The goals allow for
-# the noise of each measurement.
-# shellcheck shell=bash disable=SC2154 # set by cluster.bash
+# This program in turn with the release $BESIDE, for cluster.bash. change.awk decides
+# whether a difference is larger than the noise.
+# shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
+RELEASE_TURNS=${RELEASE_TURNS:-12}
 
 # Start a cluster of each program: nodes o1 to o3 of the release, and n1 to n3.
 start_both() {
 	OLD_BIN=$(optimized_release) || exit
 	RINGFS_BIN=$OLD_BIN start_beside o
 	start_beside n
-}
-
-stop_both() {
-	stop_ring
-	rm -rf "${D:?}"/o[123]
 }
 
 on_cluster() { # old|new COMMAND...
@@ -26,28 +22,86 @@ on_cluster() { # old|new COMMAND...
 
 # The speed of a machine can drift by a third within a minute. So each row has many
 # short turns, and neither program is always the first.
-in_turns() { # N FUNCTION: it is called with "old" or "new", and the number of the turn
+in_turns() { # FUNCTION: it is called with "old" or "new", and the number of the turn
 	local turn who order=(old new)
-	for ((turn = 0; turn < $1; turn++)); do
-		for who in "${order[@]}"; do on_cluster "$who" "$2" "$who" "$turn"; done
+	for ((turn = 0; turn < RELEASE_TURNS; turn++)); do
+		for who in "${order[@]}"; do on_cluster "$who" "$1" "$who" "$turn"; done
 		order=("${order[1]}" "${order[0]}")
 	done
 }
 
-versus_release() { # reads lines of NAME UNIT GOAL WHAT
-	local name unit goal what
-	while read -r name unit goal what; do
-		versus "$what, and $BESIDE" "new $name" "old $name" "$unit" "$BESIDE" "$goal"
-	done
+claims_turn() {
+	sample "$1 claims" "$(claim_and_finish "$(mnt "$FOLLOWER")" 150)"
+	sample "$1 lock" "$(free_one ring 20)"
 }
 
-claims_turn() { sample "$1 claims" "$(claim_and_finish "$(mnt "$FOLLOWER")" 100)"; }
+callers_turn() {
+	keys_turn "$1" $((N_CONCURRENT / 6)) "$FOLLOWER"
+	ctl_turn "$1" $((N_CONCURRENT / 6)) "$FOLLOWER"
+	sample "$1 batch" "$("$BENCH/meter" batch "$(mnt "$LEADER")" 1000 10000)"
+}
+
+claim_for_reading() {
+	must can_claim "$FOLLOWER" k0
+	claim_on "$FOLLOWER" k 999
+}
+
+reading_turn() {
+	sample "$1 read" "$("$BENCH/meter" read "$(mnt "$FOLLOWER")/keys" 1000 0.1)"
+	sample "$1 list" "$("$BENCH/meter" readdir "$(mnt "$FOLLOWER")/keys" 0.1)"
+}
 
 release_claims() {
 	start_both
-	in_turns 21 claims_turn
-	versus_release <<<"claims us <=1.1 claim and finish on a follower"
-	stop_both
+	in_turns claims_turn
+	in_turns callers_turn
+	on_cluster old claim_for_reading
+	on_cluster new claim_for_reading
+	in_turns reading_turn
+	versus_release <<-EOT
+		claims us claim and finish on a follower
+		lock ms run a command under a free lock
+		claim /s 64 callers claim
+		take /s 64 callers take
+		finish /s 64 callers finish
+		ctl /s 64 callers open ctl for each claim
+		batch /s batches of 1000 claims
+		read /s open and read a key
+		list /s list 1000 keys
+	EOT
+	stop_ring
+}
+
+slow_turn() {
+	keys_turn "$1" 64 "$FOLLOWER"
+	ctl_turn "$1" 128 "$FOLLOWER"
+}
+
+release_slow() {
+	local RELEASE_TURNS=$((RELEASE_TURNS / 2)) # The delay makes the turns alike.
+	ON="$BENCH/delay 3" start_both
+	in_turns slow_turn
+	versus_release <<-EOT
+		claim /s slow disk: 64 callers claim
+		take /s slow disk: 64 callers take
+		finish /s slow disk: 64 callers finish
+		ctl /s slow disk: 64 callers open ctl for each claim
+	EOT
+	stop_ring
+}
+
+script_turn() { # Each release runs its own recover.sh.
+	local script=$SCRIPT SCRIPTS=()
+	[ "$1" = new ] || script=${OLD_BIN%/build/*}/$SCRIPT
+	batch_on offer "$FOLLOWER" "t$2-" $((N_RECOVERED / 4))
+	script_rate "$1 script" "$script" "$(mnt "$FOLLOWER")"
+}
+
+release_script() {
+	start_both
+	in_turns script_turn
+	versus_release <<<"script /s keys that one recover.sh handles"
+	stop_ring
 }
 
 queues_turn() {
@@ -60,27 +114,25 @@ queues_turn() {
 latency_turn() {
 	make_queue "quiet$2"
 	wake_turn "$1 wake" record 1
-	descriptors_turn "$1 descriptors" 1000
 }
 
 lines_turn() { timed "$1 lines" submit_to "lines$2" --jsonl "$D/in"; }
 
 release_queues() {
+	local TURN_S=0.25
 	start_both
-	in_turns 11 latency_turn
-	in_turns 11 queues_turn
-	noted_lines "$N_NOTED" 100 >"$D/in"
-	in_turns 7 lines_turn
+	in_turns latency_turn
+	in_turns queues_turn
+	noted_lines $((N_NOTED / 4)) 100 >"$D/in"
+	in_turns lines_turn
 	versus_release <<-EOT
-		file /s >=0.9 files of 64 producers
-		record /s >=0.9 records of 64 producers
-		session /s >=0.9 takes of 64 workers
-		wake us <=1.1 a job for an idle worker
-		descriptors us <=1.1 a file of a process with 1000 descriptors
-		descriptors-other us <=1.1 another caller meanwhile
-		lines s <=1.1 $N_NOTED lines for ringfs submit
+		file /s files of 64 producers
+		record /s records of 64 producers
+		session /s takes of 64 workers
+		wake us a job for an idle worker
+		lines s ringfs submit of jobs with notes
 	EOT
-	stop_both
+	stop_ring
 }
 
 top_turn() { run_all "$1 top" $((N_TRUE / 3)) by_top_level "r$2-"; }
@@ -95,7 +147,7 @@ with_workers() { # HIRE FUNCTION
 	local crew=()
 	on_cluster old "$1"
 	on_cluster new "$1"
-	in_turns 21 "$2"
+	in_turns "$2"
 	kill "${crew[@]}"
 	wait "${crew[@]}"
 }
@@ -104,23 +156,23 @@ release_commands() {
 	start_both
 	with_workers hire_at_top_level top_turn
 	with_workers hire_for_true work_turn
-	in_turns 21 map_turn
+	in_turns map_turn
 	versus_release <<-EOT
-		top /s >=0.9 true from the top level
-		work /s >=0.9 true from a queue
-		map /s >=0.9 true by ringfs map
+		top /s true from the top level
+		work /s true from a queue
+		map /s true by ringfs map
 	EOT
-	stop_both
+	stop_ring
 }
 
 failover_turn() { # NAME PROGRAM
-	local first RINGFS_BIN=$2
+	local role first RINGFS_BIN=$2
 	stop_ring
 	must cluster 3
-	rounds kill other $(((ROUNDS + 7) / 8))
-	for first in "${FIRSTS[@]}"; do sample "$1 kill" "${first/never/999999}"; done
-	rounds stop other 1
-	sample "$1 stop" "$(worst 100)"
+	for role in other leader; do
+		rounds kill $role $(((ROUNDS + 4) / 5))
+		for first in "${FIRSTS[@]}"; do sample "$1 $role" "$first"; done
+	done
 }
 
 # It runs on hosts, and leaves a cluster of this program there.
@@ -131,6 +183,8 @@ release_failover() {
 		failover_turn old "$old"
 		failover_turn new "$RINGFS_BIN"
 	done
-	versus "kill -9 of a node, and $BESIDE (medians)" "new kill" "old kill" ms "$BESIDE" "<=1.25"
-	versus "a node is stopped, and $BESIDE" "new stop" "old stop" ms "$BESIDE" "<=1.25"
+	versus_release <<-EOT
+		other ms kill -9 of a follower
+		leader ms kill -9 of the leader
+	EOT
 }

@@ -4,7 +4,7 @@
 # prints a figure is the only place that defines its name and its goal. A missed
 # goal is printed, but is not a failure.
 #
-# Points of curves go to $POINTS, one per line.
+# Points of curves go to $POINTS, and single measurements to $SAMPLE_LOG, one per line.
 # shellcheck shell=bash
 POINTS=${POINTS:-/dev/null}
 ROWS=${ROWS:-/dev/null}
@@ -32,6 +32,8 @@ print_row() { # WHAT OURS THEIRS UNIT RATIO GOAL PHRASE
 			ratio = sprintf("%.2f", ratio)
 		printf "%-46s %10s %10s %-6s %7s  %-6s  %s\n", what, ours, theirs,
 			unit, ratio, verdict, phrase
+		if (unlike != "")
+			print "  not alike: " unlike
 		OFS = "\t"
 		print what, ours, theirs, unit, ratio, phrase, verdict, unlike >>rows }'
 }
@@ -79,8 +81,12 @@ quotient() {
 # Measurements that are taken in turns are collected by name.
 declare -A SAMPLES
 
-sample() { SAMPLES[$1]+=$2$'\n'; } # NAME VALUE
-samples() { printf %s "${SAMPLES[$1]}"; }
+sample() { # NAME VALUE
+	SAMPLES[$1]+=$2$'\n'
+	printf '%s\t%s\n' "$1" "$2" >>"${SAMPLE_LOG:-/dev/null}"
+}
+
+samples() { printf %s "${SAMPLES[$1]-}"; }
 median() { samples "$1" | quantile 50; }
 forget_samples() { SAMPLES=(); }
 
@@ -88,10 +94,25 @@ versus() { # WHAT OURS THEIRS UNIT OTHER [GOAL]: a row of the medians of two sam
 	row "$1" "$(median "$2")" "$(median "$3")" "${@:4}"
 }
 
-BESIDE=1.3.0
+BESIDE=1.4.0
 
 optimized_release() { # prints the path of $BESIDE, built as this program is
 	RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash "$BESIDE"
+}
+
+# Compare the samples "new NAME" and "old NAME" turn by turn; see change.awk.
+versus_release() { # reads lines of NAME UNIT WHAT
+	local name unit what ratio noise verdict fields
+	while read -r name unit what; do
+		read -r ratio noise verdict < <(paste <(samples "new $name") <(samples "old $name") |
+			awk -v unit="$unit" -f tests/bench/change.awk)
+		fields=("since $BESIDE: $what" "$(median "new $name")" "$(median "old $name")"
+			"$unit" "$ratio")
+		printf '%-46s %10s %10s %-6s %7s  %-6s  noise: %s %%\n' \
+			"${fields[@]}" "$verdict" "$noise"
+		printf '%s\t' "${fields[@]}" "$noise" "$verdict" >>"$ROWS"
+		echo >>"$ROWS"
+	done
 }
 
 quantile() { # PERCENT: of the numbers on standard input

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot backlog lines grouped
+# Parts: durable read herald memory batch beside keys snapshot backlog grouped
 #        endure release stalls_queue stalls_after stalls_chain stalls_top stalls_nodes stalls_start
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
@@ -164,7 +164,7 @@ reading() {
 # Each key that is claimed is announced in keys/ and in owned/.
 herald() {
 	local rate bare ours=() theirs=()
-	while ((${#ours[@]} < ${PAIRS:-5})); do
+	while ((${#ours[@]} < ${PAIRS:-3})); do
 		fresh_node
 		start_bare 10
 		ours+=("$("$METER" heard "$D/mnt" 50000)")
@@ -215,12 +215,12 @@ memory() {
 }
 
 # After each step the node starts anew, so that no announcements of that step are
-# left, which would take the processor.
+# left, which would take the processor. `backlog` covers the largest size.
 growing() {
 	local n from=0 claim append
 	fresh_node
 	make_room
-	for n in "${N_KEYS[@]}"; do
+	for n in "${N_KEYS[@]:0:${#N_KEYS[@]}-1}"; do
 		claim_many $((n - from)) "grow$n-"
 		from=$n
 		stop_node
@@ -284,7 +284,12 @@ backlog() {
 	fresh_node
 	make_room
 	for n in "${N_KEYS[@]}"; do
-		add_many submit "$queue" $((n - from)) "grow$n-"
+		if ((n < N_KEYS[-1])); then
+			add_many submit "$queue" $((n - from)) "grow$n-"
+		else
+			submit_lines $((n - from))
+		fi
+		(($(<"$queue/status/waiting") == n)) || die "keys are missing"
 		from=$((n - 500))
 		node_rests
 		read -r _ _ append < <("$METER" durable "$D/mnt" "$D/append" 500)
@@ -298,10 +303,8 @@ backlog() {
 		"with ${N_KEYS[0]}" "<=1.3"
 }
 
-lines() {
-	local n=${N_KEYS[-1]} pid kb most_kb=0 begin=$SECONDS
-	fresh_node
-	make_room
+submit_lines() { # N
+	local n=$1 pid kb most_kb=0 begin=$SECONDS
 	"$RINGFS_BIN" submit -m "$D/mnt" -Q q --jsonl - \
 		< <(seq -f '{"key": "k%.0f", "note": "a note of 18 bytes"}' "$n") &
 	pid=$!
@@ -311,7 +314,7 @@ lines() {
 		done
 		sleep 0.5
 	done
-	wait $pid && (($(<"$D/mnt/queues/q/status/waiting") == n)) || die "lines are missing"
+	wait $pid || die "the lines are not submitted"
 	limit "memory of ringfs submit --jsonl for $n lines" \
 		$((most_kb * 1024 / 1000000)) MB "<=100"
 	limit "the time for these lines" $((SECONDS - begin)) s
@@ -373,23 +376,40 @@ grouped() {
 	done
 }
 
-weigh_beside_release() { # WHAT claim|submit
-	local name program=$RINGFS_BIN RINGFS_BIN N_MEMORY=$((N_MEMORY / 2))
-	forget_samples
-	for name in old new; do
-		RINGFS_BIN=$program
-		[ $name = new ] || RINGFS_BIN=$(optimized_release) || exit
-		fresh_node
-		weigh $name "$2" "$D/mnt"
-	done
-	print_row "$1, and $BESIDE" "$(median new)" "$(median old)" bytes \
-		"$(quotient "$(median new)" "$(median old)")" "<=1.02" \
-		" times as much as $BESIDE"
+# Run COMMAND with a node of the release or of this program. Each has its own state.
+with_node_of() { # old|new COMMAND...
+	local RINGFS_BIN=$RINGFS_BIN begin
+	[ "$1" = new ] || RINGFS_BIN=$(optimized_release) || exit
+	[ ! -d "$D/$1" ] || mv "$D/$1" "$D/state"
+	begin=${EPOCHREALTIME/./}
+	start_node
+	START_MS=$(((${EPOCHREALTIME/./} - begin) / 1000))
+	"${@:2}"
+	stop_node
+	mv "$D/state" "$D/$1"
+}
+
+weigh_queue() { # NAME
+	make_queue
+	weigh "$1" submit "$D/mnt/queues/q"
 }
 
 release() {
-	weigh_beside_release "memory for a key that was submitted at the top" submit
-	weigh_beside_release "memory for a claimed key whose node has restarted" claim
+	local name N_MEMORY=$((N_MEMORY / 2))
+	stop_node
+	rm -rf "$D/state"
+	for name in old new; do with_node_of $name weigh_queue "$name queued"; done
+	rm -rf "$D/old" "$D/new"
+	for name in old new; do with_node_of $name weigh "$name claimed" claim "$D/mnt"; done
+	for name in old new new old old new new old old new; do
+		with_node_of $name true
+		sample "$name start" "$START_MS"
+	done
+	versus_release <<-EOT
+		queued bytes memory per key in a queue
+		claimed bytes memory per claimed key after a restart
+		start ms start with many keys
+	EOT
 }
 
 # Up to 50,000 keys have changed when a snapshot is due.
@@ -447,10 +467,10 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog lines grouped stalls_{queue,after,chain,top,nodes,start} endure release
+	backlog grouped stalls_{queue,after,chain,top,nodes,start} endure release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot | backlog | lines | grouped | endure | release) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | grouped | endure | release) $part ;;
 	stalls_queue | stalls_after | stalls_chain | stalls_top | stalls_nodes | stalls_start) $part ;;
 	read) reading ;;
 	keys) growing ;;

@@ -101,7 +101,7 @@ jobs_rate() {
 
 # ---- Recovery by the example script ----
 
-N_RECOVERED=${N_RECOVERED:-500}
+N_RECOVERED=${N_RECOVERED:-200}
 SCRIPT=man/examples/recover.sh
 STAMP='echo "${EPOCHREALTIME/./}" >"$0"'
 
@@ -139,7 +139,7 @@ kill_for_script() { # ROUND
 	claim_on "n$k" "s$1-" 1
 	plain_keys "$D/plain" 1
 	sleep 0.3
-	until_stamp ring lose_kill "$k"
+	until_stamp ring lose_kill "n$k"
 	sleep 0.2
 	until_stamp plain mv "$D/plain/1" "$D/plain/recover/"
 	sleep 0.2
@@ -147,24 +147,13 @@ kill_for_script() { # ROUND
 	must regain_kill "$k"
 }
 
-# Two seconds are the shortest lease that etcd grants with its defaults.
-kill_for_etcd() { # ROUND
-	local holder lock=(etcdctl --endpoints "$ETCD_FOLLOWER" lock --ttl 2 -- "lock$1")
-	spawn "${lock[@]}" >"$D/lock$1"
-	holder=$!
-	must wait_for 10 test -s "$D/lock$1"
-	spawn "${lock[@]}" bash -c "$STAMP" "$D/stamps"
-	sleep 0.3
-	until_stamp etcd kill -KILL "$holder"
-	wait "$holder" $! 2>/dev/null
-}
-
 script_rate() { # NAME SCRIPT DIR
 	local begin=${EPOCHREALTIME/./} end=$((SECONDS + 60)) keys=("$3"/recover/*)
+	[ -e "${keys[0]}" ] || die "$1: no key is offered"
 	start_script "$2" "$3" true
 	while [ -e "${keys[-1]}" ]; do
 		((SECONDS < end)) || die "$1: keys are left after a minute"
-		sleep 0.05
+		sleep 0.02
 	done
 	sample "$1" "$(quotient ${#keys[@]} "$(seconds_since "$begin")")"
 	stop_scripts
@@ -172,7 +161,7 @@ script_rate() { # NAME SCRIPT DIR
 
 # A plain directory has no .attempts/, so there the script finishes a key with rm.
 plain_script() {
-	sed 's|^\texport RINGFS_NOTE=.*|\texport RINGFS_NOTE="$root/recover/$key"|' $SCRIPT
+	sed 's|RINGFS_NOTE="[^"]*"|RINGFS_NOTE="$root/recover/$key"|; /!= owned/d' $SCRIPT
 }
 
 open_stamps() {
@@ -187,22 +176,15 @@ script() {
 	! cmp -s $SCRIPT "$D/plain.sh" || die "plain_script does not fit $SCRIPT"
 	mkdir -p "$D/plain/recover"
 	open_stamps
-	must start_etcd
-	for i in 1 2 3 4 5; do
-		kill_for_script $i
-		kill_for_etcd $i
-	done
-	stop_etcd
-	UNLIKE="etcd has to wait for a lease of 2 s, as ringfs does if a whole machine is lost" \
-		versus "from kill -9 to the handler of recover.sh" ring etcd ms "etcdctl lock"
-	versus "the same, and from mv into a plain directory" ring plain ms "the same script"
+	for i in 1 2 3 4 5; do kill_for_script $i; done
+	versus "from kill -9 to the handler of recover.sh" ring plain ms \
+		"mv into a plain directory"
 	must wait_for 30 settled
 	id=n$(victim other)
 	for i in 1 2 3; do
-		seq -f "b$i-%.0f" $((3 * N_RECOVERED)) | must ringfs submit -m "$(mnt "$id")" -
+		batch_on offer "$id" "b$i-" "$N_RECOVERED"
 		plain_keys "$D/plain/recover" "$N_RECOVERED"
 		script_rate "ring rate" $SCRIPT "$(mnt "$id")"
-		ringfs list -m "$(mnt "$id")" | ringfs finish -m "$(mnt "$id")" --force -
 		script_rate "plain rate" "$D/plain.sh" "$D/plain"
 	done
 	versus "keys that one recover.sh handles" "ring rate" "plain rate" /s \

@@ -46,10 +46,11 @@ until_first() { # N [TOOL...]: prints the milliseconds until the first result, o
 	}
 }
 
-until_end() { # COMMAND...: it must print the items
+rate_of() { # COMMAND...: prints items per second; COMMAND must print them all
 	local begin
 	begin=$(now_ms)
-	seq "$N_SHORT" | as_ann "$@" | cmp - <(seq "$N_SHORT") >&2 && echo $(($(now_ms) - begin))
+	seq "$N_SHORT" | as_ann "$@" | cmp - <(seq "$N_SHORT") >&2 &&
+		quotient $((N_SHORT * 1000)) $(($(now_ms) - begin))
 }
 
 # Without shared connections and -j, parallel logs in several times to probe each host.
@@ -85,13 +86,13 @@ short() {
 	chmod 755 short
 	open_connections
 	for ((i = 0; i < ROUNDS; i++)); do
-		sample ours "$(until_end ringfs map -k -S 4/n1,4/n2,4/n3 -- /mnt/work/short)"
-		((i == 0)) || continue # It takes ten times as long.
-		sample theirs "$(until_end parallel --will-cite -k --ssh "$SHARED" \
-			-S 4/n1,4/n2,4/n3 /mnt/work/short)"
+		sample ours "$(rate_of ringfs map -k -S 4/n1,4/n2,4/n3 -- /mnt/work/short)"
+		((i == 0)) || continue # It is much slower, so it also gets fewer commands.
+		sample theirs "$(N_SHORT=$((N_SHORT / 4)) rate_of parallel --will-cite -k \
+			--ssh "$SHARED" -S 4/n1,4/n2,4/n3 /mnt/work/short)"
 	done
 	UNLIKE="parallel gets open connections; ringfs logs in, makes its ring, and removes it" \
-		versus "$N_SHORT commands of 10 ms, by ssh" ours theirs ms "parallel -S" ">=2"
+		versus "$N_SHORT commands of 10 ms, by ssh" ours theirs /s "parallel -S" ">=2"
 }
 
 until_printed() { # COMMAND...: it must print 10 MB for each item
