@@ -220,6 +220,10 @@ none_in_d() {
 	SEED=${SEED:-$((EPOCHSECONDS % 1000000))}
 	echo "# seed $SEED" >&3
 	start_on_disk --op-timeout 60000
+	# With shared commits, the first rename opens the inspector's pipe.
+	offer first
+	mv "$M/recover/first" "$M/owned/"
+	rm "$M/owned/first"
 	before=$(ls "/proc/$(pid_of a)/fd")
 	disk delay 8
 	"$TOOLS/cancel" "$M" "$SEED" $((${CANCELS:-400} / 8)) 8 ||

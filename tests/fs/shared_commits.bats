@@ -19,8 +19,8 @@ local_teardown() {
 	[ -z "${WATCHER-}" ] || kill "$WATCHER"
 }
 
-disk() { # ok | stuck
-	echo "$1" >"$T/disk.new"
+disk() { # ok | stuck | delay MS
+	echo "$*" >"$T/disk.new"
 	mv "$T/disk.new" "$T/disk"
 }
 
@@ -260,6 +260,19 @@ share_commits() { # COMMAND..., with @ for the key
 	open_gate
 	succeeds k
 	ringfs upgrade
+}
+
+@test "an upgrade succeeds beside busy callers, and none of them fails" {
+	start --shared-commits
+	disk delay 100
+	for k in k{1..3}; do
+		launch "$k" sh -ec 'until [ -e "$2" ]; do touch "$1"; rm "$1"; done' - \
+			"$M/keys/$k" "$T/stop"
+	done
+	wait_for 10 test -e "$M/owned/k3"
+	ringfs upgrade
+	touch "$T/stop"
+	for k in k{1..3}; do succeeds "$k"; done
 }
 
 @test "after a restart, a committed claim is in doubt, and not refused" {

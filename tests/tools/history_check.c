@@ -97,6 +97,7 @@ static size_t n_aways;
 static unsigned n_bad;
 static uint64_t bound_ns = UINT64_C(4000000000);
 static uint64_t late_ns = UINT64_C(30000000000);
+static bool shares_commits; /* SHARED_COMMITS is set */
 
 static void *grow(void *base, size_t n, size_t size)
 {
@@ -134,10 +135,12 @@ static void bad(const char *rule, const struct op *a, const struct op *b)
 static bool is_unknown(const struct op *op)
 {
 	switch (op->err) {
+	case ENOTCONN: /* the daemon was dead before the last request */
+		return shares_commits;
 	case ETIMEDOUT:
 	case EINTR:
 	case EIO:
-	case ECONNABORTED: /* not ENOTCONN: the daemon was dead before */
+	case ECONNABORTED:
 	case ENODEV:
 	case ECANCELED:
 		return true;
@@ -714,8 +717,10 @@ static void summarize(void)
 
 int main(int argc, char **argv)
 {
+	const char *shared = getenv("SHARED_COMMITS");
 	int i = 1;
 
+	shares_commits = shared != NULL && *shared != '\0';
 	for (; i + 1 < argc; i += 2) {
 		if (strcmp(argv[i], "--bound-ms") == 0)
 			bound_ns = strtoull(argv[i + 1], NULL, 10) * 1000000;
