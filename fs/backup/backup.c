@@ -46,8 +46,8 @@ int backup_dump(struct ring *ring, struct gossip *gossip, int fd)
 	int rc = gossip_dump(gossip, put_row, &w);
 
 	if (rc == 0)
-		ring_dump(ring, put_meta, put_key, &w);
-	else if (w.rc == 0)
+		rc = ring_dump(ring, put_meta, put_key, &w);
+	if (w.rc == 0)
 		w.rc = rc;
 	return backup_write_end(&w);
 }
@@ -127,6 +127,9 @@ static int refuse(const struct backup *b, const struct backup_reader *r,
 	else if (rc == -EPROTONOSUPPORT)
 		why = xstrdup("it was written by a newer version of ringfs, or "
 			      "is damaged");
+	else if (rc == -EBADMSG && r->is_complete)
+		why = xstrdup("its contents are inconsistent; the state of the "
+			      "node that wrote it may be damaged");
 	else if (rc == -EBADMSG)
 		why = xasprintf("it was written by ringfs %s, and contains "
 				"something that " VERSION

@@ -21,10 +21,10 @@ struct ring_image {
 	struct machine *machine;
 };
 
-void ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
-	       void *data)
+int ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
+	      void *data)
 {
-	machine_dump(r->keys, on_meta, on_record, data);
+	return machine_dump(r->keys, on_meta, on_record, data);
 }
 
 struct ring_image *ring_image_create(void)

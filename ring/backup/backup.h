@@ -11,9 +11,9 @@
 typedef void (*ring_dump_cb)(void *data, const void *bytes, size_t len);
 
 /* Emit the metadata, then each key's record. This leaves r unusable, so call it
- * in a forked child. */
-void ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
-	       void *data);
+ * in a forked child. 0; -EBADMSG: the state in memory is damaged. */
+int ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
+	      void *data);
 
 /* What a dump contained, in memory. */
 struct ring_image;

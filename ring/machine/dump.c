@@ -2,28 +2,48 @@
 #include "ring/machine/dump.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 
 #include "ring/disk/store.h"
 #include "ring/machine/machine_impl.h"
 
-static void dump_keys(const struct machine *k, machine_dump_cb on_record,
-		      void *data)
+/* Returns the sum of the keys' checksums. */
+static uint64_t dump_keys(struct machine *k, machine_dump_cb on_record,
+			  void *data)
 {
 	struct buf record = {0};
+	uint64_t sum = 0;
 	size_t n;
 	uint64_t *ids = machine_list_all(k, &n);
 
 	for (size_t i = 0; i < n; i++) {
-		machine_encode_key(&record, machine_find_id(k, ids[i]));
+		const struct ring_key *key = machine_find_id(k, ids[i]);
+
+		sum += key_checksum(k, key);
+		machine_encode_key(&record, key);
 		on_record(data, record.base, record.len);
 	}
 	free(record.base);
 	free(ids);
+	return sum;
 }
 
-void machine_dump(struct machine *k, machine_dump_cb on_meta,
-		  machine_dump_cb on_record, void *data)
+/* Return whether meta can be loaded, and then has the same checksums as k. */
+static bool is_meta_intact(const struct machine *k, const struct buf *meta)
+{
+	struct machine *copy = machine_create(&(struct machine_events){0});
+	bool is_intact = machine_load_meta(copy, meta->base, meta->len) == 0 &&
+			 copy->row_sum == k->row_sum &&
+			 copy->group_sum == k->group_sum &&
+			 election_sum(copy) == election_sum(k);
+
+	machine_destroy(copy);
+	return is_intact;
+}
+
+int machine_dump(struct machine *k, machine_dump_cb on_meta,
+		 machine_dump_cb on_record, void *data)
 {
 	struct store_batch batch = {0};
 
@@ -33,8 +53,11 @@ void machine_dump(struct machine *k, machine_dump_cb on_meta,
 	ids_finish(&k->ended);
 	machine_collect(k, &batch);
 	on_meta(data, batch.meta.base, batch.meta.len);
+	bool is_intact = is_meta_intact(k, &batch.meta) &&
+			 dump_keys(k, on_record, data) == k->key_sum;
+
 	store_batch_finish(&batch);
-	dump_keys(k, on_record, data);
+	return is_intact ? 0 : -EBADMSG;
 }
 
 uint64_t machine_last_token(const struct machine *k)

@@ -30,6 +30,11 @@ static uint64_t note_sum(const struct ring_key *key)
 	return XXH3_64bits_withSeed(key->note, key->note_len, key->id);
 }
 
+uint64_t key_checksum(struct machine *k, const struct ring_key *key)
+{
+	return record_sum(k, key) + note_sum(key);
+}
+
 static void tell(struct machine *k, struct ring_key *key,
 		 const struct machine_was *was, bool note, bool removed)
 {

@@ -820,6 +820,8 @@ void key_pass_offer(struct machine *k, struct ring_key *key, uint32_t holder);
 void key_dirty(struct machine *k, struct ring_key *key);
 /* Add key to the collection, if that still lacks it. */
 void key_collect(struct machine *k, struct ring_key *key);
+/* Compute from its contents what key should add to key_sum. */
+uint64_t key_checksum(struct machine *k, const struct ring_key *key);
 /* Add a key that was read from the store to the sums. */
 void key_loaded(struct machine *k, struct ring_key *key);
 void key_put_fields(struct buf *b, const struct ring_key *key); /* tagged */

@@ -237,3 +237,25 @@ has_queue() { # ID
 	start_node b --restore "$ROOT/tests/golden/1.1.0-queue.backup"
 	has_queue b
 }
+
+replace_in_memory() { # OLD NEW
+	kill -STOP "$(pid_of a)"
+	python3 "$BATS_TEST_DIRNAME/replace_in_memory.py" "$(pid_of a)" "$@"
+	kill -CONT "$(pid_of a)"
+}
+
+@test "a node with damaged memory fails the backup, and the previous file remains" {
+	local word
+	need root python3
+	one_node
+	echo note-1000 >"$M/keys/k"
+	touch "$M/leaders/election-1000"
+	for word in note election; do
+		ringfs backup --stale file
+		replace_in_memory $word-1000 $word-9000
+		run -71 ringfs backup --stale file
+		[[ $output == *"damaged in memory"* ]]
+		ringfs backup --verify file
+		replace_in_memory $word-9000 $word-1000
+	done
+}

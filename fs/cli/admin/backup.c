@@ -166,6 +166,9 @@ static int refuse_node(const struct cli *c, int rc)
 		 "the node aborted the backup, because it was upgraded or the "
 		 "process that writes the backup was killed; try again"},
 		{-EUCLEAN, EX_OSERR, "the node sent a damaged backup"},
+		{-EBADMSG, EX_OSERR,
+		 "the node's state is damaged in memory; back up another node, "
+		 "then stop this one and run 'ringfs repair'"},
 	};
 
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
@@ -338,7 +341,8 @@ const struct cli_verb verb_backup = {
 		 "the backup.",
 	.options = options,
 	.status = "0 success; 1 with --verify: FILE cannot be restored; 78 "
-		  "FILE is missing; 71 FILE cannot be written; 75 the node has "
+		  "FILE is missing; 71 FILE cannot be written, or the node's "
+		  "state is damaged; 75 the node has "
 		  "no quorum, or the backup was interrupted; 77 you are "
 		  "neither the mount's owner nor root",
 	.examples = {"ringfs backup /var/backups/ring.backup",
