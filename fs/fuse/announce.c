@@ -188,6 +188,22 @@ void announce_setattr(fuse_req_t req, const struct node *n)
 
 const struct files announce_files;
 
+void announce_open_empty(fuse_req_t req, uint64_t id, int flags)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct handle *h = handle_make(req, &announce_files, id, flags);
+
+	if (h == NULL) {
+		fuse_reply_err(req, EPERM);
+		return;
+	}
+	const struct fuse_file_info fi = {
+		.fh = h->number, .direct_io = 1, .noflush = 1};
+
+	if (fuse_reply_open(req, &fi) != 0)
+		handle_free(t, h);
+}
+
 /* Open a file that is also announced with a CLOSE_WRITE. */
 void announce_open(fuse_req_t req, const struct node *n,
 		   struct fuse_file_info *fi)
@@ -198,16 +214,9 @@ void announce_open(fuse_req_t req, const struct node *n,
 	const char *name = tree_is_rewritten(d, t->remind_ms)
 				   ? d->name_of(t, &at, n->id)
 				   : NULL;
-	struct handle *h = NULL;
 
 	if (name != NULL && expects(t, &at, name, HERALD_MODIFY))
-		h = handle_make(req, &announce_files, n->id, fi->flags);
-	if (h == NULL) {
+		announce_open_empty(req, n->id, fi->flags);
+	else
 		fuse_reply_err(req, EPERM);
-		return;
-	}
-	fi->fh = h->number;
-	fi->direct_io = fi->noflush = 1;
-	if (fuse_reply_open(req, fi) != 0)
-		handle_free(t, h);
 }

@@ -405,6 +405,8 @@ static void open_file(fuse_req_t req, const struct node *n,
 
 	h->ino = tree_ino_of(n->in->which, n->id);
 	c->handle = h;
+	if (!for_writing(fi->flags))
+		c->reply_error = scanner_open_or_fail;
 	if (n->files->open != NULL)
 		n->files->open(c);
 	else
@@ -437,7 +439,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 static void read_file(struct call *c)
 {
-	if (c->files->read == NULL)
+	if (c->files->read == NULL || c->handle->files == &announce_files)
 		call_reply_slice(c, &c->handle->text);
 	else
 		c->files->read(c);
@@ -496,11 +498,12 @@ static void on_fsync(fuse_req_t req, fuse_ino_t ino, int datasync,
 {
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, ino);
+	struct handle *h = handle_find(t, fi->fh);
 	int rc = 0;
 
 	(void)datasync;
-	if (n.files->fsync != NULL)
-		rc = n.files->fsync(t, handle_find(t, fi->fh));
+	if (n.files->fsync != NULL && h->files != &announce_files)
+		rc = n.files->fsync(t, h);
 	fuse_reply_err(req, -rc);
 }
 

@@ -39,7 +39,14 @@ void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
 		 fuse_ino_t new_parent, const char *new_name,
 		 unsigned int flags);
 
+/* Open files without contents, for the herald and for scanners. Replies: open; err
+ * EPERM. */
 extern const struct files announce_files;
+void announce_open_empty(fuse_req_t req, uint64_t id, int flags);
+
+/* The reply_error() of a read-only open. A virus scanner gets an empty file instead of
+ * one that is gone. */
+void scanner_open_or_fail(struct call *c, int error);
 
 /* Listings. Replies: open, err ENOTDIR; buf. */
 extern const struct files listing_files;

@@ -83,6 +83,7 @@ struct draft {
 
 	uint64_t key_id;      /* 0: the ring has no key yet */
 	uint64_t n_producers; /* see count_producers() */
+	bool is_scanned;      /* see find_scanned() */
 	bool is_partial;
 	bool is_in_series; /* it came before the last file's key was offered */
 	bool is_dirty;	   /* the note or is_partial was not sent yet */
@@ -108,6 +109,7 @@ struct drafts {
 	size_t n_asked;		  /* of them, with a request under way */
 	uint64_t n_files;	  /* sent so far */
 	struct turn turns[TURNS]; /* indexed by thread id, modulo TURNS */
+	pid_t retrying[TURNS];	  /* likewise; see open_again() */
 	struct buf closing;	  /* a struct closer for each gathered close */
 	uint64_t inspect_ms;	  /* when they will be */
 };
@@ -400,10 +402,18 @@ static int refusal(const struct call *c)
 	return status.health == RING_FULL ? -ENOSPC : -EROFS;
 }
 
+static pid_t *retry_slot(const struct tree *t, pid_t tid)
+{
+	return &drafts_of(t)->retrying[(unsigned)tid % TURNS];
+}
+
 void draft_create(struct call *c)
 {
+	pid_t *retrying = retry_slot(c->tree, c->pid);
 	int rc = refusal(c);
 
+	if (*retrying == c->pid)
+		*retrying = 0;
 	if (rc == 0) {
 		workarounds_notify(c, WORKAROUNDS_CREATED);
 		c->dir = &dir_draft;
@@ -423,16 +433,32 @@ void draft_create(struct call *c)
 	call_reply(c, rc);
 }
 
+/* A virus scanner may look up a new file while its creator waits for the verdict. Some
+ * kernels keep the directory locked meanwhile. After ENOENT they would repeat the
+ * lookup under that lock, and deadlock. So even with `again`, a draft has its name
+ * from the scanner's open until the first write. */
+static const struct draft *find_scanned(const struct tree *t,
+					const struct draft_name *is)
+{
+	const struct draft *newest = NULL;
+
+	for (const struct draft *d = drafts_of(t)->by_name; d != NULL;
+	     d = d->by_name.next)
+		if (d->is_scanned && !d->producers.is_written &&
+		    memcmp(&d->is, is, sizeof(*is)) == 0)
+			newest = d;
+	return newest;
+}
+
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid)
 {
 	struct draft_name is = name_in(at->queue, name);
 	const struct draft *d = NULL;
 
-	(void)tid;
-	if (draft_may_repeat(t, at->queue))
-		return 0;
 	HASH_FIND(by_name, drafts_of(t)->by_name, &is, sizeof(is), d);
+	if (d != NULL && draft_may_repeat(t, at->queue))
+		d = *retry_slot(t, tid) == tid ? NULL : find_scanned(t, &is);
 	return d != NULL ? tree_ino_of(TREE_DRAFT, d->id) : 0;
 }
 
@@ -462,12 +488,17 @@ static int open_copy(struct call *c, const struct draft *d)
 }
 
 /* The kernel may have cached the name of an earlier draft. ESTALE makes it
- * repeat the lookup. */
+ * repeat the lookup, but only once, so this thread must not find a scanned draft then. */
 static void open_again(struct call *c)
 {
-	const struct draft *d = find(c->tree, c->id);
+	struct draft *d = find(c->tree, c->id);
+	bool is_reader = (c->fi.flags & O_ACCMODE) == O_RDONLY;
 
-	if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
+	if (!is_reader)
+		*retry_slot(c->tree, c->pid) = c->pid;
+	else if (d != NULL)
+		d->is_scanned = true;
+	if (is_reader)
 		call_reply(c,
 			   c->fi.flags & O_TRUNC ? -ENOENT : open_copy(c, d));
 	else if (d == NULL || draft_may_repeat(c->tree, d->is.queue))

@@ -11,8 +11,8 @@ void draft_create(struct call *c);
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid);
 
-/* Return whether the policy of queue lets a name be submitted again. Then no name
- * in its submit/ can be looked up, so that each open makes a draft of its own. */
+/* Return whether the policy of queue lets a name be submitted again. Then its submit/
+ * hides the names, so that each open for writing makes a draft of its own. */
 bool draft_may_repeat(const struct tree *t, uint32_t queue);
 
 #endif

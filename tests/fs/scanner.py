@@ -4,6 +4,7 @@
 Submits jobs in FOLDER of the mount while acting as an on-access virus scanner.
 fanotify(7) opens each file again when the scanner reads the event.
 """
+import contextlib
 import ctypes
 import faulthandler
 import os
@@ -17,10 +18,10 @@ FAN_CLOSE_WRITE, FAN_OPEN_PERM, FAN_EVENT_ON_CHILD = 0x8, 0x10000, 0x8000000
 libc = ctypes.CDLL(None, use_errno=True)
 
 
-def watch(events):
+def watch(events, folder="submit"):
     group = libc.fanotify_init(FAN_CLASS_CONTENT, os.O_RDONLY)
     mask = ctypes.c_uint64(events | FAN_EVENT_ON_CHILD)
-    if group < 0 or libc.fanotify_mark(group, FAN_MARK_ADD, mask, AT_FDCWD, b"submit") != 0:
+    if group < 0 or libc.fanotify_mark(group, FAN_MARK_ADD, mask, AT_FDCWD, folder.encode()) != 0:
         sys.exit("fanotify: " + os.strerror(ctypes.get_errno()))
     return group
 
@@ -30,7 +31,8 @@ def next_file(group):
 
 
 def submit(name):
-    return subprocess.Popen(f"echo note >submit/{name}", shell=True)
+    """Only the producer's death ends a deadlock with the scanner."""
+    return subprocess.Popen(["timeout", "-sKILL", "100", "sh", "-c", f"echo note >submit/{name}"])
 
 
 def finish(name):
@@ -49,6 +51,7 @@ def scan_at_open(name, keeps_file):
     fd = next_file(group)
     assert os.read(fd, 100) == b""
     os.fsync(fd)
+    assert os.stat(f"submit/{name}").st_ino == os.fstat(fd).st_ino  # ClamAV uses the path
     if not keeps_file:
         os.close(fd)
     os.write(group, struct.pack("iI", fd, FAN_ALLOW))
@@ -65,10 +68,45 @@ def scan_late(name):
     os.close(group)
 
 
+def submit_beside_scanned(name):
+    """With again=1, another producer gets its own file."""
+    with open(f"submit/{name}", "wb") as first, open(first.name, "wb") as second:
+        assert not os.path.exists(first.name)
+        for f in first, second:
+            os.close(os.open(f"/proc/self/fd/{f.fileno()}", os.O_RDONLY))
+        assert submit(name).wait() == 0
+
+
+def scan_gone(path, remove=os.unlink):
+    """Only a scanner can open a file that is gone."""
+    group = watch(FAN_CLOSE_WRITE, os.path.dirname(path))
+    with open(path, "wb") as f:
+        f.write(b"note\n")
+        inode = os.open(path, os.O_PATH)
+    remove(path)
+    with contextlib.suppress(OSError):
+        while True:  # until the daemon has handled the last close
+            os.close(os.open(f"/proc/self/fd/{inode}", os.O_RDONLY))
+            time.sleep(0.02)
+    fd = next_file(group)
+    assert os.read(fd, 100) == b""
+    os.fsync(fd)
+    os.close(group)
+
+
 faulthandler.dump_traceback_later(120, exit=True)  # a lost event would block for ever
 os.chdir(os.path.join(sys.argv[1], sys.argv[2]))
 scan_at_open("closed", keeps_file=False)
 scan_at_open("kept", keeps_file=True)
 scan_late("finished")
-# Two of the scanner's files are still open.
+scan_gone("submit/.renamed", lambda path: os.rename(path, "submit/renamed"))
+finish("renamed")
+scan_gone("keys/claimed")
+scan_gone("owned/held")
+if sys.argv[2] == ".":
+    scan_gone("model/value")
+    scan_gone("events/topic")
+if sys.argv[2] == "queues/again":
+    submit_beside_scanned("twice")
+# Some of the scanner's files are still open.
 subprocess.run([os.environ["RINGFS_BIN"], "upgrade", "-m", sys.argv[1]], check=True)

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+/* Lets an on-access virus scanner open a file that is gone.
+ *
+ * fanotify(7) opens the inode of an event when the scanner reads that event, which can
+ * be at any later time. If the open fails, so does the read, and ClamAV exits. An
+ * open(2) that loses a race with a removal must still fail. The two requests look the
+ * same, so the caller is inspected. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/fuse/requests.h"
+#include "fs/posix/proc.h"
+#include "fs/vfs/inspector.h"
+#include "fs/vfs/pending.h"
+#include "fs/vfs/stale.h"
+#include "gossip/base/util.h"
+
+#define SYSTEM_CALL_MS 2000 /* until a preempted caller sleeps */
+
+struct failed_open {
+	fuse_req_t req; /* only for the loop */
+	int error;
+	pid_t tid;
+	bool is_scanner;
+};
+
+/* Check whether the first argument of the caller's system call is a fanotify
+ * descriptor. Thread: a helper. */
+static void inspect(void *facts, size_t size)
+{
+	struct failed_open *o = facts;
+	char text[64], link[32];
+
+	(void)size;
+	if (proc_system_call(o->tid, SYSTEM_CALL_MS, text, sizeof(text)) < 0)
+		return;
+	(void)snprintf(link, sizeof(link), "fd/%llu",
+		       strtoull(text + strcspn(text, " "), NULL, 0));
+	proc_readlink(o->tid, link, text, sizeof(text));
+	o->is_scanner = strcmp(text, "anon_inode:[fanotify]") == 0;
+}
+
+static void on_inspected(void *data, const void *facts)
+{
+	const struct failed_open *o = facts != NULL ? facts : data;
+
+	if (o->is_scanner)
+		announce_open_empty(o->req, 0, O_RDONLY);
+	else
+		stale_reply_error(o->req, o->error);
+	pending_release(o->req);
+	free(data);
+}
+
+void scanner_open_or_fail(struct call *c, int error)
+{
+	if (error != ENOENT && error != ESTALE) {
+		fuse_reply_err(c->req, error);
+		return;
+	}
+	struct failed_open *o = xmalloc(sizeof(*o));
+
+	*o = (struct failed_open){.req = c->req, .error = error, .tid = c->pid};
+	pending_hold(c->req);
+	fuse_req_interrupt_func(c->req, NULL, NULL); /* c is freed first */
+	inspector_start(c->tree->inspector,
+			&(struct inspection){.uid = c->uid,
+					     .facts = o,
+					     .size = sizeof(*o),
+					     .run = inspect,
+					     .done = on_inspected,
+					     .data = o});
+}
