@@ -41,6 +41,8 @@
 enum {
 	RETRIES_MAX = 1024, /* further callers wait with the lock */
 	N_RENAMERS = 256,
+	RETRIES_PER_MS = 12, /* see cork_ms() */
+	CORK_MAX_MS = 4,
 	SETTLE_MS = 1000, /* for retries that the previous program has caused */
 
 	/* Retries expire after a number of sweeps, not after a time, so that a
@@ -72,7 +74,7 @@ struct retry {
 	struct call *call; /* NULL: it has ended, or goes on without a caller */
 	void (*done)(struct call *c, int rc);
 	unsigned creates, deletes; /* of the call, until it is submitted */
-	const struct dir *dir;	   /* in whose lookup it waits */
+	const struct dir *dir;	   /* the last one that it has looked up */
 	sharing_reply_cb reply_dir;
 	int rc; /* when DECIDED */
 
@@ -324,6 +326,14 @@ static int check_name(const struct call *c)
 	return key != NULL && ring_shows(ring, key, c->dir->view) ? 0 : -ENOENT;
 }
 
+/* Callers pass the lock one by one, so their changes arrive apart. If there are many,
+ * a change waits for the next ones, which saves most of the commits. */
+static uint8_t cork_ms(const struct sharing *s)
+{
+	return (uint8_t)least(HASH_COUNT(s->retries) / RETRIES_PER_MS,
+			      CORK_MAX_MS);
+}
+
 static void submit(const struct retry *r, struct call *c,
 		   void (*done)(struct call *c, int rc))
 {
@@ -335,6 +345,8 @@ static void submit(const struct retry *r, struct call *c,
 	}
 	c->creates = r->creates;
 	c->deletes = r->deletes;
+	if (c->retry != NULL)
+		c->request.cork_ms = cork_ms(c->tree->sharing);
 	call_commit(c, done);
 }
 
@@ -450,6 +462,9 @@ static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
 
 	if (!is_target && strcmp(name, tree_dir_name(c->dir)) != 0)
 		return false;
+	/* A symbolic link may have led the retry to another source. */
+	if (is_target && r->dir != c->dir)
+		return false;
 	r->dir = is_target ? c->to : c->dir;
 	if (c->to == NULL) {
 		wait_in_lookup(r, req);
@@ -534,11 +549,14 @@ bool sharing_lookup(fuse_req_t req, fuse_ino_t parent, const char *name,
 		r->reply_dir = reply_dir;
 		return take_lookup(r, req, name);
 	}
-	if ((parent != r->change.parent && parent != r->change.new_parent) ||
-	    strcmp(name, r->name) != 0)
-		return false;
-	reply_as_before(req, r, parent);
-	return true;
+	if ((parent == r->change.parent || parent == r->change.new_parent) &&
+	    strcmp(name, r->name) == 0) {
+		reply_as_before(req, r, parent);
+		return true;
+	}
+	if (r->state == PREPARED && at.dir != NULL && at.dir->flags & DIR_VIEW)
+		forget(t, r); /* its path leads elsewhere now */
+	return false;
 }
 
 static bool is_repeated(const struct retry *r,

@@ -223,6 +223,19 @@ share_commits() { # COMMAND..., with @ for the key
 	[ -e "$M/recover/k" ]
 }
 
+@test "a rename whose source is another one in the retry has changed nothing" {
+	start --shared-commits
+	close_gate
+	offer k
+	mkdir "$M/queues/q"
+	ln -s "$M" "$T/link"
+	blocks mv mv "$T/gate/mnt/keys/../../../link/recover/k" "$M/owned/k"
+	ln -sfn "$M/queues/q" "$T/link"
+	open_gate
+	fails_with mv 'No such file'
+	[ -e "$M/recover/k" ]
+}
+
 @test "a finish succeeds although its queue is removed in the same commit" {
 	start --shared-commits
 	mkdir "$M/queues/q"
