@@ -63,7 +63,7 @@ static void read_sentence(int dir_fd, struct text *text, struct reason *out)
 
 bool reason_is_needed(int rc)
 {
-	return rc == -EAGAIN || rc == -EROFS || rc == -ENOSPC ||
+	return rc == -EAGAIN || rc == -EROFS || rc == -ENOSPC || rc == -EIO ||
 	       rc == -EPROTONOSUPPORT;
 }
 

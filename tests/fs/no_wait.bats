@@ -101,6 +101,8 @@ status_says() { # TEXT
 	says 'vnodes'
 	run -2 ringfs status --check -m b/mnt
 	run -69 ringfs members -m b/mnt
+	run ! ringfs claim -m b/mnt job
+	says 'the start has failed'
 	run ! touch b/mnt/job
 	says 'Input/output error'
 	ringfs umount b/mnt
