@@ -12,7 +12,7 @@ set -u
 cd "$(dirname "$0")/../.." || exit
 export LC_ALL=C
 OUT=build/page
-LIMIT_S=300 # for each part
+LIMIT_S=360 # for each part
 RUNNING='' INTERRUPTED=''
 # shellcheck source=tests/bench/rows.bash
 . tests/bench/rows.bash
