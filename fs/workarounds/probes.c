@@ -11,11 +11,13 @@ enum {
 	THREADS_MAX = 4096,
 	INSPECTIONS_MAX = 16, /* of one thread in PERIOD_MS */
 	PERIOD_MS = 10000,
+	PLAIN_MAX = 2, /* so many creates without a probe use them all up */
 };
 
 struct thread {
 	pid_t tid;
 	unsigned n_inspections; /* left until renew_ms */
+	unsigned n_plain;
 	struct probes probes;
 	uint64_t probed, refused; /* hashes of names, or 0 */
 	uint64_t renew_ms;
@@ -41,6 +43,7 @@ void probes_renew_inspections(pid_t tid)
 	struct thread *t = thread_of(tid);
 
 	t->n_inspections = INSPECTIONS_MAX;
+	t->n_plain = 0;
 	t->renew_ms = boot_ms() + PERIOD_MS;
 }
 
@@ -80,5 +83,7 @@ struct probes probes_take(pid_t tid, const char *name)
 	bool is_probed = t->probed == hash_of(name);
 
 	t->probed = 0;
+	if (is_probed && t->probes.n_lookups == 1 && ++t->n_plain == PLAIN_MAX)
+		t->n_inspections = 0;
 	return is_probed ? t->probes : (struct probes){0};
 }
