@@ -7,6 +7,7 @@
 #include <glob.h>
 #include <inttypes.h>
 
+#include "ring/machine/dump.h"
 #include "tests/trace/trace.h"
 #include "tests/unit/machine/mem_store.h"
 
@@ -30,6 +31,11 @@ static void write_entry(const struct trace *t, uint64_t hash, FILE *out)
 	      "the entry is written");
 }
 
+static void discard(void *data, const void *bytes, size_t len)
+{
+	(void)data, (void)bytes, (void)len;
+}
+
 /* Replace k by a machine that is loaded from its snapshot. */
 static struct machine *reload(struct machine *k, struct mem_store *store)
 {
@@ -38,6 +44,8 @@ static struct machine *reload(struct machine *k, struct mem_store *store)
 	machine_collect(k, &batch);
 	mem_store_write(store, &batch);
 	mem_batch_finish(&batch);
+	check(machine_dump(k, discard, discard, NULL) == 0,
+	      "a backup finds no damage in an intact state");
 	machine_destroy(k);
 	k = mem_store_load(store, &no_events);
 	check(k != NULL, "the snapshot loads");
