@@ -118,6 +118,7 @@ bool identify_defers(fuse_req_t req, const struct request *r,
 		return false;
 	const struct identity who = {
 		.tid = caller->pid,
+		.wants_program = !is_optional,
 		.wants_system_call = depends_on_system_call(t, r),
 	};
 	struct deferred *d = xcalloc(1, sizeof(*d));

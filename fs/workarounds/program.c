@@ -123,8 +123,10 @@ void program_inspect(struct identity *who)
 	const unsigned wait_ms = 25;
 	char text[sizeof("running")];
 
-	who->program = identify(who->tid);
-	who->start_time = proc_stat(who->tid, PROC_START_TIME);
+	if (who->wants_program) {
+		who->program = identify(who->tid);
+		who->start_time = proc_stat(who->tid, PROC_START_TIME);
+	}
 	who->system_call = who->wants_system_call
 				   ? proc_system_call(who->tid, wait_ms, text,
 						      sizeof(text))

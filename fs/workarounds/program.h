@@ -32,13 +32,13 @@ bool program_reserves_link(pid_t tid, mode_t mode, int flags);
 /* The result of an inspection of a thread that waits for our reply. */
 struct identity {
 	pid_t tid;
-	bool wants_system_call;
+	bool wants_program, wants_system_call;
 	enum program program;
 	uint64_t start_time;
 	long system_call;
 };
 
-/* Fill in the last three members. Thread: a helper (vfs/inspector.h). */
+/* Fill in the members that are wanted. Thread: a helper (vfs/inspector.h). */
 void program_inspect(struct identity *who);
 
 /* Set the caller whose request is being handled; NULL ends that. who is borrowed until
