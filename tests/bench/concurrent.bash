@@ -50,11 +50,13 @@ one_caller() { # PREFIX PLAIN-ID SHARED-ID N
 # Callers that pass one at a time get only N keys, because their rate is steady.
 compare_callers() { # PREFIX N [GOAL CTL-GOAL]
 	local i form plain shared
-	must start_etcd
 	start_beside n
 	start_beside s --shared-commits
 	plain=$(follower_of "$(leader n1)")
 	shared=$(follower_of "$(leader s1)")
+	# This comes first, while both clusters have the same history.
+	one_caller "$1" "$plain" "$shared" $(($2 / 12))
+	must start_etcd
 	for ((i = 0; i < TURNS; i++)); do
 		keys_turn plain "$2" "$plain"
 		ctl_turn plain "$N_CONCURRENT" "$plain"
@@ -68,7 +70,6 @@ compare_callers() { # PREFIX N [GOAL CTL-GOAL]
 	done
 	versus "${1}64 callers open ctl for each claim" "plain ctl" "etcd claim" /s etcd "${4-}"
 	stop_etcd
-	one_caller "$1" "$plain" "$shared" $(($2 / 12))
 	stop_ring
 }
 
