@@ -13,7 +13,7 @@ set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 
 declare -A commits=([a6dedb8]=a6dedb8 [1.0.0]=06d1d9d [level-2]=50da6e5
-	[1.1.0]=1b5729e [1.2.0]=0f3ed9e [1.3.0]=1cd2b58 [1.4.0]=2ba81c25)
+	[1.1.0]=1b5729e [1.2.0]=0f3ed9e [1.3.0]=1cd2b58 [1.4.0]=2ba81c25 [1.5.0]=f85f9bdb)
 
 die() {
 	echo "release.bash: $*" >&2

@@ -91,31 +91,65 @@ has_snapshot() {
 	grep -qs stored-running state/store/keys.db*
 }
 
-# The daemon takes a snapshot early if its disk is almost full.
-take_snapshot() {
+with_free_space() { # MIB COMMAND...
 	local used_mib
 	used_mib=$(du -sm state | cut -f 1)
-	mount -o "remount,size=$((used_mib + 17))m" state
-	wait_until has_snapshot
+	mount -o "remount,size=$((used_mib + $1))m" state
+	"${@:2}"
 	mount -o remount,size=1g state
 	sleep 5 # until the daemon has seen the free space
+}
+
+# The daemon takes a snapshot early if its disk is almost full.
+take_snapshot() {
+	with_free_space 17 wait_until has_snapshot
+}
+
+waits_for_space() { # QUEUE KEY
+	grep -qx 'cause no-space' < <(ringfs show -Q "$1" "$2")
+}
+
+refuse_checkpoint() { # QUEUE KEY
+	wait_until grep -qx 0 "$M/status/writable"
+	ringfs work -Q "$1" -- sh -c 'echo step >"$RINGFS_NOTE"' &
+	wait_until waits_for_space "$@"
+	kill $!
+	wait $!
+}
+
+# This cannot be a part of fill(), because a full disk causes a snapshot.
+fill_refused() {
+	ringfs submit -Q refused --note text k
+	with_free_space 12 refuse_checkpoint refused k
+}
+
+start_daemon() {
+	ringfs mount -f --state state --name a --bind 127.0.0.1:0 --insecure \
+		--restart-grace 5m --elastic --zone rack-1 "$M" &
+	daemon=$!
+	wait_until grep -qsx ready "$M/status/state"
+}
+
+kill_daemon() {
+	kill -KILL $daemon
+	wait $daemon || :
 }
 
 trap clean_up EXIT
 cd "$dir"
 mkdir mnt state
 mount -t tmpfs -o size=1g,mode=700 tmpfs state
-ringfs mount -f --state state --name a --bind 127.0.0.1:0 --insecure \
-	--restart-grace 5m "$M" &
-daemon=$!
-wait_until grep -qsx ready "$M/status/state"
+start_daemon
+wait_until test -d "$M/queues"
+kill_daemon # The record of the node counts its crashes.
+start_daemon
+fill_refused
 fill stored
 take_snapshot
 fill logged
 contents "$release" >"$release.contents"
 ringfs backup "$release.backup"
 sync "$M"/{model,events}/logged
-kill -KILL $daemon # A clean stop would move the rest of the log into the store.
-wait $daemon || :
+kill_daemon # A clean stop would move the rest of the log into the store.
 tar -czf "$release-state.tgz" state
 install -m 644 "$release"{.contents,.backup,-state.tgz} "$top/tests/golden/"

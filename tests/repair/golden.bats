@@ -65,6 +65,11 @@ only_supervised_keys_are_reserved() {
 	done
 }
 
+key_with_refused_checkpoint_runs() {
+	ringfs show -Q refused k | grep -x 'cause no-space'
+	[ "$(ringfs work -Q refused --once -- cat)" = text ]
+}
+
 @test "a state of 1.2.0 opens with all its contents, and its queues work" {
 	state_opens 1.2.0
 }
@@ -91,4 +96,17 @@ only_supervised_keys_are_reserved() {
 @test "a backup of 1.4.0 is restored with all its contents, and its queues work" {
 	backup_opens 1.4.0
 	protection_holds
+}
+
+@test "a state of 1.5.0 opens with all its contents, and its queues work" {
+	state_opens 1.5.0
+	protection_holds
+	only_supervised_keys_are_reserved
+	key_with_refused_checkpoint_runs
+}
+
+@test "a backup of 1.5.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.5.0
+	protection_holds
+	key_with_refused_checkpoint_runs
 }
