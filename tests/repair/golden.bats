@@ -67,7 +67,7 @@ only_supervised_keys_are_reserved() {
 
 key_with_refused_checkpoint_runs() {
 	ringfs show -Q refused k | grep -x 'cause no-space'
-	[ "$(ringfs work -Q refused --once -- cat)" = text ]
+	[ "$(ringfs work -Q refused --once -- sh -c cat)" = text ]
 }
 
 @test "a state of 1.2.0 opens with all its contents, and its queues work" {
