@@ -54,6 +54,8 @@ function comparison(name,    gain) {
 	if (ours[name] * other[name] == 0)
 		return ""
 	gain = units[name] == "/s" ? ours[name] / other[name] : other[name] / ours[name]
+	if (gain > 1 / 1.005 && gain < 1.005)
+		return "equal"
 	if (gain >= 1)
 		return rounded(gain) "×" NBSP "better"
 	return bold(rounded(1 / gain) "×" NBSP "worse")
