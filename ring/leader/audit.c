@@ -41,7 +41,7 @@ static void list_names(const struct ring *r, const struct message_verdict *v,
 
 void ring_replicas(const struct ring *r, struct ring_replicas *out)
 {
-	const struct message_verdict *v = &r->audit.round.verdict;
+	const struct message_verdict *v = &r->audit.reported;
 	char names[NAMES_SIZE];
 
 	*out = (struct ring_replicas){.n_diverged = (uint32_t)v->n};
@@ -72,12 +72,31 @@ static bool is_same(const struct message_verdict *a,
 	return a->n == b->n;
 }
 
+/* Until this node has answered, a verdict against it is about the state from before
+ * its start, which may have been repaired. */
+static struct message_verdict to_report(const struct ring *r,
+					const struct message_verdict *v)
+{
+	struct message_verdict others = {0};
+
+	if (r->audit.has_answered || v->is_tie)
+		return *v;
+	for (size_t i = 0; i < v->n; i++)
+		if (!gossip_id_equal(&v->nodes[i].id, &r->config.id))
+			others.nodes[others.n++] = v->nodes[i];
+	return others;
+}
+
 static void set_round(struct ring *r, const struct message_audit *round)
 {
-	bool has_changed = !is_same(&round->verdict, &r->audit.round.verdict);
+	const struct message_verdict reported = to_report(r, &round->verdict);
+	bool has_changed = !is_same(&reported, &r->audit.reported);
 	struct ring_replicas replicas;
 
-	r->audit = (struct audit){.round = *round, .round_ms = r->now_ms};
+	r->audit = (struct audit){.round = *round,
+				  .round_ms = r->now_ms,
+				  .has_answered = r->audit.has_answered,
+				  .reported = reported};
 	if (!has_changed)
 		return;
 	out_status(r);
@@ -147,6 +166,7 @@ void audit_compare(struct ring *r)
 					    .node = r->config.id};
 
 	r->audit.is_pending = false;
+	r->audit.has_answered = true;
 	if (answer.hash != round->hash ||
 	    r->log.status.role == RING_ROLE_VOTER ||
 	    tally_names(&round->verdict, &answer.node))
@@ -192,6 +212,7 @@ static void begin_round(struct ring *r)
 
 	set_round(r, &round);
 	count_hash(r, &r->config.id, round.hash);
+	a->has_answered = true;
 	send_round(r);
 }
 

@@ -11,6 +11,9 @@ struct audit {
 	struct gossip_id parent;    /* the node that sent it */
 	bool is_pending;	    /* this node has yet to compare its hash */
 	struct hash_tally tally;    /* empty unless this node began the round */
+
+	bool has_answered; /* in any round since this node started */
+	struct message_verdict reported; /* in its status */
 };
 
 void audit_on_round(struct ring *r, const struct gossip_id *from,

@@ -61,8 +61,10 @@ are_equal() { # ID...
 	stop_node n1
 	can_claim n2 meanwhile
 	on 1 "$RINGFS_BIN" repair --state "$PWD/n1/state"
+	: >"$(log_of n1)"
 	back 1
 	are_equal n1 n2 n3
+	run -1 grep 'the state of n1 differs' "$(log_of n1)"
 }
 
 @test "holes 41: of two nodes that differ, recover-quorum keeps the chosen state" {
