@@ -77,7 +77,8 @@ make_output() { # KEY COMMAND...
 @test "a process outside the daemon's PID namespace maps and sends files" {
 	need root unshare
 	stop_node a
-	ON="unshare --pid --fork --kill-child" one_node
+	# LeakSanitizer needs the /proc of its own PID namespace.
+	ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 ON="unshare --pid --fork --kill-child" one_node
 	rm -f "$M/keys/held"
 	seq 10000 >"$M/keys/held"
 	for part in hidden upgrade; do
