@@ -122,19 +122,23 @@ is_at() { # ID NAME ADDR
 	all_see 4
 }
 
-@test "a link that is cut in one direction makes no member flap" {
+incarnations() { # ID...
+	local id
+	for id; do fact "$id" "$id" incarnation; done
+}
+
+# A member refutes each suspicion with a new incarnation. The probes of the wan preset
+# wait for a second, so that a busy machine causes none.
+@test "a link that is cut in one direction makes no member suspect" {
+	MEMBER_ARGS=(--preset wan)
 	members 4
-	wait_for 10 has_announced "$(mnt n3)"
+	before=$(incarnations n1 n2)
 	wire cut 1 2
-	spawn "$TOOLS/watch" "$(mnt n3)/peers" \
-		>"$BATS_TEST_TMPDIR/events" 2>&1
-	watch=$!
-	sleep 5 # no event, or a single death, is allowed in all that time
-	kill "$watch"
-	changes=$(grep -c -E 'MODIFY.*n[12]$' "$BATS_TEST_TMPDIR/events") || true
-	((changes <= 6)) || fail "$changes changes: $(cat "$BATS_TEST_TMPDIR/events")"
+	sleep 15 # each has probed the other, and has heard of the result
 	heal
 	all_see 4
+	run -0 incarnations n1 n2
+	output_is <<<"${before:?}"
 }
 
 @test "a link that loses, delays and duplicates packets kills nobody" {
