@@ -5,10 +5,10 @@
 
 # Print a line for each key, with what both releases show in the same way:
 # name, time of the claim, user, checksum of the note, then state, token,
-# holder and reason.
+# holder and reason. A key that is recovered while it is open must be opened again.
 listing() { # ID
 	python3 - "$(mnt "$1")/keys" <<-'EOF'
-		import os, sys, zlib
+		import errno, os, sys, zlib
 		os.chdir(sys.argv[1])
 		for name in sorted(os.listdir()):
 		    def fact(word):
@@ -16,10 +16,17 @@ listing() { # ID
 		            return os.getxattr(name, "user.ring." + word).decode()
 		        except OSError:
 		            return "-"
-		    with open(name, "rb") as note:
-		        print(name.replace(" ", "_"), fact("claimed"), os.stat(name).st_uid,
-		              zlib.crc32(note.read()),
-		              *map(fact, ("state", "token", "holder", "reason")))
+		    def note():
+		        token = fact("token")
+		        try:
+		            with open(name, "rb") as file:
+		                return file.read()
+		        except OSError as error:
+		            if error.errno != errno.ESTALE or fact("token") == token:
+		                raise
+		            return note()
+		    print(name.replace(" ", "_"), fact("claimed"), os.stat(name).st_uid,
+		          zlib.crc32(note()), *map(fact, ("state", "token", "holder", "reason")))
 	EOF
 }
 
