@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fs/fuse/requests.h"
+#include "fs/vfs/late_size.h"
 
 bool announce_asks(const struct tree *t, fuse_req_t req)
 {
@@ -179,10 +180,12 @@ void announce_setattr(fuse_req_t req, const struct node *n)
 	struct stat st;
 
 	if (name == NULL || !expects(t, &at, name, HERALD_MODIFY) ||
-	    tree_attr(t, d, n->id, &st) != 0)
+	    tree_attr(t, d, n->id, &st) != 0) {
 		fuse_reply_err(req, EPERM);
-	else if (pages_reply_setattr(req, tree_ino_of(d->which, n->id), &st) ==
-		 0)
+		return;
+	}
+	late_size_record(t, n, st.st_size);
+	if (pages_reply_setattr(req, tree_ino_of(d->which, n->id), &st) == 0)
 		settle(t, &at, name, HERALD_MODIFY, true);
 }
 

@@ -12,6 +12,7 @@
 #include "fs/posix/mapping.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
+#include "fs/vfs/late_size.h"
 #include "fs/vfs/sharing.h"
 #include "fs/vfs/stale.h"
 #include "fs/workarounds/workarounds.h"
@@ -432,7 +433,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, error);
 	} else if (t->draining && for_writing(fi->flags)) {
 		fuse_reply_err(req, EROFS);
-	} else {
+	} else if (!late_size_defers(req, ino, fi, on_open)) {
 		open_file(req, &n, fi);
 	}
 }

@@ -24,6 +24,7 @@
 #include <string.h>
 
 #include "fs/vfs/inspector.h"
+#include "fs/vfs/late_size.h"
 #include "fs/vfs/quota.h"
 #include "fs/vfs/save.h"
 #include "fs/workarounds/workarounds.h"
@@ -139,7 +140,8 @@ bool tree_is_busy(const struct tree *t)
 		if (t->dirs[i]->is_busy != NULL && t->dirs[i]->is_busy(t))
 			return true;
 	return has_such(t) || lists_new_dir(t) || t->errands != NULL ||
-	       tree_lock_is_busy(t) || inspector_is_busy(t->inspector);
+	       tree_lock_is_busy(t) || inspector_is_busy(t->inspector) ||
+	       late_size_is_busy(t);
 }
 
 static void save_handle(struct tree *t, const struct handle *h, struct buf *out)

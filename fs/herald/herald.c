@@ -691,6 +691,11 @@ void herald_settled(struct herald *h, unsigned dir, const char *name,
 		herald_queue_refused(&h->queue, dir, name, what);
 }
 
+bool herald_is_modifying(const struct herald *h, unsigned dir)
+{
+	return herald_queue_is_modifying(&h->queue, dir);
+}
+
 void herald_forget(struct herald *h, unsigned dir, const char *name)
 {
 	herald_queue_forget(&h->queue, dir, name);

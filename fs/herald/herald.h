@@ -166,6 +166,10 @@ bool herald_expects(const struct herald *h, unsigned dir, const char *name,
 void herald_settled(struct herald *h, unsigned dir, const char *name,
 		    enum herald_what what, bool is_granted);
 
+/* Return whether the operation that was settled last in dir is a MODIFY, and the child
+ * has not reported it yet. */
+bool herald_is_modifying(const struct herald *h, unsigned dir);
+
 /* Drop the waiting records for name in dir, because the kernel itself is just
  * raising an event for a newer change of it. */
 void herald_forget(struct herald *h, unsigned dir, const char *name);

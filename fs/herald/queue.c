@@ -370,6 +370,17 @@ void herald_queue_refused(struct herald_queue *q, unsigned dir,
 			 what != HERALD_CREATE || r->is_known);
 }
 
+bool herald_queue_is_modifying(const struct herald_queue *q, unsigned dir)
+{
+	bool is_modifying = false;
+
+	for (const struct herald_record *r = q->dirs[dir].flight; r != NULL;
+	     r = r->next)
+		if (r->state == GRANTED)
+			is_modifying = r->what == HERALD_MODIFY;
+	return is_modifying;
+}
+
 void herald_queue_forget(struct herald_queue *q, unsigned dir, const char *name)
 {
 	struct herald_queue_dir *d = &q->dirs[dir];

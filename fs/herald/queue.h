@@ -76,6 +76,9 @@ void herald_queue_refused(struct herald_queue *q, unsigned dir,
 void herald_queue_forget(struct herald_queue *q, unsigned dir,
 			 const char *name);
 
+/* This works as herald_is_modifying(). */
+bool herald_queue_is_modifying(const struct herald_queue *q, unsigned dir);
+
 /* These work as herald_owes_delete() and herald_each_delete(). */
 bool herald_queue_owes_delete(const struct herald_queue *q, unsigned dir,
 			      const char *name);

@@ -9,6 +9,7 @@
 
 #include "fs/vfs/errand.h"
 #include "fs/vfs/inspector.h"
+#include "fs/vfs/late_size.h"
 #include "fs/vfs/sharing.h"
 #include "fs/vfs/turns.h"
 #include "gossip/base/buf.h"
@@ -61,6 +62,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->inspector = inspector_create(config->loop);
 	tree_lock_init(t);
 	sharing_init(t, config);
+	late_size_init(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->init != NULL)
 			t->dirs[i]->init(t);
@@ -79,6 +81,7 @@ void tree_destroy(struct tree *t)
 	inspector_destroy(t->inspector);
 	errand_finish(t);
 	sharing_finish(t);
+	late_size_finish(t);
 	for (size_t i = 0; i < CALL_BUCKETS; i++)
 		assert(t->waiting[i] == NULL);
 	while (t->handles != NULL) /* after an abort there were no releases */
@@ -180,6 +183,7 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 	inspector_tick(t->inspector, now_ms);
 	uint64_t due_ms = tree_lock_tick(t, now_ms);
 
+	due_ms = least(due_ms, late_size_tick(t, now_ms));
 	due_ms = least(due_ms, call_tick(t, now_ms));
 	due_ms = least(due_ms, sharing_tick(t, now_ms));
 	due_ms = least(due_ms, turns_tick(t, now_ms));
@@ -208,6 +212,7 @@ void tree_drain(struct tree *t)
 {
 	t->draining = true;
 	t->output = NULL;
+	late_size_drain(t);
 	tree_lock_drain(t);
 	inspector_drain(t->inspector);
 	turns_drain(t);

@@ -74,6 +74,7 @@ struct tree {
 	uint8_t *stale_tids;		      /* private to stale.c */
 	struct turns *turns;		      /* private to turns.c */
 	struct cached_inode *cached_inodes;   /* private to pages.c */
+	struct late_size *late_sizes;	      /* private to late_size.c */
 	struct fars *fars;		      /* private to rpc/client.c */
 	struct near *nears;		      /* private to rpc/server.c */
 	struct talks *builtin_talks;	      /* see rpc/lines.h; may be NULL */

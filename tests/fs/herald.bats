@@ -571,6 +571,31 @@ load_was_heard() { # COUNT
 	load_was_heard 30
 }
 
+@test "preempted: its MODIFY does not cut off a note that has grown since" {
+	need python3
+	touch "$M/keys/k"
+	run -0 python3 "$BATS_TEST_DIRNAME/preempted.py" "$M" "$(herald_of a)"
+	[ -z "$output" ]
+}
+
+@test "stopped after a MODIFY: the note is read before the herald is replaced" {
+	need strace
+	touch "$M/keys/k"
+	nothing_is_owed
+	watch keys
+	herald=$(herald_of a)
+	other strace -f -p "$herald" -e trace=utimensat -o injected \
+		-e inject=utimensat:delay_exit=600s 2>attached
+	wait_for 10 grep -q attached attached
+	echo -n first >>"$M/owned/k"
+	wait_for 10 heard keys MODIFY k
+	echo -n second >>"$M/owned/k"
+	[ "$(<"$M/keys/k")" = firstsecond ]
+	run -1 grep 'it is replaced' "$(log_of a)"
+	kill "${OTHERS[-1]}"
+	nothing_is_owed
+}
+
 # ---- Scripts, and the usual watchers ----
 
 # Submits COUNT keys, in bursts of random length with random pauses. For each

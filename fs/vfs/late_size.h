@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/* Keeps the herald from putting an outdated size into the cache of an open file.
+ *
+ * The herald raises a MODIFY with a SETATTR, whose reply contains the file's size. The
+ * kernel caches that size when the herald's thread runs again, and unlike the size in
+ * any other reply, it does so even if it has got a newer one meanwhile. That would undo
+ * rule 1 of pages.h, and a reader would stop at the old size. So if the size has changed
+ * since the reply, an open for reading waits until the herald has finished its call.
+ *
+ * Thread: the loop. */
+#ifndef FS_VFS_LATE_SIZE_H
+#define FS_VFS_LATE_SIZE_H
+
+#include <fuse_lowlevel.h>
+
+#include "fs/vfs/dir.h"
+
+typedef void (*late_size_open_cb)(fuse_req_t req, fuse_ino_t ino,
+				  struct fuse_file_info *fi);
+
+void late_size_init(struct tree *t);
+void late_size_finish(struct tree *t);
+
+/* Call this when the herald's SETATTR of the file n is answered with size. */
+void late_size_record(struct tree *t, const struct node *n, off_t size);
+
+/* Return whether the OPEN req must wait. If so, it is later passed to reopen() again.
+ * fi is copied. */
+bool late_size_defers(fuse_req_t req, fuse_ino_t ino,
+		      const struct fuse_file_info *fi,
+		      late_size_open_cb reopen);
+
+/* Resume the opens that need not wait any longer. Returns when the next call is due. */
+uint64_t late_size_tick(struct tree *t, uint64_t now_ms);
+
+bool late_size_is_busy(const struct tree *t);
+
+/* Resume all opens. t->draining must be set. */
+void late_size_drain(struct tree *t);
+
+#endif
