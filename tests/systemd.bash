@@ -45,6 +45,7 @@ make_usr() {
 	make -s install DESTDIR="$D/installed" prefix=/usr
 	install -D /dev/stdin "$D/installed/usr/local/bin/ship" <<-'E'
 		#!/bin/sh
+		[ "$1" != hung ] || sleep infinity
 		cat >"/srv/ring/model/shipped-$1"
 	E
 	mount --mkdir -t overlay -o "lowerdir=$D/installed/usr:/usr" none "$D/usr"
@@ -114,6 +115,12 @@ check() { # NAME
 	echo "ok $1"
 }
 
+set_time_limit() { # OLD NEW
+	on n1 "sed -i 's/ $1 ship/ $2 ship/' /$UNITS/ship.service
+		systemctl daemon-reload
+		systemctl restart ship"
+}
+
 # Move the state of n1 to a disk with nofail, which appears when /run/plugged does.
 add_late_disk() {
 	mv "$D/n1/var/lib/ringfs" "$D/n1/disk"
@@ -146,6 +153,13 @@ on n1 'systemd-run -q -p DynamicUser=yes -p ReadWritePaths=/srv/ring -p Suppleme
 	sh -c "echo note >/srv/ring/submit/dynamic"'
 await n1 'grep note /srv/ring/model/shipped-dynamic'
 echo 'ok DynamicUser'
+
+set_time_limit 1h 1s
+on n1 'touch /srv/ring/submit/hung'
+await n1 "ringfs show -m /srv/ring hung | grep 'exit status 124'; ! $MONITOR"
+on n1 'rm /srv/ring/parked/hung'
+set_time_limit 1s 1h
+check time-limit
 
 on n1 'systemctl kill -s KILL ringfs'
 await n1 '[ "$(systemctl show -P NRestarts ringfs)" = 1 ]'
