@@ -218,13 +218,17 @@ log_of() {
 	echo "$BATS_TEST_TMPDIR/log/$1"
 }
 
-serves() { # ID
-	gone "$(pid_of "$1")" && return 0 # started() reports it
-	[ "$(<"$BATS_TEST_TMPDIR/$1/mnt/status/state")" = ready ] || return
-	# A persistent mount has its holder only when the daemon reports that it serves.
+# A persistent mount has its holder only when the daemon reports that it serves.
+is_held_if_persistent() { # ID
 	local lines=$BATS_TEST_TMPDIR/$1.old-lines
 	[ ! -e "$lines" ] || tail -n "+$(($(<"$lines") + 1))" "$(log_of "$1")" |
 		grep -q 'serves the ring'
+}
+
+serves() { # ID
+	gone "$(pid_of "$1")" && return 0 # started() reports it
+	[ "$(<"$BATS_TEST_TMPDIR/$1/mnt/status/state")" = ready ] || return
+	is_held_if_persistent "$1"
 }
 
 # If ON is set, it is a command that runs the daemon somewhere else

@@ -41,6 +41,7 @@ one_node_elsewhere() {
 	M=$BATS_TEST_TMPDIR/a/mnt
 	launch_node a --persistent
 	wait_for 20 $ON grep -qx ready "$M/status/state"
+	wait_for 20 is_held_if_persistent a
 }
 
 @test "without a daemon every call fails, and nothing reaches the directory below" {
