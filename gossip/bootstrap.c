@@ -11,31 +11,23 @@
 
 #include "gossip/gossip_impl.h"
 
-/* One less than a name can have, so that a truncated list is never used. */
-#define LIST_MAX (RESOLVED_MAX - 1)
-
 /* An existing cluster gets this long to contact a node that has started empty. */
 #define LISTEN_US (3 * SECOND)
-
-struct list {
-	struct gossip_addr addrs[LIST_MAX + 1];
-	size_t n;
-	const char *unresolved; /* a name without an address, or NULL */
-};
 
 struct bootstrapper {
 	struct gossip_bootstrap_config config;
 	struct bootstrap core;
 	uint64_t listen_until_us;
-	struct list list; /* as of the beginning of this round */
-	struct bootstrap_answer answers[LIST_MAX + 1];
+	struct address_list list; /* as of the beginning of this round */
+	struct bootstrap_answer answers[ADDRESS_LIST_MAX + 1];
 	char waits[GOSSIP_ERRMSG_SIZE];
 };
 
 /* ---- The list ---- */
 
 /* Return the index of addr, or l->n. */
-static size_t list_find(const struct list *l, const struct gossip_addr *addr)
+static size_t list_find(const struct address_list *l,
+			const struct gossip_addr *addr)
 {
 	size_t i = 0;
 
@@ -44,17 +36,17 @@ static size_t list_find(const struct list *l, const struct gossip_addr *addr)
 	return i;
 }
 
-static void list_add(struct list *l, const struct gossip_addr *addr)
+static void list_add(struct address_list *l, const struct gossip_addr *addr)
 {
-	if (l->n <= LIST_MAX && list_find(l, addr) == l->n)
+	if (l->n <= ADDRESS_LIST_MAX && list_find(l, addr) == l->n)
 		l->addrs[l->n++] = *addr;
 }
 
-static void list_resolve(const struct gossip *g, struct list *out)
+void gossip_bootstrap_list(const struct gossip *g, struct address_list *out)
 {
 	const struct gossip_bootstrap_config *c = &g->bootstrapper->config;
 
-	*out = (struct list){0};
+	*out = (struct address_list){0};
 	for (size_t i = 0; i < c->n_list; i++) {
 		const struct join *j = gossip_join_find(g, c->list[i]);
 
@@ -70,7 +62,7 @@ static void list_resolve(const struct gossip *g, struct list *out)
 }
 
 /* The hash does not depend on the order, which name servers change. */
-static uint64_t list_hash(const struct list *l)
+uint64_t gossip_bootstrap_hash(const struct address_list *l)
 {
 	uint64_t sum = 0;
 
@@ -82,13 +74,13 @@ static uint64_t list_hash(const struct list *l)
 bool gossip_bootstrap_omits(const struct gossip *g, const struct gossip_id *id)
 {
 	struct swim_view view;
-	struct list list;
+	struct address_list list;
 
 	if (g->bootstrapper == NULL || gossip_join_is_resolving(g) ||
 	    !swim_find(g->swim, id, &view))
 		return false;
-	list_resolve(g, &list);
-	return list.n <= LIST_MAX &&
+	gossip_bootstrap_list(g, &list);
+	return list.n <= ADDRESS_LIST_MAX &&
 	       list_find(&list, &view.facts->addr) == list.n;
 }
 
@@ -200,8 +192,9 @@ static void explain(struct bootstrapper *b, enum bootstrap_result result,
 	b->waits[0] = '\0';
 	if (b->list.unresolved != NULL) {
 		append(b, "'%s' is not resolved yet", b->list.unresolved);
-	} else if (b->list.n > LIST_MAX) {
-		append(b, "--join has more than %d addresses", LIST_MAX);
+	} else if (b->list.n > ADDRESS_LIST_MAX) {
+		append(b, "--join has more than %d addresses",
+		       ADDRESS_LIST_MAX);
 	} else if (result == BOOTSTRAP_SILENT) {
 		append_address(b, "no answer from ", who);
 		for (size_t i = who + 1; i < b->list.n; i++)
@@ -237,13 +230,13 @@ void gossip_bootstrap_begin_round(struct gossip *g)
 	struct bootstrapper *b = g->bootstrapper;
 	bool was_unresolved = b->list.unresolved != NULL;
 
-	list_resolve(g, &b->list);
+	gossip_bootstrap_list(g, &b->list);
 	/* A round takes seconds for each machine that is down. */
 	if (was_unresolved && b->list.unresolved == NULL) {
 		b->waits[0] = '\0';
 		append(b, "not all listed nodes have answered yet");
 	}
-	b->core.self.list_hash = list_hash(&b->list);
+	b->core.self.list_hash = gossip_bootstrap_hash(&b->list);
 	memset(b->answers, 0, sizeof(b->answers));
 }
 
@@ -280,7 +273,8 @@ static bool commit(struct bootstrapper *b, const struct bootstrap *next)
 void gossip_bootstrap_end_round(struct gossip *g)
 {
 	struct bootstrapper *b = g->bootstrapper;
-	bool is_usable = b->list.unresolved == NULL && b->list.n <= LIST_MAX;
+	bool is_usable =
+		b->list.unresolved == NULL && b->list.n <= ADDRESS_LIST_MAX;
 	size_t who = 0;
 
 	answer_self(g);

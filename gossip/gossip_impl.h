@@ -93,6 +93,16 @@ struct join {
 	uint64_t wait_us;
 };
 
+/* One less than a name can have, so that a truncated list is never used. */
+#define ADDRESS_LIST_MAX (RESOLVED_MAX - 1)
+
+/* The distinct addresses of the bootstrap's list. */
+struct address_list {
+	struct gossip_addr addrs[ADDRESS_LIST_MAX + 1];
+	size_t n;
+	const char *unresolved; /* a name without an address, or NULL */
+};
+
 struct lobby {
 	unsigned join, addr; /* indexes of the next one to ask */
 	bool is_asking;
@@ -322,6 +332,9 @@ size_t gossip_lobby_on_ask(void *data, const struct net_from *from,
 
 /* ---- bootstrap.c ---- */
 
+/* Get the list as it is resolved now. Bootstrapping must be enabled. */
+void gossip_bootstrap_list(const struct gossip *g, struct address_list *out);
+uint64_t gossip_bootstrap_hash(const struct address_list *l);
 /* Return whether this node has no cluster, and may help to create one. */
 bool gossip_bootstrap_is_active(const struct gossip *g);
 /* These two do nothing otherwise. */
