@@ -14,7 +14,7 @@ local_setup() {
 	MAN=$ROOT/man
 	HOME=$BATS_TEST_TMPDIR/home
 	export HOME
-	mkdir -p "$HOME/bin" "$HOME/ring"
+	mkdir -p "$HOME/bin"
 	PATH=$HOME/bin:$PATH
 	# Use any free port instead of the manual's.
 	cat >"$HOME/bin/ringfs" <<-'EOT'
@@ -41,6 +41,7 @@ local_teardown() {
 }
 
 mount_ring() { # a node n1 for the examples
+	mkdir "$HOME/ring"
 	"$RINGFS_BIN" mount --name n1 --state "$HOME/state" \
 		--bind 127.0.0.1:0 "$HOME/ring" 3>&-
 }
@@ -55,12 +56,12 @@ mount_ring() { # a node n1 for the examples
 }
 
 @test "ringfs(1)" {
-	rmdir ring # the first example makes it
 	play ringfs.1
 }
 
 @test "the line for fstab in ringfs(1) mounts" {
 	need mount
+	mkdir ring
 	examples "$MAN/ringfs.1.md" | sed -n '/^file fstab/,/^[^t]/s/^text //p' |
 		sed "s|/srv/ring|$HOME/ring|; s|/var/lib/ringfs|$HOME/state|" >fstab
 	read -r what where type options _ <fstab
@@ -91,6 +92,7 @@ run_unit() { # UNIT COMMAND
 		printf '#!/bin/sh\necho %s "$@"; [ %s != deploy ] || exec sleep 60\n' $name $name >bin/$name
 		chmod +x bin/$name
 	done
+	mkdir ring
 	PIDS=()
 	run_unit ringfs
 	run_unit ringfs-work@ convert >work.out
