@@ -105,7 +105,7 @@ $O/man/%: man/%.md man/to-roff.sh Makefile
 	man/to-roff.sh $< $(VERSION) >$@.new && mv $@.new $@
 .PRECIOUS: $O/%.o
 -include $(OBJ:.o=.d)
-include tests/tests.mk
+include tests/runner/tests.mk
 
 static:
 	@fs/packaging/deps static
@@ -117,7 +117,7 @@ demo:
 	@$(MAKE) -s static >/dev/null 2>&1 || echo "make: 'make static' fails," \
 		"so hosts of 'map -S' need the libraries of this machine"
 	@tests/demo.sh $(PICTURE)
-	@tests/demo_ssh.sh
+	@tests/system/demo_ssh.sh
 	@tests/demo.sh --by-hand
 
 # The static program, if it was built, is the one that is sent to other hosts.
@@ -172,7 +172,7 @@ check-rpm: rpm
 	@fs/packaging/deps package
 	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
 # The package on three booted machines, beside the former release's. TRIALS: see
-# tests/machines/trials.bash.
+# tests/system/machines/trials.bash.
 FORMER = build/former/build/ringfs_1.4.0_amd64.deb
 $(FORMER):
 	@rm -rf build/former && mkdir -p build/former
@@ -182,25 +182,25 @@ $(FORMER):
 check-machines: deb
 	@fs/packaging/deps machines
 	@$(MAKE) -s $(FORMER)
-	@tests/machines/run.bash build/ringfs_$(VERSION)_amd64.deb $(FORMER) $(TRIALS)
+	@tests/system/machines/run.bash build/ringfs_$(VERSION)_amd64.deb $(FORMER) $(TRIALS)
 # The tests that depend on the kernel, on Debian's kernels. KERNELS: see
-# tests/kernels/packages.bash.
+# tests/system/kernels/packages.bash.
 .PHONY: check-kernels
 check-kernels:
 	@fs/packaging/deps kernels
 	@$(MAKE) -s -j$$(nproc) all tools
-	@tests/kernels/run.bash $(KERNELS)
+	@tests/system/kernels/run.bash $(KERNELS)
 # compose.yml and daemonset.yml under podman.
 .PHONY: check-containers
 check-containers:
 	@fs/packaging/deps bare
 	@$(MAKE) -s -j$$(nproc) static
-	@tests/containers.bash
+	@tests/system/containers.bash
 # The committed HEAD on each Debian in RELEASE, with nothing but git and make.
 check-bare:
 	@fs/packaging/deps bare
 	@for release in $(or $(RELEASE),12 13 unstable); do \
-		tests/bare.bash $$release "$$COMMANDS" || exit; done
+		tests/system/bare.bash $$release "$$COMMANDS" || exit; done
 check-bare: export COMMANDS ?= make demo && make check
 RELEASE =
 # This program beside its releases. PARTS: see tests/compat/run.bash.
@@ -209,10 +209,10 @@ check-compat:
 	@fs/packaging/deps all-tests
 	@$(MAKE) -s -j$$(nproc) all tools
 	@tests/compat/run.bash $(PARTS)
-# All that a release must pass. STAGES: see tests/release.bash.
+# All that a release must pass. STAGES: see tests/runner/release.bash.
 .PHONY: check-release
 check-release:
-	@tests/release.bash $(STAGES)
+	@tests/runner/release.bash $(STAGES)
 clean:
 	rm -rf build
 .PHONY: all man deps static demo install uninstall deb rpm check-deb check-rpm \

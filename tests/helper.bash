@@ -379,9 +379,9 @@ setup() {
 	trace_failures_only
 	mkdir -m 777 "$BATS_TEST_TMPDIR/log" # for the sanitizers of other users, too
 	export ASAN_OPTIONS=detect_leaks=1:log_path=$BATS_TEST_TMPDIR/log/asan
-	export LSAN_OPTIONS=print_suppressions=0:suppressions=$ROOT/tests/lsan.supp
+	export LSAN_OPTIONS=print_suppressions=0:suppressions=$ROOT/tests/runner/lsan.supp
 	export UBSAN_OPTIONS=print_stacktrace=1:log_path=$BATS_TEST_TMPDIR/log/ubsan
-	export TSAN_OPTIONS=atexit_sleep_ms=0:die_after_fork=0:suppressions=$ROOT/tests/tsan.supp:log_path=$BATS_TEST_TMPDIR/log/tsan
+	export TSAN_OPTIONS=atexit_sleep_ms=0:die_after_fork=0:suppressions=$ROOT/tests/runner/tsan.supp:log_path=$BATS_TEST_TMPDIR/log/tsan
 	start_watchdog
 	await_countdown
 	if declare -F local_setup >/dev/null; then local_setup; fi

@@ -10,7 +10,7 @@ bad=0
 
 c=(fs/*.c fs/*/*.[ch] fs/*/*/*.[ch] ring/*.[ch] ring/*/*.[ch]
 	ring/*/*/*.[ch] gossip/*.[ch] gossip/*/*.[ch]
-	tests/*/*.[ch] tests/{unit,sim}/*/*.[ch])
+	tests/*/*.[ch] tests/*/*/*.[ch])
 # Versions of clang-format contradict each other, so one decides: that of Debian 12.
 format=$(command -v clang-format-14 || command -v clang-format)
 if [[ $("$format" --version) == *" version 14."* ]]; then
@@ -20,7 +20,7 @@ else
 fi
 
 shell=(.ci/run fs/packaging/{deps,deb,rpm,raft,licenses} fs/packaging/debian/ringfs.p*
-	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*/*.bash tests/*/*.sh
+	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*/*.bash tests/*/*.sh tests/*/*/*.sh
 	man/*.sh man/*/*.sh fs/cli/*.bash-completion fs/batch/*/*.sh)
 bats=(tests/*/*.bats tests/*/*/*.bats tests/*/*/*/*.bats)
 shellcheck -x -S warning "${shell[@]}" || bad=1
@@ -56,7 +56,7 @@ for f in "${c[@]}"; do
 		{ echo "lint: $f: no licence line"; bad=1; }
 done
 if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" "${bats[@]}" man/*.md \
-	Makefile tests/tests.mk README.md CHANGES.md; then
+	Makefile tests/runner/tests.mk README.md CHANGES.md; then
 	echo "lint: blanks at the end of these lines"
 	bad=1
 fi

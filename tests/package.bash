@@ -106,7 +106,7 @@ on n1 "it has the licences of the libraries that it contains" '
 			grep .
 	done'
 ((release < 13)) || {
-	cp "$(dirname "$0")/alerts_test.yml" "$D/n1/"
+	cp "$(dirname "$0")/status/alerts_test.yml" "$D/n1/"
 	on n1 "the rules for Prometheus raise their alerts" '
 		zcat -f /usr/share/doc/ringfs/examples/alerts.yml* >alerts.yml
 		promtool test rules alerts_test.yml'

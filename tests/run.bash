@@ -196,16 +196,16 @@ install_and_back() {
 	[ -z "$(find "$root" ! -type d)" ]
 }
 
-# Below, each LIST selects tests: +NAME or -NAME, as in tiers/select.bash.
+# Below, each LIST selects tests: +NAME or -NAME, as in runner/select.bash.
 
 unit_programs() { # FOLDER LIST...
 	local sources
-	sources=$(tests/tiers/select.bash "${@:2}" tests/unit/*/*_test.c) &&
+	sources=$(tests/runner/select.bash "${@:2}" tests/unit/*/*_test.c) &&
 		sed "s|^|$1/|; s|\.c\$||" <<<"$sources"
 }
 
 unit() { # FOLDER JOBS LIST...
-	unit_programs "$1" "${@:3}" | TMPDIR=$MEMORY tests/parallel.bash "$2" "$JOB_LOGS"
+	unit_programs "$1" "${@:3}" | TMPDIR=$MEMORY tests/runner/parallel.bash "$2" "$JOB_LOGS"
 }
 
 # Optimization is worth its time only for the programs that compute, and for the
@@ -233,9 +233,9 @@ bats_files() {
 shell_tests() { # FOLDER JOBS LIST...
 	local files
 	mapfile -t files < <(bats_files)
-	tests/tiers/select.bash "${@:3}" "${files[@]}" |
+	tests/runner/select.bash "${@:3}" "${files[@]}" |
 		RINGFS_BIN=$PWD/$1/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} \
-			tests/parallel.bash "$2" "$JOB_LOGS"
+			tests/runner/parallel.bash "$2" "$JOB_LOGS"
 }
 
 real_tests() { # FOLDER JOBS LIST...
@@ -247,7 +247,7 @@ simulation() { # FOLDER LIST...
 }
 
 separate_tests() { # FILE...
-	BATS_TEST_TIMEOUT=600 tests/parallel.bash "$CPUS" "$JOB_LOGS" "$@"
+	BATS_TEST_TIMEOUT=600 tests/runner/parallel.bash "$CPUS" "$JOB_LOGS" "$@"
 }
 
 sanitized() { # COMMAND...
@@ -303,7 +303,7 @@ stage_release() {
 	part "build sanitized" one build_with address,undefined build/san all tools || return
 	part "build benches" one build CC=gcc all tools benches || return
 	unit_parts "other unit" build '' -check
-	part "guards" tap separate_tests tests/guards/*.bats
+	part "guards" tap separate_tests tests/runner/guards/*.bats
 	{
 		part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 \
 			all unit tools benches
@@ -312,7 +312,7 @@ stage_release() {
 	export RINGFS_BIN=$PWD/build/ringfs
 	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
 	SHARED_COMMITS=1 part "shared chaos" one tests/chaos.bash 904 "$CHAOS_SECONDS"
-	part "jobs" one tests/jobs.bash 1 60
+	part "jobs" one tests/system/jobs.bash 1 60
 	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "sanitized bats" tap sanitized \
 		real_tests build/san $((2 * CPUS)) +sanitized -sanitized-soak
 	wait
@@ -340,13 +340,13 @@ stage_sanitized() {
 stage_threads() {
 	part "build threads" one build_with thread build/tsan \
 		CPPFLAGS=-Dvfork=__vfork all tools unit || return
-	TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp \
+	TSAN_OPTIONS=suppressions=$PWD/tests/runner/tsan.supp \
 		part "unit threads" tap unit build/tsan "$CPUS" +threads
 	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" +threads
 }
 
 build_coverage() {
-	local counters=build/tests/coverage/counters.o
+	local counters=build/tests/runner/coverage/counters.o
 	build CC=gcc $counters &&
 		build O=build/coverage CC=gcc CFLAGS='-Og -g --coverage -Wno-format-truncation' \
 			LDFLAGS="--coverage -Wl,--wrap=__gcov_exit,--wrap=__gcov_dump $counters" \
@@ -361,7 +361,7 @@ stage_coverage() {
 	part "simulation" tap idle simulation build/coverage &
 	TMPDIR=$DISK part "bats" tap real_tests build/coverage $((3 * CPUS))
 	wait
-	part "coverage" one tests/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
+	part "coverage" one tests/runner/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
 }
 
 main() {

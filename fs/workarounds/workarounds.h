@@ -3,7 +3,7 @@
  * README.md lists the programs.
  *
  * The filesystem is complete without them: every hook may do nothing and return false
- * or 0, as in tests/plain/workarounds.c. Thread: the loop. */
+ * or 0, as in tests/lib/plain/workarounds.c. Thread: the loop. */
 #ifndef FS_WORKAROUNDS_WORKAROUNDS_H
 #define FS_WORKAROUNDS_WORKAROUNDS_H
 

@@ -1,13 +1,13 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # `ringfs migrate`, with states that release a6dedb8 makes here and now.
-# tests/ring/migrate.bats does without that program: with KEEP_STATES=DIR, the
+# tests/cli/admin/migrate.bats does without that program: with KEEP_STATES=DIR, the
 # first two tests leave its golden files there.
 
 load ../helper
 load ../hosts
 load ../cluster
-load ../ring/migrate
+load ../cli/admin/migrate
 
 setup_file() {
 	OLD=$("$ROOT/tests/compat/release.bash" a6dedb8)

@@ -4,7 +4,7 @@
 
 load ../helper
 load ../lib/batch
-load ../ring/restart
+load ../cli/work/restart
 
 setup_file() {
 	OLD=$("$ROOT/tests/compat/release.bash" "${RELEASE:-1.4.0}")

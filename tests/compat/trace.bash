@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Let the state machine of a release apply the random logs of tests/trace, and print
+# Let the state machine of a release apply the random logs of tests/unit/trace, and print
 # "LEVEL SEED SUM_OF_HASHES" for each. It fails at the first entry after which this
 # program has another state.
 #

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # What `make deps` and `make install` do to a machine, and what mount(8) makes of the
-# result. tests/bare.bash does the same with the real apt.
+# result. tests/system/bare.bash does the same with the real apt.
 
 load ../helper
 
@@ -19,10 +19,10 @@ local_teardown() {
 
 # Make src/, from which `make -o all install` installs the program under test.
 make_source() {
-	mkdir -p src/{build,fs/cli,fs/packaging,man,tests}
+	mkdir -p src/{build,fs/cli,fs/packaging,man,tests/runner}
 	cp -r "$ROOT/man/examples" src/man/
 	cp "$ROOT/Makefile" src/
-	cp "$ROOT/tests/tests.mk" src/tests/
+	cp "$ROOT/tests/runner/tests.mk" src/tests/runner/
 	cp -r "$ROOT/fs/packaging/units" src/fs/packaging/
 	cp "$ROOT/fs/cli/ringfs.bash-completion" src/fs/cli/
 	cp "$RINGFS_BIN" src/build/ringfs

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# A bad key, or a bad node, harms only itself: on real mounts. blame_sim.bats has
+# A bad key, or a bad node, harms only itself: on real mounts. sim/blame.bats has
 # more stories, and their figures.
 # shellcheck disable=SC2016 # the commands' own variables
 

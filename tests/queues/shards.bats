@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # The story of a consumer group on real mounts. `make soak` has SHARDS=64. The times
-# are printed, and not judged: shards_sim.bats keeps the same story to its bounds.
+# are printed, and not judged: sim/shards.bats keeps the same story to its bounds.
 # shellcheck disable=SC2016 # inner shells and awk have their own variables
 load ../helper
 load ../hosts

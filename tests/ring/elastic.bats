@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# --elastic and --zone on real nodes. voters_sim.bats tests the rules in detail.
+# --elastic and --zone on real nodes. sim/voters.bats tests the rules in detail.
 
 load ../helper
 load ../hosts

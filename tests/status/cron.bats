@@ -150,7 +150,7 @@ job_state() { ringfs history | awk -v name="$1" '$1 == name { print $4 }'; }
 
 @test "the rules for Prometheus raise their alerts, and clear them" {
 	need promtool
-	cp "$ROOT/man/examples/alerts.yml" "$ROOT/tests/alerts_test.yml" "$BATS_TEST_TMPDIR"
+	cp "$ROOT/man/examples/alerts.yml" "$ROOT/tests/status/alerts_test.yml" "$BATS_TEST_TMPDIR"
 	cd "$BATS_TEST_TMPDIR"
 	promtool test rules alerts_test.yml
 	jq '{groups: [{name: "panels", rules: [.panels[].targets[].expr |

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A command that records when it ran, for tests/jobs.bash.
+/* A command that records when it ran, for tests/system/jobs.bash.
  *
  *   job FOLDER VERB NODE MS [KEY]
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A command that is slow to stop, for tests/ring/stops.bats.
+/* A command that is slow to stop, for tests/cli/run/stops.bats.
  *
  *   linger FOLDER NODE MS [ARG]...
  *

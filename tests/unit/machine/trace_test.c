@@ -8,7 +8,7 @@
 #include <inttypes.h>
 
 #include "ring/machine/dump.h"
-#include "tests/trace/trace.h"
+#include "tests/unit/trace/trace.h"
 #include "tests/unit/machine/mem_store.h"
 
 #define RELOAD_ENTRIES 97

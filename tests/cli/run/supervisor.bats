@@ -1,0 +1,372 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# What work, once, lead and serve do alike with their commands: signals, orphans,
+# terminals and pipes, on one node. cli/run/takeover.bats has the lease.
+# shellcheck disable=SC2016 # the commands expand their own variables
+
+load ../../helper
+load ../../lib/verbs
+
+@test "USR1 and USR2 reach the command alone, and end no verb" {
+	one_node
+	for verb in "${VERBS[@]}"; do
+		start_verb "$verb" "$LISTENER"
+		for signal in USR1 USR2; do
+			kill "-$signal" "$VERB"
+			wait_for 10 has_said "command $signal"
+		done
+		run ! has_said helper
+		end_command
+	done
+}
+
+@test "lead passes HUP and QUIT to the command alone, and TERM to its helpers, too" {
+	one_node
+	start_verb lead "$LISTENER"
+	for signal in HUP QUIT TERM; do
+		run ! has_said helper
+		kill "-$signal" "$VERB"
+		wait_for 10 has_said "command $signal"
+	done
+	wait_for 10 has_said "helper TERM"
+	end_family
+	ends 0
+}
+
+@test "once passes QUIT to the command alone; work and serve stop at once" {
+	one_node
+	start_verb once "$LISTENER"
+	kill -QUIT "$VERB"
+	wait_for 10 has_said "command QUIT"
+	run ! has_said helper
+	end_command
+	for verb in work serve; do
+		start_verb "$verb" "$FAMILY"
+		kill -QUIT "$VERB"
+		ends 0
+		family_is_gone
+	done
+}
+
+@test "a command that is stopped for a signal has time to clean up" {
+	one_node
+	for verb in work serve; do
+		for signal in QUIT KILL; do
+			start_verb "$verb" 'trap "sleep 0.3; echo clean >>\"\$RAN\"; exit" TERM; '"$FAMILY"
+			kill "-$signal" "$VERB"
+			wait_for 10 has_said clean
+			wait_for 10 gone "$VERB"
+			wait_for 10 eval '[ -z "$(ls "$M/owned")" ]'
+			rm -f "$M/keys/k"
+		done
+	done
+}
+
+@test "a lead that waits ignores USR1, and ends at TERM" {
+	one_node
+	start_verb lead "$FAMILY"
+	spawn "$RINGFS_BIN" lead k -- true
+	local waiting=$!
+	wait_for 10 grep -q ^waiting "$M/leaders/k"
+	kill -USR1 "$waiting"
+	kill -TERM "$waiting"
+	VERB=$waiting ends 143
+	end_command
+}
+
+kill_each_verb() { # COMMAND: it sends SIGKILL
+	one_node
+	for verb in "${VERBS[@]}"; do
+		start_verb "$verb" "$FAMILY"
+		eval "$1"
+		ends 137
+		wait_for 10 family_is_gone
+		[ "$verb" != serve ] || wait_for 10 gone "$CALLER"
+		rm -f "$M/keys/k"
+	done
+}
+
+@test "kill -9 of a verb leaves no descendant of its command, and no caller waiting" {
+	kill_each_verb 'kill -KILL "$VERB"'
+}
+
+@test "nor does kill -9 of its process group" {
+	kill_each_verb 'kill -KILL -- "-$VERB"'
+}
+
+@test "nor does kill -9 of its watchdog" {
+	kill_each_verb 'kill -KILL "$(child_of "$VERB")"'
+}
+
+@test "nor does kill -9 of its worker" {
+	kill_each_verb 'kill -KILL "$(child_of "$(child_of "$VERB")")"'
+}
+
+@test "nor does kill -9 of a verb that is stopped" {
+	kill_each_verb 'kill -STOP -- "-$VERB"; kill -KILL "$VERB"'
+}
+
+@test "if a program of serve or its parent is killed, its children end, and the caller gets an error" {
+	one_node
+	for line in 1 0; do
+		start_verb serve 'echo "$PPID $$" >"$RAN.parents"; '"$FAMILY"
+		read -ra pids <"$RAN.parents"
+		head -n 2 "$RAN.pids" >"$RAN.group" # the third has left, and lost its parent
+		kill -KILL "${pids[line]}"
+		VERB=$CALLER ends 75
+		for pid in $(<"$RAN.group"); do wait_for 10 gone "$pid"; done
+		kill -KILL "$VERB"
+		wait_for 10 family_is_gone
+	done
+}
+
+@test "a verb that is killed spares the children of the shell that has become it" {
+	one_node
+	spawn bash -c 'sleep 600 & echo $! >"$RAN.logger"
+		exec "$RINGFS_BIN" lead k -- bash -c "$0"' "$FAMILY"
+	VERB=$!
+	wait_for 10 has_said ready
+	kill -KILL "$(child_of "$VERB" | grep -vxf "$RAN.logger")"
+	ends 137
+	family_is_gone
+	kill "$(<"$RAN.logger")"
+}
+
+@test "orphans of a command are reaped while it runs" {
+	one_node
+	for verb in "${VERBS[@]}"; do
+		start_verb "$verb" '(true & echo $! >"$RAN.orphan"); '"$FAMILY"
+		wait_for 10 test ! -e "/proc/$(<"$RAN.orphan")"
+		end_command
+	done
+}
+
+@test "a command begins with no signal blocked" {
+	one_node
+	for verb in "${VERBS[@]}"; do
+		start_verb "$verb" 'grep SigBlk /proc/self/status >>"$RAN"; '"$FAMILY"
+		has_said $'SigBlk:\t0000000000000000'
+		end_command
+	done
+}
+
+@test "--timeout stops a command and the groups below it, while the verb is stopped" {
+	one_node
+	for verb in work serve; do
+		start_verb "$verb" "$FAMILY" --timeout 3
+		kill -STOP -- "-$VERB"
+		wait_for 10 family_is_gone
+		kill -CONT -- "-$VERB"
+		kill -TERM "$VERB"
+		ends 0
+	done
+}
+
+# Each look at these shells finds one that has ended, and none of its children.
+@test "a command is not gone while its last process runs, although those above it vanish" {
+	one_node
+	export RINGFS_VANISH=$BATS_TEST_TMPDIR/vanish
+	export CHAIN='if (($1 > 0)); then
+			trap : TERM; : >"$RINGFS_VANISH/$$"; bash -c "$CHAIN" - $(($1 - 1)); exit
+		fi
+		trap "sleep 1; echo ended >>\"\$RAN\"; exit" TERM
+		echo ready >>"$RAN"; while :; do read -rt 0.1 _ <>"$GO"; done'
+	mkdir "$RINGFS_VANISH"
+	for verb in work once lead serve; do
+		ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/../shim/vanish.so \
+			start_verb "$verb" 'exec bash -c "$CHAIN" - 8'
+		if [[ $verb == @(work|serve) ]]; then kill -QUIT "$VERB"; else kill -TERM "$VERB"; fi
+		[ "$verb" != lead ] || kill -KILL "$(child_of "$(child_of "$(child_of "$VERB")")")"
+		wait_for 20 gone "$VERB"
+		has_said ended || fail "$verb has ended before its command"
+		rm -f "$M/keys/k" "$RINGFS_VANISH"/*
+	done
+}
+
+@test "a failed command's orphan in another group has ended before the key is given back; a daemon is spared" {
+	one_node
+	start_verb work 'setsid bash -c "echo \$\$ >\"\$RAN.daemon\"; exec sleep 600" &>/dev/null &
+		timeout 600 bash -c "trap \"sleep 0.5; exit\" TERM; echo \$\$ >>\"\$RAN.pids\"
+			echo ready >>\"\$RAN\"; read -r _ <>\"\$GO.child\"" &
+		read -r _ <>"$GO"; exit 1' --attempts 1
+	wait_for 10 test -s "$RAN.daemon"
+	end_family
+	wait_for 10 test -e "$M/parked/k"
+	family_is_gone
+	run ! gone "$(<"$RAN.daemon")"
+	kill "$(<"$RAN.daemon")" "$VERB"
+	ends 0
+}
+
+@test "the fence is held when a command begins, however late the watchdog is" {
+	one_node
+	start_verb work "$FAMILY"
+	local minor watchdog
+	minor=$(stat -c %Ld "$M") watchdog=$(child_of "$VERB")
+	end_family
+	wait_for 10 eval '! grep -q "OFDLCK.* $minor $minor\$" /proc/locks'
+	wait_for 10 test ! -e "$M/keys/k"
+	: >"$RAN"
+	kill -STOP "$VERB" "$watchdog"
+	ringfs submit k
+	wait_for 10 has_said ready
+	grep -q "OFDLCK.* $minor $minor\$" /proc/locks
+	kill -CONT "$watchdog" "$VERB"
+	end_command
+}
+
+@test "work that is stopped finishes its keys, and takes no others until it continues" {
+	one_node
+	wait_for 20 mkdir "$M/queues/q"
+	for dir in "$M" "$M/queues/q"; do
+		cd "$dir"
+		start_verb work "$FAMILY" --keep
+		kill -STOP -- "-$VERB"
+		ringfs submit next
+		end_family
+		wait_for 10 test -e done/k
+		sleep 0.3 # negative control
+		wait_for 10 test -e recover/next
+		[ "$(<"$RAN")" = ready ]
+		: >"$RAN"
+		kill -CONT -- "-$VERB"
+		wait_for 10 has_said ready
+		end_family
+		kill -TERM "$VERB"
+		ends 0
+	done
+	cd /
+}
+
+@test "work and once give a key back when its time is up, while they are stopped" {
+	one_node
+	for verb in work once; do
+		start_verb "$verb" "$FAMILY" --timeout 3 --attempts 1
+		kill -STOP -- "-$VERB"
+		wait_for 10 test -e "$M/parked/k"
+		family_is_gone
+		kill -CONT -- "-$VERB"
+		[ "$verb" = once ] || kill -TERM "$VERB"
+		if [ "$verb" = once ]; then ends 124; else ends 0; fi
+		rm "$M/parked/k"
+	done
+}
+
+@test "a command that floods a stderr that nobody reads is stopped in time, and other keys begin" {
+	one_node
+	stuff_stderr
+	start_verb work 'echo "ready $1" >>"$RAN"; echo $$ >>"$RAN.pids"
+		[ "$1" != k ] || exec yes >&2' -j 2 --timeout 2 --attempts 1
+	ringfs submit other
+	wait_for 10 test -e "$M/parked/k"
+	wait_for 10 test ! -e "$M/keys/other"
+	has_said "ready other"
+	family_is_gone
+	kill -TERM "$VERB"
+	ends 0
+}
+
+@test "a slow reader of work's stderr gets all that the commands wrote" {
+	one_node
+	ringfs submit k1 k2 k3
+	ringfs work --once -j 2 -- sh -c 'head -c 50000 /dev/zero >&2' 2>&1 |
+		{ sleep 2.5; wc -c; } >"$RAN"
+	[ "$(<"$RAN")" = 150000 ]
+}
+
+@test "with a full stderr, each verb still ends with its status, and serve answers" {
+	one_node
+	stuff_stderr
+	start_verb once "$FAMILY; exit 3"
+	end_family
+	ends 3
+	start_verb serve "$FAMILY" --timeout 1
+	VERB=$CALLER ends 1
+	crash_node a
+	ends 69
+}
+
+@test "in a terminal, a command of work only writes to it, one of serve cannot open it, and those of once and lead read it" {
+	need script
+	one_node
+	export ASK='read -r answer </dev/tty && echo "$answer" >>"$RAN"'
+	ringfs submit k
+	run -1 in_terminal 'work --once --attempts 1 -- bash -c "$ASK"'
+	ringfs show k | grep -q '^error the command tried to read the terminal'
+	ringfs submit prompt
+	run -1 in_terminal 'work --once --attempts 1 -- sh -c "stty -echo </dev/tty; true"'
+	ringfs submit greeting
+	run -0 in_terminal 'work --once -- sh -c "echo hello >/dev/tty" &>/dev/null'
+	[[ $output == *hello* ]]
+	in_terminal 'once j -- bash -c "$ASK"' <<<first
+	in_terminal 'lead k -- bash -c "$ASK"' <<<second
+	[ "$(<"$RAN")" = $'first\nsecond' ]
+	in_terminal 'serve k -- bash -c "$ASK; kill \$VERB"' </dev/null >/dev/null &
+	wait_for 10 eval 'ringfs call k k </dev/null; (($? != 69))'
+	wait $!
+	[ "$(<"$RAN")" = $'first\nsecond' ]
+}
+
+@test "^C reaches the commands of once and lead once" {
+	need script
+	one_node
+	export COUNT='trap "echo INT >>\"\$RAN\"" INT; echo ready >>"$RAN"
+		until [ -e "$GO.end" ]; do read -rt 0.1 _ <>"$GO"; done'
+	for verb in once lead; do
+		: >"$RAN"
+		rm -f "$GO.end"
+		{
+			wait_for 10 has_said ready
+			printf '\3'
+			wait_for 10 has_said INT
+			sleep 0.3 # a second one would show now
+			: >"$GO.end"
+		} | in_terminal "$verb"' k -- bash -c "$COUNT"' || true
+		[ "$(<"$RAN")" = $'ready\nINT' ]
+	done
+}
+
+@test "once and work run their commands when the user has no inotify instance left" {
+	need root unshare
+	one_node --allow-other
+	deaf() {
+		RINGFS_TEST=$BATS_TEST_TMPDIR unshare -Ur sh -c \
+			'echo 0 >/proc/sys/user/max_inotify_instances && exec "$@"' \
+			sh "$RINGFS_BIN" "$@" 3>&-
+	}
+	deaf once j -- sh -c 'echo once >>"$RAN"'
+	has_said once
+	deaf work -- bash -c "$FAMILY" &
+	VERB=$!
+	ringfs submit k
+	wait_for 10 has_said ready
+	rm "$M/keys/k"
+	wait_for 10 family_is_gone
+	stop_node a
+	ends 69
+}
+
+@test "a verb whose daemon hangs ends at a signal all the same" {
+	one_node
+	start_verb once "$FAMILY"
+	kill -STOP "$(pid_of a)"
+	kill -TERM "$VERB"
+	wait_for 10 family_is_gone
+	ends 143
+	kill -CONT "$(pid_of a)"
+	wait_for 10 test -e "$M/recover/k"
+}
+
+@test "a daemon that stops has the commands of a stopped verb stopped, while they can write their notes" {
+	one_node
+	start_verb work 'trap "echo saved >\"\$RINGFS_MOUNT/owned/k\"; exit" TERM; '"$FAMILY"
+	stop_worker
+	kill -TERM "$(pid_of a)"
+	wait_for 10 family_is_gone
+	kill -CONT -- "-$VERB"
+	ends 69
+	wait_for 20 gone "$(pid_of a)" # a second TERM could hit it as it exits
+	stop_node a
+	start_node a
+	[ "$(<"$M/keys/k")" = saved ]
+}

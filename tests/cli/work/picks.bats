@@ -1,0 +1,101 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Which keys `work` takes, and which it parks, on one node.
+# shellcheck disable=SC2016 # commands are for other shells
+load ../../helper
+load ../../ring/commands
+
+names() { # DIR
+	(cd "$M/$1" && echo *)
+}
+
+fact() { # KEY NAME
+	ringfs show "$1" | sed -n "s/^$2 //p"
+}
+
+# The key `bad` kills its worker when the others have had time to begin.
+KILLS='echo "$1" >>"$RAN"; sleep 0.5
+	[ "$1" != bad ] || kill -KILL -- "-$(cat "$RAN.group")"; sleep 0.5'
+
+is_settled() {
+	[ "$(names keys)" = "$(names parked)" ]
+}
+
+# Start `work -j4` again and again, as a service manager would.
+work_until_settled() {
+	local end=$((SECONDS + 30 * PATIENCE))
+	until is_settled; do
+		((SECONDS < end)) || fail "left: $(names keys)" || return
+		wait_for 10 eval '[ "$(names recover)" != "*" ] || is_settled'
+		sleep 0.2 # the back-offs of all four are over
+		spawn setsid sh -c 'echo $$ >"$RAN.group"; exec "$@"' - \
+			"$RINGFS_BIN" work --once -j4 -- bash -c "$KILLS" work
+		wait $! || true
+	done
+}
+
+@test "if a key kills its worker, the keys beside it are not parked with it" {
+	one_node --max-attempts 3
+	offer a bad c d
+	work_until_settled
+	[ "$(names parked)" = bad ]
+	[ "$(grep -c bad "$RAN")" = 3 ]
+}
+
+@test "nor are they if one failure is enough to park a key" {
+	one_node --max-attempts 1
+	offer a bad c d
+	work_until_settled
+	[ "$(names parked)" = bad ]
+	[ "$(fact bad error)" = "its worker has ended" ]
+}
+
+@test "work --attempts above the ring's limit says that it has no effect" {
+	one_node
+	run -0 ringfs work --once --attempts 5 -- true
+	[ -z "$output" ]
+	run -0 ringfs work --once --attempts 20 -- true
+	output_is <<<"ringfs: work: --attempts 20 has no effect: this ring parks a key after 5 (--max-attempts)"
+}
+
+@test "no worker takes a key of once, also after its once or its daemon was killed" {
+	one_node
+	spawn "$RINGFS_BIN" once job -- sleep 100
+	wait_for 10 test -e "$M/owned/job"
+	kill -KILL $!
+	wait_for 10 test -e "$M/recover/job"
+	crash_node a
+	start_node a
+	wait_for 10 test -e "$M/recover/job" # after the rest of its backoff
+	offer other
+	ringfs work --once -- sh -c 'echo "$1" >>"$RAN"' work
+	[ "$(<"$RAN")" = other ]
+	run -1 flock "$M/recover/job" true
+	[ -z "$output" ]
+	run -1 mv "$M/recover/job" "$M/owned/"
+	[[ $output == *"Device or resource busy" ]] || fail "$output"
+	run ! bash -c 'echo "take-at $1 job" >"$0"' "$M/ctl" "$(fact job token)"
+	[[ $output == *"Device or resource busy" ]] || fail "$output"
+	[ "$(fact job once)" = 1 ]
+	run -1 ringfs status --check
+	ringfs once job -- true
+	run -0 ringfs status --check
+}
+
+@test "a once whose command cannot be run is a warning, and show says why" {
+	one_node
+	run -127 ringfs once job -- sh -c no-such-command
+	run -1 ringfs status --check
+	[ "$(fact job error)" = "the command ended with status 127" ]
+	[ "$(fact job attempts)" = 0 ]
+	rm "$M/keys/job"
+	run -0 ringfs status --check
+}
+
+@test "a key that was offered for the first time was not given back" {
+	one_node
+	ringfs once job -- sh -c 'echo "$RINGFS_REASON" >"$RAN"'
+	[ "$(<"$RAN") $(fact job reason)" = "submitted submitted" ]
+	echo offer k >"$M/ctl"
+	[ "$(fact k reason)" = submitted ]
+}

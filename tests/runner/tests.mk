@@ -1,0 +1,108 @@
+# The programs and targets of the tests; included by the Makefile.
+UNIT   = $(patsubst %.c,$O/%,$(wildcard tests/unit/*/*_test.c))
+TOOL   = $(patsubst %.c,$O/%,$(wildcard tests/tools/*.c))
+BENCH  = $(patsubst %.c,$O/%,$(wildcard tests/bench/*.c))
+SIM    = $O/tests/sim/sim
+SIMOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/sim/*.c tests/sim/*/*.c))
+# The whole node in the simulator has other files and settings below it.
+SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
+	  statvfs getrandom clock_gettime group_open group_close disk_create \
+	  disk_post wal_open wal_room store_open store_write store_copy_open \
+	  store_copy_seal store_swap store_remove machine_create \
+	  machine_destroy machine_apply placement_plan lease_create \
+	  lease_is_held lease_over_ms
+HASTY  = $O/tests/chaos/ringfs
+# The program without the batch runner and the workarounds. It is linked from objects and
+# not from the archive, so that any other use of those two folders is an error.
+PLAIN  = $O/plain/ringfs
+PLAINOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/lib/plain/*.c))
+TRACEOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/unit/trace/*.c))
+SHIM   = $(patsubst %.c,$O/%.so,$(wildcard tests/shim/*.c))
+FUZZ   = $(patsubst %.c,$O/%,$(wildcard tests/fuzz/*_fuzz.c))
+
+# Tools and most benchmarks stand alone; unit tests and fuzz targets link the parts.
+$(TOOL) $(BENCH): %: %.o
+	$(LINK) -o $@ $^ $(LIBS)
+# One machine starts it thousands of times, in the place of a fleet.
+$O/tests/bench/meter: LIBS = -static -lpthread
+$O/tests/bench/snapshot: $(LIB)
+$(SIM): $(SIMOBJ) $(LIB)
+	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
+$(HASTY): $O/fs/main.o $(HASTY).o $(LIB)
+	$(LINK) -Wl,--wrap=group_open -o $@ $^ $(LIBS)
+$(PLAIN): $(PLAINOBJ) $(filter-out $O/fs/batch/% $O/fs/workarounds/% $O/fs/cli/static.o,$(OBJ))
+	@mkdir -p $(@D) && ln -sfn ../tests $(@D)/tests # tests look for their tools there
+	$(LINK) -o $@ $^ $(LIBS)
+# Loaded into a daemon by LD_PRELOAD; never with sanitizers of its own.
+$(SHIM): $O/%.so: %.c Makefile
+	@mkdir -p $(@D)
+	$(CC) -std=c11 $(WARN) -D_GNU_SOURCE $(CFLAGS) -fPIC -shared -o $@ $<
+$(UNIT): %: %.o $(LIB)
+	$(LINK) -o $@ $(filter %.o,$^) $(LIB) $(LIBS)
+$O/tests/unit/machine/trace_test: $(TRACEOBJ)
+# These have functions of their own in the place of some of gossip's.
+$(filter $O/tests/unit/values/%,$(UNIT)): LIBS += -Wl,-z,muldefs
+$(FUZZ): %: %.o $(LIB)
+	$(LINK) -fsanitize=fuzzer -o $@ $^ $(LIBS)
+-include $(SIMOBJ:.o=.d) $(UNIT:=.d) $(TOOL:=.d) $(BENCH:=.d) $(FUZZ:=.d) $(HASTY).d \
+	$(PLAINOBJ:.o=.d) $(TRACEOBJ:.o=.d)
+
+unit: $(UNIT)
+tools: $(TOOL) $(SHIM) $(SIM) $(HASTY)
+plain: $(PLAIN)
+benches: $(BENCH)
+fuzzers: $(FUZZ)
+
+# Each ends with one line "N passed, N failed"; README.md says what they run.
+check:
+	@fs/packaging/deps test
+	@tests/run.bash check
+check-all:
+	@fs/packaging/deps all-tests
+	@fs/packaging/deps browser
+	@tests/run.bash check ci release
+coverage:
+	@fs/packaging/deps all-tests
+	@tests/run.bash coverage
+lint:
+	@tests/lint.bash
+# clang-tidy on FILES, by default on all C files that are newer than 1.0.0.
+tidy:
+	@TIDY_FLAGS='$(XCFLAGS)' tests/runner/tidy.bash $(FILES)
+layers: $(OBJ)
+	@tests/layers.bash
+# SECONDS of random input for each decoder.
+fuzz:
+	@tests/fuzz.bash $(or $(SECONDS),60)
+# SEED, PERCENT and STAGES: see tests/runner/soak.bash.
+soak:
+	@fs/packaging/deps all-tests
+	@$(MAKE) -s -j$$(nproc) all tools unit
+	@tests/runner/soak.bash $(STAGES)
+.PHONY: check-ssh check-systemd
+check-systemd:
+	@fs/packaging/deps all-tests
+	@fs/packaging/deps package
+	@tests/system/systemd.bash
+check-ssh:
+	@fs/packaging/deps all-tests
+	@fs/packaging/deps bare
+	@$(MAKE) -s -j$$(nproc) all tools
+	@$(MAKE) -s static
+	@BATS_TEST_TIMEOUT=600 bats tests/batch/hosts/slow
+.PHONY: check-fleet
+check-fleet:
+	@fs/packaging/deps all-tests
+	@$(MAKE) -s -j$$(nproc) all tools
+	@STRICT=1 PRIVATE_MOUNTS=1 BATS_TEST_TIMEOUT=1200 \
+		unshare --mount --net bats tests/system/fleet.bats
+bench:
+	@fs/packaging/deps bench
+	@$(MAKE) -s -j$$(nproc) all benches $(TOOL) $(SHIM)
+	@$(MAKE) -s static
+	@tests/bench/measure.bash
+# The ratios that matter, beside those kept last. KEEP=keep keeps these.
+bench-quick: all benches tools
+	@tests/bench/quick.bash $(KEEP)
+.PHONY: unit tools plain benches fuzzers check check-all coverage \
+	lint tidy layers fuzz soak bench bench-quick

@@ -1,0 +1,191 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+# `make check-systemd`: the recommended setup of ringfs-operating(7) and the path unit of
+# ringfs-recipes(7), exactly as they are printed, through crashes, updates and a reboot.
+# Three containers boot systemd from this machine's /usr, overlaid by `make install`.
+# Needs root and systemd-container.
+# shellcheck disable=SC2016 # the containers expand their commands
+set -eu
+cd "$(dirname "$0")/../.."
+if [ $$ != 1 ]; then
+	D=$(mktemp -dt ringfs-systemd-XXXXXX)
+	trap 'rmdir "$D"; find /sys/fs/cgroup -type d -path "*/${D##*/}*" -delete' EXIT
+	D=$D unshare --net --pid --mount-proc --kill-child tests/system/systemd.bash
+	exit
+fi
+
+NODES=(n1 n2 n3)
+UNITS=etc/systemd/system
+declare -A NSPAWN
+
+block() { # PAGE TEXT: prints the first code block that follows TEXT
+	awk -v text="$2" 'index($0, text) { on = 1 } on && /^```/ { if (n++) exit; next } n' "man/$1.md" |
+		grep .
+}
+
+on() { # NODE COMMANDS
+	timeout 120 nsenter -t "$(pgrep -P "${NSPAWN[$1]}" -x systemd)" -m -u -i -n -p -r -w \
+		env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -ec "$2"
+}
+
+await() { # NODE COMMANDS
+	local end=$((SECONDS + 90))
+	until on "$@" >"$D/output" 2>&1; do
+		if ((SECONDS > end)); then
+			echo "not ok: $*"
+			cat "$D/output"
+			on "$1" 'journalctl --no-pager -n 40' || cat "$D/$1.log"
+			exit 1
+		fi
+		sleep 0.3
+	done
+}
+
+make_usr() {
+	make -s install DESTDIR="$D/installed" prefix=/usr
+	install -D /dev/stdin "$D/installed/usr/local/bin/ship" <<-'E'
+		#!/bin/sh
+		[ "$1" != hung ] || sleep infinity
+		cat >"/srv/ring/model/shipped-$1"
+	E
+	mount --mkdir -t overlay -o "lowerdir=$D/installed/usr:/usr" none "$D/usr"
+}
+
+make_root() { # NODE
+	local root=$D/$1 name
+	mkdir -p "$root"/{usr,mnt,srv,root,var/lib/ringfs,"$UNITS"}
+	for name in bin sbin lib lib64; do ln -s "usr/$name" "$root/$name"; done
+	cp /etc/os-release "$root/etc"
+	printf '%s\n' root:x:0:0::/root:/bin/sh ringfs:x:900:900::/:/bin/false >"$root/etc/passwd"
+	printf '%s\n' root:x:0: ringfs:x:900: >"$root/etc/group"
+	printf '10.7.0.%s\n' '1 n1' '2 n2' '3 n3' >"$root/etc/hosts"
+	systemd-id128 new >"$root/etc/machine-id"
+	# With version 1 of cgroups, systemd may miss the end of a service.
+	printf '%s\n' '[Manager]' DefaultTimeoutStopSec=5 >"$root/etc/systemd/system.conf"
+	for name in ldconfig dbus console-getty systemd-{firstboot,hwdb-update,logind,binfmt,sysctl}; do
+		ln -s /dev/null "$root/$UNITS/$name.service"
+	done
+	cp "$D/key" "$root/root"
+	block ringfs-operating.7 '`/etc/ringfs.conf`' >"$root/etc/ringfs.conf"
+	block ringfs-operating.7 'ship.service`' >"$root/$UNITS/ship.service"
+	block ringfs-recipes.7 'file: app.path' >"$root/$UNITS/app.path"
+	printf '%s\n' '[Unit]' StartLimitIntervalSec=0 '[Service]' \
+		'ExecStart=cp /srv/ring/model/app.conf /run' >"$root/$UNITS/app-reload.service"
+}
+
+make_network() { # NODE
+	ip netns add "$1"
+	ip link add "$1" up master br0 type veth peer eth0 netns "$1"
+	ip -n "$1" address add "10.7.0.${1#n}/24" dev eth0
+	ip -n "$1" link set eth0 up
+	ip -n "$1" link set lo up
+}
+
+# Each systemd needs a cgroup of its own.
+exec_in_cgroup() { # NAME COMMAND...
+	local top
+	for top in /sys/fs/cgroup{,/unified,/systemd}; do
+		[ -e "$top/cgroup.procs" ] || continue
+		mkdir -p "$top/${D##*/}/$1"
+		echo 0 >"$top/${D##*/}/$1/cgroup.procs"
+	done
+	exec "${@:2}"
+}
+
+boot() { # NODE
+	exec_in_cgroup "$1-$SECONDS" systemd-nspawn --register=no --keep-unit -q -D "$D/$1" -M "$1" --boot \
+		--bind-ro="$D/usr:/usr" --bind=/dev/fuse --resolv-conf=off \
+		--network-namespace-path="/run/netns/$1" </dev/null >"$D/$1.log" 2>&1 &
+	NSPAWN[$1]=$!
+	await "$1" 'systemctl is-active multi-user.target'
+}
+
+halt() { # NODE
+	kill "${NSPAWN[$1]}"
+	wait "${NSPAWN[$1]}"
+}
+
+# The monitoring check passes, and on n1 the recovery script and the path unit work.
+check() { # NAME
+	await n1 "$MONITOR"
+	await n1 'systemctl is-active app.path'
+	on n1 "echo $1 | tee /srv/ring/submit/$1 >/srv/ring/model/app.conf"
+	await n1 "grep -x $1 /srv/ring/model/shipped-$1; grep -x $1 /run/app.conf
+		[ ! -e /srv/ring/keys/$1 ]"
+	echo "ok $1"
+}
+
+set_time_limit() { # OLD NEW
+	on n1 "sed -i 's/ $1 ship/ $2 ship/' /$UNITS/ship.service
+		systemctl daemon-reload
+		systemctl restart ship"
+}
+
+# Move the state of n1 to a disk with nofail, which appears when /run/plugged does.
+add_late_disk() {
+	mv "$D/n1/var/lib/ringfs" "$D/n1/disk"
+	echo '/disk /var/lib/ringfs none bind,nofail,x-systemd.requires=disk.service' >"$D/n1/etc/fstab"
+	printf '%s\n' '[Unit]' DefaultDependencies=no '[Service]' Type=oneshot RemainAfterExit=yes \
+		'ExecStart=sh -c "until [ -e /run/plugged ]; do sleep 0.2; done"' >"$D/n1/$UNITS/disk.service"
+}
+
+trap 'echo "not ok: line $LINENO"' ERR
+mount -t tmpfs none /run
+mount -t tmpfs none "$D"
+ip link add br0 up type bridge
+make_usr
+"$D/usr/bin/ringfs" keygen "$D/key"
+MONITOR=$(block ringfs-operating.7 'monitoring system')
+for node in "${NODES[@]}"; do
+	make_root "$node"
+	make_network "$node"
+	boot "$node"
+	on "$node" "cd /root; $(block ringfs-operating.7 'ringfs keygen')"
+done
+for node in n2 n3; do
+	await "$node" "$MONITOR; systemctl is-active ship"
+	on "$node" 'systemctl stop ship'
+done
+on n1 'systemctl enable --now app.path; mount --bind /srv/ring /mnt'
+check setup
+
+on n1 'systemd-run -q -p DynamicUser=yes -p ReadWritePaths=/srv/ring -p SupplementaryGroups=ringfs \
+	sh -c "echo note >/srv/ring/submit/dynamic"'
+await n1 'grep note /srv/ring/model/shipped-dynamic'
+echo 'ok DynamicUser'
+
+set_time_limit 1h 1s
+on n1 'touch /srv/ring/submit/hung'
+await n1 "ringfs show -m /srv/ring hung | grep 'exit status 124'; ! $MONITOR"
+on n1 'rm /srv/ring/parked/hung'
+set_time_limit 1s 1h
+check time-limit
+
+on n1 'systemctl kill -s KILL ringfs'
+await n1 '[ "$(systemctl show -P NRestarts ringfs)" = 1 ]'
+check crash
+
+on n1 '! systemctl restart ringfs-holder.service ringfs.service'
+on n1 'ls /mnt/keys'
+check needrestart
+
+on n1 'systemctl reload ringfs'
+check reload
+
+on n1 'touch /srv/ring/keys/held
+	inotifywait -m -e delete /srv/ring/owned >/run/seen 2>&1 &'
+await n1 'grep established /run/seen'
+on n1 "systemctl stop ringfs; ! $MONITOR"
+await n1 'grep "DELETE held" /run/seen'
+echo 'ok stop'
+
+halt n1
+add_late_disk
+boot n1
+on n1 'systemctl list-jobs | grep "ringfs.service *start *waiting"; touch /run/plugged'
+check reboot
+
+on n1 'cd /srv/ring/keys; sh -s remove' <fs/packaging/debian/ringfs.prerm
+await n1 '! grep /srv/ring /proc/mounts && ! pgrep ringfs'
+echo 'ok removal'
+for node in "${NODES[@]}"; do halt "$node"; done
