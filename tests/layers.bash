@@ -154,14 +154,14 @@ room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h 
 verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)
 room fs/front
 room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
-	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/{mounts,starting}.h
+	fs/status/{health,word}.h fs/daemon/config/cmdline.h fs/daemon/mount/{mounts,starting}.h
 room fs/cli/wait "${verb[@]}"
 room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
 	fs/daemon/state/location.h fs/batch/batch.h
 room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/front fs/batch/hosts
 room fs/cli/keys "${verb[@]}" fs/batch/batch.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spill.h
-room fs/cli/report "${verb[@]}" fs/batch/batch.h ring/shards.h fs/status/word.h
+room fs/cli/report "${verb[@]}" fs/batch/batch.h ring/shards.h fs/status/{health,word}.h
 room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"

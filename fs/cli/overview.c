@@ -6,78 +6,9 @@
 #include "fs/cli/nodes.h"
 #include "fs/cli/progress.h"
 #include "fs/cli/table.h"
-#include "fs/status/word.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
-
-static bool has_full_disk(const json_t *document)
-{
-	const json_t *nodes = json_object_get(document, "nodes");
-
-	for (size_t i = 0; i < json_array_size(nodes); i++)
-		if (strcmp(nodes_word(json_array_get(nodes, i), "disk"),
-			   "full") == 0)
-			return true;
-	return false;
-}
-
-/* Daemons before 1.4.0 do not report how many failures they tolerate. */
-static bool lacks_voters(const json_t *document)
-{
-	const json_t *quorum = json_object_get(document, "quorum");
-
-	return json_object_get(quorum, "tolerates") != NULL &&
-	       word_lacks_voters((unsigned)nodes_number(quorum, "voters"),
-				 (unsigned)nodes_number(quorum, "tolerates"));
-}
-
-const char *overview_word(const json_t *document)
-{
-	struct text missing = {0};
-
-	if (nodes_is_starting(document))
-		return nodes_has_given_up(document) ? "down" : "isolated";
-	overview_put_missing(document, &missing);
-	bool is_complete = missing.len == 0 && !lacks_voters(document) &&
-			   !has_full_disk(document) &&
-			   json_object_get(document, "replica_reason") == NULL;
-	bool is_healthy = json_is_true(json_object_get(document, "writable")) &&
-			  !json_is_true(json_object_get(document, "disk_low"));
-
-	text_finish(&missing);
-	return word_of_cluster(nodes_word(document, "state"), is_healthy,
-			       is_complete);
-}
-
-void overview_put_missing(const json_t *document, struct text *out)
-{
-	const json_t *node;
-	size_t i;
-
-	json_array_foreach(json_object_get(document, "nodes"), i, node)
-	{
-		if (word_is_missing(nodes_state(node)))
-			text_printf(out, "; %s %s", nodes_word(node, "name"),
-				    nodes_state(node));
-	}
-}
-
-bool overview_put_warnings(const json_t *document, struct text *out)
-{
-	static const char *const names[] = {
-		"replica_reason",  "voter_reason",   "clock_reason",
-		"disk_reason",	   "foreign_reason", "memory_reason",
-		"worker_reason",   "cron_reason",    "events_reason",
-		"bootstrap_reason"};
-	size_t len = out->len;
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (json_object_get(document, names[i]) != NULL)
-			text_printf(out, "; %s",
-				    nodes_word(document, names[i]));
-	return out->len > len;
-}
 
 /* ---- Choosing rows ---- */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Formats status/json for people: cluster health, and tables of queues and
- * shards. The tables are omitted if the daemon is too old to have queues. */
+/* Formats status/json for people: tables of queues and shards. They are
+ * omitted if the daemon is too old to have queues. */
 #ifndef FS_CLI_OVERVIEW_H
 #define FS_CLI_OVERVIEW_H
 
@@ -8,16 +8,6 @@
 #include <stdbool.h>
 
 struct text;
-
-/* Return the health that `ringfs status` prints: ok, degraded or isolated. */
-const char *overview_word(const json_t *document);
-
-/* Add "; NAME WORD" for each member that is missing or partly reachable. */
-void overview_put_missing(const json_t *document, struct text *out);
-
-/* Add what is wrong with clocks and disks, each after a semicolon. Returns
- * whether there is anything. */
-bool overview_put_warnings(const json_t *document, struct text *out);
 
 /* Return the document's queues as a new array, in which all batch queues
  * without workers are merged into one element. json_decref() releases it. */

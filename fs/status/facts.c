@@ -168,20 +168,6 @@ void facts_put_replica_reason(const struct facts *f, struct text *out)
 	facts_put_sentence(out, f->replicas.reason);
 }
 
-const char *facts_word(const struct facts *f)
-{
-	bool is_complete =
-		f->replicas.n_diverged == 0 &&
-		!word_lacks_voters(f->status.n_voters, f->status.n_tolerated);
-
-	for (size_t i = 0; i < f->n_peers && is_complete; i++)
-		is_complete = f->peers[i].disk != RING_DISK_FULL &&
-			      !word_is_missing(facts_peer_word(&f->peers[i]));
-	return word_of_cluster(facts_state(f),
-			       facts_writable(f) && !f->status.is_low,
-			       is_complete);
-}
-
 /* Find the members whose clocks are behind and ahead of all others, and return
  * the difference. */
 static uint64_t find_skew(const struct facts *f, const struct peer **behind,
@@ -240,8 +226,6 @@ static void put_disks(const struct facts *f, enum ring_disk disk,
 	for (size_t i = 0; i < f->n_peers; i++) {
 		if (f->peers[i].disk != disk || n++ >= FACTS_ROWS)
 			continue;
-		if (n == 1 && out->len > 0)
-			text_puts(out, "; ");
 		text_puts(out, n == 1 ? begin : ", ");
 		facts_put_name(out, f->peers[i].shown);
 	}
@@ -249,9 +233,13 @@ static void put_disks(const struct facts *f, enum ring_disk disk,
 		text_printf(out, " and %zu more", n - FACTS_ROWS);
 }
 
-void facts_put_disk_reason(const struct facts *f, struct text *out)
+void facts_put_full_disk_reason(const struct facts *f, struct text *out)
 {
 	put_disks(f, RING_DISK_FULL, "the disk is full on ", out);
+}
+
+void facts_put_low_disk_reason(const struct facts *f, struct text *out)
+{
 	put_disks(f, RING_DISK_LOW,
 		  "less than 64 MiB are free, so no output is kept, on ", out);
 }
@@ -370,11 +358,13 @@ static void put_cron_trouble(const struct cron_facts *c, struct text *out)
 }
 
 /* Both commands work on any node, and neither counts as a success. */
-static void put_once_failures(const struct facts *f, struct text *out)
+void facts_put_once_reason(const struct facts *f, struct text *out)
 {
 	const char *option = "";
 	size_t n_slots = 0;
 
+	if (f->n_failures == 0)
+		return;
 	for (size_t i = 0; i < f->n_failures; i++) {
 		if (f->failures[i].queue[0] != '\0')
 			option = " -Q QUEUE";
@@ -416,10 +406,6 @@ void facts_put_cron_reason(const struct facts *f, struct text *out)
 			    " (if that is intended: ringfs history%s --retire "
 			    "NAME)",
 			    has_queue ? " -Q QUEUE" : "");
-	if (f->n_failures == 0)
-		return;
-	text_puts(out, n > 0 ? "; " : "");
-	put_once_failures(f, out);
 }
 
 const struct facts_queue *facts_next_row(const struct facts *f,

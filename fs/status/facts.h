@@ -26,6 +26,7 @@
 #include "fs/cluster/peers.h"
 #include "fs/herald/herald.h"
 #include "fs/status/cron.h"
+#include "fs/status/health.h"
 #include "fs/status/rates.h"
 #include "fs/status/trend.h"
 #include "gossip/base/text.h"
@@ -185,6 +186,9 @@ enum {
 	FACTS_HASH = 32,    /* ... f->hash */
 	FACTS_MOMENT = 64,  /* the text is true for an instant only */
 	FACTS_QUEUES = 128, /* the renderer reads f->queues, or the totals */
+	/* For the conditions of this node and of the cluster; for all. */
+	FACTS_MEMBERS = FACTS_PEERS | FACTS_GOSSIP,
+	FACTS_HEALTH = FACTS_MEMBERS | FACTS_QUEUES,
 };
 
 struct facts_file {
@@ -211,8 +215,9 @@ void facts_peer(const struct peer *p, struct text *out);
 /* Return the word that status/state shows. */
 const char *facts_state(const struct facts *f);
 bool facts_writable(const struct facts *f);
-/* Return the word of `ringfs status`, or the one for a member (word.h). */
-const char *facts_word(const struct facts *f);
+/* Evaluate the conditions. Needs FACTS_HEALTH. health_finish() releases out. */
+void facts_health(const struct facts *f, struct health *out);
+/* Return the word for a member (word.h). */
 const char *facts_peer_word(const struct peer *p);
 /* Return by how much the wall clocks of the living members differ, as far as
  * they are known. */
@@ -223,14 +228,17 @@ uint64_t facts_clock_skew_ms(const struct facts *f);
 void facts_put_clock_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the members whose disks are full or low; nothing if
  * there are none. */
-void facts_put_disk_reason(const struct facts *f, struct text *out);
+void facts_put_full_disk_reason(const struct facts *f, struct text *out);
+void facts_put_low_disk_reason(const struct facts *f, struct text *out);
 /* The same, if members of another cluster call this node. */
 void facts_put_foreign_reason(const struct facts *f, struct text *out);
 /* Warn if --new could create a second cluster. Needs FACTS_PEERS. */
 void facts_put_bootstrap_reason(const struct facts *f, struct text *out);
-/* Name the stalled voters, and the dead ones if forgetting them would help. Needs
- * FACTS_PEERS. */
-void facts_put_voter_reason(const struct facts *f, struct text *out);
+/* Name the stalled nodes; the voters that have not rejoined, and the dead ones if
+ * forgetting them would help; the zone that must not fail. Need FACTS_PEERS. */
+void facts_put_stall_reason(const struct facts *f, struct text *out);
+void facts_put_failover_reason(const struct facts *f, struct text *out);
+void facts_put_zone_reason(const struct facts *f, struct text *out);
 
 /* Name the nodes whose state has diverged, and the remedy. */
 void facts_put_replica_reason(const struct facts *f, struct text *out);
@@ -246,6 +254,8 @@ bool facts_top_lacks_workers(const struct facts *f);
 /* Add a sentence that names the jobs of `once --every` that have missed runs, or
  * hang; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_cron_reason(const struct facts *f, struct text *out);
+/* The same for the keys of `once` that have failed. */
+void facts_put_once_reason(const struct facts *f, struct text *out);
 /* Walk through the rows that stand for the queues, with the batches folded:
  * pass NULL to get the first; NULL is the end. */
 const struct facts_queue *facts_next_row(const struct facts *f,

@@ -353,26 +353,57 @@ static const char *reason_code(const struct facts *f)
 	return "serves";
 }
 
-/* Set the sentence that put() makes, if it makes one. */
-static void set_reason(struct json *j, const char *key, const struct facts *f,
-		       void (*put)(const struct facts *f, struct text *out))
+/* Set a sentence, unless it is empty. Takes it. */
+static void set_sentence(struct json *j, const char *key, struct text *sentence)
 {
-	struct text reason = {0};
-
-	put(f, &reason);
-	if (reason.len > 0) {
+	if (sentence->len > 0) {
 		next(j, key);
-		json_add_string(j->out, reason.base, reason.len);
+		json_add_string(j->out, sentence->base, sentence->len);
 	}
-	text_finish(&reason);
+	text_finish(sentence);
+}
+
+static void add_condition(struct json *j, const struct health_row *row,
+			  const char *details)
+{
+	begin(j, NULL, "{");
+	set_word(j, "name", row->name);
+	set_word(j, "severity", health_severity_name(row->severity));
+	set_word(j, "scope", health_scope_name(row->scope));
+	set_word(j, "message", row->message);
+	set_word(j, "details", details);
+	end(j, "}");
+}
+
+static void set_health(struct json *j, const struct facts *f)
+{
+	struct health h;
+
+	facts_health(f, &h);
+	set_word(j, "word", health_word(&h));
+	begin(j, "conditions", "[");
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
+		if (h.details[i] != NULL)
+			add_condition(j, &health_rows[i], h.details[i]);
+	end(j, "]");
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++) {
+		struct text reason = {0};
+
+		if (health_rows[i].test != NULL) /* each field only once */
+			continue;
+		health_put_field(&h, health_rows[i].field, &reason);
+		set_sentence(j, health_rows[i].field, &reason);
+	}
+	health_finish(&h);
 }
 
 /* Set the members that correspond to the one-line files. */
 static void set_status(struct json *j, const struct facts *f)
 {
 	const struct ring_status *s = &f->status;
+	struct text level_reason = {0};
 
-	set_word(j, "word", facts_word(f));
+	set_health(j, f);
 	set_word(j, "state", facts_state(f));
 	set_bool(j, "writable", facts_writable(f));
 	set_bool(j, "shows_keys", s->is_shown);
@@ -390,18 +421,9 @@ static void set_status(struct json *j, const struct facts *f)
 	if (s->n_once_failed > 0)
 		set_count(j, "once_failed", s->n_once_failed);
 	set_count(j, "level", s->level);
-	set_reason(j, "level_reason", f, facts_put_level_reason);
+	facts_put_level_reason(f, &level_reason);
+	set_sentence(j, "level_reason", &level_reason);
 	set_count(j, "clock_skew_ms", facts_clock_skew_ms(f));
-	set_reason(j, "clock_reason", f, facts_put_clock_reason);
-	set_reason(j, "replica_reason", f, facts_put_replica_reason);
-	set_reason(j, "voter_reason", f, facts_put_voter_reason);
-	set_reason(j, "bootstrap_reason", f, facts_put_bootstrap_reason);
-	set_reason(j, "events_reason", f, facts_put_events_reason);
-	set_reason(j, "disk_reason", f, facts_put_disk_reason);
-	set_reason(j, "foreign_reason", f, facts_put_foreign_reason);
-	set_reason(j, "memory_reason", f, facts_put_memory_reason);
-	set_reason(j, "worker_reason", f, facts_put_worker_reason);
-	set_reason(j, "cron_reason", f, facts_put_cron_reason);
 	set_quorum(j, f);
 }
 

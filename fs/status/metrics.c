@@ -195,8 +195,6 @@ static void put_status(const struct facts *f, struct text *out)
 	text_puts(out, "\"} 1\n");
 	gauge(out, "ready", strcmp(facts_state(f), "ready") == 0,
 	      "Whether status/state reads ready.");
-	gauge(out, "ok", strcmp(facts_word(f), "ok") == 0,
-	      "Whether ringfs status says ok.");
 	gauge(out, "writable", facts_writable(f),
 	      "Whether changes are accepted.");
 	gauge(out, "leader", f->self != RING_NONE && s->leader == f->self,
@@ -332,19 +330,35 @@ static void put_totals(const struct facts *f, struct text *out)
 			    states[i].word, states[i].value);
 }
 
-/* What `status --check` warns of, and no other metric shows. */
+static void put_conditions(const struct health *h, struct text *out)
+{
+	gauge(out, "ok", strcmp(health_word(h), "ok") == 0,
+	      "Whether ringfs status says ok.");
+	head(out, "condition", "gauge",
+	     "Whether the health condition is active.");
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
+		text_printf(out,
+			    "ringfs_condition{name=\"%s\",severity=\"%s\","
+			    "scope=\"%s\"} %d\n",
+			    health_rows[i].name,
+			    health_severity_name(health_rows[i].severity),
+			    health_scope_name(health_rows[i].scope),
+			    h->details[i] != NULL);
+}
+
 static void put_warnings(const struct facts *f, struct text *out)
 {
-	static const struct {
-		const char *kind;
-		void (*put)(const struct facts *f, struct text *out);
-	} reasons[] = {{"disk", facts_put_disk_reason},
-		       {"bootstrap", facts_put_bootstrap_reason},
-		       {"foreign", facts_put_foreign_reason},
-		       {"memory", facts_put_memory_reason},
-		       {"voter", facts_put_voter_reason},
-		       {"events", facts_put_events_reason}};
+	static const char *const kinds[][2] = {
+		{"disk", "disk_reason"},
+		{"bootstrap", "bootstrap_reason"},
+		{"foreign", "foreign_reason"},
+		{"memory", "memory_reason"},
+		{"voter", "voter_reason"},
+		{"events", "events_reason"}};
+	struct health h;
 
+	facts_health(f, &h);
+	put_conditions(&h, out);
 	gauge(out, "keys_unstaffed", facts_top_lacks_workers(f),
 	      "Whether keys of the top level have had no worker for longer "
 	      "than "
@@ -354,14 +368,15 @@ static void put_warnings(const struct facts *f, struct text *out)
 	      "caller.");
 	head(out, "warning", "gauge",
 	     "Whether status has a reason of this kind.");
-	for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
 		struct text sentence = {0};
 
-		reasons[i].put(f, &sentence);
+		health_put_field(&h, kinds[i][1], &sentence);
 		text_printf(out, "ringfs_warning{kind=\"%s\"} %d\n",
-			    reasons[i].kind, sentence.len > 0);
+			    kinds[i][0], sentence.len > 0);
 		text_finish(&sentence);
 	}
+	health_finish(&h);
 }
 
 /* Prometheus has a label `job` of its own. */

@@ -111,51 +111,31 @@ static void put_tiles(const struct facts *f, struct text *out)
 		    f->counts[RING_VIEW_OWNED], f->counts[RING_VIEW_RECOVER]);
 }
 
-static void put_warning(const struct facts *f,
-			void (*put)(const struct facts *f, struct text *out),
-			struct text *out)
+static void put_condition(const struct health_row *row, const char *details,
+			  struct text *out)
 {
-	struct text reason = {0};
-
-	put(f, &reason);
-	if (reason.len == 0)
+	text_printf(out, "<p><b class=bad>%s</b> ", row->name);
+	facts_put_xml(out, row->message, 0);
+	if (details[0] == '\0')
 		return;
-	text_add(&reason, "", 1);
-	text_puts(out, "<p class=bad>");
-	facts_put_xml(out, reason.base, 0);
-	text_finish(&reason);
+	text_puts(out, "<br><span class=bad>");
+	facts_put_xml(out, details, 0);
+	text_puts(out, "</span>");
 }
 
-static void put_page_head(const struct facts *f, struct text *out)
+static void put_page_head(const struct facts *f, const struct health *h,
+			  struct text *out)
 {
-	const char *word = facts_word(f);
-	size_t n_missing = 0;
+	const char *word = health_word(h);
 
 	text_puts(out, "<header><h1>");
 	facts_put_xml(out, facts_node_name(f, f->self), 0);
 	text_printf(out, " <b class=%s>%s</b></h1><p>",
 		    strcmp(word, "ok") == 0 ? "good" : "bad", word);
 	facts_put_xml(out, f->status.reason, 0);
-	for (size_t i = 0; i < f->n_peers; i++) {
-		word = facts_peer_word(&f->peers[i]);
-		if (!word_is_missing(word) || ++n_missing > FACTS_ROWS)
-			continue;
-		text_puts(out, "; ");
-		facts_put_xml(out, f->peers[i].shown, 40);
-		text_printf(out, ": %s", word);
-	}
-	if (n_missing > FACTS_ROWS)
-		text_printf(out, "; and %zu more", n_missing - FACTS_ROWS);
-	put_warning(f, facts_put_replica_reason, out);
-	put_warning(f, facts_put_voter_reason, out);
-	put_warning(f, facts_put_bootstrap_reason, out);
-	put_warning(f, facts_put_events_reason, out);
-	put_warning(f, facts_put_clock_reason, out);
-	put_warning(f, facts_put_disk_reason, out);
-	put_warning(f, facts_put_foreign_reason, out);
-	put_warning(f, facts_put_memory_reason, out);
-	put_warning(f, facts_put_worker_reason, out);
-	put_warning(f, facts_put_cron_reason, out);
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
+		if (h->details[i] != NULL)
+			put_condition(&health_rows[i], h->details[i], out);
 	text_puts(out, "</header>\n");
 }
 
@@ -499,11 +479,15 @@ static const char head[] =
 
 void facts_page(const struct facts *f, struct text *out)
 {
+	struct health h;
+
+	facts_health(f, &h);
 	text_puts(out, head);
 	text_puts(out, "<title>");
 	facts_put_xml(out, facts_node_name(f, f->self), 0);
-	text_printf(out, ": %s</title>\n<body>\n", facts_word(f));
-	put_page_head(f, out);
+	text_printf(out, ": %s</title>\n<body>\n", health_word(&h));
+	put_page_head(f, &h, out);
+	health_finish(&h);
 	put_tiles(f, out);
 	put_queue_table(f, out);
 	put_key_table(f, out, "Parked", &f->failed);

@@ -18,8 +18,10 @@
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
-#define EVENTS_MS 100
-#define RENEW_MS  1000
+#define EVENTS_MS   100
+#define RENEW_MS    1000
+#define HEALTH_MS   1000
+#define HEALTH_REST 100 /* multiple of the time that an evaluation takes */
 
 static void changed(struct tree *t, const char *name)
 {
@@ -95,11 +97,33 @@ static uint64_t announce_events(struct tree *t, uint64_t now_ms)
 	return UINT64_MAX;
 }
 
+/* After news about members, log the conditions. Returns when that is due. */
+static uint64_t log_conditions(struct tree *t, uint64_t now_ms)
+{
+	struct health_log *l = &status_of(t)->conditions;
+	struct facts f;
+
+	if (!l->is_stale)
+		return UINT64_MAX;
+	if (now_ms < l->rest_ms)
+		return l->rest_ms;
+	uint64_t begin_us = status_spent_us();
+
+	dir_status_facts(t, FACTS_MEMBERS, &f);
+	health_log_update(l, &f, FACTS_MEMBERS);
+	facts_finish(&f);
+	l->is_stale = false;
+	l->rest_ms = now_ms + HEALTH_MS +
+		     (status_spent_us() - begin_us) * HEALTH_REST / 1000;
+	return UINT64_MAX;
+}
+
 static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
 {
 	cron_open(&status_of(t)->cron, t->ring); /* before the first caller */
 	uint64_t due_ms = renew_runs(t, now_ms);
 
+	due_ms = least(due_ms, log_conditions(t, now_ms));
 	return least(due_ms, announce_events(t, now_ms));
 }
 
@@ -120,12 +144,18 @@ static void log_health(enum ring_health before, const struct ring_status *now)
 		log_info("ready: %s", now->reason);
 }
 
+static void status_on_peers(struct tree *t)
+{
+	status_text_node_news(t);
+	status_of(t)->conditions.is_stale = true;
+}
+
 static void status_on_status(struct tree *t)
 {
 	struct status *s = status_of(t);
 	struct ring_status now;
 
-	status_text_node_news(t);
+	status_on_peers(t);
 	s->events.status++;
 	s->events_owed = true;
 	ring_status(t->ring, &now);
@@ -186,7 +216,7 @@ const struct dir dir_status = {
 	.on_change = status_on_change,
 	.on_queue = status_on_queue,
 	.on_status = status_on_status,
-	.on_peers = status_text_node_news,
+	.on_peers = status_on_peers,
 	.on_flush = status_on_flush,
 	.finish = status_finish,
 };

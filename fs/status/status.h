@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "fs/status/facts.h"
+#include "fs/status/health_log.h"
 
 struct gossip_id;
 struct peer;
@@ -21,6 +22,7 @@ struct status {
 	enum ring_health health;
 	char reason[RING_ERRMSG_SIZE];
 	struct status_texts *texts; /* private to text.c */
+	struct health_log conditions;
 	struct rates rates;
 	struct cron cron;
 	uint64_t renew_ms;	 /* when the cron jobs are next looked at */

@@ -91,6 +91,8 @@ static struct text render(struct tree *t, unsigned file)
 	struct facts f;
 
 	dir_status_facts(t, facts_files[file].needs, &f);
+	health_log_update(&status_of(t)->conditions, &f,
+			  facts_files[file].needs);
 	facts_files[file].render(&f, &x);
 	facts_finish(&f);
 	return x;

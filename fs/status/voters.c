@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The sentence that says which voters do not count, and what to do about it. */
+/* The sentences that say which voters do not count, and what to do about it. */
 #include "fs/status/facts.h"
 
 #include <string.h>
@@ -40,7 +40,7 @@ static bool is_awaited(const struct facts *f, const struct peer *p)
 {
 	return word_lacks_voters(f->status.n_voters, f->status.n_tolerated) &&
 	       p->state == MEMBER_ALIVE && p->is_evicted &&
-	       strcmp(p->role, "voter") == 0;
+	       p->stall == RING_STALL_NONE && strcmp(p->role, "voter") == 0;
 }
 
 static void put_awaited(const struct peer *p, struct text *out)
@@ -66,30 +66,43 @@ static void put_remedy(const struct facts *f, struct text *out)
 	text_puts(out, "' lets the ring tolerate another failure");
 }
 
-void facts_put_voter_reason(const struct facts *f, struct text *out)
+void facts_put_stall_reason(const struct facts *f, struct text *out)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < f->n_peers; i++) {
 		const struct peer *p = &f->peers[i];
 
-		if (p->stall == RING_STALL_NONE && !is_awaited(f, p))
+		if (p->stall == RING_STALL_NONE ||
+		    word_is_gone(facts_peer_word(p)))
 			continue;
 		text_puts(out, n++ > 0 ? "; " : "");
-		if (p->stall != RING_STALL_NONE)
-			put_stalled(p, out);
-		else
-			put_awaited(p, out);
+		put_stalled(p, out);
+	}
+}
+
+void facts_put_failover_reason(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_peers; i++) {
+		if (!is_awaited(f, &f->peers[i]))
+			continue;
+		text_puts(out, n++ > 0 ? "; " : "");
+		put_awaited(&f->peers[i], out);
 	}
 	/* A standby would replace the dead voters without help. */
 	if (f->status.would_forget_help && f->n_standbys == 0) {
-		text_puts(out, n++ > 0 ? "; " : "");
+		text_puts(out, n > 0 ? "; " : "");
 		put_remedy(f, out);
 	}
-	if (f->status.critical_zone[0] != '\0') {
-		text_puts(out, n > 0 ? "; " : "");
-		text_puts(out, "the loss of zone ");
-		facts_put_name(out, f->status.critical_zone);
-		text_puts(out, " would stop the ring");
-	}
+}
+
+void facts_put_zone_reason(const struct facts *f, struct text *out)
+{
+	if (f->status.critical_zone[0] == '\0')
+		return;
+	text_puts(out, "the loss of zone ");
+	facts_put_name(out, f->status.critical_zone);
+	text_puts(out, " would stop the ring");
 }

@@ -8,15 +8,6 @@ static bool is(const char *a, const char *b)
 	return strcmp(a, b) == 0;
 }
 
-const char *word_of_cluster(const char *state, bool is_healthy,
-			    bool is_complete)
-{
-	if (is(state, "isolated"))
-		return "isolated";
-	return is(state, "ready") && is_healthy && is_complete ? "ok"
-							       : "degraded";
-}
-
 bool word_lacks_voters(unsigned n_voters, unsigned n_tolerated)
 {
 	return n_voters >= 3 && n_tolerated == 0;
@@ -36,8 +27,13 @@ const char *word_of_member(const char *state, const char *reach,
 	return is(state, "alive") && is_draining ? "draining" : state;
 }
 
+bool word_is_gone(const char *word)
+{
+	return is(word, "left") || is(word, "retired");
+}
+
 bool word_is_missing(const char *word)
 {
-	return !is(word, "alive") && !is(word, "left") &&
-	       !is(word, "draining") && !is(word, "retired");
+	return !is(word, "alive") && !is(word, "draining") &&
+	       !word_is_gone(word);
 }

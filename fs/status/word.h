@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* One-word health summaries of the cluster and its members, for `ringfs
- * status`.
+/* One-word health summaries of the members, for `ringfs status`.
  *
  * The daemon includes them in its status files. Older daemons do not, so the
  * command derives them from status/json. The arguments are therefore strings
@@ -10,14 +9,6 @@
 
 #include <stdbool.h>
 
-/* Get "ok", "degraded" or "isolated".
- *
- * state        the word of status/state
- * is_healthy   this node accepts changes, and its disk has room
- * is_complete  no member is missing, or has a full disk */
-const char *word_of_cluster(const char *state, bool is_healthy,
-			    bool is_complete);
-
 /* Return whether so many voters are out that no other may fail. After a restart,
  * this is known seconds before gossip suspects a member. */
 bool word_lacks_voters(unsigned n_voters, unsigned n_tolerated);
@@ -26,6 +17,9 @@ bool word_lacks_voters(unsigned n_voters, unsigned n_tolerated);
  * retired. */
 const char *word_of_member(const char *state, const char *reach,
 			   bool is_draining, bool is_stalled, bool is_retired);
+
+/* Has a member with this word left or retired? */
+bool word_is_gone(const char *word);
 
 /* Does a member with this word make the cluster degraded? */
 bool word_is_missing(const char *word);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* status: print how the ring is. Everything comes from a single reading of
  * status/json, so that all lines describe the same instant. */
+#include "fs/cli/conditions.h"
 #include "fs/cli/nodes.h"
-#include "fs/cli/overview.h"
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -12,21 +12,24 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "fs/status/health.h"
 #include "fs/status/word.h"
 #include "gossip/base/text.h"
+#include "gossip/base/util.h"
 
 static bool json, for_nagios, for_prometheus;
+static struct cli_words ignored;
 
 static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
-		 "their exit statuses: 0 ok; 1 degraded, keys are parked, a "
-		 "'ringfs once' job has failed, clocks differ, a disk is low, "
-		 "memory is low, a queue lacks workers, or a cron job is "
-		 "missed or hangs; 2 isolated or down; 3 usage error or "
+		 "their exit statuses: 0 no condition is active; 1 a condition "
+		 "is active; 2 isolated or down; 3 usage error or "
 		 "permission denied"},
+	{"ignore", .value = "NAME", .words = &ignored,
+	 .help = "with --check, accept the condition NAME; may be repeated"},
 	{"json", .flag = &json,
-	 .help = "print one JSON document, with the condition in 'word'"},
+	 .help = "print one JSON document, with 'word' and 'conditions'"},
 	{"prometheus", .flag = &for_prometheus,
 	 .help = "print status/metrics.prom; or nothing, if the daemon does "
 		 "not "
@@ -60,6 +63,17 @@ static void show_missing(const json_t *document)
 		if (json_is_true(json_object_get(node, "flapping")))
 			printf("flapping %s\n", nodes_word(node, "name"));
 	}
+}
+
+static void show_conditions(const json_t *document)
+{
+	const json_t *condition;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "conditions"), i,
+			   condition)
+		printf("condition %s %s\n", nodes_word(condition, "name"),
+		       nodes_word(condition, "message"));
 }
 
 /* Daemons before 1.4.0 do not report this number. */
@@ -142,6 +156,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 		else if (json_is_boolean(v))
 			printf("%s %d\n", names[i], json_is_true(v));
 	}
+	show_conditions(document);
 	if (nodes_is_starting(document))
 		return;
 	printf("nodes %zu\n",
@@ -164,8 +179,6 @@ static void show_json(json_t *document, const char *word)
 
 /* ---- Output for monitoring systems ---- */
 
-#define PARKED_NAMED 3 /* queues */
-
 enum {
 	CHECK_OK,
 	CHECK_WARNING,
@@ -173,20 +186,52 @@ enum {
 	CHECK_UNKNOWN
 };
 
-static void put_parked_queues(const json_t *document, struct text *out)
+static bool is_ignored(const json_t *condition)
 {
-	const json_t *queue = NULL;
-	size_t i = 0, n = 0;
+	for (size_t i = 0; i < ignored.n; i++)
+		if (strcmp(ignored.words[i], nodes_word(condition, "name")) ==
+		    0)
+			return true;
+	return false;
+}
 
-	json_array_foreach(json_object_get(document, "queues"), i, queue)
+/* Return the active conditions that are ignored, or the others, as a new array. */
+static json_t *select_conditions(const json_t *document, bool are_ignored)
+{
+	json_t *selected = mem_check(json_array()), *condition;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "conditions"), i,
+			   condition)
 	{
-		if (nodes_number(queue, "parked") > 0 && n++ < PARKED_NAMED)
-			text_printf(out, "%s%s",
-				    n == 1 ? "; keys are parked in " : ", ",
-				    nodes_word(queue, "name"));
+		if (is_ignored(condition) == are_ignored)
+			json_array_append(selected, condition);
 	}
-	if (n > PARKED_NAMED)
-		text_printf(out, " and %zu more", n - PARKED_NAMED);
+	return selected;
+}
+
+static int level_of(const json_t *conditions)
+{
+	const json_t *condition;
+	size_t i;
+
+	json_array_foreach(conditions, i, condition)
+	{
+		if (strcmp(nodes_word(condition, "severity"),
+			   health_severity_name(HEALTH_CRITICAL)) == 0)
+			return CHECK_CRITICAL;
+	}
+	return json_array_size(conditions) > 0 ? CHECK_WARNING : CHECK_OK;
+}
+
+static void put_names(const char *title, const json_t *conditions,
+		      struct text *out)
+{
+	if (json_array_size(conditions) == 0)
+		return;
+	text_printf(out, " [%s", title);
+	conditions_put_names(conditions, out);
+	text_puts(out, "]");
 }
 
 /* For Nagios, the first bar begins the numbers. Names may have one. */
@@ -199,38 +244,33 @@ static void print_without_bars(const char *s)
 			putchar(*s);
 }
 
-/* "RINGFS WARNING: this node serves; n3 dead; 2 parked | keys=7 ...". */
-static int show_check(const json_t *document, const char *word)
+/* "RINGFS WARNING: this node serves [member_down]; n3 dead | keys=7 ...". */
+static int show_check(const json_t *document)
 {
 	static const char *const levels[] = {"OK", "WARNING", "CRITICAL"};
 	const json_t *totals = json_object_get(document, "totals");
 	long long parked =
 		nodes_number(totals != NULL ? totals : document, "parked");
-	long long failed = nodes_number(document, "once_failed");
-	int level = strcmp(word, "ok") == 0	    ? CHECK_OK
-		    : strcmp(word, "degraded") == 0 ? CHECK_WARNING
-						    : CHECK_CRITICAL;
-	struct text missing = {0};
+	json_t *active = select_conditions(document, false);
+	json_t *accepted = select_conditions(document, true);
+	int level = nodes_has_given_up(document) ? CHECK_CRITICAL
+						 : level_of(active);
+	struct text line = {0};
 
-	overview_put_missing(document, &missing);
-	bool warns = overview_put_warnings(document, &missing);
-
-	if (level == CHECK_OK && (parked > 0 || failed > 0 || warns))
-		level = CHECK_WARNING;
-	put_parked_queues(document, &missing);
-	text_add(&missing, "", 1);
-	printf("RINGFS %s: ", levels[level]);
-	print_without_bars(nodes_word(document, "reason"));
-	print_without_bars(missing.base);
-	text_finish(&missing);
+	text_printf(&line, "RINGFS %s: %s", levels[level],
+		    nodes_word(document, "reason"));
+	put_names("", active, &line);
+	put_names("ignored: ", accepted, &line);
+	conditions_put_details(active, &line);
+	text_add(&line, "", 1);
+	print_without_bars(line.base);
+	text_finish(&line);
+	json_decref(active);
+	json_decref(accepted);
 	if (nodes_is_starting(document)) { /* it has no numbers */
 		putchar('\n');
 		return level;
 	}
-	if (parked > 0)
-		printf("; %lld parked", parked);
-	if (failed > 0)
-		printf("; %lld of once failed", failed);
 	printf(" | keys=%lld owned=%lld recovering=%lld parked=%lld\n",
 	       nodes_number(document, "keys"), nodes_number(document, "owned"),
 	       nodes_number(document, "recovering"), parked);
@@ -270,6 +310,14 @@ static void check(const struct cli *c)
 	if (for_prometheus && (json || for_nagios))
 		cli_usage(c->verb, "--prometheus and --%s cannot be combined",
 			  json ? "json" : "check");
+	if (ignored.n > 0 && !for_nagios)
+		cli_usage(c->verb, "--ignore needs --check");
+	for (size_t i = 0; i < ignored.n; i++)
+		if (health_find(ignored.words[i]) == NULL)
+			cli_usage(c->verb,
+				  "--ignore: '%s' is not a condition; see "
+				  "ringfs-operating(7)",
+				  ignored.words[i]);
 }
 
 /* A collector that reads the mount itself would hang with the daemon. */
@@ -300,9 +348,10 @@ static int run(struct cli *c)
 		return show_down();
 	if (status != EX_OK)
 		return status;
-	const char *word = overview_word(document);
+	conditions_derive(document);
+	const char *word = nodes_word(document, "word");
 
-	status = for_nagios ? show_check(document, word) : status_of_word(word);
+	status = for_nagios ? show_check(document) : status_of_word(word);
 	if (json)
 		show_json(document, word);
 	else if (!for_nagios)
@@ -343,27 +392,15 @@ const struct cli_verb verb_status = {
 		"lines of NAME VALUE:\n"
 		"  ok         this node can change keys, and all members are "
 		"alive\n"
-		"  degraded   the ring works, but not completely: 'reason' "
-		"says why this\n"
-		"             node cannot change keys, and each line 'missing' "
-		"names a\n"
-		"             member that is suspected or dead; a line "
-		"'no-udp' or\n"
-		"             'no-tcp' names a member for which a firewall "
-		"blocks this\n"
-		"             protocol; a line 'stalled' names a node that "
-		"does not\n"
-		"             store the log, and 'voter_reason' says why;\n"
-		"             'flapping' names a node that keeps crashing;\n"
-		"             'replica_reason' names nodes whose state "
-		"differs\n"
+		"  degraded   the ring works, but not completely\n"
 		"  isolated   this node has no quorum: nothing can be changed\n"
 		"  down       there is no ring, or its daemon does not answer\n"
-		"The line 'tolerates' says how many more voters may fail. "
-		"Each queue has a line, with its name at the end. A line "
-		"'clock_reason' says that the clocks of two nodes differ, and "
-		"'disk_reason' names nodes whose disks are low or full; a full "
-		"one makes the ring degraded.",
+		"Each line 'condition' names something that needs attention, "
+		"and its remedy; ringfs-operating(7) lists them all. The lines "
+		"'missing', 'no-udp', 'no-tcp', 'stalled' and 'flapping' name "
+		"the affected members, and lines such as 'voter_reason' give "
+		"details. The line 'tolerates' says how many more voters may "
+		"fail. Each queue has a line, with its name at the end.",
 	.options = options,
 	.status = "0 ok; 1 degraded; 69 down; 75 isolated",
 	.examples = {"ringfs status", "ringfs status --check",

@@ -2,6 +2,7 @@
 /* top: show what happens, again and again. No clock is shown, so that `watch
  * -d` highlights only real changes. No descriptor of the tree stays open
  * between two frames, so that it can be unmounted. */
+#include "fs/cli/conditions.h"
 #include "fs/cli/overview.h"
 #include "fs/cli/report/screen.h"
 #include "fs/cli/report/shares.h"
@@ -57,14 +58,19 @@ static void put_state(const json_t *document, const char *dir, struct text *out)
 {
 	static const char *const counts[] = {
 		"keys", "owned", "recovering", "releasing", "parked", "done"};
+	const json_t *conditions = json_object_get(document, "conditions");
 	char *at = cli_printable(dir);
 
+	if (json_array_size(conditions) > 0) {
+		text_puts(out, "ATTENTION: ");
+		conditions_put_names(conditions, out);
+		text_puts(out, "\n");
+	}
 	text_printf(out, "%s: %s", nodes_word(document, "state"),
 		    nodes_word(document, "reason"));
-	if (strcmp(overview_word(document), "degraded") == 0)
+	if (strcmp(nodes_word(document, "word"), "degraded") == 0)
 		text_puts(out, "; the cluster is degraded");
-	overview_put_missing(document, out);
-	overview_put_warnings(document, out);
+	conditions_put_details(conditions, out);
 	text_puts(out, "\n");
 	if (strcmp(nodes_word(document, "state"), "isolated") == 0 ||
 	    json_is_false(json_object_get(document, "shows_keys")))
@@ -148,7 +154,7 @@ static void put_totals(const json_t *document, struct text *out)
 
 	if (totals == NULL)
 		return;
-	text_printf(out, "the cluster is %s", overview_word(document));
+	text_printf(out, "the cluster is %s", nodes_word(document, "word"));
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
 		text_printf(out, "%s %lld %s", i == 0 ? ":" : ",",
 			    nodes_number(totals, states[i]), states[i]);
@@ -357,6 +363,7 @@ static int show_frame(struct top *t)
 
 	if (rc != EX_OK)
 		return rc;
+	conditions_derive(now);
 	uint64_t now_ms = boot_ms();
 	json_decref(r->before);
 	*r = (struct readings){r->now, now, now_ms - t->read_ms};

@@ -128,6 +128,17 @@ static inline void rename_node(struct facts *f, uint32_t i, const char *name)
 	snprintf(node->name, sizeof(node->name), "%s", name);
 }
 
+static inline const char *word_of(const struct facts *f)
+{
+	struct health h;
+
+	facts_health(f, &h);
+	const char *word = health_word(&h);
+
+	health_finish(&h);
+	return word;
+}
+
 /* The text of status/NAME; free() releases it. */
 static inline char *render(const struct facts *f, const char *name)
 {

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+/* The health conditions of status/json, as the subcommands read them. */
+#ifndef FS_CLI_CONDITIONS_H
+#define FS_CLI_CONDITIONS_H
+
+#include <jansson.h>
+
+struct text;
+
+/* Set the members "conditions" and "word", if the daemon is too old to report
+ * conditions, or is still starting. */
+void conditions_derive(json_t *document);
+
+/* For an array of conditions: add their names, separated by commas; or their
+ * details, each after a semicolon. */
+void conditions_put_names(const json_t *conditions, struct text *out);
+void conditions_put_details(const json_t *conditions, struct text *out);
+
+#endif

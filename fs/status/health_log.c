@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/status/health_log.h"
+
+#include "fs/log/log.h"
+#include "fs/status/facts.h"
+
+static void log_change(const struct health_row *row, const char *details)
+{
+	if (details == NULL)
+		log_info("condition %s has ended", row->name);
+	else
+		log_warning("condition %s has begun: %s", row->name,
+			    details[0] != '\0' ? details : row->message);
+}
+
+/* An ordinary start or stop passes through conditions that need no attention. */
+static bool is_starting_or_stopping(const struct health *h)
+{
+	return h->details[HEALTH_JOINING] != NULL ||
+	       h->details[HEALTH_STOPPING] != NULL;
+}
+
+void health_log_update(struct health_log *l, const struct facts *f,
+		       unsigned needs)
+{
+	struct health h;
+
+	if ((needs & FACTS_MEMBERS) != FACTS_MEMBERS)
+		return;
+	facts_health(f, &h);
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++) {
+		bool is_active = h.details[i] != NULL;
+		bool is_known = health_rows[i].scope != HEALTH_OF_WORK ||
+				needs & FACTS_QUEUES;
+
+		if (!is_known || is_active == l->is_active[i] ||
+		    (is_active && is_starting_or_stopping(&h)))
+			continue;
+		l->is_active[i] = is_active;
+		log_change(&health_rows[i], h.details[i]);
+	}
+	health_finish(&h);
+}
