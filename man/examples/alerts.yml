@@ -24,11 +24,26 @@ groups:
         annotations:
           summary: "{{ $labels.node }} is dead: start it, or ringfs forget it"
       - alert: RingfsBearsNoFailure
-        expr: (max(ringfs_failures_tolerated) == 0 or max(ringfs_voters) < 3) and max(ringfs_nodes) >= 3
+        expr: >-
+          max(ringfs_condition{name=~"no_failover|too_few_voters"}
+            unless on (instance) ringfs_writable == 0) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The next failure may stop all changes; see ringfs status"
+      # All conditions of `ringfs status --check` that no other rule covers completely.
+      - alert: RingfsCondition
+        expr: >-
+          max by (name) (ringfs_condition{
+            name!~"member_down|no_failover|too_few_voters|replicas_diverged|clock_skew",
+            name!~"member_stalled|zone_critical|disk_full|disk_low|memory_full",
+            name!~"foreign_cluster|join_outdated|no_events",
+            name!~"cron_overdue|keys_parked|once_failed"}
+            unless on (instance) ringfs_writable == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The condition {{ $labels.name }} is active; see ringfs status"
       - alert: RingfsReplicasDiverged
         expr: max(ringfs_replicas_diverged) > 0
         labels: {severity: critical}

@@ -16,10 +16,9 @@ tests:
   - name: one of three voters is stalled for a while; n2 is cut off
     interval: 1m
     input_series:
-      - {series: 'ringfs_nodes{instance="n1"}', values: 3x40}
-      - {series: 'ringfs_voters{instance="n1"}', values: 3x40}
-      - {series: 'ringfs_failures_tolerated{instance="n1"}', values: 1x14 0x14 1x10}
-      - {series: 'ringfs_failures_tolerated{instance="n2"}', values: 0x40}
+      - {series: 'ringfs_condition{instance="n1",name="no_failover"}', values: 0x14 1x14 0x10}
+      - {series: 'ringfs_condition{instance="n2",name="no_failover"}', values: 1x40}
+      - {series: 'ringfs_writable{instance="n2"}', values: 0x40}
     alert_rule_test:
       - {eval_time: 14m, alertname: RingfsBearsNoFailure, exp_alerts: []}
       - eval_time: 27m
@@ -28,6 +27,24 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: The next failure may stop all changes; see ringfs status}
       - {eval_time: 32m, alertname: RingfsBearsNoFailure, exp_alerts: []}
+  - name: a node flaps for a while, and later only two nodes are left
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_condition{instance="n1",name="member_flapping"}', values: 0x4 1x9 0x25}
+      - {series: 'ringfs_condition{instance="n1",name="too_few_voters"}', values: 0x14 1x25}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RingfsCondition, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RingfsCondition
+        exp_alerts:
+          - exp_labels: {severity: warning, name: member_flapping}
+            exp_annotations: {summary: The condition member_flapping is active; see ringfs status}
+      - {eval_time: 27m, alertname: RingfsCondition, exp_alerts: []}
+      - eval_time: 27m
+        alertname: RingfsBearsNoFailure
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: The next failure may stop all changes; see ringfs status}
   - name: a replica diverges, and is repaired; n2 is cut off
     interval: 1m
     input_series:
