@@ -19,7 +19,7 @@
  * The daemon's end of the socket never blocks: one packet that does not fit
  * waits in out, everything else in the queue. It is closed only after the child
  * was reaped, because the child takes end of file for the end of the daemon. */
-#include "fs/herald/herald.h"
+#include "fs/herald/herald_impl.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -32,75 +32,11 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
-#include <uv.h>
 
-#include "fs/herald/cpu.h"
-#include "fs/herald/queue.h"
-#include "fs/herald/wire.h"
 #include "fs/log/log.h"
-#include "gossip/base/buf.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
-
-enum child_state {
-	DOWN,
-	STARTING,
-	IDLE,
-	SERVING,
-	DYING
-};
-
-struct herald {
-	uv_loop_t *loop;
-	char *mountpoint;
-	char *dirs[HERALD_DIRS];
-	size_t rewritten, queues;
-	bool is_persistent;
-	struct herald_queue queue;
-
-	enum child_state state;
-	pid_t pid; /* of the child, until it is reaped */
-	union {
-		uv_process_t process;
-		uv_poll_t
-			adopted; /* its pidfd, if another process started it */
-	} life;
-	int pidfd; /* of an adopted child; else -1 */
-	uv_poll_t poll;
-	int fd;		     /* our end of the socket, or -1 */
-	int place;	     /* config->place, or -1 */
-	unsigned n_child;    /* open handles of life and poll */
-	bool wants_write;    /* poll also waits for room in the socket */
-	unsigned n_silent;   /* ticks since the child's last packet */
-	uint64_t backoff_ms; /* until the next start */
-	uint64_t restarts;
-	pid_t tids[HERALD_DIRS];
-	size_t n_tids;
-	struct herald_packet out;      /* len 0: empty; else not sent yet */
-	struct herald_packet obituary; /* len 0: none */
-	bool owes_obituary;	       /* the child lacks the latest one */
-	struct herald_cpu cpu;
-
-	bool begun;	   /* the mount serves */
-	bool gone;	   /* the mount is missing, or covered by another */
-	unsigned n_gone;   /* ticks since it was last there */
-	uint64_t mount_id; /* 0 until the first child has reported it */
-
-	uv_timer_t
-		timer;	 /* DOWN: next start; else ticks; closing: time limit */
-	uv_idle_t flush; /* active: posted records can be sent */
-	uv_idle_t sweep; /* while void records are left */
-	uv_timer_t delay; /* active: some records are delayed */
-	unsigned n_open;  /* open handles of these four */
-	bool closing;
-	bool is_left; /* the child is left to the next process */
-	void (*close_cb)(void *data);
-	void *close_data;
-};
-
-static void herald_start(struct herald *h);
 
 /* ---- Starting the child, and receiving its packets ---- */
 
@@ -451,8 +387,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 					    : "closed its connection");
 }
 
-/* Handle the end of the child, which was reaped. */
-static void herald_on_exit(struct herald *h, int status, int signal)
+void herald_on_exit(struct herald *h, int status, int signal)
 {
 	/* Reports that were sent before its death count. After that nothing is
 	 * in flight, because the child was reaped. */
@@ -484,8 +419,7 @@ static void on_exit_cb(uv_process_t *process, int64_t status, int signal)
 	herald_on_exit(process->data, (int)status, signal);
 }
 
-/* Begin to receive packets of the child. */
-static void herald_listen(struct herald *h)
+void herald_listen(struct herald *h)
 {
 	h->wants_write = false;
 	uv_poll_start(&h->poll, UV_READABLE, on_poll);
@@ -494,7 +428,7 @@ static void herald_listen(struct herald *h)
 		uv_idle_start(&h->flush, on_flush);
 }
 
-static void herald_start(struct herald *h)
+void herald_start(struct herald *h)
 {
 	int pair[2];
 
@@ -543,8 +477,7 @@ static void on_delay(uv_timer_t *delay)
 	pump(h);
 }
 
-/* Make a herald without a child; herald_start() starts the child. */
-static int herald_make(const struct herald_config *config, struct herald **out)
+int herald_make(const struct herald_config *config, struct herald **out)
 {
 	if (strlen(config->mountpoint) >= PATH_MAX)
 		return -ENAMETOOLONG;
@@ -802,97 +735,4 @@ void herald_close(struct herald *h, void (*cb)(void *data), void *data)
 	kill(h->pid, SIGKILL);
 	h->state = DYING;
 	uv_timer_start(&h->timer, on_close_limit, CLOSE_MS, 0);
-}
-
-/* ---- Upgrades ---- */
-
-bool herald_is_starting(const struct herald *h)
-{
-	return h->state == STARTING || h->state == IDLE;
-}
-
-bool herald_is_steady(const struct herald *h)
-{
-	return h->state == DOWN ||
-	       (h->state == SERVING && !h->gone && h->out.len == 0);
-}
-
-/* From now on the child's packets are for the next program. */
-static void leave_child(struct herald *h)
-{
-	h->is_left = true;
-	h->state = DYING;
-	uv_poll_stop(&h->poll);
-	uv_idle_stop(&h->flush);
-	uv_timer_stop(&h->timer);
-}
-
-void herald_pass_on(struct herald *h, struct buf *out)
-{
-	int fd = h->state == SERVING ? fcntl(h->fd, F_DUPFD, 0) : -1;
-
-	if (fd >= 0)
-		leave_child(h);
-	herald_cpu_free(&h->cpu, h->tids, h->n_tids);
-	herald_queue_save(&h->queue, out);
-	buf_u32(out, (uint32_t)fd);
-	buf_u32(out, (uint32_t)h->pid);
-	buf_u64(out, h->mount_id);
-	buf_u32(out, (uint32_t)h->n_tids);
-	for (size_t i = 0; i < h->n_tids; i++)
-		buf_u32(out, (uint32_t)h->tids[i]);
-}
-
-static void on_ended(uv_poll_t *poll, int status, int events)
-{
-	struct herald *h = poll->data;
-	int how = 0;
-
-	(void)status;
-	(void)events;
-	if (waitpid(h->pid, &how, WNOHANG) == 0)
-		return;
-	uv_poll_stop(poll);
-	herald_on_exit(h, WIFEXITED(how) ? WEXITSTATUS(how) : 0,
-		       WIFSIGNALED(how) ? WTERMSIG(how) : 0);
-}
-
-static bool adopt(struct herald *h, struct bytes_in *in)
-{
-	herald_queue_load(&h->queue, in);
-	h->fd = (int)bytes_u32(in);
-	h->pid = (pid_t)bytes_u32(in);
-	h->mount_id = bytes_u64(in);
-	for (uint32_t n = bytes_u32(in); n > 0 && h->n_tids < HERALD_DIRS; n--)
-		h->tids[h->n_tids++] = (pid_t)bytes_u32(in);
-	h->begun = true;
-	if (!in->bad && h->fd >= 0)
-		h->pidfd = (int)syscall(SYS_pidfd_open, h->pid, 0);
-	if (h->pidfd < 0) { /* it has ended, or there was none */
-		fd_close(&h->fd);
-		h->n_tids = 0;
-		herald_queue_settle(&h->queue);
-		return false;
-	}
-	fcntl(h->fd, F_SETFD, FD_CLOEXEC);
-	if (uv_poll_init(h->loop, &h->life.adopted, h->pidfd) != 0 ||
-	    uv_poll_init(h->loop, &h->poll, h->fd) != 0)
-		abort(); /* untested: out of descriptors */
-	h->life.adopted.data = h;
-	h->poll.data = h;
-	h->n_child = 2;
-	h->state = SERVING;
-	uv_poll_start(&h->life.adopted, UV_READABLE, on_ended);
-	herald_listen(h);
-	return true;
-}
-
-int herald_adopt(const struct herald_config *config, struct bytes_in *in,
-		 struct herald **out)
-{
-	int rc = herald_make(config, out);
-
-	if (rc == 0 && !adopt(*out, in))
-		herald_start(*out);
-	return rc;
 }

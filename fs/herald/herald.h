@@ -39,7 +39,7 @@
  * stays, but its holder refuses all calls.
  *
  * Files: queue.c (what is owed), wire.c (the packets), herald.c (the daemon's
- * side), child.c (the child's side), obituary.c.
+ * side), child.c (the child's side), handover.c (upgrades), obituary.c.
  *
  * Thread: the loop. The child is the same program, run as `ringfs herald`. */
 #ifndef FS_HERALD_HERALD_H

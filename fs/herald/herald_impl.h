@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: MIT */
+/* The state that herald.c and handover.c share. Thread: the loop. */
+#ifndef FS_HERALD_HERALD_IMPL_H
+#define FS_HERALD_HERALD_IMPL_H
+
+#include <uv.h>
+
+#include "fs/herald/cpu.h"
+#include "fs/herald/herald.h"
+#include "fs/herald/queue.h"
+#include "fs/herald/wire.h"
+
+enum child_state {
+	DOWN,
+	STARTING,
+	IDLE,
+	SERVING,
+	DYING
+};
+
+struct herald {
+	uv_loop_t *loop;
+	char *mountpoint;
+	char *dirs[HERALD_DIRS];
+	size_t rewritten, queues;
+	bool is_persistent;
+	struct herald_queue queue;
+
+	enum child_state state;
+	pid_t pid; /* of the child, until it is reaped */
+	union {
+		uv_process_t process;
+		uv_poll_t
+			adopted; /* its pidfd, if another process started it */
+	} life;
+	int pidfd; /* of an adopted child; else -1 */
+	uv_poll_t poll;
+	int fd;		     /* our end of the socket, or -1 */
+	int place;	     /* config->place, or -1 */
+	unsigned n_child;    /* open handles of life and poll */
+	bool wants_write;    /* poll also waits for room in the socket */
+	unsigned n_silent;   /* ticks since the child's last packet */
+	uint64_t backoff_ms; /* until the next start */
+	uint64_t restarts;
+	pid_t tids[HERALD_DIRS];
+	size_t n_tids;
+	struct herald_packet out;      /* len 0: empty; else not sent yet */
+	struct herald_packet obituary; /* len 0: none */
+	bool owes_obituary;	       /* the child lacks the latest one */
+	struct herald_cpu cpu;
+
+	bool begun;	   /* the mount serves */
+	bool gone;	   /* the mount is missing, or covered by another */
+	unsigned n_gone;   /* ticks since it was last there */
+	uint64_t mount_id; /* 0 until the first child has reported it */
+
+	uv_timer_t
+		timer;	 /* DOWN: next start; else ticks; closing: time limit */
+	uv_idle_t flush; /* active: posted records can be sent */
+	uv_idle_t sweep; /* while void records are left */
+	uv_timer_t delay; /* active: some records are delayed */
+	unsigned n_open;  /* open handles of these four */
+	bool closing;
+	bool is_left; /* the child is left to the next process */
+	void (*close_cb)(void *data);
+	void *close_data;
+};
+
+/* Make a herald without a child; herald_start() starts the child. */
+int herald_make(const struct herald_config *config, struct herald **out);
+void herald_start(struct herald *h);
+
+/* Begin to receive packets of the child. */
+void herald_listen(struct herald *h);
+
+/* Handle the end of the child, which was reaped. */
+void herald_on_exit(struct herald *h, int status, int signal);
+
+#endif
