@@ -1,7 +1,8 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # --shared-commits: what can happen while the kernel retries a call (fs/vfs/sharing.c).
-# SHARED_COMMITS=1 runs any other test with the option.
+# SHARED_COMMITS=1 runs any other test with the option. unit/vfs/sharing_rivals_test.c
+# tries every pair of changes on a model of the kernel.
 # shellcheck disable=SC2016 # the variables of inner shells
 
 load ../helper
@@ -198,6 +199,17 @@ share_commits() { # COMMAND..., with @ for the key
 	[ "$(ls "$M/keys")" = late ]
 	rm "$M/keys/late"
 	events_are CREATE:late DELETE:late
+}
+
+@test "a slow rm in owned/ does not finish a key that has moved to recover/ meanwhile" {
+	start --shared-commits
+	close_gate
+	touch "$M/keys/k"
+	blocks rm rm "$EARLY/owned/k"
+	mv "$M/owned/k" "$M/recover/k"
+	open_gate
+	fails_with rm 'No such file'
+	[ -e "$M/keys/k" ]
 }
 
 @test "a caller whose retry is spent does not get ESTALE" {
