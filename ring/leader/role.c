@@ -32,9 +32,10 @@ struct count {
 	size_t n_contact;	      /* voters in contact */
 	size_t n_keepers;	      /* voters that may keep their vote */
 	size_t n_known;		      /* nodes that could vote */
-	size_t n_faulty;	      /* voters suspect, dead or stalled */
+	size_t n_faulty;	      /* voters that are not known to work */
 	size_t n_elastic, n_retiring; /* voters */
 	bool is_urgent;		      /* a retiring voter is waiting to stop */
+	bool has_superseded;	      /* among the servers */
 	struct zones live;   /* nodes that vote, or could replace a voter */
 	struct zones useful; /* the servers among them */
 	struct zones voting; /* the voters among them */
@@ -91,12 +92,18 @@ static bool can_vote(struct count *c, const struct role_node *n)
 	return !n->is_client && n->state != ROLE_LEAVING && !is_over(c, n);
 }
 
-/* Is the node stalled, or has it been dead for so long that another one should
+/* Must the node be replaced as a server, even if it answers? */
+static bool is_unfit(const struct role_node *n)
+{
+	return n->is_stalled || n->is_superseded;
+}
+
+/* Is the node unfit, or has it been dead for so long that another one should
  * replace it? What raft has heard since then counts, too. A retiring voter cannot
  * wait so long. */
 static bool is_missed(struct count *c, const struct role_node *n)
 {
-	return n->is_stalled ||
+	return is_unfit(n) ||
 	       (n->state == ROLE_DEAD && !n->is_self &&
 		(c->is_urgent ||
 		 is_ripe(c, most(n->since_ms, n->heard_ms) + DEAD_MS)));
@@ -105,8 +112,7 @@ static bool is_missed(struct count *c, const struct role_node *n)
 /* Is there a reason to wait for this node, which does not vote? */
 static bool is_promising(const struct role_node *n)
 {
-	return n->state != ROLE_DEAD && !n->is_stalled &&
-	       !n->voting.is_retiring;
+	return n->state != ROLE_DEAD && !is_unfit(n) && !n->voting.is_retiring;
 }
 
 /* Does the node vote, or is it ready to? A dead standby is not waited for. */
@@ -165,7 +171,9 @@ static struct count counted(const struct role_view *view, uint64_t now_ms)
 		c.n_retiring += is_retiring_voter(n);
 		c.is_urgent |= is_retiring_voter(n) && in_contact(&c, n);
 		c.n_faulty += votes && (n->state == ROLE_SUSPECT ||
-					n->state == ROLE_DEAD || n->is_stalled);
+					n->state == ROLE_DEAD || is_unfit(n));
+		c.has_superseded |=
+			n->is_superseded && n->role != RING_ROLE_NONE;
 	}
 	count_zones(&c);
 	c.target = role_target(c.n_known);
@@ -348,8 +356,15 @@ static struct role_change let_in(struct count *c)
 	return nothing(c);
 }
 
-/* Remove a standby that is a client, stalled, dead, or not needed. A retiring one
- * stays while it runs, so that it learns of its demotion. */
+/* A retiring standby stays while it runs, so that it learns of its demotion. */
+static bool is_useless(struct count *c, const struct role_node *n)
+{
+	return n->is_client || is_unfit(n) ||
+	       (n->state == ROLE_DEAD &&
+		(n->voting.is_retiring || is_ripe(c, n->since_ms + DEAD_MS)));
+}
+
+/* Remove a standby that is useless, or not needed. */
 static struct role_change let_go(struct count *c)
 {
 	const struct role_node *worst = NULL;
@@ -358,21 +373,28 @@ static struct role_change let_go(struct count *c)
 		const struct role_node *n = &c->view->nodes[i];
 
 		if (n->role == RING_ROLE_NONE || n->role == RING_ROLE_VOTER ||
-		    n->is_self || !may_try(c, n))
+		    n->is_self)
 			continue;
-		if (n->is_client || n->is_stalled ||
-		    (n->state == ROLE_DEAD &&
-		     (n->voting.is_retiring ||
-		      is_ripe(c, n->since_ms + DEAD_MS))))
+		if (is_useless(c, n) && may_try(c, n))
 			return change(c, ROLE_REMOVE, n);
 		if (is_live(c, n) &&
 		    !zones_is_underused(&c->voting, n->voting.zone) &&
 		    (worst == NULL || is_better(&c->useful, worst, n)))
 			worst = n;
 	}
-	return worst != NULL && c->useful.n_nodes > c->target
+	/* The next worst may have just been added, and would be added again. */
+	return worst != NULL && c->useful.n_nodes > c->target &&
+			       may_try(c, worst)
 		       ? change(c, ROLE_REMOVE, worst)
 		       : nothing(c);
+}
+
+/* Check again soon after a change, because a new standby catches up without an
+ * event. */
+static void watch_standbys(struct count *c)
+{
+	if (c->now_ms < c->view->changed_ms + HASTE_MS)
+		(void)is_ripe(c, c->now_ms + SOON_MS);
 }
 
 /* Get how long a standby must have been alive. The risk is to be left with two
@@ -383,13 +405,17 @@ static uint64_t settle_ms(struct count *c)
 
 	if (!can_vote(c, c->self) || c->is_urgent)
 		return 0; /* a voter waits for a node to hand over to */
+	if (c->has_superseded) {
+		watch_standbys(c);
+		return 0;
+	}
 	if (c->n_keepers >= 3)
 		return SETTLE_MS;
 	candidate(c, 0, &n_ready);
 	if (c->n_keepers + n_ready >= 3)
 		return 0;
-	if (c->target >= 3 && c->now_ms < c->view->changed_ms + HASTE_MS)
-		(void)is_ripe(c, c->now_ms + SOON_MS);
+	if (c->target >= 3)
+		watch_standbys(c);
 	return HASTE_MS;
 }
 
@@ -398,7 +424,7 @@ static bool has_just_stored(const struct count *c, const struct role_node *n)
 	return n->stored_ms != 0 && c->now_ms - n->stored_ms <= STORED_MS;
 }
 
-/* Demote a dead or stalled voter when a standby is ready to replace it. If the
+/* Demote a dead or unfit voter when a standby is ready to replace it. If the
  * number of voters is even, demote it in any case: one voter less bears as many
  * failures. */
 static struct role_change replace_missed(struct count *c)
@@ -469,6 +495,14 @@ static struct role_change promote(struct count *c)
 	return change(c, ROLE_TO_VOTER, best);
 }
 
+/* Finish the replacement of a superseded voter before another dead one is demoted.
+ * Otherwise five voters would become three. */
+static struct role_change fill_vacancy(struct count *c)
+{
+	return c->has_superseded && c->n_voters % 2 == 0 ? promote(c)
+							 : nothing(c);
+}
+
 /* Promote a standby whose zone has too few voters. demote() then takes a vote from
  * the zone that has the most. */
 static struct role_change spread(struct count *c)
@@ -513,8 +547,9 @@ static struct role_change demote(struct count *c)
 struct role_change role_next(const struct role_view *view, uint64_t now_ms)
 {
 	static struct role_change (*const rules[])(struct count * c) = {
-		hand_over,	  let_leave, forget, let_in, replace_missed,
-		replace_retiring, promote,   spread, demote, let_go};
+		hand_over,	let_leave,	  forget,  let_in, fill_vacancy,
+		replace_missed, replace_retiring, promote, spread, demote,
+		let_go};
 	struct count c = counted(view, now_ms);
 
 	assert(c.self != NULL && c.self->role == RING_ROLE_VOTER);

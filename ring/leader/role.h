@@ -16,6 +16,7 @@
  *   that has just stored an entry. The voter is demoted first, since that never
  *   raises the majority. If there is no node to replace it, it stays: that costs
  *   no more than a smaller configuration would, except with four voters.
+ * - A voter whose name another node has taken is replaced without delay (42).
  * - The cluster goes from 3 to 5 voters only when both new ones are ready, one
  *   after the other, so that it passes through 4 and does not stay there.
  * - A voter that leaves is replaced, then demoted, then removed; a leader that
@@ -62,6 +63,8 @@ struct role_node {
 	bool is_client;
 	bool is_self;	 /* the leader */
 	bool is_stalled; /* it has stopped storing the log */
+	/* It was declared down, and a node that is up has its name now. */
+	bool is_superseded;
 };
 
 struct role_view {

@@ -57,13 +57,14 @@ static void refuse(struct ring *r, const struct message_join *j,
 	free(b.base);
 }
 
-static bool is_name_taken(const struct ring *r, const struct message_join *j)
+static bool is_name_taken(const struct ring *r, const struct gossip_id *id,
+			  const char *name)
 {
 	const struct ring_node *n = NULL;
 
 	while ((n = machine_next_node(r->keys, n)) != NULL)
-		if (n->up && !gossip_id_equal(&n->id, &j->node) &&
-		    strcmp(n->name, j->name) == 0)
+		if (n->up && !gossip_id_equal(&n->id, id) &&
+		    strcmp(n->name, name) == 0)
 			return true;
 	return false;
 }
@@ -139,7 +140,7 @@ void voters_on_join(struct ring *r, struct bytes_in *body,
 		refuse(r, &j, MESSAGE_OTHER_CLUSTER);
 	else if (ring_settings_agree(&j.settings, ring_settings(r), text) != 0)
 		refuse(r, &j, MESSAGE_OTHER_SETTINGS);
-	else if (is_name_taken(r, &j))
+	else if (is_name_taken(r, &j.node, j.name))
 		refuse(r, &j, MESSAGE_NAME_TAKEN);
 	else
 		add_joiner(r, &j);
@@ -312,8 +313,11 @@ static struct role_node node_of(const struct ring *r,
 			      .is_client = is_client(r, id, node),
 			      .is_self = ring_is_self(r, id)};
 
-	if (node != NULL)
+	if (node != NULL) {
 		n.voting = node->voting;
+		n.is_superseded = !n.is_self && !node->up &&
+				  is_name_taken(r, id, node->name);
+	}
 	if (s != NULL) {
 		n.role = s->role;
 		n.heard_ms = s->heard_ms != UINT64_MAX ? s->heard_ms : 0;

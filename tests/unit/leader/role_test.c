@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Which nodes should vote: each rule by itself, then a cluster to which
- * anything happens.
+ * anything happens. Its nodes have zones, may be elastic, and retire. Each change is
+ * judged, and so is the result after the events have stopped.
  *
  * role_test [SEED [RUNS [verbose]]] */
 #include "ring/leader/role.h"
@@ -15,6 +16,7 @@ static struct role_node nodes[N];
 static struct role_view view = {.nodes = nodes, .last = 5000};
 static uint64_t now;
 static unsigned n_changes;
+static bool is_silent[N + 1]; /* by id: it is off, but not known to be dead */
 
 /* "VvSNx": V voter, S standby, P spare, N in no configuration; lower case:
  * dead for an hour. The first is the leader. */
@@ -42,10 +44,16 @@ static void cluster(const char *roles)
 	}
 }
 
+static bool answers(const struct role_node *n)
+{
+	return n->state != ROLE_DEAD && n->state != ROLE_GONE &&
+	       !is_silent[n->id.b[0]];
+}
+
 static void hear_all(void)
 {
 	for (size_t i = 0; i < view.n; i++)
-		if (nodes[i].state != ROLE_DEAD && nodes[i].state != ROLE_GONE)
+		if (answers(&nodes[i]))
 			nodes[i].heard_ms = now;
 }
 
@@ -97,7 +105,7 @@ static void carry_out(struct role_change c)
 
 	/* Each step is an entry, which the servers with working disks store. */
 	for (size_t i = 0; i < view.n; i++)
-		if (nodes[i].state != ROLE_DEAD && !nodes[i].is_stalled)
+		if (answers(&nodes[i]) && !nodes[i].is_stalled)
 			nodes[i].stored_ms = now;
 	if (c.step == ROLE_PROBE)
 		return;
@@ -362,6 +370,35 @@ static void stalling(void)
 	ok("no other change relies on a stalled voter");
 }
 
+static void rebuilding(void)
+{
+	cluster("VVVN");
+	nodes[2].is_superseded = true;
+	nodes[3].since_ms = view.changed_ms = now;
+	expect(0, ROLE_ADD, 3);
+	expect(0, ROLE_TO_STANDBY, 3);
+	expect(0, ROLE_TO_SPARE, 2);
+	expect(0, ROLE_TO_VOTER, 3);
+	expect_all("R2");
+	ok("holes 42: a voter whose name is reused is replaced at once");
+
+	cluster("VVVvvS");
+	nodes[4].is_superseded = true;
+	nodes[3].since_ms = nodes[5].since_ms = nodes[5].stored_ms = now;
+	expect(0, ROLE_TO_SPARE, 4);
+	expect(0, ROLE_TO_VOTER, 5);
+	expect_all("R4");
+	cluster("VVVvvS");
+	nodes[3].is_superseded = true;
+	expect_all("?5 P3 V5 R3");
+	ok("the replacement gets its vote even if another voter is dead");
+
+	cluster("VVVN");
+	nodes[2].is_superseded = nodes[3].is_client = true;
+	expect_all("");
+	ok("a superseded voter stays if no node can replace it");
+}
+
 static void leaving(void)
 {
 	cluster("VVVS");
@@ -426,147 +463,446 @@ static void leaving(void)
 
 /* ---- Random changes ---- */
 
-static uint64_t rng;
+#define N_ZONES 4
+
+static uint64_t rng, cluster_seed;
 static bool verbose;
+static unsigned n_zones, elastic_percent;
+/* The nodes from view.n up to n_nodes have not offered to be servers. */
+static size_t n_nodes;
 
 static unsigned below(unsigned n)
 {
 	return (unsigned)(check_random(&rng) % n);
 }
 
-static bool answers(const struct role_node *n)
-{
-	return n->state != ROLE_DEAD && n->state != ROLE_GONE;
-}
+typedef bool node_test(const struct role_node *n);
 
-static size_t n_answering(void)
+static size_t count(node_test *test)
 {
 	size_t n = 0;
 
-	for (size_t i = 0; i < view.n; i++)
-		n += nodes[i].role == RING_ROLE_VOTER && answers(&nodes[i]);
+	for (size_t i = 0; i < n_nodes; i++)
+		n += test(&nodes[i]);
 	return n;
 }
 
-static size_t n_could_vote(void)
+static bool votes(const struct role_node *n)
+{
+	return n->role == RING_ROLE_VOTER;
+}
+
+static bool stores(const struct role_node *n)
+{
+	return answers(n) && !n->is_stalled;
+}
+
+static bool is_working_voter(const struct role_node *n)
+{
+	return votes(n) && stores(n);
+}
+
+static bool could_vote(const struct role_node *n)
+{
+	return !n->is_client && n->state != ROLE_LEAVING &&
+	       n->state != ROLE_GONE;
+}
+
+static bool is_faulty(const struct role_node *n)
+{
+	return n->state == ROLE_DEAD || n->is_stalled || n->is_superseded;
+}
+
+/* Is there nothing known against a vote for this node? */
+static bool is_able(const struct role_node *n)
+{
+	return could_vote(n) && !is_faulty(n) && !n->voting.is_retiring;
+}
+
+static bool is_keeper(const struct role_node *n)
+{
+	return votes(n) && could_vote(n);
+}
+
+static bool is_bad_voter(const struct role_node *n)
+{
+	return votes(n) && !is_able(n);
+}
+
+static bool is_retiring_voter(const struct role_node *n)
+{
+	return votes(n) && n->voting.is_retiring;
+}
+
+static bool is_fixed_voter(const struct role_node *n)
+{
+	return votes(n) && !n->voting.is_elastic;
+}
+
+static bool is_heir(const struct role_node *n)
+{
+	return n->role == RING_ROLE_STANDBY && is_able(n) && answers(n);
+}
+
+static bool is_idle_server(const struct role_node *n)
+{
+	return n->role != RING_ROLE_NONE && !votes(n);
+}
+
+/* Does this server let a new node vote before it has been alive for 5 s? */
+static bool causes_haste(const struct role_node *n)
+{
+	return n->role != RING_ROLE_NONE &&
+	       (n->is_superseded || is_retiring_voter(n) ||
+		(votes(n) && !could_vote(n)));
+}
+
+static bool has_majority(void)
+{
+	return 2 * count(is_working_voter) > n_voters();
+}
+
+static size_t count_in_zone(node_test *test, char zone)
 {
 	size_t n = 0;
 
-	for (size_t i = 0; i < view.n; i++)
-		n += !nodes[i].is_client && (nodes[i].state == ROLE_ALIVE ||
-					     nodes[i].state == ROLE_SUSPECT ||
-					     nodes[i].state == ROLE_DEAD);
+	for (size_t i = 0; i < n_nodes; i++)
+		n += test(&nodes[i]) && nodes[i].voting.zone[0] == zone;
 	return n;
 }
 
-/* May the rules take a vote away here, even if fewer than three voters
- * remain? */
-static bool is_excused(const struct role_node *n)
+/* Try all sets of so many able nodes: does one survive the loss of any zone? */
+static bool can_survive_zone(int size)
 {
-	return n->state != ROLE_ALIVE || n->is_client;
+	for (unsigned set = 0; set < 1U << n_nodes; set++) {
+		int in_zone[N_ZONES] = {0};
+		bool is_good = __builtin_popcount(set) == size;
+
+		for (size_t i = 0; is_good && i < n_nodes; i++)
+			if (set >> i & 1)
+				is_good = is_able(&nodes[i]) &&
+					  ++in_zone[nodes[i].voting.zone[0] -
+						    'a'] <= size / 2;
+		if (is_good)
+			return true;
+	}
+	return false;
+}
+
+static bool do_zones_want_three(void)
+{
+	return can_survive_zone(3) && !can_survive_zone(5);
+}
+
+static size_t n_wanted(void)
+{
+	size_t n = count(is_able);
+
+	if (n < 3)
+		return n;
+	return n < 5 || do_zones_want_three() ? 3 : 5;
+}
+
+/* ---- What each change must observe ---- */
+
+static void judge_promotion(const struct role_node *n)
+{
+	check(is_heir(n) && n->state == ROLE_ALIVE, "an unfit node votes");
+	check(n->match + 1000 >= view.last, "a node votes that is far behind");
+	check(now >= n->since_ms + 5000 || n_voters() < 3 ||
+		      count(causes_haste) > 0,
+	      "a node votes that has just come up");
+	check(count(is_keeper) < 6, "%zu voters", n_voters());
+}
+
+/* May five voters become three, although no node replaces the two? */
+static bool may_shrink(void)
+{
+	return count(could_vote) < 5 || n_zones >= 3 ||
+	       count(is_retiring_voter) > 0 ||
+	       (count(is_fixed_voter) == 0 && count(is_able) <= 3);
+}
+
+static void judge_demotion(const struct role_node *n)
+{
+	bool is_dead =
+		n->state == ROLE_DEAD && !n->is_stalled && !n->is_superseded;
+
+	check(!n->is_self, "the leader is demoted");
+	check(n_voters() > 1, "the last voter");
+	if (!could_vote(n))
+		return;
+	check(!is_dead || now >= n->since_ms + 10000 ||
+		      count(is_retiring_voter) > 0,
+	      "a dead voter had no time to restart");
+	check(is_faulty(n) || count(is_keeper) > 3, "fewer than three voters");
+	if (is_faulty(n) && count(is_heir) == 0)
+		check(n_voters() % 2 == 0 || (n_voters() > 3 && may_shrink()),
+		      "no node replaces the voter");
 }
 
 static void judge(struct role_change c)
 {
 	const struct role_node *n = &nodes[c.node];
-	bool less = n->role == RING_ROLE_VOTER &&
-		    (c.step == ROLE_TO_SPARE || c.step == ROLE_TO_STANDBY ||
-		     c.step == ROLE_REMOVE);
-	size_t before = n_voters();
 
-	check(!less || !n->is_self, "the leader is demoted");
-	check(!less || before > 1, "the last voter");
-	check(!less || before > 3 || n_could_vote() < 3 || is_excused(n),
-	      "below three of %zu", n_could_vote());
-	check(c.step != ROLE_TO_VOTER || (!n->is_client && answers(n)),
-	      "node %zu votes", c.node);
-	check(c.step != ROLE_TO_VOTER || before < 6, "%zu voters", before);
-	check(c.step == ROLE_TRANSFER || c.step == ROLE_ADD ||
-		      n->role != RING_ROLE_NONE,
-	      "no server");
+	if (verbose)
+		printf("[%llu] %c%zu, %zu voters\n", (unsigned long long)now,
+		       "-APSVRT?"[c.step], c.node, n_voters());
+	check((c.step == ROLE_ADD) == (n->role == RING_ROLE_NONE), "role %d",
+	      n->role);
+	check(n->failed_ms == 0 || now >= n->failed_ms + 10000,
+	      "a failed change is repeated at once");
+	if (c.step == ROLE_TO_VOTER)
+		judge_promotion(n);
+	else if (c.step == ROLE_TRANSFER)
+		check(is_working_voter(n) && is_able(n), "an unfit node leads");
+	else if (votes(n))
+		judge_demotion(n);
+	else if (c.step == ROLE_REMOVE)
+		check(!n->voting.is_retiring || !could_vote(n) || is_faulty(n),
+		      "a retiring node cannot learn of its demotion");
 	carry_out(c);
-	check(2 * n_answering() > n_voters(), "no majority of %zu", n_voters());
+	check(has_majority(), "no majority of %zu", n_voters());
 }
 
-/* Something happens to a random node; but a majority of the voters always
- * answers. */
-static void befall(void)
+/* ---- Events ---- */
+
+/* Let one more node offer itself if a server is missing, as in voters_want(). */
+static bool offer(void)
 {
-	struct role_node *n = &nodes[below((unsigned)view.n)], was = *n;
+	struct zones servers = {0}, able = {0};
+
+	for (size_t i = 0; i < n_nodes; i++) {
+		if (!is_able(&nodes[i]))
+			continue;
+		zones_add(&able, nodes[i].voting.zone);
+		if (nodes[i].role != RING_ROLE_NONE)
+			zones_add(&servers, nodes[i].voting.zone);
+	}
+	for (size_t i = view.n; i < n_nodes; i++) {
+		struct role_node n = nodes[i];
+
+		if (servers.n_nodes >= n_voters() &&
+		    !role_lacks(&servers, &able, n.voting.zone))
+			continue;
+		nodes[i] = nodes[view.n];
+		nodes[view.n++] = n;
+		return true;
+	}
+	return false;
+}
+
+static struct role_change next_after(uint64_t ms)
+{
+	view.others = (struct zones){0};
+	for (size_t i = view.n; i < n_nodes; i++)
+		zones_add(&view.others, nodes[i].voting.zone);
+	now += ms;
+	return next(0);
+}
+
+static void start(struct role_node *n)
+{
+	n->state = ROLE_ALIVE;
+	n->since_ms = now;
+	n->is_stalled = n->is_superseded = false;
+	is_silent[n->id.b[0]] = false;
+	n->voting = (struct ring_voting){.zone = {(char)('a' + below(n_zones))},
+					 .is_elastic =
+						 below(100) < elastic_percent};
+}
+
+static void change_state(struct role_node *n)
+{
 	static const enum role_state states[] = {
-		ROLE_ALIVE, ROLE_ALIVE,	  ROLE_ALIVE, ROLE_SUSPECT,
+		ROLE_ALIVE, ROLE_ALIVE,	  ROLE_SUSPECT, ROLE_DEAD,
 		ROLE_DEAD,  ROLE_LEAVING, ROLE_GONE};
 	enum role_state state = states[below(7)];
 
 	if (n->is_self && state != ROLE_LEAVING)
 		state = ROLE_ALIVE;
-	if (n->state == ROLE_GONE && n->role != RING_ROLE_NONE)
-		return;
-	if (n->state != state) {
-		n->state = state;
-		n->since_ms = now;
-	}
-	if (below(4) == 0)
-		n->match = view.last - below(3000);
-	if (below(20) == 0)
-		n->is_client = !n->is_client;
-	if (below(10) == 0)
-		n->failed_ms = now;
-	if (2 * n_answering() <= n_voters())
-		*n = was;
+	if (n->state != state)
+		set_state((size_t)(n - nodes), state);
 }
 
-static void settle(void)
+static void disturb(struct role_node *n)
 {
-	unsigned most = n_changes + 200;
-	size_t voters, wanted = 0;
-
-	for (size_t i = 0; i < view.n; i++) {
-		nodes[i].match = view.last;
-		if (nodes[i].state == ROLE_SUSPECT)
-			set_state(i, ROLE_ALIVE);
-		wanted += !nodes[i].is_client && nodes[i].state == ROLE_ALIVE;
+	switch (below(12)) {
+	case 0:
+	case 1:
+		n->voting.is_retiring = n->voting.is_elastic;
+		break;
+	case 2: /* The leader notices a power failure after half a second. */
+		is_silent[n->id.b[0]] = !n->is_self;
+		now += 501;
+		break;
+	case 3:
+		n->is_stalled = !n->is_self && below(2);
+		n->is_superseded = !n->is_self && !n->is_stalled;
+		break;
+	case 4:
+	case 5:
+	case 6:
+		start(n);
+		break;
+	default:
+		change_state(n);
 	}
-	for (;;) {
-		struct role_change c = next(120000);
+}
+
+/* Something happens to a random node; but a majority of the voters always works. */
+static void befall(void)
+{
+	struct role_node *n = &nodes[below((unsigned)view.n)], was = *n;
+	bool was_silent = is_silent[n->id.b[0]];
+
+	if (n->state == ROLE_GONE && n->role != RING_ROLE_NONE)
+		return;
+	disturb(n);
+	if (below(4) == 0)
+		n->match = view.last - (below(2) ? 0 : below(3000));
+	if (below(20) == 0)
+		n->is_client = !n->is_client && below(2);
+	if (below(10) == 0)
+		n->failed_ms = now;
+	if (has_majority())
+		return;
+	*n = was;
+	is_silent[n->id.b[0]] = was_silent;
+}
+
+/* ---- What must hold when nothing happens any more ---- */
+
+/* A retiring node stops once it has no vote. Only able nodes keep offering
+ * themselves. */
+static void end_nodes(void)
+{
+	for (size_t i = 0; i < view.n; i++) {
+		struct role_node *n = &nodes[i];
+
+		if (n->role == RING_ROLE_NONE && !is_able(n))
+			n->state = ROLE_GONE;
+		else if (!votes(n) && n->voting.is_retiring && answers(n))
+			set_state(i, ROLE_DEAD);
+	}
+}
+
+static void run_to_rest(void)
+{
+	for (unsigned k = 0; k < 200; k++) {
+		end_nodes();
+		struct role_change c = next_after(0);
 
 		if (c.step == ROLE_NOTHING)
-			break;
-		judge(c);
-		check(n_changes < most, "it never ends");
+			c = next_after(11000); /* longer than any delay */
+		if (c.step != ROLE_NOTHING)
+			judge(c);
+		else if (!offer())
+			return;
 	}
-	voters = n_answering();
-	if (n_could_vote() == wanted && wanted > 0)
-		check_int(voters, role_target(wanted));
-	check(voters <= 5, "%zu voters", voters);
-	check(n_voters() != 4, "even");
+	check(false, "it never ends");
+}
+
+static void check_spread(void)
+{
+	for (size_t i = 0; i < n_nodes; i++) {
+		size_t n = count_in_zone(votes, nodes[i].voting.zone[0]);
+
+		if (!is_able(&nodes[i]) || votes(&nodes[i]))
+			continue;
+		for (unsigned z = 0; z < n_zones; z++)
+			check(count_in_zone(votes, (char)('a' + z)) <= n + 1,
+			      "node %zu would even out the zones", i);
+	}
+}
+
+static void check_rest(void)
+{
+	size_t n_good = n_voters() - count(is_bad_voter);
+
+	check(n_voters() <= 5, "%zu voters", n_voters());
+	if (count(is_bad_voter) > 0) {
+		check(n_good == count(is_able), "a bad voter is not replaced");
+		check(n_good < 3 || (n_voters() == 5 &&
+				     count(is_retiring_voter) == 0),
+		      "a bad voter is not needed");
+		check(n_good != 3 || count(is_fixed_voter) > 0,
+		      "three elastic nodes keep five votes");
+		return;
+	}
+	check_int(n_voters(), n_wanted());
+	check_int(count(is_idle_server), 0);
+	check_spread();
+}
+
+/* Suspicions end, silent nodes are found dead, and standbys catch up. */
+static void settle(void)
+{
+	for (size_t i = 0; i < view.n; i++) {
+		nodes[i].match = view.last;
+		if (is_silent[nodes[i].id.b[0]] && nodes[i].state != ROLE_GONE)
+			set_state(i, ROLE_DEAD);
+		else if (nodes[i].state == ROLE_SUSPECT)
+			set_state(i, ROLE_ALIVE);
+	}
+	run_to_rest();
+	check_rest();
+}
+
+/* Runs at the exit. */
+static void print_failed_cluster(void)
+{
+	static const char *const roles[] = {[RING_ROLE_NONE] = "none",
+					    [RING_ROLE_SPARE] = "spare",
+					    [RING_ROLE_STANDBY] = "standby",
+					    [RING_ROLE_VOTER] = "voter"};
+	static const char *const states[] = {"alive", "suspect", "dead",
+					     "leaving", "gone"};
+
+	for (size_t i = 0; i < n_nodes; i++) {
+		const struct role_node *n = &nodes[i];
+
+		printf("# %zu: %s, %s, zone %s%s%s%s%s%s%s%s\n", i,
+		       roles[n->role], states[n->state], n->voting.zone,
+		       n->is_self ? ", leader" : "",
+		       n->is_client ? ", client" : "",
+		       n->is_stalled ? ", stalled" : "",
+		       n->is_superseded ? ", superseded" : "",
+		       is_silent[n->id.b[0]] ? ", silent" : "",
+		       n->voting.is_elastic ? ", elastic" : "",
+		       n->voting.is_retiring ? ", retiring" : "");
+	}
+	if (n_nodes > 0)
+		printf("# to repeat it: role_test %llu 1 verbose\n",
+		       (unsigned long long)cluster_seed);
 }
 
 static void any(uint64_t seed)
 {
-	rng = seed;
+	rng = cluster_seed = seed;
 	cluster("VNNNNNNNN");
-	view.n = 1 + below(N);
-	for (unsigned k = 0; k < 300; k++) {
-		struct role_change c;
-
-		if (below(3) == 0)
+	n_nodes = 1 + below(N);
+	view.n = 1 + below((unsigned)n_nodes);
+	n_zones = 1 + below(N_ZONES);
+	elastic_percent = 50 * below(3);
+	for (size_t i = 0; i < n_nodes; i++)
+		start(&nodes[i]);
+	for (unsigned k = 1; k <= 300; k++) {
+		for (unsigned n = below(3) == 0 ? 1 + below(3) : 0; n > 0; n--)
 			befall();
-		c = next(below(2) ? below(3000) : below(60000));
-		if (c.step == ROLE_NOTHING) {
-			now += 1;
-			continue;
-		}
-		if (verbose)
-			printf("[%llu] %c%zu, %zu voters\n",
-			       (unsigned long long)now, "-APSVRT?"[c.step],
-			       c.node, n_voters());
-		if (below(10) == 0)
+		if (below(4) == 0)
+			offer();
+		struct role_change c =
+			next_after(below(below(8) ? 300 : 20000));
+
+		if (c.step != ROLE_NOTHING && below(10) == 0)
 			nodes[c.node].failed_ms = now;
-		else
+		else if (c.step != ROLE_NOTHING)
 			judge(c);
+		if (k % 100 == 0)
+			settle();
 	}
-	settle();
+	n_nodes = 0;
 }
 
 int main(int argc, char **argv)
@@ -578,9 +914,11 @@ int main(int argc, char **argv)
 	ripening();
 	dying();
 	stalling();
+	rebuilding();
 	leaving();
 	seed = check_seed(argc, argv);
 	verbose = argc > 3;
+	atexit(print_failed_cluster);
 	for (unsigned i = 0; i < n; i++) {
 		if (verbose)
 			printf("# seed %llu\n", (unsigned long long)(seed + i));
