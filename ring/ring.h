@@ -789,8 +789,11 @@ struct ring_status {
 	int error;
 	uint32_t leader; /* node index or RING_NONE */
 	bool is_shown;	 /* up and inside its lease: it shows what it holds */
-	bool is_leaving; /* ring_leave() was called */
-	bool has_left;	 /* leaving is complete: close the ring */
+	/* The node serves, but must not report ready yet: it is new, and a voter
+	 * has to be replaced first. */
+	bool awaits_vote;
+	bool is_leaving;     /* ring_leave() was called */
+	bool has_left;	     /* leaving is complete: close the ring */
 	bool is_unconfirmed; /* the node left by force, and a majority may not
 			      * know it: its state must never be opened again */
 	bool is_moved;	     /* config.is_moved was set, and the doubt is not

@@ -28,6 +28,7 @@
  *	node/request.c       requests: each is carried out once, and answered
  *	node/refusals.c      attempts whose checkpoints were refused
  *	node/status.c        health, and the sentences that explain it
+ *	node/newcomer.c      how long a new node waits for a missing vote
  *	leader/voters.c      leader: which servers copy the log, and which vote
  *	leader/stalls.c      tells all nodes which servers do not store the log
  *	leader/audit.c       compares the state hashes of all nodes
@@ -104,6 +105,22 @@ struct heards {
 enum ring_health ring_health(const struct ring *r);
 bool status_is_leaderless(const struct ring *r);
 bool status_lacks_majority(const struct ring *r);
+
+/* ---- newcomer.c ---- */
+
+struct newcomer {
+	enum {
+		NEWCOMER_UNDECIDED,
+		NEWCOMER_WAITING,
+		NEWCOMER_DONE
+	} state;
+	bool has_new_log; /* ring_open() has created the log */
+	uint64_t until_ms;
+};
+
+void newcomer_run(struct ring *r);
+bool newcomer_is_waiting(const struct ring *r);
+uint64_t newcomer_next_ms(const struct ring *r); /* UINT64_MAX: none */
 
 /* ---- refusals.c ---- */
 
@@ -570,6 +587,7 @@ struct ring {
 	struct prolong prolong;
 	struct succession succession;
 	struct life life;
+	struct newcomer newcomer;
 	struct campaign campaign;
 	struct generation generation;
 	struct leave leave;

@@ -99,6 +99,7 @@ struct node {
 	bool replaces_mount;	 /* a persistent one, which it cannot adopt */
 	bool has_terminal;	 /* the process has a terminal */
 	bool is_mounted, serving, stopping, has_lingered;
+	bool owes_ready;     /* it serves, but has not reported that yet */
 	bool owes_report;    /* of the upgrade that has started this program */
 	uint64_t term_ms;    /* when a signal asked it to stop; or 0 */
 	uint64_t stop_ms;    /* it stops by then, and waits for workers; or 0 */
@@ -155,7 +156,8 @@ void node_mount_early(struct node *n);
 void node_mount_when_ready(struct node *n);
 /* Report that the mount serves as soon as this node has its lease: a caller
  * that waited for the mount must be able to claim at once. In a cluster the
- * first lease arrives a moment after mounting. */
+ * first lease arrives a moment after mounting. A node that awaits a vote serves
+ * at once, but reports it later. */
 void node_serve_when_ready(struct node *n);
 /* Report the result of an upgrade once the mount has a holder again. A restart may
  * follow at once, and systemd starts no holder while the daemon is stopping. */
