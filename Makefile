@@ -117,7 +117,7 @@ demo:
 	@$(MAKE) -s static >/dev/null 2>&1 || echo "make: 'make static' fails," \
 		"so hosts of 'map -S' need the libraries of this machine"
 	@tests/demo.sh $(PICTURE)
-	@tests/system/demo_ssh.sh
+	@tests/lib/demo_ssh.sh
 	@tests/demo.sh --by-hand
 
 # The static program, if it was built, is the one that is sent to other hosts.
@@ -173,16 +173,11 @@ check-rpm: rpm
 	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
 # The package on three booted machines, beside the former release's. TRIALS: see
 # tests/system/machines/trials.bash.
-FORMER = build/former/build/ringfs_1.4.0_amd64.deb
-$(FORMER):
-	@rm -rf build/former && mkdir -p build/former
-	@git archive 2ba81c25 | tar -x -C build/former
-	@build/former/fs/packaging/deb 1.4.0
 .PHONY: check-machines
 check-machines: deb
 	@fs/packaging/deps machines
-	@$(MAKE) -s $(FORMER)
-	@tests/system/machines/run.bash build/ringfs_$(VERSION)_amd64.deb $(FORMER) $(TRIALS)
+	@former=$$(tests/compat/release.bash latest --deb) && \
+		tests/system/machines/run.bash build/ringfs_$(VERSION)_amd64.deb "$$former" $(TRIALS)
 # The tests that depend on the kernel, on Debian's kernels. KERNELS: see
 # tests/system/kernels/packages.bash.
 .PHONY: check-kernels
@@ -213,6 +208,10 @@ check-compat:
 .PHONY: check-release
 check-release:
 	@tests/runner/release.bash $(STAGES)
+# A git tag for each release in tests/compat/releases.tsv.
+.PHONY: tags
+tags:
+	@bash -c '. tests/compat/releases.bash && tag_releases'
 clean:
 	rm -rf build
 .PHONY: all man deps static demo install uninstall deb rpm check-deb check-rpm \

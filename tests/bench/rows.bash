@@ -94,7 +94,7 @@ versus() { # WHAT OURS THEIRS UNIT OTHER [GOAL]: a row of the medians of two sam
 	row "$1" "$(median "$2")" "$(median "$3")" "${@:4}"
 }
 
-BESIDE=1.4.0
+BESIDE=$(. tests/compat/releases.bash && latest_release)
 
 optimized_release() { # prints the path of $BESIDE, built as this program is
 	RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash "$BESIDE"

@@ -7,11 +7,12 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # used by bats and tests
 
 setup_file() {
-	local release=${RELEASE:-1.4.0}
-	local -A levels=([1.0.0]=1 [1.1.0]=3 [1.2.0]=4 [1.3.0]=5 [1.4.0]=6)
+	. "$ROOT/tests/compat/releases.bash"
+	local release=${RELEASE:-$(latest_release)}
+	OLD_LEVEL=$(release_level "$release")
 	OLD=$("$ROOT/tests/compat/release.bash" "$release")
 	NEW_LEVEL=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
-	export OLD NEW=$RINGFS_BIN OLD_LEVEL=${levels[$release]} NEW_LEVEL
+	export OLD NEW=$RINGFS_BIN OLD_LEVEL NEW_LEVEL
 }
 
 local_setup() {
@@ -65,6 +66,11 @@ runs() { # ID PROGRAM
 
 has_level() { # ID LEVEL
 	[ "$(jq .level "$(mnt "$1")/status/json")" = "$2" ]
+}
+
+# This program has the level of the latest release until a change needs a new one.
+level_rises() {
+	((NEW_LEVEL > OLD_LEVEL))
 }
 
 waits_for() { # ID TEXT: the end of the sentence that names the old members

@@ -1,18 +1,17 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Persistent mounts that 1.4.0 has made.
+# Persistent mounts that a release has made.
 
 load ../helper
 load ../lib/persistent
 
-setup_file() {
-	OLD=$("$ROOT/tests/compat/release.bash" 1.4.0)
-	export OLD
-}
-
 local_setup() {
 	need fuse inotifywait
 	cd "$BATS_TEST_TMPDIR" || return
+}
+
+mount_with() { # RELEASE
+	OLD=$("$ROOT/tests/compat/release.bash" "$1")
 	NEW=$RINGFS_BIN RINGFS_BIN=$PWD/ringfs
 	install "$OLD" ringfs
 	one_node --persistent
@@ -20,23 +19,38 @@ local_setup() {
 	holder=$(holder_pid)
 }
 
-check_new_holder() {
-	wait_for 10 has_holder_but "$holder"
+check_early_delete() {
 	touch "$M/keys/k"
 	kill_node a
 	wait_for 10 has_seen 'owned/ DELETE k'
 }
 
-@test "short: a mount of 1.4.0 is adopted and gets a new holder, and 1.4.0 can adopt it again" {
+check_new_holder() {
+	wait_for 10 has_holder_but "$holder"
+	check_early_delete
+}
+
+adopt_and_give_back() { # CHECK
 	kill_node a
 	RINGFS_BIN=$NEW start_node a --persistent
-	check_new_holder
+	"$1"
 	start_node a --persistent
 	touch "$M/keys/again"
 	wait_for 10 has_seen 'owned/ CREATE again'
 }
 
+@test "short: a mount of the latest release is adopted, and the release can adopt it again" {
+	mount_with latest
+	adopt_and_give_back check_early_delete
+}
+
+@test "a mount of 1.4.0 is adopted and gets a new holder, and 1.4.0 can adopt it again" {
+	mount_with 1.4.0
+	adopt_and_give_back check_new_holder
+}
+
 @test "an upgrade replaces the holder of 1.4.0, even if a restart follows at once" {
+	mount_with 1.4.0
 	install "$NEW" ringfs
 	ringfs upgrade
 	stop_node a
@@ -46,6 +60,7 @@ check_new_holder() {
 
 @test "a mount of 1.4.0 is not adopted in another PID namespace" {
 	need root unshare
+	mount_with 1.4.0
 	stop_node a
 	RINGFS_BIN=$NEW start_in_pid_namespace
 	grep -q 'warning.*another PID' "$(log_of a)"
@@ -54,6 +69,7 @@ check_new_holder() {
 
 @test "if 1.4.0 has adopted it there, the herald refuses to work after an upgrade" {
 	need root unshare
+	mount_with 1.4.0
 	stop_node a
 	start_in_pid_namespace
 	install "$NEW" ringfs

@@ -108,7 +108,7 @@ contents() {
 
 	upgrade_to n1 "$NEW"
 	upgrade_to n2 "$NEW"
-	wait_for 10 waits_for n1 n3
+	! level_rises || wait_for 10 waits_for n1 n3
 	RINGFS=$(mnt n2) use_queues "$NEW" new
 	RINGFS=$(mnt n3) use_queues "$OLD" old
 	wait_for 10 agree n1 n2 n3

@@ -5,15 +5,17 @@
 #
 #   tests/compat/release.bash NAME [MAKE_TARGET]...
 #   tests/compat/release.bash NAME --sources   only unpack it, and print its folder
+#   tests/compat/release.bash NAME --deb       build its package, and print that path
+#
+# NAME is in releases.tsv, or is "latest". The version in the Makefile means HEAD until
+# the table has it.
 #
 # Releases are kept in build/releases, or in RINGFS_RELEASES. They are built
 # without optimization, which takes a third of the time, unless
 # RINGFS_RELEASE_OPT is a flag such as -O2.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
-
-declare -A commits=([a6dedb8]=a6dedb8 [1.0.0]=06d1d9d [level-2]=50da6e5
-	[1.1.0]=1b5729e [1.2.0]=0f3ed9e [1.3.0]=1cd2b58 [1.4.0]=2ba81c25 [1.5.0]=f85f9bdb)
+. "$top/tests/compat/releases.bash"
 
 die() {
 	echo "release.bash: $*" >&2
@@ -21,10 +23,13 @@ die() {
 }
 
 name=${1:-none}
-commit=${commits[$name]:-}
-[ -n "$commit" ] || die "name one of the releases: ${!commits[*]}"
+[ "$name" != latest ] || name=$(latest_release)
+if ! commit=$(release_commit "$name"); then
+	grep -qxF "VERSION = $name" "$top/Makefile" || die "$name is not in $RELEASE_TABLE"
+	commit=$(git -C "$top" rev-parse --short HEAD)
+fi
 releases=${RINGFS_RELEASES:-$top/build/releases}
-dir=$releases/$name${RINGFS_RELEASE_OPT-}
+dir=$releases/$name-$commit${RINGFS_RELEASE_OPT-}
 
 # Tests that run side by side ask for the same release.
 mkdir -p "$releases"
@@ -40,6 +45,11 @@ if [ ! -d "$dir" ]; then
 	mv "$dir.new" "$dir"
 fi
 [ "${2-}" != --sources ] || { echo "$dir" && exit; }
+if [ "${2-}" = --deb ]; then
+	package=$dir/build/ringfs_${name}_$(dpkg --print-architecture).deb
+	[ -e "$package" ] || env -u MAKEFLAGS -u MAKELEVEL "$dir/fs/packaging/deb" "$name" >&2
+	echo "$package" && exit
+fi
 if [ -e "$top/build/raft/raft.pc" ]; then
 	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft
 	# From 1.4.0 on, a release would download and build the same library.

@@ -7,7 +7,7 @@ load ../lib/batch
 load ../cli/work/restart
 
 setup_file() {
-	OLD=$("$ROOT/tests/compat/release.bash" "${RELEASE:-1.4.0}")
+	OLD=$("$ROOT/tests/compat/release.bash" "${RELEASE:-latest}")
 	export OLD
 }
 

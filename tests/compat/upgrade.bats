@@ -64,6 +64,16 @@ end_use() {
 	for pid in "${USERS[@]}"; do wait_for 20 gone "$pid"; done
 }
 
+downgrade_is_refused_if_level_rises() {
+	if level_rises; then
+		install_on n1 "$OLD"
+		run -1 ringfs upgrade -m "$M"
+		[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
+	else
+		upgrade_to n1 "$OLD"
+	fi
+}
+
 @test "short: node by node from the release, and back until the level has risen" {
 	MEMBER_ARGS=(--tag rack=7 --tag role=web --weight 50 --group 1234
 		--restart-grace 20000 --lease 5000)
@@ -75,7 +85,7 @@ end_use() {
 	upgrade_to n1 "$NEW"
 	still_used again
 	upgrade_to n2 "$NEW"
-	wait_for 10 waits_for n2 n3
+	! level_rises || wait_for 10 waits_for n2 n3
 	if ((OLD_LEVEL < 3)); then
 		run -1 mkdir "$M/queues/q"
 		[[ $output == *"Protocol not supported"* ]]
@@ -85,17 +95,14 @@ end_use() {
 	((OLD_LEVEL >= 3)) || [ ! -e "$M/queues" ]
 
 	upgrade_to n3 "$NEW"
-	wait_for 10 waits_for n3 n1
+	! level_rises || wait_for 10 waits_for n3 n1
 	upgrade_to n1 "$NEW"
 	# The level may rise at any moment now, so the way back is closed already.
-	install_on n1 "$OLD"
-	run -1 ringfs upgrade -m "$M"
-	[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
+	downgrade_is_refused_if_level_rises
 	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
 	still_used risen
 
-	run -1 ringfs upgrade -m "$M"
-	[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
+	downgrade_is_refused_if_level_rises
 	upgrade_to n1 "$NEW"
 	still_used refused
 	wait_for 10 agree n1 n2 n3

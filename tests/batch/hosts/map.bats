@@ -289,8 +289,8 @@ has_no_job() { # K
 
 @test "the demo shows a batch by ssh, as a user, and leaves nothing" {
 	logins 1
-	install -D -m 755 "$ROOT/tests/system/demo_ssh.sh" ../tests/system/demo_ssh.sh
-	run -0 ann_on 1 env RINGFS_BIN=/mnt/bin/ringfs /mnt/tests/system/demo_ssh.sh
+	install -D -m 755 "$ROOT/tests/lib/demo_ssh.sh" ../tests/lib/demo_ssh.sh
+	run -0 ann_on 1 env RINGFS_BIN=/mnt/bin/ringfs /mnt/tests/lib/demo_ssh.sh
 	[[ $output == *"1 squared is 1, says n"*"6 squared is 36, says n"*$'wc -l\n0' ]]
 	are_bare 1
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/system/demo_ssh.sh
+# Usage: tests/lib/demo_ssh.sh
 #
 # `map -S` on three "hosts": each is an sshd on this machine that ssh starts through
 # a pipe, with keys and a TMPDIR of its own. No port is opened but on loopback.
