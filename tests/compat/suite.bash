@@ -5,7 +5,7 @@
 #   tests/compat/suite.bash [--changed] RELEASE [FILE...]
 #
 # A FILE is written as fs/keys.bats; by default all are run. --changed leaves out
-# the tests that `make check-all` still runs in the same words, which are nine in ten.
+# the tests that a later release or today's suite has in the same words; see distinct.py.
 #
 # A test may fail only if suite-RELEASE.tsv says why. If a test that is listed
 # there passes, that is an error, too, unless its kind is "timing". A test that
@@ -18,11 +18,15 @@ only_changed=
 [ "${1-}" != --changed ] || { only_changed=1 && shift; }
 release=${1:?name a release}
 shift
+. "$top/tests/compat/releases.bash"
 listed=$top/tests/compat/suite-$release.tsv
+[ -e "$listed" ] || listed=/dev/null
 out=$top/build/compat/$release
 
-old=$("$top/tests/compat/release.bash" "$release" tools) || exit
-old=${old%/build/ringfs}
+old=$("$top/tests/compat/release.bash" "$release" --sources) || exit
+mapfile -t tools < <(cd "$old" && printf 'build/%s\n' tests/{tools,shim}/*.c |
+	sed '/shim/s/c$/so/; s/\.c$//')
+"$top/tests/compat/release.bash" "$release" "${tools[@]}" >/dev/null || exit
 
 # The tests look for their tools beside the program: those of the release, but for
 # those that are made of the program's own parts.
@@ -37,44 +41,17 @@ export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
 [ ! -e "$top/build/raft/raft.pc" ] ||
 	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft
 cd "$old/tests" || exit
-# The others test the release's own checks, or need its history or a browser.
+# The others test the release's own checks, or need its history, a browser or whole systems.
 # shellcheck disable=SC2046 # names without blanks
-(($# > 0)) || set -- $({ compgen -G '*/*.bats'; compgen -G 'batch/*/*.bats'; } | sort |
-	grep -vE '^(compat/|guards/|status/page)')
+(($# > 0)) || set -- $({ compgen -G '*/*.bats'; compgen -G '*/*/*.bats'; } | sort |
+	grep -vE '^(compat/|guards/|runner/|system/|status/page|ssh/slow/)')
 
-today() { # FILE: prints where the release's FILE is now
-	awk -F '\t' -v file="$(realpath -m --relative-to=. "$1")" -v tests="$top/tests" '
-		$1 == file { file = $2; exit }
-		END { print tests "/" file }' "$top/tests/compat/moved.tsv"
-}
-
-# Print the tests of the release's FILE that are listed, that read the release's
-# other files, or that today's FILE does not have word for word. These are all, if
-# it has lost a line that the tests share, or such a line names a script beside it.
-changed_tests() { # FILE
-	local helper is_whole=0
-	while read -r helper; do
-		helper=${1%/*}/$helper.bash
-		! grep -qvxFf "$(today "$helper")" "$helper" || is_whole=1
-	done < <(sed -n '/helper$/d; s/^load //p' "$1")
-	awk -F '\t' -v file="$1" -v is_whole=$is_whole '
-		FNR == 1 { part++ }
-		part == 1 { if ($1 == file) is_listed[$2]; next }
-		/^load / { sub(/ .*\//, " ") }
-		/^@test "/ { name = $0; gsub(/^@test "|" {$/, "", name) }
-		name != "" { text[part, name] = text[part, name] "\n" $0 }
-		name != "" && part == 3 { names[name] }
-		name == "" && part == 2 { shared[$0] }
-		name == "" && part == 3 && !/^[ \t]*#/ && (!($0 in shared) || /DIRNAME/) {
-			is_whole = 1
-		}
-		/^}$/ { name = "" }
-		END {
-			for (name in names)
-				if (is_whole || name in is_listed || text[3, name] ~ /ROOT|DIRNAME/ ||
-				    text[2, name] != text[3, name])
-					print name
-		}' "$listed" <(echo; cat "$(today "$1")" 2>/dev/null) "$1"
+later_trees() { # prints the folders of the later releases, and today's
+	local later
+	for later in $(release_versions | sed "0,/^$release\$/d"); do
+		"$top/tests/compat/release.bash" "$later" --sources
+	done
+	echo "$top"
 }
 
 filter_for() { # prints a pattern for the names of tests on stdin
@@ -90,14 +67,22 @@ run_first() { # FILE
 }
 export -f run_file run_first
 
+if [ -n "$only_changed" ]; then
+	mapfile -t trees < <(later_trees)
+	"$top/tests/compat/distinct.py" "$old" "$listed" "${trees[@]}" <<<"$*" >"$out/chosen" ||
+		exit
+fi
 files=()
 for file; do
 	filter=.
-	[ -z "$only_changed" ] || filter=$(changed_tests "$file" | filter_for)
+	[ -z "$only_changed" ] ||
+		filter=$(awk -F '\t' -v file="$file" '$1 == file { print $2 }' "$out/chosen" |
+			filter_for)
 	[ -z "$filter" ] || files+=("$file")
 	echo "$filter" >"$out/${file//\//-}.filter"
 done
 set -- "${files[@]}"
+(($# > 0)) || { echo "$release's tests: all are among later ones" && exit; }
 
 results() { # FILE SUFFIX WORD: prints "FILE<tab>NAME" of the tests with WORD
 	sed -n "/# skip/d; s|^$3 [0-9]* |$1\t|p" "$out/${1//\//-}.$2" |

@@ -131,11 +131,6 @@ can_fail() { # STATEMENT: in the middle of a test
 
 # ---- clang-tidy ----
 
-commit() {
-	git add -A
-	git -c user.name=a -c user.email=a@example.org commit -qm "$1"
-}
-
 faulty() { # NAME: prints a file that clang-tidy objects to
 	echo '#include <stdlib.h>'
 	echo "int $1(const char *s) { return atoi(s); }"

@@ -23,3 +23,9 @@ without_bats() { # COMMAND...
 		PATIENCE="$PATIENCE" BATS_TEST_TIMEOUT="${BATS_TEST_TIMEOUT:-60}" \
 		"$@" 3>&-
 }
+
+# Commit all files of the small tree.
+commit() { # [SUBJECT]
+	git add -A
+	git -c user.name=test -c user.email=test@example.org commit -q --allow-empty -m "${1-test}"
+}
