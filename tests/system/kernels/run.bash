@@ -5,26 +5,43 @@
 # Runs shell tests on each KERNEL, by default on all of packages.bash, with the programs
 # that were built on this machine. The logs stay in build/kernels/logs.
 #
-# LIST   the list in tests/runner/lists that selects the tests; kernels by default
-# FILES  only the tests of that list that are in these bats files
+# LIST   a list in tests/runner/lists that selects the tests, instead of those below
+# FILES  with LIST, only the tests that are in these bats files
 # JOBS   how many tests run at a time; 3 by default
 #
-# SHARED_COMMITS is passed on to the tests. boot.bash has more variables.
+# With LIST, SHARED_COMMITS is passed on to the tests. boot.bash has more variables.
 HERE=$(realpath "$(dirname "$0")")
 . "$HERE/packages.bash"
 . "$HERE/../../run.bash"
 LOG=build/kernels/logs
 
+# For each kernel, the list that runs without --shared-commits, and the one that runs with it.
+# What works on the oldest and on the newest kernel is tested between them only where Linux
+# is known to have changed. 6.12-old differs from 6.12 only in its reads.
+declare -A LISTS=(
+	[5.10]='kernels kernels-shared'
+	[6.1]='kernels-changed kernels-shared'
+	[6.12-old]='kernels-reads'
+	[6.12]='kernels kernels-shared'
+)
+
 # shellcheck disable=SC2016,SC2046,SC2086 # the guest's variables, and lists of paths
-tests_on() { # KERNEL
+tests_on() { # KERNEL SHARED_COMMITS LIST...
 	rm -rf "$JOB_LOGS"
 	mkdir -p "$JOB_LOGS"
-	tests/runner/select.bash "+${LIST:-kernels}" -virtual -separate \
-		${FILES:-$(bats_files)} >"$JOB_LOGS/tests" || return
+	tests/runner/select.bash "${@:3}" ${FILES:-$(bats_files)} >"$JOB_LOGS/tests" || return
 	export LIMIT=${LIMIT:-$((1800 + 60 * $(wc -l <"$JOB_LOGS/tests")))}
-	RESULTS=$JOB_LOGS "$HERE/boot.bash" "$1" env "SHARED_COMMITS=${SHARED_COMMITS-}" bash -c '
+	RESULTS=$JOB_LOGS "$HERE/boot.bash" "$1" env "SHARED_COMMITS=$2" bash -c '
 		echo "# Linux $(uname -rv)"
 		tests/runner/parallel.bash "$0" /run/results </run/results/tests' "${JOBS:-3}"
+}
+
+run_part() { # NAME KERNEL SHARED_COMMITS LIST...
+	set -m
+	part "$1 $2" tap tests_on "${@:2}" </dev/null &
+	set +m
+	wait $! # so that a signal is handled at once
+	grep -aE '^# Linux |^ok .*# skip' "$LOG/$1-$2.log"
 }
 
 # Each job has its own process group, so that no subshell is left to start a guest.
@@ -41,10 +58,12 @@ rm -rf "$LOG/tally"
 mkdir -p "$LOG/tally"
 trap stop_jobs INT TERM HUP
 for kernel; do
-	set -m
-	part "linux $kernel" tap tests_on "$kernel" </dev/null &
-	set +m
-	wait $! # so that a signal is handled at once
-	grep -aE '^# Linux |^ok .*# skip' "$LOG/linux-$kernel.log"
+	read -r plain shared <<<"${LISTS[$kernel]}"
+	if [ -n "${LIST-}" ]; then
+		run_part linux "$kernel" "${SHARED_COMMITS-}" "+$LIST" -virtual -separate
+	else
+		run_part linux "$kernel" '' "+$plain"
+		[ -z "$shared" ] || run_part shared "$kernel" 1 "+$shared"
+	fi
 done
 summary
