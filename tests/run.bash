@@ -4,8 +4,11 @@
 # Runs the tests; tests/README.md has the kinds. The stages:
 #
 #	check       `make check`, and the default
-#	ci          what .ci/run adds
-#	release     what `make check-all` adds to both
+#	ci          what .ci/run adds: these two, side by side
+#	  programs    the other tests that read no document
+#	  manual      the tests that do, and lint
+#	guards, release  what `make check-all` adds
+#	shared      a part of `make check-release`, with --shared-commits
 #	unit, bats  these tests alone, as they were last built
 #	sanitized   a part of `make soak`: more shell tests with sanitizers
 #	threads     a part of `make soak`, with ThreadSanitizer
@@ -224,7 +227,7 @@ build_unit() { # FOLDER SANITIZERS LIST...
 # each group the largest first.
 bats_files() {
 	local several='^load (\.\./)+(hosts|cluster)|^# Several nodes' files
-	mapfile -t files < <(ls -S tests/*/*.bats tests/*/*/*.bats)
+	mapfile -t files < <(shopt -s nullglob; ls -S tests/*/*.bats tests/*/*/*.bats)
 	grep -lE "$several" "${files[@]}"
 	grep -LE "$several" "${files[@]}"
 }
@@ -239,7 +242,11 @@ shell_tests() { # FOLDER JOBS LIST...
 }
 
 real_tests() { # FOLDER JOBS LIST...
-	shell_tests "$@" -virtual -separate
+	shell_tests "$@" -virtual -separate -manual
+}
+
+manual_tests() { # FOLDER LIST...
+	TMPDIR=$DISK shell_tests "$1" "$CPUS" +manual "${@:2}"
 }
 
 simulation() { # FOLDER LIST...
@@ -278,10 +285,21 @@ stage_check() {
 
 stage_ci() {
 	build CC=gcc all tools >/dev/null 2>&1 # else `check` has reported it
+	stage_manual &
+	stage_programs
+	wait
+}
+
+stage_manual() {
+	part "lint" one idle tests/lint.bash &
+	part "manual" tap manual_tests build
+	wait $!
+}
+
+stage_programs() {
 	sanitized unit_parts "sanitized unit" build/san address,undefined &
 	{
 		part "other simulation" tap idle simulation build -check
-		part "lint" one idle tests/lint.bash
 		part "tidy" one idle make -s tidy
 	} &
 	{
@@ -299,11 +317,20 @@ stage_ci() {
 	wait
 }
 
+stage_guards() {
+	part "build guards" one build CC=gcc all build/tests/unit/node/message_test &&
+		part "guards" tap separate_tests tests/runner/guards/*.bats
+}
+
+stage_shared() {
+	SHARED_COMMITS=1 TMPDIR=$DISK part "shared check" tap \
+		real_tests build $((3 * CPUS)) +sharing
+}
+
 stage_release() {
 	part "build sanitized" one build_with address,undefined build/san all tools || return
 	part "build benches" one build CC=gcc all tools benches || return
 	unit_parts "other unit" build '' -check
-	part "guards" tap separate_tests tests/runner/guards/*.bats
 	{
 		part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 \
 			all unit tools benches
@@ -326,6 +353,7 @@ stage_unit() {
 stage_bats() {
 	part "simulation" tap idle simulation build &
 	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS))
+	part "manual" tap manual_tests build
 	wait
 }
 
@@ -333,6 +361,7 @@ stage_sanitized() {
 	part "build sanitized" one build_with address,undefined build/san all tools || return
 	TMPDIR=$DISK part "other sanitized bats" tap real_tests build/san \
 		$((3 * CPUS)) +sanitized-soak
+	part "sanitized manual" tap manual_tests build/san
 }
 
 # ThreadSanitizer would turn vfork() into fork(), whose child cannot tell its
@@ -360,6 +389,7 @@ stage_coverage() {
 	part "unit" tap unit build/coverage $((2 * CPUS))
 	part "simulation" tap idle simulation build/coverage &
 	TMPDIR=$DISK part "bats" tap real_tests build/coverage $((3 * CPUS))
+	part "manual" tap manual_tests build/coverage
 	wait
 	part "coverage" one tests/runner/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
 }

@@ -222,11 +222,11 @@ watched() { # ID: the events so far
 	[ ! -s $m/k ]
 	touch $m/new
 	wait_for 2 [ -e n2/mnt/model/new ]
-	cp -p "$ROOT/README.md" $m/README
-	cmp "$ROOT/README.md" $m/README
-	wait_for 2 cmp "$ROOT/README.md" n2/mnt/model/README
+	cp -p "$ROOT/Makefile" $m/README
+	cmp "$ROOT/Makefile" $m/README
+	wait_for 2 cmp "$ROOT/Makefile" n2/mnt/model/README
 	mv $m/README $m/other
-	wait_for 2 cmp "$ROOT/README.md" n2/mnt/model/other
+	wait_for 2 cmp "$ROOT/Makefile" n2/mnt/model/other
 	wait_for 3 [ ! -e n2/mnt/model/README ]
 }
 

@@ -1,87 +1,158 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/runner/release.bash [STAGE...]
-# `make check-release`: runs the checks that a release must pass, and prints one table.
+# `make check-release`: runs the stages of stages.bash side by side, and prints one table.
 # With names, only those stages run. The status is 0 only if every stage has passed.
 #
-# The result and the output of each stage stay in build/release/TREE, where TREE is git's
-# hash of the committed files. A stage that has passed for that tree is not run again.
-set -u
+# Each stage runs in its own clone of HEAD, from which all files but its inputs are removed.
+# So its result depends on no other file, and counts for every commit with the same inputs.
+# Results and logs stay in build/release, and so does the clone of a stage that has failed.
+#
+# MAX_LOAD limits the sum of the loads of the running stages. 1 runs one stage at a time.
+set -u -o pipefail
 cd "$(dirname "$0")/../.." || exit
 
+RECORDS=build/release
 NAMES=()
-declare -A ARGUMENTS
+declare -A LOAD COMMAND INPUTS
+declare -A RECORD # the path of a stage's result, log and inputs, without the suffix
+declare -A BEGAN
+RUNNING=() # names, by pid
 
-stage() { # NAME MAKE_ARGUMENT...
+stage() { # NAME LOAD COMMAND [INPUT...]
 	NAMES+=("$1")
-	ARGUMENTS[$1]=${*:2}
+	LOAD[$1]=$2 COMMAND[$1]=$3 INPUTS[$1]=${*:4}
 }
-
-stage all check-all STRICT=1
-stage shared check STRICT=1 SHARED_COMMITS=1
-for part in tests chaos suite; do stage "compat-$part" check-compat "PARTS=$part"; done
-stage systemd check-systemd
-stage deb check-deb
-stage rpm check-rpm
-stage ssh check-ssh
-stage containers check-containers
-stage fleet check-fleet
-stage machines check-machines
-. tests/system/kernels/packages.bash
-for kernel in $(kernel_names); do
-	stage "linux-$kernel" check-kernels "KERNELS=$kernel"
-	stage "shared-$kernel" check-kernels "KERNELS=$kernel" SHARED_COMMITS=1
-done
-for release in 12 13 unstable; do stage "bare-$release" check-bare "RELEASE=$release"; done
+. tests/runner/stages.bash
+MAX_LOAD=${MAX_LOAD:-$((LOAD_PER_CPU * $(nproc)))}
 
 # A stage gets only the variables that describe this machine. Others, such as TRIALS, could
 # make it pass with a part of its tests.
 INHERITED=(PATH HOME USER LOGNAME TERM TMPDIR {http,https,no}_proxy MIRROR RAFT_ARCHIVE
 	RINGFS_RELEASES IMAGE KERNEL_CACHE ACCEL CLOCK_RATE LIMIT)
+: "${RINGFS_RELEASES:=$PWD/build/releases}" "${IMAGE:=$PWD/build/machines}"
+: "${KERNEL_CACHE:=$PWD/build/kernels/cache}"
 
 die() {
 	echo "check-release: $*" >&2
 	exit 1
 }
 
-# Some stages test the working tree and others the last commit, so the two must be equal.
-committed_tree() {
-	local changes
-	changes=$(git status --porcelain --untracked-files=normal) && [ -z "$changes" ] &&
-		git rev-parse 'HEAD^{tree}'
+# ---- Inputs and results ----
+
+list_inputs() { # NAME: prints the mode, hash and path of each
+	local patterns
+	read -ra patterns <<<"${INPUTS[$1]-}"
+	{
+		git ls-files --stage -- "${OPTIONAL[@]/#/:!}" || exit
+		((${#patterns[@]} == 0)) || git ls-files --stage -- "${patterns[@]}"
+	} | LC_ALL=C sort -u
+}
+
+record_inputs() { # NAME
+	local inputs hash
+	inputs=$(list_inputs "$1") && hash=$(git hash-object --stdin <<<"$inputs") || return
+	RECORD[$1]=$RECORDS/$1-${hash:0:12}
+	cut -f 2 <<<"$inputs" >"${RECORD[$1]}.inputs"
 }
 
 has_passed() { # NAME
-	grep -qs '^passed ' "$RECORDS/$1.result"
+	grep -qs '^passed ' "${RECORD[$1]}.result"
 }
 
-# The stage has its own process group, so that all of it can be stopped.
+# ---- One stage ----
+
+# The removal is committed, because some stages clone their HEAD again.
+make_clone() { # NAME
+	local clone=$RECORDS/$1
+	rm -rf --one-file-system "$clone" && git clone -q --no-checkout . "$clone" &&
+		git -C "$clone" update-ref --no-deref HEAD "$COMMIT" &&
+		git -C "$clone" --literal-pathspecs checkout -q "$COMMIT" \
+			--pathspec-from-file=- <"${RECORD[$1]}.inputs" &&
+		git -C "$clone" -c user.name=check-release -c user.email=check-release@localhost \
+			commit -q --no-gpg-sign --no-verify --allow-empty -m "Keep the inputs of $1"
+}
+
+# The copies must be newer than the clone's sources, or make would build them again.
+copy_build() { # NAME
+	local copy=$RECORDS/$1/build
+	cp -a --reflink=auto "$RECORDS/build/build" "$copy" &&
+		find "$copy" -type f -exec touch -d "@$EPOCHREALTIME" {} +
+}
+
+# The stage has its own process group, so that all of it can be stopped, and as root its own
+# mount namespace, so that the namespaces of other stages keep no copies of its mounts.
 start_stage() { # NAME
-	local name variables=()
+	local name variables=() isolated=(unshare --mount)
+	"${isolated[@]}" true 2>/dev/null || isolated=()
 	for name in "${INHERITED[@]}"; do
 		[ ! -v "$name" ] || variables+=("$name=${!name}")
 	done
-	# shellcheck disable=SC2086 # a list of words
-	setsid env -i --default-signal "${variables[@]}" make ${ARGUMENTS[$1]} \
-		</dev/null >"$RECORDS/$1.log" 2>&1 9>&- &
+	echo "check-release: ${COMMAND[$1]} >${RECORD[$1]}.log"
+	echo unfinished >"${RECORD[$1]}.result" && make_clone "$1" &&
+		{ [ "$1" = build ] || copy_build "$1"; } || give_up "cannot prepare the stage $1"
+	setsid "${isolated[@]}" env -i --default-signal -C "$RECORDS/$1" "${variables[@]}" \
+		STRICT=1 sh -c "${COMMAND[$1]}" </dev/null >"${RECORD[$1]}.log" 2>&1 9>&- &
+	RUNNING[$!]=$1 BEGAN[$1]=$SECONDS
 }
 
-run_stage() { # NAME
-	local began=$SECONDS result=passed
-	echo "check-release: make ${ARGUMENTS[$1]} >$RECORDS/$1.log"
-	echo unfinished >"$RECORDS/$1.result" || exit
-	start_stage "$1"
-	wait $! || result=FAILED
-	[ "$(committed_tree)" = "$TREE" ] ||
-		die "the files changed during the stage $1, so its result does not count"
-	echo "$result $((SECONDS - began))" >"$RECORDS/$1.result" || exit
-	[ $result = passed ] || tail -n 20 "$RECORDS/$1.log"
+# Of the packages that stages build, only those of deb and rpm have the manual.
+keep_packages() { # NAME
+	[[ $1 != deb && $1 != rpm ]] ||
+		find "$RECORDS/$1/build" -maxdepth 1 -name "*.$1" -exec cp {} build/ \;
 }
+
+await_stage() {
+	local pid name result=passed
+	wait -n -p pid "${!RUNNING[@]}" || result=FAILED
+	name=${RUNNING[pid]}
+	unset "RUNNING[pid]"
+	echo "check-release: $name $result"
+	echo "$result $((SECONDS - BEGAN[$name]))" >"${RECORD[$name]}.result"
+	if [ $result = FAILED ]; then
+		tail -n 20 "${RECORD[$name]}.log"
+	elif [ "$name" != build ]; then
+		keep_packages "$name"
+		rm -rf --one-file-system "${RECORDS:?}/$name"
+	fi
+}
+
+# ---- The pool ----
+
+fits() { # NAME
+	local name sum=${LOAD[$1]}
+	for name in "${RUNNING[@]}"; do sum=$((sum + LOAD[$name])); done
+	((${#RUNNING[@]} == 0 || sum <= MAX_LOAD))
+}
+
+run_stages() { # NAME...
+	local name waiting
+	while (($# + ${#RUNNING[@]} > 0)); do
+		waiting=()
+		for name; do
+			if fits "$name"; then start_stage "$name"; else waiting+=("$name"); fi
+		done
+		set -- "${waiting[@]}"
+		await_stage
+	done
+}
+
+# Only the latest build is kept, so the results of earlier ones no longer count.
+build_once() {
+	COMMAND[build]=$BUILD LOAD[build]=1
+	record_inputs build || exit
+	! has_passed build || [ ! -d "$RECORDS/build/build" ] || return 0
+	rm -f "$RECORDS"/build-*.result
+	run_stages build
+	has_passed build || give_up "the build has failed"
+}
+
+# ---- The table ----
 
 print_row() { # NAME
 	local result='not run' seconds=''
-	[ ! -s "$RECORDS/$1.result" ] || read -r result seconds <"$RECORDS/$1.result"
-	printf '%-15s %-10s %7s  make %s\n' "$1" "$result" "$seconds" "${ARGUMENTS[$1]}"
+	[ ! -s "${RECORD[$1]}.result" ] || read -r result seconds <"${RECORD[$1]}.result"
+	printf '%-15s %-10s %7s  %s\n' "$1" "$result" "$seconds" "${COMMAND[$1]}"
 }
 
 # Fails unless all stages have passed.
@@ -92,28 +163,39 @@ print_table() {
 		print_row "$name"
 		! has_passed "$name" || n_passed=$((n_passed + 1))
 	done
-	echo "$n_passed of ${#NAMES[@]} stages have passed for $COMMIT; the logs are in $RECORDS"
+	echo "$n_passed of ${#NAMES[@]} stages have passed for ${COMMIT:0:8}." \
+		"This run took $SECONDS s; the logs are in $RECORDS"
 	((n_passed == ${#NAMES[@]}))
 }
 
-interrupted() {
+stop_stages() {
 	local job
 	trap '' INT TERM HUP
 	for job in $(jobs -p); do kill -TERM -- "-$job"; done
 	wait
 	print_table
-	exit 130
+}
+
+give_up() { # REASON
+	stop_stages
+	die "$1"
 }
 
 (($#)) || set -- "${NAMES[@]}"
 for name; do
-	[[ -n $name && -n ${ARGUMENTS[$name]-} ]] || die "the stages are: ${NAMES[*]}"
+	[[ -n $name && -n ${COMMAND[$name]-} ]] || die "the stages are: ${NAMES[*]}"
 done
-TREE=$(committed_tree) || die "commit or remove the changes that 'git status' shows"
-COMMIT=$(git rev-parse --short HEAD)
-RECORDS=build/release/${TREE:0:12}
-mkdir -p "$RECORDS" && exec 9>build/release/lock || exit
+changes=$(git status --porcelain --untracked-files=normal) && [ -z "$changes" ] ||
+	die "commit or remove the changes that 'git status' shows"
+COMMIT=$(git rev-parse HEAD)
+mkdir -p $RECORDS && exec 9>$RECORDS/lock || exit
 flock -n 9 || die "another run is in progress"
-trap interrupted INT TERM HUP
-for name; do has_passed "$name" || run_stage "$name"; done
+pending=()
+for name in "${NAMES[@]}"; do
+	record_inputs "$name" || exit
+	[[ " $* " != *" $name "* ]] || has_passed "$name" || pending+=("$name")
+done
+trap 'stop_stages; exit 130' INT TERM HUP
+((${#pending[@]} == 0)) || build_once
+run_stages "${pending[@]}"
 print_table

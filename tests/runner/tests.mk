@@ -60,7 +60,7 @@ check:
 check-all:
 	@fs/packaging/deps all-tests
 	@fs/packaging/deps browser
-	@tests/run.bash check ci release
+	@tests/run.bash check ci guards release
 coverage:
 	@fs/packaging/deps all-tests
 	@tests/run.bash coverage

@@ -1,29 +1,43 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# What release.bash runs, records and reports. Each target of the small tree adds its
-# name to build/ran, and then runs the script build/TARGET if there is one.
+# What release.bash runs, records and reports, with the real table of stages. In the small
+# tree, each stage adds its name to $T/ran, and then runs the script $T/NAME if there is one.
 
 load ../../helper
 load guards
 
 local_setup() {
 	need git
-	small_tree .gitignore tests/runner/release.bash tests/system/kernels/packages.bash
-	printf 'chec%%:\n\t@%s\n' \
-		'echo $@ $(KERNELS) $(TRIALS) >>build/ran; [ ! -e build/$@ ] || . build/$@' >Makefile
-	mkdir build
+	T=$BATS_TEST_TMPDIR
+	small_tree .gitignore tests/runner/{release,stages}.bash
+	mkdir -p fs/packaging man tests/{fs,system}
+	touch fs/main.c man/ringfs-{guide.7,status.5}.md tests/fs/a.bats tests/system/fleet.bats
+	cat >tests/run.bash <<-EOF
+		#!/bin/sh
+		mkdir -p build
+		echo "\${PWD##*/}" >>$T/ran
+		[ ! -e "$T/\${PWD##*/}" ] || . "$T/\${PWD##*/}"
+	EOF
+	chmod +x tests/run.bash
+	echo 'exit 0' >fs/packaging/deps
+	chmod +x fs/packaging/deps
+	printf 'tools static Makefile: ;\n%%:\n\t@tests/run.bash\n' >Makefile
 	git init -q
 	commit
 }
 
-commit() {
-	git add -A
-	git -c user.name=test -c user.email=test@example.org commit -q --allow-empty -m test
+change() { # FILE
+	echo change >>"$1"
+	commit
 }
 
 release() { # [STAGE...]
-	: >build/ran
+	: >"$T/ran"
 	tests/runner/release.bash "$@"
+}
+
+ran() { # prints the stages of the last run
+	sort "$T/ran" | xargs
 }
 
 has_row() { # STAGE RESULT
@@ -31,61 +45,109 @@ has_row() { # STAGE RESULT
 }
 
 @test "a failed stage does not stop the others, and only it runs again" {
-	echo 'echo the reason; false' >build/check-deb
+	echo 'echo the reason; false' >"$T/deb"
 	run -1 release
 	says 'the reason'
 	has_row deb FAILED
 	has_row bare-unstable passed
-	grep -qx 'check-kernels 6.1' build/ran
-	for target in $(cut -d ' ' -f 1 build/ran | uniq); do
-		grep -q "^$target:" "$ROOT/Makefile" "$ROOT/tests/runner/tests.mk"
-	done
-	rm build/check-deb
+	has_row shared passed
+	rm "$T/deb"
 	run -0 release
-	[ "$(<build/ran)" = check-deb ]
+	[ "$(ran)" = deb ]
 }
 
-@test "a result counts for the same files in another commit, but not for other files" {
+@test "each stage names a target or a stage that exists, and each kernel has a stage" {
 	run -1 release deb
+	for target in $(grep -oE ' make [a-z][a-z-]+' <<<"$output" | cut -d ' ' -f 3); do
+		grep -q "^$target:" "$ROOT/Makefile" "$ROOT/tests/runner/tests.mk"
+	done
+	for stage in $(sed -n 's/.* tests\/run.bash //p' <<<"$output"); do
+		grep -q "^stage_$stage()" "$ROOT/tests/run.bash"
+	done
+	. "$ROOT/tests/system/kernels/packages.bash"
+	for kernel in $(kernel_names); do has_row "linux-$kernel" 'not run'; done
+}
+
+@test "a change voids the stages that have the file, and a change to the program voids all" {
+	run -0 release
+	all=$(ran)
 	commit
-	run -1 release rpm
-	has_row deb passed
+	run -0 release
+	[ "$(ran)" = '' ]
+	change man/ringfs-status.5.md
+	run -0 release
+	[ "$(ran)" = 'deb manual rpm' ]
+	change man/ringfs-guide.7.md
+	run -0 release
+	[ "$(ran)" = 'bare-12 bare-13 bare-unstable deb manual rpm' ]
+	change fs/main.c
+	run -0 release
+	[ "$(ran)" = "$all" ]
+	change a-file-of-a-new-kind
+	run -0 release
+	[ "$(ran)" = "$all" ]
+}
+
+@test "a stage sees its inputs and the shared build, and nothing else, even in git" {
+	echo 'touch build/program' >"$T/build"
+	echo "{ ls man tests/*/*.bats build/program; git ls-tree -r HEAD man; } >$T/seen 2>&-; :" >"$T/fleet"
+	run -1 release fleet
+	[ "$(xargs <"$T/seen")" = 'build/program tests/system/fleet.bats' ]
+}
+
+@test "uncommitted changes are refused, and later ones do not reach a stage" {
 	touch new
 	run -1 release
 	says 'commit or remove'
-	[ ! -s build/ran ]
-	commit
-	run -1 release rpm
-	has_row deb 'not run'
-}
-
-@test "a stage does not count if the files change while it runs" {
-	echo 'touch new' >build/check-deb
-	run -1 release deb
 	rm new
-	run -1 release rpm
-	has_row deb unfinished
+	echo "echo change >$PWD/fs/main.c" >"$T/build"
+	echo '[ ! -s fs/main.c ]' >"$T/deb"
+	run -1 release deb
+	has_row deb passed
 }
 
-@test "an interrupted run stops its stage, and is resumed there" {
-	echo 'sleep 60 & echo $! >build/pid; wait' >build/check-rpm
+@test "stages run side by side, as far as their loads allow" {
+	mkfifo "$T/pipe"
+	echo "timeout 100 sh -c 'echo >$T/pipe'" >"$T/deb"
+	echo "timeout 100 cat $T/pipe" >"$T/rpm"
+	MAX_LOAD=4 run -1 release deb rpm fleet
+	has_row deb passed
+	has_row rpm passed
+	[[ $output =~ (deb|rpm)\ passed.*make\ check-fleet\ \> ]]
+}
+
+@test "no stage runs after a failed build, and the packages are kept" {
+	echo false >"$T/build"
+	run -1 release
+	[ "$(ran)" = build ]
+	rm "$T/build"
+	echo 'touch build/new.deb' >"$T/deb"
+	run -1 release deb
+	[ -e build/new.deb ]
+}
+
+@test "an interrupted run stops its stages, and is resumed there" {
+	run -1 release deb
+	echo "sleep 600 & echo \$! >$T/pid; wait" >"$T/rpm"
 	spawn tests/runner/release.bash deb rpm
 	pid=$!
-	wait_for 10 test -s build/pid
+	wait_for 10 test -s "$T/pid"
 	run -1 release ssh
 	says 'another run'
 	kill "$pid"
 	exits_with 130 "$pid"
-	wait_for 10 gone "$(<build/pid)"
-	rm build/check-rpm
+	wait_for 10 gone "$(<"$T/pid")"
+	rm "$T/rpm"
 	run -1 release deb rpm
-	[ "$(<build/ran)" = check-rpm ]
+	[ "$(ran)" = rpm ]
 }
 
 @test "the caller's variables cannot shorten a stage, and an unknown stage is refused" {
+	echo '[ -z "$TRIALS" ]' >"$T/machines"
 	TRIALS=install MAKEFLAGS=n run -1 release machines
-	[ "$(<build/ran)" = check-machines ]
+	[ "$(ran)" = 'build machines' ]
+	has_row machines passed
 	run -1 release deb nothing
-	says 'the stages are: all '
-	[ ! -s build/ran ]
+	says 'the stages are: ci '
+	[ "$(ran)" = '' ]
 }
