@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "gossip/gossip_impl.h"
+#include "gossip/net/route.h"
 
 #define RESOLVE_US     SECOND /* the first pause; later ones double */
 #define RESOLVE_MAX_US (60 * SECOND)
@@ -16,17 +17,38 @@
 
 /* ---- Our own address ---- */
 
-/* Find the first address that we would try, if one is known already. */
+/* A machine may resolve its own name to all its addresses, including those of
+ * bridges that no other machine reaches. */
+static bool is_one_of_several_own(const struct join *j, unsigned i)
+{
+	if (!route_is_local(&j->addrs[i]))
+		return false;
+	for (unsigned k = 0; k < j->n_addrs; k++)
+		if (k != i && route_is_local(&j->addrs[k]))
+			return true;
+	return false;
+}
+
+/* Find the first address that we would try, if one is known already. Prefer one
+ * that shows which network the cluster uses. */
 static bool find_target(const struct gossip *g, struct gossip_addr *out)
 {
+	for (const struct join *j = g->joins; j < g->joins + g->n_joins; j++)
+		for (unsigned i = 0; i < j->n_addrs; i++)
+			if (!is_one_of_several_own(j, i)) {
+				*out = j->addrs[i];
+				return true;
+			}
+	if (g->n_kept > 0) {
+		*out = g->kept[0].facts->addr;
+		return true;
+	}
 	for (unsigned i = 0; i < g->n_joins; i++)
 		if (g->joins[i].n_addrs > 0) {
 			*out = g->joins[i].addrs[0];
 			return true;
 		}
-	if (g->n_kept > 0)
-		*out = g->kept[0].facts->addr;
-	return g->n_kept > 0;
+	return false;
 }
 
 /* Find the address that packets on the default route leave from. The
@@ -83,7 +105,8 @@ void gossip_join_look_around(struct gossip *g)
 	set_address(g, &own);
 }
 
-/* Packets to an address of this machine leave from that same address. */
+/* Packets to an address of this machine leave from that same address, unless it
+ * is a secondary or a link-local one. */
 static bool is_of_this_machine(const struct gossip_addr *addr)
 {
 	struct gossip_addr from = *addr;
@@ -100,7 +123,7 @@ bool gossip_join_is_self(const struct gossip *g, const struct gossip_addr *addr)
 	return gossip_addr_equal(addr, &g->self) ||
 	       gossip_addr_equal(addr, &bound) ||
 	       (net_addr_is_wildcard(&bound) && addr->port == bound.port &&
-		is_of_this_machine(addr));
+		(is_of_this_machine(addr) || route_is_local(addr)));
 }
 
 /* The machine may get another address while we run, or its first one after we
@@ -240,6 +263,14 @@ static bool is_elsewhere(const struct join *j, const struct join *before)
 	return false;
 }
 
+/* The lobby asks the addresses by their index, so a new order in the middle of a
+ * round would make it skip some. */
+static void keep_order(struct join *j, const struct join *before)
+{
+	if (j->n_addrs == before->n_addrs && !is_elsewhere(j, before))
+		memcpy(j->addrs, before->addrs, sizeof(j->addrs));
+}
+
 static uint64_t longest_pause_us(const struct gossip *g)
 {
 	if (g->phase == PHASE_LOBBY)
@@ -270,6 +301,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status,
 	for (struct addrinfo *a = found; a != NULL; a = a->ai_next)
 		add_address(g, j, a->ai_addr);
 	uv_freeaddrinfo(found);
+	keep_order(j, &before);
 	if (status != 0 && j->wait_us == RESOLVE_US)
 		gossip_log(g, 4,
 			   "cannot find the address of '%s' (%s); trying again",
