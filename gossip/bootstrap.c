@@ -2,14 +2,20 @@
 /* Runs bootstrap/core.c on the rounds of join requests (lobby.c). An empty node
  * appends its report to each answer, where earlier releases ignore it:
  *
- *	id:16  list_hash:8  rank:1  history:1  candidate:16  ballot:8  backup_hash:8 */
+ *	id:16  list_hash:8  rank:1  history:1  candidate:16  ballot:8  backup_hash:8
+ *	process:8  nodes_hash:8  listing (bootstrap/listing.h)
+ *
+ * Release 1.5.0 sends and reads only the first line. */
 #include "gossip/bootstrap.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "gossip/bootstrap/listing.h"
 #include "gossip/gossip_impl.h"
+
+_Static_assert(LISTING_MAX > ADDRESS_LIST_MAX, "a listing holds any list");
 
 /* An existing cluster gets this long to contact a node that has started empty. */
 #define LISTEN_US (3 * SECOND)
@@ -20,6 +26,8 @@ struct bootstrapper {
 	uint64_t listen_until_us;
 	struct address_list list; /* as of the beginning of this round */
 	struct bootstrap_answer answers[ADDRESS_LIST_MAX + 1];
+	struct listing_difference differences[ADDRESS_LIST_MAX + 1];
+	struct listing listing; /* of the last round */
 	char waits[GOSSIP_ERRMSG_SIZE];
 };
 
@@ -104,37 +112,68 @@ void gossip_bootstrap_put_report(const struct gossip *g, struct bytes_out *out)
 	bytes_put(out, &r->vote.candidate, sizeof(r->vote.candidate));
 	bytes_put_u64(out, r->vote.ballot);
 	bytes_put_u64(out, r->backup_hash);
+	bytes_put_u64(out, r->process);
+	bytes_put_u64(out, r->nodes_hash);
+	listing_put(&g->bootstrapper->listing, out);
 }
 
-static bool get_report(struct bytes_in in, struct bootstrap_report *r)
+static bool get_report(struct bytes_in *in, struct bootstrap_report *r)
 {
-	bytes_copy(&in, &r->id, sizeof(r->id));
-	r->list_hash = bytes_u64(&in);
-	r->rank = bytes_u8(&in);
-	r->history = bytes_u8(&in);
-	bytes_copy(&in, &r->vote.candidate, sizeof(r->vote.candidate));
-	r->vote.ballot = bytes_u64(&in);
-	r->backup_hash = bytes_u64(&in);
-	return !in.bad;
+	bytes_copy(in, &r->id, sizeof(r->id));
+	r->list_hash = bytes_u64(in);
+	r->rank = bytes_u8(in);
+	r->history = bytes_u8(in);
+	bytes_copy(in, &r->vote.candidate, sizeof(r->vote.candidate));
+	r->vote.ballot = bytes_u64(in);
+	r->backup_hash = bytes_u64(in);
+	r->compares_addresses = bytes_left(in) == 0;
+	if (r->compares_addresses) {
+		r->process = XXH3_64bits(&r->id, sizeof(r->id)) | 1;
+	} else {
+		r->process = bytes_u64(in);
+		r->nodes_hash = bytes_u64(in);
+	}
+	return !in->bad;
+}
+
+/* Return the answer of the address that was asked, or NULL if it is not listed. */
+static struct bootstrap_answer *asked_answer(const struct gossip *g)
+{
+	if (!gossip_bootstrap_is_active(g))
+		return NULL;
+	struct bootstrapper *b = g->bootstrapper;
+	size_t i = list_find(&b->list, &g->lobby.asked);
+
+	return i < b->list.n ? &b->answers[i] : NULL;
 }
 
 void gossip_bootstrap_on_answer(struct gossip *g,
 				const struct gossip_id *cluster,
 				struct bytes_in report)
 {
-	if (!gossip_bootstrap_is_active(g))
-		return;
 	struct bootstrapper *b = g->bootstrapper;
-	size_t i = list_find(&b->list, &g->lobby.asked);
+	struct bootstrap_answer *a = asked_answer(g);
+	struct listing listing;
 
-	if (i == b->list.n)
+	if (a == NULL)
 		return;
 	if (!gossip_id_is_zero(cluster))
-		b->answers[i].kind = BOOTSTRAP_IN_CLUSTER;
-	else if (get_report(report, &b->answers[i].report))
-		b->answers[i].kind = BOOTSTRAP_EMPTY;
+		a->kind = BOOTSTRAP_IN_CLUSTER;
+	else if (get_report(&report, &a->report))
+		a->kind = BOOTSTRAP_EMPTY;
 	else
-		b->answers[i].kind = BOOTSTRAP_ONLY_JOINS;
+		a->kind = BOOTSTRAP_ONLY_JOINS;
+	listing_get(report, &listing);
+	b->differences[a - b->answers] = listing_compare(&b->listing, &listing);
+}
+
+bool gossip_bootstrap_on_own_id(struct gossip *g)
+{
+	struct bootstrap_answer *a = asked_answer(g);
+
+	if (a != NULL)
+		a->kind = BOOTSTRAP_OWN_ID;
+	return a != NULL;
 }
 
 /* ---- What the node waits for ---- */
@@ -150,12 +189,48 @@ append(struct bootstrapper *b, const char *format, ...)
 	va_end(args);
 }
 
-static void append_address(struct bootstrapper *b, const char *before, size_t i)
+static void append_address(struct bootstrapper *b, const char *before,
+			   const struct gossip_addr *addr)
 {
 	char text[GOSSIP_ADDR_SIZE];
 
-	net_addr_text(&b->list.addrs[i], text);
+	net_addr_text(addr, text);
 	append(b, "%s%s", before, text);
+}
+
+/* Say how the list of the node with this answer differs from our own. */
+static void explain_list(struct bootstrapper *b, size_t who)
+{
+	static const char *const phrases[] = {
+		[LISTING_WAITS] = " still waits for the node at ",
+		[LISTING_INCLUDES] = " has other addresses for --join: it also "
+				     "lists the node at ",
+		[LISTING_OMITS] = " has other addresses for --join: it does "
+				  "not list the node at ",
+	};
+	const struct listing_difference *d = &b->differences[who];
+
+	append_address(b, "the node at ", &b->list.addrs[who]);
+	if (b->answers[who].report.compares_addresses) {
+		append(b, " has other addresses for --join, and runs ringfs "
+			  "1.5, which needs the same on all nodes");
+		for (size_t i = 0; i < b->list.n; i++)
+			append_address(b, i == 0 ? "; this node has " : ", ",
+				       &b->list.addrs[i]);
+	} else if (d->kind == LISTING_UNKNOWN) {
+		append(b, " has not found the same nodes in --join");
+	} else {
+		append_address(b, phrases[d->kind], &d->addr);
+	}
+}
+
+static void explain_copies(struct bootstrapper *b, size_t who)
+{
+	size_t copy = bootstrap_find_copy(b->answers, b->list.n, who);
+
+	append_address(b, "the nodes at ", &b->list.addrs[who]);
+	append_address(b, " and ", &b->list.addrs[copy]);
+	append(b, " have the same node id; " COPY_REMEDY);
 }
 
 /* Return the rest of a sentence about the node that has sent a. */
@@ -168,8 +243,8 @@ static const char *describe(enum bootstrap_result result,
 		       "yet";
 	case BOOTSTRAP_ONLY_JOINS:
 		return "was started without --new";
-	case BOOTSTRAP_OTHER_LIST:
-		return "has other addresses for --join";
+	case BOOTSTRAP_OWN_ID:
+		return HAS_OWN_ID;
 	case BOOTSTRAP_OTHER_BACKUP:
 		return "has a backup that the creator would not restore; "
 		       "restart the nodes that have --restore with the same "
@@ -196,10 +271,14 @@ static void explain(struct bootstrapper *b, enum bootstrap_result result,
 		append(b, "--join has more than %d addresses",
 		       ADDRESS_LIST_MAX);
 	} else if (result == BOOTSTRAP_SILENT) {
-		append_address(b, "no answer from ", who);
+		append_address(b, "no answer from ", &b->list.addrs[who]);
 		for (size_t i = who + 1; i < b->list.n; i++)
 			if (b->answers[i].kind == BOOTSTRAP_SILENT)
-				append_address(b, ", ", i);
+				append_address(b, ", ", &b->list.addrs[i]);
+	} else if (result == BOOTSTRAP_SAME_ID) {
+		explain_copies(b, who);
+	} else if (result == BOOTSTRAP_OTHER_LIST) {
+		explain_list(b, who);
 	} else if (result == BOOTSTRAP_UNLISTED) {
 		append(b, "--join lists neither this node nor a member");
 	} else if (result == BOOTSTRAP_TOO_FEW) {
@@ -210,7 +289,7 @@ static void explain(struct bootstrapper *b, enum bootstrap_result result,
 	} else if (result == BOOTSTRAP_VOTED_ELSEWHERE) {
 		append(b, "the node that was chosen to create it is missing");
 	} else {
-		append_address(b, "the node at ", who);
+		append_address(b, "the node at ", &b->list.addrs[who]);
 		append(b, " %s", describe(result, &b->answers[who]));
 	}
 	if (result != BOOTSTRAP_EMPTY &&
@@ -236,7 +315,7 @@ void gossip_bootstrap_begin_round(struct gossip *g)
 		b->waits[0] = '\0';
 		append(b, "not all listed nodes have answered yet");
 	}
-	b->core.self.list_hash = gossip_bootstrap_hash(&b->list);
+	bootstrap_begin(&b->core, gossip_bootstrap_hash(&b->list));
 	memset(b->answers, 0, sizeof(b->answers));
 }
 
@@ -256,14 +335,24 @@ static void answer_self(struct gossip *g)
 				BOOTSTRAP_EMPTY, b->core.self};
 }
 
+static void update_listing(struct bootstrapper *b)
+{
+	b->listing.n = b->list.n;
+	b->listing.is_partial = b->list.n > ADDRESS_LIST_MAX;
+	for (size_t i = 0; i < b->list.n; i++)
+		b->listing.entries[i] = (struct listing_entry){
+			b->list.addrs[i], b->answers[i].report.process};
+}
+
 /* Let a decision take effect, unless it is too early or cannot be stored. */
 static bool commit(struct bootstrapper *b, const struct bootstrap *next)
 {
 	struct bootstrap_vote vote = bootstrap_durable_vote(next);
 
+	b->core.self.nodes_hash = next->self.nodes_hash;
 	if (boot_us() < b->listen_until_us)
 		return false;
-	if (!bootstrap_vote_equal(vote, bootstrap_durable_vote(&b->core)) &&
+	if (!bootstrap_vote_equal(next->self.vote, b->core.self.vote) &&
 	    !b->config.on_vote(b->config.data, &vote))
 		return false;
 	b->core = *next;
@@ -278,6 +367,7 @@ void gossip_bootstrap_end_round(struct gossip *g)
 	size_t who = 0;
 
 	answer_self(g);
+	update_listing(b);
 	struct bootstrap next = b->core;
 	enum bootstrap_result result = bootstrap_decide(
 		&next, b->answers, is_usable ? b->list.n : 0, &who);
@@ -291,11 +381,15 @@ void gossip_bootstrap_enable(struct gossip *g,
 			     const struct gossip_bootstrap_config *config)
 {
 	struct bootstrapper *b = g->bootstrapper = xcalloc(1, sizeof(*b));
+	uint64_t process;
 
+	random_fill(&process, sizeof(process));
 	b->config = *config;
+	b->listing.is_partial = true;
 	b->listen_until_us = boot_us() + LISTEN_US;
 	b->core = (struct bootstrap){
 		.self = {.id = g->config.self,
+			 .process = process | 1,
 			 .rank = config->rank,
 			 .backup_hash = config->backup_hash,
 			 .vote = config->vote},

@@ -21,7 +21,8 @@ struct gossip_bootstrap_config {
 	uint64_t backup_hash;
 	bool was_member;
 	struct bootstrap_vote vote; /* as last stored */
-	/* Store the vote durably. Returns whether that has succeeded. */
+	/* Store the vote durably, even an empty one: from then on, the node must
+	 * keep its id. Returns whether that has succeeded. */
 	bool (*on_vote)(void *data, const struct bootstrap_vote *vote);
 	/* Close the instance, and create the cluster. */
 	void (*on_create)(void *data);

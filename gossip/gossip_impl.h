@@ -36,6 +36,14 @@
 #define KEPT_MAX     1024 /* members on disk */
 #define WISHES_MAX   (2 * SEAL_KEYS_MAX + 1)
 
+/* Parts of the messages about a duplicate node id. */
+#define COPY_REMEDY                                                            \
+	"if one state is a copy of the other, start the copy with an empty "   \
+	"--state"
+#define HAS_OWN_ID                                                             \
+	"has the same node id as this node; " COPY_REMEDY "; if that address " \
+	"leads back to this node, name it with --advertise"
+
 /* Traits that gossip/ sets itself. */
 #define WORD_VERSION "version"
 #define WORD_KEYS    "key-ids"
@@ -342,6 +350,8 @@ void gossip_bootstrap_put_report(const struct gossip *g, struct bytes_out *out);
 void gossip_bootstrap_on_answer(struct gossip *g,
 				const struct gossip_id *cluster,
 				struct bytes_in report);
+/* The asked address has this node's id. Returns whether the round reports that. */
+bool gossip_bootstrap_on_own_id(struct gossip *g);
 void gossip_bootstrap_begin_round(struct gossip *g);
 /* All addresses were asked. g may be closing afterwards. */
 void gossip_bootstrap_end_round(struct gossip *g);

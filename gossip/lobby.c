@@ -99,6 +99,15 @@ note_wait(struct gossip *g, bool is_proved, const char *format, ...)
 	gossip_log(g, 4, "%s", why);
 }
 
+/* This casts no doubt on a member's cluster, because the address may be its own. */
+static void note_own_id(struct gossip *g, const char *who)
+{
+	if (g->lobby.is_check)
+		gossip_log(g, 4, "the node at %s " HAS_OWN_ID, who);
+	else if (!gossip_bootstrap_on_own_id(g))
+		note_wait(g, false, "the node at %s " HAS_OWN_ID, who);
+}
+
 /* A stream was refused. The 8 bytes that say why are not authenticated, so they
  * are only a hint: we go on asking, and the member itself may still answer. */
 static void note_reason(struct gossip *g, enum seal_reason reason)
@@ -147,7 +156,10 @@ static void note_reason(struct gossip *g, enum seal_reason reason)
 			  g->config.version != NULL ? g->config.version
 						    : "of this node");
 		break;
-	default: /* another program, cut off, or ourselves: go on */
+	case SEAL_SELF:
+		note_own_id(g, who);
+		break;
+	default: /* another program, or cut off: go on */
 		gossip_log(g, 5, "%s does not answer like a ringfs node (%s)",
 			   who, seal_reason_name(reason));
 	}

@@ -9,6 +9,11 @@ struct round {
 	size_t who;
 };
 
+struct nodes {
+	size_t n;
+	uint64_t hash;
+};
+
 bool bootstrap_vote_equal(struct bootstrap_vote a, struct bootstrap_vote b)
 {
 	return a.ballot == b.ballot &&
@@ -38,14 +43,42 @@ static const struct bootstrap_report *find(const struct round *r,
 	return NULL;
 }
 
-/* A node may be listed at several addresses. */
-static size_t count_nodes(const struct round *r)
+size_t bootstrap_find_copy(const struct bootstrap_answer *answers, size_t n,
+			   size_t i)
 {
-	size_t n = 0;
+	const struct bootstrap_report *p = &answers[i].report;
 
-	for (size_t i = 0; i < r->n; i++)
-		n += find(r, &r->answers[i].report.id) == &r->answers[i].report;
+	for (size_t k = 0; k < n && answers[i].kind == BOOTSTRAP_EMPTY; k++)
+		if (answers[k].kind == BOOTSTRAP_EMPTY &&
+		    gossip_id_equal(&answers[k].report.id, &p->id) &&
+		    answers[k].report.process != p->process)
+			return k;
 	return n;
+}
+
+/* A node may be listed at several addresses, and counts once. */
+static struct nodes count_nodes(const struct round *r)
+{
+	struct nodes nodes = {0};
+
+	for (size_t i = 0; i < r->n; i++) {
+		const struct bootstrap_report *p = &r->answers[i].report;
+
+		if (find(r, &p->id) == p) {
+			nodes.n++;
+			nodes.hash += p->process;
+		}
+	}
+	return nodes;
+}
+
+static bool has_same_list(const struct bootstrap_report *a,
+			  const struct bootstrap_report *b)
+{
+	if (a->compares_addresses || b->compares_addresses)
+		return a->list_hash == b->list_hash;
+	/* A node's own answer is older than the hash of this round. */
+	return a->process == b->process || a->nodes_hash == b->nodes_hash;
 }
 
 static bool precedes(const struct bootstrap_report *a,
@@ -73,12 +106,26 @@ static bool forbids(enum bootstrap_history history, enum bootstrap_rank rank)
 	return history != BOOTSTRAP_FRESH;
 }
 
-/* Return BOOTSTRAP_EMPTY if the round is unanimous, or else the reason. */
-static enum bootstrap_result check(const struct bootstrap *b, struct round *r)
+/* Return BOOTSTRAP_EMPTY if all answers are reports of distinct states. A copy
+ * comes first, because it does not go away by waiting. */
+static enum bootstrap_result check_answers(struct round *r)
 {
+	for (r->who = 0; r->who < r->n; r->who++) {
+		if (r->answers[r->who].kind == BOOTSTRAP_OWN_ID)
+			return BOOTSTRAP_OWN_ID;
+		if (bootstrap_find_copy(r->answers, r->n, r->who) < r->n)
+			return BOOTSTRAP_SAME_ID;
+	}
 	for (r->who = 0; r->who < r->n; r->who++)
 		if (r->answers[r->who].kind != BOOTSTRAP_EMPTY)
 			return r->answers[r->who].kind;
+	return BOOTSTRAP_EMPTY;
+}
+
+/* Return BOOTSTRAP_EMPTY if the reports are unanimous, or else the reason. */
+static enum bootstrap_result check_reports(const struct bootstrap *b,
+					   struct round *r)
+{
 	if (find(r, &b->self.id) == NULL)
 		return BOOTSTRAP_UNLISTED;
 	const struct bootstrap_report *candidate =
@@ -89,13 +136,13 @@ static enum bootstrap_result check(const struct bootstrap *b, struct round *r)
 
 		if (forbids(p->history, candidate->rank))
 			return BOOTSTRAP_HAS_HISTORY;
-		if (p->list_hash != b->self.list_hash)
+		if (!has_same_list(p, &b->self))
 			return BOOTSTRAP_OTHER_LIST;
 		if (p->backup_hash != 0 &&
 		    p->backup_hash != candidate->backup_hash)
 			return BOOTSTRAP_OTHER_BACKUP;
 	}
-	if (count_nodes(r) < b->expect)
+	if (count_nodes(r).n < b->expect)
 		return BOOTSTRAP_TOO_FEW;
 	return candidate->rank == BOOTSTRAP_CLIENT ? BOOTSTRAP_ONLY_CLIENTS
 						   : BOOTSTRAP_EMPTY;
@@ -138,13 +185,24 @@ static enum bootstrap_result vote(struct bootstrap *b, struct round *r)
 	return BOOTSTRAP_EMPTY;
 }
 
+void bootstrap_begin(struct bootstrap *b, uint64_t list_hash)
+{
+	if (list_hash != b->self.list_hash)
+		b->self.nodes_hash = 0;
+	b->self.list_hash = list_hash;
+}
+
 enum bootstrap_result bootstrap_decide(struct bootstrap *b,
 				       const struct bootstrap_answer *answers,
 				       size_t n, size_t *who)
 {
 	struct round r = {.answers = answers, .n = n};
-	enum bootstrap_result result = check(b, &r);
+	enum bootstrap_result result = check_answers(&r);
 
+	if (result == BOOTSTRAP_EMPTY) {
+		b->self.nodes_hash = count_nodes(&r).hash;
+		result = check_reports(b, &r);
+	}
 	withdraw_if_abandoned(b, &r);
 	if (result == BOOTSTRAP_EMPTY)
 		result = vote(b, &r);

@@ -4,16 +4,23 @@
  * Each node asks all addresses on its list for a report, in rounds that do not
  * overlap. A round is unanimous if all have answered, are empty, may create a
  * cluster and have the same list, which includes the asking node and enough
- * others. A node that has a backup must have the same one as the candidate.
- * Only a unanimous round lets a node take one of these steps:
+ * others. No two of them may have one id. A node that has a backup must have the
+ * same one as the candidate. Only a unanimous round lets a node take one of
+ * these steps:
  *
  *	1. The candidate, which has the highest rank and then the lowest id, votes
  *	   for itself with a ballot number that it has never used.
- *	2. Each other node copies that vote, and stores it before reporting it.
+ *	2. Each other node copies that vote.
  *	3. The candidate creates the cluster when all reports have its vote.
  *
- * A candidate withdraws its vote after any other round, and at a restart. Another
- * node withdraws only when the candidate, still empty, reports a different vote.
+ * A node stores each change of its vote before reporting it. A candidate
+ * withdraws its vote after any other round, and at a restart. Another node
+ * withdraws only when the candidate, still empty, reports a different vote.
+ *
+ * Two lists are the same if the same processes answer at their addresses, because
+ * a node can have many addresses. Ids would not do: a node that lists one copy of
+ * a state would seem to agree with the other copy. Release 1.5.0 knows only the
+ * addresses, so those are compared if either node runs it.
  *
  * Safety: no node takes part in creating two clusters. A node has one vote at a
  * time, also across crashes. It withdraws on a report that it requested after
@@ -22,7 +29,15 @@
  * cluster from then on. (If it crashes before it has served, it discards the
  * cluster, to which it has admitted nobody.) Each cluster needs the votes of a
  * whole list, so two clusters need two lists with no node in common. This holds
- * whatever is lost or delayed, and however the lists change.
+ * whatever is lost or delayed, however the lists change, and however they are
+ * compared, so it also holds in a mix with nodes of 1.5.0.
+ *
+ * The argument needs each candidate to be the only node with its id. A node that
+ * has never stored a vote gets a new id at each start, so machines may start from
+ * one disk image. No vote names the old id, because a candidate stores its vote
+ * too. Copies of a state that has voted keep their id. They stop each round that
+ * includes two of them, but a node whose list changes from one copy to the other
+ * takes that for a restart.
  *
  * A node that loses its state becomes a new node. If all listed nodes do, nothing
  * distinguishes that from a first boot, except for the evidence in enum
@@ -60,19 +75,25 @@ struct bootstrap_vote {
 
 struct bootstrap_report {
 	struct gossip_id id;
-	uint64_t list_hash;   /* of the resolved addresses */
-	uint64_t backup_hash; /* 0: the node has no backup to restore */
+	uint64_t process;   /* random at each start, and never 0 */
+	uint64_t list_hash; /* of the resolved addresses */
+	/* Of the processes at these addresses, when all last answered; 0: never. */
+	uint64_t nodes_hash;
+	bool compares_addresses; /* release 1.5.0, which has no nodes_hash */
+	uint64_t backup_hash;	 /* 0: the node has no backup to restore */
 	enum bootstrap_rank rank;
 	enum bootstrap_history history;
 	struct bootstrap_vote vote;
 };
 
-/* The outcome of a round. Only the first four describe a single answer. */
+/* The outcome of a round. Only the first five describe a single answer. */
 enum bootstrap_result {
 	BOOTSTRAP_SILENT,
 	BOOTSTRAP_IN_CLUSTER,
 	BOOTSTRAP_ONLY_JOINS,
+	BOOTSTRAP_OWN_ID, /* the address has answered with the asker's id */
 	BOOTSTRAP_EMPTY, /* of a round: it is unanimous, but a vote is missing */
+	BOOTSTRAP_SAME_ID, /* two other nodes have one id */
 	BOOTSTRAP_OTHER_LIST,
 	BOOTSTRAP_OTHER_BACKUP,
 	BOOTSTRAP_HAS_HISTORY,
@@ -89,19 +110,26 @@ struct bootstrap_answer {
 };
 
 struct bootstrap {
-	/* The caller keeps list_hash and history up to date. */
+	/* The caller keeps history up to date. */
 	struct bootstrap_report self;
 	uint32_t expect;
 	uint64_t last_ballot; /* at the start: incarnation_of(boot, 0) */
 };
 
+/* Begin a round. list_hash is that of the addresses that it will ask. */
+void bootstrap_begin(struct bootstrap *b, uint64_t list_hash);
+
 /* End a round, which has an answer for each listed address; this node's own is
  * b->self. *who gives the index of the answer that the result is about, if any.
- * Store bootstrap_durable_vote() before reporting b->self again. There are no
- * rounds after BOOTSTRAP_CREATE. */
+ * If the vote has changed, store bootstrap_durable_vote() before reporting b->self
+ * again. There are no rounds after BOOTSTRAP_CREATE. */
 enum bootstrap_result bootstrap_decide(struct bootstrap *b,
 				       const struct bootstrap_answer *answers,
 				       size_t n, size_t *who);
+
+/* Return the index of another process with the id of answers[i], or n. */
+size_t bootstrap_find_copy(const struct bootstrap_answer *answers, size_t n,
+			   size_t i);
 
 /* Return the vote with which the node must start after a crash. */
 struct bootstrap_vote bootstrap_durable_vote(const struct bootstrap *b);

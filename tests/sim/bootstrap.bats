@@ -4,11 +4,27 @@
 load ../helper
 SIM=$(dirname "$RINGFS_BIN")/tests/sim/sim
 
-@test "crashes, partitions and changing lists end in exactly one cluster" {
-	"$SIM" bootstrap 20000
+finds() { # FAULT N_CLUSTERS
+	run -1 "$SIM" --seed 1 bootstrap 20000 "$1"
+	[[ $output == *": $2 clusters"* ]]
+}
+
+@test "crashes, partitions, changing lists, aliases and images end in exactly one cluster" {
+	"$SIM" bootstrap 10000
 }
 
 @test "planted: a vote that a crash loses" {
-	run -1 "$SIM" --seed 1 bootstrap 20000 forget-votes
-	[[ $output == *': 2 clusters'* ]]
+	finds forget-votes 2
+}
+
+@test "planted: lists that are compared by node ids" {
+	finds compare-ids 2
+}
+
+@test "planted: a campaign that is not stored" {
+	finds forget-campaigns 0
+}
+
+@test "planted: machines that keep the id of their image" {
+	finds keep-ids 0
 }

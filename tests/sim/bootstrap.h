@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* sim bootstrap N_SEEDS [forget-votes] */
+/* sim bootstrap N_SEEDS [PLANTED_FAULT] */
 #ifndef TESTS_SIM_BOOTSTRAP_H
 #define TESTS_SIM_BOOTSTRAP_H
 
