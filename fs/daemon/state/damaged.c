@@ -32,6 +32,18 @@ int state_make_aside(const struct opening *o, char **path)
 	return fd;
 }
 
+bool state_has_aside(const struct opening *o)
+{
+	char name[32];
+
+	for (unsigned i = 1; i <= ASIDE_MAX; i++) {
+		snprintf(name, sizeof(name), "damaged-%u", i);
+		if (faccessat(o->fd, name, F_OK, AT_EACCESS) == 0)
+			return true;
+	}
+	return false;
+}
+
 int state_move_file(const struct opening *o, int to, const char *name)
 {
 	if (renameat(o->fd, name, to, name) < 0)

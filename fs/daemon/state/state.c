@@ -62,7 +62,6 @@ static int found(const struct opening *o, struct state *s)
 			"--client, and let this one --join it");
 	state_unmark_member(o->dir);
 	unlinkat(o->fd, STATE_REJOIN, 0);
-	unlinkat(o->fd, STATE_VOTE, 0);
 	random_fill(&s->cluster, sizeof(s->cluster));
 	s->is_founder = true;
 	return 0;
@@ -121,18 +120,29 @@ static int make_identity(const struct opening *o, struct state *s)
 	return state_write_identity(o, s);
 }
 
-/* Handle a state that was made to join a cluster, but never did. */
+/* Return whether other nodes may depend on the id of a state without a cluster:
+ * it has campaigned, voted, begun to join, or been repaired. */
+static bool is_id_in_use(const struct opening *o)
+{
+	static const char *const used[] = {STATE_VOTE, "wal", "store",
+					   "started", NULL};
+
+	return state_first_of(o->fd, used) != NULL || state_has_aside(o);
+}
+
+/* Handle a state that was made to join a cluster, but never did. It may be part
+ * of a disk image from which many machines start, so an unused id is replaced. */
 static int found_late(const struct opening *o, struct state *s)
 {
-	if (o->wish->joins)
-		return 0;
-	if (!o->wish->is_new)
+	if (!o->wish->joins && !o->wish->is_new)
 		return state_refuse_with(
 			o, REMEDY_CHOOSE, -EINVAL,
 			"the state in '%.300s' has joined no cluster yet; "
 			"use --join ADDR:PORT, or start one with --new",
 			o->dir);
-	return state_found(o, s);
+	if (!is_id_in_use(o))
+		random_fill(&s->node, sizeof(s->node));
+	return o->wish->joins ? state_write_identity(o, s) : state_found(o, s);
 }
 
 /* The last start made a cluster, but failed before it served. Ignore that
@@ -333,6 +343,9 @@ int state_settle(struct state *s, char errmsg[RING_ERRMSG_SIZE])
 	if (rc == 0 && s->is_founder) {
 		s->is_founder = false;
 		rc = state_write_identity(&o, s);
+		/* Not earlier: if the start fails, the vote preserves the id. */
+		if (rc == 0)
+			unlinkat(o.fd, STATE_VOTE, 0);
 	}
 	close(o.fd);
 	return rc;

@@ -11,7 +11,8 @@
  * DIR/copied      there was a newer life of this node: the state is unusable
  * DIR/left        the node has left by force: only recover-quorum may use it
  * DIR/restored    the cluster was founded from a backup (restore.c)
- * DIR/vote        the node that may create the cluster (bootstrap.h)
+ * DIR/vote        the node that may create the cluster (bootstrap.h); exists from
+ *                 the first vote or campaign until the node has a cluster
  * DIR/launch      how the node was started (launch.h)
  * DIR/ballast     disk space for the start that follows an upgrade (ballast.h)
  * DIR/rejoin DIR.member   see peers.c
@@ -102,6 +103,8 @@ struct state_wish {
  * mark of a member: the node had a cluster (holes 22), unless wish->is_new is
  * set. With wish->restore, that cluster has the contents of the backup. With
  * both wish->joins and wish->is_new, an empty state stays empty (bootstrap.h).
+ * A state that has never campaigned, voted, joined or been repaired gets a new
+ * node id.
  *
  * 0; else errmsg says what is wrong, and out->remedy is set: -EBUSY (another
  * daemon, with its pid), -EPERM (other users could change it), -EACCES, -ENOSPC,

@@ -77,6 +77,8 @@ int state_check_restored(const struct opening *o);
 /* Make a new folder DIR/damaged-N, whose path the caller frees. Returns its
  * descriptor. */
 int state_make_aside(const struct opening *o, char **path);
+/* Return whether there is such a folder. */
+bool state_has_aside(const struct opening *o);
 /* Move a file, if it exists, into that folder, durably. */
 int state_move_file(const struct opening *o, int to, const char *name);
 /* Do both. */

@@ -324,7 +324,6 @@ static void joining(void)
 	wish = (struct state_wish){.joins = true, .key_file = "/a/key"};
 	check_int(open_state(&s), 0);
 	check(!state_has_cluster(&s) && !s.is_founder, "has a cluster");
-	node = s.node;
 	state_close(&s);
 	wish = (struct state_wish){0};
 	check_int(open_state(&s), -EINVAL);
@@ -332,6 +331,7 @@ static void joining(void)
 	wish.joins = true;
 	check_int(open_state(&s), 0);
 	check(!state_has_cluster(&s), "has a cluster");
+	node = s.node;
 	calls[0] = '\0';
 	check_int(state_join(&s, &cluster, errmsg), 0);
 	check(strcmp(calls, "sync identity.new, to identity, sync state, ") ==
