@@ -4,42 +4,14 @@
 
 load ../helper
 load members
-
-# Node N listens at $NET.N, a loopback address of this test.
-configure() { # N...: the listed nodes
-	local i
-	NET=${NET:-127.$((BASHPID / 250 % 250 + 1)).$((BASHPID % 250))}
-	[ -e key ] || ringfs keygen key
-	{
-		printf '%s\n' "key-file = $PWD/key" 'new = yes' 'expect = 3'
-		for i; do echo "join = $NET.$i:7411"; done
-	} >conf
-}
-
-boot() { # N [ARG...]
-	BIND=$NET.$1:7411 launch_node "n$1" --config conf "${@:2}"
-}
-
-one_cluster() { # N...
-	local i
-	for i; do started "n$i"; done
-	[ "$(for i; do grep ^cluster "n$i/state/identity"; done | sort -u | wc -l)" = 1 ]
-}
-
-waits() { # N TEXT
-	wait_for 20 grep -F "$2" "$(log_of "n$1")"
-	grep -x 'cluster 0*' "n$1/state/identity"
-}
-
-reason_has() { # N TEXT, for a node with --no-wait
-	wait_for 20 grep -F -- "$2" "n$1/mnt/status/reason"
-}
+load bootstrap
 
 @test "one file creates one cluster, which a wiped and an unlisted node join" {
 	configure 1 2 3
 	boot 3
 	boot 1
 	waits 1 "no answer from $NET.2:7411"
+	run ! grep 'new --state path' "$(log_of n1)"
 	boot 2
 	one_cluster 1 2 3
 	wait_for 10 grep -x 'voters 3' n1/mnt/status/quorum
@@ -57,7 +29,50 @@ reason_has() { # N TEXT, for a node with --no-wait
 	boot 1
 	boot 2
 	boot 3 --join "$NET.1:7411,$NET.3:7411"
-	waits 1 "$NET.3:7411 has other addresses"
+	waits 1 "$NET.3:7411 has other addresses for --join: it does not list the node at $NET.2:7411"
+	waits 3 "$NET.1:7411 has other addresses for --join: it also lists the node at $NET.2:7411"
+}
+
+@test "a node waits for another one whose longer list has not answered" {
+	configure 1 2 3
+	for i in 1 2; do boot $i; done
+	boot 3 --join "$(printf "$NET.%d:7411," 1 2 3)$NET.4:7411"
+	waits 1 "$NET.3:7411 still waits for the node at $NET.4:7411"
+}
+
+@test "a listed node without --new prevents a cluster" {
+	configure 1 2 3 4
+	for i in 1 2 3; do boot $i; done
+	BIND=$NET.4:7411 launch_node n4 --no-wait --key-file key --join "$NET.1:7411"
+	waits 1 "$NET.4:7411 was started without --new"
+}
+
+@test "an unlisted node does not vote, even with a backup" {
+	one_node
+	ringfs backup file
+	configure 1 2 3
+	for i in 1 2 3; do boot $i --client; done
+	boot 4 --restore file
+	waits 4 'lists neither this node nor a member'
+	[ ! -e n4/state/vote ]
+}
+
+@test "clients create no cluster, but vote for a server" {
+	configure 1 2 3
+	for i in 1 2 3; do boot $i --client; done
+	waits 1 'lists only clients'
+	stop_node n2
+	boot 2
+	one_cluster 1 2 3
+	grep 'this node creates the cluster' "$(log_of n2)"
+}
+
+@test "a node listens for an existing cluster for three seconds" {
+	configure 1
+	begin=${EPOCHREALTIME/./}
+	boot 1 --expect 1
+	wait_for 20 grep 'this node creates the cluster' "$(log_of n1)"
+	((${EPOCHREALTIME/./} - begin >= 3000000))
 }
 
 @test "fewer nodes than expected create no cluster" {
@@ -170,19 +185,85 @@ reason_has() { # N TEXT, for a node with --no-wait
 }
 
 @test "a vote for a lost creator names a remedy, and does not pass for a restore" {
-	one_node
-	ringfs backup file
-	configure 1 2 3
-	boot 3 --no-wait --restore file
-	reason_has 3 'no answer from'
-	run ! grep 'new --state path' n3/mnt/status/reason
-	mkdir n3/state/restored # so that it fails when it has all votes
-	for i in 1 2; do boot $i --no-wait; done
-	wait_for 20 gone "$(pid_of n3)"
-	rm n3.pid
+	lose_creator
 	reason_has 1 'new --state path'
 	stop_node n1
 	BIND=$NET.3:7411 start_node other --new --key-file key
 	refuses 78 n1 --config conf --restore file
 	says 'the backup was not restored'
+}
+
+@test "a vote survives restarts of the voters, with another list" {
+	lose_creator
+	for i in 1 2; do stop_node n$i; done
+	id=$(node_id 1)
+	configure 1 2 4
+	for i in 1 2 4; do boot $i; done
+	for i in 1 2; do waits $i 'the node that was chosen to create it is missing'; done
+	is_empty 4
+	[ "$(node_id 1)" = "$id" ]
+}
+
+@test "a creator that has failed keeps its id, so that the others can vote again" {
+	lose_creator
+	id=$(node_id 3)
+	rmdir n3/state/restored
+	stop_node n1
+	boot 3 --no-wait # this start discards the unfinished cluster
+	reason_has 3 "no answer from $NET.1:7411"
+	stop_node n3
+	for i in 1 3; do boot $i; done
+	one_cluster 1 2 3
+	[ "$(node_id 3)" = "$id" ]
+}
+
+@test "a node that cannot store its vote does not report it" {
+	configure 1 2 3
+	mkdir -p n1/state/vote.new
+	boot 1 --client
+	for i in 2 3; do boot $i --no-wait; done
+	wait_for 20 gone "$(pid_of n1)"
+	rm n1.pid
+	grep -F "state/vote'" "$(log_of n1)"
+	for i in 2 3; do waits $i "no answer from $NET.1:7411"; done
+}
+
+@test "machines whose image has a waiting node's state create one cluster" {
+	configure 1 2 3
+	boot 9 --no-wait
+	reason_has 9 'no answer from'
+	stop_node n9
+	for i in 1 2 3; do
+		mkdir n$i
+		cp -a n9/state n$i
+		boot $i
+	done
+	one_cluster 1 2 3
+	wait_for 10 grep -x 'voters 3' n1/mnt/status/quorum
+}
+
+@test "copies of a state that has voted are named, by themselves and by others" {
+	lose_creator
+	stop_node n1
+	mkdir n4 n5
+	for i in 4 5; do cp -a n1/state n$i; done
+	configure 1 4 6 7
+	for i in 1 4 6; do boot $i --no-wait; done
+	reason_has 1 "the node at $NET.4:7411 has the same node id as this node"
+	reason_has 6 "the nodes at $NET.1:7411 and $NET.4:7411 have the same node id"
+	BIND=$NET.5:7411 launch_node n5 --no-wait --key-file key --join "$NET.1:7411"
+	reason_has 5 "the node at $NET.1:7411 has the same node id as this node"
+}
+
+@test "a member names a listed node that has its id" {
+	configure 1 2
+	BIND=$NET.1:7411 start_node n1 --new --key-file key
+	stop_node n1
+	mkdir n2
+	cp -a n1/state n2
+	boot 1 --expect 1
+	started n1
+	run ! grep 'same node id' "$(log_of n1)"
+	boot 2 --expect 1 --no-wait
+	wait_for 20 grep -F "$NET.1:7411 has the same node id" "$(log_of n2)"
 }
