@@ -24,6 +24,8 @@ struct cron_key {
 struct cron_run {
 	uint64_t id;
 	struct slot slot;
+	uint64_t created_s; /* by the leader's clock */
+	uint64_t patience_s;
 	struct cron_job *job;
 	bool is_done;
 	struct cron_run *prev, *next;
@@ -152,7 +154,12 @@ static void note(struct cron *c, const struct ring_key *key)
 			return;
 		run = xcalloc(1, sizeof(*run));
 		*run = (struct cron_run){
-			.id = key->id, .slot = slot, .job = job};
+			.id = key->id,
+			.slot = slot,
+			.created_s = key->claimed_us / 1000000,
+			.patience_s = slot_patience_s(
+				slot, ring_rare(key->extra)->retain_s),
+			.job = job};
 		HASH_ADD(hh, c->runs, id, sizeof(run->id), run);
 	}
 	run->is_done = key->state == RING_DONE;
@@ -243,12 +250,57 @@ static const struct cron_run *newest_run(const struct cron_job *job)
 	return newest_first(open, done) < 0 ? open : done;
 }
 
-/* Only a mark that is newer than the run has passed the check of permissions. */
-static bool is_retired(const struct ring *r, const struct cron_job *job,
-		       const struct cron_run *last)
+/* Return the slot that run counts for. If its caller's clock was ahead, that is
+ * the latest slot that a correct clock could have chosen at the time. */
+static struct slot counted_slot(const struct cron_run *run, uint64_t now_s)
 {
-	char room[ITEM_NAME_SIZE],
-		*item = slot_retirement(job->name, last->slot);
+	uint64_t every_s = run->slot.every_s;
+
+	if (!slot_is_future(run->slot, now_s))
+		return run->slot;
+	return slot_at(run->created_s + every_s, every_s);
+}
+
+/* If the leader's clock was ahead too, nothing says when the run took place. */
+static uint64_t rank_of(const struct cron_run *run, uint64_t now_s)
+{
+	struct slot slot = counted_slot(run, now_s);
+
+	return slot_is_future(slot, now_s) ? 0 : slot.begin_s;
+}
+
+static bool is_later(const struct cron_run *a, const struct cron_run *b,
+		     uint64_t now_s)
+{
+	uint64_t rank_a = rank_of(a, now_s);
+	uint64_t rank_b = rank_of(b, now_s);
+
+	return rank_a != rank_b ? rank_a > rank_b : a->id > b->id;
+}
+
+/* Return the run by which job is judged. It is the one with the newest slot,
+ * unless that slot lies in the future. */
+static const struct cron_run *last_run(const struct cron_job *job,
+				       uint64_t now_s)
+{
+	const struct cron_run *last = newest_run(job);
+
+	for (size_t i = 0; i < 2; i++)
+		for (const struct cron_run *run = job->runs[i]; run != NULL;
+		     run = run->next) {
+			if (is_later(run, last, now_s))
+				last = run;
+			if (!slot_is_future(run->slot, now_s))
+				break;
+		}
+	return last;
+}
+
+/* Only a mark that is newer than the run has passed the check of permissions. */
+static bool has_mark(const struct ring *r, const struct cron_job *job,
+		     struct slot slot, const struct cron_run *last)
+{
+	char room[ITEM_NAME_SIZE], *item = slot_retirement(job->name, slot);
 	const struct ring_key *mark =
 		ring_find_in(r, job->queue, item_name(item, room));
 	bool is_valid = mark != NULL && ring_key_is_once(mark) &&
@@ -259,18 +311,28 @@ static bool is_retired(const struct ring *r, const struct cron_job *job,
 	return is_valid;
 }
 
+/* Releases before 1.6.0 mark only the newest slot, even if it is in the future. */
+static bool is_retired(const struct ring *r, const struct cron_job *job,
+		       const struct cron_run *last)
+{
+	return has_mark(r, job, last->slot, last) ||
+	       has_mark(r, job, newest_run(job)->slot, last);
+}
+
 /* Count the runs that were skipped since running began. */
 static uint64_t count_skipped(const struct ring *r, const struct cron_job *job,
-			      const struct ring_key *running)
+			      const struct ring_key *running, uint64_t now_s)
 {
 	uint64_t n = 0;
 
 	for (const struct cron_run *run = job->runs[true];
-	     run != NULL && n < LOOK_MAX; run = run->next, n++) {
+	     run != NULL && n < LOOK_MAX; run = run->next) {
 		const struct ring_key *key = ring_find_id(r, run->id);
 
-		if (key == NULL || key->token < running->token ||
-		    ring_key_verdict(key).cause != RING_CAUSE_OVERLAP)
+		if (key != NULL && key->token >= running->token &&
+		    ring_key_verdict(key).cause == RING_CAUSE_OVERLAP)
+			n++;
+		else if (!slot_is_future(run->slot, now_s))
 			break;
 	}
 	return n;
@@ -315,19 +377,21 @@ static const char *state_of(const struct cron_facts *f, bool is_running,
 static struct cron_facts judge(const struct ring *r, const struct cron_job *job,
 			       uint64_t now_s)
 {
-	const struct cron_run *last = newest_run(job);
+	const struct cron_run *last = last_run(job, now_s);
 	const struct ring_key *running = find_running(r, job);
 	struct cron_facts f = {.name = job->name,
 			       .queue = ring_queue_id(r, job->queue)->name,
 			       .is_retired = is_retired(r, job, last),
 			       .last = last->slot,
+			       .patience_s = last->patience_s,
 			       .last_success_s = job->last_success_s};
-	uint64_t end_s = slot_end_s(last->slot);
+	struct slot due =
+		slot_next_due(counted_slot(last, now_s), last->patience_s);
 
 	if (!f.is_retired)
-		f.n_missed = (now_s - least(now_s, end_s)) / last->slot.every_s;
+		f.n_missed = (now_s - least(now_s, due.begin_s)) / due.every_s;
 	if (!f.is_retired && running != NULL) {
-		f.n_skipped = count_skipped(r, job, running);
+		f.n_skipped = count_skipped(r, job, running, now_s);
 		f.running_s = now_s - least(now_s, running->since_us / 1000000);
 	}
 	f.state = state_of(&f, running != NULL, ring_find_id(r, last->id));
@@ -349,11 +413,11 @@ struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
 				       struct cron_job **at)
 {
-	uint64_t now_ms = ring_log_ms(r);
+	uint64_t now_ms = ring_log_ms(r), now_s = wall_us() / 1000000;
 
 	while ((*at = *at != NULL ? (*at)->hh.next : c->jobs) != NULL) {
 		struct cron_job *job = *at;
-		const struct cron_run *last = newest_run(job);
+		const struct cron_run *last = last_run(job, now_s);
 		const struct ring_key *key = ring_find_id(r, last->id);
 		const struct ring_queue *q = ring_queue_id(r, job->queue);
 

@@ -26,11 +26,12 @@ struct cron_facts {
 	const char *name, *queue;
 	const char *state; /* ok, running, failed, missed, hangs or retired */
 	bool is_retired;
-	struct slot last;	 /* the newest slot that has a run */
+	struct slot last;	 /* the slot of the latest run */
+	uint64_t patience_s;	 /* `once --patience` of that run */
 	uint64_t last_success_s; /* 0: none is known */
-	uint64_t n_missed;	 /* whole slots since last */
-	uint64_t n_skipped;	 /* because an earlier run is still active */
-	uint64_t running_s;	 /* duration of the active run */
+	uint64_t n_missed;  /* whole slots since last, beyond the patience */
+	uint64_t n_skipped; /* because an earlier run is still active */
+	uint64_t running_s; /* duration of the active run */
 };
 
 /* A key of `once` that waits for another attempt. Borrowed in the same way. */

@@ -589,6 +589,7 @@ static void add_cron(struct json *j, const struct cron_facts *c)
 	set_node_name(j, "queue", c->queue);
 	set_word(j, "state", c->state);
 	set_count(j, "every_s", c->last.every_s);
+	set_count(j, "patience_s", c->patience_s);
 	set_count(j, "last_slot", c->last.begin_s);
 	set_count(j, "last_success", c->last_success_s);
 	set_count(j, "missed", c->n_missed);

@@ -42,6 +42,33 @@ static inline uint64_t slot_end_s(struct slot s)
 	return s.begin_s + s.every_s;
 }
 
+/* Return the `retain` time of a run. The run is remembered through its slot, the
+ * job's patience and one more slot, so that it shows if that slot is missed.
+ * This is also how the patience is recorded, in a form that all releases store. */
+static inline uint64_t slot_retain_s(struct slot s, uint64_t patience_s)
+{
+	return 2 * s.every_s + patience_s;
+}
+
+/* The inverse of slot_retain_s(). */
+static inline uint64_t slot_patience_s(struct slot s, uint64_t retain_s)
+{
+	return retain_s > 2 * s.every_s ? retain_s - 2 * s.every_s : 0;
+}
+
+/* Return the first slot that counts as missed if no run follows that of s. */
+static inline struct slot slot_next_due(struct slot s, uint64_t patience_s)
+{
+	return slot_at(slot_end_s(s) + patience_s, s.every_s);
+}
+
+/* Return whether only a caller with a wrong clock can have used s by now_s. The
+ * next slot is in regular use: see slot_of_caller(). */
+static inline bool slot_is_future(struct slot s, uint64_t now_s)
+{
+	return s.begin_s > now_s + s.every_s;
+}
+
 /* Write the beginning of s, as exactly as its length requires. */
 void slot_format(struct slot s, char out[SLOT_TEXT_SIZE]);
 

@@ -42,6 +42,83 @@ job_state() { ringfs history | awk -v name="$1" '$1 == name { print $4 }'; }
 	run -64 ringfs history --retire
 }
 
+missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == $name).missed'; }
+
+@test "a run with a clock in the future does not hide missed runs" {
+	batch_node
+	days_ago -365 ringfs once --every 1s stopped -- true
+	ringfs once --every 1s stopped -- true
+	days_ago -365 ringfs once --every 1s only -- true
+	days_ago -365 ringfs once --every 1d well -- true
+	days_ago 3 ringfs once --every 1d well -- true
+	is_missed() { [ "$(job_state "$1")" = missed ]; }
+	wait_for 10 is_missed stopped
+	wait_for 10 is_missed only
+	# It did run today, whatever its caller believed.
+	[ "$(job_state well)" = ok ]
+	run -1 ringfs status --check
+
+	ringfs history --retire stopped
+	ringfs history --retire only
+	ringfs status --check
+	# A later run ends the retirement, and the job can be retired again.
+	ringfs once --every 1s stopped -- true
+	wait_for 10 is_missed stopped
+	ringfs history --retire stopped
+	ringfs status --check
+}
+
+@test "a run with a clock in the future does not hide a run that hangs" {
+	local day hanging
+	batch_node
+	mkfifo go
+	days_ago -365 ringfs once --every 1d sync -- true
+	days_ago 3 spawn "$RINGFS_BIN" once --every 1d sync -- sh -c 'touch begun; read -r _ <go'
+	hanging=$!
+	wait_for 10 test -e begun
+	for day in 2 1 0; do days_ago $day ringfs once --every 1d sync -- false; done
+	[ "$(job_state sync)" = hangs ]
+	echo >go
+	wait "$hanging"
+	ringfs status --check
+}
+
+@test "a gap of up to --patience is not missed, and a longer one is" {
+	batch_node
+	days_ago 6 ringfs once --every 1d --patience 2d weekdays -- true
+	days_ago 3 ringfs once --every 1d --patience 2d weekdays -- true
+	ringfs status --check
+	[ "$(ringfs history weekdays | awk 'NR > 1 { print $2 }' | xargs)" = 'done done' ]
+
+	days_ago 4 ringfs once -Q cron --every 1d --patience 2d late -- true
+	stop_node a
+	start_node a
+	run -1 ringfs status --check
+	[[ $output == *'late in cron has missed 1 run '* && $output != *weekdays* ]]
+	[ "$(ringfs history -Q cron late | awk 'NR > 1 { print $2 }' | xargs)" = 'done missed' ]
+	days_ago 0 ringfs once -Q cron --every 1d --patience 2d late -- true
+	ringfs status --check
+
+	# The latest run sets the patience, and only for its own job.
+	days_ago 2 ringfs once --every 1d weekdays -- true
+	[ "$(missed weekdays) $(missed late)" = '1 0' ]
+	run -64 ringfs once --patience 2d job -- true
+	run -64 ringfs once --every 1d --patience 367d job -- true
+	run -64 ringfs once --every 366d --patience 1d job -- true
+}
+
+@test "a job with --patience stays retired until its last run is forgotten" {
+	batch_node
+	ringfs queue cron keep=1s
+	ringfs once -Q cron --every 1s --patience 1h job -- true
+	ringfs history -Q cron --retire job
+	ringfs once -Q cron --every 2s witness -- true
+	ringfs history -Q cron --retire witness
+	is_forgotten() { [ -z "$(job_state witness)" ]; }
+	wait_for 30 is_forgotten
+	[ "$(job_state job)" = retired ]
+}
+
 @test "a job that has stopped stays a warning beyond keep, until it is retired" {
 	batch_node
 	ringfs queue cron keep=6s

@@ -28,7 +28,9 @@ static const struct cli_option options[] = {
 struct report {
 	const struct cli *c;
 	uint64_t now_s;
-	uint64_t kept_s; /* all slots that began after this are remembered */
+	uint64_t kept_s;  /* all slots that began after this are remembered */
+	struct slot last; /* of the run by which the daemon judges the job */
+	uint64_t patience_s;
 	struct cli_table table;
 	json_t *slots;
 };
@@ -100,11 +102,12 @@ static void add_row(struct report *r, const struct row *row)
 		cli_table_add(&r->table, e->why[0] != '\0' ? e->why : "-");
 }
 
-/* Add the slots that follow last, and end before until_s. */
+/* Add the slots that were due after last, and end before until_s. */
 static void add_missed(struct report *r, struct slot last, uint64_t until_s)
 {
-	uint64_t from_s = last.begin_s > r->kept_s ? last.begin_s : r->kept_s;
-	struct row row = {.slot = slot_at(from_s + last.every_s, last.every_s),
+	struct slot due = slot_next_due(last, r->patience_s);
+	struct slot kept = slot_at(r->kept_s + last.every_s, last.every_s);
+	struct row row = {.slot = due.begin_s > kept.begin_s ? due : kept,
 			  .result = "missed"};
 
 	until_s = least(until_s, r->now_s);
@@ -207,11 +210,16 @@ static void print(const struct report *r)
 
 /* ---- All jobs ---- */
 
+static struct slot last_slot_of(const json_t *job)
+{
+	return (struct slot){(uint64_t)nodes_number(job, "last_slot"),
+			     (uint64_t)nodes_number(job, "every_s")};
+}
+
 static void add_job(struct cli_table *t, const json_t *job, uint64_t now_s)
 {
 	uint64_t success_s = (uint64_t)nodes_number(job, "last_success");
-	struct slot last = {(uint64_t)nodes_number(job, "last_slot"),
-			    (uint64_t)nodes_number(job, "every_s")};
+	struct slot last = last_slot_of(job);
 	char time[DURATION_TEXT_SIZE], slot[SLOT_TEXT_SIZE];
 
 	cli_table_add(t, nodes_word(job, "name"));
@@ -262,17 +270,12 @@ static void append_job(const struct cli *c, json_t *jobs, json_t *job)
 	json_decref(own);
 }
 
-static int list_jobs(const struct cli *c)
+/* Return a new array with the jobs in document: all, or those of -Q. */
+static json_t *select_jobs(const struct cli *c, const json_t *document)
 {
-	json_t *document = NULL, *job;
-	size_t i;
-	int rc = cli_catch_up(c->m.dir);
-	int status = rc < 0 ? cli_refused(c->verb, c->m.dir, rc, "")
-			    : nodes_ask(c->verb, &c->m, &document);
-
-	if (status != EX_OK)
-		return status;
 	json_t *all = json_object_get(document, "cron"), *jobs = json_array();
+	json_t *job;
+	size_t i;
 
 	json_array_foreach(all, i, job)
 	{
@@ -280,7 +283,21 @@ static int list_jobs(const struct cli *c)
 		    strcmp(nodes_word(job, "queue"), c->m.queue) == 0)
 			append_job(c, jobs, job);
 	}
-	if (all == NULL) {
+	return jobs;
+}
+
+static int list_jobs(const struct cli *c)
+{
+	json_t *document = NULL;
+	int rc = cli_catch_up(c->m.dir);
+	int status = rc < 0 ? cli_refused(c->verb, c->m.dir, rc, "")
+			    : nodes_ask(c->verb, &c->m, &document);
+
+	if (status != EX_OK)
+		return status;
+	json_t *jobs = select_jobs(c, document);
+
+	if (json_object_get(document, "cron") == NULL) {
 		cli_say(c->verb,
 			"this daemon cannot list the jobs; name one, or "
 			"run 'ringfs upgrade'");
@@ -303,23 +320,69 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--retire needs the name of a job");
 }
 
+static bool is_job_named(const json_t *job, const struct cli *c)
+{
+	const char *queue = json_string_value(json_object_get(job, "queue"));
+	char *name = nodes_decode(job, "name", "name_encoded");
+	bool is = strcmp(name, c->args[0]) == 0 &&
+		  (c->m.queue != NULL || queue == NULL || queue[0] == '\0');
+
+	free(name);
+	return is;
+}
+
+/* Set r->last and r->patience_s, if the daemon monitors the job. Returns the exit
+ * status. */
+static int read_job(struct report *r)
+{
+	json_t *document = NULL, *job;
+	size_t i;
+	int status = nodes_ask(r->c->verb, &r->c->m, &document);
+	json_t *jobs = select_jobs(r->c, document);
+
+	json_array_foreach(jobs, i, job)
+	{
+		if (!is_job_named(job, r->c))
+			continue;
+		r->last = last_slot_of(job);
+		r->patience_s = (uint64_t)nodes_number(job, "patience_s");
+	}
+	json_decref(jobs);
+	json_decref(document);
+	return status;
+}
+
+/* If the newest slot is in the future, the daemon judges the job by another
+ * run, but releases before 1.6.0 do not. Each looks for the mark of its slot. */
+static int retire(const struct report *r, const struct runs *runs)
+{
+	struct slot newest = runs->all[runs->n - 1].slot;
+	int rc = runs_retire(runs->keys_dir, runs->job, newest, r->patience_s);
+
+	if (rc < 0 || r->last.every_s == 0 || r->last.begin_s >= newest.begin_s)
+		return rc;
+	return runs_retire(runs->keys_dir, runs->job, r->last, r->patience_s);
+}
+
 static int run(struct cli *c)
 {
 	if (c->n_given == 0)
 		return list_jobs(c);
 	struct runs runs = {.keys_dir = c->m.keys_dir, .job = c->args[0]};
-	struct report r = {
-		.c = c, .now_s = wall_us() / 1000000, .slots = json_array()};
-	int rc = cli_catch_up(c->m.dir), status = EX_OK;
+	struct report r = {.c = c, .now_s = wall_us() / 1000000};
+	int rc = cli_catch_up(c->m.dir);
+	int status = rc == 0 ? read_job(&r) : EX_OK;
 
+	if (status != EX_OK)
+		return status;
+	r.slots = json_array();
 	r.kept_s = r.now_s - least(cli_keep_s(&c->m), r.now_s);
 	if (rc == 0)
 		rc = runs_list(&runs, "keys");
 	if (rc == 0)
 		rc = runs_list(&runs, "done");
 	if (rc == 0 && retires && runs.n > 0)
-		rc = runs_retire(runs.keys_dir, runs.job,
-				 runs.all[runs.n - 1].slot);
+		rc = retire(&r, &runs);
 	else if (rc == 0)
 		rc = add_runs(&r, &runs);
 	if (rc < 0) {

@@ -280,7 +280,8 @@ void runs_thin(const char *keys_dir, const char *job, struct slot now,
 
 /* The mark is a key of `once`, so that no worker takes it, and is remembered for as
  * long as a run. */
-int runs_retire(const char *keys_dir, const char *job, struct slot last)
+int runs_retire(const char *keys_dir, const char *job, struct slot last,
+		uint64_t patience_s)
 {
 	static const char *const words[] = {"once", "cancel", "keep"};
 	char *item = slot_retirement(job, last);
@@ -294,7 +295,8 @@ int runs_retire(const char *keys_dir, const char *job, struct slot last)
 
 		ctl_add_key(&record, words[i], item);
 		if (i == 0)
-			record_add_number(&record, "retain", 2 * last.every_s);
+			record_add_number(&record, "retain",
+					  slot_retain_s(last, patience_s));
 		text_puts(&record, "\n");
 		rc = ctl_tell(keys_dir, &record);
 		if (rc == (i == 0 ? -EEXIST : -ENOENT)) /* it was done before */

@@ -61,6 +61,7 @@ void runs_thin(const char *keys_dir, const char *job, struct slot now,
 
 /* Record that job is retired after the slot `last`, and close its unsuccessful
  * runs. */
-int runs_retire(const char *keys_dir, const char *job, struct slot last);
+int runs_retire(const char *keys_dir, const char *job, struct slot last,
+		uint64_t patience_s);
 
 #endif

@@ -41,7 +41,7 @@
 #define CLOSE_MS 2000 /* between the two commits that close a slot */
 
 static bool no_wait, overlap;
-static const char *every, *deadline;
+static const char *every, *patience, *deadline;
 static uint64_t timeout_ms;
 static unsigned attempts;
 
@@ -54,6 +54,9 @@ static const struct cli_option options[] = {
 	{"overlap", .flag = &overlap,
 	 .help = "with --every: do not skip CMD while it runs for another "
 		 "slot"},
+	{"patience", .is_data = true, .value = "TIME", .text = &patience,
+	 .help = "with --every: do not report a gap of up to TIME as missed "
+		 "runs, such as 2d for a job that pauses on weekends"},
 	{"deadline", .is_data = true, .value = "TIME", .text = &deadline,
 	 .help = "do not start CMD later than TIME from now, or after a date "
 		 "such as 2027-01-05T03:00Z (default: that of --every)"},
@@ -70,6 +73,7 @@ static char *item;		 /* the same, with the slot */
 static const char *key;		 /* the name for that */
 static struct slot slot;	 /* with --every */
 static uint64_t started_s;	 /* the wall clock, with --every */
+static uint64_t patience_ms;	 /* as --patience says */
 static uint64_t begin_within_ms; /* as --deadline says */
 static uint64_t deadline_ms;	 /* the same, as boot_ms() counts; 0: none */
 static bool is_any;		 /* any node may claim the key */
@@ -80,16 +84,19 @@ static bool has_seen_run; /* by this caller, or by another one */
 static uint64_t offered;  /* token of the offer last seen elsewhere */
 static int unable; /* 126 or 127 if this machine cannot run the command */
 
+static uint64_t retain_s(void)
+{
+	return slot_retain_s(slot, patience_ms / SECOND_MS);
+}
+
 /* Make the key, offered to this node if that is allowed. */
 static int make(const char *dir)
 {
 	struct text record = {0};
 
 	ctl_add_key(&record, "once", item);
-	/* The run is remembered through its slot, and through the next one, so
-	 * that it shows if that is missed. */
 	if (every != NULL)
-		record_add_number(&record, "retain", 2 * slot.every_s);
+		record_add_number(&record, "retain", retain_s());
 	text_puts(&record, "\n");
 	int rc =
 		key != item || every != NULL ? ctl_tell(dir, &record) : -EINVAL;
@@ -459,6 +466,21 @@ static void parse_every(const char *verb)
 	started_s = wall_us() / 1000000;
 }
 
+static void parse_patience(const char *verb)
+{
+	static const struct duration_rule rule = {
+		SECOND_MS, 0, SLOT_EVERY_MAX_S * SECOND_MS, true};
+	char why[GOSSIP_ERRMSG_SIZE];
+
+	if (every == NULL)
+		cli_usage(verb, "--patience can only be used with --every");
+	if (duration_parse(patience, &rule, &patience_ms, why) < 0)
+		cli_usage(verb, "--patience %s: %s", patience, why);
+	if (retain_s() > RING_RETAIN_MAX_S)
+		cli_usage(verb, "two slots of --every plus --patience cannot "
+				"be longer than 732d");
+}
+
 /* The clock is read before the daemon is asked, which may take long. */
 static void check(const struct cli *c)
 {
@@ -467,6 +489,8 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--overlap can only be used with --every");
 	if (every != NULL)
 		parse_every(c->verb);
+	if (patience != NULL)
+		parse_patience(c->verb);
 	if (deadline != NULL)
 		parse_deadline(c->verb);
 	if (every != NULL || deadline != NULL)
