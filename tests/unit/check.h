@@ -9,21 +9,25 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define check(cond, ...)                                                       \
+/* If cond is false, print text and the message, and exit. */
+#define check_as(text, cond, ...)                                              \
 	do {                                                                   \
 		if (!(cond)) {                                                 \
 			printf("not ok - %s:%d: %s: ", __FILE__, __LINE__,     \
-			       #cond);                                         \
+			       text);                                          \
 			printf(__VA_ARGS__);                                   \
 			putchar('\n');                                         \
 			exit(1);                                               \
 		}                                                              \
 	} while (0)
 
+#define check(cond, ...) check_as(#cond, (cond), __VA_ARGS__)
+
 #define check_int(got, want)                                                   \
 	do {                                                                   \
 		long long got_ = (long long)(got), want_ = (long long)(want);  \
-		check(got_ == want_, "got %lld, want %lld", got_, want_);      \
+		check_as(#got " == " #want, got_ == want_,                     \
+			 "got %lld, want %lld", got_, want_);                  \
 	} while (0)
 
 #define ok(...)                                                                \

@@ -578,7 +578,8 @@ static inline size_t rig_section(const struct rig *r, unsigned i,
 #define check_settles(r, most_ms)                                              \
 	do {                                                                   \
 		int ms_ = rig_settle(r, most_ms);                              \
-		check(ms_ >= 0, "not equal after %d ms", most_ms);             \
+		check_as("rig_settle(" #r ")", ms_ >= 0,                       \
+			 "not equal after %d ms", most_ms);                    \
 	} while (0)
 
 #endif

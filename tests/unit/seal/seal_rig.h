@@ -61,8 +61,8 @@ static inline enum seal_reason open_copy(struct seal *s, const uint8_t *packet,
 #define check_reason(got, want)                                                \
 	do {                                                                   \
 		enum seal_reason got_ = (got), want_ = (want);                 \
-		check(got_ == want_, "%s, not %s", seal_reason_name(got_),     \
-		      seal_reason_name(want_));                                \
+		check_as(#got " == " #want, got_ == want_, "%s, not %s",       \
+			 seal_reason_name(got_), seal_reason_name(want_));     \
 	} while (0)
 
 #endif
