@@ -13,13 +13,27 @@ spec:
   selector: {app: ringfs}
   ports: [{port: 7400}]
 ---
+# Outside kube-system, GKE admits the priority class below only with such a quota.
+apiVersion: v1
+kind: ResourceQuota
+metadata: {name: ringfs}
+spec:
+  hard: {pods: "10000"}
+  scopeSelector:
+    matchExpressions:
+      - {scopeName: PriorityClass, operator: In, values: [system-node-critical]}
+---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: ringfs}
 spec:
   selector: {matchLabels: {app: ringfs}}
   template:
-    metadata: {labels: {app: ringfs}}
+    metadata:
+      labels: {app: ringfs}
+      # Without this, the cluster autoscaler removes an idle machine without sending
+      # SIGTERM to the pod, and --elastic cannot hand over the node's vote.
+      annotations: {cluster-autoscaler.kubernetes.io/enable-ds-eviction: "true"}
     spec:
       # The pods that use the ring should be evicted before it is.
       priorityClassName: system-node-critical

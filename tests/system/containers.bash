@@ -153,7 +153,8 @@ play() { # MACHINE KEY_FILE
 	{
 		echo "{apiVersion: v1, kind: Secret, metadata: {name: ringfs}," \
 			"data: {key: $(base64 -w0 "$2")}}"
-		sed -n '/resources:/d; /^---/,$p' \
+		echo ---
+		sed -n '/resources:/d; /^apiVersion: apps/,$p' \
 			src/man/examples/daemonset.yml
 	} | on "$1" podman kube play --build=false -
 }
