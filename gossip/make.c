@@ -9,6 +9,7 @@
 
 #include "gossip/base/util.h"
 #include "gossip/gossip_impl.h"
+#include "gossip/family.h"
 
 #define TOPIC_BYTES  1
 #define SENDERS_MAX  65536
@@ -125,8 +126,10 @@ static int check_joins(const struct gossip_config *c, char *errmsg)
 			return gossip_refuse(
 				errmsg, -EINVAL,
 				"'%.100s' cannot be joined from '%.100s': one "
-				"is IPv6, and the other is not; see --bind",
-				c->joins[i], c->bound);
+				"is IPv6, and the other is not; see --bind%s",
+				c->joins[i], c->bound,
+				net_addr_is_ipv4(&own) ? "; " GOSSIP_IPV6_HINT
+						       : "");
 	}
 	return 0;
 }
@@ -156,11 +159,15 @@ static int check_config(const struct gossip_config *c, char *errmsg)
 			"'%.90s' cannot be advertised: it must be a "
 			"numeric ADDR:PORT that others can reach",
 			c->advertise);
-	if (c->hello_len > GOSSIP_HELLO_MAX || c->n_joins > JOINS_MAX)
+	if (c->hello_len > GOSSIP_HELLO_MAX)
 		return gossip_refuse(errmsg, -EINVAL,
-				     "more than %d addresses to join, or the "
-				     "join request is too long",
-				     JOINS_MAX);
+				     "the join request is too long");
+	if (c->n_joins > JOINS_MAX)
+		return gossip_refuse(
+			errmsg, -EINVAL,
+			"--join has %zu entries, but may have at "
+			"most %d; one name can resolve to many machines",
+			c->n_joins, JOINS_MAX);
 	return check_joins(c, errmsg);
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cluster/port.h"
 
+#include <arpa/inet.h>
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -79,6 +81,30 @@ int port_check(const char *bind, char errmsg[RING_ERRMSG_SIZE])
 	struct address a;
 
 	return split(bind, &a, errmsg);
+}
+
+/* The last label of a name is never a number. So a port that has been separated
+ * from its host, as in "n1 7401" or "10.0.0.1.7401", does not pass for a host. */
+static bool is_host(const char *s)
+{
+	const char *dot = strrchr(s, '.');
+	const char *last = dot != NULL && dot[1] != '\0' ? dot + 1 : s;
+	struct in_addr ipv4;
+
+	if (s[0] == '[')
+		return s[strlen(s) - 1] == ']';
+	if (last[strspn(last, "0123456789.")] == '\0')
+		return inet_pton(AF_INET, s, &ipv4) == 1;
+	for (const char *c = s; *c != '\0'; c++)
+		if (!isalnum((unsigned char)*c) && strchr("._-", *c) == NULL)
+			return false;
+	return isalnum((unsigned char)s[0]);
+}
+
+char *port_complete(const char *address)
+{
+	return xasprintf("%s%s", address,
+			 is_host(address) ? ":" PORT_DEFAULT : "");
 }
 
 /* Resolve a->host as a numeric address, or else as a name. */

@@ -17,6 +17,7 @@
 #include "ring/ring.h" /* RING_ERRMSG_SIZE */
 
 #define PORT_TEXT_SIZE 96
+#define PORT_DEFAULT   "7400"
 
 struct port {
 	/* Bound, non-blocking, close-on-exec. tcp_fd does not listen yet. */
@@ -27,6 +28,10 @@ struct port {
 /* Check the syntax of bind, without resolving names. 0, or -EINVAL with the
  * reason in errmsg. */
 int port_check(const char *bind, char errmsg[RING_ERRMSG_SIZE]);
+
+/* Return a copy of address, with the default port added if it is only a host name,
+ * an IPv4 address or [IPv6]. free() releases it. */
+char *port_complete(const char *address);
 
 /* Bind both sockets. 0; else errmsg says what is wrong:
  *

@@ -13,6 +13,7 @@
 #include "fs/daemon/upgrade/aside.h"
 #include "fs/log/log.h"
 #include "gossip/bootstrap.h"
+#include "gossip/family.h"
 
 /* After a takeover, from when the keys are read. */
 #define ENTER_MS 2000 /* callers wait no longer for the lease */
@@ -135,5 +136,8 @@ int node_start_cluster(struct node *n, char *errmsg)
 		n->can_wait = true;
 		rc = enable_bootstrap(n, errmsg);
 	}
+	if (rc == 0 && gossip_may_need_ipv6(cluster_gossip(n->cluster)))
+		log_warning(
+			"the machine has no IPv4 address: " GOSSIP_IPV6_HINT);
 	return rc == 0 ? cluster_start(n->cluster, errmsg) : rc;
 }

@@ -31,6 +31,8 @@ static char *explain_options(const struct options *o, const char *sentence)
 				 "as another HOST, or delete this node first: "
 				 "ringfs down --remove --force",
 				 sentence);
+	if (o->restore != NULL && !o->must_restore)
+		return xasprintf("%s; " OPTIONS_RESTORE_HINT, sentence);
 	if (o->record != NULL)
 		return xasprintf(
 			"%s; in %.*s, write 'join = ADDR:PORT' or 'new = yes'",

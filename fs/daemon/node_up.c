@@ -27,6 +27,7 @@
 #include "fs/daemon/dirs.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
+#include "gossip/family.h"
 
 #define JOIN_MS	   10000
 #define HELD_UP_MS 1000 /* the loop was blocked */
@@ -615,8 +616,11 @@ static void on_join_timeout(uv_timer_t *handle)
 			"no member of a cluster answered at %s within %d s; "
 			"check that a node runs there, that its cluster has a "
 			"majority, and that its port is open for UDP and "
-			"TCP" NO_WAIT_HINT,
-			joins, JOIN_MS / 1000);
+			"TCP%s" NO_WAIT_HINT,
+			joins, JOIN_MS / 1000,
+			gossip_may_need_ipv6(cluster_gossip(n->cluster))
+				? "; " GOSSIP_IPV6_HINT
+				: "");
 		free(joins);
 		return;
 	}

@@ -12,8 +12,9 @@
 #include "fs/log/log.h"
 #include "gossip/base/fd.h"
 #include "gossip/bootstrap.h"
+#include "gossip/family.h"
 
-static char *why_no_cluster(const struct node *n)
+static char *what_is_awaited(const struct node *n)
 {
 	bool is_proved = false;
 	const char *refusal = cluster_waits(n->cluster, &is_proved);
@@ -31,6 +32,26 @@ static char *why_no_cluster(const struct node *n)
 	char *why = xasprintf("waiting for a member to answer at %s", list);
 
 	free(list);
+	return why;
+}
+
+/* A former member has not read a backup that only its configuration names. */
+static bool ignores_backup(const struct node *n)
+{
+	return options_join_or_create(n->options) &&
+	       !state_has_cluster(&n->state) && n->options->restore != NULL &&
+	       n->wish.backup == NULL;
+}
+
+static char *why_no_cluster(const struct node *n)
+{
+	char *awaited = what_is_awaited(n);
+	bool is_ipv6 = gossip_may_need_ipv6(cluster_gossip(n->cluster));
+	char *why = xasprintf(
+		"%s%s%s", awaited, is_ipv6 ? "; " GOSSIP_IPV6_HINT : "",
+		ignores_backup(n) ? "; " OPTIONS_RESTORE_HINT : "");
+
+	free(awaited);
 	return why;
 }
 

@@ -207,6 +207,8 @@ int cmdline_set(const struct cli_option *o, const char *value,
 				     o->whole_seconds};
 	struct cli_words *w = o->words;
 
+	if (o->off != NULL && strcasecmp(value, "off") == 0)
+		value = o->off;
 	if (o->set != NULL)
 		return o->set(o, value, why);
 	if (o->flag != NULL)

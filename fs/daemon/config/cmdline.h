@@ -58,6 +58,7 @@ struct cli_option {
 	int (*set)(const struct cli_option *o, const char *value, char *why);
 
 	/* For the daemon, whose options also come from -o and from a file. */
+	const char *off; /* the value that the word "off" stands for, or NULL */
 	const char *alias; /* used if mount(8) reserves the name */
 	struct cli_member member;
 	uint32_t initial;      /* the default of a CLI_SCALAR */

@@ -15,6 +15,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cluster/port.h"
 #include "fs/daemon/config/changes.h"
 #include "fs/daemon/config/config.h"
 #include "fs/daemon/config/options_impl.h"
@@ -497,7 +498,7 @@ static int apply(struct parse *p, const char *dir, struct options *out)
 	if (rc != 0)
 		return rc;
 	if (out->bind == NULL)
-		out->bind = xstrdup("0.0.0.0:7400");
+		out->bind = xstrdup("0.0.0.0:" PORT_DEFAULT);
 	if (out->allow_other && !out->has_group)
 		default_group(out);
 	if (p->config != NULL)

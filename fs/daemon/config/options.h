@@ -87,6 +87,18 @@ static inline bool options_join_or_create(const struct options *o)
 	return o->is_new && o->n_joins > 0;
 }
 
+/* See must_restore. */
+#define OPTIONS_RESTORE_HINT                                                   \
+	"to replace a lost cluster, the option restore must be on the "        \
+	"command "                                                             \
+	"line, as --restore FILE"
+
+#define OPTIONS_ROOT_STATE "/var/lib/ringfs"
+
+/* Return the default of --state for this user, or NULL if there is none. free()
+ * releases it. */
+char *options_default_state(void);
+
 /* Get the options as they are if none is given. No word or list is set. */
 struct options options_defaults(void);
 

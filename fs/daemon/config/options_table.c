@@ -53,10 +53,12 @@ static int set_period(const struct cli_option *def, const char *value,
 		      char *why)
 {
 	struct duration_rule rule = {SECOND_MS, SECOND_MS, def->most, false};
+	struct duration_rule zero = {SECOND_MS, 0, 0, false};
 	char range[GOSSIP_ERRMSG_SIZE];
 	uint64_t ms = 0;
 
-	if (strcmp(value, "0") != 0 &&
+	if (strcasecmp(value, "never") != 0 &&
+	    duration_parse(value, &zero, &ms, range) != 0 &&
 	    duration_parse(value, &rule, &ms, range) != 0)
 		return gossip_refuse(why, -EINVAL, "%s, or 0 for never", range);
 	*def->number = (uint32_t)ms;
@@ -230,12 +232,16 @@ static int set_list(const char *value, bool commas_in_items,
 	return rc;
 }
 
-static int add_join(const char *address, char *why)
+static int add_join(const char *item, char *why)
 {
-	if (check_peer(address, why) < 0)
+	char *address = port_complete(item);
+
+	if (check_peer(address, why) < 0) {
+		free(address);
 		return -EINVAL;
+	}
 	o->joins = xrealloc(o->joins, (o->n_joins + 1) * sizeof(o->joins[0]));
-	o->joins[o->n_joins++] = xstrdup(address);
+	o->joins[o->n_joins++] = address;
 	return 0;
 }
 
@@ -464,9 +470,10 @@ const struct cli_option options_defs[] = {
 	 OPTIONS_WORD(advertise), .section = NODE,
 	 .help = "numeric address at which other nodes reach this one "
 		 "(default: the address in --bind)"},
-	{"join", .value = "ADDR:PORT", .set = set_join,
+	{"join", .value = "ADDR[:PORT]", .set = set_join,
 	 OPTIONS_LIST(joins, n_joins), .section = CLUSTER,
-	 .help = "join the cluster of this member; may be repeated. A node "
+	 .help = "join the cluster of this member (default port: 7400); may "
+		 "be repeated, up to 64 times. A node "
 		 "without this option and with an empty state directory "
 		 "bootstraps a new cluster"},
 	{"tag", .value = "NAME=VALUE", .set = set_tag,
@@ -521,16 +528,16 @@ const struct cli_option options_defs[] = {
 		 "(default: 2s)"},
 	{"restart-grace", .value = "TIME",
 	 .abbreviations = ABBREVIATIONS("r", "re", "res", "rest"),
-	 .set = set_restart_grace, OPTIONS_NUMBER(restart_grace_ms),
+	 .set = set_restart_grace, .off = "0", OPTIONS_NUMBER(restart_grace_ms),
 	 .most = 3600000, .section = NODE,
 	 .help = "if the daemon is killed and is back within this time, the "
 		 "node keeps its keys, 0 to 1h (default: 0)"},
-	{"recover-after", .value = "TIME", .set = set_period,
+	{"recover-after", .value = "TIME", .set = set_period, .off = "0",
 	 OPTIONS_NUMBER(recover_after_ms), .most = 30 * DAY_MS, .section = NODE,
 	 .help = "give back a key of this node that no process has locked, "
 		 "written or touched for this time, 1s to 30d (default: 0, "
 		 "never)"},
-	{"remind", .value = "TIME", .set = set_period,
+	{"remind", .value = "TIME", .set = set_period, .off = "0",
 	 OPTIONS_NUMBER(remind_ms), .most = DAY_MS, .section = NODE,
 	 .help = "raise CREATE and CLOSE_WRITE for each key in recover/, and "
 		 "again if it is still there after this time, 1s to 1d "
@@ -547,7 +554,7 @@ const struct cli_option options_defs[] = {
 	 OPTIONS_SCALAR(settings.vnodes), .section = SETTINGS,
 	 .help = "number of partitions of the hash ring, a power of two, 16 to "
 		 "65536 (default: 4096)"},
-	{"calm", .value = "TIME", .set = set_setting,
+	{"calm", .value = "TIME", .set = set_setting, .off = "0",
 	 OPTIONS_SCALAR(settings.calm_ms), .section = SETTINGS,
 	 .help = "how long membership must be stable before keys are "
 		 "rebalanced, 0 to 10m (default: 500ms)"},
@@ -557,14 +564,15 @@ const struct cli_option options_defs[] = {
 		 "as its own, 100ms to 10m; 1s is added for elections "
 		 "(default: 1500ms, with wan 10s)"},
 	{"handover-timeout", .value = "TIME|never", .set = set_setting,
-	 OPTIONS_SCALAR(settings.handover_timeout_ms), .section = SETTINGS,
+	 .off = "never", OPTIONS_SCALAR(settings.handover_timeout_ms),
+	 .section = SETTINGS,
 	 .help = "how long a key may stay in release/ before it is taken by "
 		 "force, 1s to 4000000s (default: never)"},
 	{"max-attempts", .value = "N", .set = set_setting,
 	 OPTIONS_SCALAR(settings.max_attempts), .section = SETTINGS,
 	 .help = "number of failures after which a key is parked, 1 to 65535 "
 		 "(default: 5)"},
-	{"keep", .value = "TIME", .set = set_setting,
+	{"keep", .value = "TIME", .set = set_setting, .off = "0",
 	 OPTIONS_SCALAR(settings.keep_s), .section = SETTINGS,
 	 .help = "how long a key in done/ is remembered, such as 90s, 15m, 12h "
 		 "or 7d; with 0, finished keys are not remembered (default: "

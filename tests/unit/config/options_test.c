@@ -165,6 +165,55 @@ static void every_option(void)
 	ok("the last of a repeated option wins; paths become absolute");
 }
 
+static void default_port(void)
+{
+	static const char *const refused[] = {
+		"7400",	  "10.0.0", "10.0.0.1.7401", "a;b", "a:", "[a, b]",
+		"$HOSTS", "<n1>",   "10.0.0.0/24",   "::1", "-",  ""};
+
+	write_file("conf", "join = n1 10.0.0.2, [fd00::3] 4n.example. n5:7\n");
+	check_int(PARSE("--config=conf", "mnt"), 0);
+	check_int(o.n_joins, 5);
+	check_str(o.joins[0], "n1:7400");
+	check_str(o.joins[1], "10.0.0.2:7400");
+	check_str(o.joins[2], "[fd00::3]:7400");
+	check_str(o.joins[3], "4n.example.:7400");
+	check_str(o.joins[4], "n5:7");
+	for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++)
+		check(PARSE("--join", refused[i], "mnt") == 64, "%s",
+		      refused[i]);
+	ok("a host to join has the port 7400, but other words are not hosts");
+}
+
+static void turned_off(void)
+{
+	static const char *const words[] = {"0", "0s", "0m", "off", "OFF"};
+	char text[256];
+
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+		const char *w = words[i];
+
+		snprintf(text, sizeof(text),
+			 "recover-after = %s\nremind = %s\nkeep = %s\n"
+			 "restart-grace = %s\ncalm = %s\n",
+			 w, w, w, w, w);
+		write_file("conf", text);
+		check(PARSE("--config=conf", "mnt") == 0, "%s", said);
+		check_said("");
+		check_int(o.recover_after_ms | o.remind_ms | o.settings.keep_s |
+				  o.restart_grace_ms | o.settings.calm_ms,
+			  0);
+	}
+	check_int(PARSE("--handover-timeout=off", "--remind=never", "mnt"), 0);
+	check_int(o.settings.handover_timeout_ms | o.remind_ms, 0);
+	check_int(PARSE("--remind=500ms", "mnt"), 64);
+	check_int(PARSE("--lease=off", "mnt"), 64);
+	check_int(PARSE("--keep=never", "mnt"), 64);
+	check_int(PARSE("--name=off", "mnt"), 0);
+	check_str(o.name, "off");
+	ok("0s and off turn an option off, wherever 0 does");
+}
+
 static void durations(void)
 {
 	check_int(PARSE("--lease=5s", "--calm=1m", "--op-timeout=1.5s",
@@ -351,12 +400,12 @@ static void ranges(void)
 		 "--name a b: must not have spaces or control characters"},
 		{"--state=", "--state : must not be empty"},
 		{"--join=a:0", "--join a:0: the port must be 1 to 65535"},
-		{"--join=a",
-		 "--join a: 'a' is not ADDR:PORT or [IPv6]:PORT: there is no "
-		 "colon"},
-		{"--join=a:1 b",
-		 "--join a:1 b: 'b' is not ADDR:PORT or [IPv6]:PORT: there is "
-		 "no colon"},
+		{"--join=fd00::1",
+		 "--join fd00::1: 'fd00::1' is not ADDR:PORT or [IPv6]:PORT: "
+		 "an IPv6 address needs brackets"},
+		{"--join=a 7401", "--join a 7401: '7401' is not ADDR:PORT or "
+				  "[IPv6]:PORT: there is "
+				  "no colon"},
 		{"--advertise=a:0",
 		 "--advertise a:0: the port must be 1 to 65535"},
 		{"--key-file=", "--key-file : must not be empty"},
@@ -604,8 +653,8 @@ static void bad_config(void)
 		 "conf:2: [mount]: this file has no sections"},
 		{"\nweight = 99999\n",
 		 "conf:2: weight = 99999: must be 0 to 10000"},
-		{"join = a\njoin = b:2\n",
-		 "conf:1: join = a: 'a' is not ADDR:PORT or [IPv6]:PORT: there "
+		{"join = 1\njoin = b:2\n",
+		 "conf:1: join = 1: '1' is not ADDR:PORT or [IPv6]:PORT: there "
 		 "is no colon"},
 		{"name = \"n1\n", "conf:1: name: the quote must be closed at "
 				  "the end of the value"},
@@ -738,6 +787,8 @@ int main(void)
 	defaults();
 	every_option();
 	handover();
+	default_port();
+	turned_off();
 	durations();
 	cluster();
 	ranges();
