@@ -15,9 +15,11 @@
 #include <unistd.h>
 
 #include "fs/batch/batch.h"
+#include "fs/cli/no_ring.h"
 #include "fs/herald/herald.h"
 #include "fs/daemon/holder/holder.h"
 #include "fs/daemon/upgrade/passed.h"
+#include "fs/text/suggest.h"
 
 /* ---- The table of verbs ---- */
 
@@ -145,6 +147,24 @@ static void refuse_stdout(void)
 	close(fd);
 }
 
+static int refuse_verb(const char *name)
+{
+	struct suggestion s = {.typed = name};
+	char *quoted = cli_printable(name);
+
+	for (const struct row *r = rows; r->verb != NULL; r++)
+		if (r->verb->summary != NULL)
+			suggest_consider(&s, r->verb->name);
+	fprintf(stderr, "ringfs: '%s': no such subcommand", quoted);
+	if (name[0] == '-')
+		fputs("; options come after the subcommand", stderr);
+	else if (s.best != NULL)
+		fprintf(stderr, "; did you mean '%s'?", s.best);
+	fputs("\nTry 'ringfs --help'\n", stderr);
+	free(quoted);
+	return EX_USAGE;
+}
+
 static int run_verb(int argc, char **argv)
 {
 	const struct cli_verb *v = find_verb(argv[0]);
@@ -154,13 +174,7 @@ static int run_verb(int argc, char **argv)
 	if (v != NULL)
 		return v->main != NULL ? v->main(argc, argv)
 				       : cli_run_verb(v, argc, argv);
-	char *quoted = cli_printable(argv[0]);
-	fprintf(stderr,
-		"ringfs: '%s': no such subcommand%s\nTry 'ringfs --help'\n",
-		quoted,
-		argv[0][0] == '-' ? "; options come after the subcommand" : "");
-	free(quoted);
-	return EX_USAGE;
+	return refuse_verb(argv[0]);
 }
 
 /* ---- Verbs about the program ---- */

@@ -32,6 +32,7 @@ struct by_id {
 	int id;
 	char *dir, *device; /* results */
 	uid_t owner;
+	bool allows_other;
 };
 
 static bool match_id(void *data, const struct mounted *m)
@@ -43,6 +44,7 @@ static bool match_id(void *data, const struct mounted *m)
 	by->dir = xstrdup(m->dir);
 	by->device = xstrdup(m->device);
 	by->owner = m->owner;
+	by->allows_other = m->allows_other;
 	return true;
 }
 
@@ -96,6 +98,23 @@ static int ring_around(const char *dir, char **dir_of)
 	free(by.device);
 	*dir_of = by.dir;
 	return 0;
+}
+
+/* Explain the permission errors that the subcommand is about to get. On such a
+ * mount, the kernel refuses the access without asking the daemon. */
+static void explain_if_private(const char *verb, const struct cli_mount *m)
+{
+	struct by_id by = {.id = fd_mount_id(m->fd)};
+
+	mounts_each(match_id, &by);
+	if (by.dir != NULL && !by.allows_other && by.owner != geteuid() &&
+	    faccessat(m->fd, ".", X_OK, AT_EACCESS) < 0 && errno == EACCES)
+		cli_say(verb,
+			"'%s' was mounted without --allow-other, so only its "
+			"owner (uid %u) can use it",
+			m->dir, (unsigned)by.owner);
+	free(by.dir);
+	free(by.device);
 }
 
 /* Takes dir. */
@@ -167,7 +186,7 @@ static int find_only(const char *verb, struct cli_mount *out)
 	return rc;
 }
 
-int cli_mount_find(const char *verb, const char *given, struct cli_mount *out)
+static int find_any(const char *verb, const char *given, struct cli_mount *out)
 {
 	const char *env = getenv("RINGFS");
 	char *around;
@@ -180,6 +199,15 @@ int cli_mount_find(const char *verb, const char *given, struct cli_mount *out)
 	if (ring_around(".", &around) == 0 && around != NULL)
 		return open_root(verb, around, out);
 	return find_only(verb, out);
+}
+
+int cli_mount_find(const char *verb, const char *given, struct cli_mount *out)
+{
+	int status = find_any(verb, given, out);
+
+	if (status == EX_OK)
+		explain_if_private(verb, out);
+	return status;
 }
 
 /* The ring of root's `up`, for example, is in a private directory. */

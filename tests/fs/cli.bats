@@ -267,7 +267,7 @@ $(try "$verb")" ]
 $(try mount)" ]
 	printf 'name = n1\nvnode = 64\n' >"$BATS_TEST_TMPDIR/conf"
 	run -78 --separate-stderr ringfs mount --config "$BATS_TEST_TMPDIR/conf" mnt
-	[ "$stderr" = "ringfs: mount: $BATS_TEST_TMPDIR/conf:2: vnode: unknown option" ]
+	[ "$stderr" = "ringfs: mount: $BATS_TEST_TMPDIR/conf:2: vnode: unknown option; did you mean 'vnodes'?" ]
 	printf 'name = n1\n[ring]\n' >"$BATS_TEST_TMPDIR/conf"
 	run -78 --separate-stderr ringfs mount --config "$BATS_TEST_TMPDIR/conf" mnt
 	[ "$stderr" = "ringfs: mount: $BATS_TEST_TMPDIR/conf:2: [ring]: this file has no sections" ]

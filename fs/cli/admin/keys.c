@@ -403,6 +403,9 @@ static int run(struct cli *c)
 	struct keys k = {.mount = &c->m,
 			 .argument = c->n > 1 ? c->args[1] : NULL};
 
+	if (c->n == 0 && isatty(STDOUT_FILENO) && isatty(STDERR_FILENO))
+		cli_say(c->verb, "these are the cluster's secret keys; to list "
+				 "the keys in the mount, use 'ringfs list'");
 	return find_action(c)->run(&k);
 }
 

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -374,6 +375,21 @@ static uint64_t advance(struct driver *d)
 
 /* ---- Events ---- */
 
+/* Without this, a terminal shows no reaction to the first Ctrl-C. */
+static void explain_interrupt(const struct loop *l)
+{
+	unsigned n = 0;
+
+	for (const struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
+		n += j->state == JOB_RUNS;
+	if (n > 0)
+		cli_say(l->verb,
+			"taking no more keys, and waiting for %u running "
+			"command%s; press Ctrl-C again to stop now and give "
+			"the key%s back",
+			n, n == 1 ? "" : "s", n == 1 ? "" : "s");
+}
+
 static void hear_asked(struct loop *l, struct pollfd *asked)
 {
 	unsigned char byte = 0;
@@ -389,6 +405,8 @@ static void hear_asked(struct loop *l, struct pollfd *asked)
 	jobs_mind_signals(l);
 	jobs_reap(l);
 	TELL(l, NULL, POOL_ON_URGED, .urge = n == 0 ? POOL_ORPHAN : urge);
+	if (byte == SIGINT && l->pool.shows_progress) /* so it is not urgent */
+		explain_interrupt(l);
 }
 
 /* Wait for events until due_ms, and handle them. */

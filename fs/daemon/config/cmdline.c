@@ -11,6 +11,7 @@
 #include <sysexits.h>
 
 #include "fs/text/quote.h"
+#include "fs/text/suggest.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
@@ -91,6 +92,17 @@ static void say_wrong_option(const char *verb, const struct names *all,
 	free(quoted);
 }
 
+static void suggest_option(const struct cmdline *line, const struct names *all,
+			   const char *option)
+{
+	struct suggestion s = {.typed = option + strlen("--")};
+
+	for (size_t i = 0; i < all->n; i++)
+		suggest_consider(&s, all->options[all->longs[i].val]->name);
+	if (s.best != NULL)
+		quote_say(line->verb, "did you mean '--%s'?", s.best);
+}
+
 /* getopt_long() has just failed at written. */
 static void advise(const struct cmdline *line, const struct names *all,
 		   int letter, const char *written)
@@ -101,12 +113,15 @@ static void advise(const struct cmdline *line, const struct names *all,
 	for (size_t i = 0; i < all->n && letter == 0; i++) /* ambiguous */
 		is_known |=
 			strncmp(all->longs[i].name, written + 2, len - 2) == 0;
-	if (line->advise == NULL || is_known)
+	if (is_known)
 		return;
 	char *option = letter != 0 ? xasprintf("-%c", letter)
 				   : xasprintf("%.*s", (int)len, written);
 
-	quote_say(line->verb, "%s", line->advise(option));
+	if (letter == 0)
+		suggest_option(line, all, option);
+	if (line->advise != NULL)
+		quote_say(line->verb, "%s", line->advise(option));
 	free(option);
 }
 

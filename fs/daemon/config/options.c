@@ -21,6 +21,7 @@
 #include "fs/daemon/config/options_impl.h"
 #include "fs/log/log.h"
 #include "fs/text/quote.h"
+#include "fs/text/suggest.h"
 #include "gossip/base/util.h"
 
 #define WHY_SIZE RING_ERRMSG_SIZE
@@ -71,6 +72,16 @@ static size_t def_of(const char *given)
 		 same_name(given, options_defs[i].alias)))
 		i++;
 	return i;
+}
+
+/* Return the option that was probably meant by an unknown name, or NULL. */
+static const char *similar_name(const char *given)
+{
+	struct suggestion s = {.typed = given};
+
+	for (size_t i = 0; i < options_n_defs; i++)
+		suggest_consider(&s, options_defs[i].name);
+	return s.best;
 }
 
 static void drop_words(struct given *g)
@@ -136,6 +147,10 @@ static int refuse_mount_option(const char *name)
 		return EX_USAGE;
 	}
 	quote_say("mount", "-o %s: unknown option", name);
+	if (similar_name(name) != NULL) {
+		quote_say("mount", "did you mean '%s'?", similar_name(name));
+		return usage();
+	}
 	fputs("There are", stderr);
 	for (size_t i = 0; i < options_n_defs; i++)
 		fprintf(stderr, "%s %s", i > 0 ? "," : "",
@@ -226,6 +241,10 @@ static int put_entry(struct parse *p, const char *name,
 	struct span value = e->value;
 	size_t i = def_of(name);
 
+	if (i == options_n_defs && similar_name(name) != NULL)
+		return gossip_refuse(why, -EINVAL,
+				     "%s: unknown option; did you mean '%s'?",
+				     name, similar_name(name));
 	if (i == options_n_defs)
 		return gossip_refuse(why, -EINVAL, "%s: unknown option", name);
 	/* In a list, each item may have quotes of its own. */

@@ -55,6 +55,7 @@ static bool parse(char *line, struct mounted *m)
 		.source = source,
 		.is_ring = strcmp(type, "fuse.ringfs") == 0,
 		.is_of_batch = strcmp(source, MOUNTS_BATCH_SOURCE) == 0,
+		.allows_other = strstr(rest, ",allow_other") != NULL,
 		.owner = owner != NULL ? (uid_t)strtoul(owner + 8, NULL, 10)
 				       : 0};
 	unescape(m->dir);

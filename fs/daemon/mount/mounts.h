@@ -19,7 +19,8 @@ struct mounted {
 	/* As the kernel lists them: with escapes such as \040 for a space. */
 	const char *escaped_dir, *type, *source;
 	bool is_ring, is_of_batch;
-	uid_t owner; /* the user who mounted it, if it is a ring */
+	bool allows_other; /* users other than its owner may enter it */
+	uid_t owner;	   /* the user who mounted it, if it is a ring */
 };
 
 /* Call each(data, m) for every mount, in the order in which they cover each
