@@ -289,6 +289,7 @@ int main(int argc, char **argv)
 	signal(SIGCHLD, SIG_DFL);
 	return_large_blocks();
 	atexit(close_stdout);
+	no_ring_standing_state = standing_state;
 	if (argc > 0 && strcmp(base_name(argv[0]), "mount.ringfs") == 0)
 		return cli_mount_helper(argc, argv);
 	if (argc > 0 && strcmp(argv[0], HOLDER_NAME) == 0)

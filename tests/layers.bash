@@ -154,7 +154,8 @@ room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h 
 verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)
 room fs/front
 room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
-	fs/status/{health,word}.h fs/daemon/config/cmdline.h fs/daemon/mount/{mounts,starting}.h
+	fs/status/{health,word}.h fs/daemon/config/cmdline.h fs/daemon/mount/{mounts,starting}.h \
+	fs/daemon/state/absent.h
 room fs/cli/wait "${verb[@]}"
 room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
@@ -175,8 +176,9 @@ room fs/batch/reuse "${verb[@]}" fs/cli/wait fs/batch/input fs/cli/work/pool.h \
 	fs/daemon/mount/mounts.h
 room fs/batch/run "${verb[@]}" fs/output/bulk.h fs/daemon/mount/mounts.h fs/cli/wait \
 	fs/batch/{hosts,input,reuse} fs/cli/keys/adder.h fs/cli/work/pool.h
-room fs/batch "${verb[@]}" fs/batch/{hosts,input,reuse,run}
-room fs fs/cli fs/batch/batch.h fs/herald/herald.h fs/daemon/upgrade/passed.h fs/daemon/holder/holder.h
+room fs/batch "${verb[@]}" fs/batch/{hosts,input,reuse,run} fs/daemon/state/absent.h
+room fs fs/cli fs/batch/batch.h fs/herald/herald.h fs/daemon/upgrade/passed.h fs/daemon/holder/holder.h \
+	fs/text/suggest.h
 
 one_way
 

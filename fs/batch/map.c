@@ -21,6 +21,7 @@
 #include "fs/front/title.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
+#include "fs/daemon/state/absent.h"
 
 #define NOT_GIVEN UINT_MAX
 
@@ -370,10 +371,13 @@ static void go_remote(struct cli *c, const char *queue)
 
 static int suggest_hosts(void)
 {
+	char *advice = absent_advice();
+
 	if (!is_mount_named && batch.pool.n_words > 0 && !remote_is_host() &&
-	    !cli_mount_is_expected())
+	    advice == NULL && !cli_mount_is_expected())
 		cli_say("map",
 			"or add '-S :' to run on this machine without a mount");
+	free(advice);
 	return EX_UNAVAILABLE;
 }
 

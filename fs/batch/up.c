@@ -4,10 +4,12 @@
 #include <libgen.h>
 #include <sysexits.h>
 
+#include "fs/batch/batch.h"
 #include "fs/batch/hosts/fleet.h"
 #include "fs/batch/hosts/instance.h"
 #include "fs/batch/hosts/standing.h"
 #include "fs/cli/verb.h"
+#include "fs/daemon/state/absent.h"
 
 static struct logins logins;
 static bool removes, is_forced;
@@ -100,6 +102,20 @@ static int print_mounted(struct cli *c)
 	return EX_OK;
 }
 
+/* Jobs that the machine's other node has run would run again in a new ring. */
+static void warn_of_other_node(const struct cli *c)
+{
+	char *standing = standing_state();
+	char *advice = standing == NULL ? absent_advice() : NULL;
+
+	if (advice != NULL)
+		cli_say(c->verb,
+			"warning: starting a separate ring, although %s",
+			advice);
+	free(advice);
+	free(standing);
+}
+
 static int run_up(struct cli *c)
 {
 	struct fleet f = {.job.goal = GOAL_UP};
@@ -108,6 +124,8 @@ static int run_up(struct cli *c)
 	if (c->n == 0 && !is_own_mount(getenv("RINGFS")) &&
 	    cli_mount_is_expected())
 		return print_mounted(c);
+	if (c->n == 0)
+		warn_of_other_node(c);
 	int status = run_fleet(c, &f);
 
 	print_nodes(c, &f.plan);

@@ -20,6 +20,7 @@
 #include "gossip/base/util.h"
 #include "ring/queues.h"
 #include "fs/cli/ctl.h"
+#include "fs/cli/no_ring.h"
 #include "fs/cli/reason.h"
 
 /* Return whether m is a ring's whole tree, not a part of it. */
@@ -172,10 +173,7 @@ static int find_only(const char *verb, struct cli_mount *out)
 			all.others);
 		rc = EX_USAGE;
 	} else if (all.dir == NULL) {
-		const char *why = service_why_no_ring();
-
-		cli_say(verb, "no ringfs is mounted; %s",
-			why != NULL ? why : "start one with: ringfs up");
+		no_ring_say(verb);
 		rc = EX_UNAVAILABLE;
 	} else {
 		rc = open_root(verb, xstrdup(all.dir), out);

@@ -379,7 +379,7 @@ static int default_name(void)
 	return EX_CONFIG;
 }
 
-static int default_state(struct options *o)
+char *options_default_state(void)
 {
 	const char *xdg = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
 	char *dir = NULL;
@@ -387,18 +387,24 @@ static int default_state(struct options *o)
 	if (xdg != NULL && xdg[0] == '/') /* relative paths must be ignored */
 		dir = xasprintf("%s/ringfs", xdg);
 	else if (geteuid() == 0)
-		dir = xstrdup("/var/lib/ringfs");
+		dir = xstrdup(OPTIONS_ROOT_STATE);
 	else if (home != NULL && home[0] == '/')
 		dir = xasprintf("%s/.local/state/ringfs", home);
-	if (dir == NULL) {
-		fputs("ringfs: mount: neither XDG_STATE_HOME nor HOME is set; "
-		      "use --state DIR\n",
-		      stderr);
-		return EX_CONFIG;
-	}
-	o->state = options_absolute(dir);
+	char *absolute = dir != NULL ? options_absolute(dir) : NULL;
+
 	free(dir);
-	return 0;
+	return absolute;
+}
+
+static int default_state(struct options *o)
+{
+	o->state = options_default_state();
+	if (o->state != NULL)
+		return 0;
+	fputs("ringfs: mount: neither XDG_STATE_HOME nor HOME is set; "
+	      "use --state DIR\n",
+	      stderr);
+	return EX_CONFIG;
 }
 
 /* The service names the package's group in the environment: an option in its

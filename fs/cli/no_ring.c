@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/no_ring.h"
+
+#include "fs/cli/cli.h"
+#include "fs/daemon/mount/mounts.h"
+#include "fs/daemon/state/absent.h"
+#include "gossip/base/util.h"
+
+char *(*no_ring_standing_state)(void);
+
+/* On a machine that has a node, `up` would start a second ring, in which jobs run
+ * again. So it is mentioned only if the user has a node of `up`, too. */
+void no_ring_say(const char *verb)
+{
+	const char *why = service_why_no_ring();
+	char *advice = why != NULL ? xstrdup(why) : absent_advice();
+	char *standing = NULL;
+
+	cli_say(verb, "no ringfs is mounted; %s",
+		advice != NULL ? advice : "start one with: ringfs up");
+	if (advice != NULL && no_ring_standing_state != NULL)
+		standing = no_ring_standing_state();
+	if (standing != NULL)
+		cli_say(verb, "you also have a node in a separate ring, which "
+			      "'ringfs up' starts");
+	free(standing);
+	free(advice);
+}
