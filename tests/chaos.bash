@@ -5,8 +5,8 @@
 # derived from SEED breaks its nodes and cables. Then everything is repaired,
 # and these are checked: the answers that callers got (tools/history_check.c),
 # that there was one leader at a time, that all nodes have the same state, that
-# every key can be finished, and that every process ends. With SIEGE=1, an
-# attacker is active all the time (siege.bash).
+# every key can be finished, that no health condition is left, and that every
+# process ends. With SIEGE=1, an attacker is active all the time (siege.bash).
 #
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks
@@ -610,6 +610,33 @@ compare() {
 		broken "not every key can be finished"
 }
 
+# A node that lost its state is a dead member beside its successor, which has its
+# name. Without --elastic, the remedy is to forget it.
+is_healed_after_remedy() { # ID...
+	local file
+	for file in "$(mnt n1)"/peers/n[1-9]~*; do
+		! grep -qsx 'state dead' "$file" || rm "$file"
+	done
+	is_healed "$@"
+}
+
+# No condition is left after the faults, and a lasting fault raises one. A node is
+# flapping for a minute after its crashes, and an attacker is reported for longer.
+check_health() {
+	local id ids ACCEPTED="member_flapping ${SIEGE:+foreign_cluster}"
+	mapfile -t ids < <(others "$NODES" none)
+	wait_for 30 is_healed_after_remedy "${ids[@]}" ||
+		broken "a condition is left" || return
+	power_off "$NODES"
+	for id in "${ids[@]:0:NODES-1}"; do
+		wait_for 30 has_condition "$id" member_down ||
+			broken "$id does not report a dead member"
+	done
+	launch "$NODES"
+	all_well || return
+	wait_for 30 is_healed "${ids[@]}" || broken "a condition does not end"
+}
+
 finish() {
 	local pid rc=0
 	trap '' INT TERM HUP
@@ -649,6 +676,7 @@ main() {
 		end_work
 		siege_ends
 		((${#BROKEN[@]} > 0)) || compare
+		((${#BROKEN[@]} > 0)) || check_health
 	else
 		broken "no cluster came to be"
 	fi

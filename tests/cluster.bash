@@ -47,6 +47,22 @@ is_ok() { # ID
 	[[ $("$RINGFS_BIN" status -m "$(mnt "$1")") == ok* ]]
 }
 
+# Return whether the nodes have no condition about themselves or the cluster,
+# except those in $ACCEPTED. Conditions of the work are not looked at.
+is_healed() { # ID...
+	local id name args=()
+	for name in keys_stuck cron_overdue keys_parked once_failed ${ACCEPTED-}; do
+		args+=(--ignore "$name")
+	done
+	for id; do
+		"$RINGFS_BIN" status --check "${args[@]}" -m "$(mnt "$id")" || return
+	done
+}
+
+has_condition() { # ID NAME
+	"$RINGFS_BIN" status -m "$(mnt "$1")" | grep "^condition $2 "
+}
+
 names() { # ID DIR
 	ls "$(mnt "$1")/$2"
 }

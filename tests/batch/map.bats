@@ -263,13 +263,14 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	batch_node
 	wait_for 10 says 'disk_reason less than 64 MiB .* on a'
 	run -1 ringfs status --check
-	[[ $output == *WARNING*'no output is kept'* ]]
+	[[ $output == *WARNING*disk_low*'no output is kept'* ]]
 	echo a >m.in
 	start m map -- sh -c "$ECHO"
 	wait_for 10 grep -q 'nearly full' m.err
 	ran 0
 	resize_state a 300m
 	ends m 0
+	wait_for 10 ringfs status --check
 	[ "$(<m.out)" = 'out a' ]
 	(($(wc -l <m.err) == 1))
 	ran 1

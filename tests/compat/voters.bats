@@ -58,3 +58,14 @@ is_replaced() {
 	stop_node n3
 	can_claim n4 second
 }
+
+@test "this program derives the conditions of a daemon of the release" {
+	cluster_of "$OLD" "$OLD" "$OLD"
+	wait_for 20 is_healed n1 n2 n3
+	crash_node n3
+	wait_for 20 has_condition n1 member_down
+	run -1 ringfs status --check -m "$(mnt n1)"
+	ACCEPTED='member_down no_failover' wait_for 20 is_healed n1
+	as n3 back 3
+	wait_for 20 is_healed n1 n2 n3
+}

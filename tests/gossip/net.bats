@@ -67,12 +67,14 @@ is_at() { # ID NAME ADDR
 	ringfs members -m "$(mnt n2)" | grep -q '^n3  *no-udp'
 	run -1 ringfs status -m "$(mnt n1)"
 	[[ $output == *$'\nno-udp n3'* ]]
+	[[ $output == *$'\ncondition member_unreachable '* ]]
 	run -1 ringfs forget -m "$(mnt n1)" n3
 	[[ $output == *"the member is alive"* ]]
 	[ -e "$(mnt n3)/owned/$k" ]
 	wire udp 3 1
 	all_see 3
 	[ "$(fact n1 n3 reach)" = both ]
+	wait_for 20 ringfs status --check -m "$(mnt n1)"
 }
 
 @test "a member reachable by UDP alone is shown as such" {

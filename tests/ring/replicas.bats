@@ -54,7 +54,7 @@ are_equal() { # ID...
 		wait_for 10 grep 'error: the state of n1 differs' "$(log_of $id)"
 	done
 	run -1 ringfs status --check -m "$(mnt n2)"
-	[[ $output == *n1*differ* ]]
+	[[ $output == *replicas_diverged*n1*differ* ]]
 	grep -q degraded "$(mnt n2)/status/index.html"
 	can_claim n1 more
 

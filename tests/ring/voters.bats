@@ -84,8 +84,10 @@ is_replaced() { # ID: by n4, as this node knows
 	done
 	jq -e '.quorum.tolerates == 0 and any(.nodes[]; .stalled == "disk-failed")' \
 		"$(mnt "$OTHER")/status/json"
+	has_condition "$OTHER" member_stalled
 	crash_node "$LEADER"
 	back "${LEADER#n}"
+	wait_for 30 is_healed n1 n2 n3
 	for id in n1 n2 n3; do wait_for 30 says $id ok 'tolerates 1'; done
 }
 

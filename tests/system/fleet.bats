@@ -139,24 +139,37 @@ works() { # PHASE
 	echo "# $SECONDS s, $(wc -l <finished) jobs: $1" >&3
 }
 
+heals() { # every machine's check returns to 0 by itself
+	wait_for 60 is_healed "${MACHINES[@]/#/n}"
+}
+
+all_miss() { # K...: all other machines report that members are down
+	local k
+	for k in "${MACHINES[@]}"; do
+		[[ " $* " == *" $k "* ]] || wait_for 60 has_condition "n$k" member_down
+	done
+}
+
 is_spread() { # ID: five vote, and any zone may fail
 	voters "$1" 5 && grep -qx 'tolerates 2' "$(mnt "$1")/status/quorum" &&
 		! grep 'the loss of zone' "$(mnt "$1")/status/json"
 }
 
 @test "a cluster forms, grows, loses a zone, is replaced, shrinks and reboots without an operator" {
-	hosts 18
+	hosts 27
 	create 1 2 3
 	boot_together 1 2 3
 	export -f produce
 	spawn bash -c produce >>log/producer 2>&1
 	PRODUCER=$!
 	works "three machines have formed a cluster"
+	heals
 
 	create {4..9}
 	boot_together {4..9}
 	wait_for 60 is_spread n9
 	works "it has nine machines in three zones"
+	heals
 
 	first=$((1 + RANDOM % 3))
 	zone=("$first" $((first + 3)) $((first + 6)))
@@ -164,10 +177,12 @@ is_spread() { # ID: five vote, and any zone may fail
 	for k in "${zone[@]}"; do wait_for 60 sees "n$((first + 1))" "n$k" dead; done
 	works "one zone has no power"
 	wait_for 60 grep -qx 'tolerates 2' "$(mnt "n$((first + 1))")/status/quorum"
+	all_miss "${zone[@]}"
 	set_links up "${zone[@]}"
 	boot_together "${zone[@]}"
 	wait_for 60 is_spread n9
 	works "the zone is back"
+	heals
 
 	shuffle {1..9}
 	for old in "${ORDER[@]}"; do
@@ -176,10 +191,22 @@ is_spread() { # ID: five vote, and any zone may fail
 		terminate "$old"
 	done
 	works "every machine is replaced"
+	heals
+
+	old=$((10 + RANDOM % 9))
+	power_off "$old"
+	unset "MACHINES[old]"
+	all_miss "$old"
+	create $((old + 9))
+	boot_together $((old + 9))
+	works "a machine has died, and is replaced"
+	heals
 
 	shuffle "${MACHINES[@]}"
 	for old in "${ORDER[@]:3}"; do terminate "$old"; done
 	works "three machines are left"
+	ACCEPTED=zone_critical # two of them may share a zone
+	heals
 
 	power_off "${MACHINES[@]}"
 	shuffle "${MACHINES[@]}"
@@ -190,9 +217,11 @@ is_spread() { # ID: five vote, and any zone may fail
 		((k == ORDER[1])) || continue
 		employ "${ORDER[@]:0:2}"
 		works "two of them have booted"
+		wait_for 60 has_condition "n$k" no_failover
 	done
 	employ "${ORDER[2]}"
 	works "all have booted"
+	heals
 
 	touch enough
 	wait "$PRODUCER"

@@ -188,8 +188,13 @@ signal_verbs() { # SIGNAL K [-]: with the dash, to their process groups
 
 # ---- Rounds ----
 
+# A node counts as flapping for a minute after a series of crashes.
 is_whole() {
-	is_ok n1 && is_ok n2 && is_ok n3 && voters n1 3
+	ACCEPTED=member_flapping is_healed n1 n2 n3 && voters n1 3
+}
+
+is_missed() { # K: the next node reports that it is down
+	wait_for 30 has_condition "n$(($1 % 3 + 1))" member_down
 }
 
 handicap() { # NAME K on|off
@@ -210,7 +215,7 @@ inflict() { # FAULT K
 	local id=n$2 pause=$((1 + RANDOM % 4)).$((RANDOM % 10))
 	local again=("${MEMBER_ARGS[@]}")
 	case $1 in
-	kill) crash_node "$id" && sleep "$pause" && back "$2" "${again[@]}" ;;
+	kill) crash_node "$id" && sleep "$pause" && is_missed "$2" && back "$2" "${again[@]}" ;;
 	restart) stop_node "$id" && back "$2" "${again[@]}" ;;
 	stop) kill -STOP "$(pid_of "$id")" && sleep "$pause" && kill -CONT "$(pid_of "$id")" ;;
 	cut) wire cut "$2" 0 && wire cut 0 "$2" && sleep "$pause" && heal ;;
