@@ -83,6 +83,7 @@ static void hear_datagram(struct swim *s, const struct wire_header *h,
 		break;
 	case WIRE_ACK:
 		swim_probe_ack(s, h);
+		swim_listed_ack(s, h);
 		break;
 	case WIRE_NACK:
 		swim_probe_nack(s, h);

@@ -173,6 +173,7 @@ struct swim *swim_create(const struct swim_config *config,
 	s->pool = pool;
 	s->random.state = seed;
 	s->seq = (uint32_t)random_next(&s->random);
+	s->listed.seq = s->seq; /* other pings use the following numbers */
 	s->wake_us = s->left_us = NEVER;
 	members_init(&s->members, pool, &s->random);
 	uint64_t incarnation = incarnation_of(self->boot, 0);
@@ -242,6 +243,16 @@ void swim_join(struct swim *s, uint64_t now_us, const struct gossip_addr *addr,
 		swim_probe_start(s);
 	}
 	swim_contact(s, addr);
+	do_what_is_due(s);
+	end_call(s);
+}
+
+void swim_watch(struct swim *s, uint64_t now_us, const struct swim_list *list,
+		struct swim_out *out)
+{
+	begin_call(s, now_us, out);
+	if (!swim_has_left(s))
+		swim_listed_round(s, list);
 	do_what_is_due(s);
 	end_call(s);
 }
@@ -428,6 +439,7 @@ void swim_stats(const struct swim *s, struct swim_stats *stats)
 				     .n_news = s->members.n_news,
 				     .health = s->health,
 				     .is_isolated = s->is_isolated,
+				     .is_list_silent = swim_listed_is_silent(s),
 				     .digest = s->members.digest,
 				     .n_bad = s->n_bad,
 				     .n_foreign = s->n_foreign,

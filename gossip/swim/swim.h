@@ -16,6 +16,7 @@
  *	believe.c    turns statements about members into beliefs
  *	health.c     the health score of this member itself
  *	contact.c    addresses where nobody has answered yet
+ *	listed.c     addresses where empty nodes may create another cluster
  *	say.c        outgoing packets; each carries news
  *	trace.c, out.c    trace lines, packets and events for the driver
  *	members.c    the table of members
@@ -182,6 +183,24 @@ void swim_send_failed(struct swim *s, uint64_t now_us,
  * new incarnation. */
 void swim_join(struct swim *s, uint64_t now_us, const struct gossip_addr *addr,
 	       struct swim_out *out);
+
+/* The addresses at which empty nodes may create a cluster. */
+struct swim_list {
+	const struct gossip_addr *addrs;
+	size_t n;
+	bool is_complete; /* every name has been resolved */
+	/* Return whether this run of another member watches the same list. */
+	bool (*is_shared_by)(void *data, const struct gossip_id *id,
+			     uint32_t boot);
+	/* Return whether this member listens at addr. */
+	bool (*is_self)(void *data, const struct gossip_addr *addr);
+	void *data;
+};
+/* Run one round of pings to these addresses (I15). Call it about once a second.
+ * list is borrowed for the call. */
+void swim_watch(struct swim *s, uint64_t now_us, const struct swim_list *list,
+		struct swim_out *out);
+
 /* Tell all members that we leave. SWIM_LEFT follows when they should know. */
 void swim_leave(struct swim *s, uint64_t now_us, struct swim_out *out);
 /* Forget a dead or departed member, on all nodes.
@@ -242,6 +261,7 @@ struct swim_stats {
 	uint32_t n_news;
 	unsigned health;
 	bool is_isolated;
+	bool is_list_silent; /* no live member answers at a watched address */
 	uint64_t digest;
 	uint64_t n_bad, n_foreign; /* packets dropped: broken, other versions */
 	uint64_t n_repairs;

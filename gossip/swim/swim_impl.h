@@ -57,6 +57,13 @@ struct contact {
 	uint32_t wait_us;
 };
 
+/* The pings to the listed addresses (I15). */
+struct listed {
+	uint32_t seq; /* of all of them */
+	unsigned n_rounds;
+	unsigned n_unanswered; /* rounds of pings since a member was found */
+};
+
 struct swim {
 	struct swim_config config;
 	struct facts_pool *pool; /* borrowed */
@@ -79,6 +86,7 @@ struct swim {
 	uint64_t left_us; /* leaving: finish by then in any case */
 	struct contact contacts[CONTACTS_MAX];
 	unsigned n_contacts;
+	struct listed listed;
 
 	uint64_t changed_us; /* when our table last changed */
 	uint64_t agreed_us;  /* when a received digest last equalled ours */
@@ -175,6 +183,12 @@ void swim_contact(struct swim *s, const struct gossip_addr *addr);
 bool swim_contact_met(struct swim *s, const struct gossip_addr *addr);
 void swim_contact_tick(struct swim *s);
 uint64_t swim_contact_wake(const struct swim *s);
+
+/* ---- listed.c ---- */
+void swim_listed_round(struct swim *s, const struct swim_list *list);
+void swim_listed_ack(struct swim *s, const struct wire_header *h);
+/* Return whether no live member answers at any listed address. */
+bool swim_listed_is_silent(const struct swim *s);
 
 /* ---- health.c ---- */
 /* Change the health score. The higher it is, the longer our timeouts. */
