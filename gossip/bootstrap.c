@@ -79,19 +79,6 @@ uint64_t gossip_bootstrap_hash(const struct address_list *l)
 	return sum;
 }
 
-bool gossip_bootstrap_omits(const struct gossip *g, const struct gossip_id *id)
-{
-	struct swim_view view;
-	struct address_list list;
-
-	if (g->bootstrapper == NULL || gossip_join_is_resolving(g) ||
-	    !swim_find(g->swim, id, &view))
-		return false;
-	gossip_bootstrap_list(g, &list);
-	return list.n <= ADDRESS_LIST_MAX &&
-	       list_find(&list, &view.facts->addr) == list.n;
-}
-
 /* ---- Reports ---- */
 
 bool gossip_bootstrap_is_active(const struct gossip *g)

@@ -36,7 +36,8 @@ void gossip_bootstrap_enable(struct gossip *g,
 /* Say what the creation waits for, or "". Borrowed until the loop's next turn. */
 const char *gossip_bootstrap_waits(const struct gossip *g);
 
-/* Return whether bootstrapping is enabled, and its list lacks this member. */
-bool gossip_bootstrap_omits(const struct gossip *g, const struct gossip_id *id);
+/* Return whether this member's list is resolved, and no live member answers at any
+ * of its addresses. False unless bootstrapping is enabled. */
+bool gossip_bootstrap_is_list_silent(const struct gossip *g);
 
 #endif

@@ -33,6 +33,7 @@ static void chores(struct gossip *g, uint64_t now_us)
 		gossip_join_miss(g);
 	}
 	gossip_join_check_address(g);
+	gossip_listed_tick(g);
 	gossip_members_sweep(g);
 	gossip_members_retry(g);
 	gossip_keep_tick(g, now_us);

@@ -356,6 +356,11 @@ void gossip_bootstrap_begin_round(struct gossip *g);
 /* All addresses were asked. g may be closing afterwards. */
 void gossip_bootstrap_end_round(struct gossip *g);
 
+/* ---- listed.c ---- */
+
+/* Watch the bootstrap's list, if there is one. A member calls this every second. */
+void gossip_listed_tick(struct gossip *g);
+
 /* ---- catch_up.c ---- */
 
 /* This node has just been admitted. */

@@ -202,6 +202,7 @@ struct cluster_stats {
 	uint32_t n_members, n_alive, n_suspect, n_dead, n_left;
 	unsigned health; /* Lifeguard's score; 0 is healthy */
 	bool is_isolated;
+	bool is_list_silent; /* see gossip_bootstrap_is_list_silent() */
 	uint64_t n_packets_in, n_packets_out, bytes_in, bytes_out;
 	uint64_t n_streams_in, n_streams_out, stream_bytes_in, stream_bytes_out;
 	uint64_t n_send_errors, n_records, record_bytes;

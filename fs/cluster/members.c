@@ -185,8 +185,6 @@ static void fill_peer(const struct cluster *c, const struct gossip_member *m,
 	snprintf(out->address, sizeof(out->address), "%s", m->address);
 	said_text(g, &m->id, "version", out->version, sizeof(out->version));
 	said_role(g, &m->id, out->role);
-	out->is_unlisted = strcmp(out->role, "voter") == 0 &&
-			   gossip_bootstrap_omits(g, &m->id);
 	said_tags(g, &m->id, out);
 	said_clock(c, m, out);
 	put_accuser(g, m, out);
@@ -357,6 +355,7 @@ void cluster_stats(const struct cluster *c, struct cluster_stats *out)
 		.n_left = s.n_left,
 		.health = s.health,
 		.is_isolated = s.is_isolated,
+		.is_list_silent = gossip_bootstrap_is_list_silent(c->gossip),
 		.n_packets_in = s.n_packets_in,
 		.n_packets_out = s.n_packets_out,
 		.bytes_in = s.bytes_in,

@@ -76,7 +76,6 @@ struct peer {
 		level; /* the highest feature level it understands; 0: unknown */
 	uint32_t node; /* its node index, or RING_NONE */
 	bool is_self;
-	bool is_unlisted; /* a voter that --join omits, although --new is set */
 	bool is_draining;
 	bool is_flapping;
 	bool is_retired; /* it is elastic, has stopped cleanly, and has no vote */

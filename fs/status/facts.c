@@ -274,16 +274,14 @@ void facts_put_foreign_reason(const struct facts *f, struct text *out)
 
 void facts_put_bootstrap_reason(const struct facts *f, struct text *out)
 {
-	uint32_t n = 0;
-
-	for (size_t i = 0; i < f->n_peers; i++)
-		n += f->peers[i].is_unlisted &&
-		     strcmp(f->peers[i].role, "voter") == 0;
-	if (n > f->status.n_voters / 2)
-		text_puts(out,
-			  "the option new is set, but join omits most voters, "
-			  "so rebuilding the listed machines could create a "
-			  "second cluster; update join, or remove new");
+	if (f->gossip.is_list_silent)
+		text_puts(
+			out,
+			"the option new is set, but no live member answers at "
+			"any address in join, so rebuilding the listed "
+			"machines "
+			"could create a second cluster; start a listed member, "
+			"update join, or remove new");
 }
 
 void facts_put_events_reason(const struct facts *f, struct text *out)

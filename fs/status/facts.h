@@ -232,7 +232,7 @@ void facts_put_full_disk_reason(const struct facts *f, struct text *out);
 void facts_put_low_disk_reason(const struct facts *f, struct text *out);
 /* The same, if members of another cluster call this node. */
 void facts_put_foreign_reason(const struct facts *f, struct text *out);
-/* Warn if --new could create a second cluster. Needs FACTS_PEERS. */
+/* Warn if --new could create a second cluster. Needs FACTS_GOSSIP. */
 void facts_put_bootstrap_reason(const struct facts *f, struct text *out);
 /* Name the stalled nodes; the voters that have not rejoined, and the dead ones if
  * forgetting them would help; the zone that must not fail. Need FACTS_PEERS. */

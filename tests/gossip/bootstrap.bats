@@ -128,19 +128,6 @@ load bootstrap
 	[ -e n1/mnt/keys/saved ]
 }
 
-@test "status warns while new is set and join omits most voters" {
-	configure 1 2 3
-	for i in 1 2 3; do boot $i; done
-	one_cluster 1 2 3
-	boot 4 --join "$NET.1:7411"
-	boot 5 --client --join "$NET.1:7411,$NET.2:7411"
-	one_cluster 4 5
-	wait_for 10 jq -e .bootstrap_reason n4/mnt/status/json
-	run -1 ringfs status --check -m n4/mnt
-	says 'join omits most voters'
-	run ! grep bootstrap_reason n{1,5}/mnt/status/json
-}
-
 @test "a backup that cannot be restored fails before --no-wait returns" {
 	one_node
 	ringfs backup file

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT */
+/* Gives the bootstrap's list to swim/listed.c, which pings its addresses. A member
+ * publishes which list it watches in a trait:
+ *
+ *	list_hash:8  boot:4
+ *
+ * A trait outlives a restart, after which the member may have no list. So it is
+ * valid only for the start that it names. */
+#include "gossip/bootstrap.h"
+#include "gossip/gossip_impl.h"
+
+#define WORD_LIST   "join-list"
+#define TRAIT_BYTES 12
+
+struct watch {
+	struct gossip *gossip;
+	uint64_t list_hash;
+};
+
+static bool is_shared_by(void *data, const struct gossip_id *id, uint32_t boot)
+{
+	const struct watch *w = data;
+	struct trait trait;
+
+	if (!traits_get(w->gossip->traits, id, WORD_LIST, &trait))
+		return false;
+	struct bytes_in in = bytes_in_of(trait.value, trait.value_len);
+
+	return bytes_u64(&in) == w->list_hash && bytes_u32(&in) == boot;
+}
+
+static bool is_self(void *data, const struct gossip_addr *addr)
+{
+	const struct watch *w = data;
+
+	return gossip_join_is_self(w->gossip, addr);
+}
+
+static void publish(const struct watch *w)
+{
+	uint8_t value[TRAIT_BYTES];
+	struct bytes_out out = bytes_out_of(value, sizeof(value));
+
+	bytes_put_u64(&out, w->list_hash);
+	bytes_put_u32(&out, w->gossip->config.boot);
+	gossip_say(w->gossip, WORD_LIST, value, out.len);
+}
+
+void gossip_listed_tick(struct gossip *g)
+{
+	struct address_list list;
+
+	if (g->bootstrapper == NULL)
+		return;
+	gossip_bootstrap_list(g, &list);
+	struct watch w = {g, gossip_bootstrap_hash(&list)};
+	struct swim_list watched = {.addrs = list.addrs,
+				    .n = list.n,
+				    .is_complete = list.unresolved == NULL &&
+						   list.n <= ADDRESS_LIST_MAX,
+				    .is_shared_by = is_shared_by,
+				    .is_self = is_self,
+				    .data = &w};
+
+	publish(&w);
+	swim_watch(g->swim, boot_us(), &watched, &g->swim_out);
+	gossip_swim_done(g);
+}
+
+bool gossip_bootstrap_is_list_silent(const struct gossip *g)
+{
+	struct swim_stats stats;
+
+	swim_stats(g->swim, &stats);
+	return stats.is_list_silent;
+}
