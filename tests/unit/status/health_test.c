@@ -129,11 +129,7 @@ static void set_case(enum health_condition c, bool is_fault)
 		f.gossip.foreign[0] = is_fault ? 'x' : '\0';
 		break;
 	case HEALTH_JOIN_OUTDATED:
-		for (size_t i = 0; i < 3; i++) {
-			(void)snprintf(f.peers[i].role, PEER_ROLE_SIZE,
-				       "voter");
-			f.peers[i].is_unlisted = is_fault || i == 0;
-		}
+		f.gossip.is_list_silent = is_fault;
 		break;
 	case HEALTH_NO_EVENTS:
 		f.herald.pid = 0; /* it is being replaced */
