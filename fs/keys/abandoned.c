@@ -145,15 +145,14 @@ static bool is_being_changed(struct tree *t, const struct ring_key *key)
 	return false;
 }
 
-/* Anybody who may read a key can lock it, but only a user who may finish it can be
- * working on it. */
+/* Anybody who may read a key can lock it, but a mere reader cannot be working on it. */
 static bool is_locked(const struct tree *t, const struct ring_key *key)
 {
 	const uint64_t ino = tree_ino_of(TREE_KEYS, key->id);
 	const struct handle *h = NULL;
 
 	while ((h = tree_lock_next_holder(t, ino, h)) != NULL)
-		if (permit_key(t, key, h->uid))
+		if (!h->is_reader)
 			return true;
 	return false;
 }
@@ -256,6 +255,14 @@ void abandoned_finish(struct tree *t)
 	free(a);
 }
 
+void abandoned_on_open(const struct call *c, const struct ring_key *key)
+{
+	if (c->tree->abandoned != NULL && !permit_key(c->tree, key, c->uid))
+		c->handle->is_reader = c->req == NULL ||
+				       !permit_change(c->req) ||
+				       permit_take(c, key->queue) != 0;
+}
+
 void abandoned_on_change(struct tree *t, const struct ring_change *change)
 {
 	unsigned stays = change->before & change->after;
@@ -270,11 +277,8 @@ void abandoned_on_unlock(struct tree *t, const struct handle *h, uint64_t ino)
 	if (t->abandoned == NULL || t->draining ||
 	    tree_dir_of(t, ino) != t->dirs[TREE_KEYS])
 		return;
-	const struct ring_key *key =
-		ring_find_id(t->ring, tree_node(t, ino).id);
-
-	if (key != NULL && permit_key(t, key, h->uid))
-		restart_timer(t, key->id);
+	if (!h->is_reader)
+		restart_timer(t, tree_node(t, ino).id);
 }
 
 uint64_t abandoned_tick(struct tree *t, uint64_t now_ms)

@@ -383,14 +383,22 @@ void keyfile_on_change(struct tree *t, const struct ring_change *change)
 
 /* ---- Checkpoint for an upgrade ---- */
 
+/* The first byte. Releases up to 1.5.0 only test whether it is 0. */
+enum {
+	SAVED_FILE = 1 << 0,
+	SAVED_READER = 1 << 1, /* only together with SAVED_FILE */
+};
+
 void keyfile_save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct keyfile *f = h->data;
 
 	(void)t;
-	buf_u8(out, f != NULL);
-	if (f == NULL)
+	if (f == NULL) {
+		buf_u8(out, 0);
 		return;
+	}
+	buf_u8(out, SAVED_FILE | (h->is_reader ? SAVED_READER : 0));
 	buf_u64(out, f->token);
 	buf_u8(out, f->maker != NULL);
 	buf_u8(out, f->is_torn);
@@ -399,10 +407,13 @@ void keyfile_save(struct tree *t, const struct handle *h, struct buf *out)
 
 void keyfile_load(struct tree *t, struct handle *h, struct bytes_in *in)
 {
-	if (bytes_u8(in) == 0)
+	uint8_t saved = bytes_u8(in);
+
+	if (saved == 0)
 		return;
 	struct keyfile *f = h->data = xcalloc(1, sizeof(*f));
 
+	h->is_reader = saved & SAVED_READER;
 	f->token = bytes_u64(in);
 	f->maker = bytes_u8(in) != 0 ? maker_loaded(t, h->id) : NULL;
 	f->is_torn = bytes_u8(in) != 0;

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fs/keys/abandoned.h"
 #include "fs/vfs/pages.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -242,6 +243,7 @@ void keyfile_open(struct call *c)
 
 	f->token = key->token;
 	c->handle->data = f;
+	abandoned_on_open(c, key);
 	struct text now = note_of(c->tree, key);
 	bool cuts = c->fi.flags & O_TRUNC;
 	int rc = cuts ? begin_replacing(c, &now) : 0;

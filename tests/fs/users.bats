@@ -640,8 +640,9 @@ is_recovered_despite_lock() { # KEY
 	is_listed recover "$1"
 }
 
-@test "--recover-after ignores the locks of a user who may only read" {
+@test "--recover-after counts the locks of all who may take keys, but not those of a reader" {
 	start_node a --group $GROUP --recover-after 3s
+	mkfifo -m 666 gate
 	hold() { # UID KEY
 		spawn setpriv --reuid "$1" --regid "$1" --clear-groups \
 			sh -c 'exec <"$0"; flock -s 0 && echo locked && exec sleep 600' "$M/owned/$2" >"$1.$2"
@@ -651,9 +652,16 @@ is_recovered_despite_lock() { # KEY
 	as_member $MEMBER touch "$M/keys/used"
 	hold $STRANGER used
 	hold $MEMBER used
+	touch "$M/keys/by-root"
+	spawn as_member $MEMBER sh -c 'exec <"$0"; flock 0 && echo locked && read -r _ <>"$1"' \
+		"$M/owned/by-root" "$PWD/gate" >member
+	wait_for 10 test -s member
 	as_member $MEMBER touch "$M/keys/read"
 	hold $STRANGER read
+	ringfs upgrade
 	wait_for 20 is_recovered_despite_lock read
-	[ "$(names owned)" = used ]
+	[ "$(names owned | xargs)" = 'by-root used' ]
+	echo >gate
+	wait_for 20 is_listed recover by-root
 	kill "${holders[@]}"
 }
