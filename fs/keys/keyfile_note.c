@@ -66,6 +66,13 @@ static void set_torn(const struct call *c, bool is_torn)
 		f->is_torn = is_torn;
 }
 
+/* Return the token that a change of the note must name. An open submission names none,
+ * because its token may change before the commit. It sets is_producer instead. */
+static uint64_t token_for_note(const struct ring_key *key)
+{
+	return key->submitting ? 0 : key->token;
+}
+
 /* Return the note as it will be after all pending writes. Each write replaces
  * the whole note, and writes to the same key in two directories do not wait for
  * each other. */
@@ -75,7 +82,7 @@ static struct text note_of(struct tree *t, const struct ring_key *key)
 
 	for (; c != NULL; c = c->next)
 		if ((c->op.type == RING_NOTE || c->op.type == RING_EDIT) &&
-		    c->op.id == key->id && c->op.token == key->token)
+		    c->op.id == key->id && c->op.token == token_for_note(key))
 			return c->note; /* the newest write comes first */
 	return (struct text){.base = key->note, .len = key->note_len};
 }
@@ -100,7 +107,8 @@ static void send_note(struct call *c, const struct ring_key *key, uid_t uid,
 		c->op.args.n_submissions = ring_key_n_submissions(key);
 	}
 	c->op.id = key->id;
-	c->op.token = key->token;
+	c->op.token = token_for_note(key);
+	c->op.args.is_producer = key->submitting;
 	c->op.uid = uid;
 	c->op.gid = c->gid;
 	c->op.as_owner = tree_is_owner(c->tree, uid);

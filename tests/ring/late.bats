@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Files in submit/ that are open while their node is partitioned. The variants are in
-# tests/unit/node/ring_cluster_late_test.c.
+# Files in submit/ that are open while their node is partitioned, or the ring changes. The
+# variants are in tests/unit/node/ring_cluster_late_test.c.
 # shellcheck disable=SC2016 # perl has its own variables
 load ../helper
 load ../hosts
@@ -10,8 +10,6 @@ load ../cluster
 local_setup() {
 	need fuse perl
 	T=$BATS_TEST_TMPDIR
-	cluster 3
-	wait_for 20 mkdir -p "$(mnt n3)/queues/q"
 	PLACES=(. queues/q)
 }
 
@@ -35,6 +33,8 @@ result_is() { # PLACE NAME ERRNO
 }
 
 @test "holes 35: a partitioned producer cannot remove a newer job, and its close is in doubt" {
+	cluster 3
+	wait_for 20 mkdir -p "$(mnt n3)/queues/q"
 	for place in "${PLACES[@]}"; do
 		for name in again retried alone; do
 			producer "$place" $name cut 'syswrite F, "more"'
@@ -71,4 +71,30 @@ result_is() { # PLACE NAME ERRNO
 	touch "$T/healed"
 	result_is queues/q running ESTALE
 	[ "$(<"$queue/keys/running")" = new ]
+}
+
+is_offered_elsewhere() { # NODE KEY...: none of them is offered to NODE
+	local key
+	for key in "${@:2}"; do [ "$(xattr n1 "$key" holder)" != "$1" ] || return; done
+}
+
+# n3 is stopped, so it handles the writes and closes before it learns of the new tokens.
+@test "a submission succeeds although its ring owner changes while a call is under way" {
+	MEMBER_ARGS=(--lease 30s)
+	cluster 3
+	local name names=({write,close}{1..12})
+	for name in "${names[@]}"; do
+		code='syswrite F, "er" and close F'
+		[[ $name == write* ]] || code='close F'
+		producer . "$name" go "$code"
+	done
+	wait_for 10 agree n1 n3
+	run ! is_offered_elsewhere n2 "${names[@]}"
+	kill -STOP "$(pid_of n3)"
+	touch "$T/go"
+	ringfs drain -m "$(mnt n2)"
+	wait_for 10 is_offered_elsewhere n2 "${names[@]}"
+	kill -CONT "$(pid_of n3)"
+	for name in "${names[@]}"; do result_is . "$name" ok; done
+	[ "$(cat "$(mnt n3)"/keys/{write,close}12)" = olderold ]
 }
