@@ -332,7 +332,7 @@ static bool set_leaving(struct ring *r, const struct ring_op *op, bool on)
 	if (on)
 		key->hidden |= HIDDEN_LEAVING;
 	else
-		key->hidden &= (uint8_t)~HIDDEN_LEAVING;
+		view_unmark(r, key, HIDDEN_LEAVING);
 	return was && !on;
 }
 

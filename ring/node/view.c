@@ -199,13 +199,25 @@ static void add_change(struct ring *r, const struct ring_change *change)
 	v->changes[v->n_changes++] = *change;
 }
 
+/* Get the views to report. A key that a pending request hides leaves none yet, because
+ * that request may do nothing. But it enters none either until the request has ended,
+ * since nobody could find it there. */
+static unsigned views_to_tell(const struct ring *r, const struct ring_key *key)
+{
+	unsigned shown = shown_now(r, key);
+
+	return key->hidden & HIDDEN_LEAVING
+		       ? shown & (key->told | BIT(RING_VIEW_KEYS))
+		       : shown;
+}
+
 /* Report the difference to what was reported last. */
 static void tell_now(struct ring *r, struct ring_key *key)
 {
 	struct ring_change change = {
 		.key = key,
 		.before = key->told & TOLD_VIEWS,
-		.after = shown_now(r, key),
+		.after = views_to_tell(r, key),
 		.note = key->told & TOLD_NOTE,
 	};
 
@@ -352,7 +364,17 @@ static void tell_slice(struct ring *r)
 	}
 }
 
-/* Treat what is shown at the start as reported. */
+/* Could a timer of the previous process have hidden key? Those are not handed over. */
+static bool may_have_waited(const struct ring *r, const struct ring_key *key)
+{
+	return r->views.shows && key->queue == RING_TOP &&
+	       key->state == RING_OFFERED &&
+	       (key->attempts > 0 || key->backoff_ms > 0) &&
+	       (key->holder == r->life.self || key->holder == RING_NONE);
+}
+
+/* Treat what is shown at the start as reported. Where that is unknown, assume the
+ * opposite, so that the present state is reported. */
 static void set_told(struct ring *r)
 {
 	size_t n;
@@ -362,6 +384,10 @@ static void set_told(struct ring *r)
 		struct ring_key *key = machine_find_id(r->keys, ids[i]);
 
 		key->told = (uint8_t)shown_now(r, key);
+		if (may_have_waited(r, key)) {
+			key->told ^= BIT(RING_VIEW_RECOVER);
+			tell(r, key, false);
+		}
 	}
 	free(ids);
 }

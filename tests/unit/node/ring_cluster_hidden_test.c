@@ -2,6 +2,7 @@
 /* Several requests hide a key. It stays hidden while one of them may take
  * effect (holes 4). The rig checks at every instant that no two nodes show the
  * same key. */
+#include "ring/common/message.h"
 #include "tests/unit/node/cluster_rig.h"
 
 static void deafen(int host, bool on)
@@ -61,6 +62,38 @@ static void test_too_late(void)
 	deafen(one, false);
 	wait_until(10, a.done && is_ready(one), "answers");
 	ok("holes 4: nor does a request that finds no leader");
+	end_cluster();
+}
+
+/* The node regains its lease before it learns that the request has come too late. */
+static void test_reported_when_shown(void)
+{
+	struct asked finish;
+
+	new_cluster(3, RING_CLAIMS_ANY);
+	wait_until(10, status_of(0).n_voters == 3, "three voters");
+	wait_until(5, all_even(), "nodes at the same index");
+	int one = follower();
+	const unsigned *n_reported = &hosts[one].shown[RING_VIEW_OWNED];
+
+	check_int(ask(one, RING_CLAIM, "k"), 0);
+	for (int i = 0; i < 3; i++)
+		hosts[i].stopped = i != one;
+	hosts[one].deaf_kind = MESSAGE_ITEMS;
+	begin(one, &finish, RING_FINISH, "k");
+	wait_until(10, finish.done && *n_reported == 0, "the key is gone");
+	check_int(finish.rc, -ETIMEDOUT);
+	for (int i = 0; i < 3; i++)
+		hosts[i].stopped = false;
+	wait_until(20, status_of(one).is_shown, "a new lease");
+	run_for(500);
+	check(!shows(one, "k", RING_VIEW_OWNED), "it may be finished");
+	check_int(*n_reported, 0);
+	hosts[one].deaf_kind = 0;
+	wait_until(10, shows(one, "k", RING_VIEW_OWNED), "the key is back");
+	turn();
+	check_int(*n_reported, 1);
+	ok("a key returns in the reports only when no request hides it");
 	end_cluster();
 }
 
@@ -160,7 +193,8 @@ static void test_store(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {test_given_up, test_too_late,
-					      test_doubt, test_store};
+					      test_doubt, test_store,
+					      test_reported_when_shown};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }

@@ -87,6 +87,33 @@ static void test_changes_meanwhile(void)
 	end_cluster();
 }
 
+/* A key that has failed here waits for its back-off, and then for other nodes' workers. */
+static void test_failed_key(void)
+{
+	for (uint64_t wait_ms = 0; wait_ms <= 1500; wait_ms += 500) {
+		begin_cluster(3);
+		int i = follower();
+		struct host *h = &hosts[i];
+		const char *name = free_name(i, true);
+
+		ring_set_workers(h->ring, now_ms(), true);
+		check_int(ask(i, RING_CLAIM, name), 0);
+		check_int(ask(i, RING_GIVE, name), 0);
+		run_for(wait_ms);
+		check_int(ask(i, RING_CLAIM, "advances the log's clock"), 0);
+		bool was_shown = shows(i, name, RING_VIEW_RECOVER);
+		unsigned n_changes = h->n_changes;
+
+		take_over(i, 0);
+		ring_tell_changes(h->ring);
+		wait_until(10, shows(i, name, RING_VIEW_RECOVER), "an offer");
+		run_for(50);
+		check(was_shown || h->n_changes > n_changes, "it is reported");
+		end_cluster();
+	}
+	ok("a failed key that returns around a takeover is reported");
+}
+
 static void test_alone(void)
 {
 	begin_cluster(1);
@@ -148,8 +175,8 @@ static void test_workers(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_in_turn, test_changes_meanwhile, test_alone, test_too_late,
-		test_workers};
+		test_in_turn,  test_changes_meanwhile, test_alone,
+		test_too_late, test_workers,	       test_failed_key};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
