@@ -119,6 +119,46 @@ one_node_elsewhere() {
 	E
 }
 
+@test "a watcher can list a directory after its DELETE, but finish nothing there" {
+	need python3
+	one_node --persistent
+	touch "$M/keys/k"
+	wait_for 10 has_announced "$M"
+	cat >watcher.py <<-'EOF'
+		import ctypes, errno, os, signal, sys
+		def result(call, path):
+		    try:
+		        return call(f"{sys.argv[1]}/{path}")
+		    except OSError as e:
+		        return errno.errorcode[e.errno]
+		libc = ctypes.CDLL(None)
+		watch = libc.inotify_init()
+		libc.inotify_add_watch(watch, f"{sys.argv[1]}/owned".encode(), 0x200)  # IN_DELETE
+		print("watching", flush=True)
+		os.read(watch, 4096)
+		kept = os.open(f"{sys.argv[1]}/owned", os.O_RDONLY)
+		print(result(os.listdir, "owned"), result(os.unlink, "owned/k"),
+		      result(os.stat, "owned/k"), result(os.listdir, "recover"), flush=True)
+		signal.signal(signal.SIGUSR1, lambda *_: print(result(lambda _: os.listdir(kept), "")))
+		signal.pause()
+	EOF
+	spawn python3 watcher.py "$M" >got
+	watcher=$!
+	wait_for 10 test -s got
+	kill_node a
+	wait_for 10 grep -q ENOTCONN got
+	wait_for 10 is_refused ls "$M/owned"
+	start_node a --persistent
+	kill -USR1 $watcher
+	wait $watcher
+	run -0 cat got
+	output_is <<-E
+		watching
+		[] ENOTCONN ENOTCONN ENOTCONN
+		ENOTCONN
+	E
+}
+
 @test "a DELETE that the herald still owes outlives a new journal, and the daemon" {
 	one_node --persistent
 	watch_dirs owned

@@ -15,7 +15,8 @@ struct held_dir {
 	uint64_t id;
 	uint64_t n_refs; /* the kernel's lookup count */
 	bool is_private, is_looked_up;
-	uid_t owner; /* if it is private */
+	uid_t owner;	      /* if it is private */
+	uint64_t listable_ms; /* until this boot time */
 	UT_hash_handle hh, name_hh;
 	uint64_t parent; /* together with name, the key of by_name */
 	char name[];
@@ -93,6 +94,23 @@ uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
 	d->n_refs++;
 	d->is_looked_up = true;
 	return d->id;
+}
+
+void held_dirs_allow_listing(struct held_dirs *all, uint64_t id,
+			     uint64_t until_ms)
+{
+	struct held_dir *d = find(all, id);
+
+	if (d != NULL)
+		d->listable_ms = until_ms;
+}
+
+bool held_dirs_is_listable(const struct held_dirs *all, uint64_t id,
+			   uint64_t now_ms)
+{
+	const struct held_dir *d = find(all, id);
+
+	return d != NULL && now_ms < d->listable_ms;
 }
 
 bool held_dirs_watched_path(const struct held_dirs *all, uint64_t id,

@@ -21,6 +21,12 @@ void held_dirs_finish(struct held_dirs *all, struct journal *j);
 uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
 			   const char *name, uid_t uid);
 
+/* Record and check until which boot time a directory may be listed. */
+void held_dirs_allow_listing(struct held_dirs *all, uint64_t id,
+			     uint64_t until_ms);
+bool held_dirs_is_listable(const struct held_dirs *all, uint64_t id,
+			   uint64_t now_ms);
+
 /* Get the path of a directory, relative to the root. False: it cannot have watchers. */
 bool held_dirs_watched_path(const struct held_dirs *all, uint64_t id,
 			    char path[PATH_MAX]);

@@ -29,7 +29,7 @@
 #define HOLDER_NAME "ringfs-holder" /* its argv[0] */
 
 /* A daemon replaces a holder with a lower version. Raise it when the holder changes. */
-#define HOLDER_VERSION 1
+#define HOLDER_VERSION 2
 
 enum holder_type {
 	HOLDER_MOUNT = 1,

@@ -21,6 +21,9 @@
 /* Requests that are answered in a row. Busy callers must not keep a daemon out. */
 #define BATCH 4096
 
+/* How long a directory can be listed after its last event (ringfs.1). */
+#define LISTABLE_MS 2000
+
 /* Every daemon treats this node id as a file that is gone (fs/vfs/node.c). */
 #define GHOST_ID (UINT64_C(255) << 56)
 
@@ -47,19 +50,43 @@ void standin_finish(struct standin *s)
 	free(s->buffer);
 }
 
+static struct fuse_attr attr_of(uint64_t id, uint32_t mode)
+{
+	return (struct fuse_attr){.ino = id,
+				  .mode = mode,
+				  .nlink = 1,
+				  .uid = geteuid(),
+				  .gid = getegid()};
+}
+
 /* Nothing is cached, so stat(2) still fails, and the next daemon is asked again. */
 static void reply_entry(const struct standin *s,
 			const struct fuse_in_header *in, uint64_t id,
 			uint32_t mode)
 {
-	const struct fuse_attr attr = {.ino = id,
-				       .mode = mode,
-				       .nlink = 1,
-				       .uid = geteuid(),
-				       .gid = getegid()};
-	const struct fuse_entry_out out = {.nodeid = id, .attr = attr};
+	const struct fuse_entry_out out = {.nodeid = id,
+					   .attr = attr_of(id, mode)};
 
 	raw_reply(s->held->device, in, &out, sizeof(out));
+}
+
+/* Answer as an empty directory. No daemon knows the handle 0, so a directory that is
+ * opened here fails later like any other file from before a restart. */
+static void answer_as_empty(const struct standin *s,
+			    const struct fuse_in_header *in)
+{
+	const struct fuse_attr_out attr = {
+		.attr = attr_of(in->nodeid, S_IFDIR | 0755)};
+	const struct fuse_open_out opened = {.fh = 0};
+
+	if (in->opcode == FUSE_GETATTR)
+		raw_reply(s->held->device, in, &attr, sizeof(attr));
+	else if (in->opcode == FUSE_OPENDIR)
+		raw_reply(s->held->device, in, &opened, sizeof(opened));
+	else if (in->opcode == FUSE_READDIR)
+		raw_reply(s->held->device, in, NULL, 0);
+	else
+		raw_refuse(s->held->device, in, ENOTCONN);
 }
 
 static bool has_child_ids(const struct standin *s,
@@ -115,6 +142,10 @@ static void answer(struct standin *s, size_t len)
 	} else if (in->opcode == FUSE_UNLINK && is_from_child(s, in)) {
 		raw_reply(s->held->device, in, NULL, 0);
 		journal_add(&s->journal, JOURNAL_ENTRY, in->nodeid, name, 0);
+		held_dirs_allow_listing(&s->dirs, in->nodeid,
+					boot_ms() + LISTABLE_MS);
+	} else if (held_dirs_is_listable(&s->dirs, in->nodeid, boot_ms())) {
+		answer_as_empty(s, in);
 	} else {
 		raw_refuse(s->held->device, in, ENOTCONN);
 	}

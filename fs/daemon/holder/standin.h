@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /* Answers the kernel while no daemon serves a persistent mount.
  *
- * Requests fail with ENOTCONN, with two exceptions:
+ * Requests fail with ENOTCONN, with three exceptions:
  *
  * - The lookup of a directory succeeds. After an error, the kernel would remove all
  *   mounts on that directory, in every mount namespace.
  * - One child process may unlink names, which only raises IN_DELETE. It first looks up
- *   a name that contains its pid, to show that the kernel reports that pid to us. */
+ *   a name that contains its pid, to show that the kernel reports that pid to us.
+ * - For a short time after such an event, its directory can be listed, and is empty. Some
+ *   watchers list the directory after each event, and give up for good if that fails.
+ *   Names still cannot be looked up, so that `rm -f` does not report success. */
 #ifndef FS_DAEMON_HOLDER_STANDIN_H
 #define FS_DAEMON_HOLDER_STANDIN_H
 
