@@ -5,8 +5,9 @@
 # derived from SEED breaks its nodes and cables. Then everything is repaired,
 # and these are checked: the answers that callers got (tools/history_check.c),
 # that there was one leader at a time, that all nodes have the same state, that
-# every key can be finished, that no health condition is left, and that every
-# process ends. With SIEGE=1, an attacker is active all the time (siege.bash).
+# the last event for each name agrees with the listing, that every key can be
+# finished, that no health condition is left, and that every process ends. With
+# SIEGE=1, an attacker is active all the time (siege.bash).
 #
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks
@@ -61,6 +62,7 @@ source ./helper.bash
 source ./hosts.bash
 source ./cluster.bash
 source ./siege.bash
+source ./lib/last_events.bash
 cd "$D" || exit
 ulimit -c unlimited 2>/dev/null # core dumps are kept, too
 MEMBER_ARGS=(--claims "$CLAIMS" --group "$SIEGE_GROUP")
@@ -237,6 +239,11 @@ on_disk() { # K COMMAND...: the daemon that it starts uses that disk
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 "$@"
 }
 
+watch_node() { # K
+	[[ " ${OLD_NODES-} " == *" $1 "* ]] ||
+		watch_last_events "n$1" {WIRE_IN}>&- {WIRE_OUT}>&-
+}
+
 launch() { # K [still]: with its state, if any; still: its mount may still exist
 	local k=$1 args=()
 	[ -n "${2-}" ] || detach "$(mnt "n$k")"
@@ -245,6 +252,7 @@ launch() { # K [still]: with its state, if any; still: its mount may still exist
 		on_disk "$k" launch_node "n$k" --key-file "$D/key" "${MEMBER_ARGS[@]}" \
 		"${args[@]}" {WIRE_IN}>&- {WIRE_OUT}>&-
 	UP[$k]=1
+	watch_node "$k"
 }
 
 three_vote() {
@@ -500,6 +508,7 @@ build_cluster() {
 	on_disk 1 member 1 || return
 	cp -p "$(key_of n1)" "$D/key"
 	UP[1]=1
+	watch_node 1
 	for ((k = 2; k <= NODES; k++)); do
 		launch "$k"
 		started "n$k" || return
@@ -601,6 +610,9 @@ compare() {
 	done
 	wait_for 20 agree "${ids[@]}" || broken "they do not agree"
 	wait_for 20 note_last "${ids[@]}" || broken "they do not come to rest"
+	for k in "${!LAST_EVENT_WATCHERS[@]}"; do
+		wait_for 20 last_events_agree "$k" || broken "$k has wrong last events"
+	done
 	cat "$D/last" >>"$HISTORY"
 	one_led || broken "two led at a time, or nobody ever"
 	"$TOOLS/history_check" --bound-ms "${BOUND_MS:-$((4000 * PATIENCE))}" \
@@ -642,6 +654,7 @@ finish() {
 	trap '' INT TERM HUP
 	((${#RUNS[@]} == 0)) || kill -KILL "${RUNS[@]}" 2>/dev/null
 	siege_ends
+	end_last_events "${!LAST_EVENT_WATCHERS[@]}"
 	stop_nodes || rc=1
 	hosts_gone
 	# An old herald tells the other nodes for ten seconds of its daemon's end.
