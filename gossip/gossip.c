@@ -478,6 +478,13 @@ int gossip_forget(struct gossip *g, const struct gossip_id *id)
 	return rc;
 }
 
+void gossip_pin(struct gossip *g, const struct gossip_id *ids, size_t n)
+{
+	_Static_assert(GOSSIP_PINS_MAX <= SWIM_PINS_MAX, "swim has room");
+	if (swim_pin(g->swim, boot_us(), ids, n, &g->swim_out))
+		gossip_swim_done(g);
+}
+
 void gossip_obituary(struct gossip *g, const struct gossip_id *id,
 		     uint32_t boot)
 {

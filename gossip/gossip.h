@@ -220,6 +220,10 @@ struct gossip_config {
 	 * written. In the latter case the changes are valid nevertheless, and
 	 * writing is tried again. */
 	void (*on_kept)(void *data, uint64_t ticket, int rc);
+	/* Return whether the secret keys may change although that locks this
+	 * member out. Unlike the others, it is called from inside calls. May be
+	 * NULL. */
+	bool (*is_keyring_exempt)(void *data, const struct gossip_id *id);
 	/* One line for the log. level: 3 (error) to 7 (debug). */
 	void (*on_log)(void *data, int level, const char *line);
 	void *data;
@@ -266,6 +270,12 @@ void gossip_leave(struct gossip *g);
 /* Forget a dead or departed member, on all nodes. 0; -ENOENT; -EBUSY: it is
  * neither dead nor has it left. */
 int gossip_forget(struct gossip *g, const struct gossip_id *id);
+/* Keep these members from expiring, instead of those of the last call. While they
+ * are dead they stay listed and contacted, also after a restart, until
+ * gossip_forget(). ids are copied; n is at most GOSSIP_PINS_MAX. Cheap if nothing
+ * has changed. */
+#define GOSSIP_PINS_MAX 16
+void gossip_pin(struct gossip *g, const struct gossip_id *ids, size_t n);
 /* Report that there is proof that life `boot` of member id has ended. */
 void gossip_obituary(struct gossip *g, const struct gossip_id *id,
 		     uint32_t boot);
@@ -419,8 +429,8 @@ const char *gossip_refused_name(unsigned i);
  *
  * To change from one key to another: add the new key, wait until no member
  * lacks it, use it, wait until every member does, remove the old one. Each step
- * waits for absent members until they return or are forgotten. Keys travel over
- * sealed streams only; with GOSSIP_CLEAR they stay on this node. */
+ * waits for absent members until they return, are forgotten or are exempt. Keys
+ * travel over sealed streams only; with GOSSIP_CLEAR they stay on this node. */
 
 struct gossip_key {
 	uint64_t id;

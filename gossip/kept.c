@@ -11,6 +11,11 @@ static uint64_t wall_s(void)
 	return (uint64_t)time(NULL);
 }
 
+static bool is_pinned(const struct gossip *g, const struct facts *facts)
+{
+	return g->swim != NULL && swim_is_pinned(g->swim, &facts->id);
+}
+
 static void drop_kept(struct gossip *g, size_t i)
 {
 	facts_drop(&g->pool, g->kept[i].facts);
@@ -45,15 +50,17 @@ void gossip_kept_forget(struct gossip *g, const struct gossip_id *id)
 }
 
 /* Add a member to the list. If it is full, the one seen least recently
- * makes room. */
+ * makes room, unless it is pinned. */
 static void add_kept(struct gossip *g, const struct kept_peer *peer)
 {
-	size_t oldest = 0;
+	size_t oldest = SIZE_MAX;
 
 	if (g->kept == NULL)
 		g->kept = xcalloc(KEPT_MAX, sizeof(*g->kept));
-	for (size_t i = 1; i < g->n_kept; i++)
-		if (g->kept[i].seen_s < g->kept[oldest].seen_s)
+	for (size_t i = 0; i < g->n_kept; i++)
+		if (!is_pinned(g, g->kept[i].facts) &&
+		    (oldest == SIZE_MAX ||
+		     g->kept[i].seen_s < g->kept[oldest].seen_s))
 			oldest = i;
 	if (g->n_kept == KEPT_MAX)
 		drop_kept(g, oldest);
@@ -69,7 +76,8 @@ void gossip_kept_meet(struct gossip *g, const struct facts *facts)
 			return;
 		/* the member has moved, or lives at that address now */
 		if (gossip_id_equal(&f->id, &facts->id) ||
-		    gossip_addr_equal(&f->addr, &facts->addr))
+		    (gossip_addr_equal(&f->addr, &facts->addr) &&
+		     !is_pinned(g, f)))
 			drop_kept(g, i);
 	}
 	add_kept(g, &(struct kept_peer){.facts = facts_keep(facts),

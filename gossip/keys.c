@@ -23,8 +23,9 @@
  * A member that was away returns with the keys that it had. So a key is used
  * only when all known members have it, and removed only when none of them was
  * last known to seal with it. Dead and departed members count, too, until they
- * are forgotten. If two members are told opposite things at the same time, each
- * carries out what the other was told; then the command must be repeated. */
+ * are forgotten, or the layer above exempts them. If two members are told opposite
+ * things at the same time, each carries out what the other was told; then the
+ * command must be repeated. */
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
@@ -89,13 +90,20 @@ static bool next_other(const struct gossip *g, uint32_t *at,
 	return false;
 }
 
+static bool is_exempt(const struct gossip *g, const struct gossip_id *id)
+{
+	return g->config.is_keyring_exempt != NULL &&
+	       g->config.is_keyring_exempt(g->config.data, id);
+}
+
 static bool does_somebody_use(const struct gossip *g, uint64_t id)
 {
 	struct swim_view view;
 	uint32_t at = 0;
 
 	while (next_other(g, &at, &view))
-		if (claim_of(g, &view.facts->id, id).uses)
+		if (claim_of(g, &view.facts->id, id).uses &&
+		    !is_exempt(g, &view.facts->id))
 			return true;
 	return false;
 }
@@ -106,7 +114,8 @@ static bool has_somebody(const struct gossip *g, uint64_t id)
 	uint32_t at = 0;
 
 	while (next_other(g, &at, &view))
-		if (claim_of(g, &view.facts->id, id).has)
+		if (claim_of(g, &view.facts->id, id).has &&
+		    !is_exempt(g, &view.facts->id))
 			return true;
 	return false;
 }

@@ -33,7 +33,9 @@ static struct seal *make_seal(const struct gossip *g,
 				     .self = g->config.self,
 				     .boot = g->config.boot,
 				     .mode = mode_of(g->config.seal),
-				     .peers_max = SENDERS_MAX};
+				     .peers_max = SENDERS_MAX,
+				     .is_exempt = g->config.is_keyring_exempt,
+				     .data = g->config.data};
 
 	return seal_create(&config);
 }

@@ -391,6 +391,10 @@ void gossip_members_event(struct gossip *g, const struct swim_event *e)
 		forget_everywhere(g, &e->id);
 		gossip_members_touch(g, &e->id, false);
 		break;
+	case SWIM_OVERDUE: /* or tombstones would pile up without limit */
+		for (unsigned i = 0; i < N_CHANNELS; i++)
+			sb_forget(g->channels[i].sb, &e->id);
+		break;
 	case SWIM_REFUTED:
 		gossip_members_touch(g, &e->id, false);
 		break;

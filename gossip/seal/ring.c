@@ -178,14 +178,20 @@ int seal_add(struct seal *s, const struct seal_key *key)
 	return 0;
 }
 
+static bool lacks(const struct seal *s, const struct seal_peer *p, int slot)
+{
+	if (p == NULL || !p->is_member || (slot >= 0 && (p->has >> slot & 1)))
+		return false;
+	return s->config.is_exempt == NULL ||
+	       !s->config.is_exempt(s->config.data, &p->id);
+}
+
 static uint32_t n_lack(const struct seal *s, int slot)
 {
 	uint32_t n = 0;
 
-	for (size_t i = 0; i < s->peers.cap; i++) {
-		const struct seal_peer *p = s->peers.slots[i].item;
-		n += p != NULL && p->is_member && !(p->has >> slot & 1);
-	}
+	for (size_t i = 0; i < s->peers.cap; i++)
+		n += lacks(s, s->peers.slots[i].item, slot);
 	return n;
 }
 
@@ -260,8 +266,7 @@ bool seal_lacks_next(const struct seal *s, uint64_t id, size_t *cursor,
 
 	while (*cursor < s->peers.cap) {
 		const struct seal_peer *p = s->peers.slots[(*cursor)++].item;
-		if (p == NULL || !p->is_member ||
-		    (slot >= 0 && (p->has >> slot & 1)))
+		if (!lacks(s, p, slot))
 			continue;
 		*member = p->id;
 		return true;

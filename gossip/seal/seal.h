@@ -108,6 +108,10 @@ struct seal_config {
 	uint32_t boot; /* above all earlier ones */
 	enum seal_mode mode;
 	uint32_t peers_max; /* members, and other authenticated senders */
+	/* Return whether keys may change although this member lacks them. May be
+	 * NULL. */
+	bool (*is_exempt)(void *data, const struct gossip_id *id);
+	void *data;
 };
 
 /* Make an instance without keys. NULL if libsodium does not start. config

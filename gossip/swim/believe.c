@@ -167,26 +167,6 @@ void swim_accuse(struct swim *s, uint32_t slot, const struct gossip_id *by,
 		confirm_suspicion(s, slot, by);
 }
 
-static void forget_member(struct swim *s, uint32_t slot)
-{
-	struct member *m = member_at(&s->members, slot);
-
-	/* The member leaves the table, but its address is still tried, as it
-	 * may come back (I7). */
-	if (m->status == MEMBER_DEAD)
-		swim_contact(s, &m->facts->addr);
-	if (swim_traces(s, SWIM_TRACE_STATUS))
-		swim_line(s, SWIM_TRACE_STATUS, "%s long %s -> no memory of it",
-			  swim_name(s, &m->facts->id),
-			  member_state_name(m->status));
-	swim_event(s, &(struct swim_event){.kind = SWIM_GONE,
-					   .id = m->facts->id,
-					   .incarnation = m->incarnation,
-					   .was = m->status,
-					   .is = SWIM_UNKNOWN});
-	members_remove(&s->members, slot);
-}
-
 void swim_verdict_due(struct swim *s, struct verdict *v)
 {
 	uint32_t slot = v->slot;
@@ -194,15 +174,12 @@ void swim_verdict_due(struct swim *s, struct verdict *v)
 	struct wire_record r = {.incarnation = m->incarnation,
 				.status = MEMBER_DEAD};
 
-	if (m->status == MEMBER_SUSPECT) {
+	if (m->status == MEMBER_SUSPECT)
 		swim_believe(s, slot, &r, "time is up for");
-	} else if (!v->is_faded) {
-		members_fade(&s->members, slot);
-		members_set_due(&s->members, slot,
-				m->since_us + s->config.tombstone_us);
-	} else {
-		forget_member(s, slot);
-	}
+	else if (!v->is_old)
+		swim_make_old(s, slot);
+	else
+		swim_expire(s, slot);
 }
 
 void swim_renew(struct swim *s, uint64_t above, unsigned status)
@@ -298,17 +275,26 @@ static const struct facts *facts_from(struct swim *s,
 static void hear_of_new(struct swim *s, const struct wire_record *r)
 {
 	uint64_t half_s = s->config.tombstone_us / 2000000;
+	bool is_old = r->status >= MEMBER_DEAD && r->age_s >= half_s;
 
-	/* Others no longer tell of members that are long gone; ignore late
-	 * reports (I6). */
+	/* Ignore reports of members that are long gone (I6), unless we have
+	 * pinned them (I14). */
 	if (s->members.n >= MEMBERS_MAX ||
-	    (r->status >= MEMBER_DEAD && r->age_s >= half_s))
+	    (is_old && !swim_is_pinned(s, &r->id)))
 		return;
 	const struct facts *facts = facts_from(s, r);
 	if (facts == NULL)
 		return;
 	uint32_t slot = members_add(&s->members, facts, r->incarnation);
 	member_at(&s->members, slot)->since_us = s->now_us;
+	if (is_old) {
+		struct wire_record undated = *r;
+
+		undated.age_s = 0; /* it is not the true age */
+		swim_believe(s, slot, &undated, NULL);
+		swim_make_old(s, slot);
+		return;
+	}
 	if (r->status != MEMBER_ALIVE) {
 		swim_believe(s, slot, r, NULL);
 		return;

@@ -329,7 +329,7 @@ void members_set_status(struct members *m, uint32_t slot, uint64_t incarnation,
 	    (member_is_gone(member) && status == MEMBER_SUSPECT))
 		members_clear_verdict(m, slot);
 	if (member->verdict != NULL)
-		member->verdict->is_faded = false;
+		member->verdict->is_old = member->verdict->is_faded = false;
 	member->incarnation = incarnation;
 	member->status = (uint8_t)status;
 	digest_add(m, member, 1);
@@ -362,6 +362,15 @@ void members_fade(struct members *m, uint32_t slot)
 	members_hush(m, slot);
 	digest_add(m, member, -1);
 	members_verdict(m, slot)->is_faded = true;
+}
+
+void members_unfade(struct members *m, uint32_t slot)
+{
+	struct member *member = &m->slots[slot];
+
+	assert(!is_told(member));
+	member->verdict->is_faded = false;
+	digest_add(m, member, 1);
 }
 
 /* ---- Verdicts: a binary heap by deadline ---- */

@@ -45,7 +45,8 @@ struct verdict {
 	uint32_t heap_at;
 	uint8_t n_accusers;
 	uint8_t n_wanted; /* confirmations that shorten the suspicion */
-	bool is_faded;	  /* gone for long: no longer told to others (I6) */
+	bool is_old;	  /* gone for long, or since before our start */
+	bool is_faded;	  /* old, and no longer told to others (I6) */
 	/* The first accuser is the one that users see (F6). */
 	struct gossip_id accusers[WIRE_ACCUSERS_MAX];
 };
@@ -121,6 +122,8 @@ void members_set_facts(struct members *m, uint32_t slot,
 void members_set_verified(struct members *m, uint32_t slot);
 /* Stop telling others about a member that is gone. */
 void members_fade(struct members *m, uint32_t slot);
+/* Include a faded member in the digests again. */
+void members_unfade(struct members *m, uint32_t slot);
 
 /* ---- Verdicts ----
  *

@@ -24,6 +24,7 @@ void swim_record_of(const struct swim *s, uint32_t slot, bool with_facts,
 		    struct wire_record *r)
 {
 	const struct member *m = member_at(&s->members, slot);
+	uint32_t half_s = (uint32_t)(s->config.tombstone_us / 2000000);
 
 	*r = (struct wire_record){.id = m->facts->id,
 				  .incarnation = m->incarnation,
@@ -34,6 +35,8 @@ void swim_record_of(const struct swim *s, uint32_t slot, bool with_facts,
 	}
 	if (member_is_gone(m))
 		r->age_s = (uint32_t)((s->now_us - m->since_us) / 1000000);
+	if (m->verdict != NULL && m->verdict->is_old && r->age_s < half_s)
+		r->age_s = half_s; /* see expiry.c */
 	if (with_facts) {
 		r->facts_version = m->facts->version;
 		r->attrs = m->facts->attrs;

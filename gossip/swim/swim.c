@@ -288,6 +288,22 @@ int swim_forget(struct swim *s, uint64_t now_us, const struct gossip_id *id,
 	return 0;
 }
 
+bool swim_pin(struct swim *s, uint64_t now_us, const struct gossip_id *ids,
+	      size_t n, struct swim_out *out)
+{
+	assert(n <= SWIM_PINS_MAX);
+	if (n == s->n_pins && memcmp(s->pins, ids, n * sizeof(*ids)) == 0)
+		return false;
+	begin_call(s, now_us, out);
+	memcpy(s->pins, ids, n * sizeof(*ids));
+	s->n_pins = n;
+	s->changed_us = now_us; /* a comparison may bring a pinned member now */
+	swim_apply_pins(s);
+	do_what_is_due(s);
+	end_call(s);
+	return true;
+}
+
 int swim_obituary(struct swim *s, uint64_t now_us, const struct gossip_id *id,
 		  uint32_t boot, struct swim_out *out)
 {
@@ -327,8 +343,7 @@ void swim_miss(struct swim *s, uint64_t now_us, const struct facts *facts,
 	uint32_t slot =
 		members_add(&s->members, facts_keep(facts), facts->version);
 	swim_believe(s, slot, &r, "no word since we began of");
-	/* It fades at once, as the others are not told of it. */
-	swim_verdict_due(s, member_at(&s->members, slot)->verdict);
+	swim_make_old(s, slot);
 	do_what_is_due(s);
 	end_call(s);
 }

@@ -14,6 +14,7 @@
  *	repair.c     anti-entropy: compares and reconciles differing tables
  *	probe.c      the failure detector: probe rounds and helpers
  *	believe.c    turns statements about members into beliefs
+ *	expiry.c     how long members that are gone stay in the table
  *	health.c     the health score of this member itself
  *	contact.c    addresses where nobody has answered yet
  *	listed.c     addresses where empty nodes may create another cluster
@@ -58,6 +59,7 @@
 
 #define SWIM_PROBES_MAX	 8
 #define SWIM_HELPERS_MAX 8
+#define SWIM_PINS_MAX	 16
 #define SWIM_TELL_BYTES	 WIRE_HEADER_BYTES /* bytes of a swim_tell() */
 
 struct swim_config {
@@ -102,6 +104,7 @@ enum swim_event_kind {
 	SWIM_MEMBER,   /* a member appeared, or its state changed */
 	SWIM_FACTS,    /* its name, address or meta changed */
 	SWIM_GONE,     /* it was forgotten; only id is set */
+	SWIM_OVERDUE,  /* it would have been forgotten now, but is pinned */
 	SWIM_REFUTED,  /* this member was accused, and has refuted it */
 	SWIM_ISOLATED, /* value: whether most of our probes fail */
 	SWIM_COPIED,   /* another process runs as a newer life of our id */
@@ -208,6 +211,12 @@ void swim_leave(struct swim *s, uint64_t now_us, struct swim_out *out);
  * 0; -ENOENT; -EBUSY: it is neither dead nor has it left. */
 int swim_forget(struct swim *s, uint64_t now_us, const struct gossip_id *id,
 		struct swim_out *out);
+/* Keep these members in the table however long they are gone, instead of those of
+ * the last call (I14). ids are copied; n is at most SWIM_PINS_MAX. Returns false,
+ * and leaves out as it is, if nothing has changed. */
+bool swim_pin(struct swim *s, uint64_t now_us, const struct gossip_id *ids,
+	      size_t n, struct swim_out *out);
+bool swim_is_pinned(const struct swim *s, const struct gossip_id *id);
 /* Report proof that the process that was this life of a member is gone. The
  * member is dead at once, without a suspicion, here and for everybody who is
  * told. A newer life is not affected. If the proof is wrong, the member refutes
@@ -222,8 +231,8 @@ int swim_forget(struct swim *s, uint64_t now_us, const struct gossip_id *id,
 int swim_obituary(struct swim *s, uint64_t now_us, const struct gossip_id *id,
 		  uint32_t boot, struct swim_out *out);
 /* Report a member of our previous run that has not been heard since, although
- * there was time. It is taken for dead unless it is known. The others are not
- * told: they may have forgotten it. */
+ * there was time. It is taken for dead unless it is known. The others may have
+ * forgotten it, so only those who have pinned it are told. */
 void swim_miss(struct swim *s, uint64_t now_us, const struct facts *facts,
 	       struct swim_out *out);
 /* Tell the process at addr, once, which life of this member is the newest. A

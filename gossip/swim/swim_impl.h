@@ -87,6 +87,8 @@ struct swim {
 	struct contact contacts[CONTACTS_MAX];
 	unsigned n_contacts;
 	struct listed listed;
+	struct gossip_id pins[SWIM_PINS_MAX];
+	size_t n_pins;
 
 	uint64_t changed_us; /* when our table last changed */
 	uint64_t agreed_us;  /* when a received digest last equalled ours */
@@ -196,6 +198,14 @@ void swim_health_add(struct swim *s, int change);
 /* Record a round's result. A member most of whose rounds fail counts as
  * isolated (F2). */
 void swim_health_round(struct swim *s, bool has_failed);
+
+/* ---- expiry.c ---- */
+/* Begin the second half of the time for which a gone member is remembered. */
+void swim_make_old(struct swim *s, uint32_t slot);
+/* That time is over: remove the member, unless it is pinned. */
+void swim_expire(struct swim *s, uint32_t slot);
+/* Call this when the pins have changed. */
+void swim_apply_pins(struct swim *s);
 
 /* ---- believe.c ---- */
 /* Believe a statement about a member unless it is outdated. Only this
