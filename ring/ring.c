@@ -386,6 +386,7 @@ static void run_parts(struct ring *r)
 	life_run(r);
 	stalls_run(r);
 	audit_run(r);
+	absent_run(r);
 	if (r->log.status.is_leader) {
 		if (lives_may_move_many(r))
 			send_run(r); /* callers get a turn between long moves */

@@ -27,6 +27,7 @@
  *	node/elections.c     what this node knows of elections
  *	node/request.c       requests: each is carried out once, and answered
  *	node/refusals.c      attempts whose checkpoints were refused
+ *	node/absent.c        which dead members have retired
  *	node/status.c        health, and the sentences that explain it
  *	node/newcomer.c      how long a new node waits for a missing vote
  *	leader/voters.c      leader: which servers copy the log, and which vote
@@ -105,6 +106,12 @@ struct heards {
 enum ring_health ring_health(const struct ring *r);
 bool status_is_leaderless(const struct ring *r);
 bool status_lacks_majority(const struct ring *r);
+/* Would every voter help to commit now? False while this node has no lease. */
+bool status_are_voters_working(const struct ring *r);
+
+/* ---- absent.c ---- */
+
+void absent_run(struct ring *r);
 
 /* ---- newcomer.c ---- */
 

@@ -99,10 +99,10 @@ part ring/machine/blame ring/blame.h
 room ring/log ring/ring.h ring/disk
 part ring/log/seed ring/ring.h ring/disk
 room ring/lease ring/ring.h
-room ring/common ring/{ring,queues,run,ring_impl}.h ring/machine ring/log/group.h \
+room ring/common ring/{ring,absent,queues,run,ring_impl}.h ring/machine ring/log/group.h \
 	ring/lease/lease.h
 room ring/leader ring/{ring,queues,replicas,ring_impl}.h ring/{machine,common}
-room ring/node ring/{ring,queues,ring_impl}.h ring/{machine,common} ring/disk/wal.h \
+room ring/node ring/{ring,absent,queues,ring_impl}.h ring/{machine,common} ring/disk/wal.h \
 	ring/log/group.h
 room ring ring/{settings,machine,common,leader,node} ring/log/group.h \
 	ring/lease/lease.h
@@ -121,7 +121,7 @@ room fs/cluster ring/{ring,run}.h gossip/{gossip,line,inquiry,bootstrap}.h fs/lo
 	fs/herald/herald.h
 
 # The tree. What a directory knows of the layers below it:
-below=(ring/{ring,queues,replicas,shards}.h gossip/{gossip,line}.h fs/text fs/log/log.h
+below=(ring/{ring,absent,queues,replicas,shards}.h gossip/{gossip,line}.h fs/text fs/log/log.h
 	fs/cluster/{cluster,peers}.h fs/{vfs,posix})
 room fs/vfs ring/{ring,queues}.h fs/herald/herald.h fs/log/log.h
 room fs/posix ring/{ring,queues}.h fs/log/log.h fs/vfs
@@ -145,7 +145,7 @@ room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/pending.
 	fs/fuse/raw.h fs/daemon/state/launch.h fs/daemon/upgrade/aside.h
 room fs/daemon/holder fs/log/log.h fs/vfs/journal.h fs/fuse/raw.h fs/daemon/mount/mounts.h \
 	fs/herald/{herald,fence}.h
-room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
+room fs/daemon ring/{ring,absent,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/{gossip,bootstrap,family}.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
 	fs/vfs/{tree,dir,sharing}.h fs/fuse/{ops,adopt,placeholder}.h fs/{keys,rpc,values}/dirs.h \
 	fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade}

@@ -268,6 +268,13 @@ static bool on_gossip_obituary(void *data, const struct gossip_id *id,
 	return true;
 }
 
+static bool is_keyring_exempt(void *data, const struct gossip_id *id)
+{
+	const struct cluster *c = data;
+
+	return c->config.is_keyring_exempt(c->config.data, id);
+}
+
 static void on_gossip_log(void *data, int level, const char *line)
 {
 	(void)data;
@@ -313,6 +320,7 @@ static int create_gossip(struct cluster *c, char errmsg[RING_ERRMSG_SIZE])
 	config.on_topic = on_gossip_topic;
 	config.on_kept = on_gossip_kept;
 	config.on_obituary = on_gossip_obituary;
+	config.is_keyring_exempt = is_keyring_exempt;
 	config.on_log = on_gossip_log;
 	config.data = c;
 	make_hello(&c->config, hello, &config);

@@ -91,6 +91,8 @@ struct cluster_config {
 	/* Everything up to ticket, from gossip_value_set(), is on disk (rc 0),
 	 * or could not be written, but is in force. */
 	void (*on_kept)(void *data, uint64_t ticket, int rc);
+	/* Like that of struct gossip_config, and so called from inside calls. */
+	bool (*is_keyring_exempt)(void *data, const struct gossip_id *id);
 	void *data;
 };
 

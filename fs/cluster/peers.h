@@ -78,8 +78,9 @@ struct peer {
 	bool is_self;
 	bool is_draining;
 	bool is_flapping;
-	bool is_retired; /* it is elastic, has stopped cleanly, and has no vote */
-	bool is_evicted; /* the ring has recorded that it is down */
+	bool is_retired; /* it is dead, but not missed; see ring/absent.h */
+	bool is_keyring_exempt; /* a change of the secret key does not wait for it */
+	bool is_evicted;	/* the ring has recorded that it is down */
 	enum ring_disk disk;
 	enum ring_stall stall;
 

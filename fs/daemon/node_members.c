@@ -14,6 +14,7 @@
 #include "fs/log/log.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
+#include "ring/absent.h"
 
 void node_drop_backup(struct node *n)
 {
@@ -105,6 +106,14 @@ static void on_cluster_member(void *data, const struct gossip_id *id,
 	ring_member(n->ring, boot_ms(), id, state);
 	ring_member_level(n->ring, id, level);
 	node_mark_member(n, id);
+}
+
+static bool is_keyring_exempt(void *data, const struct gossip_id *id)
+{
+	const struct node *n = data;
+
+	return n->ring != NULL && !n->stopping &&
+	       ring_is_keyring_exempt(n->ring, id);
 }
 
 static void on_cluster_message(void *data, const struct gossip_id *from,
@@ -273,6 +282,7 @@ int node_make_cluster(struct node *n, char *errmsg)
 					.on_value = on_cluster_value,
 					.on_topic = on_cluster_topic,
 					.on_kept = on_cluster_kept,
+					.is_keyring_exempt = is_keyring_exempt,
 					.data = n};
 	int rc = prepare_key(n, key, errmsg);
 

@@ -14,6 +14,7 @@
 #include "fs/cluster/peers.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
+#include "ring/absent.h"
 
 static void on_ring_log(void *data, int level, const char *line)
 {
@@ -99,6 +100,15 @@ static void say_clock(struct node *n, uint64_t run_ms)
 		cluster_say_clock(n->cluster, run_ms, log_ms);
 }
 
+/* The ring alone decides when a dead voter expires. */
+static void pin_voters(struct node *n)
+{
+	struct gossip_id ids[GOSSIP_PINS_MAX];
+
+	gossip_pin(cluster_gossip(n->cluster), ids,
+		   ring_voters(n->ring, ids, GOSSIP_PINS_MAX));
+}
+
 void node_run_ring(struct node *n)
 {
 	uint64_t now_ms = boot_ms();
@@ -107,6 +117,7 @@ void node_run_ring(struct node *n)
 	ring_run(n->ring, now_ms, &out);
 	n->has_news |= out.status;
 	cluster_set_level(n->cluster, ring_level(n->ring));
+	pin_voters(n);
 	for (size_t i = 0; n->tree != NULL && i < out.n_changes; i++)
 		tree_on_change(n->tree, &out.changes[i]);
 	for (size_t i = 0; n->tree != NULL && i < out.n_queues; i++)

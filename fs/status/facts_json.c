@@ -216,6 +216,8 @@ static void add_node(struct json *j, const struct peer *p)
 	}
 	if (p->is_retired)
 		set_bool(j, "retired", true);
+	if (p->is_keyring_exempt)
+		set_bool(j, "keyring_exempt", true);
 	if (p->disk == RING_DISK_LOW || p->disk == RING_DISK_FULL)
 		set_word(j, "disk", p->disk == RING_DISK_LOW ? "low" : "full");
 	set_said(j, "stalled", peers_stall_name(p->stall));

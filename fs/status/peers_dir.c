@@ -22,6 +22,7 @@
 #include "fs/cluster/peers.h"
 #include "fs/status/status.h"
 #include "gossip/base/util.h"
+#include "ring/absent.h"
 
 #define SELF 0
 #define REST 20 /* multiple of the time that filling takes */
@@ -68,14 +69,6 @@ static bool is_silent(const struct tree *t, const struct ring_node *node,
 	return status.has_quorum;
 }
 
-static bool is_retired(const struct tree *t, const struct ring_node *node,
-		       const struct peer *p)
-{
-	return node->voting.is_retiring && !node->up &&
-	       (p->state == MEMBER_SUSPECT || p->state == MEMBER_DEAD) &&
-	       ring_node_role(t->ring, node->index) != RING_ROLE_VOTER;
-}
-
 /* Fill in what the ring knows about node. is_heard: out already has the facts
  * from gossip. */
 static void put_node(const struct tree *t, const struct ring_node *node,
@@ -102,7 +95,6 @@ static void put_node(const struct tree *t, const struct ring_node *node,
 	out->is_flapping = node->is_flapping;
 	memcpy(out->zone, node->voting.zone, sizeof(out->zone));
 	out->is_evicted = !node->up;
-	out->is_retired = is_retired(t, node, out);
 	out->disk = node->up ? node->disk : RING_DISK_OK;
 	/* Only the leader knows whether a voter is slower than the majority. */
 	if (ring_node_role(t->ring, node->index) == RING_ROLE_VOTER &&
@@ -131,6 +123,10 @@ static bool find_peer(const struct tree *t, const struct peers_line *line,
 
 	if (node != NULL)
 		put_node(t, node, is_heard, out);
+	out->is_retired =
+		is_heard && out->state != MEMBER_LEFT &&
+		ring_retirement(t->ring, &line->id) != RING_NOT_RETIRED;
+	out->is_keyring_exempt = ring_is_keyring_exempt(t->ring, &line->id);
 	out->shown = line->shown;
 	out->since_us = line->since_us;
 	return is_heard || node != NULL;

@@ -5,6 +5,7 @@
 #define RING_COMMON_COMMON_H
 
 #include "gossip/base/hash.h"
+#include "ring/absent.h"
 #include "ring/common/message.h"
 #include "ring/lease/lease.h"
 #include "ring/log/group.h"
@@ -95,6 +96,8 @@ struct member {
 	enum member_state state;
 	uint64_t since_ms;
 	unsigned level; /* the highest feature level that it understands */
+	bool was_alive; /* at some time since this node started */
+	enum ring_retirement retirement; /* as node/absent.c last judged it */
 	UT_hash_handle hh;
 };
 
@@ -102,6 +105,7 @@ struct members {
 	struct member **items, *by_id;
 	size_t n, cap, next; /* next: the round-robin position */
 	uint64_t n_changes;
+	uint64_t review_ms; /* when node/absent.c judges them again */
 };
 
 /* Record the state of a node. False: nothing changed. */
@@ -111,7 +115,7 @@ void member_set_level(struct ring *r, const struct gossip_id *id,
 		      unsigned level);
 const struct member *member_find(const struct ring *r,
 				 const struct gossip_id *id);
-/* Drop a member that SWIM has forgotten. False: SWIM still knows it. */
+/* Drop a member that SWIM has forgotten. False: it is still needed. */
 bool member_forget(struct ring *r, const struct gossip_id *id);
 /* Get another member that is alive, in rotation; NULL if there is none. */
 const struct member *member_next_alive(struct ring *r);

@@ -40,6 +40,10 @@ bool member_set(struct ring *r, const struct gossip_id *id,
 		m = add(&r->members, id);
 	m->state = state;
 	m->since_ms = r->now_ms;
+	if (state == MEMBER_ALIVE) {
+		m->was_alive = true;
+		m->retirement = RING_NOT_RETIRED;
+	}
 	r->members.n_changes++;
 	return true;
 }
@@ -61,7 +65,8 @@ bool member_forget(struct ring *r, const struct gossip_id *id)
 
 	if (m == NULL)
 		return true;
-	if (m->state != MEMBER_FORGOTTEN)
+	/* The leader removes a server only if it knows that it is forgotten. */
+	if (m->state != MEMBER_FORGOTTEN || log_server_of(r, id) != NULL)
 		return false;
 	while (all->items[i] != m)
 		i++;

@@ -29,6 +29,7 @@ struct count {
 	const struct role_view *view;
 	uint64_t now_ms, again_ms;
 	size_t n_voters;
+	size_t n_staying;	      /* voters that were not asked to go */
 	size_t n_contact;	      /* voters in contact */
 	size_t n_keepers;	      /* voters that may keep their vote */
 	size_t n_known;		      /* nodes that could vote */
@@ -78,13 +79,27 @@ static bool in_contact(const struct count *c, const struct role_node *n)
 	       c->now_ms - n->heard_ms <= CONTACT_MS;
 }
 
-/* Is the node gone for good, or dead for so long that it counts as gone? */
+static size_t count_staying(const struct role_view *view)
+{
+	size_t n = 0;
+
+	for (const struct role_node *m = view->nodes; m < view->nodes + view->n;
+	     m++)
+		n += m->role == RING_ROLE_VOTER && !m->is_client &&
+		     m->state != ROLE_LEAVING && m->state != ROLE_GONE;
+	return n;
+}
+
+/* Is the node gone for good, or dead for so long that it counts as gone? One of the
+ * last three voters never does, because its vote helps again when it returns. */
 static bool is_over(struct count *c, const struct role_node *n)
 {
 	if (n->is_self)
 		return false;
-	return n->state == ROLE_GONE ||
-	       (n->state == ROLE_DEAD && is_ripe(c, n->since_ms + FORGET_MS));
+	if (n->state != ROLE_DEAD)
+		return n->state == ROLE_GONE;
+	return (n->role != RING_ROLE_VOTER || c->n_staying > 3) &&
+	       is_ripe(c, n->since_ms + FORGET_MS);
 }
 
 static bool can_vote(struct count *c, const struct role_node *n)
@@ -154,8 +169,10 @@ static bool prefers_three(const struct count *c)
 
 static struct count counted(const struct role_view *view, uint64_t now_ms)
 {
-	struct count c = {
-		.view = view, .now_ms = now_ms, .again_ms = UINT64_MAX};
+	struct count c = {.view = view,
+			  .now_ms = now_ms,
+			  .again_ms = UINT64_MAX,
+			  .n_staying = count_staying(view)};
 
 	for (size_t i = 0; i < view->n; i++) {
 		const struct role_node *n = &view->nodes[i];

@@ -17,6 +17,7 @@
  *   raises the majority. If there is no node to replace it, it stays: that costs
  *   no more than a smaller configuration would, except with four voters.
  * - A voter whose name another node has taken is replaced without delay (42).
+ * - A voter that has been dead for a day is removed, if three voters remain (44).
  * - The cluster goes from 3 to 5 voters only when both new ones are ready, one
  *   after the other, so that it passes through 4 and does not stay there.
  * - A voter that leaves is replaced, then demoted, then removed; a leader that

@@ -290,11 +290,16 @@ static uint64_t failed_ms(const struct ring *r, uint64_t server)
 }
 
 /* A node that was never up has not said yet whether it is a client, so it
- * counts as one. So does a node that is forgotten. */
+ * counts as one. So does a node that is forgotten, unless it votes: the reuse of
+ * its slot in the node table must not cost its vote (holes 44). */
 static bool is_client(const struct ring *r, const struct gossip_id *id,
-		      const struct ring_node *node)
+		      const struct ring_node *node,
+		      const struct group_server *s)
 {
-	return node != NULL ? node->is_client : !ring_is_self(r, id);
+	if (node != NULL)
+		return node->is_client;
+	return !ring_is_self(r, id) &&
+	       (s == NULL || s->role != RING_ROLE_VOTER);
 }
 
 /* Describe a node for role.c. s is NULL for a joiner that is not in the
@@ -310,7 +315,7 @@ static struct role_node node_of(const struct ring *r,
 	struct role_node n = {.id = *id,
 			      .failed_ms = failed_ms(r, server),
 			      .weight = node != NULL ? node->weight : 0,
-			      .is_client = is_client(r, id, node),
+			      .is_client = is_client(r, id, node, s),
 			      .is_self = ring_is_self(r, id)};
 
 	if (node != NULL) {

@@ -281,6 +281,8 @@ const struct ring_node *machine_former_node(const struct machine *k,
  * apply. */
 void machine_get_up(const struct machine *k, uint32_t node,
 		    struct machine_up *out);
+/* Get the log's time at which node, which must exist, last went down. */
+uint64_t machine_down_ms(const struct machine *k, uint32_t node);
 uint32_t machine_find_node(const struct machine *k, const struct gossip_id *id);
 uint32_t machine_vnode_owner(const struct machine *k, uint32_t vnode);
 

@@ -30,6 +30,11 @@ uint32_t machine_find_node(const struct machine *k, const struct gossip_id *id)
 	return n != NULL ? n->pub.index : RING_NONE;
 }
 
+uint64_t machine_down_ms(const struct machine *k, uint32_t node)
+{
+	return node_at(k, node)->down_ms;
+}
+
 void machine_get_up(const struct machine *k, uint32_t node,
 		    struct machine_up *out)
 {

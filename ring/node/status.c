@@ -508,13 +508,22 @@ static bool is_working(const struct ring *r, const struct group_server *s)
 	       stalls_of(r, s->server) == RING_STALL_NONE;
 }
 
+bool status_are_voters_working(const struct ring *r)
+{
+	for (size_t i = 0; i < r->log.n_servers; i++)
+		if (r->log.servers[i].role == RING_ROLE_VOTER &&
+		    !is_working(r, &r->log.servers[i]))
+			return false;
+	return ring_is_shown(r);
+}
+
 static bool can_be_forgotten(const struct ring *r, const struct group_server *s)
 {
 	const struct member *m = member_find(r, &s->node);
 	const struct ring_node *n =
 		machine_node(r->keys, machine_find_node(r->keys, &s->node));
 
-	return m != NULL && m->state == MEMBER_DEAD && n != NULL && !n->up;
+	return m != NULL && m->state == MEMBER_DEAD && (n == NULL || !n->up);
 }
 
 static uint32_t n_beyond_majority(uint32_t n_working, uint32_t n_voters)

@@ -289,12 +289,40 @@ static int change(const struct keys *k, const char *verb)
 	return rc;
 }
 
+static bool is_exempt(const json_t *node)
+{
+	return json_is_true(json_object_get(node, "keyring_exempt"));
+}
+
+/* Name the members that the new key leaves behind. */
+static void name_exempt(const struct keys *k)
+{
+	json_t *document;
+	const json_t *node;
+	size_t i;
+
+	if (nodes_ask("keys", k->mount, &document) != EX_OK)
+		return;
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		if (is_exempt(node) &&
+		    strcmp(nodes_word(node, "seals_with"), k->argument) != 0)
+			cli_say("keys",
+				"%s has retired, and is left out; to start it "
+				"again, first copy a member's key file to it",
+				nodes_word(node, "name"));
+	}
+	json_decref(document);
+}
+
 static int use(const struct keys *k)
 {
 	int rc = change(k, "key-use");
 
-	return rc == 0 ? EX_OK
-		       : cli_refused("keys", k->argument, rc, hint_of(rc));
+	if (rc != 0)
+		return cli_refused("keys", k->argument, rc, hint_of(rc));
+	name_exempt(k);
+	return EX_OK;
 }
 
 /* The key that this node seals with; "-" if there is none. */
@@ -327,7 +355,8 @@ static bool is_changing(const struct keys *k, struct text *hint)
 
 	json_array_foreach(json_object_get(document, "nodes"), i, node)
 	{
-		if (!is_ours && strcmp(nodes_word(node, "seals_with"), used))
+		if (!is_ours && !is_exempt(node) &&
+		    strcmp(nodes_word(node, "seals_with"), used))
 			text_printf(hint, "%s%s", n++ == 0 ? " (" : ", ",
 				    nodes_word(node, "name"));
 	}
@@ -423,7 +452,8 @@ const struct cli_verb verb_keys = {
 		 "To change the secret key: add a new key. When LACK is 0 for "
 		 "the new key, use it. Then remove the old key. A step that "
 		 "would lock out a member is refused; forget members that will "
-		 "not come back.\n\n"
+		 "not come back. Members that have retired by a clean stop, or "
+		 "whose name another node has taken, are left out.\n\n"
 		 "If the current key has leaked, an attacker can read a new "
 		 "key that is sent to the members. In that case create the new "
 		 "key with 'ringfs keygen', copy the file to each machine, and "

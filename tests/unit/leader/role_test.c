@@ -297,12 +297,21 @@ static void dying(void)
 	   "three");
 
 	cluster("VVv");
+	now += 86400000;
+	expect_all("");
+	cluster("VVVvv");
+	now += 86400000;
+	expect_all("R3 R4");
+	cluster("VVVvv");
+	now += 86400000;
+	set_state(2, ROLE_LEAVING);
+	expect_all("R3 S2 R2");
+	ok("holes 44: expiry does not take the voters below three");
+
+	cluster("VVVVv");
 	now += 86400000 - 3600000 - 2000;
-	for (size_t i = 0; i < 2; i++)
-		nodes[i].since_ms = now - 20000;
 	expect(1999, ROLE_NOTHING, 0);
-	expect(1, ROLE_REMOVE, 2);
-	expect(60000, ROLE_NOTHING, 0);
+	expect(1, ROLE_REMOVE, 4);
 	cluster("VVVS");
 	set_state(3, ROLE_DEAD);
 	expect(9999, ROLE_NOTHING, 0);

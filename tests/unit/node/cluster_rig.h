@@ -89,7 +89,9 @@ static unsigned lose_percent, double_percent, delay_most_ms;
 /* As on a stream: each message takes at least so long, and some are lost and
  * sent again, while those behind them wait. */
 static unsigned delay_least_ms, resend_percent;
-static bool is_distant; /* see ring_config */
+static bool is_distant;	    /* see ring_config */
+static bool is_elastic;	    /* see ring_config */
+static uint32_t n_expected; /* ring_config.expect */
 static uint64_t net_seed = 1;
 static bool quiet_log = true;
 static uint32_t op_timeout_ms = 2000; /* see ring_config */
@@ -488,6 +490,8 @@ static inline int try_start(int i, char *errmsg)
 				     .settings = h->settings,
 				     .op_timeout_ms = op_timeout_ms,
 				     .is_distant = is_distant,
+				     .voting.is_elastic = is_elastic,
+				     .expect = n_expected,
 				     .join = h->join,
 				     .is_moved = h->is_moved,
 				     .passed = h->passed.base,

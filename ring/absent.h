@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT */
+/* Which absent members the ring still needs, and which have retired (holes 43). */
+#ifndef RING_ABSENT_H
+#define RING_ABSENT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "gossip/base/id.h"
+
+struct ring;
+
+/* Why a dead member is no longer missed. */
+enum ring_retirement {
+	RING_NOT_RETIRED,
+	RING_RETIRED_TIMEOUT, /* it is elastic, and the ring is whole without it */
+	RING_RETIRED_STOPPED,  /* it is elastic, and has stopped cleanly */
+	RING_RETIRED_REPLACED, /* a later node has taken its name */
+};
+enum ring_retirement ring_retirement(const struct ring *r,
+				     const struct gossip_id *id);
+
+/* Return whether the secret key may change without this member. That locks it
+ * out, so a timeout is not enough: the member may only be partitioned. */
+bool ring_is_keyring_exempt(const struct ring *r, const struct gossip_id *id);
+
+/* Get the ids of up to max voters, and return their number. They must stay
+ * members for as long as they vote, even if they are dead. */
+size_t ring_voters(const struct ring *r, struct gossip_id *ids, size_t max);
+
+#endif

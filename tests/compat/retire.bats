@@ -1,0 +1,26 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Retired members, beside a node of the latest release that may still wait for them.
+
+load ../helper
+load ../hosts
+load ../cluster
+load compat
+
+@test "a key change that leaves out a replaced member does not lock out an older node" {
+	local old new
+	cluster_of "$NEW" "$OLD" "$NEW"
+	export RINGFS
+	RINGFS=$(mnt n1)
+	cut_power n3
+	rm -r n3/state
+	as n3 member 3
+	wait_for 30 ringfs status --check
+	old=$(ringfs keys | awk '$2 == "used" { print $1 }')
+	new=$(ringfs keys add)
+	wait_for 20 ringfs keys use "$new"
+	can_claim n2 before
+	ringfs forget "$(cd "$RINGFS/peers" && echo n3~*)"
+	ringfs keys remove --timeout 1m "$old"
+	can_claim n2 after
+}
