@@ -13,11 +13,13 @@ static void log_change(const struct health_row *row, const char *details)
 			    details[0] != '\0' ? details : row->message);
 }
 
-/* An ordinary start or stop passes through conditions that need no attention. */
-static bool is_starting_or_stopping(const struct health *h)
+/* A start or a stop passes through conditions that need no attention, and a start
+ * that fails has its own message. */
+static bool is_in_service(struct health_log *l, const struct health *h)
 {
-	return h->details[HEALTH_JOINING] != NULL ||
-	       h->details[HEALTH_STOPPING] != NULL;
+	l->has_started |= h->details[HEALTH_JOINING] == NULL &&
+			  h->details[HEALTH_ISOLATED] == NULL;
+	return l->has_started && h->details[HEALTH_STOPPING] == NULL;
 }
 
 void health_log_update(struct health_log *l, const struct facts *f,
@@ -28,13 +30,15 @@ void health_log_update(struct health_log *l, const struct facts *f,
 	if ((needs & FACTS_MEMBERS) != FACTS_MEMBERS)
 		return;
 	facts_health(f, &h);
+	bool may_begin = is_in_service(l, &h);
+
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++) {
 		bool is_active = h.details[i] != NULL;
 		bool is_known = health_rows[i].scope != HEALTH_OF_WORK ||
 				needs & FACTS_QUEUES;
 
 		if (!is_known || is_active == l->is_active[i] ||
-		    (is_active && is_starting_or_stopping(&h)))
+		    (is_active && !may_begin))
 			continue;
 		l->is_active[i] = is_active;
 		log_change(&health_rows[i], h.details[i]);

@@ -14,8 +14,9 @@ struct facts;
 /* Zero at first. */
 struct health_log {
 	bool is_active[HEALTH_N_CONDITIONS]; /* as last logged */
-	bool is_stale;			     /* there was news since then */
-	uint64_t rest_ms;		     /* news is not looked at earlier */
+	bool has_started; /* the node has been part of a quorum */
+	bool is_stale;	  /* there was news since then */
+	uint64_t rest_ms; /* news is not looked at earlier */
 };
 
 /* Log what has changed, as far as f shows it. needs: the FACTS_... flags with

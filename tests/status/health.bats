@@ -160,6 +160,19 @@ crash_and_restart() { # ID
 	wait_for 20 is_healed a b
 }
 
+@test "another cluster is reported until it has stopped calling" {
+	start_node a
+	join_node b a --client
+	address=$(fact b self address)
+	crash_node b
+	allow_leap
+	BIND=$address start_node other
+	wait_for 60 has_condition other foreign_cluster
+	crash_node a
+	touch leap
+	wait_for 20 is_healed other
+}
+
 @test "--ignore accepts only the named condition, and refuses other words" {
 	one_node --max-attempts 1
 	echo >"$M/submit/k"

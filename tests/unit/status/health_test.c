@@ -238,7 +238,8 @@ static bool logs(unsigned needs, const char *name, const char *what)
 static void test_condition(enum health_condition c)
 {
 	const char *name = health_rows[c].name;
-	bool is_quiet = c == HEALTH_JOINING || c == HEALTH_STOPPING;
+	bool is_quiet = c == HEALTH_STOPPING;
+	bool is_of_work = health_rows[c].scope == HEALTH_OF_WORK;
 
 	set_case(c, true);
 	check_reports(name);
@@ -246,12 +247,25 @@ static void test_condition(enum health_condition c)
 	check(!logs(FACTS_HEALTH, name, ""), "%s is logged again", name);
 	make_healthy();
 	check_reports("");
-	if (health_rows[c].scope == HEALTH_OF_WORK)
+	if (is_of_work)
 		check(!logs(FACTS_MEMBERS, name, ""), "%s is not known", name);
-	check(logs(FACTS_HEALTH, name, "ended") != is_quiet, "%s ends", name);
+	check(logs(is_of_work ? FACTS_HEALTH : FACTS_MEMBERS, name, "ended") !=
+		      is_quiet,
+	      "%s ends", name);
 	set_case(c, false);
 	check_reports("");
 	ok("%s begins, ends, and ignores the nearest ordinary case", name);
+}
+
+static void test_start(void)
+{
+	set_case(HEALTH_JOINING, true);
+	check(!logs(FACTS_HEALTH, "joining", ""), "joining is logged");
+	set_case(HEALTH_ISOLATED, true);
+	check(!logs(FACTS_HEALTH, "isolated", ""), "isolated is logged");
+	make_healthy();
+	check(!logs(FACTS_HEALTH, "isolated", ""), "its end is logged");
+	ok("conditions are not logged before the node has started");
 }
 
 static void test_new_conditions(void)
@@ -297,6 +311,7 @@ static void test_older_daemons(void)
 
 int main(void)
 {
+	test_start();
 	for (enum health_condition c = 0; c < HEALTH_N_CONDITIONS; c++)
 		test_condition(c);
 	test_new_conditions();
