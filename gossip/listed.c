@@ -1,23 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /* Gives the bootstrap's list to swim/listed.c, which pings its addresses. A member
- * publishes which list it watches in a trait:
- *
- *	list_hash:8  boot:4
- *
- * A trait outlives a restart, after which the member may have no list. So it is
- * valid only for the start that it names. */
+ * publishes the hash of its list as a trait, because members without that list,
+ * including those of earlier releases, cannot do the pinging for it. */
 #include "gossip/bootstrap.h"
 #include "gossip/gossip_impl.h"
 
-#define WORD_LIST   "join-list"
-#define TRAIT_BYTES 12
+#define WORD_LIST "join-list"
 
 struct watch {
 	struct gossip *gossip;
 	uint64_t list_hash;
 };
 
-static bool is_shared_by(void *data, const struct gossip_id *id, uint32_t boot)
+static bool is_shared_by(void *data, const struct gossip_id *id)
 {
 	const struct watch *w = data;
 	struct trait trait;
@@ -26,7 +21,7 @@ static bool is_shared_by(void *data, const struct gossip_id *id, uint32_t boot)
 		return false;
 	struct bytes_in in = bytes_in_of(trait.value, trait.value_len);
 
-	return bytes_u64(&in) == w->list_hash && bytes_u32(&in) == boot;
+	return bytes_u64(&in) == w->list_hash;
 }
 
 static bool is_self(void *data, const struct gossip_addr *addr)
@@ -38,11 +33,10 @@ static bool is_self(void *data, const struct gossip_addr *addr)
 
 static void publish(const struct watch *w)
 {
-	uint8_t value[TRAIT_BYTES];
+	uint8_t value[sizeof(w->list_hash)];
 	struct bytes_out out = bytes_out_of(value, sizeof(value));
 
 	bytes_put_u64(&out, w->list_hash);
-	bytes_put_u32(&out, w->gossip->config.boot);
 	gossip_say(w->gossip, WORD_LIST, value, out.len);
 }
 

@@ -37,8 +37,7 @@ static bool is_watcher(const struct swim *s, const struct swim_list *list)
 
 		n += m != NULL && m->status == MEMBER_ALIVE &&
 		     memcmp(&m->facts->id, self, sizeof(*self)) < 0 &&
-		     list->is_shared_by(list->data, &m->facts->id,
-					incarnation_boot(m->incarnation));
+		     list->is_shared_by(list->data, &m->facts->id);
 	}
 	return n < N_WATCHERS;
 }

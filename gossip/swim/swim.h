@@ -192,9 +192,8 @@ struct swim_list {
 	const struct gossip_addr *addrs;
 	size_t n;
 	bool is_complete; /* every name has been resolved */
-	/* Return whether this run of another member watches the same list. */
-	bool (*is_shared_by)(void *data, const struct gossip_id *id,
-			     uint32_t boot);
+	/* Return whether another member watches the same list. */
+	bool (*is_shared_by)(void *data, const struct gossip_id *id);
 	/* Return whether this member listens at addr. */
 	bool (*is_self)(void *data, const struct gossip_addr *addr);
 	void *data;

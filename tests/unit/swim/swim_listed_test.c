@@ -34,10 +34,9 @@ static struct node *node_at(uint16_t port)
 	return port <= N_NODES ? &nodes[port - 1] : NULL;
 }
 
-static bool is_shared_by(void *data, const struct gossip_id *id, uint32_t boot)
+static bool is_shared_by(void *data, const struct gossip_id *id)
 {
 	(void)data;
-	(void)boot;
 	return node_at(id->b[0])->has_list;
 }
 
