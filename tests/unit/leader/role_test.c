@@ -543,6 +543,16 @@ static bool is_retiring_voter(const struct role_node *n)
 	return votes(n) && n->voting.is_retiring;
 }
 
+static bool waits_to_stop(const struct role_node *n)
+{
+	return is_retiring_voter(n) && stores(n);
+}
+
+static bool is_faulty_keeper(const struct role_node *n)
+{
+	return is_keeper(n) && is_faulty(n);
+}
+
 static bool is_fixed_voter(const struct role_node *n)
 {
 	return votes(n) && !n->voting.is_elastic;
@@ -614,14 +624,37 @@ static size_t n_wanted(void)
 
 /* ---- What each change must observe ---- */
 
+/* Could no other standby take the vote to a zone that has fewer? */
+static bool is_best_zone(char zone)
+{
+	for (size_t i = 0; i < view.n; i++) {
+		const struct role_node *n = &nodes[i];
+
+		if (is_heir(n) && n->state == ROLE_ALIVE &&
+		    n->match == view.last && now >= n->since_ms + 5000 &&
+		    now >= n->failed_ms + 10000 &&
+		    count_in_zone(votes, n->voting.zone[0]) <
+			    count_in_zone(votes, zone))
+			return false;
+	}
+	return true;
+}
+
 static void judge_promotion(const struct role_node *n)
 {
+	bool are_all_well = count(is_bad_voter) == 0;
+
 	check(is_heir(n) && n->state == ROLE_ALIVE, "an unfit node votes");
 	check(n->match + 1000 >= view.last, "a node votes that is far behind");
 	check(now >= n->since_ms + 5000 || n_voters() < 3 ||
 		      count(causes_haste) > 0,
 	      "a node votes that has just come up");
 	check(count(is_keeper) < 6, "%zu voters", n_voters());
+	check(count(is_keeper) < 5 || count(is_retiring_voter) > 0 ||
+		      count(is_faulty_keeper) == 0,
+	      "a sixth voter raises the majority during a fault");
+	check(!are_all_well || is_best_zone(n->voting.zone[0]),
+	      "another zone has fewer voters");
 }
 
 /* May five voters become three, although no node replaces the two? */
@@ -641,12 +674,16 @@ static void judge_demotion(const struct role_node *n)
 	check(n_voters() > 1, "the last voter");
 	if (!could_vote(n))
 		return;
-	check(!is_dead || now >= n->since_ms + 10000 ||
-		      count(is_retiring_voter) > 0,
+	check(!is_dead || now >= n->since_ms + 10000 || n->voting.is_retiring ||
+		      count(waits_to_stop) > 0,
 	      "a dead voter had no time to restart");
 	check(is_faulty(n) || count(is_keeper) > 3, "fewer than three voters");
+	check(count(is_keeper) != 5 || count(is_faulty_keeper) > 0 ||
+		      n_wanted() < 5,
+	      "five nodes should vote");
 	if (is_faulty(n) && count(is_heir) == 0)
-		check(n_voters() % 2 == 0 || (n_voters() > 3 && may_shrink()),
+		check(n_voters() % 2 == 0 || count(is_keeper) == 4 ||
+			      (n_voters() > 3 && may_shrink()),
 		      "no node replaces the voter");
 }
 
@@ -670,6 +707,8 @@ static void judge(struct role_change c)
 	else if (c.step == ROLE_REMOVE)
 		check(!n->voting.is_retiring || !could_vote(n) || is_faulty(n),
 		      "a retiring node cannot learn of its demotion");
+	else if (c.step != ROLE_PROBE)
+		check(is_able(n), "an unfit node becomes a server");
 	carry_out(c);
 	check(has_majority(), "no majority of %zu", n_voters());
 }
@@ -734,40 +773,43 @@ static void change_state(struct role_node *n)
 		set_state((size_t)(n - nodes), state);
 }
 
-static void disturb(struct role_node *n)
+static void retire(struct role_node *n)
 {
-	switch (below(12)) {
-	case 0:
-	case 1:
-		n->voting.is_retiring = n->voting.is_elastic;
-		break;
-	case 2: /* The leader notices a power failure after half a second. */
-		is_silent[n->id.b[0]] = !n->is_self;
-		now += 501;
-		break;
-	case 3:
-		n->is_stalled = !n->is_self && below(2);
-		n->is_superseded = !n->is_self && !n->is_stalled;
-		break;
-	case 4:
-	case 5:
-	case 6:
-		start(n);
-		break;
-	default:
-		change_state(n);
-	}
+	n->voting.is_retiring = n->voting.is_elastic;
+}
+
+/* The leader loses contact after half a second. */
+static void lose_power(struct role_node *n)
+{
+	is_silent[n->id.b[0]] = !n->is_self;
+	now += 501;
+}
+
+static void make_unfit(struct role_node *n)
+{
+	n->is_stalled = !n->is_self && below(2);
+	n->is_superseded = !n->is_self && !n->is_stalled;
+}
+
+typedef void event(struct role_node *n);
+
+static event *any_event(void)
+{
+	static event *const events[] = {retire, retire, lose_power, make_unfit,
+					start,	start,	start};
+
+	return below(2) ? events[below(7)] : change_state;
 }
 
 /* Something happens to a random node; but a majority of the voters always works. */
-static void befall(void)
+static void befall(event *happen)
 {
 	struct role_node *n = &nodes[below((unsigned)view.n)], was = *n;
 	bool was_silent = is_silent[n->id.b[0]];
 
 	if (n->state == ROLE_GONE && n->role != RING_ROLE_NONE)
 		return;
-	disturb(n);
+	happen(n);
 	if (below(4) == 0)
 		n->match = view.last - (below(2) ? 0 : below(3000));
 	if (below(20) == 0)
@@ -886,31 +928,70 @@ static void print_failed_cluster(void)
 		       (unsigned long long)cluster_seed);
 }
 
+/* Start the nodes that are not servers anew. They have to offer themselves again. */
+static void restart_others(void)
+{
+	for (size_t i = view.n; i-- > 0;) {
+		struct role_node n = nodes[i];
+
+		if (n.role != RING_ROLE_NONE)
+			continue;
+		start(&n);
+		n.is_client = false;
+		nodes[i] = nodes[--view.n];
+		nodes[view.n] = n;
+	}
+}
+
+static void step(uint64_t ms)
+{
+	struct role_change c = next_after(ms);
+
+	if (c.step != ROLE_NOTHING && below(10) == 0)
+		nodes[c.node].failed_ms = now;
+	else if (c.step != ROLE_NOTHING)
+		judge(c);
+}
+
+/* Nodes are stopped before the leader knows that others have lost power. */
+static void stop_during_outage(void)
+{
+	for (unsigned n = 1 + below(3); n > 0; n--)
+		befall(lose_power);
+	for (unsigned n = 1 + below(2); n > 0; n--)
+		befall(retire);
+	step(0);
+}
+
+static void play_round(void)
+{
+	if (below(2)) {
+		restart_others();
+		settle();
+	}
+	if (below(2))
+		stop_during_outage();
+	for (unsigned k = 0; k < 20; k++) {
+		for (unsigned n = below(3) == 0 ? 1 + below(3) : 0; n > 0; n--)
+			befall(any_event());
+		if (below(4) == 0)
+			offer();
+		step(below(below(8) ? 300 : 20000));
+	}
+	settle();
+}
+
 static void any(uint64_t seed)
 {
 	rng = cluster_seed = seed;
 	cluster("VNNNNNNNN");
-	n_nodes = 1 + below(N);
-	view.n = 1 + below((unsigned)n_nodes);
+	view.n = n_nodes = 1 + below(N);
 	n_zones = 1 + below(N_ZONES);
 	elastic_percent = 50 * below(3);
 	for (size_t i = 0; i < n_nodes; i++)
 		start(&nodes[i]);
-	for (unsigned k = 1; k <= 300; k++) {
-		for (unsigned n = below(3) == 0 ? 1 + below(3) : 0; n > 0; n--)
-			befall();
-		if (below(4) == 0)
-			offer();
-		struct role_change c =
-			next_after(below(below(8) ? 300 : 20000));
-
-		if (c.step != ROLE_NOTHING && below(10) == 0)
-			nodes[c.node].failed_ms = now;
-		else if (c.step != ROLE_NOTHING)
-			judge(c);
-		if (k % 100 == 0)
-			settle();
-	}
+	for (unsigned round = 0; round < 8; round++)
+		play_round();
 	n_nodes = 0;
 }
 
