@@ -64,7 +64,7 @@ struct role_node {
 	bool is_client;
 	bool is_self;	 /* the leader */
 	bool is_stalled; /* it has stopped storing the log */
-	/* It was declared down, and a node that is up has its name now. */
+	/* It was declared down, and a new node has taken its name or place. */
 	bool is_superseded;
 };
 

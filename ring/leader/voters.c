@@ -21,6 +21,7 @@
 
 #define JOINERS_MAX 1024
 #define ROLES_MS    1000 /* at most, between two looks at the view */
+#define PROBE_MS    100	 /* between a probe and the next look */
 #define TRANSFER_MS 1000 /* then leadership was not taken over */
 #define YIELD_MS    50	 /* between two transfers */
 #define RETURNED_MS 700	 /* leadership that has come back is kept so long */
@@ -302,6 +303,14 @@ static bool is_client(const struct ring *r, const struct gossip_id *id,
 	       (s == NULL || s->role != RING_ROLE_VOTER);
 }
 
+/* The log forgets a node that has been down for a day when a new one takes its
+ * place. Its name is not known then. */
+static bool is_superseded(const struct ring *r, const struct ring_node *node)
+{
+	return node == NULL ||
+	       (!node->up && is_name_taken(r, &node->id, node->name));
+}
+
 /* Describe a node for role.c. s is NULL for a joiner that is not in the
  * configuration. */
 static struct role_node node_of(const struct ring *r,
@@ -318,12 +327,10 @@ static struct role_node node_of(const struct ring *r,
 			      .is_client = is_client(r, id, node, s),
 			      .is_self = ring_is_self(r, id)};
 
-	if (node != NULL) {
+	if (node != NULL)
 		n.voting = node->voting;
-		n.is_superseded = !n.is_self && !node->up &&
-				  is_name_taken(r, id, node->name);
-	}
 	if (s != NULL) {
+		n.is_superseded = !n.is_self && is_superseded(r, node);
 		n.role = s->role;
 		n.heard_ms = s->heard_ms != UINT64_MAX ? s->heard_ms : 0;
 		n.match = s->match;
@@ -499,6 +506,7 @@ static void take_step(struct ring *r, struct role_node *nodes,
 	}
 	if (next.step == ROLE_PROBE) {
 		probe(r);
+		r->voters.at_ms = r->now_ms + PROBE_MS;
 		return;
 	}
 	int rc = carry_out(r, next.step, servers[next.node],
