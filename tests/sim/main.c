@@ -11,7 +11,9 @@
  * sim [--seed N] bootstrap ...	see bootstrap.c
  * sim [--seed N] queue < SCRIPT	see queue/script.c
  *
- * The seed may also come from $SEED; without either it is 1. */
+ * The seed may also come from $SEED; without either it is 1. --log, after the seed,
+ * prints the events of whole nodes. A failed run prints how to repeat it. */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,6 +22,7 @@
 #include "tests/sim/node_stall.h"
 #include "tests/sim/node_voters.h"
 #include "tests/sim/queue/queue.h"
+#include "tests/sim/replay.h"
 
 static int usage(void)
 {
@@ -41,12 +44,22 @@ static int usage(void)
 	return 64;
 }
 
+static void set_replay(uint64_t seed, int argc, char **argv)
+{
+	bool reads_script = argc == 1 || strcmp(argv[1], "queue") == 0;
+	char head[64];
+
+	snprintf(head, sizeof(head), "--seed %" PRIu64 " --log", seed);
+	replay_set(head, argc - 1, argv + 1, reads_script ? "<SCRIPT" : "");
+}
+
 int main(int argc, char **argv)
 {
 	const char *given = getenv("SEED");
 	uint64_t seed = given != NULL ? strtoull(given, NULL, 0) : 1;
 	struct sim sim;
 
+	replay_init();
 	if (argc > 1 && strcmp(argv[1], "nodes") == 0)
 		return nodes_main(argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "batch") == 0)
@@ -56,6 +69,12 @@ int main(int argc, char **argv)
 		argc -= 2;
 		argv += 2;
 	}
+	if (argc > 1 && strcmp(argv[1], "--log") == 0) {
+		world.log = true;
+		argc--;
+		argv++;
+	}
+	set_replay(seed, argc, argv);
 	if (argc > 1 && strcmp(argv[1], "work") == 0)
 		return work_main(seed, argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "reach") == 0)

@@ -89,16 +89,7 @@ void broken(const char *format, ...)
 	va_start(args, format);
 	vfprintf(stderr, format, args);
 	va_end(args);
-	fprintf(stderr,
-		"\nseed %llu: again with its log: sim nodes --log %s%s%s%llu\n",
-		(unsigned long long)world.seed,
-		world.reuses_names	? "--reuse "
-		: world.checks_liveness ? "--live "
-		: world.has_queues	? "--queues "
-					: "",
-		world.grace_ms > 0 ? "--grace " : "",
-		world.is_elastic ? "--elastic " : "",
-		(unsigned long long)world.seed);
+	fputc('\n', stderr);
 	exit(1);
 }
 

@@ -26,6 +26,7 @@
 #include "tests/sim/queue/live.h"
 #include "tests/sim/queue/queue.h"
 #include "tests/sim/queue/reuse.h"
+#include "tests/sim/replay.h"
 
 #define HEAL_US	  (90 * (uint64_t)SECOND)
 #define STEP_US	  (100000)
@@ -262,11 +263,16 @@ static int try_seed(uint64_t seed, uint64_t *hash)
 	return status;
 }
 
-static int try_seeds(uint64_t first, uint64_t last, bool twice)
+static int try_seeds(uint64_t first, uint64_t last, bool twice, int n_options,
+		     char **options)
 {
 	for (uint64_t seed = first; seed <= last; seed++) {
 		uint64_t hash, again;
+		char digits[24];
 
+		snprintf(digits, sizeof(digits), "%llu",
+			 (unsigned long long)seed);
+		replay_set("nodes --log", n_options, options, digits);
 		if (try_seed(seed, &hash) != 0)
 			return 1;
 		if (!twice)
@@ -374,7 +380,7 @@ int nodes_main(int argc, char **argv)
 		return usage();
 	begin_anew(argv);
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	for (; i < argc; i++) {
+	for (int n_options = i - 1; i < argc; i++) {
 		char *end;
 		uint64_t first = strtoull(argv[i], &end, 0);
 		uint64_t last =
@@ -382,7 +388,7 @@ int nodes_main(int argc, char **argv)
 
 		if (*end != '\0')
 			return usage();
-		if (try_seeds(first, last, twice) != 0)
+		if (try_seeds(first, last, twice, n_options, argv + 1) != 0)
 			return 1;
 	}
 	return 0;

@@ -12,6 +12,7 @@
 #include <sysexits.h>
 
 #include "tests/sim/batch/world.h"
+#include "tests/sim/replay.h"
 
 #define FAULTS_MS 120000 /* faults begin only before this time */
 #define END_MS	  1800000
@@ -50,7 +51,6 @@ void bw_fail(const char *format, ...)
 	va_start(args, format);
 	print_line(format, args);
 	va_end(args);
-	printf("to repeat it: sim batch --trace %" PRIu64 "\n", bw.seed);
 	exit(1);
 }
 
@@ -232,8 +232,13 @@ int batch_main(int argc, char **argv)
 
 	if (*rest != '\0' || last < first)
 		return usage();
-	for (uint64_t seed = first; seed <= last; seed++)
+	for (uint64_t seed = first; seed <= last; seed++) {
+		char digits[24];
+
+		(void)snprintf(digits, sizeof(digits), "%" PRIu64, seed);
+		replay_set("batch --trace", argc - 2, argv + 1, digits);
 		run_seed(seed);
+	}
 	printf("# %u callers, %u readers, %u torn results, %u deferred "
 	       "fetches, %u lost outputs, %u repeated runs, %u blind starts, "
 	       "%u closed queues, %u starts without failover\n",
