@@ -236,6 +236,7 @@ int ring_open(const struct ring_config *config, uint64_t now_ms,
 	bool started = has_started(r);
 
 	r->errmsg = errmsg;
+	r->newcomer.has_new_log = !started;
 	int rc = succession_begin(r);
 
 	if (rc != 0)

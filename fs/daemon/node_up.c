@@ -98,6 +98,21 @@ static void on_mount_ready(void *data)
 	uv_fs_stat(&n->loop, &n->look, n->options->mountpoint, on_root_known);
 }
 
+/* Let the start succeed, unless this node still awaits a vote. An upgrade ends that
+ * delay, because the next program could not report to whoever has started this one. */
+static void report_ready(struct node *n)
+{
+	struct ring_status status;
+
+	ring_status(n->ring, &status);
+	n->owes_ready = status.awaits_vote && n->upgrade == NULL;
+	if (n->owes_ready)
+		return;
+	if (!n->is_detached)
+		detach(n);
+	sdnotify("READY=1\nSTATUS=serving");
+}
+
 static void begin_to_serve(struct node *n)
 {
 	/* The log was in memory while the keys were loaded, and has left its
@@ -105,16 +120,18 @@ static void begin_to_serve(struct node *n)
 	malloc_trim(0);
 	log_info("%s serves the ring at %s", n->options->name,
 		 n->options->mountpoint);
-	if (!n->is_detached)
-		detach(n);
 	n->serving = true;
-	sdnotify("READY=1\nSTATUS=serving");
+	report_ready(n);
+	if (n->owes_ready)
+		node_waiting_log(n);
 }
 
 void node_serve_when_ready(struct node *n)
 {
 	struct ring_status status;
 
+	if (n->owes_ready)
+		report_ready(n);
 	if (!n->is_mounted || n->serving || !node_persist_is_ready(n))
 		return;
 	ring_status(n->ring, &status);

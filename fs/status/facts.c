@@ -146,6 +146,8 @@ const char *facts_state(const struct facts *f)
 		break;
 	case RING_READY:
 	case RING_FULL:
+		if (f->status.awaits_vote)
+			return "joining";
 		break;
 	}
 	return "ready";

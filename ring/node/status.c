@@ -416,6 +416,8 @@ static void put_memory(const struct ring *r, char out[RING_ERRMSG_SIZE])
 static void why_ready(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	put(out, "this node serves");
+	if (newcomer_is_waiting(r))
+		put(out, ", and will be ready when no voter is missing");
 	put_fork(r, out);
 	if (r->log.status.store_full) {
 		put(out, ", but the store's disk is full");
@@ -618,6 +620,7 @@ void ring_status(const struct ring *r, struct ring_status *out)
 			 : r->life.is_name_taken ? -EEXIST
 						 : 0,
 		.is_shown = ring_is_shown(r),
+		.awaits_vote = newcomer_is_waiting(r),
 		.is_leaving = r->leave.is_leaving,
 		.has_left = r->leave.has_left,
 		.is_unconfirmed = r->leave.is_unconfirmed,

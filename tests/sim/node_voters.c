@@ -2,8 +2,9 @@
 /* sim voters SCENARIO
  *
  * Start and stop whole nodes, and check the choice of voters with --elastic and
- * --zone (holes 39, 40). The seed picks the nodes and the timing. The table at the
- * end lists the scenarios. The exit status is 1 if a check failed. */
+ * --zone (holes 39, 40), and when new nodes are ready (holes 42). The seed picks the
+ * nodes and the timing. The table at the end lists the scenarios. The exit status is
+ * 1 if a check failed. */
 #include "tests/sim/node_voters.h"
 
 #include <stdio.h>
@@ -11,15 +12,19 @@
 #include <sysexits.h>
 
 #include "gossip/base/util.h"
+#include "ring/leader/role.h"
 #include "tests/sim/node.h"
 #include "tests/sim/node_stall.h"
 
-#define MS	  UINT64_C(1000)
-#define STEP_MS	  5
-#define SETTLE_MS 60000
-#define STEADY_MS 12000 /* longer than any delay of role.c */
-#define N_NODES	  9
-#define N_ROUNDS  8
+#define MS	   UINT64_C(1000)
+#define STEP_MS	   5
+#define SETTLE_MS  60000
+#define STEADY_MS  12000 /* longer than any delay of role.c */
+#define N_NODES	   9
+#define N_ROUNDS   8
+#define PROMPT_MS  3500	 /* to reconnect, but not for a new node to settle */
+#define REPLACE_MS 15000 /* to detect a dead voter, and to replace it */
+#define WAIT_MS	   30000 /* the longest wait for a vote */
 
 static bool is_elastic;
 static char zones[N_NODES + 1];	      /* a letter, or 0; by node number */
@@ -150,8 +155,8 @@ static bool is_settled(uint32_t n_voters, uint32_t n_tolerated)
 			continue;
 		struct ring_status s = status_of(i);
 
-		if (s.health != RING_READY || s.n_voters != n_voters ||
-		    s.n_tolerated != n_tolerated ||
+		if (s.health != RING_READY || s.awaits_vote ||
+		    s.n_voters != n_voters || s.n_tolerated != n_tolerated ||
 		    ring_of(i)->log.n_servers != n_voters)
 			return false;
 	}
@@ -186,14 +191,45 @@ static void expect_critical_zone(bool is_expected)
 		broken("the critical zone is '%s'", s.critical_zone);
 }
 
-static void join(uint32_t i)
+static void await_lease(uint32_t i)
 {
-	start(i);
 	for (uint32_t ms = 0; !ring_is_shown(ring_of(i)); ms += STEP_MS) {
 		if (ms > SETTLE_MS)
 			broken("n%u does not join: %s", i, status_of(i).reason);
 		pass(STEP_MS);
 	}
+}
+
+static void join(uint32_t i)
+{
+	start(i);
+	await_lease(i);
+}
+
+/* Wait until a node that serves is ready. */
+static void await_ready(uint32_t i, uint32_t limit_ms)
+{
+	await_lease(i);
+	for (uint32_t ms = 0; status_of(i).awaits_vote; ms += STEP_MS) {
+		if (ms >= limit_ms)
+			broken("n%u is not ready after %u ms: %s", i, ms,
+			       status_of(i).reason);
+		pass(STEP_MS);
+	}
+}
+
+static void await_redundancy(uint32_t i)
+{
+	await_ready(i, REPLACE_MS);
+	if (status_of(i).n_tolerated == 0)
+		broken("n%u is ready too early: %s", i, status_of(i).reason);
+}
+
+static void await_vote(uint32_t i, uint32_t limit_ms)
+{
+	await_ready(i, limit_ms);
+	if (!votes(i))
+		broken("n%u is ready, but has no vote", i);
 }
 
 static void join_range(uint32_t first, uint32_t last)
@@ -289,6 +325,29 @@ static void scale_in(void)
 	expect(3, 0);
 }
 
+/* A voter of five waits for a standby that has not offered itself yet. */
+static void retire_one_of_five(void)
+{
+	uint32_t i = pick_running();
+
+	while (!votes(i))
+		i = pick_running();
+	terminate(i);
+	await_stops();
+	for (uint32_t k = 1; k <= N_NODES; k++)
+		if (votes(k) && status_of(k).n_voters < 5)
+			broken("n%u has stopped before it was replaced", i);
+	join(i);
+}
+
+static void keep_five(void)
+{
+	for (unsigned round = 0; round < N_ROUNDS; round++) {
+		retire_one_of_five();
+		pass(below(2000));
+	}
+}
+
 static void lose_two(void)
 {
 	end(pick_running(), END_POWER);
@@ -322,6 +381,27 @@ static void stop_after_crash(void)
 	end(pick_running(), END_KILL);
 	pass(below(1000));
 	terminate(pick_running());
+	expect(3, 0);
+}
+
+static uint32_t pick_follower(void)
+{
+	for (;;) {
+		uint32_t i = pick_running();
+
+		if (!ring_of(i)->log.status.is_leader)
+			return i;
+	}
+}
+
+/* The same after a power failure, which the leader has not confirmed yet. */
+static void stop_after_power(void)
+{
+	may_stop_late = true;
+	end(pick_follower(), END_POWER);
+	end(pick_follower(), END_POWER);
+	pass(500 + below(500));
+	terminate(pick_follower());
 	expect(3, 0);
 }
 
@@ -396,6 +476,169 @@ static void churn(void)
 	expect_critical_zone(false);
 }
 
+/* ---- Scenarios of new nodes ---- */
+
+static enum end any_end(void)
+{
+	static const enum end ends[] = {END_TERM, END_KILL, END_POWER};
+
+	return ends[below(3)];
+}
+
+/* Often the next machine starts before the death of the last one is known. */
+static void pass_rebuild_time(void)
+{
+	pass(one_in(2) ? 0 : below(15000));
+}
+
+/* Rebuild each of three machines twice, as soon as the one before is ready. */
+static void rebuild_in_turn(bool loses_identity, uint32_t limit_ms)
+{
+	for (uint32_t round = 0; round < 6; round++) {
+		uint32_t i = 1 + round % 3;
+
+		end(i, any_end());
+		pass_rebuild_time();
+		node_wipe(&world.nodes[i], loses_identity);
+		start(i);
+		await_vote(i, limit_ms);
+	}
+	expect(3, 1);
+}
+
+static void rebuild(void)
+{
+	rebuild_in_turn(true, PROMPT_MS);
+}
+
+static void lose_logs(void)
+{
+	rebuild_in_turn(false, REPLACE_MS);
+}
+
+/* Five voters are rebuilt in pairs. */
+static void rebuild_pairs(void)
+{
+	for (uint32_t round = 0; round < 5; round++) {
+		uint32_t pair[] = {1 + 2 * round % 5, 1 + (2 * round + 1) % 5};
+
+		for (size_t k = 0; k < 2; k++)
+			end(pair[k], any_end());
+		for (size_t k = 0; k < 2; k++) {
+			pass_rebuild_time();
+			node_wipe(&world.nodes[pair[k]], true);
+			start(pair[k]);
+		}
+		for (size_t k = 0; k < 2; k++)
+			await_vote(pair[k], PROMPT_MS);
+	}
+	expect(5, 2);
+}
+
+/* The replacements have other names, so they can join before a power failure is
+ * confirmed. It must be suspected, though. */
+static void rename_in_turn(void)
+{
+	for (uint32_t i = 1; i + 3 <= N_NODES; i++) {
+		struct gossip_id id = id_of(i);
+		enum end how = any_end();
+
+		end(i, how);
+		while (how == END_POWER &&
+		       member_find(ring_of(i + 1), &id)->state == MEMBER_ALIVE)
+			pass(STEP_MS);
+		pass_rebuild_time();
+		start(i + 3);
+		await_vote(i + 3, REPLACE_MS);
+	}
+	expect(3, 1);
+}
+
+/* The wait ends if another node gets the vote, or if the voter returns. */
+static void need_no_vote(void)
+{
+	end(1, END_KILL);
+	pass(6000);
+	world.nodes[5].weight = 200; /* The leader prefers n4. */
+	start(5);
+	await_redundancy(5);
+	end(5, END_KILL);
+	end(2, END_KILL);
+	join(6);
+	join(2);
+	await_ready(6, PROMPT_MS);
+	expect(3, 1);
+}
+
+/* With two of five voters dead, one new node leads to three voters. */
+static void shrink_for_newcomer(void)
+{
+	end(1, END_KILL);
+	end(2, END_KILL);
+	start(6);
+	await_redundancy(6);
+}
+
+/* Nobody waits in a healthy cluster, nor after a restart, nor as a client. */
+static void never_wait(void)
+{
+	start(4);
+	await_ready(4, 0);
+	pass(1000);
+	end(4, any_end());
+	end(1 + below(3), END_KILL);
+	pass(3000);
+	start(4);
+	await_ready(4, 0);
+	world.nodes[5].is_client = true;
+	start(5);
+	await_ready(5, 0);
+}
+
+/* The second node of a cluster does not wait for a third, which votes at once. */
+static void grow(void)
+{
+	start(2);
+	await_ready(2, 0);
+	expect(2, 0);
+	start(3);
+	await_vote(3, 200);
+}
+
+/* A voter that restarts within a few seconds is not replaced. */
+static void restart_voter(void)
+{
+	end(1, any_end());
+	pass(8000);
+	join(1);
+	if (!votes(1) || votes(4))
+		broken("n1 has lost its vote");
+}
+
+/* A node whose first start has ended before it joined is still new. */
+static void start_twice(void)
+{
+	end(1, END_KILL);
+	start(4);
+	pass(100);
+	end(4, END_KILL);
+	start(4);
+	await_vote(4, REPLACE_MS);
+}
+
+/* A retiring node never gets the vote. It serves while it waits. */
+static void wait_in_vain(void)
+{
+	end(1, END_KILL);
+	start(4);
+	ring_retire(ring_of(4), node_ms(&world.nodes[4]));
+	await_lease(4);
+	pass(WAIT_MS - 1000);
+	if (!status_of(4).awaits_vote || status_of(4).health != RING_READY)
+		broken("n4 does not serve and wait: %s", status_of(4).reason);
+	await_ready(4, 1100);
+}
+
 static const struct scenario {
 	const char *name;
 	void (*run)(void);
@@ -409,21 +652,34 @@ static const struct scenario {
 	{"late", replace_late, 3, true, ""},
 	{"higher-term", return_with_higher_term, 6, false, ""},
 	{"scale-in", scale_in, 9, true, "xyzxyzxyz"},
+	{"keep-five", keep_five, 9, true, ""},
 	{"lose-two", lose_two, 5, true, ""},
 	{"two-of-six", lose_two_of_six, 6, true, ""},
 	{"not-elastic", lose_two, 5, false, ""},
 	{"one-standby", lose_two_of_six, 6, false, ""},
 	{"after-crash", stop_after_crash, 5, true, ""},
+	{"after-power", stop_after_power, 5, true, ""},
 	{"restart-all", restart_all, 9, true, ""},
 	{"lose-zone", lose_zone, 9, false, "xxxyyyzzz"},
 	{"use-three", use_three, 5, false, "xxxxxyzy"},
 	{"churn", churn, 9, true, "xxyyzxxxx"},
+	{"rebuild", rebuild, 3, false, ""},
+	{"rebuild-pairs", rebuild_pairs, 5, false, ""},
+	{"lose-logs", lose_logs, 3, false, ""},
+	{"rename", rename_in_turn, 3, false, ""},
+	{"start-twice", start_twice, 3, false, ""},
+	{"restart", restart_voter, 4, false, ""},
+	{"grow", grow, 1, false, ""},
+	{"no-vote", need_no_vote, 4, false, ""},
+	{"shrink", shrink_for_newcomer, 5, false, ""},
+	{"never-wait", never_wait, 3, false, ""},
+	{"in-vain", wait_in_vain, 3, true, ""},
 };
 
 static void play(uint64_t seed, const struct scenario *s)
 {
 	struct plan plan = nodes_plan(N_NODES);
-	uint32_t n_voters = (uint32_t)least(s->n_nodes, 5);
+	uint32_t n_voters = role_target(s->n_nodes);
 
 	plan.is_timed = true;
 	plan.snapshot_entries = plan.trailing_entries = 16;
