@@ -85,6 +85,20 @@ as_stranger() { # ARG...
 	[[ $output == *"start it with: mount '/srv/my ring'" ]]
 }
 
+@test "a member that has lost its state and its key is told to join, and a new machine is not" {
+	mkdir mnt
+	run -78 ringfs mount --state state --key-file key --bind 127.0.0.1:0 mnt
+	[[ $output == *'start a new cluster with --new'* ]]
+	echo 127.0.0.1:1 >state.member
+	run -78 ringfs mount --state state --key-file key --bind 127.0.0.1:0 mnt
+	[[ $output == *"was a member"*"to '$PWD/key', and start with --join 127.0.0.1:1"* ]]
+
+	# A failed attempt to join leaves a state without a cluster.
+	run -78 ringfs mount --state state --insecure --join '[::1]:1' --bind 127.0.0.1:0 mnt
+	run -78 ringfs mount --state state --bind 127.0.0.1:0 mnt
+	[[ $output == *'was a member'* ]]
+}
+
 @test "a mistyped subcommand or option gets a suggestion, and another word does not" {
 	run -64 ringfs staus
 	[ "${lines[0]}" = "ringfs: 'staus': no such subcommand; did you mean 'status'?" ]

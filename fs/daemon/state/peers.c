@@ -79,6 +79,7 @@ void state_read_member(const char *dir, struct state_peers *out)
 
 int state_check_member(const struct opening *o)
 {
+	const char *key = o->wish->key_file;
 	struct state_peers peers = {0};
 	int rc = 0;
 
@@ -88,9 +89,10 @@ int state_check_member(const struct opening *o)
 			o, REMEDY_CHOOSE, -EINVAL,
 			"this machine was a member of a cluster, but its state "
 			"is gone; copy the file 'key' from a member's state to "
-			"'%.200s/key', and start with --join %.90s; to start a "
+			"'%.200s%s', and start with --join %.90s; to start a "
 			"second cluster instead, use --new",
-			o->dir, peers.addresses[0]);
+			key != NULL ? key : o->dir, key != NULL ? "" : "/key",
+			peers.addresses[0]);
 	state_peers_finish(&peers);
 	return rc;
 }

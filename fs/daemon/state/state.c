@@ -83,7 +83,13 @@ static int check_key(const struct opening *o)
 	if (o->wish->is_new ||
 	    (key == NULL && faccessat(o->fd, "key", F_OK, AT_EACCESS) < 0))
 		return 0;
-	if (key != NULL && access(key, F_OK) < 0 && errno == ENOENT)
+	bool is_missing =
+		key != NULL && access(key, F_OK) < 0 && errno == ENOENT;
+
+	/* A member may have lost the key together with its state. */
+	if (is_missing && state_check_member(o) < 0)
+		return -EINVAL;
+	if (is_missing)
 		return state_refuse_with(
 			o, REMEDY_CHOOSE, -EINVAL,
 			"the key file '%.300s' does not exist; correct "
@@ -134,6 +140,8 @@ static bool is_id_in_use(const struct opening *o)
  * of a disk image from which many machines start, so an unused id is replaced. */
 static int found_late(const struct opening *o, struct state *s)
 {
+	if (!o->wish->joins && state_check_member(o) < 0)
+		return -EINVAL;
 	if (!o->wish->joins && !o->wish->is_new)
 		return state_refuse_with(
 			o, REMEDY_CHOOSE, -EINVAL,
