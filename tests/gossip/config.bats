@@ -44,6 +44,10 @@ reason_has() { # ID TEXT
 	grep -F 'bind = [::]:7400' n1/mnt/status/reason
 	grep -F 'bind = [::]:7400' "$(log_of n1)"
 	run ! grep -F '[::]' n2/mnt/status/reason "$(log_of n2)"
+	# With both families, the hint needs a name without an IPv4 address.
+	ON="nsenter --net=/run/netns/$(host_ns 2)" BIND=0.0.0.0:7401 \
+		launch_node named --no-wait --join ring.invalid --key-file key
+	reason_has named 'bind = [::]:7400'
 	mkdir mnt
 	run -78 on 1 "$RINGFS_BIN" mount --state state --bind 0.0.0.0:0 --join '[fd77::2]' --key-file key mnt
 	[[ $output == *'bind = [::]:7400'* ]]
