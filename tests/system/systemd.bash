@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # `make check-systemd`: the recommended setup of ringfs-operating(7) and the path unit of
-# ringfs-recipes(7), exactly as they are printed, through crashes, updates and a reboot.
+# ringfs-recipes(7), exactly as they are printed, through crashes, deploys, a reboot and
+# the loss of a disk.
 # Three containers boot systemd from this machine's /usr, overlaid by `make install`.
 # Needs root and systemd-container.
 # shellcheck disable=SC2016 # the containers expand their commands
@@ -16,6 +17,8 @@ fi
 
 NODES=(n1 n2 n3)
 UNITS=etc/systemd/system
+WORKER=ringfs-work@ship
+DROP_IN=$UNITS/$WORKER.service.d/override.conf
 declare -A NSPAWN
 
 block() { # PAGE TEXT: prints the first code block that follows TEXT
@@ -46,14 +49,25 @@ make_usr() {
 	install -D /dev/stdin "$D/installed/usr/local/bin/ship" <<-'E'
 		#!/bin/sh
 		[ "$1" != hung ] || sleep infinity
+		[ "$1" != long ] || exec long-job
 		cat >"/srv/ring/model/shipped-$1"
+	E
+	# All machines share /jobs, so the lock there shows whether two runs overlap.
+	install /dev/stdin "$D/installed/usr/local/bin/long-job" <<-'E'
+		#!/bin/sh
+		exec >>/jobs/trace 9>>/jobs/lock
+		flock -n 9 || echo overlap
+		trap 'sleep 1; echo saved >"$RINGFS_NOTE" && echo stopped; exit 1' TERM
+		echo "started after $RINGFS_ATTEMPTS failures"
+		sleep infinity &
+		wait
 	E
 	mount --mkdir -t overlay -o "lowerdir=$D/installed/usr:/usr" none "$D/usr"
 }
 
 make_root() { # NODE
 	local root=$D/$1 name
-	mkdir -p "$root"/{usr,mnt,srv,root,var/lib/ringfs,"$UNITS"}
+	mkdir -p "$root"/{usr,mnt,srv,root,var/lib/ringfs,"${DROP_IN%/*}"}
 	for name in bin sbin lib lib64; do ln -s "usr/$name" "$root/$name"; done
 	cp /etc/os-release "$root/etc"
 	printf '%s\n' root:x:0:0::/root:/bin/sh ringfs:x:900:900::/:/bin/false >"$root/etc/passwd"
@@ -67,7 +81,7 @@ make_root() { # NODE
 	done
 	cp "$D/key" "$root/root"
 	block ringfs-operating.7 '`/etc/ringfs.conf`' >"$root/etc/ringfs.conf"
-	block ringfs-operating.7 'ship.service`' >"$root/$UNITS/ship.service"
+	block ringfs-operating.7 "/$DROP_IN" >"$root/$DROP_IN"
 	block ringfs-recipes.7 'file: app.path' >"$root/$UNITS/app.path"
 	printf '%s\n' '[Unit]' StartLimitIntervalSec=0 '[Service]' \
 		'ExecStart=cp /srv/ring/model/app.conf /run' >"$root/$UNITS/app-reload.service"
@@ -94,7 +108,7 @@ exec_in_cgroup() { # NAME COMMAND...
 
 boot() { # NODE
 	exec_in_cgroup "$1-$SECONDS" systemd-nspawn --register=no --keep-unit -q -D "$D/$1" -M "$1" --boot \
-		--bind-ro="$D/usr:/usr" --bind=/dev/fuse --resolv-conf=off \
+		--bind-ro="$D/usr:/usr" --bind=/dev/fuse --bind="$D/jobs:/jobs" --resolv-conf=off \
 		--network-namespace-path="/run/netns/$1" </dev/null >"$D/$1.log" 2>&1 &
 	NSPAWN[$1]=$!
 	await "$1" 'systemctl is-active multi-user.target'
@@ -105,7 +119,7 @@ halt() { # NODE
 	wait "${NSPAWN[$1]}"
 }
 
-# The monitoring check passes, and on n1 the recovery script and the path unit work.
+# The monitoring check passes, and on n1 the worker and the path unit work.
 check() { # NAME
 	await n1 "$MONITOR"
 	await n1 'systemctl is-active app.path'
@@ -116,9 +130,31 @@ check() { # NAME
 }
 
 set_time_limit() { # OLD NEW
-	on n1 "sed -i 's/ $1 ship/ $2 ship/' /$UNITS/ship.service
+	on n1 "sed -i 's/--timeout $1/--timeout $2/' /$DROP_IN
 		systemctl daemon-reload
-		systemctl restart ship"
+		systemctl restart $WORKER"
+}
+
+# Wait until the long job has started COUNT times, and compare all that it has logged.
+trace_is() { # COUNT LINE...
+	await n1 "[ \$(grep -c started /jobs/trace) -ge $1 ]"
+	printf '%s\n' "${@:2}" | diff - "$D/jobs/trace"
+}
+
+end_long_job() { # OPTION...
+	on n1 "ringfs cancel -m /srv/ring $* long; ringfs finish -m /srv/ring --force $* long"
+	: >"$D/jobs/trace"
+}
+
+# A job that outlasts TimeoutStopSec= saves a checkpoint, and starts again without a failure.
+check_deploy() { # UNIT OPTION...
+	local start='started after 0 failures'
+	on n1 "systemctl start $1; ringfs submit -m /srv/ring ${*:2} long"
+	trace_is 1 "$start"
+	on n1 "systemctl restart $1"
+	trace_is 2 "$start" stopped "$start"
+	end_long_job "${@:2}"
+	echo "ok deploy of $1"
 }
 
 # Move the state of n1 to a disk with nofail, which appears when /run/plugged does.
@@ -133,6 +169,7 @@ trap 'echo "not ok: line $LINENO"' ERR
 mount -t tmpfs none /run
 mount -t tmpfs none "$D"
 ip link add br0 up type bridge
+mkdir -m 777 "$D/jobs"
 make_usr
 "$D/usr/bin/ringfs" keygen "$D/key"
 MONITOR=$(block ringfs-operating.7 'monitoring system')
@@ -140,12 +177,19 @@ for node in "${NODES[@]}"; do
 	make_root "$node"
 	make_network "$node"
 	boot "$node"
-	on "$node" "cd /root; $(block ringfs-operating.7 'ringfs keygen')"
 done
-for node in n2 n3; do
-	await "$node" "$MONITOR; systemctl is-active ship"
-	on "$node" 'systemctl stop ship'
-done
+INSTALL=$(block ringfs-operating.7 'ringfs keygen')
+for node in n1 n2; do on "$node" "cd /root; $INSTALL"; done
+# As in an image, the services of n3 first start at its next boot.
+on n3 "cd /root; ${INSTALL/ --now --no-block/}; ! systemctl is-active ringfs"
+halt n3
+boot n3
+for node in "${NODES[@]}"; do await "$node" "$MONITOR; systemctl is-active $WORKER"; done
+on n1 "$(block ringfs-operating.7 'first job')"
+await n1 'grep -x hello /srv/ring/model/shipped-first-job; [ ! -e /srv/ring/keys/first-job ]'
+echo 'ok first job'
+
+for node in n2 n3; do on "$node" "systemctl stop $WORKER"; done
 on n1 'systemctl enable --now app.path; mount --bind /srv/ring /mnt'
 check setup
 
@@ -156,10 +200,25 @@ echo 'ok DynamicUser'
 
 set_time_limit 1h 1s
 on n1 'touch /srv/ring/submit/hung'
-await n1 "ringfs show -m /srv/ring hung | grep 'exit status 124'; ! $MONITOR"
+await n1 "getfattr -n user.ring.cause /srv/ring/parked/hung | grep timeout; ! $MONITOR"
 on n1 'rm /srv/ring/parked/hung'
 set_time_limit 1s 1h
 check time-limit
+
+check_deploy "$WORKER"
+on n1 'mkdir /etc/ringfs.d; echo COMMAND=ship >/etc/ringfs.d/q.conf'
+check_deploy ringfs-queue@q -Q q
+on n1 'systemctl stop ringfs-queue@q'
+
+# A restart of the daemon stops the job before it starts again, on any machine.
+on n1 'touch /srv/ring/submit/long'
+trace_is 1 'started after 0 failures'
+on n2 "systemctl start $WORKER"
+on n1 'systemctl restart ringfs'
+trace_is 2 'started after 0 failures' stopped 'started after 0 failures'
+end_long_job
+on n2 "systemctl stop $WORKER"
+check restart
 
 on n1 'systemctl kill -s KILL ringfs'
 await n1 '[ "$(systemctl show -P NRestarts ringfs)" = 1 ]'
@@ -184,6 +243,13 @@ add_late_disk
 boot n1
 on n1 'systemctl list-jobs | grep "ringfs.service *start *waiting"; touch /run/plugged'
 check reboot
+
+halt n2
+rm -r "$D/n2/var/lib/ringfs"
+mkdir -p "$D/n2/var/lib/ringfs/lost+found"
+boot n2
+await n2 "$MONITOR; grep -x 'voters 3' /srv/ring/status/quorum; grep reboot /srv/ring/model/shipped-reboot"
+check new-disk
 
 on n1 'cd /srv/ring/keys; sh -s remove' <fs/packaging/debian/ringfs.prerm
 await n1 '! grep /srv/ring /proc/mounts && ! pgrep ringfs'
