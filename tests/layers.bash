@@ -141,7 +141,7 @@ room fs/daemon/state ring/ring.h ring/recover/recover.h fs/log/log.h \
 	fs/backup/backup.h fs/migrate/convert.h gossip/inquiry.h gossip/bootstrap \
 	fs/daemon/config/options.h fs/text/quote.h
 room fs/daemon/upgrade gossip/inquiry.h fs/daemon/config
-room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/pending.h \
+room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/held.h \
 	fs/fuse/raw.h fs/daemon/state/launch.h fs/daemon/upgrade/aside.h
 room fs/daemon/holder fs/log/log.h fs/vfs/journal.h fs/fuse/raw.h fs/daemon/mount/mounts.h \
 	fs/herald/{herald,fence}.h

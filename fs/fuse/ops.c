@@ -31,7 +31,7 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
 static bool defers(fuse_req_t req, struct request r)
 {
 	return !announce_asks(fuse_req_userdata(req), req) &&
-	       workarounds_defer(req, &r, &tree_ops);
+	       workarounds_defer(req, &r);
 }
 
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -433,7 +433,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, error);
 	} else if (t->draining && for_writing(fi->flags)) {
 		fuse_reply_err(req, EROFS);
-	} else if (!late_size_defers(req, ino, fi, on_open)) {
+	} else if (!late_size_defers(req, ino, fi->flags)) {
 		open_file(req, &n, fi);
 	}
 }

@@ -24,7 +24,6 @@
 #include <string.h>
 
 #include "fs/vfs/inspector.h"
-#include "fs/vfs/late_size.h"
 #include "fs/vfs/quota.h"
 #include "fs/vfs/save.h"
 #include "fs/workarounds/workarounds.h"
@@ -115,7 +114,7 @@ static bool has_such(const struct tree *t)
 {
 	for (size_t i = 0; i < CALL_BUCKETS; i++)
 		for (const struct call *c = t->waiting[i]; c; c = c->next)
-			if (!c->may_repeat || c->hurries)
+			if (!c->may_repeat)
 				return true;
 	return false;
 }
@@ -141,7 +140,7 @@ bool tree_is_busy(const struct tree *t)
 			return true;
 	return has_such(t) || lists_new_dir(t) || t->errands != NULL ||
 	       tree_lock_is_busy(t) || inspector_is_busy(t->inspector) ||
-	       late_size_is_busy(t);
+	       held_is_busy();
 }
 
 static void save_handle(struct tree *t, const struct handle *h, struct buf *out)

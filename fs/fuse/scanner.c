@@ -13,14 +13,13 @@
 #include "fs/fuse/requests.h"
 #include "fs/posix/proc.h"
 #include "fs/vfs/inspector.h"
-#include "fs/vfs/pending.h"
 #include "fs/vfs/stale.h"
 #include "gossip/base/util.h"
 
 #define SYSTEM_CALL_MS 2000 /* until a preempted caller sleeps */
 
 struct failed_open {
-	fuse_req_t req; /* only for the loop */
+	struct held *held; /* only for the loop */
 	int error;
 	pid_t tid;
 	bool is_scanner;
@@ -47,10 +46,10 @@ static void on_inspected(void *data, const void *facts)
 	const struct failed_open *o = facts != NULL ? facts : data;
 
 	if (o->is_scanner)
-		announce_open_empty(o->req, 0, O_RDONLY);
+		announce_open_empty(o->held->req, 0, O_RDONLY);
 	else
-		stale_reply_error(o->req, o->error);
-	pending_release(o->req);
+		stale_reply_error(o->held->req, o->error);
+	held_release(o->held);
 	free(data);
 }
 
@@ -62,14 +61,11 @@ void scanner_open_or_fail(struct call *c, int error)
 	}
 	struct failed_open *o = xmalloc(sizeof(*o));
 
-	*o = (struct failed_open){.req = c->req, .error = error, .tid = c->pid};
-	pending_hold(c->req);
-	fuse_req_interrupt_func(c->req, NULL, NULL); /* c is freed first */
-	inspector_start(c->tree->inspector,
-			&(struct inspection){.uid = c->uid,
-					     .facts = o,
-					     .size = sizeof(*o),
-					     .run = inspect,
-					     .done = on_inspected,
-					     .data = o});
+	*o = (struct failed_open){
+		.held = call_detach(c), .error = error, .tid = c->pid};
+	inspector_start_for(o->held, (struct inspection){.facts = o,
+							 .size = sizeof(*o),
+							 .run = inspect,
+							 .done = on_inspected,
+							 .data = o});
 }

@@ -207,8 +207,8 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	struct call *c = s->open;
 
 	/* The caller may have been killed in this turn of the loop. */
-	if (c->hurries) {
-		s->taker = NULL; /* call_tick() answers it */
+	if (call_is_interrupted(c)) {
+		s->taker = NULL; /* held_tick() answers it */
 		return false;
 	}
 	if (rc == 0 &&

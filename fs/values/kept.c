@@ -83,7 +83,7 @@ static uint64_t due_of(const struct kept_waiter *w)
 {
 	if (w->ticket != 0)
 		return w->until_ms;
-	return w->c->hurries ? 0 : w->not_before_ms;
+	return call_is_interrupted(w->c) ? 0 : w->not_before_ms;
 }
 
 uint64_t kept_tick(struct tree *t, uint64_t now_ms)

@@ -5,8 +5,8 @@
  *
  *   call_make -> handler -> call_reply                      at once
  *   call_make -> call_commit -> ring -> done -> call_reply  after the commit
- *   ... -> call_commit -> interrupted -> ring -> call_reply within GRACE_MS
- *   ... -> call_commit -> interrupted -> GRACE_MS: EINTR -> ring -> released
+ *   ... -> call_commit -> interrupted -> ring -> call_reply in time
+ *   ... -> call_commit -> interrupted -> too late: EINTR -> ring -> released
  *   ... -> call_commit -> drained: ETIMEDOUT -> ring -> released
  *
  * or, if the handler submits requests of its own, through call_wait() and
@@ -25,28 +25,37 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/vfs/pending.h"
 #include "fs/vfs/quota.h"
 #include "fs/vfs/stale.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
-
-#include <utlist.h>
-
-/* A signal ends a call within 50 ms (ringfs-tree.5). A healthy ring answers
- * sooner, and then the caller gets the result, as on any file system. */
-#define GRACE_MS 45
 
 /* A node needs some time to notice that it is cut off. */
 #define LOOKUP_MS 2000
 
 /* ---- Making and answering ---- */
 
+void call_attach(struct call *c, struct held *h)
+{
+	assert(c->held == NULL);
+	c->held = h;
+	c->req = h->req;
+}
+
+struct held *call_detach(struct call *c)
+{
+	struct held *h = c->held;
+
+	held_resume(h);
+	c->held = NULL;
+	c->req = NULL;
+	return h;
+}
+
 void call_note_reply(struct call *c)
 {
-	if (c->req != NULL)
-		pending_release(c->req);
-	c->req = NULL;
+	if (c->held != NULL)
+		held_release(call_detach(c));
 }
 
 struct call *call_make(fuse_req_t req, enum call_what what)
@@ -54,8 +63,7 @@ struct call *call_make(fuse_req_t req, enum call_what what)
 	struct call *c = xcalloc(1, sizeof(*c));
 
 	c->tree = fuse_req_userdata(req);
-	c->req = req;
-	pending_hold(req);
+	call_attach(c, held_create(req));
 	c->what = what;
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
 	c->uid = ctx->uid;
@@ -380,33 +388,9 @@ static void waiting_remove(struct call *c)
 	c->waits = false;
 }
 
-/* Start the grace period of a call whose caller was interrupted or killed. All
- * steps of the call count from the same signal. */
-static void hurry(struct call *c)
-{
-	struct call **first = &c->tree->hurried;
-	struct call *at = *first == NULL ? NULL : (*first)->earlier;
-	bool is_long = c->limit_ms != 0 && c->what != CALL_LOOKUP;
-
-	if (c->until_ms == 0)
-		c->until_ms = boot_ms() + (is_long ? 0 : GRACE_MS);
-	while (at != NULL && at->until_ms > c->until_ms)
-		at = at == *first ? NULL : at->earlier;
-	DL_APPEND_ELEM2(*first, at, c, earlier, later);
-	c->hurries = true;
-}
-
-static void calm(struct call *c)
-{
-	if (c->hurries)
-		DL_DELETE2(c->tree->hurried, c, earlier, later);
-	c->hurries = false;
-}
-
 void call_leave(struct call *c, int error)
 {
 	assert(c->waits && c->req != NULL);
-	calm(c);
 	reply_error(c, c->what == CALL_LOOKUP ? ENOENT : error);
 	call_note_reply(c);
 	if (!opens(c))
@@ -415,52 +399,29 @@ void call_leave(struct call *c, int error)
 	c->left(c->left_data);
 }
 
-/* This runs inside libfuse, which holds the lock of the request, so no function
- * may be called on the request (fuse 2). */
-static void on_interrupt(fuse_req_t req, void *data)
+static void on_wait_end(struct held *h, enum held_cause cause)
 {
-	struct call *c = data;
+	struct call *c = h->wait.data;
 
-	(void)req;
-	if (!c->hurries)
-		hurry(c);
-}
-
-/* Answer the calls that have reached their limit. */
-static void enforce_limits(struct tree *t, uint64_t now_ms)
-{
-	t->limit_ms = UINT64_MAX;
-	for (size_t i = 0; i < CALL_BUCKETS; i++)
-		for (struct call *c = t->waiting[i], *next; c; c = next) {
-			next = c->next; /* left() may release c */
-			if (c->req == NULL || c->limit_ms == 0)
-				continue;
-			if (c->limit_ms <= now_ms)
-				call_leave(c, EAGAIN);
-			else
-				t->limit_ms = least(t->limit_ms, c->limit_ms);
-		}
-}
-
-uint64_t call_tick(struct tree *t, uint64_t now_ms)
-{
-	while (t->hurried != NULL && t->hurried->until_ms <= now_ms)
-		call_leave(t->hurried, EINTR);
-	if (t->limit_ms <= now_ms)
-		enforce_limits(t, now_ms);
-	return least(t->limit_ms,
-		     t->hurried == NULL ? UINT64_MAX : t->hurried->until_ms);
+	if (cause == HELD_SHUTDOWN)
+		call_leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
+	else
+		call_leave(c, cause == HELD_SIGNAL ? EINTR : EAGAIN);
 }
 
 void call_wait(struct call *c, void (*left)(void *data), void *data)
 {
+	bool is_long = c->limit_ms != 0 && c->what != CALL_LOOKUP;
+
 	c->left = left;
 	c->left_data = data;
 	waiting_add(c);
-	if (c->tree->draining)
-		call_leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
-	else /* calls it at once if the signal came earlier */
-		fuse_req_interrupt_func(c->req, on_interrupt, c);
+	held_wait(c->held,
+		  &(struct held_wait){.on_end = on_wait_end,
+				      .data = c,
+				      .until_ms = c->limit_ms,
+				      .grace_ms = is_long ? 0 : HELD_GRACE_MS,
+				      .may_repeat = c->may_repeat});
 }
 
 void call_wait_long(struct call *c, void (*left)(void *data), void *data)
@@ -468,7 +429,6 @@ void call_wait_long(struct call *c, void (*left)(void *data), void *data)
 	c->may_repeat = true;
 	c->drained = EROFS;
 	c->limit_ms = tree_wait_until(c->tree);
-	c->tree->limit_ms = least(c->tree->limit_ms, c->limit_ms);
 	call_wait(c, left, data);
 }
 
@@ -479,7 +439,8 @@ void call_suspend(struct call *c)
 
 void call_go_on(struct call *c)
 {
-	calm(c);
+	if (c->held != NULL)
+		held_resume(c->held);
 	waiting_remove(c);
 }
 
@@ -569,7 +530,6 @@ void call_look_again(fuse_req_t req, const struct node *at, const char *name,
 
 	c->look = look;
 	c->limit_ms = boot_ms() + LOOKUP_MS;
-	c->tree->limit_ms = least(c->tree->limit_ms, c->limit_ms);
 	call_catch_up(c, on_look_again);
 }
 
@@ -589,23 +549,6 @@ void call_set_op(struct call *c, enum ring_op_type type)
 	c->op.uid = c->uid;
 	c->op.gid = c->gid;
 	c->op.as_owner = call_may_administer(c) == 0;
-}
-
-static void drain_bucket(struct call *c)
-{
-	while (c != NULL) {
-		struct call *next = c->next; /* left() may release c */
-
-		if (c->req != NULL)
-			call_leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
-		c = next;
-	}
-}
-
-void call_drain(struct tree *t)
-{
-	for (size_t i = 0; i < CALL_BUCKETS; i++)
-		drain_bucket(t->waiting[i]);
 }
 
 /* ---- Changes ---- */

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "fs/vfs/dir.h"
+#include "fs/vfs/held.h"
 
 enum call_what {
 	CALL_CREATE, /* reply: entry of c->id, and c->handle */
@@ -24,7 +25,8 @@ enum call_what {
  * arrives. */
 struct call {
 	struct tree *tree;
-	fuse_req_t req; /* NULL: answered, but the ring is not done yet */
+	struct held *held; /* NULL: answered, but the ring is not done yet */
+	fuse_req_t req;	   /* that of held, or NULL */
 	enum call_what what;
 	const struct dir *dir; /* that of the request, or of the file */
 	const struct dir *to;  /* target directory of a rename */
@@ -67,10 +69,8 @@ struct call {
 	void *left_data;
 	int drained;		  /* errno if the mount ends; 0: ETIMEDOUT */
 	struct call *next, *prev; /* list of waiting calls */
-	bool waits, hurries;
-	uint64_t limit_ms;	      /* when it stops waiting; or 0 */
-	uint64_t until_ms;	      /* interrupted: time of the EINTR; or 0 */
-	struct call *earlier, *later; /* list of interrupted calls */
+	bool waits;
+	uint64_t limit_ms; /* when it stops waiting; or 0 */
 };
 
 /* Make a call for the kernel's request. Never NULL; ends with call_reply(). */
@@ -141,6 +141,15 @@ void call_leave(struct call *c, int error);
 /* Call this after replying to c->req directly. It becomes NULL. */
 void call_note_reply(struct call *c);
 
+/* Give c, which has no request, the request h; and take its request away again. */
+void call_attach(struct call *c, struct held *h);
+struct held *call_detach(struct call *c);
+
+static inline bool call_is_interrupted(const struct call *c)
+{
+	return c->held != NULL && held_is_interrupted(c->held);
+}
+
 /* Block c, which has no request, until call_go_on(). Its events are held back. */
 void call_suspend(struct call *c);
 
@@ -155,10 +164,6 @@ struct call *call_waiting(struct tree *t, const char *name);
 /* A key has changed: announce this to the watchers that get no event from the
  * kernel. */
 void call_hear(struct tree *t, const struct ring_change *change);
-/* Answer EINTR to callers that were interrupted and have waited long enough.
- * Returns when the next call is due. */
-uint64_t call_tick(struct tree *t, uint64_t now_ms);
-void call_drain(struct tree *t);
 
 /* Check that the caller may touch what belongs to uid: it must be uid, the
  * mount's owner, or root. 0 or -EPERM. */

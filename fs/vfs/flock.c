@@ -27,7 +27,6 @@
 #include <sys/file.h>
 
 #include "fs/vfs/locks.h"
-#include "fs/vfs/pending.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -58,9 +57,9 @@ struct waiter {
 	struct handle *handle;
 	uid_t uid;
 	bool is_counted;   /* included in the count of uid */
-	fuse_req_t req;	   /* NULL: interrupted, and its place is kept */
+	struct held *held; /* NULL: interrupted, and its place is kept */
 	bool is_granted;   /* it got the lock in the meantime */
-	uint64_t until_ms; /* end of the wait, or of the kept place */
+	uint64_t until_ms; /* end of the kept place */
 	struct waiter *prev, *next;
 };
 
@@ -75,10 +74,8 @@ struct file_lock {
 struct tree_locks {
 	struct locks *locks;
 	struct person *people;
-	/* Oldest first. */
-	struct waiter *waiters;
-	struct waiter *kept;
-	uint64_t limit_ms; /* longest possible wait; 0: no limit */
+	struct waiter *kept; /* oldest first */
+	uint64_t limit_ms;   /* longest possible wait; 0: no limit */
 };
 
 /* ---- Limits of waiting ---- */
@@ -174,10 +171,8 @@ static int lock_of(struct tree *t, const struct handle *h,
 /* Answer the call of w, and release w. */
 static void answer(struct waiter *w, int error)
 {
-	DL_DELETE(w->tree->locks->waiters, w);
 	w->handle->lock->is_told |= error == 0;
-	fuse_reply_err(w->req, error);
-	pending_release(w->req);
+	held_fail(w->held, error);
 	waiter_free(w);
 }
 
@@ -208,7 +203,7 @@ static void settle_one(struct waiter *w, int rc)
 		rc = -ESTALE;
 	if (rc != 0)
 		locks_drop(w->tree->locks->locks, &w->handle->lock->owner);
-	if (w->req != NULL)
+	if (w->held != NULL)
 		answer(w, -rc);
 	else
 		w->is_granted = true; /* or not: then asking again tells */
@@ -235,40 +230,42 @@ static void give_up(struct waiter *w, int error)
 	answer(w, error);
 }
 
-/* Like on_interrupt() in call.c, but w can be answered here. A file has only
- * one kept place, that of the thread that was interrupted last. */
-static void on_interrupt(fuse_req_t req, void *data)
+/* A file has only one kept place, that of the thread that was interrupted last. */
+static void keep_place(struct waiter *w)
 {
-	struct waiter *w = data;
-	struct tree_locks *l = w->tree->locks;
 	struct file_lock *f = w->handle->lock;
 
 	if (f->kept != NULL)
 		leave_place(f->kept);
 	f->kept = w;
-	w->req = NULL;
+	held_fail(w->held, EINTR);
+	w->held = NULL;
 	w->until_ms = boot_ms() + GRACE_MS;
-	DL_DELETE(l->waiters, w);
-	DL_APPEND(l->kept, w);
-	fuse_reply_err(req, EINTR);
-	pending_release(req);
+	DL_APPEND(w->tree->locks->kept, w);
 }
 
-static void wait_for_it(struct waiter *w)
+static void on_wait_end(struct held *h, enum held_cause cause)
 {
-	struct tree *t = w->tree;
-	bool may = w->is_counted || tree_wait_begin(t, w->uid);
+	if (cause == HELD_SIGNAL)
+		keep_place(h->wait.data);
+	else
+		give_up(h->wait.data, ENOLCK);
+}
+
+static void wait_for_it(struct waiter *w, fuse_req_t req)
+{
+	const struct held_wait wait = {.on_end = on_wait_end,
+				       .data = w,
+				       .until_ms = tree_wait_until(w->tree),
+				       .may_repeat = true};
+	bool may = w->is_counted || tree_wait_begin(w->tree, w->uid);
 
 	w->is_counted = true;
-	w->until_ms = tree_wait_until(t);
-	DL_APPEND(t->locks->waiters, w);
-	pending_hold(w->req);
-	if (t->draining || !may)
-		give_up(w, ENOLCK);
-	else if (fuse_req_interrupted(w->req))
-		on_interrupt(w->req, w);
+	w->held = held_create(req);
+	if (may)
+		held_wait(w->held, &wait);
 	else
-		fuse_req_interrupt_func(w->req, on_interrupt, w);
+		give_up(w, ENOLCK);
 }
 
 /* If the caller returns to its kept place with the same request, let it go on
@@ -288,8 +285,7 @@ static bool comes_back(fuse_req_t req, struct handle *h,
 	}
 	h->lock->kept = NULL;
 	DL_DELETE(w->tree->locks->kept, w);
-	w->req = req;
-	wait_for_it(w);
+	wait_for_it(w, req);
 	return true;
 }
 
@@ -309,12 +305,12 @@ static void ask_for(fuse_req_t req, struct handle *h,
 	struct tree *t = fuse_req_userdata(req);
 	struct waiter *w = xcalloc(1, sizeof(*w));
 
-	*w = (struct waiter){.wish = *wish, .tree = t, .handle = h, .req = req};
+	*w = (struct waiter){.wish = *wish, .tree = t, .handle = h};
 	w->uid = fuse_req_ctx(req)->uid;
 	int rc = ask(t, w, may_wait);
 
 	if (rc == -EINPROGRESS) {
-		wait_for_it(w);
+		wait_for_it(w, req);
 	} else {
 		fuse_reply_err(req, -rc);
 		waiter_free(w);
@@ -460,8 +456,6 @@ void tree_lock_renew(struct tree *t, uint64_t id, uint64_t version)
 
 void tree_lock_drain(struct tree *t)
 {
-	while (t->locks->waiters != NULL)
-		give_up(t->locks->waiters, ENOLCK);
 	while (t->locks->kept != NULL)
 		leave_place(t->locks->kept);
 }
@@ -475,16 +469,10 @@ uint64_t tree_lock_tick(struct tree *t, uint64_t now_ms)
 {
 	struct tree_locks *l = t->locks;
 
-	for (int i = 0; i < SLICE && is_due(l->waiters, now_ms); i++)
-		give_up(l->waiters, ENOLCK);
 	for (int i = 0; i < SLICE && is_due(l->kept, now_ms); i++)
 		leave_place(l->kept);
 	settle(t);
-	uint64_t due_ms = locks_has_next(l->locks) ? now_ms : UINT64_MAX;
-
-	if (l->waiters != NULL && l->waiters->until_ms < due_ms)
-		due_ms = l->waiters->until_ms;
-	if (l->kept != NULL && l->kept->until_ms < due_ms)
-		due_ms = l->kept->until_ms;
-	return due_ms;
+	if (locks_has_next(l->locks))
+		return now_ms;
+	return l->kept != NULL ? l->kept->until_ms : UINT64_MAX;
 }

@@ -21,8 +21,8 @@ void tree_lock_close(struct tree *t, struct handle *h);
  * another version are notified. */
 void tree_lock_renew(struct tree *t, uint64_t ino, uint64_t version);
 
-/* Answer callers that have waited too long. Returns when the next call is
- * due. */
+/* Grant locks, and give up the places of interrupted callers that have not returned.
+ * Returns when the next call is due. */
 uint64_t tree_lock_tick(struct tree *t, uint64_t now_ms);
 void tree_lock_drain(struct tree *t);
 

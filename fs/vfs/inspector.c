@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "fs/log/log.h"
+#include "fs/vfs/vfs.h"
 #include "gossip/base/apart.h"
 #include "gossip/base/util.h"
 
@@ -29,8 +30,10 @@ enum {
 struct job {
 	struct inspection is;
 	void *facts;
+	struct held *held; /* waits for it, or NULL */
 	unsigned n_checks;
-	bool is_abandoned;
+	bool is_reported;  /* done() was called */
+	bool is_abandoned; /* it hangs, or the mount ends */
 	struct job *prev, *next;
 };
 
@@ -150,10 +153,14 @@ static void free_job(struct job *job)
 	free(job);
 }
 
-static void report(struct inspector *in, const struct job *job,
-		   const void *facts)
+static void report(struct inspector *in, struct job *job, const void *facts)
 {
+	if (job->is_reported)
+		return;
+	job->is_reported = true;
 	in->n_pending--;
+	if (job->held != NULL)
+		held_resume(job->held);
 	job->is.done(job->is.data, facts);
 }
 
@@ -192,7 +199,9 @@ static int find_helper(struct inspector *in, uid_t uid, struct helper **out)
 static void dispatch(struct inspector *in, struct job *job)
 {
 	struct helper *h = NULL;
-	int rc = in->is_draining ? -EBUSY : find_helper(in, job->is.uid, &h);
+	int rc = in->is_draining || job->is_reported
+			 ? -EBUSY
+			 : find_helper(in, job->is.uid, &h);
 
 	if (rc == 0) {
 		h->job = job;
@@ -225,8 +234,7 @@ static bool collect(struct inspector *in, struct helper *h, bool is_check)
 		return false;
 	if (atomic_exchange(&h->is_done, false)) {
 		h->job = NULL;
-		if (!job->is_abandoned)
-			report(in, job, job->facts);
+		report(in, job, job->facts);
 		free_job(job);
 		return true;
 	}
@@ -268,14 +276,18 @@ void inspector_destroy(struct inspector *in)
 	free(in);
 }
 
-void inspector_start(struct inspector *in, const struct inspection *inspection)
+static struct job *add_job(struct inspector *in, const struct inspection *is)
 {
 	struct job *job = xcalloc(1, sizeof(*job));
 
-	job->is = *inspection;
-	job->facts = memcpy(xmalloc(inspection->size), inspection->facts,
-			    inspection->size);
+	job->is = *is;
+	job->facts = memcpy(xmalloc(is->size), is->facts, is->size);
 	in->n_pending++;
+	return job;
+}
+
+static void start_job(struct inspector *in, struct job *job)
+{
 	if (in->loop != NULL) {
 		dispatch(in, job);
 		return;
@@ -283,6 +295,33 @@ void inspector_start(struct inspector *in, const struct inspection *inspection)
 	run_job(job);
 	report(in, job, job->facts);
 	free_job(job);
+}
+
+void inspector_start(struct inspector *in, const struct inspection *inspection)
+{
+	start_job(in, add_job(in, inspection));
+}
+
+static void on_wait_end(struct held *h, enum held_cause cause)
+{
+	const struct tree *t = fuse_req_userdata(h->req);
+
+	(void)cause;
+	report(t->inspector, h->wait.data, NULL);
+}
+
+void inspector_start_for(struct held *h, struct inspection inspection)
+{
+	const struct tree *t = fuse_req_userdata(h->req);
+
+	inspection.uid = fuse_req_ctx(h->req)->uid;
+	struct job *job = add_job(t->inspector, &inspection);
+
+	job->held = h;
+	held_wait(h, &(struct held_wait){.on_end = on_wait_end,
+					 .data = job,
+					 .grace_ms = HELD_GRACE_MS});
+	start_job(t->inspector, job);
 }
 
 void inspector_tick(struct inspector *in, uint64_t now_ms)
@@ -314,7 +353,7 @@ void inspector_drain(struct inspector *in)
 	for (size_t i = 0; i < in->n_helpers; i++) {
 		struct job *job = in->helpers[i]->job;
 
-		if (job != NULL && !job->is_abandoned)
+		if (job != NULL)
 			abandon(in, job);
 	}
 }

@@ -15,6 +15,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+struct held;
 struct inspector;
 struct uv_loop_s;
 
@@ -38,6 +39,10 @@ void inspector_destroy(struct inspector *in);
 /* Begin an inspection, which is copied. Its done() is called once, from
  * inspector_tick() or inspector_drain(), or here if it cannot begin. */
 void inspector_start(struct inspector *in, const struct inspection *inspection);
+
+/* Like inspector_start(), for the caller of h, which waits meanwhile and must be
+ * ended by done(). A signal abandons the inspection after HELD_GRACE_MS. */
+void inspector_start_for(struct held *h, struct inspection inspection);
 
 /* Deliver results. Call this once per turn, and at inspector_due_ms(). */
 void inspector_tick(struct inspector *in, uint64_t now_ms);

@@ -15,27 +15,16 @@
 
 #include "fs/vfs/dir.h"
 
-typedef void (*late_size_open_cb)(fuse_req_t req, fuse_ino_t ino,
-				  struct fuse_file_info *fi);
-
 void late_size_init(struct tree *t);
 void late_size_finish(struct tree *t);
 
 /* Call this when the herald's SETATTR of the file n is answered with size. */
 void late_size_record(struct tree *t, const struct node *n, off_t size);
 
-/* Return whether the OPEN req must wait. If so, it is later passed to reopen() again.
- * fi is copied. */
-bool late_size_defers(fuse_req_t req, fuse_ino_t ino,
-		      const struct fuse_file_info *fi,
-		      late_size_open_cb reopen);
+/* Return whether the OPEN req must wait. If so, it is dispatched again. */
+bool late_size_defers(fuse_req_t req, fuse_ino_t ino, int flags);
 
-/* Resume the opens that need not wait any longer. Returns when the next call is due. */
-uint64_t late_size_tick(struct tree *t, uint64_t now_ms);
-
-bool late_size_is_busy(const struct tree *t);
-
-/* Resume all opens. t->draining must be set. */
-void late_size_drain(struct tree *t);
+/* Resume the opens that need not wait any longer. */
+void late_size_tick(struct tree *t);
 
 #endif

@@ -33,7 +33,6 @@
 
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/journal.h"
-#include "fs/vfs/pending.h"
 #include "fs/vfs/stale.h"
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
@@ -201,12 +200,6 @@ static bool has_rival(const struct call *c)
 	return false;
 }
 
-static void attach_request(struct call *c, fuse_req_t req)
-{
-	c->req = req;
-	pending_hold(req);
-}
-
 /* ---- The first request ---- */
 
 /* Return whether everybody may search the directories of queue. The kernel then caches
@@ -357,9 +350,9 @@ static void on_left_queue(void *call)
 }
 
 /* Changes of one key take turns, so that their events are raised in order. */
-static void wait_in_lookup(struct retry *r, fuse_req_t req)
+static void wait_in_lookup(struct retry *r, struct held *lookup)
 {
-	attach_request(r->call, req);
+	call_attach(r->call, lookup);
 	r->call->reply_error = keep_error;
 	r->state = has_rival(r->call) ? QUEUED : SUBMITTED;
 	if (r->state == QUEUED)
@@ -393,7 +386,7 @@ static bool submit_queued(struct sharing *s)
 
 /* A lookup of the source directory, while its caller is inspected. */
 struct source_lookup {
-	fuse_req_t req;
+	struct held *held;
 	const struct dir *dir;
 	uint32_t queue;
 	sharing_reply_cb reply_dir;
@@ -419,14 +412,16 @@ static void on_inspected(void *data, const void *result)
 {
 	struct source_lookup *lookup = data;
 	const struct target_facts *facts = result;
-	const struct tree *t = fuse_req_userdata(lookup->req);
-	struct retry *r = find(t->sharing, fuse_req_ctx(lookup->req)->pid);
+	fuse_req_t req = lookup->held->req;
+	const struct tree *t = fuse_req_userdata(req);
+	struct retry *r = find(t->sharing, fuse_req_ctx(req)->pid);
 
-	if (r != NULL && facts != NULL && facts->is_open)
-		wait_in_lookup(r, lookup->req);
-	else
-		lookup->reply_dir(lookup->req, lookup->dir, lookup->queue);
-	pending_release(lookup->req);
+	if (r != NULL && facts != NULL && facts->is_open) {
+		wait_in_lookup(r, lookup->held);
+	} else {
+		lookup->reply_dir(req, lookup->dir, lookup->queue);
+		held_release(lookup->held);
+	}
 	free(lookup);
 }
 
@@ -440,15 +435,14 @@ static void inspect_rename(const struct retry *r, fuse_req_t req)
 	};
 	struct source_lookup *lookup = xmalloc(sizeof(*lookup));
 
-	*lookup = (struct source_lookup){req, r->dir, c->queue, r->reply_dir};
-	pending_hold(req);
-	inspector_start(c->tree->inspector,
-			&(struct inspection){.uid = r->uid,
-					     .facts = &facts,
-					     .size = sizeof(facts),
-					     .run = inspect_target,
-					     .done = on_inspected,
-					     .data = lookup});
+	*lookup = (struct source_lookup){held_create(req), r->dir, c->queue,
+					 r->reply_dir};
+	inspector_start_for(lookup->held,
+			    (struct inspection){.facts = &facts,
+						.size = sizeof(facts),
+						.run = inspect_target,
+						.done = on_inspected,
+						.data = lookup});
 }
 
 /* Take the lookup req of a directory in the key's queue, if it may be the last one. A
@@ -467,10 +461,10 @@ static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
 		return false;
 	r->dir = is_target ? c->to : c->dir;
 	if (c->to == NULL) {
-		wait_in_lookup(r, req);
+		wait_in_lookup(r, held_create(req));
 	} else if (is_target) {
 		*renamer = r->tid;
-		wait_in_lookup(r, req);
+		wait_in_lookup(r, held_create(req));
 	} else if (*renamer == r->tid) {
 		*renamer = 0;
 		return false;
@@ -575,7 +569,7 @@ static void resume(struct retry *r, fuse_req_t req)
 		fuse_reply_err(req, -r->rc);
 		return;
 	}
-	attach_request(r->call, req);
+	call_attach(r->call, held_create(req));
 	if (r->state == PREPARED)
 		submit(r, detach_call(r), r->done);
 	else

@@ -51,7 +51,7 @@ bool sharing_is_busy(const struct tree *t);
 /* Begin no more retries, and let those that wait for a commit fail with ETIMEDOUT. */
 void sharing_stop(struct tree *t);
 
-/* Forget all retries. Call this after call_drain(). */
+/* Forget all retries. Call this after held_drain(). */
 void sharing_drain(struct tree *t);
 
 /* Add the retries to a new journal; and take one over from the previous daemon. */

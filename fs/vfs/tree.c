@@ -181,10 +181,10 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 {
 	t->turn++;
 	inspector_tick(t->inspector, now_ms);
+	held_tick(now_ms);
 	uint64_t due_ms = tree_lock_tick(t, now_ms);
 
-	due_ms = least(due_ms, late_size_tick(t, now_ms));
-	due_ms = least(due_ms, call_tick(t, now_ms));
+	late_size_tick(t);
 	due_ms = least(due_ms, sharing_tick(t, now_ms));
 	due_ms = least(due_ms, turns_tick(t, now_ms));
 	due_ms = least(due_ms, errand_tick(t, now_ms));
@@ -194,6 +194,7 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 		if (t->dirs[i]->on_flush != NULL)
 			due_ms = least(due_ms, t->dirs[i]->on_flush(t, now_ms));
 	due_ms = least(due_ms, inspector_due_ms(t->inspector));
+	due_ms = least(due_ms, held_due_ms());
 	return due_ms <= now_ms ? 0
 				: (uint32_t)least(due_ms - now_ms, UINT32_MAX);
 }
@@ -212,13 +213,11 @@ void tree_drain(struct tree *t)
 {
 	t->draining = true;
 	t->output = NULL;
-	late_size_drain(t);
-	tree_lock_drain(t);
 	inspector_drain(t->inspector);
-	turns_drain(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->drain != NULL)
 			t->dirs[i]->drain(t);
-	call_drain(t);
+	held_drain();
+	tree_lock_drain(t);
 	sharing_drain(t);
 }

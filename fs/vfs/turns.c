@@ -5,16 +5,13 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "fs/vfs/pending.h"
 #include "gossip/base/util.h"
-
-#include <utlist.h>
 
 enum {
 	N_QUEUES = 64, /* names are hashed to them */
 	N_PLACES = 4,  /* of each queue */
 	TURN_MS = 2,
-	WAIT_MS = 20, /* a signal must end the call within 50 ms */
+	WAIT_MS = 20,
 };
 
 struct place {
@@ -22,25 +19,13 @@ struct place {
 	uint64_t until_ms;
 };
 
-/* A lookup that waits for a place. */
-struct waiting {
-	fuse_req_t req;
-	pid_t pid;
-	fuse_ino_t parent;
-	char *name;
-	void (*look_up)(fuse_req_t req, fuse_ino_t parent, const char *name);
-	uint64_t until_ms;
-	struct waiting *prev, *next;
-};
-
 struct queue {
 	struct place places[N_PLACES];
-	struct waiting *first;
+	struct held *first; /* of the lookups that wait for a place */
 };
 
 struct turns {
 	struct queue queues[N_QUEUES];
-	size_t n_waiting;
 	uint64_t seed; /* so that no user can choose the queue of another */
 };
 
@@ -95,33 +80,38 @@ static bool take_place(struct queue *q, pid_t pid, uint64_t now_ms)
 	return true;
 }
 
-bool turns_begin(fuse_req_t req, fuse_ino_t parent, const char *name,
-		 void (*look_up)(fuse_req_t req, fuse_ino_t parent,
-				 const char *name))
+/* Give h the next place, even if that is not free yet. */
+static void go_on(struct held *h, uint64_t now_ms)
+{
+	*next_place(h->wait.data) =
+		(struct place){fuse_req_ctx(h->req)->pid, now_ms + TURN_MS};
+	held_redispatch(h);
+}
+
+static void on_wait_end(struct held *h, enum held_cause cause)
+{
+	(void)cause;
+	go_on(h, boot_ms());
+}
+
+bool turns_defer(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct tree *t = fuse_req_userdata(req);
-	struct turns *all = turns_of(t);
 	const struct fuse_ctx *who = fuse_req_ctx(req);
-	struct queue *q = queue_of(all, who->uid, parent, name);
+	struct queue *q = queue_of(turns_of(t), who->uid, parent, name);
 	uint64_t now_ms = boot_ms();
 
 	/* Threads outside our pid namespace all have the id 0. */
-	if (who->pid == 0 || t->draining || take_place(q, who->pid, now_ms))
-		return true;
-	struct waiting *w = xcalloc(1, sizeof(*w));
-
-	*w = (struct waiting){
-		.req = req,
-		.pid = who->pid,
-		.parent = parent,
-		.name = xstrdup(name),
-		.look_up = look_up,
-		.until_ms = now_ms + WAIT_MS,
-	};
-	DL_APPEND(q->first, w);
-	all->n_waiting++;
-	pending_hold(req);
-	return false;
+	if (who->pid == 0 || take_place(q, who->pid, now_ms))
+		return false;
+	held_wait(held_create(req),
+		  &(struct held_wait){.on_end = on_wait_end,
+				      .data = q,
+				      .until_ms = now_ms + WAIT_MS,
+				      .grace_ms = HELD_GRACE_MS,
+				      .may_repeat = true,
+				      .queue = &q->first});
+	return true;
 }
 
 void turns_end(struct tree *t, pid_t pid)
@@ -136,46 +126,19 @@ void turns_end(struct tree *t, pid_t pid)
 	}
 }
 
-static void go_on(struct turns *all, struct queue *q)
-{
-	struct waiting *w = q->first;
-
-	DL_DELETE(q->first, w);
-	all->n_waiting--;
-	w->look_up(w->req, w->parent, w->name);
-	pending_release(w->req);
-	free(w->name);
-	free(w);
-}
-
-static void queue_tick(struct turns *all, struct queue *q, uint64_t now_ms)
-{
-	while (q->first != NULL) {
-		struct place *place = next_place(q);
-
-		if (place->until_ms > now_ms && q->first->until_ms > now_ms)
-			return;
-		*place = (struct place){q->first->pid, now_ms + TURN_MS};
-		go_on(all, q);
-	}
-}
-
 uint64_t turns_tick(struct tree *t, uint64_t now_ms)
 {
-	struct turns *all = t->turns;
+	uint64_t due_ms = UINT64_MAX;
 
-	if (all == NULL || all->n_waiting == 0)
-		return UINT64_MAX;
-	for (int i = 0; i < N_QUEUES; i++)
-		queue_tick(all, &all->queues[i], now_ms);
-	return all->n_waiting == 0 ? UINT64_MAX : now_ms + 1;
-}
+	for (int i = 0; t->turns != NULL && i < N_QUEUES; i++) {
+		struct queue *q = &t->turns->queues[i];
 
-void turns_drain(struct tree *t)
-{
-	for (int i = 0; t->turns != NULL && i < N_QUEUES; i++)
-		while (t->turns->queues[i].first != NULL)
-			go_on(t->turns, &t->turns->queues[i]);
+		while (q->first != NULL && next_place(q)->until_ms <= now_ms)
+			go_on(q->first, now_ms);
+		if (q->first != NULL)
+			due_ms = now_ms + 1;
+	}
+	return due_ms;
 }
 
 void turns_finish(struct tree *t)

@@ -17,11 +17,8 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Return whether the lookup of name may be answered now. Otherwise look_up()
- * is called for it later, from turns_tick() or turns_drain(). */
-bool turns_begin(fuse_req_t req, fuse_ino_t parent, const char *name,
-		 void (*look_up)(fuse_req_t req, fuse_ino_t parent,
-				 const char *name));
+/* Return whether the lookup req of name must wait. If so, it is dispatched again. */
+bool turns_defer(fuse_req_t req, fuse_ino_t parent, const char *name);
 
 /* The thread pid opens what it has looked up. */
 void turns_end(struct tree *t, pid_t pid);
@@ -30,8 +27,6 @@ void turns_end(struct tree *t, pid_t pid);
  * due. */
 uint64_t turns_tick(struct tree *t, uint64_t now_ms);
 
-/* Continue with all lookups, because the mount ends. */
-void turns_drain(struct tree *t);
 void turns_finish(struct tree *t);
 
 #endif

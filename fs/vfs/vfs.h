@@ -47,10 +47,7 @@ struct tree {
 	struct timespec started;
 	bool draining;
 	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
-	struct call *hurried; /* interrupted calls, oldest first; private */
-	/* No call times out earlier; private. */
-	uint64_t limit_ms;
-	struct handle *handles; /* by number */
+	struct handle *handles;		    /* by number */
 	uint64_t last_handle;
 	unsigned n_waiting; /* unread listings of a DIR_AWAITED */
 	struct tree_locks *locks;

@@ -6,49 +6,16 @@
 #include <string.h>
 
 #include "fs/vfs/inspector.h"
-#include "fs/vfs/pending.h"
 #include "fs/workarounds/last_file.h"
 #include "fs/workarounds/probes.h"
 #include "fs/workarounds/program.h"
 #include "fs/workarounds/replace.h"
 
 struct deferred {
-	fuse_req_t req;
-	const struct fuse_lowlevel_ops *ops;
-	struct request is;
+	struct held *held;
 	bool is_optional; /* it can be handled without a result */
-	struct fuse_file_info fi;
-	char name[RING_NAME_MAX + 1];
+	bool is_change;	  /* it may fail with EINTR */
 };
-
-static void handle(struct deferred *d)
-{
-	const struct request *r = &d->is;
-
-	switch (r->type) {
-	case REQUEST_LOOKUP:
-		d->ops->lookup(d->req, r->ino, d->name);
-		break;
-	case REQUEST_GETATTR:
-		d->ops->getattr(d->req, r->ino, NULL);
-		break;
-	case REQUEST_ACCESS:
-		d->ops->access(d->req, r->ino, (int)r->mode);
-		break;
-	case REQUEST_OPEN:
-		d->ops->open(d->req, r->ino, &d->fi);
-		break;
-	case REQUEST_CREATE:
-		d->ops->create(d->req, r->ino, d->name, r->mode, &d->fi);
-		break;
-	case REQUEST_MKNOD:
-		d->ops->mknod(d->req, r->ino, d->name, r->mode, 0);
-		break;
-	case REQUEST_UNLINK:
-		d->ops->unlink(d->req, r->ino, d->name);
-		break;
-	}
-}
 
 static void inspect(void *facts, size_t size)
 {
@@ -57,24 +24,42 @@ static void inspect(void *facts, size_t size)
 }
 
 /* Without a result the request fails: as that of an unknown program, the unlink of
- * install(1) would end a job. */
+ * install(1) would end a job. But a signal must not fail a request that only reads. */
+static int error_without_result(const struct deferred *d)
+{
+	const struct tree *t = fuse_req_userdata(d->held->req);
+
+	if (d->is_optional)
+		return 0;
+	if (t->draining)
+		return EROFS;
+	if (held_is_interrupted(d->held))
+		return d->is_change ? EINTR : 0;
+	return EAGAIN;
+}
+
 static void on_inspected(void *data, const void *facts)
 {
 	struct deferred *d = data;
-	const struct tree *t = fuse_req_userdata(d->req);
-	const struct identity hidden = {.tid = fuse_req_ctx(d->req)->pid,
+	const struct identity hidden = {.tid = fuse_req_ctx(d->held->req)->pid,
 					.system_call = -EACCES};
+	int error = facts != NULL ? 0 : error_without_result(d);
 
-	if (facts == NULL && d->is_optional)
-		facts = &hidden;
-	program_set_current(facts);
-	if (facts != NULL)
-		handle(d);
+	program_set_current(facts != NULL ? facts : &hidden);
+	if (error == 0)
+		held_redispatch(d->held);
 	else
-		fuse_reply_err(d->req, t->draining ? EROFS : EAGAIN);
+		held_fail(d->held, error);
 	program_set_current(NULL);
-	pending_release(d->req);
 	free(d);
+}
+
+static bool is_change(const struct request *r)
+{
+	if (r->type == REQUEST_OPEN)
+		return (r->fi->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
+	return r->type == REQUEST_CREATE || r->type == REQUEST_MKNOD ||
+	       r->type == REQUEST_UNLINK;
 }
 
 static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
@@ -100,16 +85,13 @@ static bool is_probe(const struct tree *t, const struct request *r)
 	       depends_on_system_call(t, r);
 }
 
-bool identify_defers(fuse_req_t req, const struct request *r,
-		     const struct fuse_lowlevel_ops *ops)
+bool identify_defers(fuse_req_t req, const struct request *r)
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct fuse_ctx *caller = fuse_req_ctx(req);
-	const char *name = r->name != NULL ? r->name : "";
-	size_t len = strlen(name);
 
 	if (caller->pid == 0 || program_is_current(caller->pid) ||
-	    len > RING_NAME_MAX)
+	    (r->name != NULL && strlen(r->name) > RING_NAME_MAX))
 		return false;
 	bool is_optional = !is_needed(t, r, caller->pid);
 
@@ -121,22 +103,13 @@ bool identify_defers(fuse_req_t req, const struct request *r,
 		.wants_program = !is_optional,
 		.wants_system_call = depends_on_system_call(t, r),
 	};
-	struct deferred *d = xcalloc(1, sizeof(*d));
+	struct deferred *d = xmalloc(sizeof(*d));
 
-	d->req = req;
-	d->ops = ops;
-	d->is_optional = is_optional;
-	pending_hold(req);
-	d->is = (struct request){
-		.type = r->type, .ino = r->ino, .mode = r->mode};
-	if (r->fi != NULL)
-		d->fi = *r->fi;
-	memcpy(d->name, name, len + 1);
-	inspector_start(t->inspector, &(struct inspection){.uid = caller->uid,
-							   .facts = &who,
-							   .size = sizeof(who),
-							   .run = inspect,
-							   .done = on_inspected,
-							   .data = d});
+	*d = (struct deferred){held_create(req), is_optional, is_change(r)};
+	inspector_start_for(d->held, (struct inspection){.facts = &who,
+							 .size = sizeof(who),
+							 .run = inspect,
+							 .done = on_inspected,
+							 .data = d});
 	return true;
 }

@@ -9,7 +9,6 @@
 #include "fs/workarounds/workarounds.h"
 
 /* Like workarounds_defer(). */
-bool identify_defers(fuse_req_t req, const struct request *r,
-		     const struct fuse_lowlevel_ops *ops);
+bool identify_defers(fuse_req_t req, const struct request *r);
 
 #endif

@@ -20,10 +20,9 @@ static bool answer(struct call *c, int rc)
 	return true;
 }
 
-bool workarounds_defer(fuse_req_t req, const struct request *r,
-		       const struct fuse_lowlevel_ops *ops)
+bool workarounds_defer(fuse_req_t req, const struct request *r)
 {
-	if (identify_defers(req, r, ops))
+	if (identify_defers(req, r))
 		return true;
 	if (r->type == REQUEST_ACCESS)
 		replace_on_access(fuse_req_userdata(req), r,

@@ -32,9 +32,8 @@ struct request {
 };
 
 /* Call this before req has changed anything. If its caller must be identified first,
- * req is later passed to ops again, or fails with EAGAIN or EROFS. r is copied. */
-bool workarounds_defer(fuse_req_t req, const struct request *r,
-		       const struct fuse_lowlevel_ops *ops);
+ * req is later dispatched again, or fails with EAGAIN, EINTR or EROFS. */
+bool workarounds_defer(fuse_req_t req, const struct request *r);
 
 /* Call these first in a directory of keys. refusal is the error with which the
  * directory is going to refuse the open, or 0. */

@@ -18,7 +18,7 @@
 #include "fs/daemon/mount/mounts.h"
 #include "fs/daemon/upgrade/aside.h"
 #include "fs/fuse/raw.h"
-#include "fs/vfs/pending.h"
+#include "fs/vfs/held.h"
 #include "gossip/base/buf.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
@@ -114,7 +114,7 @@ static void process(struct mount *m, const struct fuse_buf *buf)
 		return;
 	}
 	m->config.on_request(m->config.data);
-	pending_dispatch(m->session, buf);
+	held_dispatch(m->session, buf);
 }
 
 static void end_mount(struct mount *m)
@@ -179,7 +179,7 @@ void mount_yield(struct mount *m)
 /* Return whether this turn may handle another request. */
 static bool has_time(const struct mount *m, int n_requests, int n_bytes)
 {
-	bool is_alone = pending_is_empty() && m->n_yields == 0;
+	bool is_alone = held_is_empty() && m->n_yields == 0;
 
 	if (n_requests == 1 && m->n_lone > LONE_TURNS &&
 	    m->n_lone % LONE_TURNS != 0)
@@ -428,7 +428,7 @@ static void put_init(const struct mount *m, struct buf *out)
 void mount_save(const struct mount *m, struct buf *out)
 {
 	put_init(m, out);
-	pending_save(out);
+	held_save(out);
 }
 
 void mount_save_init(const struct mount *m, struct buf *out)

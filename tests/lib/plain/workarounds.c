@@ -4,8 +4,7 @@
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
-bool workarounds_defer(fuse_req_t req, const struct request *r,
-		       const struct fuse_lowlevel_ops *ops)
+bool workarounds_defer(fuse_req_t req, const struct request *r)
 {
 	return false;
 }

@@ -4,7 +4,7 @@
  *
  * For every request of every test, the rig checks that
  *   - it is answered exactly once, and FORGET never
- *   - it is pending (fs/vfs/pending.h) if it is not answered at once
+ *   - it is held (fs/vfs/held.h) if it is not answered at once
  *   - the errno is one that Linux programs know: 1 to 133
  *   - the handler uses the message only within its size, and not after it has
  *     returned
@@ -31,7 +31,7 @@
 
 #include "fs/log/log.h"
 #include "fs/daemon/dirs.h"
-#include "fs/vfs/pending.h"
+#include "fs/vfs/held.h"
 #include "tests/unit/check.h"
 #include "tests/unit/vfs/fake_ring.h"
 
@@ -265,7 +265,7 @@ static inline int rig_deliver(struct rig *r, const void *msg, size_t n)
 	check_int(got, n);
 	exact.size = n;
 	exact.mem = memcpy(xmalloc(n), buf.mem, n);
-	pending_dispatch(r->session, &exact);
+	held_dispatch(r->session, &exact);
 	memset(exact.mem, 0xdd, n);
 	free(exact.mem);
 	return 0;
@@ -334,9 +334,9 @@ static inline int rig_send(struct rig *r)
 	check_int(rig_deliver(r, rig_msg, r->msg_len), 0);
 	uint32_t opcode = rig_asked(r, unique)->opcode;
 
-	check(rig_error(r, unique) != RIG_WAITS || !pending_is_empty() ||
+	check(rig_error(r, unique) != RIG_WAITS || !held_is_empty() ||
 		      opcode == FUSE_FORGET || opcode == FUSE_BATCH_FORGET,
-	      "opcode %u waits, but is not pending", opcode);
+	      "opcode %u waits, but is not held", opcode);
 	if (!r->slow)
 		rig_turn(r);
 	tree_flush(r->tree, r->boot_ms);
@@ -380,6 +380,7 @@ static inline void rig_interrupt(struct rig *r, uint64_t unique)
 	rig_put(r, &in, sizeof(in));
 	r->n_interrupts++;
 	check_int(rig_deliver(r, rig_msg, r->msg_len), 0);
+	held_tick(r->boot_ms);
 }
 
 static inline int rig_init(struct rig *r, uint32_t major, uint32_t minor)
@@ -514,7 +515,7 @@ static inline void rig_check_all(struct rig *r)
 		      "request %zu, opcode %u, is answered %d times", i,
 		      a->opcode, a->n_replies);
 	}
-	check(pending_is_empty(), "a request is answered, but still pending");
+	check(held_is_empty(), "a request is answered, but still held");
 }
 
 /* End like a daemon: drain, wait for the last answers of the ring, and only

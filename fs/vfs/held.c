@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/vfs/held.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "fs/vfs/vfs.h"
+#include "gossip/base/heap.h"
+#include "gossip/base/util.h"
+
+#define ENDS_PER_TURN 1024 /* thousands of callers may be killed at once */
+
+/* A message that is being handled. Most are answered at once, and need no copy. */
+struct dispatch {
+	const struct fuse_buf *message;
+	uint64_t signal_ms; /* carried over by held_redispatch() */
+	bool was_held;
+	struct held *held; /* NULL again after its reply */
+	struct dispatch *outer;
+};
+
+static struct {
+	struct fuse_session *session;
+	struct dispatch *dispatch; /* the innermost one, or NULL */
+	struct held *oldest;
+	struct heap waiting; /* of pointers, by due_ms */
+	unsigned n_ending;
+} all;
+
+/* ---- States ---- */
+
+static bool is_due_before(const void *a, const void *b, const void *data)
+{
+	(void)data;
+	return (*(struct held *const *)a)->due_ms <
+	       (*(struct held *const *)b)->due_ms;
+}
+
+static void on_move(const void *item, uint32_t at, const void *data)
+{
+	(void)data;
+	(*(struct held *const *)item)->heap_index = at;
+}
+
+static const struct heap_order by_due = {sizeof(void *), is_due_before, on_move,
+					 NULL};
+
+static uint64_t deadline_of(const struct held *h)
+{
+	return h->wait.until_ms != 0 ? h->wait.until_ms : UINT64_MAX;
+}
+
+static uint64_t due_of(const struct held *h)
+{
+	return held_is_interrupted(h)
+		       ? least(deadline_of(h), h->signal_ms + h->wait.grace_ms)
+		       : deadline_of(h);
+}
+
+static void enqueue(struct held *h)
+{
+	h->due_ms = due_of(h);
+	heap_push(&all.waiting, &by_due, &h);
+	if (h->wait.queue != NULL)
+		DL_APPEND(*h->wait.queue, h);
+}
+
+static void dequeue(struct held *h)
+{
+	heap_remove(&all.waiting, &by_due, h->heap_index);
+	if (h->wait.queue != NULL)
+		DL_DELETE(*h->wait.queue, h);
+}
+
+static void set_state(struct held *h, enum held_state state)
+{
+	assert(h->state != HELD_RELEASED);
+	assert(state != HELD_WAITING || h->state != HELD_WAITING);
+	assert(state != HELD_ENDING || h->state == HELD_WAITING);
+	if (h->state == HELD_WAITING)
+		dequeue(h);
+	all.n_ending -= h->state == HELD_ENDING;
+	h->state = state;
+	all.n_ending += h->state == HELD_ENDING;
+	if (h->state == HELD_WAITING)
+		enqueue(h);
+}
+
+/* ---- Holding and answering ---- */
+
+struct held *held_create(fuse_req_t req)
+{
+	struct dispatch *d = all.dispatch;
+	struct held *h = xmalloc(sizeof(*h));
+
+	assert(d != NULL && !d->was_held);
+	*h = (struct held){
+		.req = req, .message = *d->message, .signal_ms = d->signal_ms};
+	d->was_held = true;
+	d->held = h;
+	DL_APPEND2(all.oldest, h, older, newer);
+	return h;
+}
+
+/* Forget h, and return its copy of the message, or NULL if it has none yet. */
+static void *destroy(struct held *h)
+{
+	void *copy = h->message.mem;
+
+	set_state(h, HELD_RELEASED);
+	for (struct dispatch *d = all.dispatch; d != NULL; d = d->outer)
+		if (d->held == h) {
+			d->held = NULL;
+			copy = NULL;
+		}
+	DL_DELETE2(all.oldest, h, older, newer);
+	free(h);
+	return copy;
+}
+
+void held_release(struct held *h)
+{
+	free(destroy(h));
+}
+
+void held_fail(struct held *h, int error)
+{
+	fuse_reply_err(h->req, error);
+	held_release(h);
+}
+
+static void dispatch(const struct fuse_buf *message, uint64_t signal_ms)
+{
+	struct dispatch d = {message, signal_ms, .outer = all.dispatch};
+
+	all.dispatch = &d;
+	fuse_session_process_buf(all.session, message);
+	all.dispatch = d.outer;
+	if (d.held != NULL)
+		d.held->message.mem = memcpy(xmalloc(message->size),
+					     message->mem, message->size);
+}
+
+void held_dispatch(struct fuse_session *session, const struct fuse_buf *message)
+{
+	all.session = session;
+	dispatch(message, 0);
+}
+
+void held_redispatch(struct held *h)
+{
+	const struct fuse_buf message = h->message;
+	uint64_t signal_ms = h->signal_ms;
+
+	fuse_reply_none(h->req); /* libfuse makes a new one for the message */
+	void *copy = destroy(h);
+
+	dispatch(&message, signal_ms);
+	free(copy);
+}
+
+/* ---- Waiting ---- */
+
+/* This runs inside libfuse, which holds the lock of the request, so no function may be
+ * called on the request (fuse 2). */
+static void on_interrupt(fuse_req_t req, void *held)
+{
+	struct held *h = held;
+
+	(void)req;
+	if (!held_is_interrupted(h))
+		h->signal_ms = boot_ms();
+	if (h->state == HELD_WAITING) {
+		h->due_ms = due_of(h);
+		heap_replace(&all.waiting, &by_due, h->heap_index, &h);
+	}
+}
+
+static void end_wait(struct held *h, enum held_cause cause)
+{
+	unsigned n_ending = all.n_ending;
+
+	set_state(h, HELD_ENDING);
+	h->wait.on_end(h, cause);
+	assert(all.n_ending == n_ending); /* on_end() has not dropped it */
+}
+
+void held_wait(struct held *h, const struct held_wait *wait)
+{
+	const struct tree *t = fuse_req_userdata(h->req);
+
+	h->wait = *wait;
+	set_state(h, HELD_WAITING);
+	if (t->draining)
+		end_wait(h, HELD_SHUTDOWN);
+	else /* calls it at once if the signal came earlier */
+		fuse_req_interrupt_func(h->req, on_interrupt, h);
+}
+
+void held_resume(struct held *h)
+{
+	if (h->state == HELD_WAITING)
+		set_state(h, HELD_ACTIVE);
+}
+
+bool held_is_overdue(void)
+{
+	uint64_t signal_ms = all.dispatch->signal_ms;
+
+	return signal_ms != 0 && boot_ms() >= signal_ms + HELD_GRACE_MS;
+}
+
+static struct held *first_due(void)
+{
+	struct held **first = heap_first(&all.waiting);
+
+	return first != NULL ? *first : NULL;
+}
+
+uint64_t held_due_ms(void)
+{
+	return all.waiting.n > 0 ? first_due()->due_ms : UINT64_MAX;
+}
+
+void held_tick(uint64_t now_ms)
+{
+	for (int i = 0; i < ENDS_PER_TURN; i++) {
+		struct held *h = first_due();
+
+		if (h == NULL || h->due_ms > now_ms)
+			return;
+		end_wait(h, h->due_ms < deadline_of(h) ? HELD_SIGNAL
+						       : HELD_DEADLINE);
+	}
+}
+
+void held_drain(void)
+{
+	while (all.waiting.n > 0)
+		end_wait(first_due(), HELD_SHUTDOWN);
+}
+
+/* ---- Upgrades ---- */
+
+bool held_is_empty(void)
+{
+	return all.oldest == NULL;
+}
+
+/* The kernel reports a signal only once, so the next program would miss it. */
+bool held_is_busy(void)
+{
+	for (const struct held *h = all.oldest; h != NULL; h = h->newer)
+		if (h->state == HELD_WAITING &&
+		    (!h->wait.may_repeat || held_is_interrupted(h)))
+			return true;
+	return false;
+}
+
+void held_save(struct buf *out)
+{
+	uint32_t n = 0;
+
+	for (const struct held *h = all.oldest; h != NULL; h = h->newer)
+		n++;
+	buf_u32(out, n);
+	for (const struct held *h = all.oldest; h != NULL; h = h->newer)
+		buf_chunk(out, h->message.mem, h->message.size);
+}

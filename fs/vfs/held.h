@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: MIT */
+/* Requests of the kernel that outlive their handler.
+ *
+ * Code that replies later stores a struct held instead of a fuse_req_t. This module then
+ * ends its wait after a signal, at its deadline and at shutdown (fuse 2). It also keeps
+ * the kernel's message, so that the request can be handled again from the start, by this
+ * program or by the next one after an upgrade.
+ *
+ *   held_create() -> ACTIVE -- held_wait() --> WAITING -- signal, deadline, --> ENDING
+ *                           <- held_resume() -            or shutdown
+ *
+ * Every request ends with one call of held_release(), held_fail() or held_redispatch().
+ *
+ * A process has one FUSE session, and so one set of requests. Thread: the loop. */
+#ifndef FS_VFS_HELD_H
+#define FS_VFS_HELD_H
+
+#include <fuse_lowlevel.h>
+#include <stdbool.h>
+
+/* A signal ends a call within 50 ms (ringfs-tree.5). Most waits end sooner, and then the
+ * caller gets the result, as on any file system. */
+#define HELD_GRACE_MS 45
+
+struct buf;
+struct held;
+
+enum held_cause {
+	HELD_SIGNAL,
+	HELD_DEADLINE,
+	HELD_SHUTDOWN,
+};
+
+struct held_wait {
+	/* Called if the wait is cut short. It must end h, or make it wait anew. */
+	void (*on_end)(struct held *h, enum held_cause cause);
+	void *data;
+	uint64_t until_ms; /* the deadline; 0: none */
+	uint32_t grace_ms; /* the wait goes on for this long after a signal */
+	bool may_repeat;   /* an upgrade need not wait for it */
+	/* If set, h is in this list while it waits, oldest first. */
+	struct held **queue;
+};
+
+struct held {
+	fuse_req_t req;
+	struct held_wait wait; /* the last one */
+
+	/* Private. */
+	enum held_state {
+		HELD_ACTIVE,
+		HELD_WAITING,
+		HELD_ENDING,
+		HELD_RELEASED,
+	} state;
+	struct fuse_buf message; /* borrowed until its handler returns */
+	uint64_t signal_ms;	 /* when the first signal arrived, or 0 */
+	uint64_t due_ms;	 /* when the wait ends */
+	uint32_t heap_index;
+	struct held *prev, *next;   /* in wait.queue */
+	struct held *older, *newer; /* all requests */
+};
+
+/* ---- One request ---- */
+
+/* Hold the request that is being dispatched. This can be done once. */
+struct held *held_create(fuse_req_t req);
+
+/* Begin a wait, which is copied. During a shutdown, it ends inside this function. */
+void held_wait(struct held *h, const struct held_wait *wait);
+/* End the wait of h, if it has one. */
+void held_resume(struct held *h);
+
+/* Free h, after the reply to h->req. */
+void held_release(struct held *h);
+/* Reply with an errno, or with 0 for success, and free h. */
+void held_fail(struct held *h, int error);
+/* Free h, and pass its request to its handler again. It must have changed nothing. */
+void held_redispatch(struct held *h);
+
+/* Return whether the caller has got a signal during a wait. */
+static inline bool held_is_interrupted(const struct held *h)
+{
+	return h->signal_ms != 0;
+}
+
+/* Return whether the request that is being dispatched has used up HELD_GRACE_MS. */
+bool held_is_overdue(void);
+
+/* ---- All requests ---- */
+
+/* Let session handle a message of the kernel. */
+void held_dispatch(struct fuse_session *session,
+		   const struct fuse_buf *message);
+
+/* End the waits that are due. Call this once per turn, and at held_due_ms(). */
+void held_tick(uint64_t now_ms);
+uint64_t held_due_ms(void);
+
+/* End all waits. tree->draining must be set. */
+void held_drain(void);
+
+bool held_is_empty(void);
+
+/* Return whether a wait must end before an upgrade. */
+bool held_is_busy(void);
+
+/* Append the number of messages as a u32, and each as a chunk, oldest first. */
+void held_save(struct buf *out);
+
+#endif
