@@ -14,7 +14,6 @@
 #include "fs/posix/scratch.h"
 #include "fs/vfs/late_size.h"
 #include "fs/vfs/sharing.h"
-#include "fs/vfs/stale.h"
 #include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
@@ -264,7 +263,7 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 		fuse_reply_err(req, ENOENT);
 		return;
 	} else if (tree_attr(t, n.in, n.id, &st) != 0) {
-		stale_reply_error(req, ESTALE);
+		caller_reply_error(req, ESTALE);
 		return;
 	} else if (n.files->get_size != NULL) {
 		n.files->get_size(call_on(req, CALL_ATTR, &n, NULL));

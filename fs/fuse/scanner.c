@@ -13,7 +13,6 @@
 #include "fs/fuse/requests.h"
 #include "fs/posix/proc.h"
 #include "fs/vfs/inspector.h"
-#include "fs/vfs/stale.h"
 #include "gossip/base/util.h"
 
 #define SYSTEM_CALL_MS 2000 /* until a preempted caller sleeps */
@@ -48,7 +47,7 @@ static void on_inspected(void *data, const void *facts)
 	if (o->is_scanner)
 		announce_open_empty(o->held->req, 0, O_RDONLY);
 	else
-		stale_reply_error(o->held->req, o->error);
+		caller_reply_error(o->held->req, o->error);
 	held_release(o->held);
 	free(data);
 }

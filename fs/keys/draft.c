@@ -55,7 +55,6 @@
 #define CORK_MAX_MS	 5
 #define INSPECT_MS	 2 /* for which closes are gathered: see flush() */
 #define BUSY_MS		 100 /* a busy producer sends its next file within this time */
-#define TURNS		 256 /* threads that are remembered */
 
 /* A call that waits for the ring. */
 struct waiter {
@@ -98,20 +97,12 @@ struct draft {
 	UT_hash_handle hh, by_name;
 };
 
-/* The last file that a thread has sent. */
-struct turn {
-	pid_t tid;
-	uint64_t number, at_ms;
-};
-
 struct drafts {
 	struct draft *by_id, *by_name;
-	size_t n_asked;		  /* of them, with a request under way */
-	uint64_t n_files;	  /* sent so far */
-	struct turn turns[TURNS]; /* indexed by thread id, modulo TURNS */
-	pid_t retrying[TURNS];	  /* likewise; see open_again() */
-	struct buf closing;	  /* a struct closer for each gathered close */
-	uint64_t inspect_ms;	  /* when they will be */
+	size_t n_asked;	     /* of them, with a request under way */
+	uint64_t n_files;    /* sent so far */
+	struct buf closing;  /* a struct closer for each gathered close */
+	uint64_t inspect_ms; /* when they will be */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
@@ -131,14 +122,16 @@ static uint8_t cork_ms(const struct draft *d, bool expects_more)
 
 /* Record a new file of the thread tid, and estimate the number of busy producers.
  * They take turns, so it is the number of files since this thread's last one. */
-static uint64_t count_producers(struct drafts *all, pid_t tid)
+static uint64_t count_producers(struct tree *t, pid_t tid)
 {
-	struct turn *last = &all->turns[(unsigned)tid % TURNS];
-	const struct turn now = {tid, ++all->n_files, boot_ms()};
-	bool is_busy = last->tid == tid && now.at_ms - last->at_ms <= BUSY_MS;
-	uint64_t n = is_busy ? now.number - last->number : 1;
+	struct caller *caller = caller_of(t, tid);
+	uint64_t number = ++drafts_of(t)->n_files, now_ms = boot_ms();
+	uint64_t n = now_ms - caller->draft_ms <= BUSY_MS
+			     ? number - caller->draft_number
+			     : 1;
 
-	*last = now;
+	caller->draft_number = number;
+	caller->draft_ms = now_ms;
 	return n;
 }
 
@@ -244,7 +237,7 @@ static void send_news(struct draft *d)
 		op->args.flags = d->is_partial ? RING_FLAG_PARTIAL : 0;
 	}
 	if (d->key_id == 0) {
-		d->n_producers = count_producers(drafts_of(d->tree), d->tid);
+		d->n_producers = count_producers(d->tree, d->tid);
 		d->is_in_series = d->tree->errands != NULL;
 		op->args.queue = d->is.queue;
 		attributes_lend(&d->attributes, &op->args);
@@ -402,18 +395,11 @@ static int refusal(const struct call *c)
 	return status.health == RING_FULL ? -ENOSPC : -EROFS;
 }
 
-static pid_t *retry_slot(const struct tree *t, pid_t tid)
-{
-	return &drafts_of(t)->retrying[(unsigned)tid % TURNS];
-}
-
 void draft_create(struct call *c)
 {
-	pid_t *retrying = retry_slot(c->tree, c->pid);
 	int rc = refusal(c);
 
-	if (*retrying == c->pid)
-		*retrying = 0;
+	caller_of(c->tree, c->pid)->reopens_draft = false;
 	if (rc == 0) {
 		workarounds_notify(c, WORKAROUNDS_CREATED);
 		c->dir = &dir_draft;
@@ -458,7 +444,9 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 
 	HASH_FIND(by_name, drafts_of(t)->by_name, &is, sizeof(is), d);
 	if (d != NULL && draft_may_repeat(t, at->queue))
-		d = *retry_slot(t, tid) == tid ? NULL : find_scanned(t, &is);
+		d = tid == 0 || caller_of(t, tid)->reopens_draft
+			    ? NULL
+			    : find_scanned(t, &is);
 	return d != NULL ? tree_ino_of(TREE_DRAFT, d->id) : 0;
 }
 
@@ -495,7 +483,7 @@ static void open_again(struct call *c)
 	bool is_reader = (c->fi.flags & O_ACCMODE) == O_RDONLY;
 
 	if (!is_reader)
-		*retry_slot(c->tree, c->pid) = c->pid;
+		caller_of(c->tree, c->pid)->reopens_draft = true;
 	else if (d != NULL)
 		d->is_scanned = true;
 	if (is_reader)

@@ -27,30 +27,19 @@
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 
-#define RETRIES	 1024 /* threads that are remembered */
 #define RETRY_MS 1000 /* a retry without O_CREAT may never reach us */
 
-/* The threads whose open the kernel is repeating after ESTALE, by thread id. */
-static struct retry {
-	pid_t tid;
-	uint64_t until_ms;
-} retries[RETRIES];
-
-static void begin_retry(pid_t tid)
+/* Return whether c is an open that the kernel repeats after refuse_if_there(). */
+static bool end_retry(const struct call *c)
 {
-	retries[(unsigned)tid % RETRIES] =
-		(struct retry){tid, boot_ms() + RETRY_MS};
-}
+	struct caller *caller = caller_find(c->tree, c->pid);
 
-/* Return whether the request of tid is such a retry. */
-static bool end_retry(pid_t tid)
-{
-	struct retry *r = &retries[(unsigned)tid % RETRIES];
-
-	if (tid == 0 || r->tid != tid)
+	if (c->pid == 0 || caller == NULL)
 		return false;
-	r->tid = 0;
-	return boot_ms() < r->until_ms;
+	bool is_retry = boot_ms() < caller->reopen_until_ms;
+
+	caller->reopen_until_ms = 0;
+	return is_retry;
 }
 
 static void on_claimed(struct call *c, int rc)
@@ -64,7 +53,7 @@ static void on_claimed(struct call *c, int rc)
 
 static void keys_create(struct call *c)
 {
-	end_retry(c->pid);
+	end_retry(c);
 	if (workarounds_create(c))
 		return;
 	c->creates = 1u << RING_VIEW_KEYS;
@@ -97,7 +86,8 @@ static void refuse_if_there(struct call *c, int rc)
 			     ? -EEXIST
 			     : -ESTALE;
 	if (rc == -ESTALE)
-		begin_retry(c->pid);
+		caller_of(c->tree, c->pid)->reopen_until_ms =
+			boot_ms() + RETRY_MS;
 	call_reply(c, rc);
 }
 
@@ -116,7 +106,7 @@ static void open_key(struct call *c)
 	}
 	/* The kernel retries only once. This node had caught up by then, so the
 	 * key that the retry has found did exist during the call. */
-	if (end_retry(c->pid) || is_ours(c->tree, key))
+	if (end_retry(c) || is_ours(c->tree, key))
 		call_reply(c, -EEXIST);
 	else
 		call_catch_up(c, refuse_if_there);

@@ -25,7 +25,6 @@ enum {
 	RESERVED_MS = 5000,
 	/* The two lookups of one open(2) are microseconds apart. */
 	LATE_MS = 1000,
-	LATE_MAX = 1024,
 	/* See cork_ms(). */
 	SERIES_MS = 20,
 	CORK_MS = 2,
@@ -48,18 +47,9 @@ struct worker {
 	UT_hash_handle hh;	    /* by token, unless that is 0 */
 };
 
-/* A thread that was sent to look up a name again, because the key was gone. */
-struct late {
-	pid_t tid;
-	uint64_t until_ms;
-	UT_hash_handle hh;
-	char name[RING_NAME_MAX + 1];
-};
-
 struct workers {
 	struct worker *by_token;
 	struct worker *kept;  /* the one with the least until_ms first */
-	struct late *late;    /* by tid; also oldest first */
 	uint64_t reserved_ms; /* when a reservation was last committed */
 };
 
@@ -501,40 +491,15 @@ bool tree_has_worker(struct tree *t, const struct ring_key *key)
 
 /* ---- Late callers ---- */
 
-static void forget_late(struct workers *all, struct late *l)
+/* Record that tid is sent to look up name again, because the key was gone. */
+static void set_late(struct tree *t, pid_t tid, const char *name,
+		     uint64_t until_ms)
 {
-	HASH_DEL(all->late, l);
-	free(l);
-}
+	struct caller *caller = caller_of(t, tid);
 
-static void forget_old(struct workers *all, uint64_t now_ms)
-{
-	while (all->late != NULL && all->late->until_ms <= now_ms)
-		forget_late(all, all->late);
-}
-
-static struct late *find_late(const struct workers *all, pid_t tid)
-{
-	struct late *l;
-
-	HASH_FIND(hh, all->late, &tid, sizeof(tid), l);
-	return l;
-}
-
-static struct late *add_late(struct workers *all, pid_t tid, const char *name)
-{
-	struct late *l = find_late(all, tid);
-
-	if (l == NULL && HASH_COUNT(all->late) == LATE_MAX)
-		l = all->late;
-	if (l != NULL)
-		forget_late(all, l);
-	l = xcalloc(1, sizeof(*l));
-	l->tid = tid;
-	l->until_ms = boot_ms() + LATE_MS;
-	snprintf(l->name, sizeof(l->name), "%s", name);
-	HASH_ADD(hh, all->late, tid, sizeof(l->tid), l);
-	return l;
+	free(caller->late_name);
+	caller->late_name = xstrdup(name);
+	caller->late_until_ms = until_ms;
 }
 
 void worker_create(struct call *c)
@@ -549,7 +514,7 @@ void worker_create(struct call *c)
 		c->id = WORKER_LATE_ID;
 		call_reply(c, 0);
 	} else {
-		add_late(workers_of(c->tree), c->pid, c->name);
+		set_late(c->tree, c->pid, c->name, boot_ms() + LATE_MS);
 		call_reply(c, -ESTALE);
 	}
 }
@@ -557,32 +522,34 @@ void worker_create(struct call *c)
 fuse_ino_t worker_lookup_late(struct tree *t, const struct node *at,
 			      const char *name, pid_t tid)
 {
-	const struct late *l = find_late(workers_of(t), tid);
+	const struct caller *caller = caller_find(t, tid);
 
-	return l != NULL && strcmp(l->name, name) == 0
+	return caller != NULL && boot_ms() < caller->late_until_ms &&
+			       strcmp(caller->late_name, name) == 0
 		       ? tree_ino_of(at->dir->which, WORKER_LATE_ID)
 		       : 0;
 }
 
 void worker_open_late(struct call *c)
 {
-	struct workers *all = workers_of(c->tree);
-	struct late *l = find_late(all, c->pid);
-
-	if (l != NULL)
-		forget_late(all, l);
+	caller_of(c->tree, c->pid)->late_until_ms = 0;
 	call_reply(c, 0);
 }
 
 void worker_save_late(struct tree *t, struct buf *out)
 {
-	const struct workers *all = workers_of(t);
+	uint64_t now_ms = boot_ms();
+	uint32_t n = 0;
 
-	buf_u32(out, HASH_COUNT(all->late));
-	for (const struct late *l = all->late; l != NULL; l = l->hh.next) {
-		buf_u32(out, (uint32_t)l->tid);
-		buf_u64(out, l->until_ms);
-		buf_string(out, l->name);
+	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next)
+		n += now_ms < c->late_until_ms;
+	buf_u32(out, n);
+	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next) {
+		if (now_ms >= c->late_until_ms)
+			continue;
+		buf_u32(out, (uint32_t)c->tid);
+		buf_u64(out, c->late_until_ms);
+		buf_string(out, c->late_name);
 	}
 }
 
@@ -593,7 +560,7 @@ void worker_load_late(struct tree *t, struct bytes_in *in)
 		uint64_t until_ms = bytes_u64(in);
 		char *name = buf_string_of(in);
 
-		add_late(workers_of(t), tid, name)->until_ms = until_ms;
+		set_late(t, tid, name, until_ms);
 		free(name);
 	}
 }
@@ -606,7 +573,6 @@ uint64_t worker_tick(struct tree *t, uint64_t now_ms)
 
 	while (all->kept != NULL && all->kept->until_ms <= now_ms)
 		give_back(all->kept, NULL);
-	forget_old(all, now_ms);
 	return all->kept != NULL ? all->kept->until_ms : UINT64_MAX;
 }
 
@@ -624,7 +590,5 @@ void worker_finish(struct tree *t)
 	struct workers *all = workers_of(t);
 
 	assert(all->kept == NULL);
-	while (all->late != NULL)
-		forget_late(all, all->late);
 	free(all);
 }

@@ -26,7 +26,6 @@
 #include <string.h>
 
 #include "fs/vfs/quota.h"
-#include "fs/vfs/stale.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -259,7 +258,7 @@ static void reply_error(struct call *c, int error)
 	if (c->reply_error != NULL)
 		c->reply_error(c, error);
 	else
-		stale_reply_error(c->req, error);
+		caller_reply_error(c->req, error);
 }
 
 void call_reply(struct call *c, int rc)

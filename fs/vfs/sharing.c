@@ -30,16 +30,15 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/journal.h"
-#include "fs/vfs/stale.h"
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
 enum {
-	RETRIES_MAX = 1024, /* further callers wait with the lock */
-	N_RENAMERS = 256,
+	RETRIES_MAX = 1024,  /* further callers wait with the lock */
 	RETRIES_PER_MS = 12, /* see cork_ms() */
 	CORK_MAX_MS = 4,
 	SETTLE_MS = 1000, /* for retries that the previous program has caused */
@@ -79,16 +78,16 @@ struct retry {
 
 	bool is_active;		  /* it has advanced since the last sweep */
 	unsigned age, n_runnable; /* see has_expired() */
-	UT_hash_handle hh;
+	struct retry *prev, *next;
 };
 
 struct sharing {
 	bool (*is_user_thread)(pid_t tid);
 	char (*thread_state)(pid_t tid);
 	bool (*renames_into)(pid_t tid, const char *dir);
-	struct retry *retries; /* by tid, oldest first */
-	/* Threads whose last rename looked up its target directory, by tid. */
-	pid_t renamers[N_RENAMERS];
+	bool is_on;
+	struct retry *retries; /* oldest first */
+	unsigned n_retries;
 	pid_t last_tid;	   /* made the last change */
 	bool may_submit;   /* a QUEUED retry may have its turn */
 	uint64_t begin_ms; /* no retry begins earlier */
@@ -102,8 +101,7 @@ void sharing_init(struct tree *t, const struct tree_config *config)
 	s->is_user_thread = config->is_user_thread;
 	s->thread_state = config->thread_state;
 	s->renames_into = config->renames_into;
-	if (config->shares_commits)
-		stale_init(t);
+	s->is_on = config->shares_commits;
 	if (config->inherits_mount)
 		s->begin_ms = boot_ms() + SETTLE_MS;
 }
@@ -111,18 +109,28 @@ void sharing_init(struct tree *t, const struct tree_config *config)
 void sharing_finish(struct tree *t)
 {
 	sharing_drain(t);
-	stale_finish(t);
 	free(t->sharing);
 }
 
 /* ---- The table of retries ---- */
 
-static struct retry *find(const struct sharing *s, pid_t tid)
+static struct retry *find(const struct tree *t, pid_t tid)
 {
-	struct retry *r = NULL;
+	const struct caller *caller = caller_find(t, tid);
 
-	HASH_FIND_INT(s->retries, &tid, r);
-	return r;
+	return caller != NULL ? caller->retry : NULL;
+}
+
+/* Return whether the system call of tid certainly has its retry left. Call this for a
+ * request that ends the system call: the thread's next one has a retry again. */
+static bool renew_retry(struct tree *t, pid_t tid)
+{
+	struct caller *caller = caller_find(t, tid);
+	bool is_spent = caller != NULL && caller->has_retried;
+
+	if (is_spent)
+		caller->has_retried = false;
+	return tid != 0 && !is_spent;
 }
 
 static void record_retry(struct tree *t, const struct retry *r, bool exists)
@@ -138,7 +146,9 @@ static struct retry *add(struct tree *t, pid_t tid, const char *name)
 	r->tid = tid;
 	r->is_active = true;
 	memcpy(r->name, name, strlen(name) + 1);
-	HASH_ADD_INT(t->sharing->retries, tid, r);
+	caller_of(t, tid)->retry = r;
+	DL_APPEND(t->sharing->retries, r);
+	t->sharing->n_retries++;
 	record_retry(t, r, true);
 	return r;
 }
@@ -182,8 +192,9 @@ static void forget(struct tree *t, struct retry *r)
 		call_reply(detach_call(r), -ECANCELED);
 	if (!t->draining)
 		record_retry(t, r, false);
-	assert((r == t->sharing->retries) == (r->hh.prev == NULL));
-	HASH_DEL(t->sharing->retries, r);
+	caller_of(t, r->tid)->retry = NULL;
+	DL_DELETE(t->sharing->retries, r);
+	t->sharing->n_retries--;
 	free(r);
 }
 
@@ -231,7 +242,7 @@ static bool should_retry(const struct call *c)
 
 	return !is_alone && !accepts_existing(c) && !t->is_held &&
 	       !t->draining && boot_ms() >= s->begin_ms &&
-	       HASH_COUNT(s->retries) < RETRIES_MAX && is_cached(t, c->queue) &&
+	       s->n_retries < RETRIES_MAX && is_cached(t, c->queue) &&
 	       s->is_user_thread(c->pid);
 }
 
@@ -251,7 +262,7 @@ static void prepare(struct call *c, void (*done)(struct call *c, int rc))
 	r->creates = c->creates;
 	r->deletes = c->deletes;
 	c->creates = c->deletes = 0;
-	stale_reply_error(c->req, ESTALE);
+	caller_reply_error(c->req, ESTALE);
 	call_note_reply(c);
 }
 
@@ -259,14 +270,14 @@ static void prepare(struct call *c, void (*done)(struct call *c, int rc))
  * opened it. ESTALE lets it do that now. */
 static void fail_or_reopen(struct call *c, int error)
 {
-	stale_reply_error(c->req,
-			  error == EEXIST && has_rival(c) ? ESTALE : error);
+	caller_reply_error(c->req,
+			   error == EEXIST && has_rival(c) ? ESTALE : error);
 }
 
 void sharing_commit(struct call *c, void (*done)(struct call *c, int rc))
 {
 	struct sharing *s = c->tree->sharing;
-	bool may_retry = stale_renew(c->tree, c->pid);
+	bool may_retry = s->is_on && renew_retry(c->tree, c->pid);
 	bool retries = may_retry && should_retry(c);
 
 	if (may_retry && accepts_existing(c))
@@ -323,8 +334,7 @@ static int check_name(const struct call *c)
  * a change waits for the next ones, which saves most of the commits. */
 static uint8_t cork_ms(const struct sharing *s)
 {
-	return (uint8_t)least(HASH_COUNT(s->retries) / RETRIES_PER_MS,
-			      CORK_MAX_MS);
+	return (uint8_t)least(s->n_retries / RETRIES_PER_MS, CORK_MAX_MS);
 }
 
 static void submit(const struct retry *r, struct call *c,
@@ -367,7 +377,7 @@ static bool submit_queued(struct sharing *s)
 	bool has_submitted = false;
 
 	s->may_submit = false;
-	for (struct retry *r = s->retries; r != NULL; r = r->hh.next) {
+	for (struct retry *r = s->retries; r != NULL; r = r->next) {
 		if (r->state != QUEUED || has_rival(r->call))
 			continue;
 		call_go_on(r->call);
@@ -414,7 +424,7 @@ static void on_inspected(void *data, const void *result)
 	const struct target_facts *facts = result;
 	fuse_req_t req = lookup->held->req;
 	const struct tree *t = fuse_req_userdata(req);
-	struct retry *r = find(t->sharing, fuse_req_ctx(req)->pid);
+	struct retry *r = find(t, fuse_req_ctx(req)->pid);
 
 	if (r != NULL && facts != NULL && facts->is_open) {
 		wait_in_lookup(r, lookup->held);
@@ -450,7 +460,7 @@ static void inspect_rename(const struct retry *r, fuse_req_t req)
 static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
 {
 	const struct call *c = r->call;
-	pid_t *renamer = &c->tree->sharing->renamers[r->tid % N_RENAMERS];
+	struct caller *caller = caller_of(c->tree, r->tid);
 	bool is_target =
 		c->to != NULL && strcmp(name, tree_dir_name(c->to)) == 0;
 
@@ -463,10 +473,10 @@ static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
 	if (c->to == NULL) {
 		wait_in_lookup(r, held_create(req));
 	} else if (is_target) {
-		*renamer = r->tid;
+		caller->names_target = true;
 		wait_in_lookup(r, held_create(req));
-	} else if (*renamer == r->tid) {
-		*renamer = 0;
+	} else if (caller->names_target) {
+		caller->names_target = false;
 		return false;
 	} else {
 		inspect_rename(r, req);
@@ -480,7 +490,7 @@ static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
 static struct retry *retry_of(struct tree *t, fuse_req_t req)
 {
 	const struct fuse_ctx *caller = fuse_req_ctx(req);
-	struct retry *r = find(t->sharing, caller->pid);
+	struct retry *r = find(t, caller->pid);
 
 	if (r == NULL || r->state == INHERITED ||
 	    (r->uid == caller->uid && !holds_lookup(r)))
@@ -586,7 +596,7 @@ bool sharing_resume(fuse_req_t req, const struct sharing_change *change)
 	bool is_ours = is_repeated(r, change);
 
 	if (is_ours) {
-		stale_renew(t, r->tid);
+		renew_retry(t, r->tid);
 		resume(r, req);
 	}
 	forget(t, r);
@@ -618,7 +628,7 @@ static void sweep(struct tree *t)
 	struct sharing *s = t->sharing;
 
 	for (struct retry *r = s->retries, *next = NULL; r != NULL; r = next) {
-		next = r->hh.next;
+		next = r->next;
 		if (r->is_active || holds_lookup(r))
 			r->is_active = false;
 		else if (has_expired(r, s->thread_state(r->tid)))
@@ -651,24 +661,20 @@ bool sharing_is_busy(const struct tree *t)
 void sharing_stop(struct tree *t)
 {
 	t->sharing->begin_ms = UINT64_MAX;
-	for (struct retry *r = t->sharing->retries; r != NULL; r = r->hh.next)
+	for (struct retry *r = t->sharing->retries; r != NULL; r = r->next)
 		if (holds_lookup(r))
 			call_leave(r->call, ETIMEDOUT);
 }
 
 void sharing_drain(struct tree *t)
 {
-	struct retry *next = NULL;
-
-	for (struct retry *r = t->sharing->retries; r != NULL; r = next) {
-		next = r->hh.next;
-		forget(t, r);
-	}
+	while (t->sharing->retries != NULL)
+		forget(t, t->sharing->retries);
 }
 
 void sharing_record(struct tree *t)
 {
-	for (struct retry *r = t->sharing->retries; r != NULL; r = r->hh.next)
+	for (struct retry *r = t->sharing->retries; r != NULL; r = r->next)
 		record_retry(t, r, true);
 }
 
@@ -678,7 +684,7 @@ void sharing_replay(void *tree, const struct journal_record *record)
 {
 	struct tree *t = tree;
 
-	if (find(t->sharing, (pid_t)record->id) != NULL)
+	if (find(t, (pid_t)record->id) != NULL)
 		return;
 	struct retry *r = add(t, (pid_t)record->id, record->name);
 

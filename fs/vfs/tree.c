@@ -93,6 +93,7 @@ void tree_destroy(struct tree *t)
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->finish != NULL)
 			t->dirs[i]->finish(t);
+	caller_finish(t);
 	free(t->upgrade);
 	free(t->address);
 	free(t->version);
@@ -180,6 +181,7 @@ static uint64_t n_events(const struct tree *t)
 uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 {
 	t->turn++;
+	caller_sweep(t);
 	inspector_tick(t->inspector, now_ms);
 	held_tick(now_ms);
 	uint64_t due_ms = tree_lock_tick(t, now_ms);

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 
 #include "fs/vfs/call.h"
+#include "fs/vfs/caller.h"
 #include "fs/vfs/flock.h"
 #include "fs/vfs/generation.h"
 #include "fs/vfs/handle.h"
@@ -47,7 +48,9 @@ struct tree {
 	struct timespec started;
 	bool draining;
 	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
-	struct handle *handles;		    /* by number */
+	struct caller *callers;		    /* by tid */
+	unsigned n_swept_callers; /* left by the last caller_sweep() */
+	struct handle *handles;	  /* by number */
 	uint64_t last_handle;
 	unsigned n_waiting; /* unread listings of a DIR_AWAITED */
 	struct tree_locks *locks;
@@ -68,7 +71,6 @@ struct tree {
 	struct streams *streams;	      /* private to ctl/stream.c */
 	struct assignment *assignments;	      /* private to ctl/session.c */
 	struct sharing *sharing;	      /* private to sharing.c */
-	uint8_t *stale_tids;		      /* private to stale.c */
 	struct turns *turns;		      /* private to turns.c */
 	struct cached_inode *cached_inodes;   /* private to pages.c */
 	struct late_size *late_sizes;	      /* private to late_size.c */

@@ -96,7 +96,7 @@ bool identify_defers(fuse_req_t req, const struct request *r)
 	bool is_optional = !is_needed(t, r, caller->pid);
 
 	if (is_optional &&
-	    !(is_probe(t, r) && probes_take_inspection(caller->pid)))
+	    !(is_probe(t, r) && probes_take_inspection(t, caller->pid)))
 		return false;
 	const struct identity who = {
 		.tid = caller->pid,

@@ -94,7 +94,7 @@ void last_file_on_duplicate(const struct call *c)
 void last_file_record(const struct call *c)
 {
 	struct last_file *r = add_record(c->tree, holder_of(c, c->name));
-	struct probes probes = probes_take(c->pid, c->name);
+	struct probes probes = probes_take(c->tree, c->pid, c->name);
 
 	r->uid = c->uid;
 	r->queue = c->queue;
@@ -186,13 +186,13 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 		c->tree, holder_of(c, key != NULL ? key->name : ""));
 
 	/* The lookups of this call do not make the next file a copy. */
-	probes_take(c->pid, "");
+	probes_take(c->tree, c->pid, "");
 	if (r == NULL || r->uid != c->uid || to_set & FUSE_SET_ATTR_SIZE)
 		return false;
 	if (is_copied_time(r, st, to_set))
-		probes_renew_inspections(c->pid);
+		probes_renew_inspections(c->tree, c->pid);
 	if (may_be_touch(r, st, to_set)) {
-		probes_on_refusal(c->pid, r->name);
+		probes_on_refusal(c->tree, c->pid, r->name);
 		return false;
 	}
 	if (key != NULL ? !is_for(r, key->queue, key->name)
@@ -264,7 +264,7 @@ fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 {
 	const struct last_file *r = find_record(t, tid);
 
-	probes_on_lookup(tid, name);
+	probes_on_lookup(t, tid, name);
 	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
 		return 0;
 	/* With such a umask, the thread may be done, and be asking whether it can

@@ -8,14 +8,12 @@
 #include "gossip/base/util.h"
 
 enum {
-	THREADS_MAX = 4096,
 	INSPECTIONS_MAX = 16, /* of one thread in PERIOD_MS */
 	PERIOD_MS = 10000,
 	PLAIN_MAX = 2, /* so many creates without a probe use them all up */
 };
 
-struct thread {
-	pid_t tid;
+struct probing {
 	unsigned n_inspections; /* left until renew_ms */
 	unsigned n_plain;
 	struct probes probes;
@@ -23,14 +21,13 @@ struct thread {
 	uint64_t renew_ms;
 };
 
-static struct thread *thread_of(pid_t tid)
+static struct probing *probing_of(struct tree *t, pid_t tid)
 {
-	static struct thread threads[THREADS_MAX];
-	struct thread *t = &threads[(unsigned)tid % THREADS_MAX];
+	struct caller *caller = caller_of(t, tid);
 
-	if (t->tid != tid)
-		*t = (struct thread){.tid = tid};
-	return t;
+	if (caller->probing == NULL)
+		caller->probing = xcalloc(1, sizeof(*caller->probing));
+	return caller->probing;
 }
 
 static uint64_t hash_of(const char *name)
@@ -38,52 +35,52 @@ static uint64_t hash_of(const char *name)
 	return hash_bytes(name, strlen(name));
 }
 
-void probes_renew_inspections(pid_t tid)
+void probes_renew_inspections(struct tree *t, pid_t tid)
 {
-	struct thread *t = thread_of(tid);
+	struct probing *p = probing_of(t, tid);
 
-	t->n_inspections = INSPECTIONS_MAX;
-	t->n_plain = 0;
-	t->renew_ms = boot_ms() + PERIOD_MS;
+	p->n_inspections = INSPECTIONS_MAX;
+	p->n_plain = 0;
+	p->renew_ms = boot_ms() + PERIOD_MS;
 }
 
-bool probes_take_inspection(pid_t tid)
+bool probes_take_inspection(struct tree *t, pid_t tid)
 {
-	struct thread *t = thread_of(tid);
+	struct probing *p = probing_of(t, tid);
 
-	if (boot_ms() >= t->renew_ms)
-		probes_renew_inspections(tid);
-	if (t->n_inspections == 0)
+	if (boot_ms() >= p->renew_ms)
+		probes_renew_inspections(t, tid);
+	if (p->n_inspections == 0)
 		return false;
-	t->n_inspections--;
+	p->n_inspections--;
 	return true;
 }
 
-void probes_on_lookup(pid_t tid, const char *name)
+void probes_on_lookup(struct tree *t, pid_t tid, const char *name)
 {
-	struct thread *t = thread_of(tid);
+	struct probing *p = probing_of(t, tid);
 	uint64_t hash = hash_of(name);
 
-	if (t->probed != hash)
-		t->probes = (struct probes){0};
-	t->probed = hash;
-	t->probes.n_lookups++;
-	if (t->refused == hash || program_may_set_attributes(tid, true))
-		t->probes.may_have_touched = true;
+	if (p->probed != hash)
+		p->probes = (struct probes){0};
+	p->probed = hash;
+	p->probes.n_lookups++;
+	if (p->refused == hash || program_may_set_attributes(tid, true))
+		p->probes.may_have_touched = true;
 }
 
-void probes_on_refusal(pid_t tid, const char *name)
+void probes_on_refusal(struct tree *t, pid_t tid, const char *name)
 {
-	thread_of(tid)->refused = hash_of(name);
+	probing_of(t, tid)->refused = hash_of(name);
 }
 
-struct probes probes_take(pid_t tid, const char *name)
+struct probes probes_take(struct tree *t, pid_t tid, const char *name)
 {
-	struct thread *t = thread_of(tid);
-	bool is_probed = t->probed == hash_of(name);
+	struct probing *p = probing_of(t, tid);
+	bool is_probed = p->probed == hash_of(name);
 
-	t->probed = 0;
-	if (is_probed && t->probes.n_lookups == 1 && ++t->n_plain == PLAIN_MAX)
-		t->n_inspections = 0;
-	return is_probed ? t->probes : (struct probes){0};
+	p->probed = 0;
+	if (is_probed && p->probes.n_lookups == 1 && ++p->n_plain == PLAIN_MAX)
+		p->n_inspections = 0;
+	return is_probed ? p->probes : (struct probes){0};
 }

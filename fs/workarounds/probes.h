@@ -6,13 +6,11 @@
  * only an inspection of the caller (identify.h) tells them apart. To keep bulk
  * submissions fast, each thread gets only a few inspections unless it copies files.
  *
- * Threads may displace each other's records, and an upgrade drops them. Then a copy
- * is not recognized. Thread: the loop. */
+ * An upgrade drops these records. Then a copy is not recognized. Thread: the loop. */
 #ifndef FS_WORKAROUNDS_PROBES_H
 #define FS_WORKAROUNDS_PROBES_H
 
-#include <stdbool.h>
-#include <sys/types.h>
+#include "fs/vfs/caller.h"
 
 /* Consecutive lookups of one name by one thread, including that of the create. */
 struct probes {
@@ -21,15 +19,15 @@ struct probes {
 };
 
 /* Use up one of the inspections of tid. Returns false if none is left. */
-bool probes_take_inspection(pid_t tid);
-void probes_renew_inspections(pid_t tid);
+bool probes_take_inspection(struct tree *t, pid_t tid);
+void probes_renew_inspections(struct tree *t, pid_t tid);
 
-void probes_on_lookup(pid_t tid, const char *name);
+void probes_on_lookup(struct tree *t, pid_t tid, const char *name);
 
 /* tid was not allowed to set the attributes of name. */
-void probes_on_refusal(pid_t tid, const char *name);
+void probes_on_refusal(struct tree *t, pid_t tid, const char *name);
 
 /* Return the lookups of name by tid, and start counting again. */
-struct probes probes_take(pid_t tid, const char *name);
+struct probes probes_take(struct tree *t, pid_t tid, const char *name);
 
 #endif

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/workarounds/tools.h"
 
-#include <errno.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -11,46 +9,7 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-#define TAG_TOOL  1  /* in an upgrade */
-#define SWEEP_MIN 64 /* new tools between two sweeps */
-
-struct tools {
-	struct tool *by_tid;
-	unsigned n_after_sweep;
-};
-
-/* ---- The table ---- */
-
-static struct tools *tools_of(struct tree *t)
-{
-	void **data = tree_data(t, TREE_OWNED);
-
-	if (*data == NULL)
-		*data = xcalloc(1, sizeof(struct tools));
-	return *data;
-}
-
-static void insert(struct tools *all, struct tool *tool)
-{
-	HASH_ADD(hh, all->by_tid, tid, sizeof(tool->tid), tool);
-}
-
-/* Forget the tools that have exited, or all of them. */
-static void sweep(struct tools *all, bool keeps_running)
-{
-	struct tool *tool = all->by_tid;
-
-	HASH_CLEAR(hh, all->by_tid);
-	for (struct tool *next = NULL; tool != NULL; tool = next) {
-		next = tool->hh.next;
-		if (keeps_running &&
-		    (kill(tool->tid, 0) == 0 || errno != ESRCH))
-			insert(all, tool);
-		else
-			free(tool);
-	}
-	all->n_after_sweep = HASH_COUNT(all->by_tid);
-}
+#define TAG_TOOL 1 /* in an upgrade */
 
 /* Return the start time that a thread would get now. */
 static uint64_t now_ticks(void)
@@ -60,35 +19,29 @@ static uint64_t now_ticks(void)
 
 struct tool *tools_find(struct tree *t, pid_t tid)
 {
-	struct tools *all = tools_of(t);
-	struct tool *tool = NULL;
+	struct caller *caller = caller_find(t, tid);
+	struct tool *tool = caller != NULL ? caller->tool : NULL;
 
-	HASH_FIND(hh, all->by_tid, &tid, sizeof(tid), tool);
 	if (tool == NULL || !program_is_current(tid))
 		return tool;
 	if (program_start_time(tid) <= tool->start_time) {
 		tool->start_time = program_start_time(tid);
 		return tool;
 	}
-	HASH_DEL(all->by_tid, tool); /* the id was reused */
+	caller->tool = NULL; /* the id was reused */
 	free(tool);
 	return NULL;
 }
 
 struct tool *tools_find_or_add(struct tree *t, pid_t tid)
 {
-	struct tools *all = tools_of(t);
 	struct tool *tool = tools_find(t, tid);
 
 	if (tool != NULL)
 		return tool;
-	if (HASH_COUNT(all->by_tid) >= 2 * all->n_after_sweep + SWEEP_MIN)
-		sweep(all, true);
-	tool = xcalloc(1, sizeof(*tool));
-	tool->tid = tid;
+	tool = caller_of(t, tid)->tool = xcalloc(1, sizeof(*tool));
 	tool->start_time =
 		program_is_current(tid) ? program_start_time(tid) : now_ticks();
-	insert(all, tool);
 	return tool;
 }
 
@@ -96,13 +49,15 @@ struct tool *tools_find_or_add(struct tree *t, pid_t tid)
 
 void tools_save(struct tree *t, struct buf *out)
 {
-	const struct tool *tool = tools_of(t)->by_tid;
 	struct buf fields = {0};
 
-	for (; tool != NULL; tool = tool->hh.next) {
+	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next) {
+		const struct tool *tool = c->tool;
 		struct buf one = {0};
 
-		buf_u32(&one, (uint32_t)tool->tid);
+		if (tool == NULL)
+			continue;
+		buf_u32(&one, (uint32_t)c->tid);
 		buf_u64(&one, tool->start_time);
 		edit_target_save(&tool->opened, &one);
 		edit_target_save(&tool->target, &one);
@@ -124,9 +79,9 @@ void tools_load(struct tree *t, struct bytes_in *in)
 	for (struct field f; field_next(&fields, &f);) {
 		if (f.tag != TAG_TOOL)
 			continue;
-		struct tool *tool = xcalloc(1, sizeof(*tool));
+		struct tool *tool =
+			tools_find_or_add(t, (pid_t)bytes_u32(&f.value));
 
-		tool->tid = (pid_t)bytes_u32(&f.value);
 		tool->start_time = bytes_u64(&f.value);
 		edit_target_load(&tool->opened, &f.value);
 		edit_target_load(&tool->target, &f.value);
@@ -135,15 +90,6 @@ void tools_load(struct tree *t, struct bytes_in *in)
 		tool->loaded_waiting = bytes_u64(&f.value);
 		tool->unmoved = bytes_u64(&f.value);
 		tool->has_read_unmoved = bytes_u8(&f.value) != 0;
-		insert(tools_of(t), tool);
 		in->bad |= f.value.bad;
 	}
-}
-
-void tools_finish(struct tree *t)
-{
-	struct tools *all = tools_of(t);
-
-	sweep(all, false);
-	free(all);
 }

@@ -9,7 +9,6 @@
 
 /* A thread of one of the programs in enum program, or whose rename was refused. */
 struct tool {
-	pid_t tid;
 	uint64_t start_time; /* until it is inspected: when it was first seen */
 	struct edit_target opened; /* the key that it opened last; id 0: none */
 	struct edit_target target; /* what it has unlinked; id 0: nothing */
@@ -18,7 +17,6 @@ struct tool {
 		loaded_waiting; /* the key that vim loaded before it ran, or 0 */
 	uint64_t unmoved;	/* the key whose rename was refused, or 0 */
 	bool has_read_unmoved;	/* it has opened that key since, and no other */
-	UT_hash_handle hh;
 };
 
 /* The thread tid must be waiting for our reply. The result is borrowed until that
@@ -27,9 +25,8 @@ struct tool {
 struct tool *tools_find(struct tree *t, pid_t tid);
 struct tool *tools_find_or_add(struct tree *t, pid_t tid);
 
-/* For upgrades, and the end of the tree. */
+/* For upgrades. */
 void tools_save(struct tree *t, struct buf *out);
 void tools_load(struct tree *t, struct bytes_in *in);
-void tools_finish(struct tree *t);
 
 #endif

@@ -169,8 +169,7 @@ void workarounds_close(const struct call *c, enum closing how, bool is_written)
 		last_file_on_close(c, is_written);
 }
 
-/* Each table lives in the tree_data() of one directory, and an upgrade passes it on
- * under the name of that directory. */
+/* An upgrade passes each table on under the name of one directory. */
 static const struct {
 	void (*save)(struct tree *t, struct buf *out);
 	void (*load)(struct tree *t, struct bytes_in *in);
@@ -194,7 +193,6 @@ void workarounds_load(struct tree *t, enum tree_dir dir, struct bytes_in *in)
 
 static void finish_tables(struct tree *t)
 {
-	tools_finish(t);
 	undo_finish(t);
 	last_file_finish(t);
 }

@@ -146,7 +146,6 @@ static struct kernel begin(const struct race *race)
 		fake_end(r->ring, "k");
 	discards_finish(r->tree);
 	sharing_finish(r->tree);
-	r->tree->stale_tids = NULL;
 	sharing_init(r->tree, &config);
 	if (race->state != NO_KEY)
 		fake_key(r->ring, "k", race->state, has_holder ? 0 : RING_NONE,

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/* One record for each thread that calls the mount, shared by all modules.
+ *
+ * The kernel does not say which requests belong to one system call, but it names their
+ * thread. A record lasts at least as long as its thread, and may be inherited by the next
+ * thread with that id. All threads outside our pid namespace share the id 0.
+ *
+ * Thread: the loop. */
+#ifndef FS_VFS_CALLER_H
+#define FS_VFS_CALLER_H
+
+#include "fs/vfs/dir.h"
+#include "gossip/base/hash.h"
+
+struct caller {
+	pid_t tid;
+
+	/* After ESTALE, the kernel retries the system call, but only once (fuse 5). */
+	bool has_retried;	  /* since its last change of a key */
+	bool reopens_draft;	  /* keys/draft.c */
+	uint64_t reopen_until_ms; /* keys/views.c */
+	uint64_t
+		late_until_ms; /* keys/worker.c: it finds late_name until then */
+	char *late_name;       /* freed with the record */
+	struct retry *retry;   /* sharing.c; it keeps the record */
+
+	bool names_target; /* sharing.c: its last rename looked up the target directory */
+	uint64_t draft_number,
+		draft_ms; /* keys/draft.c: the last file that it sent */
+
+	/* For workarounds/. They are freed with the record. */
+	struct tool *tool;
+	struct probing *probing;
+
+	UT_hash_handle hh; /* in tree->callers */
+};
+
+/* A record is borrowed until the next tree_flush(). caller_find() may return NULL, while
+ * caller_of() adds a missing one. */
+struct caller *caller_find(const struct tree *t, pid_t tid);
+struct caller *caller_of(struct tree *t, pid_t tid);
+
+/* Like fuse_reply_err(). Every ESTALE that open(2), unlink(2) or rename(2) can receive
+ * must be sent with this function. */
+void caller_reply_error(fuse_req_t req, int error);
+
+/* Forget the threads that have exited, whenever the table has doubled. */
+void caller_sweep(struct tree *t);
+void caller_finish(struct tree *t);
+
+#endif
