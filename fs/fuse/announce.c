@@ -120,7 +120,8 @@ void announce_lookup(fuse_req_t req, const struct node *at, const char *name)
 	}
 }
 
-void announce_mknod(fuse_req_t req, const struct node *at, const char *name)
+static void announce_mknod(fuse_req_t req, const struct node *at,
+			   const char *name)
 {
 	struct tree *t = fuse_req_userdata(req);
 	struct fuse_entry_param e;
@@ -156,7 +157,8 @@ static void settle_delete(struct tree *t, const struct node *at,
 		tree_journal_entry(t, at->queue, d, name, false);
 }
 
-void announce_unlink(fuse_req_t req, const struct node *at, const char *name)
+static void announce_unlink(fuse_req_t req, const struct node *at,
+			    const char *name)
 {
 	struct tree *t = fuse_req_userdata(req);
 
@@ -169,7 +171,7 @@ void announce_unlink(fuse_req_t req, const struct node *at, const char *name)
 }
 
 /* Answer the change of time that raises a MODIFY. */
-void announce_setattr(fuse_req_t req, const struct node *n)
+static void announce_setattr(fuse_req_t req, const struct node *n)
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct dir *d = n->in;
@@ -208,8 +210,7 @@ void announce_open_empty(fuse_req_t req, uint64_t id, int flags)
 }
 
 /* Open a file that is also announced with a CLOSE_WRITE. */
-void announce_open(fuse_req_t req, const struct node *n,
-		   struct fuse_file_info *fi)
+static void announce_open(fuse_req_t req, const struct node *n, int flags)
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct dir *d = n->in;
@@ -219,7 +220,41 @@ void announce_open(fuse_req_t req, const struct node *n,
 				   : NULL;
 
 	if (name != NULL && expects(t, &at, name, HERALD_MODIFY))
-		announce_open_empty(req, n->id, fi->flags);
+		announce_open_empty(req, n->id, flags);
 	else
 		fuse_reply_err(req, EPERM);
+}
+
+bool announce_takes(fuse_req_t req, const struct request *r)
+{
+	const struct node n = tree_node(fuse_req_userdata(req), r->ino);
+
+	switch (r->type) {
+	case REQUEST_LOOKUP:
+	case REQUEST_GETATTR:
+	case REQUEST_ACCESS:
+		return false;
+	case REQUEST_MKNOD:
+	case REQUEST_MKDIR:
+		announce_mknod(req, &n, r->name);
+		break;
+	case REQUEST_UNLINK:
+	case REQUEST_RMDIR:
+		announce_unlink(req, &n, r->name);
+		break;
+	case REQUEST_SETATTR:
+		announce_setattr(req, &n);
+		break;
+	case REQUEST_OPEN:
+		if (n.ghost || n.files == NULL)
+			fuse_reply_err(req, ENOENT);
+		else
+			announce_open(req, &n, r->flags);
+		break;
+	case REQUEST_CREATE:
+	case REQUEST_RENAME:
+		fuse_reply_err(req, EPERM);
+		break;
+	}
+	return true;
 }

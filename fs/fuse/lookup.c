@@ -64,12 +64,17 @@ static void lookup_in_root(fuse_req_t req, fuse_ino_t parent, const char *name)
 	}
 }
 
-/* Return whether the lookup may be answered now; else it is dispatched again. */
-static bool has_turn(fuse_req_t req, const struct dir *d, fuse_ino_t parent,
-		     const char *name)
+bool tree_lookup_defers(fuse_req_t req, const struct request *r)
 {
-	return d == NULL || !(d->flags & DIR_TAKES_TURNS) ||
-	       !turns_defer(req, parent, name);
+	const struct tree *t = fuse_req_userdata(req);
+
+	if (r->type != REQUEST_LOOKUP)
+		return false;
+	const struct node n = tree_node(t, r->ino);
+	const struct dir *d = n.root ? dir_named(t, n.queue, r->name) : n.dir;
+
+	return d != NULL && d->flags & DIR_TAKES_TURNS &&
+	       turns_defer(req, r->ino, r->name);
 }
 
 /* The kernel must not cache an ENOENT: the name may appear at any moment. */
@@ -146,15 +151,13 @@ void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	} else if (permit_queue(req, n.queue, 0) != 0) {
 		fuse_reply_err(req, EACCES);
 	} else if (n.root) {
-		if (has_turn(req, dir_named(t, n.queue, name), parent, name))
-			lookup_in_root(req, parent, name);
+		lookup_in_root(req, parent, name);
 	} else if (n.dir == NULL) {
 		fuse_reply_err(req, ENOTDIR);
 	} else if (announce_looks_up(t, req, n.dir)) {
 		announce_lookup(req, &n, name);
 	} else if (n.dir->refer != NULL) {
-		if (has_turn(req, n.dir, parent, name))
-			refer_to(req, parent, name);
+		refer_to(req, parent, name);
 	} else if (may_be_new_queue(req, &n, name)) {
 		call_look_again(req, &n, name, find_name);
 	} else {

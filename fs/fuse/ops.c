@@ -26,18 +26,26 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
 	conn->want &= ~(unsigned)FUSE_CAP_ASYNC_DIO;
 }
 
-/* Return whether req will be handled later, when its caller is identified. */
-static bool defers(fuse_req_t req, struct request r)
+/* Return whether the handler may go on with req, which has changed nothing yet. Otherwise
+ * one of these steps has answered it or holds it. The steps that defer a request dispatch
+ * it again, and it then passes all steps once more. */
+static bool admit(fuse_req_t req, struct request r)
 {
-	return !announce_asks(fuse_req_userdata(req), req) &&
-	       workarounds_defer(req, &r);
+	/* A retry was admitted when its system call began. */
+	if (sharing_takes(req, &r, tree_reply_dir))
+		return false;
+	/* The herald never waits, because others wait for it. */
+	if (announce_asks(fuse_req_userdata(req), req))
+		return !announce_takes(req, &r);
+	if (workarounds_defer(req, &r))
+		return false;
+	/* These come last, because their decisions are soon outdated. */
+	return !tree_lookup_defers(req, &r) && !late_size_defers(req, &r);
 }
 
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	if (!sharing_lookup(req, parent, name, tree_reply_dir) &&
-	    !defers(req,
-		    (struct request){REQUEST_LOOKUP, parent, name, 0, NULL}))
+	if (admit(req, (struct request){REQUEST_LOOKUP, parent, .name = name}))
 		tree_lookup(req, parent, name);
 }
 
@@ -83,16 +91,9 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 		      mode_t mode, struct fuse_file_info *fi)
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
-	const struct sharing_change change = {
-		.parent = parent, .name = name, .flags = fi->flags | O_CREAT};
 
-	if (sharing_resume(req, &change) ||
-	    defers(req,
-		   (struct request){REQUEST_CREATE, parent, name, mode, fi}))
-		return;
-	if (announce_asks(fuse_req_userdata(req), req))
-		fuse_reply_err(req, EPERM);
-	else
+	if (admit(req, (struct request){REQUEST_CREATE, parent, name,
+					.flags = fi->flags}))
 		create_in(req, &n, name, mode, fi);
 }
 
@@ -101,13 +102,10 @@ static void on_mknod(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
-	if (defers(req,
-		   (struct request){REQUEST_MKNOD, parent, name, mode, NULL}))
-		return;
 	(void)rdev;
-	if (announce_asks(fuse_req_userdata(req), req))
-		announce_mknod(req, &n, name);
-	else if (!S_ISREG(mode))
+	if (!admit(req, (struct request){REQUEST_MKNOD, parent, .name = name}))
+		return;
+	if (!S_ISREG(mode))
 		fuse_reply_err(req, EPERM);
 	else
 		create_in(req, &n, name, mode, NULL);
@@ -118,16 +116,9 @@ static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, parent);
-	const struct sharing_change change = {.parent = parent, .name = name};
 
-	if (sharing_resume(req, &change) ||
-	    defers(req,
-		   (struct request){REQUEST_UNLINK, parent, name, 0, NULL}))
+	if (!admit(req, (struct request){REQUEST_UNLINK, parent, .name = name}))
 		return;
-	if (announce_asks(t, req)) {
-		announce_unlink(req, &n, name);
-		return;
-	}
 	int error = permit_name(req, &n, name);
 	bool scratch = scratch_is_name(t, &n, name);
 
@@ -144,10 +135,9 @@ static void on_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
 		      fuse_ino_t new_parent, const char *new_name,
 		      unsigned flags)
 {
-	const struct sharing_change change = {
-		.parent = parent, .name = name, .new_parent = new_parent};
-
-	if (strcmp(name, new_name) != 0 || !sharing_resume(req, &change))
+	if (admit(req, (struct request){REQUEST_RENAME, parent, name,
+					.new_parent = new_parent,
+					.new_name = new_name}))
 		tree_rename(req, parent, name, new_parent, new_name, flags);
 }
 
@@ -174,9 +164,7 @@ static void on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
-	if (announce_asks(fuse_req_userdata(req), req))
-		announce_mknod(req, &n, name);
-	else
+	if (admit(req, (struct request){REQUEST_MKDIR, parent, .name = name}))
 		change_dir(req, &n, name, S_IFDIR | mode,
 			   n.dir != NULL ? n.dir->mkdir : NULL);
 }
@@ -185,9 +173,7 @@ static void on_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
-	if (announce_asks(fuse_req_userdata(req), req))
-		announce_unlink(req, &n, name);
-	else
+	if (admit(req, (struct request){REQUEST_RMDIR, parent, .name = name}))
 		change_dir(req, &n, name, 0,
 			   n.dir != NULL ? n.dir->rmdir : NULL);
 }
@@ -246,7 +232,7 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 	struct node n = tree_node(t, ino);
 	struct stat st;
 
-	if (defers(req, (struct request){REQUEST_GETATTR, ino, NULL, 0, NULL}))
+	if (!admit(req, (struct request){REQUEST_GETATTR, .ino = ino}))
 		return;
 	if (n.ghost) {
 		struct fuse_entry_param e;
@@ -295,10 +281,8 @@ static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st,
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, ino);
 
-	if (announce_asks(t, req)) {
-		announce_setattr(req, &n);
+	if (!admit(req, (struct request){REQUEST_SETATTR, .ino = ino}))
 		return;
-	}
 	/* What is open for writing may also be truncated. */
 	int error = fi != NULL ? 0 : permit_setattr(req, &n, st, to_set);
 
@@ -320,10 +304,8 @@ static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
 	struct node n = tree_node(fuse_req_userdata(req), ino);
 
-	if (defers(req, (struct request){REQUEST_ACCESS, ino, NULL,
-					 (unsigned)mask, NULL}))
-		return;
-	fuse_reply_err(req, permit(req, &n, (unsigned)mask));
+	if (admit(req, (struct request){REQUEST_ACCESS, ino, .flags = mask}))
+		fuse_reply_err(req, permit(req, &n, (unsigned)mask));
 }
 
 /* Valid replies: readlink; err EINVAL, ENOENT. */
@@ -422,17 +404,16 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct node n = tree_node(t, ino);
 	int error;
 
-	if (defers(req, (struct request){REQUEST_OPEN, ino, NULL, 0, fi}))
+	if (!admit(req,
+		   (struct request){REQUEST_OPEN, ino, .flags = fi->flags}))
 		return;
 	if (n.ghost || n.root || n.files == NULL) {
 		fuse_reply_err(req, ENOENT);
-	} else if (announce_asks(t, req)) {
-		announce_open(req, &n, fi);
 	} else if ((error = permit(req, &n, rights_for(fi->flags))) != 0) {
 		fuse_reply_err(req, error);
 	} else if (t->draining && for_writing(fi->flags)) {
 		fuse_reply_err(req, EROFS);
-	} else if (!late_size_defers(req, ino, fi->flags)) {
+	} else {
 		open_file(req, &n, fi);
 	}
 }

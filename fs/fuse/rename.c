@@ -38,7 +38,7 @@ void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
 		error = permit_name(req, &to, new_name);
 	if (error == 0 && flags & ~(unsigned)RENAME_NOREPLACE)
 		error = EINVAL;
-	if (error == 0 && (from.dir == NULL || announce_asks(t, req)))
+	if (error == 0 && from.dir == NULL)
 		error = EPERM;
 	if (error == 0 && !scratch && from.queue != to.queue)
 		error = EPERM;

@@ -5,10 +5,13 @@
 #define FS_FUSE_REQUESTS_H
 
 #include "fs/fuse/ops.h"
+#include "fs/vfs/request.h"
 #include "fs/vfs/vfs.h"
 
 /* Look up a name. Replies: entry; err ENOENT, ENAMETOOLONG, ENOSPC. */
 void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
+/* Return whether req is a lookup that must wait for its turn (vfs/turns.h). */
+bool tree_lookup_defers(fuse_req_t req, const struct request *r);
 /* Answer a lookup with the directory d of queue, which may be gone. */
 void tree_reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue);
 /* The kernel drops nlookup references that it got from lookups. */
@@ -16,8 +19,7 @@ void tree_forget_refs(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
 void tree_forget_batch(fuse_req_t req, size_t n,
 		       struct fuse_forget_data *forgets);
 
-/* Return whether the request comes from the herald. The herald may only send
- * the following requests; all others get EPERM. */
+/* Return whether the request comes from the herald. */
 bool announce_asks(const struct tree *t, fuse_req_t req);
 /* Return whether it is a lookup in d for an announcement, and not one on the
  * way to the directory of a queue. */
@@ -27,11 +29,8 @@ bool announce_looks_up(const struct tree *t, fuse_req_t req,
  * that is gone. */
 bool announce_stops_at(fuse_req_t req, const struct node *at, const char *name);
 void announce_lookup(fuse_req_t req, const struct node *at, const char *name);
-void announce_mknod(fuse_req_t req, const struct node *at, const char *name);
-void announce_unlink(fuse_req_t req, const struct node *at, const char *name);
-void announce_setattr(fuse_req_t req, const struct node *n);
-void announce_open(fuse_req_t req, const struct node *n,
-		   struct fuse_file_info *fi);
+/* Answer a request of the herald, and return true, unless it only reads. */
+bool announce_takes(fuse_req_t req, const struct request *r);
 
 /* Replies: err 0, EPERM, EINVAL, ENAMETOOLONG, EFBIG, EROFS, ENOENT and the
  * directory's. Never EXDEV, after which mv would copy and delete. */

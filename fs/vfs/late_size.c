@@ -58,14 +58,17 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 	held_redispatch(h);
 }
 
-bool late_size_defers(fuse_req_t req, fuse_ino_t ino, int flags)
+bool late_size_defers(fuse_req_t req, const struct request *r)
 {
 	struct tree *t = fuse_req_userdata(req);
-	const struct node n = tree_node(t, ino);
+	const struct node n = tree_node(t, r->ino);
+
+	if (r->type != REQUEST_OPEN || n.files == NULL)
+		return false;
 	struct late_size *late = &t->late_sizes[n.in->which];
 	struct stat st;
 
-	if ((flags & O_ACCMODE) == O_WRONLY || late->id != n.id ||
+	if ((r->flags & O_ACCMODE) == O_WRONLY || late->id != n.id ||
 	    !is_pending(t, n.in->which) || tree_attr(t, n.in, n.id, &st) != 0 ||
 	    st.st_size == late->size || held_is_overdue())
 		return false;

@@ -11,9 +11,8 @@
 #ifndef FS_VFS_LATE_SIZE_H
 #define FS_VFS_LATE_SIZE_H
 
-#include <fuse_lowlevel.h>
-
 #include "fs/vfs/dir.h"
+#include "fs/vfs/request.h"
 
 void late_size_init(struct tree *t);
 void late_size_finish(struct tree *t);
@@ -21,8 +20,8 @@ void late_size_finish(struct tree *t);
 /* Call this when the herald's SETATTR of the file n is answered with size. */
 void late_size_record(struct tree *t, const struct node *n, off_t size);
 
-/* Return whether the OPEN req must wait. If so, it is dispatched again. */
-bool late_size_defers(fuse_req_t req, fuse_ino_t ino, int flags);
+/* Return whether req is an open that must wait. If so, it is dispatched again. */
+bool late_size_defers(fuse_req_t req, const struct request *r);
 
 /* Resume the opens that need not wait any longer. */
 void late_size_tick(struct tree *t);

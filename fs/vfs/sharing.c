@@ -65,7 +65,7 @@ struct retry {
 	pid_t tid;
 	uid_t uid;
 	enum state state;
-	struct sharing_change change;
+	struct request change; /* without its names */
 	char name[RING_NAME_MAX + 1];
 	uint64_t key_id; /* of an unlink or rename */
 
@@ -246,16 +246,27 @@ static bool should_retry(const struct call *c)
 	       s->is_user_thread(c->pid);
 }
 
+static struct request change_of(const struct call *c)
+{
+	struct request change = {.type = REQUEST_UNLINK,
+				 .ino = tree_ino_of_dir(c->dir, c->queue)};
+
+	if (c->to != NULL) {
+		change.type = REQUEST_RENAME;
+		change.new_parent = tree_ino_of_dir(c->to, c->queue);
+	} else if (c->what == CALL_CREATE) {
+		change.type = REQUEST_CREATE;
+		change.flags = c->fi.flags;
+	}
+	return change;
+}
+
 static void prepare(struct call *c, void (*done)(struct call *c, int rc))
 {
 	struct retry *r = c->retry = add(c->tree, c->pid, c->name);
 
 	r->uid = c->uid;
-	r->change.parent = tree_ino_of_dir(c->dir, c->queue);
-	if (c->to != NULL)
-		r->change.new_parent = tree_ino_of_dir(c->to, c->queue);
-	if (c->what == CALL_CREATE)
-		r->change.flags = c->fi.flags | O_CREAT;
+	r->change = change_of(c);
 	r->key_id = c->op.id;
 	r->call = c;
 	r->done = done != NULL ? done : call_reply;
@@ -507,7 +518,8 @@ static void reply_as_before(fuse_req_t req, const struct retry *r,
 	struct tree *t = fuse_req_userdata(req);
 	struct fuse_entry_param e;
 
-	if (r->change.flags & O_CREAT || parent == r->change.new_parent) {
+	if (r->change.type == REQUEST_CREATE ||
+	    parent == r->change.new_parent) {
 		fuse_reply_err(req, ENOENT);
 		return;
 	}
@@ -533,14 +545,11 @@ static bool refuse_inherited(fuse_req_t req, struct retry *r, fuse_ino_t parent,
 	return true;
 }
 
-bool sharing_lookup(fuse_req_t req, fuse_ino_t parent, const char *name,
-		    sharing_reply_cb reply_dir)
+static bool on_lookup(fuse_req_t req, struct retry *r, fuse_ino_t parent,
+		      const char *name, sharing_reply_cb reply_dir)
 {
 	struct tree *t = fuse_req_userdata(req);
-	struct retry *r = retry_of(t, req);
 
-	if (r == NULL)
-		return false;
 	if (r->state == INHERITED)
 		return refuse_inherited(req, r, parent, name);
 	if (r->state == PREPARED && !is_cached(t, r->call->queue)) {
@@ -553,7 +562,7 @@ bool sharing_lookup(fuse_req_t req, fuse_ino_t parent, const char *name,
 		r->reply_dir = reply_dir;
 		return take_lookup(r, req, name);
 	}
-	if ((parent == r->change.parent || parent == r->change.new_parent) &&
+	if ((parent == r->change.ino || parent == r->change.new_parent) &&
 	    strcmp(name, r->name) == 0) {
 		reply_as_before(req, r, parent);
 		return true;
@@ -563,12 +572,12 @@ bool sharing_lookup(fuse_req_t req, fuse_ino_t parent, const char *name,
 	return false;
 }
 
-static bool is_repeated(const struct retry *r,
-			const struct sharing_change *change)
+static bool is_repeated(const struct retry *r, const struct request *change)
 {
 	return strcmp(r->name, change->name) == 0 &&
 	       (r->state == INHERITED ||
-		(r->change.parent == change->parent &&
+		(r->change.type == change->type &&
+		 r->change.ino == change->ino &&
 		 r->change.new_parent == change->new_parent &&
 		 r->change.flags == change->flags));
 }
@@ -586,13 +595,10 @@ static void resume(struct retry *r, fuse_req_t req)
 		deliver(r);
 }
 
-bool sharing_resume(fuse_req_t req, const struct sharing_change *change)
+static bool on_change(fuse_req_t req, struct retry *r,
+		      const struct request *change)
 {
 	struct tree *t = fuse_req_userdata(req);
-	struct retry *r = retry_of(t, req);
-
-	if (r == NULL)
-		return false;
 	bool is_ours = is_repeated(r, change);
 
 	if (is_ours) {
@@ -601,6 +607,25 @@ bool sharing_resume(fuse_req_t req, const struct sharing_change *change)
 	}
 	forget(t, r);
 	return is_ours;
+}
+
+bool sharing_takes(fuse_req_t req, const struct request *request,
+		   sharing_reply_cb reply_dir)
+{
+	bool is_change = request->type == REQUEST_CREATE ||
+			 request->type == REQUEST_UNLINK ||
+			 (request->type == REQUEST_RENAME &&
+			  strcmp(request->name, request->new_name) == 0);
+
+	if (!is_change && request->type != REQUEST_LOOKUP)
+		return false;
+	struct retry *r = retry_of(fuse_req_userdata(req), req);
+
+	if (r == NULL)
+		return false;
+	return is_change ? on_change(req, r, request)
+			 : on_lookup(req, r, request->ino, request->name,
+				     reply_dir);
 }
 
 /* ---- Callers that do not return ---- */

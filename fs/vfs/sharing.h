@@ -5,20 +5,11 @@
 #ifndef FS_VFS_SHARING_H
 #define FS_VFS_SHARING_H
 
-#include <fuse_lowlevel.h>
-
+#include "fs/vfs/request.h"
 #include "fs/vfs/tree.h"
 
 struct call;
 struct journal_record;
-
-/* The arguments of a CREATE, UNLINK or RENAME. */
-struct sharing_change {
-	fuse_ino_t parent;
-	const char *name;
-	fuse_ino_t new_parent; /* of a rename; otherwise 0 */
-	int flags;	       /* of a create, with O_CREAT; otherwise 0 */
-};
 
 /* Replies to a lookup with the directory d, even if its queue is gone. */
 typedef void (*sharing_reply_cb)(fuse_req_t req, const struct dir *d,
@@ -33,10 +24,9 @@ void sharing_finish(struct tree *t);
  * caller dies, done() may be called with the result 0 and without c->req. */
 void sharing_commit(struct call *c, void (*done)(struct call *c, int rc));
 
-/* These two return whether req is part of a retry. If so, they answer it. */
-bool sharing_lookup(fuse_req_t req, fuse_ino_t parent, const char *name,
-		    sharing_reply_cb reply_dir);
-bool sharing_resume(fuse_req_t req, const struct sharing_change *change);
+/* Return whether req is part of a retry. If so, this module answers it. */
+bool sharing_takes(fuse_req_t req, const struct request *request,
+		   sharing_reply_cb reply_dir);
 
 /* Submit the changes whose turn has come, and forget callers that are gone. Returns
  * when the next call is due. */

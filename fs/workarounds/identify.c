@@ -57,13 +57,16 @@ static void on_inspected(void *data, const void *facts)
 static bool is_change(const struct request *r)
 {
 	if (r->type == REQUEST_OPEN)
-		return (r->fi->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
+		return (r->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
 	return r->type == REQUEST_CREATE || r->type == REQUEST_MKNOD ||
 	       r->type == REQUEST_UNLINK;
 }
 
 static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
 {
+	if (r->type == REQUEST_SETATTR || r->type == REQUEST_RENAME ||
+	    r->type == REQUEST_MKDIR || r->type == REQUEST_RMDIR)
+		return false;
 	return replace_needs_program(t, r, tid) ||
 	       last_file_needs_program(t, r, tid);
 }

@@ -68,7 +68,7 @@ static bool depends_on_program(const struct tree *t, const struct request *r,
 {
 	switch (r->type) {
 	case REQUEST_ACCESS:
-		return r->mode == W_OK;
+		return r->flags == W_OK;
 	case REQUEST_OPEN:
 		return n->in != NULL &&
 		       (!(n->in->flags & DIR_VIEW) ||
@@ -102,7 +102,7 @@ void replace_on_access(struct tree *t, const struct request *r, pid_t tid)
 {
 	const struct dir *d = tree_node(t, r->ino).in;
 
-	if (r->mode == W_OK && d != NULL && d->flags & DIR_VIEW &&
+	if (r->flags == W_OK && d != NULL && d->flags & DIR_VIEW &&
 	    program_of(tid) == PROGRAM_VIM)
 		vim_observe(&tools_find_or_add(t, tid)->vim, VIM_CHECKS,
 			    boot_ms());

@@ -8,28 +8,10 @@
 #define FS_WORKAROUNDS_WORKAROUNDS_H
 
 #include "fs/posix/producers.h"
+#include "fs/vfs/request.h"
 #include "fs/vfs/vfs.h"
 
 /* ---- Hooks that may take over a request; they then return true ---- */
-
-enum request_type {
-	REQUEST_LOOKUP,
-	REQUEST_GETATTR,
-	REQUEST_ACCESS,
-	REQUEST_OPEN,
-	REQUEST_CREATE,
-	REQUEST_MKNOD,
-	REQUEST_UNLINK,
-};
-
-/* A request whose result may depend on the program that has sent it. */
-struct request {
-	enum request_type type;
-	fuse_ino_t ino;	  /* of the file; of its directory if there is a name */
-	const char *name; /* or NULL */
-	unsigned mode;	  /* of a new file, or the mask of access(2) */
-	struct fuse_file_info *fi; /* or NULL */
-};
 
 /* Call this before req has changed anything. If its caller must be identified first,
  * req is later dispatched again, or fails with EAGAIN, EINTR or EROFS. */
