@@ -367,6 +367,7 @@ static void waiting_add(struct call *c)
 {
 	struct call **first = bucket_of(c->tree, c->name);
 
+	assert(!c->waits);
 	c->waits = true;
 	c->prev = NULL;
 	c->next = *first;
@@ -412,6 +413,7 @@ void call_wait(struct call *c, void (*left)(void *data), void *data)
 {
 	bool is_long = c->limit_ms != 0 && c->what != CALL_LOOKUP;
 
+	assert(c->held != NULL);
 	c->left = left;
 	c->left_data = data;
 	waiting_add(c);
@@ -433,6 +435,7 @@ void call_wait_long(struct call *c, void (*left)(void *data), void *data)
 
 void call_suspend(struct call *c)
 {
+	assert(c->held == NULL);
 	waiting_add(c);
 }
 

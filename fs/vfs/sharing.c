@@ -139,10 +139,25 @@ static void record_retry(struct tree *t, const struct retry *r, bool exists)
 		    exists);
 }
 
+static void set_state(struct retry *r, enum state state)
+{
+	static const unsigned successors[INHERITED + 1] = {
+		[PREPARED] = 1U << QUEUED | 1U << SUBMITTED,
+		[QUEUED] = 1U << SUBMITTED | 1U << DECIDED,
+		[SUBMITTED] = 1U << DECIDED,
+	};
+
+	assert(successors[r->state] & 1U << state);
+	/* Each transition happens while the caller waits in the lookup. */
+	assert(r->call->retry == r && r->call->held != NULL);
+	r->state = state;
+}
+
 static struct retry *add(struct tree *t, pid_t tid, const char *name)
 {
 	struct retry *r = xcalloc(1, sizeof(*r));
 
+	assert(find(t, tid) == NULL);
 	r->tid = tid;
 	r->is_active = true;
 	memcpy(r->name, name, strlen(name) + 1);
@@ -162,6 +177,7 @@ static struct call *detach_call(struct retry *r)
 {
 	struct call *c = r->call;
 
+	assert(c->retry == r && !holds_lookup(r));
 	c->tree->sharing->may_submit = true;
 	c->retry = NULL;
 	c->reply_error = NULL;
@@ -190,6 +206,7 @@ static void forget(struct tree *t, struct retry *r)
 		deliver(r);
 	else if (r->call != NULL)
 		call_reply(detach_call(r), -ECANCELED);
+	assert(r->call == NULL);
 	if (!t->draining)
 		record_retry(t, r, false);
 	caller_of(t, r->tid)->retry = NULL;
@@ -306,7 +323,7 @@ static void decide(struct call *c, int rc)
 {
 	struct retry *r = c->retry;
 
-	r->state = DECIDED;
+	set_state(r, DECIDED);
 	r->rc = rc;
 	r->is_active = true;
 	r->age = 0;
@@ -375,7 +392,7 @@ static void wait_in_lookup(struct retry *r, struct held *lookup)
 {
 	call_attach(r->call, lookup);
 	r->call->reply_error = keep_error;
-	r->state = has_rival(r->call) ? QUEUED : SUBMITTED;
+	set_state(r, has_rival(r->call) ? QUEUED : SUBMITTED);
 	if (r->state == QUEUED)
 		call_wait(r->call, on_left_queue, r->call);
 	else
@@ -392,7 +409,7 @@ static bool submit_queued(struct sharing *s)
 		if (r->state != QUEUED || has_rival(r->call))
 			continue;
 		call_go_on(r->call);
-		r->state = SUBMITTED;
+		set_state(r, SUBMITTED);
 		submit(r, r->call, on_committed);
 		has_submitted = true;
 	}
@@ -585,6 +602,7 @@ static bool is_repeated(const struct retry *r, const struct request *change)
 static void resume(struct retry *r, fuse_req_t req)
 {
 	if (r->call == NULL) {
+		assert(r->rc != 0);
 		fuse_reply_err(req, -r->rc);
 		return;
 	}

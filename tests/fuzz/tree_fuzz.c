@@ -12,7 +12,7 @@
  *
  * What ends with an error: two replies to a request, none when the ring has
  * answered all (but for who waits for a lock), an errno outside of 1 to 133, an
- * entry without a node, memory that is lost or used wrongly.
+ * entry without a node, a failed assertion, memory that is lost or used wrongly.
  *
  * The kernel is trusted, as it is by libfuse, which reads names up to their NUL
  * and believes sizes, node ids and handles. So every message has its fixed part
@@ -21,7 +21,8 @@
  * are read and files read and written by handles that were opened for it.
  * Anything else is free: offsets, sizes, flags, modes, names, callers, the
  * order of it all. */
-#include "tests/unit/vfs/tree_rig.h"
+#include "fs/vfs/sharing.h"
+#include "tests/unit/vfs/kernel_model.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -29,7 +30,9 @@ enum {
 	MAX_NODES = 64,
 	MAX_FILES = 24,
 	MAX_REQUESTS = 2000,
-	MAX_SIZE = 70000, /* of one read or write */
+	N_THREADS = 3,
+	FIRST_THREAD_STEP = 232, /* from this byte on, a step is do_thread() */
+	MAX_SIZE = 70000,	 /* of one read or write */
 };
 
 struct fuzz {
@@ -42,6 +45,10 @@ struct fuzz {
 	uint64_t call, serve;
 	uint64_t talks[MAX_REQUESTS]; /* nodes below these */
 	size_t n_talks;
+	struct kernel kernel; /* without a rig until commits are shared */
+	struct thread threads[N_THREADS];
+	struct system_call calls[N_THREADS];
+	char thread_state; /* of all threads, as in /proc */
 };
 
 static struct fuzz *the_fuzz;
@@ -564,6 +571,61 @@ static void (*const steps[])(struct fuzz *z) = {
 	do_drain,   do_forgetful, do_interrupt, do_talk,
 };
 
+/* ---- Shared commits ---- */
+
+static bool is_user_thread(pid_t tid)
+{
+	return tid != 0;
+}
+
+static char thread_state(pid_t tid)
+{
+	(void)tid;
+	return the_fuzz->thread_state;
+}
+
+static bool renames_into(pid_t tid, const char *dir)
+{
+	(void)dir;
+	return tid % 2 == 0;
+}
+
+static void share_commits(struct fuzz *z)
+{
+	const struct tree_config config = {.shares_commits = true,
+					   .is_user_thread = is_user_thread,
+					   .thread_state = thread_state,
+					   .renames_into = renames_into};
+
+	z->kernel.rig = z->rig;
+	sharing_finish(z->rig->tree);
+	sharing_init(z->rig->tree, &config);
+}
+
+/* Advance a whole system call, because random requests rarely form a retry. Other steps
+ * use the same thread ids, and so they disturb it. */
+static void do_thread(struct fuzz *z)
+{
+	unsigned how = u8(z), i = how % N_THREADS;
+	struct thread *t = &z->threads[i];
+
+	if (z->kernel.rig == NULL)
+		share_commits(z);
+	z->thread_state = "DRSZ"[how >> 6];
+	if (t->call == NULL || t->phase == PHASE_RETURNED) {
+		struct system_call *c = &z->calls[i];
+
+		c->action = u8(z) % ACT_FLOCK;
+		c->dir = u8(z) % (DONE + 1);
+		c->to = u8(z) % (DONE + 1);
+		c->flags = c->action == ACT_CREATE ? u8(z) : 0;
+		*t = (struct thread){c, RIG_TID + 1 + (pid_t)i,
+				     .phase = PHASE_NAME};
+	}
+	t->is_killed |= how == 255;
+	kernel_step(&z->kernel, t);
+}
+
 /* ---- The end ---- */
 
 /* The ring answers all; then every request has its answer, but who waits for a
@@ -574,6 +636,12 @@ static void settle(struct fuzz *z)
 
 	r->forgetful = false;
 	r->ring->refuse = r->ring->refuse_op = 0;
+	z->thread_state = 'Z';
+	for (int i = 0; i < 10000 && sharing_is_busy(r->tree); i++) {
+		fake_turn(r->ring);
+		tree_flush(r->tree, r->boot_ms += 50);
+	}
+	check(!sharing_is_busy(r->tree), "a retry outlives its thread");
 	for (int i = 0; i < 10000 && r->ring->first != NULL; i++)
 		fake_turn(r->ring);
 	check(r->ring->first == NULL, "the ring is asked without end");
@@ -612,8 +680,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fake_key(z.rig->ring, "parked", RING_PARKED, RING_NONE, "note");
 	while (z.at < z.end && z.rig->n_asked < MAX_REQUESTS) {
 		bool forgetful = z.rig->forgetful;
+		unsigned step = u8(&z);
 
-		steps[u8(&z) % (sizeof(steps) / sizeof(steps[0]))](&z);
+		if (step >= FIRST_THREAD_STEP)
+			do_thread(&z);
+		else
+			steps[step % (sizeof(steps) / sizeof(steps[0]))](&z);
 		tree_flush(z.rig->tree, z.rig->boot_ms); /* as in each turn */
 		if (forgetful)
 			z.rig->forgetful = false;
