@@ -40,7 +40,8 @@ static bool admit(fuse_req_t req, struct request r)
 	if (workarounds_defer(req, &r))
 		return false;
 	/* These come last, because their decisions are soon outdated. */
-	return !tree_lookup_defers(req, &r) && !late_size_defers(req, &r);
+	return !tree_lookup_defers(req, &r) && !late_size_defers(req, &r) &&
+	       !tree_rename_restarts(req, &r);
 }
 
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)

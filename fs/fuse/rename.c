@@ -16,6 +16,7 @@
 #include "fs/fuse/requests.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
+#include "fs/vfs/sharing.h"
 
 static bool is_move(struct tree *t, const struct node *from,
 		    const struct node *to, const char *new_name)
@@ -58,4 +59,52 @@ void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
 		from.dir->move(c, new_name);
 	else
 		from.dir->rename(c);
+}
+
+/* ---- A key that moves between the two lookups of a rename ----
+ *
+ * The kernel looks up the source, and then the target. Its locks do not stop a rival that
+ * takes the key with flock(2), through ctl, on another node or with a shared commit. If
+ * both lookups find the key, RENAME_NOREPLACE fails with EEXIST, without a request, and
+ * `mv -n` takes that for success.
+ *
+ * The second lookup therefore fails with ESTALE, and the kernel repeats the system call.
+ * A rename then finds that its source is gone. If the two lookups came from different
+ * system calls, the second of them gets its usual result. */
+
+/* Return whether the directory ino has name, and a rename can move keys into or out of it. */
+static bool has_movable(struct tree *t, fuse_ino_t ino, const char *name)
+{
+	const struct node at = tree_node(t, ino);
+	uint64_t id;
+
+	return at.dir != NULL && at.dir->rename != NULL &&
+	       at.dir->which != TREE_KEYS && strlen(name) <= RING_NAME_MAX &&
+	       at.dir->lookup(t, &at, name, &id) == 0;
+}
+
+bool tree_rename_restarts(fuse_req_t req, const struct request *r)
+{
+	struct tree *t = fuse_req_userdata(req);
+	pid_t tid = fuse_req_ctx(req)->pid;
+	struct caller *caller = caller_find(t, tid);
+	fuse_ino_t source = caller != NULL ? caller->found_in : 0;
+
+	if (source != 0)
+		caller->found_in = 0;
+	if (tid == 0 || r->type != REQUEST_LOOKUP ||
+	    !has_movable(t, r->ino, r->name))
+		return false;
+	uint64_t hash = hash_bytes(r->name, strlen(r->name));
+
+	if (source != 0 && caller->found_hash == hash &&
+	    !has_movable(t, source, r->name) &&
+	    sharing_kernel_retries(t, tid)) {
+		caller_reply_error(req, ESTALE);
+		return true;
+	}
+	caller = caller_of(t, tid);
+	caller->found_in = r->ino;
+	caller->found_hash = hash;
+	return false;
 }

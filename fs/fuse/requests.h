@@ -38,6 +38,10 @@ void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
 		 fuse_ino_t new_parent, const char *new_name,
 		 unsigned int flags);
 
+/* Return whether req is a lookup that may belong to a rename which has lost its source to
+ * a rival. If so, it fails with ESTALE. Call this once for each admitted request. */
+bool tree_rename_restarts(fuse_req_t req, const struct request *r);
+
 /* Open files without contents, for the herald and for scanners. Replies: open; err
  * EPERM. */
 extern const struct files announce_files;

@@ -25,6 +25,9 @@ struct caller {
 	struct retry *retry;   /* sharing.c; it keeps the record */
 
 	bool names_target; /* sharing.c: its last rename looked up the target directory */
+	/* fuse/rename.c: the key that its last request has looked up, or 0. */
+	fuse_ino_t found_in;
+	uint64_t found_hash; /* of the name */
 	uint64_t draft_number,
 		draft_ms; /* keys/draft.c: the last file that it sent */
 

@@ -249,8 +249,14 @@ static bool accepts_existing(const struct call *c)
 		(c->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY);
 }
 
-/* A retry would only slow down a thread that is alone. Kernel threads, such as those
- * of nfsd, do not retry at all. */
+/* Kernel threads, such as those of nfsd, do not retry at all. */
+bool sharing_kernel_retries(const struct tree *t, pid_t tid)
+{
+	return t->sharing->is_user_thread != NULL &&
+	       t->sharing->is_user_thread(tid);
+}
+
+/* A retry would only slow down a thread that is alone. */
 static bool should_retry(const struct call *c)
 {
 	const struct tree *t = c->tree;
@@ -260,7 +266,7 @@ static bool should_retry(const struct call *c)
 	return !is_alone && !accepts_existing(c) && !t->is_held &&
 	       !t->draining && boot_ms() >= s->begin_ms &&
 	       s->n_retries < RETRIES_MAX && is_cached(t, c->queue) &&
-	       s->is_user_thread(c->pid);
+	       sharing_kernel_retries(t, c->pid);
 }
 
 static struct request change_of(const struct call *c)

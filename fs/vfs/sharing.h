@@ -28,6 +28,9 @@ void sharing_commit(struct call *c, void (*done)(struct call *c, int rc));
 bool sharing_takes(fuse_req_t req, const struct request *request,
 		   sharing_reply_cb reply_dir);
 
+/* Return whether the kernel retries the system calls of tid after ESTALE. */
+bool sharing_kernel_retries(const struct tree *t, pid_t tid);
+
 /* Submit the changes whose turn has come, and forget callers that are gone. Returns
  * when the next call is due. */
 uint64_t sharing_tick(struct tree *t, uint64_t now_ms);

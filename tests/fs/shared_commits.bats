@@ -311,3 +311,29 @@ share_commits() { # COMMAND..., with @ for the key
 	[ -e "$M/keys/k" ]
 	ringfs umount "$M"
 }
+
+@test "of workers that race with mv -n and flock, one takes each key" {
+	start --shared-commits
+	printf 'offer %s\n' k{1..60} >"$M/ctl"
+	wait_for 10 test -e "$M/recover/k60"
+	cd "$M"
+	for w in 1 2 3; do
+		launch "$w" bash -c 'for k in k{1..60}; do
+			! mv -n "recover/$k" "owned/$k" || echo "$k"; done' >>"$T/taken"
+	done
+	launch flock bash -c 'for k in k{1..60}; do
+		! flock -n "recover/$k" mv "owned/$k" "parked/$k" || echo "$k"; done' >>"$T/taken"
+	for w in "${!CALLER[@]}"; do succeeds "$w"; done
+	diff <(printf '%s\n' k{1..60} | sort) <(sort "$T/taken")
+}
+
+@test "a thread that has seen a key before it moved finds it in its new place" {
+	need perl
+	start
+	offer stat open rename
+	cd "$M"
+	perl -e 'sub take { -e "recover/$_[0]" or die; system("mv", "recover/$_[0]", "owned/") }
+		take("stat"); -e "owned/stat" or die "stat: $!";
+		take("open"); open(F, ">>", "owned/open") or die "open: $!";
+		take("rename"); rename("owned/rename", "parked/rename") or die "rename: $!"'
+}

@@ -35,6 +35,10 @@ static const struct system_call calls[] = {
 	{"mv owned/k done/", ACT_RENAME_INTO, OWNED, .to = DONE},
 	{"mv recover/k owned/k", ACT_RENAME, RECOVER, .to = OWNED},
 	{"mv recover/k owned/", ACT_RENAME_INTO, RECOVER, .to = OWNED},
+	{"mv -n recover/k owned/k", ACT_RENAME, RECOVER, OWNED,
+	 RENAME_NOREPLACE},
+	{"mv -n parked/k recover/k", ACT_RENAME, PARKED, RECOVER,
+	 RENAME_NOREPLACE},
 	{"mv recover/k parked/k", ACT_RENAME, RECOVER, .to = PARKED},
 	{"mv recover/k done/k", ACT_RENAME, RECOVER, .to = DONE},
 	{"mv parked/k recover/k", ACT_RENAME, PARKED, .to = RECOVER},
@@ -261,6 +265,11 @@ static bool run(const struct race *race, struct outcome *out, struct race *next)
 	apply_fate(race->fate);
 	run_to_end(&k, race);
 	check_events(&k, race);
+	/* `mv -n` takes EEXIST for success. */
+	for (size_t i = 0; i < 2; i++)
+		check(!thread_renames(&threads[i]) ||
+			      threads[i].result != EEXIST,
+		      "%s", describe(race));
 	const struct ring_key *key = fake_get(k.rig->ring, "k");
 
 	*out = (struct outcome){
