@@ -94,7 +94,7 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
 	if (admit(req, (struct request){REQUEST_CREATE, parent, name,
-					.flags = fi->flags}))
+					.flags = fi->flags | O_CREAT}))
 		create_in(req, &n, name, mode, fi);
 }
 

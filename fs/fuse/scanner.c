@@ -13,12 +13,10 @@
 #include "fs/fuse/requests.h"
 #include "fs/posix/proc.h"
 #include "fs/vfs/inspector.h"
-#include "gossip/base/util.h"
 
 #define SYSTEM_CALL_MS 2000 /* until a preempted caller sleeps */
 
 struct failed_open {
-	struct held *held; /* only for the loop */
 	int error;
 	pid_t tid;
 	bool is_scanner;
@@ -40,31 +38,24 @@ static void inspect(void *facts, size_t size)
 	o->is_scanner = strcmp(text, "anon_inode:[fanotify]") == 0;
 }
 
-static void on_inspected(void *data, const void *facts)
+static void on_inspected(struct held *h, const void *facts)
 {
-	const struct failed_open *o = facts != NULL ? facts : data;
+	const struct failed_open *o = facts;
 
 	if (o->is_scanner)
-		announce_open_empty(o->held->req, 0, O_RDONLY);
+		announce_open_empty(h->req, 0, O_RDONLY);
 	else
-		caller_reply_error(o->held->req, o->error);
-	held_release(o->held);
-	free(data);
+		caller_reply_error(h->req, o->error);
+	held_release(h);
 }
 
 void scanner_open_or_fail(struct call *c, int error)
 {
-	if (error != ENOENT && error != ESTALE) {
-		fuse_reply_err(c->req, error);
-		return;
-	}
-	struct failed_open *o = xmalloc(sizeof(*o));
+	const struct failed_open o = {.error = error, .tid = c->pid};
 
-	*o = (struct failed_open){
-		.held = call_detach(c), .error = error, .tid = c->pid};
-	inspector_start_for(o->held, (struct inspection){.facts = o,
-							 .size = sizeof(*o),
-							 .run = inspect,
-							 .done = on_inspected,
-							 .data = o});
+	if (error == ENOENT || error == ESTALE)
+		inspector_ask(call_detach(c), &o, sizeof(o), inspect,
+			      on_inspected);
+	else
+		fuse_reply_err(c->req, error);
 }

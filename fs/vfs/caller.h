@@ -16,20 +16,26 @@ struct caller {
 	pid_t tid;
 
 	/* After ESTALE, the kernel retries the system call, but only once (fuse 5). */
-	bool has_retried;	  /* since its last change of a key */
-	bool reopens_draft;	  /* keys/draft.c */
-	uint64_t reopen_until_ms; /* keys/views.c */
-	uint64_t
-		late_until_ms; /* keys/worker.c: it finds late_name until then */
-	char *late_name;       /* freed with the record */
-	struct retry *retry;   /* sharing.c; it keeps the record */
+	bool has_retried; /* since its last change of a key */
 
-	bool names_target; /* sharing.c: its last rename looked up the target directory */
-	/* fuse/rename.c: the key that its last request has looked up, or 0. */
-	fuse_ino_t found_in;
+	/* sharing.c. A retry keeps the record. */
+	struct retry *retry;
+	bool names_target; /* its last rename looked up the target directory */
+
+	/* fuse/rename.c: the key that its last request has looked up. */
+	fuse_ino_t found_in; /* 0: none */
 	uint64_t found_hash; /* of the name */
-	uint64_t draft_number,
-		draft_ms; /* keys/draft.c: the last file that it sent */
+
+	/* keys/views.c: until then, an open in keys/ is a retry. */
+	uint64_t reopen_until_ms;
+
+	/* keys/worker.c: until then, it finds this name in recover/. */
+	uint64_t late_until_ms;
+	char *late_name; /* freed with the record */
+
+	/* keys/draft.c: the last file that it has sent, and whether it retries an open. */
+	uint64_t draft_number, draft_ms;
+	bool reopens_draft;
 
 	/* For workarounds/. They are freed with the record. */
 	struct tool *tool;

@@ -30,7 +30,6 @@ enum {
 struct job {
 	struct inspection is;
 	void *facts;
-	struct held *held; /* waits for it, or NULL */
 	unsigned n_checks;
 	bool is_reported;  /* done() was called */
 	bool is_abandoned; /* it hangs, or the mount ends */
@@ -159,8 +158,6 @@ static void report(struct inspector *in, struct job *job, const void *facts)
 		return;
 	job->is_reported = true;
 	in->n_pending--;
-	if (job->held != NULL)
-		held_resume(job->held);
 	job->is.done(job->is.data, facts);
 }
 
@@ -302,6 +299,22 @@ void inspector_start(struct inspector *in, const struct inspection *inspection)
 	start_job(in, add_job(in, inspection));
 }
 
+/* The state of inspector_ask(). */
+struct question {
+	struct held *held;
+	void (*done)(struct held *h, const void *facts);
+	max_align_t facts[];
+};
+
+static void on_answer(void *question, const void *facts)
+{
+	struct question *q = question;
+
+	held_resume(q->held);
+	q->done(q->held, facts != NULL ? facts : q->facts);
+	free(q);
+}
+
 static void on_wait_end(struct held *h, enum held_cause cause)
 {
 	const struct tree *t = fuse_req_userdata(h->req);
@@ -310,14 +323,19 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 	report(t->inspector, h->wait.data, NULL);
 }
 
-void inspector_start_for(struct held *h, struct inspection inspection)
+void inspector_ask(struct held *h, const void *facts, size_t size,
+		   void (*run)(void *facts, size_t size),
+		   void (*done)(struct held *h, const void *facts))
 {
 	const struct tree *t = fuse_req_userdata(h->req);
+	struct question *q = xmalloc(sizeof(*q) + size);
+	const struct inspection is = {
+		fuse_req_ctx(h->req)->uid, facts, size, run, on_answer, q};
+	struct job *job = add_job(t->inspector, &is);
 
-	inspection.uid = fuse_req_ctx(h->req)->uid;
-	struct job *job = add_job(t->inspector, &inspection);
-
-	job->held = h;
+	q->held = h;
+	q->done = done;
+	memcpy(q->facts, facts, size);
 	held_wait(h, &(struct held_wait){.on_end = on_wait_end,
 					 .data = job,
 					 .grace_ms = HELD_GRACE_MS});

@@ -40,9 +40,11 @@ void inspector_destroy(struct inspector *in);
  * inspector_tick() or inspector_drain(), or here if it cannot begin. */
 void inspector_start(struct inspector *in, const struct inspection *inspection);
 
-/* Like inspector_start(), for the caller of h, which waits meanwhile and must be
- * ended by done(). A signal abandons the inspection after HELD_GRACE_MS. */
-void inspector_start_for(struct held *h, struct inspection inspection);
+/* Inspect the caller of h, which waits meanwhile. done() must end h. If the inspection is
+ * abandoned, which a signal does after HELD_GRACE_MS, it gets the facts unchanged. */
+void inspector_ask(struct held *h, const void *facts, size_t size,
+		   void (*run)(void *facts, size_t size),
+		   void (*done)(struct held *h, const void *facts));
 
 /* Deliver results. Call this once per turn, and at inspector_due_ms(). */
 void inspector_tick(struct inspector *in, uint64_t now_ms);

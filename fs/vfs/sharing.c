@@ -65,7 +65,7 @@ struct retry {
 	pid_t tid;
 	uid_t uid;
 	enum state state;
-	struct request change; /* without its names */
+	struct request change; /* without its type and names */
 	char name[RING_NAME_MAX + 1];
 	uint64_t key_id; /* of an unlink or rename */
 
@@ -269,27 +269,16 @@ static bool should_retry(const struct call *c)
 	       sharing_kernel_retries(t, c->pid);
 }
 
-static struct request change_of(const struct call *c)
-{
-	struct request change = {.type = REQUEST_UNLINK,
-				 .ino = tree_ino_of_dir(c->dir, c->queue)};
-
-	if (c->to != NULL) {
-		change.type = REQUEST_RENAME;
-		change.new_parent = tree_ino_of_dir(c->to, c->queue);
-	} else if (c->what == CALL_CREATE) {
-		change.type = REQUEST_CREATE;
-		change.flags = c->fi.flags;
-	}
-	return change;
-}
-
 static void prepare(struct call *c, void (*done)(struct call *c, int rc))
 {
 	struct retry *r = c->retry = add(c->tree, c->pid, c->name);
 
 	r->uid = c->uid;
-	r->change = change_of(c);
+	r->change.ino = tree_ino_of_dir(c->dir, c->queue);
+	if (c->to != NULL)
+		r->change.new_parent = tree_ino_of_dir(c->to, c->queue);
+	if (c->what == CALL_CREATE)
+		r->change.flags = c->fi.flags | O_CREAT;
 	r->key_id = c->op.id;
 	r->call = c;
 	r->done = done != NULL ? done : call_reply;
@@ -430,63 +419,51 @@ static bool submit_queued(struct sharing *s)
 
 /* A lookup of the source directory, while its caller is inspected. */
 struct source_lookup {
-	struct held *held;
-	const struct dir *dir;
-	uint32_t queue;
-	sharing_reply_cb reply_dir;
-};
-
-struct target_facts {
 	bool (*renames_into)(pid_t tid, const char *dir);
 	pid_t tid;
-	const char *dir; /* static */
-	bool is_open;
+	const struct dir *dir, *to;
+	uint32_t queue;
+	sharing_reply_cb reply_dir;
+	bool is_last;
 };
 
 /* Thread: a helper. */
-static void inspect_target(void *data, size_t size)
+static void inspect_target(void *facts, size_t size)
 {
-	struct target_facts *facts = data;
+	struct source_lookup *lookup = facts;
 
 	(void)size;
-	facts->is_open = facts->renames_into(facts->tid, facts->dir);
+	lookup->is_last =
+		lookup->renames_into(lookup->tid, tree_dir_name(lookup->to));
 }
 
-static void on_inspected(void *data, const void *result)
+static void on_inspected(struct held *h, const void *facts)
 {
-	struct source_lookup *lookup = data;
-	const struct target_facts *facts = result;
-	fuse_req_t req = lookup->held->req;
-	const struct tree *t = fuse_req_userdata(req);
-	struct retry *r = find(t, fuse_req_ctx(req)->pid);
+	const struct source_lookup *lookup = facts;
+	struct retry *r = find(fuse_req_userdata(h->req), lookup->tid);
 
-	if (r != NULL && facts != NULL && facts->is_open) {
-		wait_in_lookup(r, lookup->held);
+	if (r != NULL && lookup->is_last) {
+		wait_in_lookup(r, h);
 	} else {
-		lookup->reply_dir(req, lookup->dir, lookup->queue);
-		held_release(lookup->held);
+		lookup->reply_dir(h->req, lookup->dir, lookup->queue);
+		held_release(h);
 	}
-	free(lookup);
 }
 
 static void inspect_rename(const struct retry *r, fuse_req_t req)
 {
 	const struct call *c = r->call;
-	const struct target_facts facts = {
+	const struct source_lookup lookup = {
 		.renames_into = c->tree->sharing->renames_into,
 		.tid = r->tid,
-		.dir = tree_dir_name(c->to),
+		.dir = c->dir,
+		.to = c->to,
+		.queue = c->queue,
+		.reply_dir = r->reply_dir,
 	};
-	struct source_lookup *lookup = xmalloc(sizeof(*lookup));
 
-	*lookup = (struct source_lookup){held_create(req), r->dir, c->queue,
-					 r->reply_dir};
-	inspector_start_for(lookup->held,
-			    (struct inspection){.facts = &facts,
-						.size = sizeof(facts),
-						.run = inspect_target,
-						.done = on_inspected,
-						.data = lookup});
+	inspector_ask(held_create(req), &lookup, sizeof(lookup), inspect_target,
+		      on_inspected);
 }
 
 /* Take the lookup req of a directory in the key's queue, if it may be the last one. A
@@ -541,8 +518,7 @@ static void reply_as_before(fuse_req_t req, const struct retry *r,
 	struct tree *t = fuse_req_userdata(req);
 	struct fuse_entry_param e;
 
-	if (r->change.type == REQUEST_CREATE ||
-	    parent == r->change.new_parent) {
+	if (r->change.flags & O_CREAT || parent == r->change.new_parent) {
 		fuse_reply_err(req, ENOENT);
 		return;
 	}
@@ -599,8 +575,7 @@ static bool is_repeated(const struct retry *r, const struct request *change)
 {
 	return strcmp(r->name, change->name) == 0 &&
 	       (r->state == INHERITED ||
-		(r->change.type == change->type &&
-		 r->change.ino == change->ino &&
+		(r->change.ino == change->ino &&
 		 r->change.new_parent == change->new_parent &&
 		 r->change.flags == change->flags));
 }

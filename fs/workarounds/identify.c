@@ -2,7 +2,6 @@
 #include "fs/workarounds/identify.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "fs/vfs/inspector.h"
@@ -11,47 +10,47 @@
 #include "fs/workarounds/program.h"
 #include "fs/workarounds/replace.h"
 
-struct deferred {
-	struct held *held;
-	bool is_optional; /* it can be handled without a result */
-	bool is_change;	  /* it may fail with EINTR */
+struct question {
+	struct identity who; /* hidden, until it is answered */
+	bool is_change;	     /* the request may fail with EINTR */
+	bool is_answered;
 };
 
 static void inspect(void *facts, size_t size)
 {
+	struct question *q = facts;
+
 	(void)size;
-	program_inspect(facts);
+	program_inspect(&q->who);
+	q->is_answered = true;
 }
 
-/* Without a result the request fails: as that of an unknown program, the unlink of
+/* Without an answer the request fails: as that of an unknown program, the unlink of
  * install(1) would end a job. But a signal must not fail a request that only reads. */
-static int error_without_result(const struct deferred *d)
+static int error_of(const struct held *h, const struct question *q)
 {
-	const struct tree *t = fuse_req_userdata(d->held->req);
+	const struct tree *t = fuse_req_userdata(h->req);
 
-	if (d->is_optional)
+	if (q->is_answered || !q->who.wants_program)
 		return 0;
 	if (t->draining)
 		return EROFS;
-	if (held_is_interrupted(d->held))
-		return d->is_change ? EINTR : 0;
+	if (held_is_interrupted(h))
+		return q->is_change ? EINTR : 0;
 	return EAGAIN;
 }
 
-static void on_inspected(void *data, const void *facts)
+static void on_inspected(struct held *h, const void *facts)
 {
-	struct deferred *d = data;
-	const struct identity hidden = {.tid = fuse_req_ctx(d->held->req)->pid,
-					.system_call = -EACCES};
-	int error = facts != NULL ? 0 : error_without_result(d);
+	const struct question *q = facts;
+	int error = error_of(h, q);
 
-	program_set_current(facts != NULL ? facts : &hidden);
+	program_set_current(&q->who);
 	if (error == 0)
-		held_redispatch(d->held);
+		held_redispatch(h);
 	else
-		held_fail(d->held, error);
+		held_fail(h, error);
 	program_set_current(NULL);
-	free(d);
 }
 
 static bool is_change(const struct request *r)
@@ -101,18 +100,14 @@ bool identify_defers(fuse_req_t req, const struct request *r)
 	if (is_optional &&
 	    !(is_probe(t, r) && probes_take_inspection(t, caller->pid)))
 		return false;
-	const struct identity who = {
-		.tid = caller->pid,
-		.wants_program = !is_optional,
-		.wants_system_call = depends_on_system_call(t, r),
+	const struct question q = {
+		.who = {.tid = caller->pid,
+			.wants_program = !is_optional,
+			.wants_system_call = depends_on_system_call(t, r),
+			.system_call = -EACCES},
+		.is_change = is_change(r),
 	};
-	struct deferred *d = xmalloc(sizeof(*d));
 
-	*d = (struct deferred){held_create(req), is_optional, is_change(r)};
-	inspector_start_for(d->held, (struct inspection){.facts = &who,
-							 .size = sizeof(who),
-							 .run = inspect,
-							 .done = on_inspected,
-							 .data = d});
+	inspector_ask(held_create(req), &q, sizeof(q), inspect, on_inspected);
 	return true;
 }
