@@ -19,7 +19,6 @@ struct talk_files {
 	struct talks *talks;
 	struct talk_file *all;
 	struct talk_file *closed; /* nodes to reuse, by number */
-	struct parked *parked;	  /* oldest first */
 	uint64_t last_id;
 };
 
@@ -28,9 +27,7 @@ struct parked {
 	struct talk_file *file;
 	struct call *call;
 	const struct talk_step *step;
-	uint64_t until_ms;		/* the kernel may have a limit */
-	struct parked *prev, *next;	/* list of the file */
-	struct parked *earlier, *later; /* list of all */
+	struct parked *prev, *next; /* list of the file */
 };
 
 /* Subtract the memory that call.c has charged to the user. */
@@ -218,7 +215,6 @@ static struct call *unpark(struct parked *p)
 	struct call *c = p->call;
 
 	DL_DELETE(p->file->parked, p);
-	DL_DELETE2(files_of(c->tree)->parked, p, earlier, later);
 	tree_wait_end(c->tree, c->uid);
 	free(p);
 	call_go_on(c);
@@ -243,9 +239,9 @@ static void park(struct talk_file *f, struct call *c,
 	p->file = f;
 	p->call = c;
 	p->step = step;
-	p->until_ms = tree_wait_until(c->tree);
 	DL_APPEND(f->parked, p);
-	DL_APPEND2(files_of(c->tree)->parked, p, earlier, later);
+	c->limit_ms = tree_wait_until(c->tree);
+	c->expired = ETIMEDOUT;
 	c->drained = ECONNRESET;
 	c->may_repeat = !step->is_last;
 	call_wait(c, on_left, p);
@@ -281,15 +277,6 @@ static void on_news(struct talk_end *e)
 	}
 }
 
-/* Answer calls that have waited too long, before the kernel ends the mount
- * because of them. */
-static uint64_t end_late(struct talk_files *all, uint64_t now_ms)
-{
-	while (all->parked != NULL && all->parked->until_ms <= now_ms)
-		call_reply(unpark(all->parked), -ETIMEDOUT);
-	return all->parked == NULL ? UINT64_MAX : all->parked->until_ms;
-}
-
 uint64_t talk_file_tick(struct tree *t, uint64_t now_ms)
 {
 	struct talk_files *all = *tree_data(t, TREE_CALL);
@@ -298,7 +285,6 @@ uint64_t talk_file_tick(struct tree *t, uint64_t now_ms)
 	if (all == NULL)
 		return UINT64_MAX;
 	uint64_t due_ms = talks_tick(all->talks, now_ms);
-	uint64_t late_ms = end_late(all, now_ms);
 
 	talk_far_tick(t, now_ms);
 	while ((e = talks_next(all->talks)) != NULL)
@@ -306,9 +292,8 @@ uint64_t talk_file_tick(struct tree *t, uint64_t now_ms)
 	/* The news may have left it something to do. At time 0 nothing is due, so
 	 * this only asks. */
 	uint64_t far_ms = talk_far_tick(t, 0);
-	if (far_ms < due_ms)
-		due_ms = far_ms;
-	return late_ms < due_ms ? late_ms : due_ms;
+
+	return far_ms < due_ms ? far_ms : due_ms;
 }
 
 /* ---- Reading ---- */

@@ -406,28 +406,27 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 	if (cause == HELD_SHUTDOWN)
 		call_leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
 	else
-		call_leave(c, cause == HELD_SIGNAL ? EINTR : EAGAIN);
+		call_leave(c, cause == HELD_SIGNAL ? EINTR : c->expired);
 }
 
 void call_wait(struct call *c, void (*left)(void *data), void *data)
 {
-	bool is_long = c->limit_ms != 0 && c->what != CALL_LOOKUP;
-
 	assert(c->held != NULL);
 	c->left = left;
 	c->left_data = data;
 	waiting_add(c);
-	held_wait(c->held,
-		  &(struct held_wait){.on_end = on_wait_end,
-				      .data = c,
-				      .until_ms = c->limit_ms,
-				      .grace_ms = is_long ? 0 : HELD_GRACE_MS,
-				      .may_repeat = c->may_repeat});
+	held_wait(c->held, &(struct held_wait){
+				   .on_end = on_wait_end,
+				   .data = c,
+				   .until_ms = c->limit_ms,
+				   .grace_ms = c->is_long ? 0 : HELD_GRACE_MS,
+				   .may_repeat = c->may_repeat});
 }
 
 void call_wait_long(struct call *c, void (*left)(void *data), void *data)
 {
-	c->may_repeat = true;
+	c->may_repeat = c->is_long = true;
+	c->expired = EAGAIN;
 	c->drained = EROFS;
 	c->limit_ms = tree_wait_until(c->tree);
 	call_wait(c, left, data);

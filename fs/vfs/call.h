@@ -42,9 +42,15 @@ struct call {
 	struct handle *handle;
 	struct fuse_file_info fi;
 	size_t size;
-	off_t offset;	 /* of a read */
-	bool is_stream;	 /* the file is read and written in parallel */
-	bool may_repeat; /* blocked, and safe to repeat after an upgrade */
+	off_t offset;	/* of a read */
+	bool is_stream; /* the file is read and written in parallel */
+
+	/* For call_wait(). */
+	bool may_repeat;   /* it is safe to repeat after an upgrade */
+	bool is_long;	   /* a signal ends it at once */
+	uint64_t limit_ms; /* when it stops waiting; or 0 */
+	int expired;	   /* errno at that time */
+	int drained;	   /* errno if the mount ends; 0: ETIMEDOUT */
 
 	/* The views (bit sets of 1 << enum ring_view) in which the kernel
 	 * itself raises an event if this call succeeds. Set them before
@@ -67,10 +73,8 @@ struct call {
 	void (*look)(fuse_req_t req, const struct node *at, const char *name);
 	void (*left)(void *data); /* from call_wait() */
 	void *left_data;
-	int drained;		  /* errno if the mount ends; 0: ETIMEDOUT */
 	struct call *next, *prev; /* list of waiting calls */
 	bool waits;
-	uint64_t limit_ms; /* when it stops waiting; or 0 */
 };
 
 /* Make a call for the kernel's request. Never NULL; ends with call_reply(). */
@@ -124,8 +128,8 @@ void call_look_again(fuse_req_t req, const struct node *at, const char *name,
 				  const char *name));
 
 /* Block c until call_go_on(). This is for code that submits its own ring
- * requests. If c is still blocked shortly after an interrupt, or the mount
- * ends, c is answered, c->req becomes NULL, and left(data) is called once to
+ * requests. If c is still blocked shortly after an interrupt, at its limit, or when
+ * the mount ends, c is answered, c->req becomes NULL, and left(data) is called once to
  * abandon the requests. left() may end c immediately. If the mount is already
  * ending, this happens inside call_wait(). */
 void call_wait(struct call *c, void (*left)(void *data), void *data);
