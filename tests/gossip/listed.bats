@@ -66,7 +66,12 @@ watcher() { # N LIST: a client that has restarted with new and this list
 	destroy_listed
 	kill_node hub
 	wait_for 20 grep -x 0 n4/mnt/status/writable
-	rebuild_listed
+	# A lookup also causes some pings, at intervals that double.
+	for _ in 1 2 3; do
+		rebuild_listed
+		for i in 1 2 3; do stop_node n$i; done
+		rm -r n[123]/state
+	done
 }
 
 @test "status warns while no live member answers at a listed address" {
