@@ -37,7 +37,8 @@ static void publish(const struct watch *w)
 	struct bytes_out out = bytes_out_of(value, sizeof(value));
 
 	bytes_put_u64(&out, w->list_hash);
-	gossip_say(w->gossip, WORD_LIST, value, out.len);
+	traits_set(w->gossip->traits, WORD_LIST, value, out.len);
+	gossip_traits_done(w->gossip);
 }
 
 void gossip_listed_tick(struct gossip *g)
