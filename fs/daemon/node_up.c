@@ -122,8 +122,10 @@ static void begin_to_serve(struct node *n)
 		 n->options->mountpoint);
 	n->serving = true;
 	report_ready(n);
-	if (n->owes_ready)
-		node_waiting_log(n);
+	if (!n->owes_ready)
+		return;
+	log_info("waiting for a vote");
+	sdnotify("STATUS=serving; waiting for a vote");
 }
 
 void node_serve_when_ready(struct node *n)

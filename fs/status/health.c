@@ -186,8 +186,9 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 "Check the network, and start the voters that are down."},
 	[HEALTH_JOINING] = {"joining", HEALTH_DEGRADED, HEALTH_OF_NODE, NULL,
 			    is_joining,
-			    "This node waits for the keys, or for the nodes "
-			    "that '--expect' requires. Start those nodes."},
+			    "This node waits for the keys, for a missing voter "
+			    "to be replaced, or for the nodes that '--expect' "
+			    "requires. Start those nodes."},
 	[HEALTH_DRAINING] = {"draining", HEALTH_DEGRADED, HEALTH_OF_NODE, NULL,
 			     is_draining,
 			     "This node takes no new work. Run 'ringfs resume' "

@@ -48,7 +48,7 @@ mount_without_vote() {
 		"$RINGFS_BIN" mount --state n4/state --name n4 --bind "$(addr 4)" \
 		--key-file "$PWD/key" --join "$(addr "${via#n}")" n4/mnt
 	MOUNT=$!
-	wait_for 20 grep -q '^STATUS=.*will be ready' told
+	wait_for 20 grep -q '^STATUS=.*waiting for a vote' told
 }
 
 @test "holes 42: all voters are rebuilt in turn, as soon as the last one is ready" {
@@ -71,6 +71,7 @@ mount_without_vote() {
 	mount_without_vote
 	can_claim n4 meanwhile
 	is n4 joining
+	grep 'will be ready when no voter is missing' n4/mnt/status/reason
 	grep -qx 'ringfs_ready 0' n4/mnt/status/metrics.prom
 	grep -qx 1 n4/mnt/status/writable
 	run ! grep READY told
