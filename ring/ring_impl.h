@@ -24,6 +24,7 @@
  *	node/send.c          turns requests into entries, or into messages
  *	node/doubt.c         keys that a request without an answer may have made
  *	node/view.c          which keys this node shows
+ *	node/marks.c         why it hides one
  *	node/elections.c     what this node knows of elections
  *	node/request.c       requests: each is carried out once, and answered
  *	node/refusals.c      attempts whose checkpoints were refused
@@ -187,13 +188,6 @@ void view_on_key(struct ring *r, struct ring_key *key,
  * view_on_gone(). */
 size_t view_keep(struct ring *r, const struct ring_key *key);
 void view_on_gone(struct ring *r, size_t kept);
-/* Remove a mark with which this node hides key, if it has that mark. */
-void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark);
-/* The daemon knows already that key leaves view. */
-void view_untell(struct ring_key *key, enum ring_view view);
-void view_mark(struct ring *r, struct ring_key *key, uint8_t mark);
-/* Hide an offer, or show it again. That also ends with its token. */
-void view_hold_back(struct ring *r, struct ring_key *key, bool on);
 /* Will this run report that key has come into RING_VIEW_RECOVER? */
 bool view_appears(const struct ring *r, const struct ring_key *key);
 /* Set or clear MARK_WINDOW. With is_quiet that counts as reported. */
@@ -206,6 +200,26 @@ void view_start_backoffs(struct ring *r);
 void view_run(struct ring *r);
 void view_tell(struct ring *r); /* fill changes */
 void view_clear(struct ring *r);
+
+/* ---- marks.c ---- */
+
+/* Bits of ring_key.told, besides those of the views. */
+#define TOLD_NOTE    0x40 /* the note is new */
+#define TOLD_CHANGED 0x80 /* it is listed in changed */
+#define TOLD_VIEWS   0x3f
+
+_Static_assert(RING_N_VIEWS <= 6, "they share a byte with the two above");
+
+void view_list_change(struct ring *r, struct changed change);
+/* Look at key when this run ends. note: its note has changed. */
+void view_touch(struct ring *r, struct ring_key *key, bool note);
+/* Remove a mark with which this node hides key, if it has that mark. */
+void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark);
+/* The daemon knows already that key leaves view. */
+void view_untell(struct ring_key *key, enum ring_view view);
+void view_mark(struct ring *r, struct ring_key *key, uint8_t mark);
+/* Hide an offer, or show it again. That also ends with its token. */
+void view_hold_back(struct ring *r, struct ring_key *key, bool on);
 uint64_t view_next_ms(const struct ring *r); /* UINT64_MAX: none */
 void view_destroy(struct ring *r);
 

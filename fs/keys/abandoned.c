@@ -15,7 +15,6 @@
 
 #include "fs/keys/worker.h"
 #include "fs/log/log.h"
-#include "fs/posix/permit.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -253,14 +252,6 @@ void abandoned_finish(struct tree *t)
 		remove_timer(a, a->timers);
 	free(a->inherited);
 	free(a);
-}
-
-void abandoned_on_open(const struct call *c, const struct ring_key *key)
-{
-	if (c->tree->abandoned != NULL && !permit_key(c->tree, key, c->uid))
-		c->handle->is_reader = c->req == NULL ||
-				       !permit_change(c->req) ||
-				       permit_take(c, key->queue) != 0;
 }
 
 void abandoned_on_change(struct tree *t, const struct ring_change *change)

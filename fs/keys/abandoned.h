@@ -10,9 +10,6 @@
 
 void abandoned_init(struct tree *t);
 void abandoned_finish(struct tree *t);
-/* Record whether the caller that opens a key's file may only read. Its groups can be
- * found out only while it waits. */
-void abandoned_on_open(const struct call *c, const struct ring_key *key);
 void abandoned_on_change(struct tree *t, const struct ring_change *change);
 void abandoned_on_unlock(struct tree *t, const struct handle *h, uint64_t ino);
 uint64_t abandoned_tick(struct tree *t, uint64_t now_ms);

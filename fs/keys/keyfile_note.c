@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/keys/abandoned.h"
+#include "fs/posix/permit.h"
 #include "fs/vfs/pages.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -234,6 +234,14 @@ void keyfile_touch(struct call *c, const struct ring_key *key)
 	commit_note(c, key);
 }
 
+/* Ask this while the caller waits, because its groups cannot be found out later. */
+static bool may_only_read(const struct call *c, const struct ring_key *key)
+{
+	return !permit_key(c->tree, key, c->uid) &&
+	       (c->req == NULL || !permit_change(c->req) ||
+		permit_take(c, key->queue) != 0);
+}
+
 void keyfile_open(struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
@@ -251,7 +259,8 @@ void keyfile_open(struct call *c)
 
 	f->token = key->token;
 	c->handle->data = f;
-	abandoned_on_open(c, key);
+	if (c->tree->recover_after_ms != 0)
+		c->handle->is_reader = may_only_read(c, key);
 	struct text now = note_of(c->tree, key);
 	bool cuts = c->fi.flags & O_TRUNC;
 	int rc = cuts ? begin_replacing(c, &now) : 0;

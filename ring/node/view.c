@@ -92,67 +92,13 @@ static unsigned shown_now(const struct ring *r, const struct ring_key *key)
 
 /* ---- Telling ---- */
 
-/* Bits of ring_key.told, besides those of the views. */
-#define TOLD_NOTE    0x40 /* the note is new */
-#define TOLD_CHANGED 0x80 /* it is listed in changed */
-#define TOLD_VIEWS   0x3f
-
-_Static_assert(RING_N_VIEWS <= 6, "they share a byte with the two above");
-
-static void note_changed(struct ring *r, struct changed change)
-{
-	struct views *v = &r->views;
-
-	v->changed = xgrown(v->changed, v->n_changed, &v->cap_changed,
-			    sizeof(*v->changed));
-	v->changed[v->n_changed++] = change;
-}
-
-static void tell(struct ring *r, struct ring_key *key, bool note)
-{
-	if (!(key->told & TOLD_CHANGED))
-		note_changed(r,
-			     (struct changed){.id = key->id, .gone = SIZE_MAX});
-	key->told |= TOLD_CHANGED | (note ? TOLD_NOTE : 0);
-}
-
-void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark)
-{
-	if (!(key->hidden & mark))
-		return;
-	key->hidden &= (uint8_t)~mark;
-	tell(r, key, false);
-}
-
-void view_untell(struct ring_key *key, enum ring_view view)
-{
-	key->told &= (uint8_t)~BIT(view);
-}
-
-void view_mark(struct ring *r, struct ring_key *key, uint8_t mark)
-{
-	if (key->hidden & mark)
-		return;
-	key->hidden |= mark;
-	tell(r, key, false);
-}
-
-void view_hold_back(struct ring *r, struct ring_key *key, bool on)
-{
-	if (on == ((key->hidden & HIDDEN_HELD_BACK) != 0))
-		return;
-	key->hidden ^= HIDDEN_HELD_BACK;
-	r->views.n_held_back += on ? 1 : (size_t)-1;
-	tell(r, key, false);
-}
-
 void view_mark_window(struct ring *r, struct ring_key *key, bool on,
 		      bool is_quiet)
 {
 	key->hidden &= (uint8_t)~MARK_WINDOW;
 	key->hidden |= on ? MARK_WINDOW : 0;
 	if (!is_quiet) {
-		tell(r, key, false);
+		view_touch(r, key, false);
 		return;
 	}
 	key->told &= (uint8_t)~BIT(RING_VIEW_RECOVER);
@@ -356,7 +302,7 @@ static void tell_slice(struct ring *r)
 			r->keys, r->views.to_tell[--r->views.n_to_tell]);
 
 		if (key != NULL)
-			tell(r, key, false);
+			view_touch(r, key, false);
 	}
 	if (r->views.n_to_tell == 0) {
 		free(r->views.to_tell);
@@ -386,7 +332,7 @@ static void set_told(struct ring *r)
 		key->told = (uint8_t)shown_now(r, key);
 		if (may_have_waited(r, key)) {
 			key->told ^= BIT(RING_VIEW_RECOVER);
-			tell(r, key, false);
+			view_touch(r, key, false);
 		}
 	}
 	free(ids);
@@ -414,7 +360,7 @@ static void carry_over(struct ring *r, struct ring_key *key,
 	if (key->holder == r->life.self)
 		key->hidden |= was->hidden & HIDDEN_LEAVING;
 	if (key->note_us != was->note_us)
-		tell(r, key, true);
+		view_touch(r, key, true);
 }
 
 static void replace_all(struct ring *r, const struct machine *old)
@@ -525,7 +471,7 @@ void view_run(struct ring *r)
 		    !is_backing_off(r, key))
 			continue;
 		set_backoff(r, key, false);
-		tell(r, key, false);
+		view_touch(r, key, false);
 	}
 	follow_limits(r);
 	tell_slice(r);
@@ -572,7 +518,7 @@ void view_on_key(struct ring *r, struct ring_key *key,
 		key->hidden &= (uint8_t)~HIDDEN_LEAVING;
 	else if (was->existed) /* only its own request can mean a new life */
 		request_hide(r, key);
-	tell(r, key, e->note);
+	view_touch(r, key, e->note);
 }
 
 void view_on_gone(struct ring *r, size_t kept)
@@ -581,7 +527,7 @@ void view_on_gone(struct ring *r, size_t kept)
 
 	r->views.n_backoff -= (key->hidden & HIDDEN_BACKOFF) != 0;
 	r->views.n_held_back -= (key->hidden & HIDDEN_HELD_BACK) != 0;
-	note_changed(r, (struct changed){.id = key->id, .gone = kept});
+	view_list_change(r, (struct changed){.id = key->id, .gone = kept});
 }
 
 /* ---- Reading ---- */

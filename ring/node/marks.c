@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/* Sets and clears the marks with which this node hides a key, and lists the keys
+ * that view.c must look at when the run ends. */
+#include "gossip/base/util.h"
+#include "ring/ring_impl.h"
+
+void view_list_change(struct ring *r, struct changed change)
+{
+	struct views *v = &r->views;
+
+	v->changed = xgrown(v->changed, v->n_changed, &v->cap_changed,
+			    sizeof(*v->changed));
+	v->changed[v->n_changed++] = change;
+}
+
+void view_touch(struct ring *r, struct ring_key *key, bool note)
+{
+	if (!(key->told & TOLD_CHANGED))
+		view_list_change(
+			r, (struct changed){.id = key->id, .gone = SIZE_MAX});
+	key->told |= TOLD_CHANGED | (note ? TOLD_NOTE : 0);
+}
+
+void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark)
+{
+	if (!(key->hidden & mark))
+		return;
+	key->hidden &= (uint8_t)~mark;
+	view_touch(r, key, false);
+}
+
+void view_untell(struct ring_key *key, enum ring_view view)
+{
+	key->told &= (uint8_t) ~(1U << view);
+}
+
+void view_mark(struct ring *r, struct ring_key *key, uint8_t mark)
+{
+	if (key->hidden & mark)
+		return;
+	key->hidden |= mark;
+	view_touch(r, key, false);
+}
+
+void view_hold_back(struct ring *r, struct ring_key *key, bool on)
+{
+	if (on == ((key->hidden & HIDDEN_HELD_BACK) != 0))
+		return;
+	key->hidden ^= HIDDEN_HELD_BACK;
+	r->views.n_held_back += on ? 1 : (size_t)-1;
+	view_touch(r, key, false);
+}
