@@ -691,6 +691,14 @@ const struct ring_key *ring_find_id(const struct ring *r, uint64_t id);
 bool ring_shows(const struct ring *r, const struct ring_key *key,
 		enum ring_view view);
 
+/* Was key in view at its last reported change? It stays so while a pending request
+ * hides it, because that request may do nothing. */
+static inline bool ring_key_is_reported(const struct ring_key *key,
+					enum ring_view view)
+{
+	return key->told & 1U << view;
+}
+
 /* List the lives in view, in no order, as a new array of *n; free() releases
  * it. The list may contain keys that are not shown: ask ring_shows() for each
  * one when you use it. */

@@ -94,6 +94,19 @@ static bool has(struct tree *t, const struct node *at, const char *name)
 	return at->dir->lookup(t, at, name, &id) == 0;
 }
 
+/* Return whether the name is only hidden by a pending finish or move. If that fails,
+ * the name returns without an event, so its CREATE must not be dropped. */
+static bool may_return(const struct tree *t, const struct node *at,
+		       const char *name)
+{
+	const struct ring_key *key =
+		at->dir->flags & DIR_VIEW
+			? ring_find_in(t->ring, at->queue, name)
+			: NULL;
+
+	return key != NULL && ring_key_is_reported(key, at->dir->view);
+}
+
 /* Answer a lookup of the herald: a name that it is about to create does not
  * exist yet, and one that it is about to remove still does. */
 void announce_lookup(fuse_req_t req, const struct node *at, const char *name)
@@ -128,7 +141,7 @@ static void announce_mknod(fuse_req_t req, const struct node *at,
 
 	if (!expects(t, at, name, HERALD_CREATE)) {
 		fuse_reply_err(req, EPERM);
-	} else if (!has(t, at, name)) {
+	} else if (!has(t, at, name) && !may_return(t, at, name)) {
 		herald_refuse(req, at, name, HERALD_CREATE);
 	} else {
 		/* A process may be in the directory of the queue already. */

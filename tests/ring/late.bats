@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Files in submit/ that are open while their node is partitioned, or the ring changes. The
+# Calls that are under way while their node is partitioned, or the ring changes. The
 # variants are in tests/unit/node/ring_cluster_late_test.c.
 # shellcheck disable=SC2016 # perl has its own variables
 load ../helper
@@ -97,4 +97,28 @@ is_offered_elsewhere() { # NODE KEY...: none of them is offered to NODE
 	kill -CONT "$(pid_of n3)"
 	for name in "${names[@]}"; do result_is . "$name" ok; done
 	[ "$(cat "$(mnt n3)"/keys/{write,close}12)" = olderold ]
+}
+
+# A leader would commit the finish when the others are back, so the node must not lead.
+@test "a CREATE is not lost while a finish that times out hides its key" {
+	need inotifywait
+	local id=n3 other=n2
+	MEMBER_ARGS=(--lease 30s)
+	cluster 3
+	! grep -qx n3 "$(mnt n3)/status/leader" || id=n2 other=n3
+	M=$(mnt $id)
+	spawn inotifywait -m -e create,delete --format '%e %f' "$M/owned" >"$T/seen" 2>"$T/said"
+	watcher=$!
+	wait_for 10 grep -q established "$T/said"
+	kill -STOP "$(herald_of $id)"
+	insist touch "$M/keys/k"
+	kill -STOP "$(pid_of n1)" "$(pid_of $other)"
+	run -1 rm "$M/keys/k"
+	[ ! -e "$M/owned/k" ]
+	kill -CONT "$(herald_of $id)"
+	wait_for 10 has_announced "$M"
+	kill -CONT "$(pid_of n1)" "$(pid_of $other)"
+	wait_for 30 test -e "$M/owned/k"
+	wait_for 10 sh -c 'tail -n 1 "$0" | grep -qx "CREATE k"' "$T/seen"
+	kill $watcher
 }
