@@ -124,11 +124,44 @@ static void test_result_is_kept(char waits_in, uint64_t ms, int expected)
 	   expected == 0 ? "kept" : "dropped", waits_in);
 }
 
+/* The thread tid looks up "k" in owned/, and then in recover/ after it has moved there. */
+static int look_up_moved(struct rig *r, pid_t tid, bool calls_between)
+{
+	r->pid = (uint32_t)tid;
+	fake_pass(r->ring, "k", RING_HELD, 0);
+	check_int(rig_lookup(r, r->dirs[OWNED], "k"), 0);
+	if (calls_between)
+		check_int(rig_getattr(r, r->entry.nodeid), 0);
+	fake_pass(r->ring, "k", RING_OFFERED, 0);
+	return rig_lookup(r, r->dirs[RECOVER], "k");
+}
+
+static void test_restarted_rename(void)
+{
+	struct rig *r = begin(false);
+
+	check_int(look_up_moved(r, USER_TID, false), ESTALE);
+	check_int(rig_lookup(r, r->dirs[RECOVER], "k"), 0);
+	ok("a key that moves between two lookups makes the kernel retry, once");
+	check_int(look_up_moved(r, USER_TID + 1, true), 0);
+	check_int(look_up_moved(r, KERNEL_TID, false), 0);
+	check_int(look_up_moved(r, 0, false), 0);
+	r->pid = USER_TID + 2;
+	fake_pass(r->ring, "k", RING_HELD, 0);
+	fake_key(r->ring, "other", RING_OFFERED, 0, "note");
+	check(rig_has(r, OWNED, "k") && rig_has(r, OWNED, "k") &&
+		      rig_has(r, RECOVER, "other") && rig_has(r, KEYS, "other"),
+	      "a key is missing");
+	rig_destroy(r);
+	ok("other lookups are answered at once");
+}
+
 int main(void)
 {
 	test_no_retry();
 	test_not_repeated();
 	test_reused_tid();
+	test_restarted_rename();
 	test_result_is_kept('D', 600000, 0);
 	test_result_is_kept('R', 30000, 0);
 	test_result_is_kept('S', 10000, ENOENT);
