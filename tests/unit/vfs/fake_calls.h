@@ -3,6 +3,7 @@
 #ifndef TESTS_UNIT_VFS_FAKE_CALLS_H
 #define TESTS_UNIT_VFS_FAKE_CALLS_H
 
+#include "ring/absent.h"
 #include "ring/replicas.h"
 
 void ring_submit(struct ring *r, uint64_t now_ms, struct ring_request *req)
@@ -53,6 +54,21 @@ enum ring_stall ring_node_stall(const struct ring *r, uint32_t index)
 	(void)r;
 	(void)index;
 	return RING_STALL_NONE;
+}
+
+enum ring_retirement ring_retirement(const struct ring *r,
+				     const struct gossip_id *id)
+{
+	(void)r;
+	(void)id;
+	return RING_NOT_RETIRED;
+}
+
+bool ring_is_keyring_exempt(const struct ring *r, const struct gossip_id *id)
+{
+	(void)r;
+	(void)id;
+	return false;
 }
 
 int ring_leave(struct ring *r, uint64_t now_ms, bool force)
