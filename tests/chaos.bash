@@ -622,12 +622,12 @@ compare() {
 		broken "not every key can be finished"
 }
 
-# A node that lost its state is a dead member beside its successor, which has its
-# name. Without --elastic, the remedy is to forget it.
+# A node that lost its state retires when its successor has its name. The releases
+# up to 1.5.0 report it until it is forgotten.
 is_healed_after_remedy() { # ID...
 	local file
 	for file in "$(mnt n1)"/peers/n[1-9]~*; do
-		! grep -qsx 'state dead' "$file" || rm "$file"
+		[ -z "${OLD-}" ] || ! grep -qsx 'state dead' "$file" || rm "$file"
 	done
 	is_healed "$@"
 }

@@ -80,14 +80,13 @@ static bool passes_test(const struct health *h, const struct health_row *row)
 /* A field such as voter_reason has the sentences of several conditions. It goes
  * to the first one whose test passes, or else to the one that has no test. */
 static size_t owner_of_field(const json_t *document, const struct health *h,
-			     size_t untested)
+			     const char *field, size_t untested)
 {
 	if (untested == HEALTH_CRON_OVERDUE && has_overdue_job(document))
 		return untested;
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
 		if (health_rows[i].field != NULL &&
-		    strcmp(health_rows[i].field, health_rows[untested].field) ==
-			    0 &&
+		    strcmp(health_rows[i].field, field) == 0 &&
 		    passes_test(h, &health_rows[i]))
 			return i;
 	return untested;
@@ -98,9 +97,10 @@ static void read_reasons(const json_t *document, struct health *h)
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++) {
 		const struct health_row *row = &health_rows[i];
 
-		if (row->test == NULL &&
+		if (row->field != NULL && row->test == NULL &&
 		    json_object_get(document, row->field) != NULL)
-			text_puts(&h->reasons[owner_of_field(document, h, i)],
+			text_puts(&h->reasons[owner_of_field(document, h,
+							     row->field, i)],
 				  nodes_word(document, row->field));
 	}
 }

@@ -139,8 +139,9 @@ works() { # PHASE
 	echo "# $SECONDS s, $(wc -l <finished) jobs: $1" >&3
 }
 
-heals() { # every machine's check returns to 0 by itself
-	wait_for 60 is_healed "${MACHINES[@]/#/n}"
+# Every machine's check returns to 0 by itself. A dead one retires after a minute.
+heals() {
+	wait_for 120 is_healed "${MACHINES[@]/#/n}"
 }
 
 all_miss() { # K...: all other machines report that members are down
