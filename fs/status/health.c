@@ -204,8 +204,8 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 				 "repair the disk and restart the node."},
 	[HEALTH_MEMBER_DOWN] = {"member_down", HEALTH_DEGRADED,
 				HEALTH_OF_CLUSTER, NULL, has_member_down,
-				"A member is suspect or dead. Start it, or run "
-				"'ringfs forget' if it will not return."},
+				"A member is suspect or dead. Start it, "
+				"replace it, or run 'ringfs forget'."},
 	[HEALTH_MEMBER_UNREACHABLE] =
 		{"member_unreachable", HEALTH_DEGRADED, HEALTH_OF_CLUSTER, NULL,
 		 has_member_unreachable,
@@ -281,7 +281,8 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		{"cron_overdue", HEALTH_WARNING, HEALTH_OF_WORK, "cron_reason",
 		 NULL,
 		 "A periodic job has missed a run, or hangs. Check its "
-		 "crontab, or retire it with 'ringfs history --retire'."},
+		 "crontab, allow for its pauses with 'once --patience', or "
+		 "retire it with 'ringfs history --retire'."},
 	[HEALTH_KEYS_PARKED] =
 		{"keys_parked", HEALTH_WARNING, HEALTH_OF_WORK, NULL,
 		 has_parked_keys,
