@@ -131,7 +131,30 @@ lack_is() { # ID KEY N
 	leap 90000
 	can_claim n1 before
 	can_claim n2 also
+	calls n1 n3 dead
+	voters n1 3
 	cut_power n2
 	back 3
 	can_claim n3 after
+}
+
+n_records() { # ID
+	ringfs status --prometheus -m "$(mnt "$1")" |
+		awk '$1 == "ringfs_gossip_records" { print $2 }'
+}
+
+has_fewer_records() { # ID N
+	(($(n_records "$1") < $2))
+}
+
+@test "a dead voter delays the collection of removed values for a day only" {
+	local n
+	cluster 3
+	cut_power n3
+	wait_for 20 calls n1 n3 dead
+	for n in {1..20}; do echo value >"$(mnt n1)/model/$n"; done
+	rm "$(mnt n1)"/model/*
+	n=$(n_records n1)
+	leap 90000
+	wait_for 20 has_fewer_records n1 $((n - 10))
 }
