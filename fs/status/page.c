@@ -123,6 +123,23 @@ static void put_condition(const struct health_row *row, const char *details,
 	text_puts(out, "</span>");
 }
 
+static void put_missing_members(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_peers; i++) {
+		const char *word = facts_peer_word(&f->peers[i]);
+
+		if (!word_is_missing(word) || ++n > FACTS_ROWS)
+			continue;
+		text_puts(out, "; ");
+		facts_put_xml(out, f->peers[i].shown, 40);
+		text_printf(out, ": %s", word);
+	}
+	if (n > FACTS_ROWS)
+		text_printf(out, "; and %zu more", n - FACTS_ROWS);
+}
+
 static void put_page_head(const struct facts *f, const struct health *h,
 			  struct text *out)
 {
@@ -133,6 +150,7 @@ static void put_page_head(const struct facts *f, const struct health *h,
 	text_printf(out, " <b class=%s>%s</b></h1><p>",
 		    strcmp(word, "ok") == 0 ? "good" : "bad", word);
 	facts_put_xml(out, f->status.reason, 0);
+	put_missing_members(f, out);
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
 		if (h->details[i] != NULL)
 			put_condition(&health_rows[i], h->details[i], out);

@@ -296,7 +296,7 @@ static void test_page_word(void)
 	check_has(&f, "index.html", "<b class=good>ok</b></h1>");
 	f.peers[1].state = MEMBER_DEAD;
 	check_has(&f, "index.html", "<b class=bad>degraded</b></h1>");
-	check_has(&f, "index.html", " dead</span></header>");
+	check_has(&f, "index.html", ": dead<p><b class=bad>member_down</b>");
 	struct ring_key *key = make_key("k", RING_OFFERED);
 	f.waiting = (struct facts_rows){{key}, 1, 47650};
 	f.totals.waiting = 47650;
