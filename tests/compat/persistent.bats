@@ -31,6 +31,9 @@ check_new_holder() {
 }
 
 adopt_and_give_back() { # CHECK
+	# A stopped member of the release keeps the feature level from rising.
+	join_node b a --client
+	stop_node b
 	kill_node a
 	RINGFS_BIN=$NEW start_node a --persistent
 	"$1"
