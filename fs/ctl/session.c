@@ -18,7 +18,7 @@
 #include "fs/ctl/brake.h"
 #include "fs/ctl/job.h"
 #include "fs/keys/attributes.h"
-#include "fs/keys/next.h"
+#include "fs/keys/taker.h"
 #include "fs/keys/worker.h"
 #include "fs/output/brief.h"
 #include "gossip/base/util.h"

@@ -223,15 +223,6 @@ void streams_on_queue(struct tree *t, const struct ring_queue_change *change)
 			s->form->on_news(s, change);
 }
 
-/* Wake a reader that does not wait in read(2). The herald cannot announce ctl
- * itself, which has another inode for each lookup. */
-static void announce(const struct stream *s)
-{
-	tree_post_in(s->tree, s->queue,
-		     s->queue == RING_TOP ? TREE_STATUS : TREE_QUEUE_STATUS,
-		     "json", HERALD_MODIFY);
-}
-
 void streams_flush(struct tree *t)
 {
 	while (t->streams != NULL && t->streams->due != NULL) {
@@ -242,7 +233,7 @@ void streams_flush(struct tree *t)
 		if (s->reader != NULL && s->at < s->handle->text.len)
 			give(s, take_reader(s));
 		else if (s->handle->flags & O_NONBLOCK && stream_unread(s) > 0)
-			announce(s);
+			tree_post_status(t, s->queue);
 		if (stream_unread(s) > 0)
 			handle_wake(t, s->handle);
 	}

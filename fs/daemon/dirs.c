@@ -34,4 +34,5 @@ const struct dir *const daemon_dirs[TREE_N_DIRS] = {
 	[TREE_EDIT] = &dir_edit,
 	[TREE_ATTEMPTS] = &dir_attempts,
 	[TREE_ATTEMPT] = &dir_attempt,
+	[TREE_TAKE] = &dir_take,
 };

@@ -32,8 +32,8 @@ static void stop_waiting(struct tree *t, const struct handle *h)
 
 	if (l->waits)
 		journal_add(t->journal, JOURNAL_WAITER, h->number, NULL, false);
-	if (l->waits && --t->n_waiting == 0 && !t->draining)
-		ring_set_workers(t->ring, boot_ms(), false);
+	if (l->waits)
+		tree_count_idle_worker(t, -1);
 	if (l->watched != 0 && !t->draining)
 		ring_count_watcher(t->ring, boot_ms(), l->watched, -1);
 	l->waits = false;
@@ -55,8 +55,8 @@ static void listing_begin(struct tree *t, const struct handle *h)
 
 	if (l->waits)
 		journal_add(t->journal, JOURNAL_WAITER, h->number, NULL, true);
-	if (l->waits && t->n_waiting++ == 0)
-		ring_set_workers(t->ring, boot_ms(), true);
+	if (l->waits)
+		tree_count_idle_worker(t, 1);
 	if (l->watched != 0)
 		ring_count_watcher(t->ring, boot_ms(), l->watched, 1);
 }
@@ -182,7 +182,7 @@ static const char *listing_entry(const struct listing *l, struct tree *t,
 	if (n->root) {
 		const struct dir *d = t->dirs[i];
 
-		if (!tree_is_shown(d, n->queue) || d->flags & DIR_UNLISTED)
+		if (!tree_is_shown(t, d, n->queue) || d->flags & DIR_UNLISTED)
 			return NULL;
 		st->st_mode = d->flags & DIR_IS_FILE ? S_IFREG : S_IFDIR;
 		st->st_ino = tree_ino_of_dir(d, n->queue);

@@ -18,7 +18,7 @@ static const struct dir *dir_named(const struct tree *t, uint32_t queue,
 	if (queue != RING_TOP && tree_queue_name(t, queue) == NULL)
 		return NULL;
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (tree_is_shown(t->dirs[i], queue) &&
+		if (tree_is_shown(t, t->dirs[i], queue) &&
 		    strcmp(tree_dir_name(t->dirs[i]), name) == 0)
 			return t->dirs[i]->flags & DIR_UNLISTED &&
 					       tree_fits_fixed(t)
@@ -57,7 +57,10 @@ static void lookup_in_root(fuse_req_t req, fuse_ino_t parent, const char *name)
 	} else if (d == NULL) {
 		fuse_reply_err(req, ENOENT);
 	} else if (d->flags & DIR_IS_FILE) {
-		tree_entry(t, d, tree_serial(t, queue), &e);
+		tree_entry(t, d,
+			   d->flags & DIR_CONSTANT ? tree_constant_id(queue)
+						   : tree_serial(t, queue),
+			   &e);
 		pages_reply_entry(req, &e);
 	} else {
 		tree_reply_dir(req, d, queue);

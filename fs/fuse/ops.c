@@ -496,6 +496,8 @@ static void on_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 	struct handle *h = handle_find(fuse_req_userdata(req), fi->fh);
 
 	(void)ino;
+	if (h->files->poll != NULL)
+		h->files->poll(req, h);
 	fuse_reply_poll(req, handle_poll(h, poller));
 }
 

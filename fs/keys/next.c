@@ -4,7 +4,7 @@
  *
  * Each lookup gives the file another id. So each open has an inode of its own,
  * which shows the attributes of its key. */
-#include "fs/keys/next.h"
+#include "fs/keys/dirs.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -12,23 +12,11 @@
 
 #include "fs/keys/attributes.h"
 #include "fs/keys/keyfile.h"
+#include "fs/keys/taker.h"
 #include "fs/keys/worker.h"
 #include "fs/posix/permit.h"
 #include "fs/vfs/turns.h"
 #include "gossip/base/util.h"
-
-#include <utlist.h>
-
-#define AGAIN_MS 200 /* how often a refused taker asks */
-
-struct taker {
-	struct tree *tree;
-	struct taker_config config; /* on_taken is NULL once it is cancelled */
-	struct ring_op op;
-	struct ring_request request;
-	bool is_asked;
-	struct taker *prev, *next;
-};
 
 /* An inode of `next` that is open for writing. */
 struct slot {
@@ -40,8 +28,6 @@ struct slot {
 };
 
 struct nexts {
-	struct taker *takers; /* oldest first */
-	uint64_t again_ms; /* when those that were refused ask; 0: none was */
 	struct slot *slots;
 };
 
@@ -49,131 +35,6 @@ static struct nexts *nexts_of(const struct tree *t)
 {
 	return t->data[TREE_NEXT];
 }
-
-/* ---- Takers ---- */
-
-static void on_answer(struct ring_request *request);
-
-static void ask(struct taker *k)
-{
-	struct tree *t = k->tree;
-
-	if (k->is_asked || t->draining || (t->is_held && !k->config.is_nowait))
-		return;
-	k->op = (struct ring_op){
-		.type = RING_NEXT,
-		.name = "next",
-		.uid = k->config.uid,
-		.gid = k->config.gid,
-		.as_owner = tree_is_owner(t, k->config.uid),
-		.args = {.queue = k->config.queue,
-			 .is_nowait = k->config.is_nowait,
-			 .is_unsupervised = k->config.is_unsupervised},
-	};
-	k->request = (struct ring_request){
-		.ops = &k->op, .n_ops = 1, .cb = on_answer, .data = k};
-	k->is_asked = true;
-	ring_submit(t->ring, boot_ms(), &k->request);
-}
-
-static void taker_free(struct taker *k)
-{
-	DL_DELETE(nexts_of(k->tree)->takers, k);
-	free(k);
-}
-
-/* Return the key that the ring has taken for k, unless it is lost again. */
-static const struct ring_key *taken_by(const struct taker *k)
-{
-	const struct ring_key *key = ring_find_id(k->tree->ring, k->op.got_id);
-
-	return key != NULL && key->token == k->op.got_token &&
-			       ring_key_is_running(key)
-		       ? key
-		       : NULL;
-}
-
-static void on_answer(struct ring_request *request)
-{
-	struct taker *k = request->data;
-	struct tree *t = k->tree;
-	struct taker_config config = k->config;
-	int rc = request->rc != 0 ? request->rc : k->op.rc;
-	const struct ring_key *key = rc == 0 ? taken_by(k) : NULL;
-
-	k->is_asked = false;
-	if (rc == 0 && key == NULL)
-		rc = -EAGAIN;
-	if (config.on_taken != NULL && !config.is_nowait && rc != 0 &&
-	    rc != -ENOENT) {
-		if (nexts_of(t)->again_ms == 0)
-			nexts_of(t)->again_ms = boot_ms() + AGAIN_MS;
-		return;
-	}
-	taker_free(k);
-	if ((config.on_taken == NULL ||
-	     !config.on_taken(config.data, key, rc)) &&
-	    key != NULL)
-		worker_end(worker_make(t, key->id, key->token));
-}
-
-struct taker *taker_start(struct tree *t, const struct taker_config *config)
-{
-	struct taker *k = xcalloc(1, sizeof(*k));
-
-	k->tree = t;
-	k->config = *config;
-	DL_APPEND(nexts_of(t)->takers, k);
-	ask(k);
-	return k;
-}
-
-void taker_cancel(struct taker *k)
-{
-	k->config.on_taken = NULL;
-	if (k->is_asked)
-		ring_abandon(k->tree->ring, &k->request);
-	else
-		taker_free(k);
-}
-
-static void ask_all(struct tree *t)
-{
-	nexts_of(t)->again_ms = 0;
-	for (struct taker *k = nexts_of(t)->takers; k != NULL; k = k->next)
-		ask(k);
-}
-
-static uint64_t tick(struct tree *t, uint64_t now_ms)
-{
-	uint64_t again_ms = nexts_of(t)->again_ms;
-
-	if (again_ms > now_ms)
-		return again_ms;
-	if (again_ms != 0)
-		ask_all(t);
-	return UINT64_MAX;
-}
-
-/* A request that is pending in the ring cannot be handed over in an upgrade. */
-static void on_hold(struct tree *t)
-{
-	for (struct taker *k = nexts_of(t)->takers; k != NULL; k = k->next)
-		if (t->is_held && k->is_asked && !k->config.is_nowait)
-			ring_abandon(t->ring, &k->request);
-	ask_all(t);
-}
-
-static bool is_busy(const struct tree *t)
-{
-	const struct taker *k = nexts_of(t)->takers;
-
-	while (k != NULL && !k->is_asked)
-		k = k->next;
-	return k != NULL;
-}
-
-/* ---- The file ---- */
 
 static struct slot *find_slot(const struct tree *t, uint64_t id)
 {
@@ -220,7 +81,7 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	}
 	if (rc == 0) {
 		s->key_id = key->id;
-		worker_adopt(c, key);
+		worker_adopt(c, worker_make(c->tree, key->id, key->token));
 	}
 	call_go_on(c);
 	call_reply(c, rc);
@@ -360,7 +221,7 @@ static void init(struct tree *t)
 
 static void finish(struct tree *t)
 {
-	assert(nexts_of(t)->takers == NULL && nexts_of(t)->slots == NULL);
+	assert(nexts_of(t)->slots == NULL);
 	free(nexts_of(t));
 }
 
@@ -389,9 +250,6 @@ const struct dir dir_next = {
 	.flags = DIR_IS_FILE | DIR_SHARED | DIR_TAKES_TURNS | DIR_NOT_AT_TOP |
 		 DIR_IN_QUEUES,
 	.files = &next_files,
-	.on_flush = tick,
-	.on_hold = on_hold,
 	.init = init,
 	.finish = finish,
-	.is_busy = is_busy,
 };

@@ -12,6 +12,7 @@
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/remind.h"
+#include "fs/keys/take_core.h"
 #include "fs/posix/permit.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -21,8 +22,6 @@
 enum {
 	/* After a signal with SA_RESTART, the kernel asks again at once. */
 	GRACE_MS = 100,
-	/* A worker that has reserved a key may be stopped, as by ^Z. */
-	RESERVED_MS = 5000,
 	/* The two lookups of one open(2) are microseconds apart. */
 	LATE_MS = 1000,
 	/* See cork_ms(). */
@@ -112,7 +111,7 @@ static void keep(struct worker *w)
 	struct worker *at = all->kept != NULL ? all->kept->prev : NULL;
 
 	w->is_kept = true;
-	w->until_ms = boot_ms() + (w->is_told ? RESERVED_MS : GRACE_MS);
+	w->until_ms = boot_ms() + (w->is_told ? TAKE_RESERVED_MS : GRACE_MS);
 	while (at != NULL && at->until_ms > w->until_ms)
 		at = at != all->kept ? at->prev : NULL;
 	DL_APPEND_ELEM(all->kept, at, w);
@@ -373,15 +372,20 @@ struct worker *worker_make(struct tree *t, uint64_t id, uint64_t token)
 	return w;
 }
 
-void worker_adopt(struct call *c, const struct ring_key *key)
+void worker_adopt(struct call *c, struct worker *w)
 {
 	struct handle *h = c->handle;
 
-	keyfile_adopt(h, key);
-	h->worker = worker_make(c->tree, key->id, key->token);
-	h->worker->handle = h;
-	worker_begin(h->worker, c->pid);
+	keyfile_adopt(h, ring_find_id(c->tree->ring, w->id));
+	h->worker = w;
+	w->handle = h;
+	worker_begin(w, c->pid);
 	tree_lock_take(c->tree, h);
+}
+
+const struct ring_key *worker_key(const struct worker *w)
+{
+	return held_by(w);
 }
 
 bool worker_begin(struct worker *w, pid_t tid)

@@ -8,7 +8,7 @@
  *
  * A shared lock takes the key, too, but only reserves it: as long as the file
  * has no exclusive lock, nobody works on the key, and its end is no failure. If
- * that lock is not asked for within RESERVED_MS, the key is given back.
+ * that lock is not asked for within TAKE_RESERVED_MS, the key is given back.
  *
  *   flock -> take -> 0                   the key belongs to this file
  *                 -> EWOULDBLOCK         another caller was first
@@ -33,9 +33,6 @@ void worker_release(struct tree *t, struct handle *h);
 void worker_save(struct tree *t, const struct handle *h, struct buf *out);
 void worker_load(struct tree *t, struct handle *h, struct bytes_in *in);
 
-/* Make the file that c opens the worker of key, which was taken for it. */
-void worker_adopt(struct call *c, const struct ring_key *key);
-
 /* Make a worker without a file, for a key that was taken for it. The key is only
  * reserved until worker_begin(), which returns false if it is lost by then.
  * worker_end() acts like a last close, and releases w. */
@@ -43,6 +40,10 @@ struct worker *worker_make(struct tree *t, uint64_t id, uint64_t token);
 bool worker_begin(struct worker *w, pid_t tid);
 bool worker_has_begun(const struct worker *w);
 void worker_end(struct worker *w);
+/* Begin the work of w, which must still have its key. The open file of c takes w. */
+void worker_adopt(struct call *c, struct worker *w);
+/* Return the key of w, or NULL if it is lost. */
+const struct ring_key *worker_key(const struct worker *w);
 /* Return whether a worker has taken or reserved key. */
 bool worker_has_key(struct tree *t, const struct ring_key *key);
 

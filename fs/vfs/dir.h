@@ -69,6 +69,7 @@ enum tree_dir {
 	TREE_EDIT,
 	TREE_ATTEMPTS,
 	TREE_ATTEMPT,
+	TREE_TAKE,
 
 	/* A new directory goes here. The numbers are part of node ids, which
 	 * the kernel keeps across an upgrade. */
@@ -115,6 +116,9 @@ struct files {
 
 	/* NULL: 0. */
 	int (*fsync)(struct tree *t, struct handle *h);
+
+	/* Called for each poll(2), before is_readable(). It must not answer req. */
+	void (*poll)(fuse_req_t req, struct handle *h);
 
 	/* For poll(2). Call handle_wake() when this becomes true. NULL: the file
 	 * is always readable. */
@@ -168,7 +172,8 @@ enum {
 	DIR_BEST_EFFORT = 4, /* ... and dropped when too many wait */
 	/* Not a directory, but a file in the root. Each lookup gives it another
 	 * id, so that each open has a node of its own, because the kernel locks
-	 * the node during a write. */
+	 * the node during a write. With DIR_CONSTANT, each queue has only one id.
+	 * Below its feature level, the file does not exist. */
 	DIR_IS_FILE = 8,
 	DIR_SERIALS = 16,   /* ids have a serial number above DIR_ID_BITS */
 	DIR_REWRITTEN = 32, /* a MODIFY includes a CLOSE_WRITE */

@@ -23,6 +23,7 @@ struct handle {
 	bool is_opening;	/* private to passed.c */
 	struct file_lock *lock; /* private to flock.c */
 	struct worker *worker;	/* private to worker.c */
+	struct take *take;	/* private to take.c */
 
 	struct fuse_pollhandle *poller; /* private to handle.c */
 	uint64_t poll_handle;		/* private to adopt.c */

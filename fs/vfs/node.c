@@ -68,8 +68,10 @@ const char *tree_private_queue(const struct tree *t, uint32_t queue)
 	return ring_queue_is_private(q) ? q->name : NULL;
 }
 
-bool tree_is_shown(const struct dir *d, uint32_t queue)
+bool tree_is_shown(const struct tree *t, const struct dir *d, uint32_t queue)
 {
+	if (d->flags & DIR_IS_FILE && !tree_is_live(t, d))
+		return false;
 	return queue != 0 ? d->flags & DIR_IN_QUEUES
 			  : !(d->flags & DIR_NOT_AT_TOP);
 }
@@ -101,14 +103,19 @@ struct known_dir *tree_known(const struct tree *t, uint32_t queue,
 	return k;
 }
 
+uint64_t tree_constant_id(uint32_t queue)
+{
+	return queue == RING_TOP ? 0
+				 : IN_QUEUE | (uint64_t)queue << SERIAL_BITS;
+}
+
 uint64_t tree_serial(struct tree *t, uint32_t queue)
 {
 	uint64_t serial = ++t->last_serial;
 
 	if (queue == 0)
 		return serial;
-	return IN_QUEUE | (uint64_t)queue << SERIAL_BITS |
-	       (serial & ((1u << SERIAL_BITS) - 1));
+	return tree_constant_id(queue) | (serial & ((1u << SERIAL_BITS) - 1));
 }
 
 static uint32_t queue_of_serial(uint64_t id)

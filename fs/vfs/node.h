@@ -40,7 +40,7 @@ const char *tree_queue_name(const struct tree *t, uint32_t queue);
  * borrowed likewise. A removed queue may have been private, and is "(removed)". */
 const char *tree_private_queue(const struct tree *t, uint32_t queue);
 /* Return whether the root of queue has an entry for d. */
-bool tree_is_shown(const struct dir *d, uint32_t queue);
+bool tree_is_shown(const struct tree *t, const struct dir *d, uint32_t queue);
 fuse_ino_t tree_ino_of_dir(const struct dir *d, uint32_t queue);
 /* Return the node id of the parent of the directory n. */
 fuse_ino_t tree_parent_of(const struct tree *t, const struct node *n);
@@ -49,6 +49,8 @@ struct known_dir *tree_known(const struct tree *t, uint32_t queue,
 			     enum tree_dir d);
 /* Return a new id for a DIR_IS_FILE of queue. */
 uint64_t tree_serial(struct tree *t, uint32_t queue);
+/* Return the only id of such a file with DIR_CONSTANT. */
+uint64_t tree_constant_id(uint32_t queue);
 fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id);
 /* Return the inode number for stat(2), which is the same for each lookup of a
  * name. */

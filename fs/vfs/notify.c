@@ -53,6 +53,13 @@ void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		herald_post(t->herald, d, path, what);
 }
 
+void tree_post_status(struct tree *t, uint32_t queue)
+{
+	tree_post_in(t, queue,
+		     queue == RING_TOP ? TREE_STATUS : TREE_QUEUE_STATUS,
+		     "json", HERALD_MODIFY);
+}
+
 void tree_repeat_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name)
 {
@@ -112,7 +119,7 @@ void tree_journal_root(struct tree *t, uint32_t queue)
 	for (unsigned i = 0; i < TREE_N_DIRS; i++) {
 		const struct dir *d = t->dirs[i];
 
-		if (tree_is_shown(d, queue) && !(d->flags & DIR_IS_FILE))
+		if (tree_is_shown(t, d, queue) && !(d->flags & DIR_IS_FILE))
 			journal_add(t->journal, JOURNAL_NAME, root,
 				    tree_dir_name(d),
 				    tree_ino_of_dir(d, queue));

@@ -16,6 +16,9 @@ void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d);
 /* Let the herald announce to watchers that this happened to name in d. */
 void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		  const char *name, enum herald_what what);
+/* Announce a MODIFY of status/json in queue, to wake the readers of ctl or take that
+ * cannot poll. The herald cannot announce those files themselves. */
+void tree_post_status(struct tree *t, uint32_t queue);
 /* Announce the CREATE of a name that watchers may already know. */
 void tree_repeat_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name);

@@ -96,7 +96,8 @@ static struct size_range tell_size(fuse_ino_t ino, off_t size)
 static bool is_ordinary(const struct dir *d)
 {
 	return d->which == TREE_STATUS || d->which == TREE_EVENTS ||
-	       d->which == TREE_SCRATCH || d->which == TREE_DRAFT;
+	       d->which == TREE_SCRATCH || d->which == TREE_DRAFT ||
+	       d->which == TREE_TAKE;
 }
 
 static struct cached_inode *find_key(const struct tree *t, const void *table,

@@ -201,6 +201,15 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 				: (uint32_t)least(due_ms - now_ms, UINT32_MAX);
 }
 
+void tree_count_idle_worker(struct tree *t, int n)
+{
+	bool had_workers = t->n_waiting > 0;
+
+	t->n_waiting += (unsigned)n;
+	if (had_workers != (t->n_waiting > 0) && !t->draining)
+		ring_set_workers(t->ring, boot_ms(), !had_workers);
+}
+
 void tree_hold(struct tree *t, bool on)
 {
 	if (t->is_held == on)

@@ -96,6 +96,9 @@ void tree_on_peers(struct tree *t);
  * loop sleeps. Returns the milliseconds until the next call is due. */
 uint32_t tree_flush(struct tree *t, uint64_t now_ms);
 
+/* A worker of the top level begins (n = 1) or ends (n = -1) its wait for a key. */
+void tree_count_idle_worker(struct tree *t, int n);
+
 /* While this is on, begin nothing that an upgrade could not save. */
 void tree_hold(struct tree *t, bool on);
 

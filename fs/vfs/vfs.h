@@ -52,7 +52,7 @@ struct tree {
 	unsigned n_swept_callers; /* left by the last caller_sweep() */
 	struct handle *handles;	  /* by number */
 	uint64_t last_handle;
-	unsigned n_waiting; /* unread listings of a DIR_AWAITED */
+	unsigned n_waiting; /* see tree_count_idle_worker() */
 	struct tree_locks *locks;
 	struct inspector *inspector;
 	struct quota *quotas;

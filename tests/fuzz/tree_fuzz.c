@@ -31,6 +31,7 @@ enum {
 	MAX_FILES = 24,
 	MAX_REQUESTS = 2000,
 	N_THREADS = 3,
+	FIRST_TAKE_STEP = 216,	 /* from this byte on, a step is do_take() */
 	FIRST_THREAD_STEP = 232, /* from this byte on, a step is do_thread() */
 	MAX_SIZE = 70000,	 /* of one read or write */
 };
@@ -43,7 +44,7 @@ struct fuzz {
 	struct rig_file files[MAX_FILES], dirs[MAX_FILES];
 	size_t n_files, n_dirs;
 	uint64_t call, serve;
-	uint64_t talks[MAX_REQUESTS]; /* nodes below these */
+	uint64_t talks[MAX_REQUESTS]; /* nodes below these, and take */
 	size_t n_talks;
 	struct kernel kernel; /* without a rig until commits are shared */
 	struct thread threads[N_THREADS];
@@ -571,6 +572,33 @@ static void (*const steps[])(struct fuzz *z) = {
 	do_drain,   do_forgetful, do_interrupt, do_talk,
 };
 
+/* Open `take`, or poll or read any open file. The first open raises the feature level. */
+static void do_take(struct fuzz *z)
+{
+	static const uint32_t flags[] = {O_RDWR, O_RDWR | O_NONBLOCK, O_RDONLY,
+					 O_WRONLY};
+	struct rig *r = z->rig;
+	const struct rig_file *f = file_not(z, O_WRONLY);
+	unsigned how = u8(z);
+
+	if (f != NULL && how % 3 == 1) {
+		const struct fuse_poll_in poll = {.fh = f->fh};
+
+		rig_ask_file(r, FUSE_POLL, f, &poll, sizeof(poll));
+	} else if (f != NULL && how % 3 == 2) {
+		rig_pread(r, f, how, 0);
+	} else {
+		r->ring->level = RING_TAKE_FILE_LEVEL;
+		if (rig_lookup(r, FUSE_ROOT_ID, "take") != 0)
+			return;
+		uint64_t ino = r->entry.nodeid;
+
+		z->talks[z->n_talks++] = ino;
+		learn(z, ino);
+		rig_open(r, ino, flags[how / 3 % 4]);
+	}
+}
+
 /* ---- Shared commits ---- */
 
 static bool is_user_thread(pid_t tid)
@@ -629,7 +657,7 @@ static void do_thread(struct fuzz *z)
 /* ---- The end ---- */
 
 /* The ring answers all; then every request has its answer, but who waits for a
- * lock, or for the other end of a conversation. */
+ * lock, for a key, or for the other end of a conversation. */
 static void settle(struct fuzz *z)
 {
 	struct rig *r = z->rig;
@@ -684,6 +712,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		if (step >= FIRST_THREAD_STEP)
 			do_thread(&z);
+		else if (step >= FIRST_TAKE_STEP)
+			do_take(&z);
 		else
 			steps[step % (sizeof(steps) / sizeof(steps[0]))](&z);
 		tree_flush(z.rig->tree, z.rig->boot_ms); /* as in each turn */

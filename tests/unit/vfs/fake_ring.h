@@ -108,6 +108,7 @@ static inline unsigned fake_views(const struct ring *r,
 
 static inline void fake_tell(struct ring *r, struct ring_change change)
 {
+	((struct ring_key *)change.key)->told = (uint8_t)change.after;
 	if (r->on_change == NULL ||
 	    (change.before == change.after && !change.note))
 		return;

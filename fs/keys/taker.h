@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Taking the next key of a queue, for the file `next` and for sessions of ctl.
+/* Taking the next key of a queue or of the top level, for the files `take` and `next`
+ * and for sessions of ctl.
  *
- * A taker waits until the ring assigns it a key. It keeps waiting through
+ * A taker counts as an idle worker until it gets a key. It keeps waiting through
  * temporary conditions: a drain, a lost quorum, or the start of an upgrade.
  * Thread: the loop. */
-#ifndef FS_KEYS_NEXT_H
-#define FS_KEYS_NEXT_H
+#ifndef FS_KEYS_TAKER_H
+#define FS_KEYS_TAKER_H
 
 #include "fs/vfs/vfs.h"
 
@@ -15,7 +16,8 @@ struct taker_config {
 	uint32_t queue;
 	uid_t uid;
 	gid_t gid;
-	bool is_nowait; /* ask once, and fail with -EAGAIN if no key may start */
+	/* Ask once, and fail with -EAGAIN if no key may start. Only in queues. */
+	bool is_nowait;
 	bool is_unsupervised; /* as in struct ring_args */
 	/* Called once, in a later loop iteration, after the taker has ended.
 	 * Gets a key that this node holds for the user, or NULL and a negative
@@ -28,5 +30,13 @@ struct taker_config {
 struct taker *taker_start(struct tree *t, const struct taker_config *config);
 /* Cancel k without taking a key. on_taken() is not called. */
 void taker_cancel(struct taker *k);
+
+/* For the struct dir of `take`. They run at every feature level. */
+void takers_on_change(struct tree *t, const struct ring_change *change);
+uint64_t takers_tick(struct tree *t, uint64_t now_ms);
+void takers_on_hold(struct tree *t);
+bool takers_are_busy(const struct tree *t);
+void takers_init(struct tree *t);
+void takers_finish(struct tree *t);
 
 #endif

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: MIT */
+/* take: a read waits for a key and returns the path of its attempt, and the open file is
+ * then its worker. take_core.h has the rules.
+ *
+ * The file has no attributes and size 0, so all open files of a queue share one inode. */
+#include "fs/keys/dirs.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "fs/keys/attempts.h"
+#include "fs/keys/keyfile.h"
+#include "fs/keys/take_core.h"
+#include "fs/keys/taker.h"
+#include "fs/keys/worker.h"
+#include "fs/posix/permit.h"
+#include "gossip/base/util.h"
+
+/* A file that is open for reading and writing. The text of its handle is the path. */
+struct take {
+	struct take_core core;
+	struct tree *tree;
+	struct handle *handle;
+	uint32_t queue;
+	gid_t gid;
+	struct taker *taker;	    /* while it is asking */
+	struct worker *reservation; /* while a key is reserved */
+	struct call *reader;	    /* a blocked read, or NULL */
+};
+
+static bool has_path(const struct take *f)
+{
+	return f->core.state == TAKE_RESERVED ||
+	       f->core.state == TAKE_DELIVERED;
+}
+
+static bool on_taken(void *data, const struct ring_key *key, int rc);
+
+/* Apply an event. c is the read, or NULL. */
+static void step(struct take *f, enum take_event event, struct call *c)
+{
+	unsigned actions = take_core_step(&f->core, event, boot_ms());
+
+	if (actions & TAKE_CANCEL)
+		taker_cancel(f->taker);
+	if (actions & TAKE_RETURN)
+		worker_end(f->reservation);
+	if (actions & TAKE_ASK)
+		f->taker = taker_start(
+			f->tree, &(struct taker_config){.queue = f->queue,
+							.uid = f->handle->uid,
+							.gid = f->gid,
+							.is_unsupervised = true,
+							.on_taken = on_taken,
+							.data = f});
+	if (actions & TAKE_DELIVER)
+		worker_adopt(c, f->reservation);
+}
+
+/* Return 0 if the caller of req may wait for a key, or a negative errno. */
+static int check_access(const struct take *f, fuse_req_t req)
+{
+	if (f->tree->draining)
+		return -EROFS;
+	if (f->queue != RING_TOP && tree_queue_name(f->tree, f->queue) == NULL)
+		return -ENOENT;
+	return -permit_queue(req, f->queue, PERMIT_READ | PERMIT_WRITE);
+}
+
+/* Write the path of the reserved key. Returns false if its attempt must not begin: the
+ * key is lost or asked for, or this node has no lease. */
+static bool render_path(struct take *f)
+{
+	const struct ring_key *key = worker_key(f->reservation);
+	struct text *path = &f->handle->text;
+
+	path->len = 0;
+	if (key == NULL || key->state != RING_HELD ||
+	    !attempts_put_path(f->tree, key, path))
+		return false;
+	text_puts(path, "\n");
+	return true;
+}
+
+/* Handle the read c, or a poll if c is NULL. Returns 0 if the path can be read, -EAGAIN
+ * if the file waits for a key, or another negative errno. */
+static int ask(struct take *f, fuse_req_t req, struct call *c)
+{
+	if (f->core.state == TAKE_DELIVERED)
+		return 0;
+	int rc = check_access(f, req);
+
+	if (rc != 0 || (f->core.state == TAKE_RESERVED && !render_path(f)))
+		step(f, TAKE_ON_WITHDRAW, NULL);
+	if (rc != 0)
+		return rc;
+	bool reads_path = c != NULL && (size_t)c->offset < f->handle->text.len;
+
+	step(f, reads_path ? TAKE_ON_READ : TAKE_ON_POLL, c);
+	return has_path(f) ? 0 : -EAGAIN;
+}
+
+static void reply(struct call *c, int rc)
+{
+	if (rc == 0)
+		call_reply_slice(c, &c->handle->text);
+	else
+		call_reply(c, rc);
+}
+
+static void end_read(struct take *f, int rc)
+{
+	struct call *c = f->reader;
+
+	f->reader = NULL;
+	call_go_on(c);
+	reply(c, rc);
+}
+
+/* The read was answered with an error. The request stays. */
+static void on_left(void *take)
+{
+	end_read(take, -EINTR);
+}
+
+static bool on_taken(void *data, const struct ring_key *key, int rc)
+{
+	struct take *f = data;
+	struct call *c = f->reader;
+
+	if (rc == 0)
+		f->reservation = worker_make(f->tree, key->id, key->token);
+	step(f, rc == 0 ? TAKE_ON_KEY : TAKE_ON_REFUSAL, NULL);
+	handle_wake(f->tree, f->handle);
+	if (c == NULL)
+		tree_post_status(f->tree, f->queue);
+	/* The reader may have been killed in this turn of the loop. */
+	if (c == NULL || call_is_interrupted(c))
+		return true;
+	rc = ask(f, c->req, c);
+	if (rc != -EAGAIN)
+		end_read(f, rc);
+	return true;
+}
+
+/* Valid replies: buf; err EAGAIN, EINTR, ENOENT, EACCES, EROFS, EBUSY, EINVAL. */
+static void read_take(struct call *c)
+{
+	struct take *f = c->handle->take;
+
+	if (f == NULL) {
+		call_reply(c, 0);
+		return;
+	}
+	/* The kernel would discard what it reads into the page cache (fuse 13). */
+	if (pages_are_wanted(&c->fi) || f->reader != NULL) {
+		call_reply(c, f->reader != NULL ? -EBUSY : -EINVAL);
+		return;
+	}
+	int rc = ask(f, c->req, c);
+
+	if (rc != -EAGAIN || c->fi.flags & O_NONBLOCK) {
+		reply(c, rc);
+		return;
+	}
+	f->reader = c;
+	call_wait_long(c, on_left, f);
+}
+
+/* The result of ask() is reported by the next read. */
+static void poll_take(fuse_req_t req, struct handle *h)
+{
+	if (h->take != NULL && h->take->reader == NULL)
+		ask(h->take, req, NULL);
+}
+
+static bool is_readable(const struct handle *h)
+{
+	return h->take == NULL || h->take->core.state != TAKE_ASKING;
+}
+
+static void add_take(struct tree *t, struct handle *h, uint32_t queue,
+		     gid_t gid)
+{
+	h->take = xmalloc(sizeof(*h->take));
+	*h->take = (struct take){
+		.tree = t, .handle = h, .queue = queue, .gid = gid};
+}
+
+/* Valid replies: open; err EPERM. */
+static void open_take(struct call *c)
+{
+	int access = c->fi.flags & O_ACCMODE;
+
+	if (access == O_RDWR)
+		add_take(c->tree, c->handle, c->queue, c->gid);
+	call_reply(c, access == O_RDWR || access == O_RDONLY ? 0 : -EPERM);
+}
+
+/* The file holds the lock of its key, and only the last close releases it. */
+static void refuse_flock(struct call *c, int op)
+{
+	(void)op;
+	call_reply(c, -ENOLCK);
+}
+
+static void release(struct tree *t, struct handle *h)
+{
+	if (h->take != NULL)
+		step(h->take, TAKE_ON_WITHDRAW, NULL);
+	free(h->take);
+	worker_release(t, h);
+}
+
+/* ---- Upgrades ---- */
+
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct take *f = h->take;
+
+	if (f == NULL)
+		return;
+	const struct ring_key *key = f->core.state == TAKE_RESERVED
+					     ? worker_key(f->reservation)
+					     : NULL;
+
+	worker_save(t, h, out);
+	buf_u32(out, f->queue);
+	buf_u32(out, f->gid);
+	buf_u8(out, f->core.state);
+	buf_u64(out, key != NULL ? key->id : 0);
+	buf_u64(out, key != NULL ? key->token : 0);
+}
+
+/* A reservation begins anew, because nobody could read during the upgrade. */
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	if ((h->flags & O_ACCMODE) != O_RDWR)
+		return;
+	worker_load(t, h, in);
+	uint32_t queue = bytes_u32(in);
+
+	add_take(t, h, queue, bytes_u32(in));
+	struct take *f = h->take;
+	unsigned state = bytes_u8(in);
+	uint64_t id = bytes_u64(in);
+	uint64_t token = bytes_u64(in);
+
+	if (state == TAKE_ASKING) {
+		step(f, TAKE_ON_POLL, NULL);
+	} else if (state == TAKE_DELIVERED) {
+		f->core.state = TAKE_DELIVERED;
+	} else if (token != 0) {
+		f->core.state = TAKE_ASKING;
+		f->reservation = worker_make(t, id, token);
+		step(f, TAKE_ON_KEY, NULL);
+	}
+}
+
+static const struct files take_files = {
+	.open = open_take,
+	.read = read_take,
+	.poll = poll_take,
+	.is_readable = is_readable,
+	.flock = refuse_flock,
+	.lock = keyfile_lock,
+	.release = release,
+	.save = save,
+	.load = load,
+};
+
+const struct dir dir_take = {
+	.which = TREE_TAKE,
+	.name = "take",
+	.level = RING_TAKE_FILE_LEVEL,
+	.flags = DIR_IS_FILE | DIR_CONSTANT | DIR_SHARED | DIR_IN_QUEUES,
+	.files = &take_files,
+	.on_change = takers_on_change,
+	.on_flush = takers_tick,
+	.on_hold = takers_on_hold,
+	.init = takers_init,
+	.finish = takers_finish,
+	.is_busy = takers_are_busy,
+};
