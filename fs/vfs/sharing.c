@@ -200,6 +200,8 @@ static void deliver(struct retry *r)
 /* The journal keeps the retries that a stop cuts off. */
 static void forget(struct tree *t, struct retry *r)
 {
+	DL_DELETE(t->sharing->retries, r);
+	t->sharing->n_retries--;
 	if (holds_lookup(r))
 		call_leave(r->call, ETIMEDOUT);
 	else if (r->call != NULL && r->state == DECIDED)
@@ -210,8 +212,6 @@ static void forget(struct tree *t, struct retry *r)
 	if (!t->draining)
 		record_retry(t, r, false);
 	caller_of(t, r->tid)->retry = NULL;
-	DL_DELETE(t->sharing->retries, r);
-	t->sharing->n_retries--;
 	free(r);
 }
 
