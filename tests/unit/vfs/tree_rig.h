@@ -131,8 +131,9 @@ static inline int rig_read_at(struct rig *r, const struct rig_file *f,
 				  .lock_owner = 1,
 				  .flags = f->flags};
 	int error = rig_ask_file(r, opcode, f, &in, sizeof(in));
+	size_t len = rig_asked(r, r->unique)->len;
 
-	check(error != 0 || r->len <= size, "%zu bytes for %u", r->len, size);
+	check(len <= size, "%zu bytes for %u", len, size);
 	return error;
 }
 

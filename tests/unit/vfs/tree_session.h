@@ -79,6 +79,7 @@ struct rig_asked {
 	uint64_t fh; /* of the open file, or 0 */
 	int n_replies;
 	int error;
+	size_t len; /* of the reply, without its header */
 };
 
 struct rig {
@@ -217,10 +218,11 @@ static inline void rig_take(struct rig *r, const uint8_t *msg, size_t n)
 	check(a->opcode != FUSE_FORGET && a->opcode != FUSE_BATCH_FORGET,
 	      "a FORGET is answered");
 	a->error = -head.error;
+	a->len = n - sizeof(head);
 	/* Keep what was read before the close. */
 	if (a->opcode == FUSE_RELEASE || a->opcode == FUSE_RELEASEDIR)
 		return;
-	r->len = n - sizeof(head);
+	r->len = a->len;
 	memcpy(r->bytes, msg + sizeof(head), r->len);
 	r->bytes[r->len] = '\0';
 	if (head.error == 0)
