@@ -13,7 +13,8 @@ OPTIONAL=('*.md' man/demo.svg '*.bats' '*_test.c' tests/{bench,compat,fuzz,syste
 	tests/runner/{guards,lists})
 
 # Run once before the stages, which start from a copy of its results.
-BUILD='fs/packaging/deps release && make -s -j"$(nproc)" CC=gcc WERROR=-Werror all tools static'
+BUILD='fs/packaging/deps release && make -s -j"$(nproc)" CC=gcc WERROR=-Werror all tools &&
+	make static'
 
 shell_tests=('*.bats' tests/runner/lists)
 all_tests=("${shell_tests[@]}" '*_test.c' 'tests/bench/*.[ch]' tests/{compat,fuzz})
