@@ -211,7 +211,7 @@ static void on_net_message(void *data, const struct net_from *from,
 
 	if (g->is_closing || g->phase != PHASE_MEMBER)
 		return;
-	gossip_members_stream(g, &from->id, 0);
+	gossip_members_heard(g, &from->id);
 	swim_heard(g->swim, &from->id);
 	switch (topic) {
 	case NET_SWIM:

@@ -114,8 +114,9 @@ struct gossip_member {
 	uint64_t since_us; /* wall clock; when this state began */
 	uint32_t rtt_us;   /* of the last direct probe; 0: none yet */
 	bool is_self;
-	/* The last stream to this life of the member broke, and it has not sent
-	 * anything over a new one since. */
+	/* The last stream to this life of the member broke, and no new one has
+	 * worked since. Its streams to us prove nothing: a firewall may block
+	 * one direction. */
 	bool is_streamless;
 	bool is_accused; /* not alive; accuser says who reported it */
 	struct gossip_id accuser;

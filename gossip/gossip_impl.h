@@ -274,10 +274,11 @@ void gossip_members_finish(struct gossip *g);
 void gossip_members_touch(struct gossip *g, const struct gossip_id *id,
 			  bool is_certain);
 void gossip_members_event(struct gossip *g, const struct swim_event *e);
-/* A stream to or from a member works (broken_boot is 0), or broke in this
- * life of it. */
+/* A stream to a member works (broken_boot is 0), or broke in this life of it. */
 void gossip_members_stream(struct gossip *g, const struct gossip_id *id,
 			   uint32_t broken_boot);
+/* A stream from a member works. If the one to it broke, try a new one now. */
+void gossip_members_heard(struct gossip *g, const struct gossip_id *id);
 /* A former life of the member runs at addr: warn it later, at most once a
  * second per member. */
 void gossip_members_warn(struct gossip *g, const struct gossip_id *id,

@@ -165,6 +165,14 @@ void gossip_members_stream(struct gossip *g, const struct gossip_id *id,
 	gossip_members_touch(g, id, true);
 }
 
+void gossip_members_heard(struct gossip *g, const struct gossip_id *id)
+{
+	struct gossip_member m;
+
+	if (g->has_streamless && gossip_find(g, id, &m) && m.is_streamless)
+		net_try(g->net, &m.addr, &m.id);
+}
+
 /* Open streams to members whose last stream broke. Two members may have nothing
  * to send to each other for days, and one whose streams work again should not
  * be shown as broken until then. */

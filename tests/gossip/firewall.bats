@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # Connections that a firewall has forgotten are replaced, and slow ones are not.
+# A port that a firewall has closed is reported.
 
 load ../helper
 load ../hosts
@@ -56,4 +57,24 @@ retransmissions() { # HOST
 	(($(retransmissions 1) > before))
 	run -1 grep "$REPLACED" "$BATS_TEST_TMPDIR"/log/n[123]
 	wire delay 0 0
+}
+
+@test "a member whose TCP port is closed stays unreachable, although its own connections work" {
+	need nft jq
+	hosts 3
+	members 3
+	wait_for 20 voters n1 3
+	on 3 nft 'add table inet t
+		add chain inet t c { type filter hook input priority 0; }
+		add rule inet t c tcp dport 7400 drop'
+	wait_for 20 has_condition n3 isolated
+	wait_for 20 has_condition n1 member_unreachable
+	# Meanwhile n3 asks the others for votes.
+	for _ in {1..30}; do
+		[ "$(fact n1 n3 reach)" = udp ]
+		pause 0.1
+	done
+	run -1 grep 'member_unreachable has ended' "$(log_of n1)"
+	on 3 nft 'delete table inet t'
+	wait_for 20 is_healed n1 n2 n3
 }
