@@ -16,6 +16,7 @@
 
 #include "fs/daemon/mount/mounts.h"
 #include "fs/daemon/mount/starting.h"
+#include "fs/daemon/state/absent.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 #include "ring/queues.h"
@@ -148,9 +149,13 @@ static int find_named(const char *verb, const char *what, const char *dir,
 
 	if (why == NULL && strcmp(dir, SERVICE_MOUNT) == 0 && rc != -EACCES)
 		why = service_why_no_ring();
+	char *advice = why == NULL && rc == 0 ? absent_advice_at(dir) : NULL;
+
 	if (why == NULL)
 		why = rc < 0 ? strerror(-rc) : "no ringfs is mounted here";
-	cli_say(verb, "%s'%s': %s", what, dir, why);
+	cli_say(verb, "%s'%s': %s%s%s", what, dir, why,
+		advice != NULL ? "; " : "", advice != NULL ? advice : "");
+	free(advice);
 	return rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
 }
 

@@ -24,12 +24,12 @@ machine() { # COMMAND...
 }
 
 # Let the node with the default state directory join node a, and stop it.
-stopped_member() {
+stopped_member() { # [ARG...]
 	need fuse root unshare
 	one_node
 	mkdir d
 	XDG_STATE_HOME=$PWD/xdg ringfs mount --name d --bind 127.0.0.1:0 \
-		--join "$(awk '/^address/ { print $2 }' "$M/peers/self")" --key-file a/state/key --client d
+		--join "$(awk '/^address/ { print $2 }' "$M/peers/self")" --key-file a/state/key "${@:---client}" d
 	ringfs umount d
 }
 
@@ -47,13 +47,35 @@ as_stranger() { # ARG...
 		# shellcheck disable=SC2086 # several words
 		run -69 machine ringfs $words
 		[[ $output == *"a node in '$PWD/xdg/ringfs'"* ]]
-		[[ $output != *'ringfs up'* && $output != *'-S :'* ]]
+		[[ $output != *'ringfs up'* && $output != *'-S :'* && $output != *--join* ]]
 	done
 	machine sh -c "${output##*start it with: }"'
 		ringfs once --every 366d nightly -- touch twice && touch ran
 		ringfs umount d'
 	[ -e ran ]
 	[ ! -e twice ]
+}
+
+@test "the advice is also given for the node's mount point, but not for another directory" {
+	stopped_member
+	run -2 machine ringfs status --check -m d
+	[[ $output == *"'d': no ringfs is mounted here; "*"start it with: ringfs mount "*"$PWD/d"* ]]
+	run -69 machine env RINGFS="$PWD/d/" ringfs once k -- true
+	[[ $output == *'start it with: ringfs mount '* ]]
+	run -69 machine ringfs list -m bin
+	[ "$output" = "ringfs: list: 'bin': no ringfs is mounted here" ]
+
+	[ -e /etc/fstab ] || return 0
+	printf '%s\n' 'ring /srv/other ringfs defaults 0 0' "ring $PWD/bin ringfs defaults 0 0" >fstab
+	run -69 machine ringfs list -m bin
+	[[ $output == *"start it with: mount $PWD/bin" ]]
+}
+
+@test "the advice keeps --new with --join, which guard against a second cluster" {
+	stopped_member --new --expect 2
+	run -69 machine ringfs status
+	[[ $output == *' --join='*' -o new=yes '* ]]
+	machine sh -ec "$(sed -n 's/.*start it with: //p' <<<"$output"); ringfs umount d"
 }
 
 @test "up warns that its ring is a separate one, and is mentioned once the user has it" {

@@ -442,10 +442,13 @@ static void spell_option(struct text *out, const char *name, const char *value)
 }
 
 /* Spell the options from the source weakest and stronger ones, with absolute paths.
- * Those that only a first start needs are left out. */
+ * Those that only a first start needs are left out. Together, --new and --join also
+ * make a member guard against a second cluster, so an ordinary start keeps them. */
 static char *spell(const struct parse *p, const struct options *o,
 		   enum source weakest)
 {
+	const bool keeps_list =
+		weakest > FROM_FILE && o->is_new && o->n_joins > 0;
 	struct text out = {0};
 
 	if (weakest > FROM_FILE && p->config != NULL) {
@@ -460,9 +463,10 @@ static char *spell(const struct parse *p, const struct options *o,
 	for (size_t i = 0; i < options_n_defs; i++) {
 		const struct given *g = &p->given[i];
 		const bool is_path = options_defs[i].data_suffix != NULL;
+		const bool is_list = i == def_of("join") || i == def_of("new");
 
-		if (g->source < weakest || is_path || i == def_of("join") ||
-		    i == def_of("new") || i == def_of("foreground"))
+		if (g->source < weakest || is_path ||
+		    (is_list && !keeps_list) || i == def_of("foreground"))
 			continue;
 		for (size_t k = 0; k < g->n; k++)
 			spell_option(&out, options_defs[i].name,

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <mntent.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -46,11 +47,13 @@ static bool has_member_mark(const char *dir)
 	return has;
 }
 
-static char *advice_for_state(const char *dir)
+static char *advice_for_state(const char *dir, const char *mountpoint)
 {
 	struct launch launch;
 
 	if (dir == NULL || (!has_cluster(dir) && !has_member_mark(dir)))
+		return NULL;
+	if (mountpoint != NULL && !launch_was_at(dir, mountpoint))
 		return NULL;
 	launch_load(dir, &launch);
 	const char *command = launch.field[LAUNCH_START];
@@ -66,13 +69,15 @@ static char *advice_for_state(const char *dir)
 	return advice;
 }
 
-static bool is_ring(const struct mntent *entry)
+static bool is_ring_at(const struct mntent *entry, const char *mountpoint)
 {
+	if (mountpoint != NULL && strcmp(entry->mnt_dir, mountpoint) != 0)
+		return false;
 	return strcmp(entry->mnt_type, "ringfs") == 0 ||
 	       strcmp(entry->mnt_type, "fuse.ringfs") == 0;
 }
 
-static char *advice_for_fstab(void)
+static char *advice_for_fstab(const char *mountpoint)
 {
 	FILE *fstab = setmntent("/etc/fstab", "re");
 	const struct mntent *entry = NULL;
@@ -82,7 +87,7 @@ static char *advice_for_fstab(void)
 		return NULL;
 	do
 		entry = getmntent(fstab);
-	while (entry != NULL && !is_ring(entry));
+	while (entry != NULL && !is_ring_at(entry, mountpoint));
 	if (entry != NULL) {
 		text_puts(&advice, "this machine has a node in /etc/fstab; "
 				   "start it with: mount ");
@@ -94,15 +99,29 @@ static char *advice_for_fstab(void)
 }
 
 /* Subcommands also use root's mount, so root's node counts for every user. */
-char *absent_advice(void)
+static char *find_advice(const char *mountpoint)
 {
 	char *own = options_default_state();
-	char *advice = advice_for_fstab();
+	char *advice = advice_for_fstab(mountpoint);
 
 	if (advice == NULL)
-		advice = advice_for_state(own);
+		advice = advice_for_state(own, mountpoint);
 	if (advice == NULL)
-		advice = advice_for_state(OPTIONS_ROOT_STATE);
+		advice = advice_for_state(OPTIONS_ROOT_STATE, mountpoint);
 	free(own);
+	return advice;
+}
+
+char *absent_advice(void)
+{
+	return find_advice(NULL);
+}
+
+char *absent_advice_at(const char *dir)
+{
+	char *mountpoint = realpath(dir, NULL);
+	char *advice = mountpoint != NULL ? find_advice(mountpoint) : NULL;
+
+	free(mountpoint);
 	return advice;
 }

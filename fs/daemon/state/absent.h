@@ -10,4 +10,7 @@
  * free() releases it. */
 char *absent_advice(void);
 
+/* The same, but only for a node whose mount point is dir. */
+char *absent_advice_at(const char *dir);
+
 #endif
