@@ -283,11 +283,11 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 "A periodic job has missed a run, or hangs. Check its "
 		 "crontab, allow for its pauses with 'once --patience', or "
 		 "retire it with 'ringfs history --retire'."},
-	[HEALTH_KEYS_PARKED] =
-		{"keys_parked", HEALTH_WARNING, HEALTH_OF_WORK, NULL,
-		 has_parked_keys,
-		 "Keys have failed all their attempts. Fix the error that "
-		 "'ringfs show KEY' prints, and run 'ringfs retry KEY'."},
+	[HEALTH_KEYS_PARKED] = {"keys_parked", HEALTH_WARNING, HEALTH_OF_WORK,
+				NULL, has_parked_keys,
+				"Keys have failed or were cancelled; 'ringfs "
+				"show KEY' says why. Run 'ringfs retry KEY', "
+				"or give up with 'ringfs finish --force KEY'."},
 	[HEALTH_ONCE_FAILED] =
 		{"once_failed", HEALTH_WARNING, HEALTH_OF_WORK, "cron_reason",
 		 has_failed_once,

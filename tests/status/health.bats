@@ -181,12 +181,25 @@ crash_and_restart() { # ID
 	run -1 ringfs status --check --ignore clock_skew
 	run -0 ringfs status --check --ignore keys_parked
 	run -3 ringfs status --check --ignore parked
+	[[ $output != *'did you mean'* ]]
+	run -3 ringfs status --check --ignore keys-parked
+	[[ $output == *"did you mean 'keys_parked'?"* ]]
 	run -64 ringfs status --ignore keys_parked
 	ringfs retry k
 	run -0 ringfs status --check
 	last_logged a keys_parked ended
 	stop_node a
 	run -2 ringfs status --check --ignore isolated
+}
+
+@test "the remedy for parked keys also ends the alarm for a cancelled key" {
+	one_node
+	ringfs submit k
+	ringfs cancel k
+	run -0 ringfs status
+	[[ $output == *'condition keys_parked '*cancelled*"'ringfs finish --force KEY'"* ]]
+	ringfs finish --force k
+	run -0 ringfs status --check
 }
 
 @test "the manual lists the conditions as the code has them" {

@@ -14,6 +14,7 @@
 
 #include "fs/status/health.h"
 #include "fs/status/word.h"
+#include "fs/text/suggest.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -303,6 +304,23 @@ static int show_no_permission(void)
 	return CHECK_UNKNOWN;
 }
 
+static void refuse_condition(const char *verb, const char *name)
+{
+	struct suggestion s = {.typed = name};
+
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
+		suggest_consider(&s, health_rows[i].name);
+	if (s.best != NULL)
+		cli_usage(
+			verb,
+			"--ignore: '%s' is not a condition; did you mean '%s'?",
+			name, s.best);
+	cli_usage(verb,
+		  "--ignore: '%s' is not a condition; give each --ignore one "
+		  "name from ringfs-operating(7)",
+		  name);
+}
+
 static void check(const struct cli *c)
 {
 	if (json && for_nagios)
@@ -314,10 +332,7 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--ignore needs --check");
 	for (size_t i = 0; i < ignored.n; i++)
 		if (health_find(ignored.words[i]) == NULL)
-			cli_usage(c->verb,
-				  "--ignore: '%s' is not a condition; see "
-				  "ringfs-operating(7)",
-				  ignored.words[i]);
+			refuse_condition(c->verb, ignored.words[i]);
 }
 
 /* A collector that reads the mount itself would hang with the daemon. */
