@@ -107,6 +107,20 @@ char *port_complete(const char *address)
 			 is_host(address) ? ":" PORT_DEFAULT : "");
 }
 
+int port_check_optional(const char *address, char errmsg[RING_ERRMSG_SIZE])
+{
+	if (is_host(address) || strchr(address, ':') != NULL) {
+		char *complete = port_complete(address);
+		int rc = port_check(complete, errmsg);
+
+		free(complete);
+		return rc;
+	}
+	snprintf(errmsg, RING_ERRMSG_SIZE,
+		 "'%.300s' is not a host name or an IP address", address);
+	return -EINVAL;
+}
+
 /* Resolve a->host as a numeric address, or else as a name. */
 static int resolve_address(struct address *a, struct addrinfo **out)
 {

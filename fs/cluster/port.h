@@ -33,6 +33,9 @@ int port_check(const char *bind, char errmsg[RING_ERRMSG_SIZE]);
  * an IPv4 address or [IPv6]. free() releases it. */
 char *port_complete(const char *address);
 
+/* Like port_check(), for an address that port_complete() will be applied to. */
+int port_check_optional(const char *address, char errmsg[RING_ERRMSG_SIZE]);
+
 /* Bind both sockets. 0; else errmsg says what is wrong:
  *
  * -EINVAL         not ADDR:PORT, or a name that only leads to loopback addresses

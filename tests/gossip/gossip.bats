@@ -350,8 +350,8 @@ n_on_disk() { # ID: how many members it would know after a power failure
 	join_node b a
 	run -0 ringfs join -m b/mnt "$(address a)"
 	sees b a alive
-	run -64 ringfs join -m b/mnt nowhere
-	says "there is no colon"
+	run -64 ringfs join -m b/mnt 7400
+	says "is not a host name or an IP address"
 	run -75 ringfs join --timeout 1 -m b/mnt 127.0.0.1:1
 	says "127.0.0.1:1"
 	run -1 bash -c 'echo join nowhere >b/mnt/ctl'
@@ -412,4 +412,15 @@ completes() { # ANSWERS WORD...: the last word is the current one
 	wait_for 10 completes "add list remove use" keys ""
 	wait_for 10 completes "$(used a)" keys -m a/mnt use ""
 	wait_for 10 completes "local" mount --preset lo
+}
+
+@test "join and repair --join use the default port, as mount does" {
+	local host=127.$((BASHPID / 250 % 250 + 1)).$((BASHPID % 250)).1
+	BIND=$host:7400 start_node a
+	join_node b a
+	run -0 ringfs join -m b/mnt "$host"
+	stop_node b
+	stop_node a
+	run -1 ringfs repair --dry-run --state b/state --join "${host%1}2"
+	says "${host%1}2:7400"
 }

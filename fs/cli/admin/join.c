@@ -107,15 +107,17 @@ static int wait_heard(const struct cli_mount *m, const char *addr)
 	return rc;
 }
 
-static int join(const struct cli *c, const char *addr)
+static int join(const struct cli *c, const char *given)
 {
+	char *addr = port_complete(given);
 	char *line = xasprintf("join %s", addr);
 	int rc = cli_write_ctl(c->m.fd, line);
 
 	free(line);
-	if (rc < 0)
-		return cli_refused("join", addr, rc, "");
-	return wait_heard(&c->m, addr);
+	rc = rc < 0 ? cli_refused("join", addr, rc, "")
+		    : wait_heard(&c->m, addr);
+	free(addr);
+	return rc;
 }
 
 static void check(const struct cli *c)
@@ -123,7 +125,7 @@ static void check(const struct cli *c)
 	char why[RING_ERRMSG_SIZE];
 
 	for (size_t i = 0; i < c->n; i++)
-		if (port_check(c->args[i], why) < 0)
+		if (port_check_optional(c->args[i], why) < 0)
 			cli_usage(c->verb, "%s", why);
 }
 
@@ -135,9 +137,10 @@ static int run(struct cli *c)
 const struct cli_verb verb_join = {
 	.name = "join",
 	.summary = "contact a member of the cluster",
-	.usage = "[OPTION]... ADDR:PORT...",
-	.about = "Contact the member at ADDR:PORT, learn about the other "
-		 "members from it, and wait until it answers. Use this on a "
+	.usage = "[OPTION]... ADDR[:PORT]...",
+	.about = "Contact the member at ADDR, learn about the other "
+		 "members from it, and wait until it answers. The default port "
+		 "is " PORT_DEFAULT ". Use this on a "
 		 "mounted node that has lost contact with the other members. A "
 		 "new node joins a cluster with 'ringfs mount --join'. A node "
 		 "that already has a cluster cannot join another one.",

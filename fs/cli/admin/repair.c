@@ -28,6 +28,7 @@
 
 #include "fs/batch/batch.h"
 #include "fs/cluster/inquiry.h"
+#include "fs/cluster/port.h"
 #include "fs/daemon/config/options.h"
 #include "fs/daemon/exitcode.h"
 #include "fs/daemon/state/launch.h"
@@ -53,7 +54,7 @@ static const struct cli_option options[] = {
 	 .help = "the secret key, if it is not in the state directory"},
 	{"insecure", .flag = &is_insecure,
 	 .help = "the cluster's traffic is not encrypted"},
-	{"join", .value = "ADDR:PORT", .words = &joins,
+	{"join", .value = "ADDR[:PORT]", .words = &joins,
 	 .help = "contact this member in addition to the known members"},
 	{"dry-run", 'n', .flag = &is_dry_run,
 	 .help = "only say what is damaged, and whether a repair is safe"},
@@ -427,8 +428,12 @@ static void add_joins(const struct options *o, struct state_exam *e)
 {
 	struct state_peers all = {0};
 
-	for (size_t i = 0; i < joins.n; i++)
-		state_peers_add(&all, joins.words[i]);
+	for (size_t i = 0; i < joins.n; i++) {
+		char *address = port_complete(joins.words[i]);
+
+		state_peers_add(&all, address);
+		free(address);
+	}
 	for (size_t i = 0; i < e->peers.n; i++)
 		state_peers_add(&all, e->peers.addresses[i]);
 	for (size_t i = 0; i < o->n_joins; i++)

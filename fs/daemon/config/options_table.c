@@ -234,6 +234,8 @@ static int set_list(const char *value, bool commas_in_items,
 
 static int add_join(const char *item, char *why)
 {
+	if (port_check_optional(item, why) < 0)
+		return -EINVAL;
 	char *address = port_complete(item);
 
 	if (check_peer(address, why) < 0) {

@@ -403,9 +403,8 @@ static void ranges(void)
 		{"--join=fd00::1",
 		 "--join fd00::1: 'fd00::1' is not ADDR:PORT or [IPv6]:PORT: "
 		 "an IPv6 address needs brackets"},
-		{"--join=a 7401", "--join a 7401: '7401' is not ADDR:PORT or "
-				  "[IPv6]:PORT: there is "
-				  "no colon"},
+		{"--join=a 7401", "--join a 7401: '7401' is not a host name or "
+				  "an IP address"},
 		{"--advertise=a:0",
 		 "--advertise a:0: the port must be 1 to 65535"},
 		{"--key-file=", "--key-file : must not be empty"},
@@ -654,8 +653,7 @@ static void bad_config(void)
 		{"\nweight = 99999\n",
 		 "conf:2: weight = 99999: must be 0 to 10000"},
 		{"join = 1\njoin = b:2\n",
-		 "conf:1: join = 1: '1' is not ADDR:PORT or [IPv6]:PORT: there "
-		 "is no colon"},
+		 "conf:1: join = 1: '1' is not a host name or an IP address"},
 		{"name = \"n1\n", "conf:1: name: the quote must be closed at "
 				  "the end of the value"},
 		{"tag = 'a=1\n", "conf:1: tag = 'a=1: the quote is not closed"},
