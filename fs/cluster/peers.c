@@ -24,6 +24,7 @@ struct entry {
 	struct gossip_id id;
 	uint64_t number;
 	uint64_t since_us;
+	uint64_t epoch;
 	uint32_t node;
 	char *name;  /* "" if it cannot be a file name */
 	char *shown; /* NULL: not decided yet */
@@ -190,15 +191,25 @@ static void give_other_name(struct peers *p, struct entry *e)
 			"the name of a member is not valid for a file; it is "
 			"shown as peers/%s",
 			shown);
-	else
+	else if (lives(e))
 		log_warning("two members have the name %s; the other one is "
 			    "shown as peers/%s",
 			    e->name, shown);
+	else
+		log_info("a former member named %s is shown as peers/%s",
+			 e->name, shown);
 	give_name(p, e, shown);
 }
 
-/* Return whether e can have the name it has chosen. If a member that is not
- * alive has it, that member loses it. */
+/* Of two dead members, the one that came up last has the name. So all nodes mean
+ * the same member by it, in whatever order they have learned of the two. */
+static bool outranks(const struct entry *e, const struct entry *owner)
+{
+	return !lives(owner) && (lives(e) || e->epoch > owner->epoch);
+}
+
+/* Return whether e can have the name it has chosen. If a member that it
+ * outranks has it, that member loses it. */
 static bool win_name(struct peers *p, const struct entry *e)
 {
 	struct entry *owner = who_shows(p, e->name);
@@ -206,7 +217,7 @@ static bool win_name(struct peers *p, const struct entry *e)
 	if (owner == NULL)
 		return true;
 	/* Another member may really be called NAME~XXXXXXXX. */
-	if (lives(owner) || !lives(e) || !has_own_name(owner))
+	if (!outranks(e, owner) || !has_own_name(owner))
 		return false;
 	drop_shown_name(p, owner); /* peers_end() gives it another */
 	return true;
@@ -224,7 +235,7 @@ static bool settle_name(struct peers *p, struct entry *e)
 }
 
 /* Give the members their own names where possible, living members first. This
- * terminates, since no member takes a name twice. */
+ * terminates, since a name only passes to a member that outranks its owner. */
 static void settle_names(struct peers *p)
 {
 	struct entry *e, *next;
@@ -317,6 +328,7 @@ void peers_put(struct peers *p, const struct peer *peer)
 		return;
 	e->is_there = true;
 	e->node = peer->node;
+	e->epoch = peer->epoch;
 	if (e->since_us == 0 || e->now.state != peer->state ||
 	    e->now.incarnation != peer->incarnation)
 		e->since_us = peer->since_us;

@@ -62,8 +62,9 @@ struct peer {
 	char address[PEER_ADDR_SIZE]; /* "": not known */
 	uint64_t incarnation;	      /* 0: only the ring knows it */
 	uint64_t boot;
-	uint64_t since_us;		   /* beginning of state; wall clock */
-	uint32_t rtt_us;		   /* 0: not known */
+	uint64_t epoch;	   /* higher if it came up later; 0: not known */
+	uint64_t since_us; /* beginning of state; wall clock */
+	uint32_t rtt_us;   /* 0: not known */
 	uint64_t weight, n_vnodes, n_keys; /* or PEER_UNKNOWN */
 	uint64_t seals_with;		   /* id of a key; 0: not known */
 	char version[PEER_VERSION_SIZE];   /* "": not known */

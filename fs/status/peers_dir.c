@@ -87,6 +87,7 @@ static void put_node(const struct tree *t, const struct ring_node *node,
 			.since_us = node->up_us,
 		};
 	out->node = node->index;
+	out->epoch = node->epoch;
 	out->is_self = is_self;
 	out->weight = node->weight;
 	out->n_vnodes = node->n_vnodes;

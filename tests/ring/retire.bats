@@ -58,6 +58,13 @@ lack_is() { # ID KEY N
 	wait_for 20 calls n1 n3 dead
 	run -1 ringfs status -m "$(mnt n1)"
 	[ "$(grep ^missing <<<"$output")" = 'missing n3' ]
+
+	# A node that learns of both at once gives the name to the same one.
+	stop_node n1
+	member 1
+	wait_for 20 calls n1 'n3~[0-9a-f]+' retired
+	calls n1 n3 dead
+	run -1 grep 'two members have the name' "$(log_of n1)"
 }
 
 @test "a cleanly stopped member is left out of a key change, and returns with the new file" {
