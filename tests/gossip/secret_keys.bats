@@ -219,6 +219,8 @@ uses() { # ID KEY
 	run -1 ringfs keys use -m a/mnt "$new"
 	says "members lack"
 	says "forget members that will not come back"
+	says "b is down, and may lack the key"
+	[[ $output != *"a is down"* ]]
 	start_node b # it returns with the old key, and gets the new one
 	wait_for 10 lacks a "$new" 0
 	ringfs keys use -m a/mnt "$new"

@@ -294,8 +294,35 @@ static bool is_exempt(const json_t *node)
 	return json_is_true(json_object_get(node, "keyring_exempt"));
 }
 
-/* Name the members that the new key leaves behind. */
-static void name_exempt(const struct keys *k)
+/* Name a member that the new key leaves behind. */
+static void say_if_left_out(const struct keys *k, const json_t *node)
+{
+	if (is_exempt(node) &&
+	    strcmp(nodes_word(node, "seals_with"), k->argument) != 0)
+		cli_say("keys",
+			"%s has retired, and is left out; to start it again, "
+			"first copy a member's key file to it",
+			nodes_word(node, "name"));
+}
+
+/* Name a member that cannot receive the new key. It may have retired after a
+ * crash, and then 'ringfs status' does not mention it. */
+static void say_if_awaited(const struct keys *k, const json_t *node)
+{
+	const char *state = nodes_word(node, "state");
+
+	(void)k;
+	if (!is_exempt(node) &&
+	    (strcmp(state, "dead") == 0 || strcmp(state, "left") == 0))
+		cli_say("keys",
+			"%s is down, and may lack the key; start it, or run "
+			"'ringfs forget' if it is gone",
+			nodes_word(node, "name"));
+}
+
+static void report_members(const struct keys *k,
+			   void (*say)(const struct keys *k,
+				       const json_t *node))
 {
 	json_t *document;
 	const json_t *node;
@@ -305,12 +332,7 @@ static void name_exempt(const struct keys *k)
 		return;
 	json_array_foreach(json_object_get(document, "nodes"), i, node)
 	{
-		if (is_exempt(node) &&
-		    strcmp(nodes_word(node, "seals_with"), k->argument) != 0)
-			cli_say("keys",
-				"%s has retired, and is left out; to start it "
-				"again, first copy a member's key file to it",
-				nodes_word(node, "name"));
+		say(k, node);
 	}
 	json_decref(document);
 }
@@ -319,10 +341,15 @@ static int use(const struct keys *k)
 {
 	int rc = change(k, "key-use");
 
-	if (rc != 0)
-		return cli_refused("keys", k->argument, rc, hint_of(rc));
-	name_exempt(k);
-	return EX_OK;
+	if (rc == 0) {
+		report_members(k, say_if_left_out);
+		return EX_OK;
+	}
+	int status = cli_refused("keys", k->argument, rc, hint_of(rc));
+
+	if (rc == -EBUSY)
+		report_members(k, say_if_awaited);
+	return status;
 }
 
 /* The key that this node seals with; "-" if there is none. */
