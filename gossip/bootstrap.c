@@ -220,6 +220,34 @@ static void explain_copies(struct bootstrapper *b, size_t who)
 	append(b, " have the same node id; " COPY_REMEDY);
 }
 
+/* Name two listed addresses that count as one node, if there are any. */
+static void explain_aliases(struct bootstrapper *b)
+{
+	for (size_t i = 0; i < b->list.n; i++) {
+		for (size_t k = 0; k < i; k++) {
+			if (b->answers[k].report.process !=
+			    b->answers[i].report.process)
+				continue;
+			append_address(b, ": ", &b->list.addrs[k]);
+			append_address(b, " and ", &b->list.addrs[i]);
+			append(b,
+			       " belong to one node, or it advertises one of "
+			       "them");
+			return;
+		}
+	}
+}
+
+/* An entry without a port means the default port, even if --bind has another. */
+static void explain_port(struct bootstrapper *b, const struct gossip_addr *self)
+{
+	for (size_t i = 0; i < b->list.n; i++)
+		if (b->list.addrs[i].port == self->port)
+			return;
+	append_address(b, "; no address in --join has the port of this node, ",
+		       self);
+}
+
 /* Return the rest of a sentence about the node that has sent a. */
 static const char *describe(enum bootstrap_result result,
 			    const struct bootstrap_answer *a)
@@ -248,9 +276,10 @@ static const char *describe(enum bootstrap_result result,
 	}
 }
 
-static void explain(struct bootstrapper *b, enum bootstrap_result result,
-		    size_t who)
+static void explain(struct gossip *g, enum bootstrap_result result, size_t who)
 {
+	struct bootstrapper *b = g->bootstrapper;
+
 	b->waits[0] = '\0';
 	if (b->list.unresolved != NULL) {
 		append(b, "'%s' is not resolved yet", b->list.unresolved);
@@ -262,6 +291,7 @@ static void explain(struct bootstrapper *b, enum bootstrap_result result,
 		for (size_t i = who + 1; i < b->list.n; i++)
 			if (b->answers[i].kind == BOOTSTRAP_SILENT)
 				append_address(b, ", ", &b->list.addrs[i]);
+		explain_port(b, &g->self);
 	} else if (result == BOOTSTRAP_SAME_ID) {
 		explain_copies(b, who);
 	} else if (result == BOOTSTRAP_OTHER_LIST) {
@@ -271,6 +301,7 @@ static void explain(struct bootstrapper *b, enum bootstrap_result result,
 	} else if (result == BOOTSTRAP_TOO_FEW) {
 		append(b, "--join lists fewer than the %u nodes of --expect",
 		       b->core.expect);
+		explain_aliases(b);
 	} else if (result == BOOTSTRAP_ONLY_CLIENTS) {
 		append(b, "--join lists only clients");
 	} else if (result == BOOTSTRAP_VOTED_ELSEWHERE) {
@@ -279,7 +310,11 @@ static void explain(struct bootstrapper *b, enum bootstrap_result result,
 		append_address(b, "the node at ", &b->list.addrs[who]);
 		append(b, " %s", describe(result, &b->answers[who]));
 	}
-	if (result != BOOTSTRAP_EMPTY &&
+	/* A member that gives a reason for refusing us has not been lost. */
+	bool is_refused =
+		result == BOOTSTRAP_IN_CLUSTER && g->lobby.is_wait_proved;
+
+	if (result != BOOTSTRAP_EMPTY && !is_refused &&
 	    bootstrap_durable_vote(&b->core).ballot != 0)
 		append(b, "; " GOSSIP_BOOTSTRAP_REMEDY);
 }
@@ -359,7 +394,7 @@ void gossip_bootstrap_end_round(struct gossip *g)
 	enum bootstrap_result result = bootstrap_decide(
 		&next, b->answers, is_usable ? b->list.n : 0, &who);
 
-	explain(b, result, who);
+	explain(g, result, who);
 	if (commit(b, &next) && result == BOOTSTRAP_CREATE)
 		b->config.on_create(b->config.data);
 }

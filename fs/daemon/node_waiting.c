@@ -14,6 +14,11 @@
 #include "gossip/bootstrap.h"
 #include "gossip/family.h"
 
+/* A node that knows no voters cannot tell a new cluster from an old one. */
+#define LOST_QUORUM_REMEDY                                                     \
+	"if most voters are lost for good, see 'ringfs recover-quorum "        \
+	"--help'; "
+
 static char *what_is_awaited(const struct node *n)
 {
 	bool is_proved = false;
@@ -75,8 +80,9 @@ static char *why_no_quorum(const struct node *n,
 			"lacks it, and restart that node (%s)",
 			stats.other_key, status->reason);
 	if (depends_on_creator(n, status->n_voters))
-		return xasprintf("%s; " GOSSIP_BOOTSTRAP_REMEDY,
-				 status->reason);
+		return xasprintf(
+			"%s; %s" GOSSIP_BOOTSTRAP_REMEDY, status->reason,
+			status->n_voters == 0 ? LOST_QUORUM_REMEDY : "");
 	return xstrdup(status->reason);
 }
 

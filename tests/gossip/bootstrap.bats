@@ -80,6 +80,35 @@ load bootstrap
 	boot 1
 	boot 2
 	waits 1 'fewer than the 3 nodes'
+	run -1 grep 'belong to one node' "$(log_of n1)"
+}
+
+@test "a waiting node says if the list lacks its port" {
+	configure 1 2 3
+	BIND=$NET.1:7412 launch_node n1 --config conf --no-wait
+	boot 2 --no-wait
+	reason_has 1 "has the port of this node, $NET.1:7412"
+	reason_has 2 'no answer from'
+	run -1 grep 'the port' n2/mnt/status/reason
+}
+
+@test "a node whose name is taken is not told to begin anew" {
+	configure 1 2 3
+	for i in 1 2 3; do boot $i --no-wait --name twin; done
+	wait_for 20 grep -qs 'not admitted this node yet; the member at .*twin is taken' \
+		n{1,2,3}/mnt/status/reason
+}
+
+@test "rebuilt machines that were the majority name recover-quorum" {
+	configure 1 2 3
+	for i in 1 2 3; do boot $i; done
+	one_cluster 1 2 3
+	wait_for 20 grep -x 'voters 3' n1/mnt/status/quorum
+	kill_node n2
+	kill_node n3
+	rm -r n2/state* n3/state*
+	for i in 2 3; do boot $i --no-wait; done
+	reason_has 2 'ringfs recover-quorum'
 }
 
 @test "contact from an existing cluster forbids another one" {

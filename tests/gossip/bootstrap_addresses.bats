@@ -95,6 +95,7 @@ serve_together() { # N...
 		boot_on_host $k
 	done
 	for k in 1 2; do waits $k 'fewer than the 3 nodes'; done
+	waits 1 "$NET.2:7411 and $NET.102:7411 belong to one node"
 }
 
 @test "machines agree although they know each other by different addresses" {
