@@ -33,7 +33,8 @@ struct takers {
 	/* The top level. */
 	struct taker *idle; /* those without is_asked, next in turn first */
 	struct offers offers;
-	bool is_paused; /* until again_ms */
+	bool is_paused;	 /* until again_ms */
+	bool is_counted; /* as an idle worker */
 };
 
 static struct takers *takers_of(const struct tree *t)
@@ -105,6 +106,18 @@ static void dispatch(struct tree *t)
 		ask_later(takers);
 }
 
+/* Only a taker that the dispatcher could not serve is idle. If the others counted, the
+ * ring would conclude that they ignore the backlog, and offer all of it on all nodes. */
+static void report_idle(struct tree *t)
+{
+	struct takers *takers = takers_of(t);
+	bool is_idle = takers->idle != NULL;
+
+	if (is_idle != takers->is_counted)
+		tree_count_idle_worker(t, is_idle ? 1 : -1);
+	takers->is_counted = is_idle;
+}
+
 /* k has not got its key, and keeps its turn. ENOENT concerns only that key, so the next
  * one is tried at once. */
 static void on_missed(struct taker *k, int rc)
@@ -135,8 +148,6 @@ static void ask_queue(struct taker *k)
 
 static void taker_free(struct taker *k)
 {
-	if (is_at_top(k))
-		tree_count_idle_worker(k->tree, -1);
 	DL_DELETE(takers_of(k->tree)->all, k);
 	free(k);
 }
@@ -185,10 +196,8 @@ struct taker *taker_start(struct tree *t, const struct taker_config *config)
 	k->tree = t;
 	k->config = *config;
 	DL_APPEND(takers_of(t)->all, k);
-	if (is_at_top(k)) {
+	if (is_at_top(k))
 		DL_APPEND2(takers_of(t)->idle, k, prev_idle, next_idle);
-		tree_count_idle_worker(t, 1);
-	}
 	ask_queue(k);
 	return k;
 }
@@ -225,6 +234,7 @@ uint64_t takers_tick(struct tree *t, uint64_t now_ms)
 	if (takers->again_ms != 0 && takers->again_ms <= now_ms)
 		ask_again(takers);
 	dispatch(t);
+	report_idle(t);
 	return takers->again_ms != 0 ? takers->again_ms : UINT64_MAX;
 }
 

@@ -157,8 +157,28 @@ static void test_stale_offers(void)
 	ok("no offer is lost when the stale ones are dropped");
 }
 
+static void test_idle(void)
+{
+	struct rig *r = with_offers();
+
+	ask(r);
+	ask(r);
+	pass(r, 0);
+	check_int(r->tree->n_waiting, 0);
+	struct rig_file third = ask(r);
+
+	pass(r, 0);
+	check_int(r->tree->n_waiting, 1);
+	rig_release(r, &third, FUSE_RELEASE);
+	pass(r, 0);
+	check_int(r->tree->n_waiting, 0);
+	rig_destroy(r);
+	ok("a taker counts as an idle worker only if there is no key for it");
+}
+
 int main(void)
 {
+	test_idle();
 	test_rival();
 	test_refusal();
 	test_drain();
