@@ -212,6 +212,14 @@ static void finish_source(struct call *c, int rc)
 	call_commit(c, on_source_finished);
 }
 
+/* The source was probably meant as a temporary file. */
+static void on_note_replaced(struct call *c, int rc)
+{
+	if (rc == 0)
+		discards_add(c, DISCARDS_RENAMED);
+	finish_source(c, rc);
+}
+
 /* The note of c->name becomes that of new_name; then c->name is finished. */
 static void owned_move(struct call *c, const char *new_name)
 {
@@ -232,10 +240,12 @@ static void owned_move(struct call *c, const char *new_name)
 		call_reply(c, rc);
 		return;
 	}
+	bool replaces = ring_find_in(c->tree->ring, c->queue, new_name) != NULL;
+
 	c->id = key->id;
 	call_hand_over(c, new_name,
 		       &(struct text){.base = key->note, .len = key->note_len},
-		       finish_source);
+		       replaces ? on_note_replaced : finish_source);
 }
 
 /* Also the files in parked/ and done/. */
