@@ -4,10 +4,19 @@
 # standard input, and can save its progress by replacing the file $RINGFS_NOTE.
 # Its fencing token is $RINGFS_TOKEN.
 : "${2:?usage: recover.sh MOUNT COMMAND [ARG]...}"
-root=$(realpath "$1") || exit 69
+root=$1
 shift
 hash "$1" inotifywait flock getfattr || exit 69
 case $1 in */*) [ -x "$1" ] || { echo "recover.sh: cannot run $1" >&2; exit 69; } ;; esac
+
+# After "ringfs mount --no-wait", the mount cannot be listed until it has a quorum.
+is_waiting() { # MOUNT
+	grep -qx joining "$1/status/state" && return
+	[ -d "$1" ] && ! stat -f "$1" # a persistent mount that no daemon serves yet
+}
+
+while ! ls "$root/recover" && is_waiting "${root%/queues/*}"; do sleep 1; done >/dev/null 2>&1
+root=$(realpath "$root") || exit 69
 ls "$root/recover" >/dev/null || exit 69
 # Through a read-only view of the mount, a key could be taken but not finished.
 if [ -e "$root/ctl" ] && ! true >>"$root/ctl"; then

@@ -161,3 +161,27 @@ status_says() { # TEXT
 	BIND=$B launch_node b --no-wait
 	wait_for 20 grep "$A have different secret keys.*restart" b/mnt/status/reason
 }
+
+script_waits_for_quorum() { # ARG...: for a
+	need inotifywait getfattr pgrep
+	stopped_pair "$@"
+	BIND=$A launch_node a --no-wait "$@"
+	[ $# != 0 ] || is_waiting a
+	spawn "$ROOT/man/examples/recover.sh" "$M/queues/q" touch
+	local script=$!
+	wait_for 10 pgrep -P $script -x sleep
+	BIND=$B start_node b
+	started a
+	wait_for 10 test -e job
+	kill $script
+	wait $script
+	run -69 "$ROOT/man/examples/recover.sh" "$M/queues/missing" true
+}
+
+@test "recover.sh waits for the quorum after --no-wait" {
+	script_waits_for_quorum
+}
+
+@test "recover.sh waits for the quorum after --no-wait on a persistent mount" {
+	script_waits_for_quorum --persistent
+}
