@@ -7,66 +7,20 @@
 // The queue is $RINGFS/queues/words. A note has at most 64 KiB, so the texts are
 // files in $TEXTS, a folder that all machines share. words.py does the same.
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const QUEUE = `${process.env.RINGFS}/queues/words`;
 const TEXTS = process.env.TEXTS;
-
-function die(message) {
-	console.error(message);
-	process.exit(1);
-}
 
 async function countWords(job) {
 	const words = (await readFile(`${TEXTS}/${job.text}`, 'utf8')).match(/\S+/g);
 	if (!words) throw new RangeError('the text is empty');
 	return words.length;
-}
-
-// Return the word, the fields and the size of the first record, if it is complete.
-function decode(bytes) {
-	const textAt = (at) => bytes.toString('latin1', at, at + 64);
-	const word = /^[^ \n]*/.exec(textAt(0))[0], fields = {};
-	let at = word.length, head;
-	while ((head = /^ ([^=]+)=(\d+):/.exec(textAt(at)))) {
-		const start = at + head[0].length;
-		at = start + Number(head[2]);
-		fields[head[1]] = bytes.toString('utf8', start, at);
-	}
-	return bytes[at] === 10 && { word, fields, size: at + 1 };
-}
-
-// Open ctl as a `worker` or a `watch`, and call handlers[word] for each record.
-// Node.js cannot poll(2) a regular file, so inotify signals new records. No event
-// reports that the daemon has died, so a timer also reads once a second.
-function connect(form, handlers) {
-	const fd = fs.openSync(`${QUEUE}/ctl`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
-	const chunk = Buffer.alloc(65536);
-	let unread = Buffer.alloc(0);
-	const read = () => {
-		try {
-			for (;;) unread = Buffer.concat([unread, chunk.subarray(0, fs.readSync(fd, chunk))]);
-		} catch (error) {
-			if (error.code !== 'EAGAIN') die(`lost the ringfs daemon: ${error.message}`);
-		}
-		for (let r; (r = decode(unread)); handlers[r.word]?.(r.fields))
-			unread = unread.subarray(r.size);
-	};
-	const watcher = fs.watch(`${QUEUE}/status`, read), timer = setInterval(read, 1000);
-	fs.writeSync(fd, `${form}\n`);
-	return {
-		send(word, fields) {
-			const encode = ([name, v]) => ` ${name}=${Buffer.byteLength(`${v}`)}:${v}`;
-			fs.writeSync(fd, `${word}${Object.entries(fields).map(encode).join('')}\n`);
-		},
-		close() {
-			watcher.close();
-			clearInterval(timer);
-			fs.closeSync(fd);
-		},
-	};
 }
 
 // Nothing is submitted before the rename, however this process ends.
@@ -86,60 +40,60 @@ async function submit(key, text) {
 	}
 }
 
+const load = async (path) => JSON.parse(await readFile(path));
+
 async function resultOf(key) {
-	let ctl;
-	const end = await new Promise((resolve) => {
-		const ask = () => ctl.send('ask', { key });
-		const hear = (news) => news.key === key && news.state !== 'pending' && resolve(news);
-		const removed = () => resolve({ state: 'removed' });
-		ctl = connect('watch', { answer: hear, changed: hear, missed: ask, removed });
-		ask();
-	});
-	ctl.close();
-	if (end.state !== 'done') throw new Error(`${key}: ${end.error ?? end.state}`);
-	return JSON.parse(await readFile(`${QUEUE}/done/${key}`)).result;
+	for (; fs.existsSync(`${QUEUE}/keys/${key}`); await sleep(100)) {
+		if (fs.existsSync(`${QUEUE}/parked/${key}`))
+			throw new Error(`${key}: ${(await load(`${QUEUE}/parked/${key}`)).error ?? 'parked'}`);
+	}
+	return (await load(`${QUEUE}/done/${key}`)).result;
 }
 
-function work(n) {
-	// 64 characters never have more than the 256 bytes of a reason.
-	const fail = (token, error) =>
-		ctl.send('give', { token, why: `${error}`.replace(/[\0\s]+/g, ' ').slice(0, 64) });
-	const ctl = connect('worker', {
-		async key({ token, note }) {
-			try {
-				ctl.send('begin', { token });
-			} catch (error) {
-				if (error.code !== 'ESTALE') throw error;
-				return ctl.send('want', { n: 1 }); // the key was reassigned
-			}
-			try {
-				// The note keeps the job: if we die now, it can be repeated.
-				const job = JSON.parse(note), result = await countWords(job);
-				ctl.send('note', { token, note: JSON.stringify({ ...job, result }) });
-			} catch (error) {
-				fail(token, error);
-			}
-			ctl.send('want', { n: 1 });
-		},
-		saved({ token, errno }) {
-			if (errno === '0') ctl.send('keep', { token });
-			else fail(token, `the result was refused with errno ${errno}`);
-		},
-		done({ errno }) {
-			// Exiting gives back the keys that this process still holds.
-			if (errno !== '0' && errno !== '2') throw new Error(`the ring says errno ${errno}`);
-		},
-		stopping: () => die('the ringfs daemon is stopping'),
-		removed: () => process.exit(),
-	});
-	ctl.send('want', { n });
-	process.on('SIGTERM', () => process.exit());
+async function workOn(path) {
+	const job = await load(path), tmp = `${dirname(path)}/.tmp`;
+	let end = 'done';
+	try {
+		job.result = await countWords(job);
+	} catch (error) {
+		job.error = `${error}`;
+		end = 'recover';
+	}
+	// The note keeps the job: if we die now, it can be repeated.
+	await writeFile(tmp, JSON.stringify(job));
+	await rename(tmp, path);
+	await rename(path, `${QUEUE}/${end}/${basename(path)}`);
+}
+
+// A blocking read would occupy a thread of the pool, and keep the process from
+// exiting. No event reports that the daemon has died, so the wait has a timeout.
+async function waitForKey(take, watcher) {
+	for (;;) {
+		try {
+			return `${QUEUE}/${fs.readFileSync(take.fd, 'utf8').slice(0, -1)}`;
+		} catch (error) {
+			if (error.code !== 'EAGAIN') throw error;
+		}
+		await once(watcher, 'change', { signal: AbortSignal.timeout(1000) }).catch(() => {});
+	}
+}
+
+async function work() {
+	const watcher = fs.watch(`${QUEUE}/status`);
+	for (;;) {
+		const take = await open(`${QUEUE}/take`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
+		const path = await waitForKey(take, watcher);
+		// This fails if, for example, the key was reassigned.
+		await workOn(path).catch((error) => console.error(error.message));
+		await take.close();
+	}
 }
 
 const [verb, argument] = process.argv.slice(2);
 try {
 	if (verb === 'work') {
-		work(argument ?? 1);
+		process.on('SIGTERM', () => process.exit());
+		await Promise.all(Array.from({ length: argument ?? 1 }, work));
 	} else if (verb === 'ask' && argument) {
 		await submit(argument, await buffer(process.stdin));
 		console.log(await resultOf(argument));
@@ -147,5 +101,6 @@ try {
 		throw new Error('usage: words.mjs ask KEY <TEXT, or words.mjs work [N]');
 	}
 } catch (error) {
-	die(error.message);
+	console.error(error.message);
+	process.exit(1);
 }

@@ -9,8 +9,8 @@ files in $TEXTS, a folder that all machines share. words.mjs does the same.
 """
 import json
 import os
-import re
 import sys
+import time
 import uuid
 
 QUEUE = os.environ["RINGFS"] + "/queues/words"
@@ -23,30 +23,6 @@ def count_words(job):
     if not words:
         raise ValueError("the text is empty")
     return len(words)
-
-
-def record(word, **fields):
-    """Encode a record for ctl."""
-    values = {name.encode(): str(v).encode() for name, v in fields.items()}
-    encoded = (b" %s=%d:%s" % (name, len(v), v) for name, v in values.items())
-    return word.encode() + b"".join(encoded) + b"\n"
-
-
-def read_record(ctl):
-    """Wait for the next record, and return its word and its fields."""
-    def until(ends):
-        text = b""
-        while (byte := ctl.read(1)) not in ends:
-            text += byte
-        return text.decode(), byte
-
-    fields = {}
-    word, end = until(b" \n")
-    while end == b" ":
-        name, _ = until(b"=")
-        fields[name] = ctl.read(int(until(b":")[0])).decode(errors="replace")
-        end = ctl.read(1)
-    return word, fields
 
 
 def submit(key, text):
@@ -70,50 +46,41 @@ def submit(key, text):
             os.remove(scratch)
 
 
+def load(path):
+    with open(path) as note:
+        return json.load(note)
+
+
 def result_of(key):
-    with open(os.open(f"{QUEUE}/ctl", os.O_RDWR), "rb") as ctl:
-        os.write(ctl.fileno(), b"watch\n" + record("ask", key=key))
-        while True:
-            word, news = read_record(ctl)
-            if word in ("missed", "removed"):
-                os.write(ctl.fileno(), record("ask", key=key))
-            if news.get("key") != key or news["state"] == "pending":
-                continue
-            if news["state"] != "done":
-                sys.exit(f"{key}: {news.get('error', news['state'])}")
-            with open(f"{QUEUE}/done/{key}") as note:
-                return json.load(note)["result"]
+    while os.path.exists(f"{QUEUE}/keys/{key}"):
+        if os.path.exists(f"{QUEUE}/parked/{key}"):
+            sys.exit(f"{key}: {load(f'{QUEUE}/parked/{key}').get('error', 'parked')}")
+        time.sleep(0.1)
+    return load(f"{QUEUE}/done/{key}")["result"]
 
 
-def tell(word, **fields):
-    with open(f"{QUEUE}/ctl", "r+b", buffering=0) as ctl:
-        ctl.write(b"records\n" + record(word, **fields))
-        answer = ctl.read()
-    if not answer.startswith(b"ok "):  # for example, the key was reassigned
-        print(word, answer.decode().rstrip("\0"), file=sys.stderr)
-
-
-def work_on(note):
-    key, token = (os.getxattr(note.fileno(), "user.ring." + name).decode()
-                  for name in ("key", "token"))
+def work_on(path):
+    directory, key = os.path.split(path)
+    job = load(path)
     try:
-        job = json.load(note)
-        job["result"] = count_words(job)
-        # One write, which keeps the job: if we die now, it can be repeated.
-        size = os.fstat(note.fileno()).st_size
-        os.pwrite(note.fileno(), json.dumps(job).encode().ljust(size), 0)
+        job["result"], end = count_words(job), "done"
     except Exception as error:
-        why = re.sub(r"[\0\s]+", " ", f"{type(error).__name__}: {error}")
-        why = why.encode(errors="replace")[:256].decode(errors="ignore")
-        tell("give", key=key, token=token, why=why)
-    else:
-        tell("keep", key=key, token=token)
+        job["error"], end = f"{type(error).__name__}: {error}", "recover"
+    # The note keeps the job: if we die now, it can be repeated.
+    with open(f"{directory}/.tmp", "w") as note:
+        json.dump(job, note)
+    os.rename(f"{directory}/.tmp", path)
+    os.rename(path, f"{QUEUE}/{end}/{key}")
 
 
 if sys.argv[1:] == ["work"]:
     while True:
-        with open(f"{QUEUE}/next", "r+b", buffering=0) as taken:
-            work_on(taken)
+        with open(f"{QUEUE}/take", "r+b") as take:
+            path = f"{QUEUE}/{os.fsdecode(take.read()[:-1])}"
+            try:
+                work_on(path)
+            except Exception as error:  # for example, the key was reassigned
+                print(error, file=sys.stderr)
 elif len(sys.argv) == 3 and sys.argv[1] == "ask":
     submit(sys.argv[2], sys.stdin.buffer.read())
     print(result_of(sys.argv[2]))

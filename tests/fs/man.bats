@@ -25,10 +25,6 @@ local_setup() {
 	for command in ship work; do
 		printf '#!/bin/sh\n' >"$HOME/bin/$command"
 	done
-	cat >"$HOME/bin/agent" <<-'EOT'
-		#!/bin/sh
-		echo "It is on the branch $RINGFS_KEY."
-	EOT
 	chmod +x "$HOME"/bin/*
 	unset -f ringfs # the helper's
 	export RINGFS_TEST=$BATS_TEST_TMPDIR
@@ -141,9 +137,17 @@ run_unit() { # UNIT COMMAND
 }
 
 @test "ringfs-recipes(7)" {
-	need inotifywait getfattr python3 node
-	cp "$MAN"/examples/{words.*,recover.sh} .
+	need getfattr
+	cp "$MAN/examples/answer.sh" .
 	play ringfs-recipes.7
+}
+
+@test "ringfs-programming(7), whose programs are those of the examples" {
+	need python3
+	play ringfs-programming.7
+	for file in worker.{sh,py,mjs} sessions.py; do
+		grep -vE '^(#|//)' "$MAN/examples/$file" | diff - "$file"
+	done
 }
 
 @test "the monthly line of ringfs-recipes(7) runs its job once in each calendar month" {
@@ -161,7 +165,6 @@ run_unit() { # UNIT COMMAND
 }
 
 @test "ringfs-queues(7)" {
-	need python3
 	play ringfs-queues.7
 }
 

@@ -184,4 +184,5 @@ script_waits_for_quorum() { # ARG...: for a
 
 @test "recover.sh waits for the quorum after --no-wait on a persistent mount" {
 	script_waits_for_quorum --persistent
+	ringfs umount "$M"
 }

@@ -5,10 +5,9 @@
 load ../helper
 load ../hosts
 load ../cluster
-load ../lib/transcript
 
 EXAMPLES=$ROOT/man/examples
-QUEUES=(script work loop next mail python node)
+QUEUES=(script work loop next shell mail js python node)
 
 local_setup() {
 	need fuse inotifywait getfattr python3 node
@@ -26,10 +25,6 @@ local_teardown() {
 	for pid in "${PID[@]}"; do kill -KILL -- "-$pid" 2>/dev/null || true; done
 }
 
-extract() { # PAGE FILE
-	examples "$ROOT/man/$1.md" | sed -n "/^file $2/,/^[^t]/s/^text //p" >"$2"
-}
-
 start() { # NAME [VARIABLE=VALUE]... COMMAND...
 	spawn setsid env "${@:2}" >/dev/null 2>"log/$1"
 	PID[$1]=$!
@@ -40,12 +35,13 @@ start_workers() {
 	for q in "${QUEUES[@]}"; do insist mkdir "$M/queues/$q"; done
 	mkdir -p bin {python,node}/queues
 	for q in python node; do ln -s "$M/queues/$q" "$q/queues/words"; done
-	for q in work send; do ln -s /bin/true "bin/$q"; done
+	for q in work send ship; do ln -s /bin/true "bin/$q"; done
 	echo some words >text
 	export PATH=$PWD/bin:$PATH TEXTS=$PWD RINGFS=$M
-	extract ringfs-queues.7 send.py
-	extract ringfs-recipes.7 answer.sh
-	sed -n '/while { attempt=/,/3<>next/p' "$ROOT/man/ringfs-queue.5.md" >next.sh
+	cat >next.sh <<-'EOT'
+		while { attempt=$(getfattr --absolute-names --only-values -n user.ring.path /dev/fd/3) &&
+			send <&3 && mv "$attempt" done/; :; } 3<>next; do :; done; exit 69
+	EOT
 
 	start top -C "$M" "$EXAMPLES/recover.sh" . true
 	start script "$EXAMPLES/recover.sh" "$M/queues/script" true
@@ -53,10 +49,12 @@ start_workers() {
 	# This loop cannot be changed, and has no exit status of its own.
 	start loop -C "$M/queues/loop" sh -c '. "$0"; exit 1' "$BATS_TEST_DIRNAME/loop-1.2.0.sh"
 	start next -C "$M/queues/next" sh "$PWD/next.sh"
-	start mail python3 send.py
+	start shell sh "$EXAMPLES/worker.sh" "$M/queues/shell"
+	start mail python3 "$EXAMPLES/worker.py" "$M/queues/mail"
+	start js node "$EXAMPLES/worker.mjs" "$M/queues/js"
 	start python RINGFS="$PWD/python" python3 "$EXAMPLES/words.py" work
 	start node RINGFS="$PWD/node" node "$EXAMPLES/words.mjs" work
-	start answer sh answer.sh "$M" answer true
+	start answer sh "$EXAMPLES/answer.sh" "$M" answer true
 	start serve "$RINGFS_BIN" serve serve -- true
 }
 
@@ -107,7 +105,7 @@ all_continue_or_fail() { # KEY
 		! wait "${PID[$name]}" || fail "$name has exited with status 0"
 		[[ $name == loop || -s log/$name ]] || fail "$name has exited silently"
 	done
-	all_continue "$1" top script
+	all_continue "$1" top script shell mail js
 }
 
 @test "workers continue when another node is killed" {

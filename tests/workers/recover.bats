@@ -4,7 +4,6 @@
 load ../helper
 load ../hosts
 load ../cluster
-load ../lib/transcript
 
 local_setup() {
 	need fuse inotifywait getfattr
@@ -200,8 +199,11 @@ warns_of() { # NODE
 @test "the naive loop handles its own node's keys, and status names the node without a worker" {
 	cluster 2
 	ln -s /bin/true bin/ship
-	examples "$ROOT/man/ringfs-recipes.7.md" |
-		sed -n '/^file naive.sh/,/^[^t]/s/^text //p' >naive.sh
+	cat >naive.sh <<-'EOT'
+		inotifywait -q -m -e create --format %f recover | while IFS= read -r key; do
+			mv "recover/$key" owned/ && ship "$key" && rm "owned/$key"
+		done
+	EOT
 	insist bash -c 'echo patience 1s >n2/mnt/ctl'
 	insist bash -c 'echo offer there >n2/mnt/ctl'
 	start env -C n1/mnt sh "$PWD/naive.sh"

@@ -1,0 +1,31 @@
+#!/usr/bin/env python3
+# Usage: sessions.py DIR, where DIR is a queue with spread=even. Each session
+# counts, and saves its count as a checkpoint. See ringfs-programming(7).
+import os, sys, threading, time
+
+queue = sys.argv[1]
+
+def serve(take, path):
+    directory, key = os.path.split(path)
+    with take:  # An exception closes it too, and ends only this session.
+        with open(path) as note:
+            count = int(note.read() or 0)
+        while not os.path.exists(f"{queue}/release/{key}"):
+            time.sleep(0.5)  # your work
+            count += 1
+            with open(f"{directory}/.tmp", "w") as note:
+                note.write(f"{count}\n")
+            os.rename(f"{directory}/.tmp", path)
+            os.write(1, os.fsencode(f"{key} {count}\n"))
+
+def start_session():
+    take = open(f"{queue}/take", "r+b")
+    path = f"{queue}/{os.fsdecode(take.read()[:-1])}"
+    threading.Thread(target=serve, args=(take, path), daemon=True).start()
+
+while True:
+    try:
+        start_session()
+    except OSError as error:
+        print(error, file=sys.stderr)
+        time.sleep(1)
