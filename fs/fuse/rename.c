@@ -15,7 +15,9 @@
 
 #include "fs/fuse/requests.h"
 #include "fs/posix/permit.h"
+#include "fs/posix/proc.h"
 #include "fs/posix/scratch.h"
+#include "fs/vfs/inspector.h"
 #include "fs/vfs/sharing.h"
 
 static bool is_move(struct tree *t, const struct node *from,
@@ -70,7 +72,37 @@ void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
  *
  * The second lookup therefore fails with ESTALE, and the kernel repeats the system call.
  * A rename then finds that its source is gone. If the two lookups came from different
- * system calls, the second of them gets its usual result. */
+ * system calls, the second of them gets its usual result.
+ *
+ * If the kernel still caches the target from an earlier attempt, it ignores a failed
+ * lookup, and sends it again. That looks like the retry of `stat K` in owned/, which must
+ * not get a second ESTALE. Only /proc tells the two apart. */
+
+struct repeated_lookup {
+	pid_t tid;
+	bool is_no_replace;
+};
+
+/* Thread: a helper. */
+static void inspect_call(void *facts, size_t size)
+{
+	struct repeated_lookup *lookup = facts;
+
+	(void)size;
+	lookup->is_no_replace = proc_renames_no_replace(lookup->tid);
+}
+
+static void on_inspected(struct held *h, const void *facts)
+{
+	const struct repeated_lookup *lookup = facts;
+
+	if (lookup->is_no_replace) {
+		caller_reply_error(h->req, ESTALE);
+		held_release(h);
+	} else {
+		held_redispatch(h);
+	}
+}
 
 /* Return whether the directory ino has name, and a rename can move keys into or out of it. */
 static bool has_movable(struct tree *t, fuse_ino_t ino, const char *name)
@@ -88,23 +120,38 @@ bool tree_rename_restarts(fuse_req_t req, const struct request *r)
 	struct tree *t = fuse_req_userdata(req);
 	pid_t tid = fuse_req_ctx(req)->pid;
 	struct caller *caller = caller_find(t, tid);
-	fuse_ino_t source = caller != NULL ? caller->found_in : 0;
+	struct found_key last = {0};
 
-	if (source != 0)
-		caller->found_in = 0;
-	if (tid == 0 || r->type != REQUEST_LOOKUP ||
-	    !has_movable(t, r->ino, r->name))
+	if (caller != NULL) {
+		last = caller->found;
+		caller->found = (struct found_key){0};
+	}
+	if (tid == 0 || r->type != REQUEST_LOOKUP)
 		return false;
 	uint64_t hash = hash_bytes(r->name, strlen(r->name));
+	bool is_same = last.dir != 0 && last.hash == hash;
 
-	if (source != 0 && caller->found_hash == hash &&
-	    !has_movable(t, source, r->name) &&
-	    sharing_kernel_retries(t, tid)) {
-		caller_reply_error(req, ESTALE);
-		return true;
+	if (!has_movable(t, r->ino, r->name)) {
+		/* The key may arrive before the kernel repeats this lookup. */
+		if (is_same && last.dir != r->ino && !last.was_refused)
+			caller->found = last;
+		return false;
 	}
-	caller = caller_of(t, tid);
-	caller->found_in = r->ino;
-	caller->found_hash = hash;
-	return false;
+	if (!is_same || has_movable(t, last.dir, r->name) ||
+	    !sharing_kernel_retries(t, tid)) {
+		caller_of(t, tid)->found =
+			(struct found_key){.dir = r->ino, .hash = hash};
+		return false;
+	}
+	if (last.was_refused) {
+		const struct repeated_lookup lookup = {.tid = tid};
+
+		inspector_ask(held_create(req), &lookup, sizeof(lookup),
+			      inspect_call, on_inspected);
+	} else {
+		caller->found = last;
+		caller->found.was_refused = true;
+		caller_reply_error(req, ESTALE);
+	}
+	return true;
 }

@@ -22,9 +22,12 @@ struct caller {
 	struct retry *retry;
 	bool names_target; /* its last rename looked up the target directory */
 
-	/* fuse/rename.c: the key that its last request has looked up. */
-	fuse_ino_t found_in; /* 0: none */
-	uint64_t found_hash; /* of the name */
+	/* fuse/rename.c: the key that its last lookups have named. */
+	struct found_key {
+		fuse_ino_t dir;	  /* 0: none */
+		uint64_t hash;	  /* of the name */
+		bool was_refused; /* in another directory, with ESTALE */
+	} found;
 
 	/* keys/views.c: until then, an open in keys/ is a retry. */
 	uint64_t reopen_until_ms;

@@ -327,6 +327,41 @@ share_commits() { # COMMAND..., with @ for the key
 	diff <(printf '%s\n' k{1..60} | sort) <(sort "$T/taken")
 }
 
+# The kernel still caches owned/k when the key returns. mv -n takes EEXIST for success.
+@test "a rename that loses a key which was given back does not fail with EEXIST" {
+	need python3
+	one_node
+	offer k
+	cd "$M"
+	for how in flock rename rename; do
+		launch "$how${#CALLER[@]}" python3 -c 'if True:
+		import ctypes, errno, fcntl, os, sys, time
+		libc = ctypes.CDLL(None, use_errno=True)
+		AT_FDCWD, RENAME_NOREPLACE = -100, 1
+		def give_back():
+			os.rename(os.getxattr("owned/k", "user.ring.path").strip(), "submit/k")
+		def flock():
+			with open("recover/k") as key:
+				fcntl.flock(key, fcntl.LOCK_EX)
+				give_back()
+		def rename():
+			if libc.renameat2(AT_FDCWD, b"recover/k", AT_FDCWD, b"owned/k", RENAME_NOREPLACE):
+				raise OSError(ctypes.get_errno(), "rename")
+			give_back()
+		n_taken = 0
+		while n_taken < 60:
+			try:
+				globals()[sys.argv[1]]()
+				n_taken += 1
+				time.sleep(0.003)
+			except OSError as error:
+				if error.errno not in (errno.ENOENT, errno.ESTALE, errno.EAGAIN):
+					raise
+				time.sleep(0.0002)' "$how"
+	done
+	for w in "${!CALLER[@]}"; do succeeds "$w"; done
+}
+
 @test "a thread that has seen a key before it moved finds it in its new place" {
 	need perl
 	start
@@ -336,4 +371,19 @@ share_commits() { # COMMAND..., with @ for the key
 		take("stat"); -e "owned/stat" or die "stat: $!";
 		take("open"); open(F, ">>", "owned/open") or die "open: $!";
 		take("rename"); rename("owned/rename", "parked/rename") or die "rename: $!"'
+}
+
+# The retry then sends the same lookup again. A running herald would get the name cached.
+@test "a thread inside owned/ finds a key that it has seen in recover/" {
+	need python3
+	start
+	offer k
+	cd "$M/owned"
+	local herald status=0
+	herald=$(herald_of a)
+	kill -STOP "$herald"
+	python3 -c 'import os; os.open("../recover/k", os.O_PATH)
+os.system("flock -n 0"); os.stat("k")' <../recover/k || status=$?
+	kill -CONT "$herald"
+	[ "$status" = 0 ]
 }
