@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# A node that replaces a dead voter votes before it is ready. voters_sim.bats tests
+# A node that replaces a dead voter votes before it is ready. sim/voters.bats tests
 # the time limits.
 
 load ../helper
