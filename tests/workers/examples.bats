@@ -145,7 +145,9 @@ all_work_on() { # ID...
 
 @test "the job of an example worker that is killed runs again" {
 	one_node
-	export RINGFS=$M
+	# Otherwise Node.js buffers what a full pipe refuses, and finishes the job.
+	echo 'process.stdout._handle?.setBlocking(true)' >blocking.cjs
+	export RINGFS=$M NODE_OPTIONS=--require=./blocking.cjs
 	for program in "${WORKERS[@]}"; do
 		ringfs queue "$program" backoff=0
 		# The worker blocks when it prints this note to a pipe that nobody reads.
@@ -153,7 +155,8 @@ all_work_on() { # ID...
 		mkfifo "out/$program.a"
 		exec {pipe}<>"out/$program.a"
 		start a "$program"
-		head -c 1 <&"$pipe"
+		head -c 1 <&"$pipe" >/dev/null
+		[ -e "$M/queues/$program/owned/big" ]
 		crash a "$program"
 		exec {pipe}<&-
 		rm "out/$program.a"
