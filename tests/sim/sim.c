@@ -275,9 +275,11 @@ static void tell_event(struct sim *sim, uint32_t node,
 {
 	static const char *const names[] = {"alive", "suspect", "dead", "left",
 					    "forgotten"};
-	static const char *const kinds[] = {"member",  "facts",	   "gone",
-					    "refuted", "isolated", "copied",
-					    "told"};
+	static const char *const kinds[] = {
+		[SWIM_MEMBER] = "member",   [SWIM_FACTS] = "facts",
+		[SWIM_GONE] = "gone",	    [SWIM_OVERDUE] = "overdue",
+		[SWIM_REFUTED] = "refuted", [SWIM_ISOLATED] = "isolated",
+		[SWIM_COPIED] = "copied",   [SWIM_LEFT] = "told"};
 
 	if (sim->on_event != NULL)
 		sim->on_event(sim->hook_data, node, e);
