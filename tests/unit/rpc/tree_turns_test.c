@@ -11,6 +11,12 @@ enum {
 
 static uint64_t cmd; /* the directory call/get */
 
+static void pass(struct rig *r, uint64_t ms)
+{
+	r->boot_ms += ms;
+	tree_flush(r->tree, r->boot_ms);
+}
+
 static struct rig *begin(void)
 {
 	struct rig *r = rig_create_ready();
@@ -18,6 +24,8 @@ static struct rig *begin(void)
 	check_int(rig_lookup(r, FUSE_ROOT_ID, "call"), 0);
 	check_int(rig_lookup(r, r->entry.nodeid, "get"), 0);
 	cmd = r->entry.nodeid;
+	/* The rig has looked up ctl, which may share its queue with a name. */
+	pass(r, TURN_MS);
 	return r;
 }
 
@@ -33,12 +41,6 @@ static uint64_t take_places(struct rig *r)
 	for (uint32_t pid = 1; pid <= N_PLACES; pid++)
 		check_int(lookup_by(r, pid, "k"), 0);
 	return r->entry.nodeid;
-}
-
-static void pass(struct rig *r, uint64_t ms)
-{
-	r->boot_ms += ms;
-	tree_flush(r->tree, r->boot_ms);
 }
 
 static void test_open_makes_room(void)
@@ -112,7 +114,6 @@ static void test_ctl(void)
 {
 	struct rig *r = begin();
 
-	pass(r, TURN_MS); /* the rig has looked it up */
 	for (r->pid = 1; r->pid <= 2 * N_PLACES; r->pid++) {
 		check_int(rig_lookup(r, FUSE_ROOT_ID, "ctl"), 0);
 		check_int(rig_cat(r, r->entry.nodeid), 0);
