@@ -96,7 +96,8 @@ void offers_defer(struct offers *o, const struct ring *r, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(r, id);
 
-	if (o->is_built && is_for_workers(key) && key->told & IN_RECOVER)
+	if (o->is_built && is_for_workers(key) &&
+	    ring_key_is_reported(key, RING_VIEW_RECOVER))
 		heap_push(&o->deferred, &by_age, &id);
 }
 

@@ -15,7 +15,7 @@ struct handle {
 		node_id; /* of its file, if id has become that of a key; or 0 */
 	int flags;	 /* flags of open(2) */
 	uid_t uid;	 /* its user, for quota.h */
-	bool is_reader;	 /* that user may not take keys; see abandoned.h */
+	bool is_reader;	 /* that user may not take keys (--recover-after) */
 	size_t n_bytes;	 /* also for quota.h; see handle_charge() */
 	struct text text;	/* contents for read; fixed at open */
 	void *data;		/* for the functions in files */
