@@ -234,29 +234,39 @@ sync_during() { # NAME SUBCOMMAND ARG...
 
 follower_turn() {
 	start_ring 3
-	seq "$N_CHANGED" | must submit_to q -
-	sleep 2
+	make_queue q
+	seq "$N_CHANGED" >"$D/in"
+	sync_during submit submit -Q q - <"$D/in"
 	sync_during "cancel --all" cancel -Q q --all
 	sync_during "retry" retry -Q q
 	sync_during "queue --remove" queue --remove --force q
 	stop_ring
 }
 
-# The figures are the medians of three turns.
+print_longest_sync() { # WHAT NAME
+	print_row "longest sync on a follower during $1 of $N_CHANGED keys" \
+		"$(median "$2")" "$(median "$2 flush")" ms "" "<=100" " ms; other: a bare flush"
+}
+
+# The figures are the medians of the turns. The last row repeats the worst of them.
 follower() {
-	local what flush
-	for _ in 1 2 3; do follower_turn; done
-	for what in "cancel --all" retry "queue --remove"; do
-		flush=$(median "$what flush")
-		print_row "longest sync on a follower during $what of $N_CHANGED keys" \
-			"$(median "$what")" "$flush" ms "" "<=$((flush + 100))" \
-			" ms, which is 100 ms beyond a bare flush"
+	local i what worst=submit
+	for ((i = 0; i < TURNS; i += 2)); do follower_turn; done
+	for what in submit "cancel --all" retry "queue --remove"; do
+		print_longest_sync "$what" "$what"
+		(($(median "$what") <= $(median "$worst"))) || worst=$what
 	done
+	print_longest_sync "a bulk change" "$worst"
 }
 
 commands() {
 	start_ring 3
 	run_true
+	stop_ring
+}
+
+submissions() {
+	start_ring 3
 	echo_files "one after the other" 500 :
 	echo_files "with pauses" 50 sleep 0.02
 	submit_again

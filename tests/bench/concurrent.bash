@@ -4,9 +4,9 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
 N_CONCURRENT=${N_CONCURRENT:-1920} # keys in one turn
 
-sample_callers() { # NAME FORM N ID: the rate of 64 callers on node ID
+sample_callers() { # NAME FORM N ID [/DIR]: the rate of 64 callers on node ID
 	local rate n
-	read -r rate n _ < <("$BENCH/crowd" "$2" 64 30 "$3" "$(mnt "$4")") && ((n == $3)) ||
+	read -r rate n _ < <("$BENCH/crowd" "$2" 64 30 "$3" "$(mnt "$4")${5-}") && ((n == $3)) ||
 		die "$1 $2 has failed"
 	sample "$1 $2" "$rate"
 	heralds_rest "${4%?}"{1,2,3}
@@ -28,6 +28,25 @@ ctl_turn() { # NAME N ID
 	heralds_rest "${3%?}"{1,2,3}
 }
 
+handlers_turn() { # NAME N ID
+	claim_on "$3" k "$2"
+	heralds_rest "${3%?}"{1,2,3}
+	sample_callers "$1" checkpoint "$2" "$3"
+	sample_callers "$1" "done" "$2" "$3"
+	seq -f k%.0f "$2" | must ringfs retry -m "$(mnt "$3")" - >/dev/null
+	batch_on force "$3" k "$2"
+	heralds_rest "${3%?}"{1,2,3}
+}
+
+# Done keys keep their names, so each turn has new ones.
+workers_turn() { # NAME FORM N ID
+	batch_on offer "$4" "$SRANDOM-" "$3"
+	heralds_rest "${4%?}"{1,2,3}
+	sample_callers "$1 top" "$2" "$3" "$4"
+	seq -f "$SRANDOM-%.0f" "$3" | must ringfs submit -m "$(mnt "$4")" -Q q -
+	sample_callers "$1 queue" "$2" "$3" "$4" /queues/q
+}
+
 etcd_turn() {
 	local claim take finish
 	read -r claim take finish < <("$BENCH/etcd" many "$N_CONCURRENT" 64 "$ETCD_FOLLOWER") ||
@@ -35,6 +54,20 @@ etcd_turn() {
 	sample "etcd claim" "$claim"
 	sample "etcd take" "$take"
 	sample "etcd finish" "$finish"
+	sample "etcd take and finish" $((take * finish / (take + finish)))
+}
+
+# Set PLAIN and SHARED to a follower of each cluster.
+start_plain_and_shared() {
+	start_beside n
+	start_beside s --shared-commits
+	PLAIN=$(follower_of "$(leader n1)")
+	SHARED=$(follower_of "$(leader s1)")
+}
+
+versus_etcd() { # WHAT OURS THEIRS [PLAIN-GOAL] [SHARED-GOAL]
+	versus "$1" "plain $2" "etcd $3" /s etcd "${4-}"
+	versus "$1, --shared-commits" "shared $2" "etcd $3" /s etcd "${5-}"
 }
 
 one_caller() { # PREFIX PLAIN-ID SHARED-ID N
@@ -49,25 +82,20 @@ one_caller() { # PREFIX PLAIN-ID SHARED-ID N
 
 # Callers that pass one at a time get only N keys, because their rate is steady.
 compare_callers() { # PREFIX N [GOAL CTL-GOAL]
-	local i form plain shared
-	start_beside n
-	start_beside s --shared-commits
-	plain=$(follower_of "$(leader n1)")
-	shared=$(follower_of "$(leader s1)")
+	local i
+	start_plain_and_shared
 	# This comes first, while both clusters have the same history.
-	one_caller "$1" "$plain" "$shared" $(($2 / 12))
+	one_caller "$1" "$PLAIN" "$SHARED" $(($2 / 12))
 	must start_etcd
 	for ((i = 0; i < TURNS; i++)); do
-		keys_turn plain "$2" "$plain"
-		ctl_turn plain "$N_CONCURRENT" "$plain"
+		keys_turn plain "$2" "$PLAIN"
+		ctl_turn plain "$N_CONCURRENT" "$PLAIN"
 		etcd_turn
-		keys_turn shared "$N_CONCURRENT" "$shared"
+		keys_turn shared "$N_CONCURRENT" "$SHARED"
 	done
-	for form in claim take finish; do
-		versus "${1}64 callers $form" "plain $form" "etcd $form" /s etcd
-		versus "${1}64 callers $form, --shared-commits" \
-			"shared $form" "etcd $form" /s etcd "${3-}"
-	done
+	versus_etcd "${1}64 callers claim" claim claim "" "${3-}"
+	versus_etcd "${1}64 callers take" take take "" "${3-}"
+	versus_etcd "${1}64 callers finish" finish finish "" ">=1"
 	versus "${1}64 callers open ctl for each claim" "plain ctl" "etcd claim" /s etcd "${4-}"
 	stop_etcd
 	stop_ring
@@ -79,6 +107,43 @@ callers() {
 
 slow_callers() {
 	ON="$BENCH/delay 3" compare_callers "slow disk: " $((N_CONCURRENT / 10)) ">=1" ">=0.5"
+}
+
+# The renames of a handler, on a slow disk.
+handlers() {
+	local i ON="$BENCH/delay 3"
+	start_plain_and_shared
+	must start_etcd
+	for ((i = 0; i < TURNS; i++)); do
+		handlers_turn plain $((N_CONCURRENT / 10)) "$PLAIN"
+		etcd_turn
+		handlers_turn shared "$N_CONCURRENT" "$SHARED"
+	done
+	versus_etcd "slow disk: 64 handlers save checkpoints" checkpoint take
+	versus_etcd "slow disk: 64 handlers move keys to done/" "done" finish "" ">=0.8"
+	stop_etcd
+	stop_ring
+}
+
+# Workers on `take`, beside an update and a delete in etcd.
+takers() {
+	local i where
+	start_plain_and_shared
+	must start_etcd
+	must wait_for 10 test -e "$(mnt "$PLAIN")/take" -a -e "$(mnt "$SHARED")/take"
+	for ((i = 0; i < TURNS; i++)); do
+		workers_turn plain worker-rm "$N_CONCURRENT" "$PLAIN"
+		workers_turn plain worker-mv $((N_CONCURRENT / 4)) "$PLAIN"
+		etcd_turn
+		workers_turn shared worker-rm "$N_CONCURRENT" "$SHARED"
+		workers_turn shared worker-mv $((N_CONCURRENT / 2)) "$SHARED"
+	done
+	for where in top queue; do
+		versus_etcd "take and rm, $where" "$where worker-rm" "take and finish" ">=1" ">=1"
+		versus_etcd "take and mv, $where" "$where worker-mv" "take and finish"
+	done
+	stop_etcd
+	stop_ring
 }
 
 # The callers finish each key that they claim, so the directory stays small. The time

@@ -25,7 +25,13 @@
  *
  * For the remaining forms, TARGET is a mount. `claim`, `take` and `finish` do what
  * touch, mv and rm do to the keys k1 to kN, and `ctl` opens ctl to claim each.
- * `cycle` claims new keys and finishes them. */
+ * `cycle` claims new keys and finishes them. `checkpoint` and `done` use the paths
+ * of the attempts of k1 to kN, like a handler with $RINGFS_NOTE: the first renames
+ * a new note over that path, and the second renames the path to done/.
+ *
+ * `worker-rm` and `worker-mv` are the worker of ringfs-programming(7), in a mount or
+ * a queue. For each job, it opens and reads `take`, reads the note, removes the
+ * job or moves it to done/, and closes `take`. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -52,6 +58,7 @@
 
 enum {
 	LINE_BYTES = 4096,
+	ATTEMPT_BYTES = 128, /* for the relative path of an attempt */
 	TIMES_MAX = 1 << 16, /* jobs whose time is kept */
 	PATIENCE_S = 30,     /* after which a missing answer ends the program */
 };
@@ -79,6 +86,7 @@ struct form {
 
 static int run_id; /* makes names and inboxes unique */
 static size_t n_jobs;
+static char (*attempts)[ATTEMPT_BYTES]; /* by job */
 static double deadline, times[TIMES_MAX];
 static atomic_size_t n_begun;
 static pthread_barrier_t start;
@@ -174,6 +182,14 @@ static void path_of(const struct caller *c, size_t job, const char *entry,
 			 c->target, job % strtoul(star + 1, NULL, 10), entry);
 }
 
+static void write_note(const char *path)
+{
+	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+
+	if (fd < 0 || write(fd, NOTE, strlen(NOTE)) < 0 || close(fd) != 0)
+		die(path);
+}
+
 static void submit_file(struct caller *c, size_t job)
 {
 	char entry[64], path[PATH_MAX];
@@ -182,10 +198,7 @@ static void submit_file(struct caller *c, size_t job)
 		return;
 	snprintf(entry, sizeof(entry), "submit/%08x-%08zx", run_id, job);
 	path_of(c, job, entry, path);
-	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-
-	if (fd < 0 || write(fd, NOTE, strlen(NOTE)) < 0 || close(fd) != 0)
-		die(path);
+	write_note(path);
 }
 
 static void take_next(struct caller *c, size_t job)
@@ -255,6 +268,97 @@ static void cycle_key(struct caller *c, size_t job)
 
 	claim_key(c, unique);
 	finish_key(c, unique);
+}
+
+/* A handler is given its path, so all paths are looked up before the clock starts. */
+static void find_attempts(struct caller *c)
+{
+	if (c->number != 0)
+		return;
+	attempts = calloc(n_jobs, sizeof(*attempts));
+	if (attempts == NULL)
+		die("attempts");
+	for (size_t job = 0; job < n_jobs; job++) {
+		char path[PATH_MAX];
+
+		key_path(c, "owned", job, path);
+		if (getxattr(path, "user.ring.path", attempts[job],
+			     ATTEMPT_BYTES - 1) < 0)
+			die(path);
+	}
+}
+
+static void save_checkpoint(struct caller *c, size_t job)
+{
+	char path[PATH_MAX], scratch[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	path_of(c, job, attempts[job], path);
+	snprintf(scratch, sizeof(scratch), "%.*s/.tmp",
+		 (int)(strrchr(path, '/') - path), path);
+	write_note(scratch);
+	if (rename(scratch, path) != 0)
+		die(path);
+}
+
+static void move_to_done(const struct caller *c, const char *path)
+{
+	char to[PATH_MAX];
+
+	snprintf(to, sizeof(to), "%s/done%s", c->target, strrchr(path, '/'));
+	if (rename(path, to) != 0)
+		die(path);
+}
+
+static void keep_attempt(struct caller *c, size_t job)
+{
+	char path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	path_of(c, job, attempts[job], path);
+	move_to_done(c, path);
+}
+
+/* Take a job and read its note. Sets its path, and leaves `take` open as c->fd. */
+static void begin_attempt(struct caller *c, size_t job, char path[PATH_MAX])
+{
+	path_of(c, job, "take", path);
+	c->fd = open(path, O_RDWR | O_CLOEXEC);
+	ssize_t n = c->fd >= 0 ? read(c->fd, c->job, sizeof(c->job)) : -1;
+
+	if (n <= 0)
+		die(path);
+	c->job[n - 1] = '\0';
+	path_of(c, job, c->job, path);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	if (fd < 0 || read(fd, c->line, sizeof(c->line)) < 0 || close(fd) != 0)
+		die(path);
+}
+
+static void work_and_remove(struct caller *c, size_t job)
+{
+	char path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	begin_attempt(c, job, path);
+	if (unlink(path) != 0 || close(c->fd) != 0)
+		die(path);
+}
+
+static void work_and_move(struct caller *c, size_t job)
+{
+	char path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	begin_attempt(c, job, path);
+	move_to_done(c, path);
+	if (close(c->fd) != 0)
+		die(path);
 }
 
 static void claim_by_ctl(struct caller *c, size_t job)
@@ -481,6 +585,10 @@ static const struct form *form_named(const char *name)
 		{"finish", NULL, finish_key},
 		{"cycle", NULL, cycle_key},
 		{"ctl", NULL, claim_by_ctl},
+		{"checkpoint", find_attempts, save_checkpoint},
+		{"done", find_attempts, keep_attempt},
+		{"worker-rm", NULL, work_and_remove},
+		{"worker-mv", NULL, work_and_move},
 	};
 
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)

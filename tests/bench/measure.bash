@@ -19,13 +19,13 @@ RUNNING='' INTERRUPTED=''
 
 # The parts that the page needs come first, so that an interruption costs the least.
 PARTS=(
-	cluster-{serial,callers,slow_callers,listing,batch,failover,idle,kill,script,many}
+	cluster-{serial,callers,slow_callers,handlers,takers,listing,batch,failover,idle,kill,script,many}
 	cluster-{crowds,commands,jobs_rate,elect}
-	cluster-release_{claims,slow,script,queues,commands,failover}
+	cluster-release_{claims,slow,shared,slow_shared,script,queues,commands,failover}
 	run-{release,memory,stalls_queue,backlog} ssh-{first,short}
 	cluster-{grow,growth} run-{keys,snapshot,endure}
 	# The rows of the remaining parts are only printed.
-	cluster-{events,requests} run-read net-10
+	cluster-{events,requests,submissions} run-read net-10
 	cluster-{isolated,behind,follower,slow_link,large_notes,large_outputs,work}
 	cluster-{busy,partition,siege,options,waiters,fleet} ssh-{many,large}
 	run-{durable,batch,herald,beside,grouped} run-stalls_{after,chain,top,nodes,start}

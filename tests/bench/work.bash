@@ -93,7 +93,7 @@ jobs_rate() {
 		run_all xargs "$N_TRUE" xargs -n 1 -P 12 /bin/true
 	done
 	UNLIKE="xargs runs on one machine, and stores nothing" \
-		true_versus_xargs "from the top level" top "<=1.6"
+		true_versus_xargs "from the top level" top "<=1.4"
 	kill "${crew[@]}"
 	wait "${crew[@]}"
 	stop_ring
