@@ -27,7 +27,7 @@ static const struct dir *dir_named(const struct tree *t, uint32_t queue,
 	return NULL;
 }
 
-void tree_reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue)
+static void reply_in_root(fuse_req_t req, const struct dir *d, uint32_t queue)
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct node n = {.dir = d, .queue = queue};
@@ -43,6 +43,21 @@ void tree_reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue)
 		e.entry_timeout = CACHED_S;
 	if (fuse_reply_entry(req, &e) == -ENOENT)
 		tree_known_add(t, &n, -1);
+}
+
+void tree_reply_dir(fuse_req_t req, fuse_ino_t ino)
+{
+	struct tree *t = fuse_req_userdata(req);
+	const struct dir *parent = tree_dir_of(t, ino);
+	const struct node n = tree_node(t, ino);
+	struct fuse_entry_param e;
+
+	if (parent == NULL) {
+		reply_in_root(req, n.dir, n.queue);
+	} else {
+		tree_entry(t, parent, n.id, &e);
+		fuse_reply_entry(req, &e);
+	}
 }
 
 static void lookup_in_root(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -63,7 +78,7 @@ static void lookup_in_root(fuse_req_t req, fuse_ino_t parent, const char *name)
 			   &e);
 		pages_reply_entry(req, &e);
 	} else {
-		tree_reply_dir(req, d, queue);
+		reply_in_root(req, d, queue);
 	}
 }
 

@@ -12,8 +12,8 @@
 void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 /* Return whether req is a lookup that must wait for its turn (vfs/turns.h). */
 bool tree_lookup_defers(fuse_req_t req, const struct request *r);
-/* Answer a lookup with the directory d of queue, which may be gone. */
-void tree_reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue);
+/* Answer a lookup with the directory ino, whose queue or attempt may be gone. */
+void tree_reply_dir(fuse_req_t req, fuse_ino_t ino);
 /* The kernel drops nlookup references that it got from lookups. */
 void tree_forget_refs(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
 void tree_forget_batch(fuse_req_t req, size_t n,

@@ -25,6 +25,7 @@
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile_impl.h"
 #include "fs/text/attempt_path.h"
+#include "fs/vfs/sharing.h"
 #include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
@@ -117,7 +118,10 @@ static void end_attempt(struct call *c, const struct ring_key *key,
 {
 	restrict_to(c, key);
 	call_set_op(c, type);
-	call_commit(c, NULL);
+	if (c->to != NULL)
+		sharing_commit(c, NULL);
+	else /* An unlink locks only the attempt's own directory. */
+		call_commit(c, NULL);
 }
 
 /* Give the key back without counting a failure. If this node has been asked to

@@ -23,6 +23,9 @@
  * or fails before that has changed nothing. If the path does not name the directory,
  * as in `touch K`, there is no such lookup, and the second CREATE waits with the lock.
  *
+ * A rename between directories also holds a lock of the whole mount. That is why renames
+ * out of .attempts/ID-TOKEN/ are retried too, although each has a directory of its own.
+ *
  * The lookup in which a caller waits never fails, because the kernel would then detach
  * all mounts on the directory. Errors are kept for the repeated request. */
 #include "fs/vfs/sharing.h"
@@ -67,12 +70,12 @@ struct retry {
 	enum state state;
 	struct request change; /* without its type and names */
 	char name[RING_NAME_MAX + 1];
-	uint64_t key_id; /* of an unlink or rename */
+	uint64_t file_id; /* of an unlink or rename */
 
 	struct call *call; /* NULL: it has ended, or goes on without a caller */
 	void (*done)(struct call *c, int rc);
 	unsigned creates, deletes; /* of the call, until it is submitted */
-	const struct dir *dir;	   /* the last one that it has looked up */
+	fuse_ino_t last_dir;	   /* that the retry has looked up, or 0 */
 	sharing_reply_cb reply_dir;
 	int rc; /* when DECIDED */
 
@@ -230,15 +233,24 @@ static bool has_rival(const struct call *c)
 
 /* ---- The first request ---- */
 
-/* Return whether everybody may search the directories of queue. The kernel then caches
- * them, and so a lookup of one shows that the thread is retrying. */
-static bool is_cached(const struct tree *t, uint32_t queue)
+/* Return whether the kernel caches the directories in the root of c's queue, so that a
+ * lookup of one shows that the thread is retrying. It does if everybody may search them. */
+static bool is_cached(const struct call *c)
 {
-	if (queue == RING_TOP)
+	const struct tree *t = c->tree;
+
+	if (!tree_is_live(t, c->dir))
+		return false;
+	if (c->queue == RING_TOP)
 		return true;
-	const struct ring_queue *q = ring_queue_id(t->ring, queue);
+	const struct ring_queue *q = ring_queue_id(t->ring, c->queue);
 
 	return q != NULL && !(t->is_shared && ring_queue_is_private(q));
+}
+
+static bool is_in_attempt(const struct call *c)
+{
+	return c->dir->which == TREE_ATTEMPT;
 }
 
 /* Return whether c is an open(2) that also succeeds if its file exists (fuse 6). */
@@ -265,7 +277,7 @@ static bool should_retry(const struct call *c)
 
 	return !is_alone && !accepts_existing(c) && !t->is_held &&
 	       !t->draining && boot_ms() >= s->begin_ms &&
-	       s->n_retries < RETRIES_MAX && is_cached(t, c->queue) &&
+	       s->n_retries < RETRIES_MAX && is_cached(c) &&
 	       sharing_kernel_retries(t, c->pid);
 }
 
@@ -274,12 +286,17 @@ static void prepare(struct call *c, void (*done)(struct call *c, int rc))
 	struct retry *r = c->retry = add(c->tree, c->pid, c->name);
 
 	r->uid = c->uid;
-	r->change.ino = tree_ino_of_dir(c->dir, c->queue);
+	if (is_in_attempt(c)) {
+		r->change.ino = tree_ino_of(TREE_ATTEMPTS, c->dir_id);
+		r->file_id = c->op.token;
+	} else {
+		r->change.ino = tree_ino_of_dir(c->dir, c->queue);
+		r->file_id = c->op.id;
+	}
 	if (c->to != NULL)
 		r->change.new_parent = tree_ino_of_dir(c->to, c->queue);
 	if (c->what == CALL_CREATE)
 		r->change.flags = c->fi.flags | O_CREAT;
-	r->key_id = c->op.id;
 	r->call = c;
 	r->done = done != NULL ? done : call_reply;
 	r->creates = c->creates;
@@ -322,7 +339,7 @@ static void decide(struct call *c, int rc)
 	r->rc = rc;
 	r->is_active = true;
 	r->age = 0;
-	r->reply_dir(c->req, r->dir, c->queue);
+	r->reply_dir(c->req, r->last_dir);
 	call_note_reply(c);
 }
 
@@ -350,7 +367,9 @@ static int check_name(const struct call *c)
 		return key != NULL && ring_shows(ring, key, RING_VIEW_OWNED)
 			       ? -EEXIST
 			       : 0;
-	return key != NULL && ring_shows(ring, key, c->dir->view) ? 0 : -ENOENT;
+	if (key == NULL || (is_in_attempt(c) && key->token != c->op.token))
+		return -ENOENT;
+	return ring_shows(ring, key, c->dir->view) ? 0 : -ENOENT;
 }
 
 /* Callers pass the lock one by one, so their changes arrive apart. If there are many,
@@ -421,8 +440,8 @@ static bool submit_queued(struct sharing *s)
 struct source_lookup {
 	bool (*renames_into)(pid_t tid, const char *dir);
 	pid_t tid;
-	const struct dir *dir, *to;
-	uint32_t queue;
+	fuse_ino_t source;
+	const struct dir *to;
 	sharing_reply_cb reply_dir;
 	bool is_last;
 };
@@ -445,7 +464,7 @@ static void on_inspected(struct held *h, const void *facts)
 	if (r != NULL && lookup->is_last) {
 		wait_in_lookup(r, h);
 	} else {
-		lookup->reply_dir(h->req, lookup->dir, lookup->queue);
+		lookup->reply_dir(h->req, lookup->source);
 		held_release(h);
 	}
 }
@@ -456,9 +475,8 @@ static void inspect_rename(const struct retry *r, fuse_req_t req)
 	const struct source_lookup lookup = {
 		.renames_into = c->tree->sharing->renames_into,
 		.tid = r->tid,
-		.dir = c->dir,
+		.source = r->change.ino,
 		.to = c->to,
-		.queue = c->queue,
 		.reply_dir = r->reply_dir,
 	};
 
@@ -466,25 +484,14 @@ static void inspect_rename(const struct retry *r, fuse_req_t req)
 		      on_inspected);
 }
 
-/* Take the lookup req of a directory in the key's queue, if it may be the last one. A
- * thread that named its target the last time is not inspected again. */
-static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
+/* Take the lookup req of the key's directory, if it may be the last one. A thread that
+ * named its target the last time is not inspected again. */
+static bool take_source_lookup(struct retry *r, fuse_req_t req)
 {
-	const struct call *c = r->call;
-	struct caller *caller = caller_of(c->tree, r->tid);
-	bool is_target =
-		c->to != NULL && strcmp(name, tree_dir_name(c->to)) == 0;
+	struct caller *caller = caller_of(r->call->tree, r->tid);
 
-	if (!is_target && strcmp(name, tree_dir_name(c->dir)) != 0)
-		return false;
-	/* A symbolic link may have led the retry to another source. */
-	if (is_target && r->dir != c->dir)
-		return false;
-	r->dir = is_target ? c->to : c->dir;
-	if (c->to == NULL) {
-		wait_in_lookup(r, held_create(req));
-	} else if (is_target) {
-		caller->names_target = true;
+	r->last_dir = r->change.ino;
+	if (r->call->to == NULL) {
 		wait_in_lookup(r, held_create(req));
 	} else if (caller->names_target) {
 		caller->names_target = false;
@@ -493,6 +500,49 @@ static bool take_lookup(struct retry *r, fuse_req_t req, const char *name)
 		inspect_rename(r, req);
 	}
 	return true;
+}
+
+static bool take_target_lookup(struct retry *r, fuse_req_t req)
+{
+	/* A symbolic link may have led the retry to another source. */
+	if (r->last_dir != r->change.ino)
+		return false;
+	r->last_dir = r->change.new_parent;
+	caller_of(r->call->tree, r->tid)->names_target = true;
+	wait_in_lookup(r, held_create(req));
+	return true;
+}
+
+/* req looks up name in the root of the key's queue. */
+static bool take_root_lookup(struct retry *r, fuse_req_t req, const char *name)
+{
+	const struct call *c = r->call;
+	const struct dir *attempts = c->tree->dirs[TREE_ATTEMPTS];
+
+	if (c->to != NULL && strcmp(name, tree_dir_name(c->to)) == 0)
+		return take_target_lookup(r, req);
+	if (!is_in_attempt(c))
+		return strcmp(name, tree_dir_name(c->dir)) == 0 &&
+		       take_source_lookup(r, req);
+	if (strcmp(name, tree_dir_name(attempts)) == 0)
+		r->last_dir = tree_ino_of_dir(attempts, c->queue);
+	return false;
+}
+
+/* req looks up name in .attempts/. The kernel does not cache attempts, so only the lookup
+ * of .attempts/ itself, just before, shows that this is the retry. */
+static bool take_attempt_lookup(struct retry *r, fuse_req_t req,
+				fuse_ino_t parent, const char *name)
+{
+	struct tree *t = r->call->tree;
+	const struct node at = tree_node(t, parent);
+	struct fuse_entry_param e;
+
+	if (r->last_dir == parent && tree_find(t, &at, name, &e) == 0 &&
+	    e.ino == r->change.ino)
+		return take_source_lookup(r, req);
+	forget(t, r);
+	return false;
 }
 
 /* ---- The repeated requests ---- */
@@ -522,12 +572,17 @@ static void reply_as_before(fuse_req_t req, const struct retry *r,
 		fuse_reply_err(req, ENOENT);
 		return;
 	}
-	if (tree_entry(t, tree_node(t, parent).dir, r->key_id, &e) != 0) {
+	if (tree_entry(t, tree_node(t, parent).dir, r->file_id, &e) != 0) {
 		tree_attr_default(t, &e.attr);
 		e.attr.st_ino = e.ino;
 	}
 	e.attr_timeout = 0;
 	pages_reply_entry(req, &e);
+}
+
+static bool has_keys(const struct dir *d)
+{
+	return d != NULL && (d->flags & DIR_VIEW || d->which == TREE_ATTEMPT);
 }
 
 /* The kernel repeats a failed lookup of a cached name, so one refusal is too few. */
@@ -536,8 +591,9 @@ static bool refuse_inherited(fuse_req_t req, struct retry *r, fuse_ino_t parent,
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct dir *d = tree_node(t, parent).dir;
+	bool is_key = has_keys(d) && strcmp(name, r->name) == 0;
 
-	if (d == NULL || !(d->flags & DIR_VIEW) || strcmp(name, r->name) != 0)
+	if (!is_key && d != t->dirs[TREE_ATTEMPTS])
 		return false;
 	fuse_reply_err(req, ENOTCONN);
 	r->age++;
@@ -551,22 +607,23 @@ static bool on_lookup(fuse_req_t req, struct retry *r, fuse_ino_t parent,
 
 	if (r->state == INHERITED)
 		return refuse_inherited(req, r, parent, name);
-	if (r->state == PREPARED && !is_cached(t, r->call->queue)) {
+	if (r->state == PREPARED && !is_cached(r->call)) {
 		forget(t, r); /* the queue was removed, or has become private */
 		return false;
 	}
 	const struct node at = tree_node(t, parent);
 
-	if (r->state == PREPARED && at.root && at.queue == r->call->queue) {
-		r->reply_dir = reply_dir;
-		return take_lookup(r, req, name);
-	}
+	r->reply_dir = reply_dir;
+	if (r->state == PREPARED && at.root && at.queue == r->call->queue)
+		return take_root_lookup(r, req, name);
+	if (r->state == PREPARED && at.dir == t->dirs[TREE_ATTEMPTS])
+		return take_attempt_lookup(r, req, parent, name);
 	if ((parent == r->change.ino || parent == r->change.new_parent) &&
 	    strcmp(name, r->name) == 0) {
 		reply_as_before(req, r, parent);
 		return true;
 	}
-	if (r->state == PREPARED && at.dir != NULL && at.dir->flags & DIR_VIEW)
+	if (r->state == PREPARED && has_keys(at.dir))
 		forget(t, r); /* its path leads elsewhere now */
 	return false;
 }

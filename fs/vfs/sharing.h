@@ -11,17 +11,17 @@
 struct call;
 struct journal_record;
 
-/* Replies to a lookup with the directory d, even if its queue is gone. */
-typedef void (*sharing_reply_cb)(fuse_req_t req, const struct dir *d,
-				 uint32_t queue);
+/* Replies to a lookup with a directory, even if its queue or attempt is gone. */
+typedef void (*sharing_reply_cb)(fuse_req_t req, fuse_ino_t dir);
 
 void sharing_init(struct tree *t, const struct tree_config *config);
 void sharing_finish(struct tree *t);
 
 /* ---- Requests ---- */
 
-/* Like call_commit(), for the CREATE, UNLINK or RENAME of a key in a DIR_VIEW. If the
- * caller dies, done() may be called with the result 0 and without c->req. */
+/* Like call_commit(), for the CREATE, UNLINK or RENAME of a key in a DIR_VIEW, or the
+ * RENAME of an attempt's file. If the caller dies, done() may be called with the result 0
+ * and without c->req. */
 void sharing_commit(struct call *c, void (*done)(struct call *c, int rc));
 
 /* Return whether req is part of a retry. If so, this module answers it. */

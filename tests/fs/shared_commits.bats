@@ -75,13 +75,17 @@ open_gate() {
 }
 
 # After a signal, the caller sleeps like one that waits for a directory's lock.
+stalls() { # PID
+	wait_for 10 is_blocked "$1"
+	kill -STOP "$1"
+	wait_for 10 grep -q '^State:.D' "/proc/$1/status"
+	kill -CONT "$1"
+}
+
 claims_and_stalls() { # KEY
 	launch "$1" touch "$LATE/keys/$1"
 	wait_for 10 test -e "$M/owned/$1"
-	wait_for 10 is_blocked $!
-	kill -STOP $!
-	wait_for 10 grep -q '^State:.D' "/proc/$!/status"
-	kill -CONT $!
+	stalls $!
 }
 
 watch() { # DIRECTORY
@@ -100,6 +104,18 @@ all_events() {
 
 events_are() { # EVENT:NAME...
 	diff <(printf '%s\n' "$@") <(all_events)
+}
+
+# $T/attempts/KEY becomes a link to the directory of the attempt.
+claim_attempts() { # ROOT KEY...
+	local k path
+	wait_for 10 test -e "$1/take" # the cluster has reached its feature level
+	mkdir -p "$T/attempts"
+	for k in "${@:2}"; do
+		touch "$1/keys/$k"
+		path=$(getfattr --absolute-names --only-values -n user.ring.path "$1/owned/$k")
+		ln -sfn "$1/${path%/*}" "$T/attempts/$k"
+	done
 }
 
 # Run COMMAND for 12 keys at once. Each must wait for the disk, and none for a lock.
@@ -129,6 +145,49 @@ share_commits() { # COMMAND..., with @ for the key
 	share_commits mv "$M/recover/@" "$M/owned/"
 	share_commits mv "$M/owned/@" "$M/parked/@"
 	diff <(printf '%s\n' {CREATE,DELETE,MOVED_TO,MOVED_FROM}:k{1..12} | sort) <(all_events | sort)
+}
+
+@test "renames of attempts share commits, at the top level and in a queue" {
+	need root getfattr # to inspect mv
+	start --shared-commits
+	mkdir "$M/queues/q"
+	watch 'done'
+	for root in "$M" "$M/queues/q"; do
+		for target in done/ parked/@ submit/; do
+			rm -f "$root"/{done,parked}/*
+			claim_attempts "$root" k{1..12}
+			share_commits mv "$T/attempts/@/@" "$root/$target"
+			[ -z "$(ls "$root/owned")" ]
+		done
+		for k in k{1..12}; do wait_for 10 test -e "$root/recover/$k"; done
+	done
+	wait_for 10 grep -q DELETE:k9 "$T/events" # the last that rm has removed
+	diff <(printf '%s\n' {MOVED_TO,DELETE}:k{1..12} | sort) <(sort "$T/events")
+}
+
+@test "a slow rename of an attempt does not end the next attempt" {
+	need getfattr
+	start --shared-commits
+	close_gate
+	claim_attempts "$M" k
+	blocks mv mv "$T/attempts/k/k" "$EARLY/done/k"
+	mv "$T/attempts/k/k" "$M/submit/"
+	wait_for 10 mv "$M/recover/k" "$M/owned/k"
+	open_gate
+	fails_with mv 'No such file'
+	[ -e "$M/owned/k" ]
+}
+
+@test "a rename whose attempt is another one in the retry has changed nothing" {
+	need getfattr
+	start --shared-commits
+	close_gate
+	claim_attempts "$M" k other
+	blocks mv mv "$T/gate/mnt/keys/../../../attempts/k/k" "$M/done/k"
+	mv -T "$T/attempts/other" "$T/attempts/k"
+	open_gate
+	fails_with mv 'No such file'
+	[ "$(ls "$M/owned")" = $'k\nother' ]
 }
 
 @test "without the option, a call is not retried" {
@@ -309,6 +368,22 @@ share_commits() { # COMMAND..., with @ for the key
 	open_gate
 	fails_with k 'not connected'
 	[ -e "$M/keys/k" ]
+	ringfs umount "$M"
+}
+
+@test "after a restart, a committed rename of an attempt is in doubt, and not refused" {
+	need getfattr perl
+	start --shared-commits --persistent
+	close_gate
+	claim_attempts "$M" k
+	launch mv perl -e 'rename $ARGV[0], $ARGV[1] or warn $! and exit 1' \
+		"$T/attempts/k/k" "$M/done/../../../gate/mnt/keys/../../../a/mnt/done/k"
+	wait_for 10 test -e "$M/done/k"
+	stalls $!
+	kill_node a
+	SHARED_COMMITS='' start --persistent
+	open_gate
+	fails_with mv 'not connected'
 	ringfs umount "$M"
 }
 

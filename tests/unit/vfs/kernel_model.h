@@ -6,6 +6,7 @@
 #ifndef TESTS_UNIT_VFS_KERNEL_MODEL_H
 #define TESTS_UNIT_VFS_KERNEL_MODEL_H
 
+#include "fs/text/attempt_path.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 enum action {
@@ -23,10 +24,12 @@ struct system_call {
 	enum action action;
 	enum rig_dir dir, to;
 	uint32_t flags;
+	bool in_attempt; /* the source of a rename is .attempts/ID-TOKEN/k */
 };
 
 /* The request that a thread sends next, or waits for. */
 enum phase {
+	PHASE_ATTEMPTS,
 	PHASE_DIR,
 	PHASE_TARGET_DIR,
 	PHASE_NAME,
@@ -56,6 +59,7 @@ struct thread {
 struct kernel {
 	struct rig *rig;
 	unsigned locks;
+	uint64_t id, token; /* of the attempt that callers name */
 	bool is_announced
 		[N_RIG_DIRS]; /* the last event says that the name exists */
 };
@@ -68,7 +72,7 @@ static inline bool thread_renames(const struct thread *t)
 
 static inline bool kernel_lock(struct kernel *k, struct thread *t)
 {
-	unsigned locks = 1U << t->call->dir;
+	unsigned locks = t->call->in_attempt ? 0 : 1U << t->call->dir;
 
 	if (thread_renames(t))
 		locks |= 1U << t->call->to | 1U << ROOT;
@@ -87,38 +91,56 @@ static inline void kernel_unlock(struct kernel *k, struct thread *t)
 static inline void kernel_return(struct kernel *k, struct thread *t, int result)
 {
 	bool retries = result == ESTALE && !t->is_retrying;
+	enum phase first = t->call->in_attempt ? PHASE_ATTEMPTS : PHASE_DIR;
 
 	kernel_unlock(k, t);
 	t->is_retrying |= retries;
-	t->phase = retries ? PHASE_DIR : PHASE_RETURNED;
+	t->phase = retries ? first : PHASE_RETURNED;
 	t->result = result;
 }
 
-static inline void kernel_send_change(struct rig *r,
+static inline void kernel_look_up_attempt(const struct kernel *k)
+{
+	const struct dir *attempts = k->rig->tree->dirs[TREE_ATTEMPTS];
+	char name[RING_NAME_MAX];
+
+	(void)snprintf(name, sizeof(name), ATTEMPT_NAME_FORMAT, k->id,
+		       k->token);
+	rig_lookup(k->rig, tree_ino_of_dir(attempts, RING_TOP), name);
+}
+
+static inline void kernel_send_change(struct rig *r, uint64_t source,
 				      const struct system_call *c)
 {
 	if (c->action == ACT_CREATE)
-		rig_create(r, r->dirs[c->dir], "k", c->flags);
+		rig_create(r, source, "k", c->flags);
 	else if (c->action == ACT_UNLINK)
-		rig_unlink(r, r->dirs[c->dir], "k");
+		rig_unlink(r, source, "k");
 	else
-		rig_rename2(r, r->dirs[c->dir], "k", r->dirs[c->to], c->flags);
+		rig_rename2(r, source, "k", r->dirs[c->to], c->flags);
 }
 
-static inline void kernel_send(struct rig *r, struct thread *t)
+static inline void kernel_send(const struct kernel *k, struct thread *t)
 {
+	struct rig *r = k->rig;
 	const struct system_call *c = t->call;
 	bool is_target =
 		t->phase == PHASE_TARGET_DIR || t->phase == PHASE_TARGET_NAME;
-	enum rig_dir dir = is_target ? c->to : c->dir;
+	uint64_t source = c->in_attempt ? tree_ino_of(TREE_ATTEMPTS, k->token)
+					: r->dirs[c->dir];
 
 	r->pid = (uint32_t)t->tid;
-	if (t->phase <= PHASE_TARGET_DIR)
-		rig_lookup(r, FUSE_ROOT_ID, rig_names[dir]);
+	if (t->phase == PHASE_ATTEMPTS)
+		rig_lookup(r, FUSE_ROOT_ID, ATTEMPTS_DIR);
+	else if (t->phase == PHASE_DIR && c->in_attempt)
+		kernel_look_up_attempt(k);
+	else if (t->phase <= PHASE_TARGET_DIR)
+		rig_lookup(r, FUSE_ROOT_ID,
+			   rig_names[is_target ? c->to : c->dir]);
 	else if (t->phase <= PHASE_TARGET_NAME)
-		rig_lookup(r, r->dirs[dir], "k");
+		rig_lookup(r, is_target ? r->dirs[c->to] : source, "k");
 	else if (t->phase == PHASE_CHANGE)
-		kernel_send_change(r, c);
+		kernel_send_change(r, source, c);
 	else if (t->phase == PHASE_OPEN)
 		rig_open(r, t->ino, c->flags);
 	else
@@ -150,7 +172,15 @@ static inline void kernel_on_reply(struct kernel *k, struct thread *t,
 {
 	const struct system_call *c = t->call;
 
+	if (t->phase == PHASE_DIR && c->in_attempt && error != 0) {
+		kernel_return(k, t, error);
+		return;
+	}
 	switch (t->phase) {
+	case PHASE_ATTEMPTS:
+		check_int(error, 0);
+		t->phase = PHASE_DIR;
+		break;
 	case PHASE_DIR:
 	case PHASE_TARGET_DIR:
 		check_int(error, 0); /* or the kernel would detach mounts */
@@ -168,7 +198,7 @@ static inline void kernel_on_reply(struct kernel *k, struct thread *t,
 			kernel_return(k, t, error != 0 ? error : EEXIST);
 		break;
 	case PHASE_CHANGE:
-		if (error == 0)
+		if (error == 0 && !c->in_attempt)
 			k->is_announced[c->dir] = c->action == ACT_CREATE;
 		if (error == 0 && thread_renames(t))
 			k->is_announced[c->to] = true;
@@ -209,7 +239,7 @@ static inline bool kernel_step(struct kernel *k, struct thread *t)
 		kernel_act_remotely(k, t);
 	else if (t->unique == 0 &&
 		 (t->phase != PHASE_NAME || kernel_lock(k, t)))
-		kernel_send(r, t);
+		kernel_send(k, t);
 	else if (t->unique == 0 || (rig_error(r, t->unique) == RIG_WAITS &&
 				    !fake_answer(r->ring)))
 		return false;

@@ -36,14 +36,18 @@ static const struct system_call calls[] = {
 	{"mv recover/k owned/k", ACT_RENAME, RECOVER, .to = OWNED},
 	{"mv recover/k owned/", ACT_RENAME_INTO, RECOVER, .to = OWNED},
 	{"mv -n recover/k owned/k", ACT_RENAME, RECOVER, OWNED,
-	 RENAME_NOREPLACE},
+	 .flags = RENAME_NOREPLACE},
 	{"mv -n parked/k recover/k", ACT_RENAME, PARKED, RECOVER,
-	 RENAME_NOREPLACE},
+	 .flags = RENAME_NOREPLACE},
 	{"mv recover/k parked/k", ACT_RENAME, RECOVER, .to = PARKED},
 	{"mv recover/k done/k", ACT_RENAME, RECOVER, .to = DONE},
 	{"mv parked/k recover/k", ACT_RENAME, PARKED, .to = RECOVER},
 	{"mv parked/k done/k", ACT_RENAME, PARKED, .to = DONE},
 	{"mv done/k recover/k", ACT_RENAME, DONE, .to = RECOVER},
+	{"mv $RINGFS_NOTE done/", ACT_RENAME_INTO, OWNED, DONE,
+	 .in_attempt = true},
+	{"mv $RINGFS_NOTE recover/k", ACT_RENAME, OWNED, RECOVER,
+	 .in_attempt = true},
 	/* These are only rivals. */
 	{"flock -n recover/k", ACT_FLOCK, RECOVER, .flags = O_RDONLY},
 	{"another node ends k", .action = ACT_REMOTE_END},
@@ -151,9 +155,14 @@ static struct kernel begin(const struct race *race)
 	discards_finish(r->tree);
 	sharing_finish(r->tree);
 	sharing_init(r->tree, &config);
-	if (race->state != NO_KEY)
-		fake_key(r->ring, "k", race->state, has_holder ? 0 : RING_NONE,
-			 "note");
+	r->ring->level = RING_LEVEL;
+	if (race->state != NO_KEY) {
+		k.id = fake_key(r->ring, "k", race->state,
+				has_holder ? 0 : RING_NONE, "note");
+		k.token = fake_get(r->ring, "k")->token;
+		r->pid = 0;
+		kernel_look_up_attempt(&k);
+	}
 	for (enum rig_dir dir = KEYS; dir <= DONE; dir++) {
 		k.is_announced[dir] = is_listed(r, dir);
 		herald_forget(herald, dir, "k");
