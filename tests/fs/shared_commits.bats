@@ -350,10 +350,10 @@ share_commits() { # COMMAND..., with @ for the key
 	start --shared-commits
 	disk delay 100
 	for k in k{1..3}; do
-		launch "$k" sh -ec 'until [ -e "$2" ]; do touch "$1"; rm "$1"; done' - \
-			"$M/keys/$k" "$T/stop"
+		launch "$k" sh -ec 'until [ -e "$2" ]; do touch "$1"; rm "$1"; echo; done' - \
+			"$M/keys/$k" "$T/stop" >"$T/$k.rounds"
 	done
-	wait_for 10 test -e "$M/owned/k3"
+	wait_for 10 test -s "$T/k3.rounds"
 	ringfs upgrade
 	touch "$T/stop"
 	for k in k{1..3}; do succeeds "$k"; done
