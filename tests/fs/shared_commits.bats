@@ -403,7 +403,7 @@ share_commits() { # COMMAND..., with @ for the key
 }
 
 # The kernel still caches owned/k when the key returns. mv -n takes EEXIST for success.
-@test "a rename that loses a key which was given back does not fail with EEXIST" {
+race_for_returning_key() {
 	need python3
 	one_node
 	offer k
@@ -437,7 +437,16 @@ share_commits() { # COMMAND..., with @ for the key
 	for w in "${!CALLER[@]}"; do succeeds "$w"; done
 }
 
-@test "a thread that has seen a key before it moved finds it in its new place" {
+@test "a rename that loses a key which was given back does not fail with EEXIST" {
+	race_for_returning_key
+}
+
+@test "a losing rename does not fail with EEXIST if the daemon may not trace its caller" {
+	need root setpriv
+	ON='setpriv --bounding-set -sys_ptrace' race_for_returning_key
+}
+
+find_moved_keys() {
 	need perl
 	start
 	offer stat open rename
@@ -446,6 +455,15 @@ share_commits() { # COMMAND..., with @ for the key
 		take("stat"); -e "owned/stat" or die "stat: $!";
 		take("open"); open(F, ">>", "owned/open") or die "open: $!";
 		take("rename"); rename("owned/rename", "parked/rename") or die "rename: $!"'
+}
+
+@test "a thread that has seen a key before it moved finds it in its new place" {
+	find_moved_keys
+}
+
+@test "a thread that the daemon may not trace finds a key in its new place" {
+	need root setpriv
+	ON='setpriv --bounding-set -sys_ptrace' find_moved_keys
 }
 
 # The retry then sends the same lookup again. A running herald would get the name cached.
