@@ -41,9 +41,9 @@
 #include "gossip/base/util.h"
 
 enum {
-	RETRIES_MAX = 1024,  /* further callers wait with the lock */
-	RETRIES_PER_MS = 12, /* see cork_ms() */
-	CORK_MAX_MS = 4,
+	RETRIES_MAX = 1024, /* further callers wait with the lock */
+	RETRIES_PER_MS = 5, /* see cork_ms() */
+	CORK_MAX_MS = 10,
 	SETTLE_MS = 1000, /* for retries that the previous program has caused */
 
 	/* Retries expire after a number of sweeps, not after a time, so that a
@@ -91,8 +91,10 @@ struct sharing {
 	bool is_on;
 	struct retry *retries; /* oldest first */
 	unsigned n_retries;
-	pid_t last_tid;	   /* made the last change */
-	bool may_submit;   /* a QUEUED retry may have its turn */
+	unsigned
+		n_corked; /* changes since the last one that was sent at once */
+	pid_t last_tid;	  /* made the last change */
+	bool may_submit;  /* a QUEUED retry may have its turn */
 	uint64_t begin_ms; /* no retry begins earlier */
 	uint64_t sweep_ms;
 };
@@ -373,9 +375,14 @@ static int check_name(const struct call *c)
 }
 
 /* Callers pass the lock one by one, so their changes arrive apart. If there are many,
- * a change waits for the next ones, which saves most of the commits. */
-static uint8_t cork_ms(const struct sharing *s)
+ * a change waits for the next ones, which saves most of the commits. The wait ends when
+ * half of the callers have joined it, so that the others keep the lock busy meanwhile. */
+static uint8_t cork_ms(struct sharing *s)
 {
+	if (++s->n_corked >= s->n_retries / 2) {
+		s->n_corked = 0;
+		return 0;
+	}
 	return (uint8_t)least(s->n_retries / RETRIES_PER_MS, CORK_MAX_MS);
 }
 
