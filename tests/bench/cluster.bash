@@ -412,10 +412,10 @@ many() {
 
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
-ON_ONE_RING=(serial batch isolated elect waiters events requests)
+ON_ONE_RING=(serial batch isolated free_lock elect waiters events requests)
 ON_THEIR_OWN=(callers slow_callers handlers takers listing failover idle grow behind work
-	jobs_rate crowds commands submissions large_notes large_outputs growth options follower fleet
-	release_{claims,slow,shared,slow_shared,script,queues,commands})
+	jobs_rate crowds latencies commands submissions large_notes large_outputs growth options
+	follower fleet release_{claims,slow,shared,slow_shared,script,queues,commands})
 ON_HOSTS=(slow_link release_failover kill script busy partition siege many)
 (($# > 0)) || set -- "${ON_ONE_RING[@]}" "${ON_THEIR_OWN[@]}" "${ON_HOSTS[@]}"
 trap clean_up EXIT
@@ -424,7 +424,7 @@ rm -rf "$D"
 mkdir -p "$D/log"
 for part; do
 	case $part in
-	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
+	serial | batch | free_lock | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
@@ -440,9 +440,7 @@ if [ -n "${SPEED-}" ]; then
 	[ -z "${WITH_ETCD-}" ] || start_etcd || true
 	start_ring 3
 	for part; do
-		case $part in
-		serial | batch | isolated | elect | waiters | events | requests) $part ;;
-		esac
+		[[ " ${ON_ONE_RING[*]} " != *" $part "* ]] || $part
 	done
 	stop_etcd
 	stop_ring

@@ -172,9 +172,12 @@ compare_with_etcd() { # WHAT UNIT GOAL FUNCTION ARG...
 		row "$1" "$ours" "$theirs" "$2" etcdctl "$3"
 }
 
-elect() {
+free_lock() {
 	compare_with_etcd "run a command under a free lock" ms ">=8" free_one 40
 	echo "  under a lock on a local file: $(free_one file 40) ms"
+}
+
+elect() {
 	compare_with_etcd "hand a lock to another node" ms ">=1.6" hand_over 10
 	compare_with_etcd "100 commands, one after the other" ms ">=2" crowd 100
 	limit "the holder is killed: the next has the lock" \

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: MIT
 # Fills a template with the results of a run, for page.bash. The input files are
-# facts, *.rows, *.missing, and the template. It may contain:
+# facts, *.rows, *.repeated, *.missing, and the template. It may contain:
 #
 #   {NAME}        a fact of the run, or the figure of ringfs in the row with this name
 #   {other NAME}  the figure that the row compares it with
 #   @ LABEL | NAME | REFERENCE | CHANGE
 #                 a line of a table. REFERENCE describes the other figure, and CHANGE
 #                 names a comparison with the release. Both are optional.
-#   @problems     a list of all regressions and incomplete parts
+#   @problems     a list of all regressions, and of repeated and incomplete parts
 
 function complain(text) {
 	print "bench: " text >"/dev/stderr"
@@ -96,11 +96,18 @@ function expand(line,    name, text) {
 	return text line
 }
 
+function part(    name) {
+	name = FILENAME
+	gsub(/.*\/|\.[a-z]*$/, "", name)
+	return name
+}
+
 BEGIN {
 	NBSP = "\302\240"
 	facts["met"] = facts["missed"] = facts["same"] = facts["better"] = facts["worse"] = 0
 }
 
+FILENAME ~ /facts$/ && $1 == "seconds" { facts["minutes"] = int(((seconds += $2) + 30) / 60) }
 FILENAME ~ /facts$/ { facts[$1] = $2; next }
 
 FILENAME ~ /\.rows$/ {
@@ -114,11 +121,14 @@ FILENAME ~ /\.rows$/ {
 	next
 }
 
+FILENAME ~ /\.repeated$/ {
+	problems = problems "- The part `" part() "` was run again " $0 ".\n"
+	next
+}
+
 FILENAME ~ /\.missing$/ {
-	part = FILENAME
-	gsub(/.*\/|\.missing/, "", part)
-	problems = problems "- The part `" part "` is incomplete: " $0 ".\n"
-	complain(part ": " $0)
+	problems = problems "- The part `" part() "` is incomplete: " $0 ".\n"
+	complain(part() ": " $0)
 	next
 }
 

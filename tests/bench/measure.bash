@@ -1,39 +1,53 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/measure.bash
-# Runs all benchmarks once, saves their output in build/page, and calls page.bash. It
-# needs root and a quiet machine.
+# Usage: tests/bench/measure.bash [page|growth|other] [resume]
+# Runs a suite of benchmarks once, and saves their output in build/SUITE. It needs root
+# and a quiet machine. page.bash then writes README.md for the default suite `page`, and
+# growth.md for `growth`. The rows of `other` are only printed.
 #
-# There is no way to measure a part again, or with other sizes: a page whose misses
-# were repeated until they passed would show luck. If a part fails, takes too long, or
-# is interrupted, the page says so. To work on one figure, run its script, which
-# writes no page.
+# If a part fails, takes too long, or is interrupted, the page says so. `resume` runs
+# only those parts again, and the page names them. There is no way to repeat a complete
+# part, or to change its sizes: a page whose misses were repeated until they passed
+# would show luck. To work on one figure, run its script, which writes no page.
 set -u
 cd "$(dirname "$0")/../.." || exit
 export LC_ALL=C
-OUT=build/page
+SUITE=${1:-page}
+OUT=build/$SUITE
 LIMIT_S=360 # for each part
 RUNNING='' INTERRUPTED=''
 # shellcheck source=tests/bench/rows.bash
 . tests/bench/rows.bash
 
-# The parts that the page needs come first, so that an interruption costs the least.
-PARTS=(
-	cluster-{serial,callers,slow_callers,handlers,takers,listing,batch,failover,idle,kill,script,many}
-	cluster-{crowds,commands,jobs_rate,elect}
+PAGE=(
+	cluster-{takers,handlers,jobs_rate,commands,follower,serial,callers,slow_callers}
+	cluster-{listing,failover,idle,kill,script,many,crowds,free_lock}
+	run-memory ssh-{first,short}
 	cluster-release_{claims,slow,shared,slow_shared,script,queues,commands,failover}
-	run-{release,memory,stalls_queue,backlog} ssh-{first,short}
-	cluster-{grow,growth} run-{keys,snapshot,endure}
-	# The rows of the remaining parts are only printed.
-	cluster-{events,requests,submissions} run-read net-10
-	cluster-{isolated,behind,follower,slow_link,large_notes,large_outputs,work}
-	cluster-{busy,partition,siege,options,waiters,fleet} ssh-{many,large}
-	run-{durable,batch,herald,beside,grouped} run-stalls_{after,chain,top,nodes,start}
+	run-release
 )
+GROWTH=(cluster-{grow,growth} run-{keys,snapshot,backlog,endure})
+OTHER=(
+	cluster-{batch,elect,events,requests,submissions,latencies} run-read net-10
+	cluster-{isolated,behind,slow_link,large_notes,large_outputs,work}
+	cluster-{busy,partition,siege,options,waiters,fleet} ssh-{many,large}
+	run-{durable,batch,herald,beside,grouped} run-stalls_{queue,after,chain,top,nodes,start}
+)
+
+usage() {
+	echo "usage: tests/bench/measure.bash [page|growth|other] [resume]" >&2
+	exit 64
+}
 
 interrupt() {
 	INTERRUPTED=1
 	[ -z "$RUNNING" ] || kill "$RUNNING" 2>/dev/null
+}
+
+# The pages that an earlier run has written do not make the tree dirty.
+commit() {
+	git rev-parse --short HEAD | tr -d '\n'
+	git diff --quiet HEAD -- ':!*.md' ':!*.svg' || echo -dirty
 }
 
 # Each part is a process of its own, so that no other part is lost with it, and gets
@@ -43,8 +57,9 @@ run_part() { # SCRIPT PART
 	local at=$OUT/$1-$2 status=0 begin=$SECONDS
 	local script=tests/bench/$1.bash
 	[ "$1" != ssh ] || script=tests/batch/hosts/bench.bash
-	echo interrupted >"$at.missing"
-	[ -z "$INTERRUPTED" ] || return
+	[ ! -e "$at.log" ] || echo "at $(commit), because $(<"$at.missing")" >>"$at.repeated"
+	rm -f "$at".{rows,points,samples}
+	echo "it was interrupted" >"$at.missing"
 	env -i PATH="$PATH" HOME="$HOME" LC_ALL=C \
 		BENCH_DIR="build/bench/$1-$2" SAMPLE_LOG="$PWD/$at.samples" \
 		RINGFS_RELEASES="${RINGFS_RELEASES-}" ROWS="$at.rows" POINTS="$at.points" \
@@ -59,6 +74,7 @@ run_part() { # SCRIPT PART
 	RUNNING=
 	cat "$at.log"
 	echo "-- $1-$2: $((SECONDS - begin)) s, status $status"
+	printf 'seconds\t%d\n' $((SECONDS - begin)) >>"$OUT/facts"
 	[ -z "$INTERRUPTED" ] || return
 	case $status in
 	0) : >"$at.missing" ;;
@@ -84,22 +100,32 @@ machine() {
 
 print_facts() {
 	printf '%s\t%s\n' date "$(date -I)" machine "$(machine)" busy "$(busy_percent)" \
-		commit "$(git describe --always --dirty --exclude '*')" release "$BESIDE" \
+		commit "$(commit)" release "$BESIDE" \
 		etcd "$(etcd --version | sed -n 's/^etcd Version: //p')" \
 		nats "$(nats-server -v | sed 's/.* v//')" beanstalkd "$(beanstalkd -v)"
 }
 
-(($# == 0)) || {
-	echo "usage: tests/bench/measure.bash" >&2
-	exit 64
+begin_run() {
+	local part
+	rm -rf "$OUT"
+	mkdir -p "$OUT"
+	print_facts >"$OUT/facts"
+	for part in "${PARTS[@]}"; do echo "it did not run" >"$OUT/$part.missing"; done
 }
+
+case $SUITE in
+page) PARTS=("${PAGE[@]}") ;;
+growth) PARTS=("${GROWTH[@]}") ;;
+other) PARTS=("${OTHER[@]}") ;;
+*) usage ;;
+esac
+(($# < 2)) || [ "${*:2}" = resume ] || usage
 fs/packaging/deps bench || exit
-optimized_release >/dev/null # not on a part's time
-SECONDS=0
+[ "$SUITE" != page ] || optimized_release >/dev/null # not on a part's time
 trap interrupt INT TERM HUP
-rm -rf "$OUT"
-mkdir -p "$OUT"
-print_facts >"$OUT/facts"
-for part in "${PARTS[@]}"; do run_part "${part%-*}" "${part#*-}"; done
-printf 'minutes\t%d\n' $(((SECONDS + 30) / 60)) >>"$OUT/facts"
-exec tests/bench/page.bash
+[[ ${2-} == resume && -s $OUT/facts ]] || begin_run
+for part in "${PARTS[@]}"; do
+	[ -z "$INTERRUPTED" ] || break
+	[ ! -s "$OUT/$part.missing" ] || run_part "${part%-*}" "${part#*-}"
+done
+exec tests/bench/page.bash "$SUITE"

@@ -1,18 +1,21 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/page.bash [DIR]
-# Writes tests/bench/README.md, its plots, and the figures in README.md from the output
-# that measure.bash has saved in DIR (build/page). It measures nothing. The texts are in
-# page.in and headlines.in. If a part or a figure is missing, the page says so, and
-# the exit status is 1.
+# Usage: tests/bench/page.bash [page|growth|other]
+# Reports the output that measure.bash has saved for a suite, and measures nothing.
+# For `page`, it writes tests/bench/README.md and the figures in README.md. For `growth`,
+# it writes growth.md and its plots. The texts are in the files *.in. If a part or a
+# figure is missing, the page says so, and the exit status is 1.
 set -u
+shopt -s nullglob
 cd "$(dirname "$0")/../.." || exit
 export LC_ALL=C
-OUT=${1:-build/page}
+SUITE=${1:-page}
+OUT=build/$SUITE
 FAILED=0
 
 fill() { # TEMPLATE
-	awk -F '\t' -f tests/bench/fill.awk "$OUT/facts" "$OUT"/*.{rows,missing} "$1" || FAILED=1
+	awk -F '\t' -f tests/bench/fill.awk "$OUT/facts" "$OUT"/*.{rows,repeated,missing} "$1" ||
+		FAILED=1
 }
 
 # Curves are named in the scripts, where they are measured.
@@ -24,7 +27,7 @@ plot() { # NAME X-LABEL Y-LABEL CURVE...
 	rm -f "tests/bench/plots/$name.svg" # no picture of an earlier run may stay
 	for curve; do
 		awk -F '\t' -v c="$curve" '$1 == c { print $2, $3 }' \
-			"$OUT"/*.points >"$OUT/$name-${#lines[@]}" 2>/dev/null
+			"$OUT"/*.points </dev/null >"$OUT/$name-${#lines[@]}" 2>/dev/null
 		[ -s "$OUT/$name-${#lines[@]}" ] || return 0 # it is missing
 		lines+=("'$OUT/$name-${#lines[@]}'
 			using 1:2$marks with linespoints title '$curve'")
@@ -52,8 +55,9 @@ plot() { # NAME X-LABEL Y-LABEL CURVE...
 	echo "![$y by $x](plots/$name.svg)"
 }
 
-print_curves() {
-	printf '\n## How cost grows\n\n'
+print_growth() {
+	fill tests/bench/growth.in
+	echo
 	plot nodes nodes microseconds "claim and finish" "the same by the floor" \
 		"processor time of all nodes"
 	plot keys "keys of one node" microseconds "a claim" "a write and a flush"
@@ -77,14 +81,17 @@ print_readme() {
 }
 
 [ -s "$OUT/facts" ] || {
-	echo "bench: $OUT has no results; run 'make bench'" >&2
+	echo "bench: $OUT has no results; run 'make bench SUITE=$SUITE'" >&2
 	exit 66
 }
-{
-	fill tests/bench/page.in
-	print_curves
-} >tests/bench/README.md
-print_readme >"$OUT/readme" && cp "$OUT/readme" README.md
+case $SUITE in
+page)
+	fill tests/bench/page.in >tests/bench/README.md
+	print_readme >"$OUT/readme" && cp "$OUT/readme" README.md
+	;;
+growth) print_growth >tests/bench/growth.md ;;
+*) fill /dev/null ;; # It reports the incomplete parts.
+esac
 awk -F '\t' '$7 ~ /MISSED|WORSE|FAILED/ { print $7 ":", $1 ":", $2, $4, ($5 == "" ? "" : "ratio " $5) }' \
-	"$OUT"/*.rows | sort
+	"$OUT"/*.rows </dev/null | sort
 exit $FAILED

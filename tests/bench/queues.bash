@@ -134,16 +134,24 @@ waking() {
 	for ((i = 0; i < TURNS; i++)); do
 		wake_turn wake record 1
 		claim_turn
-		wake_turn "wake by file" file 1
-		wake_turn "wake of many" record "$N_IDLE"
 	done
 	versus "from a submission to an idle worker on another node" wake claim us \
 		"a claim" "<=2"
 	versus "the same, p99" "wake p99" "claim p99" us "a claim" "<=5"
+}
+
+waking_variants() {
+	local i
+	for ((i = 0; i < TURNS; i++)); do
+		wake_turn wake record 1
+		claim_turn
+		wake_turn "wake by file" file 1
+		wake_turn "wake of many" record "$N_IDLE"
+	done
 	UNLIKE="a file takes three commits: its write, its close, and its offer" \
-		versus "the same by a file in submit/, median" "wake by file" claim us \
+		versus "an idle worker gets a file from submit/" "wake by file" claim us \
 		"a claim"
-	versus "the same with $N_IDLE idle workers, median" "wake of many" wake us \
+	versus "one of $N_IDLE idle workers gets a job" "wake of many" wake us \
 		"with one" "<=1.5"
 }
 
@@ -177,10 +185,17 @@ crowds() {
 	make_queue jobs
 	nats_ready
 	on_fast_disk
-	many_descriptors
 	waking
 	on_slow_disk
 	stop_peers
+	stop_ring
+}
+
+latencies() {
+	start_ring 3
+	make_queue jobs
+	many_descriptors
+	waking_variants
 	stop_ring
 }
 

@@ -212,6 +212,9 @@ memory() {
 	limit "the same at most, during a start" \
 		$((($(peak) - before) * 1024 / N_MEMORY - 24)) bytes
 	limit "start with $N_MEMORY keys" "$seconds" s "<=3"
+	fresh_node
+	weigh_queue queue
+	limit "memory per key in a queue, besides its name" "$(median queue)" bytes "<=300"
 }
 
 # After each step the node starts anew, so that no announcements of that step are
@@ -277,10 +280,6 @@ weigh() { # NAME claim|submit DIR
 # of the disk drifts, so the goal is about the time relative to a flush.
 backlog() {
 	local n from=0 queue=$D/mnt/queues/q take append costs=()
-	fresh_node
-	make_queue
-	weigh queue submit "$queue"
-	limit "memory per key in a queue, besides its name" "$(median queue)" bytes "<=300"
 	fresh_node
 	make_room
 	for n in "${N_KEYS[@]}"; do

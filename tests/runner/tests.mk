@@ -100,7 +100,7 @@ bench:
 	@fs/packaging/deps bench
 	@$(MAKE) -s -j$$(nproc) all benches $(TOOL) $(SHIM)
 	@$(MAKE) -s static
-	@tests/bench/measure.bash
+	@tests/bench/measure.bash $(or $(SUITE),page) $(if $(RESUME),resume)
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.
 bench-quick: all benches tools
 	@tests/bench/quick.bash $(KEEP)
