@@ -30,8 +30,9 @@ enum {
 	/* What a wanted key counts for in the quota: its note comes later. */
 	WANT_BYTES = RING_NOTE_MAX / 2,
 	OPS_MAX = 4 * RING_OPS_MAX, /* under way, beyond which a write fails */
-	BRAKE_MS = 20,	 /* between two looks at keys that are failing */
-	OP_BYTES = 1024, /* what each counts for in the quota */
+	BRAKE_MS = 20,	  /* between two looks at keys that are failing */
+	OP_BYTES = 1024,  /* what each counts for in the quota */
+	SKIPPED_MAX = 20, /* keys that are reported as skipped */
 };
 
 struct session {
@@ -47,10 +48,19 @@ struct session {
 	bool is_stopping;
 	struct brake brake;
 	struct session *prev, *next; /* in braking */
+
+	/* Only at the top level. */
+	struct offers_trust trust;
+	uint64_t risky_version; /* of struct offers, when last reported */
+	bool is_refused;	/* `refused` was sent, and no key since */
+	bool has_releases;	/* some of its keys may be in release/ */
+	struct session *prev_top, *next_top;
 };
 
 /* The sessions that have failing keys; a process has one tree. */
 static struct session *braking;
+/* The open sessions of the top level. */
+static struct session *at_top;
 
 struct want {
 	struct session *session;
@@ -58,13 +68,20 @@ struct want {
 	struct want *prev, *next;
 };
 
+/* What the record `release` has said about a key. An upgrade saves these numbers. */
+enum release {
+	RELEASE_NONE,
+	RELEASE_ASKED,
+	RELEASE_FORCED, /* a top-level key was cancelled, or removed from release/ */
+};
+
 /* A key that a session holds. */
 struct assignment {
 	uint64_t id, token;
 	struct session *session;
 	struct worker *worker;
-	bool is_settling;     /* its result is under way */
-	bool is_released;     /* the record `release` was sent */
+	bool is_settling; /* its result is under way */
+	enum release release;
 	UT_hash_handle hh;    /* in the session, by token */
 	UT_hash_handle by_id; /* in the tree, while it is the key's latest */
 	bool is_latest;
@@ -86,6 +103,11 @@ static const struct {
 	{"let", RING_LET},	 {"give", RING_GIVE}, {"park", RING_PARK},
 	{"decline", RING_GIVE},
 };
+
+static bool is_at_top(const struct session *s)
+{
+	return s->stream->queue == RING_TOP;
+}
 
 /* ---- Records for the worker ---- */
 
@@ -142,7 +164,8 @@ static const struct ring_queue *queue_of(const struct session *s)
 	return q != NULL ? q : &removed;
 }
 
-static void send_key(struct session *s, const struct ring_key *key)
+static void send_key(struct session *s, const struct ring_key *key,
+		     bool is_wanted)
 {
 	struct text *out = begin_record(s, "key"), facts = {0};
 
@@ -155,7 +178,12 @@ static void send_key(struct session *s, const struct ring_key *key)
 		record_add_string(out, "item", ring_key_item(key));
 	record_add(out, "note", key->note, key->note_len);
 	record_add(out, "facts", facts.base, facts.len);
-	record_add_number(out, "waiting", queue_of(s)->n_waiting);
+	record_add_number(out, "waiting",
+			  is_at_top(s)
+				  ? ring_count(s->tree->ring, RING_VIEW_RECOVER)
+				  : queue_of(s)->n_waiting);
+	if (is_wanted)
+		record_add_number(out, "wanted", 1);
 	end_record(out);
 	text_finish(&facts);
 }
@@ -179,6 +207,15 @@ static void send_policy(struct session *s)
 	end_record(out);
 }
 
+static void send_top_policy(struct session *s)
+{
+	struct text *out = begin_record(s, "policy");
+
+	record_add_number(out, "attempts",
+			  ring_settings(s->tree->ring)->max_attempts);
+	end_record(out);
+}
+
 /* Count the keys that were dispatched to this node but not yet begun. A worker
  * that exits when the queue is empty must not miss them. */
 static uint32_t count_unbegun(const struct session *s)
@@ -197,10 +234,9 @@ static uint32_t count_unbegun(const struct session *s)
 	return n;
 }
 
-static void send_counts(struct session *s, int rc)
+static void add_queue_counts(const struct session *s, struct text *out)
 {
 	const struct ring_queue *q = queue_of(s);
-	struct text *out = begin_record(s, "counts");
 	uint32_t n_unbegun = count_unbegun(s);
 
 	record_add_number(out, "waiting", q->n_waiting - q->n_once + n_unbegun);
@@ -211,6 +247,17 @@ static void send_counts(struct session *s, int rc)
 	record_add_number(out, "parked", q->n_parked);
 	record_add_number(out, "nodes",
 			  ring_n_worker_nodes(s->tree->ring, q->id));
+}
+
+static void send_counts(struct session *s, int rc)
+{
+	struct text *out = begin_record(s, "counts");
+
+	if (is_at_top(s))
+		record_add_number(out, "offered",
+				  offers_exist(s->tree->ring, s->trust));
+	else
+		add_queue_counts(s, out);
 	if (rc != 0) /* they may be out of date */
 		record_add_number(out, "errno", (uint64_t)-rc);
 	end_record(out);
@@ -222,6 +269,27 @@ static void send_missed(struct session *s, const char *name, size_t len)
 
 	record_add(out, "key", name, len);
 	end_record(out);
+}
+
+/* Report the keys that s does not trust, until there are too many. */
+static void send_skipped(struct session *s)
+{
+	const struct offers *offers = takers_offers(s->tree);
+	const struct ring_key *keys[SKIPPED_MAX];
+
+	if (s->risky_version >= offers->risky_version)
+		return;
+	size_t n = offers_list_skipped(offers, s->tree->ring, s->trust, keys,
+				       SKIPPED_MAX);
+
+	s->risky_version = n < SKIPPED_MAX ? offers->risky_version : UINT64_MAX;
+	for (size_t i = 0; i < n; i++) {
+		struct text *out = begin_record(s, "skipped");
+
+		record_add_string(out, "key", keys[i]->name);
+		record_add_string(out, "item", ring_key_item(keys[i]));
+		end_record(out);
+	}
 }
 
 /* ---- Keys ---- */
@@ -257,6 +325,8 @@ static struct assignment *assign(struct session *s, uint64_t id, uint64_t token)
 	*a = (struct assignment){
 		.id = id, .token = token, .session = s, .is_latest = true};
 	a->worker = worker_make(s->tree, id, token);
+	if (is_at_top(s))
+		worker_lock(a->worker);
 	supersede(s->tree, latest_of(s->tree, id));
 	HASH_ADD(hh, s->by_token, token, sizeof(token), a);
 	HASH_ADD(by_id, s->tree->assignments, id, sizeof(id), a);
@@ -273,6 +343,27 @@ static void drop(struct session *s, struct assignment *a)
 	free(a);
 }
 
+/* A top-level worker may keep a key that is only asked for. So it is told again when
+ * the key must leave. */
+static void review_release(struct assignment *a, const struct ring_key *key)
+{
+	struct session *s = a->session;
+	const char *flag = NULL;
+	enum release was = a->release;
+
+	if (key->flags & RING_FLAG_CANCELLED)
+		flag = "cancelled";
+	else if (is_at_top(s) && ring_is_let_go(key))
+		flag = "leaving";
+	a->release =
+		key->state == RING_RELEASING ? RELEASE_ASKED : RELEASE_NONE;
+	if (is_at_top(s) && flag != NULL)
+		a->release = RELEASE_FORCED;
+	s->has_releases |= a->release == RELEASE_ASKED;
+	if (a->release > was)
+		send_token(s, "release", a->token, flag);
+}
+
 /* Tell the worker what others have done to its key. */
 static void review(struct assignment *a)
 {
@@ -285,24 +376,31 @@ static void review(struct assignment *a)
 	    !ring_key_is_running(key)) {
 		send_token(s, "lost", a->token, NULL);
 		drop(s, a);
-	} else if (key->state == RING_RELEASING && !a->is_released) {
-		a->is_released = true;
-		send_token(s, "release", a->token,
-			   key->flags & RING_FLAG_CANCELLED ? "cancelled"
-							    : NULL);
-	} else if (key->state != RING_RELEASING) {
-		a->is_released = false;
+	} else {
+		review_release(a, key);
 	}
 }
 
-static void hand_out(struct session *s, const struct ring_key *key)
+static void review_all(struct session *s)
+{
+	s->has_releases = false;
+	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
+		next = a->hh.next;
+		review(a);
+	}
+}
+
+/* is_wanted: the key answers `want`, and not `take`. */
+static void hand_out(struct session *s, const struct ring_key *key,
+		     bool is_wanted)
 {
 	struct assignment *former = latest_of(s->tree, key->id);
 
 	/* A key that is given back and taken in one turn reports no change. */
 	if (former != NULL)
 		review(former);
-	send_key(s, key);
+	s->is_refused = false;
+	send_key(s, key, is_wanted);
 	review(assign(s, key->id, key->token));
 }
 
@@ -323,8 +421,22 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 
 	want_free(s, w);
 	if (rc == 0) /* else the record `removed` tells */
-		hand_out(s, key);
+		hand_out(s, key, true);
 	return true;
+}
+
+static void on_refused(void *data, const struct ring_key *key, int rc)
+{
+	struct session *s = ((struct want *)data)->session;
+
+	if (s->is_refused)
+		return;
+	s->is_refused = true;
+	struct text *out = begin_record(s, "refused");
+
+	record_add_string(out, "key", key->name);
+	record_add_number(out, "errno", (uint64_t)-rc);
+	end_record(out);
 }
 
 /* Let w wait for the next key of the queue, or not. */
@@ -338,7 +450,9 @@ static void set_taker(struct want *w, bool on)
 			&(struct taker_config){.queue = stream->queue,
 					       .uid = stream->uid,
 					       .gid = stream->gid,
+					       .trust = w->session->trust,
 					       .on_taken = on_taken,
+					       .on_refused = on_refused,
 					       .data = w});
 	} else if (!on && w->taker != NULL) {
 		taker_cancel(w->taker);
@@ -392,6 +506,17 @@ static void rest(struct session *s)
 		drop_want(s);
 }
 
+/* Requests that are outstanding would keep the former trust. */
+static int trust(struct session *s, uint64_t uid)
+{
+	if (!is_at_top(s) || s->wants != NULL || uid > UINT32_MAX)
+		return -EINVAL;
+	s->trust =
+		(struct offers_trust){.is_limited = true, .uid = (uint32_t)uid};
+	s->risky_version = 0;
+	return 0;
+}
+
 /* ---- Results ---- */
 
 static void on_took(struct session *s, const struct ring_op *op, int rc)
@@ -408,7 +533,7 @@ static void on_took(struct session *s, const struct ring_op *op, int rc)
 	} else if (rc == 0 && key != NULL && key->token == op->got_token) {
 		if (is_for_want)
 			drop_want(s);
-		hand_out(s, key);
+		hand_out(s, key, is_for_want);
 	} else if (s->stream != NULL && !is_for_want) {
 		send_missed(s, op->name, strlen(op->name));
 	}
@@ -588,6 +713,16 @@ static void add_take(struct session *s, const struct ring_key *key,
 				.token = key->token});
 }
 
+/* At the top level, only this node knows whether a key is in its backoff. */
+static bool may_take(const struct session *s, const struct ring_key *key)
+{
+	if (key == NULL || ring_key_is_once(key))
+		return false;
+	return !is_at_top(s) ||
+	       (ring_shows(s->tree->ring, key, RING_VIEW_RECOVER) &&
+		offers_is_trusted(key, s->trust));
+}
+
 static void take(struct session *s, const struct record *r,
 		 struct results **results)
 {
@@ -599,7 +734,7 @@ static void take(struct session *s, const struct record *r,
 			? ring_find_in(ring, s->stream->queue, name)
 			: NULL;
 
-	if (key != NULL && !ring_key_is_once(key))
+	if (may_take(s, key))
 		add_take(s, key, results);
 	else
 		send_missed(s, wanted.at, wanted.len);
@@ -634,6 +769,8 @@ static int carry_out(struct session *s, const struct call *c,
 	}
 	if (record_is(r, "begin"))
 		return begin_work(s, record_number(r, "token"), c->pid);
+	if (record_is(r, "trust"))
+		return trust(s, record_number(r, "uid"));
 	if (record_is(r, "rest"))
 		rest(s);
 	else if (record_is(r, "take"))
@@ -669,8 +806,21 @@ static void take_failing(struct session *s)
 	submit(s, &results);
 }
 
+/* The ring reports no change when a key is removed from release/, or cancelled there. */
+static void tick_top_level(void)
+{
+	if (at_top != NULL)
+		takers_dispatch(at_top->tree); /* it finds the keys to skip */
+	for (struct session *s = at_top; s != NULL; s = s->next_top) {
+		if (s->has_releases)
+			review_all(s);
+		send_skipped(s);
+	}
+}
+
 uint64_t sessions_tick(uint64_t now_ms)
 {
+	tick_top_level();
 	for (struct session *s = braking, *next = NULL; s != NULL; s = next) {
 		next = s->next;
 		brake_review(&s->brake, s->tree->ring, now_ms);
@@ -701,6 +851,8 @@ static int write_records(struct stream *stream, const struct call *c,
 	if (s->n_ops >= OPS_MAX && input->len > 0)
 		first = -ENOSPC;
 	submit(s, &results);
+	if (is_at_top(s))
+		takers_dispatch(s->tree);
 	return first;
 }
 
@@ -721,15 +873,12 @@ static void on_news(struct stream *stream,
 	if (change != NULL) {
 		if (change->news == RING_QUEUE_REMOVED)
 			end_record(begin_record(s, "removed"));
-		else
+		else if (!is_at_top(s))
 			send_policy(s);
 		return;
 	}
 	/* Keys that were hidden for want of a lease may be gone unreported. */
-	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
-		next = a->hh.next;
-		review(a);
-	}
+	review_all(s);
 	ring_status(s->tree->ring, &status);
 	if (status.health == RING_STOPPING && !s->is_stopping)
 		end_record(begin_record(s, "stopping"));
@@ -742,14 +891,24 @@ static struct session *make(struct stream *stream)
 
 	*s = (struct session){.tree = stream->tree, .stream = stream};
 	stream->data = s;
+	if (is_at_top(s))
+		DL_APPEND2(at_top, s, prev_top, next_top);
 	return s;
 }
 
+/* Below its feature level, a top-level session could be handed over to a release that
+ * has no dispatcher. */
 static int begin(struct stream *stream)
 {
-	if (tree_queue_name(stream->tree, stream->queue) == NULL)
-		return stream->queue == RING_TOP ? -EINVAL : -ENOENT;
-	send_policy(make(stream));
+	if (stream->queue == RING_TOP) {
+		if (ring_level(stream->tree->ring) < RING_TAKE_FILE_LEVEL)
+			return -EINVAL;
+		send_top_policy(make(stream));
+	} else {
+		if (tree_queue_name(stream->tree, stream->queue) == NULL)
+			return -ENOENT;
+		send_policy(make(stream));
+	}
 	on_news(stream, NULL);
 	return 0;
 }
@@ -761,6 +920,8 @@ static void end(struct stream *stream)
 	rest(s);
 	brake_finish(&s->brake);
 	apply_brake(s);
+	if (is_at_top(s))
+		DL_DELETE2(at_top, s, prev_top, next_top);
 	s->stream = NULL;
 	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
 		next = a->hh.next;
@@ -781,7 +942,11 @@ static void save(const struct stream *stream, struct buf *out)
 		buf_u64(out, a->id);
 		buf_u64(out, a->token);
 		buf_u8(out, worker_has_begun(a->worker));
-		buf_u8(out, a->is_released);
+		buf_u8(out, (uint8_t)a->release);
+	}
+	if (is_at_top(s)) {
+		buf_u8(out, s->trust.is_limited);
+		buf_u32(out, s->trust.uid);
 	}
 	brake_save(&s->brake, out);
 }
@@ -797,7 +962,12 @@ static void load(struct stream *stream, struct bytes_in *in)
 
 		if (bytes_u8(in) != 0)
 			worker_begin(a->worker, 0);
-		a->is_released = bytes_u8(in) != 0;
+		a->release = bytes_u8(in);
+		s->has_releases |= a->release == RELEASE_ASKED;
+	}
+	if (is_at_top(s)) {
+		s->trust.is_limited = bytes_u8(in) != 0;
+		s->trust.uid = bytes_u32(in);
 	}
 	brake_load(&s->brake, in);
 	apply_brake(s);

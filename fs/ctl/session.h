@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A worker's session: an open ctl of a queue that takes keys and reports their
+/* A worker's session: an open ctl that takes keys and reports their
  * results (ringfs-ctl(5)). The last close gives back all of its keys, like
  * closing a locked file in recover/. Thread: the loop. */
 #ifndef FS_CTL_SESSION_H
@@ -9,8 +9,8 @@
 
 extern const struct stream_form session_form;
 
-/* Look after the sessions that have failing keys (brake.h). Returns when the next
- * call is due at the latest. */
+/* Look after the sessions that have failing keys (brake.h), and those of the top level.
+ * Returns when the next call is due at the latest. */
 uint64_t sessions_tick(uint64_t now_ms);
 
 #endif

@@ -4,6 +4,10 @@
  * The ring does not order these keys, so this is a heap of their ids, which only grow.
  * It is built when the first key is wanted, and then follows the changes. Scripts take
  * keys beside it, so an entry may be stale, and is checked when its turn comes.
+ *
+ * A key with a risky item (fs/text/item_risk.h) is only for workers that trust its
+ * submitter. When its turn comes, it moves to a heap of that submitter, so that other
+ * workers skip it only once.
  * Thread: the loop. */
 #ifndef FS_KEYS_OFFERS_H
 #define FS_KEYS_OFFERS_H
@@ -11,17 +15,31 @@
 #include "gossip/base/heap.h"
 #include "ring/queues.h"
 
+/* Whose risky items a worker runs. All zeros means everybody's. */
+struct offers_trust {
+	bool is_limited; /* to those of root and of uid */
+	uint32_t uid;
+};
+
 /* All zeros is the initial state. */
 struct offers {
 	bool is_built;
 	struct heap ready;
 	struct heap deferred; /* until offers_restore() */
+	struct risky_offers
+		*risky;		/* a list, with one heap for each submitter */
+	uint64_t risky_version; /* grows whenever a key is added to those */
 };
 
 static inline bool offers_are_exhausted(const struct offers *o)
 {
-	return o->is_built && o->ready.n == 0;
+	return o->is_built && o->ready.n == 0 && o->risky == NULL;
 }
+
+bool offers_is_trusted(const struct ring_key *key, struct offers_trust trust);
+
+/* Return whether recover/ lists a key that such a worker may take. */
+bool offers_exist(const struct ring *r, struct offers_trust trust);
 
 void offers_finish(struct offers *o);
 void offers_on_change(struct offers *o, const struct ring *r,
@@ -29,7 +47,14 @@ void offers_on_change(struct offers *o, const struct ring *r,
 
 /* Remove and return the oldest key that a worker may take, or NULL. The key is borrowed
  * until the next turn of the loop. */
-const struct ring_key *offers_pop(struct offers *o, const struct ring *r);
+const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
+				  struct offers_trust trust);
+
+/* Get up to max keys that offers_pop() has skipped for such a worker, and return their
+ * number. They are borrowed in the same way. */
+size_t offers_list_skipped(const struct offers *o, const struct ring *r,
+			   struct offers_trust trust,
+			   const struct ring_key **keys, size_t max);
 
 /* Set aside a key that could not be taken, if it is still offered here. The ring may
  * report no further change of it. */

@@ -1,40 +1,53 @@
 /* SPDX-License-Identifier: MIT */
 /* In a queue, the ring assigns keys to takers (RING_NEXT). At the top level it only
  * offers keys to the node. The dispatcher below pairs the oldest offer with the oldest
- * idle taker, and takes the key by name, as a script would. */
+ * idle taker, and takes the key by name, as a script would. The takes of one pass are one
+ * request, because the ring looks at every pending request for each change. */
 #include "fs/keys/taker.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/keys/offers.h"
 #include "fs/keys/worker.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
 
-#define AGAIN_MS 200 /* how often a refused taker asks */
+#define AGAIN_MS  200 /* how often a refused taker asks */
+#define BATCH_MAX 256 /* takes in one request */
 
 struct taker {
 	struct tree *tree;
 	struct taker_config config; /* on_taken is NULL once it is cancelled */
+	struct taker **list;	    /* the list of struct takers that has it */
+	struct taker *prev, *next;
+
+	/* Only in a queue. */
 	struct ring_op op;
 	struct ring_request request;
-	bool is_asked;
-	struct taker *prev, *next;
-	struct taker *prev_idle, *next_idle;
+};
+
+/* Takes by name that are being committed. */
+struct takes {
+	struct ring_request request;
+	struct taker *takers[BATCH_MAX];
+	size_t cap_ops;
 };
 
 struct takers {
-	struct taker *all; /* oldest first */
-	uint64_t again_ms; /* when those that were refused ask; 0: none was */
+	struct taker *asking;  /* they wait for the ring's answer */
+	struct taker *refused; /* by a queue; they ask at again_ms */
+	uint64_t again_ms;     /* 0: nothing was refused */
 
 	/* The top level. */
-	struct taker *idle; /* those without is_asked, next in turn first */
+	struct taker *idle; /* next in turn first */
 	struct offers offers;
 	bool is_paused;	 /* until again_ms */
 	bool is_counted; /* as an idle worker */
+	/* See awaits_event(). */
+	uint64_t event_until_ms;
+	size_t n_events;
 };
 
 static struct takers *takers_of(const struct tree *t)
@@ -53,57 +66,193 @@ static void ask_later(struct takers *takers)
 		takers->again_ms = boot_ms() + AGAIN_MS;
 }
 
-static void on_answer(struct ring_request *request);
-
-static void submit(struct taker *k, struct ring_op op)
+/* Move k to the end of list, or out of all lists if that is NULL. */
+static void move_to(struct taker *k, struct taker **list)
 {
-	k->op = op;
-	k->op.uid = k->config.uid;
-	k->op.gid = k->config.gid;
-	k->op.as_owner = tree_is_owner(k->tree, k->config.uid);
-	k->op.args.is_unsupervised = k->config.is_unsupervised;
-	k->request = (struct ring_request){
-		.ops = &k->op, .n_ops = 1, .cb = on_answer, .data = k};
-	k->is_asked = true;
-	ring_submit(k->tree->ring, boot_ms(), &k->request);
+	if (k->list != NULL)
+		DL_DELETE(*k->list, k);
+	k->list = list;
+	if (list != NULL)
+		DL_APPEND(*list, k);
+}
+
+static void taker_free(struct taker *k)
+{
+	move_to(k, NULL);
+	free(k);
+}
+
+/* Return op as an operation of k's user. */
+static struct ring_op op_for(const struct taker *k, struct ring_op op)
+{
+	op.uid = k->config.uid;
+	op.gid = k->config.gid;
+	op.as_owner = tree_is_owner(k->tree, k->config.uid);
+	op.args.is_unsupervised = k->config.is_unsupervised;
+	return op;
+}
+
+/* Return the key that op has taken, unless it is lost again. */
+static const struct ring_key *taken_by(const struct tree *t,
+				       const struct ring_op *op)
+{
+	const struct ring_key *key = ring_find_id(t->ring, op->got_id);
+
+	return key != NULL && key->token == op->got_token &&
+			       ring_key_is_running(key)
+		       ? key
+		       : NULL;
+}
+
+/* End k with key, or with the error rc. */
+static void deliver(struct taker *k, const struct ring_key *key, int rc)
+{
+	struct tree *t = k->tree;
+	struct taker_config config = k->config;
+
+	taker_free(k);
+	if ((config.on_taken == NULL ||
+	     !config.on_taken(config.data, key, rc)) &&
+	    key != NULL)
+		worker_end(worker_make(t, key->id, key->token));
 }
 
 /* ---- The dispatcher of the top level ---- */
 
-/* The ring would let a draining node take its last offers, but a queue would not. */
-static bool may_start_keys(const struct tree *t)
+/* k has not got the key id, and keeps its turn. ENOENT concerns only that key, so the
+ * next one is tried at once. */
+static void on_missed(struct taker *k, uint64_t id, int rc)
 {
-	struct ring_status s;
+	struct takers *takers = takers_of(k->tree);
+	const struct ring_key *key = ring_find_id(k->tree->ring, id);
 
-	ring_status(t->ring, &s);
-	return s.is_shown &&
-	       (s.health == RING_READY || s.health == RING_FULL) &&
-	       !ring_node(t->ring, ring_self(t->ring))->is_draining;
+	offers_defer(&takers->offers, k->tree->ring, id);
+	takers->is_paused |= rc != -ENOENT;
+	ask_later(takers);
+	if (k->config.on_taken == NULL) {
+		taker_free(k);
+		return;
+	}
+	move_to(k, NULL);
+	k->list = &takers->idle;
+	DL_PREPEND(takers->idle, k);
+	if (rc != -ENOENT && key != NULL && k->config.on_refused != NULL)
+		k->config.on_refused(k->config.data, key, rc);
 }
 
-static void dispatch(struct tree *t)
+static void on_takes(struct ring_request *request)
+{
+	struct takes *takes = request->data;
+
+	for (size_t i = 0; i < request->n_ops; i++) {
+		const struct ring_op *op = &request->ops[i];
+		struct taker *k = takes->takers[i];
+		int rc = request->rc != 0 ? request->rc : op->rc;
+		const struct ring_key *key =
+			rc == 0 ? taken_by(k->tree, op) : NULL;
+
+		if (key != NULL)
+			deliver(k, key, 0);
+		else
+			on_missed(k, op->id, rc != 0 ? rc : -ENOENT);
+	}
+	free(request->ops);
+	free(takes);
+}
+
+static void submit_takes(struct tree *t, struct takes **takes)
+{
+	if (*takes != NULL)
+		ring_submit(t->ring, boot_ms(), &(*takes)->request);
+	*takes = NULL;
+}
+
+static void add_take(struct takes **takes, struct taker *k,
+		     const struct ring_key *key)
+{
+	if (*takes == NULL) {
+		*takes = xcalloc(1, sizeof(**takes));
+		(*takes)->request =
+			(struct ring_request){.cb = on_takes, .data = *takes};
+	}
+	struct ring_request *r = &(*takes)->request;
+
+	r->ops = xgrown(r->ops, r->n_ops, &(*takes)->cap_ops, sizeof(*r->ops));
+	r->ops[r->n_ops] = op_for(k, (struct ring_op){.type = RING_TAKE,
+						      .name = key->name,
+						      .id = key->id,
+						      .token = key->token});
+	(*takes)->takers[r->n_ops++] = k;
+	move_to(k, &takers_of(k->tree)->asking);
+	if (r->n_ops == BATCH_MAX)
+		submit_takes(k->tree, takes);
+}
+
+/* The herald drops the CREATE of a key that has left recover/ again. So a key that finds
+ * idle sessions waits for the next event there, like a worker that watches the directory.
+ * There are no events unless somebody has looked it up. */
+static bool awaits_event(const struct tree *t)
 {
 	struct takers *takers = takers_of(t);
+	size_t n =
+		t->herald != NULL ? herald_backlog(t->herald, TREE_RECOVER) : 0;
+
+	if (n == 0 || n < takers->n_events)
+		takers->event_until_ms = 0;
+	takers->n_events = n;
+	return boot_ms() < takers->event_until_ms;
+}
+
+/* The file `take` behaves as in a queue, and gets no keys on a draining node. A session
+ * gets the last offers there, like a worker that lists recover/. */
+static bool may_start_keys(const struct ring *r, enum ring_health health)
+{
+	return (health == RING_READY || health == RING_FULL) &&
+	       !ring_node(r, ring_self(r))->is_draining;
+}
+
+static void serve_idle(struct tree *t, enum ring_health health)
+{
+	struct takers *takers = takers_of(t);
+	struct takes *takes = NULL;
+	bool serves_files = may_start_keys(t->ring, health);
+	bool serves_sessions = !awaits_event(t);
+
+	for (struct taker *k = takers->idle, *next = NULL;
+	     k != NULL && !offers_are_exhausted(&takers->offers); k = next) {
+		const struct ring_key *key = NULL;
+
+		next = k->next;
+		if (k->config.is_unsupervised ? serves_files : serves_sessions)
+			key = offers_pop(&takers->offers, t->ring,
+					 k->config.trust);
+		else
+			ask_later(takers);
+		if (key != NULL)
+			add_take(&takes, k, key);
+	}
+	submit_takes(t, &takes);
+}
+
+void takers_dispatch(struct tree *t)
+{
+	struct takers *takers = takers_of(t);
+	struct ring_status s;
 
 	if (takers->idle == NULL || takers->is_paused || t->draining ||
 	    t->is_held || offers_are_exhausted(&takers->offers))
 		return;
-	takers->is_paused = !may_start_keys(t);
-	while (!takers->is_paused && takers->idle != NULL) {
-		const struct ring_key *key =
-			offers_pop(&takers->offers, t->ring);
-		struct taker *k = takers->idle;
-
-		if (key == NULL)
-			break;
-		DL_DELETE2(takers->idle, k, prev_idle, next_idle);
-		submit(k, (struct ring_op){.type = RING_TAKE,
-					   .name = key->name,
-					   .id = key->id,
-					   .token = key->token});
-	}
+	ring_status(t->ring, &s);
+	takers->is_paused = !s.is_shown || s.health == RING_STOPPING;
+	if (!takers->is_paused)
+		serve_idle(t, s.health);
 	if (takers->is_paused || takers->offers.deferred.n > 0)
 		ask_later(takers);
+}
+
+const struct offers *takers_offers(const struct tree *t)
+{
+	return &takers_of(t)->offers;
 }
 
 /* Only a taker that the dispatcher could not serve is idle. If the others counted, the
@@ -118,75 +267,43 @@ static void report_idle(struct tree *t)
 	takers->is_counted = is_idle;
 }
 
-/* k has not got its key, and keeps its turn. ENOENT concerns only that key, so the next
- * one is tried at once. */
-static void on_missed(struct taker *k, int rc)
+/* ---- Queues ---- */
+
+static void on_next(struct ring_request *request)
 {
-	struct takers *takers = takers_of(k->tree);
+	struct taker *k = request->data;
+	int rc = request->rc != 0 ? request->rc : k->op.rc;
+	const struct ring_key *key = rc == 0 ? taken_by(k->tree, &k->op) : NULL;
 
-	offers_defer(&takers->offers, k->tree->ring, k->op.id);
-	takers->is_paused |= rc != -ENOENT;
-	ask_later(takers);
-	if (k->config.on_taken != NULL)
-		DL_PREPEND2(takers->idle, k, prev_idle, next_idle);
+	if (rc == 0 && key == NULL)
+		rc = -EAGAIN;
+	if (rc == 0 || rc == -ENOENT || k->config.is_nowait ||
+	    k->config.on_taken == NULL) {
+		deliver(k, key, rc);
+		return;
+	}
+	move_to(k, &takers_of(k->tree)->refused);
+	ask_later(takers_of(k->tree));
 }
-
-/* ---- Takers ---- */
 
 static void ask_queue(struct taker *k)
 {
 	const struct tree *t = k->tree;
 
-	if (is_at_top(k) || k->is_asked || t->draining ||
-	    (t->is_held && !k->config.is_nowait))
+	if (t->draining || (t->is_held && !k->config.is_nowait))
 		return;
-	submit(k, (struct ring_op){.type = RING_NEXT,
-				   .name = "next",
-				   .args = {.queue = k->config.queue,
-					    .is_nowait = k->config.is_nowait}});
+	k->op = op_for(k, (struct ring_op){
+				  .type = RING_NEXT,
+				  .name = "next",
+				  .args = {.queue = k->config.queue,
+					   .is_nowait = k->config.is_nowait}});
+	k->request = (struct ring_request){
+		.ops = &k->op, .n_ops = 1, .cb = on_next, .data = k};
+	move_to(k, &takers_of(t)->asking);
+	ring_submit(t->ring, boot_ms(), &k->request);
 }
 
-static void taker_free(struct taker *k)
-{
-	DL_DELETE(takers_of(k->tree)->all, k);
-	free(k);
-}
-
-/* Return the key that the ring has taken for k, unless it is lost again. */
-static const struct ring_key *taken_by(const struct taker *k)
-{
-	const struct ring_key *key = ring_find_id(k->tree->ring, k->op.got_id);
-
-	return key != NULL && key->token == k->op.got_token &&
-			       ring_key_is_running(key)
-		       ? key
-		       : NULL;
-}
-
-static void on_answer(struct ring_request *request)
-{
-	struct taker *k = request->data;
-	struct tree *t = k->tree;
-	struct taker_config config = k->config;
-	int rc = request->rc != 0 ? request->rc : k->op.rc;
-	const struct ring_key *key = rc == 0 ? taken_by(k) : NULL;
-
-	k->is_asked = false;
-	if (rc == 0 && key == NULL)
-		rc = -EAGAIN;
-	if (rc != 0 && is_at_top(k))
-		on_missed(k, rc);
-	if (config.on_taken != NULL && !config.is_nowait && rc != 0 &&
-	    (rc != -ENOENT || is_at_top(k))) {
-		ask_later(takers_of(t));
-		return;
-	}
-	taker_free(k);
-	if ((config.on_taken == NULL ||
-	     !config.on_taken(config.data, key, rc)) &&
-	    key != NULL)
-		worker_end(worker_make(t, key->id, key->token));
-}
+/* ---- Takers ---- */
 
 struct taker *taker_start(struct tree *t, const struct taker_config *config)
 {
@@ -195,25 +312,23 @@ struct taker *taker_start(struct tree *t, const struct taker_config *config)
 	assert(config->queue != RING_TOP || !config->is_nowait);
 	k->tree = t;
 	k->config = *config;
-	DL_APPEND(takers_of(t)->all, k);
-	if (is_at_top(k))
-		DL_APPEND2(takers_of(t)->idle, k, prev_idle, next_idle);
-	ask_queue(k);
+	if (is_at_top(k)) {
+		move_to(k, &takers_of(t)->idle);
+	} else {
+		move_to(k, &takers_of(t)->refused);
+		ask_queue(k);
+	}
 	return k;
 }
 
-/* A take by name ends soon, and on_answer() then returns the key. */
+/* A take by name ends soon, and deliver() then returns the key. */
 void taker_cancel(struct taker *k)
 {
 	k->config.on_taken = NULL;
-	if (k->is_asked) {
-		if (!is_at_top(k))
-			ring_abandon(k->tree->ring, &k->request);
-		return;
-	}
-	if (is_at_top(k))
-		DL_DELETE2(takers_of(k->tree)->idle, k, prev_idle, next_idle);
-	taker_free(k);
+	if (k->list != &takers_of(k->tree)->asking)
+		taker_free(k);
+	else if (!is_at_top(k))
+		ring_abandon(k->tree->ring, &k->request);
 }
 
 /* ---- Events of the tree ---- */
@@ -223,8 +338,10 @@ static void ask_again(struct takers *takers)
 	takers->again_ms = 0;
 	takers->is_paused = false;
 	offers_restore(&takers->offers);
-	for (struct taker *k = takers->all; k != NULL; k = k->next)
+	for (struct taker *k = takers->refused, *next = NULL; k; k = next) {
+		next = k->next;
 		ask_queue(k);
+	}
 }
 
 uint64_t takers_tick(struct tree *t, uint64_t now_ms)
@@ -233,33 +350,35 @@ uint64_t takers_tick(struct tree *t, uint64_t now_ms)
 
 	if (takers->again_ms != 0 && takers->again_ms <= now_ms)
 		ask_again(takers);
-	dispatch(t);
+	takers_dispatch(t);
 	report_idle(t);
 	return takers->again_ms != 0 ? takers->again_ms : UINT64_MAX;
 }
 
 void takers_on_change(struct tree *t, const struct ring_change *change)
 {
-	offers_on_change(&takers_of(t)->offers, t->ring, change);
+	struct takers *takers = takers_of(t);
+	bool was_empty = takers->offers.ready.n == 0;
+
+	offers_on_change(&takers->offers, t->ring, change);
+	if (was_empty && takers->offers.ready.n > 0 && takers->idle != NULL) {
+		takers->event_until_ms = boot_ms() + AGAIN_MS;
+		takers->n_events = 0;
+	}
 }
 
 /* A request that is pending in the ring cannot be handed over in an upgrade. */
 void takers_on_hold(struct tree *t)
 {
-	for (struct taker *k = takers_of(t)->all; k != NULL; k = k->next)
-		if (t->is_held && k->is_asked && !k->config.is_nowait &&
-		    !is_at_top(k))
+	for (struct taker *k = takers_of(t)->asking; k != NULL; k = k->next)
+		if (t->is_held && !k->config.is_nowait && !is_at_top(k))
 			ring_abandon(t->ring, &k->request);
 	ask_again(takers_of(t));
 }
 
 bool takers_are_busy(const struct tree *t)
 {
-	const struct taker *k = takers_of(t)->all;
-
-	while (k != NULL && !k->is_asked)
-		k = k->next;
-	return k != NULL;
+	return takers_of(t)->asking != NULL;
 }
 
 void takers_init(struct tree *t)
@@ -269,7 +388,8 @@ void takers_init(struct tree *t)
 
 void takers_finish(struct tree *t)
 {
-	assert(takers_of(t)->all == NULL);
+	assert(takers_of(t)->asking == NULL && takers_of(t)->refused == NULL &&
+	       takers_of(t)->idle == NULL);
 	offers_finish(&takers_of(t)->offers);
 	free(takers_of(t));
 }

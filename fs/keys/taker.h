@@ -8,6 +8,7 @@
 #ifndef FS_KEYS_TAKER_H
 #define FS_KEYS_TAKER_H
 
+#include "fs/keys/offers.h"
 #include "fs/vfs/vfs.h"
 
 struct taker;
@@ -18,18 +19,27 @@ struct taker_config {
 	gid_t gid;
 	/* Ask once, and fail with -EAGAIN if no key may start. Only in queues. */
 	bool is_nowait;
-	bool is_unsupervised; /* as in struct ring_args */
+	bool is_unsupervised;	   /* as in struct ring_args */
+	struct offers_trust trust; /* only at the top level */
 	/* Called once, in a later loop iteration, after the taker has ended.
 	 * Gets a key that this node holds for the user, or NULL and a negative
 	 * errno (-ENOENT: the queue was removed). Returns true to keep the key,
 	 * or false to return it to its position in the queue. */
 	bool (*on_taken)(void *data, const struct ring_key *key, int rc);
+	/* Called when the ring has refused to take a top-level key. The taker keeps
+	 * waiting, and must not be cancelled here. May be NULL. */
+	void (*on_refused)(void *data, const struct ring_key *key, int rc);
 	void *data;
 };
 
 struct taker *taker_start(struct tree *t, const struct taker_config *config);
 /* Cancel k without taking a key. on_taken() is not called. */
 void taker_cancel(struct taker *k);
+
+/* Serve the takers of the top level now, instead of at the end of the loop's turn. Their
+ * takes then share a commit with the requests that were just submitted. */
+void takers_dispatch(struct tree *t);
+const struct offers *takers_offers(const struct tree *t);
 
 /* For the struct dir of `take`. They run at every feature level. */
 void takers_on_change(struct tree *t, const struct ring_change *change);

@@ -33,6 +33,7 @@ enum {
 struct worker {
 	struct tree *tree;
 	struct handle *handle; /* NULL: closed, or of a session */
+	struct handle *lock;   /* stands in for a file; see worker_lock() */
 	size_t n_asked;	       /* takes under way */
 	uint64_t id;
 	uint64_t token; /* token of the key it has taken, or 0 */
@@ -150,7 +151,8 @@ static bool is_excused(const struct worker *w, const struct ring_key *key)
  * taken by name from a queue is rather that of `once`, which has another. */
 static bool is_sole(const struct worker *w, const struct ring_key *key)
 {
-	return w->has_begun && w->handle != NULL && !w->is_shared &&
+	return w->has_begun && (w->handle != NULL || w->lock != NULL) &&
+	       !w->is_shared &&
 	       (key->queue == RING_TOP || key->flags & RING_FLAG_DISPATCHED);
 }
 
@@ -195,6 +197,8 @@ static void give_back(struct worker *w, struct call *c)
 	if (w->handle != NULL &&
 	    keyfile_lock(w->tree, w->handle, &lock, &version) == 0)
 		tree_lock_renew(w->tree, lock, 0);
+	if (w->lock != NULL)
+		tree_lock_renew(w->tree, w->lock->id, 0);
 	struct ring_op op = giving(w, key);
 
 	/* The end of a worker whose key is asked for is a handover. If the key
@@ -372,6 +376,26 @@ struct worker *worker_make(struct tree *t, uint64_t id, uint64_t token)
 	return w;
 }
 
+static int name_lock(struct tree *t, const struct handle *h, uint64_t *ino,
+		     uint64_t *version)
+{
+	(void)t;
+	*ino = h->id;
+	*version = h->worker->token;
+	return 0;
+}
+
+void worker_lock(struct worker *w)
+{
+	static const struct files stand_in = {.lock = name_lock};
+
+	w->lock = xmalloc(sizeof(*w->lock));
+	*w->lock = (struct handle){.files = &stand_in,
+				   .id = tree_ino_of(TREE_KEYS, w->id),
+				   .worker = w};
+	tree_lock_take(w->tree, w->lock);
+}
+
 void worker_adopt(struct call *c, struct worker *w)
 {
 	struct handle *h = c->handle;
@@ -416,6 +440,9 @@ void worker_end(struct worker *w)
 		give_back(w, NULL);
 	unkeep(w);
 	set_token(w, 0);
+	if (w->lock != NULL)
+		tree_lock_close(w->tree, w->lock);
+	free(w->lock);
 	w->handle = NULL;
 	free_if_over(w);
 }

@@ -40,6 +40,9 @@ struct worker *worker_make(struct tree *t, uint64_t id, uint64_t token);
 bool worker_begin(struct worker *w, pid_t tid);
 bool worker_has_begun(const struct worker *w);
 void worker_end(struct worker *w);
+/* Let w, which has no file, hold the lock of its key until worker_end(), as if it had
+ * taken the key in recover/. */
+void worker_lock(struct worker *w);
 /* Begin the work of w, which must still have its key. The open file of c takes w. */
 void worker_adopt(struct call *c, struct worker *w);
 /* Return the key of w, or NULL if it is lost. */

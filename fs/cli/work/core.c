@@ -143,7 +143,7 @@ static uint64_t next_wait_ms(uint64_t wait_ms)
 
 /* ---- Beginning ---- */
 
-static bool is_off(const struct pool_core *c)
+bool pool_is_off(const struct pool_core *c)
 {
 	return c->urge != POOL_GO_ON || !pool_is_served(c) ||
 	       c->now_ms < c->rest_ms || c->brake == POOL_SUSPENDED ||
@@ -191,7 +191,7 @@ static void mind_reserved(struct pool_core *c, struct pool_job *job)
 			: !has_room &&
 				  is_due(c, job->since_ms + c->terms.ahead_ms);
 
-	if (is_late || is_off(c)) {
+	if (is_late || pool_is_off(c)) {
 		give_up_reserved(c, job);
 	} else if (!has_room || !is_due(c, job->due_ms)) {
 		return;
@@ -771,7 +771,7 @@ size_t pool_room(const struct pool_core *c)
 
 	if (c->config.is_wary)
 		n += c->n_in[JOB_FLUSHES] + c->n_in[JOB_ENDED];
-	if (is_off(c) || c->brake != POOL_FREE)
+	if (pool_is_off(c) || c->brake != POOL_FREE)
 		return 0;
 	return most - least(most, n);
 }
@@ -780,7 +780,7 @@ size_t pool_depth(const struct pool_core *c)
 {
 	const struct pool_terms *t = &c->terms;
 
-	if (is_off(c) || c->config.is_wary || c->brake != POOL_FREE ||
+	if (pool_is_off(c) || c->config.is_wary || c->brake != POOL_FREE ||
 	    c->now_ms >= c->ended_ms + t->short_ms ||
 	    t->n_waiting < LONG_LIST * (size_t)c->n_jobs)
 		return 0;

@@ -288,6 +288,9 @@ void pool_look_in(struct pool_core *c, uint64_t ms);
 /* Leave the keys to other workers for some seconds. */
 void pool_rest(struct pool_core *c);
 
+/* Return whether the pool would return any key that it gets now. */
+bool pool_is_off(const struct pool_core *c);
+
 /* Return how many more keys the pool wants now. */
 size_t pool_room(const struct pool_core *c);
 

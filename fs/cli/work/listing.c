@@ -21,13 +21,10 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define STILL_BUSY_MS 1000  /* a command of another process has the key */
-#define UNSEEN_MS     500   /* one of our keys is invisible */
-#define DEAF_MS	      250   /* between two looks without inotify */
-#define LINGER_MS     800   /* with --once: wait for keys of other nodes */
-#define REJOIN_MS     10000 /* for a new daemon to offer our keys */
-#define SHORT_MS      250   /* a command that ends earlier is short */
-#define PICKS_MAX     256   /* names looked at before events are handled */
+#define STILL_BUSY_MS 1000 /* a command of another process has the key */
+#define UNSEEN_MS     500  /* one of our keys is invisible */
+#define DEAF_MS	      250  /* between two looks without inotify */
+#define PICKS_MAX     256  /* names looked at before events are handled */
 
 static struct {
 	int inotify;
@@ -192,7 +189,7 @@ static void found_none(struct loop *l)
 	if (!awaits_keys && offers.is_last && !offers.is_stale)
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	else if (awaits_keys || work_is_elsewhere(l->dir))
-		offers.linger_ms = boot_ms() + LINGER_MS;
+		offers.linger_ms = boot_ms() + WORK_LINGER_MS;
 }
 
 /* Decide whether the key of job, which is new, is to be taken now. job->lock is the
@@ -585,9 +582,9 @@ static int open_listing(struct loop *l)
 			 ? round_init(&offers.round, l->keys_dir)
 			 : 0;
 
-	t->rejoin_ms = REJOIN_MS;
-	t->short_ms = SHORT_MS;
-	t->ahead_ms = 2 * (uint64_t)SHORT_MS;
+	t->rejoin_ms = WORK_REJOIN_MS;
+	t->short_ms = WORK_SHORT_MS;
+	t->ahead_ms = WORK_AHEAD_MS;
 	t->max_attempts = work_limit(l->dir, "max_attempts");
 	/* If the node dies, all its keys count as failed. */
 	t->n_ahead = t->max_attempts > 1 ? l->pool.n_jobs : 0;

@@ -84,6 +84,8 @@ static int open_source(struct driver *d)
 
 	if (daemon >= 0)
 		rc = watch_daemon(&d->ears[EAR_DAEMON], daemon);
+	if (rc == 0 && l->choose_source != NULL)
+		l->source = l->choose_source(l);
 	if (rc == 0)
 		rc = l->source->open(l);
 	if (rc < 0) {
@@ -493,7 +495,7 @@ static int driver_init(struct driver *d, struct loop *l, int asked)
 			       .is_patient = !l->is_once && !l->pool.once,
 			       .is_wary = l->pool.halt_after != 0,
 			       .keeps_stops = l->is_once || l->pool.output ||
-					      l->source->keeps_stops,
+					      l->queue != NULL,
 			       .keeps_reasons = l->is_once},
 		       boot_ms());
 	d->ears[EAR_ASKED].fd = asked;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Keys from a queue, through one open file of its ctl: a worker's session
- * (ringfs-ctl.5). Nothing here waits for a commit.
+/* Keys from a queue or the top level, through one open file of its ctl: a worker's
+ * session (ringfs-ctl.5). Nothing here waits for a commit.
  *
  *   want -> key -> begin -> the command runs -> finish, give, let ... -> done
  *              `-> return, because no command will run soon
@@ -17,11 +17,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "fs/cli/channel.h"
 #include "fs/cli/cli.h"
 #include "fs/cli/work/share.h"
 #include "fs/ctl/record.h"
+#include "fs/text/item_risk.h"
 #include "gossip/base/util.h"
 
 #define SHORT_MS  25   /* a command that ends earlier is very short */
@@ -35,15 +37,17 @@
 
 static struct session {
 	struct channel ctl;
-	struct text out;  /* records that are not sent yet */
-	uint64_t send_ms; /* out may wait until then */
-	size_t n_wanted;  /* keys that were asked for, and have not come */
+	struct text out;      /* records that are not sent yet */
+	uint64_t send_ms;     /* out may wait until then */
+	size_t n_wanted;      /* keys that were asked for, and have not come */
+	uint64_t expected_ms; /* until then, they are probably being taken */
 	/* Each counts for the user's quota. If that has no room, fewer at a time
 	 * still fill all slots. */
 	size_t most_wanted;
 	uint64_t count_ms; /* when to send `count` */
 	bool was_empty;	   /* by the last counts, and no key has come since */
 	bool is_paused;
+	bool awaited_restart; /* work_awaits_restart() before the last `count` */
 	struct share share;
 } session = {.ctl = {.fd = -1, .news = -1}};
 
@@ -78,11 +82,20 @@ static int send_begin(struct loop *l, const struct job *job)
 	return rc;
 }
 
+/* A key that is withdrawn while it is being taken is returned, and at the top level its
+ * reason changes. So a pool that only stops to take keys ahead lets them arrive. */
+static bool expects_keys(const struct loop *l)
+{
+	return l->queue == NULL && session.n_wanted > 0 &&
+	       boot_ms() < session.expected_ms && !pool_is_off(&l->core);
+}
+
 /* Withdraw surplus requests for keys. Call this before giving a key back, or
  * the same key would be dispatched here again at once. */
 static void want_less(const struct loop *l)
 {
-	if (session.n_wanted <= pool_room(&l->core) || pool_depth(&l->core) > 0)
+	if (session.n_wanted <= pool_room(&l->core) ||
+	    pool_depth(&l->core) > 0 || expects_keys(l))
 		return;
 	add_record(&session.out, "rest", NULL, 0);
 	session.n_wanted = 0;
@@ -102,6 +115,8 @@ static void want_more(const struct loop *l)
 	add_record(&session.out, "", l->pool.halt_after != 0 ? "halt" : NULL,
 		   l->pool.halt_after);
 	session.n_wanted = n;
+	if (pool_depth(&l->core) > 0)
+		session.expected_ms = boot_ms() + WORK_SHORT_MS;
 }
 
 static void settle(struct loop *l, struct job *job)
@@ -144,15 +159,32 @@ static uint64_t ask_share(void)
 	return least(session.count_ms, session.share.until_ms);
 }
 
+/* Return whether --once ends if no key is left. In a queue it first waits for its
+ * commands, because their keys may be retried. At the top level, a free slot is enough. */
+static bool is_idle(const struct loop *l)
+{
+	const struct pool_core *c = &l->core;
+
+	if (l->queue != NULL)
+		return c->urge == POOL_GO_ON && c->jobs == NULL;
+	return pool_room(c) > 0 && pool_n_busy(c) < c->n_jobs &&
+	       c->n_in[JOB_RESERVED] + c->n_in[JOB_DEFERRED] == 0;
+}
+
 /* With --once: ask whether anything is left. Returns when that is due. */
 static uint64_t ask_counts(const struct loop *l)
 {
-	if (l->core.jobs != NULL && session.count_ms != POOL_NEVER)
-		session.count_ms = 0; /* ask as soon as they have ended */
-	if (l->core.urge != POOL_GO_ON || l->core.jobs != NULL)
+	if (!is_idle(l) && session.count_ms != POOL_NEVER) {
+		session.count_ms = 0; /* ask as soon as it is */
+		session.was_empty = false;
+	}
+	if (!is_idle(l))
 		return POOL_NEVER;
 	if (boot_ms() >= session.count_ms) {
 		session.count_ms = POOL_NEVER; /* until the answer */
+		session.awaited_restart = l->queue == NULL &&
+					  session.was_empty &&
+					  work_awaits_restart(l->dir);
 		add_record(&session.out, "count", NULL, 0);
 	}
 	return session.count_ms;
@@ -163,7 +195,7 @@ static void on_refused(struct loop *l, int rc)
 {
 	session.most_wanted = session.n_wanted / 2;
 	if (session.most_wanted == 0)
-		take_refused(l, l->queue, rc);
+		take_refused(l, l->what, rc);
 	if (session.most_wanted == 0 && l->pool.once)
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	if (session.n_wanted > 0)
@@ -183,7 +215,8 @@ static void start_all(struct loop *l, int rc)
 			continue;
 		int own_rc = rc == 0 ? 0 : send_begin(l, job_from(j));
 
-		if (own_rc == 0)
+		/* The daemon may have hung for so long that other nodes have the key. */
+		if (own_rc == 0 && supervisor_has_time())
 			job_start(l, job_from(j), session.ctl.fd);
 		else
 			TELL(l, job_from(j),
@@ -216,6 +249,8 @@ static uint64_t advance(struct loop *l)
 	if (is_due && rc < 0 && rc != -ESTALE && !work_is_gone(rc))
 		on_refused(l, rc);
 	start_all(l, rc);
+	if (expects_keys(l))
+		due_ms = least(due_ms, session.expected_ms);
 	return session.out.len > 0 ? session.send_ms : due_ms;
 }
 
@@ -239,20 +274,55 @@ static void on_key(struct loop *l, const struct record *r)
 	struct pool_job *adrift = pool_job_of_life(&l->core, &job->core);
 
 	if (adrift != NULL) {
+		if (record_number(r, "wanted") != 0)
+			session.n_wanted -= session.n_wanted > 0;
 		if (send_begin(l, job) == 0)
 			job_adopt(l, job_from(adrift), job);
 		else
 			job_destroy(job);
 		return;
 	}
-	job->item = item.len > 0 ? span_copy(item) : NULL;
-	job->objection = trust_objection(l, "keys", job->core.key, job->item);
+	if (item.len > 0 &&
+	    (l->queue != NULL || item_risk_has_digest(job->core.key)))
+		job->item = span_copy(item);
+	if (l->queue != NULL) /* else the daemon skips such keys */
+		job->objection =
+			trust_objection(l, "keys", job->core.key, job->item);
 	if (note.len > 0)
 		text_add(&job->note, note.at, note.len);
 	session.n_wanted -= session.n_wanted > 0;
 	session.was_empty = false;
 	l->core.terms.n_waiting = record_number(r, "waiting");
 	TELL(l, job, POOL_ON_TAKEN);
+}
+
+static void on_skipped(const struct loop *l, const struct record *r)
+{
+	char *key = span_copy(record_get(r, "key"));
+	char *item = span_copy(record_get(r, "item"));
+	const char *why = item_risk(key, item, true);
+
+	if (why != NULL)
+		trust_report_left(l, item, why);
+	free(item);
+	free(key);
+}
+
+/* The daemon tries again by itself. */
+static void on_take_refused(struct loop *l, const struct record *r)
+{
+	char *key = span_copy(record_get(r, "key"));
+
+	take_refused(l, key, -(int)record_number(r, "errno"));
+	free(key);
+}
+
+/* Without --handover, a top-level key stays until it is forced to leave. */
+static bool must_release(const struct loop *l, const struct record *r)
+{
+	return l->queue != NULL || l->pool.handover ||
+	       record_number(r, "cancelled") != 0 ||
+	       record_number(r, "leaving") != 0;
 }
 
 static void on_news(struct loop *l, const struct record *r)
@@ -285,6 +355,10 @@ static void on_policy(struct loop *l, const struct record *r)
 	t->is_spread = record_number(r, "spread") != 0;
 	t->max_attempts = attempts != 0 ? attempts : UINT64_MAX;
 	t->n_ahead = least(AHEAD * (size_t)l->pool.n_jobs, AHEAD_MAX);
+	/* A top-level key that is returned loses its reason, and all keys of a node
+	 * that dies count as failed. */
+	if (l->queue == NULL)
+		t->n_ahead = l->pool.n_jobs;
 	/* A key that is taken ahead would count against these. */
 	if (attempts == 1 || t->is_spread || session.is_paused ||
 	    record_number(r, "limit") != 0 || record_number(r, "rate") != 0 ||
@@ -300,20 +374,40 @@ static void on_counts(struct loop *l, const struct record *r)
 {
 	uint64_t n = record_number(r, "waiting") + record_number(r, "retrying");
 	int rc = -(int)record_number(r, "errno");
-	bool is_idle = l->core.jobs == NULL && l->core.urge == POOL_GO_ON;
-	bool is_empty = is_idle && (n == 0 || session.is_paused);
+	bool is_empty = is_idle(l) && (n == 0 || session.is_paused);
 
-	if (is_idle && rc < 0)
-		take_refused(l, l->queue, rc);
+	if (is_idle(l) && rc < 0)
+		take_refused(l, l->what, rc);
 	if (is_empty && session.was_empty && n > 0)
 		cli_say(l->verb,
 			"'%s' is paused, so its keys were not run; their "
 			"number is %" PRIu64,
 			l->queue, n);
-	if ((is_idle && rc < 0) || (is_empty && session.was_empty))
+	if ((is_idle(l) && rc < 0) || (is_empty && session.was_empty))
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	session.was_empty = is_empty;
-	session.count_ms = is_idle && !is_empty ? boot_ms() + COUNT_MS : 0;
+	session.count_ms = is_idle(l) && !is_empty ? boot_ms() + COUNT_MS : 0;
+}
+
+/* At the top level, keys of other nodes get time to arrive between the two answers. */
+static void on_top_counts(struct loop *l, const struct record *r)
+{
+	int rc = -(int)record_number(r, "errno");
+	bool was_empty = session.was_empty;
+
+	if (rc < 0 && is_idle(l) && pool_n_busy(&l->core) == 0)
+		take_refused(l, l->what, rc);
+	session.was_empty =
+		is_idle(l) && (rc < 0 || record_number(r, "offered") == 0);
+	session.count_ms = boot_ms() + (session.was_empty ? 0 : COUNT_MS);
+	if (!session.was_empty)
+		return;
+	bool awaits_keys = session.awaited_restart || work_awaits_probe(l->dir);
+
+	if (was_empty && !awaits_keys)
+		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+	else if (awaits_keys || work_is_elsewhere(l->dir))
+		session.count_ms += WORK_LINGER_MS;
 }
 
 static void on_share_counts(const struct record *r)
@@ -332,10 +426,16 @@ static void on_record(void *loop, const struct record *r)
 	if (record_is(r, "key")) {
 		on_key(l, r);
 	} else if (record_is(r, "done") || record_is(r, "lost") ||
-		   record_is(r, "release")) {
+		   (record_is(r, "release") && must_release(l, r))) {
 		on_news(l, r);
 	} else if (record_is(r, "policy")) {
 		on_policy(l, r);
+	} else if (record_is(r, "skipped")) {
+		on_skipped(l, r);
+	} else if (record_is(r, "refused")) {
+		on_take_refused(l, r);
+	} else if (record_is(r, "counts") && l->queue == NULL) {
+		on_top_counts(l, r);
 	} else if (record_is(r, "counts") && l->pool.once) {
 		on_counts(l, r);
 	} else if (record_is(r, "counts")) {
@@ -375,14 +475,26 @@ static void hear(struct loop *l, const bool is_readable[2])
 
 static int open_session(struct loop *l)
 {
-	l->core.terms.rejoin_ms = REJOIN_MS;
-	l->core.terms.short_ms = SHORT_MS;
-	l->core.terms.ahead_ms = AHEAD_MS;
+	struct pool_terms *t = &l->core.terms;
+	bool is_queue = l->queue != NULL;
+
+	t->rejoin_ms = is_queue ? REJOIN_MS : WORK_REJOIN_MS;
+	t->short_ms = is_queue ? SHORT_MS : WORK_SHORT_MS;
+	t->ahead_ms = is_queue ? AHEAD_MS : WORK_AHEAD_MS;
 	session = (struct session){.most_wanted = WANTS_MAX,
 				   .share = share_begin(l->pool.n_hosts,
 							l->pool.n_jobs,
 							boot_ms())};
-	return channel_open(&session.ctl, l->keys_dir, "worker\n");
+	struct text first = {0};
+
+	text_puts(&first, "worker\n");
+	if (!is_queue && !l->pool.takes_unsafe)
+		add_record(&first, "trust", "uid", geteuid());
+	text_add(&first, "", 1);
+	int rc = channel_open(&session.ctl, l->keys_dir, first.base);
+
+	text_finish(&first);
+	return rc;
 }
 
 static void close_session(struct loop *l)
@@ -403,5 +515,4 @@ const struct source session_source = {
 	.settle = settle,
 	.put_back = put_back,
 	.retake = retake,
-	.keeps_stops = true,
 };

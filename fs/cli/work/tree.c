@@ -16,7 +16,7 @@
 #include "fs/cli/nodes.h"
 #include "fs/cli/reason.h"
 #include "gossip/base/util.h"
-#include "fs/text/item.h"
+#include "fs/text/item_risk.h"
 
 char *work_path(const char *dir, const char *folder, const char *key)
 {
@@ -178,9 +178,7 @@ int work_facts(int fd, char facts[WORK_FACTS_SIZE])
 
 char *work_item(const char *dir, const char *folder, const char *key)
 {
-	size_t len = strlen(key);
-
-	if (len < ITEM_DIGEST_SIZE || key[len - ITEM_DIGEST_SIZE] != '~')
+	if (!item_risk_has_digest(key))
 		return NULL; /* the name was not derived from an item */
 	char *path = work_path(dir, folder, key);
 	struct text item = {0};

@@ -6,7 +6,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "fs/text/item.h"
+#include "fs/text/item_risk.h"
 #include "gossip/base/hash.h"
 
 #define REPORTS_MAX 20
@@ -37,17 +37,11 @@ static bool is_trusted(const struct loop *l, const char *path)
 const char *trust_objection(const struct loop *l, const char *folder,
 			    const char *name, const char *item)
 {
-	char room[ITEM_NAME_SIZE];
-	const char *why = NULL;
-
 	if (item == NULL || l->pool.takes_unsafe)
 		return NULL;
-	if (strcmp(item_name(item, room), name) != 0)
-		why = "another user's item does not match the name of its key";
-	else if (l->queue == NULL && item_is_unsafe(item))
-		why = "another user's item could name a hidden file, or one "
-		      "outside the working directory";
-	else
+	const char *why = item_risk(name, item, l->queue == NULL);
+
+	if (why == NULL)
 		return NULL;
 	char *path = work_path(l->keys_dir, folder, name);
 	bool is_allowed = is_trusted(l, path);

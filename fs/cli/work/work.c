@@ -93,15 +93,20 @@ static int work(void *loop, int asked)
 							    : rc;
 }
 
-/* A user who may not write to recover/ will never be able to take anything. In
- * a queue, ctl tells the same, and a lookup of recover/ would make the daemon
- * announce each key there. */
+static bool is_denied(const struct cli *c, const char *name)
+{
+	return faccessat(c->m.keys_fd, name, W_OK, AT_EACCESS) < 0 &&
+	       errno == EACCES;
+}
+
+/* A user who may not write to recover/ will never be able to take anything. ctl
+ * tells the same, and a lookup of recover/ would make the daemon announce each key
+ * there. */
 static int check_access(const struct cli *c)
 {
 	const char *name = c->m.queue != NULL ? "ctl" : "recover";
 
-	if (faccessat(c->m.keys_fd, name, W_OK, AT_EACCESS) == 0 ||
-	    errno != EACCES)
+	if (!is_denied(c, "ctl") || !is_denied(c, name))
 		return EX_OK;
 	cli_say(c->verb,
 		"only root, the owner of the mount and members of its --group "
@@ -165,6 +170,16 @@ int pool_check(const struct cli *c, const struct pool *p)
 	return rc;
 }
 
+/* The top level has sessions from the same feature level on as the file `take`. A
+ * session gets keys of any name. */
+static const struct source *choose_source(const struct loop *l)
+{
+	if (l->queue != NULL ||
+	    (only.n == 0 && work_is_in(l->dir, ".", "take")))
+		return &session_source;
+	return &listing_source;
+}
+
 int pool_run(struct cli *c, const struct pool *p)
 {
 	bool is_queue = c->m.queue != NULL;
@@ -172,11 +187,12 @@ int pool_run(struct cli *c, const struct pool *p)
 			 .dir = c->m.dir,
 			 .queue = c->m.queue,
 			 .keys_dir = c->m.keys_dir,
-			 .source = is_queue ? &session_source : &listing_source,
+			 .source = &session_source,
+			 .choose_source = choose_source,
 			 .pool = *p,
 			 .look_ms = WORK_LOOK_MS,
 			 .list = list,
-			 .what = "recover"};
+			 .what = is_queue ? c->m.queue : "recover"};
 
 	l.pool.keep |= is_queue;
 	l.pool.output = (p->output || is_queue) && has_output(c);

@@ -4,9 +4,10 @@
  *   work.c, once.c   the verbs, which configure the loop
  *   loop.c           waits for events, and carries out the wishes of the core
  *   core.c           decides, without any I/O: read core.h first
- *   listing.c        a source of keys: recover/ and its locks
+ *   listing.c        a source of keys: recover/ and its locks, for `once`, --only
+ *                    and older daemons
  *   round.c          sends what needs a commit for it, while commands start
- *   session.c        the other source: the ctl of a queue
+ *   session.c        the usual source: a session on ctl
  *   job.c            starts and reaps commands
  *   given.c          a command's arguments, environment and note
  *   verdict.c        a verdict in words, for the daemon and for people
@@ -41,7 +42,13 @@
 #define WORK_LOOK_MS 30000 /* list again, even without an event */
 /* Between two requests for commits while commands are short. If all of `work` is
  * killed, each command that has succeeded since the last one runs again. */
-#define WORK_APART_MS	4
+#define WORK_APART_MS 4
+/* At the top level, for both sources. */
+#define WORK_LINGER_MS 800   /* with --once: wait for keys of other nodes */
+#define WORK_REJOIN_MS 10000 /* for a new daemon to offer our keys */
+#define WORK_SHORT_MS  250   /* a command that ends earlier is short */
+#define WORK_AHEAD_MS  500   /* for a key that is taken ahead to wait */
+
 #define WORK_ERROR_SIZE (RING_ERROR_MAX + 1)
 
 /* ---- The tree (tree.c) ----
@@ -158,6 +165,8 @@ struct loop {
 	const char *keys_dir; /* the directory of either */
 	bool has_attempts;    /* the daemon is known to have attempts' paths */
 	const struct source *source;
+	/* If set, it chooses the source anew for each daemon. */
+	const struct source *(*choose_source)(const struct loop *l);
 	struct pool pool; /* the options */
 	/* The verb is `once`, and the loop about a single key. Its command runs
 	 * exactly as the caller wrote it: it shares our streams and terminal,
@@ -221,7 +230,7 @@ static inline const char *job_item(const struct job *job)
 }
 
 /* Where the keys come from. A source tells the core what it hears, and keeps
- * its terms up to date. A process has one, whose state is static. */
+ * its terms up to date. A process uses one at a time, whose state is static. */
 struct source {
 	/* Begin with the daemon that serves now. 0 or a negative errno. */
 	int (*open)(struct loop *l);
@@ -240,7 +249,6 @@ struct source {
 	void (*settle)(struct loop *l, struct job *job);
 	void (*put_back)(struct loop *l, struct job *job);
 	void (*retake)(struct loop *l, struct job *job);
-	bool keeps_stops; /* as in struct pool_config, even without output */
 };
 
 extern const struct source listing_source;
