@@ -649,6 +649,10 @@ static void do_thread(struct fuzz *z)
 		c->flags = c->action == ACT_CREATE ? u8(z) : 0;
 		*t = (struct thread){c, RIG_TID + 1 + (pid_t)i,
 				     .phase = PHASE_NAME};
+		/* No rename leaves keys/, so that number stands for an attempt. */
+		c->in_attempt = thread_renames(t) && c->dir == KEYS;
+		if (c->in_attempt)
+			kernel_name_attempt(&z->kernel);
 	}
 	t->is_killed |= how == 255;
 	kernel_step(&z->kernel, t);

@@ -109,6 +109,19 @@ static inline void kernel_look_up_attempt(const struct kernel *k)
 	rig_lookup(k->rig, tree_ino_of_dir(attempts, RING_TOP), name);
 }
 
+/* From now on, callers name the current attempt of "k", if there is such a key. */
+static inline void kernel_name_attempt(struct kernel *k)
+{
+	const struct ring_key *key = fake_get(k->rig->ring, "k");
+
+	k->rig->ring->level = RING_LEVEL;
+	if (key == NULL)
+		return;
+	k->id = key->id;
+	k->token = key->token;
+	kernel_look_up_attempt(k);
+}
+
 static inline void kernel_send_change(struct rig *r, uint64_t source,
 				      const struct system_call *c)
 {

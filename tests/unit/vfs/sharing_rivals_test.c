@@ -155,14 +155,10 @@ static struct kernel begin(const struct race *race)
 	discards_finish(r->tree);
 	sharing_finish(r->tree);
 	sharing_init(r->tree, &config);
-	r->ring->level = RING_LEVEL;
-	if (race->state != NO_KEY) {
-		k.id = fake_key(r->ring, "k", race->state,
-				has_holder ? 0 : RING_NONE, "note");
-		k.token = fake_get(r->ring, "k")->token;
-		r->pid = 0;
-		kernel_look_up_attempt(&k);
-	}
+	if (race->state != NO_KEY)
+		fake_key(r->ring, "k", race->state, has_holder ? 0 : RING_NONE,
+			 "note");
+	kernel_name_attempt(&k);
 	for (enum rig_dir dir = KEYS; dir <= DONE; dir++) {
 		k.is_announced[dir] = is_listed(r, dir);
 		herald_forget(herald, dir, "k");
