@@ -3,10 +3,15 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/resource.h>
 
+#include "gossip/base/load.h"
 #include "gossip/base/mem.h"
+
+#define YIELD_MS 4 /* the longest sleep of disk_yield() */
 
 struct queue {
 	struct disk_job *head, **tail;
@@ -15,6 +20,7 @@ struct queue {
 struct disk {
 	struct disk_config config;
 	pthread_t thread;
+	int dropped_nice;     /* the worker's, before disk_yield(); 0: none */
 	pthread_mutex_t lock; /* guards what follows */
 	pthread_cond_t posted;
 	struct queue todo, finished;
@@ -50,12 +56,42 @@ static bool next_batch(struct disk *d, struct queue *batch)
 	return batch->head != NULL;
 }
 
+/* On Linux, each thread has its own nice value. */
+static void drop_priority(struct disk *d)
+{
+	int nice = getpriority(PRIO_PROCESS, 0);
+
+	if (nice < 0 && setpriority(PRIO_PROCESS, 0, 0) == 0)
+		d->dropped_nice = nice;
+}
+
+/* Without the privilege for this, the worker continues at normal priority. */
+static void restore_priority(struct disk *d)
+{
+	if (d->dropped_nice != 0)
+		setpriority(PRIO_PROCESS, 0, d->dropped_nice);
+	d->dropped_nice = 0;
+}
+
+void disk_yield(struct disk *d)
+{
+	if (d->config.inline_jobs || d->closing) {
+		restore_priority(d);
+		return;
+	}
+	drop_priority(d);
+	for (int ms = 0; ms < YIELD_MS && load_count_waiting() > 0; ms++)
+		poll(NULL, 0, 1);
+}
+
 static void do_batch(struct disk *d, struct queue *batch)
 {
 	struct disk_job *job;
 
-	for (job = batch->head; job != NULL; job = job->next)
+	for (job = batch->head; job != NULL; job = job->next) {
 		job->rc = job->work(job);
+		restore_priority(d);
+	}
 	if (d->config.flush == NULL)
 		return;
 	int rc = d->config.flush(d->config.flush_data);

@@ -62,6 +62,12 @@ void disk_abandon(struct disk *d);
  * give up. Thread: any. */
 bool disk_is_closing(const struct disk *d);
 
+/* Give other processes a turn. A long work() that no caller waits for calls this
+ * about once a millisecond. It drops a raised priority for the rest of the job, and
+ * sleeps briefly if threads are waiting for a processor. A worker that is closing
+ * does neither. Thread: worker. */
+void disk_yield(struct disk *d);
+
 /* Let the worker do what is posted, end it, and run the last done()s. Release
  * d. If the worker is still stuck at the time until (CLOCK_REALTIME), leave it
  * behind: false is returned, d stays allocated, and none of the caller's

@@ -10,9 +10,11 @@
 #include <unistd.h>
 
 #include "gossip/base/mem.h"
+#include "ring/disk/disk.h"
 #include "ring/disk/wal.h"
 
-#define LARGE_BYTES (16 << 20)
+#define LARGE_BYTES   (16 << 20)
+#define YIELD_RECORDS 256 /* about a millisecond of writing */
 
 static const char *const sql[STORE_N_STMTS] = {
 	[STORE_OLD] = "SELECT sum FROM keys WHERE life = ?1",
@@ -189,6 +191,8 @@ static int write_all(struct store *s, const struct store_batch *b,
 			bytes_in_of(b->records.base + at, b->records.len - at);
 
 		rc = write_record(s, &r, c, &newest);
+		if (b->background != NULL && (i + 1) % YIELD_RECORDS == 0)
+			disk_yield(b->background);
 	}
 	free(sorted);
 	if (rc == SQLITE_OK)

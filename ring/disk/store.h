@@ -25,6 +25,7 @@
  * nothing else in a record. */
 #define STORE_NAME_AT 77
 
+struct disk;
 struct store;
 
 /* A set of changes to write as one transaction. */
@@ -34,6 +35,8 @@ struct store_batch {
 	size_t n_records;
 	struct buf meta;     /* all of the machine's state besides the keys */
 	struct buf snapshot; /* from ring/log/: index, term, configuration */
+	/* If set, store_write() runs on this worker, and calls disk_yield(). */
+	struct disk *background;
 };
 
 void store_batch_finish(struct store_batch *b); /* releases the buffers */

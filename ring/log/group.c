@@ -177,9 +177,12 @@ void group_wake(struct group *g, uint64_t now_ms)
 
 uint64_t group_due_ms(const struct group *g)
 {
-	if (g->put_collecting != NULL || group_has_backlog(g))
+	if (group_has_backlog(g))
 		return g->now_ms;
-	return least(least(g->notice_at_ms, g->tick_at_ms),
+	uint64_t collect_ms =
+		g->put_collecting != NULL ? g->collect_at_ms : NEVER;
+
+	return least(least(collect_ms, least(g->notice_at_ms, g->tick_at_ms)),
 		     least(g->feed_at_ms, group_election_due_ms(g)));
 }
 

@@ -229,6 +229,7 @@ struct group {
 	uint64_t free_bytes; /* on the disk, without the reserve */
 	uint64_t look_at_ms, look_at_bytes; /* then we look again */
 	struct put_job *put_collecting;	    /* one that lacks keys yet (31) */
+	uint64_t collect_at_ms;		    /* when its next slice is due */
 	struct put_job *put_waiting;	    /* a snapshot that found no room */
 
 	/* The log's disk. */

@@ -12,6 +12,11 @@
 
 #define RETRY_MS  500	      /* until a full disk is tried again */
 #define LAG_BYTES (64u << 20) /* of the log, kept for a peer that follows it */
+/* Between two slices of a snapshot. All nodes take one at the same entry, so without
+ * a pause all event loops would be busy at once. */
+#define COLLECT_MS 4
+/* So much log between two snapshots shows that the store is falling behind. */
+#define URGENT_BYTES (64u << 20)
 
 struct segment_job { /* makes a spare, or trims the log up to index */
 	struct disk_job job;
@@ -24,7 +29,8 @@ struct put_job {
 	struct group *g;
 	struct raft_io_snapshot_put *req;
 	struct store_batch batch;
-	bool shrink; /* the store, too: the disk is almost full */
+	bool shrink;	/* the store, too: the disk is almost full */
+	bool is_urgent; /* the log takes too much disk space or memory */
 	uint64_t trim;
 };
 
@@ -215,6 +221,8 @@ static int no_work(struct disk_job *job)
 
 static void post_put(struct put_job *p)
 {
+	if (!p->is_urgent)
+		p->batch.background = p->g->store_disk;
 	p->job.work = put_work;
 	p->job.done = put_done;
 	disk_post(p->g->store_disk, &p->job);
@@ -239,8 +247,12 @@ void group_io_collect(struct group *g)
 {
 	struct put_job *p = g->put_collecting;
 
-	if (p == NULL || !g->config.collect(g->config.data, &p->batch))
+	if (p == NULL || g->now_ms < g->collect_at_ms)
 		return;
+	if (!g->config.collect(g->config.data, &p->batch)) {
+		g->collect_at_ms = g->now_ms + COLLECT_MS;
+		return;
+	}
 	g->put_collecting = NULL;
 	if (libraft_last_stored(g) >= g->applied_at_snapshot) {
 		post_put(p);
@@ -273,6 +285,7 @@ int group_io_snapshot_put(struct raft_io *io, unsigned trailing,
 	p->g = g;
 	p->req = req;
 	p->shrink = g->free_bytes < TIGHT_BYTES;
+	p->is_urgent = p->shrink || g->bytes_since_snapshot > URGENT_BYTES;
 	p->trim = snapshot->index > trailing ? snapshot->index - trailing : 1;
 	group_io_put_snapshot(&p->batch.snapshot, snapshot, false);
 	g->bytes_since_snapshot = 0;

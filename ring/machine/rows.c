@@ -43,9 +43,7 @@
 #define ROW_BYTES    (8 + 4)
 #define ANSWER_BYTES (4 + 8 + 8)
 
-/* A slice of a snapshot. To encode a key takes less than to change it. */
-#define SLICE_FACTOR 4
-#define SLICE_BYTES  (4u << 20)
+#define SLICE_BYTES (4u << 20) /* of a snapshot */
 
 enum meta_version {
 	META_FIXED = 1,
@@ -268,9 +266,8 @@ static bool collect_slice(struct machine *k)
 	struct collection *c = &k->collection;
 	size_t end = c->batch.records.len + SLICE_BYTES;
 
-	for (uint32_t i = 0;
-	     i < SLICE_FACTOR * k->slice && c->n_seen < c->keys.n &&
-	     c->batch.records.len < end;
+	for (uint32_t i = 0; i < k->slice && c->n_seen < c->keys.n &&
+			     c->batch.records.len < end;
 	     i++) {
 		struct ring_key *key =
 			machine_find_id(k, c->keys.at[c->n_seen++]);

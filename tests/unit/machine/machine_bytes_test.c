@@ -131,7 +131,7 @@ static void test_slices(void)
 		snprintf(name, sizeof(name), "k%d", i);
 		check_int(op(g, 0, RING_CLAIM, name), 0);
 	}
-	machine_set_slice(g->k, 1);
+	machine_set_slice(g->k, 4);
 	for (int round = 0, i = 0; round < 3; round++) {
 		uint64_t hash = machine_hash(g->k);
 		struct store_batch b = {0};
