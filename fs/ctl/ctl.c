@@ -526,6 +526,7 @@ static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 	uint64_t due_ms = least(watches_tick(now_ms), sessions_tick(now_ms));
 
 	due_ms = least(due_ms, listings_tick(now_ms));
+	due_ms = least(due_ms, jobs_tick(t, now_ms));
 	streams_flush(t);
 	dir_ctl_answer_leave(t);
 	return least(due_ms, tree_backups_reap(t, now_ms));

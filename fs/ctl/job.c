@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fs/ctl/nodes.h"
+#include "fs/ctl/throttle.h"
 #include "fs/keys/attributes.h"
 #include "fs/output/brief.h"
 #include "fs/posix/permit.h"
@@ -33,6 +34,8 @@ struct sender {
 	size_t load;	  /* of the parts under way */
 	struct job *jobs; /* jobs with more to send, the next one first */
 	bool is_serving;
+	bool is_throttled; /* a slice waits for jobs_tick() */
+	struct throttle throttle;
 	UT_hash_handle hh;
 };
 
@@ -466,6 +469,17 @@ static bool may_send(const struct job *job)
 	return job->n_open < N_PARTS;
 }
 
+/* Only the slices of a large batch are throttled, and never the first one. */
+static bool passes_throttle(const struct job *job)
+{
+	struct sender *s = job->sender;
+
+	if (job->n_sent == 0)
+		return true;
+	s->is_throttled = !throttle_admit(&s->throttle, load_measure());
+	return !s->is_throttled;
+}
+
 static size_t load_of(const struct job_part *p, size_t n_ops)
 {
 	size_t n_bytes = 0;
@@ -504,15 +518,16 @@ static void send_next(struct job *job)
 
 /* Send parts while the user may have more under way. A job that ends in here
  * may begin another one, which is served in the same loop. */
-static void serve(struct sender *s)
+static void send_parts(struct sender *s)
 {
 	if (s->is_serving)
 		return;
 	s->is_serving = true;
+	s->is_throttled = false;
 	while (s->load + FULL_LOAD <= (size_t)N_PARTS * FULL_LOAD) {
 		struct job *job = s->jobs;
 
-		while (job != NULL && !may_send(job))
+		while (job != NULL && !(may_send(job) && passes_throttle(job)))
 			job = job->next;
 		if (job == NULL)
 			break;
@@ -521,7 +536,28 @@ static void serve(struct sender *s)
 			end(job);
 	}
 	s->is_serving = false;
+}
+
+static void serve(struct sender *s)
+{
+	send_parts(s);
 	free_if_idle(s);
+}
+
+uint64_t jobs_tick(struct tree *t, uint64_t now_ms)
+{
+	struct sender *s = *(struct sender **)tree_data(t, TREE_CTL);
+	uint64_t due_ms = UINT64_MAX;
+
+	for (struct sender *next; s != NULL; s = next) {
+		if (s->is_throttled)
+			send_parts(s);
+		if (s->is_throttled)
+			due_ms = now_ms + THROTTLE_POLL_MS;
+		next = s->hh.next;
+		free_if_idle(s);
+	}
+	return due_ms;
 }
 
 static void on_part(struct ring_request *request)

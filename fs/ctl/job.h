@@ -62,6 +62,9 @@ struct job {
 void job_run(struct call *c, struct batch_item *items, size_t n,
 	     void (*done)(struct job *job), const struct batch *batch);
 
+/* Resume the jobs that throttle.h has paused. Returns when to call this again. */
+uint64_t jobs_tick(struct tree *t, uint64_t now_ms);
+
 /* Return 0, or the error if no part is known to have been carried out. */
 int job_rc(const struct job *job);
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/ctl/throttle.h"
 #include "fs/posix/permit.h"
 #include "fs/text/item.h"
 #include "fs/vfs/node.h"
@@ -58,6 +59,7 @@ struct listing {
 };
 
 static struct listing *listings; /* a process has one tree */
+static struct throttle throttle;
 
 /* ---- The order ---- */
 
@@ -401,15 +403,27 @@ const struct stream_form listing_form = {
 	.end = end,
 };
 
+/* A short listing never waits. */
+static bool passes_throttle(const struct listing *l)
+{
+	return l->n_ids <= SLICE || throttle_admit(&throttle, load_measure());
+}
+
 /* All listings share one slice, in turn. */
 uint64_t listings_tick(uint64_t now_ms)
 {
 	struct listing *l = listings;
+	uint64_t due_ms = UINT64_MAX;
 
-	while (l != NULL && !has_work(l))
-		l = l->next;
+	for (; l != NULL; l = l->next) {
+		if (!has_work(l))
+			continue;
+		if (passes_throttle(l))
+			break;
+		due_ms = now_ms + THROTTLE_POLL_MS;
+	}
 	if (l == NULL)
-		return UINT64_MAX;
+		return due_ms;
 	if (l->phase == PHASE_SEARCHES)
 		search_slice(l);
 	if (l->phase == PHASE_SORTS)

@@ -3,11 +3,29 @@
  * rest if one part is refused, interrupted or drained; verbs that name a
  * token. */
 #include "fs/vfs/vfs.h"
+#include "gossip/base/load.h"
+#include "gossip/base/util.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 enum {
 	N_CUT = 3 * RING_OPS_MAX + 1 /* enough operations for four parts */
 };
+
+/* These replace the real load of the machine. */
+static long n_waiting_threads;
+static uint64_t loop_cpu_us;
+
+long load_count_waiting(void)
+{
+	return n_waiting_threads;
+}
+
+struct load_sample load_measure(void)
+{
+	return (struct load_sample){.now_us = boot_us(),
+				    .cpu_us = loop_cpu_us,
+				    .is_overloaded = n_waiting_threads > 0};
+}
 
 static struct rig_file open_ctl(struct rig *r, uint32_t flags)
 {
@@ -118,6 +136,58 @@ static void test_parts(void)
 	rig_close(r, &f);
 	rig_destroy(r);
 	ok("a large batch is sent in parts, and answered as a whole, in order");
+}
+
+/* Begin a batch on an overloaded machine. It pauses after its second part. */
+static struct rig_file begin_throttled(struct rig *r)
+{
+	struct rig_file f = begin(r);
+	size_t before = r->ring->n_submitted;
+
+	n_waiting_threads = 1;
+	loop_cpu_us += 1000;
+	fake_answer(r->ring);
+	fake_answer(r->ring);
+	check_int(tree_flush(r->tree, r->boot_ms), 1);
+	check_int(r->ring->n_submitted, before);
+	return f;
+}
+
+static void test_throttled(void)
+{
+	struct rig *r = rig_create_ready();
+	struct rig_file other = open_ctl(r, O_WRONLY);
+	struct rig_file f = begin_throttled(r);
+	uint64_t unique = r->unique;
+
+	r->slow = false;
+	check_int(ctl_write(r, &other, "claim other\n"), 0);
+	check_int(rig_error(r, unique), RIG_WAITS);
+	r->boot_ms += 3;
+	tree_flush(r->tree, r->boot_ms);
+	rig_turn(r);
+	check_int(rig_error(r, unique), 0);
+	check(is_there(r, 3), "the last part");
+	n_waiting_threads = 0;
+	rig_close(r, &other);
+	rig_close(r, &f);
+	rig_destroy(r);
+	ok("a throttled batch lets a small one pass, and then resumes");
+}
+
+static void test_throttled_drained(void)
+{
+	struct rig *r = rig_create_ready();
+
+	begin_throttled(r);
+	tree_drain(r->tree);
+	check_int(rig_error(r, r->unique), ETIMEDOUT);
+	n_waiting_threads = 0;
+	tree_flush(r->tree, r->boot_ms);
+	rig_turn(r);
+	check(is_there(r, 1) && !is_there(r, 2), "the rest is not sent");
+	rig_destroy(r);
+	ok("a shutdown ends a throttled batch");
 }
 
 /* Count the commits of a batch that claims n names. */
@@ -492,6 +562,8 @@ int main(void)
 {
 	test_parts();
 	test_slices();
+	test_throttled();
+	test_throttled_drained();
 	test_turns();
 	test_many_batches();
 	test_old_answers();
