@@ -39,10 +39,14 @@ handlers_turn() { # NAME N ID
 }
 
 # Done keys keep their names, so each turn has new ones.
-workers_turn() { # NAME FORM N ID
+top_workers_turn() { # NAME FORM N ID
 	batch_on offer "$4" "$SRANDOM-" "$3"
 	heralds_rest "${4%?}"{1,2,3}
 	sample_callers "$1 top" "$2" "$3" "$4"
+}
+
+workers_turn() { # NAME FORM N ID
+	top_workers_turn "$@"
 	seq -f "$SRANDOM-%.0f" "$3" | must ringfs submit -m "$(mnt "$4")" -Q q -
 	sample_callers "$1 queue" "$2" "$3" "$4" /queues/q
 }
@@ -125,6 +129,19 @@ handlers() {
 	stop_ring
 }
 
+# A node raises events in a directory once it has been looked up, so this comes last.
+takers_with_events() {
+	local i
+	forget_samples
+	must stat "$D"/n[123]/mnt/{keys,owned,recover} >/dev/null
+	for ((i = 0; i < TURNS; i++)); do
+		top_workers_turn events worker-rm "$N_CONCURRENT" "$PLAIN"
+		etcd_turn
+	done
+	versus "take and rm, top, with events" "events top worker-rm" "etcd take and finish" \
+		/s etcd ">=1"
+}
+
 # Workers on `take`, beside an update and a delete in etcd.
 takers() {
 	local i where
@@ -142,6 +159,7 @@ takers() {
 		versus_etcd "take and rm, $where" "$where worker-rm" "take and finish" ">=1" ">=1"
 		versus_etcd "take and mv, $where" "$where worker-mv" "take and finish"
 	done
+	takers_with_events
 	stop_etcd
 	stop_ring
 }
