@@ -292,3 +292,26 @@ survives_restarts() { # DIR [OPTION]...
 	run ! env k=lost PATH="$T:$PATH" sh "$T/worker"
 	[ "$(<owned/lost)" = new ]
 }
+
+@test "the lookups of different attempts do not wait for each other" {
+	local key paths=() path pids=() pid n_sent=0
+	offer j k
+	for key in j k; do
+		take $key
+		paths+=("$M/$P")
+	done
+	cd /
+	wait_for 10 test -e "$M/take" # At this feature level, .attempts is cached.
+	[ -d "$M/.attempts" ]
+	kill -STOP "$(pid_of a)"
+	for path in "${paths[@]}"; do
+		spawn cat "$path"
+		pids+=($!)
+	done
+	for pid in "${pids[@]}"; do
+		if wait_for 10 in_request "$pid"; then ((++n_sent)); fi
+	done
+	kill -CONT "$(pid_of a)"
+	wait "${pids[@]}"
+	((n_sent == 2))
+}

@@ -93,10 +93,24 @@ static int process_init(struct mount *m, const struct fuse_buf *buf)
 	return 0;
 }
 
+/* Without FUSE_PARALLEL_DIROPS, the kernel looks up one new name of a directory at a
+ * time, and all workers queue up for .attempts/. libfuse 3.14 cannot set this flag.
+ * The reply that is kept stays libfuse's own, because an upgrade compares it. */
 static bool answer_init(struct mount *m, const struct fuse_buf *buf)
 {
-	return process_init(m, buf) == 0 &&
-	       write(m->device, m->init_reply.base, m->init_reply.len) > 0;
+	union {
+		char bytes[INIT_REPLY_MAX];
+		struct {
+			struct fuse_out_header header;
+			struct fuse_init_out init;
+		};
+	} reply = {0};
+
+	if (process_init(m, buf) != 0)
+		return false;
+	memcpy(reply.bytes, m->init_reply.base, m->init_reply.len);
+	reply.init.flags |= FUSE_PARALLEL_DIROPS;
+	return write(m->device, reply.bytes, m->init_reply.len) > 0;
 }
 
 /* Let the tree handle a request. */
