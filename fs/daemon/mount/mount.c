@@ -13,6 +13,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "fs/daemon/mount/budget.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mountpoint.h"
 #include "fs/daemon/mount/mounts.h"
@@ -26,7 +27,8 @@
 /* Limits per turn of the loop, so that the cluster is not starved: number of
  * requests, and their size in bytes. The herald always has its next request
  * ready, and a claim beside it took twice as long with 16 per turn (measured).
- * So there are fewer while a caller waits for the cluster, here or elsewhere. */
+ * So there are fewer while a caller waits for the cluster, here or elsewhere.
+ * budget.h says which requests count. */
 #define REQUESTS_PER_TURN 16
 #define REQUESTS_BESIDE	  4
 #define BYTES_PER_TURN	  (256 << 10)
@@ -190,16 +192,21 @@ void mount_yield(struct mount *m)
 	m->n_yields = YIELD_TURNS;
 }
 
+static uint64_t now_us(void)
+{
+	return uv_hrtime() / 1000;
+}
+
 /* Return whether this turn may handle another request. */
-static bool has_time(const struct mount *m, int n_requests, int n_bytes)
+static bool has_time(const struct mount *m, const struct budget *b, int n_bytes)
 {
 	bool is_alone = held_is_empty() && m->n_yields == 0;
+	unsigned limit = is_alone ? REQUESTS_PER_TURN : REQUESTS_BESIDE;
 
-	if (n_requests == 1 && m->n_lone > LONE_TURNS &&
+	if (b->n_requests == 1 && m->n_lone > LONE_TURNS &&
 	    m->n_lone % LONE_TURNS != 0)
 		return false;
-	return n_requests < (is_alone ? REQUESTS_PER_TURN : REQUESTS_BESIDE) &&
-	       n_bytes < BYTES_PER_TURN;
+	return budget_allows(b, limit, now_us()) && n_bytes < BYTES_PER_TURN;
 }
 
 /* Receive requests. A status < 0 means that the kernel has closed the device,
@@ -208,6 +215,7 @@ static bool has_time(const struct mount *m, int n_requests, int n_bytes)
 static void on_readable(uv_poll_t *handle, int status, int events)
 {
 	struct mount *m = handle->data;
+	struct budget budget = {.begin_us = now_us()};
 
 	(void)events;
 	if (status < 0) {
@@ -217,7 +225,7 @@ static void on_readable(uv_poll_t *handle, int status, int events)
 	if (m->n_yields > 0)
 		m->n_yields--;
 	m->n_lone++;
-	for (int i = 0, n_bytes = 0; has_time(m, i, n_bytes); i++) {
+	for (int n_bytes = 0; has_time(m, &budget, n_bytes);) {
 		int n = fuse_session_receive_buf(m->session, &m->buf);
 
 		if (n == -EINTR)
@@ -228,8 +236,11 @@ static void on_readable(uv_poll_t *handle, int status, int events)
 			end_mount(m);
 			return;
 		}
+		const struct fuse_in_header *header = m->buf.mem;
+
 		n_bytes += n;
-		if (i > 0)
+		budget_spend(&budget, header->pid);
+		if (budget.n_requests > 1)
 			m->n_lone = 0;
 		if (m->ready)
 			process(m, &m->buf);
