@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/herald/cpu.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
+#include "gossip/base/load.h"
 #include "gossip/base/util.h"
 
 #define BOUND_MS  100
@@ -48,32 +45,11 @@ void herald_cpu_free(struct herald_cpu *c, const pid_t *tids, size_t n_tids)
 	c->together = false;
 }
 
-/* Count the machine's threads that run, or want to; 0 if that is not known. */
-static long count_runnable(void)
-{
-	char text[128] = "";
-	int fd = open("/proc/loadavg", O_RDONLY | O_CLOEXEC);
-
-	if (fd < 0)
-		return 0;
-	char *slash =
-		read(fd, text, sizeof(text) - 1) > 0 ? strchr(text, '/') : NULL;
-
-	close(fd);
-	if (slash == NULL)
-		return 0;
-	*slash = '\0';
-	const char *number = strrchr(text, ' ');
-
-	return number != NULL ? strtol(number, NULL, 10) : 0;
-}
-
 /* The worker and the loop are two threads on one CPU. */
 void herald_cpu_yield(void)
 {
 	uint64_t left_ms = PERIOD_MS - boot_ms() % PERIOD_MS;
 
-	if (left_ms <= YIELD_MS &&
-	    count_runnable() > sysconf(_SC_NPROCESSORS_CONF) + 1)
+	if (left_ms <= YIELD_MS && load_count_waiting() > 1)
 		poll(NULL, 0, (int)left_ms);
 }
