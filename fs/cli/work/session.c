@@ -26,14 +26,15 @@
 #include "fs/text/item_risk.h"
 #include "gossip/base/util.h"
 
-#define SHORT_MS  25   /* a command that ends earlier is very short */
-#define AHEAD	  8    /* at most, keys that are taken ahead for each command */
-#define AHEAD_MAX 256  /* ... and for all */
-#define AHEAD_MS  50   /* for such a key to wait */
-#define GATHER_MS 10   /* for records, while keys are taken ahead */
-#define COUNT_MS  250  /* with --once: between two looks at the queue */
-#define REJOIN_MS 3000 /* for the answer to a retake */
-#define WANTS_MAX (POOL_JOBS_MAX + AHEAD_MAX)
+#define SHORT_MS      50 /* a command that ends earlier is very short */
+#define AHEAD	      8 /* at most, keys that are taken ahead for each command */
+#define AHEAD_MAX     256  /* ... and for all */
+#define AHEAD_MS      100  /* for such a key to wait */
+#define GATHER_MS     25   /* for records, while keys are taken ahead */
+#define TOP_GATHER_MS 10   /* the same at the top level, which takes fewer */
+#define COUNT_MS      250  /* with --once: between two looks at the queue */
+#define REJOIN_MS     3000 /* for the answer to a retake */
+#define WANTS_MAX     (POOL_JOBS_MAX + AHEAD_MAX)
 
 static struct session {
 	struct channel ctl;
@@ -239,7 +240,9 @@ static uint64_t advance(struct loop *l)
 	struct text *records = is_due ? &session.out : &begins;
 
 	if (is_due && session.out.len > 0)
-		session.send_ms = boot_ms() + GATHER_MS;
+		session.send_ms =
+			boot_ms() +
+			(l->queue != NULL ? GATHER_MS : TOP_GATHER_MS);
 	for (const struct pool_job *j = c->jobs; j != NULL; j = j->next)
 		if (j->state == JOB_STARTS)
 			add_record(records, "begin", "token", j->token);
