@@ -439,6 +439,40 @@ static void on_refused(void *data, const struct ring_key *key, int rc)
 	end_record(out);
 }
 
+static bool is_suspect(const struct ring_key *key)
+{
+	return key != NULL && ring_cause_is_crash(key->cause);
+}
+
+/* Return whether the suspect key must not run beside the key other_id. */
+static bool conflicts(const struct ring *r, const struct ring_key *key,
+		      uint64_t other_id)
+{
+	const struct ring_key *other = ring_find_id(r, other_id);
+
+	return is_suspect(other) && most(key->attempts, other->attempts) + 1 >=
+					    ring_settings(r)->max_attempts;
+}
+
+/* After a crash, a worker runs last attempts one at a time (fs/cli/work/core.h). A key
+ * that would have to wait stays offered, so that another worker can take it. */
+static bool must_skip(void *data, const struct ring_key *key)
+{
+	const struct session *s = ((struct want *)data)->session;
+	const struct ring *r = s->tree->ring;
+
+	if (!is_suspect(key))
+		return false;
+	for (const struct assignment *a = s->by_token; a; a = a->hh.next)
+		if (!a->is_settling && conflicts(r, key, a->id))
+			return true;
+	for (const struct want *w = s->wants; w != NULL; w = w->next)
+		if (w->taker != NULL &&
+		    conflicts(r, key, taker_pending_id(w->taker)))
+			return true;
+	return false;
+}
+
 /* Let w wait for the next key of the queue, or not. */
 static void set_taker(struct want *w, bool on)
 {
@@ -453,6 +487,7 @@ static void set_taker(struct want *w, bool on)
 					       .trust = w->session->trust,
 					       .on_taken = on_taken,
 					       .on_refused = on_refused,
+					       .must_skip = must_skip,
 					       .data = w});
 	} else if (!on && w->taker != NULL) {
 		taker_cancel(w->taker);
@@ -652,6 +687,8 @@ static void settle(struct session *s, const struct record *r,
 		apply_brake(s);
 	}
 	a->is_settling = true;
+	if (is_at_top(s) && is_suspect(key))
+		takers_reconsider(s->tree);
 	add_op(s, results, op);
 }
 

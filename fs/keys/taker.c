@@ -22,6 +22,7 @@ struct taker {
 	struct taker_config config; /* on_taken is NULL once it is cancelled */
 	struct taker **list;	    /* the list of struct takers that has it */
 	struct taker *prev, *next;
+	uint64_t key_id; /* of its last take by name */
 
 	/* Only in a queue. */
 	struct ring_op op;
@@ -183,6 +184,7 @@ static void add_take(struct takes **takes, struct taker *k,
 						      .id = key->id,
 						      .token = key->token});
 	(*takes)->takers[r->n_ops++] = k;
+	k->key_id = key->id;
 	move_to(k, &takers_of(k->tree)->asking);
 	if (r->n_ops == BATCH_MAX)
 		submit_takes(k->tree, takes);
@@ -211,25 +213,54 @@ static bool may_start_keys(const struct ring *r, enum ring_health health)
 	       !ring_node(r, ring_self(r))->is_draining;
 }
 
+/* Which kinds of takers may get keys now. */
+struct served {
+	bool files, sessions;
+};
+
+static bool is_served(const struct taker *k, struct served served)
+{
+	return k->config.is_unsupervised ? served.files : served.sessions;
+}
+
+/* Return the first idle taker from k on that wants key, or NULL. */
+static struct taker *find_taker(struct taker *k, struct served served,
+				const struct ring_key *key)
+{
+	for (; k != NULL; k = k->next)
+		if (is_served(k, served) &&
+		    offers_is_trusted(key, k->config.trust) &&
+		    (k->config.must_skip == NULL ||
+		     !k->config.must_skip(k->config.data, key)))
+			break;
+	return k;
+}
+
 static void serve_idle(struct tree *t, enum ring_health health)
 {
+	const struct served served = {.files = may_start_keys(t->ring, health),
+				      .sessions = !awaits_event(t)};
 	struct takers *takers = takers_of(t);
 	struct takes *takes = NULL;
-	bool serves_files = may_start_keys(t->ring, health);
-	bool serves_sessions = !awaits_event(t);
+	struct taker *k = takers->idle;
 
-	for (struct taker *k = takers->idle, *next = NULL;
-	     k != NULL && !offers_are_exhausted(&takers->offers); k = next) {
+	while (k != NULL && !offers_are_exhausted(&takers->offers)) {
 		const struct ring_key *key = NULL;
 
-		next = k->next;
-		if (k->config.is_unsupervised ? serves_files : serves_sessions)
+		if (is_served(k, served))
 			key = offers_pop(&takers->offers, t->ring,
 					 k->config.trust);
 		else
 			ask_later(takers);
-		if (key != NULL)
-			add_take(&takes, k, key);
+		struct taker *found =
+			key != NULL ? find_taker(k, served, key) : NULL;
+
+		if (key == NULL || found == k)
+			k = k->next;
+		if (found != NULL)
+			add_take(&takes, found, key);
+		else if (key != NULL)
+			offers_defer(&takers->offers, t->ring, key->id);
 	}
 	submit_takes(t, &takes);
 }
@@ -248,6 +279,11 @@ void takers_dispatch(struct tree *t)
 		serve_idle(t, s.health);
 	if (takers->is_paused || takers->offers.deferred.n > 0)
 		ask_later(takers);
+}
+
+void takers_reconsider(struct tree *t)
+{
+	offers_restore(&takers_of(t)->offers);
 }
 
 const struct offers *takers_offers(const struct tree *t)
@@ -329,6 +365,11 @@ void taker_cancel(struct taker *k)
 		taker_free(k);
 	else if (!is_at_top(k))
 		ring_abandon(k->tree->ring, &k->request);
+}
+
+uint64_t taker_pending_id(const struct taker *k)
+{
+	return k->list == &takers_of(k->tree)->asking ? k->key_id : 0;
 }
 
 /* ---- Events of the tree ---- */

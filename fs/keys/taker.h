@@ -29,16 +29,22 @@ struct taker_config {
 	/* Called when the ring has refused to take a top-level key. The taker keeps
 	 * waiting, and must not be cancelled here. May be NULL. */
 	void (*on_refused)(void *data, const struct ring_key *key, int rc);
+	/* Returns whether a top-level key must be left to others for now. May be NULL. */
+	bool (*must_skip)(void *data, const struct ring_key *key);
 	void *data;
 };
 
 struct taker *taker_start(struct tree *t, const struct taker_config *config);
 /* Cancel k without taking a key. on_taken() is not called. */
 void taker_cancel(struct taker *k);
+/* Return the id of the top-level key that is being taken for k, or 0. */
+uint64_t taker_pending_id(const struct taker *k);
 
 /* Serve the takers of the top level now, instead of at the end of the loop's turn. Their
  * takes then share a commit with the requests that were just submitted. */
 void takers_dispatch(struct tree *t);
+/* Offer the skipped keys again now, because must_skip() may have changed. */
+void takers_reconsider(struct tree *t);
 const struct offers *takers_offers(const struct tree *t);
 
 /* For the struct dir of `take`. They run at every feature level. */
