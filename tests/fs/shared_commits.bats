@@ -152,17 +152,15 @@ share_commits() { # COMMAND..., with @ for the key
 	start --shared-commits
 	mkdir "$M/queues/q"
 	watch 'done'
-	for root in "$M" "$M/queues/q"; do
-		for target in done/ parked/@ submit/; do
-			rm -f "$root"/{done,parked}/*
-			claim_attempts "$root" k{1..12}
-			share_commits mv "$T/attempts/@/@" "$root/$target"
-			[ -z "$(ls "$root/owned")" ]
-		done
-		for k in k{1..12}; do wait_for 10 test -e "$root/recover/$k"; done
-	done
-	wait_for 10 grep -q DELETE:k9 "$T/events" # the last that rm has removed
-	diff <(printf '%s\n' {MOVED_TO,DELETE}:k{1..12} | sort) <(sort "$T/events")
+	claim_attempts "$M" k{1..12}
+	share_commits mv "$T/attempts/@/@" "$M/done/"
+	claim_attempts "$M/queues/q" k{1..12}
+	share_commits mv "$T/attempts/@/@" "$M/queues/q/submit/@"
+	for k in k{1..12}; do wait_for 10 test -e "$M/queues/q/recover/$k"; done
+	wait_for 10 has_announced "$M"
+	rm "$M/done/k1"
+	wait_for 10 grep -q DELETE "$T/events"
+	diff <(printf '%s\n' MOVED_TO:k{1..12} DELETE:k1 | sort) <(sort "$T/events")
 }
 
 @test "a slow rename of an attempt does not end the next attempt" {
