@@ -130,6 +130,7 @@ downgrade_is_refused_if_level_rises() {
 }
 
 @test "a downgrade names the option that the release lacks" {
+	((OLD_LEVEL < 7)) || OLD=$("$ROOT/tests/compat/release.bash" 1.4.0) # the last without it
 	hosts 2
 	cluster_of "$OLD"
 	install_on n2 "$NEW"
