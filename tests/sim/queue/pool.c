@@ -705,8 +705,8 @@ static void begin(struct sim_pool *p)
 		now_us() / MS);
 	p->core.terms = (struct pool_terms){.stop_ms = GRACE_US / MS,
 					    .rejoin_ms = 3000,
-					    .short_ms = 25,
-					    .ahead_ms = 50};
+					    .short_ms = 50,
+					    .ahead_ms = 100};
 	p->is_running = p->may_want = true;
 	p->signal_us = NEVER_US;
 	p->mishap_us = now_us() + below(MISHAP_US);
