@@ -15,8 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/ctl/brake.h"
 #include "fs/ctl/job.h"
+#include "fs/ctl/session_impl.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/taker.h"
 #include "fs/keys/worker.h"
@@ -30,31 +30,8 @@ enum {
 	/* What a wanted key counts for in the quota: its note comes later. */
 	WANT_BYTES = RING_NOTE_MAX / 2,
 	OPS_MAX = 4 * RING_OPS_MAX, /* under way, beyond which a write fails */
-	BRAKE_MS = 20,	  /* between two looks at keys that are failing */
-	OP_BYTES = 1024,  /* what each counts for in the quota */
-	SKIPPED_MAX = 20, /* keys that are reported as skipped */
-};
-
-struct session {
-	struct tree *tree;
-	struct stream *stream; /* NULL: closed, but requests are under way */
-	struct want *wants;
-	size_t n_wants;
-	/* Wants of the present write. Those that `rest` has ended keep their
-	 * memory until the ring's next turn. */
-	size_t n_new;
-	size_t n_ops; /* under way */
-	struct assignment *by_token;
-	bool is_stopping;
-	struct brake brake;
-	struct session *prev, *next; /* in braking */
-
-	/* Only at the top level. */
-	struct offers_trust trust;
-	uint64_t risky_version; /* of struct offers, when last reported */
-	bool is_refused;	/* `refused` was sent, and no key since */
-	bool has_releases;	/* some of its keys may be in release/ */
-	struct session *prev_top, *next_top;
+	BRAKE_MS = 20,	 /* between two looks at keys that are failing */
+	OP_BYTES = 1024, /* what each counts for in the quota */
 };
 
 /* The sessions that have failing keys; a process has one tree. */
@@ -104,194 +81,6 @@ static const struct {
 	{"decline", RING_GIVE},
 };
 
-static bool is_at_top(const struct session *s)
-{
-	return s->stream->queue == RING_TOP;
-}
-
-/* ---- Records for the worker ---- */
-
-static struct text *begin_record(struct session *s, const char *word)
-{
-	struct text *out = stream_output(s->stream);
-
-	text_puts(out, word);
-	return out;
-}
-
-static void end_record(struct text *out)
-{
-	text_puts(out, "\n");
-}
-
-static void send_token(struct session *s, const char *word, uint64_t token,
-		       const char *flag)
-{
-	struct text *out = begin_record(s, word);
-
-	record_add_number(out, "token", token);
-	if (flag != NULL)
-		record_add_number(out, flag, 1);
-	end_record(out);
-}
-
-static void send_done(struct session *s, uint64_t token, int rc, bool is_parked)
-{
-	struct text *out = begin_record(s, "done");
-
-	record_add_number(out, "token", token);
-	record_add_number(out, "errno", (uint64_t)-rc);
-	if (is_parked)
-		record_add_number(out, "parked", 1);
-	end_record(out);
-}
-
-static void send_saved(struct session *s, uint64_t token, int rc)
-{
-	struct text *out = begin_record(s, "saved");
-
-	record_add_number(out, "token", token);
-	record_add_number(out, "errno", (uint64_t)-rc);
-	end_record(out);
-}
-
-static const struct ring_queue *queue_of(const struct session *s)
-{
-	static const struct ring_queue removed;
-	const struct ring_queue *q =
-		ring_queue_id(s->tree->ring, s->stream->queue);
-
-	return q != NULL ? q : &removed;
-}
-
-static void send_key(struct session *s, const struct ring_key *key,
-		     bool is_wanted)
-{
-	struct text *out = begin_record(s, "key"), facts = {0};
-
-	attributes_get(s->tree, key->id, "user.ring", &facts);
-	record_add_string(out, "key", key->name);
-	record_add_number(out, "token", key->token);
-	record_add_number(out, "id", key->id);
-	record_add_number(out, "attempt", ring_key_attempt(key));
-	if (ring_key_item(key) != key->name)
-		record_add_string(out, "item", ring_key_item(key));
-	record_add(out, "note", key->note, key->note_len);
-	record_add(out, "facts", facts.base, facts.len);
-	record_add_number(out, "waiting",
-			  is_at_top(s)
-				  ? ring_count(s->tree->ring, RING_VIEW_RECOVER)
-				  : queue_of(s)->n_waiting);
-	if (is_wanted)
-		record_add_number(out, "wanted", 1);
-	end_record(out);
-	text_finish(&facts);
-}
-
-/* Workers are told only the values that concern them. */
-static void send_policy(struct session *s)
-{
-	static const char *const names[] = {
-		"limit",   "rate",	 "paused", "attempts",
-		"backoff", "timeout_ms", "keep_s", "spread",
-	};
-	struct text *out = begin_record(s, "policy");
-
-	for (size_t p = 0; p < sizeof(names) / sizeof(names[0]); p++)
-		record_add_number(out, names[p], queue_of(s)->policy[p]);
-	for (size_t p = RING_POLICY_GROUP_LIMIT; p <= RING_POLICY_GROUP_RATE;
-	     p++)
-		if (queue_of(s)->policy[p] != 0)
-			record_add_number(out, ring_policy_names[p],
-					  queue_of(s)->policy[p]);
-	end_record(out);
-}
-
-static void send_top_policy(struct session *s)
-{
-	struct text *out = begin_record(s, "policy");
-
-	record_add_number(out, "attempts",
-			  ring_settings(s->tree->ring)->max_attempts);
-	end_record(out);
-}
-
-/* Count the keys that were dispatched to this node but not yet begun. A worker
- * that exits when the queue is empty must not miss them. */
-static uint32_t count_unbegun(const struct session *s)
-{
-	const struct ring *r = s->tree->ring;
-	size_t n_jobs = 0;
-	const uint64_t *jobs = ring_jobs(r, ring_self(r), &n_jobs);
-	uint32_t n = 0;
-
-	for (size_t i = 0; i < n_jobs; i++) {
-		const struct ring_key *key = ring_find_id(r, jobs[i]);
-
-		n += key->queue == s->stream->queue &&
-		     key->flags & RING_FLAG_UNBEGUN;
-	}
-	return n;
-}
-
-static void add_queue_counts(const struct session *s, struct text *out)
-{
-	const struct ring_queue *q = queue_of(s);
-	uint32_t n_unbegun = count_unbegun(s);
-
-	record_add_number(out, "waiting", q->n_waiting - q->n_once + n_unbegun);
-	record_add_number(out, "delayed", q->n_delayed);
-	record_add_number(out, "retrying", q->n_retrying);
-	record_add_number(out, "blocked", q->n_blocked);
-	record_add_number(out, "running", q->n_running - n_unbegun);
-	record_add_number(out, "parked", q->n_parked);
-	record_add_number(out, "nodes",
-			  ring_n_worker_nodes(s->tree->ring, q->id));
-}
-
-static void send_counts(struct session *s, int rc)
-{
-	struct text *out = begin_record(s, "counts");
-
-	if (is_at_top(s))
-		record_add_number(out, "offered",
-				  offers_exist(s->tree->ring, s->trust));
-	else
-		add_queue_counts(s, out);
-	if (rc != 0) /* they may be out of date */
-		record_add_number(out, "errno", (uint64_t)-rc);
-	end_record(out);
-}
-
-static void send_missed(struct session *s, const char *name, size_t len)
-{
-	struct text *out = begin_record(s, "missed");
-
-	record_add(out, "key", name, len);
-	end_record(out);
-}
-
-/* Report the keys that s does not trust, until there are too many. */
-static void send_skipped(struct session *s)
-{
-	const struct offers *offers = takers_offers(s->tree);
-	const struct ring_key *keys[SKIPPED_MAX];
-
-	if (s->risky_version >= offers->risky_version)
-		return;
-	size_t n = offers_list_skipped(offers, s->tree->ring, s->trust, keys,
-				       SKIPPED_MAX);
-
-	s->risky_version = n < SKIPPED_MAX ? offers->risky_version : UINT64_MAX;
-	for (size_t i = 0; i < n; i++) {
-		struct text *out = begin_record(s, "skipped");
-
-		record_add_string(out, "key", keys[i]->name);
-		record_add_string(out, "item", ring_key_item(keys[i]));
-		end_record(out);
-	}
-}
-
 /* ---- Keys ---- */
 
 static struct assignment *find(const struct session *s, uint64_t token)
@@ -325,7 +114,7 @@ static struct assignment *assign(struct session *s, uint64_t id, uint64_t token)
 	*a = (struct assignment){
 		.id = id, .token = token, .session = s, .is_latest = true};
 	a->worker = worker_make(s->tree, id, token);
-	if (is_at_top(s))
+	if (session_is_at_top(s))
 		worker_lock(a->worker);
 	supersede(s->tree, latest_of(s->tree, id));
 	HASH_ADD(hh, s->by_token, token, sizeof(token), a);
@@ -353,15 +142,15 @@ static void review_release(struct assignment *a, const struct ring_key *key)
 
 	if (key->flags & RING_FLAG_CANCELLED)
 		flag = "cancelled";
-	else if (is_at_top(s) && ring_is_let_go(key))
+	else if (session_is_at_top(s) && ring_is_let_go(key))
 		flag = "leaving";
 	a->release =
 		key->state == RING_RELEASING ? RELEASE_ASKED : RELEASE_NONE;
-	if (is_at_top(s) && flag != NULL)
+	if (session_is_at_top(s) && flag != NULL)
 		a->release = RELEASE_FORCED;
 	s->has_releases |= a->release == RELEASE_ASKED;
 	if (a->release > was)
-		send_token(s, "release", a->token, flag);
+		session_send_token(s, "release", a->token, flag);
 }
 
 /* Tell the worker what others have done to its key. */
@@ -374,7 +163,7 @@ static void review(struct assignment *a)
 		return;
 	if (key == NULL || key->token != a->token ||
 	    !ring_key_is_running(key)) {
-		send_token(s, "lost", a->token, NULL);
+		session_send_token(s, "lost", a->token, NULL);
 		drop(s, a);
 	} else {
 		review_release(a, key);
@@ -400,7 +189,7 @@ static void hand_out(struct session *s, const struct ring_key *key,
 	if (former != NULL)
 		review(former);
 	s->is_refused = false;
-	send_key(s, key, is_wanted);
+	session_send_key(s, key, is_wanted);
 	review(assign(s, key->id, key->token));
 }
 
@@ -432,11 +221,7 @@ static void on_refused(void *data, const struct ring_key *key, int rc)
 	if (s->is_refused)
 		return;
 	s->is_refused = true;
-	struct text *out = begin_record(s, "refused");
-
-	record_add_string(out, "key", key->name);
-	record_add_number(out, "errno", (uint64_t)-rc);
-	end_record(out);
+	session_send_refused(s, key, rc);
 }
 
 static bool is_suspect(const struct ring_key *key)
@@ -544,7 +329,7 @@ static void rest(struct session *s)
 /* Requests that are outstanding would keep the former trust. */
 static int trust(struct session *s, uint64_t uid)
 {
-	if (!is_at_top(s) || s->wants != NULL || uid > UINT32_MAX)
+	if (!session_is_at_top(s) || s->wants != NULL || uid > UINT32_MAX)
 		return -EINVAL;
 	s->trust =
 		(struct offers_trust){.is_limited = true, .uid = (uint32_t)uid};
@@ -570,7 +355,7 @@ static void on_took(struct session *s, const struct ring_op *op, int rc)
 			drop_want(s);
 		hand_out(s, key, is_for_want);
 	} else if (s->stream != NULL && !is_for_want) {
-		send_missed(s, op->name, strlen(op->name));
+		session_send_missed(s, op->name, strlen(op->name));
 	}
 }
 
@@ -581,8 +366,8 @@ static void on_settled(struct session *s, const struct ring_op *op, int rc)
 
 	a->is_settling = false;
 	if (s->stream != NULL)
-		send_done(s, op->token, rc,
-			  key != NULL && key->state == RING_PARKED);
+		session_send_done(s, op->token, rc,
+				  key != NULL && key->state == RING_PARKED);
 	if (rc == 0 || rc == -ENOENT || s->stream == NULL)
 		drop(s, a);
 	else
@@ -608,9 +393,9 @@ static void on_results(struct ring_request *request)
 		else if (!call_is_barrier(op) && !is_saving(op))
 			on_settled(s, op, rc);
 		else if (s->stream != NULL && is_saving(op))
-			send_saved(s, op->token, rc);
+			session_send_saved(s, op->token, rc);
 		else if (s->stream != NULL)
-			send_counts(s, request->rc);
+			session_send_counts(s, request->rc);
 		if (op->type == RING_TAKE)
 			free((char *)op->name);
 	}
@@ -670,7 +455,7 @@ static void settle(struct session *s, const struct record *r,
 	if (key == NULL || a->is_settling)
 		rc = key == NULL ? -ENOENT : -EBUSY;
 	if (rc != 0) {
-		send_done(s, op.token, rc, false);
+		session_send_done(s, op.token, rc, false);
 		return;
 	}
 	op.name = key->name;
@@ -687,7 +472,7 @@ static void settle(struct session *s, const struct record *r,
 		apply_brake(s);
 	}
 	a->is_settling = true;
-	if (is_at_top(s) && is_suspect(key))
+	if (session_is_at_top(s) && is_suspect(key))
 		takers_reconsider(s->tree);
 	add_op(s, results, op);
 }
@@ -737,7 +522,7 @@ static void save_value(struct session *s, const struct call *c,
 	if (rc == 0)
 		add_op(s, results, op);
 	else
-		send_saved(s, op.token, rc);
+		session_send_saved(s, op.token, rc);
 }
 
 static void add_take(struct session *s, const struct ring_key *key,
@@ -755,7 +540,7 @@ static bool may_take(const struct session *s, const struct ring_key *key)
 {
 	if (key == NULL || ring_key_is_once(key))
 		return false;
-	return !is_at_top(s) ||
+	return !session_is_at_top(s) ||
 	       (ring_shows(s->tree->ring, key, RING_VIEW_RECOVER) &&
 		offers_is_trusted(key, s->trust));
 }
@@ -774,7 +559,7 @@ static void take(struct session *s, const struct record *r,
 	if (may_take(s, key))
 		add_take(s, key, results);
 	else
-		send_missed(s, wanted.at, wanted.len);
+		session_send_missed(s, wanted.at, wanted.len);
 	free(name);
 }
 
@@ -786,7 +571,7 @@ static int begin_work(struct session *s, uint64_t token, pid_t tid)
 		return 0;
 	if (a != NULL && a->is_settling)
 		return -ESTALE;
-	send_token(s, "lost", token, NULL);
+	session_send_token(s, "lost", token, NULL);
 	if (a != NULL)
 		drop(s, a);
 	return -ESTALE;
@@ -851,7 +636,7 @@ static void tick_top_level(void)
 	for (struct session *s = at_top; s != NULL; s = s->next_top) {
 		if (s->has_releases)
 			review_all(s);
-		send_skipped(s);
+		session_send_skipped(s);
 	}
 }
 
@@ -888,7 +673,7 @@ static int write_records(struct stream *stream, const struct call *c,
 	if (s->n_ops >= OPS_MAX && input->len > 0)
 		first = -ENOSPC;
 	submit(s, &results);
-	if (is_at_top(s))
+	if (session_is_at_top(s))
 		takers_dispatch(s->tree);
 	return first;
 }
@@ -909,16 +694,16 @@ static void on_news(struct stream *stream,
 
 	if (change != NULL) {
 		if (change->news == RING_QUEUE_REMOVED)
-			end_record(begin_record(s, "removed"));
-		else if (!is_at_top(s))
-			send_policy(s);
+			session_send_word(s, "removed");
+		else if (!session_is_at_top(s))
+			session_send_policy(s);
 		return;
 	}
 	/* Keys that were hidden for want of a lease may be gone unreported. */
 	review_all(s);
 	ring_status(s->tree->ring, &status);
 	if (status.health == RING_STOPPING && !s->is_stopping)
-		end_record(begin_record(s, "stopping"));
+		session_send_word(s, "stopping");
 	s->is_stopping = status.health == RING_STOPPING;
 }
 
@@ -928,7 +713,7 @@ static struct session *make(struct stream *stream)
 
 	*s = (struct session){.tree = stream->tree, .stream = stream};
 	stream->data = s;
-	if (is_at_top(s))
+	if (session_is_at_top(s))
 		DL_APPEND2(at_top, s, prev_top, next_top);
 	return s;
 }
@@ -940,11 +725,11 @@ static int begin(struct stream *stream)
 	if (stream->queue == RING_TOP) {
 		if (ring_level(stream->tree->ring) < RING_TAKE_FILE_LEVEL)
 			return -EINVAL;
-		send_top_policy(make(stream));
+		session_send_top_policy(make(stream));
 	} else {
 		if (tree_queue_name(stream->tree, stream->queue) == NULL)
 			return -ENOENT;
-		send_policy(make(stream));
+		session_send_policy(make(stream));
 	}
 	on_news(stream, NULL);
 	return 0;
@@ -957,7 +742,7 @@ static void end(struct stream *stream)
 	rest(s);
 	brake_finish(&s->brake);
 	apply_brake(s);
-	if (is_at_top(s))
+	if (session_is_at_top(s))
 		DL_DELETE2(at_top, s, prev_top, next_top);
 	s->stream = NULL;
 	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
@@ -981,7 +766,7 @@ static void save(const struct stream *stream, struct buf *out)
 		buf_u8(out, worker_has_begun(a->worker));
 		buf_u8(out, (uint8_t)a->release);
 	}
-	if (is_at_top(s)) {
+	if (session_is_at_top(s)) {
 		buf_u8(out, s->trust.is_limited);
 		buf_u32(out, s->trust.uid);
 	}
@@ -1002,7 +787,7 @@ static void load(struct stream *stream, struct bytes_in *in)
 		a->release = bytes_u8(in);
 		s->has_releases |= a->release == RELEASE_ASKED;
 	}
-	if (is_at_top(s)) {
+	if (session_is_at_top(s)) {
 		s->trust.is_limited = bytes_u8(in) != 0;
 		s->trust.uid = bytes_u32(in);
 	}
