@@ -76,10 +76,24 @@ fill_running() { # QUEUE
 	wait_until test -e "$1"
 }
 
+fill_cron() { # QUEUE
+	ringfs queue "$1" keep=3650d
+	ringfs once -Q "$1" --every 1d --patience 3d report -- true
+}
+
+fill_taken() { # QUEUE
+	ringfs submit -Q "$1" --note text k
+	ringfs queue "$1" keep=3650d
+	(cd "$M/queues/$1" &&
+		{ IFS= read -r job && echo result >"$job" && mv "$job" done/; } <>take)
+}
+
 fill() { # NAME
 	fill_queue "$1"
 	fill_batch "$1"
 	fill_private "$1"
+	fill_cron "$1-cron"
+	fill_taken "$1-taken"
 	fill_running "$1-running"
 	ringfs submit --note top "$1"
 	echo 300 >"$M/model/$1"

@@ -13,7 +13,7 @@ load golden
 GOLDEN=$ROOT/tests/golden
 
 local_setup() {
-	need fuse getfattr
+	need fuse getfattr jq
 	cd "$BATS_TEST_TMPDIR" || return
 }
 
@@ -70,6 +70,10 @@ key_with_refused_checkpoint_runs() {
 	[ "$(ringfs work -Q refused --once -- sh -c cat)" = text ]
 }
 
+cron_jobs_keep_their_patience() {
+	[ "$(jq -c '[.cron[].patience_s]' "$M/status/json")" = '[259200,259200]' ]
+}
+
 @test "a state of 1.2.0 opens with all its contents, and its queues work" {
 	state_opens 1.2.0
 }
@@ -109,4 +113,19 @@ key_with_refused_checkpoint_runs() {
 	backup_opens 1.5.0
 	protection_holds
 	key_with_refused_checkpoint_runs
+}
+
+@test "a state of 1.6.0 opens with all its contents, and its queues work" {
+	state_opens 1.6.0
+	protection_holds
+	only_supervised_keys_are_reserved
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+}
+
+@test "a backup of 1.6.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.6.0
+	protection_holds
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
 }
