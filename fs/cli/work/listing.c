@@ -374,10 +374,24 @@ static int give_back(const struct loop *l, const struct job *job)
 	return rc == -ENOENT ? -EAGAIN : rc;
 }
 
+/* A key that was given back can keep its token, so finish-at would still end it. */
+static bool was_given_back(const struct job *job)
+{
+	char facts[WORK_FACTS_SIZE];
+
+	return work_facts(job->lock, facts) == 0 &&
+	       job_has_fact(facts, "reason", "given-back") &&
+	       (job_has_fact(facts, "state", "offered") ||
+		job_has_fact(facts, "state", "delayed"));
+}
+
 static void settle(struct loop *l, struct job *job)
 {
-	if (job->core.verdict == JOB_FINISH) /* the next round does it */
+	if (job->core.verdict == JOB_FINISH) { /* the next round does it */
+		if (was_given_back(job))
+			on_answer(l, job, -ENOENT, false);
 		return;
+	}
 	int rc = give_back(l, job);
 
 	on_answer(l, job, rc,

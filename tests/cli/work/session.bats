@@ -188,3 +188,25 @@ submit_as_nobody() { # ITEM...
 	ran 8
 	stop_work
 }
+
+# Without events, a worker that lists does not notice the loss before its command exits.
+@test "a key that its command gives back runs again, although the command succeeds" {
+	one_node
+	local herald only target key
+	local job='[ ! -e "$0/$2" ] || exec touch "$0/$2.again"
+		touch "$0/$2"; exec mv "$RINGFS_NOTE" "$RINGFS/$1/"'
+	herald=$(herald_of a)
+	for only in '' '--only=*'; do
+		for target in recover submit; do
+			key=$target${#only}
+			submit "$M" "$key"
+			wait_for 10 shows a recover "$key"
+			wait_for 10 has_announced "$M"
+			kill -STOP "$herald"
+			run ringfs work --once ${only:+"$only"} -- sh -c "$job" "$BATS_TEST_TMPDIR" $target
+			kill -CONT "$herald"
+			[ -e "$BATS_TEST_TMPDIR/$key" ]
+			[ -e "$BATS_TEST_TMPDIR/$key.again" ] || echo "force $key" >"$M/ctl" # it must exist
+		done
+	done
+}
