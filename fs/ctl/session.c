@@ -58,6 +58,7 @@ struct assignment {
 	struct session *session;
 	struct worker *worker;
 	bool is_settling; /* its result is under way */
+	bool is_ended_by_path;
 	enum release release;
 	UT_hash_handle hh;    /* in the session, by token */
 	UT_hash_handle by_id; /* in the tree, while it is the key's latest */
@@ -153,6 +154,17 @@ static void review_release(struct assignment *a, const struct ring_key *key)
 		session_send_token(s, "release", a->token, flag);
 }
 
+/* Return whether a call through the path of a's attempt is ending that attempt. */
+static bool is_ended_by_path(const struct assignment *a, const char *name)
+{
+	for (const struct call *c = call_waiting(a->session->tree, name);
+	     c != NULL; c = c->next)
+		if (c->op.token == a->token && c->op.type != RING_NOTE &&
+		    c->dir_id == a->token && c->dir->which == TREE_ATTEMPT)
+			return true;
+	return false;
+}
+
 /* Tell the worker what others have done to its key. */
 static void review(struct assignment *a)
 {
@@ -163,7 +175,8 @@ static void review(struct assignment *a)
 		return;
 	if (key == NULL || key->token != a->token ||
 	    !ring_key_is_running(key)) {
-		session_send_token(s, "lost", a->token, NULL);
+		session_send_token(s, "lost", a->token,
+				   a->is_ended_by_path ? "path" : NULL);
 		drop(s, a);
 	} else {
 		review_release(a, key);
@@ -682,8 +695,10 @@ static void on_change(struct tree *t, const struct ring_change *change)
 {
 	struct assignment *a = latest_of(t, change->key->id);
 
-	if (a != NULL)
-		review(a);
+	if (a == NULL)
+		return;
+	a->is_ended_by_path = is_ended_by_path(a, change->key->name);
+	review(a);
 }
 
 static void on_news(struct stream *stream,

@@ -14,6 +14,7 @@
 #define AGAIN_MS     100  /* between two tries to start, or to take by name */
 #define DEFERRED_MS  4000 /* the daemon keeps a reservation for 5 s */
 #define SIGNALLED_MS 1000 /* the same signal may still be on its way to us */
+#define EXIT_MS	     1000 /* for a command that has ended its own attempt */
 #define REST_MS	     5000
 #define LONG_LIST    4 /* waiting keys for each slot, to take any ahead */
 
@@ -341,6 +342,18 @@ static void on_lost(struct pool_core *c, struct pool_job *job)
 		stop(c, job, JOB_LOST);
 }
 
+/* The mv or rm that has ended the attempt may not even have returned yet. */
+static void on_self_ended(struct pool_core *c, struct pool_job *job)
+{
+	job->is_self_ended = true;
+	if (job->state != JOB_RUNS) {
+		on_lost(c, job);
+		return;
+	}
+	job->due_ms = c->now_ms + EXIT_MS;
+	c->due_ms = 0;
+}
+
 /* Keep the key until its command has exited, so that the next attempt cannot
  * overlap with this one. */
 static void on_released(struct pool_core *c, struct pool_job *job,
@@ -457,7 +470,8 @@ static void on_settled(struct pool_core *c, struct pool_job *job, int rc,
 		job->has_stayed = true;
 		move(c, job, JOB_ENDED);
 	} else if (rc == -ENOENT) { /* somebody else has settled it */
-		if (job->verdict == JOB_FINISH && job->n_tries == 0)
+		if (job->verdict == JOB_FINISH && job->n_tries == 0 &&
+		    !job->is_self_ended)
 			say(c, job,
 			    "the command succeeded, but this node no longer "
 			    "held "
@@ -519,7 +533,7 @@ static void on_gone(struct pool_core *c)
 
 	for (struct pool_job *job = c->jobs, *next = NULL; job; job = next) {
 		next = job->next;
-		job->is_adrift = true;
+		job->is_adrift = !job->is_self_ended;
 		if (job->state < JOB_RUNS) {
 			move(c, job, JOB_OVER);
 		} else if (job->state == JOB_SETTLES) {
@@ -643,6 +657,9 @@ void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e)
 	case POOL_ON_LOST:
 		on_lost(c, job);
 		break;
+	case POOL_ON_SELF_ENDED:
+		on_self_ended(c, job);
+		break;
 	case POOL_ON_RELEASED:
 		on_released(c, job, e.end);
 		break;
@@ -714,6 +731,9 @@ void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake)
 		next = job->next;
 		if (job->is_adrift && pool_is_served(c))
 			mind_adrift(c, job);
+		if (job->state == JOB_RUNS && job->is_self_ended &&
+		    is_due(c, job->due_ms))
+			on_lost(c, job);
 		if (job->state == JOB_LINGERS && is_due(c, job->due_ms))
 			flush(c, job);
 		if (job->state == JOB_FLUSHES &&

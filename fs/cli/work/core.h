@@ -114,6 +114,7 @@ struct pool_job {
 	bool is_adrift;	    /* the daemon that gave us the key is gone */
 	bool is_told;	    /* somebody else has told its command to stop */
 	bool is_counted;    /* the ring has already counted this failure */
+	bool is_self_ended; /* its command may run until due_ms */
 	bool has_stayed;    /* the key has left release/ again */
 	uint64_t since_ms;  /* when it was reserved, or its command began */
 	uint64_t due_ms, wait_ms, retake_ms;
@@ -180,6 +181,7 @@ enum pool_event_kind {
 	POOL_ON_RESERVED,   /* its key is still reserved for it */
 	POOL_ON_UNRESERVED, /* ... or is not, but may yet be retaken */
 	POOL_ON_LOST,	    /* the key was lost, or could not be taken */
+	POOL_ON_SELF_ENDED, /* the attempt was ended through its own path */
 	POOL_ON_RELEASED,   /* end: JOB_MOVED or JOB_CANCELLED */
 	POOL_ON_SETTLED, /* rc, is_parked: the answer to a verdict or return */
 	/* About a job and its command. */

@@ -343,6 +343,10 @@ static void on_news(struct loop *l, const struct record *r)
 		return;
 	}
 	jobs_reap(l);
+	if (record_number(r, "path") != 0) {
+		TELL(l, job, POOL_ON_SELF_ENDED);
+		return;
+	}
 	TELL(l, job, record_is(r, "lost") ? POOL_ON_LOST : POOL_ON_RELEASED,
 	     .end = record_number(r, "cancelled") != 0 ? JOB_CANCELLED
 						       : JOB_MOVED);

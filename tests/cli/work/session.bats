@@ -210,3 +210,36 @@ submit_as_nobody() { # ITEM...
 		done
 	done
 }
+
+# The handler is one process, so that it starts no other after its call.
+@test "a command that ends its own attempt may exit, but is stopped if it stays" {
+	need perl
+	one_node --shared-commits
+	wait_for 10 test -e "$M/take"
+	local call
+	for call in 'unlink $ENV{RINGFS_NOTE}' 'rename $ENV{RINGFS_NOTE}, "$ENV{RINGFS}/done/k"'; do
+		ringfs submit k
+		run -0 ringfs work --once -- perl -e "$call or die; select undef, undef, undef, 0.03"
+		[ -z "$output" ]
+	done
+	ringfs submit stays
+	run -1 ringfs work --once -- sh -c 'rm "$RINGFS_NOTE"; exec sleep 1000'
+	[[ $output == *'no longer held here'* ]]
+}
+
+@test "a session hears whether its attempt was ended through its path" {
+	need getfattr
+	one_node
+	wait_for 10 test -e "$M/take"
+	ringfs submit by-name by-path
+	exec 8<>"$M/ctl"
+	printf 'worker\nwant n=1:2\n' >&8
+	spawn sh -c 'exec cat <&8' >"$RAN.records"
+	exec 8>&-
+	wait_for 10 shows a owned by-path
+	rm "$M/owned/by-name"
+	rm "$M/$(getfattr --absolute-names --only-values -n user.ring.path "$M/owned/by-path")"
+	wait_for 10 grep -q '^lost.* path=' "$RAN.records"
+	grep -qx 'lost token=[0-9:]*' "$RAN.records"
+	kill $!
+}
