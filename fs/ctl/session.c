@@ -34,7 +34,7 @@ enum {
 	OP_BYTES = 1024, /* what each counts for in the quota */
 };
 
-/* The sessions that have failing keys; a process has one tree. */
+/* The sessions that have failing keys or are stalled; a process has one tree. */
 static struct session *braking;
 /* The open sessions of the top level. */
 static struct session *at_top;
@@ -154,6 +154,15 @@ static void review_release(struct assignment *a, const struct ring_key *key)
 		session_send_token(s, "release", a->token, flag);
 }
 
+/* A frozen worker would otherwise hold up the same key once for each of its wants.
+ * sessions_tick() withdraws them, until the worker reads again. */
+static void mark_stalled(struct session *s)
+{
+	s->is_stalled = true;
+	if (s->prev == NULL)
+		DL_APPEND(braking, s);
+}
+
 /* Return whether a call through the path of a's attempt is ending that attempt. */
 static bool is_ended_by_path(const struct assignment *a, const char *name)
 {
@@ -177,6 +186,8 @@ static void review(struct assignment *a)
 	    !ring_key_is_running(key)) {
 		session_send_token(s, "lost", a->token,
 				   a->is_ended_by_path ? "path" : NULL);
+		if (!worker_has_begun(a->worker))
+			mark_stalled(s);
 		drop(s, a);
 	} else {
 		review_release(a, key);
@@ -309,17 +320,19 @@ static void drop_want(struct session *s)
 	want_free(s, s->wants);
 }
 
-/* Call it after each change of s->brake. */
+/* Call it after each change of s->brake or s->is_stalled. */
 static void apply_brake(struct session *s)
 {
-	if (s->brake.n > 0 && s->prev == NULL) {
+	bool needs_ticks = s->brake.n > 0 || s->is_stalled;
+
+	if (needs_ticks && s->prev == NULL) {
 		DL_APPEND(braking, s);
-	} else if (s->brake.n == 0 && s->prev != NULL) {
+	} else if (!needs_ticks && s->prev != NULL) {
 		DL_DELETE(braking, s);
 		s->prev = NULL;
 	}
 	for (struct want *w = s->wants; w != NULL; w = w->next)
-		set_taker(w, !brake_is_on(&s->brake));
+		set_taker(w, !brake_is_on(&s->brake) && !s->is_stalled);
 }
 
 static int want(struct session *s, uint64_t n)
@@ -655,14 +668,15 @@ static void tick_top_level(void)
 
 uint64_t sessions_tick(uint64_t now_ms)
 {
-	tick_top_level();
 	for (struct session *s = braking, *next = NULL; s != NULL; s = next) {
 		next = s->next;
+		s->is_stalled &= stream_unread(s->stream) > 0;
 		brake_review(&s->brake, s->tree->ring, now_ms);
 		apply_brake(s);
 		if (brake_is_on(&s->brake) && !s->tree->is_held)
 			take_failing(s);
 	}
+	tick_top_level();
 	return braking != NULL ? now_ms + BRAKE_MS : UINT64_MAX;
 }
 
@@ -756,6 +770,7 @@ static void end(struct stream *stream)
 
 	rest(s);
 	brake_finish(&s->brake);
+	s->is_stalled = false;
 	apply_brake(s);
 	if (session_is_at_top(s))
 		DL_DELETE2(at_top, s, prev_top, next_top);

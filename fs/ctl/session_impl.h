@@ -18,6 +18,8 @@ struct session {
 	size_t n_ops; /* under way */
 	struct assignment *by_token;
 	bool is_stopping;
+	/* It lost a key before `begin`, and has not read that yet. */
+	bool is_stalled;
 	struct brake brake;
 	struct session *prev, *next; /* in braking */
 

@@ -243,3 +243,22 @@ submit_as_nobody() { # ITEM...
 	grep -qx 'lost token=[0-9:]*' "$RAN.records"
 	kill $!
 }
+
+@test "a session that does not read holds up a key only once, and gets keys when it reads again" {
+	one_node
+	wait_for 10 test -e "$M/take"
+	exec 8<>"$M/ctl"
+	printf 'worker\nwant n=3:100\n' >&8
+	ringfs submit first
+	wait_for 10 shows a owned first
+	start_work a -- true 8>&-
+	wait_for 20 has_no_keys "$M"
+	stop_work
+	ringfs submit second
+	wait_for 10 shows a recover second
+	spawn sh -c 'exec cat <&8' >"$RAN.records"
+	exec 8>&-
+	wait_for 10 grep -q '^key key=6:second' "$RAN.records"
+	[ "$(grep -c '^key key=5:first' "$RAN.records")" = 1 ]
+	kill $!
+}
