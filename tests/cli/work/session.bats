@@ -190,7 +190,7 @@ submit_as_nobody() { # ITEM...
 }
 
 # Without events, a worker that lists does not notice the loss before its command exits.
-@test "a key that its command gives back runs again, although the command succeeds" {
+@test "a key that its command gives back is not finished, although the command succeeds" {
 	one_node
 	local herald only target key
 	local job='[ ! -e "$0/$2" ] || exec touch "$0/$2.again"
@@ -211,20 +211,17 @@ submit_as_nobody() { # ITEM...
 	done
 }
 
-# The handler is one process, so that it starts no other after its call.
-@test "a command that ends its own attempt may exit, but is stopped if it stays" {
-	need perl
+# Load can only make the command live longer. unit/cli/work_core_test.c has the exact time.
+@test "a command that ends its own attempt is stopped, but not at once" {
 	one_node --shared-commits
 	wait_for 10 test -e "$M/take"
 	local call
-	for call in 'unlink $ENV{RINGFS_NOTE}' 'rename $ENV{RINGFS_NOTE}, "$ENV{RINGFS}/done/k"'; do
+	for call in 'rm "$RINGFS_NOTE"' 'mv "$RINGFS_NOTE" "$RINGFS/done/"'; do
 		ringfs submit k
-		run -0 ringfs work --once -- perl -e "$call or die; select undef, undef, undef, 0.03"
-		[ -z "$output" ]
+		run -1 ringfs work --once -- sh -c "date +%s%3N >'$RAN.ms'; $call; exec sleep 1000"
+		(($(date +%s%3N) - $(<"$RAN.ms") >= 900))
+		[[ $output == *'no longer held here'* ]]
 	done
-	ringfs submit stays
-	run -1 ringfs work --once -- sh -c 'rm "$RINGFS_NOTE"; exec sleep 1000'
-	[[ $output == *'no longer held here'* ]]
 }
 
 @test "a session hears whether its attempt was ended through its path" {

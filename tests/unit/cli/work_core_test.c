@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: MIT */
+/* A command that ends its own attempt, in virtual time. The simulator runs the rest of the
+ * worker pool's core. */
+#include <errno.h>
+
+#include "fs/cli/work/core.h"
+#include "tests/unit/check.h"
+
+enum {
+	EXIT_MS = 1000,
+	LONG_MS = 30000,
+};
+
+static struct pool_core core;
+static struct pool_job job;
+static unsigned n_messages;
+
+static void take_wishes(void)
+{
+	struct pool_wish wish;
+
+	while (pool_next_wish(&core, &wish))
+		n_messages += wish.kind == POOL_WISH_SAY;
+}
+
+static void step(uint64_t now_ms)
+{
+	take_wishes();
+	pool_step(&core, now_ms, POOL_FREE);
+	take_wishes();
+}
+
+static void tell(struct pool_event e)
+{
+	e.job = e.kind < POOL_ON_URGED ? &job : NULL;
+	pool_hear(&core, core.now_ms, e);
+	step(core.now_ms);
+}
+
+static void start_and_lose(enum pool_event_kind loss)
+{
+	static char key[] = "k";
+
+	pool_core_init(&core,
+		       &(struct pool_config){.n_slots = 1, .look_ms = LONG_MS},
+		       0);
+	job = (struct pool_job){.key = key};
+	n_messages = 0;
+	tell((struct pool_event){.kind = POOL_ON_TAKEN});
+	tell((struct pool_event){.kind = POOL_ON_STARTED});
+	tell((struct pool_event){.kind = loss});
+}
+
+static void test_exits(void)
+{
+	start_and_lose(POOL_ON_SELF_ENDED);
+	step(EXIT_MS - 1);
+	tell((struct pool_event){POOL_ON_EXITED, .end = JOB_SUCCEEDED});
+	tell((struct pool_event){.kind = POOL_ON_FLUSHED});
+	tell((struct pool_event){POOL_ON_SETTLED, .rc = -ENOENT});
+	check_int(job.state, JOB_OVER);
+	check_int(core.n_failed + n_messages, 0);
+	pool_core_finish(&core);
+	ok("a command that exits in time has not failed");
+}
+
+static void test_stays(void)
+{
+	start_and_lose(POOL_ON_SELF_ENDED);
+	check_int(core.due_ms, EXIT_MS);
+	step(EXIT_MS);
+	check_int(job.state, JOB_STOPS);
+	pool_core_finish(&core);
+	start_and_lose(POOL_ON_LOST);
+	check_int(job.state, JOB_STOPS);
+	pool_core_finish(&core);
+	ok("it is stopped after a second, and at once after any other loss");
+}
+
+static void test_restart(void)
+{
+	start_and_lose(POOL_ON_SELF_ENDED);
+	core.terms.grace_ms = LONG_MS;
+	tell((struct pool_event){.kind = POOL_ON_GONE});
+	check(job.state == JOB_RUNS && !job.is_adrift, "it would be retaken");
+	pool_core_finish(&core);
+	ok("its key is not retaken from a new daemon");
+}
+
+int main(void)
+{
+	test_exits();
+	test_stays();
+	test_restart();
+	return 0;
+}
