@@ -405,7 +405,7 @@ race_for_returning_key() {
 	need python3
 	one_node
 	offer k
-	cd "$M"
+	cd "$M" || return
 	for how in flock rename rename; do
 		launch "$how${#CALLER[@]}" python3 -c 'if True:
 		import ctypes, errno, fcntl, os, sys, time
@@ -448,7 +448,7 @@ find_moved_keys() {
 	need perl
 	start
 	offer stat open rename
-	cd "$M"
+	cd "$M" || return
 	perl -e 'sub take { -e "recover/$_[0]" or die; system("mv", "recover/$_[0]", "owned/") }
 		take("stat"); -e "owned/stat" or die "stat: $!";
 		take("open"); open(F, ">>", "owned/open") or die "open: $!";
