@@ -267,8 +267,9 @@ sanitized() { # COMMAND...
 unit_parts() { # NAME FOLDER SANITIZERS LIST...
 	part "build $1" one idle build_unit "${@:2}" || return
 	part "$1 in real time" tap unit "$2" "$CPUS" -virtual "${@:4}" &
+	local real_time=$! # part() changes $!
 	part "$1" tap idle unit "$2" "$CPUS" +virtual "${@:4}"
-	wait $!
+	wait $real_time
 }
 
 stage_check() {
@@ -292,8 +293,9 @@ stage_ci() {
 
 stage_manual() {
 	part "lint" one idle tests/lint.bash &
+	local lint=$!
 	part "manual" tap manual_tests build
-	wait $!
+	wait $lint
 }
 
 stage_programs() {
