@@ -14,10 +14,8 @@
 #include "gossip/bootstrap.h"
 #include "gossip/family.h"
 
-/* A node that knows no voters cannot tell a new cluster from an old one. */
 #define LOST_QUORUM_REMEDY                                                     \
-	"if most voters are lost for good, see 'ringfs recover-quorum "        \
-	"--help'; "
+	"if most voters are lost for good, see 'ringfs recover-quorum --help'"
 
 static char *what_is_awaited(const struct node *n)
 {
@@ -63,8 +61,7 @@ static char *why_no_cluster(const struct node *n)
 /* Until it has three voters, a new cluster cannot survive its creator. */
 static bool depends_on_creator(const struct node *n, uint32_t n_voters)
 {
-	return options_join_or_create(n->options) && n->state.has_joined &&
-	       n_voters < 3 && n_voters < n->options->expect;
+	return n_voters < 3 && n_voters < n->options->expect;
 }
 
 static char *why_no_quorum(const struct node *n,
@@ -79,11 +76,14 @@ static char *why_no_quorum(const struct node *n,
 			"keys; copy the current key file to the node that "
 			"lacks it, and restart that node (%s)",
 			stats.other_key, status->reason);
-	if (depends_on_creator(n, status->n_voters))
-		return xasprintf(
-			"%s; %s" GOSSIP_BOOTSTRAP_REMEDY, status->reason,
-			status->n_voters == 0 ? LOST_QUORUM_REMEDY : "");
-	return xstrdup(status->reason);
+	if (!options_join_or_create(n->options) || !n->state.has_joined)
+		return xstrdup(status->reason);
+	/* A leader may have sent any part of its log before it stepped down, so the
+	 * number of voters does not show whether the cluster is new. */
+	return xasprintf("%s; " LOST_QUORUM_REMEDY "%s", status->reason,
+			 depends_on_creator(n, status->n_voters)
+				 ? "; " GOSSIP_BOOTSTRAP_REMEDY
+				 : "");
 }
 
 char *node_waiting_reason(const struct node *n)

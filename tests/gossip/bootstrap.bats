@@ -99,16 +99,36 @@ load bootstrap
 		n{1,2,3}/mnt/status/reason
 }
 
-@test "rebuilt machines that were the majority name recover-quorum" {
+rebuild_majority() { # leader|follower: the node that survives
+	local i leader lost
 	configure 1 2 3
 	for i in 1 2 3; do boot $i; done
 	one_cluster 1 2 3
-	wait_for 20 grep -x 'voters 3' n1/mnt/status/quorum
-	kill_node n2
-	kill_node n3
-	rm -r n2/state* n3/state*
-	for i in 2 3; do boot $i --no-wait; done
-	reason_has 2 'ringfs recover-quorum'
+	for i in 1 2 3; do wait_for 20 grep -x 'voters 3' n$i/mnt/status/quorum; done
+	wait_for 20 sh -c 'grep -o "^n." n1/mnt/status/leader >leader'
+	leader=$(cut -c 2 leader)
+	lost=($((leader % 3 + 1)) $(((leader + 1) % 3 + 1)))
+	[ "$1" = leader ] || lost[1]=$leader
+	for i in "${lost[@]}"; do kill_node "n$i"; done
+	for i in "${lost[@]}"; do
+		rm -r "n$i"/state*
+		boot "$i" --no-wait
+	done
+	for i in "${lost[@]}"; do waits_for_quorum "$i"; done
+}
+
+# The reason is logged after 10 seconds, when the node has received all that it will get.
+waits_for_quorum() { # N
+	wait_for 20 grep 'not ready yet: .*ringfs recover-quorum' "$(log_of "n$1")"
+	reason_has "$1" 'ringfs recover-quorum'
+}
+
+@test "rebuilt machines that were the majority name recover-quorum" {
+	rebuild_majority follower
+}
+
+@test "rebuilt machines name recover-quorum although the leader has sent them its log" {
+	rebuild_majority leader
 }
 
 @test "contact from an existing cluster forbids another one" {
