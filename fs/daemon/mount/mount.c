@@ -192,11 +192,6 @@ void mount_yield(struct mount *m)
 	m->n_yields = YIELD_TURNS;
 }
 
-static uint64_t now_us(void)
-{
-	return uv_hrtime() / 1000;
-}
-
 /* Return whether this turn may handle another request. */
 static bool has_time(const struct mount *m, const struct budget *b, int n_bytes)
 {
@@ -206,7 +201,7 @@ static bool has_time(const struct mount *m, const struct budget *b, int n_bytes)
 	if (b->n_requests == 1 && m->n_lone > LONE_TURNS &&
 	    m->n_lone % LONE_TURNS != 0)
 		return false;
-	return budget_allows(b, limit, now_us()) && n_bytes < BYTES_PER_TURN;
+	return budget_allows(b, limit, boot_us()) && n_bytes < BYTES_PER_TURN;
 }
 
 /* Receive requests. A status < 0 means that the kernel has closed the device,
@@ -215,7 +210,7 @@ static bool has_time(const struct mount *m, const struct budget *b, int n_bytes)
 static void on_readable(uv_poll_t *handle, int status, int events)
 {
 	struct mount *m = handle->data;
-	struct budget budget = {.begin_us = now_us()};
+	struct budget budget = {.begin_us = boot_us()};
 
 	(void)events;
 	if (status < 0) {
