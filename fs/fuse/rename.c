@@ -75,14 +75,12 @@ void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
  * system calls, the second of them gets its usual result.
  *
  * If the kernel still caches the target from an earlier attempt, it ignores a failed
- * lookup, and sends it again. That looks like the retry of `stat K` in owned/, which fails
- * after a second ESTALE. Only /proc tells the two apart. Without its answer the lookup fails,
- * because a failed stat does less harm than two workers that run one job. A path that names
- * the directory is never affected, because its retry begins with another lookup. */
+ * lookup, and sends it again. That looks like the retry of `stat K` in owned/, which must
+ * not get a second ESTALE. Only /proc tells the two apart. */
 
 struct repeated_lookup {
 	pid_t tid;
-	bool may_be_rename; /* with RENAME_NOREPLACE */
+	bool is_no_replace;
 };
 
 /* Thread: a helper. */
@@ -91,14 +89,14 @@ static void inspect_call(void *facts, size_t size)
 	struct repeated_lookup *lookup = facts;
 
 	(void)size;
-	lookup->may_be_rename = proc_may_rename_no_replace(lookup->tid);
+	lookup->is_no_replace = proc_renames_no_replace(lookup->tid);
 }
 
 static void on_inspected(struct held *h, const void *facts)
 {
 	const struct repeated_lookup *lookup = facts;
 
-	if (lookup->may_be_rename) {
+	if (lookup->is_no_replace) {
 		caller_reply_error(h->req, ESTALE);
 		held_release(h);
 	} else {
@@ -146,8 +144,7 @@ bool tree_rename_restarts(fuse_req_t req, const struct request *r)
 		return false;
 	}
 	if (last.was_refused) {
-		const struct repeated_lookup lookup = {.tid = tid,
-						       .may_be_rename = true};
+		const struct repeated_lookup lookup = {.tid = tid};
 
 		inspector_ask(held_create(req), &lookup, sizeof(lookup),
 			      inspect_call, on_inspected);

@@ -148,15 +148,14 @@ bool proc_renames_into(pid_t tid, const char *dir)
 	return slash != NULL && strcmp(slash + 1, dir) == 0;
 }
 
-bool proc_may_rename_no_replace(pid_t tid)
+bool proc_renames_no_replace(pid_t tid)
 {
 	const unsigned wait_ms = 500;
 	char text[256], *at = text;
 	uint64_t flags = 0;
-	long number = proc_system_call(tid, wait_ms, text, sizeof(text));
 
-	if (number != SYS_renameat2)
-		return number < 0;
+	if (proc_system_call(tid, wait_ms, text, sizeof(text)) != SYS_renameat2)
+		return false;
 	for (int i = 0; i <= 5; i++) /* the number, then five arguments */
 		flags = strtoull(at, &at, 0);
 	return (flags & RENAME_NOREPLACE) != 0;

@@ -53,9 +53,8 @@ long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size);
  * open directory with the name dir. */
 bool proc_renames_into(pid_t tid, const char *dir);
 
-/* Return whether tid waits in a renameat2(2) with RENAME_NOREPLACE, or in a system call
- * that we cannot see. */
-bool proc_may_rename_no_replace(pid_t tid);
+/* Return whether tid is known to wait in a renameat2(2) with RENAME_NOREPLACE. */
+bool proc_renames_no_replace(pid_t tid);
 
 /* Return a field of /proc/TID/stat, or 0 if it is not known. */
 uint64_t proc_stat(pid_t tid, enum proc_field field);

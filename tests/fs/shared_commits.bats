@@ -401,7 +401,7 @@ share_commits() { # COMMAND..., with @ for the key
 }
 
 # The kernel still caches owned/k when the key returns. mv -n takes EEXIST for success.
-race_for_returning_key() {
+@test "a rename that loses a key which was given back does not fail with EEXIST" {
 	need python3
 	one_node
 	offer k
@@ -435,15 +435,6 @@ race_for_returning_key() {
 	for w in "${!CALLER[@]}"; do succeeds "$w"; done
 }
 
-@test "a rename that loses a key which was given back does not fail with EEXIST" {
-	race_for_returning_key
-}
-
-@test "a losing rename does not fail with EEXIST if the daemon may not trace its caller" {
-	need root setpriv
-	ON='setpriv --bounding-set -sys_ptrace' race_for_returning_key
-}
-
 find_moved_keys() {
 	need perl
 	start
@@ -465,7 +456,7 @@ find_moved_keys() {
 }
 
 # The retry then sends the same lookup again. A running herald would get the name cached.
-@test "a thread inside owned/ finds a key that it has seen in recover/" {
+find_from_inside() {
 	need python3
 	start
 	offer k
@@ -477,4 +468,13 @@ find_moved_keys() {
 os.system("flock -n 0"); os.stat("k")' <../recover/k || status=$?
 	kill -CONT "$herald"
 	[ "$status" = 0 ]
+}
+
+@test "a thread inside owned/ finds a key that it has seen in recover/" {
+	find_from_inside
+}
+
+@test "a thread inside owned/ finds such a key also if the daemon may not trace it" {
+	need root setpriv
+	ON='setpriv --bounding-set -sys_ptrace' find_from_inside
 }

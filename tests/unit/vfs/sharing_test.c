@@ -8,7 +8,6 @@
 enum {
 	KERNEL_TID = 2,
 	USER_TID = 100,
-	HIDDEN_TID = 1 << 23, /* above every pid_max */
 	RETRIES_MAX = 1024,
 	STEP_MS = 50,
 };
@@ -142,14 +141,8 @@ static void test_restarted_rename(void)
 	struct rig *r = begin(false);
 
 	check_int(look_up_moved(r, USER_TID, false), ESTALE);
-	check_int(rig_lookup(r, FUSE_ROOT_ID, "recover"), 0);
 	check_int(rig_lookup(r, r->dirs[RECOVER], "k"), 0);
 	ok("a key that moves between two lookups makes the kernel retry, once");
-	check_int(look_up_moved(r, HIDDEN_TID, false), ESTALE);
-	check_int(rig_lookup(r, r->dirs[RECOVER], "k"), ESTALE);
-	check_int(rig_lookup(r, r->dirs[RECOVER], "k"), 0);
-	ok("if the kernel ignores that, a caller that is not in /proc is "
-	   "refused again");
 	check_int(look_up_moved(r, USER_TID + 1, true), 0);
 	check_int(look_up_moved(r, KERNEL_TID, false), 0);
 	check_int(look_up_moved(r, 0, false), 0);
