@@ -13,12 +13,11 @@ setup_file() {
 }
 
 # Node 1 is the only server, so it is the candidate.
-create_with() { # PROGRAM PROGRAM PROGRAM
+boot_mix() { # PROGRAM PROGRAM PROGRAM
 	configure 1 2 3
 	RINGFS_BIN=$1 boot 1
 	RINGFS_BIN=$2 boot 2 --client
 	RINGFS_BIN=$3 boot 3 --client
-	one_cluster 1 2 3
 }
 
 # The votes for a lost creator bind the voters after a change of their program.
@@ -33,11 +32,17 @@ keeps_votes() { # BEFORE AFTER
 }
 
 @test "a node of 1.5.0 creates the cluster of a mix" {
-	create_with "$OLD" "$NEW" "$OLD"
+	boot_mix "$OLD" "$NEW" "$OLD"
+	one_cluster 1 2 3
 }
 
-@test "a node of this program creates the cluster of a mix" {
-	create_with "$NEW" "$OLD" "$NEW"
+# A new cluster has the feature level of its creator.
+@test "a node of 1.5.0 votes for a newer creator, and joins after its upgrade" {
+	boot_mix "$NEW" "$OLD" "$NEW"
+	exits_with 78 "$(pid_of n2)"
+	grep 'understands only level 7; install ringfs' "$(log_of n2)"
+	boot 2 --client
+	one_cluster 1 2 3
 }
 
 @test "two lists that share only a node of 1.5.0 create no cluster" {

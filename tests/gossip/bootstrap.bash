@@ -55,7 +55,7 @@ reason_has() { # N TEXT, for a node with --no-wait
 # backup makes it the candidate. Arguments are the programs of the three nodes.
 lose_creator() { # [PROGRAM PROGRAM PROGRAM]
 	local i
-	one_node
+	RINGFS_BIN=${3-$RINGFS_BIN} one_node
 	ringfs backup file
 	configure 1 2 3
 	RINGFS_BIN=${3-$RINGFS_BIN} boot 3 --no-wait --restore file
