@@ -8,7 +8,7 @@ NET=ringfs-machines-$$
 # The options after the first line only matter when the processor is emulated.
 BOOT=(root=/dev/vda rw console=ttyS0 quiet
 	mitigations=off cryptomgr.notests no_timer_check systemd.default_timeout_start_sec=900
-	systemd.ssh_auto=no
+	norandmaps init_on_alloc=0 audit=0 hardened_usercopy=off systemd.ssh_auto=no
 	systemd.mask={ldconfig,e2scrub_reap,getty@tty1,getty-static,serial-getty@ttyS0}.service
 	systemd.mask=systemd-{hwdb-update,journal-catalog-update}.service)
 
