@@ -4,9 +4,8 @@
 # Runs the tests; tests/README.md has the kinds. The stages:
 #
 #	check       `make check`, and the default
-#	ci          what .ci/run adds: these two, side by side
-#	  programs    the other tests that read no document
-#	  manual      the tests that do, and lint
+#	ci          what .ci/run adds
+#	manual      a part of that: the tests that read a document, and lint
 #	guards, release  what `make check-all` adds
 #	shared      a part of `make check-release`, with --shared-commits
 #	unit, bats  these tests alone, as they were last built
@@ -14,6 +13,7 @@
 #	threads     a part of `make soak`, with ThreadSanitizer
 #	coverage    `make coverage`
 #
+# ci and release consist of smaller stages, which `make check-release` runs separately.
 # Each part of a stage prints its result and its duration; its output is in
 # build/check/. The last line is "N passed, N failed"; with --continue it includes
 # the previous run. With STRICT=1, as set by .ci/run, a skipped test counts as
@@ -223,11 +223,13 @@ build_unit() { # FOLDER SANITIZERS LIST...
 		build_with "$2" "$1" CFLAGS='-O0 -g1 -Wno-format-truncation' $computing $waiting
 }
 
-# Print all bats files: first those with several nodes, which take longest, and in
-# each group the largest first.
+# Print the bats files, except those with their own part or target of make: first those
+# with several nodes, which take longest, and in each group the largest first.
 bats_files() {
 	local several='^load (\.\./)+(hosts|cluster)|^# Several nodes' files
-	mapfile -t files < <(shopt -s nullglob; ls -S tests/*/*.bats tests/*/*/*.bats)
+	# shellcheck disable=SC2010 # names without blanks
+	mapfile -t files < <(shopt -s nullglob; ls -S tests/*/*.bats tests/*/*/*.bats |
+		grep -vE '^tests/(compat/|runner/|system/|status/page\.bats)')
 	grep -lE "$several" "${files[@]}"
 	grep -LE "$several" "${files[@]}"
 }
@@ -242,7 +244,7 @@ shell_tests() { # FOLDER JOBS LIST...
 }
 
 real_tests() { # FOLDER JOBS LIST...
-	shell_tests "$@" -virtual -separate -manual
+	shell_tests "$@" -virtual -manual
 }
 
 manual_tests() { # FOLDER LIST...
@@ -287,7 +289,10 @@ stage_check() {
 stage_ci() {
 	build CC=gcc all tools >/dev/null 2>&1 # else `check` has reported it
 	stage_manual &
-	stage_programs
+	stage_sanitized_unit &
+	{ stage_other_simulation; stage_tidy; } &
+	(stage_other_bats) # in a subshell, which waits only for its own jobs
+	part "compat" tap tests/compat/run.bash short
 	wait
 }
 
@@ -298,12 +303,19 @@ stage_manual() {
 	wait $lint
 }
 
-stage_programs() {
-	sanitized unit_parts "sanitized unit" build/san address,undefined &
-	{
-		part "other simulation" tap idle simulation build -check
-		part "tidy" one idle make -s tidy
-	} &
+stage_sanitized_unit() {
+	sanitized unit_parts "sanitized unit" build/san address,undefined
+}
+
+stage_other_simulation() {
+	part "other simulation" tap idle simulation build -check
+}
+
+stage_tidy() {
+	part "tidy" one idle make -s tidy
+}
+
+stage_other_bats() {
 	{
 		part "build plain" one build CC=gcc plain &&
 			TMPDIR=$MEMORY part "plain bats" tap real_tests build/plain "$CPUS" +plain
@@ -315,7 +327,6 @@ stage_programs() {
 	TMPDIR=$DISK part "other bats on disk" tap real_tests build "$CPUS" -check +disk &
 	TMPDIR=$MEMORY part "other bats" tap real_tests build $((4 * CPUS)) -check -disk
 	part "page" tap separate_tests tests/status/page.bats
-	part "compat" tap tests/compat/run.bash short
 	wait
 }
 
@@ -330,21 +341,36 @@ stage_shared() {
 }
 
 stage_release() {
-	part "build sanitized" one build_with address,undefined build/san all tools || return
-	part "build benches" one build CC=gcc all tools benches || return
+	stage_compilers
+	stage_other_unit
+	stage_chaos
+	stage_sanitized_bats
+	stage_fuzz
+}
+
+stage_compilers() {
+	part "build benches" one idle build CC=gcc all tools benches
+	part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 all unit tools benches
+}
+
+stage_other_unit() {
 	unit_parts "other unit" build '' -check
-	{
-		part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 \
-			all unit tools benches
-		part "build fuzzers" one idle tests/fuzz.bash 0
-	} &
-	export RINGFS_BIN=$PWD/build/ringfs
+}
+
+stage_chaos() {
+	local -x RINGFS_BIN=$PWD/build/ringfs
 	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
 	SHARED_COMMITS=1 part "shared chaos" one tests/chaos.bash 904 "$CHAOS_SECONDS"
 	part "jobs" one tests/system/jobs.bash 1 60
+}
+
+stage_sanitized_bats() {
+	part "build sanitized" one build_with address,undefined build/san all tools || return
 	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "sanitized bats" tap sanitized \
 		real_tests build/san $((2 * CPUS)) +sanitized -sanitized-soak
-	wait
+}
+
+stage_fuzz() {
 	part "fuzz" tap tests/fuzz.bash "$FUZZ_SECONDS"
 }
 

@@ -5,10 +5,10 @@
 # With names, only those stages run. The status is 0 only if every stage has passed.
 #
 # Each stage runs in its own clone of HEAD, from which all files but its inputs are removed.
-# So its result depends on no other file, and counts for every commit with the same inputs.
+# So its result counts for every commit with the same inputs and the same command.
 # Results and logs stay in build/release, and so does the clone of a stage that has failed.
 #
-# MAX_LOAD limits the sum of the loads of the running stages. 1 runs one stage at a time.
+# MAX_LOAD limits the sum of the loads of the running stages. 0 runs one stage at a time.
 set -u -o pipefail
 cd "$(dirname "$0")/../.." || exit
 
@@ -23,7 +23,9 @@ stage() { # NAME LOAD COMMAND [INPUT...]
 	NAMES+=("$1")
 	LOAD[$1]=$2 COMMAND[$1]=$3 INPUTS[$1]=${*:4}
 }
+set -f
 . tests/runner/stages.bash
+set +f
 MAX_LOAD=${MAX_LOAD:-$((LOAD_PER_CPU * $(nproc)))}
 
 # A stage gets only the variables that describe this machine. Others, such as TRIALS, could
@@ -51,7 +53,9 @@ list_inputs() { # NAME: prints the mode, hash and path of each
 
 record_inputs() { # NAME
 	local inputs hash
-	inputs=$(list_inputs "$1") && hash=$(git hash-object --stdin <<<"$inputs") || return
+	inputs=$(list_inputs "$1") &&
+		hash=$(printf '%s\n' "$BUILD" "${COMMAND[$1]}" "$inputs" | git hash-object --stdin) ||
+		return
 	RECORD[$1]=$RECORDS/$1-${hash:0:12}
 	cut -f 2 <<<"$inputs" >"${RECORD[$1]}.inputs"
 }
@@ -80,10 +84,16 @@ copy_build() { # NAME
 		find "$copy" -type f -exec touch -d "@$EPOCHREALTIME" {} +
 }
 
-# The stage has its own process group, so that all of it can be stopped, and as root its own
+# Where Linux divides the processors among sessions (autogroups, in sched(7)), these nice
+# values give each stage a share in proportion to its load.
+NICE_BY_LOAD=(19 7 4 2 1 0)
+
+# The stage has its own session, so that all of it can be stopped, and as root its own
 # mount namespace, so that the namespaces of other stages keep no copies of its mounts.
 start_stage() { # NAME
 	local name variables=() isolated=(unshare --mount)
+	local script="echo ${NICE_BY_LOAD[LOAD[$1]]-0} 2>/dev/null >/proc/self/autogroup
+		trap times EXIT; ${COMMAND[$1]}"
 	"${isolated[@]}" true 2>/dev/null || isolated=()
 	for name in "${INHERITED[@]}"; do
 		[ ! -v "$name" ] || variables+=("$name=${!name}")
@@ -92,7 +102,7 @@ start_stage() { # NAME
 	echo unfinished >"${RECORD[$1]}.result" && make_clone "$1" &&
 		{ [ "$1" = build ] || copy_build "$1"; } || give_up "cannot prepare the stage $1"
 	setsid "${isolated[@]}" env -i --default-signal -C "$RECORDS/$1" "${variables[@]}" \
-		STRICT=1 sh -c "${COMMAND[$1]}" </dev/null >"${RECORD[$1]}.log" 2>&1 9>&- &
+		STRICT=1 sh -c "$script" </dev/null >"${RECORD[$1]}.log" 2>&1 9>&- &
 	RUNNING[$!]=$1 BEGAN[$1]=$SECONDS
 }
 
@@ -139,7 +149,7 @@ run_stages() { # NAME...
 
 # Only the latest build is kept, so the results of earlier ones no longer count.
 build_once() {
-	COMMAND[build]=$BUILD LOAD[build]=1
+	COMMAND[build]=$BUILD LOAD[build]=$MAX_LOAD
 	record_inputs build || exit
 	! has_passed build || [ ! -d "$RECORDS/build/build" ] || return 0
 	rm -f "$RECORDS"/build-*.result

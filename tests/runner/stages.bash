@@ -1,47 +1,68 @@
 # SPDX-License-Identifier: MIT
-# The stages of `make check-release`, for release.bash. The longest come first.
+# The stages of `make check-release`, for release.bash.
 #
 #	stage NAME LOAD COMMAND [INPUT...]
 #
-# LOAD is how much of the machine the stage needs; a processor carries LOAD_PER_CPU.
+# LOAD is how much of the machine the stage needs; a processor carries LOAD_PER_CPU. A stage
+# with the load 0 gets only the time that no other stage wants.
 # The inputs of every stage are the files that are not in OPTIONAL. Each INPUT adds some of
 # those, as a pattern of git, in which * also matches a slash.
 # shellcheck shell=bash disable=SC2034 # used by release.bash
+# shellcheck disable=SC2046,SC2207 # lists of patterns, which release.bash does not expand
 
-LOAD_PER_CPU=3
+LOAD_PER_CPU=4
 OPTIONAL=('*.md' man/demo.svg '*.bats' '*_test.c' tests/{bench,compat,fuzz,system}
-	tests/runner/{guards,lists})
+	tests/{chaos,fuzz,lint,package}.bash tests/batch/hosts/slow
+	tests/runner/{guards,lists,release.bash,stages.bash})
 
 # Run once before the stages, which start from a copy of its results.
 BUILD='fs/packaging/deps release && make -s -j"$(nproc)" CC=gcc WERROR=-Werror all tools &&
 	make static'
 
-shell_tests=('*.bats' tests/runner/lists)
-all_tests=("${shell_tests[@]}" '*_test.c' 'tests/bench/*.[ch]' tests/{compat,fuzz})
-compat_scripts=('tests/compat/*.bash' 'tests/compat/*.tsv')
+listed() { # LIST...: prints these lists, and the files that they name
+	local list
+	for list; do
+		echo "tests/runner/lists/$list.list"
+		awk '/^[^#]/ { print "tests/" $1 }' "tests/runner/lists/$list.list"
+	done
+}
+
+excluded=($(listed virtual manual)) # what a run of tests with real daemons leaves out
+ci_tests=('*.bats' ':!tests/'{compat,system,runner/guards,batch/hosts/slow})
+compat_scripts=(tests/compat/release{.bash,s.bash,s.tsv})
 packaged_docs=(CHANGES.md README.md 'man/*.[1-8].md')
 
-stage ci 4 'tests/run.bash programs' "${all_tests[@]}"
-stage release 3 'tests/run.bash release' "${all_tests[@]}" tests/system/jobs.bash
-stage compat-tests 1 'make check-compat PARTS=tests' tests/compat
-for kernel in 5.10 6.12 6.1 6.12-old; do
-	stage "linux-$kernel" 1 "make check-kernels KERNELS=$kernel" \
-		tests/system/kernels tests/runner/lists 'tests/fs/*.bats' tests/workers/toolsets.bats
-done
-stage machines 4 'make check-machines' tests/system/machines "${compat_scripts[@]}" CHANGES.md
-# These are the only runs of `make check`, which plays the README and the guide.
-for release in 12 13 unstable; do
-	stage "bare-$release" 3 "make check-bare RELEASE=$release" "${shell_tests[@]}" '*_test.c' \
-		tests/system/bare.bash README.md man/ringfs-guide.7.md
-done
+# The stages with the highest load come first, or the others would keep them waiting. Then
+# come the longest. Only bare-* run `make check`, which plays the README and the guide.
+bare=($(listed check) "${excluded[@]}" tests/system/bare.bash README.md man/ringfs-guide.7.md)
+stage bare-unstable 5 'make check-bare RELEASE=unstable' "${bare[@]}" tests/system/uutils.bats
+stage ci-bats 5 'tests/run.bash other_bats' "${ci_tests[@]}" tests/chaos.bash \
+	$(listed check disk plain persistent shared_commits) "${excluded[@]}"
+stage sanitized-bats 5 'tests/run.bash sanitized_bats' \
+	$(listed sanitized sanitized-soak) "${excluded[@]}"
+stage machines 5 'make check-machines' tests/system/machines "${compat_scripts[@]}" CHANGES.md
+stage bare-13 5 'make check-bare RELEASE=13' "${bare[@]}"
+stage bare-12 5 'make check-bare RELEASE=12' "${bare[@]}"
+stage shared 4 'tests/run.bash shared' $(listed sharing) "${excluded[@]}" README.md
+
 # This compares the old tests with today's. Without the manual, it plays every old page.
-stage compat-suite 2 'make check-compat PARTS=changed' tests/compat '*.bats'
-stage compat-chaos 2 'make check-compat PARTS=chaos' "${compat_scripts[@]}"
-stage ssh 2 'make check-ssh' 'tests/batch/hosts/slow' man/ringfs-hosts.7.md
-stage manual 2 'tests/run.bash manual guards' '*'
-stage deb 2 'make check-deb' "${packaged_docs[@]}"
-stage rpm 2 'make check-rpm' "${packaged_docs[@]}"
+stage compat-suite 2 'make check-compat PARTS=changed' tests/compat '*.bats' tests/chaos.bash
+stage compat-tests 1 'make check-compat PARTS=tests' tests/compat
+stage fuzz 2 'tests/run.bash fuzz' tests/fuzz{,.bash}
+stage chaos 2 'tests/run.bash chaos' tests/chaos.bash tests/system/jobs.bash
+stage compat-chaos 2 'make check-compat PARTS=chaos' "${compat_scripts[@]}" \
+	tests/{compat/run,chaos}.bash
+stage deb 1 'make check-deb' tests/package.bash "${packaged_docs[@]}"
+stage rpm 1 'make check-rpm' tests/package.bash "${packaged_docs[@]}"
+stage ssh 2 'make check-ssh' tests/batch/hosts/slow man/ringfs-hosts.7.md
+for kernel in 5.10 6.12 6.1 6.12-old; do
+	stage "linux-$kernel" 2 "make check-kernels KERNELS=$kernel" \
+		tests/system/kernels $(listed kernels{,-changed,-reads,-shared})
+done
+stage unit 2 'tests/run.bash sanitized_unit other_unit' '*_test.c' $(listed check virtual)
 stage containers 1 'make check-containers' tests/system/containers.bash man/ringfs-operating.7.md
-stage fleet 2 'make check-fleet' tests/system/fleet.bats
 stage systemd 1 'make check-systemd' tests/system/systemd.bash man/ringfs-{operating,recipes}.7.md
-stage shared 3 'tests/run.bash shared' "${shell_tests[@]}" README.md
+stage simulation 1 'tests/run.bash other_simulation' $(listed check virtual)
+stage fleet 2 'make check-fleet' tests/system/fleet.bats
+stage manual 2 'tests/run.bash manual guards' '*'
+stage analysis 0 'tests/run.bash compilers tidy' '*.[ch]'

@@ -10,6 +10,7 @@ local_setup() {
 	need git
 	T=$BATS_TEST_TMPDIR
 	small_tree .gitignore tests/runner/{release,stages}.bash
+	cp -r "$ROOT/tests/runner/lists" tests/runner/
 	mkdir -p fs/packaging man tests/{fs,system}
 	touch fs/main.c man/ringfs-{guide.7,status.5}.md tests/fs/a.bats tests/system/fleet.bats
 	cat >tests/run.bash <<-EOF
@@ -80,6 +81,13 @@ has_row() { # STAGE RESULT
 	change man/ringfs-guide.7.md
 	run -0 release
 	[ "$(ran)" = 'bare-12 bare-13 bare-unstable deb manual rpm' ]
+	change tests/fs/a.bats
+	run -0 release
+	[ "$(ran)" = 'ci-bats compat-suite manual sanitized-bats' ]
+	sed -i 's/make check-fleet/& -s/' tests/runner/stages.bash
+	commit
+	run -0 release
+	[ "$(ran)" = 'fleet manual' ]
 	change fs/main.c
 	run -0 release
 	[ "$(ran)" = "$all" ]
@@ -110,7 +118,7 @@ has_row() { # STAGE RESULT
 	mkfifo "$T/pipe"
 	echo "timeout 100 sh -c 'echo >$T/pipe'" >"$T/deb"
 	echo "timeout 100 cat $T/pipe" >"$T/rpm"
-	MAX_LOAD=4 run -1 release deb rpm fleet
+	MAX_LOAD=2 run -1 release deb rpm fleet
 	has_row deb passed
 	has_row rpm passed
 	[[ $output =~ (deb|rpm)\ passed.*make\ check-fleet\ \> ]]
@@ -148,6 +156,6 @@ has_row() { # STAGE RESULT
 	[ "$(ran)" = 'build machines' ]
 	has_row machines passed
 	run -1 release deb nothing
-	says 'the stages are: ci '
+	says 'the stages are: bare-unstable '
 	[ "$(ran)" = '' ]
 }

@@ -24,6 +24,8 @@ declare -A LISTS=(
 	[6.12-old]='kernels-reads'
 	[6.12]='kernels kernels-shared'
 )
+# The other checks run all tests on this machine, whose kernel may be the newest.
+! printf '%s\n' 6.12 "$(uname -r)" | sort -CV || LISTS[6.12]=${LISTS[6.1]}
 
 # shellcheck disable=SC2016,SC2046,SC2086 # the guest's variables, and lists of paths
 tests_on() { # KERNEL SHARED_COMMITS LIST...
@@ -60,7 +62,7 @@ trap stop_jobs INT TERM HUP
 for kernel; do
 	read -r plain shared <<<"${LISTS[$kernel]}"
 	if [ -n "${LIST-}" ]; then
-		run_part linux "$kernel" "${SHARED_COMMITS-}" "+$LIST" -virtual -separate
+		run_part linux "$kernel" "${SHARED_COMMITS-}" "+$LIST" -virtual
 	else
 		run_part linux "$kernel" '' "+$plain"
 		[ -z "$shared" ] || run_part shared "$kernel" 1 "+$shared"
