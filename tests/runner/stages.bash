@@ -47,7 +47,7 @@ stage shared 4 'tests/run.bash shared' $(listed sharing) "${excluded[@]}" README
 
 # This compares the old tests with today's. Without the manual, it plays every old page.
 stage compat-suite 2 'make check-compat PARTS=changed' tests/compat '*.bats' tests/chaos.bash
-stage compat-tests 1 'make check-compat PARTS=tests' tests/compat
+stage compat-tests 1 'make check-compat PARTS=tests' tests/compat ':!tests/compat/suite*'
 stage fuzz 2 'tests/run.bash fuzz' tests/fuzz{,.bash}
 stage chaos 2 'tests/run.bash chaos' tests/chaos.bash tests/system/jobs.bash
 stage compat-chaos 2 'make check-compat PARTS=chaos' "${compat_scripts[@]}" \
