@@ -1,11 +1,13 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Retired members, beside a node of the latest release that may still wait for them.
+# Retired members, beside a node of 1.5.0, which still waits for them.
 
 load ../helper
 load ../hosts
 load ../cluster
 load compat
+
+RELEASE=1.5.0
 
 @test "a key change that leaves out a replaced member does not lock out an older node" {
 	local old new
