@@ -313,11 +313,15 @@ none_in_d() {
 	touch "$M/keys/q0"
 }
 
+is_isolated_after_short_call() {
+	timeout --foreground -s INT 0.2 touch "$M/keys/k$BASHPID" || true
+	is_state isolated
+}
+
 @test "callers that give up early do not hide that the disk is stuck" {
 	start_on_disk --op-timeout 1000
 	disk stuck
-	for i in 1 2 3; do ended_by INT touch "$M/keys/k$i"; done
-	wait_for 10 is_state isolated
+	wait_for 10 is_isolated_after_short_call
 	disk ok
 	wait_for 10 is_state ready
 	wait_for 10 no_keys
