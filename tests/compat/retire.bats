@@ -11,9 +11,9 @@ RELEASE=1.5.0
 
 @test "a key change that leaves out a replaced member does not lock out an older node" {
 	local old new
-	cluster_of "$NEW" "$OLD" "$NEW"
+	cluster_of "$OLD" "$NEW" "$NEW"
 	export RINGFS
-	RINGFS=$(mnt n1)
+	RINGFS=$(mnt n2)
 	cut_power n3
 	rm -r n3/state
 	as n3 member 3
@@ -21,8 +21,8 @@ RELEASE=1.5.0
 	old=$(ringfs keys | awk '$2 == "used" { print $1 }')
 	new=$(ringfs keys add)
 	wait_for 20 ringfs keys use "$new"
-	can_claim n2 before
+	can_claim n1 before
 	ringfs forget "$(cd "$RINGFS/peers" && echo n3~*)"
 	ringfs keys remove --timeout 1m "$old"
-	can_claim n2 after
+	can_claim n1 after
 }
