@@ -8,7 +8,7 @@
 # So its result counts for every commit with the same inputs and the same command.
 # Results and logs stay in build/release, and so does the clone of a stage that has failed.
 #
-# MAX_LOAD limits the sum of the loads of the running stages. 0 runs one stage at a time.
+# MAX_LOAD limits the sum of the loads of the running stages.
 set -u -o pipefail
 cd "$(dirname "$0")/../.." || exit
 
