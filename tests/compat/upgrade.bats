@@ -64,6 +64,10 @@ end_use() {
 	for pid in "${USERS[@]}"; do wait_for 20 gone "$pid"; done
 }
 
+knows_no_older_member() { # ID
+	jq -e '.level_reason // "" | contains("upgrade ringfs on") | not' "$(mnt "$1")/status/json"
+}
+
 downgrade_is_refused_if_level_rises() {
 	if level_rises; then
 		install_on n1 "$OLD"
@@ -97,6 +101,7 @@ downgrade_is_refused_if_level_rises() {
 	upgrade_to n3 "$NEW"
 	! level_rises || wait_for 10 waits_for n3 n1
 	upgrade_to n1 "$NEW"
+	wait_for 10 knows_no_older_member n1
 	# The level may rise at any moment now, so the way back is closed already.
 	downgrade_is_refused_if_level_rises
 	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
