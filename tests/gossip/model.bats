@@ -57,7 +57,17 @@ watched() { # ID: the events so far
 	wait_for 2 [ ! -e n1/mnt/model/limit ]
 }
 
+# Run COMMAND, and increment the variable COUNTER if it takes MS or longer.
+count_if_slow() { # COUNTER MS COMMAND...
+	local -n counter=$1
+	local begin=${EPOCHREALTIME/./}
+	"${@:3}"
+	((${EPOCHREALTIME/./} - begin < $2 * 1000)) || counter=$((counter + 1))
+}
+
+# Other nodes do see a name that lasts for 100 ms, and a gap of 500 ms.
 @test "TV2: sed -i, mv, install and sort -o show others neither a gap nor a temporary name" {
+	local n_long_names=0 n_long_gaps=0
 	nodes 2
 	echo 0 >n1/mnt/model/limit
 	wait_for 2 is n2 limit 0
@@ -66,20 +76,23 @@ watched() { # ID: the events so far
 		[ ! -e stop ] || exit 0; done; echo "read: [$v]"; exit 1'
 	reader=$!
 	for i in {1..40}; do
-		sed -i "s/.*/s$i/" n1/mnt/model/limit
+		count_if_slow n_long_names 100 sed -i "s/.*/s$i/" n1/mnt/model/limit
 		echo "m$i" >f
-		mv f n1/mnt/model/limit
+		count_if_slow n_long_gaps 500 mv f n1/mnt/model/limit
 		echo "i$i" >f
-		install f n1/mnt/model/limit
+		count_if_slow n_long_gaps 500 install f n1/mnt/model/limit
 		sort -o n1/mnt/model/limit n1/mnt/model/limit
 	done
 	wait_for 2 is n2 limit i40
 	touch stop
-	wait "$reader"
+	wait "$reader" || ((n_long_gaps > 0))
 	watched n2
 	grep -q CLOSE_WRITE <<<"$output"
 	# The event of the first value may have come after the watch was set.
-	run -1 grep -vE '^(MODIFY|CLOSE_WRITE,CLOSE) limit$' <<<"${output#$'CREATE limit\n'}"
+	output=${output#$'CREATE limit\n'}
+	(($(grep -c '^CREATE sed' <<<"$output") <= n_long_names))
+	(($(grep -cE '^(CREATE|DELETE) limit$' <<<"$output") <= 2 * n_long_gaps))
+	run -1 grep -vE '^(CREATE|DELETE|MODIFY|CLOSE_WRITE,CLOSE) (limit|sed.*)$' <<<"$output"
 }
 
 # In these two tests nobody may look into model/ of n2 before the event.
