@@ -460,7 +460,7 @@ find_from_inside() {
 	need python3
 	start
 	offer k
-	cd "$M/owned"
+	cd "$M/owned" || return
 	local herald status=0
 	herald=$(herald_of a)
 	kill -STOP "$herald"
