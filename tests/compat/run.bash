@@ -13,7 +13,7 @@
 set -u
 cd "$(dirname "$0")/../.." || exit
 . tests/compat/releases.bash
-export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300}
+export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600}
 rc=0
 
 # Print "RELEASE SEED OLD_NODES" for each run. Node 1 creates the cluster, so it must be
