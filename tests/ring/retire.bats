@@ -154,14 +154,20 @@ has_fewer_records() { # ID N
 	(($(n_records "$1") < $2))
 }
 
+has_records() { # ID N: at least
+	(($(n_records "$1") >= $2))
+}
+
 @test "a dead voter delays the collection of removed values for a day only" {
-	local n
+	local n before
 	cluster 3
 	cut_power n3
 	wait_for 20 calls n1 n3 dead
+	before=$(n_records n1)
 	for n in {1..20}; do echo value >"$(mnt n1)/model/$n"; done
+	wait_for 20 test -e "$(mnt n2)/model/20" # an unsent value leaves no tombstone
 	rm "$(mnt n1)"/model/*
-	n=$(n_records n1)
+	wait_for 20 has_records n1 $((before + 20))
 	leap 90000
-	wait_for 20 has_fewer_records n1 $((n - 10))
+	wait_for 20 has_fewer_records n1 $((before + 10))
 }
