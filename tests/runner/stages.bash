@@ -45,8 +45,11 @@ stage bare-13 5 'make check-bare RELEASE=13' "${bare[@]}"
 stage bare-12 5 'make check-bare RELEASE=12' "${bare[@]}"
 stage shared 4 'tests/run.bash shared' $(listed sharing) "${excluded[@]}" README.md
 
-# This compares the old tests with today's. Without the manual, it plays every old page.
-stage compat-suite 2 'make check-compat PARTS=changed' tests/compat '*.bats' tests/chaos.bash
+# These compare the old tests with today's. Without the manual, they play every old page.
+for release in $(. tests/compat/releases.bash && release_versions); do
+	stage "suite-$release" 2 "tests/compat/suite.bash --changed $release" '*.bats' \
+		tests/compat/{'*.bash',distinct.py,releases.tsv,"suite-$release.tsv"} tests/chaos.bash
+done
 stage compat-tests 1 'make check-compat PARTS=tests' tests/compat ':!tests/compat/suite*'
 stage fuzz 2 'tests/run.bash fuzz' tests/fuzz{,.bash}
 stage chaos 2 'tests/run.bash chaos' tests/chaos.bash tests/system/jobs.bash

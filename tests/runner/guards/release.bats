@@ -9,7 +9,8 @@ load guards
 local_setup() {
 	need git
 	T=$BATS_TEST_TMPDIR
-	small_tree .gitignore tests/runner/{release,stages}.bash
+	small_tree .gitignore tests/runner/{release,stages}.bash tests/compat/releases.bash
+	printf '%s\n' 1.0.0 1.1.0 >tests/compat/releases.tsv
 	cp -r "$ROOT/tests/runner/lists" tests/runner/
 	mkdir -p fs/packaging man tests/{fs,system}
 	touch fs/main.c man/ringfs-{guide.7,status.5}.md tests/fs/a.bats tests/system/fleet.bats
@@ -20,6 +21,7 @@ local_setup() {
 		[ ! -e "$T/\${PWD##*/}" ] || . "$T/\${PWD##*/}"
 	EOF
 	chmod +x tests/run.bash
+	cp tests/run.bash tests/compat/suite.bash
 	echo 'exit 0' >fs/packaging/deps
 	chmod +x fs/packaging/deps
 	printf 'tools static Makefile: ;\n%%:\n\t@tests/run.bash\n' >Makefile
@@ -83,7 +85,10 @@ has_row() { # STAGE RESULT
 	[ "$(ran)" = 'bare-12 bare-13 bare-unstable deb manual rpm' ]
 	change tests/fs/a.bats
 	run -0 release
-	[ "$(ran)" = 'ci-bats compat-suite manual sanitized-bats' ]
+	[ "$(ran)" = 'ci-bats manual sanitized-bats suite-1.0.0 suite-1.1.0' ]
+	change tests/compat/suite-1.1.0.tsv
+	run -0 release
+	[ "$(ran)" = 'manual suite-1.1.0' ]
 	sed -i 's/make check-fleet/& -s/' tests/runner/stages.bash
 	commit
 	run -0 release
