@@ -31,7 +31,7 @@ make_accounts() {
 	for ((k = 1; k <= HOSTS; k++)); do echo "10.77.0.$k n$k"; done >"$dir/shared/etc/hosts"
 	cat >"$dir/shared/etc/sshd_config" <<-EOF
 		HostKey /mnt/etc/host_key
-		PidFile none
+		PidFile /run/sshd.pid
 		UsePAM no
 		SetEnv RINGFS_TEST=$dir ASAN_OPTIONS=log_path=/mnt/log/asan UBSAN_OPTIONS=log_path=/mnt/log/ubsan
 	EOF
@@ -49,6 +49,15 @@ make_disks() { # K
 		cp -r "$BATS_TEST_TMPDIR/shared/skel" "$dir/home/${user%:*}"
 		chown -R "${user#*:}:${user#*:}" "$dir/home/${user%:*}"
 	done
+}
+
+# sshd returns before it listens, but writes its PID file afterwards.
+start_sshd() { # K [OPTION...]
+	local pid_file
+	pid_file=/proc/$(init_of "$1")/root/run/sshd.pid
+	rm -f "$pid_file"
+	root_on "$1" /usr/sbin/sshd -f /mnt/etc/sshd_config "${@:2}"
+	wait_for 10 test -s "$pid_file"
 }
 
 # The first process of a host. It stays, to reap daemons.
@@ -72,6 +81,7 @@ host_init() { # K SCRIPT SYSTEM
 	mount -c --bind tmp /tmp
 	eval "$2"
 	/usr/sbin/sshd -f /mnt/etc/sshd_config -E "/mnt/sshd.$1"
+	until [ -s /run/sshd.pid ]; do sleep 0.02; done # as in start_sshd
 	: >up
 	sleep infinity &
 	wait

@@ -49,7 +49,7 @@ confine_fusermount() { # K PATTERN
 
 @test "a login that a jump host drops is repeated, and one that it refuses is not" {
 	logins 2
-	root_on 1 /usr/sbin/sshd -f /mnt/etc/sshd_config -p 23 -o MaxStartups=1 -E /mnt/gate
+	start_sshd 1 -p 23 -o MaxStartups=1 -E /mnt/gate
 	configure_ssh 'Host gate' 'HostName n1' 'HostKeyAlias n1' 'Port 23' 'Host n?' 'ProxyJump gate' \
 		'ControlPath /tmp/%C' 'ControlPersist 60'
 	run -0 as_ann ringfs down n1 n2

@@ -60,7 +60,7 @@ load jobs
 	EOF
 	as_ann touch cfg a b
 	run -1 as_ann ringfs map "${line[@]}"
-	for k in 1 2 3; do root_on $k /usr/sbin/sshd -f /mnt/etc/sshd_config -p 7400; done
+	for k in 1 2 3; do start_sshd $k -p 7400; done
 	run -1 as_ann ringfs map --retry-failed "${line[@]}"
 	[[ $output == *'2 of the results'* && $output != *@(warning|discarded)* ]]
 	touch edit
