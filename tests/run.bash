@@ -325,7 +325,7 @@ stage_other_bats() {
 			real_tests build "$CPUS" +shared_commits
 	} &
 	TMPDIR=$DISK part "other bats on disk" tap real_tests build "$CPUS" -check +disk &
-	TMPDIR=$MEMORY part "other bats" tap real_tests build $((4 * CPUS)) -check -disk
+	TMPDIR=$MEMORY part "other bats" tap real_tests build $((3 * CPUS)) -check -disk
 	part "page" tap separate_tests tests/status/page.bats
 	wait
 }
