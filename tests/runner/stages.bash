@@ -51,6 +51,11 @@ for release in $(. tests/compat/releases.bash && release_versions); do
 		tests/compat/{'*.bash',distinct.py,releases.tsv,"suite-$release.tsv"} tests/chaos.bash
 done
 stage compat-tests 1 'make check-compat PARTS=tests' tests/compat ':!tests/compat/suite*'
+for kernel in 5.10 6.12 6.1 6.12-old; do
+	stage "linux-$kernel" 2 "make check-kernels KERNELS=$kernel" \
+		tests/system/kernels $(listed kernels{,-changed,-reads,-shared})
+done
+stage unit 2 'tests/run.bash sanitized_unit other_unit' '*_test.c' $(listed check virtual)
 stage fuzz 2 'tests/run.bash fuzz' tests/fuzz{,.bash}
 stage chaos 2 'tests/run.bash chaos' tests/chaos.bash tests/system/jobs.bash
 stage compat-chaos 2 'make check-compat PARTS=chaos' "${compat_scripts[@]}" \
@@ -58,11 +63,6 @@ stage compat-chaos 2 'make check-compat PARTS=chaos' "${compat_scripts[@]}" \
 stage deb 1 'make check-deb' tests/package.bash "${packaged_docs[@]}"
 stage rpm 1 'make check-rpm' tests/package.bash "${packaged_docs[@]}"
 stage ssh 2 'make check-ssh' tests/batch/hosts/slow man/ringfs-hosts.7.md
-for kernel in 5.10 6.12 6.1 6.12-old; do
-	stage "linux-$kernel" 2 "make check-kernels KERNELS=$kernel" \
-		tests/system/kernels $(listed kernels{,-changed,-reads,-shared})
-done
-stage unit 2 'tests/run.bash sanitized_unit other_unit' '*_test.c' $(listed check virtual)
 stage containers 1 'make check-containers' tests/system/containers.bash man/ringfs-operating.7.md
 stage systemd 1 'make check-systemd' tests/system/systemd.bash man/ringfs-{operating,recipes}.7.md
 stage simulation 1 'tests/run.bash other_simulation' $(listed check virtual)
