@@ -1,11 +1,13 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# A new node beside voters of the release.
+# A new node beside voters of 1.5.0, whose own nodes are ready before they have a vote.
 
 load ../helper
 load ../hosts
 load ../cluster
 load compat
+
+RELEASE=1.5.0
 
 @test "a replacement is ready only when an older leader has given it the vote" {
 	cluster_of "$OLD" "$OLD" "$OLD"
