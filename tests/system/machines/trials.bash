@@ -22,7 +22,7 @@ install_package() { # FILE
 			install -m 666 /dev/null /var/tmp/jobs.new
 			mv -n /var/tmp/jobs.new /var/tmp/jobs' <"$HERE/job"
 	done
-	on_all 'apt-get -qy install ./ringfs.deb'
+	on_all 'apt-get -qy install --reinstall ./ringfs.deb' # both may have one version
 }
 
 # As README.md says. Emulated machines pause for longer than the default lease.
