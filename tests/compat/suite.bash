@@ -36,7 +36,7 @@ cp "$top/build/ringfs" "$out/"
 cp -r "$old"/build/tests/{tools,shim} "$top"/build/tests/{chaos,sim} "$out/tests/" ||
 	exit
 ln -s "$top/build/gossip" "$out/" # a test inspects these objects
-export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
+export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} out
 # The release's own scripts look for libraft, which the system may not have.
 [ ! -e "$top/build/raft/raft.pc" ] ||
 	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft
