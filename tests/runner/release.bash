@@ -13,6 +13,7 @@ set -u -o pipefail
 cd "$(dirname "$0")/../.." || exit
 
 RECORDS=build/release
+CLEANUP_SECONDS=120 # after an interrupt, until the stages are killed
 NAMES=()
 declare -A LOAD COMMAND INPUTS
 declare -A RECORD # the path of a stage's result, log and inputs, without the suffix
@@ -90,10 +91,12 @@ NICE_BY_LOAD=(19 7 4 2 1 0)
 
 # The stage has its own session, so that all of it can be stopped, and as root its own
 # mount namespace, so that the namespaces of other stages keep no copies of its mounts.
+# Its shell holds the lock even if this script is killed. Its command does not, because a
+# daemon that a failed test leaves behind would block all later runs.
 start_stage() { # NAME
 	local name variables=() isolated=(unshare --mount)
 	local script="echo ${NICE_BY_LOAD[LOAD[$1]]-0} 2>/dev/null >/proc/self/autogroup
-		trap times EXIT; ${COMMAND[$1]}"
+		trap times EXIT; { ${COMMAND[$1]}; } 9>&-"
 	"${isolated[@]}" true 2>/dev/null || isolated=()
 	for name in "${INHERITED[@]}"; do
 		[ ! -v "$name" ] || variables+=("$name=${!name}")
@@ -102,7 +105,7 @@ start_stage() { # NAME
 	echo unfinished >"${RECORD[$1]}.result" && make_clone "$1" &&
 		{ [ "$1" = build ] || copy_build "$1"; } || give_up "cannot prepare the stage $1"
 	setsid "${isolated[@]}" env -i --default-signal -C "$RECORDS/$1" "${variables[@]}" \
-		STRICT=1 sh -c "$script" </dev/null >"${RECORD[$1]}.log" 2>&1 9>&- &
+		STRICT=1 sh -c "$script" </dev/null >"${RECORD[$1]}.log" 2>&1 &
 	RUNNING[$!]=$1 BEGAN[$1]=$SECONDS
 }
 
@@ -178,10 +181,17 @@ print_table() {
 	((n_passed == ${#NAMES[@]}))
 }
 
+# Tests clean up after the shell of their stage has ended, so wait for the process group.
+# A stage that has only just started has no group yet.
 stop_stages() {
-	local job
+	local pids pid deadline=$((SECONDS + CLEANUP_SECONDS))
 	trap '' INT TERM HUP
-	for job in $(jobs -p); do kill -TERM -- "-$job"; done
+	pids=$(jobs -p)
+	for pid in $pids; do kill -TERM -- "$pid" "-$pid" 2>/dev/null; done
+	for pid in $pids; do
+		while ((SECONDS < deadline)) && kill -0 -- "-$pid" 2>/dev/null; do sleep 0.1; done
+		kill -KILL -- "-$pid" 2>/dev/null
+	done
 	wait
 	print_table
 }
@@ -199,7 +209,7 @@ changes=$(git status --porcelain --untracked-files=normal) && [ -z "$changes" ] 
 	die "commit or remove the changes that 'git status' shows"
 COMMIT=$(git rev-parse HEAD)
 mkdir -p $RECORDS && exec 9>$RECORDS/lock || exit
-flock -n 9 || die "another run is in progress"
+flock -n 9 || die "another run, or a stage of a killed run, still holds $RECORDS/lock"
 pending=()
 for name in "${NAMES[@]}"; do
 	record_inputs "$name" || exit

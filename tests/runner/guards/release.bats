@@ -155,6 +155,34 @@ has_row() { # STAGE RESULT
 	[ "$(ran)" = rpm ]
 }
 
+@test "an interrupted run ends only when its stages have cleaned up" {
+	echo "(trap 'sleep 3; touch $T/clean' TERM; sleep 600 & : >$T/began; wait)" >"$T/rpm"
+	spawn tests/runner/release.bash rpm
+	pid=$!
+	wait_for 10 test -e "$T/began"
+	kill "$pid"
+	exits_with 130 "$pid"
+	[ -e "$T/clean" ]
+}
+
+@test "the stage of a killed run blocks the next run, but a process that it leaves does not" {
+	mkfifo "$T/pipe"
+	echo "sleep 100 & echo \$! >$T/pid; timeout 100 cat $T/pipe" >"$T/rpm"
+	spawn tests/runner/release.bash rpm
+	pid=$!
+	wait_for 10 test -s "$T/pid"
+	kill -KILL "$pid"
+	wait_for 10 gone "$pid"
+	run -1 release deb
+	echo >"$T/pipe"
+	wait_for 10 flock -n build/release/lock true
+	kill "$(<"$T/pid")"
+	says 'a stage of a killed run'
+	run -1 release deb
+	has_row deb passed
+	has_row rpm unfinished
+}
+
 @test "the caller's variables cannot shorten a stage, and an unknown stage is refused" {
 	echo '[ -z "$TRIALS" ]' >"$T/machines"
 	TRIALS=install MAKEFLAGS=n run -1 release machines
