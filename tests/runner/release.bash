@@ -111,8 +111,18 @@ start_stage() { # NAME
 
 # Of the packages that stages build, only those of deb and rpm have the manual.
 keep_packages() { # NAME
-	[[ $1 != deb && $1 != rpm ]] ||
-		find "$RECORDS/$1/build" -maxdepth 1 -name "*.$1" -exec cp {} build/ \;
+	[[ $1 == deb || $1 == rpm ]] || return 0
+	mkdir -p "${RECORD[$1]}.packages" &&
+		find "$RECORDS/$1/build" -maxdepth 1 -name "*.$1" \
+			-exec cp -t "${RECORD[$1]}.packages" {} +
+}
+
+# A result can be reused after build/ has received the packages of another commit.
+copy_packages() {
+	local name
+	for name in deb rpm; do
+		! has_passed $name || cp -r "${RECORD[$name]}.packages/." build/ || return
+	done
 }
 
 await_stage() {
@@ -120,12 +130,12 @@ await_stage() {
 	wait -n -p pid "${!RUNNING[@]}" || result=FAILED
 	name=${RUNNING[pid]}
 	unset "RUNNING[pid]"
+	[ $result = FAILED ] || keep_packages "$name" || result=FAILED
 	echo "check-release: $name $result"
 	echo "$result $((SECONDS - BEGAN[$name]))" >"${RECORD[$name]}.result"
 	if [ $result = FAILED ]; then
 		tail -n 20 "${RECORD[$name]}.log"
 	elif [ "$name" != build ]; then
-		keep_packages "$name"
 		rm -rf --one-file-system "${RECORDS:?}/$name"
 	fi
 }
@@ -218,4 +228,5 @@ done
 trap 'stop_stages; exit 130' INT TERM HUP
 ((${#pending[@]} == 0)) || build_once
 run_stages "${pending[@]}"
+copy_packages || die "cannot copy the packages to build/"
 print_table

@@ -139,6 +139,18 @@ has_row() { # STAGE RESULT
 	[ -e build/new.deb ]
 }
 
+@test "a reused result brings back the package that it tested" {
+	echo 'cp man/ringfs-status.5.md build/new.deb' >"$T/deb"
+	run -1 release deb
+	change man/ringfs-status.5.md
+	run -1 release deb
+	[ "$(<build/new.deb)" = change ]
+	git reset -q --hard HEAD^
+	run -1 release deb
+	[ "$(ran)" = '' ]
+	cmp man/ringfs-status.5.md build/new.deb
+}
+
 @test "an interrupted run stops its stages, and is resumed there" {
 	run -1 release deb
 	echo "sleep 600 & echo \$! >$T/pid; wait" >"$T/rpm"
