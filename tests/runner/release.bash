@@ -213,8 +213,10 @@ give_up() { # REASON
 
 (($#)) || set -- "${NAMES[@]}"
 for name; do
-	[[ -n $name && -n ${COMMAND[$name]-} ]] || die "the stages are: ${NAMES[*]}"
+	[[ -n $name && -n ${COMMAND[$name]-} ]] ||
+		die "there is no stage '$name'; the stages are: ${NAMES[*]}"
 done
+[[ $MAX_LOAD =~ ^[1-9][0-9]{0,3}$ ]] || die "MAX_LOAD must be a number from 1 to 9999"
 changes=$(git status --porcelain --untracked-files=normal) && [ -z "$changes" ] ||
 	die "commit or remove the changes that 'git status' shows"
 COMMIT=$(git rev-parse HEAD)

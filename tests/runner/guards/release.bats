@@ -195,12 +195,15 @@ has_row() { # STAGE RESULT
 	has_row rpm unfinished
 }
 
-@test "the caller's variables cannot shorten a stage, and an unknown stage is refused" {
+@test "the caller's variables cannot shorten a stage, and bad arguments are refused" {
 	echo '[ -z "$TRIALS" ]' >"$T/machines"
 	TRIALS=install MAKEFLAGS=n run -1 release machines
 	[ "$(ran)" = 'build machines' ]
 	has_row machines passed
 	run -1 release deb nothing
-	says 'the stages are: bare-unstable '
+	says "no stage 'nothing'; the stages are: bare-unstable "
+	[ "$(ran)" = '' ]
+	MAX_LOAD=abc run -1 release deb
+	says 'MAX_LOAD must be'
 	[ "$(ran)" = '' ]
 }
