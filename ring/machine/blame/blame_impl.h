@@ -1,23 +1,30 @@
 /* SPDX-License-Identifier: MIT */
-/* Applies the rule of ring/blame.h to nodes. Each file calls only those below it.
+/* Decides whether a key or its node is at fault for a failure. ring/blame.h explains
+ * the rule and its terms. Each file calls only those below it.
  *
- * evidence.c  finds the facts for the rule in the history of keys
- * level4.c    the rule of feature level 4, for old logs and mixed clusters
- * suspects.c  each queue's records of nodes, their timers, and their encoding
- * rule.c      the rule */
+ * evidence.c  collects the rule's input from the history of keys
+ * level4.c    the older rule of feature level 4, for old logs and mixed clusters
+ * suspects.c  each queue's failure records of nodes, their timers, and their encoding
+ * rule.c      the rule itself, which `work --slots` also uses */
 #ifndef RING_MACHINE_BLAME_BLAME_IMPL_H
 #define RING_MACHINE_BLAME_BLAME_IMPL_H
 
 #include "ring/machine/machine_impl.h"
 
-#define UNSEEN_MS  2000 /* the log does not show a worker between two keys */
-#define SEARCH_MAX 4096 /* a node with more claims is not searched */
+/* A worker that has ended one key and not yet asked for the next does not appear in the
+ * replicated state. Allow this long for that gap. */
+#define WORKER_GAP_MS 2000
+/* Do not scan the top-level keys of a node that holds more than this many. */
+#define SEARCH_MAX 4096
 
-/* What the workers of other nodes have taken at the top level. Stored. */
+/* Which top-level keys have been taken on nodes other than the suspect. These numbers
+ * are stored in snapshots. */
 enum others {
 	OTHERS_UNKNOWN,
-	OTHERS_PASS,	/* a key that was offered after the first strike */
-	OTHERS_RELIEVE, /* a key that comes from the suspect */
+	/* A key that was offered after the suspect's first failure. */
+	OTHERS_TOOK_NEWER,
+	/* A key whose previous attempt ran on the suspect. */
+	OTHERS_TOOK_FAILED,
 	N_OTHERS
 };
 
@@ -25,27 +32,30 @@ enum others {
 struct suspect {
 	uint32_t node;
 	struct blame_record record;
-	uint64_t since_ms; /* of the first failure */
-	/* A key that has started there since, and when; or 0. */
-	uint64_t trial, trial_ms;
-	char *error;	 /* of the last failure, or NULL */
-	uint8_t others;	 /* only for level4.c */
-	bool is_counted; /* in n_barred */
+	uint64_t since_ms; /* machine time of the first failure */
+	/* The id and start time of the trial key, or 0. That key started on the node
+	 * after a failure. If it runs for blame_trial_ms(), this record is erased. */
+	uint64_t trial_id, trial_start_ms;
+	char *error;	 /* the message of the last failure, or NULL */
+	uint8_t others;	 /* enum others; only for level4.c */
+	bool is_counted; /* included in the queue's suspects.n_barred */
 };
 
 /* suspects.c */
 struct suspect *suspect_find(const struct queue *q, uint32_t node);
 /* Returns NULL if the node has no record. */
 const struct blame_record *suspect_record(const struct queue *q, uint32_t node);
-/* Returns NULL if there are too many. */
+/* Add a record for node, which must have none. Returns NULL if all queues together
+ * already have the maximum number of records. */
 struct suspect *suspect_add(struct machine *k, struct queue *q, uint32_t node);
-/* Call this after the standing of s may have changed. */
+/* Update q's count of barred nodes. Call this whenever s->record.standing may have
+ * changed. */
 void suspect_recount(struct queue *q, struct suspect *s);
 void suspect_set_standing(struct queue *q, struct suspect *s,
 			  enum blame_standing to);
 
 /* level4.c */
-/* Returns whether the node alone is at fault. */
+/* Record a failure of key. Returns true if its holder is at fault, and so is barred. */
 bool level4_blame(struct machine *k, const struct ring_key *key,
 		  const struct ending *e);
 void level4_on_take(struct machine *k, const struct ring_key *key,

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Collects the facts that ring/blame.h needs: on which nodes a key has failed,
- * which other nodes could run it, and what its success proves. */
+/* Collects the facts that ring/blame.h needs: on which nodes a key has failed, which
+ * other nodes could run it, and which nodes to bar when it succeeds. */
 #include "ring/machine/blame/blame_impl.h"
 
 #include "gossip/base/util.h"
 
-#define SKEW_MS	 50   /* between the wall clock and machine time */
+/* The tolerance when a wall-clock interval is compared with one in machine time. */
+#define SKEW_MS	 50
 #define RETRY_MS 1000 /* the shortest backoff after an uncounted attempt */
 
 /* A key's failed attempts since it was last submitted or retried, newest first. */
@@ -33,8 +34,8 @@ static struct failures failures_of(const struct ring_key *key)
 	return all;
 }
 
-static const struct ring_attempt *last_on(const struct failures *all,
-					  uint32_t node)
+static const struct ring_attempt *last_failure_on(const struct failures *all,
+						  uint32_t node)
 {
 	for (unsigned i = 0; i < all->n; i++)
 		if (all->at[i]->node == node)
@@ -52,7 +53,8 @@ bool evidence_has_failed_on(const struct machine *k, const struct ring_key *key,
 {
 	const struct failures all = failures_of(key);
 
-	return k->level >= RING_LEVEL_1_3 && last_on(&all, node) != NULL;
+	return k->level >= RING_LEVEL_1_3 &&
+	       last_failure_on(&all, node) != NULL;
 }
 
 uint32_t evidence_backoff_ms(const struct machine *k,
@@ -65,11 +67,12 @@ uint32_t evidence_backoff_ms(const struct machine *k,
 
 /* ---- Other nodes ---- */
 
-/* At the top level, the workers of a node may not want this kind of key. They
- * count if they have been busy since it first failed, or run a key that has
- * failed on the same node. */
-static bool may_want(const struct machine *k, uint32_t node,
-		     const struct failures *all)
+/* Return whether the workers of node are likely to accept the top-level key that has
+ * these failures. Top-level workers may accept only some kinds of keys, so this needs
+ * evidence. Either node has been running one key since about the first failure, or it
+ * runs a key that also failed on the node of the latest failure. */
+static bool may_accept_key(const struct machine *k, uint32_t node,
+			   const struct failures *all)
 {
 	const struct ids *held = &node_at(k, node)->held;
 	uint64_t first_us = all->at[all->n - 1]->ended_us;
@@ -78,14 +81,16 @@ static bool may_want(const struct machine *k, uint32_t node,
 		const struct ring_key *key = machine_find_id(k, held->at[i]);
 
 		if (ring_key_is_taken(key) &&
-		    (key->since_us <= first_us + UNSEEN_MS * 1000ULL ||
+		    (key->since_us <= first_us + WORKER_GAP_MS * 1000ULL ||
 		     evidence_has_failed_on(k, key, all->at[0]->node)))
 			return true;
 	}
 	return false;
 }
 
-/* A node that drains, or has less disk space, would not be given the key. */
+/* Add node to f as a place that could still try key, unless key has failed there. Skip
+ * a node that would not be given the key: one that is down, is draining, or has a worse
+ * disk state than the holder. */
 static void add_untried(const struct machine *k, const struct ring_key *key,
 			uint32_t node, struct blame_failure *f)
 {
@@ -97,19 +102,23 @@ static void add_untried(const struct machine *k, const struct ring_key *key,
 		blame_add_untried(f, suspect_record(queue_of(k, key), node));
 }
 
-/* Add the nodes whose workers have just ended a key. A success since the record
- * of the holder began was on another node, or it would have erased the record. */
-static void add_unseen(const struct machine *k, const struct ring_key *key,
-		       struct blame_failure *f)
+/* Add to f the nodes whose workers ended a key within WORKER_GAP_MS, and may be about
+ * to ask for the next. The queue does not record the node of its last success. But a
+ * success after the holder's first failure must have been on another node, because it
+ * would otherwise have erased the holder's record. */
+static void add_recently_active(const struct machine *k,
+				const struct ring_key *key,
+				struct blame_failure *f)
 {
 	const struct queue *q = queue_of(k, key);
 	uint64_t since_ms = suspect_find(q, key->holder)->since_ms;
 
 	if (age_ms(k, q->pub.last_done_us) + SKEW_MS <
-	    least(k->now_ms - since_ms, UNSEEN_MS))
+	    least(k->now_ms - since_ms, WORKER_GAP_MS))
 		blame_add_untried(f, NULL);
 	for (size_t i = 0; i < q->suspects.n; i++)
-		if (k->now_ms < q->suspects.at[i].record.failed_ms + UNSEEN_MS)
+		if (k->now_ms <
+		    q->suspects.at[i].record.failed_ms + WORKER_GAP_MS)
 			add_untried(k, key, q->suspects.at[i].node, f);
 }
 
@@ -122,22 +131,23 @@ static void add_places(const struct machine *k, const struct ring_key *key,
 	if (all.n == 0)
 		return;
 	for (unsigned i = 0; i < all.n; i++)
-		if (last_on(&all, all.at[i]->node) == all.at[i])
+		if (last_failure_on(&all, all.at[i]->node) == all.at[i])
 			blame_add_tried(f, suspect_record(q, all.at[i]->node));
 	for (const struct demand *d = q->demands; d != NULL; d = d->next)
 		add_untried(k, key, d->user.node, f);
 	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
 		if (l->n_held + l->n_releasing > 0 &&
-		    (q != &k->top || may_want(k, l->node, &all)))
+		    (q != &k->top || may_accept_key(k, l->node, &all)))
 			add_untried(k, key, l->node, f);
 	if (q != &k->top)
-		add_unseen(k, key, f);
+		add_recently_active(k, key, f);
 }
 
 /* ---- Failures ---- */
 
-/* Could key have gone to any node? One that was taken by name from a queue would
- * come straight back, and with claims=owner no key has a choice. */
+/* Return whether a retry of key could run on another node. A key that was taken from a
+ * queue by name would return to the same worker. With claims=owner, a top-level key can
+ * run only on its ring owner. */
 static bool is_movable(const struct machine *k, const struct ring_key *key)
 {
 	return key->queue != RING_TOP
@@ -146,9 +156,11 @@ static bool is_movable(const struct machine *k, const struct ring_key *key)
 				 k->settings.claims == RING_CLAIMS_ANY;
 }
 
-/* A shard never succeeds. The equivalent proof is that it ran well on another
- * node until it was moved to s. */
-static bool was_healthy(const struct ring_key *key, const struct suspect *s)
+/* Return whether the shard key was moved to s from another node, where it had run more
+ * than twice as long as any failed attempt on s. Shards never finish, so this counts as
+ * a success on another node. */
+static bool ran_well_elsewhere(const struct ring_key *key,
+			       const struct suspect *s)
 {
 	if (key->extra->n_history < 2)
 		return false;
@@ -159,8 +171,9 @@ static bool was_healthy(const struct ring_key *key, const struct suspect *s)
 	       a->ended_us > a->began_us + 2000ULL * s->record.longest_ms;
 }
 
-static enum blame judge(const struct machine *k, const struct ring_key *key,
-			struct suspect *s, struct blame_failure f)
+static enum blame record_failure(const struct machine *k,
+				 const struct ring_key *key, struct suspect *s,
+				 struct blame_failure f)
 {
 	struct queue *q = queue_of(k, key);
 
@@ -172,17 +185,18 @@ static enum blame judge(const struct machine *k, const struct ring_key *key,
 		add_places(k, key, &f);
 	enum blame blame = blame_on_failure(&s->record, &f);
 
-	if (f.is_shard && was_healthy(key, s))
+	if (f.is_shard && ran_well_elsewhere(key, s))
 		blame_on_proof(&s->record);
-	if (s->trial == key->id)
-		s->trial = s->trial_ms = 0;
+	if (s->trial_id == key->id)
+		s->trial_id = s->trial_start_ms = 0;
 	suspect_recount(q, s);
 	return blame;
 }
 
-/* A dead worker or a lost lease ends all keys of a node at once, which says
- * nothing about how commands fare there. */
-static bool is_by_command(const struct entry_op *op, const struct ending *e)
+/* Return whether the command itself failed. A worker that dies, is stopped or loses its
+ * lease ends all its keys at once, which does not show that commands fail on its node. */
+static bool is_command_failure(const struct entry_op *op,
+			       const struct ending *e)
 {
 	return !e->is_death && op->args.cause != RING_CAUSE_LEASE_LOST &&
 	       op->args.cause != RING_CAUSE_STOPPED;
@@ -196,27 +210,29 @@ enum blame evidence_on_failure(struct machine *k, const struct ring_key *key,
 	bool parks = op->type == RING_PARK;
 	const struct blame_failure f = {
 		.is_first = key->attempts == 0,
-		/* A shard moves only when its counted attempts say so. */
+		/* A request to park a shard is not treated as its last attempt. Only
+		 * the shard's attempt count decides that. */
 		.is_last = (parks && !queue_is_spread(q)) ||
 			   !fail_has_spare(k, key),
 		.is_final = fail_is_final(k, key, op)};
 
+	/* The worker has already applied the rule to its --slots. */
 	if (op->args.blame != BLAME_KEY && !f.is_final)
-		return op->args.blame; /* The worker has judged its slot. */
+		return op->args.blame;
 	if (k->level < RING_LEVEL_1_2 || !is_movable(k, key) ||
 	    fail_has_run_long(k, key))
 		return BLAME_KEY;
 	if (k->level < RING_LEVEL_1_3)
 		return level4_blame(k, key, e) && !f.is_final ? BLAME_PLACE
 							      : BLAME_KEY;
-	if (!is_by_command(op, e) && !suspect_is_barred(q, key->holder))
+	if (!is_command_failure(op, e) && !suspect_is_barred(q, key->holder))
 		return BLAME_KEY;
 	struct suspect *s = suspect_find(q, key->holder);
 
 	if (s == NULL && (s = suspect_add(k, q, key->holder)) == NULL)
 		return BLAME_KEY;
 	text_replace(&s->error, e->why.base, e->why.len);
-	return judge(k, key, s, f);
+	return record_failure(k, key, s, f);
 }
 
 /* ---- Starts and successes ---- */
@@ -229,7 +245,8 @@ void evidence_on_take(struct machine *k, const struct ring_key *key,
 	suspect_on_dispatch(k, &k->top, key);
 }
 
-/* A failure from before a node's last success proves nothing. */
+/* Bar the suspects on which key failed before this success. Ignore a failure that is
+ * older than the node's record, because the node has been cleared since. */
 void evidence_on_success(struct machine *k, const struct ring_key *key)
 {
 	struct queue *q = queue_of(k, key);

@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* When feature level 4 bars a node. Old logs and mixed clusters depend on every
- * detail, so do not change this rule.
+/* The rule by which feature level 4 bars a node. Old logs and mixed clusters depend on
+ * every detail, so do not change it.
  *
- * A node is barred after three strikes if there is a witness: any key that has
- * succeeded on another node since the first strike, or has run there much longer
- * than the failures did.
+ * A node is barred after three strikes (ring/blame.h) if the queue works elsewhere: any
+ * key has succeeded on another node since the first strike, or has run there much
+ * longer than the failed attempts did.
  *
- * At the top level, the workers of other nodes may be for other kinds of keys. So
- * the bar ends if, for PROBES_ALONE probes, they take only newer keys, and none
- * that has failed on the barred node. */
+ * At the top level, the workers of other nodes may accept only other kinds of keys. So
+ * the bar is lifted after PROBES_MAX probes if those workers have taken newer keys, but
+ * none that has failed on the barred node. */
 #include "ring/machine/blame/blame_impl.h"
 
 #include "gossip/base/util.h"
 
-#define PROBES_ALONE 9 /* about a minute */
+#define PROBES_MAX 9 /* these probes take about a minute */
 
-static bool runs_one_for(const struct machine *k, const struct queue *q,
-			 uint32_t node, uint64_t ms)
+static bool has_key_running_for(const struct machine *k, const struct queue *q,
+				uint32_t node, uint64_t ms)
 {
 	const struct node *n = node_at(k, node);
 	const struct ids *keys = q == &k->top ? &n->held : &n->jobs;
@@ -34,22 +34,24 @@ static bool runs_one_for(const struct machine *k, const struct queue *q,
 	return false;
 }
 
-/* A success on s itself would have cleared it, so each one counts. */
-static bool has_witness(const struct machine *k, const struct queue *q,
-			const struct suspect *s)
+/* Return whether a key of q has succeeded, or has run for long enough, on another node.
+ * A success on the node of s would have erased s, so every new success was elsewhere. */
+static bool works_elsewhere(const struct machine *k, const struct queue *q,
+			    const struct suspect *s)
 {
 	if (q->pub.n_succeeded > s->record.n_succeeded)
 		return true;
 	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
 		if (l->n_held + l->n_releasing > 0 &&
 		    !blame_is_suspect(suspect_record(q, l->node)) &&
-		    runs_one_for(k, q, l->node, blame_trial_ms(&s->record)))
+		    has_key_running_for(k, q, l->node,
+					blame_trial_ms(&s->record)))
 			return true;
 	return false;
 }
 
-static void strike(const struct machine *k, struct suspect *s,
-		   const struct ring_key *key)
+static void add_strike(const struct machine *k, struct suspect *s,
+		       const struct ring_key *key)
 {
 	uint64_t ran_ms = least(k->now_ms - key->since_ms, UINT32_MAX);
 
@@ -60,30 +62,31 @@ static void strike(const struct machine *k, struct suspect *s,
 	s->record.failed_ms = k->now_ms;
 }
 
-/* A worker that dies takes all its keys along, which says nothing about the
- * command. */
+/* The death of a worker is not a strike, unless the node is already barred. It ends all
+ * keys of that worker, and does not show that commands fail on the node. */
 bool level4_blame(struct machine *k, const struct ring_key *key,
 		  const struct ending *e)
 {
 	struct queue *q = queue_of(k, key);
 	struct suspect *s = suspect_find(q, key->holder);
-	bool strikes = suspect_is_barred(q, key->holder) ||
-		       (key->attempts == 0 && !e->is_death);
+	bool is_strike = suspect_is_barred(q, key->holder) ||
+			 (key->attempts == 0 && !e->is_death);
 
-	if (s == NULL && strikes)
+	if (s == NULL && is_strike)
 		s = suspect_add(k, q, key->holder);
 	if (s == NULL)
 		return false;
-	if (strikes)
-		strike(k, s, key);
-	if (s->trial == key->id)
-		s->trial = s->trial_ms = 0;
-	if (s->others == OTHERS_PASS && s->record.n_doublings >= PROBES_ALONE) {
+	if (is_strike)
+		add_strike(k, s, key);
+	if (s->trial_id == key->id)
+		s->trial_id = s->trial_start_ms = 0;
+	if (s->others == OTHERS_TOOK_NEWER &&
+	    s->record.n_doublings >= PROBES_MAX) {
 		suspect_set_standing(q, s, STANDING_OPEN);
 		return false;
 	}
 	if (!blame_is_barred(&s->record) &&
-	    (s->record.n_strikes < BLAME_STRIKES || !has_witness(k, q, s)))
+	    (s->record.n_strikes < BLAME_STRIKES || !works_elsewhere(k, q, s)))
 		return false;
 	suspect_set_standing(q, s, STANDING_BARRED);
 	s->record.failed_ms = k->now_ms;
@@ -91,9 +94,9 @@ bool level4_blame(struct machine *k, const struct ring_key *key,
 	return true;
 }
 
-/* Get the suspect on which the last attempt of key has ended, or NULL. */
-static struct suspect *last_tried(const struct queue *q,
-				  const struct ring_key *key)
+/* Return the record of the node that ran the last attempt of key, or NULL. */
+static struct suspect *suspect_of_last_attempt(const struct queue *q,
+					       const struct ring_key *key)
 {
 	const struct ring_extra *x = key->extra;
 
@@ -107,15 +110,15 @@ void level4_on_take(struct machine *k, const struct ring_key *key,
 		    const struct machine_was *was)
 {
 	struct suspects *all = &k->top.suspects;
-	struct suspect *from = last_tried(&k->top, key);
+	struct suspect *from = suspect_of_last_attempt(&k->top, key);
 
 	if (from != NULL && from->node != key->holder)
-		from->others = OTHERS_RELIEVE;
+		from->others = OTHERS_TOOK_FAILED;
 	for (size_t i = 0; all->n_barred > 0 && i < all->n; i++) {
 		struct suspect *s = &all->at[i];
 
 		if (s->others == OTHERS_UNKNOWN && s->node != key->holder &&
 		    was->since_ms > s->since_ms)
-			s->others = OTHERS_PASS;
+			s->others = OTHERS_TOOK_NEWER;
 	}
 }

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
-/* The state machine uses this rule, so a change needs a new feature level. */
+/* Implements ring/blame.h. The state machine uses this rule, so a change needs a new
+ * feature level. */
 #include "ring/blame.h"
 
 #include <assert.h>
 
 #include "gossip/base/util.h"
 
-/* The pause of a suspect. */
+/* A suspect is paused for PAUSE_MS, doubled up to PAUSE_DOUBLINGS times. */
 #define PAUSE_MS	25
 #define PAUSE_DOUBLINGS 5
 
-/* The intervals between probes. A probe with a shard stops a healthy one. */
+/* The first and the longest interval between probes of a barred place. They are longer
+ * for shards, because each probe stops a shard that runs well elsewhere. */
 #define PROBE_MS	   100
 #define PROBE_MAX_MS	   30000
 #define SHARD_PROBE_MS	   10000
@@ -39,9 +41,10 @@ void blame_add_untried(struct blame_failure *f, const struct blame_record *r)
 	f->has_sound_untried |= !blame_is_suspect(r);
 }
 
-/* One place is never enough to park a job, and several are not enough if all are
- * suspects. The workers of shards stay busy for ever, so a shard waits for them
- * only in the second case. */
+/* Return whether another place should try the key before it is parked. That is so if:
+ * - the key has failed in only one place, and an untried place is not barred; or
+ * - the key has failed only on suspects, and an untried place is not a suspect.
+ * The first case does not apply to shards, since their workers may never become free. */
 static bool needs_other_place(const struct blame_failure *f)
 {
 	if (f->n_tried == 1 && !f->is_shard)
@@ -49,9 +52,11 @@ static bool needs_other_place(const struct blame_failure *f)
 	return !f->has_sound_tried && f->has_sound_untried;
 }
 
-/* A suspect has failed again, while other keys have succeeded elsewhere. Keys
- * that run only once can give no better proof than a series of these. */
-static void slow_down(struct blame_record *r, const struct blame_failure *f)
+/* Pause a suspect on which another key has failed while keys succeeded elsewhere, and
+ * double the pause. If the pause is already at its maximum, and the key has only one
+ * attempt, bar the suspect. Such keys are never retried elsewhere, so a series of these
+ * failures is the best evidence available. */
+static void pause_or_bar(struct blame_record *r, const struct blame_failure *f)
 {
 	r->standing = STANDING_PAUSED;
 	if (r->n_doublings < PAUSE_DOUBLINGS)
@@ -76,15 +81,17 @@ enum blame blame_on_failure(struct blame_record *r,
 		return f->is_final ? BLAME_KEY : BLAME_PLACE;
 	}
 	if (may_pause && others_succeed && f->is_first)
-		slow_down(r, f);
+		pause_or_bar(r, f);
 	if (f->is_final || !f->is_last || !needs_other_place(f))
 		return BLAME_KEY;
-	if (may_pause) /* Nothing else limits attempts that are not counted. */
+	/* Pause the place, because nothing else slows down uncounted attempts. */
+	if (may_pause)
 		r->standing = STANDING_PAUSED;
 	return BLAME_UNDECIDED;
 }
 
-/* With fewer strikes, the key was more likely flaky. */
+/* Only a suspect is barred. If the place has fewer strikes, a flaky key is the more
+ * likely cause. */
 void blame_on_proof(struct blame_record *r)
 {
 	if (!blame_is_suspect(r) || blame_is_barred(r))
@@ -100,8 +107,8 @@ void blame_on_probe(struct blame_record *r)
 	r->n_doublings += r->n_doublings < BLAME_DOUBLINGS_MAX;
 }
 
-static uint64_t after_pause_ms(const struct blame_record *r, uint64_t first_ms,
-			       uint64_t max_ms)
+static uint64_t pause_end_ms(const struct blame_record *r, uint64_t first_ms,
+			     uint64_t max_ms)
 {
 	return r->failed_ms + least(first_ms << r->n_doublings, max_ms);
 }
@@ -109,12 +116,11 @@ static uint64_t after_pause_ms(const struct blame_record *r, uint64_t first_ms,
 uint64_t blame_resume_ms(const struct blame_record *r, bool has_shards)
 {
 	if (r->standing == STANDING_PAUSED)
-		return after_pause_ms(r, PAUSE_MS, PAUSE_MS << PAUSE_DOUBLINGS);
+		return pause_end_ms(r, PAUSE_MS, PAUSE_MS << PAUSE_DOUBLINGS);
 	if (r->standing != STANDING_BARRED)
 		return UINT64_MAX;
-	return has_shards
-		       ? after_pause_ms(r, SHARD_PROBE_MS, SHARD_PROBE_MAX_MS)
-		       : after_pause_ms(r, PROBE_MS, PROBE_MAX_MS);
+	return has_shards ? pause_end_ms(r, SHARD_PROBE_MS, SHARD_PROBE_MAX_MS)
+			  : pause_end_ms(r, PROBE_MS, PROBE_MAX_MS);
 }
 
 void blame_resume(struct blame_record *r)

@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: MIT */
-/* The nodes on which the keys of a queue, or of the top level, have failed.
+/* Keeps a record of each node on which the keys of a queue, or of the top level, have
+ * failed.
  *
- * This file ends their pauses, and erases a record when a new attempt has run for
- * long enough. If only suspects have workers, all bars are lifted: either the
- * command fails everywhere, or there is nowhere else to go.
+ * This file ends the pauses of these nodes, and erases a record when a new attempt has
+ * run for long enough. If only suspects have workers, all bars are lifted: either the
+ * command fails everywhere, or no other node can run it.
  *
- * At the top level, workers take keys by name. So a node that is paused, or
- * between two probes, shows no offers (node/view.c), and the leader moves them
- * away. The log does not know the idle workers there: they count as missing if
- * offers are left alone.
+ * At the top level, workers take keys by name. So a node that is paused, or between two
+ * probes, shows no offers (node/view.c), and the leader moves them away. Idle top-level
+ * workers are not in the replicated state. Other nodes are therefore assumed to have no
+ * workers if an offered key is not taken.
  *
- * The suspects of a queue in the store are lift_ms u64, and then for each:
+ * A snapshot stores the suspects of a queue as lift_ms u64, and then for each suspect:
  *
  *   node u32 | standing u8 | n_strikes u8 | n_doublings u8 | others u8
  *   | longest_ms u32 | n_succeeded u64 | since_ms u64 | failed_ms u64
- *   | trial u64 | trial_ms u64 | error_len u32 | error */
+ *   | trial u64 | trial_start_ms u64 | error_len u32 | error */
 #include "ring/machine/blame/blame_impl.h"
 
 #include <assert.h>
@@ -22,13 +23,15 @@
 
 #include "gossip/base/util.h"
 
-#define FORGET_MS    900000 /* after the last failure; above all pauses */
-#define SUSPECTS_MAX 16384  /* in all queues */
+/* A record is erased this long after its last failure. This must exceed every pause and
+ * probe interval. */
+#define FORGET_MS    900000
+#define SUSPECTS_MAX 16384 /* records in all queues together */
 
 /* ---- Suspects ---- */
 
-/* Count the suspects with a lower index than node. */
-static size_t rank_of(const struct suspects *all, uint32_t node)
+/* Return the index in the sorted array at which node is, or would be inserted. */
+static size_t sorted_index_of(const struct suspects *all, uint32_t node)
 {
 	size_t low = 0, high = all->n;
 
@@ -45,7 +48,7 @@ static size_t rank_of(const struct suspects *all, uint32_t node)
 
 struct suspect *suspect_find(const struct queue *q, uint32_t node)
 {
-	size_t i = rank_of(&q->suspects, node);
+	size_t i = sorted_index_of(&q->suspects, node);
 
 	return i < q->suspects.n && q->suspects.at[i].node == node
 		       ? &q->suspects.at[i]
@@ -62,7 +65,7 @@ const struct blame_record *suspect_record(const struct queue *q, uint32_t node)
 struct suspect *suspect_add(struct machine *k, struct queue *q, uint32_t node)
 {
 	struct suspects *all = &q->suspects;
-	size_t i = rank_of(all, node);
+	size_t i = sorted_index_of(all, node);
 
 	assert(suspect_find(q, node) == NULL);
 	if (k->n_suspects >= SUSPECTS_MAX)
@@ -95,7 +98,7 @@ void suspect_set_standing(struct queue *q, struct suspect *s,
 		text_replace(&s->error, NULL, 0);
 }
 
-static void drop(struct machine *k, struct queue *q, size_t i)
+static void drop_suspect(struct machine *k, struct queue *q, size_t i)
 {
 	struct suspects *all = &q->suspects;
 
@@ -113,9 +116,9 @@ static void drop(struct machine *k, struct queue *q, size_t i)
 void suspect_clear(struct machine *k, struct queue *q, uint32_t node)
 {
 	if (suspect_find(q, node) != NULL)
-		drop(k, q, rank_of(&q->suspects, node));
+		drop_suspect(k, q, sorted_index_of(&q->suspects, node));
 	while (node == RING_NONE && q->suspects.n > 0)
-		drop(k, q, q->suspects.n - 1);
+		drop_suspect(k, q, q->suspects.n - 1);
 }
 
 bool suspect_is_paused(const struct queue *q, uint32_t node)
@@ -188,7 +191,7 @@ size_t machine_bars(const struct machine *k, uint32_t queue,
 
 /* ---- Workers ---- */
 
-static bool has_sound_workers(const struct queue *q)
+static bool has_unsuspected_workers(const struct queue *q)
 {
 	for (const struct demand *d = q->demands; d != NULL; d = d->next)
 		if (!blame_is_suspect(suspect_record(q, d->user.node)))
@@ -210,42 +213,43 @@ void suspect_on_dispatch(const struct machine *k, struct queue *q,
 {
 	struct suspect *s = suspect_find(q, key->holder);
 
-	if (s == NULL || (s->trial != 0 && !blame_is_barred(&s->record)))
+	if (s == NULL || (s->trial_id != 0 && !blame_is_barred(&s->record)))
 		return;
-	s->trial = key->id;
-	s->trial_ms = k->now_ms;
+	s->trial_id = key->id;
+	s->trial_start_ms = k->now_ms;
 	if (blame_is_barred(&s->record))
 		blame_on_probe(&s->record);
 }
 
 /* ---- Time ---- */
 
-static bool is_on_trial(const struct machine *k, const struct suspect *s)
+static bool is_trial_running(const struct machine *k, const struct suspect *s)
 {
-	const struct ring_key *key = machine_find_id(k, s->trial);
+	const struct ring_key *key = machine_find_id(k, s->trial_id);
 
 	return key != NULL && ring_key_is_running(key) &&
-	       key->holder == s->node && key->since_ms == s->trial_ms;
+	       key->holder == s->node && key->since_ms == s->trial_start_ms;
 }
 
 static uint64_t resume_ms(const struct queue *q, const struct suspect *s)
 {
-	return blame_is_barred(&s->record) && s->trial != 0
+	return blame_is_barred(&s->record) && s->trial_id != 0
 		       ? UINT64_MAX
 		       : blame_resume_ms(&s->record, queue_is_spread(q));
 }
 
-static uint64_t drop_ms(const struct machine *k, const struct suspect *s)
+static uint64_t expiry_ms(const struct machine *k, const struct suspect *s)
 {
-	if (s->trial != 0)
-		return is_on_trial(k, s)
-			       ? s->trial_ms + blame_trial_ms(&s->record)
+	if (s->trial_id != 0)
+		return is_trial_running(k, s)
+			       ? s->trial_start_ms + blame_trial_ms(&s->record)
 			       : 0;
 	return s->record.failed_ms + FORGET_MS;
 }
 
-/* Get since when a key of the top level may be taken; UINT64_MAX: none may. */
-static uint64_t offered_ms(const struct machine *k)
+/* Return the earliest machine time at which an offered top-level key can be taken, or
+ * UINT64_MAX if no key is offered. */
+static uint64_t first_offer_ms(const struct machine *k)
 {
 	uint64_t ms = k->top.stages[STAGE_OPEN].n > 0 ? 0 : UINT64_MAX;
 
@@ -259,29 +263,31 @@ static uint64_t offered_ms(const struct machine *k)
 	return ms;
 }
 
-/* Get from when the barred nodes are all that q has; UINT64_MAX: they are not. */
-static uint64_t alone_ms(const struct machine *k, const struct queue *q)
+/* Return the machine time from which only suspects seem to have workers for q. Returns
+ * UINT64_MAX if no node is barred, or if other nodes may have workers. */
+static uint64_t only_suspects_since_ms(const struct machine *k,
+				       const struct queue *q)
 {
-	if (q->suspects.n_barred == 0 || has_sound_workers(q))
+	if (q->suspects.n_barred == 0 || has_unsuspected_workers(q))
 		return UINT64_MAX;
-	return q == &k->top ? offered_ms(k) : 0;
+	return q == &k->top ? first_offer_ms(k) : 0;
 }
 
 uint64_t suspects_due_ms(const struct machine *k, const struct queue *q)
 {
 	const struct suspects *all = &q->suspects;
-	uint64_t ms = alone_ms(k, q);
+	uint64_t ms = only_suspects_since_ms(k, q);
 
 	if (all->lift_ms != 0)
 		ms = ms <= k->now_ms ? all->lift_ms : 0;
 	for (size_t i = 0; i < all->n; i++)
 		ms = least(ms, least(resume_ms(q, &all->at[i]),
-				     drop_ms(k, &all->at[i])));
+				     expiry_ms(k, &all->at[i])));
 	return ms;
 }
 
-/* To be barred again, a node needs new evidence. */
-static void lift(struct queue *q)
+/* End all bars and pauses in q. To be barred again, a node needs new evidence. */
+static void lift_bars(struct queue *q)
 {
 	for (size_t i = 0; i < q->suspects.n; i++) {
 		suspect_set_standing(q, &q->suspects.at[i], STANDING_OPEN);
@@ -289,8 +295,8 @@ static void lift(struct queue *q)
 	}
 }
 
-/* It changes nothing before suspects_due_ms(), so it does not matter how often a
- * replica calls it. */
+/* Handle the timers of q that have expired. This changes nothing before
+ * suspects_due_ms(), so replicas agree however often each of them calls it. */
 void suspects_review(struct machine *k, struct queue *q)
 {
 	struct suspects *all = &q->suspects;
@@ -298,19 +304,19 @@ void suspects_review(struct machine *k, struct queue *q)
 	for (size_t i = all->n; i-- > 0;) {
 		struct suspect *s = &all->at[i];
 
-		if (s->trial != 0 && !is_on_trial(k, s))
-			s->trial = s->trial_ms = 0;
+		if (s->trial_id != 0 && !is_trial_running(k, s))
+			s->trial_id = s->trial_start_ms = 0;
 		if (resume_ms(q, s) <= k->now_ms)
 			blame_resume(&s->record);
-		else if (drop_ms(k, s) <= k->now_ms)
-			drop(k, q, i);
+		else if (expiry_ms(k, s) <= k->now_ms)
+			drop_suspect(k, q, i);
 	}
-	if (alone_ms(k, q) > k->now_ms)
+	if (only_suspects_since_ms(k, q) > k->now_ms)
 		all->lift_ms = 0;
 	else if (all->lift_ms == 0)
-		all->lift_ms = k->now_ms + UNSEEN_MS;
+		all->lift_ms = k->now_ms + WORKER_GAP_MS;
 	else if (all->lift_ms <= k->now_ms)
-		lift(q);
+		lift_bars(q);
 }
 
 /* ---- The store ---- */
@@ -330,13 +336,14 @@ void suspects_put(struct buf *b, const struct queue *q)
 		buf_u64(b, s->record.n_succeeded);
 		buf_u64(b, s->since_ms);
 		buf_u64(b, s->record.failed_ms);
-		buf_u64(b, s->trial);
-		buf_u64(b, s->trial_ms);
+		buf_u64(b, s->trial_id);
+		buf_u64(b, s->trial_start_ms);
 		buf_chunk(b, s->error, s->error != NULL ? strlen(s->error) : 0);
 	}
 }
 
-static bool get_suspect(struct bytes_in *in, struct machine *k, struct queue *q)
+static bool decode_suspect(struct bytes_in *in, struct machine *k,
+			   struct queue *q)
 {
 	uint32_t node = bytes_u32(in);
 	uint8_t standing = bytes_u8(in);
@@ -355,8 +362,8 @@ static bool get_suspect(struct bytes_in *in, struct machine *k, struct queue *q)
 	s->record.n_succeeded = bytes_u64(in);
 	s->since_ms = bytes_u64(in);
 	s->record.failed_ms = bytes_u64(in);
-	s->trial = bytes_u64(in);
-	s->trial_ms = bytes_u64(in);
+	s->trial_id = bytes_u64(in);
+	s->trial_start_ms = bytes_u64(in);
 	struct bytes_in error = bytes_chunk(in);
 
 	if (in->bad || s->record.n_doublings > BLAME_DOUBLINGS_MAX ||
@@ -372,7 +379,7 @@ bool suspects_get(struct bytes_in in, struct machine *k, struct queue *q)
 	uint64_t lift_ms = bytes_u64(&in);
 
 	while (bytes_left(&in) > 0)
-		if (!get_suspect(&in, k, q))
+		if (!decode_suspect(&in, k, q))
 			return false;
 	q->suspects.lift_ms = lift_ms;
 	return !in.bad && q->suspects.n > 0;
