@@ -14,8 +14,8 @@
 
 struct edit {
 	struct edit_target target;
-	struct handle *handle; /* its text is the new note */
-	int error;	       /* once set, nothing is committed */
+	struct handle *handle; /* handle->text is the new note */
+	int error;	       /* a negative errno prevents the commit */
 	struct edit *prev, *next;
 };
 
@@ -64,7 +64,8 @@ static int get_attr(struct tree *t, uint64_t id, struct stat *st)
 	return 0;
 }
 
-/* This makes the kernel look up the name again, and find the key. */
+/* An edit cannot be opened a second time. ESTALE makes the kernel look up the name
+ * again, and find the key's own file. */
 static void refuse_open(struct call *c)
 {
 	call_reply(c, -ESTALE);
@@ -112,8 +113,10 @@ static void on_committed(struct call *c, int rc)
 	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
 }
 
-/* The programs that we know close a file that they have completed. tar exits with
- * the file open if its archive is truncated. */
+/* Return whether the writer ended before it had written the whole file. Recognized
+ * programs close a complete file explicitly, so for them any close at exit is an abort.
+ * For example, tar exits with the file open if its archive is truncated. Other programs
+ * have aborted only if a signal killed them. */
 static bool is_aborted(const struct call *c, const struct closer *closer)
 {
 	return tools_find(c->tree, c->pid) != NULL
@@ -160,7 +163,7 @@ static void release_edit(struct tree *t, struct handle *h)
 {
 	struct edit *e = h->data;
 
-	if (e == NULL) /* from refuse_open() */
+	if (e == NULL) /* the open was refused */
 		return;
 	DL_DELETE(*edits_of(t), e);
 	free(e);

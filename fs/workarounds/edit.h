@@ -10,7 +10,8 @@
 /* Return whether the feature level allows edits. */
 bool edit_is_available(const struct tree *t);
 
-/* Answer the create c with an edit of target, which is copied. */
+/* Reply to the CREATE request c with a new open file that edits target. target is
+ * copied. */
 void edit_create(struct call *c, const struct edit_target *target);
 
 extern const struct files edit_files;

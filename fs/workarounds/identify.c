@@ -10,28 +10,32 @@
 #include "fs/workarounds/program.h"
 #include "fs/workarounds/replace.h"
 
-struct question {
-	struct identity who; /* hidden, until it is answered */
-	bool is_change;	     /* the request may fail with EINTR */
-	bool is_answered;
+struct query {
+	struct identity who; /* an unknown caller until is_complete is set */
+	/* The request modifies a file, so a signal may fail it with EINTR. */
+	bool is_change;
+	bool is_complete;
 };
 
 static void inspect(void *facts, size_t size)
 {
-	struct question *q = facts;
+	struct query *q = facts;
 
 	(void)size;
 	program_inspect(&q->who);
-	q->is_answered = true;
+	q->is_complete = true;
 }
 
-/* Without an answer the request fails: as that of an unknown program, the unlink of
- * install(1) would end a job. But a signal must not fail a request that only reads. */
-static int error_of(const struct held *h, const struct question *q)
+/* Return the errno with which h must fail, or 0 to dispatch it again.
+ *
+ * A request fails if it depends on the calling program and the inspection did not
+ * complete. Otherwise install(1) could be mistaken for rm(1), and its unlink would end
+ * a job. The exception is a read-only request, which must not fail because of a signal. */
+static int error_after_inspection(const struct held *h, const struct query *q)
 {
 	const struct tree *t = fuse_req_userdata(h->req);
 
-	if (q->is_answered || !q->who.wants_program)
+	if (q->is_complete || !q->who.wants_program)
 		return 0;
 	if (t->draining)
 		return EROFS;
@@ -42,8 +46,8 @@ static int error_of(const struct held *h, const struct question *q)
 
 static void on_inspected(struct held *h, const void *facts)
 {
-	const struct question *q = facts;
-	int error = error_of(h, q);
+	const struct query *q = facts;
+	int error = error_after_inspection(h, q);
 
 	program_set_current(&q->who);
 	if (error == 0)
@@ -61,7 +65,7 @@ static bool is_change(const struct request *r)
 	       r->type == REQUEST_UNLINK;
 }
 
-static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
+static bool needs_program(struct tree *t, const struct request *r, pid_t tid)
 {
 	if (r->type == REQUEST_SETATTR || r->type == REQUEST_RENAME ||
 	    r->type == REQUEST_MKDIR || r->type == REQUEST_RMDIR)
@@ -70,7 +74,8 @@ static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
 	       last_file_needs_program(t, r, tid);
 }
 
-/* Only what submit/ shows depends on the system call, which takes long to see. */
+/* Return whether the reply to r may depend on which system call its caller is in.
+ * Reading that from /proc is slow, and only LOOKUP and GETATTR in submit/ need it. */
 static bool depends_on_system_call(const struct tree *t,
 				   const struct request *r)
 {
@@ -81,7 +86,7 @@ static bool depends_on_system_call(const struct tree *t,
 	return r->type == REQUEST_GETATTR && n.in == t->dirs[TREE_SUBMIT];
 }
 
-static bool is_probe(const struct tree *t, const struct request *r)
+static bool is_submit_lookup(const struct tree *t, const struct request *r)
 {
 	return r->type == REQUEST_LOOKUP && r->name[0] != '.' &&
 	       depends_on_system_call(t, r);
@@ -95,12 +100,12 @@ bool identify_defers(fuse_req_t req, const struct request *r)
 	if (caller->pid == 0 || program_is_current(caller->pid) ||
 	    (r->name != NULL && strlen(r->name) > RING_NAME_MAX))
 		return false;
-	bool is_optional = !is_needed(t, r, caller->pid);
+	bool is_optional = !needs_program(t, r, caller->pid);
 
 	if (is_optional &&
-	    !(is_probe(t, r) && probes_take_inspection(t, caller->pid)))
+	    !(is_submit_lookup(t, r) && probes_take_inspection(t, caller->pid)))
 		return false;
-	const struct question q = {
+	const struct query q = {
 		.who = {.tid = caller->pid,
 			.wants_program = !is_optional,
 			.wants_system_call = depends_on_system_call(t, r),

@@ -12,19 +12,23 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define LIFETIME_MS  10000
-#define OLDER_MS     2000     /* see is_copied_time() */
-#define RECORDS_MAX  4096     /* beyond that, the oldest ends early */
-#define TID_MASK     0x3fffff /* Linux has at most 2^22 threads */
-#define TAG_RECORD   1	      /* in an upgrade */
-#define COPY_LOOKUPS 3	      /* two by stat(2), and one by open(2) */
+#define LIFETIME_MS 10000
+/* An mtime counts as copied if it precedes the file's creation by more than this. */
+#define COPIED_AGE_MS 2000
+#define RECORDS_MAX   4096     /* when full, the oldest record is dropped */
+#define TID_MASK      0x3fffff /* Linux has at most 2^22 threads */
+#define TAG_RECORD    1	       /* field tag in the upgrade message */
+/* A copy looks up its destination at least this often: twice for stat(2), and once for
+ * open(2). */
+#define COPY_LOOKUPS 3
 
-/* What a change of mode does to a record. An upgrade saves these numbers. */
+/* How far the thread has got with setting the file's attributes. An upgrade saves these
+ * numbers. */
 enum stage {
-	STAGE_MODE_IS_LAST, /* it ends the record */
-	STAGE_PRIVATE,	    /* it leads to the next stage */
-	STAGE_FINISHING,    /* nothing: the times are still to be set */
-	STAGE_HAS_TIMES,    /* nothing: extended attributes may follow */
+	STAGE_MODE_IS_LAST, /* a chmod drops the record */
+	STAGE_PRIVATE,	    /* a chmod leads to STAGE_FINISHING */
+	STAGE_FINISHING,    /* the mode is set, but not yet the times */
+	STAGE_HAS_TIMES,    /* both are set; xattrs may follow */
 };
 
 struct last_file {
@@ -33,13 +37,19 @@ struct last_file {
 	uint32_t queue;
 	char *name;
 	uint64_t handle; /* the number of the open file */
-	bool is_empty;	 /* it was closed without a write */
+	bool is_empty;	 /* the file was closed without a write */
 	bool is_submission;
-	bool is_exclusive;    /* it was created with O_EXCL */
-	bool is_copy;	      /* it was looked up as often as by shutil */
-	bool is_examined;     /* before its create, and certainly not touched */
-	bool is_certain_copy; /* it may set the times of an empty file */
-	bool is_masked;	      /* the umask alone makes a new file private */
+	bool is_exclusive; /* the file was created with O_EXCL */
+	/* The thread looked up the name at least COPY_LOOKUPS times, as shutil does. */
+	bool is_copy;
+	/* The thread looked up the name before the create, and is known not to have
+	 * tried to set its attributes. */
+	bool is_examined;
+	/* The thread is known to copy, so it may set the times of an empty file. */
+	bool is_certain_copy;
+	/* The thread's umask denies reading and writing to group and others, so a
+	 * private mode is no sign of a copy. */
+	bool has_private_umask;
 	enum stage stage;
 	uint64_t until_ms;
 	UT_hash_handle hh; /* by tid, oldest first */
@@ -76,8 +86,9 @@ static struct last_file *add_record(struct tree *t, pid_t tid)
 	return r;
 }
 
-/* Without a thread id, a negative number derived from the name takes its place. */
-static pid_t holder_of(const struct call *c, const char *name)
+/* Return the hash key of the caller's record, which is its thread id. A caller outside
+ * our pid namespace has none, and gets a negative hash of the file name. */
+static pid_t record_key_of(const struct call *c, const char *name)
 {
 	if (c->pid != 0)
 		return c->pid;
@@ -88,12 +99,13 @@ void last_file_on_duplicate(const struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
-	last_file_forget(c->tree, holder_of(c, key != NULL ? key->name : ""));
+	last_file_forget(c->tree,
+			 record_key_of(c, key != NULL ? key->name : ""));
 }
 
 void last_file_record(const struct call *c)
 {
-	struct last_file *r = add_record(c->tree, holder_of(c, c->name));
+	struct last_file *r = add_record(c->tree, record_key_of(c, c->name));
 	struct probes probes = probes_take(c->tree, c->pid, c->name);
 
 	r->uid = c->uid;
@@ -104,9 +116,10 @@ void last_file_record(const struct call *c)
 	r->is_exclusive = c->fi.flags & O_EXCL;
 	r->is_examined = probes.n_lookups > 1 && !probes.may_have_touched;
 	r->is_copy = probes.n_lookups >= COPY_LOOKUPS;
-	/* The kernel repeats one lookup if it has a stale entry for the name. */
+	/* Require one more lookup, because the kernel repeats a lookup if it has a
+	 * stale entry for the name. */
 	r->is_certain_copy = probes.n_lookups > COPY_LOOKUPS;
-	r->is_masked =
+	r->has_private_umask =
 		c->req == NULL || (~fuse_req_ctx(c->req)->umask & 066) == 0;
 	if ((c->mode & 077) == 0 && !r->is_exclusive &&
 	    (r->is_copy || !r->is_submission))
@@ -114,8 +127,9 @@ void last_file_record(const struct call *c)
 	r->until_ms = boot_ms() + LIFETIME_MS;
 }
 
-/* The search starts with the newest record, which is the most likely one.
- * A shared record stays as it is: touch(1) needs it while its file is still open. */
+/* Search from the newest record, which is the most likely match. Do not mark a record
+ * that callers without a thread id share: one of them may be a touch(1) that still has
+ * the file open, and has yet to set its times. */
 void last_file_on_close(const struct call *c, bool is_written)
 {
 	struct last_file *r = *records_of(c->tree);
@@ -135,24 +149,27 @@ static struct last_file *find_record(struct tree *t, pid_t tid)
 	HASH_FIND(hh, *records_of(t), &tid, sizeof(tid), r);
 	if (r == NULL || boot_ms() >= r->until_ms)
 		return NULL;
-	/* The program is known during the lookup, but not during the setattr. */
+	/* Remember a recognized program now. The caller is identified for its LOOKUP,
+	 * but not for the SETATTR that follows. */
 	if (program_of(tid) != PROGRAM_OTHER)
 		r->is_certain_copy = true;
 	return r;
 }
 
-static bool is_for(const struct last_file *r, uint32_t queue, const char *name)
+static bool record_matches(const struct last_file *r, uint32_t queue,
+			   const char *name)
 {
 	return r->queue == queue && strcmp(r->name, name) == 0;
 }
 
-static uint64_t stub_of(const struct last_file *r)
+static uint64_t stub_id_of(const struct last_file *r)
 {
 	return WORKAROUNDS_STUB | (uint64_t)(r->tid & TID_MASK) << 32 | r->uid;
 }
 
-/* Return whether the new time is clearly older than the file of r. A producer that
- * touches the name to submit it again passes the current time, perhaps rounded. */
+/* Return whether the new mtime is clearly earlier than the creation of r's file, and so
+ * was copied from another file. A producer that touches the name to submit it again
+ * passes the current time, perhaps rounded. */
 static bool is_copied_time(const struct last_file *r, const struct stat *st,
 			   int to_set)
 {
@@ -164,7 +181,7 @@ static bool is_copied_time(const struct last_file *r, const struct stat *st,
 			(double)(now.tv_nsec - st->st_mtim.tv_nsec) / 1e6;
 
 	return to_set & FUSE_SET_ATTR_MTIME &&
-	       ago_ms > (double)(age_ms + OLDER_MS);
+	       ago_ms > (double)(age_ms + COPIED_AGE_MS);
 }
 
 /* Return whether setting these times may be meant to submit the name again. */
@@ -183,9 +200,10 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 		      const struct stat *st, int to_set)
 {
 	struct last_file *r = find_record(
-		c->tree, holder_of(c, key != NULL ? key->name : ""));
+		c->tree, record_key_of(c, key != NULL ? key->name : ""));
 
-	/* The lookups of this call do not make the next file a copy. */
+	/* Reset the lookup count, so that the lookups of this system call do not make
+	 * the thread's next create look like a copy. */
 	probes_take(c->tree, c->pid, "");
 	if (r == NULL || r->uid != c->uid || to_set & FUSE_SET_ATTR_SIZE)
 		return false;
@@ -195,8 +213,8 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 		probes_on_refusal(c->tree, c->pid, r->name);
 		return false;
 	}
-	if (key != NULL ? !is_for(r, key->queue, key->name)
-			: c->id != stub_of(r))
+	if (key != NULL ? !record_matches(r, key->queue, key->name)
+			: c->id != stub_id_of(r))
 		return false;
 	if (to_set & FUSE_SET_ATTR_MTIME && r->stage == STAGE_PRIVATE)
 		r->stage = STAGE_MODE_IS_LAST;
@@ -218,19 +236,21 @@ static bool is_finishing(struct tree *t, pid_t tid, uint64_t id)
 	if (r == NULL || r->stage < STAGE_FINISHING)
 		return false;
 	if (id & WORKAROUNDS_STUB)
-		return id == stub_of(r);
+		return id == stub_id_of(r);
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
-	return key != NULL && is_for(r, key->queue, key->name);
+	return key != NULL && record_matches(r, key->queue, key->name);
 }
 
-/* Return whether the thread tid is in a call that sets attributes. If it is not, it
- * learns that its file is gone, and may go on to submit the name again. */
-static bool sees_stub(struct tree *t, pid_t tid, bool if_hidden)
+/* Return whether the thread tid may see its stub, which requires that it is in a system
+ * call that sets attributes. Returns if_unknown if /proc does not show the call. A
+ * thread that finds no stub may submit the name again, so it stops counting as a
+ * certain copy. */
+static bool sees_stub(struct tree *t, pid_t tid, bool if_unknown)
 {
 	struct last_file *r = find_record(t, tid);
 
-	if (program_may_set_attributes(tid, if_hidden))
+	if (program_may_set_attributes(tid, if_unknown))
 		return true;
 	if (r != NULL)
 		r->is_certain_copy = false;
@@ -265,21 +285,23 @@ fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 	const struct last_file *r = find_record(t, tid);
 
 	probes_on_lookup(t, tid, name);
-	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
+	if (r == NULL || !r->is_submission ||
+	    !record_matches(r, at->queue, name))
 		return 0;
-	/* With such a umask, the thread may be done, and be asking whether it can
-	 * submit the name again. It gets the same answer as other threads. */
+	/* With a private umask, any create followed by a chmod reaches this stage. The
+	 * thread may just be checking whether it can submit the name again, so it finds
+	 * the name only if other threads do. */
 	if (r->stage >= STAGE_FINISHING)
-		return r->is_masked && !is_shown
+		return r->has_private_umask && !is_shown
 			       ? 0
-			       : tree_ino_of(TREE_SUBMIT, stub_of(r));
-	/* A producer that uses O_EXCL may be submitting the name again. If it
-	 * found a stub, the kernel would refuse that without asking us. */
+			       : tree_ino_of(TREE_SUBMIT, stub_id_of(r));
+	/* A producer that uses O_EXCL may be submitting the name again. If it found a
+	 * stub, the kernel would fail the open with EEXIST, without sending a CREATE. */
 	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
 		return 0;
 	if (!sees_stub(t, tid, r->is_exclusive || r->is_copy))
 		return 0;
-	return tree_ino_of(TREE_SUBMIT, stub_of(r));
+	return tree_ino_of(TREE_SUBMIT, stub_id_of(r));
 }
 
 bool last_file_needs_program(struct tree *t, const struct request *r, pid_t tid)
@@ -289,11 +311,11 @@ bool last_file_needs_program(struct tree *t, const struct request *r, pid_t tid)
 	if (own == NULL || !own->is_submission)
 		return false;
 	if (r->type == REQUEST_GETATTR)
-		return r->ino == tree_ino_of(TREE_SUBMIT, stub_of(own));
+		return r->ino == tree_ino_of(TREE_SUBMIT, stub_id_of(own));
 	struct node at = tree_node(t, r->ino);
 
 	return r->type == REQUEST_LOOKUP && at.dir == t->dirs[TREE_SUBMIT] &&
-	       is_for(own, at.queue, r->name);
+	       record_matches(own, at.queue, r->name);
 }
 
 void last_file_save(struct tree *t, struct buf *out)
@@ -311,7 +333,7 @@ void last_file_save(struct tree *t, struct buf *out)
 		buf_u8(&one, r->is_exclusive);
 		buf_u8(&one, r->is_copy);
 		buf_u64(&one, r->until_ms);
-		buf_u8(&one, r->is_masked);
+		buf_u8(&one, r->has_private_umask);
 		buf_u8(&one, (uint8_t)r->stage);
 		buf_u64(&one, r->handle);
 		buf_u8(&one, r->is_empty);
@@ -340,7 +362,7 @@ void last_file_load(struct tree *t, struct bytes_in *in)
 		r->is_copy = bytes_u8(&f.value) != 0;
 		r->until_ms = bytes_u64(&f.value);
 		if (bytes_left(&f.value) > 0) { /* since 1.4.0 */
-			r->is_masked = bytes_u8(&f.value) != 0;
+			r->has_private_umask = bytes_u8(&f.value) != 0;
 			r->stage = bytes_u8(&f.value);
 			r->handle = bytes_u64(&f.value);
 			r->is_empty = bytes_u8(&f.value) != 0;

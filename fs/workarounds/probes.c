@@ -8,16 +8,20 @@
 #include "gossip/base/util.h"
 
 enum {
-	INSPECTIONS_MAX = 16, /* of one thread in PERIOD_MS */
+	INSPECTIONS_MAX = 16, /* for each thread in each PERIOD_MS */
 	PERIOD_MS = 10000,
-	PLAIN_MAX = 2, /* so many creates without a probe use them all up */
+	/* After this many creates without an earlier lookup of the name, the thread
+	 * gets no more inspections in this period. */
+	DIRECT_CREATES_MAX = 2,
 };
 
 struct probing {
-	unsigned n_inspections; /* left until renew_ms */
-	unsigned n_plain;
+	unsigned n_inspections; /* the budget that is left until renew_ms */
+	unsigned n_direct_creates;
 	struct probes probes;
-	uint64_t probed, refused; /* hashes of names, or 0 */
+	/* Hashes of the last name that was looked up, and of the last one for which a
+	 * SETATTR was refused; 0 if there is none. */
+	uint64_t probed, refused;
 	uint64_t renew_ms;
 };
 
@@ -40,7 +44,7 @@ void probes_renew_inspections(struct tree *t, pid_t tid)
 	struct probing *p = probing_of(t, tid);
 
 	p->n_inspections = INSPECTIONS_MAX;
-	p->n_plain = 0;
+	p->n_direct_creates = 0;
 	p->renew_ms = boot_ms() + PERIOD_MS;
 }
 
@@ -80,7 +84,8 @@ struct probes probes_take(struct tree *t, pid_t tid, const char *name)
 	bool is_probed = p->probed == hash_of(name);
 
 	p->probed = 0;
-	if (is_probed && p->probes.n_lookups == 1 && ++p->n_plain == PLAIN_MAX)
+	if (is_probed && p->probes.n_lookups == 1 &&
+	    ++p->n_direct_creates == DIRECT_CREATES_MAX)
 		p->n_inspections = 0;
 	return is_probed ? p->probes : (struct probes){0};
 }

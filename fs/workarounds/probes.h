@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Records how a thread has probed a name in submit/ before it creates the file.
+/* Records how a thread has looked up a name in submit/ before it creates the file.
  *
- * A copy examines its target first, with stat(2) or open(2). A producer that "touches,
- * or else creates" first tries to set the times. Both reach us as failed lookups, so
- * only an inspection of the caller (identify.h) tells them apart. To keep bulk
- * submissions fast, each thread gets only a few inspections unless it copies files.
+ * A program that copies a file first examines the destination, with stat(2) or open(2).
+ * Some producers instead try to set the times, and create the file if that fails. Both
+ * reach us as failed lookups, so only an inspection of the caller (identify.h) tells
+ * them apart. To keep bulk submissions fast, each thread gets only a few inspections
+ * unless it copies files.
  *
- * An upgrade drops these records. Then a copy is not recognized. Thread: the loop. */
+ * An upgrade drops these records. A copy that is in progress at that moment is not
+ * recognized. Thread: the loop. */
 #ifndef FS_WORKAROUNDS_PROBES_H
 #define FS_WORKAROUNDS_PROBES_H
 
@@ -15,16 +17,19 @@
 /* Consecutive lookups of one name by one thread, including that of the create. */
 struct probes {
 	unsigned n_lookups;
-	bool may_have_touched; /* one was to set attributes, or was not inspected */
+	/* One of the lookups came from a call that sets attributes, or from an unknown
+	 * call. */
+	bool may_have_touched;
 };
 
-/* Use up one of the inspections of tid. Returns false if none is left. */
+/* Charge one inspection to the budget of the thread tid. Returns false if the budget is
+ * used up. */
 bool probes_take_inspection(struct tree *t, pid_t tid);
 void probes_renew_inspections(struct tree *t, pid_t tid);
 
 void probes_on_lookup(struct tree *t, pid_t tid, const char *name);
 
-/* tid was not allowed to set the attributes of name. */
+/* Record that the thread tid was not allowed to set the attributes of name. */
 void probes_on_refusal(struct tree *t, pid_t tid, const char *name);
 
 /* Return the lookups of name by tid, and start counting again. */

@@ -12,13 +12,13 @@
 #include "fs/posix/proc.h"
 #include "fs/workarounds/tar.h"
 
-#define STRINGS_SIZE                                                           \
-	32768 /* of a command line or an environment that is examined */
+/* The buffer size, in bytes, for the command line or environment of a process. */
+#define STRINGS_SIZE 32768
 
 static const struct known_program {
 	const char *name;
 	enum program program;
-	const char *binary; /* a part of the name of its executable */
+	const char *binary; /* a substring of the executable's name */
 } known[] = {
 	{"cp", PROGRAM_CP, "cp"},
 	{"cpio", PROGRAM_ARCHIVER, "cpio"},
@@ -43,16 +43,17 @@ static const struct known_program {
 static const struct identity *current;
 
 /* Like proc_read(), but a failure reads as an empty file. */
-static size_t read_start(pid_t tid, const char *file, char *text, size_t size)
+static size_t read_proc_or_empty(pid_t tid, const char *file, char *text,
+				 size_t size)
 {
 	ssize_t n = proc_read(tid, file, text, size);
 
 	return n > 0 ? (size_t)n : 0;
 }
 
-/* A script called "install" has that command name, too. Its executable tells them
- * apart. If we may not see that, the first word of the command line takes its place:
- * for a script, the kernel puts the interpreter there. */
+/* Return whether tid has the command name of k, but runs another executable, as a
+ * script called "install" does. If /proc/TID/exe is not readable, use the first word of
+ * the command line, where the kernel puts a script's interpreter. */
 static bool runs_other_binary(pid_t tid, const struct known_program *k)
 {
 	char path[PATH_MAX];
@@ -60,27 +61,31 @@ static bool runs_other_binary(pid_t tid, const struct known_program *k)
 		proc_readlink(tid, "exe", path, sizeof(path)) >= 0;
 
 	if (!has_executable &&
-	    read_start(tid, "cmdline", path, sizeof(path)) == 0)
+	    read_proc_or_empty(tid, "cmdline", path, sizeof(path)) == 0)
 		return false;
 	const char *name = basename(path);
 
-	if (!has_executable && strcmp(name, k->name) == 0) /* such as "view" */
+	/* An alias: "view". */
+	if (!has_executable && strcmp(name, k->name) == 0)
 		return false;
 	return strstr(name, k->binary) == NULL &&
 	       strstr(name, "busybox") == NULL &&
 	       strstr(name, "coreutils") == NULL;
 }
 
-/* Only root may read the environment of another user's tar. */
+/* Return whether the tar process tid may remove files other than to replace them.
+ * TAR_OPTIONS is ignored if the environment is not readable: only root may read that of
+ * another user's process. */
 static bool tar_may_delete(pid_t tid)
 {
 	char strings[STRINGS_SIZE];
-	size_t len = read_start(tid, "cmdline", strings, sizeof(strings));
+	size_t len =
+		read_proc_or_empty(tid, "cmdline", strings, sizeof(strings));
 	unsigned modes = tar_modes_of_arguments(strings, len);
 
-	if (len == sizeof(strings) - 1) /* there may be more options */
+	if (len == sizeof(strings) - 1) /* truncated: options may be missing */
 		return true;
-	len = read_start(tid, "environ", strings, sizeof(strings));
+	len = read_proc_or_empty(tid, "environ", strings, sizeof(strings));
 	return (modes | tar_modes_of_environment(strings, len)) != TAR_EXTRACTS;
 }
 
@@ -108,7 +113,7 @@ bool program_has_known_name(pid_t tid)
 	return k->name != NULL;
 }
 
-bool program_reserves_link(pid_t tid, mode_t mode, int flags)
+bool program_creates_link_placeholder(pid_t tid, mode_t mode, int flags)
 {
 	char name[PROC_NAME_SIZE];
 
@@ -148,11 +153,11 @@ enum program program_of(pid_t tid)
 	return program_is_current(tid) ? current->program : PROGRAM_OTHER;
 }
 
-bool program_may_set_attributes(pid_t tid, bool if_hidden)
+bool program_may_set_attributes(pid_t tid, bool if_unknown)
 {
 	switch (program_is_current(tid) ? current->system_call : -EACCES) {
 	case -EACCES:
-		return if_hidden;
+		return if_unknown;
 	case -ETIMEDOUT:
 #ifdef SYS_chmod
 	case SYS_chmod:

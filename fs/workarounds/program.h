@@ -13,7 +13,7 @@
 
 /* The programs that overwrite a file by removing it and creating it again. */
 enum program {
-	PROGRAM_OTHER, /* or not identified */
+	PROGRAM_OTHER, /* any other program, or an unidentified one */
 	PROGRAM_ARCHIVER,
 	PROGRAM_CP,
 	PROGRAM_INSTALL,
@@ -21,13 +21,13 @@ enum program {
 	PROGRAM_VIM,
 };
 
-/* Return whether tid has a command name for which program_of() may not be
- * PROGRAM_OTHER. */
+/* Return whether the command name of tid is that of a recognized program. If not, an
+ * inspection could only find PROGRAM_OTHER. */
 bool program_has_known_name(pid_t tid);
 
 /* Return whether a create with this mode and these flags is the empty file that tar
  * later replaces with a symbolic link. It must not become a job. */
-bool program_reserves_link(pid_t tid, mode_t mode, int flags);
+bool program_creates_link_placeholder(pid_t tid, mode_t mode, int flags);
 
 /* The result of an inspection of a thread that waits for our reply. */
 struct identity {
@@ -38,11 +38,13 @@ struct identity {
 	long system_call;
 };
 
-/* Fill in the members that are wanted. Thread: a helper (vfs/inspector.h). */
+/* Read from /proc what who->wants_program and who->wants_system_call ask for. Thread: a
+ * helper (vfs/inspector.h). */
 void program_inspect(struct identity *who);
 
-/* Set the caller whose request is being handled; NULL ends that. who is borrowed until
- * then. The functions below treat every other thread as hidden. */
+/* Set the identity of the caller whose request is being handled, or clear it with NULL.
+ * who is borrowed until the next call. The functions below treat every other thread as
+ * unidentified. */
 void program_set_current(const struct identity *who);
 bool program_is_current(pid_t tid);
 
@@ -54,7 +56,7 @@ uint64_t program_start_time(pid_t tid);
 
 /* Return whether the thread tid, which waits for our reply, is in a system call that
  * sets a file's mode, owner, times or attributes. Seeing that needs the right to
- * trace the thread; without it, the result is if_hidden. */
-bool program_may_set_attributes(pid_t tid, bool if_hidden);
+ * trace the thread; without it, the result is if_unknown. */
+bool program_may_set_attributes(pid_t tid, bool if_unknown);
 
 #endif

@@ -13,14 +13,17 @@
 #include "fs/workarounds/undo.h"
 #include "gossip/base/util.h"
 
-#define VIM_PROBE "4913" /* the file with which vim tests a directory */
+/* vim creates this file to test that a directory is writable. */
+#define VIM_PROBE "4913"
 
 static struct tool *tool_of(const struct call *c)
 {
 	return tools_find_or_add(c->tree, c->pid);
 }
 
-/* Without edits, a running key can only be replaced by claiming it again. */
+/* Return whether key must survive when a tool overwrites its file. A plain top-level
+ * claim is not protected. Nor is any running key if the feature level lacks edits,
+ * because its file can then be replaced only by claiming the key again. */
 static bool is_protected(const struct tree *t, const struct ring_key *key)
 {
 	if (key == NULL)
@@ -31,15 +34,17 @@ static bool is_protected(const struct tree *t, const struct ring_key *key)
 	       (key->queue != RING_TOP || key->reason != RING_CLAIMED);
 }
 
-/* The path of an attempt cannot be claimed again, so every key is protected there. */
+/* Like is_protected(), for the directory of c. Under .attempts/ every key is protected,
+ * because a key cannot be claimed again through that path. */
 static bool is_protected_from(const struct call *c, const struct ring_key *key)
 {
 	return is_protected(c->tree, key) ||
 	       (key != NULL && c->dir->which == TREE_ATTEMPT);
 }
 
-/* A vim that /proc does not show gives itself away with its probe. That is needed
- * only in keys/, where undo.h cannot put the job back. */
+/* Return whether the caller is vim. If /proc hides the process, vim is recognized by
+ * its creation of VIM_PROBE. That fallback is needed only in keys/, where undo.h cannot
+ * restore the job. */
 static bool is_vim(const struct call *c)
 {
 	const struct tool *tool = tools_find(c->tree, c->pid);
@@ -49,20 +54,20 @@ static bool is_vim(const struct call *c)
 	       program_of(c->pid) == PROGRAM_VIM;
 }
 
-static bool is_from(const struct call *c, const char *program)
+static bool caller_has_name(const struct call *c, const char *program)
 {
 	char name[PROC_NAME_SIZE];
 
 	return proc_name(c->pid, name) && strcmp(name, program) == 0;
 }
 
-static void observe(const struct call *c, enum vim_event event)
+static void record_vim_event(const struct call *c, enum vim_event event)
 {
 	vim_observe(&tool_of(c)->vim, event, boot_ms());
 }
 
-/* Return whether one of the functions below asks for the program behind r, even if it has
- * not seen that thread before. */
+/* Return whether the handling of r depends on the calling program, even for a thread
+ * that has no struct tool yet. */
 static bool depends_on_program(const struct tree *t, const struct request *r,
 			       const struct node *n)
 {
@@ -91,7 +96,7 @@ bool replace_needs_program(struct tree *t, const struct request *r, pid_t tid)
 	struct node n = tree_node(t, r->ino);
 	const struct dir *d = n.dir != NULL ? n.dir : n.in;
 
-	if (d == NULL || d->hides == NULL) /* it has no keys */
+	if (d == NULL || d->hides == NULL) /* not a directory of keys */
 		return false;
 	/* A known thread is inspected to see whether its id was reused. */
 	return tools_find(t, tid) != NULL ||
@@ -114,10 +119,11 @@ void replace_on_open(const struct call *c)
 	struct tool *tool = tools_find(c->tree, c->pid);
 
 	if (tool != NULL) {
-		/* Only the first open after the rename can be its copy. */
-		if (tool->has_read_unmoved || tool->unmoved != c->id)
-			tool->unmoved = 0;
-		tool->has_read_unmoved = true;
+		/* shutil.move() opens the source right after the refused rename. After
+		 * any other open, forget that rename. */
+		if (tool->has_opened_source || tool->refused_move_id != c->id)
+			tool->refused_move_id = 0;
+		tool->has_opened_source = true;
 	}
 	if (!is_protected_from(c, key))
 		return;
@@ -129,13 +135,15 @@ void replace_on_open(const struct call *c)
 	tool->opened = edit_target_of(c->dir, key);
 	if (program != PROGRAM_VIM)
 		return;
-	observe(c,
-		(c->fi.flags & O_ACCMODE) == O_RDONLY ? VIM_READS : VIM_WRITES);
+	record_vim_event(c, (c->fi.flags & O_ACCMODE) == O_RDONLY ? VIM_READS
+								  : VIM_WRITES);
 	if (tool->vim.state == VIM_IDLE)
-		tool->loaded_waiting = ring_key_is_running(key) ? 0 : key->id;
+		tool->loaded_waiting_id =
+			ring_key_is_running(key) ? 0 : key->id;
 }
 
-/* The directories that accept new notes are those that receive files. */
+/* Return 0 if the caller may replace the note of key through c->dir, or else -EPERM or
+ * -EREMOTE. Only a directory with a receive() function accepts new notes. */
 static int check_replace(const struct call *c, const struct ring_key *key)
 {
 	if (c->dir->receive == NULL || !edit_is_available(c->tree) ||
@@ -181,8 +189,9 @@ bool replace_in_place(const struct call *c)
 	    !is_protected(c->tree, key) || program_of(c->pid) != PROGRAM_VIM ||
 	    check_replace(c, key) != 0)
 		return false;
-	if (ring_key_is_running(key) && tool_of(c)->loaded_waiting == key->id)
-		return false; /* its worker has read the old note */
+	if (ring_key_is_running(key) &&
+	    tool_of(c)->loaded_waiting_id == key->id)
+		return false; /* a worker has since taken the old note */
 	tool_of(c)->target = edit_target_of(c->dir, key);
 	return true;
 }
@@ -193,15 +202,17 @@ bool replace_moves_to_backup(const struct call *c, const struct ring_key *key,
 	if (!is_protected(c->tree, key) ||
 	    strncmp(new_name, key->name, key->name_len) != 0)
 		return false;
-	return new_name[strlen(new_name) - 1] == '~' || is_from(c, "sed");
+	return new_name[strlen(new_name) - 1] == '~' ||
+	       caller_has_name(c, "sed");
 }
 
-bool replace_is_probe(const struct call *c)
+bool replace_is_vim_probe(const struct call *c)
 {
 	return strcmp(c->name, VIM_PROBE) == 0 && c->fi.flags & O_NOFOLLOW;
 }
 
-/* The backup of a job would be a key. If it is refused, vim uses another directory. */
+/* Return whether c is vim or rsync creating "K~" as a backup of the job K. That file
+ * would become a key, so it must be refused. vim then uses another directory. */
 static bool creates_backup(const struct call *c)
 {
 	const char *name = c->name;
@@ -218,23 +229,25 @@ static bool creates_backup(const struct call *c)
 	if (!is_protected(c->tree, key))
 		return false;
 	if (!is_vim(c))
-		return is_from(c, "rsync");
+		return caller_has_name(c, "rsync");
 	tool_of(c)->opened = edit_target_of(c->dir, key);
-	observe(c, VIM_WRITES);
+	record_vim_event(c, VIM_WRITES);
 	return true;
 }
 
-static bool is_named(const struct edit_target *target, const struct call *c)
+static bool target_matches(const struct edit_target *target,
+			   const struct call *c)
 {
 	return target->queue == c->queue && strcmp(target->name, c->name) == 0;
 }
 
-/* This goes by the name, since the key may have ended in the meantime. The edit
- * then fails, where a claim would leave a key that nobody works on. */
+/* Match the create to the earlier unlink by name, not by key id, because the key may
+ * have ended in between. The edit then fails. A normal create would instead claim a new
+ * key, on which nobody would work. */
 bool replace_create(struct call *c)
 {
-	if (replace_is_probe(c))
-		observe(c, VIM_WRITES);
+	if (replace_is_vim_probe(c))
+		record_vim_event(c, VIM_WRITES);
 	if (creates_backup(c)) {
 		call_reply(c, -EPERM);
 		return true;
@@ -243,8 +256,8 @@ bool replace_create(struct call *c)
 
 	if (tool == NULL || c->handle == NULL)
 		return false;
-	if (!is_named(&tool->target, c)) {
-		if (!is_named(&tool->opened, c) ||
+	if (!target_matches(&tool->target, c)) {
+		if (!target_matches(&tool->opened, c) ||
 		    program_of(c->pid) != PROGRAM_VIM)
 			return false;
 		if (!undo_create(c, 0)) /* the job ended while it was edited */
@@ -268,18 +281,18 @@ void replace_on_refused_move(const struct call *c)
 		return;
 	struct tool *tool = tool_of(c);
 
-	tool->unmoved = key->id;
-	tool->has_read_unmoved = false;
+	tool->refused_move_id = key->id;
+	tool->has_opened_source = false;
 }
 
 bool replace_is_self_copy(const struct call *c, const struct ring_key *key)
 {
 	struct tool *tool = key != NULL ? tools_find(c->tree, c->pid) : NULL;
 
-	if (tool == NULL || tool->unmoved != key->id)
+	if (tool == NULL || tool->refused_move_id != key->id)
 		return false;
-	tool->unmoved = 0;
-	return tool->has_read_unmoved;
+	tool->refused_move_id = 0;
+	return tool->has_opened_source;
 }
 
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid)

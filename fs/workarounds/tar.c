@@ -8,8 +8,9 @@
 #define VARIABLE	   "TAR_OPTIONS="
 #define LETTERS_WITH_VALUE "bCfFHIKLNTVX"
 
-/* The first argument holds option letters even without a dash, but no values.
- * pattern matches the long options and their abbreviations. */
+/* Return whether the argument word has one of the short options in letters, or is a
+ * long option that matches the fnmatch(3) pattern. tar's first argument may consist of
+ * option letters without a dash, and then contains no values. */
 static bool is_option(const char *word, bool is_first, const char *letters,
 		      const char *pattern)
 {

@@ -5,11 +5,11 @@
 
 #include "fs/vfs/vfs.h"
 
-/* The key as the writer saw it. The close fails with ESTALE if it has since been
- * taken, retried, submitted again or removed. */
+/* The state of a key when a program began to overwrite its file. Closing the edit fails
+ * with ESTALE if the key has since been taken, retried, submitted again or removed. */
 struct edit_target {
 	uint64_t id, token, n_submissions;
-	fuse_ino_t ino; /* of the file that is replaced */
+	fuse_ino_t ino; /* the inode of the file that is replaced */
 	uint32_t queue;
 	bool is_running;
 	char name[RING_NAME_MAX + 1];

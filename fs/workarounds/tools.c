@@ -9,9 +9,9 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-#define TAG_TOOL 1 /* in an upgrade */
+#define TAG_TOOL 1 /* field tag in the upgrade message */
 
-/* Return the start time that a thread would get now. */
+/* Return the current time in clock ticks since boot, the unit of start times in /proc. */
 static uint64_t now_ticks(void)
 {
 	return boot_ms() * (uint64_t)sysconf(_SC_CLK_TCK) / 1000;
@@ -28,7 +28,7 @@ struct tool *tools_find(struct tree *t, pid_t tid)
 		tool->start_time = program_start_time(tid);
 		return tool;
 	}
-	caller->tool = NULL; /* the id was reused */
+	caller->tool = NULL; /* the thread id was reused */
 	free(tool);
 	return NULL;
 }
@@ -63,9 +63,9 @@ void tools_save(struct tree *t, struct buf *out)
 		edit_target_save(&tool->target, &one);
 		buf_u8(&one, tool->vim.state);
 		buf_u64(&one, tool->vim.until_ms);
-		buf_u64(&one, tool->loaded_waiting);
-		buf_u64(&one, tool->unmoved);
-		buf_u8(&one, tool->has_read_unmoved);
+		buf_u64(&one, tool->loaded_waiting_id);
+		buf_u64(&one, tool->refused_move_id);
+		buf_u8(&one, tool->has_opened_source);
 		field_put_nested(&fields, TAG_TOOL, &one);
 		free(one.base);
 	}
@@ -87,9 +87,9 @@ void tools_load(struct tree *t, struct bytes_in *in)
 		edit_target_load(&tool->target, &f.value);
 		tool->vim.state = bytes_u8(&f.value);
 		tool->vim.until_ms = bytes_u64(&f.value);
-		tool->loaded_waiting = bytes_u64(&f.value);
-		tool->unmoved = bytes_u64(&f.value);
-		tool->has_read_unmoved = bytes_u8(&f.value) != 0;
+		tool->loaded_waiting_id = bytes_u64(&f.value);
+		tool->refused_move_id = bytes_u64(&f.value);
+		tool->has_opened_source = bytes_u8(&f.value) != 0;
 		in->bad |= f.value.bad;
 	}
 }

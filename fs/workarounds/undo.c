@@ -14,8 +14,8 @@
 #include "gossip/base/util.h"
 
 #define LIFETIME_MS 60000
-#define JOBS_MAX    256 /* beyond that, the oldest is dropped */
-#define TAG_JOB	    1	/* in an upgrade */
+#define JOBS_MAX    256 /* when full, the oldest copy is dropped */
+#define TAG_JOB	    1	/* field tag in the upgrade message */
 #define IN_AN_HOUR  (INSTANT_RELATIVE | UINT64_C(3600000000))
 
 enum {
@@ -39,7 +39,7 @@ struct job {
 	bool is_parked, is_cancelled;
 	struct text texts[N_TEXTS];
 
-	/* While it is being put back. */
+	/* These members are used only while the job is being restored. */
 	struct tree *tree;
 	struct call *call;
 	int refusal;
@@ -66,7 +66,7 @@ static void free_job(struct job *job)
 	free(job);
 }
 
-static struct job *detach(struct jobs *jobs, struct job *job)
+static struct job *detach_job(struct jobs *jobs, struct job *job)
 {
 	size_t n = 0;
 
@@ -80,7 +80,7 @@ static struct job *detach(struct jobs *jobs, struct job *job)
 static struct job *add_job(struct jobs *jobs)
 {
 	if (jobs->n == JOBS_MAX)
-		free_job(detach(jobs, jobs->all[0]));
+		free_job(detach_job(jobs, jobs->all[0]));
 	return jobs->all[jobs->n++] = xcalloc(1, sizeof(struct job));
 }
 
@@ -97,7 +97,7 @@ static struct job *find_job(const struct tree *t, uint32_t queue,
 }
 
 /* Find the job that the caller of c has unlinked in the same directory. */
-static struct job *find_own(const struct call *c)
+static struct job *find_unlinked_by_caller(const struct call *c)
 {
 	struct job *job = find_job(c->tree, c->queue, c->name);
 
@@ -111,7 +111,7 @@ static struct job *find_own(const struct call *c)
  * uses O_NONBLOCK, but neither O_EXCL nor O_TRUNC. */
 static struct job *find_overwritten(const struct call *c)
 {
-	struct job *job = find_own(c);
+	struct job *job = find_unlinked_by_caller(c);
 
 	if (job == NULL || c->handle == NULL ||
 	    (c->fi.flags & O_ACCMODE) == O_RDONLY ||
@@ -127,9 +127,9 @@ void undo_on_change(struct tree *t, const struct ring_change *change)
 	struct job *job = find_job(t, key->queue, key->name);
 
 	if (job != NULL && key->id > job->key.id)
-		free_job(detach(jobs, job));
+		free_job(detach_job(jobs, job));
 	else if (jobs->n > 0 && jobs->all[0]->until_ms <= boot_ms())
-		free_job(detach(jobs, jobs->all[0]));
+		free_job(detach_job(jobs, jobs->all[0]));
 }
 
 /* ---- Copying a job ---- */
@@ -167,7 +167,7 @@ void undo_prepare(const struct call *c)
 	struct job *job = find_job(t, c->queue, c->name);
 
 	if (job != NULL)
-		free_job(detach(jobs_of(t), job));
+		free_job(detach_job(jobs_of(t), job));
 	job = add_job(jobs_of(t));
 	*job = (struct job){
 		.key = edit_target_of(c->dir, key),
@@ -189,15 +189,16 @@ void undo_prepare(const struct call *c)
 
 void undo_confirm(const struct call *c)
 {
-	struct job *job = find_own(c);
+	struct job *job = find_unlinked_by_caller(c);
 
 	if (job != NULL && job->key.id == c->op.id)
 		job->is_removed = true;
 }
 
-/* ---- Putting it back ---- */
+/* ---- Restoring a job ---- */
 
-/* With id 0, an operation only applies to a key that the same request has made. */
+/* Append an operation to the job's request. Its key id stays 0, so it can affect only a
+ * key that the same request has created. */
 static struct ring_op *add_op(struct job *job, enum ring_op_type type)
 {
 	struct ring_op *op = &job->ops[job->request.n_ops++];
@@ -219,7 +220,7 @@ static struct ring_bytes bytes_of(const struct text *text)
 	return (struct ring_bytes){text->base, text->len};
 }
 
-static void send_job(struct job *job, ring_request_cb done)
+static void resubmit_job(struct job *job, ring_request_cb done)
 {
 	job->request =
 		(struct ring_request){.ops = job->ops, .cb = done, .data = job};
@@ -233,7 +234,9 @@ static void send_job(struct job *job, ring_request_cb done)
 	op->args.item = bytes_of(&job->texts[TEXT_ITEM]);
 	op->args.group = bytes_of(&job->texts[TEXT_GROUP]);
 	op->args.after = bytes_of(&job->texts[TEXT_AFTER]);
-	/* A delayed key is offered to nobody, and any node may park it. */
+	/* Submit a parked job with a delay, so that it is not offered before it is
+	 * parked again. Any node may park a delayed key. RING_SET then restores the
+	 * original start time. */
 	op->args.at_us = job->is_parked ? IN_AN_HOUR : job->at_us;
 	if (job->is_parked) {
 		add_op(job, job->is_cancelled ? RING_CANCEL : RING_PARK);
@@ -264,17 +267,18 @@ static void answer_create(const struct job *job, int rc)
 	edit_create(c, &target);
 }
 
-static void on_answer(struct ring_request *request)
+static void on_resubmitted(struct ring_request *request)
 {
 	struct job *job = request->data;
 	int rc = request->rc != 0 ? request->rc : job->submission->rc;
 
 	jobs_of(job->tree)->n_requests--;
 	if (rc == -ESRCH && !job->tree->draining) {
-		/* A dependency has ended meanwhile, and may have failed. */
+		/* A dependency no longer exists, and may have failed. Restore the job
+		 * as parked, without dependencies. */
 		job->texts[TEXT_AFTER].len = 0;
 		job->is_parked = true;
-		send_job(job, on_answer);
+		resubmit_job(job, on_resubmitted);
 		return;
 	}
 	if (rc != 0)
@@ -288,7 +292,7 @@ static void on_answer(struct ring_request *request)
 	free_job(job);
 }
 
-/* The job is put back even if its caller was interrupted. */
+/* The job is restored even if the caller was interrupted. Only the create fails. */
 static void on_interrupted(void *data)
 {
 	struct job *job = data;
@@ -306,7 +310,7 @@ bool undo_create(struct call *c, int refusal)
 	job->call = c;
 	job->refusal = refusal;
 	c->creates = 1U << c->dir->view;
-	send_job(detach(jobs_of(c->tree), job), on_answer);
+	resubmit_job(detach_job(jobs_of(c->tree), job), on_resubmitted);
 	call_wait(c, on_interrupted, job);
 	return true;
 }

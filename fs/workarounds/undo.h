@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Puts a job back when the caller that removed its file creates that file again.
+/* Restores a job when the caller that removed its file creates that file again.
  *
  * This is the fallback for programs that replace.h does not recognize. Their unlink
  * has really ended the job, so it is submitted again from a copy, with its owner and
@@ -7,9 +7,10 @@
  * in keys/ is a claim, on which its caller may rely; there the job comes back only if
  * the claim is refused.
  *
- * The caller is a thread and a user; outside our pid namespace, only a user. Whoever
- * could remove the job may also retry it. The copy is dropped when a newer key gets
- * its name. Thread: the loop. */
+ * The unlink and the create must have the same thread id and user id. Outside our pid
+ * namespace, only the user id can be compared. This grants no new right, because a user
+ * who may remove a job may also retry it. The copy is dropped when a newer key gets its
+ * name. Thread: the loop. */
 #ifndef FS_WORKAROUNDS_UNDO_H
 #define FS_WORKAROUNDS_UNDO_H
 
@@ -20,11 +21,12 @@
 void undo_prepare(const struct call *c);
 void undo_confirm(const struct call *c);
 
-/* If the create c follows such an unlink, put the job back with its old note and
- * return true. c then fails with refusal, or begins an edit if that is 0. */
+/* If the caller of the create c has just removed a job of that name, restore the job
+ * with its old note and return true. c then fails with the negative errno refusal, or
+ * begins an edit (edit.h) if refusal is 0. */
 bool undo_create(struct call *c, int refusal);
 
-/* For struct dir. */
+/* These implement the callbacks of the same names in struct dir (vfs/dir.h). */
 void undo_init(struct tree *t);
 void undo_on_change(struct tree *t, const struct ring_change *change);
 bool undo_is_busy(const struct tree *t);

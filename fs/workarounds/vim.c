@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/workarounds/vim.h"
 
-#define FAILED_SAVE_MS 5000 /* no request marks the end of a failed save */
+/* A save counts as over this long after its last request, because no request marks the
+ * end of a failed save. */
+#define FAILED_SAVE_MS 5000
 
 void vim_observe(struct vim *v, enum vim_event event, uint64_t now_ms)
 {

@@ -2,8 +2,8 @@
 /* Follows the requests of a vim process, to tell whether its unlink is part of a save.
  *
  * vim calls access(2) before it loads or saves a file. A load then opens the file for
- * reading twice. A save opens it once, to move it to a backup on another filesystem,
- * or does something that a load never does. No I/O. */
+ * reading twice. A save opens it once, to move it to a backup on another filesystem, or
+ * causes VIM_WRITES, which a load never does. No I/O. */
 #ifndef FS_WORKAROUNDS_VIM_H
 #define FS_WORKAROUNDS_VIM_H
 
@@ -11,9 +11,11 @@
 #include <stdint.h>
 
 enum vim_event {
-	VIM_CHECKS, /* asks whether it may write a job's file */
-	VIM_READS,  /* opens it for reading */
-	VIM_WRITES, /* tries to open it for writing, or to create a backup */
+	VIM_CHECKS, /* vim calls access(W_OK) on a job's file */
+	VIM_READS,  /* vim opens the file for reading */
+	/* vim tries to open the file for writing, or to create a backup or its test
+	 * file. */
+	VIM_WRITES,
 	VIM_HAS_SAVED,
 };
 

@@ -30,8 +30,10 @@ bool workarounds_defer(fuse_req_t req, const struct request *r)
 	return false;
 }
 
-/* ESTALE makes the kernel create the file instead of opening the stub. */
-static bool open_submitted(struct call *c)
+/* Handle an open in submit/, and return whether it was answered. An open of a stub that
+ * is meant to submit the name again gets ESTALE, so that the kernel retries it as a
+ * CREATE. */
+static bool open_in_submit(struct call *c)
 {
 	if (last_file_may_open(c))
 		return answer(c, 0);
@@ -49,7 +51,7 @@ bool workarounds_open(struct call *c, int refusal)
 
 	switch (c->dir->which) {
 	case TREE_SUBMIT:
-		return open_submitted(c);
+		return open_in_submit(c);
 	case TREE_RELEASE:
 	case TREE_ATTEMPT:
 		replace_on_open(c);
@@ -100,11 +102,11 @@ bool workarounds_refuse_claim(struct call *c, int refusal)
 	return refusal != -EEXIST && undo_create(c, refusal);
 }
 
-/* ---- Questions ---- */
+/* ---- Queries ---- */
 
 bool workarounds_forbid_create(pid_t tid, mode_t mode, int flags)
 {
-	return program_reserves_link(tid, mode, flags);
+	return program_creates_link_placeholder(tid, mode, flags);
 }
 
 bool workarounds_forbid_move(const struct call *c, const struct ring_key *key,
@@ -127,7 +129,7 @@ static bool is_mkstemp(const struct call *c)
 
 bool workarounds_is_temporary(const struct call *c)
 {
-	return is_mkstemp(c) || replace_is_probe(c);
+	return is_mkstemp(c) || replace_is_vim_probe(c);
 }
 
 bool workarounds_hide(struct tree *t, fuse_ino_t ino, pid_t tid)
@@ -169,7 +171,8 @@ void workarounds_close(const struct call *c, enum closing how, bool is_written)
 		last_file_on_close(c, is_written);
 }
 
-/* An upgrade passes each table on under the name of one directory. */
+/* The upgrade message is organized by directory, so the state of each workaround is
+ * saved with one of the directories. */
 static const struct {
 	void (*save)(struct tree *t, struct buf *out);
 	void (*load)(struct tree *t, struct bytes_in *in);

@@ -17,16 +17,18 @@
  * req is later dispatched again, or fails with EAGAIN, EINTR or EROFS. */
 bool workarounds_defer(fuse_req_t req, const struct request *r);
 
-/* Call these first in a directory of keys. refusal is the error with which the
- * directory is going to refuse the open, or 0. */
+/* A directory of keys calls these before it handles the request itself. refusal is the
+ * error with which the directory is going to refuse the open, or 0. */
 bool workarounds_open(struct call *c, int refusal);
 bool workarounds_create(struct call *c);
 bool workarounds_unlink(struct call *c);
 
-/* Call this before the create c in keys/ fails with refusal. */
+/* Call this before failing the create c in keys/ with the negative errno refusal. If
+ * the caller has just removed a job of that name, this restores the job and then fails
+ * c. */
 bool workarounds_refuse_claim(struct call *c, int refusal);
 
-/* ---- Questions ---- */
+/* ---- Queries ---- */
 
 /* Return whether a create by the thread tid, in any directory, must be refused. */
 bool workarounds_forbid_create(pid_t tid, mode_t mode, int flags);
@@ -50,8 +52,8 @@ bool workarounds_hide(struct tree *t, fuse_ino_t ino, pid_t tid);
  * it has submitted. Its id has this bit, and the user id in its lowest 32 bits. */
 #define WORKAROUNDS_STUB (UINT64_C(1) << 55)
 
-/* Return the node id of the stub that tid finds under name, or 0. is_shown: other
- * threads find the name. */
+/* Return the FUSE node id of the stub that the thread tid sees under name, or 0 if it
+ * sees none. is_shown tells whether the name exists for other threads. */
 fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 				   const char *name, pid_t tid, bool is_shown);
 
@@ -65,15 +67,15 @@ enum workarounds_event {
 
 void workarounds_notify(const struct call *c, enum workarounds_event event);
 
-/* c closes a descriptor of a file in submit/. */
+/* Report that the caller of c closes a descriptor of a file in submit/. */
 void workarounds_close(const struct call *c, enum closing how, bool is_written);
 
 /* Save or load the state that an upgrade passes on with the directory dir. */
 void workarounds_save(struct tree *t, enum tree_dir dir, struct buf *out);
 void workarounds_load(struct tree *t, enum tree_dir dir, struct bytes_in *in);
 
-/* The entry TREE_EDIT in the table of directories, which is not shown. It provides the
- * node ids of edits, and its functions create and release the state of all hooks. */
+/* The hidden directory TREE_EDIT. It provides the FUSE node ids of edits (edit.h), and
+ * its callbacks create and free the state of all workarounds. */
 extern const struct dir dir_edit;
 
 #endif
