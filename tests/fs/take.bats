@@ -370,3 +370,19 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 		rm worker blocked
 	done
 }
+
+@test "a file that delivered its key before an upgrade takes no second key" {
+	start
+	for root in "${ROOTS[@]}"; do
+		submit "$root" first second
+		exec 7<>"$root/take"
+		[[ $(cat <&7) == */first ]]
+		wait_for 20 ringfs upgrade
+
+		run -0 cat <&7
+		[ -z "$output" ]
+		[ "$(ls "$root/owned")" = first ]
+		[ "$(ls "$root/recover")" = second ]
+		exec 7>&-
+	done
+}

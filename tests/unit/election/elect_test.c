@@ -204,6 +204,27 @@ static void test_signals(void)
 }
 
 /* The answer is lost, but the node still stands. */
+static void test_signal_before_upgrade(void)
+{
+	struct rig *r = ready();
+	struct rig_file a = open_x(r, O_RDONLY);
+
+	check_int(by(r, 1, RING_STAND), 0);
+	uint64_t unique = ask(r, &a, FUSE_SETLKW, F_WRLCK);
+
+	check_int(rig_error(r, unique), RIG_WAITS);
+	check(!held_is_busy(), "a waiting candidate delays an upgrade");
+	rig_interrupt(r, unique);
+	check(held_is_busy(), "an upgrade would lose the signal");
+	pass(r, ANSWER_MS);
+	check_int(rig_error(r, unique), EINTR);
+	check(!held_is_busy(), "the upgrade still waits");
+	check_int(by(r, 1, RING_RESIGN), 0);
+	rig_close(r, &a);
+	finish(r);
+	ok("an upgrade waits until an interrupted candidate has its reply");
+}
+
 static void test_strays(void)
 {
 	struct rig *r = ready();
@@ -346,6 +367,7 @@ int main(void)
 	test_unlock_beside_waiter();
 	test_quota();
 	test_signals();
+	test_signal_before_upgrade();
 	test_strays();
 	test_time();
 	test_refused();

@@ -87,21 +87,31 @@ static void test_refusal(void)
 	   "key");
 }
 
-static void test_drain(void)
+/* Drain a node whose health is then `during`, and resume it with the health `after`. */
+static void check_drain(enum ring_health during, enum ring_health after)
 {
 	struct rig *r = with_offers();
 
 	ring_drain(r->ring, r->boot_ms, true);
+	r->ring->status.health = during;
 	struct rig_file f = ask(r);
 
 	commit(r);
 	check_int(rig_pread(r, &f, 1, 0), EAGAIN);
 	ring_drain(r->ring, r->boot_ms, false);
+	r->ring->status.health = after;
 	pass(r, AGAIN_MS);
 	commit(r);
 	check_path(r, &f, "/old\n");
 	rig_destroy(r);
+}
+
+static void test_drain(void)
+{
+	check_drain(RING_DRAINING, RING_READY);
 	ok("a draining node leaves its offers alone");
+	check_drain(RING_FULL, RING_FULL);
+	ok("a node with a full disk takes offers, unless it is also draining");
 }
 
 static void test_close(void)
