@@ -10,7 +10,8 @@ relative to TREE/tests. The output has a line "FILE<tab>NAME" for each chosen te
 
 A test is made of pieces: its own text, the shell functions that it calls, the lines of
 those files that are outside any function, and the scripts and pages that it names. A piece
-is new if no later tree has the same text, in whichever file. A test is chosen if
+is new if no later tree has the same text, in whichever file and under whichever title.
+A test is chosen if
 
 - its own text is new,
 - it names a new script or page itself, since those are programs written for the release, or
@@ -41,7 +42,7 @@ def parse(path):
         elif not head:
             script.others.append(Piece("setup", line))
         else:
-            body = [line.split(" # ")[0]]
+            body = ["@test {" if head[1] else line.split(" # ")[0]]
             while body[-1] not in ("}", ")") and not body[0].endswith("; }"):
                 body.append(next(lines, "}"))
             pieces = script.tests if head[1] else script.functions

@@ -54,8 +54,9 @@ chosen() {
 	echo fs/a.bats | "$ROOT/tests/compat/distinct.py" old listed new | cut -f 2 | xargs
 }
 
-@test "an old test runs if it has changed or is gone, but not if it has only moved" {
+@test "an old test runs if it has changed or is gone, but not if it has only moved or been renamed" {
 	two_trees
+	sed -i 's/"one"/"renamed"/' new/tests/moved/a.bats
 	[ "$(chosen)" = '' ]
 	sed -i 's/true/false/' new/tests/moved/a.bats
 	[ "$(chosen)" = plain ]
