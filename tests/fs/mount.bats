@@ -392,7 +392,14 @@ write_at() { # OFFSET BYTES of standard input
 		mknod -m 666 /dev/urandom c 1 9
 		exec "$2" mount -f --state "$3" --bind 127.0.0.1:0 "$1"' - \
 		"$M" "$RINGFS_BIN" "$S" 3>&-
-	[[ $output == */dev/fuse* ]] || fail "$output"
+	[[ $output == *'/dev/fuse is missing'*'--device /dev/fuse'* ]] || fail "$output"
+}
+
+@test "without CAP_SYS_ADMIN, the error names the options that a container needs" {
+	need root setpriv
+	RINGFS_TEST=$BATS_TEST_TMPDIR run ! setpriv --bounding-set -sys_admin \
+		"$RINGFS_BIN" mount --state "$S" --bind 127.0.0.1:0 "$M" 3>&-
+	[[ $output == *'cannot mount on'*'--cap-add SYS_ADMIN'* ]] || fail "$output"
 }
 
 @test "wrong usage is status 64; help is status 0 and has examples" {
