@@ -135,16 +135,25 @@ void keyfile_act(struct call *c, enum ring_op_type op)
 	act(c, op, op == RING_TAKE ? on_taken : NULL);
 }
 
-/* Return whether the unlink c drops a key on which nobody has finished working. In
- * the top level's recover/, removing a key is how a script reports success. */
+/* Return whether the unlink c is how a script reports its success with a top-level key
+ * that it has not taken. An application that finishes its claims in keys/ does the same
+ * with the keys that it recovers. */
+static bool is_recovery(const struct call *c, const struct ring_key *key)
+{
+	return c->queue == RING_TOP &&
+	       (c->dir->view == RING_VIEW_RECOVER ||
+		(key->reason != RING_SUBMITTED &&
+		 ring_shows(c->tree->ring, key, RING_VIEW_RECOVER)));
+}
+
+/* Return whether the unlink c drops a key on which nobody has finished working. */
 static bool is_discard(const struct call *c)
 {
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, c->name);
 
 	return key != NULL && !ring_key_is_running(key) &&
-	       key->state != RING_DONE &&
-	       (c->queue != RING_TOP || c->dir->view != RING_VIEW_RECOVER);
+	       key->state != RING_DONE && !is_recovery(c, key);
 }
 
 /* Return whether the unlink c, in keys/, finishes a key whose command is run by

@@ -282,6 +282,19 @@ check_times() {
 	(($(paste -sd+ counts) == 40 && $(wc -l <counts) < 10))
 }
 
+@test "rm in keys/ logs no discard for a recovered key, but does for a parked one" {
+	start_with_queue
+	touch "$M"/keys/{recovered,parked}
+	mv "$M/owned/parked" "$M/parked/"
+	kill_node a
+	start_node a
+	wait_for 20 test -e "$M/recover/recovered"
+	rm "$M/keys/recovered" "$M/keys/parked"
+	stop_node a
+	run -0 grep -o 'discarded .* (rm' "$(log_of a)"
+	output_is <<<'discarded 1 unfinished key: keys/parked (rm'
+}
+
 @test "show and retry say how to release a key that no process holds" {
 	start_with_queue
 	touch "$Q/keys/a key"
