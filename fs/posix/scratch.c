@@ -282,10 +282,19 @@ static void count(struct usage *used, const struct scratch *s)
 	used->n_bytes += s->text.len;
 }
 
-static bool fits(struct usage used, size_t n, struct usage limit, size_t part)
+/* Return whether n more bytes, or another file if n is 0, stay within the limit that
+ * applies to each `scope`. Log a refusal, because ENOSPC suggests a full disk. */
+static bool fits(struct usage used, size_t n, struct usage limit,
+		 const char *scope, uid_t uid)
 {
-	return n == 0 ? used.n_files < limit.n_files / part
-		      : used.n_bytes + n <= limit.n_bytes / part;
+	if (n == 0 ? used.n_files < limit.n_files
+		   : used.n_bytes + n <= limit.n_bytes)
+		return true;
+	log_warning("user %u has reached the limit of %zu scratch files or %zu "
+		    "MiB per %s; remove unused temporary files, which 'ls -A' "
+		    "lists",
+		    uid, limit.n_files, limit.n_bytes >> 20, scope);
+	return false;
 }
 
 /* Return whether there is room for n more bytes of user uid, or, if n is 0, for
@@ -307,9 +316,13 @@ static bool has_room(struct tree *t, uid_t uid, uint64_t attempt, size_t n)
 		if (s->attempt == attempt)
 			count(&of_attempt, s);
 	}
-	return fits(of_node, n, max->node, tree_is_owner(t, uid) ? 1 : 2) &&
-	       fits(of_user, n, max->user, 1) &&
-	       fits(of_attempt, n, max->attempt, 1);
+	size_t divisor = tree_is_owner(t, uid) ? 1 : 2;
+	const struct usage node_max = {max->node.n_files / divisor,
+				       max->node.n_bytes / divisor};
+
+	return fits(of_attempt, n, max->attempt, "attempt", uid) &&
+	       fits(of_user, n, max->user, "user", uid) &&
+	       fits(of_node, n, node_max, "node", uid);
 }
 
 void scratch_create(struct call *c)
@@ -524,8 +537,8 @@ static int resize(struct tree *t, struct scratch *s, uint64_t len)
 	if (s->is_delivered && len != x->len)
 		return -ESTALE;
 	if (len > x->len &&
-	    (len > SCRATCH_USER_BYTES ||
-	     !has_room(t, s->maker, s->attempt, (size_t)len - x->len)))
+	    !has_room(t, s->maker, s->attempt,
+		      least(len - x->len, SCRATCH_USER_BYTES + 1)))
 		return -ENOSPC;
 	char *base = realloc(x->base, (size_t)len + 1);
 

@@ -5,9 +5,9 @@
 
 enum {
 	/* The swap file of an editor for the longest note has 130 kB. */
-	SCRATCH_FILES = 1024,
+	SCRATCH_FILES = 8192,
 	SCRATCH_BYTES = 64 << 20,
-	SCRATCH_USER_FILES = 256,
+	SCRATCH_USER_FILES = 2048,
 	SCRATCH_USER_BYTES = 8 << 20,
 	/* For each user who is neither root nor the mount's owner. */
 	QUOTA_FILES = 1024,

@@ -171,8 +171,10 @@ upgrade() {
 
 @test "scratch files go with their queue, and leave their room" {
 	one_queue
-	touch submit/.{1..256}
+	touch submit/.{1..2048}
+	run -1 grep 'reached the limit' "$M/status/log"
 	refused 'No space' touch "$M/submit/.more"
+	grep "user $UID has reached the limit of 2048 scratch files" "$M/status/log"
 	exec 7<>submit/.1
 	cd submit
 	rmdir "$Q"

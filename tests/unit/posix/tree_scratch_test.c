@@ -166,7 +166,7 @@ static void test_room(void)
 		error = rig_mknod(r, r->dirs[KEYS], name, S_IFREG | 0600);
 	}
 	check_int(error, ENOSPC);
-	check_int(n, 257);
+	check_int(n, 2049);
 	rig_become_member(r);
 	check_int(rig_create(r, r->dirs[KEYS], ".his", O_WRONLY), 0);
 	struct rig_file f = r->file;
@@ -181,7 +181,7 @@ static void test_room(void)
 	rig_close(r, &f);
 	check_int(move(r, KEYS, ".his", KEYS, "his"), EFBIG);
 	rig_destroy(r);
-	ok("a user can have 256 scratch files with 8 MiB");
+	ok("a user can have 2048 scratch files with 8 MiB");
 }
 
 static size_t memory(void)

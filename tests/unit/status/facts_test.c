@@ -38,7 +38,7 @@ static void test_one_line(void)
 	   "value_bytes 65536\nvalues_mib 192\nnode_values_mib 64\n"
 	   "topics 4096\ntopic_bytes 255\nevent_bytes 8192\nevents_mib 192\n"
 	   "retain_lines 100000\nsecret_keys 8\ntags 16\ntag_bytes 256\n"
-	   "scratch_files 1024\nscratch_mib 64\nuser_scratch_files 256\n"
+	   "scratch_files 8192\nscratch_mib 64\nuser_scratch_files 2048\n"
 	   "user_scratch_mib 8\nuser_open_files 1024\nuser_buffers_mib 64\n"
 	   "vnodes 64\nclaims owner\nlease_ms 1500\n"
 	   "calm_ms 500\nmax_attempts 5\n"
