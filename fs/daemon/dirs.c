@@ -35,4 +35,5 @@ const struct dir *const daemon_dirs[TREE_N_DIRS] = {
 	[TREE_ATTEMPTS] = &dir_attempts,
 	[TREE_ATTEMPT] = &dir_attempt,
 	[TREE_TAKE] = &dir_take,
+	[TREE_QUEUE_ROUTE] = &dir_queue_route,
 };

@@ -8,7 +8,7 @@
 extern const struct dir dir_keys, dir_owned, dir_recover, dir_release,
 	dir_parked, dir_done, dir_submit, dir_route, dir_queues,
 	dir_queue_status, dir_next, dir_draft, dir_attempts, dir_attempt,
-	dir_take;
+	dir_take, dir_queue_route;
 
 /* Return whether a process works on a key that this node holds, as far as the
  * locks on its files tell. */

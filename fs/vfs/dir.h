@@ -70,6 +70,7 @@ enum tree_dir {
 	TREE_ATTEMPTS,
 	TREE_ATTEMPT,
 	TREE_TAKE,
+	TREE_QUEUE_ROUTE,
 
 	/* A new directory goes here. The numbers are part of node ids, which
 	 * the kernel keeps across an upgrade. */
