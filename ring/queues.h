@@ -172,7 +172,7 @@ void ring_watch_queue(struct ring *r, uint32_t queue, bool on);
 void ring_count_watcher(struct ring *r, uint64_t now_ms, uint32_t queue, int n);
 
 /* A node on which the keys of a queue fail, while they succeed elsewhere. It
- * gets only probes (machine/suspects.c). */
+ * gets only probes (machine/blame/suspects.c). */
 struct ring_bar {
 	uint32_t node;
 	const char *error; /* of the last failure there; borrowed like a key */
