@@ -96,7 +96,7 @@ write_order_script() {
 	[ -z "$(names n1 keys)" ]
 }
 
-@test "the README's loop finds old and retried keys, and survives a failing handler and restarts" {
+check_loop() { # SCRIPT that uses the mount n1
 	cluster 3
 	mkdir bin
 	printf '#!/bin/sh\ncat >/dev/null\n! mkdir "failed-$1" 2>/dev/null && echo "$1" >>shipped\n' |
@@ -106,7 +106,7 @@ write_order_script() {
 	insist mv n1/mnt/owned/retried n1/mnt/parked/
 	mkdir failed-{early,retried}
 	for k in 1 2 3; do
-		sed -n "/^    while sleep/,/^    done/{s|n1/|n$k/mnt/|g;p}" "$ROOT/README.md" >"loop$k"
+		sed "s|n1/|n$k/mnt/|g" "$1" >"loop$k"
 		PATH=$PWD/bin:$PATH spawn sh "loop$k"
 	done
 	wait_for 30 grep -qx early shipped
@@ -118,6 +118,15 @@ write_order_script() {
 		wait_for 30 grep -qx "order $k" shipped
 		wait_for 20 hides "n$k" keys "order $k"
 	done
+}
+
+@test "the README's loop finds old and retried keys, and survives a failing handler and restarts" {
+	sed -n '/^    while sleep/,/^    done/p' "$ROOT/README.md" >loop
+	check_loop loop
+}
+
+@test "the loop from the README of 1.6.0 keeps working" {
+	check_loop "$BATS_TEST_DIRNAME/loop-1.6.0.sh"
 }
 
 offers() { # ID N
