@@ -56,7 +56,7 @@ for f in "${c[@]}"; do
 		{ echo "lint: $f: no licence line"; bad=1; }
 done
 if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" "${bats[@]}" man/*.md \
-	Makefile tests/runner/tests.mk README.md CHANGES.md; then
+	Makefile fs/packaging/install.mk tests/runner/tests.mk README.md CHANGES.md; then
 	echo "lint: blanks at the end of these lines"
 	bad=1
 fi

@@ -23,7 +23,7 @@ make_source() {
 	cp -r "$ROOT/man/examples" src/man/
 	cp "$ROOT/Makefile" src/
 	cp "$ROOT/tests/runner/tests.mk" src/tests/runner/
-	cp -r "$ROOT/fs/packaging/units" src/fs/packaging/
+	cp -r "$ROOT"/fs/packaging/{units,install.mk} src/fs/packaging/
 	cp "$ROOT/fs/cli/ringfs.bash-completion" src/fs/cli/
 	cp "$RINGFS_BIN" src/build/ringfs
 	chmod -R a+rX src
@@ -279,4 +279,12 @@ pin_small_library() {
 		mount.ringfs ring $T/ring -f -o rw,state=$T/state 2>dropped"
 	[[ $(<group)$(grep -c 'not passed on' said) == @(adm0|root1) ]]
 	grep 'not passed on group=.*write gid=' dropped
+}
+
+@test "make help names only targets that exist" {
+	make_source
+	run -0 make -s -C src help
+	targets=$(awk '/^  / { print $1 }' <<<"$output")
+	grep -qx install <<<"$targets"
+	for target in $targets; do grep -qr "^$target:" --include=Makefile --include='*.mk' src; done
 }

@@ -106,3 +106,54 @@ bench-quick: all benches tools
 	@tests/bench/quick.bash $(KEEP)
 .PHONY: unit tools plain benches fuzzers check check-all coverage \
 	lint tidy layers fuzz soak bench bench-quick
+
+.PHONY: check-deb check-rpm check-bare
+# The packages are installed, upgraded and removed in a clean Debian, under systemd.
+check-deb: deb
+	@fs/packaging/deps package
+	@for release in $(or $(RELEASE),12 13); do tests/package.bash $$release \
+		build/ringfs_$(VERSION)_$$(dpkg --print-architecture).deb || exit; done
+check-rpm: rpm
+	@fs/packaging/deps package
+	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
+# The package on three booted machines, beside the former release's. TRIALS: see
+# tests/system/machines/trials.bash.
+.PHONY: check-machines
+check-machines: deb
+	@fs/packaging/deps machines
+	@former=$$(tests/compat/release.bash latest --deb) && \
+		tests/system/machines/run.bash build/ringfs_$(VERSION)_amd64.deb "$$former" $(TRIALS)
+# The tests that depend on the kernel, on Debian's kernels. KERNELS: see
+# tests/system/kernels/packages.bash.
+.PHONY: check-kernels
+check-kernels:
+	@fs/packaging/deps kernels
+	@$(MAKE) -s -j$$(nproc) all tools
+	@tests/system/kernels/run.bash $(KERNELS)
+# compose.yml and daemonset.yml under podman.
+.PHONY: check-containers
+check-containers:
+	@fs/packaging/deps bare
+	@$(MAKE) -s -j$$(nproc) static
+	@tests/system/containers.bash
+# The committed HEAD on each Debian in RELEASE, with nothing but git and make.
+check-bare:
+	@fs/packaging/deps bare
+	@for release in $(or $(RELEASE),12 13 unstable); do \
+		tests/system/bare.bash $$release "$$COMMANDS" || exit; done
+check-bare: export COMMANDS ?= make demo && make check
+RELEASE =
+# This program beside its releases. PARTS: see tests/compat/run.bash.
+.PHONY: check-compat
+check-compat:
+	@fs/packaging/deps all-tests
+	@$(MAKE) -s -j$$(nproc) all tools
+	@tests/compat/run.bash $(PARTS)
+# All that a release must pass. STAGES: see tests/runner/release.bash.
+.PHONY: check-release
+check-release:
+	@tests/runner/release.bash $(STAGES)
+# A git tag for each release in tests/compat/releases.tsv.
+.PHONY: tags
+tags:
+	@bash -c '. tests/compat/releases.bash && tag_releases'

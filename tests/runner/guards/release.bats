@@ -62,7 +62,7 @@ has_row() { # STAGE RESULT
 @test "each stage names a target or a stage that exists, and each kernel has a stage" {
 	run -1 release deb
 	for target in $(grep -oE ' make [a-z][a-z-]+' <<<"$output" | cut -d ' ' -f 3); do
-		grep -q "^$target:" "$ROOT/Makefile" "$ROOT/tests/runner/tests.mk"
+		grep -q "^$target:" "$ROOT"/{Makefile,fs/packaging/install.mk,tests/runner/tests.mk}
 	done
 	for stage in $(sed -n 's/.* tests\/run.bash //p' <<<"$output"); do
 		grep -q "^stage_$stage()" "$ROOT/tests/run.bash"

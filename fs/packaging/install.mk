@@ -1,0 +1,86 @@
+# Installation and packages; included by the Makefile.
+prefix ?= /usr/local
+# Directories may contain spaces. as_word hides them from make's functions, as_path brings
+# them back, and dest gives the place of a file in the form that the shell needs.
+SPACE := $(subst ,, )
+as_word = $(subst $(SPACE),?,$1)
+as_path = $(subst ?,$(SPACE),$1)
+dest = $(subst $(SPACE),\ ,$(DESTDIR)$1)
+override prefix := $(call as_path,$(patsubst ~/%,$(call as_word,$(HOME))/%,$(call as_word,$(prefix))))
+# An installation for one user stays below its prefix. One for the machine also has
+# files where the machine looks for them: in /etc, for mount(8) in /sbin, and for
+# systemd-sleep(8) in /usr/lib.
+FOR_USER := $(or $(filter $(patsubst %/,%,$(call as_word,$(HOME)))/%, \
+	    $(filter-out /usr /usr/local,$(call as_word,$(prefix)))/), \
+	    $(if $(DESTDIR),,$(filter-out 0,$(shell id -u))))
+bindir ?= $(prefix)/bin
+sbindir ?= $(prefix)/sbin
+mandir ?= $(prefix)/share/man
+docdir ?= $(prefix)/share/doc/ringfs
+unitdir ?= $(prefix)/lib/systemd/system
+sysconfdir ?= $(if $(FOR_USER),$(prefix))/etc
+helperdir ?= $(if $(FOR_USER)$(filter /usr,$(prefix)),$(sbindir),$(realpath /sbin))
+sleepdir ?= $(if $(FOR_USER),,/usr/lib/systemd/system-sleep)
+UNITS  = $(wildcard fs/packaging/units/*.service fs/packaging/units/*.socket)
+EXAMPLES = $(wildcard man/examples/*)
+HELPERS = $(call dest,$(sbindir)) $(call dest,$(helperdir))
+PROGRAM = $(call dest,$(bindir)/ringfs)
+STATIC = $(call dest,$(call as_path,$(dir $(call as_word,$(bindir))))lib/ringfs/ringfs-static)
+COMPLETION = $(call dest,$(prefix)/share/bash-completion/completions/ringfs)
+CONF   = $(call dest,$(sysconfdir)/ringfs.conf)
+DOCDIR = $(call dest,$(docdir))
+MANDIR = $(call dest,$(mandir))
+UNITDIR = $(call dest,$(unitdir))
+# If a package of ringfs is installed as well, the suspend hook is that package's.
+HAS_PACKAGE = $(if $(filter /usr/bin,$(bindir)),,$(wildcard $(call dest,/usr/bin/ringfs)))
+SLEEP  = $(if $(sleepdir),$(if $(HAS_PACKAGE),,$(call dest,$(sleepdir)/ringfs)))
+in_unit = $(if $(word 2,$1),"$1",$1)
+UNSAFE = $(strip $(foreach c,' " ` \ $$ & | ; < > * ? [ ( ),$(findstring $c,$(DESTDIR) \
+	 $(prefix) $(bindir) $(sbindir) $(mandir) $(docdir) $(unitdir) $(sysconfdir) \
+	 $(helperdir) $(sleepdir))))
+check_dirs = $(if $(UNSAFE),$(error the directories to install in must not contain $(UNSAFE)))
+
+# The static program, if it was built, is the one that is sent to other hosts.
+install: all $(wildcard $O/ringfs-static)
+	$(check_dirs)
+	install -D -m 755 $O/ringfs $(PROGRAM)
+	[ ! -e $O/ringfs-static ] || install -D -m 755 $O/ringfs-static $(STATIC)
+	[ ! -e $O/licenses ] || install -D -m 644 -t $(DOCDIR)/licenses $O/licenses/*
+	for d in $(HELPERS); do mkdir -p "$$d" && \
+		ln -sf '$(bindir)/ringfs' "$$d/mount.ringfs" || exit; done
+	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
+	for m in $(PAGES); do install -D -m 644 $$m \
+		$(MANDIR)/man$${m##*.}/$${m##*/} || exit; done
+	for e in $(EXAMPLES); do install -D -m $$([ -x $$e ] && echo 755 || echo 644) \
+		$$e $(DOCDIR)/$${e#man/} || exit; done
+	install -D -m 644 fs/cli/ringfs.bash-completion $(COMPLETION)
+	install -d $(UNITDIR) $(call dest,$(sysconfdir))
+	for u in $(UNITS); do sed -e '/^Exec/s|\(=@*\)ringfs |\1$(call in_unit,$(bindir)/ringfs) |' \
+		-e 's| /etc/ringfs.conf| $(call in_unit,$(sysconfdir)/ringfs.conf)|' $$u | \
+		install -m 644 /dev/stdin $(UNITDIR)/$${u##*/} || exit; done
+	$(if $(SLEEP),install -D -m 755 fs/packaging/units/ringfs.sleep $(SLEEP))
+	[ -e $(CONF) ] || install -m 644 fs/packaging/units/ringfs.conf $(CONF)
+uninstall:
+	$(check_dirs)
+	rm -rf $(DOCDIR)/licenses
+	rm -f $(PROGRAM) $(STATIC) $(COMPLETION) $(SLEEP)
+	rm -f $(call dest,$(prefix)/lib/systemd/system-sleep/ringfs) # of releases up to 1.3
+	for e in $(EXAMPLES); do rm -f $(DOCDIR)/$${e#man/}; done
+	for u in $(UNITS); do rm -f $(UNITDIR)/$${u##*/}; done
+	for d in $(HELPERS); do h=$$d/mount.ringfs; \
+		[ "$$(readlink "$$h")" != '$(bindir)/ringfs' ] || rm "$$h"; done
+	for m in $(MAN); do rm -f $(MANDIR)/man$${m##*.}/$${m##*/}; done
+	! cmp -s fs/packaging/units/ringfs.conf $(CONF) || rm $(CONF)
+# The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture.
+# This needs crossbuild-essential-arm64, pkgconf:arm64, and the libraries in
+# fs/packaging/debian/control for arm64.
+deb:
+	@fs/packaging/deps deb
+	@echo "make: building the package, which takes a minute or two"
+	@fs/packaging/deb $(VERSION) $(ARCH)
+# One rpm for Fedora, openSUSE and RHEL 9, build/ringfs-*.rpm, built on Debian, too.
+rpm:
+	@fs/packaging/deps rpm
+	@echo "make: building the package, which takes a minute or two"
+	@fs/packaging/rpm $(VERSION)
+.PHONY: install uninstall deb rpm
