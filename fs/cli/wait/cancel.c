@@ -13,7 +13,7 @@
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS 50
+#define POLL_MS 50
 
 static bool all;
 static uint64_t timeout_ms = 30 * SECOND_MS;
@@ -34,7 +34,7 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "the name of a key, or --all, is missing");
 }
 
-static void say_held(const struct cli *c, const char *item)
+static void report_still_held(const struct cli *c, const char *item)
 {
 	cli_say(c->verb,
 		"'%s': its holder has not released it yet; it will be parked "
@@ -43,8 +43,8 @@ static void say_held(const struct cli *c, const char *item)
 		item);
 }
 
-/* Say what became of item, if it is in done/. Returns whether it is. */
-static bool say_done(const struct cli *c, const char *item)
+/* If item is in done/, print its result and return true. */
+static bool report_if_done(const struct cli *c, const char *item)
 {
 	char *path = cli_path_in("done", item);
 	struct ring_verdict v;
@@ -58,20 +58,21 @@ static bool say_done(const struct cli *c, const char *item)
 	return rc == 0;
 }
 
-/* Say why task is not parked, if it should be. Returns the exit status. */
-static int judge(const struct tracker *t, const struct task *task)
+/* Return the exit status for task, and print the reason if its cancellation failed.
+ * With --all, a key that has ended in any way counts as a success. */
+static int report_task(const struct tracker *t, const struct task *task)
 {
 	if (outcomes_is_parked(task) || (all && task->stage == TASK_ENDED))
 		return EX_OK;
 	char *item = tasks_item(&t->tasks, task);
 
 	if (task->stage != TASK_ENDED)
-		say_held(t->c, item);
+		report_still_held(t->c, item);
 	else if (task->outcome == OUTCOME_MISSING)
 		cli_say(t->c->verb, "'%s': there is no such key", item);
 	else if (task->outcome == OUTCOME_SUCCEEDED)
 		cli_say(t->c->verb, "'%s': it has succeeded already", item);
-	else if (!say_done(t->c, item))
+	else if (!report_if_done(t->c, item))
 		cli_say(t->c->verb,
 			"'%s': it was removed or retried before the "
 			"cancellation could be confirmed",
@@ -87,47 +88,49 @@ static int await_parked(struct cli *c)
 	tracker_init(&t, c);
 	tracker_add(&t, c->args, c->n);
 	tracker_await(&t, boot_ms() + timeout_ms);
-	tracker_await_answers(&t); /* that time is for the commands */
+	/* The timeout limits only the wait for commands to stop, so wait for the
+	 * replies to all queries even after it has expired. */
+	tracker_await_answers(&t);
 	int status = t.status;
 
 	for (size_t i = 0; i < t.tasks.n && t.status == 0; i++) {
-		int its = judge(&t, tasks_at(&t.tasks, i));
+		int key_status = report_task(&t, tasks_at(&t.tasks, i));
 
-		status = its > status ? its : status;
+		status = key_status > status ? key_status : status;
 	}
 	tracker_finish(&t);
 	return status;
 }
 
-/* 0 if item is in dir; else -ENOENT or another negative errno. */
-static int look_in(const struct cli *c, const char *dir, const char *item)
+/* Return 0 if the key of item is in dir; else -ENOENT or another negative errno. */
+static int lookup_item(const struct cli *c, const char *dir, const char *item)
 {
-	char room[ITEM_NAME_SIZE];
-	char *path = xasprintf("%s/%s", dir, item_name(item, room));
+	char buffer[ITEM_NAME_SIZE];
+	char *path = xasprintf("%s/%s", dir, item_name(item, buffer));
 	int rc = faccessat(c->m.keys_fd, path, F_OK, 0) < 0 ? -errno : 0;
 
 	free(path);
 	return rc;
 }
 
-/* Wait for item by looking up its name. Returns the exit status. */
+/* Poll until item is parked, is gone, or until_ms has passed. Returns the exit status. */
 static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
 {
-	for (;; poll(NULL, 0, LOOK_MS)) {
-		int rc = look_in(c, "keys", item);
+	for (;; poll(NULL, 0, POLL_MS)) {
+		int rc = lookup_item(c, "keys", item);
 
-		if (look_in(c, "parked", item) == 0)
+		if (lookup_item(c, "parked", item) == 0)
 			return EX_OK;
 		if (cli_status_of(rc) == EX_UNAVAILABLE)
 			return cli_refused(c->verb, item, rc, "");
 		if (rc != 0) {
-			if (!say_done(c, item))
+			if (!report_if_done(c, item))
 				cli_say(c->verb, "'%s': there is no such key",
 					item);
 			return 1;
 		}
 		if (boot_ms() >= until_ms) {
-			say_held(c, item);
+			report_still_held(c, item);
 			return CLI_LATE;
 		}
 	}
@@ -141,9 +144,9 @@ static int poll_all_parked(const struct cli *c)
 	int status = EX_OK;
 
 	for (size_t i = 0; i < c->n; i++) {
-		int its = poll_parked(c, c->args[i], until_ms);
+		int key_status = poll_parked(c, c->args[i], until_ms);
 
-		status = its > status ? its : status;
+		status = key_status > status ? key_status : status;
 	}
 	return status;
 }
@@ -152,7 +155,8 @@ static int run(struct cli *c)
 {
 	int status = all ? ctl_name_all(c, "keys/") : EX_OK;
 
-	/* The ring does not tell a missing key from one that is parked. */
+	/* The daemon reports an already parked key as missing, so ignore that error
+	 * here. The wait below distinguishes the two cases. */
 	if (status == EX_OK)
 		status = ctl_run(c, &(struct ctl_batch){.word = "cancel",
 							.may_lack = true});

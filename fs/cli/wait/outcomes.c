@@ -6,7 +6,8 @@
 
 #include "gossip/base/util.h"
 
-#define LOSSES_MAX 3 /* submissions of a key that goes before it is seen */
+/* How often a key is submitted again if it disappears before the watch reports it. */
+#define LOSSES_MAX 3
 
 /* ---- Messages ---- */
 
@@ -55,7 +56,7 @@ static void explain_stuck(const struct record *r, struct text *why)
 	text_puts(why, "', which cannot succeed");
 }
 
-static void explain_closed(const struct record *r, struct text *why)
+static void explain_skipped(const struct record *r, struct text *why)
 {
 	text_puts(why,
 		  has_value(r, "result", "failed")
@@ -95,7 +96,7 @@ static void explain(const struct outcomes *o, const struct task *task,
 	else if (has_value(r, "state", "stuck"))
 		explain_stuck(r, why);
 	else if (has_value(r, "outcome", "skipped"))
-		explain_closed(r, why);
+		explain_skipped(r, why);
 	else if (has_value(r, "state", "pending"))
 		explain_resubmitted(r, why);
 	else
@@ -128,13 +129,13 @@ static void ask_again(struct outcomes *o, enum task_stage stage)
 				   TASK_UNKNOWN);
 }
 
-static void note_gap(struct outcomes *o)
+static void handle_gap(struct outcomes *o)
 {
-	o->is_blind |= o->span != 0 && !o->last.is_counted;
+	o->has_uncounted_discards |= o->span != 0 && !o->last.is_counted;
 	ask_again(o, TASK_PENDING);
 }
 
-static void hear_discards(struct outcomes *o, const struct record *r)
+static void update_discards(struct outcomes *o, const struct record *r)
 {
 	const struct discards now = {
 		.is_counted = record_get(r, "discards").at != NULL,
@@ -143,7 +144,7 @@ static void hear_discards(struct outcomes *o, const struct record *r)
 	const struct discards last = o->span != 0 ? o->last : now;
 
 	if (now.series != last.series || now.n < last.n)
-		o->is_blind = true;
+		o->has_uncounted_discards = true;
 	else
 		o->n_discarded += now.n - last.n;
 	o->span += o->span == 0 || now.series != last.series ||
@@ -153,8 +154,8 @@ static void hear_discards(struct outcomes *o, const struct record *r)
 
 /* ---- Keys ---- */
 
-static void end(struct outcomes *o, struct task *task, enum outcome outcome,
-		const struct record *r)
+static void end_task(struct outcomes *o, struct task *task,
+		     enum outcome outcome, const struct record *r)
 {
 	bool has_failed = outcome == OUTCOME_FAILED;
 	bool has_succeeded = outcome == OUTCOME_SUCCEEDED;
@@ -174,15 +175,15 @@ static void end(struct outcomes *o, struct task *task, enum outcome outcome,
 		set_failure(o, task, r);
 }
 
-/* The number is a hash, so 32 bits are enough to distinguish two incarnations
- * of a key. */
+/* Return the low 32 bits of the key's incarnation, or 0 if r has none. The field is a
+ * hash, so these bits are enough to distinguish two incarnations. */
 static uint32_t life_of(const struct record *r)
 {
 	return (uint32_t)record_number(r, "life");
 }
 
-/* r reports the key as pending, but the run for task's own submission may
- * already have ended. */
+/* Return the outcome of task if r reports its key as pending. The submission that task
+ * waits for may have ended already, and the key been submitted again. */
 static enum outcome outcome_of_submission(const struct outcomes *o,
 					  struct task *task,
 					  const struct record *r)
@@ -199,7 +200,8 @@ static enum outcome outcome_of_submission(const struct outcomes *o,
 							      : OUTCOME_PENDING;
 }
 
-/* Decode the daemon's verdict, from the fields that every release sends. */
+/* Return the outcome that r reports. Only fields that every release sends decide
+ * whether an ended key has succeeded. */
 static enum outcome outcome_of(const struct outcomes *o, struct task *task,
 			       const struct record *r)
 {
@@ -213,8 +215,8 @@ static enum outcome outcome_of(const struct outcomes *o, struct task *task,
 		       : OUTCOME_FAILED;
 }
 
-static void note_interruption(struct outcomes *o, struct task *task,
-			      const struct record *r)
+static void report_interruption(struct outcomes *o, struct task *task,
+				const struct record *r)
 {
 	uint64_t attempt = record_number(r, "interrupted");
 
@@ -225,7 +227,7 @@ static void note_interruption(struct outcomes *o, struct task *task,
 	enum ring_cause cause = ring_cause_parse(name.at, name.len);
 
 	task->interrupted = attempt % 64;
-	/* The user knows of the ^C that ended an earlier run. */
+	/* Do not report that the user stopped an earlier run of the batch, as with ^C. */
 	if (cause == RING_CAUSE_STOPPED && task->is_old)
 		return;
 	char *node = span_copy(record_get(r, "interrupted_on"));
@@ -235,11 +237,11 @@ static void note_interruption(struct outcomes *o, struct task *task,
 	free(node);
 }
 
-/* r describes the incarnation of the key that task tracks. */
-static void set_state(struct outcomes *o, struct task *task,
-		      const struct record *r)
+/* Update task from r, which must describe the incarnation that task tracks. */
+static void update_task(struct outcomes *o, struct task *task,
+			const struct record *r)
 {
-	note_interruption(o, task, r);
+	report_interruption(o, task, r);
 	task->was_seen = true;
 	task->life = life_of(r);
 	task->span = o->span;
@@ -249,13 +251,14 @@ static void set_state(struct outcomes *o, struct task *task,
 		task->is_old = false;
 		tasks_move(o->tasks, task, TASK_PENDING);
 	} else {
-		end(o, task, outcome, r);
+		end_task(o, task, outcome, r);
 	}
 }
 
-/* The key that task tracks is gone, and its outcome was not reported. */
-static enum outcome outcome_of_gone(const struct outcomes *o,
-				    const struct task *task)
+/* Return the outcome of a task whose key does not exist, and whose end was not
+ * reported. */
+static enum outcome outcome_of_absent_key(const struct outcomes *o,
+					  const struct task *task)
 {
 	if (!task->was_seen)
 		return OUTCOME_MISSING;
@@ -263,7 +266,8 @@ static enum outcome outcome_of_gone(const struct outcomes *o,
 							   : OUTCOME_UNKNOWN;
 }
 
-/* A 1.1.0 daemon does not report incarnations. */
+/* Return whether r is known to describe another incarnation than the one task tracks. A
+ * 1.1.0 daemon does not report incarnations. */
 static bool is_other_life(const struct task *task, const struct record *r)
 {
 	uint32_t life = life_of(r);
@@ -271,30 +275,31 @@ static bool is_other_life(const struct task *task, const struct record *r)
 	return task->life != 0 && life != 0 && life != task->life;
 }
 
-static void hear_answer(struct outcomes *o, const char *name,
-			const struct record *r)
+static void handle_answer(struct outcomes *o, const char *name,
+			  const struct record *r)
 {
 	struct task *task = tasks_find(o->tasks, name);
 
-	hear_discards(o, r);
+	update_discards(o, r);
 	if (task == NULL || task->stage != TASK_ASKED)
 		return;
 	if (!has_value(r, "state", "none") && !is_other_life(task, r)) {
-		set_state(o, task, r);
+		update_task(o, task, r);
 	} else if (task->was_seen && task->span == 0 &&
 		   task->n_losses < LOSSES_MAX) {
-		/* Only its submitter has seen it, and can submit it again. */
+		/* This process submitted the key, but it disappeared before the watch
+		 * reported it. Submit it again. */
 		task->n_losses++;
 		tasks_move(o->tasks, task, TASK_NEW);
 	} else {
-		end(o, task, outcome_of_gone(o, task), r);
+		end_task(o, task, outcome_of_absent_key(o, task), r);
 	}
 }
 
-/* A change that arrives before the answer to a query is older than that answer,
- * and is ignored. The exception is a finished or discarded key, because the
- * answer will not include its outcome. */
-static bool is_news(const struct task *task, const struct record *r)
+/* Return whether the change r applies to task. A change that arrives before the answer
+ * to a query is older than that answer, and is ignored. The exception is a finished or
+ * discarded key, because the answer will not include its outcome. */
+static bool change_applies(const struct task *task, const struct record *r)
 {
 	if (is_other_life(task, r))
 		return false;
@@ -304,10 +309,10 @@ static bool is_news(const struct task *task, const struct record *r)
 	return task->stage == TASK_PENDING || task->stage == TASK_ENDED;
 }
 
-static void hear_change(struct outcomes *o, const char *name,
-			const struct record *r)
+static void handle_change(struct outcomes *o, const char *name,
+			  const struct record *r)
 {
-	/* It will be in no listing. */
+	/* A discarded key will not be listed in keys/, so add its task now. */
 	if (o->is_for_all && has_value(r, "state", "discarded")) {
 		o->n_named++;
 		tasks_add(o->tasks, name, TASK_PENDING);
@@ -316,11 +321,11 @@ static void hear_change(struct outcomes *o, const char *name,
 
 	if (task != NULL || o->is_for_all)
 		o->n_ends += !has_value(r, "state", "pending");
-	if (task != NULL && is_news(task, r))
-		set_state(o, task, r);
+	if (task != NULL && change_applies(task, r))
+		update_task(o, task, r);
 }
 
-static void hear_counts(struct outcomes *o, const struct record *r)
+static void handle_counts(struct outcomes *o, const struct record *r)
 {
 	*o->counts = (struct queue_counts){
 		.are_known = true,
@@ -330,8 +335,9 @@ static void hear_counts(struct outcomes *o, const struct record *r)
 		.n_failed = record_number(r, "failed"),
 		.n_retrying = record_number(r, "retrying"),
 		.n_done = record_number(r, "done")};
-	hear_discards(o, r);
-	/* A node that catches up may skip the states between two ends. */
+	update_discards(o, r);
+	/* A node that is catching up may skip intermediate states of a key, and so not
+	 * report its end. If no key is left, query the tasks that still seem pending. */
 	if (o->counts->n_left == 0)
 		ask_again(o, TASK_PENDING);
 }
@@ -342,7 +348,8 @@ void outcomes_ask(struct outcomes *o, struct text *out)
 {
 	struct task *task = NULL;
 
-	/* Half of them at a time, rather than one for each answer. */
+	/* Wait until half of the queries are answered, so that they are sent in
+	 * batches. */
 	if (o->tasks->n_in[TASK_ASKED] > OUTCOMES_ASKED_MAX / 2)
 		return;
 	while (o->tasks->n_in[TASK_ASKED] < OUTCOMES_ASKED_MAX &&
@@ -362,13 +369,13 @@ void outcomes_hear(struct outcomes *o, const struct record *r)
 	if (record_is(r, "answer") || record_is(r, "changed")) {
 		char *name = span_copy(record_get(r, "key"));
 
-		(record_is(r, "answer") ? hear_answer : hear_change)(o, name,
-								     r);
+		(record_is(r, "answer") ? handle_answer
+					: handle_change)(o, name, r);
 		free(name);
 	} else if (record_is(r, "counts")) {
-		hear_counts(o, r);
+		handle_counts(o, r);
 	} else if (record_is(r, "missed")) {
-		note_gap(o);
+		handle_gap(o);
 	} else if (record_is(r, "removed")) {
 		o->is_removed = true;
 	}
@@ -378,7 +385,7 @@ void outcomes_on_close(struct outcomes *o)
 {
 	o->counts->are_known = false;
 	ask_again(o, TASK_ASKED);
-	note_gap(o);
+	handle_gap(o);
 }
 
 void outcomes_ask_again(struct outcomes *o)
@@ -401,10 +408,10 @@ enum queue_stage outcomes_queue_stage(const struct outcomes *o)
 {
 	if (!o->counts->are_known || o->counts->n_left > 0)
 		return QUEUE_BUSY;
-	return o->counts->n_failed > 0 ? QUEUE_UNLISTED : QUEUE_AT_REST;
+	return o->counts->n_failed > 0 ? QUEUE_ONLY_FAILED : QUEUE_EMPTY;
 }
 
-char *outcomes_queue_doubt(const struct outcomes *o)
+char *outcomes_discard_warning(const struct outcomes *o)
 {
 	if (!o->is_for_all)
 		return NULL;
@@ -414,12 +421,13 @@ char *outcomes_queue_doubt(const struct outcomes *o)
 				 o->n_discarded - o->n_named);
 	if (o->n_named > 0 && o->tasks->n_failed == 0)
 		return xstrdup("a key was discarded, and submitted again");
-	return o->is_blind ? xstrdup("keys may have been discarded or lost: "
-				     "this command missed some updates, and "
-				     "cannot check them because the cluster "
-				     "runs an older release or was restored, "
-				     "or the queue was recreated")
-			   : NULL;
+	return o->has_uncounted_discards
+		       ? xstrdup("keys may have been discarded or lost: "
+				 "this command missed some updates, and "
+				 "cannot check them because the cluster "
+				 "runs an older release or was restored, "
+				 "or the queue was recreated")
+		       : NULL;
 }
 
 bool outcomes_are_successes(const struct outcomes *o)
@@ -427,7 +435,8 @@ bool outcomes_are_successes(const struct outcomes *o)
 	for (size_t i = 0; i < o->tasks->n; i++)
 		if (tasks_at(o->tasks, i)->outcome != OUTCOME_SUCCEEDED)
 			return false;
-	if (o->is_for_all && (o->is_blind || o->n_discarded + o->n_named > 0))
+	if (o->is_for_all &&
+	    (o->has_uncounted_discards || o->n_discarded + o->n_named > 0))
 		return false;
 	return o->tasks->n_failed == 0;
 }

@@ -1,32 +1,31 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides what has become of tasks, from the records of a watch (ringfs-ctl.5).
- * It does no I/O and reads no clock: tracker.c connects it to a daemon, and the
- * simulator to a node.
+/* Determines the outcome of each task from the records of a watch (ringfs-ctl.5). It
+ * does no I/O and reads no clock: tracker.c connects it to a daemon, and the simulator
+ * to a node.
  *
- * A task tracks one incarnation ("life") of a key: the first one seen under its
- * name.
+ * A task tracks one incarnation ("life") of a key: the first one seen under its name.
  *
- *              ask             pending
+ *             query            pending
  *   UNKNOWN --------> ASKED -------------> PENDING <--------.
  *      ^                |                   |   |           | retried
  *      `----------------|------- gap -------'   |           |
  *                       `--------> ENDED <------'           |
  *                                    `----------------------'
  *
- *   the watch says                            the outcome is
- *   done, finished                            SUCCEEDED
- *   pending, and its submission is served     SUCCEEDED, if is_by_submission
- *   pending, and its submission has failed    FAILED, likewise
- *   parked, stuck, discarded, skipped         FAILED
- *   none, and the key was never seen          MISSING
- *   none or another life, in the same span    SUCCEEDED
- *   none or another life, in a later span     UNKNOWN
+ *   the watch reports                               the outcome is
+ *   done, finished                                  SUCCEEDED
+ *   pending, but the task's submission succeeded    SUCCEEDED, if is_by_submission
+ *   pending, but the task's submission failed       FAILED, if is_by_submission
+ *   parked, stuck, discarded, skipped               FAILED
+ *   no key, and the key was never seen              MISSING
+ *   no key or a new incarnation, in the same span   SUCCEEDED
+ *   no key or a new incarnation, in a later span    UNKNOWN
  *
- * Reports are lost in a gap, when the daemon exits or sends `missed`. A key
- * removed during a gap leaves no trace, but the log counts each queue's
- * discards. A span is a period in which this count is known and constant, so a
- * key removed within a span was finished. There is no count below feature level
- * 4. */
+ * A "gap" is a period whose reports are lost, because the daemon exited or sent
+ * `missed`. A key removed during a gap leaves no trace, but the state machine counts
+ * each queue's discarded keys. A "span" is a period in which this count is known and
+ * constant. So a key that disappears within one span was finished, not discarded. There
+ * is no count below feature level 4. */
 #ifndef FS_CLI_WAIT_OUTCOMES_H
 #define FS_CLI_WAIT_OUTCOMES_H
 
@@ -36,29 +35,34 @@
 
 #define OUTCOMES_ASKED_MAX 1024 /* unanswered queries */
 
-/* Of the whole queue, as the daemon has reported them last. */
+/* The state of the whole queue, from the daemon's latest `counts` record. */
 struct queue_counts {
 	bool are_known;
 	bool lacks_workers, is_paused;
 	uint64_t n_left, n_failed, n_done, n_retrying;
 };
 
-/* The log's count of the discarded keys of a queue. */
+/* The state machine's count of the discarded keys of a queue. */
 struct discards {
 	bool is_counted;
-	uint64_t series; /* counts are comparable only within a series */
+	/* Changes if the cluster is restored or the queue is recreated. Counts from
+	 * different series cannot be compared. */
+	uint64_t series;
 	uint64_t n;
 };
 
 struct outcomes {
 	struct tasks *tasks;	     /* borrowed */
 	struct queue_counts *counts; /* borrowed */
-	bool is_for_all;	     /* the verb waits for the whole queue */
-	/* End a task when the submission that was current at its first reply
-	 * has run, because a key that keeps being resubmitted may never end. */
+	bool is_for_all; /* the subcommand waits for the whole queue */
+	/* If set, a task ends as soon as one submission of its key has run: the one
+	 * that was current at the first reply. A key that keeps being resubmitted might
+	 * otherwise never end. */
 	bool is_by_submission;
 	bool is_removed; /* the queue was removed */
-	uint64_t n_ends; /* key endings reported as they happened */
+	/* How many ends of keys the watch has reported, not counting replies to
+	 * queries. The progress line computes its rate from this. */
+	uint64_t n_ends;
 	/* Called for an attempt that ended through no fault of its command. May
 	 * be NULL. */
 	void (*on_interrupted)(void *data, const struct task *task,
@@ -68,25 +72,30 @@ struct outcomes {
 
 	/* Private to outcomes.c. */
 	struct discards last;
-	uint32_t span;	      /* from 1; 0: nothing was heard yet */
-	bool is_blind;	      /* keys may have been discarded uncounted */
-	uint64_t n_discarded; /* by the count, since the first record */
-	uint64_t n_named;     /* discards that were reported */
+	uint32_t span; /* the current span; 0 before the first count */
+	/* Keys may have been discarded that n_discarded does not include. */
+	bool has_uncounted_discards;
+	/* The increase of the daemon's discard count since its first report. */
+	uint64_t n_discarded;
+	/* How many discarded keys the watch has reported by name. */
+	uint64_t n_named;
 };
 
-/* Append the next queries to out, as records. */
+/* Append `ask` records for tasks in TASK_UNKNOWN to out, and move those tasks to
+ * TASK_ASKED. */
 void outcomes_ask(struct outcomes *o, struct text *out);
 
 /* Process a record from the watch. */
 void outcomes_hear(struct outcomes *o, const struct record *r);
 
-/* The watch is closed, and the next records come from another one. */
+/* Call this when the watch is closed. All asked and pending tasks will be queried again
+ * through the next watch. */
 void outcomes_on_close(struct outcomes *o);
 
-/* Ask about all pending tasks. */
+/* Move all pending tasks to TASK_UNKNOWN, so that they are queried again. */
 void outcomes_ask_again(struct outcomes *o);
 
-/* Ask about all deferred tasks. */
+/* Move all deferred tasks to TASK_UNKNOWN, so that they are queried again. */
 void outcomes_ask_deferred(struct outcomes *o);
 
 /* Return the number of tasks that have not ended. */
@@ -95,19 +104,21 @@ size_t outcomes_left(const struct outcomes *o);
 /* The progress of a wait for the whole queue. */
 enum queue_stage {
 	QUEUE_BUSY,
-	QUEUE_UNLISTED, /* only keys that have failed are left: add their tasks */
-	QUEUE_AT_REST, /* idle; any tasks complete the result */
+	/* Only failed keys are left. The caller must list them and add their tasks. */
+	QUEUE_ONLY_FAILED,
+	/* No keys are left. The wait ends once the existing tasks have ended. */
+	QUEUE_EMPTY,
 };
 enum queue_stage outcomes_queue_stage(const struct outcomes *o);
 
-/* In a wait for the whole queue: say why keys without a task may not have
- * succeeded; NULL if all have. free() releases it. */
-char *outcomes_queue_doubt(const struct outcomes *o);
+/* In a wait for the whole queue, return a message if discarded keys may be missing from
+ * the failed tasks. Otherwise return NULL. free() releases the message. */
+char *outcomes_discard_warning(const struct outcomes *o);
 
-/* Return whether all that the verb waits for has provably succeeded. */
+/* Return whether every key that the subcommand waits for is known to have succeeded. */
 bool outcomes_are_successes(const struct outcomes *o);
 
-/* Return whether a cancellation of the key of task has provably taken effect. */
+/* Return whether the key of task is known to be parked, which confirms a cancellation. */
 static inline bool outcomes_is_parked(const struct task *task)
 {
 	return task->outcome == OUTCOME_FAILED && task->is_parked;

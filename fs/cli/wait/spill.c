@@ -14,8 +14,9 @@
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
-#define TAIL_BYTES   (1 << 20)
-#define DIRECT_BYTES (128 << 10) /* so much is not copied to the tail first */
+#define TAIL_BYTES (1 << 20)
+/* An append of at least this size may bypass the tail, and go straight to the file. */
+#define DIRECT_BYTES (128 << 10)
 
 static const char *temporary_dir(void)
 {
@@ -24,7 +25,7 @@ static const char *temporary_dir(void)
 	return dir != NULL && dir[0] != '\0' ? dir : "/tmp";
 }
 
-static _Noreturn void fail(const struct spill *s, int err)
+static _Noreturn void exit_on_error(const struct spill *s, int err)
 {
 	quote_say(s->verb,
 		  "a temporary file in '%s': %s; set TMPDIR to use another "
@@ -33,7 +34,7 @@ static _Noreturn void fail(const struct spill *s, int err)
 	exit(EX_OSERR);
 }
 
-/* 0 or a negative errno. */
+/* Create the unlinked temporary file. Returns 0 or a negative errno. */
 static int make_file(struct spill *s)
 {
 	char *path = xasprintf("%s/ringfs.XXXXXX", temporary_dir());
@@ -47,8 +48,8 @@ static int make_file(struct spill *s)
 	return rc;
 }
 
-/* Undo a write that has failed halfway. False: that fails, too. */
-static bool cut_back(const struct spill *s)
+/* Truncate the file to its size before a failed write. Returns whether that worked. */
+static bool undo_partial_write(const struct spill *s)
 {
 	off_t end = (off_t)s->n_written;
 
@@ -65,10 +66,10 @@ static void write_tail(struct spill *s)
 	if (rc == 0) {
 		s->n_written += s->tail.len;
 		s->tail.len = 0;
-	} else if (s->tail.len < s->fallback_bytes && cut_back(s)) {
+	} else if (s->tail.len < s->fallback_bytes && undo_partial_write(s)) {
 		s->tail_bytes = s->fallback_bytes;
 	} else {
-		fail(s, -rc);
+		exit_on_error(s, -rc);
 	}
 }
 
@@ -78,12 +79,12 @@ static void write_directly(struct spill *s, const void *bytes, size_t n)
 	int rc = write_all(s->fd, bytes, n);
 
 	if (rc < 0)
-		fail(s, -rc);
+		exit_on_error(s, -rc);
 	s->n_written += n;
 }
 
-/* Close the attached files that begin in a range. */
-static void detach(struct spill *s, uint64_t at, uint64_t n)
+/* Close each attached file whose range starts within the n bytes at position at. */
+static void close_attached(struct spill *s, uint64_t at, uint64_t n)
 {
 	for (size_t i = s->n_attached; i-- > 0;) {
 		struct spill_attached *a = &s->attached[i];
@@ -135,7 +136,7 @@ static size_t read_some(const struct spill *s, uint64_t at, void *out, size_t n)
 	ssize_t got = pread(s->fd, out, n, (off_t)at);
 
 	if (got <= 0)
-		fail(s, got < 0 ? errno : EIO);
+		exit_on_error(s, got < 0 ? errno : EIO);
 	return (size_t)got;
 }
 
@@ -148,7 +149,7 @@ void spill_finish(struct spill *s)
 {
 	if (s->fd >= 0)
 		close(s->fd);
-	detach(s, 0, UINT64_MAX);
+	close_attached(s, 0, UINT64_MAX);
 	text_finish(&s->tail);
 	spill_init(s, s->verb);
 }
@@ -175,7 +176,7 @@ bool spill_attach(struct spill *s, int fd, uint64_t offset, uint64_t n)
 	}
 	write_tail(s);
 	if (lseek(s->fd, (off_t)n, SEEK_CUR) < 0)
-		fail(s, errno);
+		exit_on_error(s, errno);
 	s->attached[s->n_attached++] =
 		(struct spill_attached){fd, s->n_written, n, offset};
 	s->n_written += n;
@@ -200,8 +201,9 @@ void spill_read(const struct spill *s, uint64_t at, void *out, size_t n)
 
 void spill_discard(struct spill *s, uint64_t at, uint64_t n)
 {
-	detach(s, at, n);
-	/* Where holes are not supported, the file only stays larger. */
+	close_attached(s, at, n);
+	/* Ignore errors: if the filesystem cannot punch holes, the space just stays in
+	 * use. */
 	if (n >= BUFSIZ && at < s->n_written)
 		(void)fallocate(s->fd,
 				FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,

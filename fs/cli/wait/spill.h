@@ -10,21 +10,23 @@
 #include "gossip/base/text.h"
 
 #define SPILL_ATTACHED_MAX 16
-/* Free space to leave on a disk that a node may use. */
+/* Keep this much space free, because a node's state may be on the same disk. */
 #define SPILL_SPARE_BYTES (256 << 20)
 
 struct spill {
-	const char *verb;   /* for the message */
+	const char *verb;   /* the subcommand, for error messages */
 	int fd;		    /* -1: there is no file yet */
 	uint64_t n_written; /* bytes in the file */
-	struct text tail;   /* the rest, in memory */
-	/* The size limit of tail, normally and when the file cannot be created
-	 * or written. The caller may raise both. */
+	struct text tail;   /* the bytes after those in the file */
+	/* tail is written to the file when it reaches tail_bytes. If that fails, it may
+	 * grow to fallback_bytes instead. The caller may raise both limits. */
 	size_t tail_bytes, fallback_bytes;
-	/* Ranges that are holes in the file, and are read from other files. */
+	/* Ranges added by spill_attach(). Each is a hole in the spill file, and its
+	 * bytes are read from another file. */
 	struct spill_attached {
 		int fd;
-		uint64_t at, len, offset; /* offset: of `at`, in fd */
+		/* The len bytes at position `at` of the buffer start at offset in fd. */
+		uint64_t at, len, offset;
 	} attached[SPILL_ATTACHED_MAX];
 	size_t n_attached;
 };
@@ -48,7 +50,7 @@ bool spill_attach(struct spill *s, int fd, uint64_t offset, uint64_t n);
 /* Copy the n bytes at position at to out. */
 void spill_read(const struct spill *s, uint64_t at, void *out, size_t n);
 
-/* Give the disk space of n bytes back, which will not be read again. */
+/* Free the disk space of the n bytes at position at. They must not be read again. */
 void spill_discard(struct spill *s, uint64_t at, uint64_t n);
 
 /* Return the free space in $TMPDIR, or UINT64_MAX if that is unknown. */

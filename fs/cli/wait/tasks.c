@@ -24,7 +24,8 @@ static char *read_text(const struct tasks *all, uint64_t at)
 	return text;
 }
 
-static void enter(struct tasks *all, struct task *t, enum task_stage stage)
+static void enter_stage(struct tasks *all, struct task *t,
+			enum task_stage stage)
 {
 	struct task_queue *q = &all->queues[stage];
 	unsigned bit = 1U << stage;
@@ -63,8 +64,8 @@ void tasks_finish(struct tasks *all)
 
 int tasks_add(struct tasks *all, const char *item, enum task_stage stage)
 {
-	char room[ITEM_NAME_SIZE];
-	const char *name = item_name(item, room);
+	char buffer[ITEM_NAME_SIZE];
+	const char *name = item_name(item, buffer);
 
 	if (tasks_find(all, name) != NULL)
 		return -EEXIST;
@@ -78,7 +79,7 @@ int tasks_add(struct tasks *all, const char *item, enum task_stage stage)
 	t->number = (uint32_t)all->n++;
 	t->item_at = add_text(all, item);
 	index_put(&all->by_name, hash_bytes(name, strlen(name)), t);
-	enter(all, t, stage);
+	enter_stage(all, t, stage);
 	return 0;
 }
 
@@ -92,11 +93,11 @@ struct task *tasks_find(const struct tasks *all, const char *name)
 
 		if (t == NULL)
 			return NULL;
-		char *its = tasks_name(all, t);
-		bool is_it = strcmp(its, name) == 0;
+		char *task_name = tasks_name(all, t);
+		bool is_match = strcmp(task_name, name) == 0;
 
-		free(its);
-		if (is_it)
+		free(task_name);
+		if (is_match)
 			return t;
 	}
 }
@@ -110,7 +111,7 @@ void tasks_move(struct tasks *all, struct task *t, enum task_stage stage)
 		tasks_set_failure(all, t, NULL);
 	}
 	all->n_in[t->stage]--;
-	enter(all, t, stage);
+	enter_stage(all, t, stage);
 }
 
 struct task *tasks_take(struct tasks *all, enum task_stage stage)
@@ -143,9 +144,9 @@ char *tasks_item(const struct tasks *all, const struct task *t)
 
 char *tasks_name(const struct tasks *all, const struct task *t)
 {
-	char room[ITEM_NAME_SIZE];
+	char buffer[ITEM_NAME_SIZE];
 	char *item = tasks_item(all, t);
-	char *name = xstrdup(item_name(item, room));
+	char *name = xstrdup(item_name(item, buffer));
 
 	free(item);
 	return name;

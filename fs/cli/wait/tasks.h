@@ -22,50 +22,58 @@
  *
  * Only `map` uses NEW, DEFERRED, LOST and COLLECTED. */
 enum task_stage {
-	TASK_NEW,	/* it must be submitted */
-	TASK_UNKNOWN,	/* the daemon must be asked about it */
-	TASK_ASKED,	/* the answer is on its way */
-	TASK_PENDING,	/* the daemon will report its end */
-	TASK_ENDED,	/* it can make no more progress */
-	TASK_DEFERRED,	/* its result is examined again later */
-	TASK_LOST,	/* it must run again */
-	TASK_COLLECTED, /* its output is here, or was printed */
+	TASK_NEW,	/* the key must be submitted */
+	TASK_UNKNOWN,	/* the key's state must be queried */
+	TASK_ASKED,	/* the query is sent, but not yet answered */
+	TASK_PENDING,	/* the daemon will report when the key ends */
+	TASK_ENDED,	/* the key can make no more progress */
+	TASK_DEFERRED,	/* the result must be examined again later */
+	TASK_LOST,	/* the job must run again */
+	TASK_COLLECTED, /* the output was fetched, and may be printed already */
 	TASK_N_STAGES
 };
 
-/* What has become of a task; outcomes.h says what counts as a proof. */
+/* How a task has ended. outcomes.h describes the evidence for each value. */
 enum outcome {
-	OUTCOME_PENDING,   /* its stage is neither ENDED nor COLLECTED */
-	OUTCOME_SUCCEEDED, /* the log has said so, for this life of the key */
-	OUTCOME_FAILED,	   /* parked, stuck behind such a key, or discarded */
-	OUTCOME_MISSING,   /* there was no such key to begin with */
-	OUTCOME_UNKNOWN,   /* gone while reports were missed: never status 0 */
+	OUTCOME_PENDING,   /* the task is neither ENDED nor COLLECTED */
+	OUTCOME_SUCCEEDED, /* this incarnation of the key has succeeded */
+	OUTCOME_FAILED,	 /* parked, behind a parked key, skipped or discarded */
+	OUTCOME_MISSING, /* the key did not exist at the first query */
+	/* The key disappeared while reports were lost. This never gives exit status 0. */
+	OUTCOME_UNKNOWN,
 };
 
 struct task {
-	uint64_t item_at; /* in the spill buffer of texts */
-	uint64_t why_at;  /* likewise, if it has failed */
+	uint64_t item_at; /* position of the item in tasks.texts */
+	uint64_t why_at;  /* position of the message, if has_failed */
 	union {
-		uint64_t output_at;  /* for results.c */
-		uint64_t submission; /* the one that `wait` waits for; or 0 */
+		/* For `map`: where the printer's spill buffer describes the output. */
+		uint64_t output_at;
+		/* For `wait`: the number of the awaited submission, or 0. */
+		uint64_t submission;
 	};
-	uint32_t number;     /* the first is 0 */
-	uint32_t life;	     /* hash of its key's incarnation; 0: not seen */
-	uint32_t span;	     /* in which that life was seen last (outcomes.h) */
-	uint8_t outcome : 4; /* enum outcome */
-	uint8_t stage : 4;   /* enum task_stage */
-	uint8_t queued;	     /* bit set of the stage queues that contain it */
-	uint8_t n_losses : 2;	 /* how often its key or output was gone */
-	uint8_t interrupted : 6; /* low bits of the last such attempt */
-	bool has_failed : 1;	 /* it has ended, and has a message */
+	uint32_t number; /* index in input order, from 0 */
+	uint32_t life;	 /* hash of its key's incarnation; 0: not seen */
+	/* The span (outcomes.h) in which the watch last reported the key; 0: never. */
+	uint32_t span;
+	uint8_t outcome : 4;  /* enum outcome */
+	uint8_t stage : 4;    /* enum task_stage */
+	uint8_t queued;	      /* bit i: the task is in tasks.queues[i] */
+	uint8_t n_losses : 2; /* reruns after a lost key or output */
+	/* The number of the last interrupted attempt that was seen, modulo 64. */
+	uint8_t interrupted : 6;
+	bool has_failed : 1; /* the task has a failure message */
 	bool is_parked : 1;
-	bool has_begun : 1; /* it may have output */
-	bool has_run : 1;   /* its last attempt ran to an end */
-	bool was_seen : 1;  /* its key has existed */
-	bool is_old : 1;    /* it had ended before we first asked */
+	bool has_begun : 1; /* an attempt started, so output may exist */
+	bool has_run : 1;  /* the last attempt succeeded, failed or timed out */
+	bool was_seen : 1; /* the key is known to have existed */
+	/* The result is from an earlier run: the key existed when `map` submitted it,
+	 * and has not been seen pending. */
+	bool is_old : 1;
 };
 
-/* The tasks that have come into a stage. Some may have left it again. */
+/* A FIFO of the tasks that have entered one stage. A task that leaves the stage stays
+ * in the FIFO, and tasks_take() skips it. */
 struct task_queue {
 	uint32_t *numbers;
 	size_t head, n, cap;
@@ -83,8 +91,8 @@ struct tasks {
 void tasks_init(struct tasks *all, const char *verb);
 void tasks_finish(struct tasks *all);
 
-/* Add a task for item, which is valid. 0; -EEXIST: its key has one already;
- * -EFBIG: there are TASKS_MAX. */
+/* Add a task for item, which must be a valid item. Returns 0, -EEXIST if its key
+ * already has a task, or -EFBIG if there are TASKS_MAX tasks. */
 int tasks_add(struct tasks *all, const char *item, enum task_stage stage);
 
 static inline struct task *tasks_at(const struct tasks *all, size_t number)
@@ -95,9 +103,9 @@ static inline struct task *tasks_at(const struct tasks *all, size_t number)
 /* Find the task of the key with this name; NULL if there is none. */
 struct task *tasks_find(const struct tasks *all, const char *name);
 
-/* Move t to a stage. Only ended or collected tasks have an outcome or a
- * failure. A task that returns to a stage before TASK_PENDING tracks whichever
- * key has its name then. */
+/* Move t to stage. Any stage but TASK_ENDED and TASK_COLLECTED clears its outcome and
+ * failure message. If an ended task moves to such a stage, other than TASK_PENDING, it
+ * forgets its incarnation, and tracks the next key that is seen under its name. */
 void tasks_move(struct tasks *all, struct task *t, enum task_stage stage);
 
 /* Dequeue the oldest task in stage, or return NULL. The caller must then call
@@ -108,7 +116,8 @@ struct task *tasks_take(struct tasks *all, enum task_stage stage);
 /* Set the failure message of an ended task. NULL means that it did not fail. */
 void tasks_set_failure(struct tasks *all, struct task *t, const char *why);
 
-/* These return copies, which free() releases. */
+/* Return a copy of the item, the key name or the failure message of t. free() releases
+ * it. */
 char *tasks_item(const struct tasks *all, const struct task *t);
 char *tasks_name(const struct tasks *all, const struct task *t);
 char *tasks_why(const struct tasks *all, const struct task *t);

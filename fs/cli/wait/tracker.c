@@ -11,11 +11,11 @@
 #include "fs/cli/reason.h"
 #include "gossip/base/util.h"
 
-#define AGAIN_MS     250 /* after an error that may pass */
-#define GONE_MINUTES 5	 /* for the next daemon to come */
-#define DRAW_MS	     250
-#define RATE_MS	     1000 /* between two samples of the rate */
-#define BAR_COLUMNS  20
+#define RETRY_MS	250 /* delay after a temporary error */
+#define RESTART_MINUTES 5   /* how long to wait for a new daemon */
+#define DRAW_MS		250
+#define RATE_MS		1000 /* sampling interval for the rate */
+#define BAR_COLUMNS	20
 
 /* ---- The connection ---- */
 
@@ -27,23 +27,23 @@ static void disconnect(struct tracker *t)
 	outcomes_on_close(&t->outcomes);
 }
 
-static void lose_daemon(struct tracker *t)
+static void handle_daemon_exit(struct tracker *t)
 {
 	disconnect(t);
 	if (t->gone_ms == 0) {
 		t->gone_ms = boot_ms();
 		cli_say(t->c->verb,
 			"the daemon has exited; waiting for it to restart");
-	} else if (boot_ms() - t->gone_ms > GONE_MINUTES * MINUTE_MS) {
+	} else if (boot_ms() - t->gone_ms > RESTART_MINUTES * MINUTE_MS) {
 		cli_say(t->c->verb,
 			"the daemon has not restarted within %d minutes",
-			GONE_MINUTES);
+			RESTART_MINUTES);
 		t->status = EX_UNAVAILABLE;
 	}
 }
 
-/* This node's copy must include all changes made before the subcommand started:
- * the keys may have been submitted on another node a moment ago. */
+/* Open the watch, after this node has applied all changes made before the subcommand
+ * started. The keys may have been submitted on another node a moment ago. */
 static void connect_to_daemon(struct tracker *t)
 {
 	struct cli_mount *m = &t->c->m;
@@ -58,24 +58,24 @@ static void connect_to_daemon(struct tracker *t)
 	t->is_connected = true;
 	t->n_connections++;
 	t->gone_ms = 0;
-	t->said_rc = 0;
+	t->reported_rc = 0;
 }
 
-static void ask(struct tracker *t)
+static void send_queries(struct tracker *t)
 {
-	struct text questions = {0};
+	struct text queries = {0};
 
-	outcomes_ask(&t->outcomes, &questions);
-	int rc = channel_send(&t->channel, &questions);
+	outcomes_ask(&t->outcomes, &queries);
+	int rc = channel_send(&t->channel, &queries);
 
-	text_finish(&questions);
+	text_finish(&queries);
 	if (rc < 0) {
 		disconnect(t);
 		tracker_fail(t, rc);
 	}
 }
 
-static void hear_record(void *data, const struct record *r)
+static void on_record(void *data, const struct record *r)
 {
 	struct tracker *t = data;
 
@@ -128,7 +128,7 @@ void tracker_show(struct tracker *t, uint64_t now_ms)
 		text_puts(&line, "; paused");
 	else if (t->counts.lacks_workers)
 		text_puts(&line, "; no workers");
-	/* A line that wraps could not be erased. */
+	/* Truncate to the terminal's width, because a wrapped line cannot be erased. */
 	if (ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
 		line.len = least(line.len, size.ws_col - 1U);
 	text_puts(&line, "\033[K\r");
@@ -184,11 +184,11 @@ void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
 
 	assert(n <= TRACKER_MORE_MAX);
 	if (t->again_ms != 0 && now_ms >= t->again_ms)
-		t->again_ms = due_ms = 0; /* the verb may act again */
+		t->again_ms = due_ms = 0; /* let the caller retry now */
 	if (!t->is_connected && t->again_ms == 0)
 		connect_to_daemon(t);
 	if (t->is_connected)
-		ask(t);
+		send_queries(t);
 	if (t->status != 0)
 		return;
 	tracker_show(t, now_ms);
@@ -204,9 +204,8 @@ void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
 	     due_ms > now_ms ? (int)least(due_ms - now_ms, DAY_MS) : 0);
 	for (size_t i = 0; i < n; i++)
 		more[i].revents = p[i].revents;
-	int rc = p[n].revents != 0
-			 ? channel_receive(&t->channel, hear_record, t)
-			 : 0;
+	int rc = p[n].revents != 0 ? channel_receive(&t->channel, on_record, t)
+				   : 0;
 
 	if (rc < 0) {
 		disconnect(t);
@@ -257,7 +256,7 @@ static struct reason read_reason(const struct tracker *t)
 /* Return whether the error rc may be temporary. A full disk blocks only this
  * node, while work continues elsewhere. The memory limit applies to the whole
  * cluster, and the caller's own keys may have exhausted it. */
-static bool may_pass(struct tracker *t, int rc)
+static bool is_temporary_error(struct tracker *t, int rc)
 {
 	if (rc != -ENOSPC)
 		return cli_status_of(rc) == EX_TEMPFAIL;
@@ -267,14 +266,15 @@ static bool may_pass(struct tracker *t, int rc)
 		t->was_full = reason.is_disk;
 		return t->was_full;
 	}
-	/* There may be room again since the refusal, but that excuses only one. */
+	/* The daemon gives no reason, perhaps because disk space was freed after the
+	 * error. If the previous ENOSPC was due to a full disk, assume so once more. */
 	bool was_full = t->was_full;
 
 	t->was_full = false;
 	return was_full;
 }
 
-static void say_refused(const struct tracker *t, int rc, const char *then)
+static void report_error(const struct tracker *t, int rc, const char *then)
 {
 	const struct reason reason = read_reason(t);
 	const char *sentence = reason_for(&reason, rc);
@@ -285,12 +285,12 @@ static void say_refused(const struct tracker *t, int rc, const char *then)
 
 void tracker_fail(struct tracker *t, int rc)
 {
-	t->again_ms = boot_ms() + AGAIN_MS;
+	t->again_ms = boot_ms() + RETRY_MS;
 	if (t->status != 0 || rc == -EINTR)
 		return;
 	tracker_hide(t);
 	if (cli_status_of(rc) == EX_UNAVAILABLE) {
-		lose_daemon(t);
+		handle_daemon_exit(t);
 	} else if (rc == -ENOENT) {
 		cli_say(t->c->verb, t->n_connections > 0
 					    ? "the queue was removed"
@@ -300,12 +300,12 @@ void tracker_fail(struct tracker *t, int rc)
 		cli_say(t->c->verb, "the daemon runs an older release; 'ringfs "
 				    "upgrade' replaces it");
 		t->status = EX_UNAVAILABLE;
-	} else if (!may_pass(t, rc)) {
-		say_refused(t, rc, "");
+	} else if (!is_temporary_error(t, rc)) {
+		report_error(t, rc, "");
 		t->status = cli_status_of(rc);
-	} else if (rc != t->said_rc && t->gone_ms == 0) {
-		say_refused(t, rc, "; trying again");
-		t->said_rc = rc;
+	} else if (rc != t->reported_rc && t->gone_ms == 0) {
+		report_error(t, rc, "; trying again");
+		t->reported_rc = rc;
 	}
 }
 
@@ -332,7 +332,7 @@ const char *tracker_begin_message(struct tracker *t)
 	return t->c->verb;
 }
 
-static void advise(const struct tracker *t)
+static void print_retry_advice(const struct tracker *t)
 {
 	const char *queue = t->c->m.queue;
 	char *option =
@@ -355,13 +355,13 @@ int tracker_sum_up(struct tracker *t)
 	tracker_hide(t);
 	if (outcomes_are_successes(&t->outcomes))
 		return EX_OK;
-	char *doubt = outcomes_queue_doubt(&t->outcomes);
+	char *warning = outcomes_discard_warning(&t->outcomes);
 
-	if (all->n_failed > 0 || doubt != NULL)
+	if (all->n_failed > 0 || warning != NULL)
 		tracker_begin_message(t);
-	if (doubt != NULL)
-		cli_say(t->c->verb, "%s", doubt);
-	free(doubt);
+	if (warning != NULL)
+		cli_say(t->c->verb, "%s", warning);
+	free(warning);
 	for (size_t i = 0; i < all->n; i++) {
 		const struct task *task = tasks_at(all, i);
 		char *why = task->has_failed ? tasks_why(all, task) : NULL;
@@ -375,7 +375,7 @@ int tracker_sum_up(struct tracker *t)
 		count_progress(t, boot_ms());
 		cli_say(t->c->verb, "%lld done, %lld failed", t->progress.done,
 			t->progress.failed);
-		advise(t);
+		print_retry_advice(t);
 	}
 	return 1;
 }

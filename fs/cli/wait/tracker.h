@@ -15,7 +15,7 @@
 #include "fs/cli/channel.h"
 #include "fs/cli/verb.h"
 
-#define TRACKER_MORE_MAX 4 /* descriptors that a verb adds to a wait */
+#define TRACKER_MORE_MAX 4 /* extra descriptors for tracker_wait() */
 
 struct tracker {
 	struct cli *c;
@@ -23,17 +23,17 @@ struct tracker {
 	struct queue_counts counts;
 	struct outcomes outcomes;
 	int status; /* exit status of a reported fatal error, or 0 */
-	unsigned n_connections; /* one for each daemon, so far */
+	unsigned n_connections; /* how often the watch has been opened */
 	bool has_terminal;	/* stderr is a terminal */
 	bool is_mid_line;	/* other output ended in the middle of a line */
 
 	/* Private to tracker.c. */
 	struct channel channel;
 	bool is_connected;
-	uint64_t again_ms; /* after an error, nothing is tried before then */
-	uint64_t gone_ms;  /* when the daemon went away; 0: it is running */
-	int said_rc;	   /* the error that was reported last */
-	bool was_full;	   /* the last ENOSPC was that of a disk */
+	uint64_t again_ms; /* when to retry after an error, or 0 */
+	uint64_t gone_ms;  /* when the daemon exited; 0 while it runs */
+	int reported_rc;   /* the last temporary error printed */
+	bool was_full;	   /* the last ENOSPC was due to a full disk */
 	struct progress progress;
 	uint64_t draw_ms; /* when the progress is drawn next */
 	bool is_drawn;
@@ -45,12 +45,12 @@ void tracker_finish(struct tracker *t);
 /* Add a task for each of n items, as TASK_UNKNOWN. */
 void tracker_add(struct tracker *t, char *const *items, size_t n);
 
-/* The same for each key in keys/. 0 or a negative errno. */
+/* Add a task for each key in keys/. Returns 0 or a negative errno. */
 int tracker_add_unfinished(struct tracker *t);
 
-/* Ask about tasks, and wait until the daemon reports something, one of n more
- * descriptors is ready, or due_ms has come. Tasks are moved to TASK_PENDING and
- * TASK_ENDED. */
+/* Send any queries that are due. Then wait until the daemon reports something, one of
+ * the n descriptors in more is ready, or boot_ms() reaches due_ms. The reports move
+ * tasks to their next stages. */
 void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
 		  uint64_t due_ms);
 
@@ -66,11 +66,12 @@ void tracker_await_answers(struct tracker *t);
  * arrive. */
 void tracker_ask_again(struct tracker *t);
 
-/* Return whether the daemon is there, and no recent error says to pause. */
+/* Return whether the subcommand may use the mount now: the watch is connected, no fatal
+ * error has occurred, and no retry delay is running. */
 bool tracker_may_act(const struct tracker *t);
 
-/* Handle the error rc from the mount. Pauses if the error is temporary, and
- * sets t->status otherwise. -EINTR pauses without a message. */
+/* Handle the negative errno rc from the mount. A temporary error starts a short retry
+ * delay, and any other sets t->status. -EINTR starts the delay without a message. */
 void tracker_fail(struct tracker *t, int rc);
 
 /* Return the number of tasks that have not ended. */
@@ -82,7 +83,8 @@ void tracker_show(struct tracker *t, uint64_t now_ms);
 /* Erase the progress, before something else is printed. */
 void tracker_hide(struct tracker *t);
 
-/* Make room for a message on the terminal, and return its prefix. */
+/* Erase the progress line, and end any incomplete line on the terminal. Returns the
+ * name of the subcommand, as the prefix for a message. */
 const char *tracker_begin_message(struct tracker *t);
 
 /* Print a line for each task that has failed; on a terminal also how to look at

@@ -14,8 +14,8 @@ static const struct cli_option options[] = {
 	 .help = "give up after TIME, up to 30d; the keys are not cancelled"},
 	{0}};
 
-/* Returns whether, before end_ms, no key of the queue could make more
- * progress. */
+/* Wait until no key of the queue can make more progress, and add tasks for the failed
+ * keys. Returns false at end_ms, or after a fatal error. */
 static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 {
 	t->outcomes.is_for_all = true;
@@ -25,13 +25,14 @@ static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 
 		if (!tracker_may_act(t) || stage == QUEUE_BUSY)
 			continue;
-		int rc =
-			stage == QUEUE_UNLISTED ? tracker_add_unfinished(t) : 0;
+		int rc = stage == QUEUE_ONLY_FAILED ? tracker_add_unfinished(t)
+						    : 0;
 
-		/* If they are gone already, reports are to come that say how. */
+		/* If the failed keys were removed before they could be listed, keep
+		 * waiting: the watch will report how they ended. */
 		if (rc < 0)
 			tracker_fail(t, rc);
-		else if (stage == QUEUE_AT_REST || t->tasks.n > 0)
+		else if (stage == QUEUE_EMPTY || t->tasks.n > 0)
 			return true;
 	}
 	return false;

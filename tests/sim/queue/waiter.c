@@ -499,10 +499,10 @@ static bool has_all_tasks(struct waiter *w)
 
 	if (w->verb != VERB_WAIT_ALL || w->is_at_rest)
 		return true;
-	if (stage == QUEUE_UNLISTED)
+	if (stage == QUEUE_ONLY_FAILED)
 		list_keys(w, add_task);
-	w->is_at_rest = stage == QUEUE_AT_REST ||
-			(stage == QUEUE_UNLISTED && w->tasks.n > 0);
+	w->is_at_rest = stage == QUEUE_EMPTY ||
+			(stage == QUEUE_ONLY_FAILED && w->tasks.n > 0);
 	return w->is_at_rest;
 }
 

@@ -104,8 +104,8 @@ static bool is_queue_done(const char *first, bool has_gap, const char *last)
 	if (has_gap)
 		outcomes_on_close(&o);
 	hear(last);
-	check_int(outcomes_queue_stage(&o), QUEUE_AT_REST);
-	char *doubt = outcomes_queue_doubt(&o);
+	check_int(outcomes_queue_stage(&o), QUEUE_EMPTY);
+	char *doubt = outcomes_discard_warning(&o);
 
 	check(outcomes_are_successes(&o) == (doubt == NULL), "it says why");
 	free(doubt);
