@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* history: list the slots of a job of `once --every`, and what became of each. A
- * slot that has no key was missed, unless `keep` may have forgotten it. */
+/* history: list the time slots of a `once --every` job, with the result of each. A slot
+ * without a key is listed as missed, unless it is so old that its key may have expired
+ * under the `keep` policy. */
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -15,7 +16,8 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
-#define GAP_MAX 100 /* more missed slots in a row share one line */
+/* A series of more than this many missed slots is printed as one row. */
+#define MISSED_ROWS_MAX 100
 
 static bool json, retires;
 
@@ -28,21 +30,23 @@ static const struct cli_option options[] = {
 struct report {
 	const struct cli *c;
 	uint64_t now_s;
-	uint64_t kept_s;  /* all slots that began after this are remembered */
-	struct slot last; /* of the run by which the daemon judges the job */
+	/* The keys of slots that began after this Unix time have not expired yet. */
+	uint64_t kept_s;
+	/* The slot of the run from which the daemon derives the job's state. */
+	struct slot last;
 	uint64_t patience_s;
 	struct cli_table table;
 	json_t *slots;
 };
 
-/* What became of a slot, or of n_slots that were all missed. */
+/* One row of output: the result of one slot, or n_slots consecutive missed slots. */
 struct row {
 	struct slot slot;
 	uint64_t n_slots;
 	const char *result;
 	unsigned n_attempts;
 	const struct event *last;    /* the last attempt, or NULL */
-	const struct events *events; /* or NULL */
+	const struct events *events; /* NULL if the slot has no key */
 	struct ring_verdict verdict;
 };
 
@@ -102,7 +106,8 @@ static void add_row(struct report *r, const struct row *row)
 		cli_table_add(&r->table, e->why[0] != '\0' ? e->why : "-");
 }
 
-/* Add the slots that were due after last, and end before until_s. */
+/* Add "missed" rows for the slots that were due after the slot last, and that have
+ * ended by until_s. */
 static void add_missed(struct report *r, struct slot last, uint64_t until_s)
 {
 	struct slot due = slot_next_due(last, r->patience_s);
@@ -115,7 +120,7 @@ static void add_missed(struct report *r, struct slot last, uint64_t until_s)
 		return;
 	uint64_t n = (until_s - row.slot.begin_s) / last.every_s;
 
-	row.n_slots = n > GAP_MAX ? n : 1;
+	row.n_slots = n > MISSED_ROWS_MAX ? n : 1;
 	for (; n > 0; n -= row.n_slots) {
 		add_row(r, &row);
 		row.slot.begin_s += last.every_s;
@@ -134,7 +139,8 @@ static void find_last_attempt(struct row *row)
 	}
 }
 
-/* Below feature level 3 no event is recorded, so a skipped run looks like a success. */
+/* Return the text of the RESULT column. Below feature level 3, keys have no history, so
+ * a success cannot be told from a skipped run, and is shown as "unknown". */
 static const char *result_word(const struct report *r, const struct row *row)
 {
 	struct ring_verdict v = row->verdict;
@@ -156,7 +162,7 @@ static int add_run(struct report *r, const struct run *run)
 	struct row row = {.slot = run->slot, .n_slots = 1, .events = &events};
 	int rc = -ENOENT;
 
-	/* The key may move to done/ between the two steps. */
+	/* Try twice, because the key may move to done/ after its path was chosen. */
 	for (int i = 0; i < 2 && rc == -ENOENT; i++) {
 		char *path = cli_key_path(r->c->m.keys_fd, run->name);
 
@@ -179,13 +185,13 @@ static int add_run(struct report *r, const struct run *run)
 
 static int add_runs(struct report *r, const struct runs *runs)
 {
-	static const char *const heads[] = {"SLOT", "RESULT",	"NODE", "BEGAN",
-					    "TOOK", "ATTEMPTS", "CAUSE"};
+	static const char *const headings[] = {
+		"SLOT", "RESULT", "NODE", "BEGAN", "TOOK", "ATTEMPTS", "CAUSE"};
 	int rc = 0;
 
 	r->table = (struct cli_table){.n_columns = 7, .left = 0x4f};
 	for (size_t i = 0; i < r->table.n_columns; i++)
-		cli_table_add(&r->table, heads[i]);
+		cli_table_add(&r->table, headings[i]);
 	for (size_t i = 0; i < runs->n && rc == 0; i++) {
 		rc = add_run(r, &runs->all[i]);
 		add_missed(r, runs->all[i].slot,
@@ -236,13 +242,13 @@ static void add_job(struct cli_table *t, const json_t *job, uint64_t now_s)
 
 static void print_jobs(const struct cli *c, const json_t *jobs)
 {
-	static const char *const heads[] = {"NAME",  "QUEUE", "EVERY",
-					    "STATE", "SLOT",  "SUCCEEDED"};
+	static const char *const headings[] = {"NAME",	"QUEUE", "EVERY",
+					       "STATE", "SLOT",	 "SUCCEEDED"};
 	struct cli_table t = {.n_columns = 6, .left = 0x3f};
 	struct text out = {0};
 
 	for (size_t i = 0; i < t.n_columns; i++)
-		cli_table_add(&t, heads[i]);
+		cli_table_add(&t, headings[i]);
 	for (size_t i = 0; i < json_array_size(jobs); i++)
 		add_job(&t, json_array_get(jobs, i), wall_us() / 1000000);
 	cli_table_put(&t, &out);
@@ -251,8 +257,9 @@ static void print_jobs(const struct cli *c, const json_t *jobs)
 	cli_table_finish(&t);
 }
 
-/* Add job to jobs. The row that stands for the jobs of a private queue is
- * replaced by these, if the user may read them. */
+/* Append job to jobs. The daemon shows all jobs of a private queue as one placeholder.
+ * If job is such a placeholder and the user may read the queue, append the queue's real
+ * jobs instead. */
 static void append_job(const struct cli *c, json_t *jobs, json_t *job)
 {
 	const char *queue = nodes_word(job, "queue");
@@ -312,7 +319,7 @@ static int list_jobs(const struct cli *c)
 	return status;
 }
 
-/* ---- The verb ---- */
+/* ---- The subcommand ---- */
 
 static void check(const struct cli *c)
 {
@@ -324,11 +331,12 @@ static bool is_job_named(const json_t *job, const struct cli *c)
 {
 	const char *queue = json_string_value(json_object_get(job, "queue"));
 	char *name = nodes_decode(job, "name", "name_encoded");
-	bool is = strcmp(name, c->args[0]) == 0 &&
-		  (c->m.queue != NULL || queue == NULL || queue[0] == '\0');
+	bool is_match =
+		strcmp(name, c->args[0]) == 0 &&
+		(c->m.queue != NULL || queue == NULL || queue[0] == '\0');
 
 	free(name);
-	return is;
+	return is_match;
 }
 
 /* Set r->last and r->patience_s, if the daemon monitors the job. Returns the exit
@@ -352,8 +360,9 @@ static int read_job(struct report *r)
 	return status;
 }
 
-/* If the newest slot is in the future, the daemon judges the job by another
- * run, but releases before 1.6.0 do not. Each looks for the mark of its slot. */
+/* Mark the job as retired. A daemon looks for the retirement marker under the slot that
+ * it regards as the job's last. If the newest slot is in the future, releases before
+ * 1.6.0 use that slot and later ones use r->last, so write a marker for both. */
 static int retire(const struct report *r, const struct runs *runs)
 {
 	struct slot newest = runs->all[runs->n - 1].slot;

@@ -15,7 +15,7 @@
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 
-#define FACTS_SIZE 4096 /* of the attribute user.ring */
+#define XATTR_SIZE 4096 /* buffer for the xattr user.ring */
 
 static int compare_runs(const void *a, const void *b)
 {
@@ -61,8 +61,8 @@ int runs_list(struct runs *runs, const char *folder)
 static uint64_t creation_s(const char *keys_dir, const char *job,
 			   struct slot slot)
 {
-	char room[ITEM_NAME_SIZE], *item = slot_item(job, slot);
-	const char *name = item_name(item, room);
+	char buffer[ITEM_NAME_SIZE], *item = slot_item(job, slot);
+	const char *name = item_name(item, buffer);
 	char *unfinished = xasprintf("%s/keys/%s", keys_dir, name);
 	char *done = xasprintf("%s/done/%s", keys_dir, name);
 	struct stat st;
@@ -82,7 +82,7 @@ struct slot runs_choose_slot(const char *keys_dir, const char *job,
 
 	if (local.begin_s == utc.begin_s)
 		return utc;
-	/* Without a quorum, what this node knows has to do. */
+	/* Ignore errors: without a quorum, use this node's possibly stale state. */
 	(void)cli_catch_up(keys_dir);
 	uint64_t created_s = creation_s(keys_dir, job, utc);
 
@@ -101,15 +101,18 @@ bool runs_is_under_way(const char *state)
 struct activity {
 	uint64_t token;
 	bool is_under_way;
-	bool was_restarted; /* then its command may be older than its token */
+	/* The key was taken back after a daemon restart, and got a new token. Its
+	 * command may therefore have started before runs with lower tokens. */
+	bool was_restarted;
 };
 
-/* All facts are read at once, since the key may be taken at any time. */
+/* Read the state and the token of run. A single getxattr(2) keeps them consistent, even
+ * if the key is taken at that moment. */
 static int read_activity(const struct runs *runs, const struct run *run,
 			 struct activity *a)
 {
 	char *path = xasprintf("%s/keys/%s", runs->keys_dir, run->name);
-	char facts[FACTS_SIZE] = "";
+	char facts[XATTR_SIZE] = "";
 	int rc = getxattr(path, "user.ring", facts, sizeof(facts) - 1) < 0
 			 ? cli_mount_error(path, -errno)
 			 : 0;
@@ -136,18 +139,18 @@ int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 
 	*is_overlapped = false;
 	for (size_t i = 0; i < runs.n && rc == 0; i++) {
-		struct activity its;
+		struct activity other;
 
-		rc = read_activity(&runs, &runs.all[i], &its);
-		*is_overlapped |= its.is_under_way && its.token != token &&
-				  (its.token < token || its.was_restarted);
+		rc = read_activity(&runs, &runs.all[i], &other);
+		*is_overlapped |= other.is_under_way && other.token != token &&
+				  (other.token < token || other.was_restarted);
 	}
 	runs_finish(&runs);
 	return rc;
 }
 
-static bool has_later(const char *keys_dir, const char *folder, const char *job,
-		      struct slot slot)
+static bool has_later_run(const char *keys_dir, const char *folder,
+			  const char *job, struct slot slot)
 {
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 	bool has = false;
@@ -168,11 +171,11 @@ static bool has_later(const char *keys_dir, const char *folder, const char *job,
 	return has;
 }
 
-/* In this order, a run that moves to done/ meanwhile is not overlooked. */
+/* Check keys/ first, so that a run that moves to done/ in between is still found. */
 bool runs_is_superseded(const char *keys_dir, const char *job, struct slot slot)
 {
-	return has_later(keys_dir, "keys", job, slot) ||
-	       has_later(keys_dir, "done", job, slot);
+	return has_later_run(keys_dir, "keys", job, slot) ||
+	       has_later_run(keys_dir, "done", job, slot);
 }
 
 static void add_record(struct text *records, const char *word, const char *name,
@@ -197,8 +200,8 @@ int runs_skip(const char *keys_dir, const char *name, uint64_t token)
 	return rc;
 }
 
-/* Get the token of run if it is not under way, else 0. An operation that names it
- * misses an attempt that starts later. */
+/* Return the token of run, or 0 if the run is active or cannot be read. An operation
+ * that carries this token cannot affect an attempt that starts later. */
 static uint64_t idle_token(const struct runs *runs, const struct run *run)
 {
 	struct activity a;
@@ -207,10 +210,10 @@ static uint64_t idle_token(const struct runs *runs, const struct run *run)
 								    : 0;
 }
 
-/* Apply a verb of ctl to the runs that are not under way, and whose slots began
- * from from_s on, and before before_s. */
-static void tell_idle(const struct runs *runs, const char *word,
-		      uint64_t from_s, uint64_t before_s)
+/* Send the ctl command word for each inactive run whose slot begins in the range
+ * [from_s, before_s). */
+static void send_for_idle_runs(const struct runs *runs, const char *word,
+			       uint64_t from_s, uint64_t before_s)
 {
 	struct text records = {0};
 	uint64_t token;
@@ -225,20 +228,22 @@ static void tell_idle(const struct runs *runs, const char *word,
 	text_finish(&records);
 }
 
-static void close_before(const struct runs *runs, uint64_t before_s)
+static void move_to_done_before(const struct runs *runs, uint64_t before_s)
 {
-	/* This takes each key from the node to which it is offered. */
-	tell_idle(runs, "cancel", 0, before_s);
-	tell_idle(runs, "keep", 0, before_s);
+	/* Cancel first, to withdraw each key from the node to which it is offered.
+	 * "keep" then moves it to done/. */
+	send_for_idle_runs(runs, "cancel", 0, before_s);
+	send_for_idle_runs(runs, "keep", 0, before_s);
 }
 
-/* Get the time from which slots lie in the future: by the clock of the machine
- * that has just finished done, and by that of the leader at that moment. */
-static uint64_t future_s(const struct runs *runs, struct slot done)
+/* Return the Unix time from which a slot counts as being in the future. That time is
+ * after the slot `done`, which this machine's clock chose, and after the leader's clock
+ * at the moment when that run finished. */
+static uint64_t future_start_s(const struct runs *runs, struct slot done)
 {
-	char room[ITEM_NAME_SIZE], *item = slot_item(runs->job, done);
-	char *path =
-		xasprintf("%s/done/%s", runs->keys_dir, item_name(item, room));
+	char buffer[ITEM_NAME_SIZE], *item = slot_item(runs->job, done);
+	char *path = xasprintf("%s/done/%s", runs->keys_dir,
+			       item_name(item, buffer));
 	struct text since = {0};
 	uint64_t now_s = UINT64_MAX;
 
@@ -256,11 +261,11 @@ void runs_close(const char *keys_dir, const char *job, struct slot done,
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 
 	runs_list(&runs, "keys");
-	close_before(&runs, before_s);
-	uint64_t from_s = runs.n > 0 ? future_s(&runs, done) : UINT64_MAX;
+	move_to_done_before(&runs, before_s);
+	uint64_t from_s = runs.n > 0 ? future_start_s(&runs, done) : UINT64_MAX;
 
-	tell_idle(&runs, "cancel", from_s, UINT64_MAX);
-	tell_idle(&runs, "finish", from_s, UINT64_MAX);
+	send_for_idle_runs(&runs, "cancel", from_s, UINT64_MAX);
+	send_for_idle_runs(&runs, "finish", from_s, UINT64_MAX);
 	runs_finish(&runs);
 }
 
@@ -274,12 +279,12 @@ void runs_thin(const char *keys_dir, const char *job, struct slot now,
 	for (size_t i = 0; i < runs.n; i++)
 		if (runs.all[i].slot.begin_s < now.begin_s)
 			newest_s = runs.all[i].slot.begin_s;
-	close_before(&runs, least(before_s, newest_s));
+	move_to_done_before(&runs, least(before_s, newest_s));
 	runs_finish(&runs);
 }
 
-/* The mark is a key of `once`, so that no worker takes it, and is remembered for as
- * long as a run. */
+/* The retirement marker is a key in done/. It is created with the ctl command `once`,
+ * so that no worker takes it, and is retained for as long as a run. */
 int runs_retire(const char *keys_dir, const char *job, struct slot last,
 		uint64_t patience_s)
 {
@@ -288,7 +293,7 @@ int runs_retire(const char *keys_dir, const char *job, struct slot last,
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 	int rc = runs_list(&runs, "keys");
 
-	close_before(&runs, UINT64_MAX);
+	move_to_done_before(&runs, UINT64_MAX);
 	runs_finish(&runs);
 	for (size_t i = 0; i < 3 && rc == 0; i++) {
 		struct text record = {0};
@@ -299,7 +304,7 @@ int runs_retire(const char *keys_dir, const char *job, struct slot last,
 					  slot_retain_s(last, patience_s));
 		text_puts(&record, "\n");
 		rc = ctl_tell(keys_dir, &record);
-		if (rc == (i == 0 ? -EEXIST : -ENOENT)) /* it was done before */
+		if (rc == (i == 0 ? -EEXIST : -ENOENT)) /* already retired */
 			rc = 0;
 		text_finish(&record);
 	}

@@ -10,10 +10,10 @@
 
 struct run {
 	struct slot slot;
-	char *name; /* of its key */
+	char *name; /* the name of the run's key */
 };
 
-/* Set the first two, and leave the rest zero. */
+/* A list of the runs of one job. Initialize keys_dir and job, and zero the rest. */
 struct runs {
 	const char *keys_dir; /* the directory of the queue, or the mount */
 	const char *job;
@@ -23,7 +23,7 @@ struct runs {
 
 void runs_finish(struct runs *runs);
 
-/* Add the runs listed in folder, skipping duplicates. */
+/* Add the job's runs that are in folder ("keys" or "done"), skipping duplicates. */
 int runs_list(struct runs *runs, const char *folder);
 
 /* Return the slot in which a caller that started at now_s runs job. */
@@ -33,8 +33,8 @@ struct slot runs_choose_slot(const char *keys_dir, const char *job,
 /* Return whether a key with this user.ring.state is being worked on. */
 bool runs_is_under_way(const char *state);
 
-/* Check for an active run with a lower token than the given one. Tokens follow
- * log order, so if two runs start together, exactly one sees the other. A run
+/* Set *is_overlapped if job has an active run with a lower token than token. Tokens
+ * follow log order, so if two runs start together, exactly one sees the other. A run
  * that was taken back after a restart counts as earlier. */
 int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 		 bool *is_overlapped);
@@ -43,7 +43,8 @@ int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 bool runs_is_superseded(const char *keys_dir, const char *job,
 			struct slot slot);
 
-/* Move the key name to done/ as one that was skipped. token may be 0. */
+/* Move the key called name to done/, with the outcome "skipped". If token is not 0, the
+ * key must still have that token. */
 int runs_skip(const char *keys_dir, const char *name, uint64_t token);
 
 /* Clean up unsuccessful, inactive runs after the slot `done` has succeeded.
@@ -54,13 +55,13 @@ void runs_close(const char *keys_dir, const char *job, struct slot done,
 		uint64_t before_s);
 
 /* Call this when the slot `now` starts. Moves unsuccessful runs to done/, like
- * runs_close(), so that a job that always fails does not accumulate keys. The
- * newest such run is kept, so that the warning remains. */
+ * runs_close(), so that a job that always fails does not accumulate keys. The newest
+ * such run is kept, so that the daemon keeps reporting the job as failed. */
 void runs_thin(const char *keys_dir, const char *job, struct slot now,
 	       uint64_t before_s);
 
-/* Record that job is retired after the slot `last`, and close its unsuccessful
- * runs. */
+/* Record that job is retired after the slot `last`, and move its inactive, unsuccessful
+ * runs to done/. */
 int runs_retire(const char *keys_dir, const char *job, struct slot last,
 		uint64_t patience_s);
 
