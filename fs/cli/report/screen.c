@@ -14,7 +14,7 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-#define LINE_ROWS 3 /* that one line may take */
+#define LINE_ROWS 3 /* a long line wraps to at most this many rows */
 #define INDENT	  "    "
 
 bool screen_is_there(void)
@@ -47,8 +47,8 @@ size_t screen_columns(void)
 
 /* ---- Drawing ---- */
 
-/* Return how many bytes of line go into a row of width characters. The row ends
- * before a blank, if there is one near its end. */
+/* Return how many bytes of the UTF-8 text line fit in a row of width characters. A
+ * longer line is broken at a space, if the last quarter of the row has one. */
 static size_t fitting_bytes(struct span line, size_t width)
 {
 	size_t n = 0;
@@ -63,7 +63,7 @@ static size_t fitting_bytes(struct span line, size_t width)
 	return n;
 }
 
-/* Returns how many of n_rows are left. */
+/* Draw line, wrapped at width, on at most n_rows rows. Returns the number of rows left. */
 static size_t draw_line(struct span line, size_t width, size_t n_rows)
 {
 	for (int i = 0; i < LINE_ROWS && n_rows > 0 && (i == 0 || line.len > 0);
@@ -71,15 +71,17 @@ static size_t draw_line(struct span line, size_t width, size_t n_rows)
 		const char *indent = i > 0 ? INDENT : "";
 		size_t n = fitting_bytes(line, width - strlen(indent));
 
-		/* Clearing first keeps the character in the last column. */
+		/* Clear the row before printing. Clearing afterwards would erase a
+		 * character in the last column. */
 		printf("\033[K%s%.*s\n", indent, (int)n, line.at);
 		line = span_trim(span_after(line, n));
 	}
 	return n_rows;
 }
 
-/* Clearing row by row, and the rest of the screen at the end, avoids flicker. The
- * terminal cuts what characters of double width push over the edge. */
+/* Clearing row by row, and the rest of the screen at the end, avoids flicker. Automatic
+ * wrapping is turned off, so that the terminal truncates a row that double-width
+ * characters make too long. */
 void screen_draw(const struct text *frame)
 {
 	const struct winsize size = size_of_screen();
@@ -96,13 +98,14 @@ void screen_draw(const struct text *frame)
 		rest = span_after(rest, n + (end != NULL));
 	}
 	printf("\033[J\033[?7h");
-	(void)fflush(stdout); /* the caller asks ferror() */
+	(void)fflush(stdout); /* the caller checks ferror() */
 }
 
-/* ---- Keys ---- */
+/* ---- Keyboard input ---- */
 
-/* Let the terminal pass on each key at once. False: it is not ours to change. */
-static bool take_keys(struct termios *before)
+/* Turn off line buffering and echo on stdin, and save the old mode in *before. Returns
+ * false if stdin is not a terminal on which this process is in the foreground. */
+static bool enter_cbreak_mode(struct termios *before)
 {
 	if (tcgetpgrp(STDIN_FILENO) != getpgrp() ||
 	    tcgetattr(STDIN_FILENO, before) < 0)
@@ -115,9 +118,9 @@ static bool take_keys(struct termios *before)
 	return tcsetattr(STDIN_FILENO, TCSANOW, &raw) == 0;
 }
 
-/* Wait for the time, for q, or for a signal, which stays pending. Returns whether
- * it was q. */
-static bool await_q(const sigset_t *signals, uint64_t ms, int keys)
+/* Wait up to ms for "q" on the descriptor keys (-1: none), or for one of signals, which
+ * stays pending. Returns whether "q" was pressed. */
+static bool wait_for_quit_key(const sigset_t *signals, uint64_t ms, int keys)
 {
 	struct pollfd p[] = {
 		{.fd = signalfd(-1, signals, SFD_CLOEXEC), .events = POLLIN},
@@ -136,8 +139,8 @@ static bool await_q(const sigset_t *signals, uint64_t ms, int keys)
 	return key == 'q';
 }
 
-/* Only this function changes the terminal's mode. Signals that would leave it
- * changed are blocked until it is restored. */
+/* The terminal's mode is changed only during this call. Signals that would stop or kill
+ * the process are blocked until the mode is restored. */
 bool screen_await_end(const sigset_t *ends, uint64_t ms, bool has_keys)
 {
 	sigset_t signals = *ends;
@@ -148,8 +151,9 @@ bool screen_await_end(const sigset_t *ends, uint64_t ms, bool has_keys)
 	sigaddset(&signals, SIGQUIT);
 	sigaddset(&signals, SIGHUP);
 	sigprocmask(SIG_BLOCK, &signals, &mask);
-	has_keys = has_keys && take_keys(&before);
-	bool is_q = await_q(&signals, ms, has_keys ? STDIN_FILENO : -1);
+	has_keys = has_keys && enter_cbreak_mode(&before);
+	bool is_q =
+		wait_for_quit_key(&signals, ms, has_keys ? STDIN_FILENO : -1);
 
 	if (has_keys)
 		tcsetattr(STDIN_FILENO, TCSANOW, &before);

@@ -15,8 +15,8 @@ bool screen_is_there(void);
 size_t screen_rows(void);
 size_t screen_columns(void);
 
-/* Draw frame over the previous one. A long line continues on up to two more
- * rows; rows that have no room are left out. */
+/* Draw frame over the previous one. A long line continues on up to two more rows; rows
+ * below the bottom of the screen are omitted. */
 void screen_draw(const struct text *frame);
 
 /* Wait up to ms, and return whether the user asked to quit: with a signal in

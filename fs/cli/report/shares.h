@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tables of the nodes' current shares (ring.c) and planned shares (plan.c). */
+/* Tables of each node's share of the hash ring: as it is (ring.c), and as it would be
+ * with other weights (plan.c). */
 #ifndef FS_CLI_REPORT_SHARES_H
 #define FS_CLI_REPORT_SHARES_H
 
@@ -7,11 +8,11 @@
 
 struct text;
 
-/* Exit with 64 unless all n changes have the form NAME:WEIGHT. */
+/* Exit with status 64 unless all n changes have the form NAME:WEIGHT. */
 void nodes_check_changes(const char *verb, char **changes, int n);
 
-/* Print what these changes would move, as a table or as JSON. Returns the exit
- * status. */
+/* Print how these changes of weights would move the shares, as a table or as JSON.
+ * Returns the exit status. */
 int nodes_plan(const struct cli_mount *m, char **changes, int n_changes,
 	       bool json);
 
