@@ -18,9 +18,9 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define N_STREAMS   2 /* stdout and stderr */
-#define PIECE_BYTES (64 << 10)
-#define STREAMS_MAX 256 /* a caller's descriptors are below this */
+#define N_STREAMS    2 /* stdout and stderr */
+#define BUFFER_BYTES (64 << 10)
+#define STREAMS_MAX  256 /* only descriptors below this are redirected */
 
 /* ---- Signals ---- */
 
@@ -54,9 +54,10 @@ static bool is_fatal(int signo)
 	       action.sa_handler != SIG_IGN;
 }
 
-/* A shell breaks out of a loop only if ^C really killed the command. The init
- * process of a container is not killed by its own signals. */
-static _Noreturn void die_by(int signo)
+/* Terminate by the signal signo, without a core dump. A shell breaks out of a loop
+ * after ^C only if the command died from the signal. The _exit() is for the init
+ * process of a container, which its own signals do not kill. */
+static _Noreturn void die_by_signal(int signo)
 {
 	sigset_t set;
 
@@ -71,18 +72,20 @@ static _Noreturn void die_by(int signo)
 
 /* ---- Output ---- */
 
-/* A pipe that the child has in the place of a stream; both ends are -1 if it has
- * the stream itself. */
+/* The relay of stdout or stderr. The child writes to the pipe `ends`, and the front
+ * copies from there to fd. Both ends are -1 if this stream is not relayed. */
 struct stream {
 	int fd, ends[2];
-	char piece[PIECE_BYTES];
+	char buffer[BUFFER_BYTES];
 };
 
 static struct stream streams[N_STREAMS];
-static int ended[2];	    /* a pipe that is closed when the child has ended */
-static atomic_int n_relays; /* threads that still pass output on */
+/* A pipe whose write end the front closes, to tell the relay threads to finish. */
+static int exit_pipe[2];
+static atomic_int n_relays; /* relay threads that are still running */
 
-/* Only the reader of a pipe or socket waits for all writers to close it. */
+/* Return whether fd is a pipe or socket whose other end is open, and fill in *st. Only
+ * those need a relay, because their reader waits until all writers have closed them. */
 static bool has_reader(int fd, struct stat *st)
 {
 	struct pollfd p = {.fd = fd};
@@ -101,38 +104,40 @@ static void open_stream(struct stream *s, int fd, bool is_relayed)
 		s->ends[0] = s->ends[1] = -1;
 }
 
-/* The caller may have made its stream non-blocking. */
-static bool pass_on(const struct stream *s, size_t n)
+/* Write n bytes of the buffer to s->fd, which the caller may have made non-blocking.
+ * Returns false after an error. */
+static bool write_buffer(const struct stream *s, size_t n)
 {
-	struct pollfd room = {.fd = s->fd, .events = POLLOUT};
+	struct pollfd writable = {.fd = s->fd, .events = POLLOUT};
 
 	for (size_t at = 0; at < n;) {
-		ssize_t more = write(s->fd, s->piece + at, n - at);
+		ssize_t more = write(s->fd, s->buffer + at, n - at);
 
 		if (more >= 0)
 			at += (size_t)more;
 		else if (errno == EAGAIN || errno == EINTR)
-			poll(&room, 1, -1);
+			poll(&writable, 1, -1);
 		else
 			return false;
 	}
 	return true;
 }
 
-/* Pass output on until the child has ended, or the reader has. The child then
- * finds its pipe broken, as it would the caller's. */
+/* A thread that copies the child's output to the caller, until the child exits or the
+ * reader closes its end. In the second case the child gets a broken pipe, as it would
+ * without the front. */
 static void *relay(void *data)
 {
 	struct stream *s = data;
 	struct pollfd p[] = {{.fd = s->ends[0], .events = POLLIN},
-			     {.fd = ended[0], .events = POLLIN},
+			     {.fd = exit_pipe[0], .events = POLLIN},
 			     {.fd = s->fd}};
 
 	while (p[2].revents == 0) {
-		ssize_t n = read(s->ends[0], s->piece, sizeof(s->piece));
+		ssize_t n = read(s->ends[0], s->buffer, sizeof(s->buffer));
 
 		if (n == 0 || (n < 0 && p[1].revents != 0) ||
-		    (n > 0 && !pass_on(s, (size_t)n)))
+		    (n > 0 && !write_buffer(s, (size_t)n)))
 			break;
 		if (n < 0)
 			poll(p, sizeof(p) / sizeof(p[0]), -1);
@@ -143,7 +148,7 @@ static void *relay(void *data)
 	return NULL;
 }
 
-static void close_ends(int end)
+static void close_pipe_ends(int end)
 {
 	for (size_t i = 0; i < N_STREAMS; i++)
 		if (streams[i].ends[end] >= 0)
@@ -152,7 +157,7 @@ static void close_ends(int end)
 
 /* ---- The two processes ---- */
 
-static bool is_same(int fd, const struct stat *other)
+static bool is_same_stream(int fd, const struct stat *other)
 {
 	struct stat st;
 
@@ -162,17 +167,18 @@ static bool is_same(int fd, const struct stat *other)
 	       st.st_ino == other->st_ino;
 }
 
-/* Put a stream's pipe in the place of all copies of the stream, as of 3>&1. */
+/* Replace the stream with the relay's pipe, in every descriptor that refers to it. That
+ * includes duplicates such as those from 3>&1. */
 static void redirect(const struct stream *s, const struct stat *st)
 {
 	for (int fd = STDOUT_FILENO; s->ends[1] >= 0 && fd < STREAMS_MAX; fd++)
-		if (is_same(fd, st))
+		if (is_same_stream(fd, st))
 			dup2(s->ends[1], fd);
 }
 
-/* A subcommand with a timeout opens none of its caller's descriptors, such as
- * /dev/fd/63. So only the front process needs to keep inherited locks and
- * pipes. */
+/* In the child, close all descriptors above stderr except mount, so that only the front
+ * holds inherited locks and pipes. This is safe for subcommands that have a timeout,
+ * because none of them opens a path such as /dev/fd/63. */
 static void close_inherited(int mount)
 {
 	if (mount > 3)
@@ -180,7 +186,7 @@ static void close_inherited(int mount)
 	fd_close_range((unsigned)mount + 1, ~0U);
 }
 
-static void be_child(const struct stat *st, pid_t front)
+static void set_up_child(const struct stat *st, pid_t front)
 {
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != front)
@@ -189,9 +195,9 @@ static void be_child(const struct stat *st, pid_t front)
 		redirect(&streams[i], &st[i]);
 }
 
-/* Pass signals on until the child has ended, or the daemon hangs. Returns the
- * wait status. */
-static int await(pid_t child, const sigset_t *set)
+/* Forward signals to the child until it exits, or until silence.h gives up on the
+ * daemon. Returns a status in the format of waitpid(2). */
+static int wait_for_child(pid_t child, const sigset_t *set)
 {
 	siginfo_t info;
 	int status = 0, signo = 0;
@@ -199,7 +205,7 @@ static int await(pid_t child, const sigset_t *set)
 	while (waitpid(child, &status, WNOHANG) == 0) {
 		if (silence_has_ended(&signo))
 			return signo != 0 ? W_EXITCODE(0, signo)
-					  : W_EXITCODE(FRONT_LATE, 0);
+					  : W_EXITCODE(FRONT_TIMED_OUT, 0);
 		signo = sigwaitinfo(set, &info);
 		if (signo < 0 || signo == SIGCHLD || signo == SIGPIPE)
 			continue;
@@ -211,13 +217,13 @@ static int await(pid_t child, const sigset_t *set)
 	return status;
 }
 
-/* Wait until the readers have taken the rest. After a signal, they must not make
- * us wait for long. */
-static void drain(const sigset_t *set, bool is_killed)
+/* Wait until the relay threads have written the remaining output. If the child was
+ * killed by a signal, wait only 200 ms for a slow reader. */
+static void drain_relays(const sigset_t *set, bool is_killed)
 {
 	const struct timespec moment = {.tv_nsec = 200000000};
 
-	close(ended[1]);
+	close(exit_pipe[1]);
 	while (n_relays > 0) {
 		int signo = sigtimedwait(set, NULL, is_killed ? &moment : NULL);
 
@@ -225,19 +231,21 @@ static void drain(const sigset_t *set, bool is_killed)
 			return;
 		if (signo > 0 && signo != SIGCHLD && signo != SIGPIPE &&
 		    is_fatal(signo))
-			die_by(signo);
+			die_by_signal(signo);
 	}
 }
 
-static _Noreturn void be_front(const struct front_config *config, pid_t child,
-			       const sigset_t *set)
+static _Noreturn void run_front(const struct front_config *config, pid_t child,
+				const sigset_t *set)
 {
 	pthread_t thread;
 
 	close(config->mount); /* it would keep the mount busy */
-	close(STDIN_FILENO);  /* its writer learns when the verb closes it */
+	/* Leave the child as the only reader of stdin, so that the writer notices when
+	 * the child closes it. */
+	close(STDIN_FILENO);
 	open("/dev/null", O_RDONLY);
-	close_ends(1);
+	close_pipe_ends(1);
 	for (size_t i = 0; i < N_STREAMS; i++) {
 		if (streams[i].ends[0] < 0)
 			continue;
@@ -251,24 +259,25 @@ static _Noreturn void be_front(const struct front_config *config, pid_t child,
 	silence_watch(config->verb, config->dir);
 	if (config->timeout_ms != 0)
 		silence_ends_at(boot_ms() + config->timeout_ms, 0);
-	int status = await(child, set);
+	int status = wait_for_child(child, set);
 
 	silence_ends_at(UINT64_MAX, 0);
-	drain(set, WIFSIGNALED(status));
+	drain_relays(set, WIFSIGNALED(status));
 	if (WIFSIGNALED(status))
-		die_by(WTERMSIG(status));
-	_exit(WEXITSTATUS(status)); /* this kills a child that hangs */
+		die_by_signal(WTERMSIG(status));
+	_exit(WEXITSTATUS(status)); /* PR_SET_PDEATHSIG kills a hung child */
 }
 
-/* Returns whether this is the child. If no child can be created, the subcommand
- * runs in this process. */
-static bool split(const struct front_config *config, const struct stat *st,
-		  const bool *is_relayed)
+/* Fork, and return true in the child. The parent becomes the front, and does not
+ * return. Returns false if no child can be created; the subcommand then runs in this
+ * process. */
+static bool fork_front(const struct front_config *config, const struct stat *st,
+		       const bool *is_relayed)
 {
 	pid_t front = getpid();
 	sigset_t set, was;
 
-	if (pipe2(ended, O_CLOEXEC) < 0)
+	if (pipe2(exit_pipe, O_CLOEXEC) < 0)
 		return false;
 	for (int i = 0; i < N_STREAMS; i++)
 		open_stream(&streams[i], STDOUT_FILENO + i, is_relayed[i]);
@@ -278,13 +287,13 @@ static bool split(const struct front_config *config, const struct stat *st,
 	pid_t child = fork();
 
 	if (child > 0)
-		be_front(config, child, &set);
+		run_front(config, child, &set);
 	if (child == 0)
-		be_child(st, front);
-	close_ends(0);
-	close_ends(1);
-	close(ended[0]);
-	close(ended[1]);
+		set_up_child(st, front);
+	close_pipe_ends(0);
+	close_pipe_ends(1);
+	close(exit_pipe[0]);
+	close(exit_pipe[1]);
 	if (child == 0 && config->timeout_ms != 0)
 		close_inherited(config->mount);
 	pthread_sigmask(SIG_SETMASK, &was, NULL);
@@ -300,9 +309,10 @@ void front_start(const struct front_config *config)
 			 is_relayed[1] || isatty(STDOUT_FILENO) ||
 			 isatty(STDERR_FILENO);
 
-	/* One pipe for both keeps their order. */
-	is_relayed[1] &= !is_same(STDERR_FILENO, &st[0]);
-	if (is_wanted && split(config, st, is_relayed))
+	/* If stdout and stderr are the same file, one relay serves both, which keeps
+	 * their output in order. */
+	is_relayed[1] &= !is_same_stream(STDERR_FILENO, &st[0]);
+	if (is_wanted && fork_front(config, st, is_relayed))
 		return;
 	silence_watch(config->verb, config->dir);
 	silence_lacks_front();

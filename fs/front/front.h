@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A wrapper process that lets a subcommand ("verb") exit while the daemon
- * hangs.
+/* The "front" is a wrapper process that lets a subcommand ("verb") exit while the
+ * daemon hangs.
  *
  *   caller ----> front ----> the verb
  *
@@ -18,26 +18,25 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define FRONT_LATE 124 /* the exit status, as of timeout(1) */
+#define FRONT_TIMED_OUT 124 /* exit status after a timeout, as in timeout(1) */
 
 struct front_config {
 	const char *verb;
-	const char *dir;     /* the mountpoint */
-	int mount;	     /* a descriptor of it, which the front closes */
+	const char *dir; /* the mountpoint */
+	int mount; /* an open descriptor of dir; the front closes its copy */
 	uint64_t timeout_ms; /* the subcommand's timeout; 0: none */
 };
 
 /* Start watching the daemon, and return in the process that runs the
  * subcommand. The front exits in the same way as that process. If the daemon
- * hangs, the front exits on a signal, or with FRONT_LATE after timeout_ms.
+ * hangs, the front exits on a signal, or with FRONT_TIMED_OUT after timeout_ms.
  * While the daemon responds, the subcommand enforces its own timeout.
  *
  * If there is no timeout and the output is not a terminal, pipe or socket, no
  * child is forked, so SIGSTOP stops the subcommand. */
 void front_start(const struct front_config *config);
 
-/* Block the signals that a front passes on, and SIGCHLD and SIGPIPE. They are
- * also put in set. */
+/* Block SIGCHLD, SIGPIPE and the signals that a front forwards, and store them in *set. */
 void front_block_signals(sigset_t *set);
 
 /* Return whether a signal was sent to our whole process group by a terminal. */

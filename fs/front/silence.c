@@ -16,29 +16,33 @@
 
 #include "gossip/base/util.h"
 
-/* Silence is measured by counting checks rather than by the clock, because this
- * process may itself have been suspended. */
-#define LOOK_MS	      250
-#define LOOKS_TO_HANG 20   /* a silence so long is reported, or ends the time */
-#define LOOKS_TO_OBEY 4	   /* ... is enough after a signal */
-#define FIRST_MS      1000 /* most verbs end before their first question */
-#define PAUSE_MS      5000 /* between two questions */
-#define DROP_MS	      200  /* for the children to close their streams */
-#define STREAMS_MAX   256  /* a caller's descriptors are below this */
+/* The time without a reply is measured by counting checks rather than by the clock,
+ * because this process may itself have been suspended. */
+#define CHECK_MS 250
+/* After this many checks without a reply, warn; or give up if the timeout has expired. */
+#define CHECKS_UNTIL_HUNG 20
+/* After a termination signal, this many checks are enough to give up. */
+#define CHECKS_AFTER_SIGNAL 4
+/* The delay before the first ping. Most subcommands have exited by then. */
+#define FIRST_PING_MS	 1000
+#define PING_INTERVAL_MS 5000 /* between two pings */
+#define DROP_MS		 200  /* time for children to close streams */
+#define STREAMS_MAX	 256  /* only lower descriptors are closed */
 
-/* What the user's process shares with its children. */
-struct order {
+/* Memory that the watching process shares with its children, so that any of them can
+ * set the deadline. */
+struct shared {
 	_Atomic uint64_t end_ms;
 	atomic_int signo;
 	sem_t changed;
-	sem_t drop; /* posted when the verb gives up */
+	sem_t drop; /* posted when the subcommand gives up */
 };
 
 static struct silence {
 	pid_t owner; /* the process that watches */
 	char name[64], dir[4096];
-	struct order *order; /* NULL: nobody watches */
-	atomic_bool is_asking, has_ended, lacks_front;
+	struct shared *shared; /* NULL before silence_watch() */
+	atomic_bool is_ping_pending, has_ended, lacks_front;
 	int signo;
 } silence;
 
@@ -47,7 +51,7 @@ struct start {
 	sem_t has_begun;
 };
 
-static void *begin(void *data)
+static void *thread_main(void *data)
 {
 	struct start *s = data;
 	void (*run)(void) = s->run;
@@ -57,8 +61,9 @@ static void *begin(void *data)
 	return NULL;
 }
 
-/* The thread takes no signals. It has begun when this returns, so that a fork
- * does not copy a lock that a sanitizer holds for its start. */
+/* Call run() in a detached thread that blocks all signals. Wait until the thread has
+ * started, so that a later fork(2) cannot copy a lock that a sanitizer holds during
+ * thread startup. Returns false if no thread can be created. */
 static bool start_thread(void (*run)(void))
 {
 	struct start s = {.run = run};
@@ -68,7 +73,7 @@ static bool start_thread(void (*run)(void))
 	sem_init(&s.has_begun, 0, 0);
 	sigfillset(&all);
 	pthread_sigmask(SIG_BLOCK, &all, &was);
-	bool is_started = pthread_create(&thread, NULL, begin, &s) == 0;
+	bool is_started = pthread_create(&thread, NULL, thread_main, &s) == 0;
 
 	while (is_started && sem_wait(&s.has_begun) < 0)
 		continue;
@@ -81,34 +86,35 @@ static bool start_thread(void (*run)(void))
 
 /* ---- Watching ---- */
 
-/* One request, which the kernel never caches, and the daemon answers at once.
- * While the daemon has not read it, it does not keep this process from ending. */
-static void ask(void)
+/* Ping the daemon with statfs(2), which the kernel never caches and the daemon answers
+ * immediately. As long as the daemon has not read the request, this process can still
+ * exit. */
+static void ping_daemon(void)
 {
 	struct statfs st;
 
 	statfs(silence.dir, &st);
-	silence.is_asking = false;
+	silence.is_ping_pending = false;
 }
 
-/* The message is dropped if it would have to wait for its reader. */
-static void say(const char *what)
+/* Print a message on stderr. Drop it if the write would block. */
+static void print_message(const char *what)
 {
-	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+	struct pollfd writable = {.fd = STDERR_FILENO, .events = POLLOUT};
 	char line[256];
 	int n = snprintf(line, sizeof(line), "ringfs: %s: %s\n", silence.name,
 			 what);
 
-	if (silence.name[0] != '\0' && poll(&room, 1, 0) > 0)
+	if (silence.name[0] != '\0' && poll(&writable, 1, 0) > 0)
 		write_all(STDERR_FILENO, line, (size_t)n);
 }
 
-/* Wait until the next question is due, which a new order may bring forward. */
-static void rest(uint64_t due_ms)
+/* Sleep until due_ms, or until the deadline from silence_ends_at() if that is earlier. */
+static void sleep_until(uint64_t due_ms)
 {
 	for (;;) {
 		uint64_t now_ms = boot_ms();
-		uint64_t end_ms = least(due_ms, silence.order->end_ms);
+		uint64_t end_ms = least(due_ms, silence.shared->end_ms);
 		struct timespec until;
 
 		if (now_ms >= end_ms)
@@ -119,50 +125,56 @@ static void rest(uint64_t due_ms)
 
 		until.tv_sec += (time_t)(ns / 1000000000);
 		until.tv_nsec = (long)(ns % 1000000000);
-		sem_timedwait(&silence.order->changed, &until);
+		sem_timedwait(&silence.shared->changed, &until);
 	}
 }
 
-static bool must_end(unsigned n_looks)
+static bool must_give_up(unsigned n_checks)
 {
-	if (boot_ms() < silence.order->end_ms)
+	if (boot_ms() < silence.shared->end_ms)
 		return false;
-	silence.signo = silence.order->signo;
-	return n_looks >= (silence.signo != 0 ? LOOKS_TO_OBEY : LOOKS_TO_HANG);
+	silence.signo = silence.shared->signo;
+	return n_checks >=
+	       (silence.signo != 0 ? CHECKS_AFTER_SIGNAL : CHECKS_UNTIL_HUNG);
 }
 
-/* Ask once, and wait for the answer. Returns false if the verb gives up. */
-static bool is_answered(void)
+/* Ping the daemon once, and wait for the reply. Returns false if the subcommand must
+ * give up. */
+static bool ping_and_wait(void)
 {
-	unsigned n_looks = 0;
+	unsigned n_checks = 0;
 
-	silence.is_asking = true;
-	if (!start_thread(ask))
-		silence.is_asking = false;
-	for (poll(NULL, 0, LOOK_MS); silence.is_asking;
-	     poll(NULL, 0, LOOK_MS)) {
-		if (must_end(++n_looks))
+	silence.is_ping_pending = true;
+	if (!start_thread(ping_daemon))
+		silence.is_ping_pending = false;
+	for (poll(NULL, 0, CHECK_MS); silence.is_ping_pending;
+	     poll(NULL, 0, CHECK_MS)) {
+		if (must_give_up(++n_checks))
 			return false;
-		if (n_looks == LOOKS_TO_HANG)
-			say(silence.lacks_front
-				    ? "the daemon does not answer; waiting for "
-				      "it, perhaps even after a signal, "
-				      "because the wait is interruptible only "
-				      "if output goes to a pipe or terminal"
-				    : "the daemon does not answer; waiting for "
-				      "it");
+		if (n_checks == CHECKS_UNTIL_HUNG)
+			print_message(
+				silence.lacks_front
+					? "the daemon does not answer; waiting "
+					  "for "
+					  "it, perhaps even after a signal, "
+					  "because the wait is interruptible "
+					  "only "
+					  "if output goes to a pipe or terminal"
+					: "the daemon does not answer; waiting "
+					  "for "
+					  "it");
 	}
 	return true;
 }
 
-static void watch(void)
+static void watch_daemon(void)
 {
-	for (rest(boot_ms() + FIRST_MS); is_answered();)
-		rest(boot_ms() + PAUSE_MS);
-	say(silence.signo != 0
-		    ? "the daemon does not answer; not waiting for it"
-		    : "timed out, and the daemon does not answer");
-	sem_post(&silence.order->drop);
+	for (sleep_until(boot_ms() + FIRST_PING_MS); ping_and_wait();)
+		sleep_until(boot_ms() + PING_INTERVAL_MS);
+	print_message(silence.signo != 0
+			      ? "the daemon does not answer; not waiting for it"
+			      : "timed out, and the daemon does not answer");
+	sem_post(&silence.shared->drop);
 	poll(NULL, 0, DROP_MS);
 	silence.has_ended = true;
 	kill(silence.owner, SIGCHLD);
@@ -172,18 +184,19 @@ void silence_watch(const char *name, const char *dir)
 {
 	if (silence.owner == getpid())
 		return;
-	struct order *order = mmap(NULL, sizeof(*order), PROT_READ | PROT_WRITE,
-				   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	struct shared *shared =
+		mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE,
+		     MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
-	order = mem_check(order != MAP_FAILED ? order : NULL);
-	order->end_ms = UINT64_MAX;
-	sem_init(&order->changed, 1, 0);
-	sem_init(&order->drop, 1, 0);
-	silence = (struct silence){.owner = getpid(), .order = order};
+	shared = mem_check(shared != MAP_FAILED ? shared : NULL);
+	shared->end_ms = UINT64_MAX;
+	sem_init(&shared->changed, 1, 0);
+	sem_init(&shared->drop, 1, 0);
+	silence = (struct silence){.owner = getpid(), .shared = shared};
 	(void)snprintf(silence.name, sizeof(silence.name), "%s",
 		       name != NULL ? name : "");
 	(void)snprintf(silence.dir, sizeof(silence.dir), "%s", dir);
-	start_thread(watch);
+	start_thread(watch_daemon);
 }
 
 void silence_lacks_front(void)
@@ -193,10 +206,10 @@ void silence_lacks_front(void)
 
 void silence_ends_at(uint64_t end_ms, int signo)
 {
-	assert(silence.order != NULL);
-	silence.order->signo = signo;
-	if (atomic_exchange(&silence.order->end_ms, end_ms) > end_ms)
-		sem_post(&silence.order->changed);
+	assert(silence.shared != NULL);
+	silence.shared->signo = signo;
+	if (atomic_exchange(&silence.shared->end_ms, end_ms) > end_ms)
+		sem_post(&silence.shared->changed);
 }
 
 bool silence_has_ended(int *signo)
@@ -209,8 +222,8 @@ bool silence_has_ended(int *signo)
 
 /* ---- The caller's streams ---- */
 
-/* Our own pipes are closed on exec. A descriptor is asked nothing that would
- * reach its file system. */
+/* A pipe without FD_CLOEXEC was inherited, because all of our own have that flag. Use
+ * fcntl(2) to recognize pipes, since fstat(2) could block on the hung mount. */
 void silence_drop_streams(void)
 {
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -223,16 +236,16 @@ void silence_drop_streams(void)
 		close(null);
 }
 
-static void guard(void)
+static void guard_streams(void)
 {
-	while (sem_wait(&silence.order->drop) < 0)
+	while (sem_wait(&silence.shared->drop) < 0)
 		continue;
-	sem_post(&silence.order->drop); /* for the next process */
+	sem_post(&silence.shared->drop); /* wake the next child */
 	silence_drop_streams();
 }
 
 void silence_guard_streams(void)
 {
-	assert(silence.order != NULL);
-	start_thread(guard);
+	assert(silence.shared != NULL);
+	start_thread(guard_streams);
 }

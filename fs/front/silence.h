@@ -7,16 +7,16 @@
  * signal. The front (front.h) or the supervisor then gets SIGCHLD, and calls
  * silence_has_ended().
  *
- * Thread: any, also of a child of the user's process. */
+ * Thread: any, in the watching process or in a child that it has forked. */
 #ifndef FS_FRONT_SILENCE_H
 #define FS_FRONT_SILENCE_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Begin to watch the daemon of the mount at dir, unless this process does so
- * already. name is for messages, and must be printable; NULL: print none. Both
- * are copied. */
+/* Start watching the daemon of the mount at dir, unless this process already does. name
+ * is the printable prefix of messages, or NULL to suppress them. Both strings are
+ * copied. */
 void silence_watch(const char *name, const char *dir);
 
 /* Record that this process has no front. The warning then says that signals may
@@ -38,7 +38,7 @@ bool silence_has_ended(int *signo);
  * block their readers. */
 void silence_guard_streams(void);
 
-/* Close the caller's streams in this process now. */
+/* Replace the standard streams and all inherited pipes of this process with /dev/null. */
 void silence_drop_streams(void);
 
 #endif

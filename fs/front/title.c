@@ -29,9 +29,10 @@ static void read_proc(const char *path, struct text *out)
 	close(fd);
 }
 
-/* The call sets all addresses at once, so the others must be passed unchanged.
- * The kernel rejects it if one of them could not be read and is 0. */
-static int show(const struct text *words)
+/* Make words the contents of /proc/self/cmdline. PR_SET_MM_MAP sets all addresses of
+ * the memory layout at once, so the others are read from /proc and passed unchanged. If
+ * one cannot be read, it is 0, and the kernel rejects the call. */
+static int set_cmdline(const struct text *words)
 {
 	struct text stat = {0};
 
@@ -51,7 +52,7 @@ static int show(const struct text *words)
 		.exe_fd = UINT32_MAX};
 
 	text_finish(&stat);
-	map.brk = (uintptr_t)sbrk(0); /* after free(), which may change it */
+	map.brk = (uintptr_t)sbrk(0); /* last: free() may move the break */
 	return prctl(PR_SET_MM, PR_SET_MM_MAP, &map, sizeof(map), 0);
 }
 
@@ -74,7 +75,7 @@ void title_set(const char *role)
 	text_add(&words, arguments.base, head);
 	text_printf(&words, "[%s]", role);
 	text_add(&words, arguments.base + head - 1, arguments.len - head + 1);
-	if (show(&words) < 0) {
+	if (set_cmdline(&words) < 0) {
 		text_finish(&words);
 		return;
 	}
