@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/* The old tables. Integers in values are little-endian.
+/* The keys and values in the LMDB files of the old release. Integers in values are
+ * little-endian.
  *
  *   store/data.mdb   'k', life u64     the record of a key
- *                    "meta-machine"    the machine without its keys
- *                    "meta-snapshot"   the place in the log
+ *                    "meta-machine"    the state machine without its keys
+ *                    "meta-snapshot"   the log position of the snapshot
  *                    "meta-store"      1 u32 | transaction u64 | number of keys
  *                                      u64 | sum of their checksums u64
  *   gossip/data.mdb  'i', 5 zeros      members, each: id 16 | ip 16 | port u16
  *                                      | seen_s u64
  *
- * The other rows of gossip are what members say of themselves, and say again at
- * each start. That release had neither values nor events. */
+ * The other rows in gossip/data.mdb are not converted. They hold metadata that each
+ * member publishes again when it starts. That release had neither values nor events. */
 #include "fs/migrate/convert.h"
 
 #include <errno.h>
@@ -52,15 +53,16 @@ static bool exists(const char *dir, const char *name)
 
 /* ---- The store ---- */
 
-struct store_reading {
+struct store_reader {
 	struct ring_migration *ring;
 	uint64_t n_keys, sum;
 	unsigned n_metas;
 };
 
-/* This row is the last one. It shows whether a key is missing, or LMDB has gone
- * back to an older transaction. */
-static int check_census(const struct store_reading *s,
+/* Check the totals in the row "meta-store", which sorts last, against the rows that
+ * were read. A mismatch means that a key is missing, or that LMDB has fallen back to an
+ * older transaction. */
+static int check_totals(const struct store_reader *s,
 			const struct table_row *row)
 {
 	struct bytes_in in = row->value;
@@ -75,7 +77,7 @@ static int check_census(const struct store_reading *s,
 
 static int on_store_row(void *data, const struct table_row *row)
 {
-	struct store_reading *s = data;
+	struct store_reader *s = data;
 	const uint8_t *bytes = row->value.at;
 	size_t len = bytes_left(&row->value);
 
@@ -89,14 +91,15 @@ static int on_store_row(void *data, const struct table_row *row)
 		return ring_migration_meta(s->ring, bytes, len);
 	if (HAS_KEY(row, "meta-snapshot"))
 		return ring_migration_snapshot(s->ring, bytes, len);
-	return HAS_KEY(row, "meta-store") ? check_census(s, row) : -EBADMSG;
+	return HAS_KEY(row, "meta-store") ? check_totals(s, row) : -EBADMSG;
 }
 
 static int read_store(const char *dir, struct ring_migration *ring,
 		      char *errmsg)
 {
-	struct store_reading s = {.ring = ring};
-	/* A crash may have come between the two renames of a swap. */
+	struct store_reader s = {.ring = ring};
+	/* The old release replaced its store with two renames. After a crash between
+	 * them, the store is in store.old. */
 	char *path = xasprintf("%s/%s/data.mdb", dir,
 			       exists(dir, "store") ? "store" : "store.old");
 	int rc = table_read(path, on_store_row, &s, errmsg);
@@ -110,7 +113,7 @@ static int read_store(const char *dir, struct ring_migration *ring,
 
 /* ---- The members ---- */
 
-struct member_reading {
+struct member_reader {
 	const struct ring_migration *ring;
 	struct gossip_image *image;
 	size_t n;
@@ -118,7 +121,7 @@ struct member_reading {
 
 static int on_gossip_row(void *data, const struct table_row *row)
 {
-	struct member_reading *r = data;
+	struct member_reader *r = data;
 	struct bytes_in in = row->value;
 
 	while (HAS_KEY(row, "i\0\0\0\0\0") && bytes_left(&in) >= MEMBER_BYTES) {
@@ -135,12 +138,12 @@ static int on_gossip_row(void *data, const struct table_row *row)
 	return 0;
 }
 
-/* Damage here does not stop the conversion: --join finds the members again. */
+/* A damaged or missing member list does not stop the conversion, because the user can
+ * start the node with --join. */
 static int convert_members(struct conversion *c,
 			   const struct ring_migration *ring, char *errmsg)
 {
-	struct member_reading r = {.ring = ring,
-				   .image = gossip_image_create()};
+	struct member_reader r = {.ring = ring, .image = gossip_image_create()};
 	char *path = xasprintf("%s/gossip/data.mdb", c->from);
 	int rc = table_read(path, on_gossip_row, &r, errmsg);
 
@@ -153,7 +156,7 @@ static int convert_members(struct conversion *c,
 	return rc;
 }
 
-/* ---- All of it ---- */
+/* ---- The whole conversion ---- */
 
 static int check_result(const struct conversion *c, char *errmsg)
 {

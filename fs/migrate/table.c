@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* LMDB trusts its file, and reads it through a map: a flipped bit or a file that
- * was cut can crash it. So a child reads the file, and sends the rows through a
- * pipe, each as: transaction u64 | key_len u64 | value_len u64 | key | value. */
+/* LMDB maps its file and does not validate it, so a flipped bit or a truncated file can
+ * crash the process. A child therefore reads the file, and sends each row through a
+ * pipe:
+ *
+ *   transaction u64 | key_len u64 | value_len u64 | key | value */
 #include "fs/migrate/table.h"
 
 #include <dlfcn.h>
@@ -30,7 +32,8 @@
 	F(mdb_cursor_open)                                                     \
 	F(mdb_cursor_get)
 
-/* A static program cannot load libraries, and is linked with this one. */
+/* A static build cannot use dlopen(3), and is linked with liblmdb instead. In other
+ * builds, these weak symbols are NULL. */
 #define WEAK(name) extern __typeof__(name)(name) __attribute__((weak));
 FUNCTIONS(WEAK)
 
@@ -41,7 +44,7 @@ struct lmdb {
 
 /* ---- The child ---- */
 
-static bool load_one(void *library, const char *name, void *function)
+static bool load_symbol(void *library, const char *name, void *function)
 {
 	void *address = library != NULL ? dlsym(library, name) : NULL;
 
@@ -57,11 +60,12 @@ static bool load_library(struct lmdb *l)
 		return true;
 	void *library = dlopen(LIBRARY, RTLD_NOW);
 
-#define LOADED(name) load_one(library, #name, &l->name) &&
+#define LOADED(name) load_symbol(library, #name, &l->name) &&
 	return FUNCTIONS(LOADED) true;
 }
 
-/* Returns LMDB's code. The end of the process releases everything. */
+/* Write all rows of the file at path to out. Returns 0 or an LMDB error code. Nothing
+ * is freed, because the process exits next. */
 static int send_rows(const struct lmdb *l, const char *path, FILE *out)
 {
 	MDB_env *env = NULL;
@@ -93,14 +97,14 @@ static int send_rows(const struct lmdb *l, const char *path, FILE *out)
 	return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-/* The exit status is an errno. */
+/* The main function of the child. Its exit status is 0 or a positive errno. */
 static _Noreturn void run_reader(const char *path, int fd)
 {
 	struct lmdb l;
 	FILE *out = fdopen(fd, "w");
 
 	setrlimit(RLIMIT_CORE, &(struct rlimit){0});
-	signal(SIGBUS, SIG_DFL); /* not the handlers of a sanitizer */
+	signal(SIGBUS, SIG_DFL); /* remove any sanitizer's handlers */
 	signal(SIGSEGV, SIG_DFL);
 	if (out == NULL)
 		_exit(errno);
@@ -108,7 +112,7 @@ static _Noreturn void run_reader(const char *path, int fd)
 		_exit(ELIBACC);
 	int rc = send_rows(&l, path, out);
 
-	if (rc == EBADF) /* LMDB wants to write the head of an empty file */
+	if (rc == EBADF) /* the file is empty; LMDB tried to write a header */
 		rc = EUCLEAN;
 	_exit(rc > 0					  ? rc
 	      : rc < 0 || fflush(out) != 0 || ferror(out) ? EUCLEAN
@@ -117,17 +121,18 @@ static _Noreturn void run_reader(const char *path, int fd)
 
 /* ---- The parent ---- */
 
-struct reading {
+struct reader {
 	FILE *in;
 	int (*on_row)(void *data, const struct table_row *row);
 	void *data;
-	uint8_t *last_key; /* of the row before, with that row behind it */
+	uint8_t *last_key; /* the previous row, which starts with its key */
 	size_t last_len;
 };
 
 /* Require increasing keys, so that a cycle of pages cannot cause an endless
  * loop. */
-static bool follows(const struct reading *r, const uint8_t *key, size_t len)
+static bool is_after_last_key(const struct reader *r, const uint8_t *key,
+			      size_t len)
 {
 	if (r->last_key == NULL)
 		return true;
@@ -136,14 +141,14 @@ static bool follows(const struct reading *r, const uint8_t *key, size_t len)
 	return order > 0 || (order == 0 && len > r->last_len);
 }
 
-static bool take_row(struct reading *r, const uint64_t head[3])
+static bool receive_row(struct reader *r, const uint64_t head[3])
 {
 	if (head[1] > ROW_MAX || head[2] > ROW_MAX || head[2] < 8)
 		return false;
 	size_t key_len = head[1], len = key_len + head[2];
 	uint8_t *bytes = xmalloc(len);
-	bool is_good =
-		fread(bytes, len, 1, r->in) == 1 && follows(r, bytes, key_len);
+	bool is_good = fread(bytes, len, 1, r->in) == 1 &&
+		       is_after_last_key(r, bytes, key_len);
 
 	free(r->last_key);
 	r->last_key = bytes;
@@ -161,8 +166,9 @@ static bool take_row(struct reading *r, const uint64_t head[3])
 	       r->on_row(r->data, &row) == 0;
 }
 
-/* Takes fd. */
-static int receive_rows(struct reading *r, int fd, pid_t child)
+/* Pass each row from the pipe fd to r->on_row, close fd, and reap child. Returns 0 or a
+ * negative errno. */
+static int receive_rows(struct reader *r, int fd, pid_t child)
 {
 	uint64_t head[3];
 	bool is_good = true;
@@ -170,7 +176,7 @@ static int receive_rows(struct reading *r, int fd, pid_t child)
 
 	r->in = mem_check(fdopen(fd, "r"));
 	while (is_good && fread(head, sizeof(head), 1, r->in) == 1)
-		is_good = take_row(r, head);
+		is_good = receive_row(r, head);
 	fclose(r->in);
 	free(r->last_key);
 	if (!is_good)
@@ -180,13 +186,13 @@ static int receive_rows(struct reading *r, int fd, pid_t child)
 	return is_good && WIFEXITED(status) ? -WEXITSTATUS(status) : -EUCLEAN;
 }
 
-static int read_apart(struct reading *r, const char *path)
+static int read_in_child(struct reader *r, const char *path)
 {
 	int fds[2];
 
 	if (pipe2(fds, O_CLOEXEC) < 0)
 		return -errno;
-	signal(SIGCHLD, SIG_DFL); /* if it is ignored, there is no status */
+	signal(SIGCHLD, SIG_DFL); /* waitpid() fails if this is ignored */
 	pid_t child = fork();
 	int rc = child < 0 ? -errno : 0;
 
@@ -205,8 +211,8 @@ int table_read(const char *path,
 	       int (*on_row)(void *data, const struct table_row *row),
 	       void *data, char errmsg[RING_ERRMSG_SIZE])
 {
-	struct reading r = {.on_row = on_row, .data = data};
-	int rc = read_apart(&r, path);
+	struct reader r = {.on_row = on_row, .data = data};
+	int rc = read_in_child(&r, path);
 
 	if (rc == -ELIBACC)
 		gossip_refuse(errmsg, rc,

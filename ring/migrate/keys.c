@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the old machine did to keys. */
+/* How the state machine of the old release changed keys (old.h). */
 #include "ring/migrate/old.h"
 
 #include <stdlib.h>
@@ -66,9 +66,9 @@ static uint32_t heir_of(const struct old_machine *m, const struct old_key *key)
 	return m->owners[vnode_of(m, key)];
 }
 
-/* Give key another holder, and with it the machine's latest token. */
-static void pass(const struct old_machine *m, struct old_key *key,
-		 enum ring_state state, uint32_t holder)
+/* Set the state and the holder of key, and give it the state machine's latest token. */
+static void set_holder(const struct old_machine *m, struct old_key *key,
+		       enum ring_state state, uint32_t holder)
 {
 	if (key->holder != RING_NONE)
 		key->from = key->holder;
@@ -81,7 +81,7 @@ static void pass(const struct old_machine *m, struct old_key *key,
 static void park(struct old_machine *m, struct old_key *key)
 {
 	m->token++;
-	pass(m, key, RING_PARKED, RING_NONE);
+	set_holder(m, key, RING_PARKED, RING_NONE);
 	key->backoff_ms = 0;
 }
 
@@ -89,14 +89,14 @@ static void offer_to_heir(struct old_machine *m, struct old_key *key,
 			  enum ring_reason reason)
 {
 	m->token++;
-	pass(m, key, RING_OFFERED, heir_of(m, key));
+	set_holder(m, key, RING_OFFERED, heir_of(m, key));
 	key->reason = (uint8_t)reason;
 }
 
 /* ---- Operations ---- */
 
-static bool create(struct old_machine *m, uint32_t node,
-		   const struct old_op *op)
+static bool create_key(struct old_machine *m, uint32_t node,
+		       const struct old_op *op)
 {
 	uint32_t owner = m->owners[placement_vnode(
 		op->name.at, bytes_left(&op->name), m->vnodes)];
@@ -120,8 +120,8 @@ static bool create(struct old_machine *m, uint32_t node,
 	return true;
 }
 
-static void take(struct old_machine *m, struct old_key *key,
-		 const struct old_op *op)
+static void take_key(struct old_machine *m, struct old_key *key,
+		     const struct old_op *op)
 {
 	uint32_t heir = heir_of(m, key);
 	bool has_moved = m->claims == RING_CLAIMS_OWNER && heir != RING_NONE &&
@@ -150,7 +150,7 @@ static void give_back(struct old_machine *m, struct old_key *key)
 	key->since_us = m->wall_us;
 }
 
-/* May node do this to a key that exists? */
+/* Return whether node may apply an operation of this type to the existing key. */
 static bool is_allowed(const struct old_key *key, uint32_t node,
 		       enum ring_op_type type)
 {
@@ -179,8 +179,8 @@ static bool is_allowed(const struct old_key *key, uint32_t node,
 	}
 }
 
-static void change(struct old_machine *m, struct old_key *key,
-		   const struct old_op *op)
+static void apply_to_key(struct old_machine *m, struct old_key *key,
+			 const struct old_op *op)
 {
 	switch (op->type) {
 	case RING_OFFER:
@@ -192,7 +192,7 @@ static void change(struct old_machine *m, struct old_key *key,
 		key->note_us = m->wall_us;
 		break;
 	case RING_TAKE:
-		take(m, key, op);
+		take_key(m, key, op);
 		break;
 	case RING_GIVE:
 		give_back(m, key);
@@ -221,36 +221,39 @@ bool old_operate(struct old_machine *m, uint32_t node, const struct old_op *op)
 	struct old_key *key = old_key_find(m, op->name);
 
 	if (op->type == RING_CLAIM || op->type == RING_SUBMIT)
-		return key == NULL && create(m, node, op);
+		return key == NULL && create_key(m, node, op);
 	if (key == NULL || (op->id != 0 && op->id != key->id) ||
 	    (op->token != 0 && op->token != key->token) ||
 	    !is_allowed(key, node, op->type))
 		return false;
-	change(m, key, op);
+	apply_to_key(m, key, op);
 	return true;
 }
 
 /* ---- Moves ---- */
 
-/* The incarnation of the key's holder has ended. A restarted node gets back the
- * keys that it worked on, and keeps its offers. */
-static void rehome(const struct old_machine *m, const struct old_move *move,
-		   struct old_key *key)
+/* Offer key again, because its holder has gone down or restarted. After a restart, the
+ * key is offered to the same node, and an existing offer is unchanged. Otherwise it is
+ * offered to its heir. */
+static void offer_again(const struct old_machine *m,
+			const struct old_move *move, struct old_key *key)
 {
 	bool is_back = move->reason == RING_RESTART;
 
 	if (is_back && key->state == RING_OFFERED)
 		return;
-	pass(m, key, RING_OFFERED, is_back ? move->node : heir_of(m, key));
+	set_holder(m, key, RING_OFFERED,
+		   is_back ? move->node : heir_of(m, key));
 	if (!key->is_submitting) {
 		key->reason = (uint8_t)move->reason;
 		key->backoff_ms = 0;
 	}
 }
 
-/* The key's vnode has a new owner: request a release, or withdraw that
- * request. */
-static void ask(const struct old_machine *m, struct old_key *key)
+/* Handle a change of the owner of key's vnode. Ask the holder to release key if another
+ * node now owns the vnode, and withdraw that request if not. */
+static void update_release_request(const struct old_machine *m,
+				   struct old_key *key)
 {
 	uint32_t heir = heir_of(m, key);
 	bool is_elsewhere = heir != RING_NONE && heir != key->holder;
@@ -263,18 +266,18 @@ static void ask(const struct old_machine *m, struct old_key *key)
 
 void old_move_keys(struct old_machine *m, const struct old_move *move)
 {
-	m->token++; /* one for all keys that change their holder */
+	m->token++; /* all keys that move share one new token */
 	for (struct old_key *key = m->keys; key != NULL; key = key->hh.next) {
 		uint32_t vnode = vnode_of(m, key), heir = m->owners[vnode];
 
 		if (move->node != RING_NONE && key->holder == move->node)
-			rehome(m, move, key);
+			offer_again(m, move, key);
 		if (m->claims == RING_CLAIMS_OWNER &&
 		    heir != move->before[vnode])
-			ask(m, key);
+			update_release_request(m, key);
 		if (key->state == RING_OFFERED && key->holder == RING_NONE &&
 		    heir != RING_NONE)
-			pass(m, key, RING_OFFERED, heir);
+			set_holder(m, key, RING_OFFERED, heir);
 		if (key->is_submitting && key->claimer == move->node) {
 			key->is_submitting = false;
 			key->since_us = m->wall_us;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The segments of the old log, the frame of its entries and the meta of its
- * snapshot have the same form as today's (ring/disk/wal_format.c, ring/log/). */
+/* Replays the old log, and writes the new one. The formats of log segments, entry
+ * headers and snapshot metadata have not changed since the old release
+ * (ring/disk/wal_format.c, ring/log/). */
 #include "ring/migrate/migrate.h"
 
 #include <errno.h>
@@ -12,17 +13,18 @@
 #include "ring/log/seed/seed.h"
 #include "ring/migrate/old.h"
 
-/* The consensus library's types of entries. */
+/* libraft's entry types RAFT_COMMAND and RAFT_CHANGE. */
 #define ENTRY_COMMAND 1
 #define ENTRY_SERVERS 3
 
-/* More entries than a leader can have appended without committing them. */
+/* The weight of a term in seed_index(). It exceeds the number of uncommitted entries
+ * that a leader can have. */
 #define INDEXES_PER_TERM (UINT64_C(1) << 24)
 
 struct ring_migration {
 	struct old_machine machine;
-	uint64_t index, term; /* of the last entry that the machine has */
-	struct buf servers;   /* the configuration that is in force then */
+	uint64_t index, term; /* position of the last applied entry */
+	struct buf servers;   /* the Raft configuration at that entry */
 	bool is_installed;    /* the store came from another node */
 };
 
@@ -87,8 +89,8 @@ static int apply(struct ring_migration *m, const struct wal_entry *e)
 static int replay(struct ring_migration *m, const struct wal_found *log,
 		  char *errmsg)
 {
-	/* A crash came before the log began anew behind a store that was
-	 * received: its entries no longer count. */
+	/* The node received this store as a snapshot, and crashed before it could reset
+	 * its log. The entries in the log are obsolete. */
 	if (m->is_installed && log->first <= m->index)
 		return 0;
 	if (log->first > m->index + 1 ||
@@ -108,8 +110,9 @@ static int replay(struct ring_migration *m, const struct wal_found *log,
 	return 0;
 }
 
-/* All seeds have the same term, so their indexes must say which log was the most
- * up to date: the one with the higher term, then the longer one. */
+/* Return the index of the initial snapshot (the seed) of the new log. The seeds of all
+ * nodes have the same term, so their indexes must preserve Raft's order of the old
+ * logs: first by last term, then by length. */
 static uint64_t seed_index(const struct ring_migration *m)
 {
 	return m->term * INDEXES_PER_TERM + m->index;
@@ -151,8 +154,8 @@ int ring_migration_run(struct ring_migration *m, const char *from,
 	struct wal *wal;
 	int rc = wal_open(&config, false, &wal, &log, errmsg);
 
-	/* The log's own message speaks of the copy, and advises removing a state
-	 * that may be the only one. */
+	/* Replace the message of wal_open(). It names the temporary copy, and advises
+	 * removing a state directory that may have the only copy of the data. */
 	if (rc == -EUCLEAN || rc == -ENOENT || rc == -EXDEV ||
 	    rc == -EPROTONOSUPPORT)
 		return gossip_refuse(

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Converts the log and the store of release a6dedb8, "the old release" here.
+/* Converts the log and the store of "the old release": commit a6dedb8, before 1.0.0.
  *
- * Its entries cannot be translated one by one: today's machine would move other
- * keys for them, and give out other tokens. So they are applied to a machine
- * that acts as the old one did, and the result becomes the snapshot with which a
- * new log begins. Entries that no majority had are applied, too. If the first
- * leader lacks them, the node that has them gives up its log (ring/log/moved.c).
+ * Its log entries cannot be translated one by one, because the current state machine
+ * would move different keys and assign different tokens. They are applied to a replica
+ * of the old state machine instead, and the result becomes the initial snapshot of a
+ * new log. Uncommitted entries are applied too. If the first leader lacks them, the
+ * node that has them discards its log (ring/log/moved.c).
  *
  * Thread: any; blocks. */
 #ifndef RING_MIGRATE_MIGRATE_H
@@ -18,9 +18,9 @@ struct ring_migration;
 struct ring_migration *ring_migration_create(void);
 void ring_migration_destroy(struct ring_migration *m);
 
-/* Add what the old store has: the record of each key, and, unless the store is
- * empty, the machine's meta and that of the snapshot. Everything is copied. 0
- * or -EBADMSG. */
+/* Load one row of the old store: a key, the state machine's metadata, or the snapshot's
+ * metadata. An empty store has none of them. The bytes are copied. Each function
+ * returns 0 or -EBADMSG. */
 int ring_migration_key(struct ring_migration *m, const void *bytes, size_t len);
 int ring_migration_meta(struct ring_migration *m, const void *bytes,
 			size_t len);
@@ -32,10 +32,11 @@ struct ring_migration_ids {
 	struct gossip_id old_cluster, new_cluster;
 };
 
-/* Apply the log in from/wal, which must be a copy: a torn end is cut off. Then
- * write wal and store into the folder to, unless the log never had an entry.
+/* Replay the log in from/wal, which must be a copy, because a torn last write is
+ * truncated. Then create to/wal and to/store, unless the log never had an entry.
  *
- * 0; else errmsg is filled: -EUCLEAN, -ENOENT, -ENOSPC, ... */
+ * Returns 0, or a negative errno with errmsg: -EUCLEAN if the log is damaged or
+ * missing, or an I/O error such as -ENOSPC. */
 int ring_migration_run(struct ring_migration *m, const char *from,
 		       const char *to, const struct ring_migration_ids *ids,
 		       char errmsg[RING_ERRMSG_SIZE]);

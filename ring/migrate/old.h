@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The machine of the old release, as far as it decides what an entry does. The
+/* The parts of the old release's state machine that are needed to replay its log. The
  * numbers of states, reasons and operations are those of ring.h.
  *
  *   migrate.c  reads the log, and writes the new state
@@ -7,7 +7,8 @@
  *   replay.c   applies entries: nodes and requests
  *   keys.c     what operations and nodes do to keys
  *
- * Pure. None of this may change: it describes data that exists. */
+ * Only migrate.c does I/O. The behaviour must never change, because existing logs
+ * depend on it. */
 #ifndef RING_MIGRATE_OLD_H
 #define RING_MIGRATE_OLD_H
 
@@ -15,13 +16,13 @@
 #include "gossip/base/hash.h"
 #include "ring/ring.h"
 
-#define OLD_WINDOW    1024 /* answered requests that are kept, per node */
+#define OLD_WINDOW    1024 /* requests in each node's reply cache */
 #define OLD_NODES_MAX 16384
 
 struct old_key {
 	uint64_t id, token, claimed_us, since_us, note_us;
 	uint32_t holder, from, claimer, uid, gid, backoff_ms;
-	uint16_t takes; /* since the claim or the last retry */
+	uint16_t takes; /* attempts since the claim or the last retry */
 	uint8_t state, reason;
 	bool is_submitting;
 	struct buf note;
@@ -37,8 +38,8 @@ struct old_node {
 	uint8_t host[RING_HOST_SIZE];
 	bool is_up, is_client, is_draining;
 	char name[RING_NAME_MAX + 1];
-	/* By seq % OLD_WINDOW, from floor on: the number of operations of a
-	 * request that was carried out, or 0. */
+	/* The reply cache, for requests with seq >= floor. Element seq % OLD_WINDOW is
+	 * the number of operations in that request, or 0 if it has not been executed. */
 	uint16_t answered[OLD_WINDOW];
 	uint64_t floor, n_answers;
 };
@@ -51,7 +52,7 @@ struct old_machine {
 	uint32_t claims, lease_ms, calm_ms, max_attempts, handover_timeout_ms;
 	struct old_node *nodes;
 	uint32_t n_nodes;
-	uint32_t *owners; /* of the vnodes */
+	uint32_t *owners; /* the index of the owning node, by vnode */
 	struct old_key *keys;
 };
 
@@ -62,9 +63,9 @@ struct old_op {
 	uint32_t uid, gid;
 };
 
-/* A change of the nodes, for which keys move. */
+/* A change of membership or weights that may move keys. */
 struct old_move {
-	uint32_t node; /* whose life is over; RING_NONE: nobody's */
+	uint32_t node; /* the node whose session ended, or RING_NONE */
 	enum ring_reason reason;
 	const uint32_t *before; /* the former owners of the vnodes */
 };
@@ -72,30 +73,31 @@ struct old_move {
 /* ---- keys.c ---- */
 
 struct old_key *old_key_find(const struct old_machine *m, struct bytes_in name);
-/* Add a key that has only its name. */
+/* Add a key with this name. All its other fields are zero. */
 struct old_key *old_key_add(struct old_machine *m, struct bytes_in name);
 void old_key_set_note(struct old_key *key, struct bytes_in note);
 void old_keys_finish(struct old_machine *m);
-/* Carry out an operation of node. False: it was refused. */
+/* Apply an operation that node has requested. Returns false if it is refused. */
 bool old_operate(struct old_machine *m, uint32_t node, const struct old_op *op);
 void old_move_keys(struct old_machine *m, const struct old_move *move);
 
 /* ---- replay.c ---- */
 
-/* Read the cluster's id and settings, which an entry and the meta have in the
- * same form. Sets in->bad if they are invalid. */
+/* Read the cluster's id and settings, which are encoded alike in a log entry and in the
+ * store's metadata. Sets in->bad if they are invalid. */
 void old_read_settings(struct old_machine *m, struct bytes_in *in);
-/* Add a node of zeros, with the floor 1. */
+/* Append a node. Its floor is 1, and all its other fields are zero. */
 struct old_node *old_node_add(struct old_machine *m);
 uint32_t old_node_find(const struct old_machine *m, const struct gossip_id *id);
-/* Apply an entry. 0; -EBADMSG: m may only be released. */
+/* Apply a log entry. Returns 0 or -EBADMSG. After an error, m is inconsistent and may
+ * only be freed. */
 int old_apply(struct old_machine *m, const void *entry, size_t len);
 
 /* ---- rows.c ---- */
 
 int old_load_key(struct old_machine *m, const void *record, size_t len);
 int old_load_meta(struct old_machine *m, const void *meta, size_t len);
-/* Write the machine as 1.0.0 would store it. */
+/* Encode the state machine into out, in the store format of 1.0.0. */
 struct store_batch;
 void old_convert(const struct old_machine *m, struct store_batch *out);
 

@@ -23,7 +23,7 @@
 #include "gossip/base/name.h"
 #include "ring/machine/placement.h"
 
-#define ANSWERS_MAX 1048576 /* operations whose answers are kept, per node */
+#define ANSWERS_MAX 1048576 /* operations in each node's reply cache */
 #define OPS_MAX	    4096
 
 enum {
@@ -77,9 +77,10 @@ uint32_t old_node_find(const struct old_machine *m, const struct gossip_id *id)
 	return RING_NONE;
 }
 
-/* Read the incarnation that an item refers to. Returns its node, or RING_NONE
- * if that incarnation is not up. */
-static uint32_t read_life(const struct old_machine *m, struct bytes_in *in)
+/* Read the node id, boot and epoch with which an item of an entry begins. Returns the
+ * node's index, or RING_NONE unless the node is up with that boot and epoch. */
+static uint32_t read_session_node(const struct old_machine *m,
+				  struct bytes_in *in)
 {
 	struct gossip_id id;
 
@@ -95,10 +96,10 @@ static uint32_t read_life(const struct old_machine *m, struct bytes_in *in)
 								: RING_NONE;
 }
 
-/* Recompute the placement, whose algorithm is unchanged, and move keys. Unless
- * node is RING_NONE, its incarnation has ended. */
-static void replan(struct old_machine *m, uint32_t node,
-		   enum ring_reason reason)
+/* Reassign the vnodes, and move keys accordingly. placement_plan() is the same as in
+ * the old release. node is the node whose session has ended, or RING_NONE. */
+static void reassign_vnodes(struct old_machine *m, uint32_t node,
+			    enum ring_reason reason)
 {
 	struct placement_node *up = xcalloc(m->n_nodes, sizeof(*up));
 	size_t size = m->vnodes * sizeof(*m->owners);
@@ -126,10 +127,10 @@ static void replan(struct old_machine *m, uint32_t node,
 	m->nodes[node].floor = 1;
 }
 
-/* Return whether the incarnation `up` may start. node is its previous index, or
- * RING_NONE. */
-static bool admits(const struct old_machine *m, const struct old_node *up,
-		   uint32_t node)
+/* Return whether the node described by `up` may come up. node is its index in m->nodes,
+ * or RING_NONE if it is new. */
+static bool may_come_up(const struct old_machine *m, const struct old_node *up,
+			uint32_t node)
 {
 	for (uint32_t i = 0; i < m->n_nodes; i++)
 		if (i != node && m->nodes[i].is_up &&
@@ -165,31 +166,31 @@ static void apply_up(struct old_machine *m, struct bytes_in *in)
 	if (in->bad || !name_is_good(name.at, bytes_left(&name)))
 		return;
 	bytes_copy(&name, up.name, bytes_left(&name));
-	if (!admits(m, &up, node))
+	if (!may_come_up(m, &up, node))
 		return;
 	if (node == RING_NONE) {
 		node = m->n_nodes;
 		old_node_add(m);
 	}
 	m->nodes[node] = up;
-	replan(m, node, RING_RESTART);
+	reassign_vnodes(m, node, RING_RESTART);
 }
 
 static void apply_down(struct old_machine *m, struct bytes_in *in)
 {
-	uint32_t node = read_life(m, in);
+	uint32_t node = read_session_node(m, in);
 	enum ring_reason reason = bytes_u8(in);
 
 	in->bad |= reason != RING_DEAD && reason != RING_LEFT;
 	if (in->bad || node == RING_NONE)
 		return;
 	m->nodes[node].is_up = false;
-	replan(m, node, reason);
+	reassign_vnodes(m, node, reason);
 }
 
 static void apply_share(struct old_machine *m, struct bytes_in *in)
 {
-	uint32_t node = read_life(m, in), weight = bytes_u32(in);
+	uint32_t node = read_session_node(m, in), weight = bytes_u32(in);
 	bool is_draining = (bytes_u8(in) & IS_DRAINING) != 0;
 
 	if (in->bad || node == RING_NONE)
@@ -200,7 +201,7 @@ static void apply_share(struct old_machine *m, struct bytes_in *in)
 		return;
 	n->weight = weight;
 	n->is_draining = is_draining;
-	replan(m, RING_NONE, RING_MOVED);
+	reassign_vnodes(m, RING_NONE, RING_MOVED);
 }
 
 /* ---- Requests ---- */
@@ -222,10 +223,10 @@ static void read_op(struct bytes_in *in, struct old_op *op)
 		op->note = bytes_chunk(in);
 }
 
-/* Return whether a request is to be carried out, and remember that it was. It
- * is not if it is a repeat, or if there is no room for its answers. */
-static bool accepts(struct old_node *n, uint64_t seq, uint64_t floor,
-		    uint32_t n_ops)
+/* Add a request to the reply cache of n, after dropping those below floor. Returns
+ * false if the request must not be executed: it is a duplicate, or the cache is full. */
+static bool register_request(struct old_node *n, uint64_t seq, uint64_t floor,
+			     uint32_t n_ops)
 {
 	for (uint64_t i = 0; i < OLD_WINDOW && n->floor + i < floor; i++) {
 		uint16_t *answered = &n->answered[(n->floor + i) % OLD_WINDOW];
@@ -244,8 +245,9 @@ static bool accepts(struct old_node *n, uint64_t seq, uint64_t floor,
 	return true;
 }
 
-/* Is op the second half of the submission before it? */
-static bool completes(const struct old_op *op, const struct old_op *before)
+/* Return whether op is the OFFER that completes `before`, a SUBMIT of the same name. */
+static bool completes_submission(const struct old_op *op,
+				 const struct old_op *before)
 {
 	size_t len = bytes_left(&op->name);
 
@@ -257,20 +259,20 @@ static bool completes(const struct old_op *op, const struct old_op *before)
 
 static void apply_request(struct old_machine *m, struct bytes_in *in)
 {
-	uint32_t node = read_life(m, in);
+	uint32_t node = read_session_node(m, in);
 	uint64_t seq = bytes_u64(in), floor = bytes_u64(in);
 	uint32_t n_ops = bytes_u32(in);
 	struct old_op op, before = {0};
 	bool was_done = false;
 
 	in->bad |= n_ops == 0 || n_ops > OPS_MAX;
-	bool counts = !in->bad && node != RING_NONE &&
-		      accepts(&m->nodes[node], seq, floor, n_ops);
+	bool is_accepted = !in->bad && node != RING_NONE &&
+			   register_request(&m->nodes[node], seq, floor, n_ops);
 
 	for (uint32_t i = 0; i < n_ops && !in->bad; i++) {
 		read_op(in, &op);
-		was_done = counts && !in->bad &&
-			   (was_done || !completes(&op, &before)) &&
+		was_done = is_accepted && !in->bad &&
+			   (was_done || !completes_submission(&op, &before)) &&
 			   old_operate(m, node, &op);
 		before = op;
 	}

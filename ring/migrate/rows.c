@@ -14,9 +14,9 @@
  *           | floor u64 | name_len u8 | name
  *   answer  seq u64 | n_ops u32 | 20 bytes for each operation
  *
- * The new rows are drawn in ring/machine/rows.c. They are written here, in the
- * form of 1.0.0, and not by today's machine: nodes that are converted by
- * different releases must get the same machine. */
+ * ring/machine/rows.c documents the new rows. This file has its own encoder for the
+ * format of 1.0.0, because nodes that are converted by different releases must get
+ * identical states. */
 #include "ring/migrate/old.h"
 
 #include <errno.h>
@@ -27,7 +27,8 @@
 #include "ring/disk/store.h"
 
 #define ANSWER_BYTES 20
-#define KEEP_S	     (7 * 86400) /* the old release had no done/ */
+/* The `keep` setting of a converted cluster. The old release had no done/. */
+#define KEEP_S (7 * 86400)
 
 /* ---- Reading ---- */
 
@@ -98,7 +99,8 @@ int old_load_meta(struct old_machine *m, const void *meta, size_t len)
 
 	if (bytes_u8(&in) != 1)
 		return -EBADMSG;
-	bytes_take(&in, 8 + 8); /* the store's own sums vouch for the keys */
+	/* Skip hash and n_keys. The store's checksums already cover the keys. */
+	bytes_take(&in, 8 + 8);
 	m->index = bytes_u64(&in);
 	m->now_ms = bytes_u64(&in);
 	m->epoch = bytes_u64(&in);
@@ -119,8 +121,8 @@ int old_load_meta(struct old_machine *m, const void *meta, size_t len)
 
 /* ---- Writing ---- */
 
-/* The old release counted an attempt when it began, 1.0.0 when it has
- * failed. */
+/* Return the number of failed attempts of key. The old release counted an attempt when
+ * it began, but 1.0.0 counts it only when it fails. */
 static uint16_t failures_of(const struct old_key *key)
 {
 	bool is_worked_on =
@@ -129,7 +131,7 @@ static uint16_t failures_of(const struct old_key *key)
 	return (uint16_t)(key->takes - (is_worked_on && key->takes > 0));
 }
 
-/* Write a record, up to its note. */
+/* Encode the record of key, except for the bytes of its note. */
 static void put_fields(struct buf *b, const struct old_key *key,
 		       uint64_t now_ms)
 {
@@ -148,11 +150,12 @@ static void put_fields(struct buf *b, const struct old_key *key,
 	buf_u8(b, key->is_submitting);
 	buf_u8(b, key->name_len);
 	buf_put(b, key->name, key->name_len);
-	buf_u16(b, 0); /* no error */
+	buf_u16(b, 0); /* the length of the error message */
 	buf_u32(b, (uint32_t)key->note.len);
 }
 
-/* Returns the sum of the keys, for the machine's hash. */
+/* Append the records of all keys to out. Returns the sum of their hashes, which is part
+ * of the state hash. */
 static uint64_t put_keys(const struct old_machine *m, struct store_batch *out)
 {
 	struct buf fields = {0};
@@ -185,7 +188,7 @@ static void put_node(struct buf *b, const struct old_machine *m, uint32_t index)
 	buf_u64(b, n->boot);
 	buf_u64(b, n->epoch);
 	buf_u64(b, n->up_us);
-	buf_u64(b, n->is_up ? 0 : m->now_ms); /* down since */
+	buf_u64(b, n->is_up ? 0 : m->now_ms); /* when it went down */
 	buf_u32(b, n->weight);
 	buf_u32(b, n->grace_ms);
 	buf_put(b, n->host, sizeof(n->host));
@@ -219,7 +222,8 @@ static void put_head(struct buf *b, const struct old_machine *m)
 		buf_u32(b, m->owners[v]);
 }
 
-/* The answers are left out: the processes that could ask again are gone. */
+/* The reply cache is omitted, because the daemons that could resend a request have
+ * exited. */
 void old_convert(const struct old_machine *m, struct store_batch *out)
 {
 	uint64_t key_sum = put_keys(m, out);
@@ -230,15 +234,15 @@ void old_convert(const struct old_machine *m, struct store_batch *out)
 
 	buf_u64(&hashed, out->n_records);
 	buf_u64(&hashed, key_sum);
-	buf_u64(&hashed, 0); /* the sum of the answers */
-	buf_u64(&hashed, 0); /* that of the elections */
+	buf_u64(&hashed, 0); /* the hash sum of the reply cache */
+	buf_u64(&hashed, 0); /* the hash sum of the elections */
 
 	buf_u8(&out->meta, 1);
 	buf_u64(&out->meta, XXH3_64bits(hashed.base, hashed.len));
 	buf_u64(&out->meta, out->n_records);
 	buf_put(&out->meta, hashed.base, head_len);
 	for (uint32_t i = 0; i < m->n_nodes; i++)
-		buf_u32(&out->meta, 0); /* no answers */
+		buf_u32(&out->meta, 0); /* an empty reply cache */
 	buf_u32(&out->meta, 0);		/* no elections */
 	free(hashed.base);
 }
