@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* backup: read a backup from ctl, check it on the way, and put it in place.
+/* backup: read a backup from ctl, verify it while copying, and store it atomically.
  *
- *   catch up with the cluster -> write `backup` to ctl -> read, check, write ...
- *      to a file: flush it -> give it its name
+ *   catch up with the cluster -> write `backup` to ctl -> read, verify, write ...
+ *      for a regular file: fsync -> link -> rename
  *
- * A file has no name until it is complete, so whatever ends this program, the
- * former backup of that name stays, and nothing is left beside it. */
+ * The file is created with O_TMPFILE where possible, and has no name until it is
+ * complete. If this program is killed while it writes, the previous backup is intact,
+ * and no partial file is left. */
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -41,13 +42,14 @@ static const struct cli_option options[] = {
 		 "anything; needs no mount"},
 	{0}};
 
-/* ---- Where the backup goes ---- */
+/* ---- The output file ---- */
 
 struct output {
 	int fd;
-	char *path;  /* of the file to replace; NULL: fd is written as it is */
-	char *draft; /* its name until then, in the same directory */
-	bool has_draft; /* that name exists */
+	/* The file to replace; NULL for stdout, a pipe or a device. */
+	char *path;
+	char *tmp_path;	   /* the temporary name, beside path */
+	bool has_tmp_path; /* tmp_path exists */
 };
 
 static int open_directory(const char *path, int flags)
@@ -60,23 +62,25 @@ static int open_directory(const char *path, int flags)
 	return rc;
 }
 
-static int open_draft(struct output *o, const char *name)
+static int open_temporary(struct output *o, const char *name)
 {
-	char *real = realpath(name, NULL); /* a link stays a link */
+	char *real = realpath(name, NULL); /* do not replace a symlink */
 	uint32_t unique;
 	struct stat st;
 
+	/* Refuse a dangling symlink: it may point to a disk that is not mounted. */
 	if (real == NULL && lstat(name, &st) == 0)
-		return -ENOENT; /* a link to a disk that is not mounted, say */
+		return -ENOENT;
 	random_fill(&unique, sizeof(unique));
 	o->path = real != NULL ? real : xstrdup(name);
-	o->draft = xasprintf("%s.%08x", o->path, unique);
+	o->tmp_path = xasprintf("%s.%08x", o->path, unique);
 	o->fd = open_directory(o->path, O_WRONLY | O_TMPFILE);
 	if (o->fd != -EOPNOTSUPP && o->fd != -EISDIR)
 		return o->fd < 0 ? o->fd : 0;
-	/* This file system has no files without a name. */
-	o->fd = open(o->draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	o->has_draft = o->fd >= 0;
+	/* This filesystem does not support O_TMPFILE. */
+	o->fd = open(o->tmp_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+		     0600);
+	o->has_tmp_path = o->fd >= 0;
 	return o->fd < 0 ? -errno : 0;
 }
 
@@ -89,40 +93,40 @@ static int open_output(struct output *o, const char *name)
 	else if (stat(name, &st) == 0 && !S_ISREG(st.st_mode))
 		o->fd = open(name, O_WRONLY | O_NOCTTY | O_CLOEXEC);
 	else
-		return open_draft(o, name);
+		return open_temporary(o, name);
 	return o->fd < 0 ? -errno : 0;
 }
 
-static int name_draft(struct output *o)
+static int link_temporary(struct output *o)
 {
 	char *self = xasprintf("/proc/self/fd/%d", o->fd);
-	int rc = linkat(AT_FDCWD, self, AT_FDCWD, o->draft, AT_SYMLINK_FOLLOW) <
-				 0
+	int rc = linkat(AT_FDCWD, self, AT_FDCWD, o->tmp_path,
+			AT_SYMLINK_FOLLOW) < 0
 			 ? -errno
 			 : 0;
 
 	free(self);
-	o->has_draft = rc == 0;
+	o->has_tmp_path = rc == 0;
 	return rc;
 }
 
 static int commit_output(struct output *o)
 {
-	/* Pipes and terminals cannot be flushed. */
+	/* fsync(2) fails with EINVAL on pipes and terminals. */
 	int rc = fsync(o->fd) < 0 && errno != EINVAL ? -errno : 0;
 
 	if (rc != 0 || o->path == NULL)
 		return rc;
-	if (!o->has_draft)
-		rc = name_draft(o);
-	if (rc == 0 && rename(o->draft, o->path) < 0)
+	if (!o->has_tmp_path)
+		rc = link_temporary(o);
+	if (rc == 0 && rename(o->tmp_path, o->path) < 0)
 		rc = -errno;
 	if (rc != 0)
 		return rc;
-	o->has_draft = false;
+	o->has_tmp_path = false;
 	int dir = open_directory(o->path, O_RDONLY | O_DIRECTORY);
 
-	if (dir < 0) /* a drop box: it may be written to, but not read */
+	if (dir < 0) /* a write-only directory cannot be synced */
 		return dir == -EACCES ? 0 : dir;
 	rc = fsync(dir) < 0 && errno != EINVAL ? -errno : 0;
 	close(dir);
@@ -131,23 +135,23 @@ static int commit_output(struct output *o)
 
 static void close_output(struct output *o)
 {
-	if (o->has_draft)
-		unlink(o->draft);
+	if (o->has_tmp_path)
+		unlink(o->tmp_path);
 	if (o->fd >= 0)
 		close(o->fd);
-	free(o->draft);
+	free(o->tmp_path);
 	free(o->path);
 }
 
-static int refuse_output(const struct cli *c, int rc)
+static int report_write_error(const struct cli *c, int rc)
 {
 	cli_say(c->verb, "cannot write '%s': %s", c->args[0], strerror(-rc));
 	return rc == -EACCES || rc == -EPERM ? EX_NOPERM : EX_OSERR;
 }
 
-/* ---- Where it comes from ---- */
+/* ---- Reading from the daemon ---- */
 
-static int refuse_node(const struct cli *c, int rc)
+static int report_daemon_error(const struct cli *c, int rc)
 {
 	static const struct {
 		int rc, status;
@@ -189,7 +193,7 @@ static int catch_up(const struct cli *c)
 	if (rc == 0)
 		return EX_OK;
 	if (cli_status_of(rc) != EX_TEMPFAIL && rc != -ENOSPC && rc != -EIO)
-		return refuse_node(c, rc);
+		return report_daemon_error(c, rc);
 	cli_say(c->verb,
 		"the node cannot make sure that it has the latest changes "
 		"(%s)%s",
@@ -200,7 +204,8 @@ static int catch_up(const struct cli *c)
 	return allows_stale ? EX_OK : EX_TEMPFAIL;
 }
 
-/* The file may be on the disk of the node's log. */
+/* Write n bytes, and sync after every FLUSH_BYTES. The file may share a disk with the
+ * Raft log, where one large sync would delay commits. */
 static int write_paced(int out, const char *bytes, size_t n,
 		       size_t *n_unflushed)
 {
@@ -213,7 +218,8 @@ static int write_paced(int out, const char *bytes, size_t n,
 	return fdatasync(out) < 0 && errno != EINVAL ? -errno : 0;
 }
 
-/* Returns the exit status. */
+/* Request a backup through ctl, and verify it while copying it to out. Returns the exit
+ * status. */
 static int copy(const struct cli *c, int ctl, int out)
 {
 	struct backup_reader checker = {0};
@@ -237,18 +243,18 @@ static int copy(const struct cli *c, int ctl, int out)
 	free(bytes);
 	backup_reader_finish(&checker);
 	if (written != 0)
-		return refuse_output(c, written);
+		return report_write_error(c, written);
 	if (rc == 0 && !checker.is_complete)
 		rc = -EUCLEAN;
-	return rc == 0 ? EX_OK : refuse_node(c, rc);
+	return rc == 0 ? EX_OK : report_daemon_error(c, rc);
 }
 
-static int fetch(const struct cli *c, int out)
+static int fetch_backup(const struct cli *c, int out)
 {
 	int ctl = openat(c->m.fd, "ctl", O_RDWR | O_CLOEXEC);
 
 	if (ctl < 0)
-		return refuse_node(c, -errno);
+		return report_daemon_error(c, -errno);
 	int status = catch_up(c);
 
 	if (status == EX_OK)
@@ -297,7 +303,7 @@ static int verify(const struct cli *c)
 	return EX_OK;
 }
 
-/* ---- The verb ---- */
+/* ---- The subcommand ---- */
 
 static void check(const struct cli *c)
 {
@@ -305,7 +311,7 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "the file name is empty");
 	if (verifies && allows_stale)
 		cli_usage(c->verb, "--verify and --stale cannot be combined");
-	if (verifies) /* before a ring is looked for */
+	if (verifies) /* run it here, since it needs no mount */
 		exit(verify(c));
 	if (strcmp(c->args[0], "-") == 0 && isatty(STDOUT_FILENO))
 		cli_usage(c->verb, "a backup is not written to a terminal; "
@@ -316,16 +322,17 @@ static int run(struct cli *c)
 {
 	struct output o = {.fd = -1};
 
-	/* A reader that dies, or a limit on files, gets its message. */
+	/* Report a broken pipe or an exceeded RLIMIT_FSIZE as a write error, instead of
+	 * dying from the signal. */
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGXFSZ, SIG_IGN);
 	int rc = open_output(&o, c->args[0]);
-	int status = rc == 0 ? fetch(c, o.fd) : EX_OK;
+	int status = rc == 0 ? fetch_backup(c, o.fd) : EX_OK;
 
 	if (rc == 0 && status == EX_OK)
 		rc = commit_output(&o);
 	close_output(&o);
-	return rc != 0 ? refuse_output(c, rc) : status;
+	return rc != 0 ? report_write_error(c, rc) : status;
 }
 
 const struct cli_verb verb_backup = {

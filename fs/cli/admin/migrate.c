@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* migrate: convert the state of a stopped node of release a6dedb8. */
+/* migrate: convert the state directory of a stopped node from the release before 1.0.0
+ * (commit a6dedb8). */
 #include "fs/cli/verb.h"
 
 #include <errno.h>

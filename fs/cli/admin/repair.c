@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT */
-/* repair: make the damaged state of a stopped node usable again.
+/* repair: make the damaged state directory of a stopped node usable again.
  *
- *   lock the state -> check its files -> report what is damaged
- *      log entries that the store has -> drop them, and check again
- *      one byte of the log of a single node -> correct it, and check again
- *      only identity or boot -> rebuild them from the log (exit 0)
- *      no other member is known -> not safe
- *      ask the members
- *         they have a quorum without this node -> set the files aside (exit 0)
- *         otherwise -> not safe
- *      not safe
- *         only the store, and the log is complete -> set it aside (exit 0)
- *         otherwise -> print advice (exit 1)
+ * The command locks the directory, checks its files, and reports the damage. It then
+ * uses the first of these remedies that applies:
  *
- * The leader of such a quorum has every committed entry, so dropping this log
- * loses no acknowledged change. The node rejoins as a new Raft server, which
- * votes only after it has caught up with that leader (holes 21). */
+ *   1. The store already includes the damaged log entries: drop them, and check again.
+ *   2. One byte is wrong in the log of a single node: correct it, and check again.
+ *   3. Only the file `identity` or `boot` is damaged: rebuild it from the log.
+ *   4. The other members have a quorum without this node: set log and store aside.
+ *   5. Only the store is damaged, and the log is complete: set the store aside.
+ *
+ * Otherwise a repair is not safe. Without --force, the command then prints advice, and
+ * exits with status 1.
+ *
+ * In case 4, the leader of that quorum has every committed entry, so dropping this log
+ * loses no acknowledged change. The node rejoins as a new Raft server, which votes only
+ * after it has caught up with that leader (holes 21). */
 #include "fs/cli/verb.h"
 
 #include <inttypes.h>
@@ -80,7 +80,7 @@ static int read_mount_options(const char *config, const char *state,
 			args[n++] =
 				xasprintf("--%s=%s", pairs[i][0], pairs[i][1]);
 	args[n++] = xstrdup("/");
-	memcpy(owned, args, sizeof(args)); /* the parser may reorder them */
+	memcpy(owned, args, sizeof(args)); /* the parser may reorder args */
 	int status = options_parse(n, args, out);
 
 	while (n > 0)
@@ -88,7 +88,9 @@ static int read_mount_options(const char *config, const char *state,
 	return status;
 }
 
-/* Find this machine's node, however it was started. Returns the exit status. */
+/* Get the options of the node to repair. Without --state or --config, try the default
+ * state of `mount`, then that of `up`, and then the service's configuration. Returns
+ * the exit status. */
 static int find_node(struct options *out)
 {
 	int status = read_mount_options(config_file, state_dir, out);
@@ -153,7 +155,7 @@ static void advise_empty(const struct state_exam *e, const char *result)
 	launch_print(e->state.dir, "--new");
 }
 
-static void show(const char *word, const char *text)
+static void print_field(const char *word, const char *text)
 {
 	char *printable = cli_printable(text);
 
@@ -161,14 +163,14 @@ static void show(const char *word, const char *text)
 	free(printable);
 }
 
-/* ---- If it is not safe ---- */
+/* ---- Advice when a repair is not safe ---- */
 
 static const char from_backup[] =
 	"To restore from a backup, check it with 'ringfs backup --verify "
 	"FILE', run this command again with --force, and start the node with "
 	"--restore FILE.";
 
-static void advise_alone(const struct state_exam *e)
+static void advise_single_node(const struct state_exam *e)
 {
 	puts("safe: no: this node knows no other member, so its files are the "
 	     "only copy");
@@ -197,7 +199,8 @@ static void advise_no_majority(const char *who, const struct hello_report *r)
 	     "this command again.");
 }
 
-static void advise(const struct state_exam *e, const struct inquiry_result *r)
+static void advise_from_inquiry(const struct state_exam *e,
+				const struct inquiry_result *r)
 {
 	const char *who = e->peers.addresses[r->who];
 	char *all = xlist(e->peers.addresses, e->peers.n);
@@ -251,7 +254,8 @@ static void advise_bare_log(const struct ring_bare_log *log)
 	       log->term, log->index);
 }
 
-/* The folder has no member addresses, so mounting it gives a separate ring. */
+/* Print how to read the keys in the directory aside. That directory has no member
+ * addresses, so mounting it starts a separate cluster. */
 static void advise_fork(const char *aside)
 {
 	printf("To see the lost keys, and submit them again, mount the old "
@@ -264,13 +268,14 @@ static void advise_fork(const char *aside)
 
 /* ---- Repairing ---- */
 
-static int failed(const struct cli *c, int rc, const char *errmsg)
+static int report_error(const struct cli *c, int rc, const char *errmsg)
 {
 	cli_say(c->verb, "%s", errmsg);
 	return exitcode_of(rc);
 }
 
-static int mend_counters(const struct cli *c, const struct state_exam *e)
+static int repair_identity_and_boot(const struct cli *c,
+				    const struct state_exam *e)
 {
 	char errmsg[RING_ERRMSG_SIZE];
 
@@ -281,12 +286,12 @@ static int mend_counters(const struct cli *c, const struct state_exam *e)
 	int rc = state_mend_counters(e, errmsg);
 
 	if (rc != 0)
-		return failed(c, rc, errmsg);
+		return report_error(c, rc, errmsg);
 	advise_start(e, "repaired");
 	return EX_OK;
 }
 
-static int mend_store(const struct cli *c, const struct state_exam *e)
+static int repair_store(const struct cli *c, const struct state_exam *e)
 {
 	char errmsg[RING_ERRMSG_SIZE];
 	char *aside;
@@ -298,10 +303,10 @@ static int mend_store(const struct cli *c, const struct state_exam *e)
 	int rc = state_set_store_aside(e, &aside, errmsg);
 
 	if (rc == 0)
-		show("set aside", aside);
+		print_field("set aside", aside);
 	free(aside);
 	if (rc != 0)
-		return failed(c, rc, errmsg);
+		return report_error(c, rc, errmsg);
 	advise_start(e, "repaired");
 	return EX_OK;
 }
@@ -313,12 +318,12 @@ static bool choose_identity(struct state_exam *e,
 {
 	struct state *s = &e->state;
 	const bool is_known = r->verdict == INQUIRY_MAJORITY;
-	const bool has_twin =
+	const bool may_be_duplicate =
 		is_known ? r->report.is_alive : e->damage == DAMAGE_COPIED;
 
 	if (r->report.boot > s->boot)
 		s->boot = r->report.boot;
-	if (!gossip_id_is_zero(&s->node) && !has_twin &&
+	if (!gossip_id_is_zero(&s->node) && !may_be_duplicate &&
 	    (s->boot > 0 || is_known))
 		return true;
 	random_fill(&s->node, sizeof(s->node));
@@ -329,12 +334,15 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 		     const struct inquiry_result *r)
 {
 	const bool is_same = choose_identity(e, r);
-	/* Values and events stay only for the cluster that they belong to. */
+	/* Set the shared values and events aside too, unless a member has confirmed
+	 * that their cluster still exists. */
 	const bool with_values = r->verdict < INQUIRY_NO_MAJORITY;
 	char errmsg[RING_ERRMSG_SIZE];
 	char *aside;
 
-	if (r->who > 0) { /* only the first few addresses are kept */
+	/* Put the member that replied first, because the file `rejoin` may not have
+	 * room for all addresses. */
+	if (r->who > 0) {
 		char *first = e->peers.addresses[0];
 
 		e->peers.addresses[0] = e->peers.addresses[r->who];
@@ -344,9 +352,9 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 
 	if (rc != 0) {
 		free(aside);
-		return failed(c, rc, errmsg);
+		return report_error(c, rc, errmsg);
 	}
-	show("set aside", aside);
+	print_field("set aside", aside);
 	if (e->peers.n == 0)
 		advise_empty(e, "emptied");
 	else
@@ -393,11 +401,11 @@ static int repair_from_members(const struct cli *c, const struct options *o,
 	int rc = e->peers.n > 0 ? ask_members(o, e, &r, errmsg) : 0;
 
 	if (rc != 0 && !is_forced)
-		return failed(c, rc, errmsg);
+		return report_error(c, rc, errmsg);
 	const bool is_safe = r.verdict == INQUIRY_MAJORITY;
 
 	if (!is_safe && !is_forced && e->bare.is_whole)
-		return mend_store(c, e);
+		return repair_store(c, e);
 	if (is_safe && e->damage == DAMAGE_FORKED)
 		printf("safe: yes: %u of %u voters work without this node; the "
 		       "changes that they lack stay in the files that are set "
@@ -410,9 +418,9 @@ static int repair_from_members(const struct cli *c, const struct options *o,
 	else if (is_forced)
 		puts("safe: no, but --force is given");
 	else if (e->peers.n == 0)
-		advise_alone(e);
+		advise_single_node(e);
 	else
-		advise(e, &r);
+		advise_from_inquiry(e, &r);
 	if (!is_safe && e->bare.index > 0 && e->peers.n > 0)
 		advise_bare_log(&e->bare);
 	fflush(stdout);
@@ -423,7 +431,8 @@ static int repair_from_members(const struct cli *c, const struct options *o,
 	return is_safe ? EX_OK : NOT_SAFE;
 }
 
-/* Members that the user names come first, so that there is room for them. */
+/* Add the --join addresses to e->peers. Those from the command line come first, because
+ * the list has a maximum length. */
 static void add_joins(const struct options *o, struct state_exam *e)
 {
 	struct state_peers all = {0};
@@ -448,8 +457,9 @@ static int repair(const struct cli *c, const struct options *o,
 	add_joins(o, e);
 	const bool is_single = e->peers.n == 0;
 
-	show("state", o->state);
-	show("damage", e->damage == DAMAGE_NONE ? "none found" : e->what);
+	print_field("state", o->state);
+	print_field("damage",
+		    e->damage == DAMAGE_NONE ? "none found" : e->what);
 	fflush(stdout);
 	if (e->damage == DAMAGE_REPAIRED ||
 	    (e->damage == DAMAGE_NONE && is_single && !is_forced)) {
@@ -464,7 +474,7 @@ static int repair(const struct cli *c, const struct options *o,
 	}
 	if (e->damage == DAMAGE_COUNTERS ||
 	    (e->damage == DAMAGE_COPIED && is_single && e->is_alone))
-		return mend_counters(c, e);
+		return repair_identity_and_boot(c, e);
 	return repair_from_members(c, o, e);
 }
 
@@ -491,8 +501,8 @@ static int salvage(const struct cli *c, const struct options *o,
 	char errmsg[RING_ERRMSG_SIZE];
 	int status = EX_OK;
 
-	show("state", o->state);
-	show("damage", e->what);
+	print_field("state", o->state);
+	print_field("damage", e->what);
 	int rc = fix_log(e);
 
 	state_exam_finish(e);
@@ -504,7 +514,7 @@ static int salvage(const struct cli *c, const struct options *o,
 	else
 		rc = state_examine(o->state, e, errmsg);
 	if (rc != 0)
-		return failed(c, rc, errmsg);
+		return report_error(c, rc, errmsg);
 	if (e->damage == DAMAGE_NONE)
 		advise_start(e, "repaired");
 	else
@@ -523,11 +533,11 @@ static int run(struct cli *c)
 	if (status != EX_OK)
 		return status;
 	use_recorded_key(&o);
-	signal(SIGPIPE, SIG_IGN); /* a member may hang up */
+	signal(SIGPIPE, SIG_IGN); /* a member may close the connection */
 	int rc = state_examine(o.state, &exam, errmsg);
 
 	if (rc != 0) {
-		status = failed(c, rc, errmsg);
+		status = report_error(c, rc, errmsg);
 	} else if ((exam.is_salvageable || exam.is_correctable) && !is_forced) {
 		status = salvage(c, &o, &exam);
 	} else {
