@@ -161,6 +161,11 @@ static int keep_head(struct copy *c)
 
 	if (group_io_snapshot(&c->batch.snapshot, &s, &replaced) != 0)
 		return -EUCLEAN;
+	/* The store's record is corrected only by the next snapshot. */
+	if (s.index == libraft_snapshot(c->g).index &&
+	    !libraft_is_installing(c->g))
+		s.configuration_index =
+			configuration_at(c->g, s.index, &s.configuration);
 	memcpy(number, &c->number, sizeof(number));
 	i->version = 1;
 	i->term = raft_current_term(&c->g->raft);

@@ -219,6 +219,10 @@ uint64_t group_server_id(const struct group *g);
 size_t group_servers(const struct group *g, struct group_server *out,
 		     size_t max);
 
+/* Get a hash of the voters at a log index. Returns false if that entry is not applied
+ * yet, or if a later snapshot has replaced those voters. */
+bool group_hash_voters(const struct group *g, uint64_t index, uint64_t *out);
+
 enum group_change_kind {
 	GROUP_ADD, /* as a spare */
 	GROUP_TO_STANDBY,

@@ -68,30 +68,6 @@ struct raft_buffer group_io_descriptor(uint64_t index)
 	return b;
 }
 
-int group_recover_configuration(const struct group *g,
-				struct raft_configuration *out)
-{
-	const struct wal_found *f = &g->found;
-	struct raft_snapshot s = {0};
-	bool replaced;
-
-	for (size_t i = f->n_entries; i-- > 0;) {
-		struct raft_buffer b = {.base = (void *)f->entry[i].data,
-					.len = f->entry[i].len};
-
-		if (f->entry[i].type != RAFT_CHANGE)
-			continue;
-		raft_configuration_init(out);
-		return raft_configuration_decode(&b, out) == 0 ? 0 : -EUCLEAN;
-	}
-	if (g->meta.snapshot.len == 0)
-		return -ENODATA;
-	if (group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0)
-		return -EUCLEAN;
-	*out = s.configuration;
-	return 0;
-}
-
 /* ---- The machine ---- */
 
 const uint8_t *group_entry_bytes(const struct raft_buffer *b, size_t *len)

@@ -430,6 +430,7 @@ int group_open(const struct group_config *config, uint64_t now_ms,
 	rc = peek_log(g, peek);
 	if (rc != 0)
 		goto err_server;
+	configuration_correct_snapshot(g);
 	start_workers(g);
 	begin_alone(g);
 	rc = raft_start(&g->raft);

@@ -127,6 +127,23 @@ size_t group_servers(const struct group *g, struct group_server *out,
 	return libraft_servers(g)->n;
 }
 
+/* Raft ids are random, so their sum is a good hash. */
+bool group_hash_voters(const struct group *g, uint64_t index, uint64_t *out)
+{
+	struct raft_configuration c = {0};
+
+	if (index > libraft_last_applied(g) || libraft_is_installing(g))
+		return false;
+	bool is_known = configuration_at(g, index, &c) <= index;
+
+	*out = 0;
+	for (unsigned i = 0; i < c.n; i++)
+		if (c.servers[i].role == RAFT_VOTER)
+			*out += c.servers[i].id;
+	raft_configuration_close(&c);
+	return is_known;
+}
+
 /* ---- Rule 16 ---- */
 
 static void set_stalled(struct group *g, bool stalled)

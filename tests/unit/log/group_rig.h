@@ -17,6 +17,7 @@
 
 #include "gossip/base/mem.h"
 #include "ring/log/group.h"
+#include "tests/unit/log/places.h"
 #include "tests/unit/scratch.h"
 
 #define RIG_NODES   12
@@ -39,6 +40,7 @@ struct rig_node {
 	uint64_t tick_ms, log_ms, store_ms; /* when due; idle: UINT64_MAX */
 	unsigned log_delay, store_delay;    /* at most, in ms per batch */
 	bool paused, log_hangs, store_hangs;
+	bool is_moved; /* at its next start */
 	unsigned n_resets;
 	size_t sent_bytes, sent_bulk; /* in bytes, to all nodes */
 };
@@ -73,7 +75,7 @@ static struct {
 	void (*send_now)(void *data, const struct gossip_id *to, bool bulk,
 			 const void *bytes, size_t len);
 	bool is_verbose;
-	bool has_readers;
+	bool has_readers, is_distant;
 	bool threads; /* real disks and time; set before rig_make() */
 	int in_disk;  /* the node whose disk is working now, or -1 */
 } rig;
@@ -310,6 +312,8 @@ static inline int rig_open(unsigned i, bool create)
 				      .node = node->id,
 				      .create = create,
 				      .join = !create,
+				      .is_moved = node->is_moved,
+				      .is_distant = rig.is_distant,
 				      .apply = rig_apply,
 				      .collect = rig_collect,
 				      .make = rig_make_machine,
@@ -453,6 +457,16 @@ static inline struct group_status rig_status(unsigned i)
 	if (rig.node[i].g != NULL)
 		group_status(rig.node[i].g, &s);
 	return s;
+}
+
+static inline void rig_check_servers(void)
+{
+	for (unsigned i = 0; i < rig.n; i++) {
+		const struct group *g = rig.node[i].g;
+
+		check(g == NULL || places_accept_log(g), "node %u", i);
+		check(g == NULL || places_accept_snapshot(g), "node %u", i);
+	}
 }
 
 /* The node that leads and is in contact with its voters, or -1. */
@@ -602,6 +616,7 @@ static inline void rig_join(unsigned node, bool voter)
 static inline void rig_begin(uint64_t seed)
 {
 	memset(&rig, 0, sizeof(rig));
+	places_forget();
 	rig.seed = seed;
 	rig.now_ms = 1000;
 	rig.delay_ms = 3;
