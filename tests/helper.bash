@@ -233,12 +233,12 @@ serves() { # ID
 
 # If ON is set, it is a command that runs the daemon somewhere else
 # (hosts.bash); BIND is the address to listen on. PERSISTENT=1 adds --persistent.
-# SHARED_COMMITS=1 adds --shared-commits.
+# SHARED_COMMITS=no or yes sets the option shared-commits.
 launch_node() { # ID [ARG...]: starts it without waiting
 	local id=$1 dir=$BATS_TEST_TMPDIR/$1
 	shift
 	[ -z "${PERSISTENT-}" ] || set -- --persistent "$@"
-	[ -z "${SHARED_COMMITS-}" ] || set -- --shared-commits "$@"
+	[ -z "${SHARED_COMMITS-}" ] || set -- -o "shared-commits=$SHARED_COMMITS" "$@"
 	mkdir -p "$dir"
 	mkdir "$dir/mnt" 2>/dev/null || true # a dead mount cannot be looked at
 	if [[ " $* " == *' --persistent '* || -e $dir.old-lines ]]; then

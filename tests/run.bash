@@ -7,7 +7,7 @@
 #	ci          what .ci/run adds
 #	manual      a part of that: the tests that read a document, and lint
 #	guards, release  what `make check-all` adds
-#	shared      a part of `make check-release`, with --shared-commits
+#	separate    a part of `make check-release`, with shared-commits=no
 #	unit, bats  these tests alone, as they were last built
 #	sanitized   a part of `make soak`: more shell tests with sanitizers
 #	threads     a part of `make soak`, with ThreadSanitizer
@@ -321,8 +321,8 @@ stage_other_bats() {
 			TMPDIR=$MEMORY part "plain bats" tap real_tests build/plain "$CPUS" +plain
 		PERSISTENT=1 TMPDIR=$MEMORY part "persistent bats" tap \
 			real_tests build "$CPUS" +persistent
-		SHARED_COMMITS=1 TMPDIR=$MEMORY part "shared bats" tap \
-			real_tests build "$CPUS" +shared_commits
+		SHARED_COMMITS=no TMPDIR=$MEMORY part "separate bats" tap \
+			real_tests build "$CPUS" +separate
 	} &
 	TMPDIR=$DISK part "other bats on disk" tap real_tests build "$CPUS" -check +disk &
 	TMPDIR=$MEMORY part "other bats" tap real_tests build $((3 * CPUS)) -check -disk
@@ -335,9 +335,9 @@ stage_guards() {
 		part "guards" tap separate_tests tests/runner/guards/*.bats
 }
 
-stage_shared() {
-	SHARED_COMMITS=1 TMPDIR=$DISK part "shared check" tap \
-		real_tests build $((3 * CPUS)) +sharing
+stage_separate() {
+	SHARED_COMMITS=no TMPDIR=$DISK part "separate check" tap \
+		real_tests build $((3 * CPUS)) +separate-release
 }
 
 stage_release() {
@@ -360,7 +360,7 @@ stage_other_unit() {
 stage_chaos() {
 	local -x RINGFS_BIN=$PWD/build/ringfs
 	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
-	SHARED_COMMITS=1 part "shared chaos" one tests/chaos.bash 904 "$CHAOS_SECONDS"
+	SHARED_COMMITS=no part "separate chaos" one tests/chaos.bash 904 "$CHAOS_SECONDS"
 	part "jobs" one tests/system/jobs.bash 1 60
 }
 

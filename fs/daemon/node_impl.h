@@ -268,6 +268,8 @@ int node_persist_adopt(struct node *n, const struct mount_config *config,
 void node_persist_begin(struct node *n);
 /* Return whether that is done, or has failed. */
 bool node_persist_is_ready(const struct node *n);
+/* Return whether commits are to be shared now. The default depends on the holder. */
+bool node_shares_commits(const struct node *n);
 /* Call this once per turn of the loop. */
 void node_persist_run(struct node *n);
 /* Let the holder answer callers, after the mount was closed. */

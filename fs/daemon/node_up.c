@@ -418,7 +418,7 @@ static void start_tree(struct node *n)
 				     .restart_grace_ms = o->restart_grace_ms,
 				     .recover_after_ms = o->recover_after_ms,
 				     .remind_ms = o->remind_ms,
-				     .shares_commits = o->shares_commits,
+				     .shares_commits = node_shares_commits(n),
 				     .inherits_mount = inherits_mount(n),
 				     .is_user_thread = proc_is_user_thread,
 				     .thread_state = proc_state,

@@ -163,6 +163,7 @@ static void put_head(const struct node *n, struct buf parts[PASSED_N_PARTS])
 		options_save(&next, &parts[PASSED_OPTIONS]);
 	else
 		options_save_named(&next, &parts[PASSED_OPTIONS]);
+	buf_u8(&parts[PASSED_SHARING], next.shares_by_default);
 	buf_put(&parts[PASSED_ADDRESS], n->port.text, strlen(n->port.text));
 	mount_save(n->mount, &parts[PASSED_MOUNT]);
 	buf_u8(&parts[PASSED_LEVEL], (uint8_t)ring_level_due(n->ring));

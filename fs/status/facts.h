@@ -99,6 +99,7 @@ struct facts {
 	uint32_t expect; /* nodes that should be seen together; 0: not set */
 	uint32_t restart_grace_ms; /* how long this node keeps its keys */
 	bool is_persistent;	   /* the mount outlives the daemon */
+	bool shares_commits;
 	bool is_displaced; /* the mount is no longer at its mountpoint */
 	uint32_t keeps_ms; /* ring_keeps_ms() */
 

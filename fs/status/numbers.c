@@ -67,6 +67,7 @@ void facts_list_limits(const struct facts *f,
 		{.word = "batch_ops", .value = BATCH_OPS_MAX},
 		{.word = "restart_grace_ms", .value = f->restart_grace_ms},
 		{.word = "persistent", .value = f->is_persistent},
+		{.word = "shared_commits", .value = f->shares_commits},
 		{.word = "reserve_ms",
 		 .value = f->status.level >= RING_LEVEL_1_4
 				  ? ring_reserve_ms(f->restart_grace_ms)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "fs/election/elect.h"
+#include "fs/vfs/sharing.h"
 #include "gossip/base/util.h"
 
 struct status *status_of(struct tree *t)
@@ -37,6 +38,7 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		.expect = t->expect,
 		.restart_grace_ms = t->restart_grace_ms,
 		.is_persistent = t->journal != NULL,
+		.shares_commits = sharing_is_on(t),
 		.is_displaced = needs & FACTS_PEERS &&
 				t->is_displaced != NULL &&
 				t->is_displaced(t->data_of_owner),

@@ -46,7 +46,7 @@ callers_end() { # ID N SECONDS
 	cat "$BATS_TEST_TMPDIR/$id.refused".* >"$BATS_TEST_TMPDIR/$id.refused"
 	((${EPOCHREALTIME/./} - ${begin/./} < $3 * PATIENCE * 1000000)) ||
 		fail "they took $begin to $EPOCHREALTIME" || return
-	[ "$(grep -c 'Read-only file system' "$BATS_TEST_TMPDIR/$id.refused")" -ge $((callers - 1)) ] ||
+	[ "$(grep -cE 'Read-only file system|timed out' "$BATS_TEST_TMPDIR/$id.refused")" = "$callers" ] ||
 		fail "$id: $(sed 's/.*: //' "$BATS_TEST_TMPDIR/$id.refused" | sort | uniq -c)"
 }
 

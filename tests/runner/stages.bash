@@ -37,13 +37,13 @@ packaged_docs=(CHANGES.md README.md 'man/*.[1-8].md')
 bare=($(listed check) "${excluded[@]}" tests/system/bare.bash README.md man/ringfs-guide.7.md)
 stage bare-unstable 5 'make check-bare RELEASE=unstable' "${bare[@]}" tests/system/uutils.bats
 stage ci-bats 5 'tests/run.bash other_bats' "${ci_tests[@]}" tests/chaos.bash \
-	$(listed check disk plain persistent shared_commits) "${excluded[@]}"
+	$(listed check disk plain persistent separate) "${excluded[@]}"
 stage sanitized-bats 5 'tests/run.bash sanitized_bats' \
 	$(listed sanitized sanitized-soak) "${excluded[@]}"
 stage machines 5 'make check-machines' tests/system/machines "${compat_scripts[@]}" CHANGES.md
 stage bare-13 5 'make check-bare RELEASE=13' "${bare[@]}"
 stage bare-12 5 'make check-bare RELEASE=12' "${bare[@]}"
-stage shared 4 'tests/run.bash shared' $(listed sharing) "${excluded[@]}" README.md
+stage separate 4 'tests/run.bash separate' $(listed separate-release) "${excluded[@]}" README.md
 
 # These compare the old tests with today's. Without the manual, they play every old page.
 for release in $(. tests/compat/releases.bash && release_versions); do
@@ -53,7 +53,7 @@ done
 stage compat-tests 1 'make check-compat PARTS=tests' tests/compat ':!tests/compat/suite*'
 for kernel in 5.10 6.12 6.1 6.12-old; do
 	stage "linux-$kernel" 2 "make check-kernels KERNELS=$kernel" \
-		tests/system/kernels $(listed kernels{,-changed,-reads,-shared})
+		tests/system/kernels $(listed kernels{,-changed,-reads,-commits})
 done
 stage unit 2 'tests/run.bash sanitized_unit other_unit' '*_test.c' $(listed check virtual)
 stage fuzz 2 'tests/run.bash fuzz' tests/fuzz{,.bash}

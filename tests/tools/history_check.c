@@ -97,7 +97,7 @@ static size_t n_aways;
 static unsigned n_bad;
 static uint64_t bound_ns = UINT64_C(4000000000);
 static uint64_t late_ns = UINT64_C(30000000000);
-static bool shares_commits; /* SHARED_COMMITS is set */
+static bool shares_commits; /* SHARED_COMMITS is not "no" */
 
 static void *grow(void *base, size_t n, size_t size)
 {
@@ -720,7 +720,7 @@ int main(int argc, char **argv)
 	const char *shared = getenv("SHARED_COMMITS");
 	int i = 1;
 
-	shares_commits = shared != NULL && *shared != '\0';
+	shares_commits = shared == NULL || strcmp(shared, "no") != 0;
 	for (; i + 1 < argc; i += 2) {
 		if (strcmp(argv[i], "--bound-ms") == 0)
 			bound_ns = strtoull(argv[i + 1], NULL, 10) * 1000000;

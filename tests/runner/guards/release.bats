@@ -53,7 +53,7 @@ has_row() { # STAGE RESULT
 	says 'the reason'
 	has_row deb FAILED
 	has_row bare-unstable passed
-	has_row shared passed
+	has_row separate passed
 	rm "$T/deb"
 	run -0 release
 	[ "$(ran)" = deb ]

@@ -15,14 +15,15 @@ HERE=$(realpath "$(dirname "$0")")
 . "$HERE/../../run.bash"
 LOG=build/kernels/logs
 
-# For each kernel, the list that runs without --shared-commits, and the one that runs with it.
+# For each kernel, the list that runs with the defaults, and the value of shared-commits with
+# which kernels-commits.list runs.
 # What works on the oldest and on the newest kernel is tested between them only where Linux
 # is known to have changed. 6.12-old differs from 6.12 only in its reads.
 declare -A LISTS=(
-	[5.10]='kernels kernels-shared'
-	[6.1]='kernels-changed kernels-shared'
+	[5.10]='kernels no'
+	[6.1]='kernels-changed yes'
 	[6.12-old]='kernels-reads'
-	[6.12]='kernels kernels-shared'
+	[6.12]='kernels no'
 )
 # The other checks run all tests on this machine, whose kernel may be the newest.
 ! printf '%s\n' 6.12 "$(uname -r)" | sort -CV || LISTS[6.12]=${LISTS[6.1]}
@@ -65,7 +66,7 @@ for kernel; do
 		run_part linux "$kernel" "${SHARED_COMMITS-}" "+$LIST" -virtual
 	else
 		run_part linux "$kernel" '' "+$plain"
-		[ -z "$shared" ] || run_part shared "$kernel" 1 "+$shared"
+		[ -z "$shared" ] || run_part commits "$kernel" "$shared" +kernels-commits
 	fi
 done
 summary

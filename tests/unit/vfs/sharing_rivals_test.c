@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* --shared-commits must not change what callers can observe.
+/* Shared commits must not change what callers can observe.
  *
  * Each change of a key is stalled after each request of its retry. A rival then gets to
  * each point of its own call, and the stalled caller resumes, gets a signal, or is killed.
