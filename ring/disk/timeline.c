@@ -24,7 +24,8 @@ void timeline_add(struct timeline_terms *h, uint64_t index, uint64_t term)
 		.term = term, .first = index, .last = index};
 }
 
-/* Terms never decrease within a log. */
+/* Terms never decrease within a log. So the entry must come after all entries of lower
+ * terms, and before all entries of higher terms. */
 bool timeline_excludes(const struct timeline_terms *h, uint64_t index,
 		       uint64_t term)
 {
@@ -63,7 +64,7 @@ bool timeline_is_fork(const struct timeline_terms *a,
 	return false;
 }
 
-/* ---- As bytes ---- */
+/* ---- Encoding ---- */
 
 void timeline_put_terms(struct buf *out, const struct timeline_terms *h)
 {

@@ -9,7 +9,7 @@
  *   timeline  u32 generation, u8 is_forked, TIMELINE_SERVERS times u64 raft id
  *            and u64 index, the terms
  *
- * Pure. */
+ * No I/O. */
 #ifndef RING_DISK_TIMELINE_H
 #define RING_DISK_TIMELINE_H
 
@@ -18,11 +18,12 @@
 
 #include "gossip/base/buf.h"
 
-#define TIMELINE_TERMS	 64 /* the newest ones; an older fork is not noticed */
+/* Only this many of the newest terms are kept, so an older fork is not detected. */
+#define TIMELINE_TERMS	 64
 #define TIMELINE_SERVERS 16
 
-/* The entries from first to last are committed, and have this term. The term
- * may have more, which this server has got in a snapshot. */
+/* The log entries with indexes first to last are committed, and have this term. The
+ * term may have more entries, which this server received only as part of a snapshot. */
 struct timeline_term {
 	uint64_t term, first, last;
 	/* Checksum of the term's first command, or 0 if unknown. It is needed
@@ -36,25 +37,29 @@ struct timeline_terms {
 	unsigned n;
 };
 
-/* A server has had the committed entries up to index on its disk. */
+/* Records that the server with this Raft id has stored the committed entries up to
+ * index. */
 struct timeline_server {
 	uint64_t server, index;
 };
 
 struct timeline {
-	uint32_t
-		generation; /* of the log; a recovery makes the timeline void */
-	bool is_forked;	    /* the cluster has followed a different timeline */
-	struct timeline_server servers[TIMELINE_SERVERS]; /* zeros: unused */
+	/* The generation of the log. recover-quorum starts a new generation, which
+	 * invalidates the timeline. */
+	uint32_t generation;
+	bool is_forked; /* the cluster has followed a different timeline */
+	/* Unused elements are zero. */
+	struct timeline_server servers[TIMELINE_SERVERS];
 	struct timeline_terms terms;
 };
 
-/* Get the newest term, or zeros. */
+/* Return the newest term in h, or a zeroed struct if h is empty. */
 struct timeline_term timeline_newest(const struct timeline_terms *h);
 /* Record a committed entry, which must come after all entries in h. */
 void timeline_add(struct timeline_terms *h, uint64_t index, uint64_t term);
 
-/* Return whether this entry conflicts with the entries in h. */
+/* Return whether an entry with this index and term cannot be in the same log as the
+ * entries in h. */
 bool timeline_excludes(const struct timeline_terms *h, uint64_t index,
 		       uint64_t term);
 /* Return whether a and b conflict, so that no log can contain both. */

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Replaces a damaged log by its intact end, which wal_read.c has found:
+/* Replaces a damaged log with the intact entries after the damage, which wal_read.c has
+ * found:
  *
  *   1  write the intact entries into one new segment, under a temporary name
  *   2  write its header, which restarts the log; flush it, and rename it
  *   3  move all earlier segments into WAL_DAMAGED_DIR, the oldest first
  *
- * The previous segment is never closed. So until step 3 is complete, the log still
- * counts as damaged, and the next start salvages it again. */
+ * The last old segment is deliberately not marked as closed. So until step 3 is
+ * complete, the log still counts as damaged, and the next start salvages it again. */
 #include "ring/disk/wal_impl.h"
 
 #include <errno.h>
@@ -15,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define TEMPORARY "large" /* wal_open() removes it */
+#define TEMPORARY "large" /* wal_open() deletes a leftover of this name */
 
 static size_t segment_size(const struct wal *w, const struct wal_found *f)
 {
@@ -39,7 +40,8 @@ static int write_segment(struct wal *w, const struct wal_found *f,
 	int rc = wal_file_make(w->dirfd, TEMPORARY, w->now.bytes, &w->fd);
 
 	for (size_t i = 0; rc == 0 && i < f->n_entries; i++) {
-		/* All are flushed before the rename, so none can be torn. */
+		/* Mark the earlier batches as synced. The whole file is synced before
+		 * it is renamed, so none of them can be torn. */
 		w->flushed = w->seq - 1;
 		rc = wal_append(w, &f->entry[i], 1);
 	}

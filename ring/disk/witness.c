@@ -15,11 +15,11 @@
 
 #include "gossip/base/util.h"
 
-#define PREFIX	       "flushed-"
-#define RENAME_MS      1000
-#define DIGITS	       16
-#define TIMELINE_AT    16
-#define TIMELINE_BYTES 4080 /* at most */
+#define PREFIX		"flushed-"
+#define RENAME_MS	1000
+#define DIGITS		16
+#define TIMELINE_OFFSET 16
+#define TIMELINE_BYTES	4080 /* maximum size of the stored timeline */
 
 /* A witness that was found in a directory. */
 struct found {
@@ -27,8 +27,8 @@ struct found {
 	uint64_t server, seq;
 };
 
-static void put_name(char name[WITNESS_NAME_SIZE], uint64_t server,
-		     uint64_t seq)
+static void format_name(char name[WITNESS_NAME_SIZE], uint64_t server,
+			uint64_t seq)
 {
 	snprintf(name, WITNESS_NAME_SIZE, PREFIX "%016" PRIx64 "-%016" PRIx64,
 		 server, seq);
@@ -45,14 +45,15 @@ static bool next_witness(DIR *dir, struct found *out)
 			continue;
 		out->server = strtoull(e->d_name + server_at, NULL, 16);
 		out->seq = strtoull(e->d_name + seq_at, NULL, 16);
-		put_name(out->name, out->server, out->seq);
+		format_name(out->name, out->server, out->seq);
 		if (strcmp(out->name, e->d_name) == 0)
 			return true;
 	}
 	return false;
 }
 
-/* Returns 0 if the contents are torn or damaged. */
+/* Return the batch number in the contents of a witness file, or 0 if the file is
+ * unreadable, torn or damaged. */
 static uint64_t read_seq(int dir_fd, const char *name)
 {
 	uint64_t words[2] = {0};
@@ -84,9 +85,9 @@ bool witness_contradicts(const char *dir, uint64_t server, uint64_t seq)
 	return contradicts;
 }
 
-/* Rename each witness of this log. Renaming needs no disk space, and ensures
- * that a witness exists at all times. */
-static void gather(const struct witness *w, const char *dir)
+/* Rename every existing witness of this log to w->name, which leaves one file. Renaming
+ * needs no disk space, and ensures that a witness exists at all times. */
+static void rename_existing(const struct witness *w, const char *dir)
 {
 	DIR *d = opendir(dir);
 	struct found f;
@@ -105,23 +106,23 @@ void witness_open(struct witness *w, const char *dir, uint64_t server,
 	*w = WITNESS_NONE;
 	w->server = server;
 	w->named_ms = boot_ms();
-	put_name(w->name, server, seq);
+	format_name(w->name, server, seq);
 	w->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (w->dir_fd < 0)
 		return;
-	gather(w, dir);
+	rename_existing(w, dir);
 	w->fd = openat(w->dir_fd, w->name,
 		       O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	witness_note(w, seq);
 	fsync(w->dir_fd);
 }
 
-/* Return whether the name has changed. */
+/* Put the batch number seq into the file's name. Returns whether the name has changed. */
 static bool rename_to(struct witness *w, uint64_t seq)
 {
 	char name[WITNESS_NAME_SIZE];
 
-	put_name(name, w->server, seq);
+	format_name(name, w->server, seq);
 	w->named_ms = boot_ms();
 	if (w->fd < 0 || strcmp(name, w->name) == 0 ||
 	    renameat(w->dir_fd, w->name, w->dir_fd, name) != 0)
@@ -146,7 +147,7 @@ void witness_note(struct witness *w, uint64_t seq)
 void witness_read_timeline(const struct witness *w, struct timeline *out)
 {
 	uint8_t bytes[TIMELINE_BYTES];
-	ssize_t n = pread(w->fd, bytes, sizeof(bytes), TIMELINE_AT);
+	ssize_t n = pread(w->fd, bytes, sizeof(bytes), TIMELINE_OFFSET);
 	struct bytes_in file = bytes_in_of(bytes, n > 0 ? (size_t)n : 0);
 	struct bytes_in in = bytes_chunk(&file);
 	const uint64_t sum = bytes_u64(&file);
@@ -167,8 +168,9 @@ void witness_note_timeline(const struct witness *w, const struct timeline *h)
 	buf_chunk(&file, bytes.base, bytes.len);
 	buf_u64(&file, XXH3_64bits(bytes.base, bytes.len));
 	assert(file.len <= TIMELINE_BYTES);
-	/* If this fails, an older timeline stays, or none: both are true. */
-	(void)!pwrite(w->fd, file.base, file.len, TIMELINE_AT);
+	/* Ignore errors. The file then has an older timeline or none, and neither can
+	 * cause a false report of a fork. */
+	(void)!pwrite(w->fd, file.base, file.len, TIMELINE_OFFSET);
 	free(bytes.base);
 	free(file.base);
 }

@@ -19,7 +19,7 @@
  * Releases before 1.2.0 ignore the file. That is safe, because they only make
  * the log longer.
  *
- * Thread: as the log. */
+ * Thread: the one that writes the log (wal.h). */
 #ifndef RING_DISK_WITNESS_H
 #define RING_DISK_WITNESS_H
 
@@ -39,24 +39,25 @@ struct witness {
 
 #define WITNESS_NONE ((struct witness){.dir_fd = -1, .fd = -1})
 
-/* Return whether a witness in dir has seen a batch after seq, or another log
- * than that of server. */
+/* Return whether a witness in dir shows that the log was replaced or rolled back: it
+ * has a Raft id other than server, or a batch number above seq. */
 bool witness_contradicts(const char *dir, uint64_t server, uint64_t seq);
 
-/* Open the witness of a log that has passed witness_contradicts(). On failure
- * the log has no witness, because a node must be able to start on a full
- * disk. */
+/* Open the witness of a log for which witness_contradicts() has returned false. On
+ * failure the log has no witness, because a node must be able to start on a full disk. */
 void witness_open(struct witness *w, const char *dir, uint64_t server,
 		  uint64_t seq);
 /* Record that the batches up to seq are on disk. */
 void witness_note(struct witness *w, uint64_t seq);
-/* Read the timeline; zeros if there is none. */
+/* Read the stored timeline. *out is zeroed if it is missing or damaged. */
 void witness_read_timeline(const struct witness *w, struct timeline *out);
-/* Replace the timeline. Thread: any one that has the descriptors. */
+/* Overwrite the stored timeline, without syncing. Thread: any whose descriptor table
+ * has w->fd. */
 void witness_note_timeline(const struct witness *w, const struct timeline *h);
 /* Record seq durably, and close the file. */
 void witness_close(struct witness *w, uint64_t seq);
-/* Close this thread's descriptors, as wal_leave(). */
+/* Close the descriptors of w in this thread's descriptor table only. Threads with
+ * another table can still use w; see wal_leave(). */
 void witness_leave(const struct witness *w);
 
 /* Remove all witnesses in dir, durably. 0 or a negative errno. */
