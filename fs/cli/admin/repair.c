@@ -283,7 +283,7 @@ static int repair_identity_and_boot(const struct cli *c,
 	     "data");
 	if (is_dry_run)
 		return EX_OK;
-	int rc = state_mend_counters(e, errmsg);
+	int rc = state_repair_identity_and_boot(e, errmsg);
 
 	if (rc != 0)
 		return report_error(c, rc, errmsg);

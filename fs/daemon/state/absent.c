@@ -17,8 +17,9 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* A repaired or damaged state still belongs to its cluster. The lock is not
- * tested, because that could make a starting daemon fail. */
+/* Return whether the state directory dir belongs to a cluster, even if it is damaged or
+ * waits to rejoin after a repair. Do not test its lock, because that could make a
+ * starting daemon fail. */
 static bool has_cluster(const char *dir)
 {
 	char errmsg[RING_ERRMSG_SIZE];
@@ -37,8 +38,9 @@ static bool has_cluster(const char *dir)
 	return has;
 }
 
-/* See peers.c. Any user can test for the mark, though not read it. */
-static bool has_member_mark(const char *dir)
+/* Return whether the membership marker DIR.member (peers.c) exists. This works for
+ * users who may not read the file. */
+static bool has_member_marker(const char *dir)
 {
 	char *path = xasprintf("%s.member", dir);
 	bool has = access(path, F_OK) == 0;
@@ -51,7 +53,7 @@ static char *advice_for_state(const char *dir, const char *mountpoint)
 {
 	struct launch launch;
 
-	if (dir == NULL || (!has_cluster(dir) && !has_member_mark(dir)))
+	if (dir == NULL || (!has_cluster(dir) && !has_member_marker(dir)))
 		return NULL;
 	if (mountpoint != NULL && !launch_was_at(dir, mountpoint))
 		return NULL;
@@ -98,7 +100,8 @@ static char *advice_for_fstab(const char *mountpoint)
 	return advice.base;
 }
 
-/* Subcommands also use root's mount, so root's node counts for every user. */
+/* Look in /etc/fstab, in the user's default state directory, and in root's. Root's node
+ * is relevant to every user, because subcommands also use root's mount. */
 static char *find_advice(const char *mountpoint)
 {
 	char *own = options_default_state();

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Finds the node that this machine has, although its ring is not mounted. Its
- * user must start that node: a new ring would run the same jobs again.
+/* Finds a node that is set up on this machine, but not mounted. The user should start
+ * that node, because a new cluster would run the same jobs again.
  *
  * Thread: any; blocks. */
 #ifndef FS_DAEMON_STATE_ABSENT_H
@@ -10,7 +10,7 @@
  * free() releases it. */
 char *absent_advice(void);
 
-/* The same, but only for a node whose mount point is dir. */
+/* Like absent_advice(), but consider only a node whose mount point is dir. */
 char *absent_advice_at(const char *dir);
 
 #endif

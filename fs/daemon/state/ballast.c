@@ -12,10 +12,13 @@
 
 #define BALLAST_FILE  "ballast"
 #define BALLAST_BYTES ((off_t)BALLAST_MIB << 20)
-#define WAIT_MS	      3000 /* less than the daemon allows for the whole check */
+/* How long to wait for the disk. This is less than the daemon's timeout for the whole
+ * check before an upgrade. */
+#define WAIT_MS 3000
 
-/* Run in a child, which may hang in a dead disk where it cannot be killed. The daemon
- * waits for the check to close its standard error. Returns 0 or a positive errno. */
+/* Create the ballast, and return 0 or a positive errno. This runs in a child, because a
+ * hung disk can block it uninterruptibly. The child closes stderr first, since the
+ * daemon waits for end of file on that pipe. */
 static int allocate(const char *dir)
 {
 	close(STDERR_FILENO);

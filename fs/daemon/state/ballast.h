@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* A ballast file holds disk space for the start that follows an upgrade.
+/* A ballast file reserves the disk space that the new program needs in an upgrade.
  *
- * A start replaces DIR/boot, and SQLite creates its -shm and -wal files again.
- * In an upgrade, that happens when the old program is gone, and a failure would
- * end the node. So the new program allocates DIR/ballast during its check, which
- * may still fail, and removes the file just before it needs the space. */
+ * At startup the daemon replaces DIR/boot, and SQLite recreates its -shm and -wal
+ * files. In an upgrade the old program is gone by then, so a full disk would stop the
+ * node. The new program therefore allocates DIR/ballast in its check before the
+ * upgrade, when a failure is still harmless. It removes the file just before it needs
+ * the space. */
 #ifndef FS_DAEMON_STATE_BALLAST_H
 #define FS_DAEMON_STATE_BALLAST_H
 
@@ -19,8 +20,8 @@ int ballast_make(const char *dir);
 /* Remove the ballast, if there is one, from the directory dir_fd. Blocks. */
 void ballast_release(int dir_fd);
 
-/* Return whether the filesystem of the file fd reports enough free space for a
- * ballast, or reports nothing. This writes nothing, so the loop may call it. */
+/* Return whether the filesystem of the file fd reports enough free space for a ballast,
+ * or does not report its size. This writes nothing, so the loop may call it. */
 bool ballast_would_fit(int fd);
 
 #endif

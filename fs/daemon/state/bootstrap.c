@@ -116,7 +116,7 @@ int state_create_cluster(struct state *s, const struct state_wish *wish,
 		rc = state_write_identity(&o, s);
 	}
 	if (rc == 0 && s->is_restored) {
-		if (!s->has_gossip) /* it has nothing worth setting aside */
+		if (!s->has_gossip) /* gossip/ has no data to keep */
 			state_remove_tree(&o, "gossip");
 		rc = state_restore(&o, s);
 	}
@@ -125,7 +125,8 @@ int state_create_cluster(struct state *s, const struct state_wish *wish,
 	return rc;
 }
 
-/* The mark lets the node start again with the same options. */
+/* The backup is marked as restored on this node too, so that the node can later restart
+ * with the same --restore option. */
 int state_accept_cluster(const struct state *s, const struct state_wish *wish,
 			 const struct gossip_id *cluster, char *errmsg)
 {

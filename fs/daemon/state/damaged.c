@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The directories DIR/damaged-N, which hold the files that were set aside. */
+/* Creates the directories DIR/damaged-N, into which a repair or a restore moves files
+ * instead of deleting them. */
 #include "fs/daemon/state/state_impl.h"
 
 #include <errno.h>

@@ -16,8 +16,9 @@
 
 #define RECORD_MAX 65536 /* bytes; a longer record is ignored */
 
-/* Return the beginning of a file, followed by a NUL. free() releases it. */
-static char *read_start(const char *path, size_t *len)
+/* Return up to RECORD_MAX bytes of a file, followed by a NUL, and set *len. An
+ * unreadable file counts as empty. free() releases the result. */
+static char *read_file_head(const char *path, size_t *len)
 {
 	char *bytes = xcalloc(1, RECORD_MAX + 1);
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -64,7 +65,7 @@ static char *service_command(void)
 
 	if (pid == NULL || strtol(pid, NULL, 10) != getpid())
 		return NULL;
-	char *cgroups = read_start("/proc/self/cgroup", &len);
+	char *cgroups = read_file_head("/proc/self/cgroup", &len);
 
 	for (char *line = strtok_r(cgroups, "\n", &rest);
 	     line != NULL && command == NULL;
@@ -83,8 +84,9 @@ static char *service_command(void)
 	return command;
 }
 
-/* After an upgrade the command line is unknown (words is NULL), so the former command
- * stays, if there is one. */
+/* Append a `ringfs mount` command with the options in words. After an upgrade the
+ * options are unknown, and words is NULL. Then append former, the command that was
+ * recorded before, if there is one. */
 static void put_mount(struct text *out, const char *words, const char *dir,
 		      const char *former)
 {
@@ -146,7 +148,7 @@ bool launch_load(const char *state, struct launch *out)
 	size_t len = 0;
 	size_t at = 0;
 	size_t n = 0;
-	struct launch l = {.bytes = read_start(path, &len)};
+	struct launch l = {.bytes = read_file_head(path, &len)};
 
 	free(path);
 	for (; n < LAUNCH_N_FIELDS && at < len; n++) {
@@ -157,7 +159,8 @@ bool launch_load(const char *state, struct launch *out)
 			strcmp(l.bytes, state) == 0 &&
 			l.field[LAUNCH_UMOUNT] != NULL;
 
-	/* An upgrade to a release before 1.5.0 has damaged the commands. */
+	/* Releases before 1.5.0 wrote "(null)" for the options after an upgrade. Ignore
+	 * such commands. */
 	for (size_t i = LAUNCH_START; i <= LAUNCH_MOUNT; i++)
 		if (l.field[i] != NULL &&
 		    strstr(l.field[i], " mount(null) ") != NULL)
@@ -182,8 +185,10 @@ void launch_finish(struct launch *l)
 	*l = (struct launch){0};
 }
 
-/* A service and `up` cannot pass an option on, and a configuration file may
- * contradict it. So such a node is first mounted once by hand. */
+/* Return the shell command that starts the node, with the extra mount option if that is
+ * not NULL. systemctl and `up` cannot pass an option on, and a configuration file may
+ * contradict it. For such a node, the command mounts it once with the option, unmounts
+ * it, and then starts it normally. */
 static char *start_command(const struct launch *l, const char *option)
 {
 	const char *start = l->field[LAUNCH_START];

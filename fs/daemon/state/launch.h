@@ -12,12 +12,13 @@
 struct options;
 
 enum launch_field {
-	LAUNCH_STATE,	 /* the record is not valid in a copy of the state */
+	/* The path of the state directory. A copy elsewhere ignores the record. */
+	LAUNCH_STATE,
 	LAUNCH_START,	 /* the shell command that starts the node */
 	LAUNCH_MOUNT,	 /* `ringfs mount`, with all options spelled out */
-	LAUNCH_UMOUNT,	 /* the command that undoes that */
-	LAUNCH_KEY_FILE, /* or empty */
-	LAUNCH_INSECURE, /* "yes", or empty */
+	LAUNCH_UMOUNT,	 /* the matching `ringfs umount` command */
+	LAUNCH_KEY_FILE, /* the value of --key-file, or empty */
+	LAUNCH_INSECURE, /* "yes" with --insecure, else empty */
 	LAUNCH_DIR,	 /* the mountpoint; releases before 1.4.0 omit it */
 	LAUNCH_N_FIELDS
 };
@@ -34,11 +35,13 @@ bool launch_is_by_up(const char *state);
  * which `up` has sent it. free() releases it. */
 char *launch_program(void);
 
-/* Record how this process was started; after an upgrade, the recorded options stay.
- * A failure only makes advice less exact. */
+/* Write STATE/launch for this process. After an upgrade, the recorded mount options are
+ * kept. Errors are ignored, because the file is used only for advice and for the
+ * defaults of `repair`. */
 void launch_save(const struct options *o);
 
-/* Return whether there is a record. Call launch_finish() in either case. */
+/* Read STATE/launch into *out, and return whether it is valid. Call launch_finish() in
+ * either case. */
 bool launch_load(const char *state, struct launch *out);
 void launch_finish(struct launch *l);
 
@@ -46,7 +49,8 @@ void launch_finish(struct launch *l);
 bool launch_was_at(const char *state, const char *dir);
 
 /* Print an indented line with the command that starts the node, if that is known.
- * option is NULL, or one of mount for this start only, such as "--restore FILE". */
+ * option is NULL, or a mount option to add for this start only, such as "--restore
+ * FILE". */
 void launch_print(const char *state, const char *option);
 
 #endif

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* The steps, each of which is on disk before the next begins:
+/* The conversion has four steps. Each is synced to disk before the next begins.
  *
- *   1. DIR/migrating is made anew. It gets the new files, and a folder
- *      `original` with copies of the small ones that both states need.
- *   2. DIR/identity moves into `original`. From now on no release opens DIR, and
- *      another run goes on from here.
- *   3. The old data follows, and `original` becomes DIR/before-migration.
- *   4. The new files move into DIR, the identity last.
+ *   1. Create an empty DIR/migrating, and write the new files there. Its subdirectory
+ *      `original` gets copies of the small files that both releases need.
+ *   2. Move DIR/identity into `original`. From now on no release opens DIR, and an
+ *      interrupted conversion resumes here.
+ *   3. Move the old data into `original`, and rename that to DIR/before-migration.
+ *   4. Move the new files into DIR, with `identity` last.
  *
  * DIR itself is not renamed, since it may be a mountpoint. */
 #include "fs/daemon/state/migrate.h"
@@ -30,7 +30,7 @@
 
 /* ---- Files, named relative to DIR. All return 0 or a negative errno ---- */
 
-static int flush(const struct opening *o, const char *name)
+static int sync_path(const struct opening *o, const char *name)
 {
 	int fd = openat(o->fd, name, O_RDONLY | O_CLOEXEC);
 	int rc = fd < 0 || fsync(fd) < 0 ? -errno : 0;
@@ -87,8 +87,8 @@ static int move_all(const struct opening *o, const char *const names[],
 		free(new);
 	}
 	if (rc == 0)
-		rc = flush(o, to);
-	return rc == 0 ? flush(o, from) : rc;
+		rc = sync_path(o, to);
+	return rc == 0 ? sync_path(o, from) : rc;
 }
 
 /* ---- Step 1 ---- */
@@ -113,7 +113,7 @@ static int copy_log(const struct opening *o)
 	return rc;
 }
 
-static int make_folders(const struct opening *o)
+static int make_work_dirs(const struct opening *o)
 {
 	static const char *const folders[] = {NEW, ORIGINAL, SCRATCH,
 					      SCRATCH "/wal", NULL};
@@ -125,8 +125,9 @@ static int make_folders(const struct opening *o)
 		rc = mkdirat(o->fd, folders[i], 0700) < 0 ? -errno : 0;
 	for (size_t i = 0; rc == 0 && shared[i] != NULL; i++)
 		rc = copy_file(o, shared[i], ORIGINAL);
-	/* The new log is at another place in any case. That must make the state
-	 * count as a copy only if it did before. */
+	/* The file `place` records where the log is stored, to detect a copied state.
+	 * The new log never matches it, so keep the file only if the old log did not
+	 * match either. */
 	if (rc == 0 && state_was_moved(o))
 		rc = copy_file(o, "place", NEW);
 	return rc == 0 ? copy_log(o) : rc;
@@ -174,7 +175,7 @@ static int prepare(struct opening *o, struct state_migration *out)
 
 	if (rc != 0)
 		return rc;
-	rc = make_folders(o);
+	rc = make_work_dirs(o);
 	if (rc != 0)
 		state_refuse(o, rc,
 			     "cannot make a working copy of the old Raft log "
@@ -190,17 +191,18 @@ static int prepare(struct opening *o, struct state_migration *out)
 
 static const char *const identity[] = {"identity", NULL};
 
-static int retire_original(const struct opening *o)
+static int move_original_aside(const struct opening *o)
 {
 	static const char *const old[] = {"wal",	"store",  "store.old",
 					  "store.copy", "gossip", NULL};
-	int rc = flush(o, NEW);
+	int rc = sync_path(o, NEW);
 
 	if (rc == 0)
 		rc = move_all(o, identity, ".", ORIGINAL);
 	if (rc == 0 && unlinkat(o->fd, "place", 0) < 0 && errno != ENOENT)
 		rc = -errno;
-	/* A node that had no entry yet gets no log, and must not miss one. */
+	/* If the old log had no entries, there is no new log. Remove `started`, or the
+	 * daemon would report the log as lost. */
 	if (rc == 0 && !state_has(o, NEW "/wal") &&
 	    unlinkat(o->fd, "started", 0) < 0 && errno != ENOENT)
 		rc = -errno;
@@ -209,18 +211,18 @@ static int retire_original(const struct opening *o)
 	if (rc == 0 && renameat(o->fd, ORIGINAL, o->fd, STATE_ORIGINAL) < 0)
 		rc = -errno;
 	if (rc == 0)
-		rc = flush(o, NEW);
-	return rc == 0 ? flush(o, ".") : rc;
+		rc = sync_path(o, NEW);
+	return rc == 0 ? sync_path(o, ".") : rc;
 }
 
-static int swap(const struct opening *o)
+static int install_new_files(const struct opening *o)
 {
 	static const char *const new[] = {"wal", "store", "gossip", "place",
 					  NULL};
-	int rc = flush(o, ".");
+	int rc = sync_path(o, ".");
 
 	if (rc == 0 && state_has(o, ORIGINAL))
-		rc = retire_original(o);
+		rc = move_original_aside(o);
 	if (rc == 0)
 		rc = move_all(o, new, NEW, ".");
 	if (rc == 0)
@@ -242,7 +244,7 @@ static int run_locked(struct opening *o, struct state_migration *out)
 	if (out->was_needed && !out->was_resumed)
 		rc = prepare(o, out);
 	if (out->was_needed && rc == 0)
-		rc = swap(o);
+		rc = install_new_files(o);
 	if (rc == 0)
 		state_remove_tree(o, NEW);
 	return rc;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Converts the state directory of a node of release a6dedb8, in place. Thread:
- * the only one; blocks. */
+/* Converts a state directory from the release before 1.0.0 (commit a6dedb8), in place.
+ * The conversion blocks and forks, so the process must be single-threaded. */
 #ifndef FS_DAEMON_STATE_MIGRATE_H
 #define FS_DAEMON_STATE_MIGRATE_H
 
@@ -12,17 +12,18 @@
 
 struct state_migration {
 	bool was_needed;
-	bool was_resumed; /* converted by an earlier run; no counts */
+	/* An interrupted run had already converted the data, so the counts are 0. */
+	bool was_resumed;
 	size_t n_keys, n_members;
-	bool has_lost_members; /* their file is damaged */
+	bool has_lost_members; /* the old member list is damaged */
 };
 
 /* Convert the state in dir, or resume an interrupted conversion. After a
  * failure or crash, the state is either unchanged, or cannot be opened until
  * this function is called again.
  *
- * 0; else errmsg is filled: as state_look(); -EEXIST: STATE_ORIGINAL is in the
- * way; -ELIBACC: liblmdb is missing. */
+ * Returns 0, or a negative errno with errmsg: -EEXIST if STATE_ORIGINAL already exists,
+ * -ELIBACC if liblmdb is missing, or an error of state_look() or convert_run(). */
 int state_migrate(const char *dir, struct state_migration *out,
 		  char errmsg[RING_ERRMSG_SIZE]);
 

@@ -97,8 +97,8 @@ int state_check_member(const struct opening *o)
 	return rc;
 }
 
-/* Make the name of a new file durable. Overwrites path. */
-static int sync_name(char *path)
+/* Sync the directory that contains path. This modifies the string. */
+static int sync_parent_dir(char *path)
 {
 	int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int rc = fd < 0 || fsync(fd) < 0 ? -errno : 0;
@@ -122,7 +122,7 @@ int state_mark_member(const char *dir, const char *address)
 	if (fd >= 0)
 		close(fd);
 	if (rc == 0)
-		rc = sync_name(path);
+		rc = sync_parent_dir(path);
 	free(line);
 	free(path);
 	return rc;

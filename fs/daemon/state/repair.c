@@ -12,17 +12,17 @@
 #include "fs/daemon/state/state_impl.h"
 #include "gossip/inquiry.h"
 
-/* Starts that failed before they reached the log are counted only in the file
- * that is lost. Members may have heard of them, so the count goes on far above
- * the highest that is known. */
+/* A repair adds this to the highest known start count. Starts that never reached the
+ * log were counted only in the file `boot`, which may be lost, but other members may
+ * have seen their numbers. */
 #define BOOT_MARGIN 10000
 
-static const struct state_wish no_wish;
+static const struct state_wish no_options;
 
 static int open_again(const struct state_exam *e, struct opening *o,
 		      char *errmsg)
 {
-	*o = (struct opening){.dir = e->state.dir, .wish = &no_wish};
+	*o = (struct opening){.dir = e->state.dir, .wish = &no_options};
 	o->errmsg = errmsg;
 	o->fd = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return o->fd < 0 ? state_refuse_file(o, -errno, ".") : 0;
@@ -31,8 +31,8 @@ static int open_again(const struct state_exam *e, struct opening *o,
 /* ---- Examining ---- */
 
 /* Record the damage, unless worse damage is already known. */
-static void note(struct state_exam *e, enum state_damage damage,
-		 const char *sentence)
+static void record_damage(struct state_exam *e, enum state_damage damage,
+			  const char *sentence)
 {
 	if (damage <= e->damage)
 		return;
@@ -40,24 +40,25 @@ static void note(struct state_exam *e, enum state_damage damage,
 	snprintf(e->what, sizeof(e->what), "%s", sentence);
 }
 
-static void examine_counters(struct opening *o, struct state_exam *e)
+static void examine_identity_and_boot(struct opening *o, struct state_exam *e)
 {
 	struct state *s = &e->state;
 	int rc = state_read_identity(o, s);
 
 	if (rc != 0) {
-		note(e, DAMAGE_COUNTERS,
-		     rc == -ENOENT ? "the file 'identity' is missing"
-				   : o->errmsg);
+		record_damage(e, DAMAGE_COUNTERS,
+			      rc == -ENOENT ? "the file 'identity' is missing"
+					    : o->errmsg);
 		s->cluster = s->node = (struct gossip_id){0};
 		ring_log_owner(o->dir, &s->cluster, &s->node);
 	}
 	rc = state_read_boot(o, &s->boot);
 	if (rc != 0)
-		note(e, DAMAGE_COUNTERS, o->errmsg);
+		record_damage(e, DAMAGE_COUNTERS, o->errmsg);
 }
 
-/* Returns only errors that do not indicate damaged files. */
+/* Check the log and the store, and record any damage in e. Returns an error only if
+ * they cannot be checked, as with -EACCES or -ENOSPC. */
 static int examine_log(const struct opening *o, struct state_exam *e)
 {
 	struct state *s = &e->state;
@@ -76,18 +77,19 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 		if (e->damage == DAMAGE_NONE)
 			ring_find_bare_log(o->dir, &s->cluster, &s->node,
 					   &e->bare);
-		note(e, rc == -ESTALE ? DAMAGE_OUTDATED : DAMAGE_LOG,
-		     o->errmsg);
+		record_damage(e, rc == -ESTALE ? DAMAGE_OUTDATED : DAMAGE_LOG,
+			      o->errmsg);
 		return 0;
 	}
 	e->is_alone = log.n_servers == 1 && log.servers[0].is_self;
 	if (log.is_forked)
-		note(e, DAMAGE_FORKED,
-		     "the log has acknowledged changes that the cluster has "
-		     "lost");
+		record_damage(
+			e, DAMAGE_FORKED,
+			"the log has acknowledged changes that the cluster has "
+			"lost");
 	if (log.boot > s->boot) {
-		note(e, DAMAGE_COUNTERS,
-		     "the file 'boot' is older than the log");
+		record_damage(e, DAMAGE_COUNTERS,
+			      "the file 'boot' is older than the log");
 		s->boot = (uint32_t)log.boot;
 	}
 	ring_log_finish(&log);
@@ -105,16 +107,18 @@ static int examine(struct opening *o, struct state_exam *e)
 	gossip_known_members(o->dir, on_known_member, &e->peers);
 	if (e->peers.n == 0)
 		state_read_member(o->dir, &e->peers);
-	examine_counters(o, e);
+	examine_identity_and_boot(o, e);
 	if (state_has(o, "copied"))
-		note(e, DAMAGE_COPIED,
-		     "the state was copied or restored, and a later start of "
-		     "this node was in the cluster");
+		record_damage(e, DAMAGE_COPIED,
+			      "the state was copied or restored, and a later "
+			      "start of "
+			      "this node was in the cluster");
 	if (state_has(o, "left"))
-		note(e, DAMAGE_LEFT, "the node has left with --force");
+		record_damage(e, DAMAGE_LEFT, "the node has left with --force");
 	if (e->damage == DAMAGE_NONE && !state_has_cluster(&e->state) &&
 	    !state_has(o, "wal")) {
-		note(e, DAMAGE_REPAIRED, "it has no log, and is in no cluster");
+		record_damage(e, DAMAGE_REPAIRED,
+			      "it has no log, and is in no cluster");
 		return 0;
 	}
 	return examine_log(o, e);
@@ -143,7 +147,7 @@ static int open_any_state(struct opening *o)
 int state_examine(const char *dir, struct state_exam *out,
 		  char errmsg[RING_ERRMSG_SIZE])
 {
-	struct opening o = {.dir = dir, .wish = &no_wish};
+	struct opening o = {.dir = dir, .wish = &no_options};
 
 	o.errmsg = errmsg;
 	*out = (struct state_exam){.state = {.lock_fd = -1}};
@@ -172,7 +176,7 @@ void state_exam_finish(struct state_exam *e)
 int state_check_running(const char *dir, enum state_remedy *remedy,
 			char errmsg[RING_ERRMSG_SIZE])
 {
-	struct opening o = {.dir = dir, .wish = &no_wish, .remedy = remedy};
+	struct opening o = {.dir = dir, .wish = &no_options, .remedy = remedy};
 	struct state s = {0};
 
 	*remedy = REMEDY_NONE;
@@ -196,7 +200,8 @@ int state_check_running(const char *dir, enum state_remedy *remedy,
 
 /* ---- Repairing ---- */
 
-static int write_counters(const struct opening *o, const struct state *s)
+static int write_identity_and_boot(const struct opening *o,
+				   const struct state *s)
 {
 	int rc = state_write_boot(o, s->boot + BOOT_MARGIN);
 
@@ -204,8 +209,8 @@ static int write_counters(const struct opening *o, const struct state *s)
 	return rc != 0 ? rc : state_write_identity(o, s);
 }
 
-int state_mend_counters(const struct state_exam *e,
-			char errmsg[RING_ERRMSG_SIZE])
+int state_repair_identity_and_boot(const struct state_exam *e,
+				   char errmsg[RING_ERRMSG_SIZE])
 {
 	struct state s = e->state;
 	struct opening o;
@@ -215,7 +220,7 @@ int state_mend_counters(const struct state_exam *e,
 	if (rc != 0)
 		return rc;
 	s.has_joined = !e->is_alone;
-	rc = write_counters(&o, &s);
+	rc = write_identity_and_boot(&o, &s);
 	if (rc == 0 && unlinkat(o.fd, "copied", 0) < 0 && errno != ENOENT)
 		rc = state_refuse_file(&o, -errno, "copied");
 	close(o.fd);
@@ -237,9 +242,9 @@ int state_set_store_aside(const struct state_exam *e, char **aside,
 	return rc;
 }
 
-/* Link a file, or copy it if the file system has no links. One that is missing
- * or unreadable is of no use in the folder. */
-static int keep_file(const struct opening *o, int to, const char *name)
+/* Hard-link the file name into the directory `to`, or copy it if that fails. A missing
+ * or unreadable file is skipped. */
+static int link_or_copy(const struct opening *o, int to, const char *name)
 {
 	char bytes[FILE_MAX];
 	size_t len = 0;
@@ -252,13 +257,14 @@ static int keep_file(const struct opening *o, int to, const char *name)
 	return rc < 0 ? state_refuse_file(o, rc, name) : 0;
 }
 
-/* With these two, the folder is a state that recover-quorum can read. */
-static int keep_counters(const struct opening *o, int to)
+/* Put `identity` and `boot` into the directory `to` as well, so that recover-quorum can
+ * open it as a state directory. */
+static int copy_identity_and_boot(const struct opening *o, int to)
 {
-	int rc = keep_file(o, to, "identity");
+	int rc = link_or_copy(o, to, "identity");
 
 	if (rc == 0)
-		rc = keep_file(o, to, "boot");
+		rc = link_or_copy(o, to, "boot");
 	if (rc == 0 && fsync(to) < 0)
 		rc = state_refuse_file(o, -errno, "identity");
 	return rc;
@@ -266,7 +272,8 @@ static int keep_counters(const struct opening *o, int to)
 
 static int move_files(const struct opening *o, int to, bool with_values)
 {
-	/* The log goes first, since the others keep it from being used. */
+	/* Move the log first. Files such as `left` and `copied` prevent its use, so
+	 * they must stay for as long as it does. */
 	static const char *const names[] = {"wal",     "store", "store.old",
 					    "started", "place", "left",
 					    "copied",  NULL};
@@ -293,13 +300,14 @@ int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 		close(o.fd);
 		return to;
 	}
-	rc = keep_counters(&o, to);
+	rc = copy_identity_and_boot(&o, to);
 	if (rc == 0 && e->peers.n > 0)
 		rc = state_write_rejoin(&o, &e->peers);
-	/* Before the log goes: the founder of a cluster that has neither log
-	 * nor `started` would begin that cluster a second time. */
+	/* Clear the cluster id in `identity` before moving the log. Otherwise, after a
+	 * crash, the node that created the cluster would find neither a log nor
+	 * `started`, and would bootstrap the same cluster again. */
 	if (rc == 0)
-		rc = write_counters(&o, &s);
+		rc = write_identity_and_boot(&o, &s);
 	if (rc == 0)
 		rc = move_files(&o, to, with_values);
 	close(to);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Examines the state of a node whose daemon does not run, and repairs it.
- * Whether a repair is safe is up to the caller. Thread: any; blocks. */
+/* Examines and repairs the state directory of a stopped node. The caller must decide
+ * whether a repair is safe. Thread: any; blocks. */
 #ifndef FS_DAEMON_STATE_REPAIR_H
 #define FS_DAEMON_STATE_REPAIR_H
 
@@ -9,28 +9,35 @@
 
 enum state_damage {
 	DAMAGE_NONE,
-	DAMAGE_REPAIRED, /* already repaired; the next start refills it */
-	DAMAGE_COUNTERS, /* identity or boot; recoverable from the log */
-	DAMAGE_COPIED,	 /* another start of this node was in the cluster */
+	DAMAGE_REPAIRED, /* there is no log and no cluster, as after a repair */
+	/* The file `identity` or `boot` is damaged. The log has the data to rebuild it. */
+	DAMAGE_COUNTERS,
+	/* The state is an old copy: the cluster has seen a later start of this node. */
+	DAMAGE_COPIED,
 	DAMAGE_LEFT,
 	DAMAGE_FORKED,	 /* the log has changes that the cluster has lost */
 	DAMAGE_OUTDATED, /* the log is valid, but lacks its last entries */
-	DAMAGE_LOG,	 /* the log or the store */
+	DAMAGE_LOG,	 /* the log or the store is damaged */
 };
 
 struct state_exam {
-	struct state state; /* locked; what cannot be read is zero */
+	struct state state; /* locked; unreadable fields are zero */
 	enum state_damage damage;
-	char what[RING_ERRMSG_SIZE]; /* a sentence, unless DAMAGE_NONE */
-	struct state_peers peers;    /* the members that it has known */
-	bool is_alone;		     /* a valid log shows no other voter */
-	bool is_salvageable; /* the store has the damaged part of the log */
-	bool is_correctable; /* one byte of the only copy of the log is wrong */
-	struct ring_bare_log bare; /* zero unless only the store is damaged */
+	char what[RING_ERRMSG_SIZE]; /* describes the damage, if any */
+	struct state_peers peers;    /* addresses of the known members */
+	/* The log is valid, and this node is the only server in its Raft configuration. */
+	bool is_alone;
+	/* The store already includes the damaged log entries, so they can be dropped. */
+	bool is_salvageable;
+	/* One byte of the log is wrong, and no member is known that has another copy. */
+	bool is_correctable;
+	/* Describes the intact log if only the store is damaged; otherwise zero. */
+	struct ring_bare_log bare;
 };
 
-/* Lock the state, and check all its files. state_exam_finish() releases out.
- * 0; else errmsg is filled: -EBUSY, -ENOENT, -EACCES, -EPROTONOSUPPORT, ... */
+/* Lock the state directory, and check all its files. Damage is reported in *out, which
+ * state_exam_finish() releases. Returns 0, or a negative errno with errmsg if the
+ * directory cannot be examined, such as -EBUSY, -ENOENT, -EACCES or -EPROTONOSUPPORT. */
 int state_examine(const char *dir, struct state_exam *out,
 		  char errmsg[RING_ERRMSG_SIZE]);
 void state_exam_finish(struct state_exam *e);
@@ -42,12 +49,12 @@ int state_check_running(const char *dir, enum state_remedy *remedy,
 
 /* Rewrite the identity and boot files, and keep the log, which must be valid.
  * 0, or a negative errno with errmsg. */
-int state_mend_counters(const struct state_exam *e,
-			char errmsg[RING_ERRMSG_SIZE]);
+int state_repair_identity_and_boot(const struct state_exam *e,
+				   char errmsg[RING_ERRMSG_SIZE]);
 
-/* Move only the store into a new folder DIR/damaged-N. The next start makes
- * another one from the log, which must be whole. aside and the result are as
- * below. */
+/* Move only the store into a new directory DIR/damaged-N. The next start rebuilds it
+ * from the log, which must be complete (e->bare.is_whole). aside and the return value
+ * are as for state_set_aside(). */
 int state_set_store_aside(const struct state_exam *e, char **aside,
 			  char errmsg[RING_ERRMSG_SIZE]);
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Fills an empty state from a backup.
+/* Fills an empty state directory from a backup.
  *
- * The state counts as unserved until the node serves (state.c), so after a crash
- * before that the next start removes all that was written here. DIR/restored
- * has a hash of the backup's path. The option may stay in a unit or in the
- * configuration, and the file may be replaced or removed: a later start with the
- * same path does not read it. */
+ * If the daemon crashes before it first serves the mount, the next start removes
+ * everything that was written here (is_unserved in state.c).
+ *
+ * DIR/restored has a hash of the backup's path. A later start with the same path does
+ * not read the backup. So --restore may stay in a systemd unit or in the configuration,
+ * even if the backup is replaced or removed. */
 #include "fs/daemon/state/state_impl.h"
 
 #include <errno.h>
@@ -17,7 +18,7 @@
 
 #include "fs/backup/backup.h"
 
-static size_t put_mark(const struct opening *o, char bytes[FILE_MAX])
+static size_t format_marker(const struct opening *o, char bytes[FILE_MAX])
 {
 	const char *path = o->wish->restore;
 
@@ -29,7 +30,7 @@ int state_mark_restored(const struct opening *o)
 {
 	char mark[FILE_MAX];
 	int rc = state_replace_file(o->fd, STATE_RESTORED, mark,
-				    put_mark(o, mark));
+				    format_marker(o, mark));
 
 	return rc != 0 ? state_refuse_file(o, rc, STATE_RESTORED) : 0;
 }
@@ -37,7 +38,7 @@ int state_mark_restored(const struct opening *o)
 int state_check_restored(const struct opening *o)
 {
 	char want[FILE_MAX], have[FILE_MAX];
-	size_t len = put_mark(o, want), have_len = 0;
+	size_t len = format_marker(o, want), have_len = 0;
 
 	if (o->wish->backup == NULL &&
 	    state_read_file(o->fd, STATE_RESTORED, have, &have_len) == 0 &&
@@ -62,7 +63,8 @@ int state_read_backup(struct opening *o)
 	return backup_read(o->wish->restore, &o->backup, o->errmsg);
 }
 
-/* A repair may have kept the values and events of the former cluster. */
+/* Move gossip/ aside if it exists. A repair may have kept it, with the values and
+ * events of the former cluster. */
 static int set_values_aside(const struct opening *o)
 {
 	char *aside = NULL;
@@ -87,7 +89,7 @@ int state_restore(const struct opening *o, const struct state *s)
 	if (rc != 0)
 		return rc;
 	rc = backup_restore(b, &where, o->errmsg);
-	if (rc != 0) /* on a full disk, the room is needed for the next start */
+	if (rc != 0) /* free the disk space for the next start */
 		state_remove_restored(o);
 	return rc;
 }
