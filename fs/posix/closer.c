@@ -13,21 +13,23 @@
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/vfs.h"
 
-#define FILES_MAX   1024 /* of a process, to look at while its close waits */
-#define SIGNAL_MASK 0x7f /* in an exit code */
+/* Scan at most this many descriptors of a process, since its close(2) is waiting. */
+#define FILES_MAX   1024
+#define SIGNAL_MASK 0x7f /* the signal number in a wait status */
 
-/* The open files of the process that was scanned last. All closes of an inspection
- * began before that scan, so they can share it. */
+/* The open files of the process that was scanned last. All closes in one inspection
+ * began before that scan, so its result is valid for all of them. */
 struct open_files {
 	pid_t pid, tid;	  /* tid is 0 if the list is incomplete */
-	struct buf names; /* each after a slash */
+	struct buf names; /* the base names, as in "/a/b/c" */
 };
 
 /* ---- On a helper thread ---- */
 
-/* Most files of a process wait for its execve(2), which may wait for this inspection.
- * `statm` does not, and so comes first: a process that ends has no memory left,
- * and one that closes files in execve(2) has no code yet. */
+/* Return whether the thread tid is running or exiting. Most files in /proc/TID block
+ * during an execve(2), which may itself be waiting for this inspection. `statm` never
+ * blocks, so it is read first. It shows a total size of 0 for an exiting process, and a
+ * text size of 0 for one that closes files in execve(2). */
 static enum closer_stage stage_of(pid_t tid)
 {
 	char text[256];
@@ -37,13 +39,13 @@ static enum closer_stage stage_of(pid_t tid)
 		return CLOSER_HIDDEN;
 	if (text[0] == '0')
 		return CLOSER_EXITS;
-	for (int i = 0; i < 3; i++) /* size, resident, shared */
+	for (int i = 0; i < 3; i++) /* skip size, resident and shared */
 		(void)strtoul(at, &at, 10);
 	return strtoul(at, NULL, 10) != 0 ? CLOSER_RUNS : CLOSER_HIDDEN;
 }
 
-/* Return whether the thread tid may have a child that is younger than the process
- * since, and not younger than now. Ids wrap around. */
+/* Return whether the thread tid may have a child whose pid is in the range (since,
+ * now], allowing for wraparound. Returns true if the list of children cannot be read. */
 static bool has_child_since(pid_t tid, pid_t since, pid_t now)
 {
 	char name[32], text[4096];
@@ -63,8 +65,9 @@ static bool has_child_since(pid_t tid, pid_t since, pid_t now)
 	return false;
 }
 
-/* Return whether a descriptor of the thread tid is known to have another inode
- * number than ino. Linux shows it from 5.14 on; stat(2) would call us. */
+/* Return whether the descriptor fd of the thread tid is known to have an inode number
+ * other than ino. fdinfo shows that number since Linux 5.14. stat(2) is not used,
+ * because it would send a request to this daemon. */
 static bool is_other_inode(pid_t tid, int fd, uint64_t ino)
 {
 	static const char label[] = "\nino:";
@@ -77,11 +80,12 @@ static bool is_other_inode(pid_t tid, int fd, uint64_t ino)
 	return line != NULL && !proc_is_inode(line + strlen(label), ino);
 }
 
-/* Return whether a descriptor is open for writing to a file with this name. Its
- * folder says nothing, since that may be mounted anywhere. The kernel may add
- * " (deleted)". The descriptor's name is added to seen. */
-static bool is_named(int files, const char *number, const char *name,
-		     struct open_files *seen)
+/* Return whether a descriptor is open for writing to a file with the base name `name`,
+ * and add its base name to seen. files is the directory /proc/TID/fd, and number is the
+ * descriptor's entry there. The rest of the path is ignored, because the directory may
+ * be mounted anywhere. The kernel may append " (deleted)". */
+static bool writes_to_name(int files, const char *number, const char *name,
+			   struct open_files *seen)
 {
 	char path[PATH_MAX];
 	ssize_t n = readlinkat(files, number, path, sizeof(path) - 1);
@@ -100,9 +104,12 @@ static bool is_named(int files, const char *number, const char *name,
 	       (link.st_mode & S_IWUSR) != 0;
 }
 
-/* Return closer.copy, from the directory of descriptors of the thread tid. If it has
- * too many, only a copy among the standard streams makes a difference. Linux gives their
- * number as the size from 6.2 on. readdir(3) would fetch a thousand entries at once. */
+/* Scan dir, which is /proc/TID/fd, and return the value for closer.copy.
+ *
+ * Since Linux 6.2, the size of that directory is the number of descriptors. If it
+ * exceeds FILES_MAX, check only the standard streams: callers treat a copy in any other
+ * descriptor like an unknown result. Use getdents64(2) with a small buffer, because
+ * readdir(3) would fetch a thousand entries at once. */
 static int scan_directory(int dir, pid_t tid, const struct closer *c,
 			  struct open_files *seen)
 {
@@ -124,7 +131,7 @@ static int scan_directory(int dir, pid_t tid, const struct closer *c,
 			if (++n_seen > FILES_MAX ||
 			    (has_too_many && fd > STDERR_FILENO))
 				return -1;
-			if (is_named(dir, e->d_name, c->name, seen) &&
+			if (writes_to_name(dir, e->d_name, c->name, seen) &&
 			    !is_other_inode(tid, fd, c->ino))
 				return fd;
 		}
@@ -132,12 +139,13 @@ static int scan_directory(int dir, pid_t tid, const struct closer *c,
 	return size == 0 ? CLOSER_NO_COPY : -1;
 }
 
-/* Return closer.copy for a running thread. The descriptor that it closes is gone
- * already. Root may list the descriptors of a process without being allowed to read
- * them, so `exe` is tried first. */
+/* Return the value for closer.copy of a running thread. The descriptor being closed is
+ * no longer listed. Root may be able to list /proc/TID/fd without being allowed to read
+ * its links, so test that permission on `exe` first. */
 static int scan_files(const struct closer *c, struct open_files *seen)
 {
-	/* The kernel caches each thread's directory separately, so prefer one. */
+	/* The kernel caches /proc/TID/fd separately for each thread. Use that of the
+	 * main thread if it has the same descriptors. */
 	bool is_shared = c->pid != c->tid && proc_shares_files(c->pid, c->tid);
 	pid_t tid = is_shared ? c->pid : c->tid;
 	char exe[2];
@@ -157,10 +165,13 @@ static int scan_files(const struct closer *c, struct open_files *seen)
 	return copy;
 }
 
-/* Return whether the last scan proves that c runs and has no copy. Threads usually share
- * their descriptors, but need not. One that exits has let go of them before it closes
- * any, and one in execve(2) is the main thread by then. */
-static bool is_cleared(const struct closer *c, const struct open_files *seen)
+/* Return whether the previous scan already proves that the thread of c is running, and
+ * has no other descriptor for the file. That requires it to share the scanned
+ * descriptor table, as threads usually do. An exiting thread fails this test, because
+ * it detaches from its table before it closes any file. The main thread is excluded,
+ * because a thread in execve(2) has become the main thread by the time it closes files. */
+static bool is_covered_by_scan(const struct closer *c,
+			       const struct open_files *seen)
 {
 	const struct buf *names = &seen->names;
 	char wanted[sizeof("/") + RING_NAME_MAX];
@@ -176,7 +187,7 @@ static bool is_cleared(const struct closer *c, const struct open_files *seen)
 static void inspect_one(struct closer *c, struct open_files *shared,
 			pid_t newest_pid)
 {
-	bool has_no_copy = is_cleared(c, shared);
+	bool has_no_copy = is_covered_by_scan(c, shared);
 
 	c->stage = has_no_copy ? CLOSER_RUNS : stage_of(c->tid);
 	if (c->stage == CLOSER_EXITS)
@@ -195,7 +206,8 @@ static void inspect_all(void *facts, size_t size)
 {
 	struct closer *all = facts;
 	struct open_files shared = {0};
-	pid_t newest_pid = proc_newest_pid(); /* none of them can fork now */
+	/* One reading serves all closers, which are blocked and so cannot fork. */
+	pid_t newest_pid = proc_newest_pid();
 
 	for (size_t i = 0; i < size / sizeof(*all); i++)
 		inspect_one(&all[i], &shared, newest_pid);
@@ -204,28 +216,28 @@ static void inspect_all(void *facts, size_t size)
 
 /* ---- On the loop ---- */
 
-struct questions {
+struct closer_batch {
 	size_t n;
 	struct closer all[];
 };
 
 static void on_inspected(void *data, const void *facts)
 {
-	struct questions *asked = data;
-	const struct closer *all = facts != NULL ? facts : asked->all;
+	struct closer_batch *batch = data;
+	const struct closer *all = facts != NULL ? facts : batch->all;
 
-	for (size_t i = 0; i < asked->n; i++)
+	for (size_t i = 0; i < batch->n; i++)
 		all[i].done(all[i].call, &all[i]);
-	free(asked);
+	free(batch);
 }
 
 void closer_inspect(const struct closer *all, size_t n)
 {
-	struct questions *asked = xmalloc(sizeof(*asked) + n * sizeof(*all));
+	struct closer_batch *batch = xmalloc(sizeof(*batch) + n * sizeof(*all));
 
-	asked->n = n;
+	batch->n = n;
 	for (size_t i = 0; i < n; i++) {
-		struct closer *c = &asked->all[i];
+		struct closer *c = &batch->all[i];
 
 		*c = all[i];
 		c->tid = c->call->pid;
@@ -234,9 +246,9 @@ void closer_inspect(const struct closer *all, size_t n)
 	}
 	inspector_start(all->call->tree->inspector,
 			&(struct inspection){.uid = all->call->uid,
-					     .facts = asked->all,
+					     .facts = batch->all,
 					     .size = n * sizeof(*all),
 					     .run = inspect_all,
 					     .done = on_inspected,
-					     .data = asked});
+					     .data = batch});
 }

@@ -17,29 +17,33 @@
 struct call;
 
 enum closer_stage {
-	CLOSER_ABANDONED, /* the inspection has no result */
-	CLOSER_HIDDEN,	  /* it is hidden from us, or in execve(2) */
+	CLOSER_ABANDONED, /* the inspection did not complete */
+	CLOSER_HIDDEN,	  /* /proc hides the thread, or it is in execve(2) */
 	CLOSER_RUNS,
 	CLOSER_EXITS,
 };
 
 struct closer {
-	/* The question. */
-	struct call *call; /* the flush, which done() must answer */
+	/* Input, set by the caller. */
+	struct call *call; /* the FLUSH request; done() must reply */
 	void (*done)(struct call *c, const struct closer *closer);
-	bool seeks_copies; /* the next four are set */
+	/* Also look for other descriptors of the file, and for children that may have
+	 * inherited one. This needs the next four members. */
+	bool seeks_copies;
 	pid_t pid;
-	pid_t newest_pid; /* when the file was made; 0: unknown */
-	uint64_t ino;	  /* as stat(2) shows it */
+	/* The last pid allocated when the file was created, or 0 if unknown. */
+	pid_t newest_pid;
+	uint64_t ino; /* the file's st_ino */
 	char name[RING_NAME_MAX + 1];
 
-	/* The answer. */
+	/* Output, set by the inspection. */
 	enum closer_stage stage;
-	int signo; /* the signal because of which it exits, or 0 */
-	/* Its lowest other descriptor that writes to the file; CLOSER_NO_COPY;
-	 * or -1 if that is not known. */
+	int signo; /* the signal that killed the thread, or 0 */
+	/* The lowest other descriptor through which the process can write to the file.
+	 * CLOSER_NO_COPY if there is none, and -1 if that is not known. */
 	int copy;
-	bool has_child; /* it may have one that is younger than the file */
+	/* The thread may have a child that was forked after the file was created. */
+	bool has_child;
 
 	pid_t tid; /* private */
 };

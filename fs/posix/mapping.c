@@ -14,7 +14,8 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-/* It is never empty, and the rules of pages.h do not apply to it. */
+/* The file that the probe splices. It is never empty, and the rules of vfs/pages.h do
+ * not apply to it. */
 #define PROBED_FILE "status/version"
 
 enum splice_path {
@@ -23,25 +24,27 @@ enum splice_path {
 	SPLICE_CACHED,
 };
 
-/* What the probe has found. A process has only one mount. */
+/* The result of the probe of how this kernel splices. It is global, because a daemon
+ * has only one mount. */
 static struct {
 	unsigned n_running;
 	enum splice_path path;
-	dev_t device; /* of the mount; 0: unknown */
+	dev_t device; /* st_dev of the mount; 0: unknown */
 } probe;
 
-struct question {
-	struct call *call; /* only for the loop */
+struct query {
+	struct call *call; /* not for use by the helper thread */
 	void (*serve)(struct call *c);
 	pid_t tid;
 	dev_t device;
-	uint64_t ino; /* as stat(2) shows it */
+	uint64_t ino; /* the file's st_ino */
 	enum pages_use use;
 	char probed_path[PATH_MAX]; /* "": no probe is needed */
 };
 
-/* Splice a byte of path, and return its device, or 0. Thread: a helper. It may wait
- * for the mount, because it has no descriptor of /dev/fuse (fuse 1, 8). */
+/* Splice one byte from the file at path. Returns the file's st_dev, or 0 on failure.
+ * Thread: a helper, which may wait for the mount because it has no descriptor of
+ * /dev/fuse (fuse 1, 8). */
 static dev_t run_probe(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
@@ -58,8 +61,9 @@ static dev_t run_probe(const char *path)
 	return device;
 }
 
-/* The fields are "START-END RIGHTS OFFSET MAJOR:MINOR INODE PATH". */
-static bool is_mapping_of(const char *line, const struct question *q)
+/* Return whether a line of /proc/TID/maps describes the file of q. Its fields are
+ * "START-END PERMS OFFSET MAJOR:MINOR INODE PATH". */
+static bool is_mapping_of(const char *line, const struct query *q)
 {
 	const char *colon = strchr(line, ':');
 	const char *field = colon != NULL
@@ -76,20 +80,21 @@ static bool is_mapping_of(const char *line, const struct question *q)
 	       proc_is_inode(number, q->ino);
 }
 
-/* Thread: a helper. */
-static enum pages_use find_use(const struct question *q)
+/* Return PAGES_MAPPED if the caller has mapped the file, PAGES_SPLICED if not, and
+ * PAGES_USE_UNKNOWN if its mappings cannot be read. Thread: a helper. */
+static enum pages_use find_use(const struct query *q)
 {
 	int fd = proc_open(q->tid, "maps");
 	FILE *maps = fd < 0 ? NULL : fdopen(fd, "r");
 	enum pages_use use = PAGES_USE_UNKNOWN;
 	char *line = NULL;
-	size_t room = 0;
+	size_t capacity = 0;
 
 	if (maps == NULL) {
 		fd_close(&fd);
 		return use;
 	}
-	while (use == PAGES_USE_UNKNOWN && getline(&line, &room, maps) > 0)
+	while (use == PAGES_USE_UNKNOWN && getline(&line, &capacity, maps) > 0)
 		if (is_mapping_of(line, q))
 			use = PAGES_MAPPED;
 	if (feof(maps))
@@ -99,10 +104,10 @@ static enum pages_use find_use(const struct question *q)
 	return use;
 }
 
-/* Thread: a helper. */
+/* Read the caller's mappings, and run the probe if it is needed. Thread: a helper. */
 static void inspect(void *facts, size_t size)
 {
-	struct question *q = facts;
+	struct query *q = facts;
 
 	(void)size;
 	q->use = find_use(q);
@@ -110,8 +115,8 @@ static void inspect(void *facts, size_t size)
 		q->device = run_probe(q->probed_path);
 }
 
-static void answer(struct call *c, enum pages_use use,
-		   void (*serve)(struct call *c))
+static void serve_or_refuse(struct call *c, enum pages_use use,
+			    void (*serve)(struct call *c))
 {
 	if (pages_admit(c, probe.path == SPLICE_DIRECT ? PAGES_MAPPED : use))
 		serve(c);
@@ -121,23 +126,24 @@ static void answer(struct call *c, enum pages_use use,
 
 static void on_inspected(void *data, const void *facts)
 {
-	const struct question *q = facts != NULL ? facts : data;
+	const struct query *q = facts != NULL ? facts : data;
 
 	probe.n_running -= q->probed_path[0] != '\0';
-	/* If the probe did not reach us, another filesystem is at the mount point. */
+	/* Trust the device number only if the probe's READ reached this daemon.
+	 * Otherwise another filesystem may cover the mount point. */
 	if (probe.path != SPLICE_UNKNOWN && probe.device == 0)
 		probe.device = q->device;
-	answer(q->call, q->use, q->serve);
+	serve_or_refuse(q->call, q->use, q->serve);
 	free(data);
 }
 
-static void ask(struct call *c, void (*serve)(struct call *c))
+static void start_inspection(struct call *c, void (*serve)(struct call *c))
 {
-	struct question *q = xmalloc(sizeof(*q));
+	struct query *q = xmalloc(sizeof(*q));
 	struct stat st;
 	bool exists = tree_attr(c->tree, c->dir, c->id, &st) == 0;
 
-	*q = (struct question){
+	*q = (struct query){
 		.call = c,
 		.serve = serve,
 		.tid = c->pid,
@@ -167,7 +173,7 @@ void mapping_admit(struct call *c, void (*serve)(struct call *c))
 	if (!wants_pages || !pages_need_admission(c->handle))
 		serve(c);
 	else if (probe.path == SPLICE_DIRECT || pages_is_stream(c->handle))
-		answer(c, PAGES_USE_UNKNOWN, serve);
+		serve_or_refuse(c, PAGES_USE_UNKNOWN, serve);
 	else
-		ask(c, serve);
+		start_inspection(c, serve);
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Tells a page fault from splice(2).
+/* Determines whether a READ for the page cache comes from a page fault or from
+ * splice(2).
  *
  * Some kernels splice through the page cache, and then both send the same request.
- * The fix was backported, so the version does not identify these kernels. At the first
- * request for pages, a helper thread therefore splices a file of the mount. If that
- * bypasses the cache, no page is ever refused. Otherwise, the mappings of each caller
- * are read from /proc.
+ * Newer kernels bypass the cache, but that change was backported, so the version number
+ * does not identify them. At the first request for pages, a helper thread therefore
+ * splices a file of the mount. If that bypasses the cache, no page is ever refused.
+ * Otherwise, the mappings of each caller are read from /proc.
  *
  * Thread: the loop. */
 #ifndef FS_POSIX_MAPPING_H

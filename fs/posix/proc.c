@@ -43,7 +43,8 @@ static ssize_t read_start(int fd, char *text, size_t size)
 	return n;
 }
 
-/* Signal 0 sends nothing. False also if we may not signal that process. */
+/* Return whether tid is a thread of the process pid, by testing with signal 0. Also
+ * returns false if we may not signal that process. */
 static bool is_thread_of(pid_t tid, pid_t pid)
 {
 	return syscall(SYS_tgkill, pid, tid, 0) == 0;
@@ -139,7 +140,7 @@ bool proc_renames_into(pid_t tid, const char *dir)
 
 	if (!is_renameat(proc_system_call(tid, wait_ms, text, sizeof(text))))
 		return false;
-	for (int i = 0; i <= 3; i++) /* the number, then three arguments */
+	for (int i = 0; i <= 3; i++) /* skip to argument 3, newdirfd */
 		fd = (int)strtoull(at, &at, 0);
 	(void)snprintf(link, sizeof(link), "fd/%d", fd);
 	proc_readlink(tid, link, text, sizeof(text));
@@ -156,7 +157,7 @@ bool proc_renames_no_replace(pid_t tid)
 
 	if (proc_system_call(tid, wait_ms, text, sizeof(text)) != SYS_renameat2)
 		return false;
-	for (int i = 0; i <= 5; i++) /* the number, then five arguments */
+	for (int i = 0; i <= 5; i++) /* skip to argument 5, flags */
 		flags = strtoull(at, &at, 0);
 	return (flags & RENAME_NOREPLACE) != 0;
 }
@@ -169,8 +170,8 @@ uint64_t proc_stat(pid_t tid, enum proc_field field)
 	return proc_stat_number(text, field);
 }
 
-/* A kernel with 32 bits folds the upper half into the lower. It runs only 32-bit
- * programs. */
+/* A 32-bit kernel shows the XOR of the two halves of a 64-bit inode number. Only a
+ * 32-bit build can run on such a kernel, so only that accepts this form. */
 bool proc_is_inode(const char *text, uint64_t ino)
 {
 	uint64_t shown = strtoull(text, NULL, 10);
@@ -185,7 +186,8 @@ bool proc_shares_files(pid_t a, pid_t b)
 	return syscall(SYS_kcmp, a, b, KCMP_FILES, 0UL, 0UL) == 0;
 }
 
-/* /proc is slow, so the two likely answers are tried first. */
+/* Reading /proc is slow, so first try the process that was last found there, and tid
+ * itself. */
 pid_t proc_process_of(pid_t tid)
 {
 	static const char label[] = "\nTgid:";

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The daemon's only way to /proc/PID of other processes.
+/* The daemon reads /proc/PID of other processes only through these functions.
  *
  * What each access may wait for:
  *
@@ -28,8 +28,9 @@
 /* Open the file or directory /proc/TID/NAME. Returns -1 on failure. */
 int proc_open(pid_t tid, const char *name);
 
-/* Read the start of that file, or that symbolic link, as a string. Return its
- * length; or -1, and then the string is empty. */
+/* Read the start of the file, or the target of the symbolic link, /proc/TID/NAME into
+ * text, and append a NUL. Returns the length. On failure, returns -1 and leaves text
+ * empty. */
 ssize_t proc_read(pid_t tid, const char *name, char *text, size_t size);
 ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size);
 
@@ -45,8 +46,9 @@ bool proc_is_user_thread(pid_t tid);
  * and '?' if the state is not known. */
 char proc_state(pid_t tid);
 
-/* Read the start of /proc/TID/syscall, for a thread that waits for a reply. Returns the
- * number of the system call; -EACCES, or -ETIMEDOUT if it still runs after wait_ms. */
+/* Read the start of /proc/TID/syscall into text, for a thread that waits for our reply.
+ * Returns the number of its system call, -EACCES if the file is unreadable, or
+ * -ETIMEDOUT if the thread is still running after wait_ms. */
 long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size);
 
 /* Return whether tid is known to wait in a renameat(2) whose target is relative to an
@@ -65,8 +67,9 @@ bool proc_is_inode(const char *text, uint64_t ino);
 /* Return whether two threads have the same table of descriptors. */
 bool proc_shares_files(pid_t a, pid_t b);
 
-/* These two never block. Return the process of the thread tid, and the id that was
- * last given to a process; 0 if it is not known. */
+/* proc_process_of() returns the process id of the thread tid. proc_newest_pid() returns
+ * the pid that the kernel allocated last. Both return 0 if that is not known, and never
+ * block. */
 pid_t proc_process_of(pid_t tid);
 pid_t proc_newest_pid(void);
 

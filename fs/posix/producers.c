@@ -10,8 +10,8 @@
 #include "fs/vfs/call.h"
 #include "gossip/base/util.h"
 
-/* Return the place of pid in the list, or its length. */
-static size_t find(const struct producers *p, pid_t pid)
+/* Return the index of pid in p->all, or p->n if it is not there. */
+static size_t index_of(const struct producers *p, pid_t pid)
 {
 	size_t i = 0;
 
@@ -22,10 +22,10 @@ static size_t find(const struct producers *p, pid_t pid)
 
 static bool is_producer(const struct producers *p, pid_t pid)
 {
-	return find(p, pid) < p->n || p->n == PRODUCERS_MAX;
+	return index_of(p, pid) < p->n || p->n == PRODUCERS_MAX;
 }
 
-static void warn_of_unseen(void)
+static void warn_of_other_namespace(void)
 {
 	static bool has_warned;
 
@@ -36,10 +36,10 @@ static void warn_of_unseen(void)
 	has_warned = true;
 }
 
-static void add(struct producers *p, pid_t tid)
+static void add_producer(struct producers *p, pid_t tid)
 {
 	if (tid == 0)
-		warn_of_unseen();
+		warn_of_other_namespace();
 	if (is_producer(p, tid))
 		return;
 	pid_t pid = proc_process_of(tid);
@@ -51,14 +51,14 @@ static void add(struct producers *p, pid_t tid)
 void producers_init(struct producers *p, pid_t tid)
 {
 	*p = (struct producers){.newest_pid = proc_newest_pid()};
-	add(p, tid);
+	add_producer(p, tid);
 }
 
 void producers_write(struct producers *p, pid_t tid)
 {
 	p->is_written = true;
 	p->lacks_note = p->is_doubtful = false;
-	add(p, tid);
+	add_producer(p, tid);
 }
 
 struct closer producers_ask(const struct producers *p, struct call *c,
@@ -70,7 +70,7 @@ struct closer producers_ask(const struct producers *p, struct call *c,
 				.ino = ino};
 
 	closer.seeks_copies =
-		find(p, closer.pid) < p->n && p->n < PRODUCERS_MAX;
+		index_of(p, closer.pid) < p->n && p->n < PRODUCERS_MAX;
 	(void)snprintf(closer.name, sizeof(closer.name), "%s", name);
 	return closer;
 }
@@ -81,16 +81,17 @@ enum closing producers_close(struct producers *p, const struct closer *closer)
 		p->is_doubtful = true;
 		return CLOSING_UNKNOWN;
 	}
-	/* The death of a child that has merely inherited the file is harmless,
-	 * unless no note ever comes: it may have had one in its buffer. One that
-	 * dies of SIGPIPE has written to something else. */
+	/* A killed child that only inherited the file may have had the note in its
+	 * output buffer. That matters if nothing is ever written, or if the file is the
+	 * producer's stdout. In the second case SIGPIPE is harmless, because it shows
+	 * that the child wrote to something else. */
 	if (closer->signo != 0) {
 		p->lacks_note = !p->is_written;
 		p->is_doubtful |= p->is_stdout && closer->signo != SIGPIPE;
 		return is_producer(p, closer->pid) ? CLOSING_KILLED
 						   : CLOSING_BYSTANDER;
 	}
-	size_t at = find(p, closer->pid);
+	size_t at = index_of(p, closer->pid);
 	int copy = closer->copy;
 
 	if (closer->stage == CLOSER_HIDDEN || at == p->n ||
@@ -137,6 +138,8 @@ uint8_t producers_get_flags(const struct producers *p)
 void producers_set_flags(struct producers *p, uint8_t flags)
 {
 	p->is_written = flags != 0;
-	p->is_stdout = flags == 0 || (flags & 2) != 0; /* in doubt, park */
+	/* The byte 0 does not record is_stdout. Assume true, which errs towards
+	 * parking. */
+	p->is_stdout = flags == 0 || (flags & 2) != 0;
 	p->is_doubtful = (flags & 4) != 0;
 }

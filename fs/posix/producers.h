@@ -19,53 +19,61 @@
 #include "gossip/base/buf.h"
 #include "ring/ring.h"
 
-#define PRODUCERS_MAX 64 /* once reached, every process counts as a producer */
+/* If a file has this many producers, every process counts as one. */
+#define PRODUCERS_MAX 64
 
 struct producers {
 	pid_t all[PRODUCERS_MAX];
 	uint8_t n;
-	pid_t newest_pid; /* last pid allocated at creation; 0: unknown */
+	/* The last pid allocated when the file was created, or 0 if unknown. */
+	pid_t newest_pid;
 	bool is_written;
-	bool lacks_note; /* a process was killed, and nobody has written */
-	bool is_stdout;	 /* was the first producer's stdout at its last close */
+	/* A process that had the file open was killed, and nothing has been written. */
+	bool lacks_note;
+	/* The file was still the stdout of the first producer after its latest close. */
+	bool is_stdout;
 	/* A process was killed while is_stdout was set, or an inspection was
 	 * abandoned, and nothing was written since. The note may be incomplete. */
 	bool is_doubtful;
 };
 
-/* The thread tid has made the file. */
+/* Initialize p for a file that the thread tid has created. */
 void producers_init(struct producers *p, pid_t tid);
 
-/* The thread tid writes to the file. */
+/* Record that the thread tid writes to the file. */
 void producers_write(struct producers *p, pid_t tid);
 
 enum closing {
-	CLOSING_COPY,	   /* more of the note may come */
-	CLOSING_REDIRECTS, /* likewise; the file became a standard stream */
+	CLOSING_COPY, /* the note is not known to be complete */
+	/* The producer still has the file as a standard stream, as after a shell
+	 * redirection. */
+	CLOSING_REDIRECTS,
 	CLOSING_WHOLE,
 	CLOSING_KILLED,	   /* a producer was killed: withdraw the submission */
-	CLOSING_BYSTANDER, /* another process was killed */
+	CLOSING_BYSTANDER, /* a process that is not a producer was killed */
 	CLOSING_UNKNOWN, /* the inspection was abandoned: the close must fail */
 };
 
-/* Return the question for closer_inspect() about the flush c of the file submit/name,
- * without its done(). ino is the file's inode number, as stat(2) shows it. */
+/* Return the input of closer_inspect() for c, a FLUSH of the file submit/name. The
+ * caller must set done(). ino is the file's st_ino. */
 struct closer producers_ask(const struct producers *p, struct call *c,
 			    const char *name, uint64_t ino);
 
-/* Record that close, with the answer. */
+/* Update p with the result of closer_inspect(), and return what the close means for the
+ * submission. */
 enum closing producers_close(struct producers *p, const struct closer *closer);
 
-/* Return the operation that ends a submission at this feature level, if no data
- * is known to be missing. */
+/* Return the operation that ends a submission whose data is not known to be incomplete.
+ * That is RING_PARK if is_doubtful is set and level is at least 4, and RING_OFFER
+ * otherwise. */
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level);
 
-/* Save all and n, and restore them. */
+/* Save and load the list of producers in an upgrade. */
 void producers_save(const struct producers *p, struct buf *out);
 void producers_load(struct producers *p, struct bytes_in *in);
 
-/* The same for is_written, is_stdout and is_doubtful, in one byte that is 0 for
- * an unwritten file, as release 1.1.0 expects. */
+/* Encode and decode is_written, is_stdout and is_doubtful as one byte, for an upgrade.
+ * The byte is 0 for an unwritten file, as release 1.1.0 expects. */
 uint8_t producers_get_flags(const struct producers *p);
 void producers_set_flags(struct producers *p, uint8_t flags);
 
