@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs bootstrap/core.c on the rounds of join requests (lobby.c). An empty node
- * appends its report to each answer, where earlier releases ignore it:
+/* Connects bootstrap/core.c to the network. Each round of join requests (lobby.c) is
+ * also a round of the vote. A node without a cluster appends its report to each answer,
+ * and releases before 1.5.0 ignore it. The fields and their sizes in bytes are:
  *
- *	id:16  list_hash:8  rank:1  history:1  candidate:16  ballot:8  backup_hash:8
- *	process:8  nodes_hash:8  listing (bootstrap/listing.h)
+ * 	id:16  list_hash:8  rank:1  history:1  candidate:16  ballot:8  backup_hash:8
+ * 	process:8  nodes_hash:8  listing (bootstrap/listing.h)
  *
  * Release 1.5.0 sends and reads only the first line. */
 #include "gossip/bootstrap.h"
@@ -17,7 +18,8 @@
 
 _Static_assert(LISTING_MAX > ADDRESS_LIST_MAX, "a listing holds any list");
 
-/* An existing cluster gets this long to contact a node that has started empty. */
+/* An empty node does not vote for this long after its start, so that an existing
+ * cluster has time to contact it. */
 #define LISTEN_US (3 * SECOND)
 
 struct bootstrapper {
@@ -27,7 +29,7 @@ struct bootstrapper {
 	struct address_list list; /* as of the beginning of this round */
 	struct bootstrap_answer answers[ADDRESS_LIST_MAX + 1];
 	struct listing_difference differences[ADDRESS_LIST_MAX + 1];
-	struct listing listing; /* of the last round */
+	struct listing listing; /* the nodes found in the last round */
 	char waits[GOSSIP_ERRMSG_SIZE];
 };
 
@@ -69,7 +71,7 @@ void gossip_bootstrap_list(const struct gossip *g, struct address_list *out)
 	}
 }
 
-/* The hash does not depend on the order, which name servers change. */
+/* The hash ignores the order of the addresses, because DNS servers vary it. */
 uint64_t gossip_bootstrap_hash(const struct address_list *l)
 {
 	uint64_t sum = 0;
@@ -123,8 +125,9 @@ static bool get_report(struct bytes_in *in, struct bootstrap_report *r)
 	return !in->bad;
 }
 
-/* Return the answer of the address that was asked, or NULL if it is not listed. */
-static struct bootstrap_answer *asked_answer(const struct gossip *g)
+/* Return where to store the answer to the current join request. Returns NULL if its
+ * address is not in the list, or if this node is not bootstrapping. */
+static struct bootstrap_answer *current_answer(const struct gossip *g)
 {
 	if (!gossip_bootstrap_is_active(g))
 		return NULL;
@@ -139,7 +142,7 @@ void gossip_bootstrap_on_answer(struct gossip *g,
 				struct bytes_in report)
 {
 	struct bootstrapper *b = g->bootstrapper;
-	struct bootstrap_answer *a = asked_answer(g);
+	struct bootstrap_answer *a = current_answer(g);
 	struct listing listing;
 
 	if (a == NULL)
@@ -156,7 +159,7 @@ void gossip_bootstrap_on_answer(struct gossip *g,
 
 bool gossip_bootstrap_on_own_id(struct gossip *g)
 {
-	struct bootstrap_answer *a = asked_answer(g);
+	struct bootstrap_answer *a = current_answer(g);
 
 	if (a != NULL)
 		a->kind = BOOTSTRAP_OWN_ID;
@@ -185,7 +188,7 @@ static void append_address(struct bootstrapper *b, const char *before,
 	append(b, "%s%s", before, text);
 }
 
-/* Say how the list of the node with this answer differs from our own. */
+/* Append to b->waits how the list of the node at index who differs from ours. */
 static void explain_list(struct bootstrapper *b, size_t who)
 {
 	static const char *const phrases[] = {
@@ -220,7 +223,7 @@ static void explain_copies(struct bootstrapper *b, size_t who)
 	append(b, " have the same node id; " COPY_REMEDY);
 }
 
-/* Name two listed addresses that count as one node, if there are any. */
+/* If two listed addresses lead to the same process, append them to b->waits. */
 static void explain_aliases(struct bootstrapper *b)
 {
 	for (size_t i = 0; i < b->list.n; i++) {
@@ -238,7 +241,8 @@ static void explain_aliases(struct bootstrapper *b)
 	}
 }
 
-/* An entry without a port means the default port, even if --bind has another. */
+/* Append a hint if no listed address has this node's port. A --join entry without a
+ * port means the default port, even if --bind has another. */
 static void explain_port(struct bootstrapper *b, const struct gossip_addr *self)
 {
 	for (size_t i = 0; i < b->list.n; i++)
@@ -248,7 +252,8 @@ static void explain_port(struct bootstrapper *b, const struct gossip_addr *self)
 		       self);
 }
 
-/* Return the rest of a sentence about the node that has sent a. */
+/* Return the text that follows "the node at ADDRESS" to explain result. a is that
+ * node's answer. */
 static const char *describe(enum bootstrap_result result,
 			    const struct bootstrap_answer *a)
 {
@@ -310,7 +315,8 @@ static void explain(struct gossip *g, enum bootstrap_result result, size_t who)
 		append_address(b, "the node at ", &b->list.addrs[who]);
 		append(b, " %s", describe(result, &b->answers[who]));
 	}
-	/* A member that gives a reason for refusing us has not been lost. */
+	/* If a member has told us why it refuses us, the cluster is alive, so omit the
+	 * advice about a lost creator. */
 	bool is_refused =
 		result == BOOTSTRAP_IN_CLUSTER && g->lobby.is_wait_proved;
 
@@ -332,7 +338,8 @@ void gossip_bootstrap_begin_round(struct gossip *g)
 	bool was_unresolved = b->list.unresolved != NULL;
 
 	gossip_bootstrap_list(g, &b->list);
-	/* A round takes seconds for each machine that is down. */
+	/* Replace the message about an unresolved name now, because the round takes
+	 * seconds for each machine that is down. */
 	if (was_unresolved && b->list.unresolved == NULL) {
 		b->waits[0] = '\0';
 		append(b, "not all listed nodes have answered yet");
@@ -341,7 +348,7 @@ void gossip_bootstrap_begin_round(struct gossip *g)
 	memset(b->answers, 0, sizeof(b->answers));
 }
 
-static void answer_self(struct gossip *g)
+static void add_own_answers(struct gossip *g)
 {
 	struct bootstrapper *b = g->bootstrapper;
 	struct gossip_stats stats;
@@ -366,8 +373,10 @@ static void update_listing(struct bootstrapper *b)
 			b->list.addrs[i], b->answers[i].report.process};
 }
 
-/* Let a decision take effect, unless it is too early or cannot be stored. */
-static bool commit(struct bootstrapper *b, const struct bootstrap *next)
+/* Make next the current state, after storing its vote if that has changed. Returns
+ * false, and keeps the old vote, during the first LISTEN_US or if storing fails. */
+static bool commit_decision(struct bootstrapper *b,
+			    const struct bootstrap *next)
 {
 	struct bootstrap_vote vote = bootstrap_durable_vote(next);
 
@@ -388,14 +397,14 @@ void gossip_bootstrap_end_round(struct gossip *g)
 		b->list.unresolved == NULL && b->list.n <= ADDRESS_LIST_MAX;
 	size_t who = 0;
 
-	answer_self(g);
+	add_own_answers(g);
 	update_listing(b);
 	struct bootstrap next = b->core;
 	enum bootstrap_result result = bootstrap_decide(
 		&next, b->answers, is_usable ? b->list.n : 0, &who);
 
 	explain(g, result, who);
-	if (commit(b, &next) && result == BOOTSTRAP_CREATE)
+	if (commit_decision(b, &next) && result == BOOTSTRAP_CREATE)
 		b->config.on_create(b->config.data);
 }
 

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /* Fetches the events that were written before this node joined.
  *
- * Until a member has sent all of its events, logs.c files every event as history, on
- * which readers do not act. That must be over before users can see the node, so a new
- * node asks at once, instead of waiting for the next round of gossip.
+ * Until one member has sent all the events it has, logs.c puts every event into the
+ * rotated log, on which readers do not act. That phase must end before users can see
+ * the node. So a new node requests the events immediately, instead of waiting for the
+ * next round of gossip.
  *
  * Meanwhile it exchanges events with only one member. Otherwise two new nodes could
- * agree that there are no events, and then take the whole history for new. */
+ * agree that there are no events, and then treat all old events as new ones. */
 #include "gossip/gossip_impl.h"
 
 #define FIRST_RETRY_US (SECOND / 50)
-#define LIMIT_US       (5 * SECOND) /* then ordinary gossip does the rest */
+/* After this time, stop asking, and leave the remaining events to ordinary gossip. */
+#define LIMIT_US (5 * SECOND)
 
 void gossip_catch_up_start(struct gossip *g)
 {

@@ -3,7 +3,8 @@
 
 #include "gossip/gossip_impl.h"
 
-/* Names are resolved only for the family of the node's socket. */
+/* Return whether resolving has finished, and left a --join name without an address.
+ * Names are resolved only for the address family of the node's socket. */
 static bool has_unresolved_name(const struct gossip *g)
 {
 	for (unsigned i = 0; i < g->n_joins; i++)

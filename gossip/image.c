@@ -9,9 +9,8 @@
  *   LOG     3 u8 | id u64 | is_former u8 | topic chunk
  *   LINE    4 u8 | log u64 | number u64 | at_us u64 | line chunk
  *
- * Records keep the members that wrote them. So a restored value has its version
- * as before, and does not count against the share of the node that restores
- * it. */
+ * Each record keeps the id of the member that wrote it. A restored value therefore
+ * keeps its version, and does not count against the quota of the restoring node. */
 #include "gossip/image.h"
 
 #include <errno.h>
@@ -38,7 +37,7 @@ struct dump {
 	struct buf row;
 };
 
-static void give_row(struct dump *d)
+static void emit_row(struct dump *d)
 {
 	d->on_row(d->data, d->row.base, d->row.len);
 	d->row.len = 0;
@@ -61,7 +60,7 @@ static void dump_source(void *data, const struct sb_source *src)
 	buf_u64(&d->row, src->max);
 	buf_u64(&d->row, src->gc);
 	buf_u64(&d->row, src->heard);
-	give_row(d);
+	emit_row(d);
 }
 
 static void dump_record(void *data, const struct sb_record *r)
@@ -72,12 +71,13 @@ static void dump_record(void *data, const struct sb_record *r)
 	buf_u64(&d->row, r->version);
 	buf_u8(&d->row, r->is_tomb);
 	buf_chunk(&d->row, r->body, r->len);
-	give_row(d);
+	emit_row(d);
 }
 
 static int dump_channel(struct dump *d, const struct channel *c)
 {
-	/* After sb_keep_anew(), no record is reported as gone. */
+	/* sb_keep_anew() makes sb_give_changes() report every record as added, and none
+	 * as removed, so no callback for removals is needed. */
 	struct sb_keeper keeper = {
 		.came = dump_record, .source = dump_source, .data = d};
 	struct sb_stats stats;
@@ -100,7 +100,7 @@ static void dump_log(struct dump *d, const struct topic *t,
 	buf_u64(&d->row, log->id);
 	buf_u8(&d->row, log == t->former);
 	buf_string(&d->row, t->name);
-	give_row(d);
+	emit_row(d);
 	for (size_t at = 0, number = 1; at < log->text.len; number++) {
 		const char *line = log->text.base + at;
 		size_t len =
@@ -111,14 +111,14 @@ static void dump_log(struct dump *d, const struct topic *t,
 		buf_u64(&d->row, number);
 		buf_u64(&d->row, log->changed_us);
 		buf_chunk(&d->row, line, len);
-		give_row(d);
+		emit_row(d);
 		at += len + 1;
 	}
 }
 
-/* Events that are not yet on disk are already among the records, so they must
- * be in the logs, too. No notification is sent for them. */
-static void show_all_events(struct gossip *g)
+/* Apply the pending edits to the logs, without notifying readers. The dumped records
+ * include events that are not on disk yet, so the dumped logs must include them too. */
+static void apply_pending_edits(struct gossip *g)
 {
 	g->is_closing = true;
 	if (g->batch == NULL)
@@ -134,7 +134,7 @@ int gossip_dump(struct gossip *g, gossip_dump_cb on_row, void *data)
 
 	if (rc == 0)
 		rc = dump_channel(&d, &g->channels[CHANNEL_EVENTS]);
-	show_all_events(g);
+	apply_pending_edits(g);
 	for (struct topic *t = g->logs->topics; rc == 0 && t != NULL;
 	     t = t->next) {
 		dump_log(&d, t, t->former);
@@ -256,24 +256,25 @@ int gossip_image_row(struct gossip_image *image, const void *row, size_t len)
 	return add[type](image->batch, &in) ? 0 : -EBADMSG;
 }
 
-/* The facts have version 0, so whatever the member says of itself is newer. */
+/* The member's metadata gets version 0, so anything that the member publishes replaces
+ * it. */
 void gossip_image_member(struct gossip_image *image,
 			 const struct gossip_contact *member)
 {
 	char id[GOSSIP_ID_SIZE], address[GOSSIP_ADDR_SIZE];
 	uint8_t attrs[FACTS_BYTES_MAX];
-	struct facts_said said = {.addr = member->addr,
-				  .name = member->name,
-				  .oldest = 1,
-				  .newest = 1};
+	struct facts_said facts = {.addr = member->addr,
+				   .name = member->name,
+				   .oldest = 1,
+				   .newest = 1};
 
 	gossip_id_text(&member->id, id);
-	if (said.name == NULL)
-		said.name = id;
-	said.name_len = strlen(said.name);
-	int len = facts_encode(&said, attrs, sizeof(attrs));
+	if (facts.name == NULL)
+		facts.name = id;
+	facts.name_len = strlen(facts.name);
+	int len = facts_encode(&facts, attrs, sizeof(attrs));
 
-	if (len < 0) /* no member can have had this name or address */
+	if (len < 0) /* the name or the address is invalid */
 		return;
 	net_addr_text(&member->addr, address);
 	records_put_member(image->batch,

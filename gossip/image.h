@@ -10,8 +10,8 @@
 typedef void (*gossip_dump_cb)(void *data, const void *row, size_t len);
 
 /* Pass all values and events to on_row. Members, traits and secret keys are not
- * included. This leaves g unusable, so call it in a forked child. 0; -EAGAIN:
- * the node is still refetching its records. */
+ * included. This leaves g unusable, so call it in a forked child. Returns 0, or -EAGAIN
+ * if the node is still refetching its records. */
 int gossip_dump(struct gossip *g, gossip_dump_cb on_row, void *data);
 
 struct gossip_image;
@@ -19,21 +19,21 @@ struct gossip_image;
 struct gossip_image *gossip_image_create(void);
 void gossip_image_destroy(struct gossip_image *image); /* accepts NULL */
 
-/* Add a row that gossip_dump() gave; it is copied. 0 or -EBADMSG. */
+/* Add a copy of a row from gossip_dump(). Returns 0 or -EBADMSG. */
 int gossip_image_row(struct gossip_image *image, const void *row, size_t len);
 
-/* A member that the node is to look for when it starts. */
+/* A member that the node will try to contact when it starts. */
 struct gossip_contact {
 	struct gossip_id id;
 	const char *name; /* NULL: unknown */
 	struct gossip_addr addr;
-	uint64_t seen_s; /* wall clock */
+	uint64_t seen_s; /* Unix time when it was last seen */
 };
 void gossip_image_member(struct gossip_image *image,
 			 const struct gossip_contact *member);
 
-/* Make DIR/gossip, which must not exist, durably. Blocks. 0; else errmsg is
- * filled: -ENOSPC, -EIO, ... */
+/* Write image to DIR/gossip, which must not exist, and sync it. Blocks. Returns 0, or a
+ * negative errno such as -ENOSPC with errmsg. */
 int gossip_image_write(struct gossip_image *image, const char *dir,
 		       char errmsg[GOSSIP_ERRMSG_SIZE]);
 

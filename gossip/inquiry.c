@@ -53,10 +53,10 @@ int gossip_keyfile_ids(const char *path, uint64_t ids[GOSSIP_KEYS_MAX],
 
 struct inquiry {
 	struct net *net;
-	size_t n_open; /* questions without an answer */
+	size_t n_pending; /* unanswered requests, plus 1 while sending */
 };
 
-struct asking {
+struct request {
 	struct inquiry *inquiry;
 	struct gossip_reply *reply;
 };
@@ -91,17 +91,17 @@ static void on_closed(void *data)
 	(void)data;
 }
 
-static void end_question(struct inquiry *q)
+static void end_request(struct inquiry *q)
 {
-	assert(q->n_open > 0);
-	if (--q->n_open == 0)
+	assert(q->n_pending > 0);
+	if (--q->n_pending == 0)
 		net_close(q->net, on_closed, NULL);
 }
 
 static void on_answer(void *data, int rc, enum seal_reason reason,
 		      const uint8_t *answer, size_t len)
 {
-	const struct asking *a = data;
+	const struct request *a = data;
 
 	if (rc == 0)
 		gossip_lobby_get_reply(answer, len, a->reply);
@@ -109,7 +109,7 @@ static void on_answer(void *data, int rc, enum seal_reason reason,
 		 (reason == SEAL_NO_KEY || reason == SEAL_FORGED ||
 		  reason == SEAL_CLEAR))
 		a->reply->kind = GOSSIP_OTHER_KEY;
-	end_question(a->inquiry);
+	end_request(a->inquiry);
 }
 
 static bool resolve(const char *text, struct gossip_addr *out)
@@ -131,24 +131,24 @@ static bool resolve(const char *text, struct gossip_addr *out)
 	return is_found;
 }
 
-static void ask_all(const struct gossip_config *config, struct seal *seal,
-		    struct gossip_reply *replies)
+static void query_all(const struct gossip_config *config, struct seal *seal,
+		      struct gossip_reply *replies)
 {
-	struct asking askings[GOSSIP_INQUIRY_MAX];
+	struct request requests[GOSSIP_INQUIRY_MAX];
 	struct gossip_addr to[GOSSIP_INQUIRY_MAX];
 	bool is_found[GOSSIP_INQUIRY_MAX];
 	uint8_t question[LOBBY_QUESTION_MAX];
 	size_t len = gossip_lobby_put_question(config, question);
-	struct gossip_addr nowhere;
+	struct gossip_addr dummy;
 	uv_loop_t loop;
 
-	/* Before the loop exists: a slow name server must not use up the time
-	 * of the questions. */
+	/* Resolve names before the loop's clock starts, so that slow DNS does not use
+	 * up the timeout of the requests. */
 	for (size_t i = 0; i < config->n_joins; i++)
 		is_found[i] = resolve(config->joins[i], &to[i]);
 	if (uv_loop_init(&loop) != 0)
 		return;
-	struct inquiry q = {.n_open = 1,
+	struct inquiry q = {.n_pending = 1,
 			    .net = net_create(&(struct net_config){
 				    .loop = &loop,
 				    .lobby = seal,
@@ -158,17 +158,18 @@ static void ask_all(const struct gossip_config *config, struct seal *seal,
 				    .on_send_failed = on_send_failed,
 				    .on_log = on_log})};
 
-	/* Each stream must say where its caller listens. Nobody calls back. */
-	address_parse("127.0.0.1:9", &nowhere);
-	net_set_self(q.net, &nowhere);
+	/* The protocol requires the sender's listening address. No peer connects back,
+	 * so a dummy address will do. */
+	address_parse("127.0.0.1:9", &dummy);
+	net_set_self(q.net, &dummy);
 	for (size_t i = 0; i < config->n_joins; i++) {
 		if (!is_found[i])
 			continue;
-		askings[i] = (struct asking){&q, &replies[i]};
-		q.n_open++;
-		net_ask(q.net, &to[i], question, len, on_answer, &askings[i]);
+		requests[i] = (struct request){&q, &replies[i]};
+		q.n_pending++;
+		net_ask(q.net, &to[i], question, len, on_answer, &requests[i]);
 	}
-	end_question(&q);
+	end_request(&q);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
 }
@@ -200,7 +201,7 @@ int gossip_inquire(const struct gossip_config *config,
 	if (rc == -ENOKEY && is_clear)
 		rc = 0;
 	if (rc == 0)
-		ask_all(config, seal, replies);
+		query_all(config, seal, replies);
 	seal_destroy(seal);
 	return rc;
 }

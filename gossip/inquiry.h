@@ -6,22 +6,22 @@
 
 #include "gossip/gossip.h"
 
-#define GOSSIP_INQUIRY_MAX 32 /* addresses that are asked at once */
+#define GOSSIP_INQUIRY_MAX 32 /* addresses in one inquiry */
 
-/* Give the addresses of up to GOSSIP_INQUIRY_MAX members in DIR/gossip, the most
- * recently seen first. A file that is missing or damaged gives fewer, or none.
+/* Call on_member with the addresses of up to GOSSIP_INQUIRY_MAX members in DIR/gossip,
+ * the most recently seen first. A file that is missing or damaged gives fewer, or none.
  * address is borrowed for the call. */
 void gossip_known_members(const char *dir,
 			  void (*on_member)(void *data, const char *address),
 			  void *data);
 
-/* Get the ids of the *n keys in a key file, beginning with the one in use. Returns
- * as gossip_keyfile_check(). */
+/* Read the ids of the secret keys in a key file, with the active key first, and set *n
+ * to their number. The return value is as for gossip_keyfile_check(). */
 int gossip_keyfile_ids(const char *path, uint64_t ids[GOSSIP_KEYS_MAX],
 		       size_t *n, char errmsg[GOSSIP_ERRMSG_SIZE]);
 
 enum gossip_reply_kind {
-	GOSSIP_SILENT,	  /* nothing there, or no answer in time */
+	GOSSIP_SILENT,	  /* no connection, or no reply in time */
 	GOSSIP_OTHER_KEY, /* our secret key is wrong or missing */
 	GOSSIP_NOT_READY, /* the key is right, but joins are refused now */
 	GOSSIP_ANSWERED,
@@ -34,13 +34,12 @@ struct gossip_reply {
 	size_t len;
 };
 
-/* Send config->hello to each of config->joins, at most GOSSIP_INQUIRY_MAX, and
- * wait for up to two seconds. Of config, only these, self, version, key_file and
- * seal are used.
+/* Send config->hello to each of the at most GOSSIP_INQUIRY_MAX addresses in
+ * config->joins, and wait up to two seconds for the replies. The only other members of
+ * config that are used are self, version, key_file and seal.
  *
- * replies  gives: one for each address
- *
- * 0; else the key file is unusable, and errmsg says why. */
+ * replies receives one element for each address. Returns 0, or a negative errno with
+ * errmsg if the key file is unusable or libsodium cannot be initialized. */
 int gossip_inquire(const struct gossip_config *config,
 		   struct gossip_reply *replies,
 		   char errmsg[GOSSIP_ERRMSG_SIZE]);

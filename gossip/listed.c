@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Gives the bootstrap's list to swim/listed.c, which pings its addresses. A member
- * publishes the hash of its list as a trait, because members without that list,
- * including those of earlier releases, cannot do the pinging for it. */
+/* Passes the bootstrap list to swim/listed.c, which pings its addresses.
+ *
+ * Only a few of the members with the same list send those pings. To find each other,
+ * members publish the hash of their list as a trait. Members with another list, or of
+ * an earlier release, would not ping these addresses. */
 #include "gossip/bootstrap.h"
 #include "gossip/gossip_impl.h"
 
-#define WORD_LIST "join-list"
+#define LIST_TRAIT "join-list"
 
 struct watch {
 	struct gossip *gossip;
@@ -17,7 +19,7 @@ static bool is_shared_by(void *data, const struct gossip_id *id)
 	const struct watch *w = data;
 	struct trait trait;
 
-	if (!traits_get(w->gossip->traits, id, WORD_LIST, &trait))
+	if (!traits_get(w->gossip->traits, id, LIST_TRAIT, &trait))
 		return false;
 	struct bytes_in in = bytes_in_of(trait.value, trait.value_len);
 
@@ -37,7 +39,7 @@ static void publish(const struct watch *w)
 	struct bytes_out out = bytes_out_of(value, sizeof(value));
 
 	bytes_put_u64(&out, w->list_hash);
-	traits_set(w->gossip->traits, WORD_LIST, value, out.len);
+	traits_set(w->gossip->traits, LIST_TRAIT, value, out.len);
 	gossip_traits_done(w->gossip);
 }
 

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* The interface of event logs for the layer above: finding and reading logs,
- * making topics, adding events. */
+/* The public functions for event logs: finding and reading logs, creating topics, and
+ * adding events. */
 #include <errno.h>
 #include <string.h>
 
 #include "gossip/logs_impl.h"
 
-static void show_log(const struct gossip *g, const struct topic *t,
-		     const struct log *log, struct gossip_log *out)
+static void describe_log(const struct gossip *g, const struct topic *t,
+			 const struct log *log, struct gossip_log *out)
 {
-	struct events_topic is = {.retain = EVENTS_RETAIN};
+	struct events_topic settings = {.retain = EVENTS_RETAIN};
 
 	*out = (struct gossip_log){.id = log->id,
 				   .text = log->text.base,
@@ -19,8 +19,8 @@ static void show_log(const struct gossip *g, const struct topic *t,
 		return;
 	out->topic = t->name;
 	out->is_former = log == t->former;
-	events_find(g->logs->events, t->name, strlen(t->name), &is);
-	out->retain = is.retain;
+	events_find(g->logs->events, t->name, strlen(t->name), &settings);
+	out->retain = settings.retain;
 }
 
 bool gossip_log_find(const struct gossip *g, const char *topic, bool is_former,
@@ -32,7 +32,7 @@ bool gossip_log_find(const struct gossip *g, const char *topic, bool is_former,
 					    : t->now;
 
 	if (log != NULL)
-		show_log(g, t, log, out);
+		describe_log(g, t, log, out);
 	return log != NULL;
 }
 
@@ -42,7 +42,7 @@ bool gossip_log_get(const struct gossip *g, uint64_t id, struct gossip_log *out)
 	const struct log *log = logs_find_log(g, id, &t);
 
 	if (log != NULL)
-		show_log(g, t, log, out);
+		describe_log(g, t, log, out);
 	return log != NULL;
 }
 
@@ -80,7 +80,7 @@ bool gossip_log_next(const struct gossip *g, size_t *cursor,
 			if (both[i] == NULL || at++ < *cursor)
 				continue;
 			++*cursor;
-			show_log(g, t, both[i], out);
+			describe_log(g, t, both[i], out);
 			return true;
 		}
 	}
@@ -96,9 +96,9 @@ static int check_topic(const struct gossip *g, const char *topic)
 	return g->is_full ? -ENOSPC : 0;
 }
 
-/* Return whether there are at least n topics, and this topic is not one of
- * them. */
-static bool has_topics(const struct gossip *g, const char *topic, size_t n)
+/* Return whether topic does not exist yet, and there are already at least n topics. */
+static bool would_exceed_topics(const struct gossip *g, const char *topic,
+				size_t n)
 {
 	return g->logs->by_name.n >= n &&
 	       logs_find_topic(g->logs, topic) == NULL;
@@ -109,13 +109,13 @@ bool gossip_event_is_fair(const struct gossip *g, const char *topic, size_t len)
 	const struct events *e = g->logs->events;
 
 	return sb_is_fair(events_sb(e), len) &&
-	       !has_topics(g, topic, GOSSIP_TOPICS_MAX / 2) &&
+	       !would_exceed_topics(g, topic, GOSSIP_TOPICS_MAX / 2) &&
 	       (logs_find_topic(g->logs, topic) != NULL ||
 		events_admit_topic(e, GOSSIP_TOPICS_MAX));
 }
 
 /* Send our changes to the other members. */
-static void say(struct gossip *g)
+static void send_changes(struct gossip *g)
 {
 	if (g->phase == PHASE_MEMBER)
 		gossip_channel_tick(g, &g->channels[CHANNEL_EVENTS], boot_us());
@@ -125,11 +125,11 @@ int gossip_topic_make(struct gossip *g, const char *topic, uint32_t retain)
 {
 	int rc = check_topic(g, topic);
 
-	if (rc == 0 && has_topics(g, topic, GOSSIP_TOPICS_MAX))
+	if (rc == 0 && would_exceed_topics(g, topic, GOSSIP_TOPICS_MAX))
 		rc = -ENOSPC;
 	if (rc == 0)
 		rc = events_open(g->logs->events, topic, strlen(topic), retain);
-	say(g);
+	send_changes(g);
 	return rc;
 }
 
@@ -138,28 +138,30 @@ int gossip_topic_forget(struct gossip *g, const char *topic)
 	int rc = events_forget(g->logs->events, topic, strlen(topic));
 	struct topic *t = logs_find_topic(g->logs, topic);
 
-	if (rc == -ENOENT && t != NULL) { /* only we still have it */
+	if (rc == -ENOENT && t != NULL) { /* only the local log is left */
 		logs_remove_topic(g, t);
 		rc = 0;
 	}
-	say(g);
+	send_changes(g);
 	return rc;
 }
 
-/* Limit our events per second to the number that the topic keeps, with bursts
- * of half as many, so that no responsive member misses any. */
-static uint64_t pace(const struct gossip *g, const char *topic)
+/* Charge one event to the rate limit of topic, and return the boot_us() time until
+ * which the writer should wait. A node may add `retain` events per second, which is as
+ * many as the topic keeps, in bursts of half that. No responsive member then misses an
+ * event. */
+static uint64_t charge_rate_limit(const struct gossip *g, const char *topic)
 {
 	struct topic *t = logs_find_topic(g->logs, topic);
-	struct events_topic is = {.retain = EVENTS_RETAIN};
+	struct events_topic settings = {.retain = EVENTS_RETAIN};
 	uint64_t now_us = boot_us();
 
 	if (t == NULL)
 		return now_us;
-	events_find(g->logs->events, topic, strlen(topic), &is);
+	events_find(g->logs->events, topic, strlen(topic), &settings);
 	if (t->due_us + SECOND / 2 < now_us)
 		t->due_us = now_us - SECOND / 2;
-	t->due_us += SECOND / is.retain + 1;
+	t->due_us += SECOND / settings.retain + 1;
 	return t->due_us;
 }
 
@@ -172,7 +174,7 @@ int gossip_event_add(struct gossip *g, const char *topic, const void *bytes,
 		rc = events_emit(g->logs->events, topic, strlen(topic), bytes,
 				 len);
 	if (rc == 0)
-		*not_before_us = pace(g, topic);
-	say(g);
+		*not_before_us = charge_rate_limit(g, topic);
+	send_changes(g);
 	return rc;
 }

@@ -10,15 +10,16 @@
 #include <time.h>
 
 #define DIGITS "0123456789"
-/* This many days, and the sum of all units, fit into 64 bits of ms. */
+/* The largest number before a unit. Even with this many of every unit, the total in
+ * milliseconds fits into 64 bits. */
 #define NUMBER_MAX UINT64_C(99999999999)
-/* Later digits of a fraction are worth less than a millisecond of a day. */
+/* Only nine decimals are used. Further ones are below a millisecond, even for days. */
 #define FRACTION_SCALE_MAX UINT64_C(1000000000)
 
 static const struct unit {
 	const char *name;
 	uint64_t ms;
-	const char *words[2]; /* also read, with or without an s */
+	const char *words[2]; /* aliases; a plural "s" is accepted */
 } units[] = {{"d", DAY_MS, {"day"}},
 	     {"h", HOUR_MS, {"hour", "hr"}},
 	     {"m", MINUTE_MS, {"minute", "min"}},
@@ -34,7 +35,8 @@ struct decimal {
 	uint64_t scale;
 };
 
-/* Read a number at *at and advance. False if there is none, or it is huge. */
+/* Parse a number at *at, and advance *at. Returns false if there is none, or if it
+ * exceeds NUMBER_MAX. */
 static bool take_decimal(const char **at, struct decimal *out)
 {
 	const char *p = *at;
@@ -62,7 +64,8 @@ static bool is_word(const char *name, size_t len, const char *word)
 	       memcmp(word, name, len) == 0;
 }
 
-/* Read a unit at *at and advance. Returns its milliseconds; 0: it is none. */
+/* Parse a unit at *at, and advance *at. Returns its length in milliseconds, or 0 if it
+ * is unknown. */
 static uint64_t take_unit(const char **at)
 {
 	const char *name = *at + strspn(*at, " ");
@@ -90,7 +93,8 @@ static bool sum_terms(const char *text, uint64_t bare_ms, uint64_t *ms)
 		if (!take_decimal(&text, &n))
 			return false;
 		uint64_t unit_ms = is_bare ? bare_ms : take_unit(&text);
-		/* Whoever writes 1.5 for milliseconds means seconds. */
+		/* Units must decrease. Reject a fraction of milliseconds, because a
+		 * user who writes 1.5 probably means seconds. */
 		if (unit_ms == 0 || unit_ms >= last_unit_ms ||
 		    (unit_ms == 1 && n.scale > 1))
 			return false;
@@ -134,8 +138,8 @@ void duration_format(uint64_t ms, char *out, size_t size)
 
 #define INSTANT_MAX_US UINT64_C(32503680000000000) /* the year 3000 */
 
-/* If the text at *at has the shape of form, in which 0 is any digit, read it
- * into tm by the format of strptime(), and advance. */
+/* If the text at *at matches form, in which "0" stands for any digit, parse it into tm
+ * with the strptime(3) format, and advance *at. */
 static bool take_form(const char **at, const char *form, const char *format,
 		      struct tm *tm)
 {
@@ -158,7 +162,8 @@ static uint64_t fraction_us(const struct decimal *d)
 	return d->fraction * 1000000 / d->scale;
 }
 
-/* Return the end of the zone at the beginning of at, or NULL. */
+/* Parse an optional time zone into zone->tm_gmtoff. Returns the text after it, or NULL
+ * if it is invalid. */
 static const char *take_zone(const char *at, struct tm *zone)
 {
 	const char *name = at + strspn(at, " ");
@@ -174,7 +179,8 @@ static bool parse_date(const char *at, uint64_t *us)
 	struct tm tm = {.tm_isdst = -1};
 	struct tm zone = {0};
 
-	/* In 2036-12-27-09:00, what looks like a zone is meant as the time. */
+	/* Reject 2036-12-27-09:00. It would parse as a date with a zone, but the user
+	 * probably means a time of day. */
 	if (!take_form(&at, "0000-00-00", "%F", &tm) || *at == '-')
 		return false;
 	if ((take_form(&at, "T00:00", "T%R", &tm) ||
@@ -198,7 +204,8 @@ static bool parse_date(const char *at, uint64_t *us)
 	return s >= 0;
 }
 
-/* As seconds, 20270105 would be in 1970, and so mean at once. */
+/* Return whether digits has the form 20YYMMDD. Read as seconds, such a date would be in
+ * 1970, and a job would start immediately. */
 static bool looks_like_date(const char *digits)
 {
 	unsigned long n = strtoul(digits, NULL, 10);

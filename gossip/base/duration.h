@@ -18,7 +18,7 @@
 /* Bytes for the text of any duration, NUL included. */
 #define DURATION_TEXT_SIZE 24
 
-/* What one option accepts. */
+/* The range and the default unit of one option's duration. */
 struct duration_rule {
 	uint64_t bare_ms; /* default unit: 1 or SECOND_MS */
 	uint64_t min_ms;
@@ -29,18 +29,18 @@ struct duration_rule {
 /* Parse a bare number, or numbers with the units d, h, m, s and ms, in this
  * order. A number may have a fraction, unless it counts milliseconds.
  *
- * 0, or -EINVAL with "must be ..." in why. */
+ * Returns 0, or -EINVAL with a message "must be ..." in why. */
 int duration_parse(const char *text, const struct duration_rule *rule,
 		   uint64_t *ms, char why[GOSSIP_ERRMSG_SIZE]);
 
-/* Write ms in the largest unit that divides it, such as 90s or 2h; or 0. */
+/* Format ms in the largest unit that divides it, such as "90s" or "2h". Zero is "0". */
 void duration_format(uint64_t ms, char *out, size_t size);
 
-/* Write a time roughly, for people: 90 s, 5 min, 30 h, 3 d. Returns out. */
+/* Format a rounded duration for display: 90 s, 5 min, 30 h, 3 d. Returns out. */
 const char *duration_round(double seconds, char out[DURATION_TEXT_SIZE]);
 
-/* Pass this as now_us to keep relative times unresolved. The result for +10m is
- * then the duration with this bit set. */
+/* Pass this as now_us of instant_parse() to keep relative times unresolved. The result
+ * for +10m is then the duration with this bit set. */
 #define INSTANT_RELATIVE (UINT64_C(1) << 63)
 
 /* Parse a point in time into microseconds since the epoch:
@@ -51,7 +51,7 @@ const char *duration_round(double seconds, char out[DURATION_TEXT_SIZE]);
  *                           and a blank may stand for T. The zone is Z, +01:00
  *                           or +0100; without one, the time is local
  *
- * 0, or -EINVAL with "must be ..." in why. */
+ * Returns 0, or -EINVAL with a message "must be ..." in why. */
 int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
 		  char why[GOSSIP_ERRMSG_SIZE]);
 

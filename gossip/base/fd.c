@@ -36,7 +36,8 @@ void fd_each(void (*visit)(int fd, const void *data), const void *data)
 	closedir(dir);
 }
 
-/* Before Linux 5.9, or where a container forbids close_range(2). */
+/* Close fd if it is in the inclusive range data[0] to data[1]. This replaces
+ * close_range(2) before Linux 5.9, and in containers that forbid it. */
 static void close_if_within(int fd, const void *data)
 {
 	const unsigned *range = data;

@@ -9,7 +9,8 @@
 /* Close *fd unless it is negative, and set it to -1. */
 void fd_close(int *fd);
 
-/* Call visit() for each open descriptor of this thread. It may close that one. */
+/* Call visit() for each open descriptor of this thread. visit() may close the
+ * descriptor that it is given. */
 void fd_each(void (*visit)(int fd, const void *data), const void *data);
 
 /* Close the descriptors from first to last, both included, like

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#define MORE 0x80U /* in a byte of a varint */
+#define MORE 0x80U /* the continuation bit of a varint */
 
 static void put_varint(struct buf *b, uint32_t v)
 {
@@ -81,7 +81,8 @@ union word {
 	uint64_t u64;
 };
 
-/* Copies of a constant size are single loads; this runs for each field of each key. */
+/* This runs for each field of each key, so use memcpy() with constant sizes, which
+ * compiles to a single load. */
 uint64_t field_member_get(struct field_member m, const void *base)
 {
 	const uint8_t *at = (const uint8_t *)base + m.offset;

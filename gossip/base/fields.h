@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tagged fields: the part of a format that can grow.
+/* Tag-length-value fields, with which later releases can extend a binary format.
  *
  *   field   tag varint, not 0 | len varint | len bytes
  *   varint  7 bits in each byte, the lowest first; the top bit says that
@@ -7,9 +7,9 @@
  *   number  the bytes of a field: little-endian, at most 8, without the zeros
  *           at the high end
  *
- * A format ends in a run of fields, or has one in a chunk. A tag never gets
- * another meaning. The format decides whether a reader skips or refuses a tag
- * that it does not know. Pure. */
+ * A sequence of fields either ends a message, or is enclosed in a length-prefixed
+ * chunk. Never reuse a tag for another meaning. Each format decides whether its readers
+ * skip or reject unknown tags. No I/O. */
 #ifndef GOSSIP_BASE_FIELDS_H
 #define GOSSIP_BASE_FIELDS_H
 
@@ -25,8 +25,8 @@ void field_put_number(struct buf *b, uint32_t tag, uint64_t number);
 /* Append a field with the bytes of inner, and empty inner for its next use. */
 void field_put_nested(struct buf *b, uint32_t tag, struct buf *inner);
 
-/* Read the next field. False at the end, and if it is malformed, which sets
- * in->bad. */
+/* Read the next field. Returns false at the end of the input, or if the field is
+ * malformed. The latter also sets in->bad. */
 bool field_next(struct bytes_in *in, struct field *out);
 /* Decode the number in f, which was read from `in`. A value greater than max
  * sets in->bad. */
@@ -43,7 +43,7 @@ struct field_member {
 	}
 
 uint64_t field_member_get(struct field_member m, const void *base);
-/* Store number in the member. False: it does not fit. */
+/* Store number in the member m of the struct at base. Returns false if it does not fit. */
 bool field_member_set(struct field_member m, void *base, uint64_t number);
 
 #endif

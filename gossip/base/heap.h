@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* A binary min-heap in an array. As with qsort(), the items may be of any type:
- * values, pointers or ids. An item that must be found again, to be removed or
- * reordered, keeps the index that on_move tells it.
+/* A binary min-heap in an array. As with qsort(), the items may be of any type: values,
+ * pointers or ids. To remove or reorder an item later, store the index that on_move()
+ * reports for it.
  *
  * Each change costs O(log n). The children of item i are 2i + 1 and 2i + 2. All
- * functions are inline, so that a constant order is compiled into them. */
+ * functions are inline, so that the compiler can inline the callbacks of a constant
+ * struct heap_order. */
 #ifndef GOSSIP_BASE_HEAP_H
 #define GOSSIP_BASE_HEAP_H
 
@@ -21,9 +22,10 @@ struct heap {
 	uint32_t n, cap;
 };
 
-/* The callbacks get pointers to items, and data. */
+/* Describes the items of a heap. Each callback gets pointers to items, and the member
+ * data as its last argument. */
 struct heap_order {
-	size_t size; /* of an item */
+	size_t size; /* bytes per item */
 	bool (*is_before)(const void *a, const void *b, const void *data);
 	/* Called when an item has got a new index. May be NULL. */
 	void (*on_move)(const void *item, uint32_t at, const void *data);

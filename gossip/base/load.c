@@ -9,7 +9,7 @@
 
 #include "gossip/base/util.h"
 
-/* Count the machine's threads that run, or want to; 0 if that is not known. */
+/* Return the number of runnable threads on this machine, or 0 if it is not known. */
 static long count_runnable(void)
 {
 	char text[128] = "";

@@ -12,8 +12,8 @@ struct load_sample {
 	bool is_overloaded; /* more threads are runnable than can run */
 };
 
-/* Count the runnable threads, including the caller, that exceed the number of
- * processors. 0 if there are none, or if that is not known. */
+/* Return the number of runnable threads, including the caller, minus the number of
+ * processors. Returns 0 if that is negative or unknown. */
 long load_count_waiting(void);
 
 struct load_sample load_measure(void);

@@ -24,7 +24,7 @@ enum proc_field {
 	PROC_EXIT_CODE = 52, /* 0 without the right to trace the thread */
 };
 
-/* Return the rest of text from a field on, or "" if the field is missing. */
+/* Return a pointer to the start of field in text, or "" if the field is missing. */
 static inline const char *proc_stat_field(const char *text,
 					  enum proc_field field)
 {

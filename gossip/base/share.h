@@ -2,9 +2,9 @@
 /* Per-user quotas on shared resources.
  *
  * Anything that a member of the mount's group adds is charged to that user, the
- * *payer*. One payer may use a quarter of the capacity, and all payers together
- * half. One user therefore cannot lock out another, and all users together
- * cannot lock out root. Pure. */
+ * *payer*. One payer may use a quarter of the capacity, and all payers together half.
+ * One user therefore cannot lock out another, and all users together cannot lock out
+ * root. No I/O. */
 #ifndef GOSSIP_BASE_SHARE_H
 #define GOSSIP_BASE_SHARE_H
 
@@ -15,10 +15,11 @@
 
 #include "gossip/base/hash.h"
 
-/* A payer is a user id plus 1. Root and a mount's owner do not pay. */
+/* A payer is a user id plus 1. Root and a mount's owner have no quota, and use this
+ * value. */
 #define SHARE_NO_PAYER 0
 
-/* A table of what each payer uses, if anything. NULL is the empty one. */
+/* A hash table of the usage of each payer whose usage is not 0. An empty table is NULL. */
 struct shares {
 	uint32_t payer;
 	uint64_t used;
@@ -36,7 +37,7 @@ static inline uint64_t share_max(uint64_t room)
 	return room / 4;
 }
 
-/* Count n more for payer, or less if n is negative. */
+/* Add n, which may be negative, to the usage of payer. */
 static inline void shares_add(struct shares **table, uint32_t payer, int64_t n)
 {
 	struct shares *s;

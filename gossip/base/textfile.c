@@ -80,7 +80,8 @@ char *span_copy(struct span s)
 
 /* ---- Lines ---- */
 
-/* A single CR in the middle is more likely part of a name than a line end. */
+/* Return whether CR separates the lines: text has no LF, and at least two CRs. A single
+ * CR is more likely part of a name. */
 static bool has_cr_lines(struct span text)
 {
 	if (text.len == 0 || memchr(text.at, '\n', text.len) != NULL)
@@ -136,8 +137,9 @@ static bool has_utf16_bom(struct span text)
 	return span_take(&text, "\xff\xfe") || span_take(&text, "\xfe\xff");
 }
 
-/* The first name of a list may happen to begin like a byte order mark. Such a
- * list ends with its separator where UTF-16 would not. */
+/* Return whether text is UTF-16 with a byte order mark. A list of file names may begin
+ * with the same two bytes by chance. Text counts as such a list if it has no NUL and
+ * ends in LF, or if its length is odd and it ends in NUL. */
 static bool is_marked_utf16(struct span text)
 {
 	if (!has_utf16_bom(text))
@@ -147,8 +149,9 @@ static bool is_marked_utf16(struct span text)
 	return text.len % 2 == 0 || text.at[text.len - 1] != '\0';
 }
 
-/* Without its mark, UTF-16 would pass for a NUL-separated list of letters, one
- * of which is a newline. */
+/* Return whether text looks like UTF-16 without a byte order mark: it has a 16-bit
+ * newline, and over 40% of its bytes are NUL. It would otherwise be misread as a
+ * NUL-separated list of one-letter names. */
 static bool is_unmarked_utf16(struct span text)
 {
 	size_t n_nuls = 0;
@@ -166,7 +169,7 @@ bool textfile_is_wide(struct span text)
 	return is_marked_utf16(text) || is_unmarked_utf16(text);
 }
 
-/* Take one code unit; 0 if the text ends too early. */
+/* Consume and return one UTF-16 code unit. Returns 0 if fewer than two bytes are left. */
 static uint32_t take_unit(struct span *s, bool is_big_endian)
 {
 	const unsigned char *p = (const unsigned char *)s->at;
@@ -177,7 +180,7 @@ static uint32_t take_unit(struct span *s, bool is_big_endian)
 	return (uint32_t)p[!is_big_endian] << 8 | p[is_big_endian];
 }
 
-/* Take one character; 0 if it is NUL or invalid (RFC 2781, 2.2). */
+/* Consume and return one code point. Returns 0 if it is NUL or invalid (RFC 2781, 2.2). */
 static uint32_t take_character(struct span *s, bool is_big_endian)
 {
 	uint32_t high = take_unit(s, is_big_endian);
@@ -203,9 +206,9 @@ static void add_utf8(struct text *out, uint32_t c)
 	}
 }
 
-/* Return an empty text that a small file never outgrows: growing would leave a
- * copy behind. */
-static struct text make_room(void)
+/* Return an empty buffer that is large enough for any small file. realloc(3) could
+ * leave a copy of a secret in freed memory. */
+static struct text alloc_buffer(void)
 {
 	return (struct text){.base = xmalloc(FIRST_CAP), .cap = FIRST_CAP};
 }
@@ -216,12 +219,13 @@ static void wipe(struct text *x)
 	text_finish(x);
 }
 
-/* The C library's iconv() would load a module, which a static program lacks. */
+/* Convert x from UTF-16 to UTF-8. iconv(3) is not used, because it loads modules that a
+ * static build cannot rely on. */
 static int convert_utf16(struct text *x, char why[GOSSIP_ERRMSG_SIZE])
 {
 	struct span rest = {x->base + 2, x->len - 2};
 	bool is_big_endian = x->base[0] == '\xfe';
-	struct text utf8 = make_room();
+	struct text utf8 = alloc_buffer();
 	unsigned line = 1;
 	uint32_t c = 1;
 
@@ -242,11 +246,13 @@ static int convert_utf16(struct text *x, char why[GOSSIP_ERRMSG_SIZE])
 
 /* ---- Reading ---- */
 
-/* Return the length of a prefix without LF, CR and NUL; 0 if one comes first. */
-static size_t plain_len(const char *at, size_t n)
+/* Return the number of bytes before the first LF, CR or NUL, looking at no more than n
+ * or 512 bytes. */
+static size_t len_before_line_end(const char *at, size_t n)
 {
 	static const char ends[] = {'\n', '\r', '\0'};
-	const size_t window = 512; /* a text may lack some of these entirely */
+	/* Bound the search, or each line would scan the whole text for an absent byte. */
+	const size_t window = 512;
 
 	n = n < window ? n : window;
 	for (size_t i = 0; i < sizeof(ends); i++) {
@@ -258,7 +264,8 @@ static size_t plain_len(const char *at, size_t n)
 	return n;
 }
 
-/* Count the bytes that were added to x since the last call. */
+/* Update t with the bytes that were added to x since the last call. Returns 0, or
+ * -EFBIG if a limit is exceeded. */
 static int check_limits(const struct text *x,
 			const struct textfile_limits *limits,
 			struct textfile_tally *t, char why[GOSSIP_ERRMSG_SIZE])
@@ -269,9 +276,10 @@ static int check_limits(const struct text *x,
 		char c = x->base[t->n_bytes];
 		bool is_end = c == '\n' || (c == '\0' && nul_ends);
 
-		n = (unsigned char)c <= '\r' ? 1
-					     : plain_len(x->base + t->n_bytes,
-							 x->len - t->n_bytes);
+		n = (unsigned char)c <= '\r'
+			    ? 1
+			    : len_before_line_end(x->base + t->n_bytes,
+						  x->len - t->n_bytes);
 		t->n_lines += is_end;
 		t->line_bytes = is_end || c == '\r' ? 0 : t->line_bytes + n;
 		if (limits->max_line_bytes > 0 &&
@@ -290,9 +298,9 @@ static int check_limits(const struct text *x,
 	return 0;
 }
 
-/* Return the length of the whole lines with which x begins, if the rest of the text
- * can be read without them; else 0. */
-static size_t part_len(const struct text *x)
+/* Return the length of x up to and including its last LF. Returns 0 if x cannot be
+ * split: it has no LF, or begins with a UTF-16 byte order mark. */
+static size_t whole_lines_len(const struct text *x)
 {
 	struct span text = {x->base, x->len};
 	const char *end =
@@ -301,15 +309,16 @@ static size_t part_len(const struct text *x)
 	return end != NULL ? (size_t)(end + 1 - text.at) : 0;
 }
 
-/* Read to the end; or until the text has enough bytes, and can be cut. */
-static int read_within(struct textfile_reader *r, size_t enough,
-		       char why[GOSSIP_ERRMSG_SIZE])
+/* Read until end of file, or until the text has at least `enough` bytes and can be
+ * split after a line. */
+static int read_with_limits(struct textfile_reader *r, size_t enough,
+			    char why[GOSSIP_ERRMSG_SIZE])
 {
 	char piece[16 << 10];
 	int rc = 0;
 
 	while (rc == 0 && !r->is_over) {
-		if (r->text.len >= enough && part_len(&r->text) > 0)
+		if (r->text.len >= enough && whole_lines_len(&r->text) > 0)
 			break;
 		if (r->text.len >= enough)
 			enough *= 2;
@@ -330,7 +339,7 @@ static int read_within(struct textfile_reader *r, size_t enough,
 static int read_text(struct textfile_reader *r, size_t enough,
 		     char why[GOSSIP_ERRMSG_SIZE])
 {
-	int rc = read_within(r, enough, why);
+	int rc = read_with_limits(r, enough, why);
 	struct span text = {r->text.base, r->text.len};
 
 	if (rc == 0 && is_marked_utf16(text))
@@ -348,13 +357,13 @@ int textfile_read_part(struct textfile_reader *r, struct span *out,
 	if (r->is_over)
 		return 0;
 	if (r->text.base == NULL)
-		r->text = make_room();
+		r->text = alloc_buffer();
 	r->text.len -= r->n_given;
 	r->tally.n_bytes -= r->n_given;
 	memmove(r->text.base, r->text.base + r->n_given, r->text.len);
 	int rc = read_text(r, PART_BYTES, why);
 
-	r->n_given = r->is_over ? r->text.len : part_len(&r->text);
+	r->n_given = r->is_over ? r->text.len : whole_lines_len(&r->text);
 	*out = (struct span){r->text.base, r->n_given};
 	return rc < 0 ? rc : 1;
 }
@@ -363,7 +372,7 @@ int textfile_read(int fd, const struct textfile_limits *limits,
 		  struct text *out, char why[GOSSIP_ERRMSG_SIZE])
 {
 	struct textfile_reader r = {
-		.fd = fd, .limits = limits, .text = make_room()};
+		.fd = fd, .limits = limits, .text = alloc_buffer()};
 	int rc = read_text(&r, SIZE_MAX, why);
 
 	*out = r.text;

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Text as people's editors save it. Lists of names, ctl, the configuration and
- * key files are all read by these rules:
+/* Reads text files, whichever editor or system wrote them. Lists of names, ctl, the
+ * configuration and key files are all read by these rules:
  *
- * - Text that begins with the byte order mark of UTF-16 is converted to UTF-8.
- *   All other bytes are left as they are.
- * - A line ends with LF. Carriage returns before it are not part of the line.
- *   In a text without any LF, CR ends the lines. The last line needs no end.
- * - A byte order mark at the beginning of a line is dropped: after cat(1), any
- *   line may have one. So is the Ctrl-Z with which DOS ends a file.
- * - Lines of nothing but blanks are skipped. A blank is a space, a tab, a form
- *   feed, or the no-break space of text that was copied from a web page.
+ * - Text that begins with the byte order mark of UTF-16 is converted to UTF-8. All
+ *   other bytes are left as they are.
+ * - A line ends with LF. Carriage returns before it are not part of the line. In a text
+ *   with no LF but several CRs, CR ends the lines. The last line needs no terminator.
+ * - A byte order mark at the beginning of a line is dropped: after cat(1), any line may
+ *   have one. So is the Ctrl-Z with which DOS ends a file.
+ * - Lines of nothing but blanks are skipped. A blank is a space, a tab, a vertical tab,
+ *   a form feed, or the no-break space of text that was copied from a web page.
  *
  * Thread: any. */
 #ifndef GOSSIP_BASE_TEXTFILE_H
@@ -22,7 +22,7 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* Borrowed bytes; not terminated. */
+/* A borrowed range of bytes, without a terminating NUL. */
 struct span {
 	const char *at;
 	size_t len;
@@ -32,18 +32,19 @@ struct span {
 
 struct textfile_limits {
 	size_t max_bytes;
-	size_t max_lines;      /* 0: only max_bytes limits them */
-	size_t max_line_bytes; /* likewise */
+	size_t max_lines;      /* 0: no limit */
+	size_t max_line_bytes; /* 0: no limit */
 };
 
-/* Read fd to its end, or only until it exceeds a limit. A NUL counts as the end
- * of a line here. Text of up to 64 KiB leaves no copy in freed memory, so it
- * may be a secret.
+/* Read fd until end of file, or until a limit is exceeded. For the limits, a NUL also
+ * ends a line. Text of up to 64 KiB leaves no copy in freed memory, so it may be a
+ * secret.
  *
- * out  empty; gives the text with a NUL behind it, which text_finish() releases
+ * out must be empty. It receives the NUL-terminated text, which text_finish() releases.
  *
- * 0; or, with the cause in why and nothing in out: -EFBIG (a limit), -EILSEQ
- * (damaged UTF-16, or no byte order mark), or the error of read(2). */
+ * Returns 0, -EFBIG if a limit is exceeded, -EILSEQ for UTF-16 that is invalid or has
+ * no byte order mark, or the error of read(2). After an error, why has a message and
+ * out is empty. */
 int textfile_read(int fd, const struct textfile_limits *limits,
 		  struct text *out, char why[GOSSIP_ERRMSG_SIZE]);
 
@@ -53,7 +54,8 @@ struct textfile_tally {
 	size_t line_bytes;
 };
 
-/* Set the first two, and leave the rest zero. text_finish() releases text. */
+/* The state of textfile_read_part(). Initialize fd and limits, and zero the rest.
+ * Release text with text_finish(). */
 struct textfile_reader {
 	int fd;
 	const struct textfile_limits *limits;
@@ -79,12 +81,12 @@ bool textfile_is_wide(struct span text);
 struct textfile {
 	struct span rest;
 	char line_end;
-	unsigned number;  /* of the current line; the first is 1 */
+	unsigned number;  /* the current line's number, from 1 */
 	struct span line; /* without byte order mark and line ending */
-	struct span raw;  /* the same with all its bytes, except for an LF */
+	struct span raw;  /* the line as read, without line_end */
 };
 
-/* text is borrowed for as long as the lines are used. */
+/* Start iterating over the lines of text, which is borrowed while they are in use. */
 void textfile_init(struct textfile *f, struct span text);
 
 /* Go to the next line that is not blank. False at the end. */
@@ -93,7 +95,8 @@ bool textfile_next(struct textfile *f);
 /* Return a raw line without its byte order mark and its carriage returns. */
 struct span textfile_clean(struct span raw);
 
-/* Return why a clean line is not text, such as "has a NUL byte"; or NULL. */
+/* Check a line from textfile_clean(). Returns NULL if it is valid text, or else a
+ * reason such as "has a NUL byte". */
 const char *textfile_flaw(struct span line);
 
 /* ---- Words ---- */
@@ -104,7 +107,8 @@ size_t span_blank(struct span s);
 /* Return s without blanks at either end. */
 struct span span_trim(struct span s);
 
-/* Skip blanks, and take what comes before the next blank. Empty at the end. */
+/* Return the next blank-separated word of *s, and advance *s past it. The result is
+ * empty if no word is left. */
 struct span span_take_word(struct span *s);
 
 /* Return s as a string, up to its first NUL. free() releases it. */

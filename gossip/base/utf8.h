@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The characters of UTF-8 (RFC 3629). */
+/* Validates and classifies UTF-8 sequences (RFC 3629). */
 #ifndef GOSSIP_BASE_UTF8_H
 #define GOSSIP_BASE_UTF8_H
 
@@ -33,7 +33,7 @@ static inline size_t utf8_length(const unsigned char *p, size_t n)
 	return len;
 }
 
-/* Return whether the valid sequence at p is C0, DEL or C1. */
+/* Return whether the valid sequence at p is a control character: C0, DEL or C1. */
 static inline bool utf8_is_control(const unsigned char *p)
 {
 	return p[0] < ' ' || p[0] == 0x7f || (p[0] == 0xc2 && p[1] < 0xa0);

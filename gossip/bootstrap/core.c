@@ -32,9 +32,9 @@ struct bootstrap_vote bootstrap_durable_vote(const struct bootstrap *b)
 	return votes_for(&b->self, &b->self) ? no_vote : b->self.vote;
 }
 
-/* Return the first report of a node, or NULL. */
-static const struct bootstrap_report *find(const struct round *r,
-					   const struct gossip_id *id)
+/* Return the first report in r from the node with this id, or NULL. */
+static const struct bootstrap_report *find_report(const struct round *r,
+						  const struct gossip_id *id)
 {
 	for (size_t i = 0; i < r->n; i++)
 		if (r->answers[i].kind == BOOTSTRAP_EMPTY &&
@@ -56,7 +56,7 @@ size_t bootstrap_find_copy(const struct bootstrap_answer *answers, size_t n,
 	return n;
 }
 
-/* A node may be listed at several addresses, and counts once. */
+/* Count and hash the distinct nodes in r. One node may be listed at several addresses. */
 static struct nodes count_nodes(const struct round *r)
 {
 	struct nodes nodes = {0};
@@ -64,7 +64,7 @@ static struct nodes count_nodes(const struct round *r)
 	for (size_t i = 0; i < r->n; i++) {
 		const struct bootstrap_report *p = &r->answers[i].report;
 
-		if (find(r, &p->id) == p) {
+		if (find_report(r, &p->id) == p) {
 			nodes.n++;
 			nodes.hash += p->process;
 		}
@@ -77,12 +77,13 @@ static bool has_same_list(const struct bootstrap_report *a,
 {
 	if (a->compares_addresses || b->compares_addresses)
 		return a->list_hash == b->list_hash;
-	/* A node's own answer is older than the hash of this round. */
+	/* A node always agrees with itself. Its own answer still has the nodes_hash
+	 * from before this round. */
 	return a->process == b->process || a->nodes_hash == b->nodes_hash;
 }
 
-static bool precedes(const struct bootstrap_report *a,
-		     const struct bootstrap_report *b)
+static bool is_better_candidate(const struct bootstrap_report *a,
+				const struct bootstrap_report *b)
 {
 	if (a->rank != b->rank)
 		return a->rank > b->rank;
@@ -94,20 +95,23 @@ static size_t choose_candidate(const struct round *r)
 	size_t best = 0;
 
 	for (size_t i = 1; i < r->n; i++)
-		if (precedes(&r->answers[i].report, &r->answers[best].report))
+		if (is_better_candidate(&r->answers[i].report,
+					&r->answers[best].report))
 			best = i;
 	return best;
 }
 
-static bool forbids(enum bootstrap_history history, enum bootstrap_rank rank)
+static bool history_forbids_creation(enum bootstrap_history history,
+				     enum bootstrap_rank rank)
 {
 	if (history == BOOTSTRAP_WAS_MEMBER)
 		return rank != BOOTSTRAP_RESTORES;
 	return history != BOOTSTRAP_FRESH;
 }
 
-/* Return BOOTSTRAP_EMPTY if all answers are reports of distinct states. A copy
- * comes first, because it does not go away by waiting. */
+/* Return BOOTSTRAP_EMPTY if every address sent a report, and no two processes have the
+ * same id. Otherwise return the problem. Duplicate ids are reported first, because
+ * waiting does not resolve them. */
 static enum bootstrap_result check_answers(struct round *r)
 {
 	for (r->who = 0; r->who < r->n; r->who++) {
@@ -126,7 +130,7 @@ static enum bootstrap_result check_answers(struct round *r)
 static enum bootstrap_result check_reports(const struct bootstrap *b,
 					   struct round *r)
 {
-	if (find(r, &b->self.id) == NULL)
+	if (find_report(r, &b->self.id) == NULL)
 		return BOOTSTRAP_UNLISTED;
 	const struct bootstrap_report *candidate =
 		&r->answers[choose_candidate(r)].report;
@@ -134,7 +138,7 @@ static enum bootstrap_result check_reports(const struct bootstrap *b,
 	for (r->who = 0; r->who < r->n; r->who++) {
 		const struct bootstrap_report *p = &r->answers[r->who].report;
 
-		if (forbids(p->history, candidate->rank))
+		if (history_forbids_creation(p->history, candidate->rank))
 			return BOOTSTRAP_HAS_HISTORY;
 		if (!has_same_list(p, &b->self))
 			return BOOTSTRAP_OTHER_LIST;
@@ -150,7 +154,8 @@ static enum bootstrap_result check_reports(const struct bootstrap *b,
 
 static void withdraw_if_abandoned(struct bootstrap *b, const struct round *r)
 {
-	const struct bootstrap_report *p = find(r, &b->self.vote.candidate);
+	const struct bootstrap_report *p =
+		find_report(r, &b->self.vote.candidate);
 
 	if (p != NULL && !bootstrap_vote_equal(p->vote, b->self.vote))
 		b->self.vote = no_vote;

@@ -1,25 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /* Decides, without I/O, which of several empty nodes creates their cluster.
  *
- * Each node asks all addresses on its list for a report, in rounds that do not
- * overlap. A round is unanimous if all have answered, are empty, may create a
- * cluster and have the same list, which includes the asking node and enough
- * others. No two of them may have one id. A node that has a backup must have the
- * same one as the candidate. Only a unanimous round lets a node take one of
- * these steps:
+ * Each node asks all addresses on its list for a report, in rounds that do not overlap.
+ * A round is unanimous if all have answered, are empty, may create a cluster and have
+ * the same list, which includes the asking node and enough others. Their ids must all
+ * differ. A node that has a backup must have the same one as the candidate. Only a
+ * unanimous round lets a node take one of these steps:
  *
- *	1. The candidate, which has the highest rank and then the lowest id, votes
- *	   for itself with a ballot number that it has never used.
- *	2. Each other node copies that vote.
- *	3. The candidate creates the cluster when all reports have its vote.
+ * 	1. The candidate, which has the highest rank and then the lowest id, votes
+ * 	   for itself with a ballot number that it has never used.
+ * 	2. Each other node copies that vote.
+ * 	3. The candidate creates the cluster when all reports have its vote.
  *
- * A node stores each change of its vote before reporting it. A candidate
- * withdraws its vote after any other round, and at a restart. Another node
- * withdraws only when the candidate, still empty, reports a different vote.
+ * A node stores each change of its vote before reporting it. A candidate withdraws its
+ * vote after a round that is not unanimous, and at a restart. Another node withdraws
+ * only when the candidate, still empty, reports a different vote.
  *
- * Two lists are the same if the same processes answer at their addresses, because
- * a node can have many addresses. Ids would not do: a node that lists one copy of
- * a state would seem to agree with the other copy. Release 1.5.0 knows only the
+ * Two lists are the same if the same processes answer at their addresses, because a
+ * node can have many addresses. Comparing ids is not enough, because two machines that
+ * run copies of one state directory have the same id. Release 1.5.0 knows only the
  * addresses, so those are compared if either node runs it.
  *
  * Safety: no node takes part in creating two clusters. A node has one vote at a
@@ -32,12 +31,12 @@
  * whatever is lost or delayed, however the lists change, and however they are
  * compared, so it also holds in a mix with nodes of 1.5.0.
  *
- * The argument needs each candidate to be the only node with its id. A node that
- * has never stored a vote gets a new id at each start, so machines may start from
- * one disk image. No vote names the old id, because a candidate stores its vote
- * too. Copies of a state that has voted keep their id. They stop each round that
- * includes two of them, but a node whose list changes from one copy to the other
- * takes that for a restart.
+ * The argument needs each candidate to be the only node with its id. A node that has
+ * never stored a vote gets a new id at each start, so machines may start from one disk
+ * image. No vote names the old id, because a candidate stores its vote too. Copies of a
+ * state that has voted keep their id. A round that includes two such copies is never
+ * unanimous. But if a node's list changes from one copy to the other, the node mistakes
+ * that for a restart.
  *
  * A node that loses its state becomes a new node. If all listed nodes do, nothing
  * distinguishes that from a first boot, except for the evidence in enum
@@ -76,24 +75,29 @@ struct bootstrap_vote {
 struct bootstrap_report {
 	struct gossip_id id;
 	uint64_t process;   /* random at each start, and never 0 */
-	uint64_t list_hash; /* of the resolved addresses */
-	/* Of the processes at these addresses, when all last answered; 0: never. */
+	uint64_t list_hash; /* hash of the list's resolved addresses */
+	/* Hash of the `process` values from the last round in which all listed
+	 * addresses sent a report; 0 if there was no such round with this list. */
 	uint64_t nodes_hash;
-	bool compares_addresses; /* release 1.5.0, which has no nodes_hash */
-	uint64_t backup_hash;	 /* 0: the node has no backup to restore */
+	/* The sender runs 1.5.0, and sends no nodes_hash. */
+	bool compares_addresses;
+	uint64_t backup_hash; /* 0: the node has no backup to restore */
 	enum bootstrap_rank rank;
 	enum bootstrap_history history;
 	struct bootstrap_vote vote;
 };
 
-/* The outcome of a round. Only the first five describe a single answer. */
+/* The outcome of a round. The values up to BOOTSTRAP_EMPTY also classify single
+ * answers. */
 enum bootstrap_result {
 	BOOTSTRAP_SILENT,
 	BOOTSTRAP_IN_CLUSTER,
 	BOOTSTRAP_ONLY_JOINS,
-	BOOTSTRAP_OWN_ID, /* the address has answered with the asker's id */
-	BOOTSTRAP_EMPTY, /* of a round: it is unanimous, but a vote is missing */
-	BOOTSTRAP_SAME_ID, /* two other nodes have one id */
+	BOOTSTRAP_OWN_ID, /* another node has this node's id */
+	/* For an answer: the node has no cluster, and has sent a report. For a round:
+	 * it was unanimous, but this node cannot create the cluster now. */
+	BOOTSTRAP_EMPTY,
+	BOOTSTRAP_SAME_ID, /* two other nodes have the same id */
 	BOOTSTRAP_OTHER_LIST,
 	BOOTSTRAP_OTHER_BACKUP,
 	BOOTSTRAP_HAS_HISTORY,
@@ -106,23 +110,24 @@ enum bootstrap_result {
 
 struct bootstrap_answer {
 	enum bootstrap_result kind;
-	struct bootstrap_report report; /* with BOOTSTRAP_EMPTY */
+	struct bootstrap_report report; /* valid if kind is BOOTSTRAP_EMPTY */
 };
 
 struct bootstrap {
-	/* The caller keeps history up to date. */
+	/* This node's report. The caller keeps self.history up to date. */
 	struct bootstrap_report self;
 	uint32_t expect;
-	uint64_t last_ballot; /* at the start: incarnation_of(boot, 0) */
+	uint64_t last_ballot; /* initialize to incarnation_of(boot, 0) */
 };
 
-/* Begin a round. list_hash is that of the addresses that it will ask. */
+/* Begin a round. list_hash is the hash of the addresses that will be queried. */
 void bootstrap_begin(struct bootstrap *b, uint64_t list_hash);
 
-/* End a round, which has an answer for each listed address; this node's own is
- * b->self. *who gives the index of the answer that the result is about, if any.
- * If the vote has changed, store bootstrap_durable_vote() before reporting b->self
- * again. There are no rounds after BOOTSTRAP_CREATE. */
+/* End a round, and update this node's vote. answers has one element for each listed
+ * address, with b->self as the report for this node's own address. If the result
+ * concerns one answer, *who is set to its index. If the vote has changed, store
+ * bootstrap_durable_vote() before reporting b->self again. There are no rounds after
+ * BOOTSTRAP_CREATE. */
 enum bootstrap_result bootstrap_decide(struct bootstrap *b,
 				       const struct bootstrap_answer *answers,
 				       size_t n, size_t *who);
@@ -131,7 +136,8 @@ enum bootstrap_result bootstrap_decide(struct bootstrap *b,
 size_t bootstrap_find_copy(const struct bootstrap_answer *answers, size_t n,
 			   size_t i);
 
-/* Return the vote with which the node must start after a crash. */
+/* Return the vote to store on disk. A vote for this node itself is stored as empty,
+ * because a candidate withdraws when it restarts. */
 struct bootstrap_vote bootstrap_durable_vote(const struct bootstrap *b);
 
 bool bootstrap_vote_equal(struct bootstrap_vote a, struct bootstrap_vote b);

@@ -13,13 +13,13 @@
 
 struct listing_entry {
 	struct gossip_addr addr;
-	uint64_t process; /* as in struct bootstrap_report; 0: it sent none */
+	uint64_t process; /* from the node's report; 0 if it sent none */
 };
 
 struct listing {
 	struct listing_entry entries[LISTING_MAX];
 	size_t n;
-	bool is_partial; /* there are more entries than these */
+	bool is_partial; /* some entries are missing */
 };
 
 enum listing_difference_kind {
@@ -38,9 +38,11 @@ struct listing_difference {
 struct listing_difference listing_compare(const struct listing *own,
 					  const struct listing *other);
 
-/* is_partial:1  n:1, and n times  ip:16  port:2  process:8 */
+/* Encode up to LISTING_SENT_MAX entries of l. The sizes are in bytes:
+ *
+ *   is_partial:1  n:1, and n times  ip:16  port:2  process:8 */
 void listing_put(const struct listing *l, struct bytes_out *out);
-/* Invalid input gives an empty, partial listing. */
+/* Decode a listing. Invalid input gives an empty listing with is_partial set. */
 void listing_get(struct bytes_in in, struct listing *out);
 
 #endif

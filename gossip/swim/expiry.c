@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* How long a member that is gone stays in the table (I6, I14).
+/* Decides how long a member that has died or left stays in the table (I6, I14).
  *
- *	          half of tombstone_us        tombstone_us
- *	  gone ------------------------> old --------------> removed
+ * 	          half of tombstone_us        tombstone_us
+ * 	  gone ------------------------> old --------------> removed
  *
- * An old member fades: the others are no longer told of it, so that it can leave
- * all tables. A pinned member neither fades nor is removed. It is reported as old,
- * and only those who have pinned it themselves accept such a report. So a node
- * with outdated pins cannot bring back a member that the others have removed. */
+ * An old member "fades": this node stops gossiping about it, so that it can disappear
+ * from all tables. A pinned member, such as a Raft voter, neither fades nor is removed.
+ * It is gossiped as old, and only nodes that have also pinned it accept such an update.
+ * So a node with outdated pins cannot bring back a member that the others have removed. */
 #include "gossip/swim/swim_impl.h"
 
 bool swim_is_pinned(const struct swim *s, const struct gossip_id *id)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Watches the listed addresses, at which empty nodes may create a cluster (I15).
+/* Pings the addresses in the bootstrap list, at which empty nodes may create a cluster
+ * (I15).
  *
  * An empty node creates no cluster after it has received a packet from an existing
  * one, but it listens for only a few seconds. So in every round, the watchers ping
@@ -12,12 +13,15 @@
  * rarely. */
 #include "gossip/swim/swim_impl.h"
 
-#define N_WATCHERS   3
-#define SLOW_ROUNDS  10 /* between the pings of a member that is no watcher */
-#define SILENT_PINGS 4	/* unanswered rounds, after which the list is silent */
+#define N_WATCHERS 3
+/* A member that is not a watcher pings once in this many rounds, apart from retries. */
+#define SLOW_ROUNDS 10
+/* The list counts as silent after more than this many unanswered rounds of pings. */
+#define SILENT_PINGS 4
 
-/* Return the member in this slot if it is alive or suspect, or else NULL. An
- * isolated member accuses nobody (F2), so its table proves nothing about others. */
+/* Return the member in this slot if it is alive or suspect, or else NULL. While this
+ * node is isolated, it suspects nobody (F2), so its table is unreliable, and only the
+ * node itself counts as live. */
 static const struct member *live_member(const struct swim *s, uint32_t slot)
 {
 	const struct member *m = member_at(&s->members, slot);
@@ -63,8 +67,9 @@ static bool is_any_occupied(const struct swim *s, const struct swim_list *list)
 	return false;
 }
 
-/* The pings carry no updates, because each copy of an update counts towards its
- * retransmit limit, and most of these pings reach no member. */
+/* Ping each listed address at which no live member is known. The pings carry no
+ * updates, because each copy of an update counts towards its retransmit limit, and most
+ * of these pings reach no member. */
 static void ping_vacant(struct swim *s, const struct swim_list *list)
 {
 	for (size_t i = 0; i < list->n; i++)
@@ -83,16 +88,16 @@ bool swim_listed_is_silent(const struct swim *s)
 void swim_listed_round(struct swim *s, const struct swim_list *list)
 {
 	struct listed *l = &s->listed;
-	bool is_in_doubt = list->is_complete && !is_any_occupied(s, list);
+	bool may_be_silent = list->is_complete && !is_any_occupied(s, list);
 	bool is_retry = l->n_unanswered > 0 && !swim_listed_is_silent(s);
 	bool is_due = l->n_rounds++ % SLOW_ROUNDS == 0 || is_retry;
 
-	if (!is_in_doubt)
+	if (!may_be_silent)
 		l->n_unanswered = 0;
-	if (!(is_in_doubt && is_due) && !is_watcher(s, list))
+	if (!(may_be_silent && is_due) && !is_watcher(s, list))
 		return;
 	ping_vacant(s, list);
-	if (is_in_doubt && !swim_listed_is_silent(s))
+	if (may_be_silent && !swim_listed_is_silent(s))
 		l->n_unanswered++;
 }
 
