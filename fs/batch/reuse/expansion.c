@@ -59,7 +59,8 @@ struct span expansion_remove(struct span value, struct span removal)
 	return value;
 }
 
-/* Return the comma, brace or NUL that ends the element of a list at `at`. */
+/* `at` points to an element of a brace list. Return the comma, brace or NUL
+ * that ends the element. */
 static const char *end_of_element(const char *at)
 {
 	for (size_t depth = 0; *at != '\0'; at++) {
@@ -71,7 +72,7 @@ static const char *end_of_element(const char *at)
 	return at;
 }
 
-/* Return the first list in word, with its braces. It is empty if there is none. */
+/* Return the first brace list in word, such as "{a,b}", or an empty span. */
 static struct span find_list(const char *word)
 {
 	for (const char *at = word; (at = strchr(at, '{')) != NULL; at++) {
@@ -105,11 +106,13 @@ static void expand_first_list(const char *word, struct text *out)
 void expansion_put_braces(const char *word, struct text *out)
 {
 	text_add(out, word, strlen(word) + 1);
-	if (strpbrk(word, " \n") != NULL) /* a quoted program, as for awk */
+	/* A word with a space or newline is probably a quoted program, as for awk. */
+	if (strpbrk(word, " \n") != NULL)
 		return;
 	for (size_t i = 0; i < out->len && out->len < EXPANSION_BYTES;
 	     i += strlen(out->base + i) + 1) {
-		char *next = xstrdup(out->base + i); /* out may move */
+		/* Copy the word, because appending may reallocate `out`. */
+		char *next = xstrdup(out->base + i);
 
 		expand_first_list(next, out);
 		free(next);

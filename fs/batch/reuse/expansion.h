@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The shell expansions whose result is known without running the script. Pure. */
+/* Emulates the shell expansions whose result is known without running the
+ * script: positional parameters and brace lists. No I/O. */
 #ifndef FS_BATCH_REUSE_EXPANSION_H
 #define FS_BATCH_REUSE_EXPANSION_H
 
@@ -7,24 +8,27 @@
 
 #include "gossip/base/textfile.h"
 
-#define EXPANSION_BYTES 4096 /* for all the words of one brace expansion */
+/* Brace expansion stops once its output has this size. */
+#define EXPANSION_BYTES 4096
 
-/* $0 to $9, with or without braces, or a form such as ${1%.txt} or ${1##a*}. */
+/* A positional parameter of the shell: $0 to $9, with or without braces, or a
+ * form such as ${1%.txt} or ${1##a*}. */
 struct parameter {
 	unsigned number;
-	struct span removal; /* the operator and its pattern; may be empty */
+	struct span removal; /* such as "%.txt" or "##a*"; may be empty */
 };
 
-/* If rest, which ends with a NUL, begins with a parameter, advance past it and
- * return true. */
+/* If *rest begins with a positional parameter, parse it into *out, advance
+ * *rest and return true. *rest must be NUL-terminated. */
 bool expansion_take_parameter(struct span *rest, struct parameter *out);
 
-/* Return value without the prefix or suffix that removal matches. */
+/* Return value without the prefix or suffix that `removal` selects, as the
+ * shell does for ${1#pattern} and ${1%pattern}. */
 struct span expansion_remove(struct span value, struct span removal);
 
-/* Fill the empty text out with word, and what lists such as {a,b} in it expand to.
- * Each word ends with a NUL. Partly expanded words are included, as some of the braces
- * may have been quoted. */
+/* Write word, and the words that its brace lists such as {a,b} expand to, into
+ * `out`, which must be empty. Each word ends with a NUL. Partly expanded words
+ * are included, because some of the braces may have been quoted. */
 void expansion_put_braces(const char *word, struct text *out);
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What is recorded about the files of a command, and its text form. Pure. */
+/* A fingerprint records the role and version of each file that a command names.
+ * This file defines it and its text encoding. No I/O. */
 #ifndef FS_BATCH_REUSE_FINGERPRINT_H
 #define FS_BATCH_REUSE_FINGERPRINT_H
 
@@ -7,25 +8,35 @@
 
 #include "gossip/base/textfile.h"
 
-#define FINGERPRINT_FILES    96
-#define FINGERPRINT_ANY_NODE UINT32_MAX /* matches every record; not stored */
+#define FINGERPRINT_FILES 96
+/* A node ID that makes a file comparable with the records of all nodes. It is
+ * never stored. */
+#define FINGERPRINT_ANY_NODE UINT32_MAX
 
-/* These characters are stored. */
+/* How a command uses a file. The values are stored, so they must not change. */
 enum file_role {
 	FILE_ABSENT = '-',
 	FILE_INPUT = 'i',
-	FILE_PROGRAM = 'p', /* or a script */
-	FILE_COPY = 'k', /* of an input, on the node that submitted the item */
+	FILE_PROGRAM = 'p', /* an executable or a script */
+	FILE_COPY = 'k',    /* the submitting node's copy of an input */
 	FILE_OUTPUT = 'o',
-	FILE_COMMON_OUTPUT = 'c', /* other items may write to it, too */
-	FILE_DIRECTORY = 'd',	  /* an output whose contents are not known */
-	/* These are notes, which are stored in addition to a file's record. */
-	FILE_MODIFIED =
-		'm',	    /* while its command ran, perhaps by someone else */
-	FILE_PRESENT = 'e', /* when the batch ended; version 0: it was empty */
+	/* An output that other items may write to as well. */
+	FILE_COMMON_OUTPUT = 'c',
+	/* An output directory, whose contents are not tracked. */
+	FILE_DIRECTORY = 'd',
+
+	/* The remaining roles mark extra entries, which are stored in addition
+	 * to a file's main record. */
+
+	/* The file changed while its command ran, perhaps by another process. */
+	FILE_MODIFIED = 'm',
+	/* The file existed when the batch ended. Version 0 means that it was
+	 * empty. */
+	FILE_PRESENT = 'e',
 };
 
-/* One file as one node has seen it. The numbers are hashes; 0 is unknown. */
+/* The state of one file, as seen by one node. The numbers are hashes, and 0
+ * means unknown. */
 struct file_state {
 	enum file_role role;
 	uint32_t path, node, disk; /* from fingerprint_id() */
@@ -44,10 +55,10 @@ uint32_t fingerprint_id(const char *name);
 /* Add a file, unless f is full. */
 void fingerprint_add(struct fingerprint *f, struct file_state file);
 
-/* Append f to out as one word, followed by a NUL. */
+/* Append the text encoding of f, which has no spaces, and a NUL to out. */
 void fingerprint_format(const struct fingerprint *f, struct text *out);
 
-/* Text that is not valid gives an empty fingerprint. */
+/* Decode text into f. If text is invalid, f is left empty. */
 void fingerprint_parse(struct fingerprint *f, struct span text);
 
 #endif

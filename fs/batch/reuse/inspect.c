@@ -17,19 +17,19 @@
 #include "fs/daemon/mount/mounts.h"
 #include "gossip/base/util.h"
 
-#define HEAD_BYTES  (1 << 20) /* of a shared file that are hashed */
-#define DISKS_MAX   16	      /* that are cached */
+#define HEAD_BYTES  (1 << 20) /* hash only this much of a shared file */
+#define DISKS_MAX   16	      /* entries in the cache of disk_of() */
 #define TICK_MAX_MS 20
 
 #define NETWORK_TYPES                                                          \
 	"@(nfs*|cifs|smb3|ceph|lustre|gpfs|beegfs|fuse.sshfs|fuse.glusterfs)"
-/* On these, a file may have another inode number after the next mount. */
+/* Filesystem types on which inode numbers may change from one mount to the next. */
 #define RENUMBERING_TYPES "@(fuse*|*fat|cifs|smb3|9p|overlay|vboxsf)"
 
 struct disk {
 	uint64_t mount;
 	uint32_t major, minor;
-	uint32_t id; /* 0: unknown */
+	uint32_t id; /* hash that identifies the disk; 0: unknown */
 	bool keeps_inodes, is_ring;
 };
 
@@ -43,9 +43,10 @@ struct disk_search {
 	const char *boot;
 };
 
-/* Fill in the disk if m is its mount. A disk is one directory of a file server,
- * or of a device of this running kernel, at one mount point. */
-static bool identify(void *data, const struct mounted *m)
+/* Callback for mounts_each(): if m is the mount of search->disk, fill in that
+ * disk. Its ID covers the mount point, the mount's root directory, and either
+ * the file server or, for a local filesystem, the device number and boot ID. */
+static bool identify_disk(void *data, const struct mounted *m)
 {
 	const struct disk_search *search = data;
 	struct disk *d = search->disk;
@@ -83,14 +84,15 @@ static struct disk disk_of(const struct statx *st)
 		    known[i].minor == d.minor)
 			return known[i];
 	if (cli_read_file(-1, "/proc/sys/kernel/random/boot_id", &boot) == 0)
-		mounts_each(identify, &(struct disk_search){&d, boot.base});
+		mounts_each(identify_disk,
+			    &(struct disk_search){&d, boot.base});
 	text_finish(&boot);
 	known[n_seen++ % DISKS_MAX] = d;
 	return d;
 }
 
 /* A missing file belongs to the disk of its nearest existing directory. */
-static struct disk disk_above(const char *path)
+static struct disk disk_of_ancestor(const char *path)
 {
 	char *copy = xstrdup(path), *dir = copy;
 	struct statx st;
@@ -107,7 +109,8 @@ static struct disk disk_above(const char *path)
 
 /* ---- Files ---- */
 
-/* /dev/stdout, for example, leads to another file in each process. */
+/* Return whether path is in /dev (except /dev/shm), /proc or /sys. Such files
+ * cannot be compared: /dev/stdout, for example, differs for each process. */
 static bool is_virtual(const char *path)
 {
 	struct span s = {path, strlen(path)};
@@ -142,13 +145,14 @@ static uint64_t version_of(const struct statx *st, uint64_t a, uint64_t b)
 	return fingerprint_hash(facts, sizeof(facts));
 }
 
-/* Get all but the version. Attributes that NFS has cached may predate the write
- * of another host. */
-static struct file_state locate(const char *name, const char *path,
-				struct statx *st)
+/* Return the state of the file at path, except for its version. Bypass the NFS
+ * attribute cache, which may predate a write by another host. */
+static struct file_state
+stat_without_version(const char *name, const char *path, struct statx *st)
 {
 	enum file_role role = stat_file(path, AT_STATX_FORCE_SYNC, st);
-	struct disk disk = role != FILE_ABSENT ? disk_of(st) : disk_above(path);
+	struct disk disk =
+		role != FILE_ABSENT ? disk_of(st) : disk_of_ancestor(path);
 
 	return (struct file_state){role, fingerprint_id(name), node, disk.id,
 				   0};
@@ -196,7 +200,7 @@ void inspect_init(int mount_fd)
 		node = fingerprint_id(node_name);
 }
 
-const char *inspect_node(void)
+const char *inspect_node_name(void)
 {
 	return node_name;
 }
@@ -211,10 +215,10 @@ struct file_state inspect_quickly(const char *path)
 	return file;
 }
 
-struct inspection inspect_own(const char *path)
+struct inspection inspect_item_file(const char *path)
 {
 	struct statx st;
-	struct inspection p = {.state = locate(path, path, &st)};
+	struct inspection p = {.state = stat_without_version(path, path, &st)};
 
 	if (p.state.role != FILE_INPUT)
 		return p;
@@ -224,7 +228,7 @@ struct inspection inspect_own(const char *path)
 	return p;
 }
 
-struct inspection inspect_shared(const struct path *path)
+struct inspection inspect_shared_file(const struct path *path)
 {
 	bool is_program = (path->traits & (PATH_COMMAND | PATH_SCRIPT)) != 0;
 	char *found = path->traits & PATH_COMMAND
@@ -232,14 +236,16 @@ struct inspection inspect_shared(const struct path *path)
 			      : NULL;
 	const char *file = found != NULL ? found : path->name;
 	struct statx st;
-	struct inspection p = {.state = locate(path->name, file, &st)};
+	struct inspection p = {
+		.state = stat_without_version(path->name, file, &st)};
 
 	p.is_empty = p.state.role == FILE_DIRECTORY
 			     ? is_empty_directory(file)
 			     : p.state.role == FILE_INPUT && st.stx_size == 0;
 	if (p.state.role == FILE_INPUT && !(path->traits & PATH_WRITTEN)) {
 		p.changed_us = least(us_of(st.stx_mtime), us_of(st.stx_ctime));
-		/* In a ring, opening a file can send a request or take a key. */
+		/* Do not read a file in a ringfs mount, where open(2) can send
+		 * a request or take a key. */
 		uint64_t head =
 			disk_of(&st).is_ring ? 0 : hash_head(file, &is_program);
 

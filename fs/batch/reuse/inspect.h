@@ -10,27 +10,30 @@
 
 struct inspection {
 	struct file_state state;
-	uint64_t changed_us; /* for rule_unrecorded(); 0: not a regular file */
-	bool is_empty;	     /* a shared file or directory without contents */
+	/* Time of the last change, in microseconds since 1970; 0 if this is not
+	 * a regular file, or is a shared file after > or >>. */
+	uint64_t changed_us;
+	/* The file or directory is empty. Set only for shared files. */
+	bool is_empty;
 };
 
-/* Learn the name of this node from its mount. Call this first. */
+/* Read this node's name from its mount. Call this before the other functions. */
 void inspect_init(int mount_fd);
-const char *inspect_node(void);
+const char *inspect_node_name(void);
 
-/* Get only the role, and a version that shows whether a command has written to
- * the file. This takes one system call. */
+/* Return only the file's role and version, with a single system call. Comparing
+ * two such versions shows whether a command has written to the file. */
 struct file_state inspect_quickly(const char *path);
 
-/* Inspect an item's own file. Its contents are not read. */
-struct inspection inspect_own(const char *path);
+/* Inspect a per-item file (paths.h), without reading its contents. */
+struct inspection inspect_item_file(const char *path);
 
-/* Inspect a shared file. An exact copy has the same version, because --basefile
- * makes a new one for each run. */
-struct inspection inspect_shared(const struct path *path);
+/* Inspect a file that all items name. Its version ignores the inode number and
+ * the ctime, because --basefile makes a new copy for each run. */
+struct inspection inspect_shared_file(const struct path *path);
 
-/* Wait for the next tick of the clock that stamps files, so that any later write
- * gives a new version. */
+/* Wait for the next tick of the coarse clock that the kernel uses for file
+ * timestamps, so that any later write changes the file's version. */
 void inspect_await_tick(void);
 
 #endif

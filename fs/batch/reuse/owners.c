@@ -9,7 +9,7 @@
 #include "gossip/base/util.h"
 
 struct owner {
-	uint64_t path; /* a hash */
+	uint64_t path; /* hash of the path */
 	bool is_shared;
 };
 

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Tells whether only one item names a path such as {id}.out, which is derived from
- * a part of the item. The command line alone does not show that. Pure. */
+/* Tracks whether one item or several name a path. The command line alone does
+ * not show that for a path such as {id}.out, which uses only a part of the
+ * item. No I/O. */
 #ifndef FS_BATCH_REUSE_OWNERS_H
 #define FS_BATCH_REUSE_OWNERS_H
 
 #include "fs/batch/reuse/paths.h"
 
-#define OWNERS_MAX 1000000 /* paths; further ones count as shared */
+/* Maximum number of paths. Further paths count as named by several items. */
+#define OWNERS_MAX 1000000
 
 /* A zeroed table is empty. */
 struct owners {
@@ -14,7 +16,7 @@ struct owners {
 	size_t n;
 };
 
-/* Add the paths of an item, once. */
+/* Add the paths that item names. Call this only once for each item. */
 void owners_add(struct owners *o, const struct paths *p, const char *item);
 
 /* Return whether exactly one of the added items names path. */

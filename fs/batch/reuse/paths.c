@@ -15,24 +15,25 @@
 	"@(" SHELLS                                                            \
 	"|.|source|python*([0-9.])|perl|ruby|node|php|Rscript|julia)"
 #define SCRIPTS "*.@(sh|bash|py|pl|rb|R|jl|lua|awk|sed|jq|jar)"
-/* These are followed by another command. */
+/* Shell keywords and programs that are followed by another command. */
 #define WRAPPERS                                                               \
 	"@(if|then|elif|else|while|until|do|{|!|exec|time|env|nice|ionice|"    \
 	"nohup|timeout|taskset|stdbuf|xargs)"
 
-/* These end a path inside a longer word. */
+/* Characters that delimit a path inside a longer word. */
 #define QUOTES	   "\"'"
 #define DELIMITERS " \t\n\"'`()[]<>|&;,:=@"
 
-#define MENTIONS_END 48 /* shared paths, after which no mention is added */
+/* Parts of words are added only while there are fewer shared paths than this. */
+#define SHARED_PARTS_LIMIT 48
 
-/* What the earlier words of a command say about the next one. */
+/* Parser state: the kind of word that is expected next in a command. */
 struct position {
 	unsigned expected; /* PATH_COMMAND, PATH_SCRIPT or 0 */
 	bool is_wrapped;
 };
 
-static bool matches(const char *pattern, const char *path)
+static bool basename_matches(const char *pattern, const char *path)
 {
 	const char *slash = strrchr(path, '/');
 	const char *base = slash != NULL ? slash + 1 : path;
@@ -41,7 +42,7 @@ static bool matches(const char *pattern, const char *path)
 	       fnmatch(pattern, base, FNM_EXTMATCH) == 0;
 }
 
-static struct path *find(const struct path_list *list, const char *name)
+static struct path *find_path(const struct path_list *list, const char *name)
 {
 	for (size_t i = 0; i < list->n; i++)
 		if (strcmp(list->at[i].name, name) == 0)
@@ -49,16 +50,16 @@ static struct path *find(const struct path_list *list, const char *name)
 	return NULL;
 }
 
-static void add(struct path_list *list, size_t most, const char *name,
-		unsigned traits)
+static void add_path(struct path_list *list, size_t limit, const char *name,
+		     unsigned traits)
 {
-	struct path *known = find(list, name);
+	struct path *known = find_path(list, name);
 
 	if (known != NULL)
 		known->traits =
 			((known->traits | traits) & ~(unsigned)PATH_READ) |
 			(known->traits & traits & PATH_READ);
-	if (known != NULL || list->n == most || name[0] == '\0')
+	if (known != NULL || list->n == limit || name[0] == '\0')
 		return;
 	list->at = xgrown(list->at, list->n, &list->cap, sizeof(*list->at));
 	list->at[list->n++] =
@@ -68,7 +69,7 @@ static void add(struct path_list *list, size_t most, const char *name,
 /* A reference to the item: a placeholder, or in a script $1 to $9. */
 struct reference {
 	struct placeholder placeholder;
-	struct span removal; /* see struct parameter */
+	struct span removal; /* the "%.txt" of ${1%.txt}; may be empty */
 };
 
 static bool take_reference(const struct paths *p, unsigned traits,
@@ -105,34 +106,38 @@ static void add_name(struct paths *p, const char *word, unsigned traits)
 		if (!(has_placeholder = take_reference(p, traits, &rest, &ref)))
 			rest = span_after(rest, 1);
 	if (has_placeholder)
-		add(traits & PATH_PART ? &p->parts : &p->patterns,
-		    PATHS_OWN_MAX, name, traits);
+		add_path(traits & PATH_PART ? &p->parts : &p->patterns,
+			 PATHS_PER_ITEM_MAX, name, traits);
 	else
-		add(&p->shared, PATHS_SHARED_MAX, name,
-		    traits | (matches(SCRIPTS, name) ? PATH_SCRIPT : 0));
+		add_path(&p->shared, PATHS_SHARED_MAX, name,
+			 traits | (basename_matches(SCRIPTS, name) ? PATH_SCRIPT
+								   : 0));
 	free(name);
 }
 
-/* Return the traits of word, and move past it. */
-static unsigned advance(struct position *at, const char *word)
+/* Return PATH_COMMAND, PATH_SCRIPT or 0 for word, and update *at for the next
+ * word. */
+static unsigned classify_word(struct position *at, const char *word)
 {
 	unsigned traits = at->expected;
 
 	if (word[0] == '-' || strchr(word, '=') != NULL ||
 	    (at->is_wrapped && isdigit((unsigned char)word[0])))
 		return 0;
-	at->is_wrapped = traits == PATH_COMMAND && matches(WRAPPERS, word);
+	at->is_wrapped =
+		traits == PATH_COMMAND && basename_matches(WRAPPERS, word);
 	if (!at->is_wrapped)
-		at->expected = matches(INTERPRETERS, word) &&
+		at->expected = basename_matches(INTERPRETERS, word) &&
 					       (traits != 0 || word[1] != '\0')
 				       ? PATH_SCRIPT
 				       : 0;
 	return traits;
 }
 
-/* Return whether the part of word from start to end is set off like a file name,
- * as in open("config"), @body.json or file:logo.png. */
-static bool is_set_off(const char *word, const char *start, const char *end)
+/* Return whether the part of word from start to end is quoted or prefixed like
+ * a file name, as in open("config"), @body.json or file:logo.png. */
+static bool looks_like_file_name(const char *word, const char *start,
+				 const char *end)
 {
 	if (start == word || strncmp(start, "//", 2) == 0)
 		return false;
@@ -141,8 +146,9 @@ static bool is_set_off(const char *word, const char *start, const char *end)
 		       : strchr(QUOTES, start[-1]) != NULL && *end == start[-1];
 }
 
-/* Add the parts of word that have a placeholder, as in open("in/{}.txt"), or are
- * set off. The other parts are mostly code or prose. */
+/* Split word at the delimiters, and add the parts that have a placeholder, as
+ * in open("in/{}.txt"), or look like a file name. The other parts are mostly
+ * code or prose. */
 static void add_parts(struct paths *p, const char *word, unsigned traits,
 		      const char *delimiters)
 {
@@ -165,16 +171,18 @@ static void add_parts(struct paths *p, const char *word, unsigned traits,
 		if (has_placeholder && part[0] != '-' &&
 		    strcmp(part, word) != 0)
 			add_name(p, part, traits | PATH_PART);
-		else if (is_set_off(word, start, rest.at) &&
+		else if (looks_like_file_name(word, start, rest.at) &&
 			 part[strspn(part, "./")] != '\0')
-			add(&p->mentions, PATHS_OWN_MAX, part, PATH_PART);
+			add_path(&p->shared_parts, PATHS_PER_ITEM_MAX, part,
+				 PATH_PART);
 		free(part);
 		rest = span_after(rest, least(rest.len, 1));
 	}
 }
 
-/* A word names a file as a whole, or as in --config=FILE and -oFILE. The short
- * endings of words like -la and -j16 are not taken for files. */
+/* Add the paths that word may name: the whole word, the FILE of --config=FILE
+ * or -oFILE, and its parts. Short options such as -la and -j16 are not read as
+ * -oFILE. */
 static void add_word(struct paths *p, const char *word, unsigned traits)
 {
 	const char *equals = strchr(word, '=');
@@ -200,12 +208,15 @@ static void add_shell_word(struct paths *p, const char *word, unsigned traits)
 	text_finish(&words);
 }
 
-/* Such parts are seldom files, so they get only the bits that no word needs. */
-static void add_mentions(struct paths *p)
+/* Add the parts of words to the shared paths. They are seldom files, so they
+ * come last, and use only the bits of the `changed` mask that whole words left
+ * free. */
+static void add_shared_parts(struct paths *p)
 {
-	for (size_t i = 0; i < p->mentions.n && p->shared.n < MENTIONS_END; i++)
-		if (find(&p->shared, p->mentions.at[i].name) == NULL)
-			add_name(p, p->mentions.at[i].name, PATH_PART);
+	for (size_t i = 0;
+	     i < p->shared_parts.n && p->shared.n < SHARED_PARTS_LIMIT; i++)
+		if (find_path(&p->shared, p->shared_parts.at[i].name) == NULL)
+			add_name(p, p->shared_parts.at[i].name, PATH_PART);
 }
 
 static void add_script(struct paths *p, const struct text *names)
@@ -227,11 +238,12 @@ static void add_script(struct paths *p, const struct text *names)
 			add_name(p, word, PATH_SHELL | PATH_READ);
 		else
 			add_shell_word(p, word,
-				       PATH_SHELL | advance(&at, word));
+				       PATH_SHELL | classify_word(&at, word));
 	}
 }
 
-/* Return the column for which the argument word stands as a whole, or 0. */
+/* If word is exactly one unmodified column, such as {2} or $2, return the
+ * column's number. {} counts as column 1. Otherwise return 0. */
 static size_t column_of(const struct paths *p, const char *word)
 {
 	struct span rest = {word, strlen(word)};
@@ -243,8 +255,8 @@ static size_t column_of(const struct paths *p, const char *word)
 	return ref.placeholder.column > 0 ? ref.placeholder.column : 1;
 }
 
-/* Append the value of a parameter in `sh -c SCRIPT ARG...`. It is one of the n ARGs,
- * or a reference to a column. */
+/* Append the value of a positional parameter of `sh -c SCRIPT ARG...` to out.
+ * That is one of the n ARGs, a reference to a column, or "${unknown}". */
 static void put_argument(const struct paths *p, char *const *args, size_t n,
 			 struct parameter parameter, struct text *out)
 {
@@ -262,14 +274,15 @@ static void put_argument(const struct paths *p, char *const *args, size_t n,
 		text_puts(out, "${unknown}");
 }
 
-/* Add the script of `sh -c SCRIPT ARG...`, with its parameters replaced. */
+/* Add the paths in the SCRIPT of `sh -c SCRIPT ARG...`, after substituting the
+ * ARGs for its positional parameters. */
 static void add_inner_script(struct paths *p, const char *source,
 			     char *const *args, size_t n)
 {
 	struct script inner;
 	struct text names = {0};
 
-	/* After a flaw, the words before it still count. */
+	/* Ignore a parse error: the words before it are still usable. */
 	(void)script_init(&inner, p->syntax, source);
 	for (struct span rest = {inner.names.base, inner.names.len};
 	     rest.len > 0;) {
@@ -290,12 +303,12 @@ static void add_inner_script(struct paths *p, const char *source,
 /* Return whether words[i] is the SCRIPT of `sh [OPTION]... -c SCRIPT`. */
 static bool is_inner_script(char *const *words, size_t i)
 {
-	if (i < 2 || !matches("-*([a-z])c", words[--i]))
+	if (i < 2 || !basename_matches("-*([a-z])c", words[--i]))
 		return false;
-	while (i > 0 &&
-	       (words[i][0] == '-' || matches("-*([a-z])o", words[i - 1])))
+	while (i > 0 && (words[i][0] == '-' ||
+			 basename_matches("-*([a-z])o", words[i - 1])))
 		i--;
-	return matches(SHELLS, words[i]);
+	return basename_matches(SHELLS, words[i]);
 }
 
 void paths_add_words(struct paths *p, char *const *words, size_t n)
@@ -303,28 +316,29 @@ void paths_add_words(struct paths *p, char *const *words, size_t n)
 	struct position at = {PATH_COMMAND, false};
 
 	for (size_t i = 0; i < n; i++) {
-		unsigned traits = advance(&at, words[i]);
+		unsigned traits = classify_word(&at, words[i]);
 
 		if (is_inner_script(words, i))
 			add_inner_script(p, words[i], words + i + 1, n - i - 1);
 		else
 			add_word(p, words[i], traits);
 	}
-	add_mentions(p);
+	add_shared_parts(p);
 }
 
-/* Add the inner scripts of the command that begins at this offset of names. Returns
- * the offset of the next command. */
-static size_t add_nested(struct paths *p, const struct text *names, size_t at)
+/* Add the paths of each `sh -c SCRIPT` in the command that begins at offset
+ * `at` in names. Returns the offset of the next command. */
+static size_t add_nested_scripts(struct paths *p, const struct text *names,
+				 size_t at)
 {
-	char *words[PATHS_OWN_MAX];
+	char *words[PATHS_PER_ITEM_MAX];
 	size_t n = 0;
 
 	do {
 		char *name = names->base + at;
 
 		if ((name[0] == SCRIPT_FIRST || name[0] == SCRIPT_ARGUMENT) &&
-		    n < PATHS_OWN_MAX)
+		    n < PATHS_PER_ITEM_MAX)
 			words[n++] = name + 1;
 		at += strlen(name) + 1;
 	} while (at < names->len && names->base[at] != SCRIPT_FIRST);
@@ -338,38 +352,40 @@ void paths_add_script(struct paths *p, const struct script *s)
 {
 	add_script(p, &s->names);
 	for (size_t at = 0; at < s->names.len;)
-		at = add_nested(p, &s->names, at);
-	add_mentions(p);
+		at = add_nested_scripts(p, &s->names, at);
+	add_shared_parts(p);
 }
 
 void paths_add_input(struct paths *p, const char *name)
 {
-	struct path *known = find(&p->shared, name);
+	struct path *known = find_path(&p->shared, name);
 
 	if (known == NULL)
-		add(&p->shared, PATHS_SHARED_MAX, name, PATH_READ);
+		add_path(&p->shared, PATHS_SHARED_MAX, name, PATH_READ);
 	else
 		known->traits |= PATH_READ;
 }
 
 /* ---- One item ---- */
 
-static void add_own(const struct paths *p, struct path_list *own,
-		    const char *name, unsigned traits, size_t origin)
+static void add_item_path(const struct paths *p, struct path_list *own,
+			  const char *name, unsigned traits, size_t origin)
 {
-	const struct path *shared = find(&p->shared, name);
+	const struct path *shared = find_path(&p->shared, name);
 	size_t n = own->n;
 
-	/* A mention, as in echo "reading {}", says nothing about a known file. */
-	if (traits & PATH_PART && find(own, name) != NULL)
+	/* A part of a word, as in echo "reading {}", must not change the traits
+	 * of a path that is already listed. */
+	if (traits & PATH_PART && find_path(own, name) != NULL)
 		return;
 	if (shared == NULL || !(shared->traits & PATH_WRITTEN))
-		add(own, PATHS_OWN_MAX, name, traits);
+		add_path(own, PATHS_PER_ITEM_MAX, name, traits);
 	if (own->n > n && origin < PATHS_ORIGINS_MAX)
 		own->at[n].origin = UINT64_C(1) << origin;
 }
 
-/* Return the set of columns whose values ref tells apart. */
+/* Return a bit mask of the columns that ref uses. A directory name or a trimmed
+ * value counts as none, because it is often equal for different items. */
 static uint64_t columns_in(struct reference ref)
 {
 	if (ref.placeholder.part == PLACEHOLDER_DIR || ref.removal.len > 0 ||
@@ -380,9 +396,11 @@ static uint64_t columns_in(struct reference ref)
 		       : UINT64_C(1) << (ref.placeholder.column - 1);
 }
 
-/* A word with {%} is skipped, because the next run may use another slot. */
-static void expand(const struct paths *p, const struct path *pattern,
-		   size_t origin, const struct row *r, struct path_list *own)
+/* Expand pattern for row r, and add the path to `own`. A pattern with {%} is
+ * skipped, because the next run may use another slot. */
+static void expand_pattern(const struct paths *p, const struct path *pattern,
+			   size_t origin, const struct row *r,
+			   struct path_list *own)
 {
 	struct span rest = {pattern->name, strlen(pattern->name)};
 	uint64_t unused = r->n < 64 ? (UINT64_C(1) << r->n) - 1 : UINT64_MAX;
@@ -407,8 +425,9 @@ static void expand(const struct paths *p, const struct path *pattern,
 		text_add(&name, part.at, part.len);
 	}
 	text_add(&name, "", 1);
-	add_own(p, own, name.base,
-		pattern->traits | (unused == 0 ? PATH_UNIQUE : 0), origin);
+	add_item_path(p, own, name.base,
+		      pattern->traits | (unused == 0 ? PATH_UNIQUE : 0),
+		      origin);
 	text_finish(&name);
 }
 
@@ -419,19 +438,19 @@ struct path_list paths_of_item(const struct paths *p, const char *item)
 
 	row_init(&r, p->format, item);
 	for (size_t i = 0; i < p->patterns.n; i++)
-		expand(p, &p->patterns.at[i], i, &r, &own);
+		expand_pattern(p, &p->patterns.at[i], i, &r, &own);
 	for (size_t i = 0; i < r.n; i++) {
-		struct path *known = find(&own, r.columns[i]);
+		struct path *known = find_path(&own, r.columns[i]);
 		unsigned traits = r.n == 1 ? PATH_ITEM | PATH_UNIQUE : 0;
 
 		if (known == NULL)
-			add_own(p, &own, r.columns[i], traits,
-				p->patterns.n + p->parts.n + i);
+			add_item_path(p, &own, r.columns[i], traits,
+				      p->patterns.n + p->parts.n + i);
 		else
 			known->traits |= traits;
 	}
 	for (size_t i = 0; i < p->parts.n; i++)
-		expand(p, &p->parts.at[i], p->patterns.n + i, &r, &own);
+		expand_pattern(p, &p->parts.at[i], p->patterns.n + i, &r, &own);
 	row_finish(&r);
 	return own;
 }

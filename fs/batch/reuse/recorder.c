@@ -13,12 +13,14 @@
 static struct {
 	const struct paths *paths;
 	bool has_begun;
-	uint64_t versions[PATHS_SHARED_MAX]; /* before the first command */
-	uint64_t changed;		     /* a set of paths_bit() */
+	/* The version of each shared file at the last check. */
+	uint64_t versions[PATHS_SHARED_MAX];
+	uint64_t changed; /* bits for the queue's `changed` mask (paths.h) */
 } recorder;
 
-/* While a reader has an SQLite database open, writes may reach only its write-ahead
- * log. Readers alone leave that log empty. */
+/* Return the version of a shared file, including its SQLite write-ahead log
+ * NAME-wal. While a database has an open reader, writes may change only that
+ * log. An empty log is ignored, because readers create one too. */
 static uint64_t shared_version(const char *name)
 {
 	struct file_state file = inspect_quickly(name);
@@ -36,30 +38,31 @@ static uint64_t shared_version(const char *name)
 	return file.version;
 }
 
-static void watch_shared(void)
+static void detect_shared_changes(void)
 {
 	const struct path_list *shared = &recorder.paths->shared;
 
 	for (size_t i = 0; i < shared->n; i++) {
 		if (shared->at[i].traits & (PATH_COMMAND | PATH_SCRIPT) ||
-		    recorder.changed & paths_bit(i))
+		    recorder.changed & paths_shared_bit(i))
 			continue;
 		uint64_t version = shared_version(shared->at[i].name);
 
 		if (recorder.has_begun && version != recorder.versions[i])
-			recorder.changed |= paths_bit(i);
+			recorder.changed |= paths_shared_bit(i);
 		recorder.versions[i] = version;
 	}
 	recorder.has_begun = true;
 }
 
-/* The state is one struct file_state for each own path. */
+/* Save one struct file_state for each of the item's paths in `state`, for
+ * after_command(). */
 static void before_command(const char *item, struct text *state)
 {
 	struct path_list own = paths_of_item(recorder.paths, item);
 
 	if (!recorder.has_begun)
-		watch_shared();
+		detect_shared_changes();
 	state->len = 0;
 	for (size_t i = 0; i < own.n; i++) {
 		struct file_state file = inspect_quickly(own.at[i].name);
@@ -69,14 +72,15 @@ static void before_command(const char *item, struct text *state)
 	path_list_finish(&own);
 }
 
-/* A word that never named a file is left out, unless that may be why the command
- * has failed. */
+/* Record one of the item's files in f after the command has ended. A path that
+ * existed neither before nor after the command is recorded only if the command
+ * failed, because the missing file may be the cause. */
 static void add_file(struct fingerprint *f, const struct fingerprint *submitted,
 		     const struct path *path, struct file_state before,
 		     bool has_failed)
 {
 	struct file_state after = inspect_quickly(path->name);
-	enum file_role role = rule_role(path->traits, before, after);
+	enum file_role role = rule_classify_file(path->traits, before, after);
 	bool was_removed = before.role != FILE_ABSENT &&
 			   after.role == FILE_ABSENT &&
 			   !(path->traits & PATH_WRITTEN);
@@ -87,14 +91,14 @@ static void add_file(struct fingerprint *f, const struct fingerprint *submitted,
 			paths_bits_of_origins(recorder.paths, path->origin);
 	if (!is_listed && submitted->n == 0)
 		return;
-	struct file_state file = inspect_own(path->name).state;
+	struct file_state file = inspect_item_file(path->name).state;
 
 	file.role = role;
 	if (is_listed)
 		fingerprint_add(f, file);
 	file.role = FILE_MODIFIED;
 	if (before.version == after.version)
-		rule_keep_copy(f, submitted, file);
+		rule_keep_submitter_copy(f, submitted, file);
 	else if (before.role == FILE_INPUT && after.role == FILE_INPUT &&
 		 !(path->traits & PATH_WRITTEN) &&
 		 !rule_is_output(submitted, file.path))
@@ -121,7 +125,7 @@ static void after_command(const char *item, const char *facts,
 		fingerprint_format(&f, &text);
 		record_add_string(record, "fingerprint", text.base);
 	}
-	watch_shared();
+	detect_shared_changes();
 	if (recorder.changed != 0)
 		record_add_number(record, "changed", recorder.changed);
 	text_finish(&text);
@@ -135,8 +139,8 @@ void recorder_attach(struct pool *pool, const struct paths *paths)
 	pool->after_command = after_command;
 }
 
-char *recorder_copies(const struct paths *paths, const char *item,
-		      const struct fingerprint *earlier)
+char *recorder_submit_fingerprint(const struct paths *paths, const char *item,
+				  const struct fingerprint *earlier)
 {
 	if (paths == NULL)
 		return NULL;
@@ -147,7 +151,8 @@ char *recorder_copies(const struct paths *paths, const char *item,
 	for (size_t i = 0; i < own.n; i++) {
 		if (inspect_quickly(own.at[i].name).role != FILE_INPUT)
 			continue;
-		struct file_state copy = inspect_own(own.at[i].name).state;
+		struct file_state copy =
+			inspect_item_file(own.at[i].name).state;
 
 		copy.role =
 			earlier != NULL && rule_is_output(earlier, copy.path)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Makes the workers of `map` report, with each result, the fingerprint of the
- * item's own files and the shared files that have changed. The record is thus
- * complete even if nobody collects the results. */
+/* Makes the workers of `map` store two things with each result: the fingerprint
+ * of the item's files, and the set of shared files that have changed. Because
+ * the workers do this, it also happens while no `map` collects the results. */
 #ifndef FS_BATCH_REUSE_RECORDER_H
 #define FS_BATCH_REUSE_RECORDER_H
 
@@ -12,13 +12,14 @@
 /* Set the hooks of pool. paths is borrowed until the process exits. */
 void recorder_attach(struct pool *pool, const struct paths *paths);
 
-/* Return the fingerprint to store when item is submitted or retried; free()
- * releases it. Returns NULL if paths is NULL, or the item has no files on this
- * node. earlier is the fingerprint of the item's last run, or NULL. */
-char *recorder_copies(const struct paths *paths, const char *item,
-		      const struct fingerprint *earlier);
+/* Return the encoded fingerprint of this node's copies of the item's files, to
+ * be stored when the item is submitted or retried; free() releases it. Returns
+ * NULL if paths is NULL, or the item has no files on this node. `earlier` is
+ * the fingerprint of the item's last run, or NULL. */
+char *recorder_submit_fingerprint(const struct paths *paths, const char *item,
+				  const struct fingerprint *earlier);
 
-/* Get the fingerprint from the attributes of a key or a queue. */
+/* Decode the line `fingerprint` in facts, the attributes of a key or a queue. */
 void recorder_parse(const char *facts, struct fingerprint *out);
 
 #endif

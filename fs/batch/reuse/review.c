@@ -11,11 +11,12 @@
 #include "gossip/base/util.h"
 
 #define SECOND_US 1000000
-#define INPUT_IDLE_MS                                                          \
-	10000	   /* after which we stop waiting for the end of the input */
-#define TOLD_MAX 3 /* items that get their own message */
+/* Stop waiting for the end of the input once it has been idle for this long. */
+#define INPUT_IDLE_MS 10000
+#define REPORTED_MAX  3 /* outdated items that are reported one by one */
 
-static void note(struct finding *f, enum reuse verdict, const char *name)
+static void keep_worst_verdict(struct finding *f, enum reuse verdict,
+			       const char *name)
 {
 	if (verdict <= f->verdict)
 		return;
@@ -23,7 +24,7 @@ static void note(struct finding *f, enum reuse verdict, const char *name)
 	snprintf(f->name, sizeof(f->name), "%s", name);
 }
 
-static const char *describe(enum reuse verdict)
+static const char *describe_verdict(enum reuse verdict)
 {
 	if (verdict == REUSE_EMPTIED)
 		return "was emptied";
@@ -32,19 +33,21 @@ static const char *describe(enum reuse verdict)
 	return verdict == REUSE_MISSING ? "is missing" : "has changed";
 }
 
-/* Judge a file that commands of the batch write to. It deserves a warning only if
- * someone else has changed it, after the last command. */
-static enum reuse check_written(const struct review *r, struct inspection now)
+/* Return the verdict for a file that the batch's commands write to. Warn only
+ * if it changed after the last command ended, because then something else wrote
+ * to it. */
+static enum reuse check_written_file(const struct review *r,
+				     struct inspection now)
 {
-	return rule_unrecorded(&r->view, now.changed_us, r->view.ended_us,
-			       true);
+	return rule_check_by_time(&r->view, now.changed_us, r->view.ended_us,
+				  true);
 }
 
 /* ---- The shared files ---- */
 
 struct queue_record {
 	struct fingerprint files;
-	uint64_t changed; /* a set of paths_bit() */
+	uint64_t changed; /* the queue's `changed` mask (paths.h) */
 	bool is_busy;
 };
 
@@ -61,7 +64,8 @@ static int read_record(const struct review *r, struct queue_record *out)
 	return rc == -ENODATA ? 0 : rc;
 }
 
-/* This always fails in an older ring, or in another user's queue. */
+/* Store f as the queue's fingerprint. An older ring or another user's queue
+ * always refuses that, so those errors are ignored. */
 static int write_record(const struct review *r, const struct fingerprint *f)
 {
 	struct text text = {0};
@@ -79,40 +83,46 @@ static int write_record(const struct review *r, const struct fingerprint *f)
 		       : rc;
 }
 
-/* With -S, the host that recorded the files may be gone. Then its record counts for
- * this host's copy, so that no change goes unnoticed. */
+/* Compare shared file i with the fingerprint f. With -S, the host that recorded
+ * the file may be gone. So if this host has no record, compare with that of any
+ * host, so that no change goes unnoticed. */
 static enum reuse compare_shared(const struct review *r,
 				 const struct fingerprint *f, size_t i,
 				 bool was_written)
 {
 	struct file_state now = r->shared[i].state;
 	unsigned traits = r->paths->shared.at[i].traits;
-	enum reuse verdict = rule_shared(f, now, traits, was_written);
+	enum reuse verdict =
+		rule_check_shared_file(f, now, traits, was_written);
 
 	if (verdict != REUSE_UNCHECKED || r->share_view == NULL)
 		return verdict;
 	now.node = FINGERPRINT_ANY_NODE;
-	verdict = rule_shared(f, now, traits, was_written);
+	verdict = rule_check_shared_file(f, now, traits, was_written);
 	return verdict == REUSE_CHANGED ? REUSE_UNVERIFIED : verdict;
 }
 
-/* Add the regular files that f has no record of for their disks. */
+/* Extend the queue's fingerprint f with the shared regular files that have no
+ * comparable record yet, and with r->created. Store it if anything was
+ * added. */
 static int complete_record(const struct review *r, const struct fingerprint *f)
 {
 	struct fingerprint all = *f;
 
-	if (all.n == 0) /* so that it is not empty if all files are absent */
-		fingerprint_add(&all, inspect_own(".").state);
+	/* An empty fingerprint means that nothing was recorded, so add a dummy
+	 * entry in case all files are absent. */
+	if (all.n == 0)
+		fingerprint_add(&all, inspect_item_file(".").state);
 	for (size_t i = 0; i < r->paths->shared.n; i++)
 		if (r->shared[i].state.version != 0 &&
 		    compare_shared(r, f, i, false) == REUSE_UNCHECKED)
 			fingerprint_add(&all, r->shared[i].state);
-	rule_note_created(&all, r->created);
+	rule_record_created_origins(&all, r->created);
 	return all.n > f->n ? write_record(r, &all) : 0;
 }
 
-static struct finding check_shared(struct review *r,
-				   const struct queue_record *q)
+static struct finding check_shared_files(struct review *r,
+					 const struct queue_record *q)
 {
 	const struct path_list *shared = &r->paths->shared;
 	const struct queue_counts *counts = &r->tracker->counts;
@@ -124,64 +134,68 @@ static struct finding check_shared(struct review *r,
 	r->shared = xcalloc(shared->n + 1, sizeof(*r->shared));
 	for (size_t i = 0; i < shared->n; i++) {
 		const struct path *path = &shared->at[i];
-		struct inspection now = r->shared[i] = inspect_shared(path);
-		bool was_written = (q->changed & paths_bit(i)) != 0;
+		struct inspection now = r->shared[i] =
+			inspect_shared_file(path);
+		bool was_written = (q->changed & paths_shared_bit(i)) != 0;
 		enum reuse verdict =
 			q->files.n > 0
 				? compare_shared(r, &q->files, i, was_written)
-				: rule_unrecorded(&r->view, now.changed_us,
-						  r->view.ended_us,
-						  now.state.role !=
-							  FILE_PROGRAM);
+				: rule_check_by_time(&r->view, now.changed_us,
+						     r->view.ended_us,
+						     now.state.role !=
+							     FILE_PROGRAM);
 
-		/* The first reader has checked the files as they were then. */
+		/* With -S, the reader that we replace has already checked the
+		 * files that have not changed since this run began. */
 		if (verdict == REUSE_UNVERIFIED && r->is_resumed &&
 		    now.changed_us < r->view.began_us)
 			verdict = REUSE_OK;
-		/* A run that ended has warned of changes during the batch. */
+		/* If the earlier run finished, it has already warned of changes
+		 * made while it ran. Look only for later changes. */
 		if (verdict == REUSE_DOUBTFUL && counts->n_left == 0)
-			verdict = check_written(r, now);
-		note(&found, verdict, path->name);
+			verdict = check_written_file(r, now);
+		keep_worst_verdict(&found, verdict, path->name);
 		if (now.is_empty)
-			note(&found,
-			     rule_empty(&q->files, now.state,
-					was_written && is_complete),
-			     path->name);
+			keep_worst_verdict(&found,
+					   rule_check_empty_file(
+						   &q->files, now.state,
+						   was_written && is_complete),
+					   path->name);
 	}
 	return found;
 }
 
-static int forget_results(struct review *r, bool keeps_outputs)
+static int remove_results(struct review *r, bool keeps_outputs)
 {
-	enum reuse verdict = r->shared_doubt.verdict;
+	enum reuse verdict = r->shared_finding.verdict;
 	struct stored_counts counts;
-	int rc = stored_forget(&r->tracker->c->m, &r->view, keeps_outputs,
-			       &counts);
+	int rc = stored_remove_results(&r->tracker->c->m, &r->view,
+				       keeps_outputs, &counts);
 
-	if (counts.n_forgotten > 0 && !r->view.is_fresh)
+	if (counts.n_removed > 0 && !r->view.is_fresh)
 		cli_say(tracker_begin_message(r->tracker),
 			"'%s' %s, so all items%s run again",
-			r->shared_doubt.name, describe(verdict),
+			r->shared_finding.name, describe_verdict(verdict),
 			counts.n_kept > 0 ? " without an output of their own"
 					  : "");
 	if (counts.n_kept == 0)
-		r->shared_doubt.verdict = REUSE_OK;
+		r->shared_finding.verdict = REUSE_OK;
 	else
-		r->shared_doubt.verdict =
+		r->shared_finding.verdict =
 			verdict == REUSE_EMPTIED ? REUSE_CLEANED : REUSE_GONE;
 	return rc;
 }
 
 /* ---- The review ---- */
 
-static bool has_work(const struct review *r)
+static bool needs_review(const struct review *r)
 {
 	return r->paths != NULL || r->view.is_fresh || r->view.retries_failed;
 }
 
 /* A 1.1.0 daemon reports only the time of the last success, in whole
  * seconds. */
-static int look_roughly(struct review *r)
+static int read_legacy_activity(struct review *r)
 {
 	const struct tracker *t = r->tracker;
 	long long done_s = cli_read_number(t->c->m.keys_fd, "status/last_done");
@@ -191,7 +205,7 @@ static int look_roughly(struct review *r)
 	return done_s < 0 && done_s != -ENOENT ? (int)done_s : 0;
 }
 
-static int look(struct review *r)
+static int read_activity(struct review *r)
 {
 	const struct cli_mount *m = &r->tracker->c->m;
 	uint64_t before_us = wall_us();
@@ -201,24 +215,26 @@ static int look(struct review *r)
 	if (rc == 0)
 		rc = cli_read_xattr(-1, m->keys_dir, "activity", &facts);
 	if (rc == 0) {
-		r->view.skew_us = rule_skew(
-			before_us, stored_time(facts.base, "clock"), wall_us());
-		r->view.ended_us = stored_time(facts.base, "ended");
+		r->view.skew_us = rule_clock_skew_us(
+			before_us, stored_parse_time_us(facts.base, "clock"),
+			wall_us());
+		r->view.ended_us = stored_parse_time_us(facts.base, "ended");
 		r->view.is_running = cli_number_in(facts.base, "busy") != 0;
 	} else if (rc == -ENODATA) {
-		rc = look_roughly(r);
+		rc = read_legacy_activity(r);
 	}
 	text_finish(&facts);
 	return rc;
 }
 
-/* The batch cannot start over while results of the earlier run may still come. */
+/* Return whether this run may have to start the batch over. It must then wait
+ * until no results of the earlier run can arrive any more. */
 static bool must_wait(struct review *r)
 {
 	struct queue_record q;
 
 	return r->view.is_fresh || read_record(r, &q) < 0 ||
-	       check_shared(r, &q).verdict >= REUSE_NEVER;
+	       check_shared_files(r, &q).verdict >= REUSE_OUTDATED;
 }
 
 static void on_straggler(void *data, const struct record *key)
@@ -237,12 +253,13 @@ static int list_stragglers(struct review *r)
 			      "keys state=7:running details=1:1\n",
 			      on_straggler, r->stragglers);
 
-	return rc == -EINVAL ? 0 : rc; /* the daemon is older */
+	/* An older daemon rejects this listing with EINVAL. */
+	return rc == -EINVAL ? 0 : rc;
 }
 
-int review_look(struct review *r)
+int review_read_initial_state(struct review *r)
 {
-	int rc = has_work(r) ? look(r) : 0;
+	int rc = needs_review(r) ? read_activity(r) : 0;
 
 	if (rc < 0)
 		return rc;
@@ -265,9 +282,10 @@ int review_look(struct review *r)
 	return rc;
 }
 
-/* The results are removed before the record is replaced, so a `map` that is killed
- * in between leaves no wrong result. A running batch keeps its record, because its
- * commands may still use the old files; the next run then sees the change. */
+/* Remove the results before replacing the queue's fingerprint, so that a `map`
+ * that is killed in between leaves no outdated result that looks valid. A
+ * running batch keeps its fingerprint, because its commands may still use the
+ * old files; the next run then sees the change. */
 int review_batch(struct review *r)
 {
 	struct queue_record q;
@@ -275,20 +293,20 @@ int review_batch(struct review *r)
 
 	if (r->paths == NULL || rc < 0)
 		return rc;
-	r->created |=
-		rule_created(&q.files) | paths_origins_in(r->paths, q.changed);
+	r->created |= rule_created_origins(&q.files) |
+		      paths_origins_in(r->paths, q.changed);
 	r->was_written = q.changed;
-	r->shared_doubt = check_shared(r, &q);
+	r->shared_finding = check_shared_files(r, &q);
 	bool is_idle = !r->view.is_running && !q.is_busy && !r->is_resumed;
-	bool is_outdated =
-		r->view.is_fresh
-			? !r->view.is_running
-			: is_idle && r->shared_doubt.verdict >= REUSE_NEVER;
+	bool is_outdated = r->view.is_fresh
+				   ? !r->view.is_running
+				   : is_idle && r->shared_finding.verdict >=
+							REUSE_OUTDATED;
 	bool starts_over =
-		r->view.is_fresh || r->shared_doubt.verdict >= REUSE_CHANGED;
+		r->view.is_fresh || r->shared_finding.verdict >= REUSE_CHANGED;
 
 	if (is_outdated)
-		rc = forget_results(r, !starts_over);
+		rc = remove_results(r, !starts_over);
 	if (rc == 0 && starts_over && is_idle && q.files.n > 0) {
 		q.files.n = 0;
 		rc = write_record(r, &q.files);
@@ -296,9 +314,10 @@ int review_batch(struct review *r)
 	return rc == 0 ? complete_record(r, &q.files) : rc;
 }
 
-/* Judge a changed output that other items may name, too. The items of another `map`
- * are not known, and all of ours only at the end of the input. */
-static enum reuse check_common(struct review *r, const struct path *path)
+/* Return the verdict for a changed output that other items may name too. The
+ * item runs again only if no other item names the file. That is known only at
+ * the end of the input, and never while another `map` runs the batch. */
+static enum reuse check_common_output(struct review *r, const struct path *path)
 {
 	const struct tasks *tasks = &r->tracker->tasks;
 
@@ -326,35 +345,36 @@ static enum reuse check_file(struct review *r, const struct path *path,
 		path->traits | (path->origin & r->created ? PATH_CREATED : 0);
 
 	if (result->files.n == 0 && result->is_local)
-		return rule_unrecorded(&r->view, now.changed_us,
-				       result->ended_us,
-				       !(traits & PATH_UNIQUE));
-	enum reuse verdict = rule_own(&result->files, now.state, traits);
+		return rule_check_by_time(&r->view, now.changed_us,
+					  result->ended_us,
+					  !(traits & PATH_UNIQUE));
+	enum reuse verdict =
+		rule_check_item_file(&result->files, now.state, traits);
 
 	if (verdict == REUSE_UNCHECKED && r->share_view != NULL &&
-	    rule_is_earlier(&r->view, result->ended_us) &&
+	    rule_is_from_earlier_run(&r->view, result->ended_us) &&
 	    rule_is_unverified(&result->files, now.state))
 		return REUSE_UNVERIFIED;
 	if (verdict == REUSE_MODIFIED && traits & PATH_CREATED)
-		return REUSE_OK; /* it is known to be an output */
+		return REUSE_OK; /* a known output is expected to change */
 	if (verdict == REUSE_DOUBTFUL)
-		verdict = check_common(r, path);
+		verdict = check_common_output(r, path);
 	if (verdict != REUSE_DOUBTFUL)
 		return verdict;
-	/* Other items of this run may have written to it already. */
+	/* A change since this run began may come from another of its items. */
 	return now.changed_us > r->view.began_us ? REUSE_OK
-						 : check_written(r, now);
+						 : check_written_file(r, now);
 }
 
-static struct finding check_own(struct review *r, const char *item,
-				const struct stored_result *result)
+static struct finding check_item_files(struct review *r, const char *item,
+				       const struct stored_result *result)
 {
 	struct path_list own = paths_of_item(r->paths, item);
 	struct finding found = {0}, changed = {0}, missing = {0};
 	bool lacks_input = false, is_consumed = false;
 
 	for (size_t i = 0; i < own.n; i++) {
-		struct inspection now = inspect_own(own.at[i].name);
+		struct inspection now = inspect_item_file(own.at[i].name);
 		enum reuse verdict = check_file(r, &own.at[i], now, result);
 		enum file_role role =
 			rule_recorded_role(&result->files, now.state);
@@ -364,48 +384,53 @@ static struct finding check_own(struct review *r, const char *item,
 		if (now.state.role == FILE_ABSENT) {
 			lacks_input |= role == FILE_INPUT;
 			is_consumed |= !result->has_failed &&
-				       rule_has_removed(&result->files,
-							now.state.path);
+				       rule_has_removed_file(&result->files,
+							     now.state.path);
 		}
 		if (verdict == REUSE_MISSING)
-			note(&missing, verdict, own.at[i].name);
+			keep_worst_verdict(&missing, verdict, own.at[i].name);
 		else if (verdict == REUSE_CHANGED && is_output)
-			note(&changed, verdict, own.at[i].name);
+			keep_worst_verdict(&changed, verdict, own.at[i].name);
 		else
-			note(&found, verdict, own.at[i].name);
+			keep_worst_verdict(&found, verdict, own.at[i].name);
 	}
 	if (changed.verdict != REUSE_OK)
-		note(&found,
-		     lacks_input || is_consumed ? REUSE_IRREPLACEABLE
-						: REUSE_CHANGED,
-		     changed.name);
+		keep_worst_verdict(&found,
+				   lacks_input || is_consumed
+					   ? REUSE_IRREPLACEABLE
+					   : REUSE_CHANGED,
+				   changed.name);
 	if (missing.verdict != REUSE_OK)
-		note(&found, is_consumed ? REUSE_CONSUMED : REUSE_MISSING,
-		     missing.name);
+		keep_worst_verdict(&found,
+				   is_consumed ? REUSE_CONSUMED : REUSE_MISSING,
+				   missing.name);
 	path_list_finish(&own);
 	return found;
 }
 
-/* Judge a result, and count or report the verdict. */
-static enum reuse judge(struct review *r, const char *item,
-			const struct stored_result *result)
+/* Return the verdict for an earlier result. Report an outdated result now, and
+ * count a reused one for the final warnings. */
+static enum reuse check_result(struct review *r, const char *item,
+			       const struct stored_result *result)
 {
 	struct finding found = {0};
 
-	if (rule_is_rejected(&r->view, result->ended_us, result->has_failed))
-		return REUSE_NEVER;
+	if (rule_is_rerun_requested(&r->view, result->ended_us,
+				    result->has_failed))
+		return REUSE_OUTDATED;
 	if (r->paths != NULL)
-		found = check_own(r, item, result);
+		found = check_item_files(r, item, result);
 	if (found.verdict < REUSE_UNDECIDED) {
-		note(&r->own_doubts[found.verdict], found.verdict, found.name);
-		r->own_doubts[found.verdict].n_items++;
+		keep_worst_verdict(&r->item_findings[found.verdict],
+				   found.verdict, found.name);
+		r->item_findings[found.verdict].n_items++;
 		if (r->oldest_us == 0 || result->ended_us < r->oldest_us)
 			r->oldest_us = result->ended_us;
-	} else if (found.verdict >= REUSE_NEVER &&
-		   ++r->n_outdated <= TOLD_MAX) {
+	} else if (found.verdict >= REUSE_OUTDATED &&
+		   ++r->n_outdated <= REPORTED_MAX) {
 		cli_say(tracker_begin_message(r->tracker),
 			"'%s' runs again, because '%s' %s", item, found.name,
-			describe(found.verdict));
+			describe_verdict(found.verdict));
 	}
 	return found.verdict;
 }
@@ -418,28 +443,30 @@ static int review_task(struct review *r, struct task *task,
 	int rc =
 		stored_read(&r->tracker->c->m,
 			    task->is_parked ? "parked" : "done", item, &result);
-	enum reuse verdict = rc == 0 ? judge(r, item, &result) : REUSE_OK;
-	bool runs_again = verdict >= REUSE_NEVER;
+	enum reuse verdict =
+		rc == 0 ? check_result(r, item, &result) : REUSE_OK;
+	bool runs_again = verdict >= REUSE_OUTDATED;
 
 	if (verdict == REUSE_UNDECIDED)
 		tasks_move(&r->tracker->tasks, task, TASK_DEFERRED);
 	if (runs_again) {
-		char *copies = recorder_copies(r->paths, item, &result.files);
+		char *copies = recorder_submit_fingerprint(r->paths, item,
+							   &result.files);
 
 		stored_add_change(retries, "retry", item, result.token, copies);
 		free(copies);
 	}
-	/* The task counts as an old result until it is seen running, or the
-	 * retry has succeeded. */
-	if (runs_again || (rc == -ENOENT && has_work(r)))
+	/* Query the key again. task->is_old stays set until the key is seen
+	 * running, or the retry has been accepted. */
+	if (runs_again || (rc == -ENOENT && needs_review(r)))
 		tasks_move(&r->tracker->tasks, task, TASK_UNKNOWN);
 	free(item);
 	return rc == -ENOENT ? 0 : rc;
 }
 
-/* Return whether task is a straggler. It stays one until it runs again. */
-static bool note_straggler(struct review *r, const struct task *task,
-			   bool runs_again)
+/* Return whether task is in r->stragglers. If runs_again, also remove it. */
+static bool check_straggler(struct review *r, const struct task *task,
+			    bool runs_again)
 {
 	if (json_object_size(r->stragglers) == 0)
 		return false;
@@ -458,23 +485,23 @@ int review_tasks(struct review *r, struct task *const *tasks, size_t n)
 	int rc = 0;
 
 	for (size_t i = 0; i < n && rc == 0; i++)
-		if ((tasks[i]->is_old || note_straggler(r, tasks[i], false)) &&
+		if ((tasks[i]->is_old || check_straggler(r, tasks[i], false)) &&
 		    (tasks[i]->is_parked || !tasks[i]->has_failed))
 			rc = review_task(r, tasks[i], &retries);
 	int sent = stored_send(&r->tracker->c->m, &retries);
 
 	for (size_t i = 0; i < n && sent == 0; i++) {
 		tasks[i]->is_old &= tasks[i]->stage != TASK_UNKNOWN;
-		note_straggler(r, tasks[i], tasks[i]->stage == TASK_UNKNOWN);
+		check_straggler(r, tasks[i], tasks[i]->stage == TASK_UNKNOWN);
 	}
 	return rc != 0 ? rc : sent;
 }
 
 /* ---- Messages ---- */
 
-static void tell_doubt(const struct review *r, struct finding *f)
+static void warn_of_finding(const struct review *r, struct finding *f)
 {
-	static const char *const whys[] = {
+	static const char *const reasons[] = {
 		[REUSE_UNCHECKED] = "was not compared on the other hosts",
 		[REUSE_DOUBTFUL] = "has changed, but counts as an output",
 		[REUSE_MODIFIED] =
@@ -485,7 +512,7 @@ static void tell_doubt(const struct review *r, struct finding *f)
 			"has changed, but is kept because its input is gone",
 		[REUSE_CONSUMED] =
 			"is missing, but not made again: its input is gone"};
-	bool is_outdated = f->verdict >= REUSE_NEVER;
+	bool is_outdated = f->verdict >= REUSE_OUTDATED;
 	char count[64] = "";
 
 	if (f->n_items > 1)
@@ -495,15 +522,16 @@ static void tell_doubt(const struct review *r, struct finding *f)
 		cli_say(tracker_begin_message(r->tracker),
 			"warning: results may be out of date: '%s' %s%s",
 			f->name,
-			is_outdated ? describe(f->verdict) : whys[f->verdict],
+			is_outdated ? describe_verdict(f->verdict)
+				    : reasons[f->verdict],
 			is_outdated ? ", but the batch is still running"
 				    : count);
 	*f = (struct finding){0};
 }
 
-void review_tell_reused(struct review *r, size_t n)
+void review_report_reused(struct review *r, size_t n)
 {
-	struct finding *modified = &r->own_doubts[REUSE_MODIFIED];
+	struct finding *modified = &r->item_findings[REUSE_MODIFIED];
 	int64_t age_us = (int64_t)(wall_us() - r->oldest_us) + r->view.skew_us;
 	char rounded[DURATION_TEXT_SIZE], age[64] = "";
 
@@ -513,45 +541,46 @@ void review_tell_reused(struct review *r, size_t n)
 						? (double)age_us / SECOND_US
 						: 1,
 					rounded));
-	/* Nobody edits every item just while its command runs. */
+	/* If every item had a file change while its command ran, the commands
+	 * must have made those changes. Do not warn about them. */
 	if (n > 1 && modified->n_items == n && r->n_outdated == 0)
 		*modified = (struct finding){0};
-	tell_doubt(r, &r->shared_doubt);
-	for (size_t i = 0; i < REUSE_NEVER; i++)
-		tell_doubt(r, &r->own_doubts[i]);
+	warn_of_finding(r, &r->shared_finding);
+	for (size_t i = 0; i < REUSE_OUTDATED; i++)
+		warn_of_finding(r, &r->item_findings[i]);
 	cli_say(tracker_begin_message(r->tracker),
 		"%zu of the results were there already%s, so their commands "
 		"were not run; --fresh runs them%s",
 		n, age, r->view.is_running ? " once the batch has ended" : "");
 }
 
-void review_conclude(struct review *r)
+void review_end_batch(struct review *r)
 {
-	if (r->n_outdated > TOLD_MAX)
+	if (r->n_outdated > REPORTED_MAX)
 		cli_say(tracker_begin_message(r->tracker),
 			"%zu items ran again, because their files had changed "
 			"or were missing",
 			r->n_outdated);
 	if (r->shared == NULL)
 		return;
-	if (r->shared_doubt.verdict >= REUSE_NEVER)
-		tell_doubt(r, &r->shared_doubt);
+	if (r->shared_finding.verdict >= REUSE_OUTDATED)
+		warn_of_finding(r, &r->shared_finding);
 	struct queue_record q;
 	bool has_record = read_record(r, &q) == 0 && q.files.n > 0;
-	bool has_notes = false;
+	bool has_updates = false;
 
 	for (size_t i = 0; i < r->paths->shared.n; i++) {
 		const struct path *path = &r->paths->shared.at[i];
 		struct file_state was = r->shared[i].state;
-		struct inspection now = inspect_shared(path);
+		struct inspection now = inspect_shared_file(path);
 		bool is_input =
 			was.role == FILE_PROGRAM || path->traits & PATH_READ;
 
-		has_notes |=
-			rule_note_presence(&q.files, now.state, now.is_empty,
-					   (q.changed & paths_bit(i)) != 0);
+		has_updates |= rule_record_presence(
+			&q.files, now.state, now.is_empty,
+			(q.changed & paths_shared_bit(i)) != 0);
 		if (was.version != 0 && now.state.version != was.version &&
-		    (is_input || !(r->was_written & paths_bit(i))))
+		    (is_input || !(r->was_written & paths_shared_bit(i))))
 			cli_say(tracker_begin_message(r->tracker),
 				"warning: '%s' has changed while the batch "
 				"ran, so the results may come from different "
@@ -559,10 +588,12 @@ void review_conclude(struct review *r)
 				path->name,
 				is_input ? "" : ", unless it is an output");
 	}
-	/* If these writes fail, the next run can only warn about the files. */
-	if (has_record && has_notes)
+	/* Ignore write errors. Without these records, the next run warns about
+	 * the files instead of running items again. */
+	if (has_record && has_updates)
 		(void)write_record(r, &q.files);
-	/* A node that started at the same time may have overwritten our part. */
+	/* Add this node's records again: a node that started at the same time
+	 * may have overwritten them. */
 	if (has_record)
 		(void)complete_record(r, &q.files);
 }

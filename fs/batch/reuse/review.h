@@ -2,8 +2,8 @@
 /* Applies rule.h to the results of earlier runs: removes or retries those that
  * are out of date, and tells the user what was reused.
  *
- * Each change is conditional on the token of the examined key, so the item runs
- * only once even if several machines reach the same conclusion.
+ * A key is retried or removed only if its fencing token is unchanged. So an
+ * item runs only once even if several machines reach the same conclusion.
  *
  * Functions that return int return 0 or a negative errno from the mount. They
  * may be called again after an error. */
@@ -20,60 +20,71 @@
 /* The most serious verdict about some files, and the file that has caused it. */
 struct finding {
 	enum reuse verdict;
-	char name[256]; /* may be truncated */
-	size_t n_items; /* that have this verdict; 0 for a shared file */
+	char name[256]; /* the file's path; may be truncated */
+	size_t n_items; /* items with this verdict; 0 for a shared file */
 };
 
-/* Set the first group, which is borrowed, and leave the rest zero. */
+/* Set the members up to was_stopped, and zero the rest. Pointers are borrowed. */
 struct review {
 	struct tracker *tracker;
 	const struct paths *paths; /* NULL: files are not compared */
-	struct reuse_view view;	   /* the options and began_us */
-	void (*share_view)(struct reuse_view *view); /* or NULL; see batch.h */
+	/* Set only is_fresh, retries_failed and began_us in this view. */
+	struct reuse_view view;
+	/* The callback of struct batch_caller (run/batch.h), or NULL without -S. */
+	void (*share_view)(struct reuse_view *view);
 	bool is_resumed;  /* this process replaces a lost reader of `map -S` */
-	bool was_stopped; /* the last run of `map -S`, as by ^C */
+	bool was_stopped; /* the previous `map -S` was stopped, as by ^C */
 
-	/* Update these before review_tasks(). */
+	/* Update the next two members before each review_tasks(). */
 	bool is_input_over;
 	uint64_t input_ms; /* when input was last read */
 
-	bool is_waiting; /* see review_look() */
-	/* The items whose commands have outlived the last stop, as keys; or NULL.
-	 * Their results are yet to come, but belong to the earlier run. */
+	bool is_waiting; /* call review_read_initial_state() again */
+	/* Stragglers are items that were still running after the previous
+	 * `map -S` was stopped. Their results arrive during this run, but
+	 * belong to the earlier one. This is a JSON object used as a set of
+	 * items, or NULL. */
 	json_t *stragglers;
-	struct inspection
-		*shared; /* of each shared path, at the start; or NULL */
-	struct finding shared_doubt;		/* about reused results */
-	struct finding own_doubts[REUSE_NEVER]; /* likewise, by verdict */
-	uint64_t oldest_us;			/* of the reused results */
-	size_t n_outdated;			/* items that run again */
+	/* The state of each shared file when this run began, or NULL. */
+	struct inspection *shared;
+	struct finding shared_finding; /* the worst verdict on a shared file */
+	/* Findings about the files of reused items, indexed by verdict. */
+	struct finding item_findings[REUSE_OUTDATED];
+	uint64_t oldest_us; /* when the oldest reused result was made */
+	size_t n_outdated;  /* items that run again because of their files */
 
-	uint64_t
-		was_written; /* shared files, by earlier runs; see paths_bit() */
-	uint64_t created;    /* see rule_created() */
-	/* This table is filled only when a common output has changed. */
+	/* Mask of the shared files that changed during earlier runs; see
+	 * paths_shared_bit(). */
+	uint64_t was_written;
+	/* Words and columns known to name outputs; see rule_created_origins(). */
+	uint64_t created;
+	/* The paths of all items. Filled only once a FILE_COMMON_OUTPUT has
+	 * changed. */
 	struct owners owners;
-	size_t n_owners; /* tasks that were added to it */
+	size_t n_owners; /* number of tasks added to `owners` */
 };
 
-/* Record the initial state of the queue. The tracker's counts must be known. If
- * this sets is_waiting, call it again later. */
-int review_look(struct review *r);
+/* Read the queue's initial state into r->view. The tracker must already have
+ * the queue's counts. If this sets r->is_waiting, call it again later. */
+int review_read_initial_state(struct review *r);
 
-/* Record the shared files. If they have changed, first remove all results, also
- * those of items outside the current input. */
+/* Store the fingerprint of the shared files in the queue. If they have changed,
+ * or with --fresh, first remove the earlier results, even those of items
+ * outside the current input. A batch that is running keeps its results. */
 int review_batch(struct review *r);
 
-/* Of n ended tasks, move those whose old results are out of date to TASK_UNKNOWN,
- * and let them run again. Those that depend on further input become TASK_DEFERRED. */
+/* Check those of n ended tasks whose results are from an earlier run. A task
+ * with an outdated result is retried, and moves to TASK_UNKNOWN. A task whose
+ * verdict depends on input that is not read yet moves to TASK_DEFERRED. */
 int review_tasks(struct review *r, struct task *const *tasks, size_t n);
 
-/* Say that n results were reused, and why they may be out of date. */
-void review_tell_reused(struct review *r, size_t n);
+/* Tell the user that n results were reused, and why they may be out of date. */
+void review_report_reused(struct review *r, size_t n);
 
-/* Call this when the batch has ended. It says how many items ran again, warns
- * if a shared file has changed meanwhile, and records which outputs exist. */
-void review_conclude(struct review *r);
+/* Call this when the batch has ended. It reports how many items ran again,
+ * warns if a shared file has changed meanwhile, and records which outputs
+ * exist. */
+void review_end_batch(struct review *r);
 
 void review_finish(struct review *r);
 

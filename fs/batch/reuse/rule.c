@@ -24,7 +24,8 @@ static bool has_role(const struct fingerprint *f, uint32_t path,
 	return false;
 }
 
-/* Return the index of the note that the file was present on this disk, or f->n. */
+/* Return the index of the file's FILE_PRESENT entry for this node or disk, or
+ * f->n if there is none. */
 static size_t find_presence(const struct fingerprint *f, struct file_state now)
 {
 	for (size_t i = 0; i < f->n; i++)
@@ -35,10 +36,12 @@ static size_t find_presence(const struct fingerprint *f, struct file_state now)
 	return f->n;
 }
 
-/* Get the record to compare now with. False: there is none. A file that is not
- * listed was absent wherever the others were recorded, unless f had no room. */
-static bool find(const struct fingerprint *f, struct file_state now,
-		 struct file_state *was)
+/* Set *was to the record of the file `now` from the same node or disk. Returns
+ * false if its earlier state is unknown. A file that f does not list counts as
+ * having been absent if f has other records from here and is not full, or if it
+ * is not a regular file now. */
+static bool find_record(const struct fingerprint *f, struct file_state now,
+			struct file_state *was)
 {
 	bool is_listed = false, was_here = false;
 
@@ -56,7 +59,8 @@ static bool find(const struct fingerprint *f, struct file_state now,
 	       (!is_regular(now) || (was_here && f->n < FINGERPRINT_FILES));
 }
 
-static enum reuse compare(struct file_state was, struct file_state now)
+static enum reuse compare_with_record(struct file_state was,
+				      struct file_state now)
 {
 	if (was.role == FILE_ABSENT)
 		return is_regular(now) ? REUSE_CHANGED : REUSE_OK;
@@ -73,8 +77,8 @@ static enum reuse compare(struct file_state was, struct file_state now)
 	return was.role == FILE_COMMON_OUTPUT ? REUSE_DOUBTFUL : REUSE_CHANGED;
 }
 
-enum file_role rule_role(unsigned traits, struct file_state before,
-			 struct file_state after)
+enum file_role rule_classify_file(unsigned traits, struct file_state before,
+				  struct file_state after)
 {
 	bool is_new = before.role == FILE_ABSENT;
 	bool is_unique = traits & PATH_UNIQUE && !(traits & PATH_APPENDED);
@@ -85,8 +89,10 @@ enum file_role rule_role(unsigned traits, struct file_state before,
 
 	if (after.role == FILE_DIRECTORY && is_output && (is_new || is_unique))
 		return FILE_DIRECTORY;
+	/* Treat an unchanged directory as an input, although it may be an
+	 * output that the command skipped. */
 	if (after.role == FILE_DIRECTORY && is_unique && !(traits & PATH_ITEM))
-		return FILE_INPUT; /* or an output that the command has skipped */
+		return FILE_INPUT;
 	if (!is_regular(after))
 		return FILE_ABSENT;
 	if (!is_output)
@@ -94,8 +100,9 @@ enum file_role rule_role(unsigned traits, struct file_state before,
 	return is_unique ? FILE_OUTPUT : FILE_COMMON_OUTPUT;
 }
 
-void rule_keep_copy(struct fingerprint *f, const struct fingerprint *submitted,
-		    struct file_state file)
+void rule_keep_submitter_copy(struct fingerprint *f,
+			      const struct fingerprint *submitted,
+			      struct file_state file)
 {
 	for (size_t i = 0; i < submitted->n; i++) {
 		struct file_state copy = submitted->files[i];
@@ -122,7 +129,7 @@ bool rule_has_output(const struct fingerprint *f)
 	return false;
 }
 
-bool rule_has_removed(const struct fingerprint *f, uint32_t path)
+bool rule_has_removed_file(const struct fingerprint *f, uint32_t path)
 {
 	for (size_t i = 0; i < f->n; i++)
 		if (f->files[i].role == FILE_ABSENT &&
@@ -136,15 +143,16 @@ enum file_role rule_recorded_role(const struct fingerprint *f,
 {
 	struct file_state was;
 
-	return find(f, now, &was) ? was.role : FILE_ABSENT;
+	return find_record(f, now, &was) ? was.role : FILE_ABSENT;
 }
 
-enum reuse rule_own(const struct fingerprint *f, struct file_state now,
-		    unsigned traits)
+enum reuse rule_check_item_file(const struct fingerprint *f,
+				struct file_state now, unsigned traits)
 {
 	struct file_state was;
-	enum reuse verdict =
-		find(f, now, &was) ? compare(was, now) : REUSE_UNCHECKED;
+	enum reuse verdict = find_record(f, now, &was)
+				     ? compare_with_record(was, now)
+				     : REUSE_UNCHECKED;
 
 	/* An output that `cp -u` left alone was recorded as an input. */
 	if (verdict == REUSE_OK && now.role == FILE_ABSENT &&
@@ -154,7 +162,8 @@ enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 		if (!rule_has_output(f))
 			return REUSE_GONE;
 	}
-	/* An equal version shows a shared disk that the hosts name differently. */
+	/* If another host recorded the same version, both hosts see the same
+	 * file, although their IDs for the disk differ. */
 	for (size_t i = 0; i < f->n && verdict == REUSE_UNCHECKED; i++)
 		if (is_regular(now) && f->files[i].path == now.path &&
 		    f->files[i].version == now.version &&
@@ -175,14 +184,15 @@ bool rule_is_unverified(const struct fingerprint *f, struct file_state now)
 		    f->files[i].role != FILE_INPUT &&
 		    f->files[i].role != FILE_COPY)
 			return false;
-	return is_regular(now) && !find(f, now, &was);
+	return is_regular(now) && !find_record(f, now, &was);
 }
 
-enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
-		       unsigned traits, bool was_written)
+enum reuse rule_check_shared_file(const struct fingerprint *f,
+				  struct file_state now, unsigned traits,
+				  bool was_written)
 {
 	struct file_state was;
-	bool is_known = find(f, now, &was);
+	bool is_known = find_record(f, now, &was);
 	bool is_input = was.role == FILE_PROGRAM ||
 			(was.role == FILE_INPUT && traits & PATH_READ);
 
@@ -197,11 +207,12 @@ enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
 		return REUSE_UNCHECKED;
 	if (was_written && is_input && was.version == now.version)
 		return REUSE_UNCHECKED; /* another host's copy has changed */
-	return was_written && !is_input ? REUSE_DOUBTFUL : compare(was, now);
+	return was_written && !is_input ? REUSE_DOUBTFUL
+					: compare_with_record(was, now);
 }
 
-enum reuse rule_empty(const struct fingerprint *f, struct file_state now,
-		      bool holds_results)
+enum reuse rule_check_empty_file(const struct fingerprint *f,
+				 struct file_state now, bool holds_results)
 {
 	size_t i = find_presence(f, now);
 
@@ -210,14 +221,15 @@ enum reuse rule_empty(const struct fingerprint *f, struct file_state now,
 	return holds_results ? REUSE_EMPTIED : REUSE_CLEANED;
 }
 
-bool rule_note_presence(struct fingerprint *f, struct file_state now,
-			bool is_empty, bool was_written)
+bool rule_record_presence(struct fingerprint *f, struct file_state now,
+			  bool is_empty, bool was_written)
 {
 	size_t i = find_presence(f, now), n = f->n;
 
 	now.version = is_empty ? 0 : 1;
 	if (now.role == FILE_ABSENT) {
-		if (i < n && was_written) /* it was a temporary file */
+		/* The batch itself removed the file, so it was temporary. */
+		if (i < n && was_written)
 			f->files[i] = f->files[--f->n];
 	} else if (i == n && (was_written || now.role == FILE_DIRECTORY)) {
 		now.role = FILE_PRESENT;
@@ -229,15 +241,15 @@ bool rule_note_presence(struct fingerprint *f, struct file_state now,
 	return f->n != n;
 }
 
-/* The note is an output without a path, whose version is the set. */
-void rule_note_created(struct fingerprint *f, uint64_t origins)
+/* The set is stored as the version of a FILE_OUTPUT entry whose path is 0. */
+void rule_record_created_origins(struct fingerprint *f, uint64_t origins)
 {
-	if ((origins & ~rule_created(f)) != 0)
+	if ((origins & ~rule_created_origins(f)) != 0)
 		fingerprint_add(f, (struct file_state){.role = FILE_OUTPUT,
 						       .version = origins});
 }
 
-uint64_t rule_created(const struct fingerprint *f)
+uint64_t rule_created_origins(const struct fingerprint *f)
 {
 	uint64_t origins = 0;
 
@@ -247,36 +259,37 @@ uint64_t rule_created(const struct fingerprint *f)
 	return origins;
 }
 
-/* Convert a time of the log into one of our clock. */
+/* Convert a Raft log timestamp to the local clock. */
 static int64_t local_us(const struct reuse_view *v, uint64_t log_us)
 {
 	return (int64_t)log_us - v->skew_us;
 }
 
-enum reuse rule_unrecorded(const struct reuse_view *v, uint64_t changed_us,
-			   uint64_t ended_us, bool others_may_write)
+enum reuse rule_check_by_time(const struct reuse_view *v, uint64_t changed_us,
+			      uint64_t ended_us, bool others_may_write)
 {
 	if (ended_us == 0 || (int64_t)changed_us <= local_us(v, ended_us))
 		return REUSE_OK;
 	return others_may_write ? REUSE_DOUBTFUL : REUSE_CHANGED;
 }
 
-int64_t rule_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us)
+int64_t rule_clock_skew_us(uint64_t before_us, uint64_t stamp_us,
+			   uint64_t after_us)
 {
 	if (stamp_us > after_us)
 		return (int64_t)(stamp_us - after_us);
 	return stamp_us < before_us ? -(int64_t)(before_us - stamp_us) : 0;
 }
 
-bool rule_is_earlier(const struct reuse_view *v, uint64_t ended_us)
+bool rule_is_from_earlier_run(const struct reuse_view *v, uint64_t ended_us)
 {
 	return local_us(v, ended_us) <= (int64_t)v->began_us;
 }
 
-bool rule_is_rejected(const struct reuse_view *v, uint64_t ended_us,
-		      bool has_failed)
+bool rule_is_rerun_requested(const struct reuse_view *v, uint64_t ended_us,
+			     bool has_failed)
 {
-	return rule_is_earlier(v, ended_us) &&
+	return rule_is_from_earlier_run(v, ended_us) &&
 	       ((v->retries_failed && has_failed) ||
 		(v->is_fresh && !v->is_running));
 }

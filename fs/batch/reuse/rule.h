@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides whether `map` may reuse a result. Pure.
+/* Decides whether `map` may reuse a result. No I/O. The verdict for each file
+ * depends on its recorded role (fingerprint.h):
  *
  *   recorded as          differs now    is gone now
  *   absent               run again      -
@@ -10,121 +11,145 @@
  *   common output        warn           run again
  *   directory            reuse          run again
  *
- * An input counts as an output that was skipped, as by `cp -u`, if the same word of
- * the command line has created a file for another item, or in an earlier run. A common
- * output is an ordinary one if no other item names it (owners.h).
+ * A command such as `cp -u` may leave its output untouched, so that the file is
+ * recorded as an input. It still counts as an output if the same word of the
+ * command line has created a file for another item, or in an earlier run. A
+ * common output counts as an ordinary output if no other item names it
+ * (owners.h).
  *
- * No output makes an item run again if its command has removed one of its inputs.
- * That run could only fail, and might leave an empty output.
+ * If a command has removed one of its inputs, its item does not run again for a
+ * changed or missing output. A second run could only fail, and might leave an
+ * empty output.
  *
- * An item's own files are recorded in its key when its command ends. Shared files
- * are recorded in the queue before the first command starts. A record is compared
- * only on the node that made it, or on the same disk. So that the node which
- * submits an item notices changes if the command ran on another disk, it records
- * its own copies of the inputs. */
+ * Per-item files (paths.h) are recorded in the item's key when its command
+ * ends. Shared files are recorded in the queue before the first command starts.
+ * A record is compared only on the node that made it, or on the same disk. The
+ * node that submits an item also records its own copies of the inputs, so that
+ * it notices changes even if the command ran on another disk. */
 #ifndef FS_BATCH_REUSE_RULE_H
 #define FS_BATCH_REUSE_RULE_H
 
 #include "fs/batch/reuse/fingerprint.h"
 
-/* In the order of precedence. From REUSE_NEVER on, the item runs again. */
+/* The verdict for one file. A result gets the highest verdict of its files.
+ * From REUSE_OUTDATED up, the item runs again. Lower verdicts cause at most a
+ * warning, or in the case of REUSE_UNDECIDED a delay. */
 enum reuse {
 	REUSE_OK,
 	REUSE_UNCHECKED, /* the command used a file on another disk */
-	REUSE_DOUBTFUL,	 /* it changed, but perhaps only by the batch itself */
-	REUSE_MODIFIED,	 /* likewise, while its own command ran */
-	REUSE_GONE,	 /* it is missing, but not known to be an output */
-	REUSE_CLEANED,	 /* it was emptied, perhaps only of temporary files */
+	/* The file changed, but perhaps only the batch wrote to it. */
+	REUSE_DOUBTFUL,
+	REUSE_MODIFIED, /* the file changed while its item's command ran */
+	REUSE_GONE,	/* the file is missing, but is not a known output */
+	/* A shared file or directory was emptied, but may have held only
+	 * temporary data. */
+	REUSE_CLEANED,
 	REUSE_IRREPLACEABLE, /* an output changed, but an input is gone */
 	REUSE_CONSUMED, /* an output is missing, but the command removed an input */
-	REUSE_UNDECIDED, /* it changed, and later items may name it too */
+	/* An output changed, and items that are not read yet may name it too. */
+	REUSE_UNDECIDED,
 	REUSE_EMPTIED,
 	REUSE_MISSING,
 	REUSE_CHANGED,
-	REUSE_UNVERIFIED, /* -S: it matches no record, but may be a mere copy */
-	REUSE_NEVER = REUSE_EMPTIED,
+	/* With -S: the file matches no record, but may just be this host's copy
+	 * of an unchanged file. */
+	REUSE_UNVERIFIED,
+	REUSE_OUTDATED = REUSE_EMPTIED,
 };
 
 /* What the user has asked for, and the queue as it was when `map` began. Times
  * are microseconds since 1970. */
 struct reuse_view {
 	bool is_fresh, retries_failed;
-	bool is_running;   /* others were working on the batch */
-	int64_t skew_us;   /* the log's clock minus ours */
-	uint64_t began_us; /* when this `map` began, by our clock */
-	uint64_t ended_us; /* of the last command, by the log's clock */
+	bool is_running;   /* other workers were busy with the batch */
+	int64_t skew_us;   /* the Raft leader's clock minus the local clock */
+	uint64_t began_us; /* when this `map` began, by the local clock */
+	/* When the queue's last command ended, by the Raft leader's clock. */
+	uint64_t ended_us;
 };
 
-/* Return the role of an item's own file, given its states before and after the
+/* Return the role of a per-item file, given its states before and after the
  * command. traits is a set of enum path_trait. */
-enum file_role rule_role(unsigned traits, struct file_state before,
-			 struct file_state after);
+enum file_role rule_classify_file(unsigned traits, struct file_state before,
+				  struct file_state after);
 
-/* For a file that the command did not change, add the record of the submitting
- * node's copy to f, unless both nodes see the same file. */
-void rule_keep_copy(struct fingerprint *f, const struct fingerprint *submitted,
-		    struct file_state file);
+/* Copy the FILE_COPY record of `file` from `submitted` to f, unless the
+ * submitting node shares this node's disk. Call this only if the command did
+ * not change the file. */
+void rule_keep_submitter_copy(struct fingerprint *f,
+			      const struct fingerprint *submitted,
+			      struct file_state file);
 
 /* Return whether f shows that the command itself writes to path. */
 bool rule_is_output(const struct fingerprint *f, uint32_t path);
 
-/* Return whether an item has an output of its own. A lost shared output, which is
- * often a log, does not repeat such an item: its input may be gone, and a second
- * run would then overwrite the result. */
+/* Return whether an item's fingerprint lists any output. Such an item does not
+ * run again when a shared output, often just a log, is lost. The item's input
+ * may be gone by then, and a second run would overwrite its output. */
 bool rule_has_output(const struct fingerprint *f);
 
-/* Return whether a command that succeeded has removed the file at path, or any file
- * if path is 0. The fingerprint of a failed command does not show this. */
-bool rule_has_removed(const struct fingerprint *f, uint32_t path);
+/* Return whether the command removed the file whose path has this hash, or any
+ * file if path is 0. f must come from a successful command, because a failed
+ * one also records files that never existed. */
+bool rule_has_removed_file(const struct fingerprint *f, uint32_t path);
 
-/* Return the role of the record in f that can be compared with now, or FILE_ABSENT. */
+/* Return the role that f records for the file `now` on the same node or disk,
+ * or FILE_ABSENT if there is no such record. */
 enum file_role rule_recorded_role(const struct fingerprint *f,
 				  struct file_state now);
 
-/* Compare an item's own file with the item's fingerprint. */
-enum reuse rule_own(const struct fingerprint *f, struct file_state now,
-		    unsigned traits);
+/* Compare the current state of a per-item file with the item's fingerprint. */
+enum reuse rule_check_item_file(const struct fingerprint *f,
+				struct file_state now, unsigned traits);
 
-/* Return whether f has no record from this node or disk of an existing input. */
+/* Return whether `now` is an existing input file that cannot be checked,
+ * because f has no record of it from this node or disk. */
 bool rule_is_unverified(const struct fingerprint *f, struct file_state now);
 
-/* Compare a shared file with the queue's fingerprint. was_written: a worker saw
- * it change while the batch ran. */
-enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
-		       unsigned traits, bool was_written);
+/* Compare a shared file with the queue's fingerprint. was_written means that a
+ * worker saw the file change while the batch ran. */
+enum reuse rule_check_shared_file(const struct fingerprint *f,
+				  struct file_state now, unsigned traits,
+				  bool was_written);
 
-/* Judge a shared file or directory that is empty now. holds_results: the batch
- * wrote to it, and no item has failed or is unfinished. Such items can leave
- * temporary files, and removing those must not repeat the whole batch. */
-enum reuse rule_empty(const struct fingerprint *f, struct file_state now,
-		      bool holds_results);
+/* Return the verdict for a shared file or directory that is empty now. Set
+ * holds_results if the batch wrote to it and all items succeeded. Failed or
+ * unfinished items can leave temporary files, and removing those must not run
+ * the whole batch again. */
+enum reuse rule_check_empty_file(const struct fingerprint *f,
+				 struct file_state now, bool holds_results);
 
-/* Note in the queue's fingerprint whether a shared directory or output exists at
- * the end of the batch, and whether it is empty. Returns whether f has changed. */
-bool rule_note_presence(struct fingerprint *f, struct file_state now,
-			bool is_empty, bool was_written);
+/* Record in the queue's fingerprint whether a shared directory or output exists
+ * at the end of the batch, and whether it is empty. Returns whether f has
+ * changed. */
+bool rule_record_presence(struct fingerprint *f, struct file_state now,
+			  bool is_empty, bool was_written);
 
-/* Note in the queue's fingerprint the origins (paths.h) of files that commands have
- * created, and read them back. Unlike the results, they outlive a changed script. */
-void rule_note_created(struct fingerprint *f, uint64_t origins);
-uint64_t rule_created(const struct fingerprint *f);
+/* Add to the queue's fingerprint, or read from it, the set of words and columns
+ * that have named a newly created file (see `origin` in struct path). The set
+ * is kept when a changed script discards the results. */
+void rule_record_created_origins(struct fingerprint *f, uint64_t origins);
+uint64_t rule_created_origins(const struct fingerprint *f);
 
-/* Judge a file for a result that has no fingerprint, as in an older ring. The
- * only evidence is then that the file changed after the result's end. */
-enum reuse rule_unrecorded(const struct reuse_view *v, uint64_t changed_us,
-			   uint64_t ended_us, bool others_may_write);
+/* Return the verdict for a file of a result that has no fingerprint, as in an
+ * older ring. The file counts as changed if changed_us is after ended_us, when
+ * the command ended. With others_may_write, that causes only a warning. */
+enum reuse rule_check_by_time(const struct reuse_view *v, uint64_t changed_us,
+			      uint64_t ended_us, bool others_may_write);
 
-/* Estimate the clock skew from a log timestamp taken between two readings of
- * the local clock. Returns the smallest possible skew, which is 0 if the clocks
- * agree. */
-int64_t rule_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us);
+/* Estimate the clock skew from a Raft log timestamp taken between two readings
+ * of the local clock. Returns the smallest possible skew, which is 0 if the
+ * clocks agree. */
+int64_t rule_clock_skew_us(uint64_t before_us, uint64_t stamp_us,
+			   uint64_t after_us);
 
-/* Return whether a result existed when this `map` started. A later result comes
- * from a concurrent run of the same command line, and is shared. */
-bool rule_is_earlier(const struct reuse_view *v, uint64_t ended_us);
+/* Return whether a result made at ended_us already existed when this `map`
+ * started. A later result belongs to this run, even if a concurrent `map` made
+ * it. */
+bool rule_is_from_earlier_run(const struct reuse_view *v, uint64_t ended_us);
 
 /* Return whether --fresh or --retry-failed applies to a result. */
-bool rule_is_rejected(const struct reuse_view *v, uint64_t ended_us,
-		      bool has_failed);
+bool rule_is_rerun_requested(const struct reuse_view *v, uint64_t ended_us,
+			     bool has_failed);
 
 #endif

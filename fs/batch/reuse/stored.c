@@ -12,11 +12,11 @@
 #include "fs/text/item.h"
 
 #define SECOND_US 1000000
-#define BATCH_MAX 4096 /* keys that are forgotten together */
+#define BATCH_MAX 4096 /* maximum keys in one request to `ctl` */
 
 /* ---- Keys ---- */
 
-uint64_t stored_time(const char *facts, const char *name)
+uint64_t stored_parse_time_us(const char *facts, const char *name)
 {
 	int len = 0;
 	const char *value = cli_fact_in(facts, name, &len);
@@ -28,7 +28,8 @@ uint64_t stored_time(const char *facts, const char *name)
 	       strtoull(dot + 1, NULL, 10);
 }
 
-static bool has_fact(const char *facts, const char *name, const char *value)
+static bool attribute_equals(const char *facts, const char *name,
+			     const char *value)
 {
 	int len = 0;
 	const char *has = cli_fact_in(facts, name, &len);
@@ -44,13 +45,14 @@ int stored_read(const struct cli_mount *m, const char *folder, const char *key,
 	struct text facts = {0};
 	int rc = cli_read_xattr(m->keys_fd, path, NULL, &facts);
 
-	out->ended_us = stored_time(facts.base, "since");
+	out->ended_us = stored_parse_time_us(facts.base, "since");
 	out->token = cli_number_in(facts.base, "token");
-	out->is_local = has_fact(facts.base, "from", inspect_node());
+	out->is_local =
+		attribute_equals(facts.base, "from", inspect_node_name());
 	out->has_failed = strcmp(folder, "parked") == 0;
 	recorder_parse(facts.base, &out->files);
 	if (rc == -ESTALE ||
-	    (rc == 0 && !has_fact(facts.base, "state", folder)))
+	    (rc == 0 && !attribute_equals(facts.base, "state", folder)))
 		rc = -ENOENT;
 	text_finish(&facts);
 	free(path);
@@ -84,17 +86,20 @@ int stored_send(const struct cli_mount *m, struct stored_changes *c)
 	return rc == -ENOENT ? 0 : rc;
 }
 
-/* ---- Forgetting a batch ---- */
+/* ---- Removing results ---- */
 
 struct sweep {
 	const struct cli_mount *m;
-	/* Remove the keys that are not in input; if it is NULL, earlier results. */
+	/* If set, remove the keys that are not in this input. If NULL, remove
+	 * the results of earlier runs. */
 	const struct tasks *input;
 	const struct reuse_view *view;
 	const char *folder;
-	bool unlinks; /* a 1.1.0 daemon has no ctl command for this */
+	/* Use unlink(2), because a 1.1.0 daemon lacks the `ctl` command "remove". */
+	bool unlinks;
 	struct stored_changes changes;
-	bool keeps_outputs; /* see stored_forget() */
+	/* Keep results with output files; see stored_remove_results(). */
+	bool keeps_outputs;
 	struct stored_counts counts;
 	int rc;
 };
@@ -115,13 +120,13 @@ static int add_change(struct sweep *s, const char *word, const char *name,
 	return s->changes.n == BATCH_MAX ? stored_send(s->m, &s->changes) : 0;
 }
 
-static int forget_if_obsolete(struct sweep *s, const char *name,
+static int remove_if_obsolete(struct sweep *s, const char *name,
 			      uint64_t ended_us, uint64_t token)
 {
 	if (s->input != NULL ? tasks_find(s->input, name) != NULL
-			     : !rule_is_earlier(s->view, ended_us))
+			     : !rule_is_from_earlier_run(s->view, ended_us))
 		return 0;
-	s->counts.n_forgotten++;
+	s->counts.n_removed++;
 	return s->unlinks ? unlink_key(s, name)
 			  : add_change(s, "remove", name, token);
 }
@@ -142,18 +147,21 @@ static void on_listed_result(void *data, const struct record *r)
 	char *item = span_copy(record_get(r, "item"));
 	char room[ITEM_NAME_SIZE];
 
-	if (record_get(r, "token").len == 0) /* the daemon is older */
+	/* An older daemon does not list tokens. */
+	if (record_get(r, "token").len == 0)
 		s->rc = -EPROTONOSUPPORT;
 	if (s->rc == 0)
-		s->rc = forget_if_obsolete(s, item_name(item, room),
+		s->rc = remove_if_obsolete(s, item_name(item, room),
 					   record_number(r, "since_us"),
 					   record_number(r, "token"));
 	free(item);
 }
 
-/* Reading done/ instead takes several requests for each key. It also makes the daemon
- * raise inotify events for all later results, since done/ might be watched. */
-static int forget_listed(struct sweep *s)
+/* Remove the obsolete results, using a `ctl` listing to find them. Reading
+ * done/ would take several requests for each key. It would also make the daemon
+ * assume that done/ is watched, and raise inotify events for all later
+ * results. */
+static int remove_by_ctl_listing(struct sweep *s)
 {
 	int listed =
 		channel_list(s->m->keys_dir,
@@ -172,14 +180,14 @@ static void on_result(void *data, const char *name)
 
 	if (rc == 0 && s->keeps_outputs &&
 	    (rule_has_output(&result.files) ||
-	     (!result.has_failed && rule_has_removed(&result.files, 0))))
+	     (!result.has_failed && rule_has_removed_file(&result.files, 0))))
 		s->counts.n_kept++;
 	else if (rc == 0)
-		rc = forget_if_obsolete(s, name, result.ended_us, result.token);
+		rc = remove_if_obsolete(s, name, result.ended_us, result.token);
 	s->rc = rc == -ENOENT ? 0 : rc;
 }
 
-static int forget_in(struct sweep *s, const char *folder)
+static int remove_in_folder(struct sweep *s, const char *folder)
 {
 	s->folder = folder;
 	s->rc = 0;
@@ -188,26 +196,29 @@ static int forget_in(struct sweep *s, const char *folder)
 	return end_sweep(s, listed);
 }
 
-static int forget_all(struct sweep *s)
+static int remove_by_readdir(struct sweep *s)
 {
-	int rc = forget_in(s, "done");
+	int rc = remove_in_folder(s, "done");
 
-	return rc == 0 ? forget_in(s, "parked") : rc;
+	return rc == 0 ? remove_in_folder(s, "parked") : rc;
 }
 
-static int forget(struct sweep *s)
+static int remove_obsolete(struct sweep *s)
 {
-	int rc = !s->keeps_outputs && forget_listed(s) == 0 ? 0 : forget_all(s);
+	int rc = !s->keeps_outputs && remove_by_ctl_listing(s) == 0
+			 ? 0
+			 : remove_by_readdir(s);
 
 	s->unlinks = rc == -EINVAL;
-	return s->unlinks ? forget_all(s) : rc;
+	return s->unlinks ? remove_by_readdir(s) : rc;
 }
 
-int stored_forget(const struct cli_mount *m, const struct reuse_view *view,
-		  bool keeps_outputs, struct stored_counts *out)
+int stored_remove_results(const struct cli_mount *m,
+			  const struct reuse_view *view, bool keeps_outputs,
+			  struct stored_counts *out)
 {
 	struct sweep s = {.m = m, .view = view, .keeps_outputs = keeps_outputs};
-	int rc = forget(&s);
+	int rc = remove_obsolete(&s);
 
 	*out = s.counts;
 	return rc;
@@ -221,11 +232,12 @@ static void on_unfinished(void *data, const char *name)
 		s->rc = add_change(s, "cancel", name, 0);
 }
 
-int stored_drop_others(const struct cli_mount *m, const struct tasks *input)
+int stored_remove_foreign_keys(const struct cli_mount *m,
+			       const struct tasks *input)
 {
 	struct sweep s = {.m = m, .input = input};
 	int rc = end_sweep(&s,
 			   cli_visit(m->keys_dir, "keys", on_unfinished, &s));
 
-	return rc == 0 ? forget(&s) : rc;
+	return rc == 0 ? remove_obsolete(&s) : rc;
 }

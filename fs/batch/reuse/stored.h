@@ -10,43 +10,50 @@
 
 struct stored_result {
 	uint64_t ended_us, token;
-	bool is_local; /* it ran on this node */
+	bool is_local; /* the command ran on this node */
 	bool has_failed;
 	struct fingerprint files;
 };
 
-/* Return the time in a line `NAME SECONDS.MICROSECONDS` of facts, or 0. */
-uint64_t stored_time(const char *facts, const char *name);
+/* Find the line `NAME SECONDS.MICROSECONDS` in the attribute text `facts`.
+ * Returns its time in microseconds, or 0 if there is no such line. */
+uint64_t stored_parse_time_us(const char *facts, const char *name);
 
-/* -ENOENT: the key is no longer in folder. */
+/* Read the result of a key in folder, which is "done" or "parked". Returns
+ * -ENOENT if the key is no longer there. */
 int stored_read(const struct cli_mount *m, const char *folder, const char *key,
 		struct stored_result *out);
 
-/* Changes of keys, which are sent together. A zeroed one is empty. */
+/* Commands that are sent to the `ctl` file together. A zeroed struct is empty. */
 struct stored_changes {
 	struct text records;
 	size_t n;
 };
 
-/* word is a command of `ctl`. token may be 0, and fingerprint NULL. */
+/* Add the `ctl` command `word`, such as "retry", for key. A token of 0 and a
+ * NULL fingerprint are omitted. */
 void stored_add_change(struct stored_changes *c, const char *word,
 		       const char *key, uint64_t token,
 		       const char *fingerprint);
 
-/* Send the changes, and empty c. It is no error if another machine was faster. */
+/* Send the changes, and empty c. A key that another machine has already retried
+ * or removed is not an error. */
 int stored_send(const struct cli_mount *m, struct stored_changes *c);
 
 struct stored_counts {
-	size_t n_forgotten, n_kept;
+	size_t n_removed, n_kept;
 };
 
-/* Remove the results for which rule_is_earlier(). With keeps_outputs, keep those for
- * which rule_has_output() or rule_has_removed(). */
-int stored_forget(const struct cli_mount *m, const struct reuse_view *view,
-		  bool keeps_outputs, struct stored_counts *out);
+/* Remove the results that existed before this `map` started. With
+ * keeps_outputs, keep those whose command wrote a per-item output or removed an
+ * input. */
+int stored_remove_results(const struct cli_mount *m,
+			  const struct reuse_view *view, bool keeps_outputs,
+			  struct stored_counts *out);
 
 /* Remove the keys that are not in input, whether they have ended or not. A key that
  * is running is only cancelled. */
-int stored_drop_others(const struct cli_mount *m, const struct tasks *input);
+int stored_remove_foreign_keys(const struct cli_mount *m,
+			       const struct tasks *input);
 
 #endif

@@ -75,7 +75,8 @@ static void submit(struct map *m)
 	take_group(m, TASK_NEW);
 	for (size_t i = 0; i < m->n_group; i++) {
 		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
-		char *copies = recorder_copies(m->batch->paths, item, NULL);
+		char *copies = recorder_submit_fingerprint(m->batch->paths,
+							   item, NULL);
 
 		messages_check_item(&m->messages, item);
 		adder_add(&adder, &(struct new_key){.item = item,
@@ -214,7 +215,8 @@ static void compare(struct map *m)
 
 static void drop_foreign(struct map *m)
 {
-	int rc = stored_drop_others(&m->tracker.c->m, &m->tracker.tasks);
+	int rc =
+		stored_remove_foreign_keys(&m->tracker.c->m, &m->tracker.tasks);
 
 	if (rc < 0) {
 		tracker_fail(&m->tracker, rc);
@@ -278,7 +280,7 @@ static void on_interrupted(void *data, const struct task *task,
 	const struct batch_caller *caller = m->batch->caller;
 
 	if (task->is_old && ended_us != 0 &&
-	    rule_is_earlier(&m->results.review.view, ended_us))
+	    rule_is_from_earlier_run(&m->results.review.view, ended_us))
 		return; /* it belongs to an earlier run */
 	/* Do not report a command that --halt stopped, or that an earlier
 	 * reader has reported. */
@@ -360,7 +362,7 @@ static void perform(struct map *m, enum batch_action action)
 		advance(m, mark_open(m, t->c));
 		break;
 	case BATCH_LOOK:
-		advance(m, review_look(&m->results.review));
+		advance(m, review_read_initial_state(&m->results.review));
 		break;
 	case BATCH_REVIEW:
 		advance(m, review_batch(&m->results.review));

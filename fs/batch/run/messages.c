@@ -154,7 +154,7 @@ void messages_reused(struct messages *m)
 	if (r->n_old == m->n_reused)
 		return;
 	m->n_reused = r->n_old;
-	review_tell_reused(&m->results->review, r->n_old);
+	review_report_reused(&m->results->review, r->n_old);
 }
 
 /* Print and free text. The caller of -S omits what it has heard from another host. */
@@ -271,7 +271,7 @@ void messages_sum_up(struct messages *m, size_t n_not_retried)
 			"in the output of %zu of the items, all or part of the "
 			"standard error is lost; those items are not run again",
 			r->n_without_stderr);
-	review_conclude(&m->results->review);
+	review_end_batch(&m->results->review);
 	if (n_not_retried > 0 && m->batch->host_options != NULL)
 		cli_say(begin(m),
 			"failed items that are not in this input were not "

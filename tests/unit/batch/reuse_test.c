@@ -81,7 +81,7 @@ static void test_own(void)
 		struct file_state was = file(s[1]), now = file(s[2]);
 		bool is_same = now.role == FILE_INPUT && s[1] == s[2];
 
-		was.role = rule_role(rows[i].traits, file(s[0]), was);
+		was.role = rule_classify_file(rows[i].traits, file(s[0]), was);
 		struct fingerprint f = stored(was);
 
 		for (now.node = 1; now.node <= 2; now.node++)
@@ -89,7 +89,8 @@ static void test_own(void)
 				bool is_apart = now.node == 2 &&
 						now.disk == 2 && !is_same;
 
-				check(rule_own(&f, now, rows[i].traits) ==
+				check(rule_check_item_file(&f, now,
+							   rows[i].traits) ==
 					      (is_apart ? REUSE_UNCHECKED
 							: rows[i].expected),
 				      "row %zu, node %u, disk %u", i, now.node,
@@ -106,13 +107,13 @@ static void test_copy(void)
 		stored((struct file_state){FILE_COPY, 7, 1, 1, '1'});
 	struct fingerprint f = {0};
 
-	rule_keep_copy(&f, &submitted, file('1'));
+	rule_keep_submitter_copy(&f, &submitted, file('1'));
 	check(f.n == 0, "on one disk there is no copy");
-	rule_keep_copy(&f, &submitted,
-		       (struct file_state){FILE_INPUT, 7, 2, 2, '9'});
-	check_int(rule_own(&f, file('1'), 0), REUSE_UNCHECKED);
-	check_int(rule_own(&f, file('-'), 0), REUSE_UNCHECKED);
-	check_int(rule_own(&f, file('2'), 0), REUSE_CHANGED);
+	rule_keep_submitter_copy(&f, &submitted,
+				 (struct file_state){FILE_INPUT, 7, 2, 2, '9'});
+	check_int(rule_check_item_file(&f, file('1'), 0), REUSE_UNCHECKED);
+	check_int(rule_check_item_file(&f, file('-'), 0), REUSE_UNCHECKED);
+	check_int(rule_check_item_file(&f, file('2'), 0), REUSE_CHANGED);
 	ok("the submitter notices a change of its own copy of an input");
 }
 
@@ -147,11 +148,12 @@ static void test_shared(void)
 		was.path += was.role == FILE_ABSENT; /* it is not listed */
 		struct fingerprint f = stored(was);
 
-		check(rule_shared(&f, now, rows[i].traits,
-				  rows[i].was_written) == rows[i].expected,
+		check(rule_check_shared_file(&f, now, rows[i].traits,
+					     rows[i].was_written) ==
+			      rows[i].expected,
 		      "row %zu", i);
 		now.node = now.disk = 2;
-		check(rule_shared(&f, now, rows[i].traits, false) <
+		check(rule_check_shared_file(&f, now, rows[i].traits, false) <
 			      REUSE_CHANGED,
 		      "row %zu on another disk", i);
 	}
@@ -160,31 +162,34 @@ static void test_shared(void)
 	for (uint32_t i = 0; i <= FINGERPRINT_FILES; i++)
 		fingerprint_add(&full, (struct file_state){FILE_INPUT, 100 + i,
 							   1, 1, 1});
-	check_int(rule_shared(&full, file('1'), 0, false), REUSE_UNCHECKED);
+	check_int(rule_check_shared_file(&full, file('1'), 0, false),
+		  REUSE_UNCHECKED);
 	ok("a shared file repeats all items, unless it is data that the batch "
 	   "wrote");
 }
 
 static void test_clock(int64_t skew)
 {
-	struct reuse_view v = {
-		.skew_us = rule_skew(NOW, NOW + 1000 + skew, NOW + 2000),
-		.began_us = NOW};
+	struct reuse_view v = {.skew_us = rule_clock_skew_us(
+				       NOW, NOW + 1000 + skew, NOW + 2000),
+			       .began_us = NOW};
 	uint64_t old = NOW - HOUR + skew;
 
-	check_int(rule_unrecorded(&v, NOW - HOUR - 1001, old, false), REUSE_OK);
-	check_int(rule_unrecorded(&v, NOW, old, false), REUSE_CHANGED);
-	check_int(rule_unrecorded(&v, NOW, old, true), REUSE_DOUBTFUL);
-	check(!rule_is_rejected(&v, old, true), "a failure is reused");
+	check_int(rule_check_by_time(&v, NOW - HOUR - 1001, old, false),
+		  REUSE_OK);
+	check_int(rule_check_by_time(&v, NOW, old, false), REUSE_CHANGED);
+	check_int(rule_check_by_time(&v, NOW, old, true), REUSE_DOUBTFUL);
+	check(!rule_is_rerun_requested(&v, old, true), "a failure is reused");
 	v.retries_failed = true;
-	check(rule_is_rejected(&v, old, true), "unless it is retried");
-	check(!rule_is_rejected(&v, old, false), "a success stays");
+	check(rule_is_rerun_requested(&v, old, true), "unless it is retried");
+	check(!rule_is_rerun_requested(&v, old, false), "a success stays");
 	v.is_fresh = true;
-	check(rule_is_rejected(&v, old, false), "except with --fresh");
-	check(!rule_is_rejected(&v, NOW + 1001 + skew, true),
+	check(rule_is_rerun_requested(&v, old, false), "except with --fresh");
+	check(!rule_is_rerun_requested(&v, NOW + 1001 + skew, true),
 	      "a concurrent run");
 	v.is_running = true;
-	check(!rule_is_rejected(&v, old, false), "a running batch is joined");
+	check(!rule_is_rerun_requested(&v, old, false),
+	      "a running batch is joined");
 }
 
 /* Each path is followed by a sign for each of its traits. */
@@ -252,7 +257,7 @@ static void test_paths(void)
 		path_list_finish(&p.shared);
 		path_list_finish(&p.patterns);
 		path_list_finish(&p.parts);
-		path_list_finish(&p.mentions);
+		path_list_finish(&p.shared_parts);
 		script_finish(&s);
 	}
 	ok("the words of a script are expanded to paths");
