@@ -123,7 +123,7 @@ static char **make_command(const struct pool *p, const char *item,
 			   const char *slot)
 {
 	(void)p;
-	return template_fill(&template, item, slot);
+	return template_make_argv(&template, item, slot);
 }
 
 static unsigned count_processors(void)
@@ -335,8 +335,8 @@ static char *name_queue(const struct cli *c)
 		cli_usage(c->verb,
 			  "the working directory: %s; name a queue with -Q",
 			  strerror(errno));
-	char *name = template_queue(&template, dir,
-				    n_retries == 0 ? "endless" : NULL);
+	char *name = template_queue_name(&template, dir,
+					 n_retries == 0 ? "endless" : NULL);
 
 	free(dir);
 	batch.owns_queue = true;
@@ -364,7 +364,7 @@ static void go_remote(struct cli *c, const char *queue)
 		title_set(remote_is_worker() ? "supervisor" : "relay");
 		check_command(c);
 		remote_prepare(&batch);
-	} else if (caller_is_wanted(c, &remote)) {
+	} else if (caller_has_hosts(c, &remote)) {
 		exit(caller_run(c, &remote, &batch, queue, name_queue));
 	}
 }

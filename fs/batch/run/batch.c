@@ -16,7 +16,7 @@
 #include "fs/batch/reuse/stored.h"
 #include "gossip/base/util.h"
 
-#define NODES_MS 2000 /* for the daemon to list the nodes */
+#define NODES_MS 2000 /* timeout for reading the list of nodes */
 
 struct map {
 	const struct batch *batch;
@@ -24,10 +24,11 @@ struct map {
 	struct tracker tracker;
 	struct results results;
 	struct messages messages;
-	int workers;	   /* see pool_child_start(); -1: none run */
+	int workers;	   /* descriptor from pool_child_start(), or -1 */
 	uint64_t input_ms; /* when the input was last read */
-	bool is_closed;	   /* see struct batch_facts */
-	uint64_t bars_ms;  /* when to look for barred nodes again */
+	bool is_closed;	   /* the queue is closed; see struct batch_facts */
+	/* When to check again for nodes that are barred from the queue. */
+	uint64_t barred_check_ms;
 
 	/* The tasks that are being submitted or retried. */
 	struct task *group[BATCH_GROUP_MAX];
@@ -46,7 +47,7 @@ static void take_group(struct map *m, enum task_stage stage)
 		m->group[m->n_group++] = task;
 }
 
-/* The results come in the order of the group. */
+/* Called with the result of each submission, in the order of m->group. */
 static void on_submitted(void *data, const char *name, int rc)
 {
 	struct map *m = data;
@@ -91,9 +92,10 @@ static void submit(struct map *m)
 		on_submitted(m, NULL, rc < 0 ? rc : -EIO);
 }
 
-/* Run the tasks whose output is lost again. ENOENT means that another `map` was
- * faster. Each task is queried afterwards, even if its retry was refused. */
-static void retry(struct map *m)
+/* Retry a group of tasks whose output is lost. ENOENT means that another `map`
+ * has already retried the key. Each task is queried afterwards, even if its
+ * retry was refused. */
+static void retry_lost(struct map *m)
 {
 	struct tracker *t = &m->tracker;
 	char *names[BATCH_GROUP_MAX];
@@ -119,7 +121,7 @@ static void retry(struct map *m)
 
 /* ---- The workers ---- */
 
-/* Return whether this node says that it keeps no output. */
+/* Return whether this node reports that its disk is too full to store output. */
 static bool lacks_room(const struct cli *c)
 {
 	json_t *document = NULL;
@@ -142,11 +144,11 @@ static bool lacks_room(const struct cli *c)
 static void start_workers(struct map *m)
 {
 	if (m->batch->caller != NULL) {
-		m->batch->caller->tell(FRAME_ADMITTED, 0);
+		m->batch->caller->send_status(FRAME_ADMITTED, 0);
 		return;
 	}
 	if (lacks_room(m->tracker.c)) {
-		batch_core_lacks_room(&m->core);
+		batch_core_disk_full(&m->core);
 		return;
 	}
 	struct pool pool = m->batch->pool;
@@ -189,9 +191,10 @@ static void on_listed(void *data, const char *name)
 	f->n += tasks_find(f->input, name) == NULL;
 }
 
-/* Count the keys in folder that are not in the input. 0 or a negative errno. */
-static int count_foreign(const struct map *m, const char *folder,
-			 size_t *n_foreign)
+/* Count the keys in folder that are not in the input. Returns 0 or a negative
+ * errno. */
+static int count_foreign_keys(const struct map *m, const char *folder,
+			      size_t *n_foreign)
 {
 	struct foreign f = {.input = &m->tracker.tasks};
 	int rc = cli_visit(m->tracker.c->m.keys_dir, folder, on_listed, &f);
@@ -200,20 +203,20 @@ static int count_foreign(const struct map *m, const char *folder,
 	return rc;
 }
 
-static void compare(struct map *m)
+static void compare_queue_with_input(struct map *m)
 {
 	size_t n = 0, n_parked = 0;
-	int rc = count_foreign(m, "keys", &n);
+	int rc = count_foreign_keys(m, "keys", &n);
 
 	if (rc == 0)
-		rc = count_foreign(m, "parked", &n_parked);
+		rc = count_foreign_keys(m, "parked", &n_parked);
 	if (rc < 0)
 		tracker_fail(&m->tracker, rc);
 	else
 		batch_core_compared(&m->core, n - least(n, n_parked));
 }
 
-static void drop_foreign(struct map *m)
+static void drop_foreign_keys(struct map *m)
 {
 	int rc =
 		stored_remove_foreign_keys(&m->tracker.c->m, &m->tracker.tasks);
@@ -223,12 +226,14 @@ static void drop_foreign(struct map *m)
 		return;
 	}
 	batch_core_dropped(&m->core);
-	compare(m);
+	compare_queue_with_input(m);
 }
 
-/* Set user.ring.batch. An older ring, or another user's queue, always refuses
- * that, and the batch runs without it. Returns 0 or a temporary error. */
-static int mark(const struct cli *c, const char *word)
+/* Set the queue's attribute user.ring.batch to word. Returns 0, or a negative
+ * errno for a temporary failure. Other errors are ignored: an older ring or
+ * another user's queue always refuses the attribute, and the batch can run
+ * without it. */
+static int set_batch_xattr(const struct cli *c, const char *word)
 {
 	int rc = setxattr(c->m.keys_dir, "user.ring.batch", word, strlen(word),
 			  0) < 0
@@ -241,13 +246,14 @@ static int mark(const struct cli *c, const char *word)
 
 static int mark_open(struct map *m, const struct cli *c)
 {
-	int rc = mark(c, m->batch->owns_queue ? "own" : "open");
+	int rc = set_batch_xattr(c, m->batch->owns_queue ? "own" : "open");
 
 	batch_core_renewed(&m->core, cli_keep_s(&c->m), boot_ms());
 	return rc;
 }
 
-/* A named queue in the ring of `up` is closed only by its users. */
+/* Return whether an earlier `map -S` has closed the queue to stop the batch. It
+ * never closes a -Q queue in the ring of `ringfs up`; only users do that. */
 static bool is_closed(const struct map *m)
 {
 	const struct batch *b = m->batch;
@@ -256,16 +262,18 @@ static bool is_closed(const struct map *m)
 	       ctl_is_closed(&m->tracker.c->m);
 }
 
-/* An empty input, or a retry of only some items, must not delete the others. */
-static enum ending ending_for_foreign(const struct map *m)
+/* Decide whether the hosts may delete the batch once this input is done. After
+ * an empty input or --retry-failed, the batch must stay if it has failed or
+ * unfinished keys that are not in the input. */
+static enum ending choose_ending(const struct map *m)
 {
 	const struct batch *b = m->batch;
 	size_t n = 0, n_parked = 0;
 
 	if (b->is_fresh || (!b->retries_failed && m->tracker.tasks.n > 0))
 		return END_REMOVE;
-	if (count_foreign(m, "keys", &n) < 0 ||
-	    count_foreign(m, "parked", &n_parked) < 0 || n > n_parked)
+	if (count_foreign_keys(m, "keys", &n) < 0 ||
+	    count_foreign_keys(m, "parked", &n_parked) < 0 || n > n_parked)
 		return END_PAUSE;
 	return n_parked > 0 ? END_KEEP : END_REMOVE;
 }
@@ -281,7 +289,7 @@ static void on_interrupted(void *data, const struct task *task,
 
 	if (task->is_old && ended_us != 0 &&
 	    rule_is_from_earlier_run(&m->results.review.view, ended_us))
-		return; /* it belongs to an earlier run */
+		return; /* the interruption was in an earlier run */
 	/* Do not report a command that --halt stopped, or that an earlier
 	 * reader has reported. */
 	if (m->core.phase == BATCH_RUNNING &&
@@ -314,7 +322,7 @@ static void await_event(struct map *m)
 	tracker_wait(&m->tracker, p, m->core.phase == BATCH_DRAINING ? 0 : 4,
 		     batch_core_due(&m->core));
 	if (caller != NULL && p[2].revents == POLLIN)
-		caller->hear(&m->results.flow);
+		caller->read_receipts(&m->results.flow);
 	else if (p[2].revents != 0) /* nobody reads the results any more */
 		raise(SIGPIPE);
 	if (p[1].revents != 0)
@@ -326,7 +334,7 @@ static void await_event(struct map *m)
 	}
 }
 
-static void advance(struct map *m, int rc)
+static void advance_phase(struct map *m, int rc)
 {
 	if (rc < 0)
 		tracker_fail(&m->tracker, rc);
@@ -340,13 +348,14 @@ static void collect(struct map *m)
 	m->results.review.is_input_over = m->batch->input->is_over;
 	m->results.review.input_ms = m->input_ms;
 	results_collect(&m->results);
-	/* A node can be barred only after a key has succeeded elsewhere. */
-	if (boot_ms() >= m->bars_ms && tracker_may_act(&m->tracker)) {
+	/* Check for barred nodes here, because a node is barred only when a key
+	 * that failed on it succeeds elsewhere. */
+	if (boot_ms() >= m->barred_check_ms && tracker_may_act(&m->tracker)) {
 		messages_barred(&m->messages);
-		m->bars_ms = boot_ms() + SECOND_MS;
+		m->barred_check_ms = boot_ms() + SECOND_MS;
 	}
 	if (m->results.lacks_room)
-		batch_core_lacks_room(&m->core);
+		batch_core_disk_full(&m->core);
 	m->results.lacks_room = false;
 }
 
@@ -359,30 +368,32 @@ static void perform(struct map *m, enum batch_action action)
 		await_event(m);
 		break;
 	case BATCH_OPEN:
-		advance(m, mark_open(m, t->c));
+		advance_phase(m, mark_open(m, t->c));
 		break;
-	case BATCH_LOOK:
-		advance(m, review_read_initial_state(&m->results.review));
+	case BATCH_INSPECT:
+		advance_phase(m, review_read_initial_state(&m->results.review));
 		break;
 	case BATCH_REVIEW:
-		advance(m, review_batch(&m->results.review));
+		advance_phase(m, review_batch(&m->results.review));
 		break;
 	case BATCH_COMPARE:
-		compare(m);
+		compare_queue_with_input(m);
 		break;
 	case BATCH_DROP:
-		drop_foreign(m);
+		drop_foreign_keys(m);
 		break;
 	case BATCH_REFUSE:
-		messages_foreign(&m->messages, m->core.n_foreign);
+		messages_foreign_keys(&m->messages, m->core.n_foreign);
 		t->status = EX_CONFIG;
 		break;
 	case BATCH_RENEW:
-		(void)mark_open(m, t->c); /* the next one is still in time */
+		/* Ignore errors: the next renewal still comes before the queue
+		 * expires. */
+		(void)mark_open(m, t->c);
 		break;
 	case BATCH_REOPEN:
 		if (m->batch->caller != NULL)
-			m->batch->caller->tell(FRAME_REVIEWED, 0);
+			m->batch->caller->send_status(FRAME_REVIEWED, 0);
 		break;
 	case BATCH_START_WORKERS:
 		start_workers(m);
@@ -400,12 +411,12 @@ static void perform(struct map *m, enum batch_action action)
 		collect(m);
 		break;
 	case BATCH_RETRY:
-		retry(m);
+		retry_lost(m);
 		break;
-	case BATCH_ASK_AGAIN:
+	case BATCH_QUERY_PENDING:
 		tracker_ask_again(t);
 		break;
-	case BATCH_ASK_DEFERRED:
+	case BATCH_QUERY_DEFERRED:
 		outcomes_ask_deferred(&t->outcomes);
 		break;
 	case BATCH_PRINT:
@@ -416,18 +427,19 @@ static void perform(struct map *m, enum batch_action action)
 			      batch_core_is_halted(&m->core));
 		break;
 	case BATCH_MARK_DELIVERED:
-		(void)mark(t->c, "delivered"); /* or else the queue expires */
+		/* Ignore errors: an unmarked queue expires later anyway. */
+		(void)set_batch_xattr(t->c, "delivered");
 		break;
 	case BATCH_COMPLETE:
 		if (m->batch->caller != NULL)
-			m->batch->caller->tell(FRAME_COMPLETE,
-					       ending_for_foreign(m));
+			m->batch->caller->send_status(FRAME_COMPLETE,
+						      choose_ending(m));
 		break;
-	case BATCH_SAY:
+	case BATCH_REPORT_NOTICE:
 		messages_notice(&m->messages, m->core.notice);
 		break;
-	case BATCH_SAY_REUSED:
-		pool_child_set_old(0);
+	case BATCH_REPORT_REUSED:
+		pool_child_set_reused(0);
 		messages_reused(&m->messages);
 		break;
 	case BATCH_EXIT:
@@ -451,31 +463,32 @@ static void step(struct map *m)
 		.is_input_over = m->batch->input->is_over,
 		.input_ms = m->input_ms,
 		.is_printing = printer_fd(&m->results.printer) >= 0,
-		.is_backlogged = flow_is_held(&m->results.flow),
+		.is_backlogged = flow_is_throttled(&m->results.flow),
 		.collect_ms = flow_due(&m->results.flow),
 		.n_failed = m->results.n_failed,
 		.n_reused = m->results.n_old - m->messages.n_reused};
 
 	pool_child_set_left(tracker_left(t) - t->tasks.n_in[TASK_NEW]);
-	pool_child_set_old(facts.n_reused);
+	pool_child_set_reused(facts.n_reused);
 	perform(m, batch_core_next(&m->core, &facts));
 }
 
-static int sum_up(struct map *m)
+static int report_summary(struct map *m)
 {
 	struct tracker *t = &m->tracker;
 	const struct input *input = m->batch->input;
 	size_t n_not_retried = 0;
 
 	if (m->batch->retries_failed && input->is_over &&
-	    count_foreign(m, "parked", &n_not_retried) < 0)
+	    count_foreign_keys(m, "parked", &n_not_retried) < 0)
 		n_not_retried = 0;
-	pool_child_set_old(0);
+	pool_child_set_reused(0);
 	messages_barred(&m->messages);
-	messages_sum_up(&m->messages, n_not_retried);
+	messages_summary(&m->messages, n_not_retried);
 	int status = tracker_sum_up(t);
 
-	/* --retry-failed applies only to the input, and there was none. */
+	/* --retry-failed retries only items of the input, so an empty input is
+	 * a usage error if failed keys exist. */
 	if (status == EX_OK && n_not_retried > 0 && t->tasks.n == 0)
 		status = EX_USAGE;
 	messages_failures(&m->messages, batch_core_is_halted(&m->core));
@@ -497,7 +510,8 @@ int batch_run(struct cli *c, const struct batch *b)
 		.timeout_ms = b->pool.timeout_ms};
 	m.messages = (struct messages){
 		.batch = b, .tracker = &m.tracker, .results = &m.results};
-	/* Mark the queue first, so that it expires even if a check fails. */
+	/* Mark the queue as a batch first, so that it expires even if one of
+	 * the checks below fails. */
 	if (mark_open(&m, c) == 0)
 		batch_core_advance(&m.core);
 	int status = b->pool.n_words > 0 ? pool_check(c, &b->pool) : EX_OK;
@@ -512,11 +526,12 @@ int batch_run(struct cli *c, const struct batch *b)
 	m.tracker.outcomes.on_interrupted = on_interrupted;
 	m.results.on_lost = on_lost;
 	m.tracker.outcomes.data = m.results.data = &m;
-	if (b->caller == NULL) /* the caller of -S gives its own advice */
+	/* With -S, the user's `map` prints how to resume after a signal. */
+	if (b->caller == NULL)
 		pool_child_catch_signals(c, b->is_fresh);
 	while (m.core.phase != BATCH_OVER)
 		step(&m);
-	status = m.tracker.status != 0 ? m.tracker.status : sum_up(&m);
+	status = m.tracker.status != 0 ? m.tracker.status : report_summary(&m);
 	json_decref(m.messages.barred);
 	results_finish(&m.results);
 	tracker_finish(&m.tracker);

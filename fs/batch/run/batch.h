@@ -23,51 +23,58 @@
 
 struct flow;
 
-/* With -S, results are sent to the caller (remote.h) instead of being printed,
- * and another process runs the workers. Items are identified by their position
- * in the input. */
+/* With -S, the reader (the `map` that collects results on a host) uses these
+ * callbacks to send results to the user's `map`, the caller. Another process
+ * runs the workers; see remote.h. Items are identified by their position in the
+ * input. */
 struct batch_caller {
-	void (*put)(unsigned part, const char *bytes, size_t n); /* enum part */
-	/* Called after put() has been given the item's whole result.
-	 * BATCH_NO_ITEM discards what it was given. */
+	/* Send n bytes of a result. `part` is an enum part (printer.h). */
+	void (*put)(unsigned part, const char *bytes, size_t n);
+	/* End the result that put() has sent. If number is BATCH_NO_ITEM, the
+	 * caller discards those bytes. */
 	void (*end)(uint32_t number, bool has_failed);
-	bool (*has)(uint32_t number); /* the caller has that result already */
-	/* The caller's first reader sends its initial view of the queue. Later
-	 * readers replace *view with that view. Called before any result is
-	 * sent. */
+	/* Return whether the caller already has this item's result. */
+	bool (*has)(uint32_t number);
+	/* The first reader sends *view, the queue's initial state, to the
+	 * caller. In a reader that takes over, this overwrites *view with that
+	 * state. Called before any result is sent. */
 	void (*share_view)(struct reuse_view *view);
 	/* Send FRAME_REVIEWED, FRAME_ADMITTED or FRAME_COMPLETE. */
-	void (*tell)(enum frame type, uint8_t value);
-	/* Pass the caller's reports to flow, when fd is readable. */
-	void (*hear)(struct flow *flow);
-	void (*warn)(const char *text); /* printed ahead of waiting results */
-	/* Let the caller get more of stdout from location, on the host of node.
-	 * Blocks, and returns how many bytes it has got. */
+	void (*send_status)(enum frame type, uint8_t value);
+	/* Read the caller's receipts, and pass them to flow. Call this when fd
+	 * is readable. */
+	void (*read_receipts)(struct flow *flow);
+	/* Send a warning, which is printed ahead of buffered results. */
+	void (*warn)(const char *text);
+	/* Ask the caller to fetch the rest of a result's stdout directly from
+	 * the host of `node`. Blocks, and returns the number of bytes that the
+	 * caller received. */
 	uint64_t (*pull)(struct flow *flow, const char *node,
 			 const struct bytes_in *location);
 	int fd;
-	bool is_resumed;  /* taking over from another host */
-	bool was_stopped; /* the last run, as by ^C */
+	bool is_resumed;  /* this reader takes over from an earlier one */
+	bool was_stopped; /* the previous run was stopped, as by ^C */
 };
 
 struct batch {
-	const struct batch_caller *caller; /* NULL: without -S */
-	/* With -S, for commands that messages suggest: the options that name the
-	 * hosts, quoted for a shell. Otherwise NULL. */
+	const struct batch_caller *caller; /* NULL without -S */
+	/* The shell-quoted options that select the hosts, for use in suggested
+	 * commands. NULL without -S. */
 	const char *host_options;
-	bool has_temporary_ring; /* which no other batch uses */
+	bool has_temporary_ring; /* the ring was created for this batch */
 	struct input *input;
 	const struct template *template;
-	struct pool pool; /* no command: no local workers */
-	/* The queue is named after the command, so its results are used only
-	 * while they are up to date. */
+	struct pool pool; /* the local workers; unused without a command */
+	/* -Q was not given, so the queue is named after the command. Its
+	 * results are reused only while their files are unchanged. */
 	bool owns_queue;
-	const struct paths *paths; /* of the command, if owns_queue */
+	/* The files that the command names; NULL unless owns_queue. */
+	const struct paths *paths;
 	bool is_fresh, retries_failed;
-	uint64_t began_us; /* wall clock */
+	uint64_t began_us; /* when `map` started, by the wall clock */
 	bool keeps_order, has_tags;
-	const char *joblog;  /* a path, or NULL */
-	unsigned halt_after; /* failures; 0: never */
+	const char *joblog;  /* --joblog, or NULL */
+	unsigned halt_after; /* halt after this many failed items; 0: never */
 	bool halts_now;	     /* halting also stops running commands */
 };
 

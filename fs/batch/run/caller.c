@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The caller of `map -S`. It reads the items and prints the results, as
- * delivery.h decides. */
+/* The caller: the `map -S` process that the user started. It reads the items
+ * and prints the results. This file does the I/O, and delivery.h makes the
+ * decisions. */
 #include "fs/batch/run/remote.h"
 
 #include <signal.h>
@@ -15,8 +16,9 @@
 #include "fs/text/quote.h"
 
 #define HINT_BYTES  400 /* a longer command line is not repeated in a message */
-#define NOTICES_MAX 256 /* the latest ones are remembered */
-/* Print in short turns, so that the next result keeps arriving meanwhile. */
+#define NOTICES_MAX 256 /* recent notices kept to detect duplicates */
+/* Print at most this much in each iteration of the event loop, so that the next
+ * result keeps arriving meanwhile. */
 #define TURN_BYTES (256 << 10)
 
 static struct {
@@ -27,12 +29,15 @@ static struct {
 	struct tracker tracker;
 	struct delivery delivery;
 	struct printer printer;
-	struct text messages;	/* held until earlier results are printed */
-	bool has_begun;		/* a reader was chosen */
-	enum conflict conflict; /* that a host reported before then */
+	/* The reader's stderr, buffered until the earlier results are printed. */
+	struct text messages;
+	bool has_begun; /* a reader was chosen */
+	/* Why a host refused the job before a reader was chosen. */
+	enum conflict conflict;
 	struct notice {
 		uint64_t hash;
-		size_t reader; /* the last one that sent it */
+		/* Serial number of the last reader that sent this notice. */
+		size_t reader;
 	} notices[NOTICES_MAX];
 	size_t n_notices, n_readers;
 } caller;
@@ -89,8 +94,9 @@ static void print(struct task *task, const struct extent parts[N_PARTS])
 	printer_add(&caller.printer, task, parts);
 }
 
-/* A new reader repeats what earlier ones have reported, so skip its first copy. */
-static void say_notice(struct bytes_in text)
+/* Print a notice from the reader. A reader that takes over repeats the notices
+ * of earlier readers, so skip the first repetition of each. */
+static void print_notice(struct bytes_in text)
 {
 	const struct notice now = {XXH3_64bits(text.at, bytes_left(&text)),
 				   caller.n_readers};
@@ -109,9 +115,10 @@ static void say_notice(struct bytes_in text)
 		(const char *)text.at);
 }
 
-/* --fresh joins a detached batch that is still running, but repeats one that has
- * finished. */
-static void say_if_discarded(struct bytes_in view)
+/* Tell the user what --fresh does to a batch that the hosts already have: it
+ * joins one that is still running, but repeats one that finished while
+ * detached. */
+static void report_effect_of_fresh(struct bytes_in view)
 {
 	const struct plan *p = caller.delivery.plan;
 	bool is_running = bytes_u8(&view) != 0, was_detached = false;
@@ -132,13 +139,13 @@ static void say_if_discarded(struct bytes_in view)
 static void on_frame(enum frame type, struct bytes_in body)
 {
 	if (type == FRAME_VIEW && !caller.delivery.has_view)
-		say_if_discarded(body);
+		report_effect_of_fresh(body);
 	if (type == FRAME_MESSAGE)
 		text_add(&caller.messages, body.at, bytes_left(&body));
 	else if (type == FRAME_NOTICE)
-		say_notice(body);
+		print_notice(body);
 	else
-		delivery_hear(&caller.delivery, type, body);
+		delivery_handle_frame(&caller.delivery, type, body);
 }
 
 static bool has_printed_all(void)
@@ -155,7 +162,8 @@ static void want(struct pollfd p[2])
 						   POLLOUT, 0};
 }
 
-/* Once the batch has begun, a conflict only excludes the host that reports it. */
+/* Give up if a host refuses the job because of a conflict before a reader is
+ * chosen. A later conflict only excludes that host. */
 static void check_conflicts(struct plan *plan)
 {
 	for (size_t i = 0; i < plan->n_hosts && !caller.has_begun; i++) {
@@ -208,13 +216,14 @@ static void add_variable(struct job *job, const char *name)
 static void set_dir(struct job *job, const char *given)
 {
 	char *here = getcwd(NULL, 0);
-	bool is_whole = given != NULL && given[0] == '/';
+	bool is_absolute = given != NULL && given[0] == '/';
 
-	if (here == NULL && !is_whole)
+	if (here == NULL && !is_absolute)
 		cli_usage(caller.verb, "the working directory: %s",
 			  strerror(errno));
-	if (snprintf(job->dir, sizeof(job->dir), "%s%s%s", is_whole ? "" : here,
-		     given != NULL && !is_whole ? "/" : "",
+	if (snprintf(job->dir, sizeof(job->dir), "%s%s%s",
+		     is_absolute ? "" : here,
+		     given != NULL && !is_absolute ? "/" : "",
 		     given != NULL ? given : "") >= (int)sizeof(job->dir))
 		cli_usage(caller.verb, "--workdir: the path is too long");
 	free(here);
@@ -233,11 +242,11 @@ static void make_job(struct job *job, const struct cli *c,
 }
 
 /* Add what the hosts need to compare this job with the one that they have. */
-static void describe_job(struct job *job, const struct batch *b)
+static void add_job_digests(struct job *job, const struct batch *b)
 {
 	const char *slots =
 		b->pool.slots.option != NULL ? b->pool.slots.option : "";
-	char *command = template_queue(b->template, "", NULL);
+	char *command = template_queue_name(b->template, "", NULL);
 
 	item_digest(command, strlen(command), job->command);
 	item_digest(slots, strlen(slots), job->slots);
@@ -246,8 +255,10 @@ static void describe_job(struct job *job, const struct batch *b)
 	free(command);
 }
 
-/* Name the work directory. queue covers the command and the caller's directory.
- * Batches with different variables get different names, and run independently. */
+/* Compute the batch ID, which ends the name of its work directories. Without
+ * -Q, `queue` is already derived from the command and the current directory.
+ * Batches with different --env values get different IDs, and run
+ * independently. */
 static void make_dir_id(const struct job *job, const char *queue,
 			bool with_variables, char name[ID_SIZE])
 {
@@ -263,8 +274,9 @@ static void make_dir_id(const struct job *job, const char *queue,
 	free(all);
 }
 
-/* Two versions of a base file cannot coexist, so the new one takes over the work
- * directory. It gets its own queue, to which a host that still runs the old
+/* Set the queue's name, which may include a digest of the --basefile contents.
+ * Two versions of such a file cannot coexist, so a new version reuses the work
+ * directory. But it gets a new queue, so that a host that still runs the old
  * version cannot add results. */
 static void set_queue(struct job *job, const char *queue, const char *dir_id)
 {
@@ -279,8 +291,9 @@ static void set_queue(struct job *job, const char *queue, const char *dir_id)
 
 /* ---- Running ---- */
 
-/* Legacy names cover neither the variables nor the base files. If a host has the
- * batch under such a name, connect again with that name. */
+/* Run the batch on the hosts, and return the exit status. Older releases named
+ * a batch without regard to --env and --basefile. If a host has the batch under
+ * such a legacy name, connect again with that name. */
 static int run_fleet(struct fleet *f, const char *queue)
 {
 	static char name[ID_SIZE];
@@ -308,7 +321,7 @@ static int run_fleet(struct fleet *f, const char *queue)
 	}
 }
 
-static void say_how_to_retry(const struct fleet *f)
+static void print_retry_hint(const struct fleet *f)
 {
 	const struct strings *words = &f->job.arguments;
 	struct text line = {0};
@@ -344,7 +357,8 @@ static bool keeps_files(const struct plan *p, const struct plan_host *h)
 
 static const char *how_to_resume(const struct fleet *f)
 {
-	if (f->plan.status == EX_CONFIG) /* it would be refused again */
+	/* Running the same command would fail in the same way. */
+	if (f->plan.status == EX_CONFIG)
 		return "";
 	if (delivery_is_halted(&caller.delivery))
 		return f->plan.may_start_over
@@ -357,7 +371,7 @@ static const char *how_to_resume(const struct fleet *f)
 		       : "; run the same command again to resume";
 }
 
-static void say_what_stays(const struct fleet *f)
+static void report_leftovers(const struct fleet *f)
 {
 	bool is_kept = f->plan.ending == END_KEEP;
 	bool is_done = f->plan.ending == END_REMOVE;
@@ -371,7 +385,7 @@ static void say_what_stays(const struct fleet *f)
 			text_printf(&hosts, " %s", f->logins->at[i].host);
 	plan_put_left_out(&f->plan, &hosts);
 	if (is_kept)
-		say_how_to_retry(f);
+		print_retry_hint(f);
 	if (is_done && hosts.len > options_len)
 		cli_say(f->verb,
 			"some hosts could not be cleaned up, and may still "
@@ -389,37 +403,37 @@ static void say_what_stays(const struct fleet *f)
 	text_finish(&hosts);
 }
 
-bool caller_is_wanted(const struct cli *c, const struct remote *r)
+bool caller_has_hosts(const struct cli *c, const struct remote *r)
 {
-	bool is_wanted = remote_has_hosts(r);
+	bool has_hosts = remote_has_hosts(r);
 
-	if (!is_wanted &&
+	if (!has_hosts &&
 	    (r->base_files.n + r->variables.n + r->logins.port > 0 ||
 	     r->cwd != NULL || r->logins.ssh != NULL))
 		cli_usage(c->verb, "--workdir, --basefile, --env, --ssh and "
 				   "--port need -S");
-	if (!is_wanted && r->logins.outage_ms != 0)
+	if (!has_hosts && r->logins.outage_ms != 0)
 		cli_usage(c->verb, "--outage needs -S; for a mounted ring, see "
 				   "'ringfs mount --lease'");
-	if (is_wanted && c->given_mount != NULL)
+	if (has_hosts && c->given_mount != NULL)
 		cli_usage(c->verb, "-S finds or creates its ring on the hosts; "
 				   "leave out -m");
-	return is_wanted;
+	return has_hosts;
 }
 
 int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
-	static const struct fleet_batch ends = {.want = want,
-						.serve = serve,
-						.begin = begin,
-						.take_items = take_items,
-						.take_receipt = take_receipt,
-						.on_frame = on_frame,
-						.pull = pull,
-						.before_message =
-							hide_progress};
-	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
+	static const struct fleet_batch callbacks = {
+		.want = want,
+		.serve = serve,
+		.begin = begin,
+		.take_items = take_items,
+		.take_receipt = take_receipt,
+		.on_frame = on_frame,
+		.pull = pull,
+		.before_message = hide_progress};
+	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &callbacks};
 
 	f.verb = caller.verb = c->verb;
 	f.logins = &r->logins;
@@ -442,7 +456,7 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	for (size_t i = 0; i < r->files.n; i++)
 		logins_add_file(f.logins, c->verb, r->files.words[i]);
 	make_job(&f.job, c, r);
-	describe_job(&f.job, b);
+	add_job_digests(&f.job, b);
 	caller.input = b->input;
 	tracker_init(&caller.tracker, c);
 	printer_init(&caller.printer, b, &caller.tracker);
@@ -451,7 +465,9 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 
 	free(own_queue);
 	hide_progress();
-	/* A later reader does not fetch that output, and may find the key done. */
+	/* If a failed item succeeded after its result was printed, a reader
+	 * that took over may exit with 0. But the user has only the output of
+	 * the failure. */
 	if (status == EX_OK && caller.delivery.first_failed != NULL) {
 		char *item = tasks_item(tasks, caller.delivery.first_failed);
 
@@ -465,7 +481,7 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	if (b->input->n_repeated > 0)
 		cli_say(c->verb, "repeated items count once: %zu left out",
 			b->input->n_repeated);
-	say_what_stays(&f);
+	report_leftovers(&f);
 	fleet_finish(&f);
 	printer_finish(&caller.printer);
 	tracker_finish(&caller.tracker);

@@ -7,24 +7,24 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
-#define GUARD_MS   3000	 /* for dead workers to be noticed */
-#define STALL_MS   10000 /* beyond --timeout, before the user is told */
-#define POLL_MS	   500	 /* between two checks before RUNNING */
-#define RESTART_MS 500	 /* after the workers have exited by themselves */
-#define ROOM_MS	   2000	 /* between two checks of a full disk */
-#define REFETCH_MS 250	 /* between two fetches of unreachable output */
-#define RENEW_MS   20000 /* at most, between two marks */
+#define GUARD_MS      3000  /* time for the ring to notice dead workers */
+#define STALL_MS      10000 /* report a stall this long after --timeout */
+#define POLL_MS	      500   /* polling interval until items can run */
+#define RESTART_MS    500   /* delay before restarting workers that exited */
+#define DISK_CHECK_MS 2000  /* interval between checks of a full disk */
+#define REFETCH_MS    250 /* minimum delay between queries of deferred tasks */
+#define RENEW_MS      20000 /* maximum interval of BATCH_RENEW */
 
 #define IN(phase) (1U << BATCH_##phase)
 
-static void enter(struct batch_core *b, enum batch_phase phase)
+static void enter_phase(struct batch_core *b, enum batch_phase phase)
 {
 	static const unsigned may_precede[BATCH_N_PHASES] = {
-		[BATCH_LOOKING] = IN(OPENING),
-		[BATCH_GUARDING] = IN(LOOKING),
+		[BATCH_INSPECTING] = IN(OPENING),
+		[BATCH_GUARDING] = IN(INSPECTING),
 		[BATCH_REVIEWING] = IN(GUARDING),
 		[BATCH_RUNNING] = IN(REVIEWING),
-		[BATCH_STOPPING] = IN(OPENING) | IN(LOOKING) | IN(GUARDING) |
+		[BATCH_STOPPING] = IN(OPENING) | IN(INSPECTING) | IN(GUARDING) |
 				   IN(REVIEWING) | IN(RUNNING),
 		[BATCH_DRAINING] = IN(STOPPING),
 		[BATCH_CLOSING] = IN(STOPPING) | IN(DRAINING),
@@ -32,48 +32,50 @@ static void enter(struct batch_core *b, enum batch_phase phase)
 
 	assert((may_precede[phase] & 1U << b->phase) != 0);
 	b->phase = phase;
-	b->taken = 0;
+	b->performed = 0;
 }
 
-static size_t count(const struct batch_core *b, enum task_stage stage)
+static size_t count_tasks(const struct batch_core *b, enum task_stage stage)
 {
 	return b->facts.tasks->n_in[stage];
 }
 
 static bool has_collected_all(const struct batch_core *b)
 {
-	return count(b, TASK_COLLECTED) == b->facts.tasks->n;
+	return count_tasks(b, TASK_COLLECTED) == b->facts.tasks->n;
 }
 
-/* Return whether action has not been taken since the last wait. */
-static bool may_take(const struct batch_core *b, enum batch_action action)
+/* Return whether action is allowed: each is performed at most once between waits. */
+static bool may_perform(const struct batch_core *b, enum batch_action action)
 {
-	return (b->taken & 1U << action) == 0;
+	return (b->performed & 1U << action) == 0;
 }
 
-/* The same, for an action that needs the daemon. */
+/* Like may_perform(), for an action that needs the daemon. */
 static bool may_request(const struct batch_core *b, enum batch_action action)
 {
-	return b->facts.may_act && may_take(b, action);
+	return b->facts.may_act && may_perform(b, action);
 }
 
-static bool has_said(const struct batch_core *b, enum batch_notice notice)
+static bool has_reported(const struct batch_core *b, enum batch_notice notice)
 {
-	return (b->said & 1U << notice) != 0;
+	return (b->reported & 1U << notice) != 0;
 }
 
-static enum batch_action say(struct batch_core *b, enum batch_notice notice)
+static enum batch_action report_notice(struct batch_core *b,
+				       enum batch_notice notice)
 {
-	assert(!has_said(b, notice));
-	b->said |= 1U << notice;
+	assert(!has_reported(b, notice));
+	b->reported |= 1U << notice;
 	b->notice = notice;
-	return BATCH_SAY;
+	return BATCH_REPORT_NOTICE;
 }
 
 /* ---- GUARDING ---- */
 
-/* A listing takes time for each key. While the input is open, it is therefore
- * made only if the input may have named all unfinished keys. */
+/* Return whether to compare the queue with the input now. Listing a large queue
+ * is slow. So before the input ends, list it only if the input may already
+ * contain all unfinished keys. */
 static bool should_compare(const struct batch_core *b)
 {
 	const struct batch_facts *f = &b->facts;
@@ -97,32 +99,35 @@ static enum batch_action guard(struct batch_core *b)
 
 	if (!b->config.has_command || f->counts->n_left == 0 ||
 	    (is_due && !f->counts->lacks_workers && !f->is_closed)) {
-		enter(b, BATCH_REVIEWING);
+		enter_phase(b, BATCH_REVIEWING);
 		return BATCH_REVIEW;
 	}
-	if (should_compare(b) && may_take(b, BATCH_COMPARE)) {
+	if (should_compare(b) && may_perform(b, BATCH_COMPARE)) {
 		b->n_foreign = 0;
 		return BATCH_COMPARE;
 	}
 	if (is_due && b->config.drops_foreign && !b->guard.has_dropped)
-		return may_take(b, BATCH_DROP) ? BATCH_DROP : BATCH_WAIT;
+		return may_perform(b, BATCH_DROP) ? BATCH_DROP : BATCH_WAIT;
 	if (is_due && f->is_input_over && b->n_foreign > 0)
 		return BATCH_REFUSE;
-	/* An input such as `tail -f` may neither name the keys nor end. */
+	/* Explain the wait, which can last for ever with an input such as
+	 * `tail -f`. */
 	if (!f->is_input_over && f->now_ms >= b->guard.due_ms + POLL_MS &&
-	    !has_said(b, NOTICE_GUARDING))
-		return say(b, NOTICE_GUARDING);
+	    !has_reported(b, NOTICE_GUARDING))
+		return report_notice(b, NOTICE_GUARDING);
 	return BATCH_WAIT;
 }
 
 /* ---- RUNNING ---- */
 
-/* Return whether failures of an earlier run may be about to halt the batch. During
- * a backlog, the ended tasks may be waiting for one that has yet to run. */
+/* Return whether failures of an earlier run may be about to trigger --halt, so
+ * that no workers should start. Not while the printer is backlogged, because it
+ * may be waiting for an item that has yet to run. */
 static bool may_halt_soon(const struct batch_core *b)
 {
-	size_t n_unseen = count(b, TASK_NEW) + count(b, TASK_UNKNOWN) +
-			  count(b, TASK_ASKED) + count(b, TASK_ENDED);
+	size_t n_unseen =
+		count_tasks(b, TASK_NEW) + count_tasks(b, TASK_UNKNOWN) +
+		count_tasks(b, TASK_ASKED) + count_tasks(b, TASK_ENDED);
 	bool may_come = b->config.owns_failures && !b->facts.is_input_over;
 
 	return b->config.halt_after > 0 &&
@@ -133,17 +138,18 @@ static bool may_halt_soon(const struct batch_core *b)
 static uint64_t workers_due(const struct batch_core *b)
 {
 	bool are_needed = b->config.has_command && b->workers == WORKERS_NONE &&
-			  count(b, TASK_PENDING) > 0 && !may_halt_soon(b);
+			  count_tasks(b, TASK_PENDING) > 0 && !may_halt_soon(b);
 
 	return are_needed ? b->workers_ms : BATCH_NEVER;
 }
 
-static void note_progress(struct batch_core *b)
+static void track_progress(struct batch_core *b)
 {
-	if (count(b, TASK_COLLECTED) != b->progress.n_collected ||
-	    count(b, TASK_PENDING) == 0 || b->facts.counts->n_retrying > 0)
+	if (count_tasks(b, TASK_COLLECTED) != b->progress.n_collected ||
+	    count_tasks(b, TASK_PENDING) == 0 ||
+	    b->facts.counts->n_retrying > 0)
 		b->progress.at_ms = b->facts.now_ms;
-	b->progress.n_collected = count(b, TASK_COLLECTED);
+	b->progress.n_collected = count_tasks(b, TASK_COLLECTED);
 }
 
 static enum batch_notice stall_notice(const struct batch_core *b)
@@ -156,13 +162,14 @@ static enum batch_notice stall_notice(const struct batch_core *b)
 		       : NOTICE_OVERDUE;
 }
 
-/* Return when to explain why no item ends. */
-static uint64_t stall_due(const struct batch_core *b)
+/* Return the time at which to tell the user why the batch makes no progress. */
+static uint64_t stall_notice_due(const struct batch_core *b)
 {
 	const struct queue_counts *counts = b->facts.counts;
 
-	if (has_said(b, stall_notice(b)) || count(b, TASK_PENDING) == 0 ||
-	    counts->is_paused || count(b, TASK_ENDED) > 0)
+	if (has_reported(b, stall_notice(b)) ||
+	    count_tasks(b, TASK_PENDING) == 0 || counts->is_paused ||
+	    count_tasks(b, TASK_ENDED) > 0)
 		return BATCH_NEVER;
 	if (stall_notice(b) != NOTICE_OVERDUE)
 		return b->progress.at_ms + GUARD_MS;
@@ -173,13 +180,14 @@ static uint64_t stall_due(const struct batch_core *b)
 
 static uint64_t collect_due(const struct batch_core *b)
 {
-	if (count(b, TASK_ENDED) > 0 && !b->facts.is_backlogged)
+	if (count_tasks(b, TASK_ENDED) > 0 && !b->facts.is_backlogged)
 		return 0;
 	return b->facts.collect_ms != 0 ? b->facts.collect_ms : BATCH_NEVER;
 }
 
-/* Reused results are reported at the end, or when an open input is idle. */
-static uint64_t reused_due(const struct batch_core *b)
+/* Return when to report reused results ahead of the final summary: once all
+ * results are printed, and the input has been idle for a second. */
+static uint64_t reuse_report_due(const struct batch_core *b)
 {
 	const struct batch_facts *f = &b->facts;
 	bool is_idle =
@@ -191,24 +199,25 @@ static uint64_t reused_due(const struct batch_core *b)
 
 static uint64_t refetch_due(const struct batch_core *b)
 {
-	return count(b, TASK_DEFERRED) > 0 ? b->refetch_ms : BATCH_NEVER;
+	return count_tasks(b, TASK_DEFERRED) > 0 ? b->refetch_ms : BATCH_NEVER;
 }
 
-/* Each task costs a query, so many tasks are fetched less often. */
+/* Query the deferred tasks again. Each costs a request, so the interval grows
+ * by 1 ms for each task, by at most 5 s. */
 static enum batch_action refetch(struct batch_core *b)
 {
 	b->refetch_ms = b->facts.now_ms + REFETCH_MS +
-			least(count(b, TASK_DEFERRED), 5 * SECOND_MS);
-	return BATCH_ASK_DEFERRED;
+			least(count_tasks(b, TASK_DEFERRED), 5 * SECOND_MS);
+	return BATCH_QUERY_DEFERRED;
 }
 
-/* The items are left to other nodes until there is room again. */
+/* Stop the local workers while the disk is full. Other nodes can run the items. */
 static enum batch_action pause_workers(struct batch_core *b)
 {
-	if (!has_said(b, NOTICE_NO_ROOM))
-		return say(b, NOTICE_NO_ROOM);
+	if (!has_reported(b, NOTICE_DISK_FULL))
+		return report_notice(b, NOTICE_DISK_FULL);
 	b->workers = WORKERS_NONE;
-	b->workers_ms = b->facts.now_ms + ROOM_MS;
+	b->workers_ms = b->facts.now_ms + DISK_CHECK_MS;
 	return BATCH_STOP_WORKERS;
 }
 
@@ -217,13 +226,13 @@ static enum batch_action run(struct batch_core *b)
 	const struct batch_facts *f = &b->facts;
 
 	if (f->is_closed)
-		return may_take(b, BATCH_REOPEN) ? BATCH_REOPEN : BATCH_WAIT;
+		return may_perform(b, BATCH_REOPEN) ? BATCH_REOPEN : BATCH_WAIT;
 	if (batch_core_is_halted(b))
-		return may_take(b, BATCH_PRINT) ? BATCH_PRINT : BATCH_WAIT;
-	note_progress(b);
-	if (f->counts->n_retrying > 0 && !has_said(b, NOTICE_RETRYING))
-		return say(b, NOTICE_RETRYING);
-	if (b->workers == WORKERS_NO_ROOM)
+		return may_perform(b, BATCH_PRINT) ? BATCH_PRINT : BATCH_WAIT;
+	track_progress(b);
+	if (f->counts->n_retrying > 0 && !has_reported(b, NOTICE_RETRYING))
+		return report_notice(b, NOTICE_RETRYING);
+	if (b->workers == WORKERS_DISK_FULL)
 		return pause_workers(b);
 	if (f->now_ms >= workers_due(b) &&
 	    may_request(b, BATCH_START_WORKERS)) {
@@ -232,18 +241,19 @@ static enum batch_action run(struct batch_core *b)
 	}
 	if (f->now_ms >= collect_due(b) && may_request(b, BATCH_COLLECT))
 		return BATCH_COLLECT;
-	if (f->now_ms >= refetch_due(b) && may_request(b, BATCH_ASK_DEFERRED))
+	if (f->now_ms >= refetch_due(b) && may_request(b, BATCH_QUERY_DEFERRED))
 		return refetch(b);
-	if (count(b, TASK_LOST) > 0 && may_request(b, BATCH_RETRY))
+	if (count_tasks(b, TASK_LOST) > 0 && may_request(b, BATCH_RETRY))
 		return BATCH_RETRY;
-	if (count(b, TASK_NEW) > 0 && may_request(b, BATCH_SUBMIT))
+	if (count_tasks(b, TASK_NEW) > 0 && may_request(b, BATCH_SUBMIT))
 		return BATCH_SUBMIT;
-	if (may_take(b, BATCH_PRINT))
+	if (may_perform(b, BATCH_PRINT))
 		return BATCH_PRINT;
-	if (f->now_ms >= stall_due(b))
-		return say(b, stall_notice(b));
-	if (f->now_ms >= reused_due(b) && may_take(b, BATCH_SAY_REUSED))
-		return BATCH_SAY_REUSED;
+	if (f->now_ms >= stall_notice_due(b))
+		return report_notice(b, stall_notice(b));
+	if (f->now_ms >= reuse_report_due(b) &&
+	    may_perform(b, BATCH_REPORT_REUSED))
+		return BATCH_REPORT_REUSED;
 	return BATCH_WAIT;
 }
 
@@ -260,30 +270,31 @@ static enum batch_action stop(struct batch_core *b)
 	bool is_urgent = b->facts.has_error ||
 			 (batch_core_is_halted(b) && b->config.halts_now);
 
-	enter(b, BATCH_STOPPING);
+	enter_phase(b, BATCH_STOPPING);
 	b->workers = WORKERS_NONE;
 	return is_urgent ? BATCH_STOP_WORKERS : BATCH_FINISH_WORKERS;
 }
 
 static enum batch_action begin_closing(struct batch_core *b)
 {
-	enter(b, BATCH_CLOSING);
+	enter_phase(b, BATCH_CLOSING);
 	return BATCH_FLUSH;
 }
 
 static enum batch_action begin_draining(struct batch_core *b)
 {
-	enter(b, BATCH_DRAINING);
-	return BATCH_ASK_AGAIN;
+	enter_phase(b, BATCH_DRAINING);
+	return BATCH_QUERY_PENDING;
 }
 
 static enum batch_action drain(struct batch_core *b)
 {
-	size_t n_unsure = count(b, TASK_UNKNOWN) + count(b, TASK_ASKED);
+	size_t n_unsure =
+		count_tasks(b, TASK_UNKNOWN) + count_tasks(b, TASK_ASKED);
 
-	if (!b->facts.may_act || n_unsure + count(b, TASK_ENDED) == 0)
+	if (!b->facts.may_act || n_unsure + count_tasks(b, TASK_ENDED) == 0)
 		return begin_closing(b);
-	return count(b, TASK_ENDED) > 0 && may_take(b, BATCH_COLLECT)
+	return count_tasks(b, TASK_ENDED) > 0 && may_perform(b, BATCH_COLLECT)
 		       ? BATCH_COLLECT
 		       : BATCH_WAIT;
 }
@@ -294,9 +305,9 @@ static enum batch_action close_batch(struct batch_core *b)
 			   has_collected_all(b);
 
 	if (is_complete && !batch_core_is_halted(b) &&
-	    may_take(b, BATCH_MARK_DELIVERED))
+	    may_perform(b, BATCH_MARK_DELIVERED))
 		return BATCH_MARK_DELIVERED;
-	enter(b, BATCH_OVER);
+	enter_phase(b, BATCH_OVER);
 	return is_complete ? BATCH_COMPLETE : BATCH_EXIT;
 }
 
@@ -309,9 +320,10 @@ static enum batch_action decide(struct batch_core *b)
 	switch (b->phase) {
 	case BATCH_OPENING:
 		return may_request(b, BATCH_OPEN) ? BATCH_OPEN : BATCH_WAIT;
-	case BATCH_LOOKING:
-		return has_counts && may_request(b, BATCH_LOOK) ? BATCH_LOOK
-								: BATCH_WAIT;
+	case BATCH_INSPECTING:
+		return has_counts && may_request(b, BATCH_INSPECT)
+			       ? BATCH_INSPECT
+			       : BATCH_WAIT;
 	case BATCH_GUARDING:
 		return guard(b);
 	case BATCH_REVIEWING:
@@ -344,7 +356,7 @@ enum batch_action batch_core_next(struct batch_core *b,
 			 may_request(b, BATCH_RENEW))
 			action = BATCH_RENEW;
 	}
-	b->taken = action == BATCH_WAIT ? 0 : b->taken | 1U << action;
+	b->performed = action == BATCH_WAIT ? 0 : b->performed | 1U << action;
 	return action;
 }
 
@@ -356,11 +368,11 @@ static uint64_t phase_due(const struct batch_core *b)
 		return b->phase == BATCH_GUARDING && b->guard.due_ms > now_ms
 			       ? b->guard.due_ms
 			       : now_ms + POLL_MS;
-	if (count(b, TASK_NEW) + count(b, TASK_LOST) > 0)
+	if (count_tasks(b, TASK_NEW) + count_tasks(b, TASK_LOST) > 0)
 		return 0;
 	return least(
 		least(workers_due(b), least(collect_due(b), refetch_due(b))),
-		least(stall_due(b), reused_due(b)));
+		least(stall_notice_due(b), reuse_report_due(b)));
 }
 
 uint64_t batch_core_due(const struct batch_core *b)
@@ -368,7 +380,7 @@ uint64_t batch_core_due(const struct batch_core *b)
 	if (!b->facts.may_act)
 		return BATCH_NEVER;
 	if (b->phase == BATCH_DRAINING)
-		return count(b, TASK_ENDED) > 0 ? 0 : BATCH_NEVER;
+		return count_tasks(b, TASK_ENDED) > 0 ? 0 : BATCH_NEVER;
 	return least(phase_due(b), b->renew_ms);
 }
 
@@ -376,10 +388,11 @@ bool batch_core_wants_input(const struct batch_core *b)
 {
 	if (b->facts.is_input_over || b->phase > BATCH_RUNNING)
 		return false;
-	/* The guard may need the whole input. */
+	/* BATCH_GUARDING may need the whole input to compare it with the queue. */
 	if (b->phase <= BATCH_GUARDING && b->config.has_command)
 		return true;
-	return count(b, TASK_NEW) + count(b, TASK_UNKNOWN) < BATCH_GROUP_MAX;
+	return count_tasks(b, TASK_NEW) + count_tasks(b, TASK_UNKNOWN) <
+	       BATCH_GROUP_MAX;
 }
 
 bool batch_core_is_halted(const struct batch_core *b)
@@ -393,7 +406,7 @@ bool batch_core_is_halted(const struct batch_core *b)
 void batch_core_advance(struct batch_core *b)
 {
 	assert(b->phase < BATCH_RUNNING && b->phase != BATCH_GUARDING);
-	enter(b, b->phase + 1);
+	enter_phase(b, b->phase + 1);
 }
 
 void batch_core_compared(struct batch_core *b, size_t n_foreign)
@@ -404,13 +417,14 @@ void batch_core_compared(struct batch_core *b, size_t n_foreign)
 	b->guard.n_left = b->facts.counts->n_left;
 	b->guard.compare_ms = b->facts.now_ms + GUARD_MS;
 	if (n_foreign == 0)
-		enter(b, BATCH_REVIEWING);
+		enter_phase(b, BATCH_REVIEWING);
 }
 
 void batch_core_dropped(struct batch_core *b)
 {
 	b->guard.has_dropped = true;
-	b->guard.due_ms = 0; /* cancelled keys may still have to be released */
+	/* Restart the wait, because workers may still hold cancelled keys. */
+	b->guard.due_ms = 0;
 }
 
 void batch_core_renewed(struct batch_core *b, uint64_t keep_s, uint64_t now_ms)
@@ -431,7 +445,7 @@ int batch_core_workers_exited(struct batch_core *b, int status, uint64_t now_ms)
 	return has_lost_daemon || was_killed ? 0 : status;
 }
 
-void batch_core_lacks_room(struct batch_core *b)
+void batch_core_disk_full(struct batch_core *b)
 {
-	b->workers = WORKERS_NO_ROOM;
+	b->workers = WORKERS_DISK_FULL;
 }

@@ -5,9 +5,12 @@
 
 #include "fs/cli/proc.h"
 
-#define ITEMS_BYTES (256 << 10) /* in one frame */
-#define RECEIPT_MS  500 /* it is repeated, because the agent may drop it */
-#define CRASHES_MAX 6	/* of readers, without a result between them */
+/* Approximate limit for the body of one FRAME_ITEMS. */
+#define ITEMS_BYTES (256 << 10)
+/* Interval at which a receipt is repeated, because the agent may drop it. */
+#define RECEIPT_MS 500
+/* Give up after this many reader crashes without a new result. */
+#define CRASHES_MAX 6
 
 /* ---- To the reader ---- */
 
@@ -53,7 +56,7 @@ void delivery_begin(struct delivery *d, struct buf *body)
 	}
 }
 
-bool delivery_has(struct bytes_in request, uint32_t number)
+bool delivery_has_result(struct bytes_in request, uint32_t number)
 {
 	size_t at = 1 + VIEW_BYTES + number / 8;
 
@@ -113,7 +116,8 @@ bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
 
 /* ---- From the reader ---- */
 
-/* The parts come one after the other, so each is contiguous in the buffer. */
+/* Store more bytes of one part of the incoming result. Parts are not
+ * interleaved, so each is contiguous in the buffer. */
 static void add_piece(struct delivery *d, unsigned part, struct bytes_in body)
 {
 	size_t n = bytes_left(&body);
@@ -186,7 +190,8 @@ static void end_reader(struct delivery *d, int status)
 		plan_end(d->plan, END_PAUSE, EX_UNAVAILABLE);
 }
 
-void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
+void delivery_handle_frame(struct delivery *d, enum frame type,
+			   struct bytes_in body)
 {
 	switch (type) {
 	case FRAME_MORE:
@@ -270,7 +275,8 @@ void delivery_flushed(struct delivery *d)
 
 	if (ending == END_REMOVE && status == 1)
 		ending = END_KEEP;
-	/* A named queue in the ring of `up` outlives the batch anyway. */
+	/* A -Q queue in the ring of `ringfs up` keeps the results by itself, so
+	 * the hosts can remove the batch's files. */
 	if (d->plan->is_guest && d->keeps_queue)
 		ending = END_REMOVE;
 	if (d->reader.state == READER_STOPPED)

@@ -6,8 +6,8 @@
  * hosts/plan.h chooses the reader, and may replace it in any of these states:
  *
  *   NONE -> READING -> COMPLETE -> FINISHED
- *    ^       |   `--------|------> STOPPED   it exited with items left
- *    `-------+------------'  it was killed, or has lost its daemon
+ *    ^       |   `--------|------> STOPPED   the reader exited early
+ *    `-------+------------'  the reader was killed, or lost its daemon
  *
  * Each result is printed exactly once, because:
  *
@@ -18,10 +18,11 @@
  * 3. The hosts keep the batch until the reader is FINISHED, and all output has
  *    been written.
  *
- * A large output need not pass through the reader. The reader sends its location
- * instead, and waits while the caller *pulls* it from the host that has it. The
- * next receipt says how many bytes came. If that host is not connected, or fails,
- * the reader fetches the rest as usual, and so it alone decides what is lost. */
+ * A large output need not pass through the reader. The reader sends its
+ * location instead, and waits while the caller *pulls* it from the host that
+ * has it. The next receipt says how many bytes came. If that host is not
+ * connected, or fails, the reader fetches the rest as usual, so only the reader
+ * decides whether output is lost. */
 #ifndef FS_BATCH_RUN_DELIVERY_H
 #define FS_BATCH_RUN_DELIVERY_H
 
@@ -31,12 +32,12 @@
 enum reader_state {
 	READER_NONE,
 	READER_READING,
-	READER_COMPLETE, /* it has sent every result */
+	READER_COMPLETE, /* the reader has sent every result */
 	READER_FINISHED,
 	READER_STOPPED,
 };
 
-/* Set the first group, and leave the rest zero. */
+/* Set the members up to print(), and zero the rest. */
 struct delivery {
 	struct plan *plan;
 	struct tasks *tasks; /* the items so far */
@@ -44,33 +45,40 @@ struct delivery {
 	bool keeps_queue;    /* -Q */
 	/* Append n bytes to a buffer, and return their position in it. */
 	uint64_t (*store)(const void *bytes, size_t n);
-	/* Print the result of task, whose parts are in that buffer. */
+	/* Print the result of task. `parts` holds positions that store() returned. */
 	void (*print)(struct task *task, const struct extent parts[N_PARTS]);
 
-	const struct task *first_failed; /* of the printed tasks, or NULL */
+	/* The first task that was printed as failed, or NULL. */
+	const struct task *first_failed;
 
 	/* Private to delivery.c. */
-	bool starts_over; /* discard the results of a kept batch */
+
+	/* Discard the results that were kept from a run with failures. */
+	bool starts_over;
 	bool has_view;
-	uint8_t view[VIEW_BYTES]; /* of the first reader, for all later ones */
-	unsigned n_crashes;	  /* of readers, since the last result */
-	uint32_t pull_serial;	  /* of the latest pull, for any reader */
+	/* The first reader's FRAME_VIEW, which is passed to all later readers. */
+	uint8_t view[VIEW_BYTES];
+	unsigned n_crashes; /* reader crashes since the last result */
+	/* Serial number of the latest FRAME_PULL, counted across all readers. */
+	uint32_t pull_serial;
 	struct {
 		enum reader_state state;
-		int status;	    /* once it has exited */
-		enum ending ending; /* of FRAME_COMPLETE */
+		int status; /* the reader's exit status */
+		/* The cleanup that the reader asked for in FRAME_COMPLETE. */
+		enum ending ending;
 		bool wants_items;
-		size_t n_sent;		      /* items */
-		struct extent parts[N_PARTS]; /* of the incoming result */
-		uint32_t n_received;	      /* results */
-		/* The demand sent in the last FRAME_RECEIVED, and the results
-		 * received since. */
+		size_t n_sent; /* items sent to this reader */
+		/* The parts of the incoming result that are stored so far. */
+		struct extent parts[N_PARTS];
+		uint32_t n_received; /* results received from this reader */
+		/* The demand and the time of the last FRAME_RECEIVED, and the
+		 * bytes of results received since then. */
 		enum flow_demand demand;
 		uint64_t reported_ms, n_new_bytes;
 		bool is_pulling, awaits_receipt;
-		size_t source;	       /* the host of that pull */
-		uint32_t n_pulls;      /* that have finished */
-		uint64_t pulled_bytes; /* in the latest */
+		size_t source;	       /* the host that output is pulled from */
+		uint32_t n_pulls;      /* finished pulls */
+		uint64_t pulled_bytes; /* bytes received in the latest pull */
 	} reader;
 };
 
@@ -79,7 +87,7 @@ void delivery_begin(struct delivery *d, struct buf *body);
 
 /* Return whether request, the body of a FRAME_READ, says that the caller
  * already has this item's result. */
-bool delivery_has(struct bytes_in request, uint32_t number);
+bool delivery_has_result(struct bytes_in request, uint32_t number);
 
 /* Append the body of the next FRAME_ITEMS. Returns false if none is due. */
 bool delivery_take_items(struct delivery *d, bool is_input_over,
@@ -93,7 +101,8 @@ bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
 bool delivery_is_halted(const struct delivery *d);
 
 /* Process a frame from the current reader, or FRAME_PULLED from any host. */
-void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body);
+void delivery_handle_frame(struct delivery *d, enum frame type,
+			   struct bytes_in body);
 
 /* Process FRAME_LOCATED from the current reader. Appends the body of a FRAME_PULL
  * and returns the host to send it to, or returns PLAN_NOBODY. */
@@ -103,7 +112,8 @@ size_t delivery_pull(struct delivery *d, struct bytes_in located,
 /* Return whether the buffer holds the beginning of an incoming result. */
 bool delivery_is_receiving(const struct delivery *d);
 
-/* All results so far have been written. Ends the plan if no more will come. */
+/* Call this when all results so far have been written. It calls plan_end() if
+ * no more will come. */
 void delivery_flushed(struct delivery *d);
 
 /* Return whether the hosts had kept this batch after it ended with failures. */

@@ -3,14 +3,17 @@
 
 #include "gossip/base/util.h"
 
-#define WINDOW_BYTES (8u << 20)	 /* sent, but not yet received */
-#define AHEAD_BYTES  (64u << 20) /* the same with FLOW_AHEAD */
+#define WINDOW_BYTES (8u << 20)	 /* limit on bytes in flight to the printer */
+#define AHEAD_BYTES  (64u << 20) /* the limit with FLOW_AHEAD */
 #define PROBE_MS     500
-#define SWEEP_MS     3000  /* without a result, plus 1 ms for each ended key */
-#define CLEAN_MS     60000 /* the same if the last sweep left nothing pinned */
+/* Sweep for pinned results after this long without a result, plus 1 ms for each
+ * ended key. */
+#define SWEEP_MS 3000
+/* Replaces SWEEP_MS after a sweep that left nothing pinned. */
+#define CLEAN_MS 60000
 
 struct flow_result {
-	uint32_t sequence; /* n_sent, including this one */
+	uint32_t sequence; /* the value of n_sent after this result */
 	struct output_name name;
 	uint64_t n_bytes;
 };
@@ -24,7 +27,7 @@ struct receipts {
 	bool may_leave_pins;
 };
 
-static void note_pressure(struct flow *f, const struct fetch *answer)
+static void warn_of_backpressure(struct flow *f, const struct fetch *answer)
 {
 	if (answer->pressure == OUTPUT_FLOWING || f->warn == NULL)
 		return;
@@ -39,8 +42,10 @@ static void note_pressure(struct flow *f, const struct fetch *answer)
 	free(text);
 }
 
-/* Prepare a fetch that starts after the end, and so gets no bytes. */
-static void init_empty(const struct flow *f, struct fetch *out, const char *key)
+/* Prepare a fetch that only exchanges status with the key's node. Its offset is
+ * beyond the end of the output, so it returns no data. */
+static void init_empty_fetch(const struct flow *f, struct fetch *out,
+			     const char *key)
 {
 	fetch_init(out, f->tracker->c->m.queue, key, OUTPUT_STDOUT);
 	out->cursor.query.at = INT64_MAX / 2;
@@ -55,8 +60,8 @@ static struct task *next_task(const struct flow *f)
 	return f->next < all->n ? tasks_at(all, f->next) : NULL;
 }
 
-/* Ask the node of the next task, and return whether its command is running
- * freely. */
+/* Return whether the command of the first uncollected task is running, and is
+ * not blocked for lack of output space. This asks the command's node. */
 static bool probe_next(struct flow *f, int fd)
 {
 	struct fetch probe, *one = &probe;
@@ -66,17 +71,18 @@ static bool probe_next(struct flow *f, int fd)
 		return false;
 	char *name = tasks_name(&f->tracker->tasks, next_task(f));
 
-	init_empty(f, &probe, name);
+	init_empty_fetch(f, &probe, name);
 	free(name);
 	(void)fetch_next(fd, &one, 1);
-	note_pressure(f, &probe);
+	warn_of_backpressure(f, &probe);
 	fetch_finish(&probe);
 	return probe.cursor.state == OUTPUT_RUNNING &&
 	       probe.pressure != OUTPUT_BLOCKED;
 }
 
-/* Later results may be using the space that the next task needs in order to start
- * or finish. Holding them back would then be a deadlock. */
+/* With -k, return whether to fetch results out of order although the printer is
+ * full. They may occupy the space on a node that the next task needs in order
+ * to start or finish, so leaving them there would be a deadlock. */
 static bool must_make_space(struct flow *f, int fd)
 {
 	return boot_ms() >= f->probe_ms && !probe_next(f, fd) &&
@@ -97,7 +103,7 @@ bool flow_is_full(const struct flow *f)
 		       (f->demand == FLOW_AHEAD ? AHEAD_BYTES : WINDOW_BYTES);
 }
 
-bool flow_is_held(const struct flow *f)
+bool flow_is_throttled(const struct flow *f)
 {
 	return f->has_pins && !f->is_unlimited &&
 	       (flow_is_full(f) || f->demand == FLOW_NONE ||
@@ -111,7 +117,7 @@ size_t flow_take(struct flow *f, int fd, struct task *out[FLOW_GROUP_MAX])
 		least(FLOW_GROUP_MAX, 1 + WINDOW_BYTES / (f->last_bytes + 1));
 	size_t n = 0;
 
-	if (flow_is_held(f) && !must_make_space(f, fd))
+	if (flow_is_throttled(f) && !must_make_space(f, fd))
 		return 0;
 	if (!may_take_next(f)) {
 		while (n < most &&
@@ -128,7 +134,7 @@ size_t flow_take(struct flow *f, int fd, struct task *out[FLOW_GROUP_MAX])
 
 /* ---- Receipts ---- */
 
-static void flush(struct receipts *r)
+static void flush_receipts(struct receipts *r)
 {
 	struct fetch *all[FLOW_GROUP_MAX];
 
@@ -139,20 +145,20 @@ static void flush(struct receipts *r)
 	for (size_t i = 0; i < r->n; i++) {
 		r->may_leave_pins |= all[i]->is_pinned ||
 				     all[i]->cursor.state >= OUTPUT_NODE_DOWN;
-		note_pressure(r->flow, &r->fetches[i]);
+		warn_of_backpressure(r->flow, &r->fetches[i]);
 		fetch_finish(&r->fetches[i]);
 	}
 	r->n = 0;
 }
 
-static struct output_query *add(struct receipts *r, const char *key,
-				enum output_receipt receipt)
+static struct output_query *add_receipt(struct receipts *r, const char *key,
+					enum output_receipt receipt)
 {
 	if (r->n == FLOW_GROUP_MAX)
-		flush(r);
+		flush_receipts(r);
 	struct fetch *f = &r->fetches[r->n++];
 
-	init_empty(r->flow, f, key);
+	init_empty_fetch(r->flow, f, key);
 	f->cursor.query.receipt = receipt;
 	return &f->cursor.query;
 }
@@ -168,10 +174,10 @@ static void send_receipts(struct flow *f, int fd)
 	size_t n = 0;
 
 	for (; is_received(f, n); n++) {
-		add(&r, "", OUTPUT_RECEIVED)->name = f->sent[n].name;
+		add_receipt(&r, "", OUTPUT_RECEIVED)->name = f->sent[n].name;
 		f->sent_bytes -= f->sent[n].n_bytes;
 	}
-	flush(&r);
+	flush_receipts(&r);
 	f->n -= n;
 	memmove(f->sent, f->sent + n, f->n * sizeof(*f->sent));
 }
@@ -182,9 +188,9 @@ static void on_ended_key(void *data, const char *name)
 	const struct task *task = tasks_find(&r->flow->tracker->tasks, name);
 
 	if (task == NULL)
-		add(r, name, OUTPUT_UNWANTED);
+		add_receipt(r, name, OUTPUT_UNWANTED);
 	else if (task->stage == TASK_COLLECTED)
-		add(r, name, OUTPUT_RECEIVED);
+		add_receipt(r, name, OUTPUT_RECEIVED);
 }
 
 static uint64_t n_ended(const struct flow *f)
@@ -192,9 +198,10 @@ static uint64_t n_ended(const struct flow *f)
 	return f->tracker->counts.n_done + f->tracker->counts.n_failed;
 }
 
-/* A receipt can be lost, and an earlier run can leave results that are not in this
- * input. Either could pause the batch for ever. */
-static void sweep(struct flow *f, int fd)
+/* Send receipts for all ended keys that are collected or not in the input. A
+ * lost receipt or a leftover of an earlier run would otherwise keep a result
+ * pinned, and could pause the batch for ever. */
+static void sweep_pinned_results(struct flow *f, int fd)
 {
 	struct receipts r = {.flow = f, .fd = fd};
 	const char *dir = f->tracker->c->m.keys_dir;
@@ -204,7 +211,7 @@ static void sweep(struct flow *f, int fd)
 	if (cli_visit(dir, "done", on_ended_key, &r) < 0 ||
 	    cli_visit(dir, "parked", on_ended_key, &r) < 0)
 		r.may_leave_pins = true;
-	flush(&r);
+	flush_receipts(&r);
 	f->n_swept = n_ended(f);
 	f->clean_ms = r.may_leave_pins ? 0 : boot_ms() + CLEAN_MS + f->n_swept;
 }
@@ -253,8 +260,9 @@ void flow_run(struct flow *f, int fd)
 		send_receipts(f, fd);
 	if (boot_ms() < sweep_due(f))
 		return;
-	if (f->active_ms != 0) { /* or else the batch has only just begun */
-		sweep(f, fd);
+	/* Do not sweep when the batch has only just begun. */
+	if (f->active_ms != 0) {
+		sweep_pinned_results(f, fd);
 		if (f->warn != NULL)
 			probe_next(f, fd);
 	}
@@ -265,7 +273,8 @@ uint64_t flow_due(const struct flow *f)
 {
 	if (is_received(f, 0))
 		return f->active_ms;
-	return least(sweep_due(f), flow_is_held(f) ? f->probe_ms : UINT64_MAX);
+	return least(sweep_due(f),
+		     flow_is_throttled(f) ? f->probe_ms : UINT64_MAX);
 }
 
 void flow_finish(struct flow *f)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Flow control for the results of `map`.
  *
- * A node keeps each result pinned until it gets a receipt, and pauses the batch
- * while too much is pinned (fs/output/pins.h). Results are fetched only as fast
- * as the printer takes them, so a slow consumer pauses the commands:
+ * A node keeps each result pinned (safe from eviction) until it gets a receipt,
+ * and pauses the batch while too much is pinned (fs/output/pins.h). Results are
+ * fetched only as fast as the printer takes them, so a slow consumer pauses the
+ * commands:
  *
  *   worker -> store --fetch--> results.c --(ssh, with -S)--> printer
  *               ^-----receipt---- flow.c <---count, demand-----'
@@ -21,31 +22,38 @@
 /* Which results the printer has space for. */
 enum flow_demand {
 	FLOW_ALL,
-	FLOW_NEXT, /* with -k: the one that it can print next */
+	FLOW_NEXT, /* with -k: only the next result in input order */
 	FLOW_NONE,
-	FLOW_AHEAD, /* all, and several large ones may be on their way */
+	FLOW_AHEAD, /* all results, with a larger window of bytes in flight */
 };
 
-/* Set the first group, and leave the rest zero. */
+/* Set the members up to is_unlimited, and zero the rest. */
 struct flow {
 	struct tracker *tracker;
-	/* Reports the first pause of a node. May be NULL. */
+	/* Called once, when a node first pauses for lack of output space. May
+	 * be NULL. */
 	void (*warn)(const char *text);
-	bool is_unlimited; /* fetch regardless of the demand */
+	bool is_unlimited; /* fetch results even if the printer is behind */
 
-	uint32_t n_sent; /* calls of flow_sent() */
+	uint32_t n_sent; /* results passed to the printer so far */
 
 	/* Private to flow.c. */
 	uint32_t n_received;
 	enum flow_demand demand;
-	bool has_pins; /* otherwise, results that wait could be evicted */
-	struct flow_result *sent; /* pinned, and without a receipt */
+	/* Nodes pin this batch's results. Without that, fetching is never
+	 * delayed, because a waiting result could be evicted. */
+	bool has_pins;
+	/* Pinned results that were passed to the printer, and still need a
+	 * receipt. */
+	struct flow_result *sent;
 	size_t n, cap;
-	uint64_t sent_bytes, last_bytes; /* of `sent`; of the latest result */
-	size_t next;			 /* the first task not collected */
-	uint64_t probe_ms;		 /* when to ask about that task */
-	uint64_t active_ms;		 /* of the latest result or sweep */
-	/* No sweep before clean_ms, while n_swept keys have ended. */
+	/* The total size of `sent`, and the size of the latest result. */
+	uint64_t sent_bytes, last_bytes;
+	size_t next;	    /* index of the first task that is not collected */
+	uint64_t probe_ms;  /* when to check whether task `next` is running */
+	uint64_t active_ms; /* time of the latest result or sweep */
+	/* Skip the sweep for pinned results until clean_ms, as long as the
+	 * number of ended keys is still n_swept. */
 	uint64_t clean_ms, n_swept;
 };
 
@@ -55,20 +63,23 @@ void flow_finish(struct flow *f);
  * number. */
 size_t flow_take(struct flow *f, int fd, struct task *out[FLOW_GROUP_MAX]);
 
-/* Return whether so much is on its way that the rest of a group must wait. */
+/* Return whether the window of bytes in flight is full, so that fetching must
+ * pause. */
 bool flow_is_full(const struct flow *f);
 
-/* A collected result was passed on. streams is NULL if nothing was fetched. */
+/* Record that a result was passed to the printer. streams is NULL if no output
+ * was fetched. */
 void flow_sent(struct flow *f, const struct fetch *streams);
 
-/* The printer has received n results in total. */
+/* Record that the printer has received n results in total, and what it has
+ * space for. */
 void flow_received(struct flow *f, uint32_t n, enum flow_demand demand);
 
 /* Send the receipts that are due. */
 void flow_run(struct flow *f, int fd);
 
-/* Return whether ended tasks must wait for the printer. */
-bool flow_is_held(const struct flow *f);
+/* Return whether fetching must pause until the printer catches up. */
+bool flow_is_throttled(const struct flow *f);
 
 /* Return when to call flow_take() and flow_run() even if no task ends. */
 uint64_t flow_due(const struct flow *f);

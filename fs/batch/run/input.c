@@ -22,8 +22,10 @@ static void refuse_line(struct input *in, const char *why)
 	in->status = EX_USAGE;
 }
 
-/* Later rows of a stream are not known yet, so compare with the first. */
-static void check_width(struct input *in, const char *item)
+/* Warn if item has a different number of columns than the first row. The most
+ * common number cannot be used, because later rows of a stream are not known
+ * yet. */
+static void check_column_count(struct input *in, const char *item)
 {
 	const char *unit = in->delimiter == '\n' ? "line" : "item";
 	struct row r;
@@ -52,18 +54,20 @@ static void check_width(struct input *in, const char *item)
 static void add_item(struct input *in, struct span item, struct tasks *all)
 {
 	char *text = span_copy(item);
-	char *misfit =
-		in->template != NULL ? template_flaw(in->template, text) : NULL;
-	const char *flaw = item_flaw(text) != NULL ? item_flaw(text) : misfit;
-	int rc = flaw == NULL ? tasks_add(all, text, TASK_NEW) : 0;
+	char *template_error = in->template != NULL
+				       ? template_check_item(in->template, text)
+				       : NULL;
+	const char *error =
+		item_flaw(text) != NULL ? item_flaw(text) : template_error;
+	int rc = error == NULL ? tasks_add(all, text, TASK_NEW) : 0;
 
-	if (flaw == NULL)
-		check_width(in, text);
+	if (error == NULL)
+		check_column_count(in, text);
 	free(text);
 	in->n_repeated += rc == -EEXIST;
-	if (flaw != NULL)
-		refuse_line(in, flaw);
-	free(misfit);
+	if (error != NULL)
+		refuse_line(in, error);
+	free(template_error);
 	_Static_assert(TASKS_MAX == 10000000, "see the message");
 	if (rc == -EFBIG) {
 		refuse_line(
@@ -75,18 +79,18 @@ static void add_item(struct input *in, struct span item, struct tasks *all)
 
 static void add_line(struct input *in, struct span line, struct tasks *all)
 {
-	const char *doubt = in->has_warned ? NULL : names_doubt(line);
+	const char *warning = in->has_warned ? NULL : names_doubt(line);
 
 	if (textfile_flaw(line) != NULL) {
 		refuse_line(in, "it has a carriage return before its end; "
 				"lines must end with LF or CRLF");
 		return;
 	}
-	if (doubt != NULL && line.len <= ITEM_BYTES_MAX) {
+	if (warning != NULL && line.len <= ITEM_BYTES_MAX) {
 		quote_say(in->verb,
 			  "warning: input, line %zu %s; items are taken as "
 			  "they are",
-			  in->n_lines, doubt);
+			  in->n_lines, warning);
 		in->has_warned = true;
 	}
 	add_item(in, line, all);
@@ -105,7 +109,7 @@ static void skip_empty(struct input *in)
 static void end_line(struct input *in, struct tasks *all)
 {
 	struct span item = {in->line, in->len};
-	bool is_cut = in->len == sizeof(in->line);
+	bool is_truncated = in->len == sizeof(in->line);
 
 	in->len = in->n_skipped = 0;
 	in->n_lines++;
@@ -113,13 +117,13 @@ static void end_line(struct input *in, struct tasks *all)
 		add_item(in, item, all);
 	else if (in->delimiter == '\0')
 		skip_empty(in);
-	else if (is_cut)
+	else if (is_truncated)
 		add_line(in, item, all);
 	else if (span_trim(textfile_clean(item)).len > 0)
 		add_line(in, textfile_clean(item), all);
 }
 
-/* rest begins with a line that has a NUL. */
+/* Report the NUL byte in the first line of rest, and stop reading. */
 static void refuse_nul(struct input *in, struct span rest)
 {
 	in->n_lines++;
@@ -131,7 +135,7 @@ static void refuse_nul(struct input *in, struct span rest)
 	in->is_over = true;
 }
 
-static void refuse_endless(struct input *in)
+static void refuse_endless_line(struct input *in)
 {
 	in->n_lines++;
 	refuse_line(
@@ -155,7 +159,7 @@ static void add_bytes(struct input *in, struct span rest, struct tasks *all)
 		in->len += kept;
 		in->n_skipped += len - kept;
 		if (in->n_skipped > SKIP_BYTES) {
-			refuse_endless(in);
+			refuse_endless_line(in);
 			return;
 		}
 		rest = span_after(rest, len + (end != NULL));
@@ -221,7 +225,9 @@ static void make_items(struct input *in, struct tasks *all)
 	for (int i = 0; i < MAKE_ITEMS && in->sources->n_left > 0; i++) {
 		unsigned line = sources_next(in->sources, &item);
 
-		in->delimiter = line != 0 ? '\n' : '\0'; /* for messages */
+		/* The delimiter only decides whether messages say "line" or
+		 * "item". */
+		in->delimiter = line != 0 ? '\n' : '\0';
 		in->n_lines = line != 0 ? line : in->n_lines + 1;
 		add_item(in, (struct span){item.base, item.len}, all);
 	}

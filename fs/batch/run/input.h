@@ -8,7 +8,7 @@
 #include "fs/batch/input/sources.h"
 #include "fs/cli/wait/tasks.h"
 
-/* Set the first group, and leave the rest zero. */
+/* Set the members up to is_arg_file, and zero the rest. */
 struct input {
 	const char *verb;
 	int fd;
@@ -16,22 +16,26 @@ struct input {
 	/* Loaded sources to use instead of fd, or NULL. With sources, fd must
 	 * always poll as readable. */
 	struct sources *sources;
-	const struct template *template; /* items must fit it; may be NULL */
+	/* The command that each item is checked against, or NULL. */
+	const struct template *template;
 	/* A ::: that was treated as an ordinary argument, or NULL. If set,
 	 * empty input is an error, because stdin may just be an unused pipe
 	 * from cron or ssh. */
 	const char *stray;
-	bool is_arg_file; /* also accept UTF-16, and lines that end with CR */
+	/* The input comes from -a, so also accept UTF-16 and CR line ends. */
+	bool is_arg_file;
 
 	bool is_over;
 	int status;	   /* nonzero after an input error was reported */
 	size_t n_repeated; /* duplicate items */
 	size_t n_lines;
 	bool has_warned, has_had_empty;
-	/* With --colsep: the first row, and how many others differ from it. */
+	/* With --colsep: the line number and column count of the first row, and
+	 * the number of rows with another column count. */
 	size_t first_line, first_width, n_unequal;
-	/* With is_arg_file, input is held back until it proves to be plain lines.
-	 * Other formats are decoded at the end of the file. */
+	/* With is_arg_file, input is buffered here until it is known to have
+	 * neither UTF-16 nor CR line ends. Those formats are decoded at the end
+	 * of the file. */
 	struct text held;
 	bool is_plain;
 	/* The start of the current line. The extra space is for a byte order

@@ -62,8 +62,9 @@ static void put_command(const struct batch *b, const char *item,
 		text_puts(out, item);
 	else
 		template_put(b->template, item, "{%}", out);
+	/* Replace newlines with NULs, as GNU parallel does. */
 	for (size_t i = begin; i < out->len; i++)
-		if (out->base[i] == '\n') /* GNU parallel does the same */
+		if (out->base[i] == '\n')
 			out->base[i] = '\0';
 }
 

@@ -8,21 +8,22 @@
 
 struct joblog_entry {
 	const char *item;
-	uint64_t number;  /* in the input, from 1 */
-	uint64_t n_bytes; /* of its standard output */
+	uint64_t number;  /* position in the input, starting at 1 */
+	uint64_t n_bytes; /* size of the item's standard output */
 	bool has_failed;
 };
 
-/* Return whether joblog, the option's value, names the regular file at path. If
- * path is NULL, compare with the open file fd. */
+/* Return whether joblog, the value of --joblog, names the same regular file as
+ * path. If path is NULL, compare with the open file fd. */
 bool joblog_is(const char *joblog, const char *path, int fd);
 
-/* Make the file, with its header; +PATH appends to PATH, and - is stdout. Returns
- * its descriptor, or exits with 71. */
+/* Open the job log, and write its header unless appending to existing lines.
+ * +PATH appends to PATH, and - is stdout. Returns the descriptor, or exits with
+ * status 71. */
 int joblog_open(const char *verb, const char *path);
 
-/* Add the line of an item that has ended to out, from the history of its key. 0
- * or a negative errno of the mount. */
+/* Append the job log line of an ended item to out, using the history of its
+ * key. Returns 0 or a negative errno. */
 int joblog_put(const struct cli_mount *m, const struct batch *b,
 	       const struct joblog_entry *e, struct text *out);
 

@@ -5,10 +5,11 @@
 
 #include "gossip/base/util.h"
 
-#define LOSSES_MAX    3	    /* times that an item runs again for its output */
-#define RETURN_MS     10000 /* the least tolerance: for a restart or a rejoin */
+#define LOSSES_MAX    3	    /* maximum reruns of an item whose output is lost */
+#define RETURN_MS     10000 /* minimum wait for a node to restart or rejoin */
 #define UNREADABLE_MS 60000
-#define FORGET_MS     30000 /* without a failed fetch: the absence is over */
+/* An absence ends after this long without a failed fetch. */
+#define FORGET_MS 30000
 
 /* A series of failed fetches from one node. */
 struct absence {
@@ -60,14 +61,15 @@ void losses_finish(struct losses *l)
 	free(l->absences);
 }
 
-enum task_stage losses_judge(struct losses *l, struct task *task,
-			     const struct fetch f[OUTPUT_N_STREAMS])
+enum task_stage losses_next_stage(struct losses *l, struct task *task,
+				  const struct fetch f[OUTPUT_N_STREAMS])
 {
 	enum output_state state = f[OUTPUT_STDOUT].cursor.state;
 
 	if (!task->has_run)
 		return TASK_COLLECTED;
-	/* Somebody has retried the key, or its node is behind this one. */
+	/* The key was retried meanwhile, or the node with the output has not
+	 * yet applied the log entry that ended it. */
 	if (state == OUTPUT_RUNNING)
 		return TASK_DEFERRED;
 	if (may_come_later(l, &f[OUTPUT_STDOUT]) ||

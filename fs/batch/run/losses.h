@@ -5,10 +5,10 @@
  * A node that is unreachable now may be back in a moment, and it may be this node
  * that is partitioned. So output counts as lost only in these cases:
  *
- * - Its node has answered that it cannot supply all of it, or was forgotten.
- * - The ring has evicted its node, and the outage tolerance is over.
- * - Its node is in the ring, but has failed to send it for a minute longer than
- *   that, as with a hung disk.
+ * - Its node has answered that it lacks some of it, or is no longer a member.
+ * - The ring has evicted its node, and the lease and restart grace are over.
+ * - Its node is in the ring, but has sent nothing for that time plus a minute,
+ *   as with a hung disk.
  *
  * These times count only while this node has a quorum. */
 #ifndef FS_BATCH_RUN_LOSSES_H
@@ -20,10 +20,10 @@
 /* What this node knows about another node that has failed to send output. */
 struct absence_facts {
 	uint64_t now_ms;
-	bool has_quorum; /* otherwise the rest may be outdated */
+	bool has_quorum; /* if false, the other members may be outdated */
 	uint64_t tolerance_ms;
 	bool is_evicted;
-	uint64_t since_ms; /* changes whenever that node fails or returns */
+	uint64_t since_ms; /* when the other node last failed or returned */
 };
 
 /* Set the first two members, and leave the rest zero. */
@@ -40,13 +40,13 @@ void losses_finish(struct losses *l);
 
 /* Return the next stage of task, after both of its streams have been fetched:
  *
- *   TASK_COLLECTED  print it; if stdout is not whole, another run would not help
+ *   TASK_COLLECTED  print it; stdout is complete, or another run would not help
  *   TASK_DEFERRED   fetch it again later
  *   TASK_LOST       retry its key
  *   TASK_NEW        submit its key again
  *
  * An item never runs again because of its stderr. */
-enum task_stage losses_judge(struct losses *l, struct task *task,
-			     const struct fetch f[OUTPUT_N_STREAMS]);
+enum task_stage losses_next_stage(struct losses *l, struct task *task,
+				  const struct fetch f[OUTPUT_N_STREAMS]);
 
 #endif

@@ -9,9 +9,9 @@
 
 #include "gossip/base/util.h"
 
-#define NAMED_MAX 10 /* items with lost work, in a minute */
+#define NAMED_MAX 10 /* maximum messages about lost work per minute */
 
-static const char *begin(struct messages *m)
+static const char *begin_message(struct messages *m)
 {
 	return tracker_begin_message(m->tracker);
 }
@@ -21,11 +21,12 @@ static const char *queue(const struct messages *m)
 	return m->tracker->c->m.queue;
 }
 
-/* Suggest `ringfs SUBCOMMAND QUEUE LAST`. The caller of -S has no mount, so there
- * the command runs as a batch of one item, in the ring of `up`. */
-static void suggest(const struct cli *c, const struct batch *b,
-		    const char *purpose, const char *subcommand,
-		    const char *last)
+/* Suggest the command `ringfs SUBCOMMAND QUEUE LAST`. With -S the user's
+ * machine has no mount, so wrap it in a one-item `map -S`, which runs it on a
+ * host in the ring of `ringfs up`. */
+static void suggest_command(const struct cli *c, const struct batch *b,
+			    const char *purpose, const char *subcommand,
+			    const char *last)
 {
 	struct text name = {0};
 
@@ -41,27 +42,29 @@ static void suggest(const struct cli *c, const struct batch *b,
 	text_finish(&name);
 }
 
-static void advise_on_foreign(struct messages *m)
+static void advise_on_foreign_keys(struct messages *m)
 {
 	const struct batch *b = m->batch;
 
 	if (b->host_options == NULL)
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"to run them, supply the earlier input again, or: "
 			"ringfs work "
 			"-Q '%s' -- CMD",
 			queue(m));
 	else
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"to run them, supply the earlier input again");
 	if (b->owns_queue && !b->is_fresh)
-		cli_say(begin(m), "to drop them and start over, add --fresh");
+		cli_say(begin_message(m),
+			"to drop them and start over, add --fresh");
 	if (b->has_temporary_ring)
-		cli_say(begin(m), "to drop them, drop the batch; map prints "
-				  "the command when it exits");
+		cli_say(begin_message(m),
+			"to drop them, drop the batch; map prints "
+			"the command when it exits");
 	else
-		suggest(m->tracker->c, b, "to drop them", "cancel --all -Q",
-			"");
+		suggest_command(m->tracker->c, b, "to drop them",
+				"cancel --all -Q", "");
 }
 
 void messages_attempts_limited(const struct cli *c, const struct batch *b,
@@ -71,7 +74,7 @@ void messages_attempts_limited(const struct cli *c, const struct batch *b,
 			      "item after %s attempts; try",
 			      limit);
 
-	suggest(c, b, why, "queue", " attempts=0");
+	suggest_command(c, b, why, "queue", " attempts=0");
 	free(why);
 }
 
@@ -79,38 +82,38 @@ void messages_notice(struct messages *m, enum batch_notice notice)
 {
 	switch (notice) {
 	case NOTICE_GUARDING:
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"nothing runs yet: the queue has unfinished items from "
 			"an earlier run, and no workers; waiting until all of "
 			"them have appeared in the input");
-		advise_on_foreign(m);
+		advise_on_foreign_keys(m);
 		break;
 	case NOTICE_HALTING:
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"nothing runs until the input ends, because earlier "
 			"failures may halt the batch; to go on, add "
 			"--retry-failed");
 		break;
-	case NOTICE_NO_ROOM:
-		cli_say(begin(m),
+	case NOTICE_DISK_FULL:
+		cli_say(begin_message(m),
 			"the disk with this node's state directory is nearly "
 			"full, and storing output needs 64 MiB free; waiting "
 			"for free space, or for workers on other nodes");
 		break;
 	case NOTICE_RETRYING:
 		if (m->tracker->has_terminal)
-			cli_say(begin(m),
+			cli_say(begin_message(m),
 				"a command has failed, and will be tried "
 				"again; --attempts 1 gives up at once");
 		break;
 	case NOTICE_NO_WORKERS:
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"waiting for workers, such as: ringfs work -Q '%s' -- "
 			"CMD",
 			queue(m));
 		break;
 	case NOTICE_OVERDUE:
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"no item has completed for longer than --timeout, "
 			"which does not apply to other workers; to see where "
 			"the items are: ringfs top%s",
@@ -142,7 +145,7 @@ void messages_check_item(struct messages *m, const char *item)
 	    access(item, F_OK) < 0 || !is_passed_as_option(p, item))
 		return;
 	m->has_warned_of_dash = true;
-	cli_say(begin(m),
+	cli_say(begin_message(m),
 		"warning: the file '%s' may be taken for an option; write ./{}",
 		item);
 }
@@ -157,18 +160,19 @@ void messages_reused(struct messages *m)
 	review_report_reused(&m->results->review, r->n_old);
 }
 
-/* Print and free text. The caller of -S omits what it has heard from another host. */
+/* Print text, and free it. With -S, send it to the user's `map`, which drops
+ * messages that an earlier reader has already sent. */
 static void notify(struct messages *m, char *text)
 {
 	if (m->batch->caller != NULL)
 		m->batch->caller->warn(text);
 	else
-		cli_say(begin(m), "%s", text);
+		cli_say(begin_message(m), "%s", text);
 	free(text);
 }
 
-static void name_item(struct messages *m, const struct task *task,
-		      const char *what, const char *why)
+static void report_lost_work(struct messages *m, const struct task *task,
+			     const char *what, const char *why)
 {
 	if (m->n_named == 0 || boot_ms() >= m->naming_ms + MINUTE_MS) {
 		m->naming_ms = boot_ms();
@@ -180,7 +184,7 @@ static void name_item(struct messages *m, const struct task *task,
 	}
 	char *item = tasks_item(&m->tracker->tasks, task);
 
-	/* Not "'ITEM': ...", which scripts take for a failed item. */
+	/* Avoid the form "'ITEM': ...", which scripts parse as a failed item. */
 	notify(m, xasprintf("'%s' %s: %s", item, what, why));
 	free(item);
 }
@@ -207,17 +211,17 @@ void messages_interrupted(struct messages *m, const struct task *task,
 			       node[0] != '\0' ? node : "a forgotten node");
 
 	m->n_interrupted++;
-	name_item(m, task, what, why_interrupted(cause));
+	report_lost_work(m, task, what, why_interrupted(cause));
 	free(what);
 }
 
 void messages_lost(struct messages *m, const struct task *task, const char *why)
 {
 	m->n_lost++;
-	name_item(m, task, "had finished, but runs again", why);
+	report_lost_work(m, task, "had finished, but runs again", why);
 }
 
-static void name_barred(struct messages *m, const json_t *bars)
+static void report_barred_nodes(struct messages *m, const json_t *bars)
 {
 	for (size_t i = 0; i < json_array_size(bars); i++) {
 		const json_t *bar = json_array_get(bars, i);
@@ -239,47 +243,48 @@ void messages_barred(struct messages *m)
 
 	if (nodes_read(&m->tracker->c->m, NODES_ASK_MS, &status) < 0)
 		return;
-	name_barred(
+	report_barred_nodes(
 		m, json_object_get(instance_queue(status, queue(m)), "barred"));
 	json_decref(status);
 }
 
-void messages_foreign(struct messages *m, size_t n)
+void messages_foreign_keys(struct messages *m, size_t n)
 {
-	cli_say(begin(m),
+	cli_say(begin_message(m),
 		"nothing was run: the queue has no workers, and has unfinished "
 		"items that are not in this input; their number is %zu",
 		n);
-	advise_on_foreign(m);
+	advise_on_foreign_keys(m);
 }
 
-void messages_sum_up(struct messages *m, size_t n_not_retried)
+void messages_summary(struct messages *m, size_t n_not_retried)
 {
 	const struct results *r = m->results;
 
 	if (m->batch->input->n_repeated > 0)
-		cli_say(begin(m), "repeated items count once: %zu left out",
+		cli_say(begin_message(m),
+			"repeated items count once: %zu left out",
 			m->batch->input->n_repeated);
 	messages_reused(m);
 	if (m->has_unnamed)
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"in total, %zu commands were interrupted, and %zu ran "
 			"again because their output was lost",
 			m->n_interrupted, m->n_lost);
 	if (r->n_without_stderr > 0)
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"in the output of %zu of the items, all or part of the "
 			"standard error is lost; those items are not run again",
 			r->n_without_stderr);
 	review_end_batch(&m->results->review);
 	if (n_not_retried > 0 && m->batch->host_options != NULL)
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"failed items that are not in this input were not "
 			"retried; their number is %zu; to retry them, supply "
 			"the earlier input again",
 			n_not_retried);
 	else if (n_not_retried > 0)
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"failed items that are not in this input were not "
 			"retried; their number is %zu: ringfs list -Q '%s' "
 			"--state parked",
@@ -292,14 +297,14 @@ void messages_failures(struct messages *m, bool is_halted)
 	size_t n_old = m->results->n_old_failed;
 
 	if (is_halted)
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"halted%s; any remaining items stay in the queue '%s'; "
 			"to continue, run the same command with "
 			"--retry-failed%s",
 			n_old > 0 ? " by failures of an earlier run" : "",
 			queue(m), how);
 	else if (n_old > 0)
-		cli_say(begin(m),
+		cli_say(begin_message(m),
 			"%zu of these failures are from an earlier run; to try "
 			"those items again, run the same command with "
 			"--retry-failed%s",

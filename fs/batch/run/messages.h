@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a batch tells its user on stderr. core.h decides when. */
+/* The messages that `map` prints on stderr during a batch. core.h decides when. */
 #ifndef FS_BATCH_RUN_MESSAGES_H
 #define FS_BATCH_RUN_MESSAGES_H
 
@@ -13,12 +13,13 @@ struct messages {
 	const struct batch *batch;
 	struct tracker *tracker;
 	struct results *results;
-	json_t *barred; /* an object with the nodes that have been reported */
+	json_t *barred; /* the set of barred nodes reported so far */
 
 	size_t n_reused; /* results of earlier runs that have been reported */
 	bool has_warned_of_dash;
 	size_t n_interrupted, n_lost;
-	size_t n_named; /* items with lost work named since naming_ms */
+	/* Items with lost work since naming_ms, for rate limiting. */
+	size_t n_named;
 	uint64_t naming_ms;
 	bool has_unnamed;
 };
@@ -29,7 +30,7 @@ void messages_notice(struct messages *m, enum batch_notice notice);
 /* Warn once if item is a file that the command would take for an option. */
 void messages_check_item(struct messages *m, const char *item);
 
-/* Report the results that came from an earlier run, if there are new ones. */
+/* Report the number of reused results, if it has grown since the last report. */
 void messages_reused(struct messages *m);
 
 /* Report lost work: a command was interrupted on node, or a finished task runs
@@ -44,14 +45,15 @@ void messages_lost(struct messages *m, const struct task *task,
 void messages_barred(struct messages *m);
 
 /* Report a fatal error: n unfinished keys are not in the input. */
-void messages_foreign(struct messages *m, size_t n);
+void messages_foreign_keys(struct messages *m, size_t n);
 
 /* Report everything noteworthy at the end, except for the failed items.
  * n_not_retried: failed keys that --retry-failed did not find in the input. */
-void messages_sum_up(struct messages *m, size_t n_not_retried);
+void messages_summary(struct messages *m, size_t n_not_retried);
 
-/* Print the last line, if --halt has triggered or failures of an earlier run were
- * reported again. Repeating the command would not help in either case. */
+/* Suggest --retry-failed if --halt has triggered, or if failures of an earlier
+ * run were reported again. Just repeating the command would not help in either
+ * case. */
 void messages_failures(struct messages *m, bool is_halted);
 
 /* Warn that the queue's limit on attempts overrides --retries 0. */

@@ -18,19 +18,22 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-static const int ending[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
+static const int fatal_signals[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
 
-#define N_ENDING (sizeof(ending) / sizeof(ending[0]))
+#define N_FATAL_SIGNALS (sizeof(fatal_signals) / sizeof(fatal_signals[0]))
 
-static volatile sig_atomic_t child; /* its process id; 0: there is none */
-static int lifeline = -1;	    /* a pipe that the child keeps open */
+static volatile sig_atomic_t child; /* the child's pid, or 0 */
+/* Read end of a pipe that gets POLLHUP when the child exits. */
+static int exit_pipe = -1;
 
-static volatile sig_atomic_t n_left, n_old;
-static struct text farewell; /* what follows that number in the message */
+static volatile sig_atomic_t n_left, n_reused;
+/* The end of the message "interrupted, with N left ...". */
+static struct text resume_hint;
 
-/* Uses only async-signal-safe functions. */
-static void say_number(const char *begin, int number, const char *end,
-		       size_t end_len)
+/* Write begin, number and end to stderr, unless number is 0 or stderr would
+ * block. This is async-signal-safe. */
+static void print_count(const char *begin, int number, const char *end,
+			size_t end_len)
 {
 	char digits[16];
 	size_t at = sizeof(digits);
@@ -45,7 +48,7 @@ static void say_number(const char *begin, int number, const char *end,
 	write_all(STDERR_FILENO, end, end_len);
 }
 
-static void on_ending(int signo)
+static void on_fatal_signal(int signo)
 {
 	static const char old[] =
 		" of the results were there already, so their commands were "
@@ -56,9 +59,9 @@ static void on_ending(int signo)
 		waitpid(child, NULL, 0);
 	signal(signo, SIG_DFL);
 	if (signo != SIGPIPE)
-		say_number(left + !isatty(STDERR_FILENO), n_left, farewell.base,
-			   farewell.len);
-	say_number("ringfs: map: ", n_old, old, sizeof(old) - 1);
+		print_count(left + !isatty(STDERR_FILENO), n_left,
+			    resume_hint.base, resume_hint.len);
+	print_count("ringfs: map: ", n_reused, old, sizeof(old) - 1);
 	raise(signo);
 }
 
@@ -68,8 +71,8 @@ static void block_signals(sigset_t *was)
 
 	sigemptyset(&set);
 	sigaddset(&set, SIGQUIT);
-	for (size_t i = 0; i < N_ENDING; i++)
-		sigaddset(&set, ending[i]);
+	for (size_t i = 0; i < N_FATAL_SIGNALS; i++)
+		sigaddset(&set, fatal_signals[i]);
 	pthread_sigmask(SIG_BLOCK, &set, was);
 }
 
@@ -78,30 +81,31 @@ void pool_child_set_left(size_t n)
 	n_left = (sig_atomic_t)n;
 }
 
-void pool_child_set_old(size_t n)
+void pool_child_set_reused(size_t n)
 {
-	n_old = (sig_atomic_t)n;
+	n_reused = (sig_atomic_t)n;
 }
 
 void pool_child_catch_signals(const struct cli *c, bool is_fresh)
 {
-	struct sigaction action = {.sa_handler = on_ending}, was;
+	struct sigaction action = {.sa_handler = on_fatal_signal}, was;
 	char *queue = cli_printable(c->m.queue);
 
-	text_printf(&farewell,
+	text_printf(&resume_hint,
 		    " left in the queue; run the same command %s to resume; "
 		    "to drop them: ringfs cancel --all -Q '%s'\n",
 		    is_fresh ? "without --fresh" : "again", queue);
 	free(queue);
 	sigfillset(&action.sa_mask);
-	for (size_t i = 0; i < N_ENDING; i++)
-		if (sigaction(ending[i], NULL, &was) == 0 &&
-		    (was.sa_handler != SIG_IGN || ending[i] == SIGPIPE))
-			sigaction(ending[i], &action, NULL);
+	for (size_t i = 0; i < N_FATAL_SIGNALS; i++)
+		if (sigaction(fatal_signals[i], NULL, &was) == 0 &&
+		    (was.sa_handler != SIG_IGN || fatal_signals[i] == SIGPIPE))
+			sigaction(fatal_signals[i], &action, NULL);
 }
 
-/* Close what exec(2) would, except for what the pool needs. The parent's watch
- * must end when the parent closes it. */
+/* Close the close-on-exec descriptors that the pool does not need. Otherwise
+ * the child would keep the parent's `ctl` watch open after the parent has
+ * closed it. */
 static void close_inherited(const struct cli_mount *m, const struct pool *p,
 			    int kept)
 {
@@ -119,9 +123,10 @@ static void close_inherited(const struct cli_mount *m, const struct pool *p,
 	cli_list_free(names, n);
 }
 
-/* The signals stay blocked, as the supervisor wants them. */
-static _Noreturn void be_child(struct cli *c, const struct pool *p,
-			       pid_t parent)
+/* Run the pool in the child. Signals stay blocked, as cli/run/supervisor.h
+ * expects. */
+static _Noreturn void run_child(struct cli *c, const struct pool *p,
+				pid_t parent)
 {
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 	struct pool own = *p;
@@ -144,14 +149,15 @@ int pool_child_start(struct cli *c, const struct pool *p)
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
-	signal(SIGCHLD, SIG_DFL); /* if it is ignored, the status is lost */
+	/* If SIGCHLD were ignored, the child's exit status would be lost. */
+	signal(SIGCHLD, SIG_DFL);
 	block_signals(&was);
 	pid_t pid = fork();
 
 	if (pid == 0) {
 		close_inherited(&c->m, p, ends[1]);
 		title_set("supervisor");
-		be_child(c, p, parent);
+		run_child(c, p, parent);
 	}
 	int rc = pid < 0 ? -errno : ends[0];
 
@@ -160,7 +166,7 @@ int pool_child_start(struct cli *c, const struct pool *p)
 		close(ends[0]);
 	} else {
 		child = pid;
-		lifeline = ends[0];
+		exit_pipe = ends[0];
 	}
 	pthread_sigmask(SIG_SETMASK, &was, NULL);
 	return rc;
@@ -181,6 +187,6 @@ int pool_child_end(int signo)
 		continue;
 	child = 0;
 	waitpid(pid, &status, 0);
-	close(lifeline);
+	close(exit_pipe);
 	return proc_exit_status(status);
 }

@@ -13,7 +13,7 @@
  * setters update these numbers. */
 void pool_child_catch_signals(const struct cli *c, bool is_fresh);
 void pool_child_set_left(size_t n);
-void pool_child_set_old(size_t n);
+void pool_child_set_reused(size_t n);
 
 /* Start the child. Returns a descriptor that has POLLHUP when it has ended, or a
  * negative errno. */

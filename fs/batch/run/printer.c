@@ -12,9 +12,12 @@
 #include "gossip/base/util.h"
 
 #define PIECE_BYTES (256 << 10)
-#define PIPE_BYTES  (1 << 20)  /* for results that are larger */
-#define TURN_BYTES  (16 << 20) /* then results are fetched again */
-#define DUE_BYTES   (64 << 20) /* may wait for a slow reader */
+/* A pipe on stdout is enlarged to this size once a result exceeds it. */
+#define PIPE_BYTES (1 << 20)
+/* After printing this much, return to fetching results. */
+#define TURN_BYTES (16 << 20)
+/* Stop fetching while this much is waiting to be printed. */
+#define DUE_BYTES (64 << 20)
 
 static uint64_t size_of(const struct extent parts[N_PARTS])
 {
@@ -35,8 +38,8 @@ static char *make_tag(const struct printer *p)
 	return printable;
 }
 
-/* Replace the piece by as many of its lines as fit, each with the tag. Returns
- * how many of its bytes were used. */
+/* Prefix each line of p->piece with the --tag, stopping at about PIECE_BYTES of
+ * output. Returns how many bytes of the original piece were consumed. */
 static size_t tag_piece(struct printer *p)
 {
 	char *tag = make_tag(p);
@@ -103,8 +106,9 @@ static void end_task(struct printer *p)
 		spill_finish(&p->spill);
 }
 
-/* Return whether there are bytes to write; they are then in the piece. */
-static bool find_bytes(struct printer *p)
+/* Refill p->piece if all of it is written. Returns false if there is nothing to
+ * write. */
+static bool fill_piece(struct printer *p)
 {
 	while (p->n_written == p->piece.len) {
 		p->n_written = p->piece.len = 0;
@@ -130,7 +134,9 @@ static void fail(struct printer *p, int rc)
 
 	p->has_failed = true;
 	tracker_hide(t);
-	if (rc == -EPIPE) { /* and SIGPIPE is ignored */
+	/* SIGPIPE is being ignored, so exit with the status that it would have
+	 * caused. */
+	if (rc == -EPIPE) {
 		t->status = 128 + SIGPIPE;
 		return;
 	}
@@ -140,9 +146,10 @@ static void fail(struct printer *p, int rc)
 		t->status = EX_OSERR;
 }
 
-/* Write the next bytes of the piece, and return their number; 0: the reader is
- * behind. A file that may block takes PIPE_BUF bytes once it is writable. */
-static size_t put(struct printer *p)
+/* Write the next bytes of p->piece, and return their number, or 0 if the write
+ * would block. A blocking descriptor gets at most PIPE_BUF bytes, because
+ * poll(2) guarantees no more space than that. */
+static size_t write_piece(struct printer *p)
 {
 	struct pollfd file = {p->files[p->part].fd, POLLOUT, 0};
 	const char *bytes = p->piece.at + p->n_written;
@@ -170,9 +177,9 @@ static size_t put(struct printer *p)
 	return n;
 }
 
-/* ---- The order ---- */
+/* ---- Ordering the results ---- */
 
-static void add_due(struct printer *p, const struct task *task)
+static void enqueue_result(struct printer *p, const struct task *task)
 {
 	struct extent parts[N_PARTS];
 
@@ -182,7 +189,7 @@ static void add_due(struct printer *p, const struct task *task)
 	p->due[p->n_due++] = task->number;
 }
 
-static void pass_in_order(struct printer *p, bool may_skip)
+static void enqueue_in_order(struct printer *p, bool may_skip)
 {
 	const struct tasks *all = &p->tracker->tasks;
 
@@ -190,14 +197,15 @@ static void pass_in_order(struct printer *p, bool may_skip)
 		const struct task *task = tasks_at(all, p->n_passed);
 
 		if (task->stage == TASK_COLLECTED)
-			add_due(p, task);
+			enqueue_result(p, task);
 		else if (!may_skip)
 			return;
 	}
 }
 
-/* Other processes share stdout, so it cannot be made non-blocking. A pipe can be
- * opened again, however, which allows large writes. */
+/* If stdout is a pipe, open it again with O_NONBLOCK, so that large writes
+ * cannot block. Setting that flag on stdout itself would affect other
+ * processes. */
 static void reopen_pipe(struct printer *p)
 {
 	int fd = fcntl(STDOUT_FILENO, F_GETPIPE_SZ) < 0
@@ -251,22 +259,23 @@ void printer_add(struct printer *p, struct task *task,
 	assert(task->stage == TASK_COLLECTED);
 	task->output_at = spill_add(&p->spill, parts, N_PARTS * sizeof(*parts));
 	p->n_held++;
+	/* A larger pipe speeds up large results. */
 	if (size_of(parts) > PIPE_BYTES && p->largest_bytes <= PIPE_BYTES)
-		fcntl(STDOUT_FILENO, F_SETPIPE_SZ, PIPE_BYTES); /* for speed */
+		fcntl(STDOUT_FILENO, F_SETPIPE_SZ, PIPE_BYTES);
 	if (size_of(parts) > p->largest_bytes)
 		p->largest_bytes = size_of(parts);
 	if (p->batch->keeps_order)
-		pass_in_order(p, false);
+		enqueue_in_order(p, false);
 	else
-		add_due(p, task);
+		enqueue_result(p, task);
 }
 
 void printer_run(struct printer *p)
 {
 	for (size_t sum = 0, n = 1;
-	     !p->has_failed && find_bytes(p) && n > 0 && sum < p->turn_bytes;
+	     !p->has_failed && fill_piece(p) && n > 0 && sum < p->turn_bytes;
 	     sum += n)
-		n = put(p);
+		n = write_piece(p);
 }
 
 int printer_fd(const struct printer *p)
@@ -289,9 +298,10 @@ enum flow_demand printer_demand(const struct printer *p)
 
 void printer_skip(struct printer *p)
 {
-	/* The reader of -S collects tasks without adding them here. */
+	/* With -S, the reader's printer is empty although tasks are collected,
+	 * so check n_held. */
 	if (p->batch->keeps_order && p->n_held > 0)
-		pass_in_order(p, true);
+		enqueue_in_order(p, true);
 }
 
 void printer_flush(struct printer *p, bool may_skip)

@@ -22,32 +22,41 @@ struct extent {
 };
 
 struct printer {
-	struct spill spill; /* the caller adds the bytes of results */
-	bool is_filling; /* the spill buffer has a result that is not added yet */
-	size_t turn_bytes; /* for one printer_run(); the caller may lower it */
+	/* Append a result's bytes here before calling printer_add(). */
+	struct spill spill;
+	/* The spill buffer holds the start of a result that printer_add() has
+	 * not seen yet. */
+	bool is_filling;
+	/* A printer_run() stops after this many bytes. May be lowered after
+	 * printer_init(). */
+	size_t turn_bytes;
 
 	/* Private to printer.c. */
 	const struct batch *batch;
 	struct tracker *tracker;
 	struct {
-		int fd; /* -1: none */
+		int fd; /* -1 if this part is not written */
 		bool is_terminal, may_block;
 	} files[N_PARTS];
 	bool has_failed;
 	size_t n_held;	 /* results that are not printed yet */
-	size_t n_passed; /* with keeps_order: tasks whose turn has come */
-	uint32_t *due;	 /* tasks ready to print, from index head */
+	size_t n_passed; /* with -k: index of the next task to queue */
+	/* Queue of the numbers of the tasks that are ready to print. It starts
+	 * at index `head`. */
+	uint32_t *due;
 	size_t head, n_due, cap;
-	uint64_t due_bytes;	/* of those tasks, and the one being printed */
-	uint64_t largest_bytes; /* of any result so far */
+	/* Total size of the queued results and of the one being printed. */
+	uint64_t due_bytes;
+	uint64_t largest_bytes; /* size of the largest result so far */
 
-	const struct task *task;     /* being printed, or NULL */
-	enum part part;		     /* being printed */
-	struct extent rest[N_PARTS]; /* of task, still in the spill buffer */
-	struct text tagged;	     /* holds the piece, with --tag */
-	struct span piece;	     /* the chunk being written */
-	size_t n_written;	     /* bytes of piece already written */
-	bool is_mid_line;	     /* piece ends in the middle of a line */
+	const struct task *task; /* the task being printed, or NULL */
+	enum part part;		 /* the part being printed */
+	/* The bytes of `task` that are not yet read from the spill buffer. */
+	struct extent rest[N_PARTS];
+	struct text tagged; /* with --tag: the storage for `piece` */
+	struct span piece;  /* the chunk being written */
+	size_t n_written;   /* bytes of piece already written */
+	bool is_mid_line;   /* piece ends in the middle of a line */
 };
 
 void printer_init(struct printer *p, const struct batch *b, struct tracker *t);

@@ -17,14 +17,16 @@
 #include "fs/text/quote.h"
 
 static enum job_role role; /* 0: not started by an agent */
-static char *workdir;	   /* of a worker */
+static char *workdir; /* the batch's work directory; set only in a worker */
 static bool keeps_queue;
 static unsigned n_jobs, n_hosts;
-static struct frames wire = {.in = -1, .out = -1};	/* to the agent */
-static uint8_t request[2 + VIEW_BYTES + TASKS_MAX / 8]; /* of FRAME_READ */
+/* The reader's connection to its agent. */
+static struct frames wire = {.in = -1, .out = -1};
+/* The body of the FRAME_READ that started this reader. */
+static uint8_t request[2 + VIEW_BYTES + TASKS_MAX / 8];
 static struct {
 	uint32_t n_begun, n_finished;
-	uint64_t n_bytes; /* of the last finished one */
+	uint64_t n_bytes; /* bytes transferred by the last finished pull */
 } pulls;
 
 static void put_frame(enum frame type, struct buf *body)
@@ -42,7 +44,8 @@ static void put_part(unsigned part, const char *bytes, size_t n)
 
 static bool has_result(uint32_t number)
 {
-	return delivery_has(bytes_in_of(request, sizeof(request)), number);
+	return delivery_has_result(bytes_in_of(request, sizeof(request)),
+				   number);
 }
 
 static void end_result(uint32_t number, bool has_failed)
@@ -54,7 +57,8 @@ static void end_result(uint32_t number, bool has_failed)
 	put_frame(FRAME_DELIVERED, &b);
 }
 
-/* Hosts have clocks of their own, so the times travel as those of the log. */
+/* See struct batch_caller. The hosts' clocks may differ, so times are sent by
+ * the Raft leader's clock. */
 static void share_view(struct reuse_view *view)
 {
 	struct bytes_in first = bytes_in_of(request + 1, VIEW_BYTES);
@@ -74,14 +78,14 @@ static void share_view(struct reuse_view *view)
 	put_frame(FRAME_VIEW, &b);
 }
 
-static void tell(enum frame type, uint8_t value)
+static void send_status(enum frame type, uint8_t value)
 {
 	if (frames_write(&wire, type, value, "", 0) < 0)
 		exit(EX_UNAVAILABLE);
 }
 
 /* The agent sends only FRAME_RECEIVED on this socket. */
-static void hear(struct flow *flow)
+static void read_receipts(struct flow *flow)
 {
 	struct bytes_in body;
 	enum frame type;
@@ -109,7 +113,7 @@ static uint64_t pull(struct flow *flow, const char *node,
 	put_frame(FRAME_LOCATED, &b);
 	pulls.n_begun++;
 	while (pulls.n_finished != pulls.n_begun)
-		hear(flow);
+		read_receipts(flow);
 	return pulls.n_bytes;
 }
 
@@ -135,8 +139,9 @@ static void read_exactly(uint8_t *bytes, size_t n)
 static int run_reader(struct cli *c, struct batch *b)
 {
 	static struct batch_caller caller = {
-		put_part, end_result, has_result, share_view, tell, hear,
-		warn,	  pull,	      -1,	  false,      false};
+		put_part,    end_result,    has_result, share_view,
+		send_status, read_receipts, warn,	pull,
+		-1,	     false,	    false};
 	static struct input input = {.fd = STDIN_FILENO};
 	struct bytes_in length = bytes_in_of(request, 4);
 
@@ -167,7 +172,8 @@ bool remote_is_host(void)
 		n_hosts = (unsigned)strtoul(rest, NULL, 10);
 		unsetenv(JOB_ROLE); /* a command may run a `map` of its own */
 	}
-	/* Keep the agent's socket: the front replaces stdout with a pipe. */
+	/* Stdout is a socket to the agent. Duplicate it now, because the
+	 * wrapper process (fs/front) replaces stdout with a pipe. */
 	if (role == ROLE_READER && wire.in < 0)
 		wire.in = wire.out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
 	return role != 0;
@@ -191,7 +197,8 @@ void remote_prepare(struct batch *b)
 	exit(EX_OK);
 }
 
-/* Follow what the checker of the latest caller has printed. */
+/* Reload -j, --attempts, --halt and --timeout from the work directory, where
+ * the agent of the latest `map -S` has stored them. */
 static void update_limits(struct pool *p)
 {
 	char limits[WORKDIR_VALUE_SIZE], *at = limits;
@@ -207,8 +214,9 @@ static void update_limits(struct pool *p)
 	p->timeout_ms = strtoull(at, &at, 10);
 }
 
-/* A worker has no connection to the caller, so the agent forwards this file. */
-static void leave_warning(const char *line)
+/* Append line to the file `warnings`. A worker has no connection to the user's
+ * `map`, so the agent forwards that file. */
+static void save_warning(const char *line)
 {
 	int fd = open(workdir_path(workdir, "warnings"),
 		      O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
@@ -282,7 +290,7 @@ int remote_run(struct cli *c, struct batch *b)
 	if (dir != NULL) {
 		workdir = xstrdup(dir);
 		b->pool.update = update_limits;
-		b->pool.warn = leave_warning;
+		b->pool.warn = save_warning;
 		b->pool.on_backpressure = show_backpressure;
 		unsetenv(JOB_WORKDIR);
 	}

@@ -43,20 +43,21 @@ static inline bool remote_has_hosts(const struct remote *r)
 
 /* Return whether hosts were given. Exits with status 64 if an option that needs
  * hosts was given without any. */
-bool caller_is_wanted(const struct cli *c, const struct remote *r);
+bool caller_has_hosts(const struct cli *c, const struct remote *r);
 
 /* Run b on the hosts, and return the exit status. queue is the value of -Q. If
  * it is NULL, name_queue() supplies the name. */
 int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c));
 
-/* Return whether this `map` was started on a host. */
+/* Return whether an agent of `map -S` started this process. */
 bool remote_is_host(void);
 /* Return whether this `map` runs the commands on a host. */
 bool remote_is_worker(void);
 
-/* Call this on a host, after checking that the command exists. Exits if that
- * check was the only job; otherwise adapts b to this host. */
+/* On a host, adapt b to this host's settings. Call this after checking that the
+ * command exists. With ROLE_CHECKER, it prints the limits such as -j, and
+ * exits. */
 void remote_prepare(struct batch *b);
 
 /* On a host, set b->host_options and b->has_temporary_ring. */

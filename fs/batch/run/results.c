@@ -8,7 +8,8 @@
 #include "fs/output/bulk.h"
 #include "gossip/base/util.h"
 
-/* Less is not worth the round trips for reading a node's file directly. */
+/* Read a node's output file directly only if at least this much is left,
+ * because locating the file takes extra round trips. */
 #define DIRECT_BYTES (1 << 20)
 
 /* Add bytes to a part of the result that is being collected. */
@@ -55,7 +56,9 @@ static int add_joblog(struct results *r, const struct task *task,
 	return rc;
 }
 
-/* parts has the output of streams, which may be NULL. 0 or a negative errno. */
+/* Mark task as collected, and pass its result in `parts` to the printer or,
+ * with -S, the caller. streams is NULL if nothing was fetched. Returns 0 or a
+ * negative errno. */
 static int accept_task(struct results *r, struct task *task,
 		       struct extent parts[N_PARTS],
 		       const struct fetch *streams)
@@ -78,7 +81,7 @@ static int accept_task(struct results *r, struct task *task,
 	return 0;
 }
 
-static bool is_here(const struct results *r, const struct fetch *f)
+static bool is_on_this_node(const struct results *r, const struct fetch *f)
 {
 	const struct cli *c = r->tracker->c;
 	char self[RING_NAME_MAX + 1] = "";
@@ -87,9 +90,9 @@ static bool is_here(const struct results *r, const struct fetch *f)
 	       strcmp(self, f->node) == 0;
 }
 
-/* Pass on the rest of f from its node's file, bypassing the daemons. Returns how
- * many bytes that has worked for. */
-static uint64_t put_directly(struct results *r, const struct fetch *f)
+/* Try to transfer the rest of f straight from its node's output file, bypassing
+ * the daemons. Returns the number of bytes transferred, which may be 0. */
+static uint64_t transfer_from_file(struct results *r, const struct fetch *f)
 {
 	const struct batch_caller *caller = r->batch->caller;
 	struct bytes_in location;
@@ -97,7 +100,7 @@ static uint64_t put_directly(struct results *r, const struct fetch *f)
 
 	if (f->cursor.state != OUTPUT_WHOLE ||
 	    f->size < f->cursor.query.at + DIRECT_BYTES ||
-	    (caller == NULL && !is_here(r, f)) ||
+	    (caller == NULL && !is_on_this_node(r, f)) ||
 	    !fetch_locate(r->fd, f, &location))
 		return 0;
 	if (caller != NULL)
@@ -110,7 +113,7 @@ static uint64_t put_directly(struct results *r, const struct fetch *f)
 		       : 0;
 }
 
-/* Fetch the rest of f into a part. 0 or a negative errno. */
+/* Fetch the rest of f into parts[part]. Returns 0 or a negative errno. */
 static int fetch_rest(struct results *r, struct fetch *f,
 		      struct extent parts[N_PARTS], enum part part)
 {
@@ -122,9 +125,10 @@ static int fetch_rest(struct results *r, struct fetch *f,
 		f->bytes.len = 0;
 		if (f->cursor.is_at_end || f->cursor.state == OUTPUT_RUNNING)
 			break;
-		/* The first piece may be in the node's database. */
+		/* Try the node's file only after the first piece, which may be
+		 * stored in its database instead. */
 		if (tries_file && f->cursor.query.at >= OUTPUT_PIECE_BYTES) {
-			uint64_t n = put_directly(r, f);
+			uint64_t n = transfer_from_file(r, f);
 
 			parts[part].len += n;
 			fetch_skip(f, n);
@@ -150,7 +154,8 @@ static void fail_for_output(struct results *r, struct task *task,
 	free(item);
 }
 
-/* A daemon of an older release reports only what gossip knows. */
+/* An older daemon does not report "evicted", so fall back to the node's gossip
+ * state. */
 static bool is_evicted(const json_t *node)
 {
 	const json_t *evicted = json_object_get(node, "evicted");
@@ -194,18 +199,22 @@ static struct absence_facts look_up(void *data, const char *name)
 	return facts;
 }
 
-/* Return the next stage of task, and report its output if that is lost. */
-static enum task_stage judge(struct results *r, struct task *task,
-			     const struct fetch streams[OUTPUT_N_STREAMS])
+/* Return the next stage of task. If its output is lost, report that or fail the
+ * task. */
+static enum task_stage
+check_output(struct results *r, struct task *task,
+	     const struct fetch streams[OUTPUT_N_STREAMS])
 {
 	const struct fetch *f = &streams[OUTPUT_STDOUT];
-	enum task_stage stage = losses_judge(&r->losses, task, streams);
+	enum task_stage stage = losses_next_stage(&r->losses, task, streams);
 
 	if (stage == TASK_DEFERRED || f->cursor.state == OUTPUT_WHOLE ||
 	    !task->has_run)
 		return stage;
-	r->lacks_room |= f->lacks_room && is_here(r, f);
-	/* The key of such an item is done, so the review has not retried it. */
+	r->lacks_room |= f->lacks_room && is_on_this_node(r, f);
+	/* --retry-failed also applies to an item that failed because its output
+	 * was truncated. Its key is in done/, so review.c has not retried
+	 * it. */
 	if (f->cursor.state == OUTPUT_CUT && task->is_old &&
 	    r->batch->retries_failed) {
 		task->is_old = false;
@@ -222,7 +231,9 @@ static enum task_stage judge(struct results *r, struct task *task,
 	return stage;
 }
 
-/* f has the first piece of both streams. 0 or a negative errno. */
+/* Fetch the rest of a task's output, and move the task to its next stage. f
+ * holds the first pieces of stdout and stderr. Returns 0 or a negative
+ * errno. */
 static int collect_task(struct results *r, struct task *task, struct fetch *f)
 {
 	struct extent parts[N_PARTS] = {{0}};
@@ -230,7 +241,7 @@ static int collect_task(struct results *r, struct task *task, struct fetch *f)
 
 	if (rc == 0)
 		rc = fetch_rest(r, &f[OUTPUT_STDERR], parts, PART_STDERR);
-	enum task_stage stage = rc == 0 ? judge(r, task, f) : TASK_ENDED;
+	enum task_stage stage = rc == 0 ? check_output(r, task, f) : TASK_ENDED;
 
 	if (stage == TASK_COLLECTED)
 		rc = accept_task(r, task, parts, f);
@@ -255,7 +266,8 @@ static int open_output(struct results *r)
 	return r->fd < 0 ? r->fd : 0;
 }
 
-/* After an error, or once the flow is full, the remaining tasks stay ended. */
+/* Collect n tasks. After an error, or once the flow control window is full, the
+ * remaining tasks stay in TASK_ENDED. */
 static int collect_group(struct results *r, struct task **group, size_t n)
 {
 	struct tracker *t = r->tracker;
@@ -281,7 +293,7 @@ static int collect_group(struct results *r, struct task **group, size_t n)
 	return rc;
 }
 
-static void warn_here(const char *text)
+static void print_warning(const char *text)
 {
 	cli_say("map", "%s", text);
 }
@@ -304,8 +316,8 @@ void results_init(struct results *r, const struct batch *b, struct tracker *t)
 	r->flow.tracker = t;
 	if (b->caller != NULL)
 		r->flow.warn = b->caller->warn;
-	else if (b->pool.n_words == 0) /* local workers report a pause */
-		r->flow.warn = warn_here;
+	else if (b->pool.n_words == 0) /* local workers warn by themselves */
+		r->flow.warn = print_warning;
 	printer_init(&r->printer, b, t);
 }
 
@@ -324,7 +336,7 @@ static bool is_delivered(const struct results *r, const struct task *task)
 	return r->batch->caller != NULL && r->batch->caller->has(task->number);
 }
 
-/* 0 or a negative errno. */
+/* Review and collect one group of ended tasks. Returns 0 or a negative errno. */
 static int collect_ended(struct results *r)
 {
 	struct tasks *all = &r->tracker->tasks;
@@ -352,7 +364,8 @@ static int collect_ended(struct results *r)
 	return rc;
 }
 
-/* With -S, the caller reports this instead. */
+/* Tell flow control what the printer has space for. With -S, the caller's
+ * receipts do that instead. */
 static void update_demand(struct results *r)
 {
 	if (r->batch->caller == NULL)

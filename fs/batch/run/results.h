@@ -14,23 +14,25 @@ struct results {
 	struct review review;
 	struct printer printer;
 	struct flow flow;
-	size_t n_failed; /* of the tasks that are collected */
+	size_t n_failed; /* collected tasks that have failed */
 	/* Tasks that had ended before `map` started, and how many failed. */
 	size_t n_old, n_old_failed;
 	size_t n_without_stderr; /* tasks with incomplete stderr */
-	/* This node had no room for a result. The caller clears it. */
+	/* This node had no disk space for a result. batch.c clears the flag. */
 	bool lacks_room;
-	/* Called when a finished task has to run again. The caller sets these. */
+	/* Called when a finished task has to run again. Set this and `data`
+	 * after results_init(). */
 	void (*on_lost)(void *data, const struct task *task, const char *why);
 	void *data;
 
 	/* Private to results.c. */
 	struct losses losses;
-	json_t *status; /* of the daemon; read at most once for each group */
+	/* Cached status/json, read at most once for each group of tasks. */
+	json_t *status;
 	const struct batch *batch;
 	struct tracker *tracker;
-	int fd;		     /* for fetch.h; -1: none */
-	unsigned connection; /* of the tracker, when fd was opened */
+	int fd;		     /* descriptor from fetch_open(), or -1 */
+	unsigned connection; /* tracker->n_connections when fd was opened */
 };
 
 void results_init(struct results *r, const struct batch *b, struct tracker *t);

@@ -25,11 +25,11 @@ static bool next_placeholder(const struct placeholder_syntax *syntax,
 			     struct placeholder *m)
 {
 	for (*text = (struct span){rest->at, 0}; rest->len > 0; text->len++) {
-		bool is_shells = text->len > 0 && rest->at[-1] == '$';
+		bool follows_dollar = text->len > 0 && rest->at[-1] == '$';
 		struct span after = *rest;
 
 		if (placeholder_take(syntax, &after, m) &&
-		    !(is_shells &&
+		    !(follows_dollar &&
 		      (m->column > 0 || m->part == PLACEHOLDER_SLOT))) {
 			*rest = after;
 			return true;
@@ -39,7 +39,7 @@ static bool next_placeholder(const struct placeholder_syntax *syntax,
 	return false;
 }
 
-static void note_placeholder(struct template *t, struct placeholder m)
+static void record_placeholder(struct template *t, struct placeholder m)
 {
 	t->n_columns = m.column > t->n_columns ? m.column : t->n_columns;
 	t->appends &= m.part == PLACEHOLDER_SLOT;
@@ -51,27 +51,27 @@ static void note_placeholder(struct template *t, struct placeholder m)
 
 const char *template_init(struct template *t)
 {
-	const char *flaw = NULL;
+	const char *error = NULL;
 	struct span text;
 	struct placeholder m;
 
 	t->appends = true;
 	if (t->source != NULL)
-		flaw = script_init(&t->script, &t->syntax, t->source);
+		error = script_init(&t->script, &t->syntax, t->source);
 	for (size_t i = 0; i < t->script.n_placeholders; i++)
-		note_placeholder(t, t->script.placeholders[i].placeholder);
+		record_placeholder(t, t->script.placeholders[i].placeholder);
 	for (size_t i = 1; i < t->n_words; i++)
 		for (struct span rest = span_from(t->words[i]);
 		     next_placeholder(&t->syntax, &rest, &text, &m);)
-			note_placeholder(t, m);
+			record_placeholder(t, m);
 	if (t->named.len > 0)
 		text_add(&t->named, "", 1);
-	return flaw;
+	return error;
 }
 
-/* Take a placeholder that only GNU parallel has: {#}, {= perl =}, or a column that is
- * counted from the end. */
-static bool take_foreign_placeholder(struct span *rest)
+/* Consume a placeholder that only GNU parallel has: {#}, {= perl =}, or a
+ * column that is counted from the end. */
+static bool take_unsupported_placeholder(struct span *rest)
 {
 	const char *end = strstr(rest->at, "=}");
 	struct span s = *rest;
@@ -104,7 +104,7 @@ static struct span stray_placeholder_in(const struct template *t,
 		if ((at == word || at[-1] != '$') &&
 		    !placeholder_take(&t->syntax, &ours, &m) &&
 		    (placeholder_take(&all, &theirs, &m) ||
-		     take_foreign_placeholder(&theirs)))
+		     take_unsupported_placeholder(&theirs)))
 			return (struct span){at, (size_t)(theirs.at - at)};
 	}
 	return (struct span){0};
@@ -123,24 +123,24 @@ struct span template_stray_placeholder(const struct template *t)
 	return placeholder;
 }
 
-static char *row_flaw(const struct template *t, const struct row *r)
+static char *check_row(const struct template *t, const struct row *r)
 {
 	if (r->n < t->n_columns)
 		return xasprintf("it has no column for {%u}", t->n_columns);
 	return operand_flaw(&t->script, r);
 }
 
-char *template_flaw(const struct template *t, const char *item)
+char *template_check_item(const struct template *t, const char *item)
 {
 	struct row r;
 
 	if (t->n_columns == 0 && t->source == NULL)
 		return NULL;
 	row_init(&r, &t->format, item);
-	char *flaw = row_flaw(t, &r);
+	char *error = check_row(t, &r);
 
 	row_finish(&r);
-	return flaw;
+	return error;
 }
 
 /* ---- The command for one item ---- */
@@ -150,7 +150,7 @@ struct argv {
 	size_t n, cap;
 };
 
-/* Takes word. */
+/* Append word to a, which takes ownership of it. */
 static void add_word(struct argv *a, char *word)
 {
 	a->words = xgrown(a->words, a->n + 1, &a->cap, sizeof(*a->words));
@@ -196,8 +196,8 @@ static char *fill_word(const struct template *t, const char *word,
 static void fill_words(const struct template *t, const struct row *r,
 		       const char *slot, struct argv *a)
 {
-	/* The program is never chosen by an item: whoever may submit one could
-	 * run anything. */
+	/* Never expand placeholders in the program's name. Otherwise anyone who
+	 * may submit an item could run any program. */
 	add_word(a, xstrdup(t->words[0]));
 	for (size_t i = 1; i < t->n_words; i++)
 		add_word(a, fill_word(t, t->words[i], r, slot));
@@ -220,23 +220,24 @@ static void fill_script(const struct template *t, const struct row *r,
 	add_columns(a, r);
 }
 
-char **template_fill(const struct template *t, const char *item,
-		     const char *slot)
+char **template_make_argv(const struct template *t, const char *item,
+			  const char *slot)
 {
 	struct argv a = {0};
 	struct row r;
 
 	row_init(&r, &t->format, item);
-	char *flaw = row_flaw(t, &r);
+	char *error = check_row(t, &r);
 
 	/* The item may have been submitted without `map`, and not checked. */
-	if (flaw != NULL)
-		add_shell(t, &a, "echo \"ringfs: map: $0\" >&2; exit 64", flaw);
+	if (error != NULL)
+		add_shell(t, &a, "echo \"ringfs: map: $0\" >&2; exit 64",
+			  error);
 	else if (t->source != NULL)
 		fill_script(t, &r, slot, &a);
 	else
 		fill_words(t, &r, slot, &a);
-	free(flaw);
+	free(error);
 	row_finish(&r);
 	return a.words;
 }
@@ -278,7 +279,8 @@ static const char *program_of(const struct template *t)
 		       : "map";
 }
 
-/* Add a part of the line that only some commands have. */
+/* Append an optional field to the text that is hashed for the queue's name. A
+ * NULL value adds nothing. */
 static void add_part(struct text *line, const char *name, const char *value)
 {
 	if (value == NULL)
@@ -287,9 +289,10 @@ static void add_part(struct text *line, const char *name, const char *value)
 	text_printf(line, "%s%s", name, value);
 }
 
-/* A command line must keep its queue across releases, so that it can resume. */
-char *template_queue(const struct template *t, const char *dir,
-		     const char *variant)
+/* The same command line must give the same name in every release, so that a
+ * batch can be resumed after an upgrade. */
+char *template_queue_name(const struct template *t, const char *dir,
+			  const char *variant)
 {
 	const char *outer = cli_job_queue();
 	char digest[ITEM_DIGEST_SIZE];

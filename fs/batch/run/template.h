@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Expands the command of `map` for each item. Pure. */
+/* Expands the command of `map` for each item. No I/O. */
 #ifndef FS_BATCH_RUN_TEMPLATE_H
 #define FS_BATCH_RUN_TEMPLATE_H
 
@@ -7,21 +7,22 @@
 
 #define TEMPLATE_SHELL "/bin/sh"
 
-/* Set the first group, and call template_init(). */
+/* Set the members up to `format`, zero the rest, and call template_init(). */
 struct template
 {
-	char *const *words; /* or none, for a script */
+	char *const *words; /* the command and its arguments; none with -c */
 	size_t n_words;
-	const char *source; /* of the script; or NULL */
+	const char *source; /* the script of -c, or NULL */
 	const char *shell;  /* --shell, or NULL */
 	struct placeholder_syntax syntax;
 	struct row_format format;
 
 	struct script script;
-	unsigned n_columns; /* that an item must have */
+	unsigned n_columns; /* minimum number of columns in an item */
 	bool appends;	    /* no item placeholder: append the columns */
 	bool names_slot;    /* the command contains {%} */
-	struct text named; /* the column of each {name}, for template_queue() */
+	struct text
+		named; /* the column of each {name}, for template_queue_name() */
 };
 
 static inline const char *template_shell(const struct template *t)
@@ -29,7 +30,7 @@ static inline const char *template_shell(const struct template *t)
 	return t->shell != NULL ? t->shell : TEMPLATE_SHELL;
 }
 
-/* Returns why the script cannot be used, as a sentence, or NULL. */
+/* Parse the command. Returns an error message if its script is invalid, or NULL. */
 const char *template_init(struct template *t);
 
 /* Find text that is a placeholder in GNU parallel but literal here. Returns an
@@ -37,22 +38,22 @@ const char *template_init(struct template *t);
 struct span template_stray_placeholder(const struct template *t);
 
 /* Return why the command cannot be run for item, or NULL. free() releases it. */
-char *template_flaw(const struct template *t, const char *item);
+char *template_check_item(const struct template *t, const char *item);
 
-/* Build the NULL-terminated argv for item. If template_flaw() rejects the item,
+/* Build the NULL-terminated argv for item. If template_check_item() rejects the item,
  * the command prints the reason and fails. slot is the value of {%}. free()
  * releases each word and the array. */
-char **template_fill(const struct template *t, const char *item,
-		     const char *slot);
+char **template_make_argv(const struct template *t, const char *item,
+			  const char *slot);
 
 /* Append the command to out in shell syntax, without a newline. item must pass
- * template_flaw(). */
+ * template_check_item(). */
 void template_put(const struct template *t, const char *item, const char *slot,
 		  struct text *out);
 
 /* Derive a queue name from the command, the working directory, the queue of the
  * enclosing job, and variant, which may be NULL. free() releases it. */
-char *template_queue(const struct template *t, const char *dir,
-		     const char *variant);
+char *template_queue_name(const struct template *t, const char *dir,
+			  const char *variant);
 
 #endif

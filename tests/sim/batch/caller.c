@@ -294,7 +294,7 @@ static void serve(size_t i)
 		report(i);
 	while (c->is_open && receive(&c->up, &type, &body))
 		if (i == caller.plan.reader)
-			delivery_hear(&caller.delivery, type, body);
+			delivery_handle_frame(&caller.delivery, type, body);
 	while (c->is_open && receive(&c->down, &type, &body))
 		obey(i, type, body);
 }

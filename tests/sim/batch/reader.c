@@ -107,7 +107,7 @@ static enum task_stage fetch(struct task *task)
 		f->cursor.state = bw.planted == PLANTED_HASTY
 					  ? OUTPUT_NOT_STORED
 					  : OUTPUT_NODE_DOWN;
-	return losses_judge(&reader.losses, task, f);
+	return losses_next_stage(&reader.losses, task, f);
 }
 
 /* In several frames, so that the reader can be lost in the middle. */
@@ -126,7 +126,7 @@ static void send_output(uint32_t i)
 
 static bool is_delivered(const struct task *task)
 {
-	return delivery_has(
+	return delivery_has_result(
 		bytes_in_of(reader.request.base, reader.request.len),
 		task->number);
 }
@@ -183,7 +183,7 @@ static size_t count_foreign(void)
 static void perform(enum batch_action action)
 {
 	switch (action) {
-	case BATCH_LOOK:
+	case BATCH_INSPECT:
 		frames_put(reader.wire, FRAME_VIEW, (uint8_t[VIEW_BYTES]){1},
 			   VIEW_BYTES);
 		batch_core_advance(&reader.core);
@@ -218,7 +218,7 @@ static void perform(enum batch_action action)
 	case BATCH_COLLECT:
 		collect();
 		break;
-	case BATCH_ASK_DEFERRED:
+	case BATCH_QUERY_DEFERRED:
 		outcomes_ask_deferred(&reader.outcomes);
 		break;
 	case BATCH_COMPLETE:

@@ -24,7 +24,8 @@ static unsigned wait_s(struct losses *l, enum output_state state,
 	struct task task = {.has_run = true};
 	unsigned s = 0;
 
-	for (; s < max_s && losses_judge(l, &task, f) == TASK_DEFERRED; s++)
+	for (; s < max_s && losses_next_stage(l, &task, f) == TASK_DEFERRED;
+	     s++)
 		facts.now_ms += 1000;
 	return s;
 }

@@ -51,7 +51,7 @@ static void hear(uint32_t serial, const char *piece)
 
 	buf_u32(&b, serial);
 	buf_put(&b, piece, strlen(piece));
-	delivery_hear(&d, FRAME_PULLED, bytes_in_of(b.base, b.len));
+	delivery_handle_frame(&d, FRAME_PULLED, bytes_in_of(b.base, b.len));
 	free(b.base);
 }
 
