@@ -59,7 +59,7 @@ static const struct cli_option options[] = {
 	 .help = "print the results in the order of the input"},
 	{"tag", .flag = &batch.has_tags,
 	 .help = "begin each line of output with its item and a tab"},
-	{"null", '0', .flag = &origin.sources.is_null,
+	{"null", '0', .flag = &origin.sources.is_nul_separated,
 	 .abbreviations = ABBREVIATIONS("n"),
 	 .help = "items end with a NUL byte, as with 'find -print0'"},
 	{"arg-file", 'a', .value = "FILE", .words = &origin.arg_files,
@@ -67,7 +67,7 @@ static const struct cli_option options[] = {
 	{"colsep", 'C', .value = "TEXT", .text = &origin.colsep,
 	 .is_single = true,
 	 .help = "split items into {1}, {2} ... at TEXT; \\t is a tab"},
-	{"csv", .flag = &origin.sources.is_table,
+	{"csv", .flag = &origin.sources.is_csv,
 	 .help = "parse the input as CSV"},
 	{"header", .flag = &origin.sources.has_header,
 	 .help = "with --csv or --colsep: the first row names the columns, and "
@@ -156,7 +156,7 @@ static void parse_numbers(const char *verb)
 static bool has_new_option(void)
 {
 	return template.source != NULL || origin.colsep != NULL ||
-	       origin.sources.is_table || is_dry ||
+	       origin.sources.is_csv || is_dry ||
 	       batch.pool.slots.option != NULL || max_args != NULL ||
 	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
 	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL ||
@@ -225,7 +225,7 @@ static void check_script(const char *verb)
 	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry)
 		shell_check(verb, shell, &template.script);
 	if (!remote_is_host())
-		shell_warn(verb, shell, &template.script);
+		shell_warn_of_bashism(verb, shell, &template.script);
 }
 
 static void check_names(const struct cli *c, size_t n_words)
@@ -280,7 +280,7 @@ static void parse_command(const struct cli *c, size_t n_words)
 	if (origin.sources.has_header)
 		read_header(c, n_words);
 	else if (!remote_is_host() &&
-		 (origin.sources.is_table || origin.colsep != NULL))
+		 (origin.sources.is_csv || origin.colsep != NULL))
 		check_names(c, n_words);
 	const char *flaw = template_init(&template);
 
@@ -290,7 +290,7 @@ static void parse_command(const struct cli *c, size_t n_words)
 		check_script(c->verb);
 		lend_script(&batch.pool);
 	} else if (!remote_is_host()) {
-		shell_warn_of_words(c->verb, c->args, n_words);
+		shell_warn_of_redirection(c->verb, c->args, n_words);
 	}
 	batch.pool.make_command = make_command;
 	warn_of_stray_placeholder(c->verb);

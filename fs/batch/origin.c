@@ -43,10 +43,10 @@ static void parse_colsep(struct origin *o, const char *verb,
 	}
 	if (n == 0)
 		cli_usage(verb, "--colsep: the text is empty");
-	if (o->sources.is_table && n > 1)
+	if (o->sources.is_csv && n > 1)
 		cli_usage(verb, "with --csv, --colsep must be one character");
 	o->sources.delimiter = text[0];
-	format->separator = o->sources.is_table ? NULL : text;
+	format->separator = o->sources.is_csv ? NULL : text;
 	o->sources.separator = format->separator;
 }
 
@@ -79,7 +79,7 @@ static bool has_idle_stdin(void)
  * release had items to read. */
 static size_t find_sources(struct origin *o, const struct cli *c)
 {
-	size_t n = sources_find(c->args, c->n);
+	size_t n = sources_find_separator(c->args, c->n);
 
 	o->sources.verb = c->verb;
 	if (n < c->n && o->arg_file == NULL &&
@@ -97,7 +97,7 @@ static size_t find_sources(struct origin *o, const struct cli *c)
 				  "after it instead, add -r or </dev/null");
 	if (n < c->n && o->arg_file == NULL)
 		o->stray = c->args[n];
-	if (o->sources.is_table || o->sources.has_header)
+	if (o->sources.is_csv || o->sources.has_header)
 		sources_add_file(&o->sources,
 				 o->arg_file != NULL ? o->arg_file : "-");
 	return c->n;
@@ -143,7 +143,7 @@ static void check_header(const struct origin *o, const struct cli *c)
 {
 	if (c->n > 0 && strcmp(c->args[0], ":") == 0)
 		cli_usage(c->verb, "--header takes no value; remove the ':'");
-	if (!o->sources.is_table && o->colsep == NULL)
+	if (!o->sources.is_csv && o->colsep == NULL)
 		cli_usage(c->verb, "--header needs --csv or --colsep");
 	for (size_t i = 0; i < o->sources.n; i++)
 		if (o->sources.all[i].path != NULL)
@@ -157,7 +157,7 @@ size_t origin_parse(struct origin *o, const struct cli *c,
 {
 	if (o->colsep != NULL)
 		parse_colsep(o, c->verb, format);
-	if (o->sources.is_table && o->sources.is_null)
+	if (o->sources.is_csv && o->sources.is_nul_separated)
 		cli_usage(c->verb, "--csv and -0 cannot be combined");
 	parse_arg_file(o, c->verb);
 	size_t n_words = find_sources(o, c);
@@ -175,8 +175,8 @@ void origin_open(struct origin *o, const char *verb, const struct batch *b)
 	check_joblog(o, verb, b);
 	b->input->stray = o->stray;
 	b->input->verb = verb;
-	b->input->is_arg_file = path != NULL && !o->sources.is_null;
-	b->input->delimiter = o->sources.is_null ? '\0' : '\n';
+	b->input->is_arg_file = path != NULL && !o->sources.is_nul_separated;
+	b->input->delimiter = o->sources.is_nul_separated ? '\0' : '\n';
 	if (o->sources.n > 0) {
 		sources_load(&o->sources, TASKS_MAX);
 		b->input->sources = &o->sources;

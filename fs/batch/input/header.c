@@ -8,7 +8,7 @@
 #include "fs/cli/cli.h"
 #include "fs/text/quote.h"
 
-#define SIMPLE_SIZE 128 /* longer names are compared by their beginning */
+#define NORMALIZED_SIZE 128 /* longer names are truncated for comparison */
 
 static char *join(const struct row *names)
 {
@@ -27,12 +27,13 @@ static bool is_letter(char c)
 	return isalpha((unsigned char)c) || c == '_' || (unsigned char)c > 0x7f;
 }
 
-/* Return the length of what looks like a {name} at the brace `at`, or 0. */
+/* `at` points to a '{'. Return the length of the {name} that begins there, or 0
+ * if the text does not look like one. */
 static size_t placeholder_len(const char *at)
 {
 	size_t n = 1;
 
-	/* {print} is a program for awk. */
+	/* {print} is an awk program, not a column name. */
 	if (!is_letter(at[1]) || strncmp(at, "{print}", 7) == 0 ||
 	    strncmp(at, "{print ", 7) == 0)
 		return 0;
@@ -44,24 +45,26 @@ static size_t placeholder_len(const char *at)
 }
 
 /* Reduce a name to its letters and digits, in lower case. */
-static size_t simplify(struct span name, char out[SIMPLE_SIZE])
+static size_t normalize_name(struct span name, char out[NORMALIZED_SIZE])
 {
 	size_t n = 0;
 
-	for (size_t i = 0; i < name.len && n + 1 < SIMPLE_SIZE; i++)
+	for (size_t i = 0; i < name.len && n + 1 < NORMALIZED_SIZE; i++)
 		if (isalnum((unsigned char)name.at[i]) || !isascii(name.at[i]))
 			out[n++] = (char)tolower((unsigned char)name.at[i]);
 	out[n] = '\0';
 	return n;
 }
 
-/* Return whether word differs from name only in case and punctuation, or in two
- * adjacent letters of a long name. Operators of awk and jq are not typos. */
+/* Return whether word looks like a typo of name. Apart from case and
+ * punctuation, they may differ in one letter if name has at least 4, or in two
+ * adjacent letters if it has at least 6. A word with an awk or jq operator is
+ * not a typo. */
 static bool resembles(struct span word, const char *name)
 {
-	char a[SIMPLE_SIZE], b[SIMPLE_SIZE];
-	size_t n = simplify(word, a), same = 0;
-	size_t m = simplify((struct span){name, strlen(name)}, b);
+	char a[NORMALIZED_SIZE], b[NORMALIZED_SIZE];
+	size_t n = normalize_name(word, a), same = 0;
+	size_t m = normalize_name((struct span){name, strlen(name)}, b);
 	size_t tolerance = m >= 6 ? 2 : m >= 4;
 
 	for (size_t i = 0; i < word.len; i++)
@@ -75,9 +78,10 @@ static bool resembles(struct span word, const char *name)
 	return a[0] != '\0' && n - same <= tolerance && m - same <= tolerance;
 }
 
-/* Return whether the braces at `at` hold a mistyped column name. A single word
- * is left to placeholder_len(), because it may be a variable in jq or Python. */
-static bool is_near_miss(const struct row *names, const char *at)
+/* Return whether the braces at `at` hold a mistyped column name. A single
+ * identifier does not count, because it may be a variable in jq or Python;
+ * header_check() handles that case separately. */
+static bool is_mistyped_name(const struct row *names, const char *at)
 {
 	struct span word = {at + 1, strcspn(at + 1, "}")};
 	struct span trimmed = span_trim(word);
@@ -121,9 +125,10 @@ static void check_unique(const char *verb, const struct row *names,
 				  name, column, i + 1);
 }
 
-/* {1} is the first column, even if another one is named 1. */
-static void check_position(const char *verb, const struct row *names,
-			   unsigned column)
+/* Warn if the number in a placeholder is also the name of another column: {1}
+ * is the first column, even if the third is named "1". */
+static void warn_of_numeric_name(const char *verb, const struct row *names,
+				 unsigned column)
 {
 	char number[16];
 
@@ -137,14 +142,14 @@ static void check_position(const char *verb, const struct row *names,
 }
 
 struct context {
-	bool is_quoted;	    /* by ' */
-	bool has_backslash; /* earlier in this word */
-	size_t depth;	    /* of parentheses */
+	bool is_quoted;	    /* inside single quotes */
+	bool has_backslash; /* the current word has had a backslash */
+	size_t depth;	    /* number of open parentheses */
 };
 
-/* Move to the character ch. Returns whether braces there may belong to a program
- * in jq, Python or TeX. */
-static bool enter(struct context *c, char ch)
+/* Update c for the next character, ch. Returns whether braces at this position
+ * may be code for jq, Python or TeX. */
+static bool update_context(struct context *c, char ch)
 {
 	if (ch == '\'')
 		c->is_quoted = !c->is_quoted;
@@ -170,7 +175,7 @@ void header_check(const char *verb, const struct placeholder_syntax *syntax,
 		int before = at > text ? at[-1] : ' ';
 		struct placeholder m;
 
-		bool may_be_code = enter(&context, *at);
+		bool may_be_code = update_context(&context, *at);
 
 		if (*at != '{' || before == '$')
 			continue;
@@ -178,11 +183,12 @@ void header_check(const char *verb, const struct placeholder_syntax *syntax,
 			if (m.is_named)
 				check_unique(verb, &syntax->names, m.column);
 			else if (m.column > 0)
-				check_position(verb, &syntax->names, m.column);
+				warn_of_numeric_name(verb, &syntax->names,
+						     m.column);
 			at = rest.at - 1;
 		} else if (strchr("%@^\\{", before) != NULL) {
 			continue;
-		} else if (is_near_miss(&syntax->names, at)) {
+		} else if (is_mistyped_name(&syntax->names, at)) {
 			report_unknown(verb, &syntax->names, at, false);
 		} else if (placeholder_len(at) > 0 && syntax->names.n > 0) {
 			report_unknown(verb, &syntax->names, at, may_be_code);

@@ -5,7 +5,8 @@
 
 #include "fs/batch/input/placeholder.h"
 
-/* Hosts of `map -S` get the names in this variable, as they see only items. */
+/* `map -S` passes the column names to its hosts in this environment variable,
+ * because they never see the header row. */
 #define HEADER_VARIABLE "RINGFS_MAP_HEADER"
 
 /* Check an argument or a script. Exits with status 64 if it has a {name} that

@@ -9,7 +9,7 @@
 
 #define KEYWORDS    "! { if then elif else while until do time command builtin"
 #define COMPARISONS "-eq -ne -lt -le -gt -ge"
-/* Bash evaluates what is assigned to these, as after `declare -i`. */
+/* Bash evaluates a value assigned to one of these variables as arithmetic. */
 #define INTEGERS "RANDOM SRANDOM OPTIND SECONDS LINENO HISTCMD BASHPID"
 
 /* ---- The script ---- */
@@ -58,7 +58,8 @@ void operand_add_expression(struct script *s, struct span text, size_t level)
 		m->must_be_number |= m->level == level && !is_suffix(s, m);
 		s->may_evaluate |= !m->must_be_number;
 	}
-	/* Any variable may have been assigned the item. */
+	/* Bash also evaluates the variables in an expression, and any of them
+	 * may hold the item. */
 	for (size_t i = 0; s->is_bash && i < text.len; i++)
 		s->may_evaluate |= isalpha((unsigned char)text.at[i]) ||
 				   strchr("$_", text.at[i]) != NULL;
@@ -92,8 +93,9 @@ static bool evaluates_name(const struct script *s,
 	return is_name && is_computed(s, word);
 }
 
-/* The variable may be assigned by NAME=, or be an argument of read, for or printf. */
-static bool names_integer(struct span word)
+/* Return whether word names one of the INTEGERS, as in NAME=VALUE or as an
+ * argument of read, for or printf. */
+static bool names_integer_variable(struct span word)
 {
 	const char *name = word.at + strspn(word.at, "\"'");
 	size_t len = 0;
@@ -112,7 +114,8 @@ static void add_bash_word(struct script *s, struct operand_command *c,
 	if (is_one_of(c->name, "let") ||
 	    (c->is_in_test && is_one_of(c->previous, COMPARISONS)))
 		operand_add_expression(s, word, c->level);
-	s->may_evaluate |= evaluates_name(s, c, word) || names_integer(word);
+	s->may_evaluate |=
+		evaluates_name(s, c, word) || names_integer_variable(word);
 }
 
 void operand_add_word(struct script *s, struct operand_command *c,
@@ -120,7 +123,8 @@ void operand_add_word(struct script *s, struct operand_command *c,
 {
 	if (s->is_bash)
 		add_bash_word(s, c, word);
-	/* Literal text could be a keyword or an operator in these places. */
+	/* In [[ ]], in `case` and at the start of a command, an inlined value
+	 * could be parsed as a keyword or an operator. */
 	for (size_t i = 0; i < s->n_placeholders; i++)
 		if (is_inside(&s->placeholders[i], word))
 			s->placeholders[i].needs_variable |=
@@ -151,8 +155,9 @@ void operand_add_descriptor(struct script *s, struct span word)
 			is_inside(&s->placeholders[i], word);
 }
 
-/* Only echo and printf %s are known to print their arguments. The item in
- * $(( $(wc -l <{}) + 1 )) is a file name, and need not be a number. */
+/* A placeholder in c reaches the outer command only if c prints its arguments,
+ * which is known only for echo and printf %s. In $(( $(wc -l <{}) + 1 )), the
+ * item is a file name, and need not be a number. */
 void operand_substitute(struct script *s, const struct operand_command *c,
 			size_t level)
 {
@@ -202,8 +207,10 @@ static bool has_substitution(struct span text)
 	       contains(text, "`");
 }
 
-/* A variable after >& usually holds a descriptor rather than the item, so it
- * excludes only the items that could run a command. */
+/* Return whether r is safe although bash expands the word after >& twice. A
+ * placeholder in that word must have no special characters in its value. A
+ * variable there usually holds a descriptor rather than the item, so for that
+ * case reject only items that could run a command. */
 static bool is_safe_to_expand(const struct script *s, const struct row *r)
 {
 	struct span item = {r->whole, strlen(r->whole)};
@@ -220,7 +227,7 @@ static bool is_safe_to_expand(const struct script *s, const struct row *r)
 	       !contains(item, ">(");
 }
 
-char *operand_flaw(const struct script *s, const struct row *r)
+char *operand_check_row(const struct script *s, const struct row *r)
 {
 	struct span item = {r->whole, strlen(r->whole)};
 

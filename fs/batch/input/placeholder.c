@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
-#define COLUMN_DIGITS_MAX 4 /* no item has room for more columns */
+#define COLUMN_DIGITS_MAX 4 /* an item is too short to have 10,000 columns */
 
 static unsigned take_column(struct span *rest)
 {
@@ -19,7 +19,7 @@ static unsigned take_column(struct span *rest)
 	return column;
 }
 
-/* Take the end of a placeholder, such as "/.}". */
+/* Consume the end of a placeholder, such as "/.}". */
 static bool take_part(struct span *rest, enum placeholder_part *part)
 {
 	static const char *const ends[] = {
@@ -76,7 +76,8 @@ bool placeholder_take(const struct placeholder_syntax *syntax,
 	if (!take_part(&s, &out->part))
 		return take_name(&syntax->names, inside, rest, out);
 	*rest = s;
-	if (out->column > syntax->names.n) /* {2024} may be a name */
+	/* A number beyond the last column, such as {2024}, may be a column's name. */
+	if (out->column > syntax->names.n)
 		take_name(&syntax->names, inside, rest, out);
 	return true;
 }
@@ -100,7 +101,7 @@ static size_t without_last_slashes(const char *path, size_t len)
 	return len;
 }
 
-/* As dirname(1). */
+/* Return the directory part of path, like dirname(1). */
 static struct span dir_of(const char *path)
 {
 	size_t len = without_last_slashes(path, strlen(path));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Placeholders in a command of `map`, which GNU parallel calls
- * replacement strings: {}, {.}, {/}, {//} and {/.}, their column forms such as
- * {2/} and {name/}, and {%}. Pure. */
+/* Placeholders in a command of `map`, which GNU parallel calls replacement
+ * strings: {}, {.}, {/}, {//} and {/.}, their column forms such as {2/} and
+ * {name/}, and {%}. No I/O. */
 #ifndef FS_BATCH_INPUT_PLACEHOLDER_H
 #define FS_BATCH_INPUT_PLACEHOLDER_H
 
@@ -12,7 +12,7 @@ struct placeholder_syntax {
 	/* With -I, the only placeholder; it expands to the item. */
 	const char *replacement;
 	bool has_columns, has_slot;
-	struct row names; /* of the columns, from --header; may be empty */
+	struct row names; /* column names from --header; may be empty */
 	bool is_bash;	  /* the surrounding script is run by bash */
 };
 
@@ -26,7 +26,7 @@ enum placeholder_part {
 };
 
 struct placeholder {
-	unsigned column; /* from 1; 0: the whole item */
+	unsigned column; /* starts at 1; 0 means the whole item */
 	enum placeholder_part part;
 	bool is_named; /* written as {name} */
 };

@@ -16,7 +16,7 @@ void row_put_word(struct text *out, struct span word)
 	free(copy);
 }
 
-bool row_is_plain(struct span s)
+bool row_is_shell_safe(struct span s)
 {
 	struct text quoted = {0};
 

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* The columns of an item of `map`. A key has a single string, so a row of a
+/* The columns of an item of `map`. An item is a single string, so a row of a
  * table, or a combination of arguments, is written as a shell would read it:
  *
  *   0.1 'two words' ''
  *
- * Such items are stored, so the way they are written must not change. Pure. */
+ * Such items are stored, so the way they are written must not change. No
+ * I/O. */
 #ifndef FS_BATCH_INPUT_ROW_H
 #define FS_BATCH_INPUT_ROW_H
 
 #include "gossip/base/textfile.h"
 
 struct row_format {
-	bool is_quoted;	       /* items are written as above */
-	const char *separator; /* splits each column further; or NULL */
+	bool is_quoted; /* items consist of shell-quoted words */
+	/* The --colsep at which each word is split into columns, or NULL. */
+	const char *separator;
 };
 
 struct row {
@@ -22,7 +24,7 @@ struct row {
 };
 
 /* Return whether s needs no quoting in a shell. */
-bool row_is_plain(struct span s);
+bool row_is_shell_safe(struct span s);
 
 /* Add word to out, quoted for a shell if it needs that. */
 void row_put_word(struct text *out, struct span word);

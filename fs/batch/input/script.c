@@ -14,7 +14,7 @@
 /* ---- Scanning ---- */
 
 enum context {
-	IN_COMMANDS, /* at the top, or in ( ) and $( ) */
+	IN_COMMANDS, /* at the top level, or in ( ) or $( ) */
 	IN_BACKQUOTES,
 	IN_SINGLE,
 	IN_DOUBLE,
@@ -29,11 +29,13 @@ enum context {
 struct frame {
 	enum context context;
 	const char *start;
-	/* The rest is used in contexts that contain commands. */
+	/* The remaining members apply to IN_COMMANDS and IN_BACKQUOTES. */
 	struct operand_command command;
-	const char *word;	 /* the start of the current word, or NULL */
-	const char *redirection; /* the operator before that word, or NULL */
-	const char *bracket;	 /* an unquoted {, [ or ~ in it, or NULL */
+	const char *word; /* the start of the current word, or NULL */
+	/* The < or > before the current word, or NULL. */
+	const char *redirection;
+	/* An unquoted {, [ or ~ in the current word, or NULL. */
+	const char *bracket;
 };
 
 struct scanner {
@@ -45,13 +47,15 @@ struct scanner {
 	bool is_at_command; /* the next word would name a program */
 	bool is_at_word;    /* a word may begin here */
 	bool is_literal; /* the current word has no placeholder and no variable */
-	bool is_written;  /* it follows a > */
-	size_t word_at;	  /* where it begins in script->words */
-	unsigned n_words; /* of the current command, so far */
-	char redirection; /* an enum script_word, & for a descriptor, or 0 */
-	bool has_here, is_in_here; /* a here-document comes, or has come */
+	bool is_written;  /* the current word follows a > */
+	size_t word_at;	  /* offset of the current word in script->words */
+	unsigned n_words; /* words of the current command so far */
+	/* The pending redirection: an enum script_word, '&' after >& or <&, or 0. */
+	char redirection;
+	/* A << was seen; the text of its here-document has begun. */
+	bool has_heredoc, is_in_heredoc;
 	bool names_item;
-	const char *flaw;
+	const char *error;
 };
 
 static enum context context(const struct scanner *sc)
@@ -70,10 +74,10 @@ static size_t level(const struct scanner *sc)
 	return i;
 }
 
-static void enter(struct scanner *sc, enum context c)
+static void push_context(struct scanner *sc, enum context c)
 {
 	if (sc->depth + 1 == DEPTH_MAX) {
-		sc->flaw = "its quotes and brackets are nested too deeply";
+		sc->error = "its quotes and brackets are nested too deeply";
 		return;
 	}
 	bool is_in_test = sc->stack[sc->depth].command.is_in_test &&
@@ -86,7 +90,7 @@ static void enter(struct scanner *sc, enum context c)
 		.command = {.level = sc->depth, .is_in_test = is_in_test}};
 }
 
-static void leave(struct scanner *sc)
+static void pop_context(struct scanner *sc)
 {
 	if (sc->depth == 0)
 		return;
@@ -95,7 +99,8 @@ static void leave(struct scanner *sc)
 	struct script *s = sc->script;
 
 	operand_substitute(s, &f->command, level(sc));
-	/* After `declare -A`, a subscript may be any text. */
+	/* If the script may declare an associative array (`declare -A`), a
+	 * subscript need not be a number. */
 	if (f->context == IN_SUBSCRIPT && strstr(s->source.at, " -A") != NULL)
 		s->may_evaluate = true;
 	else if (f->context == IN_ARITHMETIC || f->context == IN_SUBSCRIPT ||
@@ -103,8 +108,9 @@ static void leave(struct scanner *sc)
 		operand_add_expression(s, text, level(sc));
 }
 
-/* The braces of bash's {a,b} or {1..3} end here. */
-static void note_braces(struct scanner *sc, const char *open)
+/* The scanner is at the '}' that matches `open`. Record {a,b} and {1..3} as
+ * bash syntax. Under bash, reject a placeholder in a range. */
+static void check_brace_expansion(struct scanner *sc, const char *open)
 {
 	struct script *s = sc->script;
 	struct span text = {open, (size_t)(sc->rest.at + 1 - open)};
@@ -115,8 +121,8 @@ static void note_braces(struct scanner *sc, const char *open)
 	s->bashism = text;
 	if (!is_list && s->is_bash && s->n_placeholders > 0 &&
 	    s->placeholders[s->n_placeholders - 1].source.at > open)
-		sc->flaw = "a placeholder cannot be used in {A..B}; write "
-			   "$(seq A B)";
+		sc->error = "a placeholder cannot be used in {A..B}; write "
+			    "$(seq A B)";
 }
 
 /* Split commands into words for operand.h. c is the next character. */
@@ -148,21 +154,22 @@ static void track_command(struct scanner *sc, char c)
 		f->command.name.len = 0;
 }
 
-/* Track brace, pathname and tilde expansion. c is unquoted text. */
+/* Track whether the current word is inside a brace, pathname or tilde
+ * expansion. c is the next unquoted character. */
 static void track_brackets(struct scanner *sc, char c)
 {
 	struct frame *f = &sc->stack[sc->depth];
 	int open = f->bracket != NULL ? *f->bracket : 0;
 
-	if (open == '{' && c == '}' && !sc->is_in_here)
-		note_braces(sc, f->bracket);
+	if (open == '{' && c == '}' && !sc->is_in_heredoc)
+		check_brace_expansion(sc, f->bracket);
 	if (strchr("{[~", c) != NULL)
 		f->bracket = sc->rest.at;
 	else if ((open == '{' && c == '}') || (open == '~' && c == '/'))
 		f->bracket = NULL;
 }
 
-/* Add the current word, which has ended, to the names. */
+/* Append the word that has just ended to script->names. */
 static void add_name(struct scanner *sc)
 {
 	struct script *s = sc->script;
@@ -184,14 +191,14 @@ static void add_name(struct scanner *sc)
 	text_add(&s->names, "", 1);
 }
 
-/* The rest begins with < or >. */
-static void note_redirection(struct scanner *sc)
+/* Record the kind of redirection. The scanner is at a < or >. */
+static void record_redirection(struct scanner *sc)
 {
 	if (sc->rest.at[1] == '&')
 		sc->redirection = '&';
 	else if (sc->rest.at[0] == '>' && sc->redirection == SCRIPT_WRITTEN)
 		sc->redirection = SCRIPT_APPENDED;
-	else if (sc->rest.at[1] == '<') /* the word after <<< is text */
+	else if (sc->rest.at[1] == '<') /* <<< takes text, not a file */
 		sc->redirection = SCRIPT_ARGUMENT;
 	else if (sc->rest.at[1] != '(')
 		sc->redirection = sc->rest.at[0];
@@ -221,7 +228,7 @@ static void begin_command(struct scanner *sc)
 	sc->n_words = 0;
 }
 
-/* Take n bytes as a part of the current word. */
+/* Consume n bytes as a part of the current word. */
 static void take_text(struct scanner *sc, size_t n)
 {
 	text_add(&sc->script->words, sc->rest.at, n);
@@ -246,11 +253,11 @@ static bool take_placeholder(struct scanner *sc)
 	m.source.len = (size_t)(sc->rest.at - m.source.at);
 	for (size_t i = sc->depth; i > m.level; i--)
 		m.must_be_number |= sc->stack[i].context == IN_ARITHMETIC;
-	if (sc->is_in_here)
-		sc->flaw = "a placeholder cannot be used in or after a "
-			   "here-document; write $1 there";
+	if (sc->is_in_heredoc)
+		sc->error = "a placeholder cannot be used in or after a "
+			    "here-document; write $1 there";
 	else if (sc->is_at_command)
-		sc->flaw = "an item cannot be the name of a command";
+		sc->error = "an item cannot be the name of a command";
 	s->placeholders =
 		xgrown(s->placeholders, s->n_placeholders, &s->cap, sizeof(m));
 	s->placeholders[s->n_placeholders++] = m;
@@ -260,7 +267,8 @@ static bool take_placeholder(struct scanner *sc)
 	return true;
 }
 
-/* Enter the subscript or offset, if any, that begins after n more bytes. */
+/* If an array subscript or a substring offset, as in ${a[1]} or ${a:1}, begins
+ * n bytes ahead, move into it and return true. */
 static bool enter_index(struct scanner *sc, size_t n)
 {
 	const char *at = sc->rest.at + n;
@@ -268,11 +276,12 @@ static bool enter_index(struct scanner *sc, size_t n)
 	if (at[0] != '[' && (at[0] != ':' || strchr("-=?+", at[1]) != NULL))
 		return false;
 	sc->rest = span_after(sc->rest, n + 1);
-	enter(sc, at[0] == '[' ? IN_SUBSCRIPT : IN_OFFSET);
+	push_context(sc, at[0] == '[' ? IN_SUBSCRIPT : IN_OFFSET);
 	return true;
 }
 
-/* The scanner is after "${". */
+/* Check a parameter expansion for bash syntax, and enter its subscript or
+ * offset. The scanner is just after "${". */
 static void take_braced_parameter(struct scanner *sc)
 {
 	const char *at = sc->rest.at;
@@ -288,8 +297,9 @@ static void take_braced_parameter(struct scanner *sc)
 	if (!sc->script->is_bash)
 		return;
 	sc->script->may_evaluate |= at[0] == '!';
+	/* The '}' of this nested expansion must not end the outer offset. */
 	if (!enter_index(sc, n) && context(sc) == IN_OFFSET)
-		enter(sc, IN_OFFSET); /* to match its closing brace */
+		push_context(sc, IN_OFFSET);
 }
 
 static void step_in_index(struct scanner *sc, char c)
@@ -298,15 +308,15 @@ static void step_in_index(struct scanner *sc, char c)
 
 	take_text(sc, 1);
 	if (c == '[')
-		enter(sc, IN_SUBSCRIPT);
+		push_context(sc, IN_SUBSCRIPT);
 	if (is_end)
-		leave(sc);
+		pop_context(sc);
 	if (is_end && c == ']' && sc->rest.at[0] == ':' &&
 	    sc->stack[sc->depth + 1].start[-2] != '$')
 		enter_index(sc, 0);
 }
 
-/* The scanner is after the dollar sign. */
+/* Scan what follows a dollar sign, and record whether it refers to the item. */
 static void take_parameter(struct scanner *sc)
 {
 	bool is_braced = span_take(&sc->rest, "{");
@@ -323,7 +333,7 @@ static void take_parameter(struct scanner *sc)
 	if (!is_braced && sc->rest.at[0] == '\'' && context(sc) != IN_DOUBLE) {
 		sc->script->bashism = (struct span){sc->rest.at - 1, 2};
 		if (sc->script->is_bash && span_take(&sc->rest, "'"))
-			enter(sc, IN_ESCAPES);
+			push_context(sc, IN_ESCAPES);
 	} else if (is_braced) {
 		take_braced_parameter(sc);
 	} else if (sc->script->is_bash && sc->rest.at[0] == '[') {
@@ -337,11 +347,11 @@ static bool take_expansion(struct scanner *sc)
 	if (sc->rest.len > 1 && span_take(&sc->rest, "\\")) {
 		take_text(sc, 1);
 	} else if (span_take(&sc->rest, "$((")) {
-		enter(sc, IN_ARITHMETIC);
-		enter(sc, IN_ARITHMETIC);
+		push_context(sc, IN_ARITHMETIC);
+		push_context(sc, IN_ARITHMETIC);
 		sc->is_literal = sc->is_at_command = false;
 	} else if (span_take(&sc->rest, "$(")) {
-		enter(sc, IN_COMMANDS);
+		push_context(sc, IN_COMMANDS);
 		begin_command(sc);
 	} else if (span_take(&sc->rest, "$")) {
 		take_parameter(sc);
@@ -349,15 +359,16 @@ static bool take_expansion(struct scanner *sc)
 		return false;
 	} else if (context(sc) == IN_BACKQUOTES) {
 		end_word(sc);
-		leave(sc);
+		pop_context(sc);
 	} else {
-		enter(sc, IN_BACKQUOTES);
+		push_context(sc, IN_BACKQUOTES);
 		begin_command(sc);
 	}
 	return true;
 }
 
-/* Take the character c, which is not quoted, if it is an operator. */
+/* If the unquoted character c is a blank or begins an operator, consume that
+ * and return true. */
 static bool take_operator(struct scanner *sc, char c)
 {
 	bool is_arithmetic = context(sc) == IN_ARITHMETIC;
@@ -366,15 +377,15 @@ static bool take_operator(struct scanner *sc, char c)
 		return false;
 	end_word(sc);
 	if (c == '<' || c == '>')
-		note_redirection(sc);
+		record_redirection(sc);
 	sc->is_written |= c == '>';
 	if (span_take(&sc->rest, "<<<") || span_take(&sc->rest, ">&") ||
 	    span_take(&sc->rest, "<&") || span_take(&sc->rest, ">|")) {
 		sc->is_at_command = false;
 		return true;
 	}
-	sc->has_here |= !is_arithmetic && strncmp(sc->rest.at, "<<", 2) == 0;
-	sc->is_in_here |= sc->has_here && c == '\n';
+	sc->has_heredoc |= !is_arithmetic && strncmp(sc->rest.at, "<<", 2) == 0;
+	sc->is_in_heredoc |= sc->has_heredoc && c == '\n';
 	if (!is_arithmetic && strncmp(sc->rest.at, "((", 2) == 0)
 		sc->script->bashism = (struct span){sc->rest.at, 2};
 	/* The array a=({} x) and the pattern !({}) are not subshells. */
@@ -382,10 +393,11 @@ static bool take_operator(struct scanner *sc, char c)
 		       strchr("=!@?*+", sc->rest.at[-1]) != NULL;
 
 	if (c == '(')
-		enter(sc, is_arithmetic || sc->rest.at[1] == '(' ? IN_ARITHMETIC
-								 : IN_COMMANDS);
+		push_context(sc, is_arithmetic || sc->rest.at[1] == '('
+					 ? IN_ARITHMETIC
+					 : IN_COMMANDS);
 	if (c == ')')
-		leave(sc);
+		pop_context(sc);
 	if (c != ' ' && c != '\t')
 		sc->is_at_command = strchr("\n;|&(", c) != NULL &&
 				    context(sc) != IN_ARITHMETIC && !is_list &&
@@ -405,31 +417,31 @@ static void step(struct scanner *sc)
 	if (take_placeholder(sc))
 		return;
 	if (in == IN_COMMENT && c == '\n') {
-		leave(sc);
+		pop_context(sc);
 	} else if (in == IN_COMMENT) {
 		sc->rest = span_after(sc->rest, 1);
 	} else if (in == IN_ESCAPES && c == '\\' && sc->rest.len > 1) {
 		take_text(sc, 2);
 	} else if (in == IN_SINGLE || in == IN_ESCAPES) {
 		if (span_take(&sc->rest, "'"))
-			leave(sc);
+			pop_context(sc);
 		else
 			take_text(sc, 1);
 	} else if (take_expansion(sc)) {
 		return;
 	} else if (in == IN_DOUBLE) {
 		if (span_take(&sc->rest, "\""))
-			leave(sc);
+			pop_context(sc);
 		else
 			take_text(sc, 1);
 	} else if (c == '\'' || c == '"') {
 		sc->rest = span_after(sc->rest, 1);
 		sc->is_at_word = false;
-		enter(sc, c == '"' ? IN_DOUBLE : IN_SINGLE);
+		push_context(sc, c == '"' ? IN_DOUBLE : IN_SINGLE);
 	} else if (in == IN_SUBSCRIPT || in == IN_OFFSET) {
 		step_in_index(sc, c);
 	} else if (c == '#' && sc->is_at_word && in != IN_ARITHMETIC) {
-		enter(sc, IN_COMMENT);
+		push_context(sc, IN_COMMENT);
 	} else if (!take_operator(sc, c)) {
 		track_brackets(sc, c);
 		take_text(sc, 1);
@@ -449,27 +461,29 @@ const char *script_init(struct script *s,
 			     .is_bash = syntax->is_bash};
 	sc.rest = s->source;
 	begin_command(&sc);
-	while (sc.rest.len > 0 && sc.flaw == NULL && !sc.is_in_here)
+	while (sc.rest.len > 0 && sc.error == NULL && !sc.is_in_heredoc)
 		step(&sc);
 	track_command(&sc, '\n');
 	struct span bashism = s->bashism;
 
-	while (sc.rest.len > 0 && sc.flaw == NULL)
+	while (sc.rest.len > 0 && sc.error == NULL)
 		step(&sc);
 	track_command(&sc, '\n');
-	if (sc.is_in_here) /* Its text may be in any language. */
+	/* Ignore apparent bash syntax in a here-document, whose text may be in
+	 * any language. */
+	if (sc.is_in_heredoc)
 		s->bashism = bashism;
 	end_word(&sc);
 	s->appends = !sc.names_item && !s->reads_arguments;
-	/* In a here-document, quotes are text. */
-	if (sc.flaw == NULL && !sc.is_in_here &&
+	/* Quotes need not be balanced in a here-document. */
+	if (sc.error == NULL && !sc.is_in_heredoc &&
 	    (context(&sc) == IN_SINGLE || context(&sc) == IN_DOUBLE))
 		return "a quote is not closed";
-	if (sc.flaw == NULL && s->appends &&
-	    (sc.is_at_command || sc.is_in_here || sc.depth > 0))
+	if (sc.error == NULL && s->appends &&
+	    (sc.is_at_command || sc.is_in_heredoc || sc.depth > 0))
 		return "the script has no placeholder; write {} where the item "
 		       "belongs";
-	return sc.flaw;
+	return sc.error;
 }
 
 void script_finish(struct script *s)
@@ -481,8 +495,8 @@ void script_finish(struct script *s)
 
 /* ---- Writing ---- */
 
-/* Add the source, with each placeholder as its variable, or as values[i] if that is not
- * NULL. values may be NULL. */
+/* Append the script to out, replacing placeholder i with values[i]. If values
+ * or values[i] is NULL, use the placeholder's shell variable instead. */
 static void put_body(const struct script *s, char *const *values,
 		     struct text *out)
 {
@@ -518,7 +532,8 @@ void script_put(const struct script *s, struct text *out)
 		text_puts(out, " \"$@\"");
 }
 
-/* Would a value in the place of m join its neighbours, as in $x{} or {}>f? */
+/* Return whether a literal value in place of m could merge with the adjacent
+ * shell syntax, as in $x{} or {}>f. */
 static bool would_join(const struct script *s,
 		       const struct script_placeholder *m)
 {
@@ -542,8 +557,8 @@ static void put_columns(const struct row *r, struct text *out)
 	}
 }
 
-void script_put_for(const struct script *s, const struct row *r,
-		    const char *slot, struct text *out)
+void script_put_for_display(const struct script *s, const struct row *r,
+			    const char *slot, struct text *out)
 {
 	char **values =
 		(char **)xcalloc(s->n_placeholders + 1, sizeof(*values));
@@ -558,7 +573,7 @@ void script_put_for(const struct script *s, const struct row *r,
 		char *text = operand_value(s, m, r, slot);
 		struct span value = {text, strlen(text)};
 
-		if (row_is_plain(value) && !m->needs_variable &&
+		if (row_is_shell_safe(value) && !m->needs_variable &&
 		    !would_join(s, m)) {
 			values[i] = text;
 			continue;

@@ -6,8 +6,8 @@
  *
  * This form expands to one word both inside and outside double quotes. The
  * scanner therefore needs little shell grammar, and even a misparse does not
- * execute an item as code. operand.h handles the places where a shell
- * evaluates the value of a variable. Pure. */
+ * execute an item as code. operand.h handles the places where a shell evaluates
+ * the value of a variable. No I/O. */
 #ifndef FS_BATCH_INPUT_SCRIPT_H
 #define FS_BATCH_INPUT_SCRIPT_H
 
@@ -17,16 +17,20 @@
 struct script_placeholder {
 	struct placeholder placeholder;
 	struct span source;
-	const char *quote;   /* the ' or $' that is open here, or "" */
-	size_t level;	     /* nesting depth of the command that receives it */
-	bool needs_variable; /* its value could be syntax if it were inlined */
+	/* The quote that encloses the placeholder: ' or $', or else empty. */
+	const char *quote;
+	size_t level; /* nesting depth of the command that receives the value */
+	/* Never inline the value for display, because the shell could parse it
+	 * as syntax. */
+	bool needs_variable;
 	/* Set in arithmetic, where bash evaluates a variable as code. */
 	bool must_be_number;
-	bool is_expanded_twice; /* by bash, in the word after >& */
+	/* The placeholder follows >&, where bash expands a word twice. */
+	bool is_expanded_twice;
 };
 
 enum script_word {
-	SCRIPT_FIRST = 'c', /* of a command */
+	SCRIPT_FIRST = 'c', /* the first word of a command */
 	SCRIPT_ARGUMENT = 'a',
 	SCRIPT_READ = '<',
 	SCRIPT_WRITTEN = '>',
@@ -38,31 +42,33 @@ struct script {
 	struct script_placeholder *placeholders;
 	size_t n_placeholders, cap;
 	bool is_bash;
-	bool may_evaluate;    /* the item may reach arithmetic indirectly */
-	bool expands_twice;   /* the item may be part of the word after >& */
-	struct span bashism;  /* syntax that a POSIX shell lacks, or empty */
-	bool reads_arguments; /* it has $1 or "$@", which are the columns */
-	bool appends;	      /* the script does not use the item: append it */
-	/* Literal words that do not follow a >, each terminated by a NUL. */
+	bool may_evaluate;   /* the item may reach arithmetic indirectly */
+	bool expands_twice;  /* the item may be part of the word after >& */
+	struct span bashism; /* syntax that a POSIX shell lacks, or empty */
+	/* The script reads the columns through $1 to $9, $@ or $*. */
+	bool reads_arguments;
+	bool appends; /* the script does not use the item: append it */
+	/* The words that have no placeholder or variable and do not follow a >.
+	 * Each ends with a NUL. */
 	struct text words;
 	/* All words, unquoted but not expanded. Each begins with its enum
 	 * script_word, and ends with a NUL. */
 	struct text names;
 };
 
-/* source is borrowed until script_finish(). Returns why it cannot be used, as a
- * sentence, or NULL. */
+/* Parse source, which is borrowed until script_finish(). Returns an error
+ * message, or NULL. */
 const char *script_init(struct script *s,
 			const struct placeholder_syntax *syntax,
 			const char *source);
 void script_finish(struct script *s);
 
-/* Add the script for `sh -c`. Its arguments are the values of the placeholders, and
- * then the columns. */
+/* Append the script to out in the form that is passed to `sh -c`. It expects
+ * the values of the placeholders as arguments, followed by the columns. */
 void script_put(const struct script *s, struct text *out);
 
 /* Append an equivalent script for display, with the values of r filled in. */
-void script_put_for(const struct script *s, const struct row *r,
-		    const char *slot, struct text *out);
+void script_put_for_display(const struct script *s, const struct row *r,
+			    const char *slot, struct text *out);
 
 #endif

@@ -10,7 +10,7 @@
 
 struct shape {
 	size_t n_columns;
-	size_t n_used;	  /* up to the last column that is not empty */
+	size_t n_used;	  /* columns, not counting empty ones at the end */
 	bool has_padding; /* a cell begins or ends with a blank */
 };
 
@@ -69,13 +69,15 @@ static void report(const struct sources *s, const struct source *source,
 {
 	cli_say(s->verb, "%s%s, %s %u %s",
 		s->has_header ? "" : "warning: ", sources_name(source),
-		s->is_null ? "item" : "line", source->lines[row], problem);
+		s->is_nul_separated ? "item" : "line", source->lines[row],
+		problem);
 	if (s->has_header)
 		exit(EX_USAGE);
 }
 
-/* A spreadsheet pads a title with empty cells to the width of the table. Among
- * data, a single word followed by one empty cell is too common to report. */
+/* Return whether the first row looks like a title, which a spreadsheet pads
+ * with empty cells to the table's width. Without --header, a single word
+ * followed by one empty cell does not count, because that is common in data. */
 static bool has_padded_title(const struct sources *s,
 			     const struct source *source, size_t width)
 {
@@ -100,12 +102,13 @@ static const char *advice(const struct sources *s, size_t row, bool is_short)
 	if (is_short)
 		return row == 0 ? "if it is a title, remove it"
 				: "add the missing cells, or remove the row";
-	return s->is_table ? "quote cells that contain the separator, such as "
-			     "decimal commas, or choose another with --colsep"
-			   : "if quoted cells contain the separator, add --csv";
+	return s->is_csv ? "quote cells that contain the separator, such as "
+			   "decimal commas, or choose another with --colsep"
+			 : "if quoted cells contain the separator, add --csv";
 }
 
-/* Names are trimmed but cells are not, which would go unnoticed in "a, b". */
+/* Warn once if a cell has leading or trailing blanks, as in "a, b". Column
+ * names are trimmed but cells are not, which is easy to miss. */
 static void check_padding(const struct sources *s, const struct source *source)
 {
 	const char *value = source->values.base;
@@ -145,8 +148,9 @@ void shape_check(const struct sources *s, const struct source *source)
 			continue;
 		snprintf(problem, sizeof(problem),
 			 "has %zu column%s, but %s %u has %zu; %s", n,
-			 n == 1 ? "" : "s", s->is_null ? "item" : "line", line,
-			 width, advice(s, i, n < width));
+			 n == 1 ? "" : "s",
+			 s->is_nul_separated ? "item" : "line", line, width,
+			 advice(s, i, n < width));
 		report(s, source, i, problem);
 	}
 	if (n_unequal > SHAPE_WARNINGS_MAX)
@@ -171,7 +175,8 @@ void shape_take_header(struct sources *s, struct source *source)
 	}
 	row_finish(&r);
 	if (source->path == NULL) {
-		/* Unequal entries would shift the named columns after them. */
+		/* All entries of a ::: list must have the same number of
+		 * columns, or the named columns after them would shift. */
 		const char *value = first;
 
 		for (size_t i = 0; i < source->n; i++, value = next(value))

@@ -5,7 +5,8 @@
 
 #include "fs/batch/input/sources.h"
 
-#define SHAPE_WARNINGS_MAX 5 /* about unequal rows, for each file */
+/* Maximum warnings about rows of unequal length, for each file. */
+#define SHAPE_WARNINGS_MAX 5
 
 /* Report title rows and rows of unequal length in a loaded file. With --header
  * this exits with status 64. Otherwise it warns, as they may be intended. */

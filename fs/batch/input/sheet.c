@@ -20,15 +20,16 @@ struct pass {
 	void *data;
 	bool is_guess; /* the delimiter may be wrong */
 	char line_end;
-	unsigned line;	   /* that is being parsed */
-	unsigned row_line; /* in which the current row has begun */
+	unsigned line;	   /* number of the line being parsed */
+	unsigned row_line; /* line on which the current row began */
 	struct text row;
 	size_t n_cells;
-	bool is_filled; /* one of them is not blank */
+	bool is_filled; /* the current row has a non-blank cell */
 
 	bool is_malformed;
-	size_t n_rows, n_split; /* all, and those with several cells */
-	size_t width;		/* of the last row */
+	/* Non-empty rows, and how many of them have several cells. */
+	size_t n_rows, n_split;
+	size_t width; /* number of cells in the previous row */
 	bool is_ragged;
 };
 
@@ -60,8 +61,8 @@ static void on_row_end(int end, void *data)
 	p->row_line = p->line + (end == p->line_end);
 }
 
-/* Blanks around a cell belong to it. */
-static int is_no_space(unsigned char c)
+/* Tell libcsv that no character is a space, so that it does not trim cells. */
+static int is_never_space(unsigned char c)
 {
 	(void)c;
 	return 0;
@@ -85,7 +86,9 @@ static bool is_literal_quote(const struct pass *p, struct span line, size_t i,
 static bool parse_line(struct pass *p, struct csv_parser *parser,
 		       struct span line)
 {
-	if (p->line == p->row_line) /* Files may have been concatenated. */
+	/* Skip a byte order mark before any row, because files may have been
+	 * concatenated. */
+	if (p->line == p->row_line)
 		span_take(&line, UTF8_BOM);
 	for (size_t i = 0;; i++) {
 		i += csv_parse(parser, line.at + i, line.len - i, on_cell,
@@ -107,8 +110,9 @@ static void parse(struct pass *p, struct span text, char delimiter)
 	p->line_end = memchr(text.at, '\n', text.len) != NULL ? '\n' : '\r';
 	csv_init(&parser, STRICT);
 	csv_set_delim(&parser, (unsigned char)delimiter);
-	csv_set_space_func(&parser, is_no_space);
-	csv_set_blk_size(&parser, 1 << 20); /* its buffer grows by so much */
+	csv_set_space_func(&parser, is_never_space);
+	/* Let libcsv grow its buffer in steps of 1 MiB. */
+	csv_set_blk_size(&parser, 1 << 20);
 	for (p->row_line = p->line; text.len > 0 && !p->is_malformed;
 	     p->line++) {
 		const char *end = memchr(text.at, p->line_end, text.len);
@@ -125,7 +129,7 @@ static void parse(struct pass *p, struct span text, char delimiter)
 }
 
 /* Score how well the delimiter of p fits the text; higher is better. */
-static int fit(const struct pass *p)
+static int score_delimiter(const struct pass *p)
 {
 	if (p->is_malformed)
 		return 0;
@@ -134,7 +138,7 @@ static int fit(const struct pass *p)
 	return p->is_ragged ? 2 : 3;
 }
 
-static int guess(struct span text, char *delimiter, char *why)
+static int guess_delimiter(struct span text, char *delimiter, char *why)
 {
 	struct pass best = {0};
 	char rival = 0;
@@ -143,11 +147,14 @@ static int guess(struct span text, char *delimiter, char *why)
 		struct pass p = {.is_guess = true};
 
 		parse(&p, text, delimiters[i]);
-		if (i > 0 && fit(&p) > 1 && fit(&p) == fit(&best))
+		if (i > 0 && score_delimiter(&p) > 1 &&
+		    score_delimiter(&p) == score_delimiter(&best))
 			rival = delimiters[i];
 		/* Do not mistake a table with a quoting error for a single
 		 * column. */
-		if (i == 0 || (fit(&p) > 1 && fit(&p) > fit(&best)) ||
+		if (i == 0 ||
+		    (score_delimiter(&p) > 1 &&
+		     score_delimiter(&p) > score_delimiter(&best)) ||
 		    (p.is_malformed && p.n_split > best.n_split)) {
 			best = p;
 			rival = 0;
@@ -162,7 +169,8 @@ static int guess(struct span text, char *delimiter, char *why)
 			     *delimiter, rival == ';' ? ";" : "\\t");
 }
 
-/* Accepts forms such as -0,5 and 1.234,5 and 1,0E-03 and 2,5 %. */
+/* Return whether line is a number with a decimal comma, such as "-0,5",
+ * "1.234,5", "1,0E-03" or "2,5 %". */
 static bool is_decimal(struct span line, const char *comma)
 {
 	for (const char *at = line.at; at < line.at + line.len; at++)
@@ -213,7 +221,7 @@ int sheet_read(struct span text, char delimiter, sheet_row_cb on_row,
 	}
 	struct pass p = {.on_row = on_row, .data = data, .line = check.line};
 
-	if (delimiter == 0 && guess(text, &delimiter, why) < 0)
+	if (delimiter == 0 && guess_delimiter(text, &delimiter, why) < 0)
 		return -EINVAL;
 	parse(&check, text, delimiter);
 	if (check.is_malformed)

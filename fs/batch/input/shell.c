@@ -116,9 +116,10 @@ static bool misreads_redirection(struct parser *p, const char *script)
 	return is_misread;
 }
 
-/* Return why the shell cannot run text, the expansion of s, or NULL. */
-static char *find_flaw(struct parser *p, const struct script *s,
-		       const char *text)
+/* Return why the shell cannot run `text`, the output of script_put() for s, or
+ * NULL. free() releases the message. */
+static char *find_syntax_error(struct parser *p, const struct script *s,
+			       const char *text)
 {
 	if (!parses(p, text)) {
 		if (s->appends && parses(p, s->source.at))
@@ -145,17 +146,18 @@ void shell_check(const char *verb, const char *shell, const struct script *s)
 
 	script_put(s, &text);
 	text_add(&text, "", 1);
-	char *flaw = find_flaw(&p, s, text.base);
+	char *error = find_syntax_error(&p, s, text.base);
 
 	text_finish(&text);
-	if (flaw != NULL) {
-		cli_say(verb, "-c: %s", flaw);
-		free(flaw);
+	if (error != NULL) {
+		cli_say(verb, "-c: %s", error);
+		free(error);
 		exit(EX_USAGE);
 	}
 }
 
-void shell_warn(const char *verb, const char *shell, const struct script *s)
+void shell_warn_of_bashism(const char *verb, const char *shell,
+			   const struct script *s)
 {
 	if (!s->is_bash && s->bashism.len > 0)
 		cli_say(verb,
@@ -164,7 +166,7 @@ void shell_warn(const char *verb, const char *shell, const struct script *s)
 			(int)s->bashism.len, s->bashism.at, shell);
 }
 
-void shell_warn_of_words(const char *verb, char *const *words, size_t n)
+void shell_warn_of_redirection(const char *verb, char *const *words, size_t n)
 {
 	if (n < 3 || !shell_is_supported(words[0]) ||
 	    fnmatch("-*([a-z])c", words[1], FNM_EXTMATCH) != 0 ||

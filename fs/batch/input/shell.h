@@ -16,9 +16,10 @@ bool shell_is_bash(const char *shell);
 void shell_check(const char *verb, const char *shell, const struct script *s);
 
 /* Warn if s has bash syntax that shell would accept with another meaning. */
-void shell_warn(const char *verb, const char *shell, const struct script *s);
+void shell_warn_of_bashism(const char *verb, const char *shell,
+			   const struct script *s);
 
 /* Warn if the n words are `sh -c SCRIPT...`, and that shell would misread &>. */
-void shell_warn_of_words(const char *verb, char *const *words, size_t n);
+void shell_warn_of_redirection(const char *verb, char *const *words, size_t n);
 
 #endif

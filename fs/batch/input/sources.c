@@ -27,7 +27,7 @@ static bool is_separator(const char *word)
 	       (word[n] == '\0' || strcmp(word + n, "+") == 0);
 }
 
-size_t sources_find(char *const *words, size_t n)
+size_t sources_find_separator(char *const *words, size_t n)
 {
 	size_t i = 0;
 
@@ -50,7 +50,7 @@ void sources_add_file(struct sources *s, const char *path)
 void sources_parse(struct sources *s, char *const *words, size_t n)
 {
 	while (n > 0) {
-		size_t n_args = sources_find(words + 1, n - 1);
+		size_t n_args = sources_find_separator(words + 1, n - 1);
 		bool are_files = words[0][3] == ':';
 
 		assert(is_separator(words[0]));
@@ -96,8 +96,8 @@ static void add_value(const struct sources *s, struct source *source,
 	add_row(source, value, line);
 }
 
-/* The bytes are not converted: the encoding is unknown, and they may be the
- * correct name of a file. */
+/* Warn if text is not UTF-8. It is not converted, because its encoding is
+ * unknown, and the bytes may be the correct name of a file. */
 static void check_encoding(const struct sources *s, const struct source *source,
 			   struct span text)
 {
@@ -165,9 +165,10 @@ static void add_lines(const struct sources *s, struct source *source,
 	}
 }
 
-/* An editor may have added a newline after the last NUL. */
-static void add_strings(const struct sources *s, struct source *source,
-			const struct text *text)
+/* Add the NUL-separated values in text. Ignore a newline after the last NUL,
+ * which an editor may have added. */
+static void add_nul_separated(const struct sources *s, struct source *source,
+			      const struct text *text)
 {
 	const char *end = text->base + text->len;
 
@@ -195,10 +196,10 @@ static void load_file(const struct sources *s, struct source *source)
 	}
 	if (!is_stdin)
 		close(fd);
-	if (s->is_table)
+	if (s->is_csv)
 		add_table(s, source, (struct span){text.base, text.len});
-	else if (s->is_null)
-		add_strings(s, source, &text);
+	else if (s->is_nul_separated)
+		add_nul_separated(s, source, &text);
 	else
 		add_lines(s, source, (struct span){text.base, text.len});
 	text_finish(&text);
@@ -211,12 +212,12 @@ static void load(struct sources *s, struct source *source)
 	for (size_t i = 0; i < source->n_args; i++) {
 		struct span arg = {source->args[i], strlen(source->args[i])};
 
-		if (s->is_table)
+		if (s->is_csv)
 			add_table(s, source, arg);
 		else
 			add_value(s, source, arg, 0);
 	}
-	if (source->path != NULL && (s->is_table || s->separator != NULL))
+	if (source->path != NULL && (s->is_csv || s->separator != NULL))
 		shape_check(s, source);
 	if (s->has_header && source->n > 0)
 		shape_take_header(s, source);
@@ -225,17 +226,17 @@ static void load(struct sources *s, struct source *source)
 			  sources_name(source));
 }
 
-void sources_load(struct sources *s, uint64_t most)
+void sources_load(struct sources *s, uint64_t max_items)
 {
 	s->n_left = 1;
 	for (struct source *source = s->all; source < s->all + s->n; source++) {
 		load(s, source);
-		if (source->n > 0 && s->n_left > most / source->n)
+		if (source->n > 0 && s->n_left > max_items / source->n)
 			cli_usage(
 				s->verb,
 				"the lists would combine to more than %" PRIu64
 				" items",
-				most);
+				max_items);
 		s->n_left *= source->n;
 	}
 }
@@ -245,7 +246,8 @@ void sources_load(struct sources *s, uint64_t most)
 unsigned sources_next(struct sources *s, struct text *out)
 {
 	assert(s->n > 0 && s->n_left > 0);
-	bool has_lines = s->n == 1 && s->all->path != NULL && !s->is_null;
+	bool has_lines =
+		s->n == 1 && s->all->path != NULL && !s->is_nul_separated;
 	unsigned line = has_lines ? s->all->lines[s->all->index] : 0;
 
 	out->len = 0;

@@ -10,36 +10,38 @@
 #include "fs/batch/input/row.h"
 
 struct source {
-	const char *path;  /* of its file, - for stdin; or NULL */
-	char *const *args; /* without a file */
+	const char *path;  /* the file, "-" for stdin, or NULL for a ::: list */
+	char *const *args; /* the entries of a ::: list */
 	size_t n_args;
 
-	struct text values; /* each is ended by a NUL */
-	unsigned *lines;    /* where each value is in the file */
+	struct text values; /* the loaded values, each NUL-terminated */
+	unsigned *lines;    /* the line number of each value */
 	size_t n, cap;
-	size_t index, at; /* of the current value, and its offset */
+	/* The current value's index, and its offset in `values`. */
+	size_t index, at;
 };
 
-/* Set the first group, and leave the rest zero. */
+/* Set the members up to has_header, and zero the rest. */
 struct sources {
 	const char *verb;
-	bool is_null;	       /* values in files end with a NUL */
-	bool is_table;	       /* --csv */
-	char delimiter;	       /* of tables; 0: see sheet_read() */
+	bool is_nul_separated; /* values in files end with a NUL */
+	bool is_csv;	       /* --csv */
+	char delimiter;	       /* the CSV separator; 0: detect it */
 	const char *separator; /* --colsep without --csv, or NULL */
 	bool has_header; /* the first row of each file names its columns */
 
-	struct row names; /* of all columns, if has_header */
+	struct row names; /* with has_header: the names of all columns */
 	struct source *all;
 	size_t n, cap;
-	uint64_t n_left; /* items */
+	uint64_t n_left; /* items that sources_next() has yet to return */
 };
 
 /* Return the number of words before the first ::: or ::::, or n. */
-size_t sources_find(char *const *words, size_t n);
+size_t sources_find_separator(char *const *words, size_t n);
 
-/* Add the sources that words describe, which begin with ::: or :::: and are
- * borrowed. This reads no file. Exits with 64 if they are wrong. */
+/* Parse the ::: and :::: lists in words, which are borrowed and must begin with
+ * such a separator. No file is read yet. Exits with status 64 on a usage
+ * error. */
 void sources_parse(struct sources *s, char *const *words, size_t n);
 
 void sources_add_file(struct sources *s, const char *path);
@@ -52,18 +54,18 @@ static inline const char *sources_name(const struct source *source)
 	return strcmp(source->path, "-") == 0 ? "input" : source->path;
 }
 
-/* Return whether items are written as row.h describes. */
+/* Return whether the items consist of shell-quoted columns (row.h). */
 static inline bool sources_are_quoted(const struct sources *s)
 {
-	return s->n > 1 || s->is_table;
+	return s->n > 1 || s->is_csv;
 }
 
 /* Read all sources. Prints a message and exits if a source is invalid, or if
- * the number of items would exceed `most`. */
-void sources_load(struct sources *s, uint64_t most);
+ * the number of items would exceed max_items. */
+void sources_load(struct sources *s, uint64_t max_items);
 
-/* Put the next item into out, NUL-terminated; n_left must not be 0. Returns
- * its line if the only source is a file, else 0. */
+/* Put the next item into out, NUL-terminated; n_left must not be 0. Returns its
+ * line number if the only source is a file, else 0. */
 unsigned sources_next(struct sources *s, struct text *out);
 
 #endif

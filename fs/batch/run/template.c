@@ -127,7 +127,7 @@ static char *check_row(const struct template *t, const struct row *r)
 {
 	if (r->n < t->n_columns)
 		return xasprintf("it has no column for {%u}", t->n_columns);
-	return operand_flaw(&t->script, r);
+	return operand_check_row(&t->script, r);
 }
 
 char *template_check_item(const struct template *t, const char *item)
@@ -251,7 +251,7 @@ void template_put(const struct template *t, const char *item, const char *slot,
 	row_init(&r, &t->format, item);
 	assert(r.n >= t->n_columns);
 	if (t->source != NULL)
-		script_put_for(&t->script, &r, slot, out);
+		script_put_for_display(&t->script, &r, slot, out);
 	else
 		fill_words(t, &r, slot, &a);
 	for (size_t i = 0; i < a.n; i++) {
