@@ -11,13 +11,13 @@
 /* ---- Subcommands ---- */
 
 extern const struct cli_verb verb_map, verb_up, verb_down;
-/* Internal: ssh starts these two on a host. */
+/* Internal subcommands, which ssh/bootstrap.sh starts on a host. */
 extern const struct cli_verb verb_agent, verb_survey;
 
 /* ---- The node of `up` ---- */
 
-/* Return the state directory of this user's node, or NULL if there is none.
- * free() releases it. */
+/* Return the state directory of the node that `ringfs up` created for this
+ * user, or NULL if there is none. free() releases it. */
 char *standing_state(void);
 
 /* ---- Batches on other hosts ----
@@ -31,8 +31,10 @@ struct survey {
 	const char *ssh; /* --ssh, or NULL */
 
 	/* The results of the last survey_read(). */
-	json_t *batches; /* as ringfs(1) describes for `queues -S --json` */
-	json_t *errors;	 /* a message for each host that did not answer */
+
+	/* An array, as printed by `queues -S --json`; see ringfs-hosts(7). */
+	json_t *batches;
+	json_t *errors; /* a message for each host that did not answer */
 
 	/* Private. */
 	struct logins *logins;

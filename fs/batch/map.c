@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* map: xargs for a cluster. This is its command line; input.c reads the items,
- * from where origin.c says; template.c makes their commands, and batch.c runs
- * them. */
+/* The command line of `ringfs map`, an xargs for a cluster. origin.c selects
+ * the source of the items, and run/input.c reads them. run/template.c builds
+ * their commands, and run/batch.c runs the batch. */
 #include <limits.h>
 #include <sched.h>
 #include <sys/xattr.h>
@@ -32,7 +32,7 @@ static struct input input = {.fd = STDIN_FILENO, .template = &template};
 static struct batch batch = {.input = &input,
 			     .template = &template,
 			     .pool.is_quiet = true};
-static bool is_dry, skips_empty_input, is_mount_named;
+static bool is_dry_run, skips_empty_input, is_mount_named;
 static const char *halt, *max_args;
 static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;
 
@@ -53,7 +53,7 @@ static const struct cli_option options[] = {
 		 "evaluates it, as eval, ssh and sh -c do"},
 	{"shell", .value = "SHELL", .text = &template.shell, .is_single = true,
 	 .help = "run SCRIPT with SHELL: bash, dash, sh, or a path to one"},
-	{"dry-run", .flag = &is_dry,
+	{"dry-run", .flag = &is_dry_run,
 	 .help = "print the commands without running them; needs no mount"},
 	{"keep-order", 'k', .flag = &batch.keeps_order,
 	 .help = "print the results in the order of the input"},
@@ -146,17 +146,18 @@ static void parse_numbers(const char *verb)
 		batch.pool.attempts = n_retries;
 	if (n_jobs != NOT_GIVEN)
 		batch.pool.n_jobs = n_jobs != 0 ? n_jobs : POOL_JOBS_MAX;
-	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry)
+	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry_run)
 		pool_parse_slots(verb, &batch.pool);
 	if (batch.pool.n_jobs == 0)
 		batch.pool.n_jobs = count_processors();
 }
 
-/* Would release 1.1.0 have refused these options? */
+/* Return whether an option was given that release 1.1.0 rejects. Such a command
+ * line need not be parsed as that release would. */
 static bool has_new_option(void)
 {
 	return template.source != NULL || origin.colsep != NULL ||
-	       origin.sources.is_csv || is_dry ||
+	       origin.sources.is_csv || is_dry_run ||
 	       batch.pool.slots.option != NULL || max_args != NULL ||
 	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
 	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL ||
@@ -165,7 +166,7 @@ static bool has_new_option(void)
 
 /* ---- The command ---- */
 
-static const char *why_text(struct span placeholder)
+static const char *explain_stray_placeholder(struct span placeholder)
 {
 	switch (placeholder.at[1]) {
 	case '#':
@@ -189,10 +190,10 @@ static void warn_of_stray_placeholder(const char *verb)
 	if (placeholder.len == 0 || remote_is_host())
 		return;
 	cli_say(verb, "warning: %.*s is plain text %s", (int)placeholder.len,
-		placeholder.at, why_text(placeholder));
+		placeholder.at, explain_stray_placeholder(placeholder));
 }
 
-static void lend_script(struct pool *p)
+static void set_script_command(struct pool *p)
 {
 	static char option[] = "-c";
 
@@ -222,13 +223,13 @@ static void check_script(const char *verb)
 {
 	const char *shell = template_shell(&template);
 
-	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry)
+	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry_run)
 		shell_check(verb, shell, &template.script);
 	if (!remote_is_host())
 		shell_warn_of_bashism(verb, shell, &template.script);
 }
 
-static void check_names(const struct cli *c, size_t n_words)
+static void check_column_names(const struct cli *c, size_t n_words)
 {
 	if (template.source != NULL)
 		header_check(c->verb, &template.syntax, template.source);
@@ -236,7 +237,8 @@ static void check_names(const struct cli *c, size_t n_words)
 		header_check(c->verb, &template.syntax, c->args[i]);
 }
 
-/* Read the input early, because the command's placeholders depend on it. */
+/* With --header, get the column names, which are needed to parse the command's
+ * placeholders. This loads the input early, except on a host of -S. */
 static void read_header(const struct cli *c, size_t n_words)
 {
 	struct cli_words *sent = &remote.variables;
@@ -250,7 +252,7 @@ static void read_header(const struct cli *c, size_t n_words)
 	origin_open(&origin, c->verb, &batch);
 	template.syntax.names = origin.sources.names;
 	if (template.syntax.names.n > 0)
-		check_names(c, n_words);
+		check_column_names(c, n_words);
 	if (!remote_has_hosts(&remote))
 		return;
 	header_export(&template.syntax.names);
@@ -281,14 +283,14 @@ static void parse_command(const struct cli *c, size_t n_words)
 		read_header(c, n_words);
 	else if (!remote_is_host() &&
 		 (origin.sources.is_csv || origin.colsep != NULL))
-		check_names(c, n_words);
-	const char *flaw = template_init(&template);
+		check_column_names(c, n_words);
+	const char *error = template_init(&template);
 
-	if (flaw != NULL)
-		cli_usage(c->verb, "-c: %s", flaw);
+	if (error != NULL)
+		cli_usage(c->verb, "-c: %s", error);
 	if (template.source != NULL) {
 		check_script(c->verb);
-		lend_script(&batch.pool);
+		set_script_command(&batch.pool);
 	} else if (!remote_is_host()) {
 		shell_warn_of_redirection(c->verb, c->args, n_words);
 	}
@@ -304,13 +306,13 @@ static void check(const struct cli *c)
 	parse_command(c, origin_parse(&origin, c, &template.format));
 	if (!remote_is_host() && !origin.sources.has_header)
 		origin_open(&origin, c->verb, &batch);
-	if (is_dry)
+	if (is_dry_run)
 		exit(dry_run(c->verb, &batch));
 	if (!remote_has_hosts(&remote) || remote_is_worker())
 		pool_await_slots(&batch.pool);
 }
 
-/* No queue is made for a command that cannot be run. */
+/* Exit if the command cannot be executed, before a queue is created for it. */
 static void check_command(const struct cli *c)
 {
 	const struct pool *p = &batch.pool;
@@ -343,8 +345,9 @@ static char *name_queue(const struct cli *c)
 	return name;
 }
 
-/* The queue decides when an item is parked. Only map's own may be changed. */
-static void lift_attempts(const struct cli *c)
+/* Implement --retries 0 by removing the queue's limit on attempts. A -Q queue
+ * in a permanent ring belongs to the user, so only warn about its limit. */
+static void remove_attempt_limit(const struct cli *c)
 {
 	struct text limit = {0};
 
@@ -356,7 +359,7 @@ static void lift_attempts(const struct cli *c)
 	text_finish(&limit);
 }
 
-static void go_remote(struct cli *c, const char *queue)
+static void dispatch_remote_role(struct cli *c, const char *queue)
 {
 	title_enable();
 	is_mount_named = c->given_mount != NULL;
@@ -381,7 +384,7 @@ static int suggest_hosts(void)
 	return EX_UNAVAILABLE;
 }
 
-static void record_files(const struct cli *c)
+static void enable_fingerprints(const struct cli *c)
 {
 	static struct paths paths = {.syntax = &template.syntax,
 				     .format = &template.format};
@@ -402,12 +405,12 @@ static void record_files(const struct cli *c)
 static int run(struct cli *c)
 {
 	if (batch.owns_queue)
-		record_files(c);
+		enable_fingerprints(c);
 	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
 	if (remote_is_host())
 		remote_prepare_hints(c, &remote, &batch);
 	if (n_retries == 0)
-		lift_attempts(c);
+		remove_attempt_limit(c);
 	return remote_is_host() ? remote_run(c, &batch) : batch_run(c, &batch);
 }
 
@@ -456,7 +459,7 @@ const struct cli_verb verb_map = {
 	.arguments = CLI_COMMAND,
 	.most = CLI_MANY,
 	.check = check,
-	.before_ring = go_remote,
+	.before_ring = dispatch_remote_role,
 	.no_ring = suggest_hosts,
 	.check_queue = check_command,
 	.advise = advice_for,

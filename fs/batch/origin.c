@@ -12,15 +12,16 @@
 
 /* Return whether *at looks like an operator of a regular expression, as in ' +'
  * or '[,;]'. Alone or doubled, such a character is an ordinary separator. */
-static bool is_operator(const char *text, const char *at)
+static bool is_regex_operator(const char *text, const char *at)
 {
 	return *at == '[' ? strchr(at, ']') != NULL
 			  : strchr("+*", *at) != NULL && at > text &&
 				    at[-1] != *at;
 }
 
-/* GNU parallel takes a regular expression, so people escape what is special in
- * one. */
+/* Parse --colsep as literal text. GNU parallel takes a regular expression, so
+ * accept backslash escapes such as \|, and reject text that looks like a
+ * pattern. */
 static void parse_colsep(struct origin *o, const char *verb,
 			 struct row_format *format)
 {
@@ -33,7 +34,7 @@ static void parse_colsep(struct origin *o, const char *verb,
 		at += is_escape;
 		if (n + 1 == sizeof(text) ||
 		    (is_escape ? *at != 't' && isalnum((unsigned char)*at)
-			       : is_operator(o->colsep, at)))
+			       : is_regex_operator(o->colsep, at)))
 			cli_usage(
 				verb,
 				"--colsep is not a regular expression, but "
@@ -50,7 +51,8 @@ static void parse_colsep(struct origin *o, const char *verb,
 	o->sources.separator = format->separator;
 }
 
-/* xargs and release 1.1.0 read only the last file; GNU parallel combines them. */
+/* Use the last -a file, as xargs and release 1.1.0 do. GNU parallel would
+ * combine several files, so a repeated -a causes a warning or an error. */
 static void parse_arg_file(struct origin *o, const char *verb)
 {
 	static const char advice[] =
@@ -65,7 +67,7 @@ static void parse_arg_file(struct origin *o, const char *verb)
 		cli_say(verb, "warning: only the last -a counts; %s", advice);
 }
 
-static bool has_idle_stdin(void)
+static bool stdin_is_unused(void)
 {
 	struct stat in, null;
 
@@ -74,16 +76,16 @@ static bool has_idle_stdin(void)
 		in.st_rdev == null.st_rdev);
 }
 
-/* Find the sources after the command, and return the number of its words. In
- * release 1.1.0, ::: is an argument like any other. It stays one where that
- * release had items to read. */
+/* Parse the ::: and :::: lists, and return the number of words in the command.
+ * Release 1.1.0 treated ::: as an ordinary argument. For compatibility it still
+ * is one with -a, or if stdin may have items and no newer option is used. */
 static size_t find_sources(struct origin *o, const struct cli *c)
 {
 	size_t n = sources_find_separator(c->args, c->n);
 
 	o->sources.verb = c->verb;
 	if (n < c->n && o->arg_file == NULL &&
-	    (o->has_new_option || has_idle_stdin())) {
+	    (o->has_new_option || stdin_is_unused())) {
 		sources_parse(&o->sources, c->args + n, c->n - n);
 		return n;
 	}
@@ -103,18 +105,20 @@ static size_t find_sources(struct origin *o, const struct cli *c)
 	return c->n;
 }
 
-/* GNU parallel finds the failed commands in its job log, and reads no items. */
+/* Reject --retry-failed without input. Users of GNU parallel may try that,
+ * because it reads the failed commands from its job log. */
 static void check_retry(const struct origin *o, const char *verb,
 			const struct batch *b)
 {
 	if (b->retries_failed && o->sources.n == 0 && o->arg_file == NULL &&
-	    has_idle_stdin())
+	    stdin_is_unused())
 		cli_usage(verb,
 			  "--retry-failed needs the items: add it to the "
 			  "command line that failed, with the same input");
 }
 
-/* path may be -, for stdin. */
+/* Exit with a usage error if the input file `path` is also the job log. "-" is
+ * stdin. */
 static void check_not_joblog(const char *verb, const struct batch *b,
 			     const char *path)
 {

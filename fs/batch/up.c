@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* up and down: a ring that stays, on this machine or on those that ssh reaches. */
+/* `ringfs up` and `ringfs down` start and stop a long-lived ring, on this
+ * machine or on other hosts over ssh. */
 #include <fnmatch.h>
 #include <libgen.h>
 #include <sysexits.h>
@@ -77,7 +78,7 @@ static void print_nodes(const struct cli *c, const struct plan *p)
 			only_voter);
 }
 
-static bool is_own_mount(const char *dir)
+static bool is_up_mount(const char *dir)
 {
 	return dir != NULL && (fnmatch("*/ringfs-up/*/mnt", dir, 0) == 0 ||
 			       fnmatch("*/ringfs-*-up/mnt", dir, 0) == 0);
@@ -91,7 +92,7 @@ static int print_mounted(struct cli *c)
 		return status;
 	char *dir = xstrdup(c->m.dir);
 
-	if (is_own_mount(dir) && instance_is_orphan(dirname(dir))) {
+	if (is_up_mount(dir) && instance_is_orphan(dirname(dir))) {
 		char *advice = standing_orphan_advice(dir);
 
 		cli_say(c->verb, "warning: %s", advice);
@@ -102,7 +103,8 @@ static int print_mounted(struct cli *c)
 	return EX_OK;
 }
 
-/* Jobs that the machine's other node has run would run again in a new ring. */
+/* Warn if this machine is already set up for another node. `up` starts a
+ * separate ring, in which the jobs that node has finished would run again. */
 static void warn_of_other_node(const struct cli *c)
 {
 	char *standing = standing_state();
@@ -120,8 +122,10 @@ static int run_up(struct cli *c)
 {
 	struct fleet f = {.job.goal = GOAL_UP};
 
-	/* After `export RINGFS=$(ringfs up)` and `down`, start it again. */
-	if (c->n == 0 && !is_own_mount(getenv("RINGFS")) &&
+	/* If the machine is set up for a ring, only print its mount point. But
+	 * if $RINGFS names the mount of `up` itself, go on, because `down` may
+	 * have stopped it. */
+	if (c->n == 0 && !is_up_mount(getenv("RINGFS")) &&
 	    cli_mount_is_expected())
 		return print_mounted(c);
 	if (c->n == 0)
