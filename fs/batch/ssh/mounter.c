@@ -89,7 +89,7 @@ void mounter_remove(const char *dir)
 /* Run fusermount3 as libfuse does. It sends the FUSE descriptor to a socket, which
  * here also receives its messages. */
 static bool run_fusermount(const char *option, const char *path,
-			   struct text *said)
+			   struct text *messages)
 {
 	const char *const argv[] = {"fusermount3", option, "--", path, NULL};
 	int ends[2], status = -1;
@@ -111,14 +111,15 @@ static bool run_fusermount(const char *option, const char *path,
 		_exit(1);
 	}
 	close(ends[1]);
-	cli_read_fd(ends[0], said);
+	cli_read_fd(ends[0], messages);
 	close(ends[0]);
 	return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-/* Mount and unmount a new directory below base; only a trial shows what a security
- * module allows. On success, returns the now unused path; free() releases it. */
-static char *try_below(const char *base, struct text *said)
+/* Try to mount and unmount a new directory below base, because only a trial
+ * shows what AppArmor or SELinux allows. Returns the directory's path, or NULL
+ * on failure. The directory is removed again; free() releases the path. */
+static char *try_mount_below(const char *base, struct text *messages)
 {
 	char *path = xasprintf("%s/.ringfs-mount-XXXXXX", base);
 	bool works = false;
@@ -126,12 +127,12 @@ static char *try_below(const char *base, struct text *said)
 	if (mkdtemp(path) != NULL) {
 		works = run_fusermount(
 			"-osubtype=ringfs,fsname=" MOUNTS_BATCH_SOURCE, path,
-			said);
+			messages);
 		if (works)
-			run_fusermount("-uz", path, said);
+			run_fusermount("-uz", path, messages);
 		rmdir(path);
 	} else {
-		text_printf(said, "%s: %s\n", base, strerror(errno));
+		text_printf(messages, "%s: %s\n", base, strerror(errno));
 	}
 	if (works)
 		return path;
@@ -139,8 +140,9 @@ static char *try_below(const char *base, struct text *said)
 	return NULL;
 }
 
-/* The runtime directory comes last, because it is removed at logout. */
-static bool choose_mount_point(const char *dir, struct text *said)
+/* Find a directory in which fusermount3 may mount, and link dir/mnt to it if
+ * necessary. XDG_RUNTIME_DIR is tried last, because it is removed at logout. */
+static bool choose_mount_point(const char *dir, struct text *messages)
 {
 	const char *bases[] = {dir, "/tmp", getenv("HOME"),
 			       getenv("XDG_RUNTIME_DIR")};
@@ -153,7 +155,7 @@ static bool choose_mount_point(const char *dir, struct text *said)
 		const char *base = bases[n_tried++];
 
 		if (base != NULL && base[0] == '/')
-			found = try_below(base, said);
+			found = try_mount_below(base, messages);
 	}
 	bool works = found != NULL;
 
@@ -169,7 +171,8 @@ static bool choose_mount_point(const char *dir, struct text *said)
 	return works;
 }
 
-/* Another caller may be about to mount there. */
+/* Return whether dir/mnt already links to a mount point elsewhere. That link
+ * must be kept, because another agent may be about to mount there. */
 static bool has_outside_mount_point(const char *dir)
 {
 	char parent[PATH_MAX];
@@ -191,7 +194,8 @@ static bool write_file(const char *path, const char *line)
 	return is_done;
 }
 
-/* This fails for the user namespace that the process is already in. */
+/* Join the "user" or "mnt" namespace of pid. Returns false on failure, which
+ * includes already being in that user namespace. */
 static bool join_namespace(pid_t pid, const char *kind)
 {
 	char *path = xasprintf("/proc/%d/ns/%s", (int)pid, kind);
@@ -206,8 +210,8 @@ static bool join_namespace(pid_t pid, const char *kind)
 	return is_done;
 }
 
-/* The user and group IDs stay the same. Ubuntu allows the namespace but denies
- * mounting in it, which the last call detects. */
+/* Enter new user and mount namespaces, keeping our user and group IDs. Ubuntu
+ * allows that but denies mounting there, which the final mount(2) detects. */
 static bool create_namespace(void)
 {
 	char uids[32], gids[32];
@@ -245,24 +249,26 @@ void mounter_pass_on_capability(void)
 
 /* ---- Choosing ---- */
 
-static bool find_way(const char *dir, bool may_hide, char why[REASON_SIZE])
+static bool choose_mount_method(const char *dir, bool may_use_namespace,
+				char why[REASON_SIZE])
 {
-	struct text said = {0};
+	struct text messages = {0};
 	bool works = has_capability() || has_outside_mount_point(dir) ||
-		     choose_mount_point(dir, &said);
+		     choose_mount_point(dir, &messages);
 	bool is_confined = prctl(PR_CAPBSET_READ, CAP_SYS_ADMIN, 0, 0, 0) == 0;
 
-	if (!works && may_hide)
+	if (!works && may_use_namespace)
 		works = is_in_namespace = create_namespace();
-	text_add(&said, "", 1);
+	text_add(&messages, "", 1);
 	snprintf(why, REASON_SIZE, "no FUSE: %.*s%s",
-		 (int)strcspn(said.base, "\n"), said.base,
+		 (int)strcspn(messages.base, "\n"), messages.base,
 		 is_confined ? "; a container needs --cap-add SYS_ADMIN" : "");
-	text_finish(&said);
+	text_finish(&messages);
 	return works;
 }
 
-const char *mounter_prepare(const char *dir, bool may_hide, pid_t running)
+const char *mounter_prepare(const char *dir, bool may_use_namespace,
+			    pid_t running)
 {
 	static char why[REASON_SIZE];
 	int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
@@ -276,8 +282,10 @@ const char *mounter_prepare(const char *dir, bool may_hide, pid_t running)
 	}
 	close(fd);
 	if (running == 0)
-		return find_way(dir, may_hide, why) ? NULL : why;
-	is_in_namespace = may_hide && join_namespace(running, "user") &&
+		return choose_mount_method(dir, may_use_namespace, why) ? NULL
+									: why;
+	is_in_namespace = may_use_namespace &&
+			  join_namespace(running, "user") &&
 			  join_namespace(running, "mnt");
 	return NULL;
 }

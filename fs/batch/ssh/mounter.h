@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Finds a way for this user to mount a node, whose files are in `dir`. In order:
+/* Finds a way for this user to mount a node, whose files are in `dir`. It tries
+ * to mount, in this order:
  *
  *   1. on dir/mnt;
  *   2. in a private directory below /tmp, the home or the runtime directory,
@@ -12,19 +13,22 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Choose the way, which may move this process into a user namespace. Returns NULL,
- * or the reason why mounting is impossible.
+/* Choose how to mount, which may move this process into a user namespace.
+ * Returns NULL, or the reason why mounting is impossible.
  *
- * may_hide  the mount need not be visible to the user's other processes
- * running   the node's keeper or daemon, whose choice is then adopted; or 0 */
-const char *mounter_prepare(const char *dir, bool may_hide, pid_t running);
+ * Set may_use_namespace if the user's other processes need not see the mount.
+ * `running` is the pid of the node's keeper or daemon, or 0. If there is such a
+ * process, its mount point and namespace are used. */
+const char *mounter_prepare(const char *dir, bool may_use_namespace,
+			    pid_t running);
 
-/* In a user namespace, let the programs that this process executes mount, too.
- * Call it only in the process that starts the daemon. */
+/* In a user namespace, make CAP_SYS_ADMIN survive execve(2), so that the daemon
+ * can mount. Call this only in the process that starts the daemon. */
 void mounter_pass_on_capability(void);
 
-/* Return the mount point as the kernel lists it, or NULL if its parent does not
- * exist. It does not access the mount. free() releases the result. */
+/* Return the mount point as the kernel lists it, or NULL if its parent is
+ * missing or, outside dir, belongs to another user. It does not access the
+ * mount. free() releases the result. */
 char *mounter_path(const char *dir);
 
 /* Create the mount point, and return mounter_path(); or NULL with errno. */
@@ -33,8 +37,8 @@ char *mounter_create(const char *dir);
 /* After unmounting, remove the mount point if it is outside dir. */
 void mounter_remove(const char *dir);
 
-/* Return whether path is a directory of this user. In /tmp and /var/tmp, another user
- * can take any name that is free. */
+/* Return whether path is a directory that this user owns. In /tmp and /var/tmp,
+ * another user can take any name that is free. */
 bool mounter_owns_dir(const char *path);
 
 #endif

@@ -16,7 +16,7 @@ static const char options[] =
 	" -o ControlMaster=no"
 	/* With ControlPersist, ssh discards the errors of a jump host. */
 	" -o ControlPersist=no"
-	/* Many logins run at once, also in the middle of a batch. */
+	/* Never prompt or hang: many logins run at once, even in mid-batch. */
 	" -o BatchMode=yes -o ConnectTimeout=10"
 	/* LogLevel=QUIET would hide that a login was refused. */
 	" -o LogLevel=ERROR";
@@ -56,15 +56,16 @@ char *openssh_command(const char *ssh)
 
 #define SEE_CAUSE "; to see the cause, run: ssh -v HOST true"
 
-/* The first matching row applies to a line. The line with the highest rank is the
- * cause. That is often not the last line: after the error of a jump host, ssh
- * also reports that its proxy has closed the connection. */
-static const struct sign {
+/* Patterns for the lines of ssh's stderr; the first match applies. The line
+ * with the highest rank is reported as the cause. That is often not the last
+ * line: after the error of a jump host, ssh also reports that its proxy has
+ * closed the connection. */
+static const struct error_rule {
 	const char *pattern;
 	unsigned rank;
 	enum openssh_failure failure;
 	const char *remedy;
-} signs[] = {
+} error_rules[] = {
 	{"*Host key verification failed*", 3, OPENSSH_REFUSED,
 	 "; log in once with ssh, and check its host key"},
 	{"*Permission denied (*", 3, OPENSSH_REFUSED, NEEDS_KEY},
@@ -87,15 +88,15 @@ static const struct sign {
 	{"*", 1, OPENSSH_UNREACHABLE, ""},
 };
 
-static const struct sign *find_sign(struct span line)
+static const struct error_rule *find_error_rule(struct span line)
 {
 	char *text = span_copy(line);
-	const struct sign *sign = signs;
+	const struct error_rule *error_rule = error_rules;
 
-	while (fnmatch(sign->pattern, text, 0) == FNM_NOMATCH)
-		sign++;
+	while (fnmatch(error_rule->pattern, text, 0) == FNM_NOMATCH)
+		error_rule++;
 	free(text);
-	return sign;
+	return error_rule;
 }
 
 struct openssh_diagnosis openssh_diagnose(const char *errors)
@@ -109,13 +110,13 @@ struct openssh_diagnosis openssh_diagnose(const char *errors)
 		at += line.len;
 		while (line.len > 0 && strchr(" .", line.at[line.len - 1]))
 			line.len--;
-		const struct sign *sign = find_sign(line);
+		const struct error_rule *error_rule = find_error_rule(line);
 
-		if (line.len == 0 || sign->rank < rank)
+		if (line.len == 0 || error_rule->rank < rank)
 			continue;
-		rank = sign->rank;
-		d = (struct openssh_diagnosis){sign->failure, line,
-					       sign->remedy};
+		rank = error_rule->rank;
+		d = (struct openssh_diagnosis){error_rule->failure, line,
+					       error_rule->remedy};
 	}
 	return d;
 }

@@ -11,9 +11,10 @@
 char *openssh_command(const char *ssh);
 
 enum openssh_failure {
-	OPENSSH_UNREACHABLE, /* or unknown; a later attempt may succeed */
-	OPENSSH_DROPPED,     /* a server hung up, as sshd does at MaxStartups */
-	OPENSSH_REFUSED,     /* another attempt could get the user banned */
+	/* Also used for unknown errors. A later attempt may succeed. */
+	OPENSSH_UNREACHABLE,
+	OPENSSH_DROPPED, /* a server hung up, as sshd does at MaxStartups */
+	OPENSSH_REFUSED, /* do not retry: that could get the user banned */
 };
 
 struct openssh_diagnosis {

@@ -45,8 +45,8 @@ static int open_program(const char *path)
 	return fd >= 0 ? fd : self;
 }
 
-/* Only the segments of an ELF file are needed to run it. Symbols, debug
- * information and the section table come after them. */
+/* Truncate an ELF file after its last segment. That drops the symbols, debug
+ * information and section table, which are not needed to run it. */
 static void strip(struct text *file)
 {
 	ElfW(Ehdr) header;
@@ -71,7 +71,8 @@ static void strip(struct text *file)
 	file->len = least(end, file->len);
 }
 
-/* Higher levels save a tenth of the bytes, but take three times as long. */
+/* Compress input with gzip -1. Higher levels save a tenth of the bytes, but
+ * take three times as long. */
 static bool run_gzip(int input, struct text *out)
 {
 	int ends[2], status = -1;
@@ -95,7 +96,7 @@ static bool run_gzip(int input, struct text *out)
 	       rc == 0;
 }
 
-static bool pack(const struct text *plain, struct text *out)
+static bool compress_binary(const struct text *plain, struct text *out)
 {
 	int fd = memfd_create("ringfs", MFD_CLOEXEC);
 
@@ -118,7 +119,8 @@ static void prepare(const char *self, bool may_compress, struct text *out)
 	if (fd >= 0)
 		close(fd);
 	strip(&plain);
-	bool is_packed = may_compress && plain.len > 0 && pack(&plain, &packed);
+	bool is_packed = may_compress && plain.len > 0 &&
+			 compress_binary(&plain, &packed);
 	const struct text *body = is_packed ? &packed : &plain;
 
 	text_printf(out, "%s %zu %zu\n", is_packed ? "gzip" : "plain",

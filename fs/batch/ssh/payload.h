@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-/* Return the answer to the request of bootstrap.sh:
+/* Return the reply to the line "ringfs-send" of bootstrap.sh:
  *
  *   "gzip" or "plain" | " " | bytes that follow | " " | size of the binary | "\n"
  *   the bytes
