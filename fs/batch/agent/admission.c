@@ -20,15 +20,15 @@
 #define STEP_MS	   100
 
 /* Return why the command cannot run here, or NULL. */
-static const char *check_command(struct admission *a, struct text *said)
+static const char *check_command(struct admission *a, struct text *stderr_text)
 {
-	const char *flaw = access(a->job->dir, X_OK) == 0
-				   ? basefile_put_all(a->workdir, a->job)
-				   : NULL;
+	const char *error = access(a->job->dir, X_OK) == 0
+				    ? basefile_put_all(a->workdir, a->job)
+				    : NULL;
 	int ends[2];
 
-	if (flaw != NULL || pipe2(ends, O_CLOEXEC) < 0)
-		return flaw;
+	if (error != NULL || pipe2(ends, O_CLOEXEC) < 0)
+		return error;
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 	int limits = memfd_create("limits", MFD_CLOEXEC);
 	pid_t pid =
@@ -37,7 +37,7 @@ static const char *check_command(struct admission *a, struct text *said)
 
 	close(null);
 	close(ends[1]);
-	int status = workdir_await(pid, ends[0], said);
+	int status = workdir_wait_child(pid, ends[0], stderr_text);
 
 	if (limits >= 0 &&
 	    pread(limits, a->limits, WORKDIR_VALUE_SIZE - 1, 0) < 0)
@@ -49,16 +49,17 @@ static const char *check_command(struct admission *a, struct text *said)
 	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND ||
 	    status == EX_USAGE)
 		a->report->command_status = (unsigned)status;
-	return said->len > 0 ? workdir_last_line(said)
-			     : "cannot check the command";
+	return stderr_text->len > 0 ? workdir_last_line(stderr_text)
+				    : "cannot check the command";
 }
 
 static bool is_only_caller(const struct admission *a)
 {
-	for (int ms = 0; ms < LEAVING_MS && workdir_holder_of(a->callers) != 0;
+	for (int ms = 0;
+	     ms < LEAVING_MS && workdir_fd_lock_holder(a->callers) != 0;
 	     ms += STEP_MS)
 		poll(NULL, 0, STEP_MS);
-	return workdir_holder_of(a->callers) == 0;
+	return workdir_fd_lock_holder(a->callers) == 0;
 }
 
 /* Stop the commands of the stored job, because `setting` has changed. */
@@ -67,7 +68,7 @@ static void retire_job(struct admission *a, const struct job *stored,
 {
 	bool discards = stored->queue[0] != '\0' &&
 			strcmp(stored->queue, a->job->queue) != 0;
-	bool was_running = state_holder(a->workdir, LOCK_WORKERS) != 0;
+	bool was_running = state_lock_holder(a->workdir, LOCK_WORKERS) != 0;
 	char *line = xasprintf(
 		"%s has changed since the last run; %s%s", setting,
 		was_running ? "running commands are stopped, and " : "",
@@ -86,17 +87,17 @@ static void retire_job(struct admission *a, const struct job *stored,
 /* Replace the stored job. setting is from job_difference(). A job that cannot run
  * leaves the old one running, unless the check has to replace its base files. */
 static const char *replace_job(struct admission *a, const struct job *stored,
-			       const char *setting, struct text *said)
+			       const char *setting, struct text *stderr_text)
 {
 	bool replaces_files = !job_has_same_files(stored, a->job);
 	bool is_new = state_read(a->workdir) == STATE_NEW;
 
 	if (setting != NULL && !is_new && replaces_files)
 		retire_job(a, stored, setting);
-	const char *flaw = check_command(a, said);
+	const char *error = check_command(a, stderr_text);
 
-	if (flaw != NULL)
-		return flaw;
+	if (error != NULL)
+		return error;
 	if (setting != NULL && !is_new && !replaces_files)
 		retire_job(a, stored, setting);
 	/* A job without a recorded state would look like a legacy batch. */
@@ -107,9 +108,9 @@ static const char *replace_job(struct admission *a, const struct job *stored,
 	return rc < 0 ? strerror(-rc) : NULL;
 }
 
-const char *admission_run(struct admission *a, struct text *said)
+const char *admission_run(struct admission *a, struct text *stderr_text)
 {
-	const char *setting = NULL, *flaw = NULL;
+	const char *setting = NULL, *error = NULL;
 	struct job stored;
 
 	a->report->state = state_read(a->workdir);
@@ -119,7 +120,7 @@ const char *admission_run(struct admission *a, struct text *said)
 		       "host";
 	if (a->report->state == STATE_KEPT &&
 	    (!a->job->retries_failed || state_is_expired(a->workdir))) {
-		instance_look(a->workdir, &a->report->former, NULL);
+		instance_inspect(a->workdir, &a->report->former, NULL);
 		keeper_reset(a->workdir);
 	}
 	if (job_load(a->workdir, &stored))
@@ -127,15 +128,15 @@ const char *admission_run(struct admission *a, struct text *said)
 	else if (state_is_legacy(a->workdir))
 		setting = "the version of ringfs";
 	if (setting == NULL || is_only_caller(a)) {
-		flaw = replace_job(a, &stored, setting, said);
+		error = replace_job(a, &stored, setting, stderr_text);
 	} else {
 		a->report->conflict = CONFLICT_IN_USE;
-		text_printf(said,
+		text_printf(stderr_text,
 			    "another map is running this batch, and %s "
 			    "differs; stop that map, or wait for it",
 			    setting);
-		flaw = workdir_last_line(said);
+		error = workdir_last_line(stderr_text);
 	}
 	job_finish(&stored);
-	return flaw;
+	return error;
 }

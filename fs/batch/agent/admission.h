@@ -19,6 +19,6 @@ struct admission {
 
 /* Hold LOCK_ADMITTING during this call. Returns why the job was refused, which may
  * point into said, or NULL. */
-const char *admission_run(struct admission *a, struct text *said);
+const char *admission_run(struct admission *a, struct text *stderr_text);
 
 #endif

@@ -99,13 +99,13 @@ static void report(struct agent *a)
 	struct buf b = {0};
 
 	watch_node(a);
-	instance_look(a->own_dir, &r->own, NULL);
+	instance_inspect(a->own_dir, &r->own, NULL);
 	if (a->listener >= 0)
 		r->own.port = a->port;
 	if (a->standing_dir != NULL && !workdir_has(a->workdir, "options"))
-		instance_look(a->standing_dir, &r->standing, NULL);
-	r->lacks_room =
-		a->works && !instance_has_room(a->node_dir, WORK_ROOM_MIB);
+		instance_inspect(a->standing_dir, &r->standing, NULL);
+	r->lacks_room = a->works &&
+			!instance_has_free_space(a->node_dir, WORK_FREE_MIB);
 	r->was_guest = state_is_guest(a->workdir);
 	r->was_reader = workdir_has(a->workdir, "reader");
 	r->is_closed = a->job.goal == GOAL_BATCH && is_node_ready(a) &&
@@ -165,7 +165,7 @@ static bool is_port_kept(const struct agent *a)
 	workdir_list_others(a->workdir, &others);
 	for (size_t i = 0; i < others.n && node.port != a->port; i++)
 		if (state_read(others.at[i].base) == STATE_KEPT)
-			instance_look(others.at[i].base, &node, NULL);
+			instance_inspect(others.at[i].base, &node, NULL);
 	strings_finish(&others);
 	return node.port == a->port;
 }
@@ -175,7 +175,7 @@ static const char *reserve_port(struct agent *a)
 {
 	struct node_facts *node = &a->report.own;
 
-	instance_look(a->own_dir, node, NULL);
+	instance_inspect(a->own_dir, node, NULL);
 	a->moves = node->port != 0 && node->n_members <= 1 &&
 		   ((node->is_loopback && !a->job.is_loopback) ||
 		    (a->job.is_port_given && node->port != a->job.port));
@@ -209,8 +209,8 @@ static void take_job(struct agent *a, struct bytes_in rest)
 {
 	char login[NODE_NAME_SIZE] = "";
 	bool is_batch = a->job.goal == GOAL_BATCH;
-	struct text said = {0};
-	const char *flaw = NULL;
+	struct text stderr_text = {0};
+	const char *error = NULL;
 	char *advice = NULL;
 	uint64_t caller_id = bytes_u64(&rest);
 
@@ -221,14 +221,15 @@ static void take_job(struct agent *a, struct bytes_in rest)
 	find_nodes(a, login);
 	if ((a->job.goal == GOAL_UP || a->job.goal == GOAL_STOP) &&
 	    instance_is_orphan(a->own_dir)) {
-		flaw = advice = standing_orphan_advice(a->own_dir);
+		error = advice = standing_orphan_advice(a->own_dir);
 	} else if (is_batch || a->job.goal == GOAL_UP) {
 		if (!is_batch)
 			send_warnings(a);
 		keeper_sweep(a->workdir);
-		flaw = instance_prepare(a->own_dir, is_batch,
-					state_holder(a->workdir, LOCK_KEEPER));
-		if (flaw == NULL && is_batch) {
+		error = instance_prepare(
+			a->own_dir, is_batch,
+			state_lock_holder(a->workdir, LOCK_KEEPER));
+		if (error == NULL && is_batch) {
 			int lock = state_lock(a->workdir, LOCK_ADMITTING);
 			struct admission admission = {.workdir = a->workdir,
 						      .job = &a->job,
@@ -237,14 +238,14 @@ static void take_job(struct agent *a, struct bytes_in rest)
 						      .report = &a->report,
 						      .limits = a->limits};
 
-			flaw = admission_run(&admission, &said);
+			error = admission_run(&admission, &stderr_text);
 			close_fd(&lock);
 		}
-		if (flaw == NULL)
-			flaw = reserve_port(a);
+		if (error == NULL)
+			error = reserve_port(a);
 	}
-	snprintf(a->report.flaw, WHY_SIZE, "%s", flaw != NULL ? flaw : "");
-	text_finish(&said);
+	snprintf(a->report.error, WHY_SIZE, "%s", error != NULL ? error : "");
+	text_finish(&stderr_text);
 	free(advice);
 	identify(a);
 	net_addresses(&a->report.addresses);
@@ -266,25 +267,25 @@ static void probe(struct agent *a, struct codec *c)
 
 static void start(struct agent *a, struct codec *c)
 {
-	struct instance_wish wish = {.port = a->port,
-				     .moves = a->moves,
-				     .is_batch = a->job.goal == GOAL_BATCH,
-				     .is_loopback = a->job.is_loopback};
+	struct instance_config config = {.port = a->port,
+					 .moves = a->moves,
+					 .is_batch = a->job.goal == GOAL_BATCH,
+					 .is_loopback = a->job.is_loopback};
 	int ends[2];
 
-	message_start(c, &wish.start);
+	message_start(c, &config.start);
 	if (c->in.bad || a->starter != 0 || pipe2(ends, O_CLOEXEC) < 0) {
 		fail(a, "cannot start the node");
 		return;
 	}
 	enum batch_state state = state_read(a->workdir);
 
-	if (wish.is_batch && (state == STATE_NEW || state == STATE_KEPT))
+	if (config.is_batch && (state == STATE_NEW || state == STATE_KEPT))
 		state_move(a->workdir, STATE_PAUSED);
 	close_fd(&a->listener);
-	if (wish.start.is_guest && a->standing_dir != NULL) {
+	if (config.start.is_guest && a->standing_dir != NULL) {
 		a->node_dir = a->standing_dir;
-		wish = (struct instance_wish){.is_restart = true};
+		config = (struct instance_config){.is_restart = true};
 		state_set_guest(a->workdir,
 				a->job.keeps_queue ? "" : a->job.queue,
 				a->node_dir);
@@ -297,28 +298,29 @@ static void start(struct agent *a, struct codec *c)
 			keeper_begin_removal(a->workdir, a->job.queue);
 		state_unset_guest(a->workdir);
 	}
-	if (wish.start.notes_discard)
-		state_set_discarded(a->workdir, wish.start.replaces);
+	if (config.start.records_discard)
+		state_set_discarded(a->workdir, config.start.replaces);
 	/* A keeper would restart the old node, whose wait for a quorum holds up
 	 * the new one. */
-	if (wish.start.replaces[0] != '\0') {
+	if (config.start.replaces[0] != '\0') {
 		keeper_pause(a->workdir);
 		keeper_stop(a->workdir);
 	} else if (a->job.goal == GOAL_BATCH) {
 		keeper_start(a->workdir, a->node_dir, a->job.queue);
 	}
-	a->busy_daemon = state_holder(a->workdir, LOCK_WORKERS) != 0
+	a->busy_daemon = state_lock_holder(a->workdir, LOCK_WORKERS) != 0
 				 ? instance_pid(a->node_dir)
 				 : 0;
-	a->starter = instance_start(a->node_dir, &wish, ends[1]);
+	a->starter = instance_start(a->node_dir, &config, ends[1]);
 	a->starter_errors = ends[0];
 	close(ends[1]);
 }
 
 static void reap_starter(struct agent *a)
 {
-	struct text said = {0};
-	int status = workdir_await(a->starter, a->starter_errors, &said);
+	struct text stderr_text = {0};
+	int status =
+		workdir_wait_child(a->starter, a->starter_errors, &stderr_text);
 
 	a->starter_errors = -1;
 	a->starter = 0;
@@ -334,8 +336,9 @@ static void reap_starter(struct agent *a)
 	if (status == 0)
 		frames_put(&a->wire, FRAME_STARTED, NULL, 0);
 	else
-		fail(a, said.len > 0 ? said.base : "the node did not start");
-	text_finish(&said);
+		fail(a, stderr_text.len > 0 ? stderr_text.base
+					    : "the node did not start");
+	text_finish(&stderr_text);
 }
 
 /* ---- The batch ---- */
@@ -361,7 +364,7 @@ static void keep_working(struct agent *a)
 {
 	state_touch(a->workdir);
 	if (a->works && (state_read(a->workdir) != STATE_RUNNING ||
-			 state_holder(a->workdir, LOCK_KEEPER) == 0))
+			 state_lock_holder(a->workdir, LOCK_KEEPER) == 0))
 		work(a);
 }
 
@@ -388,8 +391,8 @@ static void start_reader(struct agent *a, struct bytes_in body)
 	}
 	a->has_read = true;
 	workdir_write(a->workdir, "reader", "", 0);
-	frames_widen(out[1]);
-	frames_widen(a->wire.out);
+	frames_enlarge_buffer(out[1]);
+	frames_enlarge_buffer(a->wire.out);
 	a->reader = job_spawn(&a->job, ROLE_READER, a->node_dir,
 			      (int[]){in[0], out[1], errors[1]});
 	close(in[0]);
@@ -467,7 +470,7 @@ static bool remove_standing(const struct agent *a)
 {
 	if (!instance_stop(a->own_dir, STOP_ORDERLY))
 		return false;
-	instance_disown(a->own_dir);
+	instance_invalidate_state(a->own_dir);
 	return workdir_remove(a->own_dir) == 0;
 }
 
@@ -490,16 +493,16 @@ static bool destroy(struct agent *a)
 	return keeper_clear(a->workdir) && is_gone;
 }
 
-static const char *leave(const struct agent *a, struct text *said)
+static const char *leave(const struct agent *a, struct text *stderr_text)
 {
 	if (a->report.own.ring[0] == '\0' || instance_pid(a->own_dir) == 0)
 		return NULL;
 	return workdir_run((const char *[]){"ringfs", "leave", "-m",
 					    workdir_path(a->own_dir, "mnt"),
 					    NULL},
-			   said) == EX_OK
+			   stderr_text) == EX_OK
 		       ? NULL
-		       : workdir_last_line(said);
+		       : workdir_last_line(stderr_text);
 }
 
 /* Remove the work directory if no node was ever started in it. */
@@ -509,10 +512,11 @@ static void tidy_up(struct agent *a)
 
 	if (a->starter != 0)
 		reap_starter(a);
-	if (workdir_holder_of(a->callers) != 0 || state_is_guest(a->workdir))
+	if (workdir_fd_lock_holder(a->callers) != 0 ||
+	    state_is_guest(a->workdir))
 		return;
 	if (workdir_has(a->own_dir, "state/started") ||
-	    (is_up && (instance_has_served(a->own_dir) ||
+	    (is_up && (instance_was_member(a->own_dir) ||
 		       instance_is_orphan(a->own_dir))))
 		return;
 	/* Another caller may be connecting. Only `map` retries if that fails. */
@@ -529,7 +533,7 @@ static const char *conclude(struct agent *a, enum batch_state outcome)
 		reap_starter(a);
 	if (!state_is_legacy(a->workdir))
 		state_move(a->workdir, outcome);
-	if (workdir_holder_of(a->callers) != 0)
+	if (workdir_fd_lock_holder(a->callers) != 0)
 		return NULL;
 	if (outcome == STATE_FAILED && state_read(a->workdir) >= STATE_FAILED)
 		return keeper_shelve(a->workdir) ? NULL
@@ -539,8 +543,8 @@ static const char *conclude(struct agent *a, enum batch_state outcome)
 
 static void end(struct agent *a, enum ending how)
 {
-	struct text said = {0};
-	const char *why = how == END_LEAVE ? leave(a, &said) : NULL;
+	struct text stderr_text = {0};
+	const char *why = how == END_LEAVE ? leave(a, &stderr_text) : NULL;
 
 	if (a->reader > 0)
 		workdir_end_child(a->reader, SIGKILL);
@@ -566,7 +570,7 @@ static void end(struct agent *a, enum ending how)
 	else
 		frames_put(&a->wire, FRAME_ENDED, NULL, 0);
 	a->is_over = true;
-	text_finish(&said);
+	text_finish(&stderr_text);
 }
 
 static void hear_end(struct agent *a, struct bytes_in body)
@@ -622,7 +626,7 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		frames_try_send(a->to_reader.in, type, body);
 		break;
 	case FRAME_PULL:
-		frames_widen(a->wire.out);
+		frames_enlarge_buffer(a->wire.out);
 		sender_start(&a->sender, body);
 		break;
 	case FRAME_REOPEN:

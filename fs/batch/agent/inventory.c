@@ -86,14 +86,15 @@ static const char *state_word(const char *workdir, const json_t *status)
 
 	if (state == STATE_FAILED || state == STATE_KEPT)
 		return "failed";
-	if (state == STATE_PAUSED || state_holder(workdir, LOCK_KEEPER) == 0)
+	if (state == STATE_PAUSED ||
+	    state_lock_holder(workdir, LOCK_KEEPER) == 0)
 		return "stopped";
 	if (strcmp(nodes_word(status, "state"), "ready") != 0)
 		return "no-quorum";
-	if (state_holder(workdir, LOCK_CALLERS) != 0)
+	if (state_lock_holder(workdir, LOCK_CALLERS) != 0)
 		return "attached";
-	return state_holder(workdir, LOCK_BLOCKED) != 0 ? "blocked"
-							: "detached";
+	return state_lock_holder(workdir, LOCK_BLOCKED) != 0 ? "blocked"
+							     : "detached";
 }
 
 static json_t *describe(const char *workdir)

@@ -38,14 +38,14 @@ struct keeper {
 
 static void await_unlocked(const char *workdir, enum state_lock lock)
 {
-	for (int ms = 0; ms < WAIT_MS && state_holder(workdir, lock) != 0;
+	for (int ms = 0; ms < WAIT_MS && state_lock_holder(workdir, lock) != 0;
 	     ms += STEP_MS)
 		poll(NULL, 0, STEP_MS);
 }
 
 static void signal_keeper(const char *workdir, int signo)
 {
-	pid_t pid = state_holder(workdir, LOCK_KEEPER);
+	pid_t pid = state_lock_holder(workdir, LOCK_KEEPER);
 
 	if (pid != 0)
 		kill(pid, signo);
@@ -95,7 +95,7 @@ static bool remove_all(const char *workdir)
 	basefile_remove_all(workdir);
 	/* If we are killed after this call, the remaining files are not
 	 * mistaken for a node's state. */
-	instance_disown(workdir);
+	instance_invalidate_state(workdir);
 	return is_stopped && workdir_remove(workdir) == 0;
 }
 
@@ -142,7 +142,7 @@ static void tend_worker(struct keeper *k)
 	/* A new worker would create a removed queue again. */
 	if (state == STATE_RUNNING && k->worker == 0 && k->n_misses == 0 &&
 	    boot_ms() >= k->worker_ms && instance_pid(k->node_dir) != 0 &&
-	    instance_has_room(k->node_dir, WORK_ROOM_MIB))
+	    instance_has_free_space(k->node_dir, WORK_FREE_MIB))
 		start_worker(k);
 	/* Another batch with the same file may have ended. */
 	for (size_t i = 0; k->worker != 0 && i < k->job.paths.n; i++)
@@ -152,8 +152,8 @@ static void tend_worker(struct keeper *k)
 
 static void tend_node(struct keeper *k)
 {
-	static const struct instance_wish wish = {.is_batch = true,
-						  .is_restart = true};
+	static const struct instance_config config = {.is_batch = true,
+						      .is_restart = true};
 
 	if (k->starter > 0 && waitpid(k->starter, NULL, WNOHANG) == 0)
 		return;
@@ -162,7 +162,7 @@ static void tend_node(struct keeper *k)
 	    !workdir_has(k->workdir, "state/started") ||
 	    instance_pid(k->workdir) != 0)
 		return;
-	k->starter = instance_start(k->workdir, &wish, STDERR_FILENO);
+	k->starter = instance_start(k->workdir, &config, STDERR_FILENO);
 	k->starter_ms = boot_ms() + RESTART_MS;
 }
 
@@ -185,7 +185,7 @@ static void look_at_queue(struct keeper *k)
 	struct node_facts facts;
 	json_t *status = NULL;
 
-	instance_look(k->node_dir, &facts, &status);
+	instance_inspect(k->node_dir, &facts, &status);
 	const json_t *queue = instance_queue(status, k->queue);
 
 	if (facts.is_ready && queue == NULL && is_guest_queue_gone(k))
@@ -218,7 +218,7 @@ static bool has_ended_elsewhere(const struct keeper *k)
 
 static bool is_abandoned(struct keeper *k)
 {
-	if (state_holder(k->workdir, LOCK_CALLERS) != 0) {
+	if (state_lock_holder(k->workdir, LOCK_CALLERS) != 0) {
 		k->busy_ms = boot_ms();
 		k->n_misses = 0;
 		return false;
@@ -313,7 +313,7 @@ void keeper_start(const char *workdir, const char *node_dir, const char *queue)
 	struct keeper k = {workdir, node_dir, queue, .busy_ms = boot_ms()};
 	int ends[2];
 
-	if (state_holder(workdir, LOCK_KEEPER) != 0 ||
+	if (state_lock_holder(workdir, LOCK_KEEPER) != 0 ||
 	    pipe2(ends, O_CLOEXEC) < 0)
 		return;
 	pid_t pid = fork();
@@ -419,7 +419,7 @@ void keeper_reset(const char *workdir)
 {
 	keeper_stop(workdir);
 	instance_stop(workdir, STOP_ORDERLY);
-	instance_disown(workdir);
+	instance_invalidate_state(workdir);
 	workdir_remove(workdir_path(workdir, "state"));
 	unlink(workdir_path(workdir, "options"));
 	state_move(workdir, STATE_NEW);
@@ -443,7 +443,7 @@ bool keeper_clear_guests(const char *workdir, const char *node_dir)
 		char *dir = state_node_dir(other);
 
 		if (strcmp(dir, node_dir) == 0 &&
-		    state_holder(other, LOCK_CALLERS) == 0) {
+		    state_lock_holder(other, LOCK_CALLERS) == 0) {
 			keeper_stop(other);
 			are_gone &=
 				!workdir_has(other, ".") || remove_all(other);
@@ -463,8 +463,8 @@ void keeper_sweep(const char *workdir)
 		const char *other = others.at[i].base;
 
 		if (state_is_expired(other) &&
-		    state_holder(other, LOCK_KEEPER) == 0 &&
-		    state_holder(other, LOCK_CALLERS) == 0)
+		    state_lock_holder(other, LOCK_KEEPER) == 0 &&
+		    state_lock_holder(other, LOCK_CALLERS) == 0)
 			remove_all(other);
 	}
 	strings_finish(&others);

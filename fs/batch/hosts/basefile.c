@@ -13,11 +13,12 @@
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
-#define FILES_BYTES (16 << 20) /* of all base files */
+#define FILES_BYTES (16 << 20) /* limit on the total size of the base files */
 
-#define MARKER ".ringfs%s-" /* with the end of the work directory's name */
+/* Prefix of a marker's name. %s is "-" and the batch ID. */
+#define MARKER ".ringfs%s-"
 
-static bool leads_out(const char *path)
+static bool escapes_directory(const char *path)
 {
 	char *closed = xasprintf("/%s/", path);
 	bool does = path[0] == '/' || strstr(closed, "/../") != NULL;
@@ -33,7 +34,7 @@ void basefile_add(const char *verb, struct job *job, const char *path)
 	struct stat st = {0};
 	int rc = stat(path, &st) < 0 ? -errno : 0;
 
-	if (leads_out(path))
+	if (escapes_directory(path))
 		cli_usage(verb,
 			  "--basefile %s: must be a relative path without '..'",
 			  path);
@@ -102,7 +103,7 @@ static bool is_shared(const char *marker)
 
 /* If another batch created the file, add our marker, so that the other batch
  * does not replace or remove it. */
-static void share(const char *workdir, const char *path)
+static void add_marker_if_shared(const char *workdir, const char *path)
 {
 	char *marker = marker_of(workdir, path);
 	int fd = is_shared(marker)
@@ -115,8 +116,10 @@ static void share(const char *workdir, const char *path)
 	free(marker);
 }
 
-/* The path of a directory ends with a slash. */
-static void note(const char *workdir, const char *path, size_t len)
+/* Append the first len bytes of path to the file `made`, the list of what to
+ * clean up. The path of a directory must end with a slash. */
+static void record_for_cleanup(const char *workdir, const char *path,
+			       size_t len)
 {
 	char *entry = xasprintf("%.*s", (int)len, path);
 	int fd = open(workdir_path(workdir, "made"),
@@ -129,9 +132,9 @@ static void note(const char *workdir, const char *path, size_t len)
 	free(entry);
 }
 
-/* Preserve the caller's mtime, because a program that looks newer would
- * invalidate earlier results. */
-static int write_draft(int fd, const struct text *bytes)
+/* Write a base file to fd, and close fd. Keep the original's mtime, because a
+ * different one would invalidate earlier results. */
+static int write_temp_file(int fd, const struct text *bytes)
 {
 	struct bytes_in head = bytes_in_of(bytes->base, FILE_HEAD_BYTES);
 	struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
@@ -145,21 +148,23 @@ static int write_draft(int fd, const struct text *bytes)
 	return close(fd) < 0 && rc == 0 ? -errno : rc;
 }
 
-/* The marker comes first, so that no host sees the file without it. Unlike
- * rename(2), link(2) replaces nothing; but some file systems lack it. */
-static int publish(const char *workdir, const char *draft, const char *path)
+/* Give the temporary file its final name. Create the marker first, so that no
+ * host sees the file without it. Try link(2), which never replaces a file. Use
+ * rename(2) to replace this batch's own copy, or if the filesystem has no hard
+ * links. */
+static int publish(const char *workdir, const char *temp_path, const char *path)
 {
-	char *marker = marker_of(workdir, draft),
+	char *marker = marker_of(workdir, temp_path),
 	     *former = marker_of(workdir, path);
 	int fd = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	int rc = fd < 0 ? -errno : close(fd);
 
-	if (rc == 0 && link(draft, path) < 0) {
+	if (rc == 0 && link(temp_path, path) < 0) {
 		if (errno == EEXIST && access(former, F_OK) < 0)
 			rc = -EEXIST;
 		else if (is_shared(former))
 			rc = -EBUSY;
-		else if (rename(draft, path) < 0)
+		else if (rename(temp_path, path) < 0)
 			rc = -errno;
 	}
 	if (rc < 0)
@@ -178,29 +183,30 @@ static void make_parents(const char *workdir, char *path, size_t n_dir)
 		is_made |= mkdir(path, 0777) == 0;
 		*end = '/';
 		if (is_made)
-			note(workdir, path, (size_t)(end + 1 - path));
+			record_for_cleanup(workdir, path,
+					   (size_t)(end + 1 - path));
 	}
 }
 
 static int put_file(const char *workdir, const char *path,
 		    const struct text *bytes)
 {
-	char *draft = xasprintf("%s.ringfs-XXXXXX", path);
-	int fd = mkostemp(draft, O_CLOEXEC);
-	int rc = fd < 0 ? -errno : write_draft(fd, bytes);
+	char *temp_path = xasprintf("%s.ringfs-XXXXXX", path);
+	int fd = mkostemp(temp_path, O_CLOEXEC);
+	int rc = fd < 0 ? -errno : write_temp_file(fd, bytes);
 
 	if (rc == 0)
-		rc = publish(workdir, draft, path);
+		rc = publish(workdir, temp_path, path);
 	if (fd >= 0)
-		unlink(draft);
-	free(draft);
+		unlink(temp_path);
+	free(temp_path);
 	return rc;
 }
 
 static bool is_in_place(const char *path, const struct text *bytes)
 {
-	return workdir_file_is(path, bytes->base + FILE_HEAD_BYTES,
-			       bytes->len - FILE_HEAD_BYTES);
+	return workdir_file_equals(path, bytes->base + FILE_HEAD_BYTES,
+				   bytes->len - FILE_HEAD_BYTES);
 }
 
 const char *basefile_put_all(const char *workdir, const struct job *job)
@@ -214,13 +220,16 @@ const char *basefile_put_all(const char *workdir, const struct job *job)
 			xasprintf("%s/%s", job->dir, job->paths.at[i].base);
 
 		make_parents(workdir, path, strlen(job->dir));
-		note(workdir, path, strlen(path)); /* whichever host makes it */
+		/* Record the file even if another host creates it in a shared
+		 * directory. */
+		record_for_cleanup(workdir, path, strlen(path));
 		if (!is_in_place(path, bytes))
 			rc = put_file(workdir, path, bytes);
-		if (rc < 0 && is_in_place(path, bytes)) /* by another host */
+		/* Another host may have created the same file meanwhile. */
+		if (rc < 0 && is_in_place(path, bytes))
 			rc = 0;
 		if (rc == 0)
-			share(workdir, path);
+			add_marker_if_shared(workdir, path);
 		snprintf(
 			why, sizeof(why), "--basefile: %s: %s", path,
 			rc == -EEXIST ? "another file has this name on the "
@@ -238,15 +247,16 @@ static void remove_file(const char *workdir, const char *path)
 {
 	char *marker = marker_of(workdir, path);
 
-	/* Check twice, in case the other batch ends at the same time. */
+	/* Remove our copy unless another batch uses it. Check again after
+	 * removing our marker, in case that batch ends at the same time. */
 	if (access(marker, F_OK) == 0 &&
 	    (!is_shared(marker) || (unlink(marker) == 0 && !is_shared(marker))))
 		unlink(path);
 	free(marker);
 }
 
-/* Also remove the markers of other hosts. Otherwise a shared directory might
- * not be empty yet when we try to remove it. */
+/* Remove all of this batch's markers in the directory of path, including those
+ * of other hosts. Otherwise rmdir(2) could fail on a shared directory. */
 static void remove_markers(const char *workdir, const char *path)
 {
 	char *dir =
@@ -273,7 +283,8 @@ void basefile_remove_all(const char *workdir)
 		const char *path = made.base + at;
 
 		len = strlen(path);
-		if (path[0] != '/' || at + len == made.len) /* truncated */
+		/* Skip an entry that was only partly written. */
+		if (path[0] != '/' || at + len == made.len)
 			continue;
 		strings_add(&paths, path, len);
 		if (path[len - 1] != '/')

@@ -10,7 +10,7 @@ const struct node_facts *plan_node(const struct plan *p, size_t host)
 
 /* A batch stays in the ring in which it started. A new batch uses the ring of
  * `up` if that ring is running and includes all hosts, and has no discarded run. */
-bool census_should_be_guest(const struct plan *p)
+bool census_should_use_up_ring(const struct plan *p)
 {
 	const char *ring = NULL;
 	bool was_guest = false, has_all = true, runs = false;
@@ -33,7 +33,7 @@ bool census_should_be_guest(const struct plan *p)
 
 /* Return whether the ring on host `holder` can never regain a quorum, because
  * too many of its voters report that they have lost their state. */
-static bool is_lost(const struct plan *p, size_t holder)
+static bool has_lost_quorum_for_good(const struct plan *p, size_t holder)
 {
 	const struct node_facts *node = plan_node(p, holder);
 	size_t n_lost = 0;
@@ -42,7 +42,7 @@ static bool is_lost(const struct plan *p, size_t holder)
 		bool has_none = false, has_state = false;
 
 		for (size_t i = 0; i < p->n_hosts; i++) {
-			if (holds(p, i, node->ring))
+			if (host_has_ring(p, i, node->ring))
 				has_state |= strcmp(plan_node(p, i)->name,
 						    node->voters[v]) == 0;
 			else if (is_in(p, i, HAS_AGENT))
@@ -54,7 +54,9 @@ static bool is_lost(const struct plan *p, size_t holder)
 	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
 }
 
-/* A run that was delivered is still wanted if another caller has added items. */
+/* Return whether a tombstone makes ring obsolete. TOMBSTONE_DELIVERED does not
+ * count if the ring has unfinished keys, because another `map` has then added
+ * items. */
 static bool has_tombstone(const struct plan *p, const char *ring)
 {
 	enum tombstone tombstone = TOMBSTONE_NONE;
@@ -63,7 +65,7 @@ static bool has_tombstone(const struct plan *p, const char *ring)
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		const struct node_facts *node = plan_node(p, i);
 
-		if (!holds(p, i, ring))
+		if (!host_has_ring(p, i, ring))
 			continue;
 		if (node->tombstone != TOMBSTONE_NONE)
 			tombstone = node->tombstone;
@@ -73,8 +75,9 @@ static bool has_tombstone(const struct plan *p, const char *ring)
 	       (tombstone == TOMBSTONE_DELIVERED && !has_items);
 }
 
-/* Return whether the caller or a host knows that ring is obsolete. That no longer
- * counts once we have begun to use the ring, or that host has rejoined it. */
+/* Return whether a tombstone or a host's report marks ring as obsolete. A ring
+ * in which this `map` has allowed commands to run is never obsolete. A host's
+ * report is ignored if that host has rejoined the ring. */
 static bool is_obsolete(const struct plan *p, const char *ring)
 {
 	if (p->is_admitted && strcmp(ring, p->ring) == 0)
@@ -88,7 +91,8 @@ static bool is_obsolete(const struct plan *p, const char *ring)
 	return false;
 }
 
-/* One holder may have an outdated list of voters, so all must agree. */
+/* A host's list of voters may be outdated. So the quorum counts as lost only if
+ * it is lost according to every host that has the ring. */
 bool census_may_replace(const struct plan *p, const char *ring)
 {
 	bool is_wanted =
@@ -96,17 +100,17 @@ bool census_may_replace(const struct plan *p, const char *ring)
 	size_t n_holders = 0;
 
 	for (size_t i = 0; i < p->n_hosts; i++) {
-		if (!holds(p, i, ring))
+		if (!host_has_ring(p, i, ring))
 			continue;
-		if (is_wanted && !is_lost(p, i))
+		if (is_wanted && !has_lost_quorum_for_good(p, i))
 			return false;
 		n_holders++;
 	}
 	return p->goal == GOAL_BATCH && !p->is_guest && n_holders > 0;
 }
 
-/* Choose the ring that most hosts have. A node that is ready counts twice, and one
- * that runs commands outweighs all that do not. */
+/* Return the weight of host i in the choice between rings. A ready node counts
+ * twice, and one that runs commands outweighs all that do not. */
 static size_t weight(const struct plan *p, size_t i)
 {
 	if (!plan_node(p, i)->is_ready)
@@ -122,8 +126,9 @@ void census_choose_ring(struct plan *p)
 		const char *ring = plan_node(p, i)->ring;
 		size_t score = 0;
 
-		for (size_t k = 0; holds(p, i, ring) && k < p->n_hosts; k++)
-			if (holds(p, k, ring))
+		for (size_t k = 0; host_has_ring(p, i, ring) && k < p->n_hosts;
+		     k++)
+			if (host_has_ring(p, k, ring))
 				score += weight(p, k);
 		if (score > best && !census_may_replace(p, ring)) {
 			best = score;
@@ -135,13 +140,14 @@ void census_choose_ring(struct plan *p)
 static bool has_voter(const struct plan *p, const char *ring, const char *name)
 {
 	for (size_t i = 0; i < p->n_hosts; i++)
-		if (holds(p, i, ring) &&
+		if (host_has_ring(p, i, ring) &&
 		    strcmp(plan_node(p, i)->name, name) == 0)
 			return true;
 	return false;
 }
 
-/* Return whether the ring of holder runs, or most of its voters have answered. */
+/* Return whether the node on host `holder` is ready, or a majority of its
+ * ring's voters have answered. */
 static bool sees_majority(const struct plan *p, size_t holder)
 {
 	const struct node_facts *node = plan_node(p, holder);
@@ -159,7 +165,7 @@ bool census_lacks_majority(const struct plan *p, const char *ring)
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (is_in_first_login(p, i))
 			return false;
-		if (!holds(p, i, ring))
+		if (!host_has_ring(p, i, ring))
 			continue;
 		if (sees_majority(p, i))
 			return false;
@@ -179,7 +185,7 @@ static bool has_work(const struct plan *p, size_t i)
 bool census_is_idle(const struct plan *p)
 {
 	for (size_t i = 0; i < p->n_hosts; i++)
-		if (holds(p, i, p->ring) &&
+		if (host_has_ring(p, i, p->ring) &&
 		    (has_work(p, i) ||
 		     p->hosts[i].report.state > STATE_RUNNING))
 			return false;
@@ -190,8 +196,9 @@ bool census_has_other_ring(const struct plan *p, size_t i)
 {
 	const char *ring = plan_node(p, i)->ring;
 
-	return holds(p, i, ring) && !holds(p, i, p->ring) && has_work(p, i) &&
-	       sees_majority(p, i) && !census_may_replace(p, ring);
+	return host_has_ring(p, i, ring) && !host_has_ring(p, i, p->ring) &&
+	       has_work(p, i) && sees_majority(p, i) &&
+	       !census_may_replace(p, ring);
 }
 
 /* ---- Hosts that are known only as voters ---- */
@@ -205,7 +212,7 @@ static size_t find_host(const struct plan *p, const char *node)
 	return PLAN_NOBODY;
 }
 
-void census_note_voters(struct plan *p, const struct node_facts *node)
+void census_add_voters(struct plan *p, const struct node_facts *node)
 {
 	for (size_t v = 0; node->ring[0] != '\0' && v < node->n_voters; v++) {
 		size_t k = 0;
@@ -227,7 +234,7 @@ bool census_was_voter(const struct plan *p, size_t i)
 	return false;
 }
 
-bool census_misses_hosts(const struct plan *p)
+bool census_has_absent_hosts(const struct plan *p)
 {
 	bool misses = false;
 
@@ -238,7 +245,7 @@ bool census_misses_hosts(const struct plan *p)
 	return misses;
 }
 
-bool census_misses_workers(const struct plan *p)
+bool census_may_have_workers_left(const struct plan *p)
 {
 	size_t n_members = 0, n_stopped = 0;
 
@@ -251,7 +258,8 @@ bool census_misses_workers(const struct plan *p)
 		if (h->report.own.n_members > n_members)
 			n_members = h->report.own.n_members;
 	}
-	return n_stopped < n_members; /* some are left out of -S */
+	/* The ring may have members that -S does not list. */
+	return n_stopped < n_members;
 }
 
 bool census_discards_runs(const struct plan *p)
@@ -276,7 +284,9 @@ static void record_absent(struct plan *p, const char *node)
 	p->act(p->data, ACT_RECORD, PLAN_NOBODY);
 }
 
-/* Without --fresh, only the kept run is obsolete. An absent host may have a later one. */
+/* With --fresh, any run on an absent host is obsolete. Otherwise only the
+ * deleted run (report.former) is, because an absent host may have a later
+ * one. */
 void census_record_discards(struct plan *p)
 {
 	for (size_t i = 0; i < p->n_hosts; i++) {
@@ -311,7 +321,7 @@ bool census_survives_cleanup(const struct plan *p)
 	return false;
 }
 
-void plan_put_left_out(const struct plan *p, struct text *out)
+void plan_put_unlisted_voters(const struct plan *p, struct text *out)
 {
 	for (size_t v = 0; v < p->n_voters; v++)
 		if (find_host(p, p->voters[v]) == PLAN_NOBODY)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Works out from the hosts' reports which rings exist, and which one to use.
- * Private to plan.c. Pure. */
+ * These are helpers of plan.c, and do no I/O. */
 #ifndef FS_BATCH_HOSTS_CENSUS_H
 #define FS_BATCH_HOSTS_CENSUS_H
 
@@ -8,11 +8,11 @@
 
 #include "fs/batch/hosts/plan.h"
 
-#define IN(state)  (1U << HOST_##state)
-#define ADMITTING  (IN(PROBING) | IN(PROBED) | IN(ACCEPTED) | IN(STARTING))
-#define ON_ITS_WAY (IN(CONNECTING) | IN(GREETED) | ADMITTING)
-#define TAKES_PART (IN(GREETED) | ADMITTING | IN(MEMBER))
-#define HAS_AGENT  (TAKES_PART | IN(ASIDE))
+#define IN(state)     (1U << HOST_##state)
+#define ADMITTING     (IN(PROBING) | IN(PROBED) | IN(ACCEPTED) | IN(STARTING))
+#define JOINING	      (IN(CONNECTING) | IN(GREETED) | ADMITTING)
+#define PARTICIPATING (IN(GREETED) | ADMITTING | IN(MEMBER))
+#define HAS_AGENT     (PARTICIPATING | IN(EXCLUDED))
 
 static inline bool is_in(const struct plan *p, size_t i, unsigned states)
 {
@@ -25,24 +25,26 @@ static inline bool is_in_first_login(const struct plan *p, size_t i)
 	return is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0;
 }
 
-static inline bool holds(const struct plan *p, size_t i, const char *ring)
+static inline bool host_has_ring(const struct plan *p, size_t i,
+				 const char *ring)
 {
 	return is_in(p, i, HAS_AGENT) && ring[0] != '\0' &&
 	       strcmp(plan_node(p, i)->ring, ring) == 0;
 }
 
 /* Return whether the batch belongs in the ring of `up`. */
-bool census_should_be_guest(const struct plan *p);
+bool census_should_use_up_ring(const struct plan *p);
 
-/* Return whether ring was abandoned, by this caller or an earlier one, or can
- * never have a majority again. */
+/* Return whether a batch's ring may be replaced with a new one: this or an
+ * earlier `map` has abandoned it, or it can never have a quorum again. */
 bool census_may_replace(const struct plan *p, const char *ring);
 
-/* Set p->ring, unless no host has a usable one. */
+/* Set p->ring to the best ring that the hosts have, if any is usable. */
 void census_choose_ring(struct plan *p);
 
-/* Return whether ring is down, and the hosts that have answered are too few to
- * revive it. Every host gets one attempt to log in. */
+/* Return whether ring is down, and too few of its voters have answered to form
+ * a quorum. Returns false until each host's first login has succeeded or
+ * failed. */
 bool census_lacks_majority(const struct plan *p, const char *ring);
 
 /* Return whether no host reports work in p->ring. */
@@ -52,21 +54,24 @@ bool census_is_idle(const struct plan *p);
 bool census_has_other_ring(const struct plan *p, size_t i);
 
 /* Add the voters of a batch's node to p->voters. */
-void census_note_voters(struct plan *p, const struct node_facts *node);
+void census_add_voters(struct plan *p, const struct node_facts *node);
 /* Return whether host i is one of p->voters. */
 bool census_was_voter(const struct plan *p, size_t i);
-/* Return whether a host is not connected, or one of p->voters was left out. */
-bool census_misses_hosts(const struct plan *p);
+/* Return whether a host is not connected, or one of p->voters is missing from -S. */
+bool census_has_absent_hosts(const struct plan *p);
 /* Return whether a host that has not confirmed its stop may have workers. */
-bool census_misses_workers(const struct plan *p);
-/* Return whether this caller starts over, by --fresh or after a run with failures. */
+bool census_may_have_workers_left(const struct plan *p);
+/* Return whether this `map` discards earlier runs: because of --fresh, or
+ * because an agent has deleted a run that was kept after failures. */
 bool census_discards_runs(const struct plan *p);
-/* Ask for ACT_RECORD: of one ring, or of all that absent hosts may have of the runs
- * that this caller discards. */
+/* Write tombstones (tombstone.h) through ACT_RECORD. The first function marks
+ * one ring as obsolete. The second covers all runs that this `map` discards and
+ * that absent hosts may still have. */
 void census_record_ring(struct plan *p, const char *ring,
 			enum tombstone tombstone);
 void census_record_discards(struct plan *p);
-/* Return whether most voters of p->ring have not confirmed the cleanup. */
+/* Return whether p->ring may live on, because a majority of its voters have not
+ * confirmed the cleanup. */
 bool census_survives_cleanup(const struct plan *p);
 
 #endif

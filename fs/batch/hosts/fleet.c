@@ -15,20 +15,26 @@
 #include "fs/herald/fence.h"
 #include "gossip/base/util.h"
 
-#define PORT	   7400
-#define TURN_MS	   200
-#define PING_MS	   1000
-#define LOGIN_MS   30000 /* silence allowed before the first report */
-#define SILENCE_MS 8000	 /* afterwards, when one is due each second */
-#define ENDING_MS  20000 /* an agent does not report while it cleans up */
+#define PORT	 7400
+#define TURN_MS	 200
+#define PING_MS	 1000
+#define LOGIN_MS 30000 /* silence allowed before the first report */
+/* Silence allowed later, when a host reports every second. */
+#define SILENCE_MS 8000
+/* Silence allowed during cleanup, when an agent sends no reports. */
+#define ENDING_MS  20000
 #define LEAVING_MS 60000
-#define HURRY_MS   3000 /* the wait after a second signal */
+/* How long to wait for hosts after a second ^C or SIGTERM. */
+#define SECOND_SIGNAL_MS 3000
 
-#define OUTAGE_MS    30000 /* the default of --outage */
-#define RECOVERY_MS  5000  /* to reconnect, elect a leader and renew a lease */
-#define LEASE_MIN_MS 1500  /* the default of `ringfs mount` */
+#define OUTAGE_MS 30000 /* the default of --outage */
+/* Time to reconnect, elect a leader and renew a lease. */
+#define RECOVERY_MS  5000
+#define LEASE_MIN_MS 1500 /* the default lease of `ringfs mount` */
 
-#define WIDE_LINKS_MAX 8 /* a user's pipes share 64 MiB */
+/* Enlarge the pipes of only this many hosts, because the kernel limits a user's
+ * pipe buffers to 64 MiB. */
+#define WIDE_LINKS_MAX 8
 
 struct peer {
 	struct link link;
@@ -43,11 +49,12 @@ struct driver {
 	struct peer *peers;
 	struct pollfd *fds;
 	uint64_t now_ms, boot_ms, ping_ms;
-	uint64_t calm_ms; /* the last turn before a second signal */
-	uint64_t id;	  /* random: lets a host recognize this caller */
+	/* Follows now_ms until a second signal arrives. */
+	uint64_t second_signal_ms;
+	uint64_t id; /* random: lets a host recognize this caller */
 };
 
-static volatile sig_atomic_t interruption, is_hurried;
+static volatile sig_atomic_t interruption, got_second_signal;
 
 /* ---- Actions ---- */
 
@@ -60,7 +67,9 @@ static void send_job(struct driver *d, size_t i)
 	job->n_jobs = d->fleet->logins->at[i].n_jobs;
 	job->n_hosts = (unsigned)d->fleet->logins->n;
 	message_job(&(struct codec){.out = &b}, job);
-	buf_u64(&b, d->id + i); /* two logins may lead to one host */
+	/* Each login gets its own ID, because two logins may lead to the same
+	 * host. */
+	buf_u64(&b, d->id + i);
 	buf_put(&b, login, strlen(login));
 	frames_put_buf(&d->peers[i].link.wire, FRAME_JOB, &b);
 	d->peers[i].has_job = true;
@@ -79,9 +88,9 @@ static void put_probe(const struct driver *d, size_t i, struct buf *b)
 	message_probe(&(struct codec){.out = b}, &p);
 }
 
-/* Return a lease that covers an outage, the recovery from it, and the notice that
- * commands get before a lease expires. Nodes retry less often as an outage goes
- * on, so they recover faster from a short one. */
+/* Return a lease time in ms that covers an outage, the recovery from it, and
+ * the notice that commands get before a lease expires. Nodes retry less often
+ * as an outage goes on, so they recover faster from a short one. */
 static unsigned lease_for(const struct logins *l)
 {
 	uint64_t ms = l->outage_ms != 0 ? l->outage_ms : OUTAGE_MS;
@@ -91,13 +100,14 @@ static unsigned lease_for(const struct logins *l)
 	return ms > LEASE_MIN_MS ? (unsigned)ms : LEASE_MIN_MS;
 }
 
-/* If the ports of all stopped nodes were taken, none knows where the others are
- * now. So each gets the address of the next. */
-static void name_next_member(const struct plan *p, size_t i, struct start *s)
+/* Set s->join to the address of the next host that has the ring. A node uses it
+ * if its own port has changed: if all nodes had to change ports, they could not
+ * find each other otherwise. */
+static void set_fallback_join(const struct plan *p, size_t i, struct start *s)
 {
 	size_t k = (i + 1) % p->n_hosts;
 
-	while (k != i && !holds(p, k, p->ring))
+	while (k != i && !host_has_ring(p, k, p->ring))
 		k = (k + 1) % p->n_hosts;
 	if (k == i || p->hosts[k].report.addresses.n == 0)
 		return;
@@ -124,13 +134,13 @@ static void put_start(const struct driver *d, size_t i, struct buf *b)
 		snprintf(s.join, sizeof(s.join), "%s", join);
 		free(join);
 		memcpy(s.key, member->key, sizeof(s.key));
-	} else if (holds(d->plan, i, d->plan->ring)) {
-		name_next_member(d->plan, i, &s);
+	} else if (host_has_ring(d->plan, i, d->plan->ring)) {
+		set_fallback_join(d->plan, i, &s);
 	}
 	message_start(&(struct codec){.out = b}, &s);
 }
 
-static void say(const struct driver *d, size_t i)
+static void print_plan_message(const struct driver *d, size_t i)
 {
 	const struct fleet *f = d->fleet;
 
@@ -155,8 +165,8 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	struct buf body = {0};
 
 	switch (action) {
-	case ACT_SAY:
-		say(d, i);
+	case ACT_PRINT:
+		print_plan_message(d, i);
 		return;
 	case ACT_RECORD:
 		tombstone_write(f);
@@ -179,13 +189,13 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		put_start(d, i, &body);
 		break;
 	case ACT_READ:
-		frames_widen(d->peers[i].link.wire.in);
+		frames_enlarge_buffer(d->peers[i].link.wire.in);
 		f->batch->begin(&body);
 		break;
 	case ACT_END:
 		buf_u8(&body, (uint8_t)d->plan->ending);
 		buf_u8(&body, d->plan->closes_queue);
-		buf_u8(&body, d->plan->leaves_note);
+		buf_u8(&body, d->plan->keeps_discard_record);
 		break;
 	case ACT_WORK:
 	case ACT_REOPEN:
@@ -205,7 +215,7 @@ static void keep_tombstone(struct node_facts *node,
 		node->tombstone = last->tombstone;
 }
 
-static void hear_report(struct driver *d, size_t i, struct codec *c)
+static void handle_report(struct driver *d, size_t i, struct codec *c)
 {
 	const struct fleet *f = d->fleet;
 	const struct plan_host *h = &d->plan->hosts[i];
@@ -221,7 +231,7 @@ static void hear_report(struct driver *d, size_t i, struct codec *c)
 	plan_reported(d->plan, i, &r);
 }
 
-static void hear_probed(struct driver *d, size_t i, struct codec *c)
+static void handle_probed(struct driver *d, size_t i, struct codec *c)
 {
 	struct probe *p = &d->peers[i].probed;
 	bool reaches[PROBES_MAX];
@@ -233,7 +243,7 @@ static void hear_probed(struct driver *d, size_t i, struct codec *c)
 	plan_probed(d->plan, i, reaches);
 }
 
-static void hear_failure(struct driver *d, size_t i, struct bytes_in body)
+static void handle_failure(struct driver *d, size_t i, struct bytes_in body)
 {
 	char why[WHY_SIZE] = "";
 
@@ -242,7 +252,8 @@ static void hear_failure(struct driver *d, size_t i, struct bytes_in body)
 	plan_failed(d->plan, i, why, true);
 }
 
-static void hear_warning(const struct fleet *f, size_t i, struct bytes_in body)
+static void handle_warning(const struct fleet *f, size_t i,
+			   struct bytes_in body)
 {
 	const int len = (int)bytes_left(&body);
 	const char *text = (const char *)body.at;
@@ -264,12 +275,12 @@ static void start_pull(struct driver *d, struct bytes_in located)
 	if (i == PLAN_NOBODY)
 		return;
 	if (i < WIDE_LINKS_MAX)
-		frames_widen(d->peers[i].link.wire.in);
+		frames_enlarge_buffer(d->peers[i].link.wire.in);
 	frames_put_buf(&d->peers[i].link.wire, FRAME_PULL, &request);
 }
 
-static void hear_batch(struct driver *d, size_t i, enum frame type,
-		       struct bytes_in body)
+static void handle_batch_frame(struct driver *d, size_t i, enum frame type,
+			       struct bytes_in body)
 {
 	if (i == d->plan->reader && type == FRAME_LOCATED)
 		start_pull(d, body);
@@ -277,15 +288,15 @@ static void hear_batch(struct driver *d, size_t i, enum frame type,
 		d->fleet->batch->on_frame(type, body);
 }
 
-static void hear_frame(struct driver *d, size_t i, enum frame type,
-		       struct bytes_in body)
+static void handle_frame(struct driver *d, size_t i, enum frame type,
+			 struct bytes_in body)
 {
 	struct codec c = {.in = body};
 
 	if (type == FRAME_REPORT)
-		hear_report(d, i, &c);
+		handle_report(d, i, &c);
 	else if (type == FRAME_PROBED)
-		hear_probed(d, i, &c);
+		handle_probed(d, i, &c);
 	else if (type == FRAME_STARTED)
 		plan_started(d->plan, i);
 	else if (type == FRAME_STOPPED)
@@ -293,17 +304,17 @@ static void hear_frame(struct driver *d, size_t i, enum frame type,
 	else if (type == FRAME_ENDED)
 		plan_ended(d->plan, i);
 	else if (type == FRAME_FAILED)
-		hear_failure(d, i, body);
+		handle_failure(d, i, body);
 	else if (type == FRAME_WARNING)
-		hear_warning(d->fleet, i, body);
+		handle_warning(d->fleet, i, body);
 	else if (d->fleet->batch != NULL)
-		hear_batch(d, i, type, body);
+		handle_batch_frame(d, i, type, body);
 	if (c.in.bad)
 		plan_failed(d->plan, i,
 			    "it runs an incompatible build of ringfs", false);
 }
 
-static uint64_t patience_ms(const struct driver *d, size_t i)
+static uint64_t silence_limit_ms(const struct driver *d, size_t i)
 {
 	enum host_state state = d->plan->hosts[i].state;
 
@@ -327,14 +338,14 @@ static void serve_host(struct driver *d, size_t i)
 	if (p->link.has_agent && !p->has_job)
 		send_job(d, i);
 	while (p->link.has_agent && frames_next(&p->link.wire, &type, &body))
-		hear_frame(d, i, type, body);
-	if (rc < 0 && p->link.is_bare)
+		handle_frame(d, i, type, body);
+	if (rc < 0 && p->link.has_no_up_state)
 		plan_declined(d->plan, i);
 	if (rc < 0)
-		plan_failed(d->plan, i, p->link.why, p->link.may_pass);
-	else if (d->now_ms - p->heard_ms > patience_ms(d, i))
+		plan_failed(d->plan, i, p->link.why, p->link.is_transient);
+	else if (d->now_ms - p->heard_ms > silence_limit_ms(d, i))
 		plan_failed(d->plan, i, "it does not answer", true);
-	else if (d->now_ms - d->calm_ms > HURRY_MS)
+	else if (d->now_ms - d->second_signal_ms > SECOND_SIGNAL_MS)
 		plan_failed(d->plan, i,
 			    "no longer waiting for it after a second signal",
 			    false);
@@ -344,7 +355,7 @@ static void serve_host(struct driver *d, size_t i)
 
 static void on_signal(int signo)
 {
-	is_hurried = interruption != 0;
+	got_second_signal = interruption != 0;
 	interruption = signo;
 }
 
@@ -367,7 +378,8 @@ static void serve_batch(struct driver *d, const struct pollfd p[2])
 		interruption != 0 ? 128 + interruption : f->batch->serve(p);
 	struct buf body = {0};
 
-	/* A full disk on this machine is no reason to stop the commands. */
+	/* After a local error such as a full disk, let the hosts keep working.
+	 * Any other error pauses the batch. */
 	if (status != 0)
 		plan_end(d->plan, status == EX_OSERR ? END_DETACH : END_PAUSE,
 			 status);
@@ -390,7 +402,7 @@ static void advance_clock(struct driver *d)
 	d->now_ms += least(d->boot_ms - was_ms, PING_MS);
 }
 
-static void turn(struct driver *d)
+static void poll_once(struct driver *d)
 {
 	size_t n = d->plan->n_hosts;
 	struct pollfd *own = &d->fds[n * LINK_N_FDS];
@@ -404,14 +416,14 @@ static void turn(struct driver *d)
 
 		if (is_ping_due && l->has_agent && l->wire.unsent.len == 0)
 			frames_put(&l->wire, FRAME_PING, NULL, 0);
-		link_want(l, &d->fds[i * LINK_N_FDS]);
+		link_prepare_poll(l, &d->fds[i * LINK_N_FDS]);
 	}
 	if (has_batch)
-		d->fleet->batch->want(own);
+		d->fleet->batch->prepare_poll(own);
 	poll(d->fds, n * LINK_N_FDS + (has_batch ? 2 : 0), TURN_MS);
 	advance_clock(d);
-	if (!is_hurried)
-		d->calm_ms = d->now_ms;
+	if (!got_second_signal)
+		d->second_signal_ms = d->now_ms;
 	for (size_t i = 0; i < n; i++)
 		serve_host(d, i);
 	if (has_batch)
@@ -447,7 +459,7 @@ int fleet_run(struct fleet *f)
 		catch_signals();
 	plan_begin(&f->plan);
 	while (!f->plan.is_over)
-		turn(&d);
+		poll_once(&d);
 	f->plan.data = NULL;
 	free(d.peers);
 	free(d.fds);

@@ -13,7 +13,8 @@
 
 #define HEAD_BYTES 5
 #define READ_BYTES (64 << 10)
-#define WIDE_BYTES (1 << 20) /* an unprivileged pipe holds no more */
+/* The default limit on an unprivileged user's pipe size. */
+#define WIDE_BYTES (1 << 20)
 
 void frames_close(struct frames *w)
 {
@@ -72,7 +73,8 @@ int frames_write(struct frames *w, enum frame type, uint8_t first,
 
 	if (n_sent == (ssize_t)(sizeof(head) + n + 1))
 		return 0;
-	for (size_t i = 0; i < 3; i++) /* a signal, or an error */
+	/* After a short or failed write, let frames_flush() send the rest. */
+	for (size_t i = 0; i < 3; i++)
 		buf_put(&w->unsent, parts[i].iov_base, parts[i].iov_len);
 	w->n_sent = n_sent > 0 ? (size_t)n_sent : 0;
 	return frames_flush(w);
@@ -109,7 +111,7 @@ void frames_forward(struct frames *from, struct frames *to)
 	}
 }
 
-void frames_widen(int fd)
+void frames_enlarge_buffer(int fd)
 {
 	const int size = WIDE_BYTES;
 
@@ -131,7 +133,8 @@ int frames_flush(struct frames *w)
 	return 0;
 }
 
-/* Read a long frame up to its end, so that no remainder has to be moved. */
+/* Return how many bytes to read next. Stop at the end of a long frame, so that
+ * no bytes of the next frame have to be moved to the front of the buffer. */
 static size_t bytes_to_read(const struct buf *received)
 {
 	struct bytes_in in = bytes_in_of(received->base, received->len);

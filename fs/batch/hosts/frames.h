@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Frames on a pair of pipes:  type u8 | length u32 | bytes | newline
  *
- * The newline is for commands like srun, which pass on only whole lines.
- * The descriptors are the user's, and may or may not block. Functions that
- * return int give 0 or a negative errno. */
+ * The newline is for commands like srun, which pass on only whole lines. The
+ * descriptors may be blocking or non-blocking. Functions that return int return
+ * 0 or a negative errno. */
 #ifndef FS_BATCH_HOSTS_FRAMES_H
 #define FS_BATCH_HOSTS_FRAMES_H
 
@@ -27,30 +27,33 @@ void frames_put(struct frames *w, enum frame type, const void *bytes, size_t n);
 /* Like frames_put(), with the bytes of body, which is released. */
 void frames_put_buf(struct frames *w, enum frame type, struct buf *body);
 
-/* Queue a frame in two steps: get the place for a body of up to n bytes, and
- * then say how many were put there. */
+/* Queue a frame without copying: frames_reserve() returns space for a body of
+ * up to n bytes, and frames_commit() queues the n bytes that were written
+ * there. */
 uint8_t *frames_reserve(struct frames *w, size_t n);
 void frames_commit(struct frames *w, enum frame type, size_t n);
 
-/* Write a frame whose body is `first` and n more bytes, without copying them.
- * out must block, and nothing may be queued. */
+/* Write a frame whose body is the byte `first` followed by n bytes, without
+ * copying them. w->out must be a blocking descriptor, and nothing may be
+ * queued. */
 int frames_write(struct frames *w, enum frame type, uint8_t first,
 		 const void *bytes, size_t n);
 
-/* Send a short frame on a socket, unless that is full or is -1. */
+/* Send a short frame on the socket fd without blocking. The frame is dropped if
+ * the socket is full or fd is -1. */
 void frames_try_send(int fd, enum frame type, struct bytes_in body);
 
 /* Take all complete frames that `from` has received, and queue them in `to`. */
 void frames_forward(struct frames *from, struct frames *to);
 
 /* Enlarge the kernel's buffer for fd, a pipe or socket that carries results. */
-void frames_widen(int fd);
+void frames_enlarge_buffer(int fd);
 
 /* Write as many queued bytes as w->out accepts. */
 int frames_flush(struct frames *w);
 
-/* Read once. -EPIPE at the end; -EAGAIN: nothing has come; -EMSGSIZE: the
- * current frame is too long. */
+/* Call read(2) once. Returns -EPIPE at end of file, -EAGAIN if there is no
+ * data, and -EMSGSIZE if the current frame is too long. */
 int frames_fill(struct frames *w);
 
 /* Take the next frame, if it is complete. body is valid until frames_fill(). */

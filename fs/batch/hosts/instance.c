@@ -22,25 +22,30 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS	       2000
-#define STOP_MS	       12000 /* the daemon waits 8 s for its workers */
-#define PROMOTIONS_MAX 3     /* a busy daemon may refuse one */
+#define STATUS_TIMEOUT_MS 2000
+/* Time until SIGKILL. The daemon itself waits 8 s for its workers. */
+#define STOP_MS 12000
+/* Attempts to promote a client, because a busy daemon may refuse. */
+#define PROMOTIONS_MAX 3
 #define PORT_RACES_MAX 16
 #define STEP_MS	       5
-#define ROOM_MIB       100 /* the log takes 16, and output needs 64 to be free */
-#define OUTPUT_MIB     "16777216" /* so that a batch's output is never dropped */
+/* Free space for a new node: the Raft log takes 16 MiB, and storing output
+ * needs 64 MiB free. */
+#define START_FREE_MIB 100
+/* A practically unlimited --output-mib, so that a batch's output is never dropped. */
+#define OUTPUT_MIB "16777216"
 
 /* The file `options`. Only this host reads it:
  *   port " " is_client " " is_loopback " " name */
 struct options {
 	unsigned port, is_client, is_loopback;
 	char name[NODE_NAME_SIZE];
-	bool has_moved; /* to another port; this is not stored */
+	bool has_moved; /* the port has changed; not stored in the file */
 };
 
 /* ---- Disk space ---- */
 
-bool instance_has_room(const char *dir, unsigned mib)
+bool instance_has_free_space(const char *dir, unsigned mib)
 {
 	struct statfs fs;
 
@@ -90,7 +95,7 @@ static json_t *read_status(const char *dir)
 
 	if (m.fd < 0)
 		return NULL;
-	int rc = nodes_read(&m, LOOK_MS, &document);
+	int rc = nodes_read(&m, STATUS_TIMEOUT_MS, &document);
 
 	close(m.fd);
 	return rc == 0 ? document : NULL;
@@ -125,10 +130,11 @@ bool instance_has_data(const char *dir)
 	return workdir_has(dir, "state/identity") || has_log(dir);
 }
 
-/* A cleaner of temporary files deletes the small files long before the log. A log
- * is therefore enough evidence, unless the first start was incomplete: there is no
- * file `place`, and the identity says joining (format 2) or bootstrapping (3). */
-bool instance_has_served(const char *dir)
+/* The file `facts` may be missing, because a cleaner such as systemd-tmpfiles
+ * deletes small files long before the Raft log. The log alone then proves
+ * membership, unless the first start was incomplete: there is no file `place`,
+ * and the identity says joining (format 2) or bootstrapping (format 3). */
+bool instance_was_member(const char *dir)
 {
 	char format[sizeof("format N")];
 
@@ -143,14 +149,14 @@ bool instance_has_served(const char *dir)
 	return has_log(dir) && !is_incomplete;
 }
 
-void instance_disown(const char *dir)
+void instance_invalidate_state(const char *dir)
 {
 	unlink(workdir_path(dir, "facts"));
 	unlink(workdir_path(dir, "state/started"));
 	workdir_remove(workdir_path(dir, "state/wal"));
 }
 
-/* A state whose node was never ready belongs to no ring. */
+/* Read the ID of the node's ring. It is empty if the node has never been ready. */
 static void read_ring(const char *dir, char ring[ID_SIZE])
 {
 	char identity[256];
@@ -177,7 +183,7 @@ bool instance_is_orphan(const char *dir)
 	return is_orphan;
 }
 
-static void take_members(const json_t *document, struct node_facts *f)
+static void parse_members(const json_t *document, struct node_facts *f)
 {
 	const json_t *nodes = json_object_get(document, "nodes");
 
@@ -195,7 +201,8 @@ static void take_members(const json_t *document, struct node_facts *f)
 	}
 }
 
-static void record(const char *dir, struct node_facts f, unsigned n_unfinished)
+static void save_facts(const char *dir, struct node_facts f,
+		       unsigned n_unfinished)
 {
 	struct buf b = {0};
 
@@ -207,7 +214,8 @@ static void record(const char *dir, struct node_facts f, unsigned n_unfinished)
 	free(b.base);
 }
 
-void instance_look(const char *dir, struct node_facts *out, json_t **document)
+void instance_inspect(const char *dir, struct node_facts *out,
+		      json_t **document)
 {
 	struct text was = {0};
 	struct options o;
@@ -220,7 +228,7 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 	if (c.in.bad)
 		*out = (struct node_facts){.n_unfinished = COUNT_UNKNOWN};
 	read_ring(dir, out->ring);
-	out->has_state = out->ring[0] != '\0' || instance_has_served(dir) ||
+	out->has_state = out->ring[0] != '\0' || instance_was_member(dir) ||
 			 instance_is_orphan(dir);
 	read_string(dir, "state/key", out->key, sizeof(out->key));
 	read_options(dir, &o);
@@ -233,9 +241,10 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 	if (status != NULL) {
 		out->is_ready =
 			strcmp(nodes_word(status, "state"), "ready") == 0;
-		take_members(status, out);
-		/* The number of keys would be outdated after a crash. */
-		record(dir, *out, COUNT_UNKNOWN);
+		parse_members(status, out);
+		/* Do not save the number of keys: it would be outdated after a
+		 * crash. */
+		save_facts(dir, *out, COUNT_UNKNOWN);
 	}
 	text_finish(&was);
 	if (document != NULL)
@@ -283,7 +292,7 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 
 	workdir_make_dirs(dir);
 	if (workdir_has(dir, "state/started") ||
-	    instance_has_room(dir, ROOM_MIB))
+	    instance_has_free_space(dir, START_FREE_MIB))
 		return mounter_prepare(dir, is_batch,
 				       keeper != 0 ? keeper
 						   : instance_pid(dir));
@@ -291,62 +300,63 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 		why, sizeof(why),
 		"no room: the disk of %s has less than %d MiB free; make room, "
 		"or set %s there",
-		dir, ROOM_MIB, is_batch ? "TMPDIR" : "XDG_STATE_HOME");
+		dir, START_FREE_MIB, is_batch ? "TMPDIR" : "XDG_STATE_HOME");
 	return why;
 }
 
-static bool is_new_ring(const char *dir, const struct instance_wish *w)
+static bool is_new_ring(const char *dir, const struct instance_config *config)
 {
-	return !workdir_has(dir, "state") && w->start.join[0] == '\0';
+	return !workdir_has(dir, "state") && config->start.join[0] == '\0';
 }
 
-static int mount_node(const char *dir, const struct instance_wish *w,
-		      const struct options *o, struct text *said)
+static int mount_node(const char *dir, const struct instance_config *config,
+		      const struct options *o, struct text *stderr_text)
 {
-	char *bind = net_with_port(net_any(o->is_loopback), o->port);
+	char *bind = net_with_port(net_bind_address(o->is_loopback), o->port);
 	int rc = write_options(dir, o);
 	const char *argv[20] = {"ringfs", "mount", "--name", o->name,
 				"--bind", bind,	   "--state"};
 	size_t n = 7;
 	char lease[32];
 
-	snprintf(lease, sizeof(lease), "--lease=%u", w->start.lease_ms);
-	const bool is_first = is_new_ring(dir, w);
+	snprintf(lease, sizeof(lease), "--lease=%u", config->start.lease_ms);
+	const bool is_first = is_new_ring(dir, config);
 	char *mountpoint = mounter_create(dir);
 
 	if (mountpoint == NULL)
 		rc = -errno;
 	workdir_make_dirs(workdir_path(dir, "state"));
-	if (rc == 0 && w->start.key[0] != '\0' &&
+	if (rc == 0 && config->start.key[0] != '\0' &&
 	    !workdir_has(dir, "state/key"))
-		rc = workdir_write(dir, "state/key", w->start.key,
-				   strlen(w->start.key));
+		rc = workdir_write(dir, "state/key", config->start.key,
+				   strlen(config->start.key));
 	argv[n++] = workdir_path(dir, "state");
-	if (w->start.join[0] != '\0' &&
-	    (w->start.key[0] != '\0' || o->has_moved)) {
+	if (config->start.join[0] != '\0' &&
+	    (config->start.key[0] != '\0' || o->has_moved)) {
 		argv[n++] = "--join";
-		argv[n++] = w->start.join;
+		argv[n++] = config->start.join;
 	}
 	if (is_first)
 		argv[n++] = lease;
-	if (is_first && w->is_batch) /* it has no keys to rebalance */
+	/* A batch has no keys to rebalance, so it needs no --calm delay. */
+	if (is_first && config->is_batch)
 		argv[n++] = "--calm=0";
 	if (o->is_client)
 		argv[n++] = "--client";
-	if (w->is_batch) {
+	if (config->is_batch) {
 		argv[n++] = "--source=" MOUNTS_BATCH_SOURCE;
 		argv[n++] = "--output-mib=" OUTPUT_MIB;
 	}
 	argv[n++] = mountpoint;
 	if (rc < 0)
-		text_printf(said, "%s: %s", dir, strerror(-rc));
-	rc = rc < 0 ? 1 : workdir_run(argv, said);
+		text_printf(stderr_text, "%s: %s", dir, strerror(-rc));
+	rc = rc < 0 ? 1 : workdir_run(argv, stderr_text);
 	free(mountpoint);
 	free(bind);
 	return rc;
 }
 
-static bool is_old(const char *dir)
+static bool runs_older_release(const char *dir)
 {
 	json_t *status = ask_daemon(dir);
 	bool is = status != NULL &&
@@ -359,7 +369,7 @@ static bool is_old(const char *dir)
 static void discard_state(const char *dir)
 {
 	instance_stop(dir, STOP_ORDERLY);
-	instance_disown(dir);
+	instance_invalidate_state(dir);
 	unlink(workdir_path(dir, "state.member"));
 	workdir_remove(workdir_path(dir, "state"));
 }
@@ -369,22 +379,24 @@ static void discard_state(const char *dir)
  *
  * Another program can take the port before the daemon binds it. The node then
  * moves to the next free one. */
-static int start_daemon(const char *dir, const struct instance_wish *w,
-			struct options *o, struct text *said)
+static int start_daemon(const char *dir, const struct instance_config *config,
+			struct options *o, struct text *stderr_text)
 {
-	const bool is_first = is_new_ring(dir, w);
+	const bool is_first = is_new_ring(dir, config);
 
 	for (int i = 0; i < PORT_RACES_MAX; i++) {
-		int status = mount_node(dir, w, o, said);
+		int status = mount_node(dir, config, o, stderr_text);
 
 		if (status != 0 && is_first)
 			discard_state(dir);
 		if (status != EX_TEMPFAIL ||
 		    !net_is_taken(o->is_loopback, o->port))
 			return status;
-		said->len = 0;
-		if (w->is_restart) { /* it may not find the others after a move */
-			text_printf(said,
+		stderr_text->len = 0;
+		/* Keep the port in an automatic restart: on another port, the
+		 * node might not find its peers. */
+		if (config->is_restart) {
+			text_printf(stderr_text,
 				    "another program has taken port %u; "
 				    "'ringfs up' moves the node to a free one",
 				    o->port);
@@ -398,11 +410,12 @@ static int start_daemon(const char *dir, const struct instance_wish *w,
 			break;
 		close(listener);
 	}
-	text_puts(said, "no port is free; name one with --port");
+	text_puts(stderr_text, "no port is free; name one with --port");
 	return 1;
 }
 
-/* Let a running client become a voter. Unlike a restart, this stops no command. */
+/* Promote a running client node, so that it can become a voter. Unlike a
+ * restart, this does not interrupt commands. */
 static void promote(const char *dir, struct options *o)
 {
 	int fd = open(workdir_path(dir, "mnt"), O_PATH | O_CLOEXEC);
@@ -425,48 +438,51 @@ static void promote(const char *dir, struct options *o)
 		close(fd);
 }
 
-static int make_run(const char *dir, const struct instance_wish *w,
-		    struct text *said)
+static int ensure_running(const char *dir, const struct instance_config *config,
+			  struct text *stderr_text)
 {
 	struct options o;
 	char ring[ID_SIZE];
 
 	read_ring(dir, ring);
 	read_options(dir, &o);
-	if (w->is_restart)
+	if (config->is_restart)
 		return ring[0] == '\0' || instance_pid(dir) != 0
 			       ? 0
-			       : start_daemon(dir, w, &o, said);
-	if ((ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) &&
-	    (w->is_batch || !instance_has_served(dir))) {
+			       : start_daemon(dir, config, &o, stderr_text);
+	if ((ring[0] == '\0' || strcmp(ring, config->start.replaces) == 0) &&
+	    (config->is_batch || !instance_was_member(dir))) {
 		discard_state(dir);
 		o.name[0] = '\0';
 	}
 	if (o.name[0] == '\0') {
-		o = (struct options){.is_client = w->start.is_client,
-				     .is_loopback = w->is_loopback};
-		memcpy(o.name, w->start.name, sizeof(o.name));
+		o = (struct options){.is_client = config->start.is_client,
+				     .is_loopback = config->is_loopback};
+		memcpy(o.name, config->start.name, sizeof(o.name));
 	}
-	if (is_old(dir))
+	if (runs_older_release(dir))
 		workdir_run((const char *[]){"ringfs", "upgrade", "-m",
 					     workdir_path(dir, "mnt"), NULL},
-			    said);
-	if (w->is_batch && o.is_client > w->start.is_client)
+			    stderr_text);
+	if (config->is_batch && o.is_client > config->start.is_client)
 		promote(dir, &o);
-	if (is_old(dir) || o.is_client > w->start.is_client ||
-	    o.is_loopback > w->is_loopback || (w->moves && o.port != w->port))
+	if (runs_older_release(dir) || o.is_client > config->start.is_client ||
+	    o.is_loopback > config->is_loopback ||
+	    (config->moves && o.port != config->port))
 		instance_stop(dir, STOP_ORDERLY);
-	o.is_client &= w->start.is_client;
-	o.is_loopback &= w->is_loopback;
-	o.has_moved = o.port != w->port;
-	o.port = w->port;
-	return instance_pid(dir) != 0 ? 0 : start_daemon(dir, w, &o, said);
+	o.is_client &= config->start.is_client;
+	o.is_loopback &= config->is_loopback;
+	o.has_moved = o.port != config->port;
+	o.port = config->port;
+	return instance_pid(dir) != 0
+		       ? 0
+		       : start_daemon(dir, config, &o, stderr_text);
 }
 
-pid_t instance_start(const char *dir, const struct instance_wish *wish,
+pid_t instance_start(const char *dir, const struct instance_config *config,
 		     int errors)
 {
-	struct text said = {0};
+	struct text stderr_text = {0};
 	pid_t pid = fork();
 
 	if (pid != 0) {
@@ -482,10 +498,10 @@ pid_t instance_start(const char *dir, const struct instance_wish *wish,
 	title_set("starter");
 	mounter_pass_on_capability();
 	workdir_lock(dir, "starting", F_SETLKW, F_WRLCK);
-	int status = make_run(dir, wish, &said);
+	int status = ensure_running(dir, config, &stderr_text);
 
 	if (status != 0)
-		fputs(workdir_last_line(&said), stderr);
+		fputs(workdir_last_line(&stderr_text), stderr);
 	_exit(status);
 }
 
@@ -501,7 +517,7 @@ bool instance_stop(const char *dir, enum instance_stop how)
 	json_t *status = NULL;
 	char *mountpoint = mounter_path(dir);
 
-	instance_look(dir, &facts, &status);
+	instance_inspect(dir, &facts, &status);
 	pid_t pid = instance_pid(dir);
 
 	if (pid > 0)
@@ -510,16 +526,19 @@ bool instance_stop(const char *dir, enum instance_stop how)
 		workdir_run((const char *[]){"ringfs", "umount",
 					     workdir_path(dir, "mnt"), NULL},
 			    NULL);
-	if (pid > 0 && how == STOP_NOW) /* a second SIGTERM could be merged */
+	/* A second signal makes the daemon stop at once. Use SIGINT, because
+	 * the kernel could merge two SIGTERMs. */
+	if (pid > 0 && how == STOP_NOW)
 		kill(pid, SIGINT);
-	for (int ms = 0; ms < STOP_MS + LOOK_MS && !is_gone(dir, mountpoint);
+	for (int ms = 0;
+	     ms < STOP_MS + STATUS_TIMEOUT_MS && !is_gone(dir, mountpoint);
 	     ms += STEP_MS) {
 		if (ms == STOP_MS && pid > 0 && instance_pid(dir) == pid)
 			kill(pid, SIGKILL);
 		poll(NULL, 0, STEP_MS);
 	}
 	if (status != NULL)
-		record(dir, facts, facts.n_unfinished);
+		save_facts(dir, facts, facts.n_unfinished);
 	bool is = is_gone(dir, mountpoint);
 
 	if (is)

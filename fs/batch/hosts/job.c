@@ -47,7 +47,7 @@ static int compare_texts(const void *a, const void *b)
 		      ((const struct text *)b)->base);
 }
 
-/* Digest a set of strings, and release it. */
+/* Hash the strings in set, ignoring order and duplicates, and free the set. */
 static void digest_set(struct strings *set, char out[ID_SIZE])
 {
 	struct text all = {0};
@@ -129,9 +129,11 @@ static bool has_legacy_queue(const struct job *stored, const struct job *job)
 	return !stored->queue_names_files && job_has_same_files(stored, job);
 }
 
-/* A paused legacy batch has no stored job, so it is assumed to match. */
-static bool holds(const char *workdir, const struct job *job,
-		  bool (*matches)(const struct job *, const struct job *))
+/* Return whether the job stored in workdir matches `job`. A paused batch of an
+ * older release has no stored job, and is assumed to match. */
+static bool stored_job_matches(const char *workdir, const struct job *job,
+			       bool (*matches)(const struct job *,
+					       const struct job *))
 {
 	struct job stored;
 	bool does = job_load(workdir, &stored) ? matches(&stored, job)
@@ -149,13 +151,13 @@ enum conflict job_find_legacy(const char *workdir, const struct job *job)
 	if (state_read(workdir) == STATE_NEW)
 		workdir_list_others(workdir, &others);
 	else if (job->queue_names_files &&
-		 holds(workdir, job, has_legacy_queue))
+		 stored_job_matches(workdir, job, has_legacy_queue))
 		found = CONFLICT_LEGACY_QUEUE;
 	for (size_t i = 0; i < others.n; i++) {
 		const char *other = others.at[i].base;
 
 		if (strcmp(strrchr(other, '-') + 1, job->legacy_dir_id) == 0 &&
-		    holds(other, job, has_same_variables))
+		    stored_job_matches(other, job, has_same_variables))
 			found = CONFLICT_LEGACY_DIR;
 	}
 	strings_finish(&others);
@@ -164,7 +166,8 @@ enum conflict job_find_legacy(const char *workdir, const struct job *job)
 
 /* ---- Running ---- */
 
-/* Commands find the ring, and the program, as they would on any node. */
+/* Set the job's variables and role. Also set RINGFS and PATH, so that commands
+ * can run `ringfs` as on any other node. */
 static void set_environment(const struct job *job, enum job_role role,
 			    const char *node_dir)
 {
@@ -187,8 +190,9 @@ static void set_environment(const struct job *job, enum job_role role,
 pid_t job_spawn(const struct job *job, enum job_role role, const char *node_dir,
 		const int streams[3])
 {
-	/* The worker must die with its keeper, because the next worker waits only
-	 * for the commands of a dead one (pool_await_slots()). */
+	/* proc_fork() makes the child die with its parent. A worker must not
+	 * outlive its keeper, because the next worker waits for leftover
+	 * commands only if their worker is dead (pool_await_slots()). */
 	pid_t pid = proc_fork();
 
 	if (pid != 0)

@@ -9,12 +9,13 @@
 
 #include "fs/batch/hosts/message.h"
 
-/* Its value is the letter of a role, keeps_queue as a digit, n_jobs, a space
- * and n_hosts. */
+/* The environment variable with the role. Its format is "%c%d%u %u": enum
+ * job_role, keeps_queue, n_jobs and n_hosts. */
 #define JOB_ROLE "RINGFS_MAP_ROLE"
 
-/* The work directory, for a worker. The checker prints the limits for this host,
- * such as -j. The agent stores them as `limits`, which the worker polls. */
+/* The environment variable that gives a worker its work directory. The worker
+ * polls `limits` there for options such as -j. ROLE_CHECKER prints those
+ * values, and the agent stores them. */
 #define JOB_WORKDIR "RINGFS_MAP_PLACE"
 
 enum job_role {
@@ -23,21 +24,24 @@ enum job_role {
 	ROLE_READER = 'r', /* submit the items, and collect the results */
 };
 
-/* Read the file `job` of the work directory. Returns whether it has one. */
+/* Read the file `job` in workdir. Returns false if it is missing or invalid. */
 bool job_load(const char *workdir, struct job *out);
 /* Write the file `job`. Returns 0 or a negative errno. */
 int job_save(const char *workdir, struct job *job);
 
-/* Digests that do not depend on the order of the options, or on file times. */
+/* Hash the job's --env variables, or its base files. The order of the options
+ * and the files' timestamps do not matter. */
 void job_digest_variables(const struct job *job, char out[ID_SIZE]);
 void job_digest_files(const struct job *job, char out[ID_SIZE]);
 
 bool job_has_same_files(const struct job *a, const struct job *b);
 
-/* Name a setting that differs and can affect the commands, or return NULL. */
+/* Return the name of a setting that differs between the jobs and can affect the
+ * commands, or NULL if there is none. */
 const char *job_difference(const struct job *stored, const struct job *job);
 
-/* Return whether this host has job's batch under a legacy name. */
+/* Check whether this host has the batch under the directory or queue name that
+ * an older release gave it. Returns CONFLICT_NONE if not. */
 enum conflict job_find_legacy(const char *workdir, const struct job *job);
 
 /* Start `map` for the ring in node_dir, with these standard streams. Returns its

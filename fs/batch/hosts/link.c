@@ -14,12 +14,14 @@
 #include "fs/batch/hosts/workdir.h"
 #include "gossip/base/util.h"
 
-#define SAID_BYTES   4096 /* of ssh's standard error are kept */
+#define STDERR_BYTES 4096 /* how much of the end of ssh's stderr is kept */
 #define BANNER_BYTES (1 << 20)
-#define LAST_WORD_MS 200 /* to wait for the error message of a failed ssh */
-#define REDIAL_MS    200 /* doubles with each attempt */
-#define REDIALS_MAX  5
-#define STARTUPS_MAX 8U /* sshd's default MaxStartups is 10 */
+/* Time to wait for the error message of a failed ssh. */
+#define STDERR_WAIT_MS 200
+#define REDIAL_MS      200 /* delay before reconnecting; doubles each time */
+#define REDIALS_MAX    5
+/* Maximum simultaneous reconnections. sshd's default MaxStartups is 10. */
+#define STARTUPS_MAX 8U
 
 extern const char link_script[];
 __asm__(".pushsection .rodata\n"
@@ -34,8 +36,8 @@ static unsigned n_redialing; /* links in LINK_REDIALING */
 
 /* ssh gets its own session, so that it survives ^C and can still carry the request
  * to stop the commands. */
-static _Noreturn void be_ssh(const char *ssh, const char *host,
-			     int ends[LINK_N_FDS][2])
+static _Noreturn void exec_ssh(const char *ssh, const char *host,
+			       int ends[LINK_N_FDS][2])
 {
 	setsid();
 	workdir_reset_signals();
@@ -81,7 +83,7 @@ static void dial(struct link *l)
 		rc = pipe2(ends[fd], O_CLOEXEC);
 	l->pid = rc == 0 ? fork() : -1;
 	if (l->pid == 0)
-		be_ssh(l->ssh, l->host, ends);
+		exec_ssh(l->ssh, l->host, ends);
 	if (l->pid < 0)
 		snprintf(l->why, sizeof(l->why), "cannot start ssh: %s",
 			 strerror(errno));
@@ -108,14 +110,14 @@ void link_release(struct link *l)
 		if (l->errors >= 0)
 			close(l->errors);
 	}
-	text_finish(&l->said);
+	text_finish(&l->stderr_text);
 	l->pid = 0;
 	l->has_agent = false;
 	set_phase(l, LINK_CLOSED);
 }
 
-/* The agent cleans up when its input ends. On this machine the agent is our own
- * child, so it must not be killed. */
+/* For the host ":", our child is the agent itself rather than ssh. Do not kill
+ * it: it cleans up and exits when its stdin closes. */
 void link_close(struct link *l)
 {
 	pid_t pid = l->pid;
@@ -127,17 +129,18 @@ void link_close(struct link *l)
 
 /* ---- Failures ---- */
 
-static void hear_errors(struct link *l)
+static void read_stderr(struct link *l)
 {
-	char bytes[SAID_BYTES];
+	char bytes[STDERR_BYTES];
 	ssize_t n = read(l->errors, bytes, sizeof(bytes));
 
 	if (n > 0)
-		text_add(&l->said, bytes, (size_t)n);
-	if (l->said.len > SAID_BYTES) {
-		memmove(l->said.base, l->said.base + l->said.len - SAID_BYTES,
-			SAID_BYTES);
-		l->said.len = SAID_BYTES;
+		text_add(&l->stderr_text, bytes, (size_t)n);
+	if (l->stderr_text.len > STDERR_BYTES) {
+		memmove(l->stderr_text.base,
+			l->stderr_text.base + l->stderr_text.len - STDERR_BYTES,
+			STDERR_BYTES);
+		l->stderr_text.len = STDERR_BYTES;
 	}
 	if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
 		close(l->errors);
@@ -145,15 +148,15 @@ static void hear_errors(struct link *l)
 	}
 }
 
-static void hear_last_errors(struct link *l)
+static void drain_stderr(struct link *l)
 {
 	struct pollfd p = {.fd = l->errors, .events = POLLIN};
-	uint64_t end_ms = boot_ms() + LAST_WORD_MS;
+	uint64_t end_ms = boot_ms() + STDERR_WAIT_MS;
 
 	while (l->errors >= 0 && boot_ms() < end_ms &&
-	       poll(&p, 1, LAST_WORD_MS) > 0)
-		hear_errors(l);
-	text_add(&l->said, "", 1);
+	       poll(&p, 1, STDERR_WAIT_MS) > 0)
+		read_stderr(l);
+	text_add(&l->stderr_text, "", 1);
 }
 
 /* A jump host drops connections while too many others are authenticating. After
@@ -166,13 +169,14 @@ static void redial_when_due(struct link *l)
 		dial(l);
 }
 
-/* Handle the end of the connection. Returns what link_serve() does. */
+/* Handle the end of the connection. Returns 1 if a reconnection is scheduled,
+ * or -1 with a message in l->why. */
 static int fail(struct link *l)
 {
 	if (l->why[0] != '\0')
 		return -1;
-	hear_last_errors(l);
-	struct openssh_diagnosis d = openssh_diagnose(l->said.base);
+	drain_stderr(l);
+	struct openssh_diagnosis d = openssh_diagnose(l->stderr_text.base);
 
 	if (d.failure == OPENSSH_DROPPED && l->phase != LINK_LOGGED_IN &&
 	    l->n_drops < REDIALS_MAX) {
@@ -181,7 +185,7 @@ static int fail(struct link *l)
 		l->redial_ms = boot_ms() + (REDIAL_MS << l->n_drops++);
 		return 1;
 	}
-	l->may_pass = l->has_agent || d.failure != OPENSSH_REFUSED;
+	l->is_transient = l->has_agent || d.failure != OPENSSH_REFUSED;
 	snprintf(l->why, sizeof(l->why), "%s%s%.*s%s",
 		 l->has_agent ? "the connection is lost" : "cannot log in",
 		 d.cause.len > 0 ? ": " : "", (int)d.cause.len, d.cause.at,
@@ -200,8 +204,9 @@ static void queue_program(struct link *l, bool may_compress)
 	l->n_program = payload->len;
 }
 
-/* Skip what the login has printed, up to the agent's greeting. */
-static int hear_script(struct link *l)
+/* Handle the lines that bootstrap.sh prints before the agent's greeting, and
+ * skip other text such as login banners. Returns -1 if the link has failed. */
+static int parse_script_output(struct link *l)
 {
 	struct frames *w = &l->wire;
 
@@ -214,7 +219,7 @@ static int hear_script(struct link *l)
 		*end = '\0';
 		w->n_taken += (size_t)(end + 1 - line);
 		l->has_agent = strcmp(line, "ringfs-agent") == 0;
-		l->is_bare |= strcmp(line, "ringfs-bare") == 0;
+		l->has_no_up_state |= strcmp(line, "ringfs-bare") == 0;
 		if (strncmp(line, "ringfs-send ", 12) == 0)
 			queue_program(l, strcmp(line + 12, "gzip") == 0);
 		if (strncmp(line, "ringfs-no ", 10) == 0) {
@@ -243,7 +248,7 @@ static bool send_some(struct link *l)
 	return n > 0;
 }
 
-void link_want(const struct link *l, struct pollfd p[LINK_N_FDS])
+void link_prepare_poll(const struct link *l, struct pollfd p[LINK_N_FDS])
 {
 	bool is_open = l->pid > 0;
 	bool has_more = l->wire.unsent.len > 0 || l->n_program > 0;
@@ -265,7 +270,7 @@ int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS])
 	bool has_sent = p[0].revents != 0 && send_some(l);
 
 	if (p[2].revents != 0)
-		hear_errors(l);
+		read_stderr(l);
 	int rc = p[1].revents != 0 ? frames_fill(&l->wire) : -EAGAIN;
 
 	if (rc == -EAGAIN)
@@ -273,5 +278,5 @@ int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS])
 	if (rc < 0)
 		return fail(l);
 	set_phase(l, LINK_LOGGED_IN);
-	return hear_script(l) < 0 ? -1 : l->has_agent;
+	return parse_script_output(l) < 0 ? -1 : l->has_agent;
 }

@@ -19,7 +19,9 @@
 enum link_phase {
 	LINK_CLOSED,
 	LINK_DIALING,
-	LINK_WAITING, /* the server dropped the connection before the login */
+	/* Waiting to reconnect, after the server dropped the connection before
+	 * the login. */
+	LINK_WAITING,
 	LINK_REDIALING,
 	LINK_LOGGED_IN,
 };
@@ -28,24 +30,25 @@ struct link {
 	enum link_phase phase;
 	struct frames wire;
 	bool has_agent;	    /* frames may be sent */
-	char why[WHY_SIZE]; /* after a failure */
-	bool may_pass;	    /* the failure may be temporary */
-	bool is_bare;	    /* the script has found no state of `up` */
+	char why[WHY_SIZE]; /* the error message after a failure */
+	bool is_transient;  /* the failure may be temporary */
+	/* bootstrap.sh failed, and found no state directory of `up`. */
+	bool has_no_up_state;
 
 	/* Private to link.c. */
 	const char *ssh, *host, *dir_id;
-	pid_t pid; /* of ssh; 0: none; -1: it could not be started */
+	pid_t pid; /* ssh's pid; 0: not running; -1: could not be started */
 	unsigned n_drops;
 	uint64_t redial_ms;
 	int errors;
-	struct text said; /* the tail of ssh's standard error */
+	struct text stderr_text; /* the tail of ssh's standard error */
 	const char *program;
 	size_t n_program; /* bytes of program still to send */
 };
 
 /* Start the connection. link_serve() reports a failure. The strings are borrowed.
  *
- * ssh    the user's command, or NULL
+ * ssh    the value of --ssh, or NULL
  * host   ":" is this machine
  * dir_id the end of the work directory's name, in letters and digits; or NULL to
  *        run a survey (survey.c) instead of the agent */
@@ -60,7 +63,7 @@ void link_close(struct link *l);
 void link_release(struct link *l);
 
 /* Fill in the descriptors and events for poll(2). */
-void link_want(const struct link *l, struct pollfd p[LINK_N_FDS]);
+void link_prepare_poll(const struct link *l, struct pollfd p[LINK_N_FDS]);
 
 /* Call this after each poll(2), and several times a second.
  * Returns 1 if the host was active, 0 if not, and

@@ -13,8 +13,9 @@
 #define JOBS_MAX   1024
 #define FILE_BYTES (1 << 20)
 
-/* ssh may pass the name to a shell, in a ProxyCommand. */
-static const char *host_flaw(const char *host)
+/* Return why host is not a valid name, or NULL. Shell syntax is rejected,
+ * because ssh may pass the name to a shell in a ProxyCommand. */
+static const char *check_host_name(const char *host)
 {
 	if (host[0] == '\0')
 		return "the host name is missing";
@@ -37,17 +38,17 @@ static void add_login(struct logins *l, const char *verb, struct span word)
 	bool has_jobs = n_digits > 0 && text[n_digits] == '/';
 	unsigned long n_jobs = has_jobs ? strtoul(text, NULL, 10) : 0;
 	const char *host = has_jobs ? text + n_digits + 1 : text;
-	const char *flaw = host_flaw(host);
+	const char *error = check_host_name(host);
 	size_t i = 0;
 
 	while (i < l->n && strcmp(l->at[i].host, host) != 0)
 		i++;
 	if (has_jobs && (n_jobs < 1 || n_jobs > JOBS_MAX))
-		flaw = "the N of N/HOST must be 1 to 1024";
+		error = "the N of N/HOST must be 1 to 1024";
 	if (i == LOGINS_MAX)
-		flaw = "the limit is 1024 hosts";
-	if (flaw != NULL)
-		cli_usage(verb, "'%s': %s", text, flaw);
+		error = "the limit is 1024 hosts";
+	if (error != NULL)
+		cli_usage(verb, "'%s': %s", text, error);
 	if (i < l->n) {
 		cli_say(verb, "'%s' is named twice, and counts once", host);
 	} else {

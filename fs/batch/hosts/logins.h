@@ -9,7 +9,7 @@
 #define LOGINS_MAX 1024
 
 struct login {
-	char *host;	 /* as ssh takes it; ":" is this machine */
+	char *host;	 /* an ssh destination, or ":" for this machine */
 	unsigned n_jobs; /* from N/HOST; 0: not given */
 };
 

@@ -45,7 +45,7 @@ static void code_number(struct codec *c, unsigned *n, unsigned most)
 	}
 }
 
-static void code_truth(struct codec *c, bool *is)
+static void code_bool(struct codec *c, bool *is)
 {
 	if (c->out != NULL)
 		buf_u8(c->out, *is);
@@ -94,10 +94,10 @@ void message_job(struct codec *c, struct job *job)
 {
 	code_number(c, &job->goal, GOAL_BATCH);
 	code_number(c, &job->port, UINT16_MAX);
-	code_truth(c, &job->is_port_given);
-	code_truth(c, &job->is_loopback);
+	code_bool(c, &job->is_port_given);
+	code_bool(c, &job->is_loopback);
 	code_number(c, &job->n_jobs, UINT_MAX);
-	code_truth(c, &job->keeps_queue);
+	code_bool(c, &job->keeps_queue);
 	CODE_STRING(c, job->queue);
 	CODE_STRING(c, job->dir);
 	code_strings(c, &job->arguments);
@@ -107,15 +107,16 @@ void message_job(struct codec *c, struct job *job)
 	c->in.bad |= job->paths.n != job->contents.n;
 	for (size_t i = 0; i < job->contents.n; i++)
 		c->in.bad |= job->contents.at[i].len < FILE_HEAD_BYTES;
-	/* A stored legacy job ends here. Add new members only at the end. */
+	/* A job stored by an older release ends here. Add new members only at
+	 * the end. */
 	if (c->out == NULL && bytes_left(&c->in) == 0)
 		return;
 	code_number(c, &job->n_hosts, UINT_MAX);
 	CODE_STRING(c, job->command);
 	CODE_STRING(c, job->slots);
 	CODE_STRING(c, job->legacy_dir_id);
-	code_truth(c, &job->queue_names_files);
-	code_truth(c, &job->retries_failed);
+	code_bool(c, &job->queue_names_files);
+	code_bool(c, &job->retries_failed);
 }
 
 void message_node(struct codec *c, struct node_facts *node)
@@ -123,10 +124,10 @@ void message_node(struct codec *c, struct node_facts *node)
 	CODE_STRING(c, node->ring);
 	CODE_STRING(c, node->name);
 	CODE_STRING(c, node->key);
-	code_truth(c, &node->has_state);
-	code_truth(c, &node->is_ready);
-	code_truth(c, &node->is_client);
-	code_truth(c, &node->is_loopback);
+	code_bool(c, &node->has_state);
+	code_bool(c, &node->is_ready);
+	code_bool(c, &node->is_client);
+	code_bool(c, &node->is_loopback);
 	code_number(c, &node->port, UINT16_MAX);
 	code_number(c, &node->n_members, UINT_MAX);
 	code_number(c, &node->n_unfinished, UINT_MAX);
@@ -138,16 +139,16 @@ void message_node(struct codec *c, struct node_facts *node)
 void message_report(struct codec *c, struct report *r)
 {
 	CODE_STRING(c, r->id);
-	CODE_STRING(c, r->flaw);
+	CODE_STRING(c, r->error);
 	code_number(c, &r->command_status, UINT8_MAX);
 	CODE_STRING(c, r->mount);
 	code_addresses(c, &r->addresses);
 	message_node(c, &r->own);
 	message_node(c, &r->standing);
-	code_truth(c, &r->lacks_room);
-	code_truth(c, &r->was_guest);
-	code_truth(c, &r->was_reader);
-	code_truth(c, &r->is_closed);
+	code_bool(c, &r->lacks_room);
+	code_bool(c, &r->was_guest);
+	code_bool(c, &r->was_reader);
+	code_bool(c, &r->is_closed);
 	code_number(c, &r->state, STATE_KEPT);
 	code_number(c, &r->conflict, CONFLICT_LEGACY_QUEUE);
 	CODE_STRING(c, r->discarded);
@@ -165,11 +166,11 @@ void message_probe(struct codec *c, struct probe *p)
 
 void message_start(struct codec *c, struct start *s)
 {
-	code_truth(c, &s->is_guest);
-	code_truth(c, &s->is_client);
+	code_bool(c, &s->is_guest);
+	code_bool(c, &s->is_client);
 	CODE_STRING(c, s->name);
 	CODE_STRING(c, s->replaces);
-	code_truth(c, &s->notes_discard);
+	code_bool(c, &s->records_discard);
 	CODE_STRING(c, s->join);
 	CODE_STRING(c, s->key);
 	code_number(c, &s->lease_ms, UINT_MAX);

@@ -3,7 +3,7 @@
  * ends run the same release, so the format may change between releases. The
  * exceptions are struct job and struct node_facts, which hosts also store.
  *
- * Each message_*() function both encodes and decodes one message. Pure. */
+ * Each message_*() function both encodes and decodes one message. No I/O. */
 #ifndef FS_BATCH_HOSTS_MESSAGE_H
 #define FS_BATCH_HOSTS_MESSAGE_H
 
@@ -18,56 +18,76 @@
 #define KEY_FILE_SIZE  2048
 #define ADDRESS_SIZE   64
 #define ADDRESSES_MAX  8
-#define PROBES_MAX     16 /* hosts that a new one tries to reach */
+#define PROBES_MAX     16 /* maximum hosts that a joining host probes */
 #define VOTERS_MAX     8
-#define WORK_ROOM_MIB  64 /* free space needed to store output */
+#define WORK_FREE_MIB  64 /* free space needed to store output */
 #define COUNT_UNKNOWN  UINT_MAX
-#define VIEW_BYTES     17 /* all zero: no reader has sent one */
+/* Size of the body of FRAME_VIEW. All zeros means that no reader has sent one. */
+#define VIEW_BYTES 17
 
 enum frame {
 	/* To the agent. */
-	FRAME_JOB,   /* struct job, caller ID 8, login; the first frame */
-	FRAME_PING,  /* each second */
+
+	/* The first frame: struct job | caller ID u64 | the host's ssh
+	 * destination. */
+	FRAME_JOB,
+	FRAME_PING,  /* keepalive, sent every second */
 	FRAME_PROBE, /* struct probe */
 	FRAME_START, /* struct start */
 	FRAME_WORK,
-	FRAME_READ,   /* READ_* u8 | VIEW | a bit for each delivered item */
+	/* Start the reader: READ_* flags u8 | body of FRAME_VIEW | bitmap of
+	 * the delivered items. */
+	FRAME_READ,
 	FRAME_ITEMS,  /* NUL-terminated items; empty at end of input */
-	FRAME_REOPEN, /* the queue, which an earlier FRAME_END has closed */
-	FRAME_STOP,   /* the commands; it precedes END_PAUSE */
-	FRAME_END,    /* enum ending u8 | closes_queue u8 | leaves_note u8 */
+	FRAME_REOPEN, /* reopen the queue that a FRAME_END has closed */
+	FRAME_STOP,   /* stop the commands; sent before END_PAUSE */
+	FRAME_END, /* enum ending u8 | closes_queue u8 | keeps_discard_record u8 */
+
 	/* From the agent. */
-	FRAME_REPORT, /* struct report; each second, and before STARTED */
+
+	/* Struct report. Sent every second, and before FRAME_STARTED. */
+	FRAME_REPORT,
 	FRAME_PROBED, /* struct probe, with the address that was reached first */
 	FRAME_STARTED,
 	FRAME_STOPPED,
 	FRAME_ENDED,
-	FRAME_FAILED,  /* why, as text */
-	FRAME_MORE,    /* the reader has taken all ITEMS so far */
+	FRAME_FAILED,  /* an error message */
+	FRAME_MORE,    /* the reader is ready for the next FRAME_ITEMS */
 	FRAME_MESSAGE, /* the reader's standard error */
 	FRAME_EXITED,  /* the reader's exit status u8 */
+
 	/* From the reader, through the agent. */
-	/* is_running u8 | began_us u64 | ended_us u64; see reuse/rule.h */
+
+	/* The queue's initial state (struct reuse_view):
+	 * is_running u8 | began_us u64 | ended_us u64 */
 	FRAME_VIEW,
-	FRAME_REVIEWED, /* it waits for the closed queue to be reopened */
+	/* Outdated results are removed, so the closed queue may be reopened. */
+	FRAME_REVIEWED,
 	FRAME_ADMITTED,
-	FRAME_OUTPUT,	 /* enum part u8 | bytes */
-	FRAME_DELIVERED, /* item u32 | has_failed u8: it ends the item's OUTPUT */
-	FRAME_COMPLETE, /* all are delivered; enum ending u8 for other keys */
+	FRAME_OUTPUT, /* enum part u8 | bytes */
+	/* Ends the FRAME_OUTPUTs of one result: item u32 | has_failed u8. */
+	FRAME_DELIVERED,
+	/* All results are sent: enum ending u8, which says whether the batch
+	 * must stay for keys that are not in the input. */
+	FRAME_COMPLETE,
 	/* From the agent. */
-	FRAME_WARNING, /* for the user, as text */
+	FRAME_WARNING, /* the text of a warning for the user */
+
 	/* To and from the reader; see fs/batch/run/flow.h. */
-	/* its results so far u32 | enum flow_demand u8 |
-	 * its finished pulls u32 | the bytes of the last one u64 */
+
+	/* The caller's receipt: results received u32 | enum flow_demand u8 |
+	 * finished pulls u32 | bytes of the last pull u64 */
 	FRAME_RECEIVED,
-	FRAME_NOTICE, /* for the user, as text */
-	/* A pull; see fs/batch/run/delivery.h. */
+	FRAME_NOTICE, /* the text of a reader's message for the user */
+	/* Direct transfer of a large output; see fs/batch/run/delivery.h. */
 	FRAME_LOCATED, /* from the reader: node name as a chunk | location */
 	FRAME_PULL,    /* to that node's agent: serial u32 | location */
-	FRAME_PULLED,  /* from it: serial u32 | bytes, or none at the end */
+	/* From that agent: serial u32 | bytes. A frame without bytes ends the
+	 * transfer. */
+	FRAME_PULLED,
 };
 
-#define READ_RESUMED 1 /* the caller has results from an earlier reader */
+#define READ_RESUMED 1 /* this reader takes over from an earlier one */
 #define READ_FRESH   2 /* act as if --fresh had been given */
 #define READ_STOPPED 4 /* the last run was stopped, as by ^C */
 
@@ -90,7 +110,7 @@ enum ending {
 	END_LEAVE,   /* leave the cluster, then remove everything */
 };
 
-/* See state.h. */
+/* The state of a batch on one host; state.h has the transitions. */
 enum batch_state {
 	STATE_NEW,
 	STATE_PAUSED,
@@ -104,12 +124,13 @@ enum batch_state {
 enum conflict {
 	CONFLICT_NONE,
 	CONFLICT_IN_USE, /* another caller runs it with different settings */
-	/* It has the batch under a legacy name; see run/caller.c. */
+	/* The host has the batch under a name from an older release; see
+	 * run/caller.c. */
 	CONFLICT_LEGACY_DIR,
 	CONFLICT_LEGACY_QUEUE,
 };
 
-/* A list of strings, each of any bytes. */
+/* A list of byte strings, which may contain NULs. */
 struct strings {
 	struct text *at; /* NUL-terminated; len excludes the NUL */
 	size_t n, cap;
@@ -118,28 +139,34 @@ struct strings {
 void strings_add(struct strings *s, const void *bytes, size_t n);
 void strings_finish(struct strings *s);
 
-#define FILE_HEAD_BYTES 13 /* is_executable u8 | mtime: s u64 | ns u32 */
+/* Size of the header before a base file's contents: is_executable u8 | mtime
+ * seconds u64 | nanoseconds u32. */
+#define FILE_HEAD_BYTES 13
 
 struct job {
 	unsigned goal;
 	unsigned port;	    /* the first port that a new node tries */
-	bool is_port_given; /* by the user */
+	bool is_port_given; /* the user gave --port */
 	bool is_loopback;   /* this machine is the only host */
 
 	/* The remaining members apply only to a batch. */
-	unsigned n_jobs;  /* on this host; 0: as the arguments say */
-	unsigned n_hosts; /* matters only while a worker starts */
-	bool keeps_queue; /* the user named the queue */
+	unsigned n_jobs;  /* the N of N/HOST; 0: use -j */
+	unsigned n_hosts; /* number of hosts; read only when a worker starts */
+	bool keeps_queue; /* the user named the queue with -Q */
 	char queue[NODE_NAME_SIZE], dir[PATH_MAX];
-	struct strings arguments; /* of `map` */
+	struct strings arguments; /* the command line of `map` */
 	struct strings variables; /* NAME=VALUE */
-	struct strings paths;	  /* of the base files, relative to dir */
-	struct strings contents;  /* of each: a head, then its bytes */
+	struct strings paths;	  /* the --basefile paths, relative to dir */
+	/* For each base file: a header of FILE_HEAD_BYTES, then its contents. */
+	struct strings contents;
 	char command[ID_SIZE],
-		slots[ID_SIZE]; /* digests; empty in a legacy job */
-	char legacy_dir_id
-		[ID_SIZE];	/* the batch's name without its variables */
-	bool queue_names_files; /* queue ends in a digest of the base files */
+		/* Digests of the command and of --slots; empty if an older
+		 * release stored the job. */
+		slots[ID_SIZE];
+	/* The batch ID in older releases, which ignored --env. */
+	char legacy_dir_id[ID_SIZE];
+	/* The queue's name ends in a digest of the base files. */
+	bool queue_names_files;
 	bool retries_failed;
 };
 
@@ -155,36 +182,45 @@ enum tombstone {
 /* Describes a node. For a stopped node, the members and key counts are those
  * that were last recorded. */
 struct node_facts {
-	char ring[ID_SIZE]; /* empty: there is no state, or a damaged one */
+	/* The ring's ID; empty if the node's state is missing or damaged. */
+	char ring[ID_SIZE];
 	char name[NODE_NAME_SIZE], key[KEY_FILE_SIZE];
 	bool has_state, is_ready, is_client, is_loopback;
 	unsigned port, n_members, n_unfinished, n_voters;
 	char voters[VOTERS_MAX][NODE_NAME_SIZE];
-	enum tombstone tombstone; /* not sent: the caller looks it up */
+	/* Not transmitted: the caller fills this in with tombstone_read(). */
+	enum tombstone tombstone;
 };
 
 struct addresses {
 	unsigned n;
-	char at[ADDRESSES_MAX][ADDRESS_SIZE]; /* numeric; the best first */
+	/* Numeric IP addresses, the preferred one first. */
+	char at[ADDRESSES_MAX][ADDRESS_SIZE];
 };
 
 struct report {
-	char id[ID_SIZE];    /* equal if two logins share a work directory */
-	char flaw[WHY_SIZE]; /* why it cannot take part; or empty */
-	unsigned command_status; /* 64, 126 or 127 if it cannot run; else 0 */
+	/* Identifies the host and directory, to detect two logins that lead to
+	 * the same host. */
+	char id[ID_SIZE];
+	char error[WHY_SIZE]; /* why the host is unusable, or empty */
+	/* 64, 126 or 127 if the command cannot run; otherwise 0. */
+	unsigned command_status;
 	char mount[PATH_MAX];
 	struct addresses addresses;
-	struct node_facts own;	    /* of the batch, or of `up` and `down` */
-	struct node_facts standing; /* for a batch: the node of `up` */
-	bool lacks_room;	    /* low disk space: workers are paused */
-	bool was_guest;	   /* the batch was started in the cluster of `up` */
-	bool was_reader;   /* when the batch last ran on this host */
-	bool is_closed;	   /* the batch's queue; see plan.h */
-	unsigned state;	   /* enum batch_state, as the agent found it */
-	unsigned conflict; /* enum conflict */
+	/* The batch's own node, or the node that `up` or `down` manages. */
+	struct node_facts own;
+	/* For a batch: this host's node of `ringfs up`, if any. */
+	struct node_facts standing;
+	bool lacks_room; /* low disk space: workers are paused */
+	bool was_guest;	 /* the batch was started in the cluster of `up` */
+	/* This host ran the reader in its last run of the batch. */
+	bool was_reader;
+	bool is_closed;		 /* the batch's queue is closed; see plan.h */
+	unsigned state;		 /* enum batch_state, as the agent found it */
+	unsigned conflict;	 /* enum conflict */
 	char discarded[ID_SIZE]; /* a ring that --fresh has replaced here */
-	struct node_facts
-		former; /* of a kept run that this agent has deleted */
+	/* The node of a STATE_KEPT run that this agent has deleted. */
+	struct node_facts former;
 };
 
 struct probe {
@@ -200,9 +236,12 @@ struct start {
 	unsigned lease_ms; /* used only by the first node of a new ring */
 	char name[NODE_NAME_SIZE];
 	char replaces[ID_SIZE]; /* a ring whose state is to be removed */
-	bool notes_discard; /* --fresh gives it up, but absent hosts have it */
-	/* Both are empty for the first node. An existing node gets no key, and
-	 * uses join only if its port has changed. */
+	/* Remember `replaces` as discarded by --fresh, because absent hosts
+	 * still have that ring. */
+	bool records_discard;
+	/* The address to join, and the ring's secret key. Both are empty for
+	 * the first node. An existing node gets no key, and uses `join` only if
+	 * its port has changed. */
 	char join[ADDRESS_SIZE + 8], key[KEY_FILE_SIZE];
 };
 

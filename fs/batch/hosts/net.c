@@ -15,7 +15,8 @@
 #define PROBE_MS    3000
 #define N_SOCKETS   ((size_t)PROBES_MAX * ADDRESSES_MAX)
 
-/* Link-local addresses of IPv6, which have a '%', mean nothing elsewhere. */
+/* Format the address of i into text, and return whether other hosts can use it.
+ * They cannot use an IPv6 link-local address, which contains a '%'. */
 static bool is_usable(const struct ifaddrs *i, int family,
 		      char text[ADDRESS_SIZE])
 {
@@ -46,7 +47,7 @@ static void add_family(const struct ifaddrs *all, int family,
 	}
 }
 
-static const char *chosen(void)
+static const char *configured_address(void)
 {
 	const char *address = getenv("RINGFS_ADDRESS");
 
@@ -58,8 +59,9 @@ void net_addresses(struct addresses *out)
 	struct ifaddrs *all = NULL;
 
 	*out = (struct addresses){0};
-	if (chosen() != NULL)
-		snprintf(out->at[out->n++], ADDRESS_SIZE, "%s", chosen());
+	if (configured_address() != NULL)
+		snprintf(out->at[out->n++], ADDRESS_SIZE, "%s",
+			 configured_address());
 	if (out->n > 0 || getifaddrs(&all) < 0)
 		return;
 	add_family(all, AF_INET, out);
@@ -68,14 +70,14 @@ void net_addresses(struct addresses *out)
 	freeifaddrs(all);
 }
 
-const char *net_any(bool is_loopback)
+const char *net_bind_address(bool is_loopback)
 {
 	struct addresses own;
 
 	if (is_loopback)
 		return "127.0.0.1";
-	if (chosen() != NULL)
-		return chosen();
+	if (configured_address() != NULL)
+		return configured_address();
 	net_addresses(&own);
 	return strchr(own.at[0], ':') != NULL ? "::" : "0.0.0.0";
 }
@@ -109,7 +111,8 @@ static int open_socket(const char *address, unsigned port, int type,
 
 static unsigned port_of(int fd)
 {
-	struct sockaddr_in6 own = {0}; /* same port offset as sockaddr_in */
+	/* This also works for IPv4: sockaddr_in has its port at the same offset. */
+	struct sockaddr_in6 own = {0};
 
 	getsockname(fd, (struct sockaddr *)&own, &(socklen_t){sizeof(own)});
 	return ntohs(own.sin6_port);
@@ -136,7 +139,7 @@ static int reserve_port(const char *address, unsigned port)
 
 bool net_is_taken(bool is_loopback, unsigned port)
 {
-	int fd = reserve_port(net_any(is_loopback), port);
+	int fd = reserve_port(net_bind_address(is_loopback), port);
 
 	if (fd >= 0)
 		close(fd);
@@ -145,7 +148,7 @@ bool net_is_taken(bool is_loopback, unsigned port)
 
 int net_reserve(bool is_loopback, unsigned *port)
 {
-	const char *address = net_any(is_loopback);
+	const char *address = net_bind_address(is_loopback);
 
 	for (unsigned i = 0; i < PORTS_TRIED && *port + i <= UINT16_MAX; i++) {
 		int fd = reserve_port(address, *port != 0 ? *port + i : 0);
@@ -166,9 +169,9 @@ static bool has_address(const struct addresses *all, const char *address)
 	return false;
 }
 
-/* A local bridge often has the same address on every host, so connecting to it
- * would reach this host. Try an address that we have too only if the target has
- * no other. */
+/* Start connecting to the addresses of t. Skip those that this host has too,
+ * unless t has no others: a local bridge often has the same address on every
+ * host. */
 static void connect_target(const struct probe_target *t, struct pollfd *p)
 {
 	struct addresses own;
@@ -183,8 +186,9 @@ static void connect_target(const struct probe_target *t, struct pollfd *p)
 					      SOCK_STREAM, true);
 }
 
-/* Returns whether any connection to this target is still in progress. */
-static bool hear_target(struct probe_target *t, struct pollfd *p)
+/* Process the poll(2) results for target t, and keep the first address that
+ * connects. Returns whether any connection is still in progress. */
+static bool check_connections(struct probe_target *t, struct pollfd *p)
 {
 	bool is_open = false;
 
@@ -219,8 +223,8 @@ void net_probe(struct probe *p)
 	for (bool is_open = true; is_open && boot_ms() < end_ms;) {
 		is_open = false;
 		for (size_t t = 0; t < p->n; t++)
-			is_open |=
-				hear_target(&p->at[t], &all[t * ADDRESSES_MAX]);
+			is_open |= check_connections(&p->at[t],
+						     &all[t * ADDRESSES_MAX]);
 		if (is_open)
 			poll(all, N_SOCKETS, 100);
 	}

@@ -7,11 +7,11 @@
 
 #include "fs/batch/hosts/message.h"
 
-/* List our addresses, first the one at which ssh has reached us. */
+/* List this host's addresses, starting with the one that ssh connected to. */
 void net_addresses(struct addresses *out);
 
 /* Return the address at which a node listens. */
-const char *net_any(bool is_loopback);
+const char *net_bind_address(bool is_loopback);
 
 /* Listen on the first port from *port up that is free for TCP and UDP, and
  * store it in *port; 0 means any port. This lets other hosts probe the port,

@@ -8,17 +8,21 @@
 #include "fs/batch/hosts/census.h"
 #include "gossip/base/duration.h"
 
-#define SLOW_HOST_MS 2000  /* wait for a slow minority of hosts */
-#define RETRY_MS     2000  /* doubles, up to 16 times as much */
-#define READER_MS    8000  /* without a quorum, before another host reads */
-#define SETTLE_MS    30000 /* `up`: wait for started nodes */
-#define VOTERS_MS    15000 /* wait for the voters of a new ring */
-#define RECORD_MS    15000 /* wait for the host that has recorded the files */
-#define STOP_MS	     1000  /* for hosts to confirm that they stop */
-#define FRESH_MS     3000  /* until a new ring without quorum is dropped */
-#define RESUME_MS    60000 /* time in which to return to an earlier ring */
-#define SAY_WAIT_MS  15000
-#define GIVE_UP_MS   (5 * MINUTE_MS)
+#define SLOW_HOST_MS 2000 /* wait for a slow minority of hosts */
+#define RETRY_MS     2000 /* delay before reconnecting; doubles up to 32 s */
+/* Replace a reader whose node has not been ready for this long. */
+#define READER_MS 8000
+#define SETTLE_MS 30000 /* `up`: wait for started nodes */
+#define VOTERS_MS 15000 /* wait for the voters of a new ring */
+/* Wait for the previous reader's host, which has fingerprinted the files. */
+#define RECORD_MS 15000
+#define STOP_MS	  1000 /* wait for hosts to acknowledge ACT_STOP */
+/* Abandon a new ring after this long without a quorum. */
+#define NEW_RING_MS 3000
+/* How long after choosing a ring we may still switch to an earlier one. */
+#define RESUME_MS      60000
+#define WAIT_NOTICE_MS 15000
+#define GIVE_UP_MS     (5 * MINUTE_MS)
 
 /* ---- Hosts ---- */
 
@@ -41,7 +45,7 @@ static void move(struct plan *p, size_t i, enum host_state to)
 		[HOST_ACCEPTED] = IN(PROBED),
 		[HOST_STARTING] = IN(GREETED) | IN(ACCEPTED),
 		[HOST_MEMBER] = IN(STARTING),
-		[HOST_ASIDE] = IN(GREETED),
+		[HOST_EXCLUDED] = IN(GREETED),
 		[HOST_ENDING] = HAS_AGENT,
 		[HOST_AWAY] = IN(CONNECTING) | HAS_AGENT | IN(ENDING),
 		[HOST_ENDED] = IN(ENDING)};
@@ -50,8 +54,8 @@ static void move(struct plan *p, size_t i, enum host_state to)
 	p->hosts[i].state = to;
 }
 
-static void ask(struct plan *p, size_t i, enum host_state state,
-		enum plan_action action)
+static void move_and_act(struct plan *p, size_t i, enum host_state state,
+			 enum plan_action action)
 {
 	move(p, i, state);
 	p->act(p->data, action, i);
@@ -70,8 +74,9 @@ static size_t first_ready(const struct plan *p)
 	return PLAN_NOBODY;
 }
 
-/* Report a failing host only once, until it has worked again. */
-static void blame(struct plan *p, size_t i, const char *why)
+/* Print a host's problem, but only the first one until the host works again.
+ * For `up` and `down`, also set the exit status to 1. */
+static void report_host(struct plan *p, size_t i, const char *why)
 {
 	struct plan_host *h = &p->hosts[i];
 
@@ -80,31 +85,31 @@ static void blame(struct plan *p, size_t i, const char *why)
 	if (h->why[0] != '\0')
 		return;
 	snprintf(h->why, sizeof(h->why), "%s", why);
-	p->act(p->data, ACT_SAY, i);
+	p->act(p->data, ACT_PRINT, i);
 }
 
-static void set_aside(struct plan *p, size_t i, const char *why)
+static void exclude_host(struct plan *p, size_t i, const char *why)
 {
-	blame(p, i, why);
-	move(p, i, HOST_ASIDE);
+	report_host(p, i, why);
+	move(p, i, HOST_EXCLUDED);
 }
 
-static void drop(struct plan *p, size_t i, uint64_t retry_ms)
+static void disconnect_host(struct plan *p, size_t i, uint64_t retry_ms)
 {
 	p->hosts[i].retry_ms = retry_ms;
 	p->hosts[i].works = false;
 	if (p->reader == i)
 		p->reader = PLAN_NOBODY;
-	ask(p, i, HOST_AWAY, ACT_DISCONNECT);
+	move_and_act(p, i, HOST_AWAY, ACT_DISCONNECT);
 }
 
-static void say(struct plan *p, const char *why)
+static void print_message(struct plan *p, const char *why)
 {
 	snprintf(p->why, sizeof(p->why), "%s", why);
-	p->act(p->data, ACT_SAY, PLAN_NOBODY);
+	p->act(p->data, ACT_PRINT, PLAN_NOBODY);
 }
 
-/* ---- Which ring ---- */
+/* ---- Choosing the ring ---- */
 
 static bool has_running_node(const struct plan *p)
 {
@@ -123,13 +128,14 @@ static bool may_decide(const struct plan *p)
 	return has_running_node(p) || 2 * count(p, HAS_AGENT) > p->n_hosts;
 }
 
-/* Only a login can restart a node. */
-static void warn_of_left_out(struct plan *p)
+/* Warn if the batch's nodes are stopped, and -S omits some of its voters. Their
+ * nodes cannot be restarted without logging in to them. */
+static void warn_of_unlisted_voters(struct plan *p)
 {
 	struct text names = {0};
 	char why[WHY_SIZE];
 
-	plan_put_left_out(p, &names);
+	plan_put_unlisted_voters(p, &names);
 	if (names.len > 0 && !census_discards_runs(p) && !has_running_node(p)) {
 		snprintf(
 			why, sizeof(why),
@@ -137,23 +143,26 @@ static void warn_of_left_out(struct plan *p)
 			"they are gone, add them to -S, or their items may run "
 			"again",
 			(int)least(names.len, WHY_SIZE / 2), names.base);
-		say(p, why);
+		print_message(p, why);
 	}
 	text_finish(&names);
 }
 
-/* With --fresh the old results are not wanted, so there is no reason to wait for
- * their ring. A ring of `up` is left alone, and the batch gets its own. */
+/* With --fresh, abandon a ring that has no quorum instead of waiting for it,
+ * because its results are not wanted. A ring of `up` is left untouched, and the
+ * batch gets its own ring. */
 static void consider_starting_over(struct plan *p)
 {
-	if (!p->may_start_over || p->is_admitted || p->is_fresh ||
+	if (!p->may_start_over || p->is_admitted || p->is_new_ring ||
 	    !census_lacks_majority(p, p->ring))
 		return;
-	say(p, "the majority of the batch's hosts is gone; starting over on "
-	       "the others");
+	print_message(
+		p,
+		"the majority of the batch's hosts is gone; starting over on "
+		"the others");
 	for (size_t i = 0; i < p->n_hosts; i++)
-		if (holds(p, i, p->ring))
-			census_note_voters(p, plan_node(p, i));
+		if (host_has_ring(p, i, p->ring))
+			census_add_voters(p, plan_node(p, i));
 	census_record_ring(p, p->ring, TOMBSTONE_DISCARDED);
 	memcpy(p->abandoned, p->ring, sizeof(p->ring));
 	p->is_guest = false;
@@ -170,17 +179,19 @@ static void choose_ring(struct plan *p)
 	p->resume_ms = may_yield ? p->now_ms + RESUME_MS : 0;
 }
 
-/* A batch starts without slow or absent hosts, but those may have been running it
- * for hours. Their work is worth more than that of a ring that has just begun. */
+/* Switch to another ring of this batch if a host that answers late has one. A
+ * batch starts without slow or absent hosts, but they may have done hours of
+ * work, which is worth more than that of a ring that has just begun. */
 static void consider_resuming(struct plan *p)
 {
 	for (size_t i = 0; i < p->n_hosts && p->now_ms < p->resume_ms; i++) {
 		if (!is_in(p, i, IN(GREETED)) || p->ring[0] == '\0' ||
 		    !census_has_other_ring(p, i))
 			continue;
-		say(p, "another host already has this batch; "
-		       "resuming that run, and stopping any commands that were "
-		       "started without it");
+		print_message(p, "another host already has this batch; "
+				 "resuming that run, and stopping any commands "
+				 "that were "
+				 "started without it");
 		memcpy(p->abandoned, p->ring, sizeof(p->ring));
 		p->resume_ms = 0;
 	}
@@ -190,43 +201,44 @@ static void consider_resuming(struct plan *p)
  * ring can still arrive. */
 static void check_ring(struct plan *p)
 {
-	if (p->is_fresh && p->now_ms > p->ready_ms + FRESH_MS)
+	if (p->is_new_ring && p->now_ms > p->ready_ms + NEW_RING_MS)
 		memcpy(p->abandoned, p->ring, sizeof(p->ring));
 	if (p->ring[0] == '\0' || (strcmp(p->ring, p->abandoned) != 0 &&
 				   !census_may_replace(p, p->ring)))
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, IN(STARTING) | IN(MEMBER)))
-			drop(p, i, p->now_ms);
+			disconnect_host(p, i, p->now_ms);
 	p->ring[0] = '\0';
-	p->is_fresh = p->is_reviewed = p->is_admitted = p->has_begun = false;
+	p->is_new_ring = p->is_reviewed = p->is_admitted = p->has_begun = false;
 }
 
 /* ---- Starting nodes ---- */
 
-/* Two voters tolerate no failure, whereas one voter with a client tolerates the
- * loss of the client. */
+/* Return whether host i should join as a non-voting client, as the second of
+ * two hosts does. Two voters tolerate no failure, whereas one voter with a
+ * client tolerates the loss of the client. */
 static bool should_be_client(const struct plan *p, size_t i)
 {
 	size_t n_members = 0, n_new = 0;
 
 	for (size_t k = 0; k < p->n_hosts; k++) {
-		if (!holds(p, k, p->ring))
-			n_new += is_in(p, k, TAKES_PART);
+		if (!host_has_ring(p, k, p->ring))
+			n_new += is_in(p, k, PARTICIPATING);
 		else if (plan_node(p, k)->n_members > n_members)
 			n_members = plan_node(p, k)->n_members;
 	}
-	/* The founder's list of members may be behind. */
-	if (n_members + n_new > 2 || count(p, TAKES_PART) > 2)
+	/* Also count the hosts, because the first node's member count may lag. */
+	if (n_members + n_new > 2 || count(p, PARTICIPATING) > 2)
 		return false;
-	/* A node that was repaired has no ring yet, and keeps its role. */
+	/* After a repair, a node has state but no ring ID yet. It keeps its role. */
 	if (p->goal == GOAL_UP && plan_node(p, i)->has_state)
 		return plan_node(p, i)->is_client;
-	return holds(p, i, p->ring) ? plan_node(p, i)->is_client
-				    : p->ring[0] != '\0';
+	return host_has_ring(p, i, p->ring) ? plan_node(p, i)->is_client
+					    : p->ring[0] != '\0';
 }
 
-/* Return what to say if starting host i deletes another run there, or NULL. */
+/* Return a message if starting host i deletes another run there, or else NULL. */
 static const char *describe_loss(const struct plan *p, size_t i)
 {
 	const struct report *r = &p->hosts[i].report;
@@ -237,7 +249,7 @@ static const char *describe_loss(const struct plan *p, size_t i)
 		       "and discarded because the other hosts went on without "
 		       "it";
 	if (old->tombstone == TOMBSTONE_DISCARDED && !p->may_start_over &&
-	    !holds(p, i, p->ring))
+	    !host_has_ring(p, i, p->ring))
 		return "it still has a run of this batch that was discarded in "
 		       "its absence; that run is now stopped and deleted";
 	return NULL;
@@ -255,41 +267,45 @@ static void start(struct plan *p, size_t i)
 
 	if (loss != NULL) {
 		h->why[0] = '\0';
-		blame(p, i, loss);
-		h->why[0] = '\0'; /* so that a failure is reported, too */
+		report_host(p, i, loss);
+		h->why[0] = '\0'; /* so that a later failure is reported too */
 	}
 	memcpy(h->start.name, h->name, sizeof(h->name));
-	if (!holds(p, i, p->ring))
+	if (!host_has_ring(p, i, p->ring))
 		memcpy(h->start.replaces, plan_node(p, i)->ring, ID_SIZE);
-	h->start.notes_discard = p->may_start_over && holds(p, i, p->abandoned);
-	if (!holds(p, i, p->ring) && p->ring[0] == '\0')
+	h->start.records_discard =
+		p->may_start_over && host_has_ring(p, i, p->abandoned);
+	if (!host_has_ring(p, i, p->ring) && p->ring[0] == '\0')
 		h->via = PLAN_NOBODY;
 	assert(h->start.replaces[0] == '\0' || p->goal == GOAL_BATCH);
-	ask(p, i, HOST_STARTING, ACT_START);
+	move_and_act(p, i, HOST_STARTING, ACT_START);
 }
 
-static void start_holders(struct plan *p)
+static void start_existing_nodes(struct plan *p)
 {
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		struct plan_host *h = &p->hosts[i];
 
+		/* Reconnect, so that the client is promoted to a voter. */
 		if (is_ready(p, i) && !p->is_guest && h->start.is_client &&
 		    !should_be_client(p, i))
-			drop(p, i, p->now_ms); /* it comes back as a voter */
+			disconnect_host(p, i, p->now_ms);
 		if (!is_in(p, i, IN(GREETED)))
 			continue;
 		h->via = PLAN_NOBODY;
-		if (holds(p, i, p->ring))
+		if (host_has_ring(p, i, p->ring))
 			start(p, i);
 		else if (p->is_guest)
-			set_aside(p, i,
-				  "it is not in the ring of 'ringfs up', which "
-				  "has this batch; add it with 'ringfs up'");
+			exclude_host(
+				p, i,
+				"it is not in the ring of 'ringfs up', which "
+				"has this batch; add it with 'ringfs up'");
 		else if (p->goal == GOAL_UP && plan_node(p, i)->ring[0] != '\0')
-			set_aside(p, i,
-				  "it has a state of another ring; to delete "
-				  "that state directory: ringfs down --remove "
-				  "HOST");
+			exclude_host(
+				p, i,
+				"it has a state of another ring; to delete "
+				"that state directory: ringfs down --remove "
+				"HOST");
 	}
 }
 
@@ -303,8 +319,9 @@ static void add_targets(struct plan *p, size_t i, unsigned states)
 			h->targets[h->n_targets++] = k;
 }
 
-/* Probe all new hosts together, at a time when no agent is handing its port
- * over to a daemon. */
+/* Let all new hosts test their connections together. Wait until no node is
+ * starting, because a port is closed while an agent hands it over to its
+ * daemon. */
 static void probe(struct plan *p)
 {
 	if (count(p, ADMITTING) > 0 ||
@@ -319,11 +336,11 @@ static void probe(struct plan *p)
 		if (p->hosts[i].n_targets == 0)
 			move(p, i, HOST_PROBED);
 		else
-			ask(p, i, HOST_PROBING, ACT_PROBE);
+			move_and_act(p, i, HOST_PROBING, ACT_PROBE);
 	}
 }
 
-static bool misses(const struct plan *p, size_t from, size_t to)
+static bool cannot_reach(const struct plan *p, size_t from, size_t to)
 {
 	const struct plan_host *h = &p->hosts[from];
 
@@ -333,16 +350,16 @@ static bool misses(const struct plan *p, size_t from, size_t to)
 	return false;
 }
 
-/* Return how many hosts in these states are cut off from i, in any direction,
- * and the last of them. */
-static size_t count_cuts(const struct plan *p, size_t i, unsigned states,
-			 size_t *other)
+/* Count the hosts in `states` that cannot reach host i, or that it cannot
+ * reach. *other is set to the last of them. */
+static size_t count_unreachable(const struct plan *p, size_t i, unsigned states,
+				size_t *other)
 {
 	size_t n = 0;
 
 	for (size_t k = 0; k < p->n_hosts; k++) {
 		if (is_in(p, k, states) &&
-		    (misses(p, i, k) || misses(p, k, i))) {
+		    (cannot_reach(p, i, k) || cannot_reach(p, k, i))) {
 			*other = k;
 			n++;
 		}
@@ -350,9 +367,10 @@ static size_t count_cuts(const struct plan *p, size_t i, unsigned states,
 	return n;
 }
 
-static void refuse_cut(struct plan *p, size_t i, size_t other)
+static void reject_unreachable(struct plan *p, size_t i, size_t other)
 {
-	size_t from = misses(p, i, other) ? i : other, to = i + other - from;
+	size_t from = cannot_reach(p, i, other) ? i : other,
+	       to = i + other - from;
 	char why[WHY_SIZE];
 
 	snprintf(
@@ -372,7 +390,8 @@ static void select_hosts(struct plan *p)
 		for (size_t i = 0; i < p->n_hosts; i++) {
 			size_t n =
 				is_in(p, i, IN(PROBED))
-					? count_cuts(p, i, TAKES_PART, &other)
+					? count_unreachable(p, i, PARTICIPATING,
+							    &other)
 					: SIZE_MAX;
 
 			if (n < fewest) {
@@ -380,8 +399,9 @@ static void select_hosts(struct plan *p)
 				best = i;
 			}
 		}
-		if (count_cuts(p, best, IN(MEMBER) | IN(ACCEPTED), &other) > 0)
-			refuse_cut(p, best, other);
+		if (count_unreachable(p, best, IN(MEMBER) | IN(ACCEPTED),
+				      &other) > 0)
+			reject_unreachable(p, best, other);
 		else
 			move(p, best, HOST_ACCEPTED);
 	}
@@ -402,7 +422,7 @@ static void join(struct plan *p, size_t i)
 
 /* Bootstrap a ring on host i. For `up`, first rule out an existing ring: a
  * duplicate would be permanent, whereas for a batch it only repeats work. */
-static void found(struct plan *p, size_t i)
+static void bootstrap_ring(struct plan *p, size_t i)
 {
 	char why[WHY_SIZE];
 
@@ -414,7 +434,7 @@ static void found(struct plan *p, size_t i)
 			 "not be checked; if it has none, leave that host out, "
 			 "and add it later",
 			 p->hosts[k].name);
-		say(p, why);
+		print_message(p, why);
 		plan_end(p, END_DETACH, 1);
 		return;
 	}
@@ -429,15 +449,15 @@ static void start_accepted(struct plan *p)
 		if (p->ring[0] != '\0')
 			join(p, i);
 		else if (count(p, IN(STARTING)) == 0)
-			found(p, i);
+			bootstrap_ring(p, i);
 	}
 }
 
 /* ---- The goals ---- */
 
-/* Return whether all members are ready, and know as many voters as they need to
- * survive a loss, if there are enough of them. */
-static bool has_voters(const struct plan *p)
+/* Return whether all members are ready, and each knows of three voters, or of
+ * as many as there are non-client members. */
+static bool has_enough_voters(const struct plan *p)
 {
 	size_t n_voters = SIZE_MAX, n_needed = 0;
 
@@ -454,7 +474,7 @@ static bool has_voters(const struct plan *p)
 
 static void step_up(struct plan *p)
 {
-	bool is_settled = count(p, ON_ITS_WAY) == 0 && has_voters(p);
+	bool is_settled = count(p, JOINING) == 0 && has_enough_voters(p);
 
 	if (p->ending != END_NONE)
 		return;
@@ -465,13 +485,16 @@ static void step_up(struct plan *p)
 	    p->now_ms < p->busy_ms + SETTLE_MS)
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++)
-		if (is_in(p, i, TAKES_PART) && !is_ready(p, i))
-			blame(p, i,
-			      "the ring has no majority; name more of its "
-			      "hosts, or delete the ring: ringfs down --remove "
-			      "--force HOST...");
+		if (is_in(p, i, PARTICIPATING) && !is_ready(p, i))
+			report_host(
+				p, i,
+				"the ring has no majority; name more of its "
+				"hosts, or delete the ring: ringfs down "
+				"--remove "
+				"--force HOST...");
 	if (!is_settled && p->status == 0)
-		say(p, "the nodes run, but some have not become voters");
+		print_message(p,
+			      "the nodes run, but some have not become voters");
 	plan_end(p, END_DETACH, is_settled ? p->status : 1);
 }
 
@@ -489,15 +512,17 @@ static void step_down(struct plan *p)
 		    node->n_unfinished == 0)
 			continue;
 		is_refused = true;
-		blame(p, i,
-		      node->n_unfinished == COUNT_UNKNOWN
-			      ? "its node cannot say whether keys are "
-				"unfinished; 'ringfs up' starts it"
-			      : "its ring has unfinished keys");
+		report_host(p, i,
+			    node->n_unfinished == COUNT_UNKNOWN
+				    ? "its node cannot say whether keys are "
+				      "unfinished; 'ringfs up' starts it"
+				    : "its ring has unfinished keys");
 	}
 	if (is_refused)
-		say(p, "nothing was removed; use --force to remove the nodes "
-		       "even if keys are unfinished");
+		print_message(
+			p,
+			"nothing was removed; use --force to remove the nodes "
+			"even if keys are unfinished");
 	plan_end(p,
 		 is_refused			     ? END_DETACH
 		 : p->goal == GOAL_STOP		     ? END_STOP
@@ -506,8 +531,9 @@ static void step_down(struct plan *p)
 		 p->status);
 }
 
-/* If a host has failed to join, the cause may be that the first node has
- * died. */
+/* Return whether to keep waiting for the ring to get three voters. Also wait
+ * for a host that has failed to join, because the cause may be that the first
+ * node has died. */
 static bool is_forming(const struct plan *p)
 {
 	size_t n_members = count(p, IN(MEMBER)), n_slow = 0;
@@ -522,17 +548,19 @@ static bool is_forming(const struct plan *p)
 	bool may_grow = n_coming > 0 || n_members + n_slow >= 3;
 
 	return p->now_ms < p->busy_ms + VOTERS_MS &&
-	       (!has_voters(p) || (n_members < 3 && may_grow));
+	       (!has_enough_voters(p) || (n_members < 3 && may_grow));
 }
 
-/* Any host may be the only one that knows that the results in an existing ring are
- * obsolete, so each gets one attempt to log in. Then prefer the last reader, whose
- * records fit its copies of the files. Returns PLAN_NOBODY to wait. */
+/* Choose the host that collects the results, or return PLAN_NOBODY to wait. For
+ * an existing ring, wait for each host's first login attempt, because any host
+ * may be the only one that knows that the ring is obsolete. Then prefer the
+ * previous reader, because the fingerprints describe its copies of the
+ * files. */
 static size_t choose_reader(const struct plan *p, size_t ready)
 {
 	bool may_come = false;
 
-	if (p->is_admitted || p->is_fresh)
+	if (p->is_admitted || p->is_new_ring)
 		return ready;
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in_first_login(p, i))
@@ -542,13 +570,13 @@ static size_t choose_reader(const struct plan *p, size_t ready)
 			continue;
 		if (is_ready(p, i))
 			return i;
-		may_come |= is_in(p, i, ON_ITS_WAY | IN(MEMBER));
+		may_come |= is_in(p, i, JOINING | IN(MEMBER));
 	}
 	return may_come && p->now_ms < p->reader_ms + RECORD_MS ? PLAN_NOBODY
 								: ready;
 }
 
-static void direct_reader(struct plan *p, size_t ready)
+static void manage_reader(struct plan *p, size_t ready)
 {
 	if (p->reader != PLAN_NOBODY && is_ready(p, p->reader))
 		p->reader_ms = p->now_ms;
@@ -572,19 +600,21 @@ static void direct_reader(struct plan *p, size_t ready)
 	}
 }
 
-static void direct_workers(struct plan *p, size_t ready)
+static void manage_workers(struct plan *p, size_t ready)
 {
 	bool lacks_voters = !p->has_begun && p->n_hosts >= 3 &&
 			    plan_node(p, ready)->n_voters < 3;
 
-	if ((p->is_fresh || lacks_voters) && is_forming(p))
+	if ((p->is_new_ring || lacks_voters) && is_forming(p))
 		return;
-	p->is_fresh = false;
+	p->is_new_ring = false;
 	if (!p->is_admitted)
 		return;
 	if (lacks_voters)
-		say(p, "warning: the batch has no failover yet, because fewer "
-		       "than three hosts have joined it");
+		print_message(
+			p,
+			"warning: the batch has no failover yet, because fewer "
+			"than three hosts have joined it");
 	p->has_begun = true;
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (!is_ready(p, i) || p->hosts[i].works)
@@ -594,7 +624,8 @@ static void direct_workers(struct plan *p, size_t ready)
 	}
 }
 
-/* If all hosts find the same fault with the command, the status tells which. */
+/* Return the exit status of a batch that cannot run: that of the command check
+ * if it failed in the same way on all hosts, and otherwise 69. */
 static int failure_status(const struct plan *p)
 {
 	unsigned status = p->hosts[0].report.command_status;
@@ -608,31 +639,37 @@ static int failure_status(const struct plan *p)
 static void step_batch(struct plan *p)
 {
 	size_t ready = first_ready(p);
-	bool has_hope = count(p, ON_ITS_WAY | IN(MEMBER)) > 0;
+	bool may_recover = count(p, JOINING | IN(MEMBER)) > 0;
 
 	for (size_t i = 0; i < p->n_hosts; i++)
-		has_hope |= p->hosts[i].retry_ms <= p->now_ms + MINUTE_MS &&
-			    is_in(p, i, IN(AWAY)) &&
-			    (p->has_served || p->ring[0] != '\0');
+		may_recover |= p->hosts[i].retry_ms <= p->now_ms + MINUTE_MS &&
+			       is_in(p, i, IN(AWAY)) &&
+			       (p->has_served || p->ring[0] != '\0');
 	if (ready != PLAN_NOBODY) {
 		if (!p->has_served)
 			p->reader_ms = p->now_ms;
 		p->has_served = true;
-		p->has_said_wait = false;
+		p->has_reported_wait = false;
 		p->ready_ms = p->now_ms;
-		direct_reader(p, ready);
-		direct_workers(p, ready);
-	} else if (!has_hope || p->now_ms > p->ready_ms + GIVE_UP_MS) {
-		say(p, has_hope ? "timed out waiting for a majority of the "
-				  "batch's hosts"
-				: "no host can take part in the batch");
+		manage_reader(p, ready);
+		manage_workers(p, ready);
+	} else if (!may_recover || p->now_ms > p->ready_ms + GIVE_UP_MS) {
+		print_message(
+			p, may_recover
+				   ? "timed out waiting for a majority of the "
+				     "batch's hosts"
+				   : "no host can take part in the batch");
 		plan_end(p, END_DETACH, failure_status(p));
-	} else if (p->now_ms > p->ready_ms + SAY_WAIT_MS && !p->has_said_wait) {
-		p->has_said_wait = true;
-		say(p, "waiting for a majority of the batch's hosts, for up to "
-		       "5 minutes; the batch continues when they are back; "
-		       "only if they are gone for good, run the command again "
-		       "with --fresh");
+	} else if (p->now_ms > p->ready_ms + WAIT_NOTICE_MS &&
+		   !p->has_reported_wait) {
+		p->has_reported_wait = true;
+		print_message(
+			p,
+			"waiting for a majority of the batch's hosts, for up "
+			"to "
+			"5 minutes; the batch continues when they are back; "
+			"only if they are gone for good, run the command again "
+			"with --fresh");
 	}
 }
 
@@ -643,23 +680,26 @@ static void report_missed_stop(struct plan *p)
 	for (size_t i = 0; i < p->n_hosts; i++)
 		is_closed |=
 			is_in(p, i, IN(ENDED)) && p->hosts[i].report.is_closed;
-	say(p, is_closed
-		       ? "some hosts were not reached; they start no more "
-			 "items, and stop their commands once they reach "
-			 "the other hosts"
-		       : "warning: some hosts were not reached, and may go on "
-			 "with the batch; to stop them, resume it when they "
-			 "are back, and press ^C");
+	print_message(
+		p,
+		is_closed
+			? "some hosts were not reached; they start no more "
+			  "items, and stop their commands once they reach "
+			  "the other hosts"
+			: "warning: some hosts were not reached, and may go on "
+			  "with the batch; to stop them, resume it when they "
+			  "are back, and press ^C");
 }
 
 static void step_ending(struct plan *p)
 {
-	p->closes_queue = p->ending == END_PAUSE && census_misses_workers(p);
+	p->closes_queue =
+		p->ending == END_PAUSE && census_may_have_workers_left(p);
 	if (p->closes_queue && p->now_ms < p->ending_ms + STOP_MS)
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (is_in(p, i, HAS_AGENT))
-			ask(p, i, HOST_ENDING, ACT_END);
+			move_and_act(p, i, HOST_ENDING, ACT_END);
 		if (!is_in(p, i, IN(CONNECTING)))
 			continue;
 		uint64_t patience_ms = p->hosts[i].may_have_files
@@ -695,8 +735,8 @@ static void step_ring(struct plan *p)
 	choose_ring(p);
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, IN(AWAY)) && p->now_ms >= p->hosts[i].retry_ms)
-			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
-	start_holders(p);
+			move_and_act(p, i, HOST_CONNECTING, ACT_CONNECT);
+	start_existing_nodes(p);
 	start_accepted(p);
 	probe(p);
 	select_hosts(p);
@@ -710,8 +750,8 @@ void plan_step(struct plan *p, uint64_t now_ms)
 	if (!p->is_decided && p->ending == END_NONE && may_decide(p)) {
 		p->is_decided = true;
 		p->is_guest =
-			p->goal == GOAL_BATCH && census_should_be_guest(p);
-		warn_of_left_out(p);
+			p->goal == GOAL_BATCH && census_should_use_up_ring(p);
+		warn_of_unlisted_voters(p);
 	}
 	if (p->is_decided && p->ending == END_NONE) {
 		if (p->goal == GOAL_UP || p->goal == GOAL_BATCH)
@@ -738,8 +778,8 @@ void plan_reported(struct plan *p, size_t host, const struct report *r)
 		snprintf(why, sizeof(why),
 			 "'%s': no room: it runs no commands until the disk "
 			 "of %.400s has %d MiB free",
-			 h->name, r->mount, WORK_ROOM_MIB);
-		say(p, why);
+			 h->name, r->mount, WORK_FREE_MIB);
+		print_message(p, why);
 	}
 	h->report = *r;
 	if (!is_in(p, host, IN(CONNECTING)))
@@ -751,18 +791,19 @@ void plan_reported(struct plan *p, size_t host, const struct report *r)
 			continue;
 		snprintf(why, sizeof(why), "it is the same host as %s",
 			 p->hosts[i].name);
-		h->has_no_state = true; /* besides that of the other */
+		/* Any state is counted under the host's other name. */
+		h->has_no_state = true;
 		plan_failed(p, host, why, false);
 		return;
 	}
 	move(p, host, HOST_GREETED);
 	if (p->goal == GOAL_BATCH) {
-		census_note_voters(p, &r->own);
-		census_note_voters(p, &r->former);
+		census_add_voters(p, &r->own);
+		census_add_voters(p, &r->former);
 	}
 	h->may_have_files |= r->own.ring[0] != '\0' || r->was_guest;
-	if (r->flaw[0] != '\0')
-		set_aside(p, host, r->flaw);
+	if (r->error[0] != '\0')
+		exclude_host(p, host, r->error);
 }
 
 void plan_probed(struct plan *p, size_t host, const bool *reaches)
@@ -784,10 +825,10 @@ void plan_started(struct plan *p, size_t host)
 	h->may_have_files = true;
 	if (p->ring[0] == '\0') {
 		memcpy(p->ring, plan_node(p, host)->ring, sizeof(p->ring));
-		p->is_fresh = p->goal == GOAL_BATCH;
+		p->is_new_ring = p->goal == GOAL_BATCH;
 		p->busy_ms = p->ready_ms = p->now_ms;
 	}
-	if (!holds(p, host, p->ring)) {
+	if (!host_has_ring(p, host, p->ring)) {
 		plan_failed(p, host, "another ring was started there", true);
 		return;
 	}
@@ -804,7 +845,7 @@ void plan_ended(struct plan *p, size_t host)
 {
 	plan_stopped(p, host);
 	if (is_in(p, host, IN(ENDING)))
-		ask(p, host, HOST_ENDED, ACT_DISCONNECT);
+		move_and_act(p, host, HOST_ENDED, ACT_DISCONNECT);
 }
 
 void plan_declined(struct plan *p, size_t host)
@@ -812,23 +853,25 @@ void plan_declined(struct plan *p, size_t host)
 	p->hosts[host].has_no_state = !p->hosts[host].report.own.has_state;
 }
 
-void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass)
+void plan_failed(struct plan *p, size_t host, const char *why,
+		 bool is_transient)
 {
 	struct plan_host *h = &p->hosts[host];
 
 	if (is_in(p, host, IN(AWAY) | IN(ENDED)))
 		return;
 	h->may_have_files |= is_in(p, host, IN(STARTING));
-	blame(p, host, why);
-	drop(p, host,
-	     may_pass && p->goal == GOAL_BATCH
-		     ? p->now_ms + (RETRY_MS << least(h->n_failures++, 4))
-		     : UINT64_MAX);
+	report_host(p, host, why);
+	disconnect_host(
+		p, host,
+		is_transient && p->goal == GOAL_BATCH
+			? p->now_ms + (RETRY_MS << least(h->n_failures++, 4))
+			: UINT64_MAX);
 }
 
 void plan_admitted(struct plan *p)
 {
-	if (!p->is_admitted && census_misses_hosts(p))
+	if (!p->is_admitted && census_has_absent_hosts(p))
 		census_record_discards(p);
 	p->is_admitted = true;
 }
@@ -839,7 +882,8 @@ void plan_end(struct plan *p, enum ending ending, int status)
 		return;
 	p->ending = ending;
 	p->ending_ms = p->now_ms;
-	p->leaves_note = ending < END_REMOVE || census_misses_hosts(p);
+	p->keeps_discard_record =
+		ending < END_REMOVE || census_has_absent_hosts(p);
 	p->status = status;
 	p->reader = PLAN_NOBODY;
 	for (size_t i = 0; p->goal == GOAL_BATCH && i < p->n_hosts; i++) {
@@ -850,9 +894,9 @@ void plan_end(struct plan *p, enum ending ending, int status)
 		h->may_have_files |= !h->has_no_state && census_was_voter(p, i);
 		if (ending == END_PAUSE && is_in(p, i, HAS_AGENT))
 			p->act(p->data, ACT_STOP, i);
-		/* A host that was lost may be back, with commands that run. */
+		/* Try a lost host once more: it may be back, and running commands. */
 		if (ending != END_DETACH && is_in(p, i, IN(AWAY)) &&
 		    h->may_have_files && may_log_in)
-			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
+			move_and_act(p, i, HOST_CONNECTING, ACT_CONNECT);
 	}
 }

@@ -6,23 +6,24 @@
  *
  *   CONNECTING -> GREETED -> PROBING -> PROBED -> ACCEPTED -> STARTING -> MEMBER
  *    ^             |  |                                          ^
- *    |             |  `----- it has a state of the ring ---------'
- *    |             `-> ASIDE  it cannot take part, but is cleaned up at the end
+ *    |             |  `----- it already has a node of the ring --'
+ *    |             `-> EXCLUDED  unusable, but still cleaned up at the end
  *    `-- AWAY <- any state: the connection is lost, or a step has failed
  *
  *   any state with a connection -> ENDING -> ENDED
  *
  * A cluster is bootstrapped only if no responding host has cluster state, or if
- * the voters of a batch's cluster are known to have lost theirs (with
- * --fresh: are absent). `up` needs a
- * response from every host. In a new cluster, commands wait until it can
- * tolerate a failure; until then the cluster may be abandoned.
+ * the voters of a batch's cluster are known to have lost theirs or, with
+ * --fresh, are absent. `up` bootstraps only if every host has responded. In a
+ * new cluster, commands wait until it can tolerate a failure; until then the
+ * cluster may be abandoned.
  *
- * To pause a batch, all hosts are first told to stop their commands. If one does
- * not confirm that, the others close the queue, so the log gives it no more keys.
- * The next caller keeps it closed until its reader has removed the obsolete keys, and
- * from then on reopens it whenever it is reported closed. An agent never does that
- * by itself, because its caller may be gone. */
+ * To pause a batch, all hosts are first told to stop their commands. If one
+ * does not confirm that, the others close the queue, so that the ring assigns
+ * that host no more keys. The next caller keeps the queue closed until its
+ * reader has removed the obsolete keys, and from then on reopens it whenever it
+ * is reported closed. An agent never reopens it by itself, because its caller
+ * may be gone. */
 #ifndef FS_BATCH_HOSTS_PLAN_H
 #define FS_BATCH_HOSTS_PLAN_H
 
@@ -38,7 +39,7 @@ enum host_state {
 	HOST_ACCEPTED,
 	HOST_STARTING,
 	HOST_MEMBER,
-	HOST_ASIDE,
+	HOST_EXCLUDED,
 	HOST_ENDING,
 	HOST_AWAY,
 	HOST_ENDED,
@@ -48,22 +49,25 @@ enum host_state {
 enum plan_action {
 	ACT_CONNECT,
 	ACT_DISCONNECT,
-	ACT_PROBE, /* the hosts in plan_host.targets */
-	ACT_START, /* as plan_host.start and .via say */
+	ACT_PROBE, /* test connections to the hosts in plan_host.targets */
+	ACT_START, /* start the node; see plan_host.start and .via */
 	ACT_WORK,
 	ACT_READ,
 	ACT_REOPEN,
 	ACT_STOP,
-	ACT_END,    /* as plan.ending says */
-	ACT_SAY,    /* plan_host.why; for PLAN_NOBODY, plan.why */
-	ACT_RECORD, /* plan.record; for PLAN_NOBODY */
+	ACT_END, /* end the session as plan.ending specifies */
+	/* Print plan_host.why, or plan.why if the host is PLAN_NOBODY. */
+	ACT_PRINT,
+	/* Store plan.record as a tombstone. The host is PLAN_NOBODY. */
+	ACT_RECORD,
 };
 
 /* What later callers must know about an obsolete run. The strings are borrowed. */
 struct plan_record {
 	const char *ring;
-	enum tombstone tombstone; /* for ring */
-	/* If not NULL, ring is the new run, and any other one on this node is obsolete. */
+	enum tombstone tombstone; /* why `ring` is obsolete */
+	/* The name of an absent host, or NULL. If set, `ring` is the new run
+	 * instead, and any other run on that host is obsolete. */
 	const char *absent;
 };
 
@@ -76,13 +80,16 @@ struct plan_host {
 	size_t targets[PROBES_MAX], n_targets;
 	bool reaches[PROBES_MAX];
 	struct start start;
-	size_t via; /* the index in targets of the member that it joins */
+	/* Index in `targets` of the member to join, or PLAN_NOBODY. */
+	size_t via;
 
 	bool works;
-	bool has_stopped; /* its commands, at the end */
+	bool has_stopped; /* the host has acknowledged ACT_STOP or ACT_END */
 	bool may_have_files;
-	bool has_no_state; /* as reported, and no node was started since */
-	uint64_t retry_ms; /* when it is AWAY; UINT64_MAX: never */
+	/* The host reported no node state, and no node was started since. */
+	bool has_no_state;
+	/* When to reconnect in HOST_AWAY; UINT64_MAX: never. */
+	uint64_t retry_ms;
 	unsigned n_failures;
 };
 
@@ -92,7 +99,7 @@ struct plan {
 	bool is_forced; /* GOAL_REMOVE: even with unfinished keys */
 	struct plan_host *hosts;
 	size_t n_hosts;
-	/* Must not call the functions below. */
+	/* Perform an action. It must not call plan_step() or report events. */
 	void (*act)(void *data, enum plan_action action, size_t host);
 	void *data;
 
@@ -103,45 +110,50 @@ struct plan {
 	char why[WHY_SIZE];
 	enum ending ending;
 	struct plan_record record;
-	bool leaves_note;  /* hosts keep report.discarded after the cleanup */
-	bool closes_queue; /* with END_PAUSE: some host may still have workers */
-	bool is_guest;	   /* the batch uses the ring of `up` */
-	bool is_reviewed;  /* a reader has asked to reopen this ring's queue */
-	bool is_admitted;  /* a reader has let commands run in this ring */
-	size_t reader;	   /* the host whose `map` collects the results */
+	bool keeps_discard_record; /* hosts keep report.discarded after the cleanup */
+	/* With END_PAUSE: close the queue, because an unreachable host may
+	 * still have workers. */
+	bool closes_queue;
+	bool is_guest;	  /* the batch uses the ring of `up` */
+	bool is_reviewed; /* a reader has asked to reopen this ring's queue */
+	bool is_admitted; /* a reader has let commands run in this ring */
+	size_t reader;	  /* the host whose `map` collects the results */
 
 	/* Private to plan.c and census.c. */
-	char ring[ID_SIZE]; /* empty: there is none yet */
-	bool is_decided, has_served, has_said_wait;
-	bool has_begun; /* commands may run in this ring */
-	/* A cluster that lost its quorum too early. */
+	char ring[ID_SIZE]; /* the chosen ring's ID, or empty */
+	bool is_decided, has_served, has_reported_wait;
+	bool has_begun; /* workers were started in this ring */
+	/* The ID of a ring that this plan has given up, or empty. */
 	char abandoned[ID_SIZE];
-	bool is_fresh; /* we bootstrapped the cluster; no command has run */
-	/* Of the batch's earlier runs, including hosts that have not answered. */
+	bool is_new_ring; /* we bootstrapped the cluster; no command has run */
+	/* The voters of the batch's earlier runs, including hosts that have not
+	 * answered. */
 	char voters[VOTERS_MAX][NODE_NAME_SIZE];
 	size_t n_voters;
 	uint64_t now_ms;
 	uint64_t ready_ms;  /* when a member was last ready */
 	uint64_t reader_ms; /* when the reader was last ready */
-	uint64_t busy_ms;   /* last bootstrap or, for `up`, node start */
-	/* Until then, switch to an earlier ring of this batch if one is
+	/* When the ring was bootstrapped or, for `up`, when a host was last
+	 * connecting or starting. */
+	uint64_t busy_ms;
+	/* Until this time, switch to an earlier ring of this batch if one is
 	 * found. */
 	uint64_t resume_ms;
 	uint64_t ending_ms;
 };
 
-/* Connect to all hosts. The time is 0. */
+/* Connect to all hosts. The clock of plan_step() starts at 0 here. */
 void plan_begin(struct plan *p);
 
 /* Act on the events so far. Call this after events, and several times a
  * second. */
 void plan_step(struct plan *p, uint64_t now_ms);
 
-/* Return the facts of host's node in the ring that is used. */
+/* Return the host's node in the ring in use: the batch's own, or that of `up`. */
 const struct node_facts *plan_node(const struct plan *p, size_t host);
 
 /* Append a space and the name of each voter of the batch that is not in p->hosts. */
-void plan_put_left_out(const struct plan *p, struct text *out);
+void plan_put_unlisted_voters(const struct plan *p, struct text *out);
 
 /* ---- Events ---- */
 
@@ -151,14 +163,16 @@ void plan_probed(struct plan *p, size_t host, const bool *reaches);
 void plan_started(struct plan *p, size_t host);
 void plan_stopped(struct plan *p, size_t host);
 void plan_ended(struct plan *p, size_t host);
-/* The host has answered with a failure, so its last report is complete; without
- * a report, it has no state. Call plan_failed() next. */
+/* The host itself has reported a failure. So its last report tells whether it
+ * has node state, and a host that sent none has no state. Call plan_failed()
+ * next. */
 void plan_declined(struct plan *p, size_t host);
-/* The connection was lost, or a request failed. may_pass means that the error
- * is temporary. */
-void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass);
+/* The connection was lost, or a request failed. If is_transient, a batch
+ * reconnects later. */
+void plan_failed(struct plan *p, size_t host, const char *why,
+		 bool is_transient);
 
-/* The reader has found that the queue holds nothing but the caller's items. */
+/* The reader has checked the queue, and workers may start. */
 void plan_admitted(struct plan *p);
 /* End this caller's part in the batch, for example with END_REMOVE or
  * END_PAUSE. */

@@ -23,7 +23,7 @@
 
 /* ---- Paths ---- */
 
-/* Go by the nearest directory that exists. */
+/* Return the filesystem type of path, or of its nearest existing ancestor. */
 static unsigned file_system_of(const char *path)
 {
 	char *at = xstrdup(path);
@@ -50,7 +50,8 @@ static char *home_base(void)
 	return workdir_in_home("ringfs-up");
 }
 
-/* Return the path of HOSTNAME and suffix in home_base(), or NULL. */
+/* Return $XDG_STATE_HOME/ringfs-up/HOSTNAME followed by suffix, or NULL. The
+ * hostname is taken from the name of workdir. */
 static char *home_path(const char *workdir, const char *suffix)
 {
 	const char *host =
@@ -65,7 +66,7 @@ static char *home_path(const char *workdir, const char *suffix)
 	return path;
 }
 
-/* target is empty if there is no such link. */
+/* Read a symbolic link. target is empty if the link is missing or relative. */
 static void read_link(const char *link, char target[PATH_MAX])
 {
 	ssize_t n = link != NULL ? readlink(link, target, PATH_MAX - 1) : 0;
@@ -88,8 +89,8 @@ static bool has_own_node(const char *dir)
 
 /* ---- States that were made under another hostname ---- */
 
-/* Several hosts may share one directory. A node that runs, but whose mount is not
- * visible here, belongs to one of the others. */
+/* Return whether dir may hold this host's node. Hosts may share a directory, so
+ * a running node whose mount is not visible here belongs to another host. */
 static bool may_be_ours(const char *dir)
 {
 	return has_own_node(dir) && is_on_local_disk(dir) &&
@@ -111,19 +112,21 @@ static bool has_our_machine_id(const char *dir)
 	return has;
 }
 
-/* A node is named after the login that reached its host. Cloned machines share a
- * machine id, so that counts only for a node that no other host has joined. */
+/* Return whether the node in dir belongs to this host. A node is named after
+ * the ssh destination of its host, so compare that. For ":", compare the
+ * machine ID, but only for a loopback node, because cloned machines have the
+ * same ID. */
 static bool is_ours(const char *dir, const char *login)
 {
 	struct node_facts node;
 
-	instance_look(dir, &node, NULL);
+	instance_inspect(dir, &node, NULL);
 	if (strcmp(login, ":") == 0)
 		return node.is_loopback && has_our_machine_id(dir);
 	return login[0] != '\0' && strcmp(node.name, login) == 0;
 }
 
-/* Find the directories of all hostnames. globfree() releases out. */
+/* List this user's directories of `up`, for any hostname. globfree() releases out. */
 static void list_dirs(glob_t *out)
 {
 	char *base = home_base();
@@ -137,7 +140,8 @@ static void list_dirs(glob_t *out)
 	free(base);
 }
 
-/* Return the only directory that is known to belong to this host, or NULL. */
+/* Find the directory that this host used under an earlier hostname. Returns
+ * NULL unless exactly one matches. */
 static char *find_renamed(const char *login)
 {
 	const char *found = NULL;
@@ -196,7 +200,8 @@ char *standing_state(void)
 	char host[HOST_NAME_MAX + 1] = "";
 
 	gethostname(host, sizeof(host) - 1);
-	for (char *c = host; *c != '\0'; c++) /* as in ssh/bootstrap.sh */
+	/* Sanitize the hostname as ssh/bootstrap.sh does. */
+	for (char *c = host; *c != '\0'; c++)
 		if (!isalnum((unsigned char)*c) && *c != '.' && *c != '-')
 			*c = '_';
 	char *workdir = xasprintf("/var/tmp/ringfs-%u-%s-up", geteuid(), host);
@@ -309,7 +314,8 @@ void standing_remember(const char *workdir, const char *dir)
 	if (link != NULL && base != NULL && strcmp(remembered, dir) != 0) {
 		workdir_make_dirs(base);
 		unlink(link);
-		/* A node must also start if the home directory is full. */
+		/* Ignore errors: a node must start even if the home directory
+		 * is full. */
 		(void)!symlink(dir, link);
 	}
 	free(base);

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Where the node of `up` has its directory, and what users must be told about it.
+/* The standing node is the long-lived node that `ringfs up` runs on a host.
+ * This module finds its directory, and warns about problems with it.
  *
- * The directory is $XDG_STATE_HOME/ringfs-up/HOSTNAME if that is on a local disk,
- * and otherwise the work directory in /var/tmp. Once a node has started, the
- * symbolic link $XDG_STATE_HOME/ringfs-up/HOSTNAME.link points to its directory. The
- * link outlives a state that is deleted, and leads to one that was made under another
- * hostname.
+ * The directory is $XDG_STATE_HOME/ringfs-up/HOSTNAME if that is on a local
+ * disk, and otherwise the work directory in /var/tmp. Once a node has started,
+ * the symbolic link $XDG_STATE_HOME/ringfs-up/HOSTNAME.link points to its
+ * directory. The link reveals that a state directory has been deleted, and can
+ * point to one that was created under another hostname.
  *
  * In these functions, workdir is any work directory of this host (workdir.h). */
 #ifndef FS_BATCH_HOSTS_STANDING_H
@@ -15,15 +16,17 @@
 
 struct text;
 
-/* Return the directory; it may not exist, or be NULL. free() releases it.
+/* Return the node's directory, which need not exist, or NULL. free() releases
+ * it.
  *
  * up_workdir  the work directory of `up`, or NULL
- * login     the name by which the caller has reached this host, or ":" */
+ * login       the name by which the caller has reached this host, or ":" */
 char *standing_dir(const char *workdir, const char *up_workdir,
 		   const char *login);
 
-/* Add a line to out for each thing that a user should know before a node starts in
- * dir: a state is gone, may be deleted, or was made under another hostname. */
+/* Append warnings to out, one per line, before a node starts in dir: its state
+ * is gone, is in a temporary directory, or was created under another
+ * hostname. */
 void standing_warn(const char *workdir, const char *dir, struct text *out);
 
 /* Record that a node has started in dir, or that it was removed on purpose. */
@@ -34,7 +37,8 @@ void standing_forget(const char *dir);
  * are empty. */
 void standing_remove_empty(void);
 
-/* Return what to do if instance_is_orphan(). free() releases it. */
+/* Return advice for the user of a node that runs although its state was
+ * deleted. free() releases it. */
 char *standing_orphan_advice(const char *dir);
 
 #endif

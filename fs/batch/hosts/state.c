@@ -260,15 +260,16 @@ int state_try_lock(const char *workdir, enum state_lock lock)
 void state_replace_agent(const char *workdir, uint64_t caller_id)
 {
 	char *name = xasprintf("caller-%jx", (uintmax_t)caller_id);
-	pid_t earlier = workdir_holder(workdir, name);
+	pid_t earlier = workdir_lock_holder(workdir, name);
 
 	if (earlier != 0)
 		kill(earlier, SIGKILL);
-	workdir_lock(workdir, name, F_SETLKW, F_WRLCK); /* until we exit */
+	/* Hold this lock until the process exits. */
+	workdir_lock(workdir, name, F_SETLKW, F_WRLCK);
 	free(name);
 }
 
-pid_t state_holder(const char *workdir, enum state_lock lock)
+pid_t state_lock_holder(const char *workdir, enum state_lock lock)
 {
-	return workdir_holder(workdir, lock_files[lock]);
+	return workdir_lock_holder(workdir, lock_files[lock]);
 }

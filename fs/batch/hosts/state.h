@@ -10,18 +10,20 @@
  *   FAILED     runs     continue   the same, with failures  KEPT
  *   KEPT       stopped  none       the last caller leaves   PAUSED, or NEW
  *
- * The ends, DELIVERED and FAILED, last while another caller is connected, who may
- * resume or pause the batch. KEPT has no process or mount; --retry-failed resumes
- * it, and any other run starts over. A batch in any state is removed by
- * `down --batch`, or when it has been unused for the queue's keep time.
+ * An end is DELIVERED or FAILED. These states last while another caller is
+ * connected, because it may resume or pause the batch. KEPT has no process or
+ * mount; --retry-failed resumes it, and any other run starts over. A batch in
+ * any state is removed by `down --batch`, or when it has been unused for the
+ * queue's keep time.
  *
  * The symbolic link `lifecycle` holds the state's name and the keep time in
  * seconds. A reboot does not change it, so only the locks tell what is running.
  * The file `guest` exists if the batch uses the ring of `up`. It holds the queue
  * to remove at the end, "/", and the mount point.
  *
- * A legacy directory has no `lifecycle`. Its batch is RUNNING if the file `job`
- * exists, and otherwise PAUSED. Its keeper does not know this table.
+ * A legacy directory, created by an older release, has no `lifecycle`. Its
+ * batch is RUNNING if the file `job` exists, and otherwise PAUSED. Its keeper
+ * does not know this table.
  *
  * Functions that return int return 0 or a negative errno, unless noted. */
 #ifndef FS_BATCH_HOSTS_STATE_H
@@ -32,7 +34,8 @@
 
 #include "fs/batch/hosts/message.h" /* enum batch_state */
 
-#define STATE_KEEP_S (7 * 24 * 3600ULL) /* if the queue's time is unknown */
+/* Used while the queue's `keep` policy is unknown. */
+#define STATE_KEEP_S (7 * 24 * 3600ULL)
 
 enum batch_state state_read(const char *workdir);
 bool state_is_legacy(const char *workdir);
@@ -66,16 +69,18 @@ struct state_progress state_progress(const char *workdir);
 
 /* ---- Replaced rings ---- */
 
-/* The link `discarded` names a ring that --fresh has replaced while its majority was
- * down. That majority may return, so the link can outlive the rest of the batch;
- * setting it creates a work directory, which expires like any other. */
+/* Write or read the symbolic link `discarded`. It names a ring that --fresh has
+ * replaced while most of its voters were down. They may return, so the link can
+ * outlive the batch. Writing it recreates the work directory if necessary,
+ * which then expires as usual. */
 void state_set_discarded(const char *workdir, const char *ring);
 void state_discarded(const char *workdir, char ring[ID_SIZE]);
 
 /* ---- The ring of `up` ---- */
 
 bool state_is_guest(const char *workdir);
-/* queue is empty if the queue must outlive the batch. */
+/* Record that the batch uses the node of `up` in node_dir. queue is the queue
+ * to remove when the batch ends, or "" to keep it. */
 int state_set_guest(const char *workdir, const char *queue,
 		    const char *node_dir);
 void state_unset_guest(const char *workdir);
@@ -88,11 +93,12 @@ char *state_guest_queue(const char *workdir);
 /* ---- Locks ---- */
 
 enum state_lock {
-	LOCK_CALLERS,	/* shared: each agent */
-	LOCK_ADMITTING, /* an agent that compares and saves its job */
-	LOCK_KEEPER,	/* the keeper */
-	LOCK_WORKERS,	/* the keeper, while commands may run */
-	LOCK_BLOCKED,	/* the worker, while unread output holds it up */
+	LOCK_CALLERS,	/* shared lock, held by each connected agent */
+	LOCK_ADMITTING, /* held while an agent compares and saves its job */
+	LOCK_KEEPER,	/* held for as long as the keeper runs */
+	LOCK_WORKERS,	/* held by the keeper while commands may run */
+	/* Held by the worker while it waits for output to be collected. */
+	LOCK_BLOCKED,
 };
 
 /* Wait for a lock. Returns a descriptor that holds it until closed, or -1. */
@@ -106,7 +112,7 @@ int state_try_lock(const char *workdir, enum state_lock lock);
 void state_replace_agent(const char *workdir, uint64_t caller_id);
 
 /* Return a process that holds the lock, or 0. If this process holds it, use
- * workdir_holder_of() instead: this call would release it. */
-pid_t state_holder(const char *workdir, enum state_lock lock);
+ * workdir_fd_lock_holder() instead: this call would release it. */
+pid_t state_lock_holder(const char *workdir, enum state_lock lock);
 
 #endif

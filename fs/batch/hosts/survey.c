@@ -14,26 +14,28 @@
 #include "fs/cli/table.h"
 #include "gossip/base/util.h"
 
-#define TURN_MS	      100
-#define FIRST_MS      30000 /* of silence, before a host's first answer */
-#define SILENCE_MS    8000  /* before each later answer */
+#define TURN_MS 100
+/* Silence allowed from a host during the first survey_read(). */
+#define FIRST_MS      30000
+#define SILENCE_MS    8000 /* silence allowed during later calls */
 #define RECONNECT_MS  10000
-#define COMMAND_BYTES 200 /* shown in the table */
+#define COMMAND_BYTES 200 /* the table truncates longer commands */
 
 struct survey_host {
 	struct link link;
 	bool is_asked;
-	json_t *answer; /* to the current question, or NULL */
+	json_t *answer; /* the reply to the current request, or NULL */
 	uint64_t heard_ms, reconnect_ms;
 	char why[WHY_SIZE]; /* the last failure */
 };
 
 /* ---- Asking ---- */
 
-static void lose(struct survey_host *h, const char *why, bool may_pass)
+static void disconnect_host(struct survey_host *h, const char *why,
+			    bool is_transient)
 {
 	snprintf(h->why, sizeof(h->why), "%s", why);
-	h->reconnect_ms = may_pass ? boot_ms() + RECONNECT_MS : UINT64_MAX;
+	h->reconnect_ms = is_transient ? boot_ms() + RECONNECT_MS : UINT64_MAX;
 	link_close(&h->link);
 }
 
@@ -43,7 +45,7 @@ static bool is_pending(const struct survey_host *h)
 }
 
 static void serve_host(struct survey_host *h, const struct pollfd *fds,
-		       uint64_t patience_ms)
+		       uint64_t timeout_ms)
 {
 	struct link *l = &h->link;
 	int rc = link_serve(l, fds);
@@ -56,13 +58,13 @@ static void serve_host(struct survey_host *h, const struct pollfd *fds,
 		h->answer = json_loadb((const char *)body.at, bytes_left(&body),
 				       0, NULL);
 	if (rc < 0)
-		lose(h, l->why, l->may_pass);
-	else if (is_pending(h) && boot_ms() - h->heard_ms > patience_ms)
-		lose(h, "it does not answer", true);
+		disconnect_host(h, l->why, l->is_transient);
+	else if (is_pending(h) && boot_ms() - h->heard_ms > timeout_ms)
+		disconnect_host(h, "it does not answer", true);
 }
 
-/* Returns whether an answer is still to be waited for. */
-static bool turn(struct survey *s, struct pollfd *fds)
+/* Poll all hosts once. Returns whether to keep waiting for replies. */
+static bool poll_once(struct survey *s, struct pollfd *fds)
 {
 	bool is_first = s->batches == NULL, waits = false;
 
@@ -72,7 +74,7 @@ static bool turn(struct survey *s, struct pollfd *fds)
 		if (h->link.has_agent && !h->is_asked)
 			frames_put(&h->link.wire, FRAME_PING, NULL, 0);
 		h->is_asked = h->link.has_agent;
-		link_want(&h->link, &fds[i * LINK_N_FDS]);
+		link_prepare_poll(&h->link, &fds[i * LINK_N_FDS]);
 	}
 	bool is_active = poll(fds, s->logins->n * LINK_N_FDS, TURN_MS) > 0;
 
@@ -103,7 +105,7 @@ static void ask_all(struct survey *s)
 			link_open(&h->link, s->ssh, s->logins->at[i].host,
 				  NULL);
 	}
-	while (turn(s, fds))
+	while (poll_once(s, fds))
 		continue;
 	signal(SIGPIPE, on_pipe);
 	free(fds);
@@ -111,7 +113,8 @@ static void ask_all(struct survey *s)
 
 /* ---- Merging the answers ---- */
 
-/* A host that was cut off or has rebooted knows less than the others. */
+/* Rank one host's view of a batch; the lowest rank is shown. Active states come
+ * first, because a partitioned or rebooted host knows less than the others. */
 static size_t rank_of(const json_t *batch)
 {
 	static const char *const states[] = {"attached", "blocked",

@@ -23,7 +23,8 @@ enum kind {
 	OF_HOST = '@'
 };
 
-/* id comes from another host, so it must not lead out of the directory. */
+/* Build the file name of a record. id comes from another host, so cut it at the
+ * first '/' to prevent path traversal. */
 static void make_name(const struct fleet *f, enum kind kind, const char *id,
 		      char name[NAME_SIZE])
 {
@@ -91,7 +92,8 @@ static void store(const struct fleet *f, enum kind kind, const char *id,
 	free(dir);
 }
 
-/* A queue that -Q names in the ring of `up` outlives every batch. */
+/* Mark the batch's run in ring as obsolete. For a -Q queue in the ring of `up`,
+ * only warn, because that queue outlives every batch. */
 static void store_ring(const struct fleet *f, const char *ring, bool is_guest,
 		       enum tombstone tombstone)
 {
@@ -126,9 +128,10 @@ static enum tombstone find(const struct fleet *f, const char *dir,
 		       : TOMBSTONE_NONE;
 }
 
-/* Replace the record of a host with one of the ring that it has reported. */
-static void resolve(const struct fleet *f, const char *dir, const char *host,
-		    const struct report *r)
+/* If there is a record BATCH@HOST, remove it. If the host has reported a ring
+ * other than the one in that record, mark the reported ring as discarded. */
+static void resolve_host_record(const struct fleet *f, const char *dir,
+				const char *host, const struct report *r)
 {
 	const char *ring = r->was_guest ? r->standing.ring : r->own.ring;
 	char name[NAME_SIZE], successor[WORKDIR_VALUE_SIZE];
@@ -149,8 +152,10 @@ void tombstone_read(const struct fleet *f, const char *host, struct report *r)
 
 	if (dir == NULL)
 		return;
-	resolve(f, dir, host, r);
-	resolve(f, dir, r->own.name, r); /* -S may use another name for it */
+	resolve_host_record(f, dir, host, r);
+	/* Also try the node's name, because an earlier -S may have named the
+	 * host differently. */
+	resolve_host_record(f, dir, r->own.name, r);
 	r->own.tombstone = find(f, dir, r->own.ring);
 	r->standing.tombstone = find(f, dir, r->standing.ring);
 	free(dir);

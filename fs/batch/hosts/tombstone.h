@@ -9,16 +9,18 @@
  *   BATCH.RING -> discarded, or delivered
  *   BATCH@HOST -> RING   HOST was absent when the batch started over in RING
  *
- * The second kind covers a run that no host could name. It is removed when HOST
- * answers, and if HOST has the batch in another ring, that one is discarded. */
+ * The second kind covers a run whose ring ID is unknown, because none of its
+ * hosts answered. The record is removed when HOST answers. If HOST then has the
+ * batch in another ring, that ring is marked as discarded. */
 #ifndef FS_BATCH_HOSTS_TOMBSTONE_H
 #define FS_BATCH_HOSTS_TOMBSTONE_H
 
 #include "fs/batch/hosts/fleet.h"
 
-/* Perform ACT_RECORD. A write that fails prints a warning. */
+/* Store f->plan.record, for ACT_RECORD. Prints a warning if that fails. */
 void tombstone_write(const struct fleet *f);
-/* Fill in the tombstones of a host's first report. */
+/* Look up the tombstones for the rings in a host's first report, and set them
+ * in r. */
 void tombstone_read(const struct fleet *f, const char *host, struct report *r);
 
 #endif

@@ -20,8 +20,8 @@
 
 #define END_MS	10000
 #define STEP_MS 2
-#define ENTRIES_MAX                                                            \
-	3 /* times that a work directory may vanish before it is entered */
+/* Attempts to lock a work directory that another process may be removing. */
+#define ENTER_ATTEMPTS 3
 
 const char *workdir_path(const char *dir, const char *name)
 {
@@ -64,7 +64,7 @@ void workdir_make_dirs(const char *path)
 	free(at);
 }
 
-bool workdir_file_is(const char *path, const void *bytes, size_t n)
+bool workdir_file_equals(const char *path, const void *bytes, size_t n)
 {
 	struct text text = {0};
 	struct stat st;
@@ -80,32 +80,33 @@ bool workdir_file_is(const char *path, const void *bytes, size_t n)
 int workdir_write(const char *dir, const char *name, const void *bytes,
 		  size_t n)
 {
-	if (workdir_file_is(workdir_path(dir, name), bytes, n))
+	if (workdir_file_equals(workdir_path(dir, name), bytes, n))
 		return 0;
-	char *draft = xasprintf("%s/%s.%d", dir, name, (int)getpid());
-	int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	char *temp_path = xasprintf("%s/%s.%d", dir, name, (int)getpid());
+	int fd =
+		open(temp_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	int rc = fd < 0 ? -errno : write_all(fd, bytes, n);
 
 	if (fd >= 0)
 		close(fd);
-	if (rc == 0 && rename(draft, workdir_path(dir, name)) < 0)
+	if (rc == 0 && rename(temp_path, workdir_path(dir, name)) < 0)
 		rc = -errno;
 	if (rc < 0)
-		unlink(draft);
-	free(draft);
+		unlink(temp_path);
+	free(temp_path);
 	return rc;
 }
 
 int workdir_set(const char *dir, const char *name, const char *value)
 {
-	char *draft = xasprintf("%s/%s.%d", dir, name, (int)getpid());
+	char *temp_path = xasprintf("%s/%s.%d", dir, name, (int)getpid());
 	int rc = 0;
 
-	unlink(draft);
-	if (symlink(value, draft) < 0 ||
-	    rename(draft, workdir_path(dir, name)) < 0)
+	unlink(temp_path);
+	if (symlink(value, temp_path) < 0 ||
+	    rename(temp_path, workdir_path(dir, name)) < 0)
 		rc = -errno;
-	free(draft);
+	free(temp_path);
 	return rc;
 }
 
@@ -150,7 +151,7 @@ static void restore_program(const char *dir)
 
 int workdir_enter(const char *dir)
 {
-	for (int i = 0; i < ENTRIES_MAX; i++) {
+	for (int i = 0; i < ENTER_ATTEMPTS; i++) {
 		struct stat held, named;
 
 		mkdir(dir, 0700);
@@ -164,7 +165,9 @@ int workdir_enter(const char *dir)
 			errno = EPERM;
 			return -1;
 		}
-		/* It fails on a file system without locks. */
+		/* Check that the directory was not removed while we waited for
+		 * the lock. If the filesystem has no locks, go on without
+		 * one. */
 		if (flock(fd, LOCK_SH) < 0 ||
 		    (lstat(dir, &named) == 0 && named.st_ino == held.st_ino)) {
 			restore_program(dir);
@@ -187,7 +190,7 @@ int workdir_lock(const char *dir, const char *name, int command, short type)
 	return -1;
 }
 
-pid_t workdir_holder_of(int fd)
+pid_t workdir_fd_lock_holder(int fd)
 {
 	struct flock lock = {.l_type = F_WRLCK};
 
@@ -196,13 +199,13 @@ pid_t workdir_holder_of(int fd)
 	return lock.l_pid > 0 ? lock.l_pid : 0;
 }
 
-pid_t workdir_holder(const char *dir, const char *name)
+pid_t workdir_lock_holder(const char *dir, const char *name)
 {
 	int fd = open(workdir_path(dir, name), O_RDWR | O_CLOEXEC);
 
 	if (fd < 0)
 		return 0;
-	pid_t pid = workdir_holder_of(fd);
+	pid_t pid = workdir_fd_lock_holder(fd);
 
 	close(fd);
 	return pid;
@@ -237,7 +240,9 @@ const char *workdir_program(void)
 		snprintf(path, sizeof(path), "/proc/self/exe");
 	char *suffix = strstr(path, " (deleted)");
 
-	if (suffix != NULL) /* another caller has sent the same program */
+	/* Another caller has replaced the file with a new copy, so the path is
+	 * still usable. */
+	if (suffix != NULL)
 		*suffix = '\0';
 	return path;
 }
@@ -252,12 +257,12 @@ void workdir_reset_signals(void)
 	sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-int workdir_await(pid_t pid, int errors, struct text *said)
+int workdir_wait_child(pid_t pid, int errors, struct text *stderr_text)
 {
 	struct text ignored = {0};
 	int status = 0;
 
-	cli_read_fd(errors, said != NULL ? said : &ignored);
+	cli_read_fd(errors, stderr_text != NULL ? stderr_text : &ignored);
 	text_finish(&ignored);
 	close(errors);
 	if (pid <= 0 || waitpid(pid, &status, 0) < 0)
@@ -265,7 +270,7 @@ int workdir_await(pid_t pid, int errors, struct text *said)
 	return proc_exit_status(status);
 }
 
-int workdir_run(const char *const *argv, struct text *said)
+int workdir_run(const char *const *argv, struct text *stderr_text)
 {
 	int ends[2];
 
@@ -285,17 +290,18 @@ int workdir_run(const char *const *argv, struct text *said)
 		_exit(PROC_NOT_FOUND);
 	}
 	close(ends[1]);
-	return workdir_await(pid, ends[0], said);
+	return workdir_wait_child(pid, ends[0], stderr_text);
 }
 
-const char *workdir_last_line(struct text *said)
+const char *workdir_last_line(struct text *stderr_text)
 {
-	while (said->len > 0 && strchr("\r\n .", said->base[said->len - 1]))
-		said->len--;
-	text_add(said, "", 1);
-	const char *line = strrchr(said->base, '\n');
+	while (stderr_text->len > 0 &&
+	       strchr("\r\n .", stderr_text->base[stderr_text->len - 1]))
+		stderr_text->len--;
+	text_add(stderr_text, "", 1);
+	const char *line = strrchr(stderr_text->base, '\n');
 
-	line = line != NULL ? line + 1 : said->base;
+	line = line != NULL ? line + 1 : stderr_text->base;
 	const char *rest = strncmp(line, "ringfs: ", 8) == 0
 				   ? strstr(line + 8, ": ")
 				   : NULL;

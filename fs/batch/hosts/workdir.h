@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* A work directory is the private directory of one batch, or of `up`, on a host.
- * Its name is ringfs-UID-HOSTNAME-up, or ends in the digest of the batch's
- * queue. It contains:
+/* A work directory is the private directory of one batch, or of `up`, on a
+ * host. Its name is ringfs-UID-HOSTNAME-up, or ringfs-UID-HOSTNAME-ID for the
+ * batch with that ID. It contains:
  *
  *   ringfs     the program, if it was sent
  *   job        the command line, variables and base files (job.h)
- *   limits     the options that a running worker follows (job.h)
+ *   limits     options such as -j, which a running worker rereads (job.h)
  *   reader     exists if this host had the reader when the batch last ran here
  *   made       the paths of base files and their new directories, each ended by a NUL
  *
@@ -19,7 +19,7 @@
 
 #include "fs/batch/hosts/message.h"
 
-/* Return dir/name. The last four results stay valid. */
+/* Return "dir/name" in one of four static buffers, which are reused in turn. */
 const char *workdir_path(const char *dir, const char *name);
 
 /* Return $XDG_STATE_HOME/name, or NULL if the user has no home to write to. free()
@@ -30,7 +30,7 @@ bool workdir_has(const char *dir, const char *name);
 /* Make a directory and its parents, with mode 0700. */
 void workdir_make_dirs(const char *path);
 /* Return whether the file has these contents. */
-bool workdir_file_is(const char *path, const void *bytes, size_t n);
+bool workdir_file_equals(const char *path, const void *bytes, size_t n);
 /* Replace a file atomically, unless it already has these contents. */
 int workdir_write(const char *dir, const char *name, const void *bytes,
 		  size_t n);
@@ -53,11 +53,11 @@ int workdir_enter(const char *dir);
 
 /* Lock a file with fcntl(2)'s command and type. Returns its descriptor, or -1. */
 int workdir_lock(const char *dir, const char *name, int command, short type);
-/* Return another process that has a lock on the file; 0 if there is none. It
- * releases this process's own lock on that file. */
-pid_t workdir_holder(const char *dir, const char *name);
-/* Like workdir_holder(), for an open file. This process keeps its lock. */
-pid_t workdir_holder_of(int fd);
+/* Return the pid of another process that has a lock on the file, or 0. This
+ * opens and closes the file, which releases this process's own lock on it. */
+pid_t workdir_lock_holder(const char *dir, const char *name);
+/* Like workdir_lock_holder(), for an open file. This process keeps its lock. */
+pid_t workdir_fd_lock_holder(int fd);
 
 /* Remove a tree, but nothing that is mounted in it. */
 int workdir_remove(const char *path);
@@ -70,17 +70,17 @@ const char *workdir_program(void);
 /* In a child: unblock all signals, and give them their default actions. */
 void workdir_reset_signals(void);
 
-/* Read the pipe `errors` into `said`, close the pipe, and reap the child pid,
- * which may be negative. Returns the child's exit status. */
-int workdir_await(pid_t pid, int errors, struct text *said);
+/* Read the pipe `errors` into stderr_text, close the pipe, and reap the child.
+ * Returns its exit status, or 71 if pid is negative because fork(2) failed. */
+int workdir_wait_child(pid_t pid, int errors, struct text *stderr_text);
 
 /* Run this program with argv, and wait for it. Returns its exit status; its
- * standard error is added to said, unless that is NULL. */
-int workdir_run(const char *const *argv, struct text *said);
+ * standard error is added to stderr_text, unless that is NULL. */
+int workdir_run(const char *const *argv, struct text *stderr_text);
 
-/* Return the last line of said that is not empty, without "ringfs: VERB: ". It
- * is borrowed from said, which is changed. */
-const char *workdir_last_line(struct text *said);
+/* Return the last non-empty line of stderr_text, without the prefix "ringfs:
+ * SUBCOMMAND: ". The result points into stderr_text, which is modified. */
+const char *workdir_last_line(struct text *stderr_text);
 
 /* Send signo to a child, and reap it. After 10 seconds it is killed. */
 void workdir_end_child(pid_t pid, int signo);

@@ -153,7 +153,7 @@ static bool has_printed_all(void)
 	return printer_fd(&caller.printer) < 0;
 }
 
-static void want(struct pollfd p[2])
+static void prepare_poll(struct pollfd p[2])
 {
 	p[0] = (struct pollfd){caller.input->is_over ? -1 : caller.input->fd,
 			       POLLIN, 0};
@@ -351,7 +351,8 @@ static void print_retry_hint(const struct fleet *f)
 static bool keeps_files(const struct plan *p, const struct plan_host *h)
 {
 	if (p->ending == END_REMOVE && h->state == HOST_ENDED)
-		return p->leaves_note && h->report.discarded[0] != '\0';
+		return p->keeps_discard_record &&
+		       h->report.discarded[0] != '\0';
 	return h->may_have_files;
 }
 
@@ -383,7 +384,7 @@ static void report_leftovers(const struct fleet *f)
 	for (size_t i = 0; i < f->logins->n; i++)
 		if (keeps_files(&f->plan, &f->plan.hosts[i]))
 			text_printf(&hosts, " %s", f->logins->at[i].host);
-	plan_put_left_out(&f->plan, &hosts);
+	plan_put_unlisted_voters(&f->plan, &hosts);
 	if (is_kept)
 		print_retry_hint(f);
 	if (is_done && hosts.len > options_len)
@@ -425,7 +426,7 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch callbacks = {
-		.want = want,
+		.prepare_poll = prepare_poll,
 		.serve = serve,
 		.begin = begin,
 		.take_items = take_items,

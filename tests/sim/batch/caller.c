@@ -133,11 +133,11 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	struct buf body = {0};
 
 	(void)data;
-	if (action == ACT_SAY && i == PLAN_NOBODY) {
+	if (action == ACT_PRINT && i == PLAN_NOBODY) {
 		bw_trace("map: %s", caller.plan.why);
 		caller.has_warned |=
 			strstr(caller.plan.why, "failover") != NULL;
-	} else if (action == ACT_SAY) {
+	} else if (action == ACT_PRINT) {
 		bw_trace("map: %s: %s", host_at(i)->name, caller.hosts[i].why);
 	} else if (action == ACT_RECORD) {
 		bw_trace("map: records an obsolete run");

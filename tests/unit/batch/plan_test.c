@@ -18,7 +18,7 @@ struct host {
 
 	bool is_off, runs, works, is_cut_from_first;
 	bool has_link, has_greeted;
-	enum plan_action asked; /* ACT_SAY: nothing */
+	enum plan_action asked; /* ACT_PRINT: nothing */
 	uint64_t due_ms, off_ms;
 };
 
@@ -108,7 +108,7 @@ static void record(const struct plan_record *r)
 static void on_action(void *data, enum plan_action action, size_t i)
 {
 	(void)data;
-	if (action == ACT_SAY) {
+	if (action == ACT_PRINT) {
 		w.n_said++;
 		return;
 	}
@@ -129,7 +129,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		return;
 	h->has_link = action != ACT_DISCONNECT;
 	h->has_greeted &= h->has_link;
-	h->asked = h->has_link ? action : ACT_SAY;
+	h->asked = h->has_link ? action : ACT_PRINT;
 	h->due_ms = w.now_ms + below(900);
 }
 
@@ -177,7 +177,7 @@ static void probe(size_t i)
 static void serve(size_t i)
 {
 	struct host *h = &w.hosts[i];
-	enum plan_action asked = w.now_ms >= h->due_ms ? h->asked : ACT_SAY;
+	enum plan_action asked = w.now_ms >= h->due_ms ? h->asked : ACT_PRINT;
 
 	if (!h->has_link)
 		return;
@@ -186,7 +186,7 @@ static void serve(size_t i)
 			plan_failed(&w.plan, i, "it does not answer", true);
 		return;
 	}
-	h->asked = asked == ACT_SAY ? h->asked : ACT_SAY;
+	h->asked = asked == ACT_PRINT ? h->asked : ACT_PRINT;
 	h->has_greeted |= asked == ACT_CONNECT;
 	if (h->has_greeted)
 		report(i);
@@ -195,7 +195,7 @@ static void serve(size_t i)
 	if (asked == ACT_START)
 		start(i);
 	if (asked == ACT_END && w.plan.ending >= END_REMOVE)
-		*h = (struct host){.has_link = true, .asked = ACT_SAY};
+		*h = (struct host){.has_link = true, .asked = ACT_PRINT};
 	if (asked == ACT_END)
 		plan_ended(&w.plan, i);
 }
