@@ -16,7 +16,8 @@
 #include "fs/batch/hosts/state.h"
 #include "gossip/base/util.h"
 
-#define LEAVING_MS 2000 /* for the agent of a killed caller to exit */
+/* Time to wait for the agent of a killed caller to exit. */
+#define LEAVING_MS 2000
 #define STEP_MS	   100
 
 /* Return why the command cannot run here, or NULL. */
@@ -63,8 +64,8 @@ static bool is_only_caller(const struct admission *a)
 }
 
 /* Stop the commands of the stored job, because `setting` has changed. */
-static void retire_job(struct admission *a, const struct job *stored,
-		       const char *setting)
+static void stop_stored_job(struct admission *a, const struct job *stored,
+			    const char *setting)
 {
 	bool discards = stored->queue[0] != '\0' &&
 			strcmp(stored->queue, a->job->queue) != 0;
@@ -84,8 +85,9 @@ static void retire_job(struct admission *a, const struct job *stored,
 		keeper_remove_queue(a->workdir, stored->queue);
 }
 
-/* Replace the stored job. setting is from job_difference(). A job that cannot run
- * leaves the old one running, unless the check has to replace its base files. */
+/* Replace the stored job with a->job. `setting` is the result of
+ * job_difference(). The old job is stopped only after the new command has
+ * passed its check, unless that check must first replace the base files. */
 static const char *replace_job(struct admission *a, const struct job *stored,
 			       const char *setting, struct text *stderr_text)
 {
@@ -93,14 +95,15 @@ static const char *replace_job(struct admission *a, const struct job *stored,
 	bool is_new = state_read(a->workdir) == STATE_NEW;
 
 	if (setting != NULL && !is_new && replaces_files)
-		retire_job(a, stored, setting);
+		stop_stored_job(a, stored, setting);
 	const char *error = check_command(a, stderr_text);
 
 	if (error != NULL)
 		return error;
 	if (setting != NULL && !is_new && !replaces_files)
-		retire_job(a, stored, setting);
-	/* A job without a recorded state would look like a legacy batch. */
+		stop_stored_job(a, stored, setting);
+	/* Write the state first: a job without one looks like a batch of an
+	 * older release. */
 	if (is_new)
 		state_move(a->workdir, STATE_NEW);
 	int rc = job_save(a->workdir, a->job);

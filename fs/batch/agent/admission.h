@@ -11,14 +11,18 @@
 struct admission {
 	const char *workdir;
 	struct job *job;
-	int callers;	       /* the descriptor of our LOCK_CALLERS */
-	struct frames *wire;   /* gets warnings for the user */
-	struct report *report; /* gets what was found */
-	char *limits; /* gets the checker's output; WORKDIR_VALUE_SIZE zero bytes */
+	int callers;	     /* the descriptor of our LOCK_CALLERS */
+	struct frames *wire; /* warnings for the user are queued here */
+	/* Output: the batch's state, any conflict, and the status of the
+	 * command check. */
+	struct report *report;
+	/* Output: the limits that ROLE_CHECKER prints. Must point to
+	 * WORKDIR_VALUE_SIZE zeroed bytes. */
+	char *limits;
 };
 
-/* Hold LOCK_ADMITTING during this call. Returns why the job was refused, which may
- * point into said, or NULL. */
+/* Check and store a->job. Hold LOCK_ADMITTING during this call. Returns NULL,
+ * or why the job was refused; that message may point into stderr_text. */
 const char *admission_run(struct admission *a, struct text *stderr_text);
 
 #endif

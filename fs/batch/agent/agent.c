@@ -27,32 +27,44 @@
 #include "fs/front/title.h"
 #include "fs/text/item.h"
 
-#define REPORT_MS     1000
-#define SOON_MS	      100   /* between reports while voters are chosen */
-#define QUICK_MS      20    /* the same while the node knows fewer than three */
-#define VOTING_MS     3000  /* how long that lasts after a start */
-#define SILENCE_MS    60000 /* until the caller is considered gone */
+#define REPORT_MS 1000
+/* Report interval just after the node has started, while voters are chosen. */
+#define SOON_MS 100
+/* Replaces SOON_MS while the node knows fewer than three voters. */
+#define QUICK_MS  20
+#define VOTING_MS 3000 /* how long the shorter report intervals apply */
+/* The caller counts as gone after this much silence. */
+#define SILENCE_MS    60000
 #define BACKLOG_BYTES (1 << 20)
 
 struct agent {
-	const char *workdir, *up_workdir; /* the second may be NULL */
-	char *own_dir, *standing_dir; /* of the nodes; the second may be NULL */
-	const char *node_dir;	      /* the one of them that is used */
+	/* Our work directory, and that of `up` or NULL. */
+	const char *workdir, *up_workdir;
+	/* The directories of report.own and report.standing; the second may be
+	 * NULL. */
+	char *own_dir, *standing_dir;
+	const char *node_dir; /* own_dir or standing_dir, whichever is in use */
 	struct frames wire;
 	struct job job;
 	struct report report;
-	int entered, callers; /* our locks */
-	int listener;	      /* holds the port until the node needs it */
-	unsigned port;	      /* the listener's */
-	bool moves;	      /* the node must move to that port */
-	char limits[WORKDIR_VALUE_SIZE]; /* as the checker printed them */
-	bool has_job, works, has_read, is_over, is_node_down;
+	/* Descriptors that hold the lock of workdir_enter(), and LOCK_CALLERS. */
+	int entered, callers;
+	/* A socket that reserves the port until the node starts. */
+	int listener;
+	unsigned port; /* the port for the node */
+	bool moves;    /* the existing node must change to `port` */
+	/* Options such as -j, as printed by ROLE_CHECKER. */
+	char limits[WORKDIR_VALUE_SIZE];
+	bool has_job, works, has_started_reader, is_over, is_node_down;
 	uint64_t heard_ms, report_ms, soon_ms;
 
-	pid_t starter, reader; /* 0: none */
-	pid_t busy_daemon; /* if it had workers when the starter began; or 0 */
+	pid_t starter, reader; /* child processes; 0 if not running */
+	/* The daemon's pid if workers were running at FRAME_START, or 0. Used
+	 * to detect a restart. */
+	pid_t busy_daemon;
 	int starter_errors, reader_errors;
-	struct frames to_reader; /* the items go unframed */
+	/* The reader's stdin and stdout. Items are written without framing. */
+	struct frames to_reader;
 	bool has_asked, has_all_items;
 	struct sender sender;
 };
@@ -74,8 +86,9 @@ static void close_fd(int *fd)
 	*fd = -1;
 }
 
-/* The keeper does not restart a node of `up`: the user may have stopped it. */
-static void watch_node(struct agent *a)
+/* Warn when the node of `up` that this batch uses has stopped. The keeper does
+ * not restart such a node, because the user may have stopped it on purpose. */
+static void warn_if_node_stopped(struct agent *a)
 {
 	bool was_down = a->is_node_down;
 
@@ -98,7 +111,7 @@ static void report(struct agent *a)
 	struct report *r = &a->report;
 	struct buf b = {0};
 
-	watch_node(a);
+	warn_if_node_stopped(a);
 	instance_inspect(a->own_dir, &r->own, NULL);
 	if (a->listener >= 0)
 		r->own.port = a->port;
@@ -127,7 +140,8 @@ static bool is_for_up(const struct agent *a)
 	return strcmp(strrchr(a->workdir, '-'), "-up") == 0;
 }
 
-/* login is empty until the caller has sent it. */
+/* Set the directories of this host's nodes. login is the host's ssh
+ * destination, or "" before FRAME_JOB has arrived. */
 static void find_nodes(struct agent *a, const char *login)
 {
 	free(a->own_dir);
@@ -142,7 +156,7 @@ static void find_nodes(struct agent *a, const char *login)
 	a->node_dir = a->own_dir;
 }
 
-static void identify(struct agent *a)
+static void compute_host_id(struct agent *a)
 {
 	struct text all = {0};
 	struct stat st = {0};
@@ -156,8 +170,10 @@ static void identify(struct agent *a)
 	text_finish(&all);
 }
 
-/* The nodes of a kept batch will look for each other at their old ports. */
-static bool is_port_kept(const struct agent *a)
+/* Return whether a->port belongs to a stopped batch that is kept for
+ * --retry-failed. When it resumes, its nodes look for each other at their old
+ * ports. */
+static bool is_port_of_kept_batch(const struct agent *a)
 {
 	struct strings others = {0};
 	struct node_facts node = {0};
@@ -170,7 +186,8 @@ static bool is_port_kept(const struct agent *a)
 	return node.port == a->port;
 }
 
-/* A node keeps its port once other members know it. */
+/* Choose and reserve the node's port. A node that has peers keeps its port if
+ * possible, because they know it. Returns an error message, or NULL. */
 static const char *reserve_port(struct agent *a)
 {
 	struct node_facts *node = &a->report.own;
@@ -184,7 +201,7 @@ static const char *reserve_port(struct agent *a)
 		return NULL;
 	a->listener = net_reserve(a->job.is_loopback, &a->port);
 	while (a->listener >= 0 && node->port == 0 && !a->job.is_port_given &&
-	       is_port_kept(a)) {
+	       is_port_of_kept_batch(a)) {
 		close(a->listener);
 		a->port++;
 		a->listener = net_reserve(a->job.is_loopback, &a->port);
@@ -205,7 +222,7 @@ static void send_warnings(struct agent *a)
 	text_finish(&lines);
 }
 
-static void take_job(struct agent *a, struct bytes_in rest)
+static void handle_job(struct agent *a, struct bytes_in rest)
 {
 	char login[NODE_NAME_SIZE] = "";
 	bool is_batch = a->job.goal == GOAL_BATCH;
@@ -225,7 +242,7 @@ static void take_job(struct agent *a, struct bytes_in rest)
 	} else if (is_batch || a->job.goal == GOAL_UP) {
 		if (!is_batch)
 			send_warnings(a);
-		keeper_sweep(a->workdir);
+		keeper_remove_expired(a->workdir);
 		error = instance_prepare(
 			a->own_dir, is_batch,
 			state_lock_holder(a->workdir, LOCK_KEEPER));
@@ -247,7 +264,7 @@ static void take_job(struct agent *a, struct bytes_in rest)
 	snprintf(a->report.error, WHY_SIZE, "%s", error != NULL ? error : "");
 	text_finish(&stderr_text);
 	free(advice);
-	identify(a);
+	compute_host_id(a);
 	net_addresses(&a->report.addresses);
 	report(a);
 }
@@ -290,18 +307,18 @@ static void start(struct agent *a, struct codec *c)
 				a->job.keeps_queue ? "" : a->job.queue,
 				a->node_dir);
 	}
-	if (a->node_dir == a->own_dir &&
-	    state_is_guest(a->workdir)) { /* after --fresh */
+	/* --fresh has moved the batch from the ring of `up` to its own ring. */
+	if (a->node_dir == a->own_dir && state_is_guest(a->workdir)) {
 		keeper_pause(a->workdir);
 		keeper_stop(a->workdir);
 		if (a->report.standing.is_ready && !a->job.keeps_queue)
-			keeper_begin_removal(a->workdir, a->job.queue);
+			keeper_remove_queue_async(a->workdir, a->job.queue);
 		state_unset_guest(a->workdir);
 	}
 	if (config.start.records_discard)
 		state_set_discarded(a->workdir, config.start.replaces);
-	/* A keeper would restart the old node, whose wait for a quorum holds up
-	 * the new one. */
+	/* Stop the keeper before replacing a ring. It would restart the old
+	 * node, which would delay the new one while it waits for a quorum. */
 	if (config.start.replaces[0] != '\0') {
 		keeper_pause(a->workdir);
 		keeper_stop(a->workdir);
@@ -343,13 +360,13 @@ static void reap_starter(struct agent *a)
 
 /* ---- The batch ---- */
 
-static void work(struct agent *a)
+static void start_working(struct agent *a)
 {
 	int rc = workdir_set(a->workdir, "limits", a->limits);
 
 	if (rc == 0)
 		rc = state_move(a->workdir, STATE_RUNNING);
-	if (!a->has_read)
+	if (!a->has_started_reader)
 		unlink(workdir_path(a->workdir, "reader"));
 	a->works = true;
 	a->soon_ms = 0;
@@ -359,16 +376,18 @@ static void work(struct agent *a)
 		fail(a, strerror(-rc));
 }
 
-/* Another caller of the same batch may have stopped or finished it. */
+/* Postpone the batch's expiry. Also restart the workers if the keeper has died,
+ * or if another `map` of the same batch has stopped or finished it. */
 static void keep_working(struct agent *a)
 {
 	state_touch(a->workdir);
 	if (a->works && (state_read(a->workdir) != STATE_RUNNING ||
 			 state_lock_holder(a->workdir, LOCK_KEEPER) == 0))
-		work(a);
+		start_working(a);
 }
 
-/* Confirm first, because a command may take seconds to end. */
+/* Stop the commands. Send FRAME_STOPPED first, because they may take seconds to
+ * exit. */
 static void stop_working(struct agent *a)
 {
 	a->works = false;
@@ -378,7 +397,8 @@ static void stop_working(struct agent *a)
 		keeper_pause(a->workdir);
 }
 
-/* The reader's input is a chunk with the body of FRAME_READ, then the items. */
+/* Start the `map` that collects the results. Its stdin gets the body of
+ * FRAME_READ with a length prefix, and then the items. */
 static void start_reader(struct agent *a, struct bytes_in body)
 {
 	int in[2], out[2], errors[2];
@@ -389,7 +409,7 @@ static void start_reader(struct agent *a, struct bytes_in body)
 		fail(a, "cannot start 'ringfs map'");
 		return;
 	}
-	a->has_read = true;
+	a->has_started_reader = true;
 	workdir_write(a->workdir, "reader", "", 0);
 	frames_enlarge_buffer(out[1]);
 	frames_enlarge_buffer(a->wire.out);
@@ -419,7 +439,7 @@ static void feed_reader(struct agent *a)
 	}
 }
 
-static void pass_messages(struct agent *a)
+static void forward_messages(struct agent *a)
 {
 	char bytes[4096];
 	ssize_t n = 0;
@@ -430,8 +450,9 @@ static void pass_messages(struct agent *a)
 		close_fd(&a->reader_errors);
 }
 
-/* Forward the lines that the worker has left, and remove them. */
-static void pass_warnings(struct agent *a)
+/* Send the lines of the worker's file `warnings` to the caller, and empty the
+ * file. */
+static void forward_warnings(struct agent *a)
 {
 	FILE *f = fopen(workdir_path(a->workdir, "warnings"), "r+e");
 	char line[4096];
@@ -448,7 +469,7 @@ static void pass_warnings(struct agent *a)
 	fclose(f);
 }
 
-static void pass_results(struct agent *a)
+static void forward_results(struct agent *a)
 {
 	int rc = frames_fill(&a->to_reader), status = -1;
 
@@ -458,7 +479,7 @@ static void pass_results(struct agent *a)
 	if (a->reader > 0)
 		waitpid(a->reader, &status, 0);
 	a->reader = 0;
-	pass_messages(a);
+	forward_messages(a);
 	frames_close(&a->to_reader);
 	frames_put(&a->wire, FRAME_EXITED, &(uint8_t){proc_exit_status(status)},
 		   1);
@@ -466,7 +487,7 @@ static void pass_results(struct agent *a)
 
 /* ---- The end ---- */
 
-static bool remove_standing(const struct agent *a)
+static bool remove_standing_node(const struct agent *a)
 {
 	if (!instance_stop(a->own_dir, STOP_ORDERLY))
 		return false;
@@ -484,13 +505,13 @@ static bool destroy(struct agent *a)
 	if (a->job.goal == GOAL_REMOVE)
 		standing_forget(a->own_dir);
 	bool is_gone =
-		strcmp(a->own_dir, a->workdir) == 0 || remove_standing(a);
+		strcmp(a->own_dir, a->workdir) == 0 || remove_standing_node(a);
 
 	if (is_gone && a->job.goal == GOAL_REMOVE)
-		is_gone = keeper_clear_guests(a->workdir, a->own_dir);
+		is_gone = keeper_remove_guest_batches(a->workdir, a->own_dir);
 	if (is_for_up(a))
 		standing_remove_empty();
-	return keeper_clear(a->workdir) && is_gone;
+	return keeper_remove_batch(a->workdir) && is_gone;
 }
 
 static const char *leave(const struct agent *a, struct text *stderr_text)
@@ -506,7 +527,7 @@ static const char *leave(const struct agent *a, struct text *stderr_text)
 }
 
 /* Remove the work directory if no node was ever started in it. */
-static void tidy_up(struct agent *a)
+static void remove_if_unused(struct agent *a)
 {
 	bool is_up = is_for_up(a);
 
@@ -519,7 +540,9 @@ static void tidy_up(struct agent *a)
 	    (is_up && (instance_was_member(a->own_dir) ||
 		       instance_is_orphan(a->own_dir))))
 		return;
-	/* Another caller may be connecting. Only `map` retries if that fails. */
+	/* Removing the directory would break the login of another caller that
+	 * is just connecting. `map` retries then, but `up` does not, so for
+	 * `up` take the lock first. */
 	if (!is_up || flock(a->entered, LOCK_EX | LOCK_NB) == 0 ||
 	    errno != EWOULDBLOCK)
 		destroy(a);
@@ -527,7 +550,7 @@ static void tidy_up(struct agent *a)
 
 /* All results are printed. If other callers are connected, the last of them or the
  * keeper cleans up. Returns an error message, or NULL. */
-static const char *conclude(struct agent *a, enum batch_state outcome)
+static const char *finish_batch(struct agent *a, enum batch_state outcome)
 {
 	if (outcome == STATE_FAILED && a->starter != 0)
 		reap_starter(a);
@@ -536,12 +559,13 @@ static const char *conclude(struct agent *a, enum batch_state outcome)
 	if (workdir_fd_lock_holder(a->callers) != 0)
 		return NULL;
 	if (outcome == STATE_FAILED && state_read(a->workdir) >= STATE_FAILED)
-		return keeper_shelve(a->workdir) ? NULL
-						 : "its daemon did not stop";
+		return keeper_keep_for_retry(a->workdir)
+			       ? NULL
+			       : "its daemon did not stop";
 	return destroy(a) ? NULL : "some files could not be removed";
 }
 
-static void end(struct agent *a, enum ending how)
+static void end_session(struct agent *a, enum ending how)
 {
 	struct text stderr_text = {0};
 	const char *why = how == END_LEAVE ? leave(a, &stderr_text) : NULL;
@@ -549,20 +573,21 @@ static void end(struct agent *a, enum ending how)
 	if (a->reader > 0)
 		workdir_end_child(a->reader, SIGKILL);
 	a->reader = 0;
-	if (a->report.conflict !=
-	    CONFLICT_NONE) /* the batch here is not ours */
+	/* Leave the batch alone if this host has refused our job. */
+	if (a->report.conflict != CONFLICT_NONE)
 		how = END_DETACH;
 	if (how == END_PAUSE)
 		keeper_pause(a->workdir);
-	/* An orphan may have the last copy of its keys in memory. */
+	/* Do not stop a daemon whose state directory was deleted: it may have
+	 * the last copy of its keys in memory. */
 	if (how == END_STOP && !instance_is_orphan(a->own_dir) &&
 	    !instance_stop(a->own_dir, STOP_ORDERLY))
 		why = "its daemon did not stop";
 	if (how == END_KEEP || how == END_REMOVE)
-		why = conclude(a, how == END_KEEP ? STATE_FAILED
-						  : STATE_DELIVERED);
+		why = finish_batch(a, how == END_KEEP ? STATE_FAILED
+						      : STATE_DELIVERED);
 	else if (how < END_REMOVE)
-		tidy_up(a);
+		remove_if_unused(a);
 	else if (why == NULL && !destroy(a))
 		why = "some files could not be removed";
 	if (why != NULL)
@@ -573,7 +598,7 @@ static void end(struct agent *a, enum ending how)
 	text_finish(&stderr_text);
 }
 
-static void hear_end(struct agent *a, struct bytes_in body)
+static void handle_end(struct agent *a, struct bytes_in body)
 {
 	enum ending how = (enum ending)bytes_u8(&body);
 
@@ -582,26 +607,26 @@ static void hear_end(struct agent *a, struct bytes_in body)
 		keeper_set_closed(a->workdir, a->job.queue, true);
 		report(a);
 	}
-	end(a, how);
+	end_session(a, how);
 	if (bytes_u8(&body) != 0 && a->report.discarded[0] != '\0')
 		state_set_discarded(a->workdir, a->report.discarded);
 }
 
 /* ---- The loop ---- */
 
-static void obey(struct agent *a, enum frame type, struct bytes_in body)
+static void handle_frame(struct agent *a, enum frame type, struct bytes_in body)
 {
 	struct codec c = {.in = body};
 
 	if (type == FRAME_JOB && !a->has_job)
 		message_job(&c, &a->job);
 	if (c.in.bad || a->has_job == (type == FRAME_JOB)) {
-		end(a, END_DETACH);
+		end_session(a, END_DETACH);
 		return;
 	}
 	switch (type) {
 	case FRAME_JOB:
-		take_job(a, c.in);
+		handle_job(a, c.in);
 		break;
 	case FRAME_PROBE:
 		probe(a, &c);
@@ -610,7 +635,7 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		start(a, &c);
 		break;
 	case FRAME_WORK:
-		work(a);
+		start_working(a);
 		break;
 	case FRAME_READ:
 		start_reader(a, body);
@@ -621,8 +646,9 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		a->has_asked = false;
 		break;
 	case FRAME_RECEIVED:
-		/* The reader's input ends with the items, so use its output
-		 * socket. The next receipt replaces one that is dropped. */
+		/* The reader's stdin is closed after the last item, so send
+		 * receipts over its stdout socket. If one is dropped, the next
+		 * one replaces it. */
 		frames_try_send(a->to_reader.in, type, body);
 		break;
 	case FRAME_PULL:
@@ -636,27 +662,27 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		stop_working(a);
 		break;
 	case FRAME_END:
-		hear_end(a, body);
+		handle_end(a, body);
 		break;
 	default:
 		keep_working(a);
 	}
 }
 
-static void hear_caller(struct agent *a)
+static void read_requests(struct agent *a)
 {
 	int rc = frames_fill(&a->wire);
 	struct bytes_in body;
 	enum frame type;
 
 	while (!a->is_over && frames_next(&a->wire, &type, &body))
-		obey(a, type, body);
+		handle_frame(a, type, body);
 	a->heard_ms = boot_ms();
 	if (rc < 0 && rc != -EAGAIN && !a->is_over)
-		end(a, END_DETACH);
+		end_session(a, END_DETACH);
 }
 
-static void turn(struct agent *a)
+static void poll_once(struct agent *a)
 {
 	bool is_behind = a->wire.unsent.len > BACKLOG_BYTES;
 	bool is_sending = a->wire.unsent.len > 0;
@@ -675,13 +701,13 @@ static void turn(struct agent *a)
 	if (p[1].revents != 0)
 		reap_starter(a);
 	if (a->has_job && !is_behind)
-		pass_warnings(a);
+		forward_warnings(a);
 	if (p[2].revents != 0)
-		pass_results(a);
-	else if (p[3].revents != 0) /* they must not overtake results */
-		pass_messages(a);
+		forward_results(a);
+	else if (p[3].revents != 0) /* stderr must not overtake results */
+		forward_messages(a);
 	if (p[0].revents != 0)
-		hear_caller(a);
+		read_requests(a);
 	if (a->is_over)
 		return;
 	feed_reader(a);
@@ -690,7 +716,7 @@ static void turn(struct agent *a)
 	if (a->has_job && !is_behind && boot_ms() >= a->report_ms)
 		report(a);
 	if (frames_flush(&a->wire) < 0 || boot_ms() - a->heard_ms > SILENCE_MS)
-		end(a, END_DETACH);
+		end_session(a, END_DETACH);
 }
 
 static bool is_workdir(const char *path)
@@ -731,7 +757,7 @@ static int run_agent(int argc, char **argv)
 	fcntl(STDOUT_FILENO, F_SETFL, O_NONBLOCK);
 	a.heard_ms = boot_ms();
 	while (!a.is_over)
-		turn(&a);
+		poll_once(&a);
 	close(a.callers);
 	close(a.entered);
 	while (frames_flush(&a.wire) == 0 && a.wire.unsent.len > 0 &&

@@ -20,7 +20,8 @@
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
-#define IDLE_MS	      (2 * HOUR_MS) /* top asks at least once an hour */
+/* Exit after this long without a request. `top -S` sends one at least every hour. */
+#define IDLE_MS	      (2 * HOUR_MS)
 #define COMMAND_BYTES (64 << 10)
 
 static void set_string(json_t *object, const char *name, const char *value)
@@ -66,7 +67,8 @@ static void set_progress(json_t *batch, const char *workdir,
 		json_real(json_number_value(json_object_get(queue, "rate"))));
 }
 
-/* A ring of `up` also has the keys of other queues. */
+/* Copy the key list named `list` from status to batch. Keep only this queue's
+ * keys, because a ring of `up` also has other queues. */
 static void set_keys(json_t *batch, const json_t *status, const json_t *queue,
 		     const char *list)
 {
@@ -80,7 +82,7 @@ static void set_keys(json_t *batch, const json_t *status, const json_t *queue,
 	json_object_set_new(batch, list, keys);
 }
 
-static const char *state_word(const char *workdir, const json_t *status)
+static const char *state_name(const char *workdir, const json_t *status)
 {
 	enum batch_state state = state_read(workdir);
 
@@ -109,7 +111,7 @@ static json_t *describe(const char *workdir)
 
 	set_string(batch, "id", strrchr(workdir, '-') + 1);
 	set_string(batch, "queue", job.queue);
-	set_string(batch, "state", state_word(workdir, status));
+	set_string(batch, "state", state_name(workdir, status));
 	set_string(batch, "directory", job.dir);
 	set_command(batch, &job);
 	set_progress(batch, workdir, queue);
@@ -127,7 +129,7 @@ static void add_batches(json_t *batches, const char *base, const char *stem)
 	char *sibling = xasprintf("%s/%s-up", base, stem);
 	struct strings workdirs = {0};
 
-	keeper_sweep(sibling);
+	keeper_remove_expired(sibling);
 	workdir_list_others(sibling, &workdirs);
 	for (size_t i = 0; i < workdirs.n; i++)
 		if (state_read(workdirs.at[i].base) != STATE_NEW)
@@ -145,7 +147,7 @@ static bool is_same_dir(const char *a, const char *b)
 	       sa.st_dev == sb.st_dev && sa.st_ino == sb.st_ino;
 }
 
-static void answer(struct frames *wire, const char *stem)
+static void send_batches(struct frames *wire, const char *stem)
 {
 	const char *own = getenv("TMPDIR");
 	json_t *batches = json_array();
@@ -178,7 +180,7 @@ static bool serve(struct frames *wire, const char *stem)
 	int rc = poll(&in, 1, IDLE_MS) != 0 ? frames_fill(wire) : -ETIMEDOUT;
 
 	while (frames_next(wire, &type, &body))
-		answer(wire, stem);
+		send_batches(wire, stem);
 	return rc == 0 || rc == -EAGAIN;
 }
 

@@ -24,16 +24,19 @@
 #define RESTART_MS 1000
 #define WAIT_MS	   25000
 #define STEP_MS	   5
-#define MISSES_MAX 3 /* a new queue may not have reached this node yet */
+/* A queue counts as removed only after this many checks, because a new queue
+ * may not have been replicated to this node yet. */
+#define MISSES_MAX 3
 
 struct keeper {
 	const char *workdir, *node_dir, *queue;
-	pid_t worker, starter; /* 0: none */
+	pid_t worker, starter; /* child processes; 0 if not running */
 	int worker_lock;
-	struct job job;			/* of the worker */
-	uint64_t worker_ms, starter_ms; /* earliest time of the next start */
+	struct job job; /* the job that the worker runs */
+	/* The earliest times at which to restart the worker and the node. */
+	uint64_t worker_ms, starter_ms;
 	uint64_t busy_ms;  /* when a caller or a command was last seen */
-	unsigned n_misses; /* successive looks that found the queue removed */
+	unsigned n_misses; /* consecutive checks that found no queue */
 };
 
 static void await_unlocked(const char *workdir, enum state_lock lock)
@@ -75,8 +78,9 @@ static char *own_queue_path(const char *workdir, const char *queue)
 	return path;
 }
 
-/* The next run sends the base files again. */
-static bool shelve(const char *workdir)
+/* Enter STATE_KEPT, and stop the node. Remove the base files, because the next
+ * run sends them again. */
+static bool keep_for_retry(const char *workdir)
 {
 	if (state_move(workdir, STATE_KEPT) < 0)
 		return true;
@@ -87,7 +91,8 @@ static bool shelve(const char *workdir)
 
 static bool remove_all(const char *workdir)
 {
-	/* All nodes of a delivered batch stop, so none could take over. */
+	/* All nodes of a delivered batch are stopping, so do not wait for
+	 * another one to take over. */
 	bool is_stopped = instance_stop(
 		workdir, state_read(workdir) == STATE_DELIVERED ? STOP_NOW
 								: STOP_ORDERLY);
@@ -129,7 +134,7 @@ static void start_worker(struct keeper *k)
 		forget_worker(k);
 }
 
-static void tend_worker(struct keeper *k)
+static void supervise_worker(struct keeper *k)
 {
 	enum batch_state state = state_read(k->workdir);
 
@@ -139,18 +144,20 @@ static void tend_worker(struct keeper *k)
 	}
 	if (state == STATE_PAUSED || state == STATE_NEW)
 		stop_worker(k);
-	/* A new worker would create a removed queue again. */
+	/* Start no worker while the queue is missing, because it would recreate
+	 * the queue. */
 	if (state == STATE_RUNNING && k->worker == 0 && k->n_misses == 0 &&
 	    boot_ms() >= k->worker_ms && instance_pid(k->node_dir) != 0 &&
 	    instance_has_free_space(k->node_dir, WORK_FREE_MIB))
 		start_worker(k);
-	/* Another batch with the same file may have ended. */
+	/* Restore missing base files. Another batch that used the same file may
+	 * have removed it when it ended. */
 	for (size_t i = 0; k->worker != 0 && i < k->job.paths.n; i++)
 		if (!workdir_has(k->job.dir, k->job.paths.at[i].base))
 			basefile_put_all(k->workdir, &k->job);
 }
 
-static void tend_node(struct keeper *k)
+static void supervise_node(struct keeper *k)
 {
 	static const struct instance_config config = {.is_batch = true,
 						      .is_restart = true};
@@ -166,7 +173,8 @@ static void tend_node(struct keeper *k)
 	k->starter_ms = boot_ms() + RESTART_MS;
 }
 
-/* Do not rely on status/json, which may omit a batch that has no workers. */
+/* Return whether the batch's queue was removed from the ring of `up`. Check its
+ * directory, because status/json may omit a batch that has no workers. */
 static bool is_guest_queue_gone(const struct keeper *k)
 {
 	char *path = xasprintf("%s/mnt/queues/%s", k->node_dir, k->queue);
@@ -177,7 +185,7 @@ static bool is_guest_queue_gone(const struct keeper *k)
 	return is_gone;
 }
 
-static void look_at_queue(struct keeper *k)
+static void poll_queue(struct keeper *k)
 {
 	static const struct duration_rule rule = {SECOND_MS, 0, UINT64_MAX,
 						  true};
@@ -209,8 +217,9 @@ static void look_at_queue(struct keeper *k)
 	json_decref(status);
 }
 
-/* A caller that names only other hosts of the ring of `up` cannot clean up here,
- * but it removes the queue. */
+/* Return whether a `map` that was connected only to other hosts of the ring of
+ * `up` has ended the batch. It cannot clean up this host, but it removes the
+ * queue. */
 static bool has_ended_elsewhere(const struct keeper *k)
 {
 	return k->n_misses >= MISSES_MAX;
@@ -231,7 +240,8 @@ static bool is_abandoned(struct keeper *k)
 	       (boot_ms() - k->busy_ms) / SECOND_MS >= state_keep_s(k->workdir);
 }
 
-/* A caller that has just connected keeps the batch, and starts another keeper. */
+/* Remove an abandoned batch, or keep a failed one for --retry-failed. Do
+ * nothing if an agent has just connected; that agent starts another keeper. */
 static void clean_up(const struct keeper *k)
 {
 	const char *workdir = k->workdir;
@@ -240,9 +250,11 @@ static void clean_up(const struct keeper *k)
 	if (state_try_lock(workdir, LOCK_CALLERS) < 0 && state != STATE_NEW)
 		return;
 	if (state == STATE_FAILED || state == STATE_KEPT) {
-		shelve(workdir);
+		keep_for_retry(workdir);
 	} else {
-		if (!has_ended_elsewhere(k)) /* a new run may have the name */
+		/* If the queue was already removed, a new run may be using its
+		 * name. */
+		if (!has_ended_elsewhere(k))
 			remove_guest_queue(workdir);
 		remove_all(workdir);
 	}
@@ -254,22 +266,22 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 	int signo = 0;
 
 	while (signo != SIGTERM && !is_over) {
-		tend_node(k);
-		tend_worker(k);
+		supervise_node(k);
+		supervise_worker(k);
 		signo = sigtimedwait(signals, NULL, &(struct timespec){1, 0});
 		if (signo < 0)
-			look_at_queue(k);
+			poll_queue(k);
 		is_over = signo != SIGTERM && is_abandoned(k);
 	}
 	if (state_read(k->workdir) == STATE_FAILED)
-		look_at_queue(k); /* for the final progress */
+		poll_queue(k); /* record the final progress */
 	stop_worker(k);
 	if (k->starter > 0) {
 		kill(-k->starter, SIGTERM);
 		workdir_end_child(k->starter, SIGTERM);
 	}
 	if (state_read(k->workdir) == STATE_FAILED)
-		look_at_queue(k); /* for the final keep time */
+		poll_queue(k); /* record the final `keep` policy */
 	if (is_over)
 		clean_up(k);
 	_exit(0);
@@ -283,8 +295,9 @@ static void close_standard_streams(void)
 		dup2(null, fd);
 }
 
-/* Closing `ready` tells the agent that the lock is held. */
-static _Noreturn void be_keeper(struct keeper *k, int ready)
+/* Set up and run the keeper process. Closing `ready` tells the agent that
+ * LOCK_KEEPER is held. */
+static _Noreturn void run_keeper(struct keeper *k, int ready)
 {
 	sigset_t signals;
 
@@ -320,7 +333,7 @@ void keeper_start(const char *workdir, const char *node_dir, const char *queue)
 
 	if (pid == 0) {
 		if (setsid() >= 0 && fork() == 0)
-			be_keeper(&k, ends[1]);
+			run_keeper(&k, ends[1]);
 		_exit(0);
 	}
 	close(ends[1]);
@@ -353,7 +366,9 @@ void keeper_set_closed(const char *workdir, const char *queue, bool is_closed)
 {
 	char *path = own_queue_path(workdir, queue);
 
-	if (path != NULL) /* the next report shows whether this has worked */
+	/* Ignore errors: the agent's next report shows whether the queue is
+	 * closed. */
+	if (path != NULL)
 		setxattr(path, "user.ring.closed", is_closed ? "1" : "0", 1, 0);
 	free(path);
 }
@@ -390,7 +405,7 @@ void keeper_remove_queue(const char *workdir, const char *queue)
 	free(node_dir);
 }
 
-void keeper_begin_removal(const char *workdir, const char *queue)
+void keeper_remove_queue_async(const char *workdir, const char *queue)
 {
 	char *node_dir = state_node_dir(workdir);
 	pid_t pid = fork();
@@ -407,10 +422,10 @@ void keeper_begin_removal(const char *workdir, const char *queue)
 	free(node_dir);
 }
 
-bool keeper_shelve(const char *workdir)
+bool keeper_keep_for_retry(const char *workdir)
 {
 	keeper_stop(workdir);
-	return shelve(workdir);
+	return keep_for_retry(workdir);
 }
 
 /* A queue in the ring of `up` stays, because the new run may already be using it
@@ -425,14 +440,14 @@ void keeper_reset(const char *workdir)
 	state_move(workdir, STATE_NEW);
 }
 
-bool keeper_clear(const char *workdir)
+bool keeper_remove_batch(const char *workdir)
 {
 	keeper_stop(workdir);
 	remove_guest_queue(workdir);
 	return remove_all(workdir);
 }
 
-bool keeper_clear_guests(const char *workdir, const char *node_dir)
+bool keeper_remove_guest_batches(const char *workdir, const char *node_dir)
 {
 	struct strings others = {0};
 	bool are_gone = true;
@@ -454,7 +469,7 @@ bool keeper_clear_guests(const char *workdir, const char *node_dir)
 	return are_gone;
 }
 
-void keeper_sweep(const char *workdir)
+void keeper_remove_expired(const char *workdir)
 {
 	struct strings others = {0};
 

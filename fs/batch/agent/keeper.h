@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The keeper maintains a batch on a host, even while no caller is connected. It
- * runs workers as its state requires (state.h), restarts a daemon that has died,
- * and removes the work directory (workdir.h) once the batch is abandoned. */
+ * runs workers as the batch's state requires (state.h), restarts a daemon that
+ * has died, and removes the work directory (workdir.h) once the batch is
+ * abandoned. */
 #ifndef FS_BATCH_AGENT_KEEPER_H
 #define FS_BATCH_AGENT_KEEPER_H
 
@@ -29,25 +30,27 @@ void keeper_stop(const char *workdir);
 
 /* Remove a queue from the batch's ring, if that ring is available. */
 void keeper_remove_queue(const char *workdir, const char *queue);
-/* Do that in the background, since a dead node's keys delay it for a whole lease. */
-void keeper_begin_removal(const char *workdir, const char *queue);
+/* Like keeper_remove_queue(), but in the background, because keys held by a
+ * dead node delay the removal until its lease expires. */
+void keeper_remove_queue_async(const char *workdir, const char *queue);
 
-/* Take a FAILED batch to KEPT. Returns whether its node has stopped. */
-bool keeper_shelve(const char *workdir);
+/* Move a batch from STATE_FAILED to STATE_KEPT: stop its keeper and node, but
+ * keep the results. Returns false if the node did not stop. */
+bool keeper_keep_for_retry(const char *workdir);
 
-/* Take a KEPT batch to NEW, deleting its node. */
+/* Move a batch from STATE_KEPT to STATE_NEW, deleting its node's state. */
 void keeper_reset(const char *workdir);
 
 /* Stop the keeper and the node, and remove the work directory and the base
  * files. Returns whether everything was removed. */
-bool keeper_clear(const char *workdir);
+bool keeper_remove_batch(const char *workdir);
 
 /* Remove the batches beside workdir that use the node in node_dir and have no caller.
  * Their queues stay, for the other hosts. Returns whether that succeeded. */
-bool keeper_clear_guests(const char *workdir, const char *node_dir);
+bool keeper_remove_guest_batches(const char *workdir, const char *node_dir);
 
 /* Remove this user's other batch directories next to workdir if they have expired
  * and have no keeper: those that are KEPT, or were left by a reboot. */
-void keeper_sweep(const char *workdir);
+void keeper_remove_expired(const char *workdir);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "fs/batch/hosts/frames.h"
 
-/* Start from {0}. */
+/* Zero this struct before its first use. */
 struct sender {
 	bool is_active;
 
@@ -16,7 +16,8 @@ struct sender {
 	uint64_t offset, size;
 };
 
-/* Start on request, the body of a FRAME_PULL. Abandons the previous one. */
+/* Start the transfer for request, the body of a FRAME_PULL. Any transfer in
+ * progress is abandoned. */
 void sender_start(struct sender *s, struct bytes_in request);
 
 /* Queue the next FRAME_PULLED. s must be active. */
