@@ -31,7 +31,7 @@ keeps_votes() { # BEFORE AFTER
 	is_empty 4
 }
 
-@test "a node of 1.5.0 creates the cluster of a mix" {
+@test "a node of 1.5.0 creates a cluster together with newer nodes" {
 	boot_mix "$OLD" "$NEW" "$OLD"
 	one_cluster 1 2 3
 }

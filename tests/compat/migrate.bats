@@ -92,7 +92,7 @@ same_as_old() { # NAME
 	listing n1 | diff -u listing -
 }
 
-@test "a node that was killed has what the old program would show" {
+@test "the migrated state of a killed node has what the old program would show" {
 	old start_node n1 --vnodes 64 --max-attempts 3 --lease 2000
 	fill n1 ""
 	crash_node n1
@@ -100,7 +100,7 @@ same_as_old() { # NAME
 	(($(wc -l <listing) == 7))
 }
 
-@test "so has one with a snapshot, and entries behind it" {
+@test "a migrated state with a snapshot and later entries has what the old program would show" {
 	old start_node n1 --vnodes 64 --max-attempts 3 --lease 2000
 	fill n1 ""
 	force_snapshot n1
@@ -141,7 +141,7 @@ uneven_cluster() {
 	heal
 }
 
-@test "three nodes with logs of three lengths go on, and keep their peers" {
+@test "three migrated nodes with logs of different lengths resume, and keep their peers" {
 	uneven_cluster
 	keep three n1 n2 n3
 	migrate n1 n2 n3
@@ -170,7 +170,7 @@ uneven_cluster() {
 	[ "$(names n3 keys | xargs)" = "meanwhile n3-1 n3-2" ]
 }
 
-@test "the old program goes on with the original" {
+@test "the old program can still use the original state after a migration" {
 	old start_node n1
 	fill n1 ""
 	listing n1 >listing

@@ -6,7 +6,7 @@ load ../helper
 load members
 load bootstrap
 
-@test "one file creates one cluster, which a wiped and an unlisted node join" {
+@test "one configuration file creates one cluster, which a wiped node and an unlisted node join" {
 	configure 1 2 3
 	boot 3
 	boot 1
@@ -92,7 +92,7 @@ load bootstrap
 	run -1 grep 'the port' n2/mnt/status/reason
 }
 
-@test "a node whose name is taken is not told to begin anew" {
+@test "a node whose name is taken is not advised to start with a new state" {
 	configure 1 2 3
 	for i in 1 2 3; do boot $i --no-wait --name twin; done
 	wait_for 20 grep -qs 'not admitted this node yet; the member at .*twin is taken' \
@@ -123,11 +123,11 @@ waits_for_quorum() { # N
 	reason_has "$1" 'ringfs recover-quorum'
 }
 
-@test "rebuilt machines that were the majority name recover-quorum" {
+@test "rebuilt machines that were the majority advise recover-quorum" {
 	rebuild_majority follower
 }
 
-@test "rebuilt machines name recover-quorum although the leader has sent them its log" {
+@test "rebuilt machines advise recover-quorum although the leader has sent them its log" {
 	rebuild_majority leader
 }
 
@@ -158,7 +158,7 @@ waits_for_quorum() { # N
 	says 'the backup was not restored'
 }
 
-@test "a backup that all nodes name is restored once, and the option may stay" {
+@test "a backup that all nodes specify is restored once, and they can restart with the same option" {
 	one_node
 	touch "$M/keys/saved"
 	ringfs backup file
@@ -220,7 +220,7 @@ waits_for_quorum() { # N
 	reason_has 1 "$NET.2:7411 was a member"
 }
 
-@test "a vote for a lost creator names a remedy, and does not pass for a restore" {
+@test "a node that voted for a lost creator prints a remedy, and does not take its vote for a restore" {
 	lose_creator
 	reason_has 1 'new --state path'
 	stop_node n1
@@ -278,7 +278,7 @@ waits_for_quorum() { # N
 	wait_for 10 grep -x 'voters 3' n1/mnt/status/quorum
 }
 
-@test "copies of a state that has voted are named, by themselves and by others" {
+@test "copies of a state that has voted are reported, by themselves and by other nodes" {
 	lose_creator
 	stop_node n1
 	mkdir n4 n5
@@ -291,7 +291,7 @@ waits_for_quorum() { # N
 	reason_has 5 "the node at $NET.1:7411 has the same node id as this node"
 }
 
-@test "a member names a listed node that has its id" {
+@test "a member reports a listed node that has the same id" {
 	configure 1 2
 	BIND=$NET.1:7411 start_node n1 --new --key-file key
 	stop_node n1

@@ -43,7 +43,7 @@ serve_together() { # N...
 	serve_together 1 2 3 4
 }
 
-@test "a name counts as all its addresses" {
+@test "a host name counts as all of its addresses" {
 	configure
 	echo 'join = ring:7411' >>conf
 	for i in 1 2 3 4; do printf "$NET.%d ring\n" 1 2 3 4 >hosts.$i; done

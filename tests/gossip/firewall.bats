@@ -36,7 +36,7 @@ check_replacement() { # input|output
 	check_replacement input
 }
 
-@test "so is a connection whose packets the local firewall does not send" {
+@test "a connection whose packets the local firewall drops is replaced before it times out" {
 	check_replacement output
 }
 

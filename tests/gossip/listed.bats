@@ -59,7 +59,7 @@ watcher() { # N LIST: a client that has restarted with new and this list
 	one_cluster 1 2 3 4
 }
 
-@test "I15: nor if they are listed by name, and the cluster has no quorum" {
+@test "I15: rebuilt nodes that are listed by name create no second cluster while the first has no quorum" {
 	configure 1 2 3
 	# Only the resolver understands an address with a hexadecimal part.
 	sed -i 's/^join = 127/join = 0x7f/' conf

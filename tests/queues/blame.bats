@@ -16,7 +16,7 @@ end_workers() {
 	wait "${PID[@]}" || true
 }
 
-@test "a node on which shards fail is named, parks none, and gets its share when it is mended" {
+@test "a node on which shards fail is reported, parks no shard, and gets its share after a repair" {
 	local consume='[ ! -e "broken.$RINGFS_NODE" ] || { echo no libfoo >&2; exit 3; }; read -r _ <>never'
 	three_nodes
 	ringfs queue q spread=even
@@ -69,7 +69,7 @@ has_failed() { # FILE
 	(($(attempts_of "$1") > 0))
 }
 
-@test "the top level: a node on which keys fail is named, uses up no attempts, and works again when it is mended" {
+@test "the top level: a node on which keys fail is reported, uses up no attempts, and gets keys after a repair" {
 	three_nodes
 	bar_c "$M"
 	[ "$(jq -r '.top_level.barred[].name' "$M/status/json")" = c ]
@@ -102,7 +102,7 @@ has_failed() { # FILE
 	end_workers
 }
 
-@test "a worker on next that fails waits for the back-off, and its node is barred on proof" {
+@test "a failing worker on next waits for the backoff, and its node is barred once a key succeeds elsewhere" {
 	three_nodes
 	ringfs queue q backoff=1h
 	ringfs submit -Q q k{1..3}
@@ -158,14 +158,14 @@ has_failed() { # FILE
 	end_workers
 }
 
-@test "the verbs that a job calls use the job's ring" {
+@test "the subcommands that a job calls use the job's ring" {
 	batch_node
 	ringfs submit -Q q first
 	RINGFS=/no/such/ring ringfs work -m "$M" -Q q --once -- sh -c '"$1" submit -Q other second' sh "$RINGFS_BIN"
 	[ -e "$M/queues/other/keys/second" ]
 }
 
-@test "what a successful command leaves behind can write to standard error after its worker has ended" {
+@test "a background process of a successful command can write to standard error after the worker has exited" {
 	local leave='(read -r _ <never; echo late >&2; echo "$0" >>ran) >/dev/null & :'
 	batch_node
 	ringfs submit -Q q k
@@ -180,7 +180,7 @@ has_failed() { # FILE
 	wait_for 10 ran 2
 }
 
-@test "a command is the OOM killer's choice, and another SIGKILL is no lack of memory" {
+@test "a command has a high OOM score, and a SIGKILL from elsewhere is reported as a signal" {
 	batch_node
 	ringfs submit -Q q k
 	run -1 ringfs work -Q q --once --attempts 1 -- sh -c 'cat /proc/self/oom_score_adj >ran; kill -KILL $$'

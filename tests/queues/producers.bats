@@ -94,7 +94,7 @@ after_crash() { # WANTED NAME SCRIPT
 	after_crash parked heir '{ echo DELETE; read -r _ <>"$NEVER" & } >$K; eval "$CRASH"; kill $!'
 }
 
-@test "a copy of the file counts however many descriptors come before it" {
+@test "a duplicate descriptor of the file counts however many descriptors come before it" {
 	local n
 	for n in 1000 1100; do
 		after_crash parked "copy$n" "n=$n"'; ulimit -n 2000
@@ -158,7 +158,7 @@ after_crash() { # WANTED NAME SCRIPT
 	done
 }
 
-@test "echo into a queue takes three entries of the log: the note, that it is whole, the offer" {
+@test "echo into a queue takes three log entries: the note, its completion and the offer" {
 	local before after
 	read -r before _ <"$M/status/hash"
 	echo note >"$M/queues/q/submit/k"

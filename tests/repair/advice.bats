@@ -53,7 +53,7 @@ address_of() { # ID
 	serves_precious a
 }
 
-@test "a file where gossip's directory belongs is moved away, and a full disk gets room" {
+@test "the advice works for a file in place of gossip's directory, and for a full disk" {
 	local s
 	need root
 	s=$(state_dir a)
@@ -76,7 +76,7 @@ local_teardown() {
 	[ -z "${SMALL_DISK-}" ] || umount -l "$SMALL_DISK"
 }
 
-@test "the commands that a refused mountpoint names make it usable" {
+@test "the commands advised for a rejected mountpoint make it usable" {
 	local m
 	m=$(mnt a)
 	precious_node a
@@ -91,7 +91,7 @@ local_teardown() {
 	serves_precious a
 }
 
-@test "a state, a port or a name that is in use: the other one is stopped, or another is named" {
+@test "the advice works for a state directory, a port or a node name that is in use" {
 	local address
 	precious_node a
 	address=$(address_of a)
@@ -120,7 +120,7 @@ local_teardown() {
 	serves_precious b --client
 }
 
-@test "a new node that could found a second ring joins the first, as it is told" {
+@test "a new node that could bootstrap a second cluster joins the first by following the advice" {
 	local key
 	precious_node a
 	key=(--key-file "$(key_of a)")
@@ -147,7 +147,7 @@ local_teardown() {
 	[ -e "$(mnt b)/keys/own" ]
 }
 
-@test "a voter that was moved, and whose peer is lost, goes on without the file place" {
+@test "a moved voter whose peer is lost starts after the file 'place' is removed, as advised" {
 	local s
 	s=$(state_dir n1)
 	cluster 3
@@ -165,7 +165,7 @@ local_teardown() {
 	has_note n1 precious
 }
 
-@test "a node that was recovered beside a living majority is repaired, as that advises" {
+@test "a node that ran recover-quorum beside a live majority is repaired, as the majority advises" {
 	cluster 3
 	claim_noted n1 precious
 	stop_node n3
@@ -179,7 +179,7 @@ local_teardown() {
 	is_whole precious
 }
 
-@test "a full memory takes keys again after the command that the refusal names" {
+@test "at the memory limit, keys are accepted again after the advised command" {
 	cd "$BATS_TEST_TMPDIR"
 	one_node
 	echo memory 1 >"$M/ctl"

@@ -24,7 +24,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	(cd "$BATS_TEST_TMPDIR/$1" && cp -a --parents "${@:2}" "$(state_dir n3)")
 }
 
-@test "holes 21: a log that was put back does not vote, and its repair waits for a majority" {
+@test "holes 21: a node with a rolled-back log does not vote, and its repair waits for a majority" {
 	local command
 	precious_on_two
 	put_back saved wal
@@ -48,7 +48,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	is_whole precious
 }
 
-@test "holes 21: whichever files are put back, a log is accepted only if it is the newest" {
+@test "holes 21: whichever files are rolled back, a log is accepted only if it is the newest" {
 	local parts=(wal store boot identity place started gossip 'flushed-*')
 	local set i files
 	precious_on_two
@@ -93,7 +93,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[ "$(ls "$M/keys")" = early ]
 }
 
-@test "the first node is repaired of each damage, and starts with the options that it had" {
+@test "the first node is repaired after each kind of damage, and starts with its original options" {
 	local damage s
 	s=$(state_dir n1)
 	cluster 3
@@ -117,7 +117,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	is_whole precious
 }
 
-@test "a single node loses nothing to a damaged or missing identity or count of starts" {
+@test "a single node loses no data if its identity or boot file is damaged or missing" {
 	local damage s
 	s=$(state_dir a)
 	one_node
@@ -134,7 +134,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	done
 }
 
-@test "a single node with a damaged log goes on from its backup" {
+@test "a single node with a damaged log is restored from its backup" {
 	local file=$BATS_TEST_TMPDIR/backup command
 	one_node
 	ringfs submit -Q mail precious parked
@@ -160,7 +160,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[ -e "$M/queues/mail/keys/precious" ]
 }
 
-@test "of two voters, the sound one is recovered, and the other repaired" {
+@test "of two voters, the intact one runs recover-quorum, and the damaged one is repaired" {
 	local command
 	cluster 2
 	claim_noted n1 precious
@@ -179,7 +179,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	wait_for 20 voters n1 2
 }
 
-@test "a whole state that was set back is repaired, and stays the same member" {
+@test "a node whose whole state was rolled back is repaired, and stays the same member" {
 	cluster 3
 	stop_node n3
 	cp -a "$(state_dir n3)" "$BATS_TEST_TMPDIR/saved"
@@ -197,7 +197,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	is_whole precious
 }
 
-@test "holes 22: the first machine founds no second ring when its state is gone" {
+@test "holes 22: the first machine does not bootstrap a second cluster when its state is gone" {
 	local join
 	cluster 3
 	claim_noted n2 precious
@@ -213,7 +213,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	has_note n1 precious
 }
 
-@test "a second ring says that the first one calls it, and a repair joins it to that" {
+@test "a node of a second cluster warns of contact from the first, and repair --force moves it to the first" {
 	cluster 3
 	claim_noted n2 precious
 	cp "$(key_of n1)" "$BATS_TEST_TMPDIR/key"
@@ -237,7 +237,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 }
 
 # A repair renames rejoin, boot and identity into place, and then the log away.
-@test "a repair that is killed at any step lets the first node found no second ring" {
+@test "the first node bootstraps no second cluster after a repair is killed at any step" {
 	local command step
 	need strace
 	cluster 3
@@ -292,7 +292,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[[ $output == *'the log is older'* ]]
 }
 
-@test "two damaged stores are made anew from their logs, when the third node is behind" {
+@test "two damaged stores are rebuilt from their logs when the third node is behind" {
 	local k
 	precious_on_two
 	for k in 1 3; do
@@ -307,7 +307,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	is_whole precious
 }
 
-@test "a damaged store is not made anew from a log that lacks its beginning" {
+@test "a damaged store is not rebuilt from a log that lacks its beginning" {
 	local s
 	s=$(state_dir a)
 	one_node
@@ -368,7 +368,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[ "$(ls "$M/keys")" = $'later\nprecious' ]
 }
 
-@test "a repair keeps identity and boot with the log where the disk has no links" {
+@test "a repair sets identity and boot aside with the log on a filesystem without hard links" {
 	local s
 	need strace
 	s=$(state_dir a)
@@ -381,7 +381,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[[ $output == *$'\nkeys: 1\n'* ]]
 }
 
-@test "nodes that share one machine are a trial, which begins anew when its states are removed" {
+@test "a node whose peers were all on the same machine bootstraps again after its state is removed" {
 	one_node
 	join_node b a
 	wait_for 20 voters a 2

@@ -50,7 +50,7 @@ fork() {
 	claim_noted n2 later
 }
 
-@test "holes 21: a voter that another remembers with a longer log waits for the third" {
+@test "holes 21: a voter whose log is shorter than a peer remembers waits for the third voter" {
 	cluster 3
 	snapshot n3
 	claim_noted n1 early
@@ -68,7 +68,7 @@ fork() {
 	is_whole precious
 }
 
-@test "holes 21: a voter that was set back under a leader is filled again" {
+@test "holes 21: a voter that was rolled back while there is a leader gets the log again" {
 	cluster 3
 	snapshot n3
 	claim_noted n1 precious
@@ -102,7 +102,7 @@ fork() {
 	has_note lost precious
 }
 
-@test "holes 21: that log is also kept when the others have cut theirs meanwhile" {
+@test "holes 21: a log with keys that the cluster has lost is kept even after the other logs were compacted" {
 	fork
 	head -c 60000 /dev/zero >"$BATS_TEST_TMPDIR/note"
 	for i in {1..150}; do

@@ -21,7 +21,7 @@ told() {
 	sed -n 's/^> //p' <<<"$script" | output_is
 }
 
-@test "a broken node takes down no shard, gets a probe now and then, and works again when it is mended" {
+@test "a broken node takes down no shard, gets occasional probes, and gets shards again after a repair" {
 	told <<-'EOF'
 		nodes 3
 		set spread=even
@@ -269,7 +269,7 @@ told() {
 	EOF
 }
 
-@test "a hog meets the same neighbours again and again, and is parked alone" {
+@test "a memory hog that keeps crashing the same other jobs is the only one that is parked" {
 	told <<-'EOF'
 		nodes 3
 		set attempts=3
@@ -299,7 +299,7 @@ told() {
 	EOF
 }
 
-@test "the top level: a broken node gets only probes, and works again when it is mended" {
+@test "the top level: a broken node gets only probes, and gets keys again after a repair" {
 	told <<-'EOF'
 		nodes 3
 		top
@@ -396,7 +396,7 @@ told() {
 	EOF
 }
 
-@test "bad keys idle no healthy node while another node runs a long job" {
+@test "bad keys do not leave a healthy node idle while another node runs a long job" {
 	local setting
 	for setting in 'set attempts=5' 'set attempts=1' top; do
 		told <<-EOF

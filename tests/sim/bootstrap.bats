@@ -13,7 +13,7 @@ finds() { # FAULT N_CLUSTERS
 	"$SIM" bootstrap 10000
 }
 
-@test "planted: a vote that a crash loses" {
+@test "planted: a vote is lost in a crash" {
 	finds forget-votes 2
 }
 
@@ -21,7 +21,7 @@ finds() { # FAULT N_CLUSTERS
 	finds compare-ids 2
 }
 
-@test "planted: a campaign that is not stored" {
+@test "planted: a candidate does not store its own vote" {
 	finds forget-campaigns 0
 }
 

@@ -147,7 +147,7 @@ begin_copy() {
 	[ -z "$(ls -A "$Q/keys")" ]
 }
 
-@test "a script is told from install and vim if the daemon may not see its executable" {
+@test "a script is distinguished from install and vim even if the daemon may not see its executable" {
 	need root setpriv perl vim
 	ON="setpriv --bounding-set -sys_ptrace"
 	start_with_queue
@@ -331,11 +331,11 @@ check_undo() { # [outside]
 	python3 "$BATS_TEST_DIRNAME/undo.py" "$RINGFS_BIN" "$Q" "$GROUP" "$@"
 }
 
-@test "a job that tar or a script removes and creates again is put back" {
+@test "a job that tar or a script removes and creates again is restored" {
 	check_undo
 }
 
-@test "a job is put back when the daemon has its own pid namespace" {
+@test "a removed job is restored when the daemon has its own pid namespace" {
 	need unshare
 	# The mount must stay visible here, so /proc is not remounted.
 	ON="unshare --pid --kill-child"

@@ -41,7 +41,7 @@ has_all() { # ID
 	[ -e "$1/mnt/leaders/deploy" ]
 }
 
-@test "a backup founds a new cluster with higher tokens, which others can join" {
+@test "a restored backup bootstraps a new cluster with higher tokens, which other nodes can join" {
 	one_node
 	fill
 	ringfs backup file
@@ -59,7 +59,7 @@ has_all() { # ID
 	wait_for 10 grep -qx 300 d/mnt/model/limit
 }
 
-@test "the backup of 1.1.0 is restored; the option may stay, but replaces nothing" {
+@test "a backup of 1.1.0 is restored, and --restore never replaces an existing state" {
 	cp "$GOLDEN" file
 	start_node b --restore file
 	has_all b
@@ -72,7 +72,7 @@ has_all() { # ID
 	shows b keys new
 }
 
-@test "any member makes the backup; its state is refused by the new cluster" {
+@test "any member can write the backup, and the restored cluster rejects an old member's state" {
 	one_node
 	join_node b a
 	echo "at a" >"$M/keys/one"
@@ -90,7 +90,7 @@ has_all() { # ID
 	[ ! -e c/mnt/peers/b ]
 }
 
-@test "a damaged or cut backup is refused, and founds nothing" {
+@test "a damaged or truncated backup is rejected, and creates no cluster" {
 	mkdir mnt
 	cp "$GOLDEN" damaged
 	flip damaged 200
@@ -138,7 +138,7 @@ has_all() { # ID
 	[ "$(<b/mnt/recover/k)" = "note of k" ]
 }
 
-@test "an upgrade cancels the backups under way, and the next one is whole" {
+@test "an upgrade aborts the backups in progress, and the next backup is complete" {
 	local i word writers=() readers=()
 	one_node
 	for i in {1..60}; do head -c 65536 /dev/zero >"$M/keys/$i"; done
@@ -168,7 +168,7 @@ has_all() { # ID
 }
 
 # CALLS=all, as in `make soak`, kills it at every call that changes a file.
-@test "killed at any step of a restore, the node is started again and has all" {
+@test "a node that is killed at any step of a restore has all data after a restart" {
 	need strace
 	local call n was_killed calls=(renameat)
 	[ "${CALLS-}" != all ] || calls+=(rename mkdir mkdirat unlink unlinkat

@@ -35,7 +35,7 @@ is_whole() {
 	listing n1 | diff -u listing -
 }
 
-@test "mount leaves an old state as it is, and names the command" {
+@test "mount leaves an old state unchanged, and advises ringfs migrate" {
 	unpack snapshot
 	before=$(sums n1/state; ls -lAR --full-time n1/state)
 	mount_is_refused "a ringfs before 1.0.0"
@@ -46,7 +46,7 @@ is_whole() {
 	[ "$(sums n1/state; ls -lAR --full-time n1/state)" = "$before" ]
 }
 
-@test "a log without a snapshot: keys, notes, tokens, failures and settings" {
+@test "migrating a log without a snapshot keeps keys, notes, tokens, failures and settings" {
 	unpack log
 	before=$(sums n1/state)
 	run -0 ringfs migrate --state n1/state
@@ -74,13 +74,13 @@ is_whole() {
 	shows n1 keys new
 }
 
-@test "a snapshot with entries behind it" {
+@test "migrate applies the log entries that follow a snapshot" {
 	unpack snapshot
 	migrate n1
 	is_whole
 }
 
-@test "two of three go on; the third gives up an entry that only it had" {
+@test "two of three migrated nodes resume, and the third discards an entry that only it had" {
 	unpack three
 	migrate n1 n2 n3
 	hosts 3
@@ -96,7 +96,7 @@ is_whole() {
 	wait_for 20 voters n1 3
 }
 
-@test "the longest log of three fills the shortest" {
+@test "after a migration, the node with the shortest log catches up from the longest" {
 	unpack three
 	migrate n1 n2 n3
 	hosts 3
@@ -109,7 +109,7 @@ is_whole() {
 }
 
 # CALLS=all, as in `make soak`, kills it at every call that changes a file.
-@test "killed at any step, it is run again and gives the same state" {
+@test "a migration that is killed at any step gives the same state when it is run again" {
 	need strace sqlite3
 	local call n calls=(renameat) n_half=0
 	[ "${CALLS-}" != all ] || calls+=(rename mkdir mkdirat unlink unlinkat
@@ -138,7 +138,7 @@ is_whole() {
 	is_whole
 }
 
-@test "a damaged or cut store, or a damaged log, is refused and stays as it is" {
+@test "a damaged or truncated store, or a damaged log, is rejected and left unchanged" {
 	local store=n1/state/store/data.mdb how
 	for how in note cut pages log; do
 		unpack snapshot
@@ -181,7 +181,7 @@ is_whole() {
 	[[ $output == *"install LMDB"* ]]
 }
 
-@test "what came back from the old release: .claims, work --on, mount --ke" {
+@test "the JSON field claims and the abbreviations work --on and mount --ke still work" {
 	need jq
 	ringfs keygen >ring.key
 	chmod 600 ring.key

@@ -34,7 +34,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	run -64 ringfs once --overlap job -- true
 }
 
-@test "a daily line runs in each night around the beginning of summer time" {
+@test "a daily job runs every night around the start of daylight saving time" {
 	local day # The nights must be later than the daemon's clock
 	batch_node
 	export TZ=CET-1CEST,M3.5.0,M10.5.0/3
@@ -107,7 +107,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	for day in 1 2 3 4; do ends $day 0; done
 }
 
-@test "a caller whose slot a later run is closing ends quietly" {
+@test "a caller exits quietly if a later run is closing its slot" {
 	local key=job@2027-01-01_1d
 	batch_node
 	run -3 on_day 1 ringfs once --every 1d job -- sh -c 'exit 3'
@@ -122,7 +122,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	ran 0
 }
 
-@test "a failed run of the future is removed by the next success, but not by that of a late clock" {
+@test "a success removes a failed run in a future slot, unless the successful caller's clock is behind" {
 	batch_node
 	off_by() { # DAYS COMMAND...
 		on_day $(($1 + (EPOCHSECONDS - 1798772400) / 86400 + 1)) "${@:2}"
@@ -161,7 +161,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	ringfs once --deadline 2001-01-01 k -- false
 }
 
-@test "a relative time counts from the leader's clock, and a back-off shows its end after a clock was set" {
+@test "a relative time counts from the leader's clock, and the end of a backoff is shown correctly after a clock change" {
 	local ahead="env LD_PRELOAD=$TOOLS/../shim/clock.so ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0"
 	is_in_an_hour() { # KEY
 		local ready
@@ -189,7 +189,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	is_in_an_hour line
 }
 
-@test "the history of a month with late clocks, reboots and an outage is true" {
+@test "history is correct for a month with slow clocks, reboots and an outage" {
 	local day id
 	three_nodes --keep 60d
 	cron() { # DAY ID COMMAND [ARG...]: that machine's cron starts the job

@@ -53,7 +53,7 @@ go_on() { # NAME...
 	ends all 0
 }
 
-@test "another key of the same name, or another queue, is no success" {
+@test "wait does not take a recreated key or queue for the success of the original" {
 	batch_node
 	ringfs submit -Q q --note old k
 	ringfs submit -Q anew k

@@ -32,7 +32,7 @@ is_late() { # NAME...
 	done
 }
 
-@test "verbs with a time end if the daemon was stopped before they began" {
+@test "subcommands with a timeout exit if the daemon was stopped before they started" {
 	batch_node
 	ringfs submit -Q q k
 	kill -STOP "$(pid_of a)"
@@ -53,7 +53,7 @@ has_worker() { # NAME: below its watchdog
 	child=$(pgrep -P "$(<"$1.verb")") && pgrep -P "$child"
 }
 
-@test "verbs with a time end if the daemon stops while they wait" {
+@test "subcommands with a timeout exit if the daemon stops while they wait" {
 	batch_node
 	ringfs submit -Q q k
 	ringfs claim held
@@ -81,7 +81,7 @@ has_worker() { # NAME: below its watchdog
 }
 
 # The daemon has read a request of each of these verbs, so SIGKILL cannot end them.
-@test "verbs without a time say that the daemon hangs, and a signal ends them" {
+@test "subcommands without a timeout report a hung daemon, and exit on a signal" {
 	local name names=(wait call map work lead serve)
 	batch_node
 	ringfs submit -Q q k
@@ -118,7 +118,7 @@ has_worker() { # NAME: below its watchdog
 	ends leader 143
 }
 
-@test "a slow reader gets all of a verb's output, and a reader that has ended ends the verb" {
+@test "a slow reader gets all of a subcommand's output, and the subcommand exits if its reader does" {
 	batch_node
 	seq 100000 >numbers
 	start echo serve echo -- cat

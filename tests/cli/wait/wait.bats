@@ -31,7 +31,7 @@ is_asleep() { # NAME
 	[ -z "$(cat one.err one.out all.out)" ]
 }
 
-@test "wait tells of a missing key, a missing queue, and a time that is over" {
+@test "wait reports a missing key, a missing queue and a timeout" {
 	batch_node
 	ringfs wait
 	run -1 ringfs wait typo
@@ -63,7 +63,7 @@ is_asleep() { # NAME
 	ends w 0
 }
 
-@test "a key that is discarded has not succeeded, also if wait names none" {
+@test "wait reports a discarded key as failed, also when it waits for the whole queue" {
 	batch_node
 	ringfs submit -Q q gone good
 	start w wait -Q q
@@ -93,7 +93,7 @@ is_asleep() { # NAME
 	EOT
 }
 
-@test "wait outlasts an upgrade, a restart and a crash of the daemon" {
+@test "wait survives an upgrade, a restart and a crash of the daemon" {
 	batch_node
 	ringfs submit -Q q 1 2
 	start all wait -Q q
@@ -174,7 +174,7 @@ is_asleep() { # NAME
 	run -64 ringfs cancel --all held
 }
 
-@test "the time of cancel is for commands to stop, not for looking at many keys" {
+@test "the timeout of cancel limits the wait for commands, not the queries for many keys" {
 	batch_node
 	seq 5000 | ringfs submit -Q q -
 	run -0 ringfs cancel -Q q --all --timeout 1ms
@@ -205,7 +205,7 @@ is_asleep() { # NAME
 	[ "$(ls "$M/queues/c/parked")" = unwanted ]
 }
 
-@test "a key has not failed while the retry of its dependency is on its way to it" {
+@test "wait does not report a key as failed while a retry propagates through its dependencies" {
 	batch_node
 	seq 40000 | ringfs submit -Q q --after q/ -
 	ringfs submit -Q other --after q/40000 last
