@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "fs/log/log.h"
+#include "gossip/base/fields.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -30,6 +31,7 @@ struct entry {
 	char *shown; /* NULL: not decided yet */
 	struct told told, now;
 	bool is_new, is_there;
+	bool was_saved; /* the previous process has shown this name */
 	UT_hash_handle by_id, by_number, by_shown;
 };
 
@@ -382,6 +384,56 @@ void peers_end(struct peers *p,
 		e->told = e->now;
 		on_event(data, e->shown, PEERS_MODIFY);
 	}
+}
+
+/* ---- Upgrades ---- */
+
+#define TAG_MEMBER 1 /* the name of its file | hash_told() u64 */
+
+static uint64_t hash_told(const struct told *t)
+{
+	const uint64_t numbers[] = {t->state, t->incarnation, t->weight,
+				    t->n_vnodes, t->tags_hash};
+
+	return XXH3_64bits_withSeed(t->address, strlen(t->address),
+				    XXH3_64bits(numbers, sizeof(numbers)));
+}
+
+void peers_save(const struct peers *p, struct buf *out)
+{
+	struct buf member = {0};
+
+	for (const struct entry *e = p->ids; e != NULL; e = e->by_id.next) {
+		buf_string(&member, e->shown);
+		buf_u64(&member, hash_told(&e->told));
+		field_put_nested(out, TAG_MEMBER, &member);
+	}
+	free(member.base);
+}
+
+static void compare_member(struct peers *p, struct bytes_in *saved)
+{
+	char *shown = buf_string_of(saved);
+	struct entry *e = who_shows(p, shown);
+
+	if (e != NULL) {
+		e->was_saved = true;
+		if (bytes_u64(saved) != hash_told(&e->told))
+			p->on_event(p->data, shown, PEERS_MODIFY);
+	} else if (peers_flaw(shown) == NULL) {
+		p->on_event(p->data, shown, PEERS_DELETE);
+	}
+	free(shown);
+}
+
+void peers_report_since(struct peers *p, struct bytes_in *saved)
+{
+	for (struct field f; field_next(saved, &f);)
+		if (f.tag == TAG_MEMBER)
+			compare_member(p, &f.value);
+	for (const struct entry *e = p->ids; e != NULL; e = e->by_id.next)
+		if (!e->was_saved)
+			p->on_event(p->data, e->shown, PEERS_CREATE);
 }
 
 /* ---- Lookups ---- */

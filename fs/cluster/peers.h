@@ -133,6 +133,13 @@ void peers_end(struct peers *p,
 				enum peers_event event),
 	       void *data);
 
+/* For an upgrade: append what has been reported to out, and report how the table
+ * differs from that, to the on_event of the last peers_end(). */
+struct buf;
+struct bytes_in;
+void peers_save(const struct peers *p, struct buf *out);
+void peers_report_since(struct peers *p, struct bytes_in *saved);
+
 /* A row of the table. No other member ever gets the same number. */
 struct peers_line {
 	uint64_t number;

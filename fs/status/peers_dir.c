@@ -21,6 +21,7 @@
 #include "fs/status/facts.h"
 #include "fs/cluster/peers.h"
 #include "fs/status/status.h"
+#include "fs/vfs/save.h"
 #include "gossip/base/util.h"
 #include "ring/absent.h"
 
@@ -403,6 +404,25 @@ static void peers_finish(struct tree *t)
 	free(d);
 }
 
+static void save(struct tree *t, struct buf *out)
+{
+	struct buf fields = {0};
+
+	peers_save(dir_of(t)->table, &fields);
+	tree_save_fields(t, &fields, out);
+}
+
+/* Announce what has changed during the upgrade. Releases before 1.7.0 save nothing. */
+static void load(struct tree *t, struct bytes_in *in)
+{
+	struct bytes_in fields = tree_load_fields(t, in);
+
+	if (bytes_left(&fields) == 0)
+		return;
+	table_of(t);
+	peers_report_since(dir_of(t)->table, &fields);
+}
+
 static const struct files files_peers = {
 	.attr = peers_attr,
 	.render = peers_render,
@@ -421,5 +441,7 @@ const struct dir dir_peers = {
 	.on_status = peers_on_news,
 	.on_peers = peers_on_news,
 	.on_flush = peers_on_flush,
+	.save = save,
+	.load = load,
 	.finish = peers_finish,
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fs/log/log.h"
+#include "gossip/base/buf.h"
 #include "tests/unit/check.h"
 
 static struct peers *table;
@@ -276,6 +277,24 @@ static void at_random(uint64_t seed)
 	   "owner");
 }
 
+static void test_upgrade(void)
+{
+	struct buf saved = {0};
+
+	begin();
+	FILL(A(1, "same"), A(2, "dies"), D(3, "forgotten"));
+	peers_save(table, &saved);
+	struct bytes_in in = bytes_in_of(saved.base, saved.len);
+
+	begin();
+	FILL(A(4, "new"), D(2, "dies"), A(1, "same"));
+	events[0] = '\0';
+	peers_report_since(table, &in);
+	told("~dies -forgotten +new ");
+	free(saved.base);
+	ok("after an upgrade, only the differences are reported");
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
@@ -287,6 +306,7 @@ int main(int argc, char **argv)
 	two_of_one_name();
 	renamed();
 	bad_names();
+	test_upgrade();
 	at_random(seed);
 	peers_destroy(table);
 	return 0;
