@@ -224,6 +224,7 @@ static void ring_destroy(struct ring *r)
 	member_destroy(r);
 	free(r->heards.items);
 	free(r->heards.bytes.base);
+	free(r->succession.timers.base);
 	free(r->dir);
 	free(r->name);
 	free(r);
@@ -256,10 +257,7 @@ int ring_open(const struct ring_config *config, uint64_t now_ms,
 	}
 	r->errmsg = NULL;
 	r->generation.number = group_generation(r->group);
-	applied_run(r);
-	life_reload(r);
-	handover_mark(r);
-	view_open(r);
+	succession_set_baseline(r);
 	log_refresh(r);
 	life_set_raft(r);
 	r->told = ring_health(r);

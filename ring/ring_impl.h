@@ -158,7 +158,8 @@ struct views {
 	bool shows, has_shown; /* this node is up and inside its lease; it has
 				 * been once */
 	bool is_shut; /* it is barred, and shows only the offers of `once` */
-	bool refuses_notes;  /* it hides the offers that need disk space */
+	bool refuses_notes; /* it hides the offers that need disk space */
+	bool is_unsure;	    /* which offers the previous process has reported */
 	struct heap reveals; /* of struct reveal, by at_ms */
 	size_t n_backoff;    /* keys with HIDDEN_BACKOFF */
 	size_t n_held_back;  /* ... with HIDDEN_HELD_BACK */
@@ -197,6 +198,9 @@ void view_mark_window(struct ring *r, struct ring_key *key, bool on,
 bool view_may_take(const struct ring *r);
 bool view_may_start(const struct ring *r, uint32_t queue);
 void view_start_backoffs(struct ring *r);
+/* For an upgrade: save the running back-offs, and replace ours with the saved ones. */
+void view_save_backoffs(const struct ring *r, struct buf *out);
+void view_load_backoffs(struct ring *r, struct bytes_in *in);
 void view_run(struct ring *r);
 void view_tell(struct ring *r); /* fill changes */
 void view_clear(struct ring *r);
@@ -264,6 +268,10 @@ struct queues {
 void queues_on_change(void *ring, const struct ring_queue *q,
 		      enum ring_queue_news news);
 void queues_replace(struct ring *r, const struct machine *old);
+/* After an upgrade, the log advances before the daemon knows which queues are watched.
+ * So follow all queues at first, and later only those of ring_watch_queue(). */
+void queues_follow_all(struct ring *r);
+void queues_drop_unwatched(struct ring *r);
 void queues_run(struct ring *r);
 void queues_destroy(struct ring *r);
 
@@ -351,6 +359,9 @@ struct retries {
 void retries_run(struct ring *r);
 /* Get each key that is to be opened to all nodes, once; NULL: there is none. */
 const struct ring_key *retries_next_to_open(struct ring *r);
+/* For an upgrade: save the keys that are held back, and hold them back again. */
+void retries_save(const struct ring *r, struct buf *out);
+void retries_load(struct ring *r, struct bytes_in *in);
 uint64_t retries_next_ms(const struct ring *r);
 void retries_destroy(struct ring *r);
 
@@ -437,10 +448,13 @@ struct succession {
 	bool shows;	/* this node showed the keys that it held */
 	bool is_quiet;	/* until ring_tell_changes() */
 	struct group_heard heard;
+	struct buf timers; /* that hide offers; empty if none were saved */
 };
 
 /* Read config.passed. Return 0 or -EBADMSG. */
 int succession_begin(struct ring *r);
+/* Take the present state of the machine as the one that the daemon already knows. */
+void succession_set_baseline(struct ring *r);
 /* Handle that the entry at index was applied. Called from inside of the
  * group. */
 void succession_on_applied(struct ring *r, uint64_t index);

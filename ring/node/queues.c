@@ -13,6 +13,7 @@ struct window {
 	uint32_t queue;
 	uint64_t version; /* of the queue at that time */
 	bool may_start;
+	bool is_watched; /* false: see queues_follow_all() */
 	size_t n;
 	uint64_t ids[RING_WINDOW];
 	struct window *next;
@@ -39,21 +40,51 @@ static void fill(struct ring *r, struct window *w, bool is_quiet)
 	mark(r, w, true, is_quiet);
 }
 
+static struct window *add_window(struct ring *r, uint32_t queue)
+{
+	struct window *w = xcalloc(1, sizeof(*w));
+
+	w->queue = queue;
+	LL_PREPEND(r->queues.windows, w);
+	fill(r, w, true);
+	return w;
+}
+
+void queues_follow_all(struct ring *r)
+{
+	const struct ring_queue *q = NULL;
+
+	while ((q = machine_next_queue(r->keys, q)) != NULL)
+		if (q->id != RING_TOP)
+			add_window(r, q->id);
+}
+
+void queues_drop_unwatched(struct ring *r)
+{
+	for (struct window **at = &r->queues.windows; *at != NULL;) {
+		struct window *w = *at;
+
+		if (w->is_watched) {
+			at = &w->next;
+			continue;
+		}
+		mark(r, w, false, true);
+		*at = w->next;
+		free(w);
+	}
+}
+
 void ring_watch_queue(struct ring *r, uint32_t queue, bool on)
 {
 	struct window *w;
 
 	LL_SEARCH_SCALAR(r->queues.windows, w, queue, queue);
-	if (on && w == NULL && queue != RING_TOP) {
-		w = xcalloc(1, sizeof(*w));
-		w->queue = queue;
-		LL_PREPEND(r->queues.windows, w);
-		fill(r, w, true);
-	} else if (!on && w != NULL) {
-		mark(r, w, false, true);
-		LL_DELETE(r->queues.windows, w);
-		free(w);
-	}
+	if (on && w == NULL && queue != RING_TOP)
+		w = add_window(r, queue);
+	if (w != NULL)
+		w->is_watched = on;
+	if (!on)
+		queues_drop_unwatched(r);
 }
 
 /* ---- News ---- */

@@ -64,13 +64,13 @@ static bool is_for_others(const struct ring *r, const struct ring_key *key)
 	       has_other_node(r);
 }
 
-static void hold_back(struct ring *r, struct ring_key *key)
+static void hold_back(struct ring *r, struct ring_key *key, uint64_t since_ms)
 {
 	struct retries *all = &r->retries;
 
 	all->held = xgrown(all->held, all->n, &all->cap, sizeof(*all->held));
 	all->held[all->n++] = (struct retry){
-		.id = key->id, .token = key->token, .since_ms = r->now_ms};
+		.id = key->id, .token = key->token, .since_ms = since_ms};
 	view_hold_back(r, key, true);
 }
 
@@ -89,7 +89,7 @@ static void on_change(struct ring *r, struct ring_key *key)
 			key->hidden |= MARK_FAILED_HERE;
 	} else if (has_failed && view_appears(r, key) &&
 		   is_for_others(r, key)) {
-		hold_back(r, key);
+		hold_back(r, key, r->now_ms);
 	}
 }
 
@@ -172,6 +172,35 @@ const struct ring_key *retries_next_to_open(struct ring *r)
 			return key;
 	}
 	return NULL;
+}
+
+/* Each key is: id u64 | token u64 | since u64. The id 0 ends the list. */
+void retries_save(const struct ring *r, struct buf *out)
+{
+	for (size_t i = 0; i < r->retries.n; i++) {
+		const struct retry *h = &r->retries.held[i];
+
+		if (key_of(r, h) == NULL)
+			continue;
+		buf_u64(out, h->id);
+		buf_u64(out, h->token);
+		buf_u64(out, h->since_ms);
+	}
+	buf_u64(out, 0);
+}
+
+void retries_load(struct ring *r, struct bytes_in *in)
+{
+	for (uint64_t id; (id = bytes_u64(in)) != 0;) {
+		struct ring_key *key = machine_find_id(r->keys, id);
+		uint64_t token = bytes_u64(in);
+		uint64_t since_ms = bytes_u64(in);
+
+		if (key == NULL || key->token != token)
+			continue;
+		key->hidden |= MARK_FAILED_HERE;
+		hold_back(r, key, since_ms);
+	}
 }
 
 uint64_t retries_next_ms(const struct ring *r)

@@ -3,10 +3,10 @@
  * the other nodes this one was only silent for a moment.
  *
  * The log does not have all that is needed: the id of the life, numbers that
- * must rise within it, and the lease are saved, and so is the index up to which
- * the log was applied. The next process shows no key before it has applied as
- * much. Then it shows the same keys as the one before, and reports only later
- * changes. */
+ * must rise within it, the lease and the timers that hide offers are saved, and
+ * so is the index up to which the log was applied. The next process shows no key
+ * before it has applied as much. Then it shows the same keys as the one before,
+ * and reports only later changes. */
 #include "ring/ring_impl.h"
 
 #include <errno.h>
@@ -48,7 +48,17 @@ static void put_leader(const struct ring *r, struct buf *out)
 	buf_u64(out, server);
 	buf_put(out, &s->leader, sizeof(s->leader));
 	buf_u64(out, s->term);
-	buf_u64(out, s->committed);
+	buf_u64(out, s->applied); /* the replay reports no changes */
+}
+
+static void put_timers(const struct ring *r, struct buf *out)
+{
+	struct buf timers = {0};
+
+	view_save_backoffs(r, &timers);
+	retries_save(r, &timers);
+	buf_chunk(out, timers.base, timers.len);
+	free(timers.base);
 }
 
 void ring_pass_on(const struct ring *r, struct buf *out)
@@ -62,11 +72,12 @@ void ring_pass_on(const struct ring *r, struct buf *out)
 	buf_u32(out, r->life.weight);
 	lease_save(r->life.lease, out);
 	put_leader(r, out);
-	if (machine_level(r->keys) >= RING_QUEUES_LEVEL ||
-	    r->handover.n_partings > 0)
-		buf_u64(out, r->takers.token);
-	if (r->handover.n_partings > 0)
-		handover_save(r, out);
+	if (machine_level(r->keys) < RING_QUEUES_LEVEL &&
+	    r->handover.n_partings == 0)
+		return; /* ringfs 1.0.0 refuses more */
+	buf_u64(out, r->takers.token);
+	handover_save(r, out);
+	put_timers(r, out);
 }
 
 /* ---- Restoring ---- */
@@ -95,6 +106,11 @@ int succession_begin(struct ring *r)
 		r->takers.token = bytes_u64(&in);
 	if (bytes_left(&in) > 0)
 		handover_load(r, &in);
+	if (bytes_left(&in) > 0) {
+		struct bytes_in timers = bytes_chunk(&in);
+
+		buf_put(&r->succession.timers, timers.at, bytes_left(&timers));
+	}
 	r->succession.is_quiet = true;
 	r->config.passed = NULL;
 	return in.bad ? -EBADMSG : 0; /* a later program may have added more */
@@ -104,6 +120,35 @@ void ring_tell_changes(struct ring *r)
 {
 	r->succession.is_quiet = false;
 	r->has_input = true;
+	queues_drop_unwatched(r);
+}
+
+static void restore_timers(struct ring *r)
+{
+	struct buf *timers = &r->succession.timers;
+	struct bytes_in in = bytes_in_of(timers->base, timers->len);
+
+	r->views.is_unsure = timers->len == 0;
+	if (r->views.is_unsure)
+		return;
+	view_load_backoffs(r, &in);
+	retries_load(r, &in);
+	free(timers->base);
+	*timers = (struct buf){0};
+}
+
+void succession_set_baseline(struct ring *r)
+{
+	applied_run(r);
+	life_reload(r);
+	handover_mark(r);
+	bool has_taken_over = r->succession.index != 0 && r->life.is_up;
+
+	if (has_taken_over)
+		restore_timers(r);
+	view_open(r);
+	if (has_taken_over && r->succession.is_quiet)
+		queues_follow_all(r);
 }
 
 /* Called between two entries. The daemon knows the changes up to this index
@@ -112,9 +157,6 @@ void succession_on_applied(struct ring *r, uint64_t index)
 {
 	if (!r->is_open || index != r->succession.index)
 		return;
-	applied_run(r);
-	life_reload(r);
-	handover_mark(r);
-	view_open(r);
+	succession_set_baseline(r);
 	r->elections.n_events = 0;
 }

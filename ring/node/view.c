@@ -157,7 +157,8 @@ static unsigned views_to_tell(const struct ring *r, const struct ring_key *key)
 		       : shown;
 }
 
-/* Report the difference to what was reported last. */
+/* Report the difference to what was reported last. An offer that watchers may or may
+ * not know leaves and returns, which is right in both cases. */
 static void tell_now(struct ring *r, struct ring_key *key)
 {
 	struct ring_change change = {
@@ -168,6 +169,13 @@ static void tell_now(struct ring *r, struct ring_key *key)
 	};
 
 	key->told = (uint8_t)change.after;
+	if (r->views.is_unsure && key->queue == RING_TOP &&
+	    change.before & change.after & BIT(RING_VIEW_RECOVER)) {
+		change.after &= ~BIT(RING_VIEW_RECOVER);
+		add_change(r, &change);
+		change = (struct ring_change){
+			.key = key, .before = change.after, .after = key->told};
+	}
 	add_change(r, &change);
 }
 
@@ -201,6 +209,7 @@ void view_tell(struct ring *r)
 			tell_now(r, key);
 	}
 	v->n_changed = 0;
+	v->is_unsure = false;
 }
 
 static void *shrunk(void *base, size_t *cap, size_t size)
@@ -310,17 +319,18 @@ static void tell_slice(struct ring *r)
 	}
 }
 
-/* Could a timer of the previous process have hidden key? Those are not handed over. */
+/* Could a timer of the previous process have hidden key? Releases before 1.7.0 do not
+ * hand those over. */
 static bool may_have_waited(const struct ring *r, const struct ring_key *key)
 {
-	return r->views.shows && key->queue == RING_TOP &&
+	return r->views.is_unsure && r->views.shows && key->queue == RING_TOP &&
 	       key->state == RING_OFFERED &&
 	       (key->attempts > 0 || key->backoff_ms > 0) &&
 	       (key->holder == r->life.self || key->holder == RING_NONE);
 }
 
-/* Treat what is shown at the start as reported. Where that is unknown, assume the
- * opposite, so that the present state is reported. */
+/* Treat what is shown at the start as reported. So is an offer that may have been
+ * shown, so that its end is reported. */
 static void set_told(struct ring *r)
 {
 	size_t n;
@@ -331,7 +341,7 @@ static void set_told(struct ring *r)
 
 		key->told = (uint8_t)shown_now(r, key);
 		if (may_have_waited(r, key)) {
-			key->told ^= BIT(RING_VIEW_RECOVER);
+			key->told |= BIT(RING_VIEW_RECOVER);
 			view_touch(r, key, false);
 		}
 	}
@@ -456,23 +466,73 @@ void view_start_backoffs(struct ring *r)
 	}
 }
 
-void view_run(struct ring *r)
+/* Get the key that waits for reveal, or NULL. */
+static struct ring_key *key_of(const struct ring *r,
+			       const struct reveal *reveal)
+{
+	struct ring_key *key = machine_find_id(r->keys, reveal->id);
+
+	return key != NULL && key->token == reveal->token &&
+			       is_backing_off(r, key)
+		       ? key
+		       : NULL;
+}
+
+/* Each back-off is: id u64 | token u64 | end u64 | has failed here u8. The id 0 ends
+ * the list. */
+void view_save_backoffs(const struct ring *r, struct buf *out)
+{
+	const struct reveal *reveals = r->views.reveals.items;
+
+	for (size_t i = 0; i < r->views.reveals.n; i++) {
+		const struct ring_key *key = key_of(r, &reveals[i]);
+
+		if (key == NULL || !(key->hidden & HIDDEN_BACKOFF))
+			continue;
+		buf_u64(out, key->id);
+		buf_u64(out, key->token);
+		buf_u64(out, reveals[i].at_ms);
+		buf_u8(out, (key->hidden & MARK_FAILED_HERE) != 0);
+	}
+	buf_u64(out, 0);
+}
+
+static void end_backoffs(struct ring *r, uint64_t until_ms)
 {
 	const struct reveal *first;
 
 	while ((first = heap_first(&r->views.reveals)) != NULL &&
-	       first->at_ms <= r->now_ms) {
-		struct reveal due;
+	       first->at_ms <= until_ms) {
+		struct ring_key *key = key_of(r, first);
 
-		heap_pop(&r->views.reveals, &soonest_first, &due);
-		struct ring_key *key = machine_find_id(r->keys, due.id);
-
-		if (key == NULL || key->token != due.token ||
-		    !is_backing_off(r, key))
+		heap_remove(&r->views.reveals, &soonest_first, 0);
+		if (key == NULL)
 			continue;
 		set_backoff(r, key, false);
 		view_touch(r, key, false);
 	}
+}
+
+void view_load_backoffs(struct ring *r, struct bytes_in *in)
+{
+	end_backoffs(r, UINT64_MAX);
+	for (struct reveal saved; (saved.id = bytes_u64(in)) != 0;) {
+		saved.token = bytes_u64(in);
+		saved.at_ms = bytes_u64(in);
+		bool has_failed = bytes_u8(in) != 0;
+		struct ring_key *key = key_of(r, &saved);
+
+		if (key == NULL)
+			continue;
+		key->hidden |= has_failed ? MARK_FAILED_HERE : 0;
+		set_backoff(r, key, true);
+		heap_push(&r->views.reveals, &soonest_first, &saved);
+	}
+}
+
+void view_run(struct ring *r)
+{
+	end_backoffs(r, r->now_ms);
 	follow_limits(r);
 	tell_slice(r);
 }

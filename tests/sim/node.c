@@ -414,7 +414,6 @@ void node_start(struct node *n)
 	n->news.n = 0;
 	n->obituary.len = 0;
 	memset(n->said, 0, (world.plan.n_nodes + 1) * sizeof(*n->said));
-	memset(n->shown, 0, sizeof(n->shown));
 	memset(n->disk_busy, 0, sizeof(n->disk_busy));
 	n->held = NULL;
 	n->held_tail = &n->held;
@@ -438,7 +437,12 @@ void node_start(struct node *n)
 		return;
 	}
 	meet_others(n);
-	for (int v = 0; v < RING_N_VIEWS; v++) /* does not report these */
+	/* If the log lacks entries that were applied, a store may replace them. */
+	n->may_miscount = n->passed.len > 0 &&
+			  (n->may_miscount || ring_is_behind(n->ring) ||
+			   n->ring->views.is_unsure);
+	/* The keys at the start are not reported. An upgrade continues the counts. */
+	for (int v = 0; v < RING_N_VIEWS && n->passed.len == 0; v++)
 		n->shown[v] = check_shown(n, (enum ring_view)v);
 	said_tell_all(n);
 	post_node(EVENT_TICK, n, 1);

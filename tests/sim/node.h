@@ -167,6 +167,7 @@ struct node {
 	uint64_t upgrade_us;  /* an upgrade waits until then; 0: none does */
 	uint64_t
 		retire_us; /* it stops then at the latest; 0: it is not stopping */
+	bool may_miscount; /* shown[] is not exact since the last upgrade */
 	struct buf passed; /* for the process that takes over */
 };
 

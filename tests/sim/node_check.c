@@ -769,9 +769,7 @@ static const char *node_waits(struct node *n, uint64_t top)
 		return "it is not ready";
 	if (applied(n) < top)
 		return "it lags behind";
-	/* After an upgrade a key may be reported twice: back-offs begin again,
-	 * and a store may come before the log is applied. */
-	for (int v = 0; v < RING_N_VIEWS && n->ring->succession.index == 0; v++)
+	for (int v = 0; v < RING_N_VIEWS && !n->may_miscount; v++)
 		if (n->shown[v] != check_shown(n, (enum ring_view)v))
 			return told_wrong(n, v);
 	const uint64_t *ids =

@@ -90,7 +90,7 @@ static void test_changes_meanwhile(void)
 /* A key that has failed here waits for its back-off, and then for other nodes' workers. */
 static void test_failed_key(void)
 {
-	for (uint64_t wait_ms = 0; wait_ms <= 1500; wait_ms += 500) {
+	for (uint64_t wait_ms = 0; wait_ms <= 3000; wait_ms += 500) {
 		begin_cluster(3);
 		int i = follower();
 		struct host *h = &hosts[i];
@@ -105,13 +105,14 @@ static void test_failed_key(void)
 		unsigned n_changes = h->n_changes;
 
 		take_over(i, 0);
+		check_int(shows(i, name, RING_VIEW_RECOVER), was_shown);
 		ring_tell_changes(h->ring);
 		wait_until(10, shows(i, name, RING_VIEW_RECOVER), "an offer");
 		run_for(50);
-		check(was_shown || h->n_changes > n_changes, "it is reported");
+		check_int(h->n_changes, n_changes + !was_shown);
 		end_cluster();
 	}
-	ok("a failed key that returns around a takeover is reported");
+	ok("a failed key keeps its timers in a takeover, and is reported once");
 }
 
 static void test_alone(void)
