@@ -228,6 +228,7 @@ struct ring_key {
 	int16_t priority;
 	uint16_t reserve_s;  /* ring_reserve_ms() at a supervised take; or 0 */
 	uint8_t supervision; /* enum ring_supervision, unless it was claimed */
+	uint8_t was_unsupervised; /* its last ended attempt; only in queues */
 
 	/* These share a byte, to keep a key small. */
 	uint8_t state : 3;	/* enum ring_state */
@@ -325,6 +326,16 @@ static inline bool ring_key_runs_again(const struct ring_key *key)
 static inline bool ring_key_is_running(const struct ring_key *key)
 {
 	return key->state == RING_HELD || key->state == RING_RELEASING;
+}
+
+/* Return whether the latest attempt of key, which is in a queue, is known to be
+ * unsupervised. */
+static inline bool ring_key_is_unsupervised(const struct ring_key *key)
+{
+	if (!ring_key_is_running(key))
+		return key->was_unsupervised != 0;
+	return key->supervision == RING_UNSUPERVISED ||
+	       (key->reason == RING_CLAIMED && !ring_key_is_once(key));
 }
 
 /* With less free space on the disk of its state, a node keeps no output; and

@@ -436,12 +436,15 @@ static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 	return ids;
 }
 
+/* An unsupervised attempt stores no output, so reading its file would fail. */
 static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
 	(void)at;
-	return key != NULL && output_latest(key) != 0 ? key->name : NULL;
+	if (key == NULL || ring_key_is_unsupervised(key))
+		return NULL;
+	return output_latest(key) != 0 ? key->name : NULL;
 }
 
 static uint32_t queue_of(struct tree *t, uint64_t id)

@@ -357,6 +357,13 @@ void history_keep_begin(const struct machine *k, struct ring_key *key)
 		extra_rare_of(key)->began_us = began_us;
 }
 
+/* Call this when an attempt of key ends. */
+static void keep_supervision(const struct machine *k, struct ring_key *key)
+{
+	if (k->level >= RING_WAS_UNSUPERVISED_LEVEL && key->queue != RING_TOP)
+		key->was_unsupervised = ring_key_is_unsupervised(key);
+}
+
 void history_add(const struct machine *k, struct ring_key *key,
 		 const struct ending *e)
 {
@@ -376,6 +383,7 @@ void history_add(const struct machine *k, struct ring_key *key,
 		event.began_us = machine_began_us(k, key);
 		event.number = ring_key_attempt(key);
 		event.node = key->holder;
+		keep_supervision(k, key);
 	}
 	text_replace(&event.why, e->why.base, e->why.len);
 	append(key, &event);
@@ -408,6 +416,7 @@ void history_add_success(const struct machine *k, struct ring_key *key)
 	key->began_us = 0;
 	if (k->level < RING_QUEUES_LEVEL || !ring_key_is_running(key))
 		return;
+	keep_supervision(k, key);
 	if (has_history(key))
 		history_add(
 			k, key,

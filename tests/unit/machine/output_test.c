@@ -47,6 +47,38 @@ static void test_life(void)
 	world_end("a short output is counted and stored, until a retry");
 }
 
+static bool is_unsupervised_after(uint32_t q, uint8_t is_unsupervised,
+				  enum ring_op_type end)
+{
+	check_int(ask(q, (struct ring_op){.type = RING_TAKE,
+					  .name = "k",
+					  .args.is_unsupervised =
+						  is_unsupervised}),
+		  0);
+	check_int(act(q, end, "k"), 0);
+	snapshot();
+	return ring_key_is_unsupervised(key(q, "k"));
+}
+
+static void test_unsupervised(unsigned level)
+{
+	const bool is_recorded = level >= RING_WAS_UNSUPERVISED_LEVEL;
+
+	world_begin(level, RING_KEEP_S, 1);
+	uint32_t q = make_queue("q");
+
+	check_int(submit(q, "k", 0), 0);
+	check_int(is_unsupervised_after(q, 1, RING_KEEP), is_recorded);
+	check_int(act(q, RING_RETRY, "k"), 0);
+	check_int(is_unsupervised_after(q, 0, RING_RETURN), is_recorded);
+	check_int(is_unsupervised_after(q, 0, RING_PARK), false);
+	check_int(act(q, RING_RETRY, "k"), 0);
+	check_int(is_unsupervised_after(q, 1, RING_RETURN), false);
+	check_int(is_unsupervised_after(q, 1, RING_GIVE), is_recorded);
+	world_end(is_recorded ? "a key records an unsupervised attempt"
+			      : "but not below its feature level");
+}
+
 static void test_fingerprint(void)
 {
 	world_begin(RING_LEVEL, RING_KEEP_S, 1);
@@ -113,6 +145,8 @@ static void run(uint64_t seed)
 {
 	(void)seed;
 	test_life();
+	test_unsupervised(RING_WAS_UNSUPERVISED_LEVEL);
+	test_unsupervised(RING_WAS_UNSUPERVISED_LEVEL - 1);
 	test_fingerprint();
 	test_room();
 	test_level();
