@@ -3,6 +3,7 @@
  * (machine/queue/shards.c). Each move interrupts a consumer, so it is cautious:
  *
  * - it begins when the nodes of the queue have been the same for the calm time;
+ *   a brief lack of idle workers does not restart that time;
  * - a node that keeps going and coming back has to stay twice as long each time
  *   before keys are moved to it, as in route flap damping (RFC 2439);
  * - only a few keys of a queue are asked for at a time;
@@ -39,6 +40,8 @@ struct spread_queue {
 	struct attendee *attendees;
 	struct calm calm;
 	bool is_moving; /* the calm time is over, and keys are left to move */
+	uint64_t
+		stalled_ms; /* since when only idle workers are lacking; or 0 */
 	uint64_t asked_ms;
 	uint32_t n_stuck;
 	UT_hash_handle hh;
@@ -154,17 +157,53 @@ static bool has_come(struct ring *r, uint64_t at_ms)
 	return at_ms <= r->now_ms;
 }
 
+/* Return whether a node would get a larger share if it had more idle workers. */
+static bool lacks_workers(const struct ring_shards *s)
+{
+	uint64_t total_weight = 0;
+
+	for (size_t i = 0; i < s->n_nodes; i++)
+		if (!s->nodes[i].is_draining)
+			total_weight += s->nodes[i].weight;
+	for (size_t i = 0; i < s->n_nodes; i++) {
+		const struct ring_shard_node *n = &s->nodes[i];
+
+		if (!n->is_draining && n->share == n->capacity &&
+		    n->share * total_weight < (uint64_t)s->n_shards * n->weight)
+			return true;
+	}
+	return false;
+}
+
+/* Return whether the next surplus needs a new calm time. A service that starts a
+ * worker whenever one gets a key has no idle worker for a moment after each move.
+ * The surplus is 0 then, although the queue is not balanced. */
+static bool has_settled(const struct ring *r, struct spread_queue *q,
+			const struct ring_shards *s)
+{
+	bool has_expired =
+		q->stalled_ms != 0 &&
+		r->now_ms - q->stalled_ms >= ring_settings(r)->calm_ms;
+
+	if (s->n_surplus > 0 || s->n_moving > 0)
+		q->stalled_ms = 0;
+	else if (q->stalled_ms == 0)
+		q->stalled_ms = r->now_ms;
+	return has_expired || (s->n_surplus == 0 && !lacks_workers(s));
+}
+
 static bool is_time(struct ring *r, struct spread_queue *q,
 		    const struct ring_shards *s)
 {
 	bool has_changed = call_roll(r, q, s);
 
-	if (has_changed || s->n_surplus == 0)
+	if (has_settled(r, q, s) ||
+	    (has_changed && (q->is_moving || s->n_surplus == 0))) {
 		q->is_moving = false;
-	if (s->n_surplus == 0 || q->is_moving) {
 		calm_clear(&q->calm);
-		return q->is_moving;
 	}
+	if (s->n_surplus == 0 || q->is_moving)
+		return s->n_surplus > 0;
 	if (has_changed || !q->calm.is_waiting)
 		calm_note(&q->calm, r->now_ms);
 	q->is_moving = has_come(r, begin_ms(r, q, s));
