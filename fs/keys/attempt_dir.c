@@ -24,6 +24,7 @@
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile_impl.h"
+#include "fs/keys/worker.h"
 #include "fs/text/attempt_path.h"
 #include "fs/vfs/sharing.h"
 #include "fs/workarounds/workarounds.h"
@@ -118,6 +119,7 @@ static void end_attempt(struct call *c, const struct ring_key *key,
 {
 	restrict_to(c, key);
 	call_set_op(c, type);
+	worker_explain(c, key);
 	if (c->to != NULL)
 		sharing_commit(c, NULL);
 	else /* An unlink locks only the attempt's own directory. */

@@ -26,6 +26,7 @@ struct take {
 	struct taker *taker;	    /* while it is asking */
 	struct worker *reservation; /* while a key is reserved */
 	struct call *reader;	    /* a blocked read, or NULL */
+	struct take_error error;
 };
 
 static bool has_path(const struct take *f)
@@ -148,13 +149,13 @@ static void read_take(struct call *c)
 {
 	struct take *f = c->handle->take;
 
-	if (f == NULL) {
-		call_reply(c, 0);
+	/* All open files would share what is read into the page cache (fuse 13). */
+	if (pages_are_wanted(&c->fi)) {
+		call_reply(c, -EINVAL);
 		return;
 	}
-	/* The kernel would discard what it reads into the page cache (fuse 13). */
-	if (pages_are_wanted(&c->fi) || f->reader != NULL) {
-		call_reply(c, f->reader != NULL ? -EBUSY : -EINVAL);
+	if (f == NULL || f->reader != NULL) {
+		call_reply(c, f == NULL ? 0 : -EBUSY);
 		return;
 	}
 	int rc = ask(f, c->req, c);
@@ -165,6 +166,26 @@ static void read_take(struct call *c)
 	}
 	f->reader = c;
 	call_wait_long(c, on_left, f);
+}
+
+/* After an upgrade, a file whose key was given back has no worker. */
+static void add_error(struct take *f, const char *bytes, size_t n)
+{
+	take_error_add(&f->error, bytes, n);
+	if (f->handle->worker != NULL)
+		worker_set_error(f->handle->worker, &f->error);
+}
+
+/* Valid replies: write; err EPERM. */
+static void write_take(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct take *f = c->handle->take;
+	bool is_delivered = f != NULL && f->core.state == TAKE_DELIVERED;
+
+	(void)off;
+	if (is_delivered)
+		add_error(f, bytes, n);
+	call_reply(c, is_delivered ? 0 : -EPERM);
 }
 
 /* The result of ask() is reported by the next read. */
@@ -208,8 +229,8 @@ static void release(struct tree *t, struct handle *h)
 {
 	if (h->take != NULL)
 		step(h->take, TAKE_ON_WITHDRAW, NULL);
-	free(h->take);
 	worker_release(t, h);
+	free(h->take);
 }
 
 /* ---- Upgrades ---- */
@@ -230,6 +251,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_u8(out, f->core.state);
 	buf_u64(out, key != NULL ? key->id : 0);
 	buf_u64(out, key != NULL ? key->token : 0);
+	buf_chunk(out, f->error.bytes, f->error.len);
 }
 
 /* A reservation begins anew, because nobody could read during the upgrade. */
@@ -246,6 +268,11 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	uint64_t id = bytes_u64(in);
 	uint64_t token = bytes_u64(in);
 
+	if (bytes_left(in) > 0) { /* 1.6.0 saves no error */
+		const struct bytes_in error = bytes_chunk(in);
+
+		add_error(f, (const char *)error.at, bytes_left(&error));
+	}
 	if (state == TAKE_ASKING) {
 		step(f, TAKE_ON_POLL, NULL);
 	} else if (state == TAKE_DELIVERED) {
@@ -260,6 +287,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 static const struct files take_files = {
 	.open = open_take,
 	.read = read_take,
+	.write = write_take,
 	.poll = poll_take,
 	.is_readable = is_readable,
 	.flock = refuse_flock,

@@ -43,8 +43,9 @@ struct worker {
 	bool is_shared; /* that thread had other keys when it lost one */
 	bool is_kept;	/* until until_ms, for that call */
 	uint64_t until_ms;
-	struct worker *prev, *next; /* list of those with is_kept */
-	UT_hash_handle hh;	    /* by token, unless that is 0 */
+	const struct take_error *error; /* or NULL */
+	struct worker *prev, *next;	/* list of those with is_kept */
+	UT_hash_handle hh;		/* by token, unless that is 0 */
 };
 
 struct workers {
@@ -156,19 +157,28 @@ static bool is_sole(const struct worker *w, const struct ring_key *key)
 	       (key->queue == RING_TOP || key->flags & RING_FLAG_DISPATCHED);
 }
 
+static struct ring_bytes error_of(const struct worker *w)
+{
+	return w != NULL && w->error != NULL ? take_error_text(w->error)
+					     : (struct ring_bytes){0};
+}
+
 /* Make the operation that gives the key back. If nobody has begun to work on
  * it, it does not count as a failure. */
 static struct ring_op giving(const struct worker *w, const struct ring_key *key)
 {
-	static const char why[] = RING_ERROR_WORKER;
+	struct ring_bytes why = error_of(w);
 
+	if (why.len == 0)
+		why = (struct ring_bytes){RING_ERROR_WORKER,
+					  strlen(RING_ERROR_WORKER)};
 	return (struct ring_op){
 		.type = w->has_begun ? RING_GIVE : RING_RETURN,
 		.name = key->name,
 		.id = key->id,
 		.token = key->token,
-		.note = w->has_begun ? why : NULL,
-		.note_len = w->has_begun ? sizeof(why) - 1 : 0,
+		.note = w->has_begun ? why.base : NULL,
+		.note_len = w->has_begun ? (uint32_t)why.len : 0,
 		.as_owner = true,
 		.args.outcome = w->has_begun ? RING_OUTCOME_WORKER_DIED : 0,
 		.args.cause = w->has_begun ? RING_CAUSE_WORKER_DIED : 0,
@@ -405,6 +415,27 @@ void worker_adopt(struct call *c, struct worker *w)
 	w->handle = h;
 	worker_begin(w, c->pid);
 	tree_lock_take(c->tree, h);
+}
+
+void worker_set_error(struct worker *w, const struct take_error *error)
+{
+	w->error = error;
+}
+
+void worker_explain(struct call *c, const struct ring_key *key)
+{
+	if ((c->op.type != RING_GIVE && c->op.type != RING_PARK) ||
+	    c->op.args.is_excused || !ring_key_is_running(key))
+		return;
+	const struct ring_bytes why = error_of(worker_of_key(c->tree, key));
+
+	if (why.len == 0)
+		return;
+	text_add(&c->note, why.base, why.len);
+	c->op.note = c->note.base;
+	c->op.note_len = (uint32_t)c->note.len;
+	/* Otherwise the cause would be inferred from the text. */
+	c->op.args.cause = RING_CAUSE_FAILURE;
 }
 
 const struct ring_key *worker_key(const struct worker *w)

@@ -24,6 +24,7 @@
 #ifndef FS_KEYS_WORKER_H
 #define FS_KEYS_WORKER_H
 
+#include "fs/keys/take_error.h"
 #include "fs/vfs/vfs.h"
 
 /* For struct files of recover/. Replies: 0, EWOULDBLOCK, EINTR, ENOLCK (the
@@ -45,6 +46,10 @@ void worker_end(struct worker *w);
 void worker_lock(struct worker *w);
 /* Begin the work of w, which must still have its key. The open file of c takes w. */
 void worker_adopt(struct call *c, struct worker *w);
+/* Use error as the reason if the attempt of w fails. It is borrowed until w ends. */
+void worker_set_error(struct worker *w, const struct take_error *error);
+/* If the operation of c gives back or parks key, add the error of the key's worker. */
+void worker_explain(struct call *c, const struct ring_key *key);
 /* Return the key of w, or NULL if it is lost. */
 const struct ring_key *worker_key(const struct worker *w);
 /* Return whether a worker has taken or reserved key. */

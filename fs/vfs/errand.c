@@ -20,6 +20,7 @@ struct errand {
 	struct call *call; /* waits for the first answer; or NULL */
 	struct errand *prev, *next;
 	char name[RING_NAME_MAX + 1];
+	char note[];
 };
 
 static void forget(struct errand *e)
@@ -67,13 +68,15 @@ static void on_left(void *errand)
 
 static struct errand *add(struct tree *t, const struct ring_op *op)
 {
-	struct errand *e = xcalloc(1, sizeof(*e));
+	struct errand *e = xcalloc(1, sizeof(*e) + op->note_len);
 
 	assert(op->id != 0 && (op->token != 0 || op->args.is_producer));
 	e->tree = t;
 	e->op = *op;
 	memcpy(e->name, op->name, strlen(op->name) + 1);
 	e->op.name = e->name;
+	if (op->note_len > 0)
+		e->op.note = memcpy(e->note, op->note, op->note_len);
 	DL_APPEND(t->errands, e);
 	return e;
 }

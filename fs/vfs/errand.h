@@ -12,8 +12,8 @@
 #include "fs/vfs/vfs.h"
 
 /* Submit op until it is carried out. It may be carried out twice, or much later,
- * so it must have an id, and either a token or args.is_producer. op and its
- * name are copied, its note must stay valid. c, if not NULL, is answered after
+ * so it must have an id, and either a token or args.is_producer. op, its
+ * name and its note are copied. c, if not NULL, is answered after
  * the first attempt, always with 0: the ring may be unavailable for long. */
 void errand_run(struct tree *t, const struct ring_op *op, struct call *c);
 

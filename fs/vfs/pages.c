@@ -12,6 +12,8 @@
 #define UNKNOWN_SIZE ((off_t)-1)
 /* Cached instead of an unknown size. No reader gets that far. */
 #define ENDLESS_SIZE ((off_t)1 << 50)
+/* Cached for `take`. It exceeds the length of any attempt's path. */
+#define TAKE_SIZE 512
 
 enum contents {
 	CONTENTS_LIVE,	   /* each read returns the current contents */
@@ -92,7 +94,7 @@ static struct size_range tell_size(fuse_ino_t ino, off_t size)
 }
 
 /* The kernel's own handling is right for these: the contents of an inode never
- * change, only grow, or change only by local writes. */
+ * change, only grow, or change only by local writes. `take` has its own rule. */
 static bool is_ordinary(const struct dir *d)
 {
 	return d->which == TREE_STATUS || d->which == TREE_EVENTS ||
@@ -517,6 +519,11 @@ static off_t size_to_cache(struct cached_inode *inode, off_t size)
 	return inode->size;
 }
 
+static bool is_take(const struct tree *t, fuse_ino_t ino)
+{
+	return tree_dir_of(t, ino) == t->dirs[TREE_TAKE];
+}
+
 /* Return whether each fstat(2) of inode must reach the daemon. */
 static bool awaits_asker(const struct cached_inode *inode)
 {
@@ -528,7 +535,9 @@ int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 	struct cached_inode *inode = find(fuse_req_userdata(req), e->ino);
 	struct fuse_entry_param cached = *e;
 
-	cached.attr.st_size = size_to_cache(inode, e->attr.st_size);
+	cached.attr.st_size = is_take(fuse_req_userdata(req), e->ino)
+				      ? TAKE_SIZE
+				      : size_to_cache(inode, e->attr.st_size);
 	if (cached.attr.st_size != e->attr.st_size || awaits_asker(inode))
 		cached.attr_timeout = 0;
 	if (range_slot(e->ino)->ino != e->ino)
@@ -572,6 +581,11 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 	struct cached_inode *inode = find(t, ino);
 
 	/* stat(2) gets the reply in any case. */
+	if (is_take(t, ino)) {
+		if (!is_seek)
+			drop_attributes(t, ino);
+		return fuse_reply_attr(req, st, 0);
+	}
 	if (inode != NULL &&
 	    !may_cache(inode, st->st_size, fuse_req_ctx(req)->pid, is_seek))
 		drop_attributes(t, ino);

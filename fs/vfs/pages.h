@@ -22,6 +22,11 @@
  * for pages is a page fault, so rule 2 never applies. The size still matters there,
  * because copy_file_range(2) stops at it on all kernels.
  *
+ * The open files of `take` share an inode but not their contents, so it refuses all
+ * requests for pages. Each lookup caches a size that covers any path, so that the kernel
+ * does ask. stat(2) always reaches the daemon and shows 0, because some programs read
+ * no more than a nonzero size.
+ *
  * One case is beyond the daemon's control. After an open with O_TRUNC, the
  * kernel sets the cached size to 0 until the next write, lookup or stat(2).
  * Only a different INIT reply would prevent that, and upgrades need the same.
