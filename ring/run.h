@@ -147,6 +147,10 @@ int ring_obituary(struct ring *r, uint64_t now_ms, const void *bytes,
  * given back as before. */
 void ring_end_work(struct ring *r, uint64_t now_ms);
 
+/* Return whether a queue may still assign a key to this node for an unsupervised caller
+ * of RING_NEXT, or such a key is being returned. That outlasts the callers by a commit. */
+bool ring_has_unsupervised_demand(const struct ring *r);
+
 /* If this node is elastic, begin to hand over its vote, because it will stop. */
 void ring_retire(struct ring *r, uint64_t now_ms);
 

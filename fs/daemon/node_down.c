@@ -22,6 +22,7 @@
 #include "fs/daemon/exitcode.h"
 #include "fs/fuse/placeholder.h"
 #include "fs/herald/fence.h"
+#include "fs/keys/take.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/mount/mountpoint.h"
@@ -34,6 +35,7 @@
 
 #define CLOSE_MS     1000 /* time for writing the members' latest records */
 #define HAND_OVER_MS 800  /* time for another voter to take over the log */
+#define HAND_BACK_MS 1000 /* time for giving back the keys of `take` */
 #define RETRIES_MS   1000 /* time for retrying callers to fetch their results */
 
 static void close_handle(uv_handle_t *handle, void *data)
@@ -160,13 +162,39 @@ void node_stop(struct node *n)
 	on_mount_closed(n);
 }
 
+static bool has_grace(const struct node *n)
+{
+	return n->options->restart_grace_ms > 0 && n->tree != NULL;
+}
+
 /* Return whether a command still runs here whose key would be offered, and
  * begun again, when this node stops. Without a lease this node has nothing left
- * to keep; with a restart grace it keeps its keys, and the commands go on. */
+ * to keep; with a restart grace it keeps its keys, and the commands go on. Then
+ * it waits only for the keys of `take`. */
 static bool must_wait(struct node *n)
 {
-	return n->ring != NULL && n->options->restart_grace_ms == 0 &&
-	       ring_is_shown(n->ring) && node_has_workers(n);
+	struct ring_status status;
+
+	if (n->ring == NULL || !ring_is_shown(n->ring))
+		return false;
+	if (!has_grace(n))
+		return node_has_workers(n);
+	ring_status(n->ring, &status);
+	return take_has_keys(n->tree) ||
+	       (status.has_quorum && ring_has_unsupervised_demand(n->ring));
+}
+
+/* Give back the keys that `take` still has. Returns whether there were any. */
+static bool hand_back(struct node *n)
+{
+	size_t n_keys =
+		has_grace(n) && !n->stopping ? take_hand_back(n->tree) : 0;
+
+	if (n_keys > 0)
+		log_info(
+			"giving back the unfinished keys of take and next: %zu",
+			n_keys);
+	return n_keys > 0;
 }
 
 /* Return whether this node still has to hand the log over. Without its vote, the
@@ -218,6 +246,8 @@ void node_stop_after_work(struct node *n)
 	n->term_ms = boot_ms();
 	if (n->ring != NULL)
 		ring_retire(n->ring, n->term_ms);
+	if (has_grace(n) && !n->stopping)
+		take_stop(n->tree);
 	if (n->stopping || n->stop_ms != 0) {
 		node_stop(n);
 	} else if (must_wait(n) || is_retiring(n) ||
@@ -255,6 +285,8 @@ uint32_t node_stop_when_ready(struct node *n, uint64_t now_ms)
 			log_info("another voter leads the log now");
 		if (is_done || is_late)
 			stop_after_retries(n);
+	} else if (is_late && hand_back(n)) {
+		n->stop_ms = now_ms + HAND_BACK_MS;
 	} else if (is_late || (!must_wait(n) && !is_retiring(n))) {
 		uint32_t linger_ms =
 			n->stopping ? 0 : node_linger_ms(n, now_ms);

@@ -115,6 +115,10 @@ static void open_next(struct call *c)
 		call_reply(c, -ESTALE);
 		return;
 	}
+	if (c->fi.flags & O_NONBLOCK && !takers_serve_files(t)) {
+		call_reply(c, -EAGAIN);
+		return;
+	}
 	struct slot *s = add_slot(t, c->id);
 	const struct taker_config config = {
 		.queue = c->queue,

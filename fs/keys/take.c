@@ -3,12 +3,13 @@
  * then its worker. take_core.h has the rules.
  *
  * The file has no attributes and size 0, so all open files of a queue share one inode. */
-#include "fs/keys/dirs.h"
+#include "fs/keys/take.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 #include "fs/keys/attempts.h"
+#include "fs/keys/dirs.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/take_core.h"
 #include "fs/keys/taker.h"
@@ -231,6 +232,51 @@ static void release(struct tree *t, struct handle *h)
 		step(h->take, TAKE_ON_WITHDRAW, NULL);
 	worker_release(t, h);
 	free(h->take);
+}
+
+/* ---- Stopping ---- */
+
+/* Return the worker of h, if h is an open `take` or `next` that has a key. */
+static struct worker *holder_of(const struct handle *h)
+{
+	struct worker *w = h->worker;
+
+	if (h->take == NULL && h->files != dir_next.files)
+		return NULL;
+	if (h->take != NULL && h->take->core.state == TAKE_RESERVED)
+		w = h->take->reservation;
+	return w != NULL && worker_key(w) != NULL ? w : NULL;
+}
+
+void take_stop(struct tree *t)
+{
+	takers_stop_files(t);
+	for (struct handle *h = t->handles; h != NULL; h = h->hh.next)
+		if (h->take != NULL && h->take->core.state == TAKE_RESERVED)
+			step(h->take, TAKE_ON_WITHDRAW, NULL);
+}
+
+bool take_has_keys(const struct tree *t)
+{
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
+		if (holder_of(h) != NULL)
+			return true;
+	return takers_ask_for_files(t) || t->errands != NULL;
+}
+
+size_t take_hand_back(struct tree *t)
+{
+	size_t n = 0;
+
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
+		struct worker *w = holder_of(h);
+
+		if (w != NULL) {
+			worker_stop(w);
+			n++;
+		}
+	}
+	return n;
 }
 
 /* ---- Upgrades ---- */

@@ -40,6 +40,8 @@ struct takers {
 	struct taker *asking;  /* they wait for the ring's answer */
 	struct taker *refused; /* by a queue; they ask at again_ms */
 	uint64_t again_ms;     /* 0: nothing was refused */
+	struct taker *stopped; /* they never ask again */
+	bool are_files_stopped;
 
 	/* The top level. */
 	struct taker *idle; /* next in turn first */
@@ -75,6 +77,17 @@ static void move_to(struct taker *k, struct taker **list)
 	k->list = list;
 	if (list != NULL)
 		DL_APPEND(*list, k);
+}
+
+/* Set k aside if it must get no more keys. Returns whether it was. */
+static bool set_aside(struct taker *k)
+{
+	struct takers *takers = takers_of(k->tree);
+
+	if (!takers->are_files_stopped || !k->config.is_unsupervised)
+		return false;
+	move_to(k, &takers->stopped);
+	return true;
 }
 
 static void taker_free(struct taker *k)
@@ -134,6 +147,8 @@ static void on_missed(struct taker *k, uint64_t id, int rc)
 		taker_free(k);
 		return;
 	}
+	if (set_aside(k))
+		return;
 	move_to(k, NULL);
 	k->list = &takers->idle;
 	DL_PREPEND(takers->idle, k);
@@ -326,7 +341,7 @@ static void ask_queue(struct taker *k)
 {
 	const struct tree *t = k->tree;
 
-	if (t->draining || (t->is_held && !k->config.is_nowait))
+	if (set_aside(k) || t->draining || (t->is_held && !k->config.is_nowait))
 		return;
 	k->op = op_for(k, (struct ring_op){
 				  .type = RING_NEXT,
@@ -348,6 +363,8 @@ struct taker *taker_start(struct tree *t, const struct taker_config *config)
 	assert(config->queue != RING_TOP || !config->is_nowait);
 	k->tree = t;
 	k->config = *config;
+	if (set_aside(k))
+		return k;
 	if (is_at_top(k)) {
 		move_to(k, &takers_of(t)->idle);
 	} else {
@@ -370,6 +387,34 @@ void taker_cancel(struct taker *k)
 uint64_t taker_pending_id(const struct taker *k)
 {
 	return k->list == &takers_of(k->tree)->asking ? k->key_id : 0;
+}
+
+void takers_stop_files(struct tree *t)
+{
+	struct takers *takers = takers_of(t);
+
+	takers->are_files_stopped = true;
+	for (struct taker *k = takers->idle, *next = NULL; k; k = next) {
+		next = k->next;
+		set_aside(k);
+	}
+	for (struct taker *k = takers->asking; k != NULL; k = k->next)
+		if (k->config.is_unsupervised && !k->config.is_nowait &&
+		    !is_at_top(k))
+			ring_abandon(t->ring, &k->request);
+}
+
+bool takers_serve_files(const struct tree *t)
+{
+	return !takers_of(t)->are_files_stopped;
+}
+
+bool takers_ask_for_files(const struct tree *t)
+{
+	for (const struct taker *k = takers_of(t)->asking; k; k = k->next)
+		if (k->config.is_unsupervised)
+			return true;
+	return false;
 }
 
 /* ---- Events of the tree ---- */
@@ -430,7 +475,7 @@ void takers_init(struct tree *t)
 void takers_finish(struct tree *t)
 {
 	assert(takers_of(t)->asking == NULL && takers_of(t)->refused == NULL &&
-	       takers_of(t)->idle == NULL);
+	       takers_of(t)->idle == NULL && takers_of(t)->stopped == NULL);
 	offers_finish(&takers_of(t)->offers);
 	free(takers_of(t));
 }

@@ -43,6 +43,7 @@ struct worker {
 	bool is_shared; /* that thread had other keys when it lost one */
 	bool is_kept;	/* until until_ms, for that call */
 	uint64_t until_ms;
+	bool is_stopped;		/* by worker_stop() */
 	const struct take_error *error; /* or NULL */
 	struct worker *prev, *next;	/* list of those with is_kept */
 	UT_hash_handle hh;		/* by token, unless that is 0 */
@@ -188,6 +189,17 @@ static struct ring_op giving(const struct worker *w, const struct ring_key *key)
 	};
 }
 
+/* Change op so that its attempt ends without a failure. */
+static void excuse(struct ring_op *op)
+{
+	static const char why[] = "its daemon was stopped";
+
+	op->note = why;
+	op->note_len = sizeof(why) - 1;
+	op->args = (struct ring_args){.is_excused = 1,
+				      .cause = RING_CAUSE_STOPPED};
+}
+
 /* Give back the key of w. From now on w has nothing, and a flock in the
  * meantime must not be told otherwise. c, if not NULL, is answered when it is
  * done. */
@@ -211,6 +223,8 @@ static void give_back(struct worker *w, struct call *c)
 		tree_lock_renew(w->tree, w->lock->id, 0);
 	struct ring_op op = giving(w, key);
 
+	if (w->is_stopped && w->has_begun)
+		excuse(&op);
 	/* The end of a worker whose key is asked for is a handover. If the key
 	 * is no longer asked for by then, the second errand gives it back. But
 	 * the command of a retaken key may outlive its worker. */
@@ -415,6 +429,12 @@ void worker_adopt(struct call *c, struct worker *w)
 	w->handle = h;
 	worker_begin(w, c->pid);
 	tree_lock_take(c->tree, h);
+}
+
+void worker_stop(struct worker *w)
+{
+	w->is_stopped = true;
+	give_back(w, NULL);
 }
 
 void worker_set_error(struct worker *w, const struct take_error *error)

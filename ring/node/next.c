@@ -460,6 +460,14 @@ uint64_t next_due_ms(const struct ring *r)
 	return due_ms > r->now_ms ? due_ms : r->now_ms;
 }
 
+bool ring_has_unsupervised_demand(const struct ring *r)
+{
+	for (const struct pool *p = r->takers.pools; p != NULL; p = p->hh.next)
+		if (p->key.is_unsupervised)
+			return true;
+	return false;
+}
+
 void next_cancel(struct ring *r)
 {
 	for (struct pool *p = r->takers.pools; p != NULL; p = p->hh.next)
