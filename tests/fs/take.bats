@@ -143,6 +143,42 @@ assert os.pread(take, 1000, 0) == path'
 	done
 }
 
+@test "BusyBox's cat, which uses sendfile, reads each path although the size is 0" {
+	need busybox
+	start
+	for root in "${ROOTS[@]}"; do
+		cd "$root"
+		submit . a b
+		exec 7<>take 8<>take
+		[ "$(busybox cat take | wc -c)" = 0 ]
+		[ "$(stat -c %s - <&7)" = 0 ]
+		[[ $(busybox cat <&7) == .attempts/*/a ]]
+		[[ $(busybox cat <&8) == .attempts/*/b ]]
+		exec 7>&- 8>&-
+	done
+}
+
+@test "output/ lists the attempts of work, but not those of take or a claim" {
+	start
+	cd "$Q"
+	submit . finished parked retried running
+	for dir in 'done' parked parked; do { read -r job && mv "$job" $dir/; } <>take; done
+	exec 7<>take
+	read -r <&7
+	touch keys/claimed
+	mv owned/claimed done/
+	[ -z "$(ls output)" ]
+	run -1 cat output/finished
+	[[ $output == *'No data available'* ]]
+	mv parked/retried recover/
+	spawn "$RINGFS_BIN" work -m "$M" -Q q -- echo 7>&-
+	wait_for 20 test -e done/retried
+	kill $!
+	wait $!
+	[ "$(ls output)" = retried ]
+	tar -cf "$T/backup.tar" output
+}
+
 @test "killing the reader of a path is a failed attempt, and killing a waiter is not" {
 	start
 	for root in "${ROOTS[@]}"; do
