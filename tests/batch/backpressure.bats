@@ -44,7 +44,7 @@ abandon() {
 	ends w 0
 }
 
-@test "a slow reader pauses the commands, with state and TMPDIR on one small disk" {
+@test "a slow consumer pauses the commands when the state and TMPDIR share a small disk" {
 	need root
 	small_state a 130m
 	batch_node
@@ -74,7 +74,7 @@ abandon() {
 	ran 30
 }
 
-@test "with -k, they give way to a first item that must start again and needs their space" {
+@test "with -k, later results are fetched early when a retry of the first item needs their space" {
 	small_tmpdir 60m
 	small_node
 	{ echo 1-10M && seq -f '%g-1M' 2 22; } >m.in

@@ -14,7 +14,7 @@ worker_of() { # NAME: the process that starts the commands
 	echo "$pid"
 }
 
-@test "a batch of files gives the serial result, whoever is killed" {
+@test "a batch prints the serial result although its processes are killed" {
 	local n=${FILES:-200} i line
 	three_nodes
 	for ((i = 1; i <= n; i++)); do
@@ -68,7 +68,7 @@ worker_of() { # NAME: the process that starts the commands
 	ends b 0
 }
 
-@test "the same line on three machines runs each item once, and all print the result" {
+@test "the same map command on three machines runs each item once, and each prints all results" {
 	local id
 	three_nodes
 	for id in a b c; do
@@ -89,7 +89,7 @@ worker_of() { # NAME: the process that starts the commands
 # Its output is too long for the log.
 LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 
-@test "output that has died with its node is made again" {
+@test "an item runs again if its output is lost with its node" {
 	three_nodes
 	seq 5 >list
 	ringfs map -m c/mnt -Q q -- sh -c "$LONG" <list
@@ -98,7 +98,7 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 	output_is < <(seq -f '%600g a' 5)
 }
 
-@test "output that is never stored is made again a few times, and then is a failure" {
+@test "an item whose output is never stored runs again a few times, and then fails" {
 	batch_node
 	mkdir "$M/queues/q"
 	start m map -Q q -a <(echo k)
@@ -111,7 +111,7 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 	[[ $(tail -n 1 m.err) == "ringfs: map: 'k': "*output* ]]
 }
 
-@test "a node whose disk for output is full leaves its items to be made elsewhere" {
+@test "the items of a node with a full output disk run on other nodes" {
 	need root
 	batch_node
 	join_node b a
@@ -128,7 +128,7 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 	output_is < <(seq -f '%600g a' 3)
 }
 
-@test "map and wait outlast the loss of the majority" {
+@test "map and wait survive a loss of quorum" {
 	three_nodes
 	mkdir "$M/queues/q"
 	ringfs submit -Q q 1

@@ -11,7 +11,7 @@ dry() { # ARG...
 	RINGFS=/nowhere ringfs map --dry-run "$@"
 }
 
-@test "in each place of a script an item is one word, and never code" {
+@test "an item expands to one word, and is never executed, wherever a script uses it" {
 	local script items=('$(touch run)'\''"' '`touch run`' '; touch run #' $'a\n* \\ b' '${x=1}' -n)
 	batch_node
 	while read -r script; do
@@ -40,7 +40,7 @@ dry() { # ARG...
 	[ ! -e run ]
 }
 
-@test "a script that would make code of an item, or has no place for it, is refused" {
+@test "a script is refused if it would execute an item, or cannot take one" {
 	local script
 	for script in '{}' 'true; "{}" x' 'echo $({})' 'true |' '' 'echo "{}' 'echo # {}' \
 		$'cat <<E\n{}\nE'; do
@@ -53,7 +53,7 @@ dry() { # ARG...
 	[[ $stderr == *'item 2: {} is used in shell arithmetic'* ]]
 }
 
-@test "::: names the items unless release 1.1.0 would have read some" {
+@test "::: lists the items, except where release 1.1.0 would read them from stdin or -a" {
 	batch_node
 	run -0 ringfs map -k echo ::: a b </dev/null
 	output_is <<<$'a\nb'
@@ -68,7 +68,7 @@ dry() { # ARG...
 	output_is <<<"echo ':::' a c"
 }
 
-@test "marks without their option are text, and that is said once" {
+@test "a placeholder that no option enables stays literal, with one warning" {
 	batch_node
 	run -0 --separate-stderr ringfs map -k echo '{1}' '{%}' <<<$'a\nb'
 	output_is <<<$'{1} {%} a\n{1} {%} b'
@@ -79,7 +79,7 @@ dry() { # ARG...
 	output_is <<<"sh -c 'echo \${1}' sh a"
 }
 
-@test "a line that lacks a column is named, and the others go on" {
+@test "a line that lacks a column is reported, and the other lines still run" {
 	batch_node
 	run -64 --separate-stderr ringfs map -k -Q q --colsep , echo '{2}' <<<$'a,b\nc\nd,e'
 	output_is <<<$'b\ne'
@@ -88,7 +88,7 @@ dry() { # ARG...
 	[[ $output == *'line 4: it has no column for {3}'* ]]
 }
 
-@test "lists that are empty, missing or too many are refused before anything is made" {
+@test "lists that are empty, missing or have too many combinations are refused up front" {
 	local digits=(::: {0..9})
 	batch_node
 	run -64 ringfs map echo ::: </dev/null
@@ -164,7 +164,7 @@ dry() { # ARG...
 	[ "$(sort ran | xargs)" = 'a-0 a-1 b-0 b-1 c-0 c-1' ]
 }
 
-@test "--retry-failed without the items is refused, and others that have failed are counted" {
+@test "--retry-failed needs input, and reports the number of failed items outside that input" {
 	local line=(map --attempts 1 -c 'exit $(({} * ${BAD-0}))')
 	batch_node
 	BAD=1 run -1 ringfs "${line[@]}" --joblog jobs.tsv ::: 0 1 2
@@ -179,7 +179,7 @@ dry() { # ARG...
 	[ -z "$output" ]
 }
 
-@test "a run in which {%} is a mark has no results of one in which it was text" {
+@test "a run that expands {%} reuses no results of a run in which {%} was literal" {
 	batch_node
 	run -0 ringfs map -r echo '{%}' ::: a
 	run -0 ringfs map --slots GPU=7 echo '{%}' ::: a
@@ -202,7 +202,7 @@ dry() { # ARG...
 	done
 }
 
-@test "an option that would drop its first value is refused" {
+@test "a repeated -c or -a is refused, or gets a warning where 1.1.0 accepted it" {
 	run -64 dry -c 'echo 1' -c 'echo 2' ::: a
 	[[ $output == *'--command is given twice'* ]]
 	run -64 dry -a <(echo a) -a <(echo b) echo
@@ -213,7 +213,7 @@ dry() { # ARG...
 	[[ $stderr == *'only the last -a counts'* ]]
 }
 
-@test "marks and separators that only GNU parallel knows do not pass in silence" {
+@test "placeholders and separators that only GNU parallel supports are reported" {
 	local word
 	for word in '{-1}' '{-2/.}' '{= s/a/b/ =}'; do
 		run -0 dry echo "x$word" ::: a

@@ -16,7 +16,7 @@ load ../lib/batch
 	counts q running 0
 }
 
-@test "an item that recovers lets the batch go on, and fewer failures hold up nothing" {
+@test "with --halt, new items start once a failing item succeeds, or while too few are failing" {
 	batch_node
 	run -0 ringfs map -j1 --halt 1 -- sh -c 'echo "$0" >>ran; [ $0 != 2 ] || ! mkdir once 2>&-' < <(seq 4)
 	[ "$(paste -s ran)" = $'1\t2\t2\t3\t4' ]
@@ -26,7 +26,7 @@ load ../lib/batch
 	ran 5
 }
 
-@test "a halted batch starts nothing while its failed item has yet to arrive" {
+@test "a halted batch starts no command while its failed item may still appear in the input" {
 	batch_node
 	local line=(map -j1 --attempts 1 --halt 1 -c 'echo {} >>ran; [ {} != bad ]') input
 	run -1 ringfs "${line[@]}" ::: bad
@@ -53,7 +53,7 @@ load ../lib/batch
 	done
 }
 
-@test "an upgrade keeps the items that hold up the others" {
+@test "with --halt, a failing item still blocks new items after an upgrade" {
 	batch_node
 	mkdir "$M/queues/q"
 	ringfs queue q backoff=1h..1h attempts=2

@@ -8,7 +8,7 @@ load ../lib/batch
 
 JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 
-@test "map waits for the output on a node that restarts, and repeats it only if the node stays down" {
+@test "map waits for output on a restarting node, and reruns the item only if the node stays down" {
 	three_nodes
 	ringfs map -m c/mnt -Q q -k -- "${JOB[@]}" <<<$'1000\n1' >first
 	crash_node c

@@ -35,7 +35,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	run -127 ringfs map -- {} <<<true
 }
 
-@test "the same line runs nothing twice, and another command has results of its own" {
+@test "repeating a map command reuses its results, and a different command does not" {
 	batch_node
 	run -0 ringfs map -k -- sh -c "$ECHO" <<<$'a\nb'
 	run -0 --separate-stderr ringfs map -k -- sh -c "$ECHO" <<<$'b\nc\na'
@@ -50,7 +50,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[[ $stderr == *'not run'*--fresh* ]]
 }
 
-@test "no items, blank lines, repeated items, and items that are refused" {
+@test "map handles empty input, blank lines, duplicate items and invalid items" {
 	batch_node
 	run -0 ringfs map -- echo </dev/null
 	[ -z "$output" ]
@@ -66,7 +66,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	run -64 ringfs map --halt soon -- echo <<<a
 }
 
-@test "a list that an editor has changed is not misread without a word" {
+@test "CR line ends, UTF-16 and trailing blanks in the input are reported" {
 	batch_node
 	run -64 ringfs map -- sh -c "$ECHO" < <(printf 'a\rb\r')
 	[[ $output == *'line 1: '*'carriage return'* ]]
@@ -80,7 +80,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ ! -e "$M/queues/typo" ]
 }
 
-@test "an endless line is refused, and a newline behind the last NUL is no item" {
+@test "an endless line is refused, and a newline after the last NUL is not an item" {
 	batch_node
 	run -64 --separate-stderr ringfs map -- echo < <(echo a && yes | tr -d '\n')
 	[[ $output == a && $stderr == *'line 2: it has no end'* ]]
@@ -102,7 +102,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ringfs map -j4 -k -- cat <list | cmp - <(xargs cat <list)
 }
 
-@test "output over the limit is a failure that is not made again" {
+@test "an item with output over the limit fails, and does not run again" {
 	batch_node --output-mib 16
 	printf '%s\n' "${FLOOD:-17M}" 4 >m.in
 	start m map -k -- sh -c 'echo >>ran; yes | head -c "$0"'
@@ -125,7 +125,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ "$(<m.out)" = $'first\nsecond' ]
 }
 
-@test "map | head -1 ends without a word, and stops the commands" {
+@test "map | head -1 exits silently, and stops the commands" {
 	batch_node
 	seq 3 | ringfs map -j2 -k -Q q -- sh -c 'echo $0; [ $0 = 1 ] || read -r _ <>never' \
 		2>err | head -1 >out
@@ -134,7 +134,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	counts q waiting 2
 }
 
-@test "after ^C the same line goes on, and no attempt has failed" {
+@test "after ^C, the same command resumes the batch, and no attempt counts as failed" {
 	batch_node
 	seq 4 >m.in
 	local line=(map -j1 -k -Q q -- sh -c '[ $0 != 3 -o -e go ] || { touch go; read -r _ <>never; }; '"$ECHO")
@@ -149,7 +149,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ran 4
 }
 
-@test "what an interrupted batch has left is not run for another input" {
+@test "unfinished items of an interrupted batch do not run when the input is different" {
 	batch_node
 	local line=(map -j1 -Q q -- sh -c "$ECHO"'; [ $0 = junk ] || read -r _ <>never')
 	printf 'keep%s\n' 1 2 3 >m.in
@@ -166,7 +166,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ "$(<ran)" = $'keep1\njunk' ]
 }
 
-@test "a batch goes on as soon as an input that stays open has named what is left" {
+@test "a batch resumes as soon as its input, still open, contains all unfinished items" {
 	batch_node
 	ringfs submit -Q q 1 2
 	mkfifo m.in
@@ -187,7 +187,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ "$(cd two && ringfs map -- cat <<<f)" = 2 ]
 }
 
-@test "map says what it lacks: a shell, workers, or a worker that ends an item" {
+@test "map explains a missing shell, missing workers, and an item that exceeds --timeout elsewhere" {
 	batch_node
 	run -127 ringfs map -- 'echo {} | wc' <<<a
 	[[ $output == *'no shell'* ]]
@@ -205,7 +205,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	exec {held}>&-
 }
 
-@test "a map that is stopped holds up no other, and prints the whole result when it continues" {
+@test "a suspended map does not delay another map, and prints all results when it continues" {
 	batch_node
 	local command='echo "$0" >>ran; until [ -e go ]; do sleep 0.05; done; echo "$0"'
 	seq 6 | tee m.in >n.in
@@ -224,7 +224,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ran 6
 }
 
-@test "a map whose first process alone is stopped takes no more items" {
+@test "map takes no more items while only its top-level process is suspended" {
 	batch_node
 	has_no_worker() { (($(<"$M/queues/q/status/workers") == 0 && $(<"$M/queues/q/status/waiting") > 0)); }
 	seq 1000 >m.in
@@ -238,7 +238,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ends m 143
 }
 
-@test "a cancelled item has its output, and output -f then waits for the retry" {
+@test "map prints the output of a cancelled item, and output -f waits for its retry" {
 	batch_node
 	echo a >m.in
 	start m map -Q q -- sh -c "$ECHO; echo >>ran; read -r _ <>never"
@@ -257,7 +257,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ "$(<o.out)" = 'again a' ]
 }
 
-@test "on a nearly full disk map says so, and runs nothing again in vain" {
+@test "map reports a nearly full disk, and runs no command until there is space" {
 	need root
 	small_state a 60m
 	batch_node
@@ -276,7 +276,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ran 1
 }
 
-@test "each failure is named with its cause, and --halt ends the batch" {
+@test "each failure is reported with its cause, and --halt ends the batch" {
 	batch_node
 	run -1 --separate-stderr ringfs map -k --attempts 1 --timeout 2s -- sh -c \
 		'echo $0; case $0 in 2) exit 3 ;; 3) read -r _ <>never ;; esac' < <(seq 4)
@@ -288,7 +288,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	counts q waiting 8
 }
 
-@test "a result that the queue has forgotten is made again" {
+@test "an item runs again if the queue no longer has its result" {
 	batch_node
 	mkdir "$M/queues/q"
 	ringfs queue q keep=0
@@ -301,7 +301,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ran 3
 }
 
-@test "map outlasts an upgrade and a crash of its daemon" {
+@test "map survives an upgrade and a crash of its daemon" {
 	batch_node
 	seq 3 >m.in
 	start m map -j1 -k -- sh -c "$ECHO"'; [ $0 != 2 -o -e go ] || read -r _ <>never'
@@ -352,7 +352,7 @@ has_spooled() { # BYTES: a temporary file of ours has so many
 	done | awk -v n="$1" '$1 >= n { has = 1 } END { exit !has }'
 }
 
-@test "a reader that waits holds up no fetch, so no output is dropped and made again" {
+@test "map keeps fetching while its stdout is blocked, so no output is evicted and recomputed" {
 	batch_node --output-mib 16
 	# The items come in steps, so that the commands cannot outrun a slow fetch.
 	for n in {10..60..10}; do

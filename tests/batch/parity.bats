@@ -48,7 +48,7 @@ compare() { # TOOL
 	((n > 0))
 }
 
-@test "marks are those of GNU parallel" {
+@test "placeholders expand as in GNU parallel" {
 	compare 'parallel -k' <<-'EOT'
 		a\nb\n@show
 		a\nb@show first

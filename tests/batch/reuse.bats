@@ -34,7 +34,7 @@ make_job() { # LINE...
 	[ "$(<a.in)" = x ]
 }
 
-@test "a changed program or argument voids all results, also of items that come later" {
+@test "a changed program or argument invalidates all results, even those of items supplied later" {
 	batch_node
 	make_job 'echo old "$1"'
 	ringfs map -k ./job <<<$'a\nb'
@@ -76,7 +76,7 @@ make_job() { # LINE...
 	ran 5
 }
 
-@test "what a command that failed or was interrupted wrote is no change" {
+@test "a file written by a failed or interrupted command does not invalidate results" {
 	batch_node
 	make_job '[ $1 = 1 ] && exit; echo >>"$2"; [ -e go ] || { touch go; read -r _ <>never; }'
 	seq 2 >m.in
@@ -88,7 +88,7 @@ make_job() { # LINE...
 	[ "$(<ran)" = $'1\n2\n2' ]
 }
 
-@test "--fresh runs all items again; with -Q nothing else does, and other items stay" {
+@test "--fresh reruns all items of the input; with -Q, changed files do not, and other results stay" {
 	batch_node
 	make_job 'echo "$1"'
 	ringfs map ./job <<<$'a\nb'
@@ -151,7 +151,7 @@ make_job() { # LINE...
 	done
 }
 
-@test "old results are counted although the input stays open, or the reader leaves" {
+@test "reused results are reported even if the input stays open or the output pipe is closed" {
 	batch_node
 	ringfs map echo <<<a
 	mkfifo m.in
@@ -167,7 +167,7 @@ make_job() { # LINE...
 	grep '1 of the results were there already.*--fresh' err
 }
 
-@test "map says why nothing runs for an open input that does not name what is left" {
+@test "map explains why nothing runs while an open input lacks the queue's unfinished items" {
 	batch_node
 	ringfs submit -Q q 1 2
 	mkfifo m.in
@@ -182,7 +182,7 @@ make_job() { # LINE...
 	ends m 0
 }
 
-@test "map warns of a program that is edited under it, and of a file that looks like an option" {
+@test "map warns of a program that is edited during the batch, and of a file that looks like an option" {
 	batch_node
 	make_job 'sleep 0.02; touch job'
 	run -0 ringfs map ./job <<<a
@@ -195,7 +195,7 @@ make_job() { # LINE...
 	[ "$(ringfs map echo <<<-5 2>&1)" = -5 ]
 }
 
-@test "a log whose clock is an hour off neither hides a change nor makes one up" {
+@test "changed files are detected correctly when the Raft log's clock is an hour off" {
 	local shift n=0
 	for shift in 3600 -3600; do
 		RINGFS_CLOCK_S=$shift LD_PRELOAD=$TOOLS/../shim/clock.so \
@@ -228,7 +228,7 @@ make_job() { # LINE...
 	ran 4
 }
 
-@test "the items of a directory that mv has replaced run again, and only they" {
+@test "only the items in a directory that mv has replaced run again" {
 	batch_node
 	mkdir data new other
 	echo old | tee data/a data/b >other/c

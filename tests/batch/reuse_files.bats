@@ -33,7 +33,7 @@ map_on() { # ID DISK ARG...
 	ran 6
 }
 
-@test "a script runs all items again however it is replaced, also during the batch" {
+@test "replacing a script in any way, even during the batch, runs all items again" {
 	batch_node
 	local n=0 how
 	for how in cp 'cp -p' mv 'ln -sf'; do
@@ -48,7 +48,7 @@ map_on() { # ID DISK ARG...
 	[ "$(ringfs map sh job <<<a)" = new ]
 }
 
-@test "after map is killed, a touched database repeats nothing, and an edited configuration all" {
+@test "after map is killed, a touched database reruns no item, and an edited configuration reruns all" {
 	batch_node
 	touch db config
 	echo 'echo $3 | tee -a ran >>$1; [ $3 = 1 -o -e go ] || { touch go; read -r _ <>never; }' >job
@@ -165,7 +165,7 @@ map_on() { # ID DISK ARG...
 	ran 3
 }
 
-@test "no output runs an item again whose command removed its input; a new input or program does" {
+@test "an item whose command removed its input reruns for a new input or program, but not for its output" {
 	batch_node
 	mkdir out
 	local how
@@ -190,7 +190,7 @@ map_on() { # ID DISK ARG...
 	done
 }
 
-@test "a fingerprint sends no request to a call/ file that the command names" {
+@test "fingerprinting a call/ file that the command names sends no request" {
 	batch_node
 	start s serve ping -- sh -c 'echo >>ran'
 	wait_for 10 ringfs call ping k

@@ -53,7 +53,7 @@ dry() { # ARG...
 	run -64 dry --csv --header p ::: a b
 }
 
-@test "results are not reused after the header's names change places" {
+@test "results are not reused after the header's column names are reordered" {
 	batch_node
 	run -0 ringfs map --csv --header echo '{a}' <<<$'a,b\n1,2'
 	output_is <<<1
@@ -61,7 +61,7 @@ dry() { # ARG...
 	output_is <<<2
 }
 
-@test "a row that does not fit is an error with --header, and otherwise a warning" {
+@test "a row of the wrong shape is an error with --header, and otherwise a warning" {
 	local table message
 	while IFS=@ read -r table message; do
 		run -64 --separate-stderr dry --csv --header p < <(printf %b "$table")
@@ -94,7 +94,7 @@ dry() { # ARG...
 	run -64 dry --csv p <<<'a,"27" monitor"'
 }
 
-@test "a number is a position, with a warning if another column has it as its name" {
+@test "{N} selects a column by position, with a warning if another column is named N" {
 	run -0 --separate-stderr dry --csv --header p '{0}' '{1}' <<<$',0,1,2\nrow,a,b,c'
 	output_is <<<'p a row'
 	[[ $stderr == *'warning: {1} '*'{3}' ]]

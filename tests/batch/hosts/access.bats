@@ -96,7 +96,7 @@ confine_fusermount() { # K PATTERN
 	are_bare 1
 }
 
-@test "a start that fails while it mounts does not spoil the next" {
+@test "a node starts although its previous start failed while mounting" {
 	logins 1
 	confine_fusermount 1 '*/.ringfs-mount-??????'
 	run -69 as_ann ringfs map -S n1 echo ::: 1
@@ -104,7 +104,7 @@ confine_fusermount() { # K PATTERN
 	are_bare 1
 }
 
-@test "after root's up, another user's up starts a ring of her own" {
+@test "after root has run up, another user's up starts a separate ring" {
 	logins 1
 	root_on 1 env -u RINGFS -u XDG_STATE_HOME HOME=/home /mnt/bin/ringfs up
 	run -0 ann_on 1 ringfs up

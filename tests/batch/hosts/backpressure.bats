@@ -5,7 +5,7 @@ load ../../helper
 load ../../hosts
 load ../../lib/logins
 
-@test "a host with little disk pauses for the caller, and runs each item once" {
+@test "a host with a small disk pauses until map collects its output, and runs each item once" {
 	BEFORE_SSHD=([1]='mount -t tmpfs -o size=135m none /var/tmp')
 	logins 1
 	root_on 2 mount -t tmpfs -o size=30m none /var/tmp

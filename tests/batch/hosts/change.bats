@@ -158,7 +158,7 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	fail_twice_and_retry n1 true
 }
 
-@test "another batch leaves a kept one and its port alone, until keep is over" {
+@test "a batch kept for --retry-failed retains its files and port until its keep time ends" {
 	logins 1
 	run -1 as_ann ringfs map -S n1 --attempts 1 -c 'ringfs queue "$RINGFS_QUEUE" keep=1h; false' ::: 1
 	ann_on 1 sh -c 'touch -c -d "50 minutes ago" /var/tmp/ringfs-*/callers'

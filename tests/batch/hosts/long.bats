@@ -89,7 +89,7 @@ hang_up() { # JOB
 	[ "$(sort failures | uniq -d | xargs)" = "bad1 bad2 bad3" ]
 }
 
-@test "added hosts that begin without the batch's first host join its run when it answers" {
+@test "new hosts that start without the batch's original host join its run once it answers" {
 	logins 2
 	make_long_job
 	seq 4 >items

@@ -9,7 +9,7 @@ has_no_job() { # K
 	! root_on "$1" pgrep -x job
 }
 
-@test "the README's line: a host loses power, the caller is killed, and the same line prints the serial result" {
+@test "the README's command prints the serial result after a host loses power and map is killed" {
 	logins 3
 	mkdir scans
 	seq -f 'scans/page %g.tif' "${FILES:-3000}" | awk '{ print NR * NR >$0; close($0) }'
@@ -53,7 +53,7 @@ has_no_job() { # K
 	are_bare 1 2 3
 }
 
-@test "when the reader's host dies, another goes on: each result once, and none runs again that was printed" {
+@test "another host takes over from a dead reader, and no printed result is repeated or recomputed" {
 	logins 3
 	make_job 11
 	seq 40 >items
@@ -105,7 +105,7 @@ has_no_job() { # K
 	are_bare 1 2 3
 }
 
-@test "a host that comes back takes part; a batch can be dropped, and an abandoned one removes itself" {
+@test "a returning host joins the batch; down --batch removes a batch; an abandoned batch expires" {
 	logins 3
 	make_job 1
 	seq 12 >items
@@ -131,7 +131,7 @@ has_no_job() { # K
 	are_bare 1
 }
 
-@test "no remote shell reads an item, an argument or a path, whatever the login shell is or prints" {
+@test "no remote shell evaluates an item, argument or path, whatever the login shell is or prints" {
 	need tcsh
 	logins 2
 	sed "/^ann/s|/bin/sh|$(command -v tcsh)|" ../etc/passwd >"$BATS_TEST_TMPDIR/h1/passwd"
@@ -166,7 +166,7 @@ has_no_job() { # K
 	are_bare 2
 }
 
-@test "each host that cannot take part is named with its cause, and the others do the batch" {
+@test "each unusable host is reported with the cause, and the other hosts run the batch" {
 	BEFORE_SSHD=([2]='chmod 600 /dev/fuse'
 		[3]='mount -t tmpfs -o size=100k none /var/tmp'
 		[4]='mount -t tmpfs -o size=80m none /var/tmp'
@@ -197,7 +197,7 @@ has_no_job() { # K
 	root_on 4 sh -c '[ -z "$(ls /var/tmp)" ]'
 }
 
-@test "a missing command is 127, and one that is not executable 126" {
+@test "map -S exits with 127 for a missing command, and with 126 if it is not executable" {
 	logins 1
 	install -m 666 /dev/null starts
 	run -127 as_ann ringfs map -S n1 -- no-such-command <<<1
@@ -223,7 +223,7 @@ has_no_job() { # K
 	are_bare 1 2 3
 }
 
-@test "two users, and two batches, share hosts; nobody can put his program in another's place" {
+@test "two users and two batches share hosts, and no user can replace another's binary" {
 	logins 2
 	make_job 1
 	seq 4 >items
@@ -249,7 +249,7 @@ has_no_job() { # K
 	[ ! -e pwned ]
 }
 
-@test "without fusermount3 a user namespace serves, in which commands have no privilege" {
+@test "without fusermount3, a batch runs in a user namespace, and its commands have no privileges" {
 	BEFORE_SSHD=([1]='mount --bind /dev/null "$(realpath "$(command -v fusermount3)")"')
 	logins 1
 	ann_on 1 unshare --user true || skip "users have no namespaces here"
@@ -272,7 +272,7 @@ has_no_job() { # K
 	are_bare 1
 }
 
-@test "the caller is killed at any step, and the same line prints all and leaves nothing" {
+@test "after map -S is killed at any step, a second run prints all results and cleans up" {
 	need strace
 	logins 3
 	seq 20 >items
@@ -287,7 +287,7 @@ has_no_job() { # K
 	done
 }
 
-@test "the demo shows a batch by ssh, as a user, and leaves nothing" {
+@test "the demo runs a batch over ssh as an ordinary user, and cleans up" {
 	logins 1
 	install -D -m 755 "$ROOT/tests/lib/demo_ssh.sh" ../tests/lib/demo_ssh.sh
 	run -0 ann_on 1 env RINGFS_BIN=/mnt/bin/ringfs /mnt/tests/lib/demo_ssh.sh
@@ -295,7 +295,7 @@ has_no_job() { # K
 	are_bare 1
 }
 
-@test "a large result comes whole; a killed daemon is started again; a reader that leaves stops the commands" {
+@test "a large result arrives intact; a killed daemon is restarted; a closed pipe stops the commands" {
 	logins 1
 	as_ann ringfs map -S n1 -- seq <<<1000000 | cmp - <(seq 1000000)
 	make_job 2
@@ -316,7 +316,7 @@ has_no_job() { # K
 	are_bare 1
 }
 
-@test "a result that was printed as failed counts, although the next reader finds a success" {
+@test "an item that was printed as failed counts as failed, even if the next reader finds it done" {
 	logins 1
 	install -m 666 /dev/null starts
 	: >hold
@@ -338,7 +338,7 @@ has_no_job() { # K
 	grep -q "'1' had failed when its result was printed" out.err
 }
 
-@test "a terminal that does not block loses no output" {
+@test "no output is lost on a non-blocking terminal" {
 	need python3
 	logins 1
 	as_ann python3 -c '
@@ -364,7 +364,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	done | xargs kill -KILL' - "$1"
 }
 
-@test "--fresh and --retry-failed hold for the items that a later reader gets" {
+@test "--fresh and --retry-failed still apply after another host takes over as the reader" {
 	logins 1
 	as_ann ringfs up n1
 	mkfifo -m 666 items
@@ -387,7 +387,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	done
 }
 
-@test "a worker that replaces a killed one, or that of a killed keeper, waits for its slots" {
+@test "after a worker or its keeper is killed, the new worker waits until the slots are free" {
 	logins 1
 	# A command that is told to stop keeps its lock until it is killed.
 	cat >job <<-'EOF'
@@ -445,7 +445,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	are_bare 1 2
 }
 
-@test "when the disks of all hosts fill up, the caller says so, and the batch goes on with room" {
+@test "map reports full disks on all hosts, and the batch continues once space is freed" {
 	BEFORE_SSHD=([1]='mount -t tmpfs -o size=150m none /var/tmp')
 	BEFORE_SSHD[2]=${BEFORE_SSHD[1]}
 	logins 2
@@ -464,7 +464,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	are_bare 1 2
 }
 
-@test "a caller behind a jump host closes its lid; the hosts go on, and see that a file has changed" {
+@test "hosts keep working while map is suspended behind a jump host, and detect a changed file" {
 	logins 3
 	make_job 1
 	split 4 "2 3"
@@ -492,7 +492,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	are_bare 1 2 3
 }
 
-@test "what a host has kept for a week, without a process, is removed by any batch" {
+@test "any batch removes the files of another batch that has been unused for a week" {
 	logins 1
 	make_job 1
 	echo 1 >items

@@ -135,7 +135,7 @@ batch_has() { # FILTER
 	as_ann ringfs queues -S n1,n2,n3 --json | jq -e ".batches[0] | $1"
 }
 
-@test "a run that --fresh discarded does not return with its majority" {
+@test "a run that --fresh discarded is not resumed when a majority of its hosts returns" {
 	need strace
 	detach_batch 6
 	local line=(-S 'n1,n2,n3' -j2 -k --attempts 1 -- ./job)
@@ -156,7 +156,7 @@ batch_has() { # FILTER
 	[ "$(cut -d ' ' -f 1 starts)" = 6 ]
 }
 
-@test "a discarded run does not return after the new run has succeeded" {
+@test "a discarded run is not resumed after the new run has succeeded" {
 	detach_batch 6
 	local line=(-S 'n1,n2,n3' -j2 -k -- ./job)
 	wait_for 60 batch_has '.done == 5'
@@ -186,7 +186,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	[ "$(wc -l <starts)" = 6 ]
 }
 
-@test "a discarded run does not return when only its own hosts answer" {
+@test "a discarded run is not resumed when only its own hosts answer" {
 	detach_batch 6
 	wait_for 60 batch_has '.done == 5'
 	halt_host 1
@@ -201,7 +201,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	are_bare 1 2
 }
 
-@test "a discarded run does not return with the ring of up" {
+@test "a discarded run is not resumed when the ring of up returns" {
 	logins 2
 	as_ann ringfs up n1 n2
 	make_job 6
@@ -221,7 +221,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	wait_for 60 ann_on 1 sh -c 'cd ~/.local/state/ringfs-up/n1/mnt/queues && [ -z "$(ls)" ]'
 }
 
-@test "a kept run that was discarded does not return with --retry-failed" {
+@test "--retry-failed does not resume a failed run that was discarded" {
 	logins 2
 	make_job 9
 	seq 3 >items
@@ -275,7 +275,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	runs_all_items n1,n2
 }
 
-@test "a delivered run is not reused on the majority that -S had left out" {
+@test "a completed run is not reused from a majority of hosts that -S omitted during cleanup" {
 	detach_batch 1
 	rm hold
 	as_ann ringfs map -S n1 -j2 -k -- ./job <items
@@ -294,7 +294,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	are_bare 1 2 3
 }
 
-@test "map asks for the left-out hosts of a batch whose nodes are stopped" {
+@test "map warns if -S omits hosts of a batch whose nodes are stopped" {
 	detach_batch 1
 	halt_host 1
 	boot 1

@@ -117,7 +117,7 @@ last_reader() {
 	(cd "$BATS_TEST_TMPDIR" && echo h?/var-tmp/*/reader | cut -c 2)
 }
 
-@test "after ^C, exactly the results of edited files are made again, although the host that recorded them is slow or gone" {
+@test "after ^C, only the items with edited files run again, even if the previous reader is slow or gone" {
 	strangers
 	make_via
 	seq 6 >items
@@ -144,7 +144,7 @@ last_reader() {
 	done
 }
 
-@test "after ^C, a dead host's keys keep neither an edit nor --fresh from starting over" {
+@test "after ^C, an edit or --fresh restarts the batch although a dead host holds keys" {
 	logins 3
 	local change job line=(-S 'n1,n2,n3' --outage 8s -j1 -k -- ./job)
 	for change in edit fresh; do
@@ -211,7 +211,7 @@ last_reader() {
 	grep 'may go on' out.err
 }
 
-@test "a halted batch starts nothing when it is run again, and a refused input is not told to resume" {
+@test "a second run of a halted batch starts no command, and refused input gets no advice to resume" {
 	logins 1
 	install -m 666 /dev/null starts
 	local line=(ringfs map -S n1 -j1 --attempts 1 --halt 1 -c 'echo {} >>starts; [ {} != 2 ]')

@@ -57,7 +57,7 @@ has_key() {
 	[[ $output != *gone* ]]
 }
 
-@test "up keeps a log whose older neighbours were cleaned away, and the state can be moved" {
+@test "up keeps a Raft log whose small state files were deleted, and the state directory can be moved" {
 	network_home
 	ann_on 1 sh -ec 'ringfs up; ringfs submit k; ringfs down'
 	ann_on 1 rm "$IN_TMP"/{facts,options,state/{identity,boot,place,started}}
@@ -89,7 +89,7 @@ has_key() {
 	ann_on 1 test ! -e /home/ann/.local
 }
 
-@test "up does not take the state of another machine, and says how to" {
+@test "up ignores the state of another machine ID, and prints a command that adopts it" {
 	logins 1
 	set_machine_id 1
 	ann_on 1 sh -ec 'ringfs up; ringfs submit k; ringfs down'

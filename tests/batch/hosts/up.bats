@@ -8,7 +8,7 @@ cluster_of() { # K
 	ann_on "$1" ringfs status --json | jq -r .cluster
 }
 
-@test "up alone starts one node on loopback, which verbs find; down keeps its state" {
+@test "up without hosts starts one loopback node, which subcommands find; down keeps its state" {
 	logins 1
 	run -69 ann_on 1 ringfs submit k
 	[[ $output == *"ringfs up"* ]]
@@ -42,7 +42,7 @@ cluster_of() { # K
 	output_is <<</tmp/m
 }
 
-@test "the same line starts what is down and adds what is new, in a home that all share" {
+@test "a repeated up restarts stopped nodes and adds new hosts, with a shared home directory" {
 	BEFORE_SSHD=([1]='mount --bind /mnt/home /home')
 	BEFORE_SSHD[2]=${BEFORE_SSHD[1]} BEFORE_SSHD[3]=${BEFORE_SSHD[1]}
 	mkdir -p "$BATS_TEST_TMPDIR/shared/home"
@@ -88,7 +88,7 @@ cluster_of() { # K
 	[ "$(ls -A ../home/ann)" = .ssh ]
 }
 
-@test "while a host is down, or refuses the login, the others found no ring beside its own" {
+@test "up bootstraps no second ring while a member is down or refuses the login" {
 	logins 3
 	as_ann ringfs up n1
 	local ring
@@ -114,7 +114,7 @@ cluster_of() { # K
 	[ "$(cluster_of 2)" = "$ring" ]
 }
 
-@test "hosts that cannot take part, and have no state, hold up no ring" {
+@test "unusable hosts without state do not prevent a new ring" {
 	BEFORE_SSHD=([1]='chmod 600 /dev/fuse' [2]='mount -t tmpfs -o size=100k none /var/tmp')
 	logins 3
 	run -1 --separate-stderr as_ann ringfs up n1 n2 n3
@@ -123,7 +123,7 @@ cluster_of() { # K
 	are_bare 1 2
 }
 
-@test "a host with the state of another ring is named, and keeps it" {
+@test "a host with the state of another ring is reported, and keeps that state" {
 	logins 3
 	as_ann ringfs up n1
 	as_ann ringfs up --port 7500 n1 n2
@@ -138,7 +138,7 @@ cluster_of() { # K
 	[[ $output == *"install ssh, or name another with --ssh"* ]]
 }
 
-@test "up and down remove no state that is damaged, and found no ring beside it" {
+@test "up and down keep a damaged state directory, and bootstrap no second ring" {
 	logins 2
 	local state=/home/ann/.local/state/ringfs-up/n1/state
 	ann_on 1 ringfs up
@@ -161,7 +161,7 @@ cluster_of() { # K
 	output_is <<<k
 }
 
-@test "up upgrades an old node in place, sends no program to a host that has it, and avoids a network's disk" {
+@test "up upgrades an old node in place, sends no binary to a host that has it, and avoids network filesystems" {
 	BEFORE_SSHD=([1]='mount -t ramfs none /home/ann/.local; chown ann /home/ann/.local'
 		[2]='mount -c --bind /mnt/bin /usr/local/bin')
 	mkdir -p "$BATS_TEST_TMPDIR/shared/skel/.local"
@@ -182,7 +182,7 @@ cluster_of() { # K
 	output_is <<</tmp/xdg/ringfs-up/n2/mnt
 }
 
-@test "a place that a killed caller's agent removes while the program comes is made again" {
+@test "a work directory that an old agent removes during the binary's transfer is created again" {
 	BEFORE_SSHD=([1]='mount -t tmpfs none /usr/local/bin')
 	logins 1
 	root_on 1 install /dev/stdin /usr/local/bin/head <<-'EOF'
@@ -194,7 +194,7 @@ cluster_of() { # K
 	[ -d removed ]
 }
 
-@test "an agent that comes while its place is removed waits, and makes it again" {
+@test "an agent that starts while its work directory is being removed waits, and creates it again" {
 	logins 1
 	cat >remover <<-'EOF'
 		place=/var/tmp/ringfs-$(id -u)-$(uname -n)-up

@@ -442,17 +442,17 @@ int main(int argc, char **argv)
 	repeat(test_loss_at_any_time, RUNS,
 	       "a batch survives the loss of any host, at any time");
 	repeat(test_stale_state, RUNS / 4,
-	       "a state whose fellow voters have none is replaced");
-	repeat(test_minority_waits, 10, "a minority founds no second ring");
+	       "a ring whose other voters have lost their state is replaced");
+	repeat(test_minority_waits, 10, "a minority bootstraps no second ring");
 	repeat(test_fresh_starts_over, RUNS / 4,
 	       "--fresh starts over only if the majority is gone");
 	repeat(test_obsolete_majority, RUNS / 2,
 	       "a run that was discarded or delivered is not resumed");
 	repeat(test_up_grows, RUNS / 4, "up adds hosts to its one ring");
 	repeat(test_up_leaves_out_the_blocked, 20,
-	       "a first host that nobody reaches founds nothing");
+	       "an unreachable first host does not bootstrap the ring");
 	repeat(test_up_awaits_its_founder, 20,
-	       "up founds no ring beside that of a host that is down");
+	       "up bootstraps no second ring while the first node is down");
 	repeat(test_up_loses_a_host, RUNS / 4,
 	       "up makes one ring, whenever a host is lost");
 	return 0;

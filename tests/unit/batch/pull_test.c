@@ -92,6 +92,6 @@ int main(void)
 	ok("the reader continues where a lost host has stopped");
 	pull("b", PLAN_NOBODY);
 	expect_receipt(3, 0);
-	ok("and fetches everything of a host that is not connected");
+	ok("the reader fetches all output of a host that is not connected");
 	return 0;
 }

@@ -271,6 +271,6 @@ int main(void)
 	test_paths();
 	for (int64_t skew = -3 * HOUR; skew <= 3 * HOUR; skew += 3 * HOUR)
 		test_clock(skew);
-	ok("options, and results without a record, do not need equal clocks");
+	ok("decisions that compare times allow for clock skew");
 	return 0;
 }

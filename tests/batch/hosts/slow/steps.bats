@@ -30,10 +30,10 @@ makes_one_ring() { # COMMAND...
 	as_ann ringfs down --remove n1 n2 n3
 }
 
-@test "after map -S was killed at any step, the same line prints all, and leaves nothing" {
+@test "after map -S is killed at any step, the same command prints all results and cleans up" {
 	at_each_step prints_all ringfs map -S n1,n2,n3 -k -- echo
 }
 
-@test "after up was killed at any step, the same line makes one ring" {
+@test "after up is killed at any step, the same command creates exactly one ring" {
 	at_each_step makes_one_ring ringfs up n1 n2 n3
 }
