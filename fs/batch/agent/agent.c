@@ -69,7 +69,7 @@ struct agent {
 	struct sender sender;
 };
 
-static void fail(struct agent *a, const char *why)
+static void send_failure(struct agent *a, const char *why)
 {
 	frames_put(&a->wire, FRAME_FAILED, why, strlen(why));
 }
@@ -106,7 +106,7 @@ static bool is_node_ready(const struct agent *a)
 				   : a->report.own.is_ready;
 }
 
-static void report(struct agent *a)
+static void send_report(struct agent *a)
 {
 	struct report *r = &a->report;
 	struct buf b = {0};
@@ -266,12 +266,12 @@ static void handle_job(struct agent *a, struct bytes_in rest)
 	free(advice);
 	compute_host_id(a);
 	net_addresses(&a->report.addresses);
-	report(a);
+	send_report(a);
 }
 
 /* ---- The node ---- */
 
-static void probe(struct agent *a, struct codec *c)
+static void handle_probe(struct agent *a, struct codec *c)
 {
 	struct probe p = {0};
 	struct buf b = {0};
@@ -282,7 +282,7 @@ static void probe(struct agent *a, struct codec *c)
 	frames_put_buf(&a->wire, FRAME_PROBED, &b);
 }
 
-static void start(struct agent *a, struct codec *c)
+static void start_node(struct agent *a, struct codec *c)
 {
 	struct instance_config config = {.port = a->port,
 					 .moves = a->moves,
@@ -292,7 +292,7 @@ static void start(struct agent *a, struct codec *c)
 
 	message_start(c, &config.start);
 	if (c->in.bad || a->starter != 0 || pipe2(ends, O_CLOEXEC) < 0) {
-		fail(a, "cannot start the node");
+		send_failure(a, "cannot start the node");
 		return;
 	}
 	enum batch_state state = state_read(a->workdir);
@@ -349,12 +349,12 @@ static void reap_starter(struct agent *a)
 		keeper_start(a->workdir, a->node_dir, a->job.queue);
 	if (status == 0 && a->job.goal == GOAL_UP)
 		standing_remember(a->workdir, a->own_dir);
-	report(a);
+	send_report(a);
 	if (status == 0)
 		frames_put(&a->wire, FRAME_STARTED, NULL, 0);
 	else
-		fail(a, stderr_text.len > 0 ? stderr_text.base
-					    : "the node did not start");
+		send_failure(a, stderr_text.len > 0 ? stderr_text.base
+						    : "the node did not start");
 	text_finish(&stderr_text);
 }
 
@@ -373,7 +373,7 @@ static void start_working(struct agent *a)
 	keeper_start(a->workdir, a->node_dir, a->job.queue);
 	keeper_wake(a->workdir);
 	if (rc < 0)
-		fail(a, strerror(-rc));
+		send_failure(a, strerror(-rc));
 }
 
 /* Postpone the batch's expiry. Also restart the workers if the keeper has died,
@@ -406,7 +406,7 @@ static void start_reader(struct agent *a, struct bytes_in body)
 	if (a->reader != 0 || pipe2(in, O_CLOEXEC) < 0 ||
 	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, out) < 0 ||
 	    pipe2(errors, O_CLOEXEC) < 0) {
-		fail(a, "cannot start 'ringfs map'");
+		send_failure(a, "cannot start 'ringfs map'");
 		return;
 	}
 	a->has_started_reader = true;
@@ -495,7 +495,7 @@ static bool remove_standing_node(const struct agent *a)
 	return workdir_remove(a->own_dir) == 0;
 }
 
-static bool destroy(struct agent *a)
+static bool remove_everything(struct agent *a)
 {
 	if (a->starter > 0) {
 		kill(-a->starter, SIGTERM);
@@ -514,7 +514,7 @@ static bool destroy(struct agent *a)
 	return keeper_remove_batch(a->workdir) && is_gone;
 }
 
-static const char *leave(const struct agent *a, struct text *stderr_text)
+static const char *leave_ring(const struct agent *a, struct text *stderr_text)
 {
 	if (a->report.own.ring[0] == '\0' || instance_pid(a->own_dir) == 0)
 		return NULL;
@@ -545,7 +545,7 @@ static void remove_if_unused(struct agent *a)
 	 * `up` take the lock first. */
 	if (!is_up || flock(a->entered, LOCK_EX | LOCK_NB) == 0 ||
 	    errno != EWOULDBLOCK)
-		destroy(a);
+		remove_everything(a);
 }
 
 /* All results are printed. If other callers are connected, the last of them or the
@@ -562,13 +562,13 @@ static const char *finish_batch(struct agent *a, enum batch_state outcome)
 		return keeper_keep_for_retry(a->workdir)
 			       ? NULL
 			       : "its daemon did not stop";
-	return destroy(a) ? NULL : "some files could not be removed";
+	return remove_everything(a) ? NULL : "some files could not be removed";
 }
 
 static void end_session(struct agent *a, enum ending how)
 {
 	struct text stderr_text = {0};
-	const char *why = how == END_LEAVE ? leave(a, &stderr_text) : NULL;
+	const char *why = how == END_LEAVE ? leave_ring(a, &stderr_text) : NULL;
 
 	if (a->reader > 0)
 		workdir_end_child(a->reader, SIGKILL);
@@ -588,10 +588,10 @@ static void end_session(struct agent *a, enum ending how)
 						      : STATE_DELIVERED);
 	else if (how < END_REMOVE)
 		remove_if_unused(a);
-	else if (why == NULL && !destroy(a))
+	else if (why == NULL && !remove_everything(a))
 		why = "some files could not be removed";
 	if (why != NULL)
-		fail(a, why);
+		send_failure(a, why);
 	else
 		frames_put(&a->wire, FRAME_ENDED, NULL, 0);
 	a->is_over = true;
@@ -605,7 +605,7 @@ static void handle_end(struct agent *a, struct bytes_in body)
 	if (bytes_u8(&body) != 0 && is_node_ready(a) &&
 	    a->report.conflict == CONFLICT_NONE) {
 		keeper_set_closed(a->workdir, a->job.queue, true);
-		report(a);
+		send_report(a);
 	}
 	end_session(a, how);
 	if (bytes_u8(&body) != 0 && a->report.discarded[0] != '\0')
@@ -629,10 +629,10 @@ static void handle_frame(struct agent *a, enum frame type, struct bytes_in body)
 		handle_job(a, c.in);
 		break;
 	case FRAME_PROBE:
-		probe(a, &c);
+		handle_probe(a, &c);
 		break;
 	case FRAME_START:
-		start(a, &c);
+		start_node(a, &c);
 		break;
 	case FRAME_WORK:
 		start_working(a);
@@ -714,7 +714,7 @@ static void poll_once(struct agent *a)
 	if (a->sender.is_active && a->wire.unsent.len == 0)
 		sender_put(&a->sender, &a->wire);
 	if (a->has_job && !is_behind && boot_ms() >= a->report_ms)
-		report(a);
+		send_report(a);
 	if (frames_flush(&a->wire) < 0 || boot_ms() - a->heard_ms > SILENCE_MS)
 		end_session(a, END_DETACH);
 }

@@ -99,7 +99,7 @@ static const char *state_name(const char *workdir, const json_t *status)
 							     : "detached";
 }
 
-static json_t *describe(const char *workdir)
+static json_t *describe_batch(const char *workdir)
 {
 	char *node_dir = state_node_dir(workdir);
 	json_t *status = instance_status(node_dir), *batch = json_object();
@@ -133,8 +133,8 @@ static void add_batches(json_t *batches, const char *base, const char *stem)
 	workdir_list_others(sibling, &workdirs);
 	for (size_t i = 0; i < workdirs.n; i++)
 		if (state_read(workdirs.at[i].base) != STATE_NEW)
-			json_array_append_new(batches,
-					      describe(workdirs.at[i].base));
+			json_array_append_new(
+				batches, describe_batch(workdirs.at[i].base));
 	strings_finish(&workdirs);
 	free(sibling);
 }

@@ -260,7 +260,7 @@ static void clean_up(const struct keeper *k)
 	}
 }
 
-static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
+static _Noreturn void main_loop(struct keeper *k, const sigset_t *signals)
 {
 	bool is_over = false;
 	int signo = 0;
@@ -316,7 +316,7 @@ static _Noreturn void run_keeper(struct keeper *k, int ready)
 	/* systemd-tmpfiles skips locked directories. */
 	flock(open(k->workdir, O_RDONLY | O_CLOEXEC), LOCK_SH | LOCK_NB);
 	close(3);
-	keep(k, &signals);
+	main_loop(k, &signals);
 }
 
 /* ---- For the agent ---- */

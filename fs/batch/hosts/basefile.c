@@ -152,7 +152,8 @@ static int write_temp_file(int fd, const struct text *bytes)
  * host sees the file without it. Try link(2), which never replaces a file. Use
  * rename(2) to replace this batch's own copy, or if the filesystem has no hard
  * links. */
-static int publish(const char *workdir, const char *temp_path, const char *path)
+static int install_file(const char *workdir, const char *temp_path,
+			const char *path)
 {
 	char *marker = marker_of(workdir, temp_path),
 	     *former = marker_of(workdir, path);
@@ -196,7 +197,7 @@ static int put_file(const char *workdir, const char *path,
 	int rc = fd < 0 ? -errno : write_temp_file(fd, bytes);
 
 	if (rc == 0)
-		rc = publish(workdir, temp_path, path);
+		rc = install_file(workdir, temp_path, path);
 	if (fd >= 0)
 		unlink(temp_path);
 	free(temp_path);

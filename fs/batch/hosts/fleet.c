@@ -91,7 +91,7 @@ static void put_probe(const struct driver *d, size_t i, struct buf *b)
 /* Return a lease time in ms that covers an outage, the recovery from it, and
  * the notice that commands get before a lease expires. Nodes retry less often
  * as an outage goes on, so they recover faster from a short one. */
-static unsigned lease_for(const struct logins *l)
+static unsigned lease_ms_for_outage(const struct logins *l)
 {
 	uint64_t ms = l->outage_ms != 0 ? l->outage_ms : OUTAGE_MS;
 
@@ -123,7 +123,7 @@ static void put_start(const struct driver *d, size_t i, struct buf *b)
 	const struct plan_host *h = &d->plan->hosts[i];
 	struct start s = h->start;
 
-	s.lease_ms = lease_for(d->fleet->logins);
+	s.lease_ms = lease_ms_for_outage(d->fleet->logins);
 	if (h->via != PLAN_NOBODY) {
 		const struct node_facts *member =
 			plan_node(d->plan, h->targets[h->via]);

@@ -53,7 +53,7 @@ bool instance_has_free_space(const char *dir, unsigned mib)
 	       fs.f_bavail * (uint64_t)fs.f_bsize >= (uint64_t)mib << 20;
 }
 
-/* ---- Facts ---- */
+/* ---- Inspecting ---- */
 
 static void read_string(const char *dir, const char *name, char *out,
 			size_t size)

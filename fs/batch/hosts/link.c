@@ -171,7 +171,7 @@ static void redial_when_due(struct link *l)
 
 /* Handle the end of the connection. Returns 1 if a reconnection is scheduled,
  * or -1 with a message in l->why. */
-static int fail(struct link *l)
+static int handle_disconnect(struct link *l)
 {
 	if (l->why[0] != '\0')
 		return -1;
@@ -215,7 +215,9 @@ static int parse_script_output(struct link *l)
 		char *end = memchr(line, '\n', w->received.len - w->n_taken);
 
 		if (end == NULL)
-			return w->received.len > BANNER_BYTES ? fail(l) : 0;
+			return w->received.len > BANNER_BYTES
+				       ? handle_disconnect(l)
+				       : 0;
 		*end = '\0';
 		w->n_taken += (size_t)(end + 1 - line);
 		l->has_agent = strcmp(line, "ringfs-agent") == 0;
@@ -276,7 +278,7 @@ int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS])
 	if (rc == -EAGAIN)
 		return has_sent;
 	if (rc < 0)
-		return fail(l);
+		return handle_disconnect(l);
 	set_phase(l, LINK_LOGGED_IN);
 	return parse_script_output(l) < 0 ? -1 : l->has_agent;
 }

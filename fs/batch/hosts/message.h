@@ -34,7 +34,7 @@ enum frame {
 	FRAME_PING,  /* keepalive, sent every second */
 	FRAME_PROBE, /* struct probe */
 	FRAME_START, /* struct start */
-	FRAME_WORK,
+	FRAME_WORK,  /* start the workers */
 	/* Start the reader: READ_* flags u8 | body of FRAME_VIEW | bitmap of
 	 * the delivered items. */
 	FRAME_READ,
@@ -45,7 +45,7 @@ enum frame {
 
 	/* From the agent. */
 
-	/* Struct report. Sent every second, and before FRAME_STARTED. */
+	/* A struct report, sent every second, and before FRAME_STARTED. */
 	FRAME_REPORT,
 	FRAME_PROBED, /* struct probe, with the address that was reached first */
 	FRAME_STARTED,
@@ -63,8 +63,8 @@ enum frame {
 	FRAME_VIEW,
 	/* Outdated results are removed, so the closed queue may be reopened. */
 	FRAME_REVIEWED,
-	FRAME_ADMITTED,
-	FRAME_OUTPUT, /* enum part u8 | bytes */
+	FRAME_ADMITTED, /* the queue is checked, so workers may start */
+	FRAME_OUTPUT,	/* enum part u8 | bytes */
 	/* Ends the FRAME_OUTPUTs of one result: item u32 | has_failed u8. */
 	FRAME_DELIVERED,
 	/* All results are sent: enum ending u8, which says whether the batch

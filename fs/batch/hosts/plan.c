@@ -26,7 +26,7 @@
 
 /* ---- Hosts ---- */
 
-static size_t count(const struct plan *p, unsigned states)
+static size_t count_hosts(const struct plan *p, unsigned states)
 {
 	size_t n = 0;
 
@@ -35,7 +35,7 @@ static size_t count(const struct plan *p, unsigned states)
 	return n;
 }
 
-static void move(struct plan *p, size_t i, enum host_state to)
+static void set_host_state(struct plan *p, size_t i, enum host_state to)
 {
 	static const unsigned may_precede[HOST_N_STATES] = {
 		[HOST_CONNECTING] = IN(AWAY),
@@ -57,7 +57,7 @@ static void move(struct plan *p, size_t i, enum host_state to)
 static void move_and_act(struct plan *p, size_t i, enum host_state state,
 			 enum plan_action action)
 {
-	move(p, i, state);
+	set_host_state(p, i, state);
 	p->act(p->data, action, i);
 }
 
@@ -91,7 +91,7 @@ static void report_host(struct plan *p, size_t i, const char *why)
 static void exclude_host(struct plan *p, size_t i, const char *why)
 {
 	report_host(p, i, why);
-	move(p, i, HOST_EXCLUDED);
+	set_host_state(p, i, HOST_EXCLUDED);
 }
 
 static void disconnect_host(struct plan *p, size_t i, uint64_t retry_ms)
@@ -121,11 +121,12 @@ static bool has_running_node(const struct plan *p)
 
 static bool may_decide(const struct plan *p)
 {
-	if (count(p, IN(CONNECTING)) == 0)
+	if (count_hosts(p, IN(CONNECTING)) == 0)
 		return true;
 	if (p->goal != GOAL_BATCH || p->now_ms < SLOW_HOST_MS)
 		return false;
-	return has_running_node(p) || 2 * count(p, HAS_AGENT) > p->n_hosts;
+	return has_running_node(p) ||
+	       2 * count_hosts(p, HAS_AGENT) > p->n_hosts;
 }
 
 /* Warn if the batch's nodes are stopped, and -S omits some of its voters. Their
@@ -170,7 +171,7 @@ static void consider_starting_over(struct plan *p)
 
 static void choose_ring(struct plan *p)
 {
-	if (p->ring[0] != '\0' || count(p, IN(STARTING)) > 0)
+	if (p->ring[0] != '\0' || count_hosts(p, IN(STARTING)) > 0)
 		return;
 	census_choose_ring(p);
 	bool may_yield = p->goal == GOAL_BATCH && !p->is_guest &&
@@ -229,7 +230,7 @@ static bool should_be_client(const struct plan *p, size_t i)
 			n_members = plan_node(p, k)->n_members;
 	}
 	/* Also count the hosts, because the first node's member count may lag. */
-	if (n_members + n_new > 2 || count(p, PARTICIPATING) > 2)
+	if (n_members + n_new > 2 || count_hosts(p, PARTICIPATING) > 2)
 		return false;
 	/* After a repair, a node has state but no ring ID yet. It keeps its role. */
 	if (p->goal == GOAL_UP && plan_node(p, i)->has_state)
@@ -255,7 +256,7 @@ static const char *describe_loss(const struct plan *p, size_t i)
 	return NULL;
 }
 
-static void start(struct plan *p, size_t i)
+static void start_node(struct plan *p, size_t i)
 {
 	struct plan_host *h = &p->hosts[i];
 
@@ -294,7 +295,7 @@ static void start_existing_nodes(struct plan *p)
 			continue;
 		h->via = PLAN_NOBODY;
 		if (host_has_ring(p, i, p->ring))
-			start(p, i);
+			start_node(p, i);
 		else if (p->is_guest)
 			exclude_host(
 				p, i,
@@ -322,9 +323,9 @@ static void add_targets(struct plan *p, size_t i, unsigned states)
 /* Let all new hosts test their connections together. Wait until no node is
  * starting, because a port is closed while an agent hands it over to its
  * daemon. */
-static void probe(struct plan *p)
+static void probe_new_hosts(struct plan *p)
 {
-	if (count(p, ADMITTING) > 0 ||
+	if (count_hosts(p, ADMITTING) > 0 ||
 	    (p->ring[0] != '\0' && first_ready(p) == PLAN_NOBODY))
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++) {
@@ -334,7 +335,7 @@ static void probe(struct plan *p)
 		add_targets(p, i, IN(MEMBER));
 		add_targets(p, i, IN(GREETED) | IN(PROBING));
 		if (p->hosts[i].n_targets == 0)
-			move(p, i, HOST_PROBED);
+			set_host_state(p, i, HOST_PROBED);
 		else
 			move_and_act(p, i, HOST_PROBING, ACT_PROBE);
 	}
@@ -384,7 +385,8 @@ static void reject_unreachable(struct plan *p, size_t i, size_t other)
 /* Accept hosts that all reach each other, the best connected first. */
 static void select_hosts(struct plan *p)
 {
-	while (count(p, IN(PROBING)) == 0 && count(p, IN(PROBED)) > 0) {
+	while (count_hosts(p, IN(PROBING)) == 0 &&
+	       count_hosts(p, IN(PROBED)) > 0) {
 		size_t best = PLAN_NOBODY, fewest = SIZE_MAX, other = 0;
 
 		for (size_t i = 0; i < p->n_hosts; i++) {
@@ -403,21 +405,21 @@ static void select_hosts(struct plan *p)
 				      &other) > 0)
 			reject_unreachable(p, best, other);
 		else
-			move(p, best, HOST_ACCEPTED);
+			set_host_state(p, best, HOST_ACCEPTED);
 	}
 }
 
-static void join(struct plan *p, size_t i)
+static void join_ring(struct plan *p, size_t i)
 {
 	struct plan_host *h = &p->hosts[i];
 
 	for (h->via = 0; h->via < h->n_targets; h->via++) {
 		if (h->reaches[h->via] && is_ready(p, h->targets[h->via])) {
-			start(p, i);
+			start_node(p, i);
 			return;
 		}
 	}
-	move(p, i, HOST_GREETED);
+	set_host_state(p, i, HOST_GREETED);
 }
 
 /* Bootstrap a ring on host i. For `up`, first rule out an existing ring: a
@@ -438,7 +440,7 @@ static void bootstrap_ring(struct plan *p, size_t i)
 		plan_end(p, END_DETACH, 1);
 		return;
 	}
-	start(p, i);
+	start_node(p, i);
 }
 
 static void start_accepted(struct plan *p)
@@ -447,8 +449,8 @@ static void start_accepted(struct plan *p)
 		if (!is_in(p, i, IN(ACCEPTED)))
 			continue;
 		if (p->ring[0] != '\0')
-			join(p, i);
-		else if (count(p, IN(STARTING)) == 0)
+			join_ring(p, i);
+		else if (count_hosts(p, IN(STARTING)) == 0)
 			bootstrap_ring(p, i);
 	}
 }
@@ -472,16 +474,16 @@ static bool has_enough_voters(const struct plan *p)
 	return n_voters >= least(n_needed, 3);
 }
 
-static void step_up(struct plan *p)
+static void step_up_command(struct plan *p)
 {
-	bool is_settled = count(p, JOINING) == 0 && has_enough_voters(p);
+	bool is_settled = count_hosts(p, JOINING) == 0 && has_enough_voters(p);
 
 	if (p->ending != END_NONE)
 		return;
-	if (count(p, ADMITTING | IN(CONNECTING)) > 0)
+	if (count_hosts(p, ADMITTING | IN(CONNECTING)) > 0)
 		p->busy_ms = p->now_ms;
 	if (!is_settled &&
-	    count(p, ADMITTING | IN(CONNECTING) | IN(MEMBER)) > 0 &&
+	    count_hosts(p, ADMITTING | IN(CONNECTING) | IN(MEMBER)) > 0 &&
 	    p->now_ms < p->busy_ms + SETTLE_MS)
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++)
@@ -498,7 +500,7 @@ static void step_up(struct plan *p)
 	plan_end(p, END_DETACH, is_settled ? p->status : 1);
 }
 
-static void step_down(struct plan *p)
+static void step_down_command(struct plan *p)
 {
 	bool is_part = false, is_refused = false;
 
@@ -536,8 +538,8 @@ static void step_down(struct plan *p)
  * node has died. */
 static bool is_forming(const struct plan *p)
 {
-	size_t n_members = count(p, IN(MEMBER)), n_slow = 0;
-	size_t n_coming = count(p, IN(GREETED) | ADMITTING);
+	size_t n_members = count_hosts(p, IN(MEMBER)), n_slow = 0;
+	size_t n_coming = count_hosts(p, IN(GREETED) | ADMITTING);
 
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (p->hosts[i].may_have_files)
@@ -639,7 +641,7 @@ static int failure_status(const struct plan *p)
 static void step_batch(struct plan *p)
 {
 	size_t ready = first_ready(p);
-	bool may_recover = count(p, JOINING | IN(MEMBER)) > 0;
+	bool may_recover = count_hosts(p, JOINING | IN(MEMBER)) > 0;
 
 	for (size_t i = 0; i < p->n_hosts; i++)
 		may_recover |= p->hosts[i].retry_ms <= p->now_ms + MINUTE_MS &&
@@ -709,7 +711,7 @@ static void step_ending(struct plan *p)
 		if (p->now_ms >= p->ending_ms + patience_ms)
 			plan_failed(p, i, "it has not answered", false);
 	}
-	p->is_over = count(p, IN(AWAY) | IN(ENDED)) == p->n_hosts;
+	p->is_over = count_hosts(p, IN(AWAY) | IN(ENDED)) == p->n_hosts;
 	if (p->is_over && p->closes_queue && p->ring[0] != '\0')
 		report_missed_stop(p);
 	if (p->is_over && p->goal == GOAL_BATCH && p->ending == END_REMOVE &&
@@ -738,7 +740,7 @@ static void step_ring(struct plan *p)
 			move_and_act(p, i, HOST_CONNECTING, ACT_CONNECT);
 	start_existing_nodes(p);
 	start_accepted(p);
-	probe(p);
+	probe_new_hosts(p);
 	select_hosts(p);
 	start_accepted(p);
 }
@@ -757,11 +759,11 @@ void plan_step(struct plan *p, uint64_t now_ms)
 		if (p->goal == GOAL_UP || p->goal == GOAL_BATCH)
 			step_ring(p);
 		if (p->goal == GOAL_UP)
-			step_up(p);
+			step_up_command(p);
 		else if (p->goal == GOAL_BATCH)
 			step_batch(p);
 		else
-			step_down(p);
+			step_down_command(p);
 	}
 	if (p->ending != END_NONE)
 		step_ending(p);
@@ -796,7 +798,7 @@ void plan_reported(struct plan *p, size_t host, const struct report *r)
 		plan_failed(p, host, why, false);
 		return;
 	}
-	move(p, host, HOST_GREETED);
+	set_host_state(p, host, HOST_GREETED);
 	if (p->goal == GOAL_BATCH) {
 		census_add_voters(p, &r->own);
 		census_add_voters(p, &r->former);
@@ -813,7 +815,7 @@ void plan_probed(struct plan *p, size_t host, const bool *reaches)
 	if (!is_in(p, host, IN(PROBING)))
 		return;
 	memcpy(h->reaches, reaches, h->n_targets * sizeof(*reaches));
-	move(p, host, HOST_PROBED);
+	set_host_state(p, host, HOST_PROBED);
 }
 
 void plan_started(struct plan *p, size_t host)
@@ -833,7 +835,7 @@ void plan_started(struct plan *p, size_t host)
 		return;
 	}
 	h->why[0] = '\0';
-	move(p, host, HOST_MEMBER);
+	set_host_state(p, host, HOST_MEMBER);
 }
 
 void plan_stopped(struct plan *p, size_t host)

@@ -51,8 +51,8 @@ enum plan_action {
 	ACT_DISCONNECT,
 	ACT_PROBE, /* test connections to the hosts in plan_host.targets */
 	ACT_START, /* start the node; see plan_host.start and .via */
-	ACT_WORK,
-	ACT_READ,
+	ACT_WORK,  /* start the workers */
+	ACT_READ,  /* start the reader, which collects the results */
 	ACT_REOPEN,
 	ACT_STOP,
 	ACT_END, /* end the session as plan.ending specifies */

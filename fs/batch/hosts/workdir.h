@@ -11,7 +11,7 @@
  *
  * It also has the files of state.h and instance.h. The locks are fcntl(2) locks,
  * which identify their holder. Functions that return int return 0 or a negative
- * errno. */
+ * errno, unless noted. */
 #ifndef FS_BATCH_HOSTS_WORKDIR_H
 #define FS_BATCH_HOSTS_WORKDIR_H
 

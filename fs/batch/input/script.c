@@ -64,7 +64,7 @@ static enum context context(const struct scanner *sc)
 }
 
 /* Return the depth of the innermost command. */
-static size_t level(const struct scanner *sc)
+static size_t command_depth(const struct scanner *sc)
 {
 	size_t i = sc->depth;
 
@@ -98,14 +98,14 @@ static void pop_context(struct scanner *sc)
 	struct span text = {f->start, (size_t)(sc->rest.at - f->start)};
 	struct script *s = sc->script;
 
-	operand_substitute(s, &f->command, level(sc));
+	operand_substitute(s, &f->command, command_depth(sc));
 	/* If the script may declare an associative array (`declare -A`), a
 	 * subscript need not be a number. */
 	if (f->context == IN_SUBSCRIPT && strstr(s->source.at, " -A") != NULL)
 		s->may_evaluate = true;
 	else if (f->context == IN_ARITHMETIC || f->context == IN_SUBSCRIPT ||
 		 f->context == IN_OFFSET)
-		operand_add_expression(s, text, level(sc));
+		operand_add_expression(s, text, command_depth(sc));
 }
 
 /* The scanner is at the '}' that matches `open`. Record {a,b} and {1..3} as
@@ -130,7 +130,7 @@ static void track_command(struct scanner *sc, char c)
 {
 	struct frame *f = &sc->stack[sc->depth];
 
-	if (level(sc) != sc->depth)
+	if (command_depth(sc) != sc->depth)
 		return;
 	if (strchr(" \t\n;|&()<>", c) == NULL &&
 	    !(c == '`' && f->context == IN_BACKQUOTES)) {
@@ -241,7 +241,7 @@ static bool take_placeholder(struct scanner *sc)
 	struct script *s = sc->script;
 	struct script_placeholder m = {
 		.source.at = sc->rest.at,
-		.level = level(sc),
+		.level = command_depth(sc),
 		.quote = context(sc) == IN_SINGLE    ? "'"
 			 : context(sc) == IN_ESCAPES ? "$'"
 						     : "",
@@ -408,7 +408,7 @@ static bool take_operator(struct scanner *sc, char c)
 	return true;
 }
 
-static void step(struct scanner *sc)
+static void scan_next(struct scanner *sc)
 {
 	enum context in = context(sc);
 	char c = sc->rest.at[0];
@@ -462,12 +462,12 @@ const char *script_init(struct script *s,
 	sc.rest = s->source;
 	begin_command(&sc);
 	while (sc.rest.len > 0 && sc.error == NULL && !sc.is_in_heredoc)
-		step(&sc);
+		scan_next(&sc);
 	track_command(&sc, '\n');
 	struct span bashism = s->bashism;
 
 	while (sc.rest.len > 0 && sc.error == NULL)
-		step(&sc);
+		scan_next(&sc);
 	track_command(&sc, '\n');
 	/* Ignore apparent bash syntax in a here-document, whose text may be in
 	 * any language. */

@@ -39,7 +39,7 @@ static struct shape shape_of(const struct sources *s, const char *value)
 	return shape;
 }
 
-static const char *next(const char *value)
+static const char *next_value(const char *value)
 {
 	return value + strlen(value) + 1;
 }
@@ -52,7 +52,7 @@ static size_t usual_width(const struct sources *s, const struct source *source,
 	const char *value = source->values.base;
 	size_t width = 0, lead = 0;
 
-	for (size_t i = 0; i < source->n; i++, value = next(value)) {
+	for (size_t i = 0; i < source->n; i++, value = next_value(value)) {
 		size_t n = shape_of(s, value).n_columns;
 
 		if (lead == 0 && n != width) {
@@ -64,8 +64,8 @@ static size_t usual_width(const struct sources *s, const struct source *source,
 	return width;
 }
 
-static void report(const struct sources *s, const struct source *source,
-		   size_t row, const char *problem)
+static void report_row(const struct sources *s, const struct source *source,
+		       size_t row, const char *problem)
 {
 	cli_say(s->verb, "%s%s, %s %u %s",
 		s->has_header ? "" : "warning: ", sources_name(source),
@@ -88,7 +88,7 @@ static bool has_padded_title(const struct sources *s,
 	    (!s->has_header && width == 2 &&
 	     strchr(value, ' ') == strrchr(value, ' ')))
 		return false;
-	for (size_t i = 0; i < source->n; i++, value = next(value)) {
+	for (size_t i = 0; i < source->n; i++, value = next_value(value)) {
 		size_t n_used = shape_of(s, value).n_used;
 
 		if (n_used > 1)
@@ -97,7 +97,8 @@ static bool has_padded_title(const struct sources *s,
 	return false;
 }
 
-static const char *advice(const struct sources *s, size_t row, bool is_short)
+static const char *advice_for_row(const struct sources *s, size_t row,
+				  bool is_short)
 {
 	if (is_short)
 		return row == 0 ? "if it is a title, remove it"
@@ -113,7 +114,7 @@ static void check_padding(const struct sources *s, const struct source *source)
 {
 	const char *value = source->values.base;
 
-	for (size_t i = 0; i < source->n; i++, value = next(value))
+	for (size_t i = 0; i < source->n; i++, value = next_value(value))
 		if (shape_of(s, value).has_padding) {
 			cli_say(s->verb,
 				"warning: %s, line %u has a cell that begins "
@@ -131,15 +132,17 @@ void shape_check(const struct sources *s, const struct source *source)
 	char problem[256];
 
 	if (width > 1 && has_padded_title(s, source, width))
-		report(s, source, 0,
-		       "has text only in its first column; if it is a title, "
-		       "remove it");
-	for (size_t i = 0; i < source->n; i++, value = next(value)) {
+		report_row(
+			s, source, 0,
+			"has text only in its first column; if it is a title, "
+			"remove it");
+	for (size_t i = 0; i < source->n; i++, value = next_value(value)) {
 		size_t n = shape_of(s, value).n_columns;
 
 		if (s->has_header && i > 0 && n > 1 &&
 		    strcmp(value, first) == 0)
-			report(s, source, i, "repeats the header; remove it");
+			report_row(s, source, i,
+				   "repeats the header; remove it");
 		if (s->has_header && i == 0 && n > 1) {
 			width = n;
 			line = source->lines[0];
@@ -150,8 +153,8 @@ void shape_check(const struct sources *s, const struct source *source)
 			 "has %zu column%s, but %s %u has %zu; %s", n,
 			 n == 1 ? "" : "s",
 			 s->is_nul_separated ? "item" : "line", line, width,
-			 advice(s, i, n < width));
-		report(s, source, i, problem);
+			 advice_for_row(s, i, n < width));
+		report_row(s, source, i, problem);
 	}
 	if (n_unequal > SHAPE_WARNINGS_MAX)
 		cli_say(s->verb, "warning: %s has %zu such rows in total",
@@ -165,7 +168,7 @@ void shape_take_header(struct sources *s, struct source *source)
 	struct row r;
 
 	if (source->path != NULL && size > HEADER_BYTES_MAX)
-		report(s, source, 0, "is a header of more than 32 KiB");
+		report_row(s, source, 0, "is a header of more than 32 KiB");
 	split(s, first, &r);
 	for (size_t i = 0; i < r.n; i++) {
 		const char *name = source->path != NULL ? r.columns[i] : "";
@@ -179,7 +182,8 @@ void shape_take_header(struct sources *s, struct source *source)
 		 * columns, or the named columns after them would shift. */
 		const char *value = first;
 
-		for (size_t i = 0; i < source->n; i++, value = next(value))
+		for (size_t i = 0; i < source->n;
+		     i++, value = next_value(value))
 			if (shape_of(s, value).n_columns != r.n)
 				cli_usage(s->verb,
 					  "--header: the entries after ::: "

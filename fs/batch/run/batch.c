@@ -122,7 +122,7 @@ static void retry_lost(struct map *m)
 /* ---- The workers ---- */
 
 /* Return whether this node reports that its disk is too full to store output. */
-static bool lacks_room(const struct cli *c)
+static bool is_disk_full(const struct cli *c)
 {
 	json_t *document = NULL;
 	bool lacks = false;
@@ -147,7 +147,7 @@ static void start_workers(struct map *m)
 		m->batch->caller->send_status(FRAME_ADMITTED, 0);
 		return;
 	}
-	if (lacks_room(m->tracker.c)) {
+	if (is_disk_full(m->tracker.c)) {
 		batch_core_disk_full(&m->core);
 		return;
 	}

@@ -51,7 +51,7 @@ static void hide_progress(void)
 
 /* ---- Items and results ---- */
 
-static void begin(struct buf *body)
+static void begin_reader(struct buf *body)
 {
 	const struct delivery *d = &caller.delivery;
 
@@ -78,17 +78,17 @@ static bool take_receipt(struct buf *body)
 				     body);
 }
 
-static size_t pull(struct bytes_in located, struct buf *request)
+static size_t start_pull(struct bytes_in located, struct buf *request)
 {
 	return delivery_pull(&caller.delivery, located, request);
 }
 
-static uint64_t store(const void *bytes, size_t n)
+static uint64_t store_bytes(const void *bytes, size_t n)
 {
 	return spill_add(&caller.printer.spill, bytes, n);
 }
 
-static void print(struct task *task, const struct extent parts[N_PARTS])
+static void print_result(struct task *task, const struct extent parts[N_PARTS])
 {
 	caller.tracker.outcomes.n_ends++;
 	printer_add(&caller.printer, task, parts);
@@ -174,7 +174,7 @@ static void check_conflicts(struct plan *plan)
 	}
 }
 
-static int serve(const struct pollfd p[2])
+static int handle_io(const struct pollfd p[2])
 {
 	check_conflicts(caller.delivery.plan);
 	if (p[0].revents != 0)
@@ -427,12 +427,12 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 {
 	static const struct fleet_batch callbacks = {
 		.prepare_poll = prepare_poll,
-		.serve = serve,
-		.begin = begin,
+		.serve = handle_io,
+		.begin = begin_reader,
 		.take_items = take_items,
 		.take_receipt = take_receipt,
 		.on_frame = on_frame,
-		.pull = pull,
+		.pull = start_pull,
 		.before_message = hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &callbacks};
 
@@ -444,8 +444,8 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 					    .tasks = tasks,
 					    .retries_failed = b->retries_failed,
 					    .keeps_queue = queue != NULL,
-					    .store = store,
-					    .print = print};
+					    .store = store_bytes,
+					    .print = print_result};
 	if (b->pool.n_words == 0)
 		cli_usage(c->verb, "-S needs a command");
 	if (queue != NULL)

@@ -87,7 +87,7 @@ static bool should_compare(const struct batch_core *b)
 		f->now_ms >= b->guard.compare_ms);
 }
 
-static enum batch_action guard(struct batch_core *b)
+static enum batch_action decide_guarding(struct batch_core *b)
 {
 	const struct batch_facts *f = &b->facts;
 
@@ -204,7 +204,7 @@ static uint64_t refetch_due(const struct batch_core *b)
 
 /* Query the deferred tasks again. Each costs a request, so the interval grows
  * by 1 ms for each task, by at most 5 s. */
-static enum batch_action refetch(struct batch_core *b)
+static enum batch_action query_deferred(struct batch_core *b)
 {
 	b->refetch_ms = b->facts.now_ms + REFETCH_MS +
 			least(count_tasks(b, TASK_DEFERRED), 5 * SECOND_MS);
@@ -221,7 +221,7 @@ static enum batch_action pause_workers(struct batch_core *b)
 	return BATCH_STOP_WORKERS;
 }
 
-static enum batch_action run(struct batch_core *b)
+static enum batch_action decide_running(struct batch_core *b)
 {
 	const struct batch_facts *f = &b->facts;
 
@@ -242,7 +242,7 @@ static enum batch_action run(struct batch_core *b)
 	if (f->now_ms >= collect_due(b) && may_request(b, BATCH_COLLECT))
 		return BATCH_COLLECT;
 	if (f->now_ms >= refetch_due(b) && may_request(b, BATCH_QUERY_DEFERRED))
-		return refetch(b);
+		return query_deferred(b);
 	if (count_tasks(b, TASK_LOST) > 0 && may_request(b, BATCH_RETRY))
 		return BATCH_RETRY;
 	if (count_tasks(b, TASK_NEW) > 0 && may_request(b, BATCH_SUBMIT))
@@ -265,7 +265,7 @@ static bool should_stop(const struct batch_core *b)
 	       (b->facts.is_input_over && has_collected_all(b));
 }
 
-static enum batch_action stop(struct batch_core *b)
+static enum batch_action begin_stopping(struct batch_core *b)
 {
 	bool is_urgent = b->facts.has_error ||
 			 (batch_core_is_halted(b) && b->config.halts_now);
@@ -287,7 +287,7 @@ static enum batch_action begin_draining(struct batch_core *b)
 	return BATCH_QUERY_PENDING;
 }
 
-static enum batch_action drain(struct batch_core *b)
+static enum batch_action decide_draining(struct batch_core *b)
 {
 	size_t n_unsure =
 		count_tasks(b, TASK_UNKNOWN) + count_tasks(b, TASK_ASKED);
@@ -299,7 +299,7 @@ static enum batch_action drain(struct batch_core *b)
 		       : BATCH_WAIT;
 }
 
-static enum batch_action close_batch(struct batch_core *b)
+static enum batch_action decide_closing(struct batch_core *b)
 {
 	bool is_complete = !b->facts.has_error && b->facts.is_input_over &&
 			   has_collected_all(b);
@@ -325,19 +325,19 @@ static enum batch_action decide(struct batch_core *b)
 			       ? BATCH_INSPECT
 			       : BATCH_WAIT;
 	case BATCH_GUARDING:
-		return guard(b);
+		return decide_guarding(b);
 	case BATCH_REVIEWING:
 		return has_counts && may_request(b, BATCH_REVIEW) ? BATCH_REVIEW
 								  : BATCH_WAIT;
 	case BATCH_RUNNING:
-		return run(b);
+		return decide_running(b);
 	case BATCH_STOPPING:
 		return batch_core_is_halted(b) ? begin_draining(b)
 					       : begin_closing(b);
 	case BATCH_DRAINING:
-		return drain(b);
+		return decide_draining(b);
 	case BATCH_CLOSING:
-		return close_batch(b);
+		return decide_closing(b);
 	default:
 		return BATCH_EXIT;
 	}
@@ -351,7 +351,7 @@ enum batch_action batch_core_next(struct batch_core *b,
 
 	if (action == BATCH_WAIT && b->phase < BATCH_STOPPING) {
 		if (should_stop(b))
-			action = stop(b);
+			action = begin_stopping(b);
 		else if (facts->now_ms >= b->renew_ms &&
 			 may_request(b, BATCH_RENEW))
 			action = BATCH_RENEW;

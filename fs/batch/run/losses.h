@@ -5,12 +5,12 @@
  * A node that is unreachable now may be back in a moment, and it may be this node
  * that is partitioned. So output counts as lost only in these cases:
  *
- * - Its node has answered that it lacks some of it, or is no longer a member.
+ * - Its node has answered that data is missing, or is no longer a member.
  * - The ring has evicted its node, and the lease and restart grace are over.
  * - Its node is in the ring, but has sent nothing for that time plus a minute,
  *   as with a hung disk.
  *
- * These times count only while this node has a quorum. */
+ * The wait is at least 10 s, and restarts whenever this node has no quorum. */
 #ifndef FS_BATCH_RUN_LOSSES_H
 #define FS_BATCH_RUN_LOSSES_H
 

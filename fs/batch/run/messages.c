@@ -16,7 +16,7 @@ static const char *begin_message(struct messages *m)
 	return tracker_begin_message(m->tracker);
 }
 
-static const char *queue(const struct messages *m)
+static const char *queue_name(const struct messages *m)
 {
 	return m->tracker->c->m.queue;
 }
@@ -51,7 +51,7 @@ static void advise_on_foreign_keys(struct messages *m)
 			"to run them, supply the earlier input again, or: "
 			"ringfs work "
 			"-Q '%s' -- CMD",
-			queue(m));
+			queue_name(m));
 	else
 		cli_say(begin_message(m),
 			"to run them, supply the earlier input again");
@@ -110,7 +110,7 @@ void messages_notice(struct messages *m, enum batch_notice notice)
 		cli_say(begin_message(m),
 			"waiting for workers, such as: ringfs work -Q '%s' -- "
 			"CMD",
-			queue(m));
+			queue_name(m));
 		break;
 	case NOTICE_OVERDUE:
 		cli_say(begin_message(m),
@@ -244,7 +244,8 @@ void messages_barred(struct messages *m)
 	if (nodes_read(&m->tracker->c->m, NODES_ASK_MS, &status) < 0)
 		return;
 	report_barred_nodes(
-		m, json_object_get(instance_queue(status, queue(m)), "barred"));
+		m, json_object_get(instance_queue(status, queue_name(m)),
+				   "barred"));
 	json_decref(status);
 }
 
@@ -288,7 +289,7 @@ void messages_summary(struct messages *m, size_t n_not_retried)
 			"failed items that are not in this input were not "
 			"retried; their number is %zu: ringfs list -Q '%s' "
 			"--state parked",
-			n_not_retried, queue(m));
+			n_not_retried, queue_name(m));
 }
 
 void messages_failures(struct messages *m, bool is_halted)
@@ -302,7 +303,7 @@ void messages_failures(struct messages *m, bool is_halted)
 			"to continue, run the same command with "
 			"--retry-failed%s",
 			n_old > 0 ? " by failures of an earlier run" : "",
-			queue(m), how);
+			queue_name(m), how);
 	else if (n_old > 0)
 		cli_say(begin_message(m),
 			"%zu of these failures are from an earlier run; to try "

@@ -128,7 +128,7 @@ static bool fill_piece(struct printer *p)
 
 /* ---- Writing ---- */
 
-static void fail(struct printer *p, int rc)
+static void handle_write_error(struct printer *p, int rc)
 {
 	struct tracker *t = p->tracker;
 
@@ -168,7 +168,7 @@ static size_t write_piece(struct printer *p)
 	if (n_written < 0 && (errno == EAGAIN || errno == EINTR))
 		return 0;
 	if (n_written < 0 && p->part != PART_STDERR)
-		fail(p, -errno);
+		handle_write_error(p, -errno);
 	if (n_written > 0)
 		n = (size_t)n_written;
 	if (p->files[p->part].is_terminal)

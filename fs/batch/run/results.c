@@ -13,8 +13,8 @@
 #define DIRECT_BYTES (1 << 20)
 
 /* Add bytes to a part of the result that is being collected. */
-static void put(struct results *r, struct extent parts[N_PARTS], enum part part,
-		const struct text *bytes)
+static void append_to_part(struct results *r, struct extent parts[N_PARTS],
+			   enum part part, const struct text *bytes)
 {
 	if (bytes->len == 0)
 		return;
@@ -27,8 +27,9 @@ static void put(struct results *r, struct extent parts[N_PARTS], enum part part,
 		spill_add(&r->printer.spill, bytes->base, bytes->len);
 }
 
-/* Undo put() for a result that is incomplete. */
-static void discard(struct results *r, const struct extent parts[N_PARTS])
+/* Undo append_to_part() for a result that is incomplete. */
+static void discard_result(struct results *r,
+			   const struct extent parts[N_PARTS])
 {
 	if (r->batch->caller != NULL)
 		r->batch->caller->end(BATCH_NO_ITEM, false);
@@ -50,7 +51,7 @@ static int add_joblog(struct results *r, const struct task *task,
 	int rc = joblog_put(&r->tracker->c->m, r->batch, &entry, &line);
 
 	if (rc == 0)
-		put(r, parts, PART_JOBLOG, &line);
+		append_to_part(r, parts, PART_JOBLOG, &line);
 	text_finish(&line);
 	free(item);
 	return rc;
@@ -121,7 +122,7 @@ static int fetch_rest(struct results *r, struct fetch *f,
 	int rc = 0;
 
 	while (rc == 0) {
-		put(r, parts, part, &f->bytes);
+		append_to_part(r, parts, part, &f->bytes);
 		f->bytes.len = 0;
 		if (f->cursor.is_at_end || f->cursor.state == OUTPUT_RUNNING)
 			break;
@@ -165,7 +166,7 @@ static bool is_evicted(const json_t *node)
 		       : strcmp(nodes_word(node, "state"), "alive") != 0;
 }
 
-static struct absence_facts look_up(void *data, const char *name)
+static struct absence_facts look_up_node(void *data, const char *name)
 {
 	struct results *r = data;
 
@@ -248,7 +249,7 @@ static int collect_task(struct results *r, struct task *task, struct fetch *f)
 	else
 		tasks_move(&r->tracker->tasks, task, stage);
 	if (task->stage != TASK_COLLECTED)
-		discard(r, parts);
+		discard_result(r, parts);
 	r->n_without_stderr += task->stage == TASK_COLLECTED &&
 			       f[OUTPUT_STDOUT].cursor.state == OUTPUT_WHOLE &&
 			       f[OUTPUT_STDERR].cursor.state != OUTPUT_WHOLE;
@@ -301,7 +302,7 @@ static void print_warning(const char *text)
 void results_init(struct results *r, const struct batch *b, struct tracker *t)
 {
 	*r = (struct results){.batch = b, .tracker = t, .fd = -1};
-	r->losses = (struct losses){.look_up = look_up, .data = r};
+	r->losses = (struct losses){.look_up = look_up_node, .data = r};
 	r->review =
 		(struct review){.tracker = t,
 				.paths = b->paths,

@@ -109,7 +109,7 @@ static bool compress_binary(const struct text *plain, struct text *out)
 	return is_packed;
 }
 
-static void prepare(const char *self, bool may_compress, struct text *out)
+static void build_payload(const char *self, bool may_compress, struct text *out)
 {
 	struct text plain = {0}, packed = {0};
 	int fd = open_program(self);
@@ -135,6 +135,6 @@ const struct text *payload_get(const char *self, bool may_compress)
 	static struct text forms[2];
 
 	if (forms[may_compress].len == 0)
-		prepare(self, may_compress, &forms[may_compress]);
+		build_payload(self, may_compress, &forms[may_compress]);
 	return &forms[may_compress];
 }
