@@ -21,7 +21,7 @@ RUNNING='' INTERRUPTED=''
 
 PAGE=(
 	cluster-{takers,handlers,jobs_rate,commands,follower,serial,callers,slow_callers}
-	cluster-{listing,failover,idle,kill,script,many,crowds,free_lock}
+	cluster-{listing,failover,idle,kill,script,many,crowds,sessions,free_lock}
 	run-memory ssh-{first,short}
 	cluster-release_{claims,slow,shared,slow_shared,script,queues,commands,failover}
 	run-release
