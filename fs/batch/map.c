@@ -359,7 +359,9 @@ static void remove_attempt_limit(const struct cli *c)
 	text_finish(&limit);
 }
 
-static void dispatch_remote_role(struct cli *c, const char *queue)
+/* On a host of `map -S`, prepare this process for its role. On the user's machine,
+ * if the batch has hosts, run it on them and exit. */
+static void prepare_host_or_run_on_hosts(struct cli *c, const char *queue)
 {
 	title_enable();
 	is_mount_named = c->given_mount != NULL;
@@ -459,7 +461,7 @@ const struct cli_verb verb_map = {
 	.arguments = CLI_COMMAND,
 	.most = CLI_MANY,
 	.check = check,
-	.before_ring = dispatch_remote_role,
+	.before_ring = prepare_host_or_run_on_hosts,
 	.no_ring = suggest_hosts,
 	.check_queue = check_command,
 	.advise = advice_for,

@@ -38,8 +38,9 @@ void front_block_signals(sigset_t *set)
 	pthread_sigmask(SIG_BLOCK, set, NULL);
 }
 
-/* When the terminal is closed, the kernel first signals only the session
- * leader. An alarm is never sent to a process group. */
+/* A terminal's signals have the code SI_KERNEL. So do two signals that do not go to
+ * the whole process group: SIGALRM, and the SIGHUP that the session leader gets when
+ * the terminal is closed. */
 bool front_is_from_terminal(const siginfo_t *info)
 {
 	return info->si_code == SI_KERNEL && info->si_signo != SIGALRM &&

@@ -84,13 +84,13 @@ static int on_store_row(void *data, const struct table_row *row)
 	if (bytes_left(&row->key) == 9 && row->key.at[0] == 'k') {
 		s->n_keys++;
 		s->sum += row->sum;
-		return ring_migration_key(s->ring, bytes, len);
+		return ring_migration_load_key(s->ring, bytes, len);
 	}
 	s->n_metas++;
 	if (HAS_KEY(row, "meta-machine"))
-		return ring_migration_meta(s->ring, bytes, len);
+		return ring_migration_load_meta(s->ring, bytes, len);
 	if (HAS_KEY(row, "meta-snapshot"))
-		return ring_migration_snapshot(s->ring, bytes, len);
+		return ring_migration_load_snapshot(s->ring, bytes, len);
 	return HAS_KEY(row, "meta-store") ? check_totals(s, row) : -EBADMSG;
 }
 
@@ -131,7 +131,7 @@ static int on_gossip_row(void *data, const struct table_row *row)
 		bytes_copy(&in, member.addr.ip, sizeof(member.addr.ip));
 		member.addr.port = bytes_u16(&in);
 		member.seen_s = bytes_u64(&in);
-		member.name = ring_migration_name(r->ring, &member.id);
+		member.name = ring_migration_node_name(r->ring, &member.id);
 		gossip_image_member(r->image, &member);
 		r->n++;
 	}

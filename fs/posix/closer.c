@@ -20,8 +20,9 @@
 /* The open files of the process that was scanned last. All closes in one inspection
  * began before that scan, so its result is valid for all of them. */
 struct open_files {
-	pid_t pid, tid;	  /* tid is 0 if the list is incomplete */
-	struct buf names; /* the base names, as in "/a/b/c" */
+	pid_t pid, tid; /* tid is 0 if the list is incomplete */
+	/* The files' base names, each preceded by a slash. */
+	struct buf names;
 };
 
 /* ---- On a helper thread ---- */
@@ -206,7 +207,8 @@ static void inspect_all(void *facts, size_t size)
 {
 	struct closer *all = facts;
 	struct open_files shared = {0};
-	/* One reading serves all closers, which are blocked and so cannot fork. */
+	/* Read this only once: the closing threads are blocked, and so cannot
+	 * fork. */
 	pid_t newest_pid = proc_newest_pid();
 
 	for (size_t i = 0; i < size / sizeof(*all); i++)

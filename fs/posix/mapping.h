@@ -14,8 +14,9 @@
 
 #include "fs/vfs/call.h"
 
-/* Pass the READ c to serve(), now or later; or fail it with EINVAL, if it is a splice
- * that pages.h refuses. */
+/* Pass the READ c to serve(), now or later. If it comes from a splice that could get
+ * wrong data from the page cache, fail it with EINVAL instead (rule 2 in
+ * vfs/pages.h). */
 void mapping_admit(struct call *c, void (*serve)(struct call *c));
 
 #endif

@@ -186,8 +186,8 @@ bool proc_shares_files(pid_t a, pid_t b)
 	return syscall(SYS_kcmp, a, b, KCMP_FILES, 0UL, 0UL) == 0;
 }
 
-/* Reading /proc is slow, so first try the process that was last found there, and tid
- * itself. */
+/* Reading /proc/TID/status is slow, so first test two guesses: tid belongs to the
+ * process that the previous read found, or tid is a main thread. */
 pid_t proc_process_of(pid_t tid)
 {
 	static const char label[] = "\nTgid:";

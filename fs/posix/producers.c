@@ -96,16 +96,17 @@ enum closing producers_close(struct producers *p, const struct closer *closer)
 
 	if (closer->stage == CLOSER_HIDDEN || at == p->n ||
 	    p->n == PRODUCERS_MAX)
-		return CLOSING_COPY;
+		return CLOSING_UNFINISHED;
 	if (closer->stage == CLOSER_RUNS && at == 0)
 		p->is_stdout = copy == STDOUT_FILENO;
 	if (copy >= 0 && copy <= STDERR_FILENO)
 		return CLOSING_REDIRECTS;
 	if (copy != CLOSER_NO_COPY || closer->has_child)
-		return CLOSING_COPY;
+		return CLOSING_UNFINISHED;
 	p->all[at] = p->all[--p->n];
-	return p->n == 0 && !p->lacks_note && !p->is_doubtful ? CLOSING_WHOLE
-							      : CLOSING_COPY;
+	return p->n == 0 && !p->lacks_note && !p->is_doubtful
+		       ? CLOSING_WHOLE
+		       : CLOSING_UNFINISHED;
 }
 
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level)
@@ -138,8 +139,8 @@ uint8_t producers_get_flags(const struct producers *p)
 void producers_set_flags(struct producers *p, uint8_t flags)
 {
 	p->is_written = flags != 0;
-	/* The byte 0 does not record is_stdout. Assume true, which errs towards
-	 * parking. */
+	/* If flags is 0, is_stdout was not saved. Assume true, so that a note that
+	 * may be incomplete is parked. */
 	p->is_stdout = flags == 0 || (flags & 2) != 0;
 	p->is_doubtful = (flags & 4) != 0;
 }

@@ -44,7 +44,9 @@ void producers_init(struct producers *p, pid_t tid);
 void producers_write(struct producers *p, pid_t tid);
 
 enum closing {
-	CLOSING_COPY, /* the note is not known to be complete */
+	/* The note may be incomplete, for example because another descriptor for the
+	 * file may still be open. */
+	CLOSING_UNFINISHED,
 	/* The producer still has the file as a standard stream, as after a shell
 	 * redirection. */
 	CLOSING_REDIRECTS,
@@ -63,9 +65,9 @@ struct closer producers_ask(const struct producers *p, struct call *c,
  * submission. */
 enum closing producers_close(struct producers *p, const struct closer *closer);
 
-/* Return the operation that ends a submission whose data is not known to be incomplete.
- * That is RING_PARK if is_doubtful is set and level is at least 4, and RING_OFFER
- * otherwise. */
+/* Return the operation that ends a submission: RING_PARK if is_doubtful is set and
+ * level is at least 4, and RING_OFFER otherwise. Do not call this if the data is
+ * known to be incomplete. */
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level);
 
 /* Save and load the list of producers in an upgrade. */

@@ -288,9 +288,10 @@ fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 	if (r == NULL || !r->is_submission ||
 	    !record_matches(r, at->queue, name))
 		return 0;
-	/* With a private umask, any create followed by a chmod reaches this stage. The
-	 * thread may just be checking whether it can submit the name again, so it finds
-	 * the name only if other threads do. */
+	/* A thread that is finishing a copy sees the stub. But with a umask such as
+	 * 077, any create followed by a chmod looks like a copy. Such a thread may
+	 * just be checking whether the name is free again, so it sees the name only
+	 * if other threads do. */
 	if (r->stage >= STAGE_FINISHING)
 		return r->has_private_umask && !is_shown
 			       ? 0

@@ -61,6 +61,7 @@ static uint32_t vnode_of(const struct old_machine *m, const struct old_key *key)
 	return placement_vnode(key->name, key->name_len, m->vnodes);
 }
 
+/* Return the heir of key: the node that owns its vnode in the hash ring. */
 static uint32_t heir_of(const struct old_machine *m, const struct old_key *key)
 {
 	return m->owners[vnode_of(m, key)];
@@ -213,7 +214,7 @@ static void apply_to_key(struct old_machine *m, struct old_key *key,
 	}
 }
 
-bool old_operate(struct old_machine *m, uint32_t node, const struct old_op *op)
+bool old_apply_op(struct old_machine *m, uint32_t node, const struct old_op *op)
 {
 	if (!name_is_good(op->name.at, bytes_left(&op->name)) ||
 	    bytes_left(&op->note) > RING_NOTE_MAX)
@@ -234,7 +235,7 @@ bool old_operate(struct old_machine *m, uint32_t node, const struct old_op *op)
 
 /* Offer key again, because its holder has gone down or restarted. After a restart, the
  * key is offered to the same node, and an existing offer is unchanged. Otherwise it is
- * offered to its heir. */
+ * offered to the node that now owns its vnode. */
 static void offer_again(const struct old_machine *m,
 			const struct old_move *move, struct old_key *key)
 {

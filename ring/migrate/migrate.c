@@ -17,8 +17,8 @@
 #define ENTRY_COMMAND 1
 #define ENTRY_SERVERS 3
 
-/* The weight of a term in seed_index(). It exceeds the number of uncommitted entries
- * that a leader can have. */
+/* The weight of a term in seed_snapshot_index(). It exceeds the number of
+ * uncommitted entries that a leader can have. */
 #define INDEXES_PER_TERM (UINT64_C(1) << 24)
 
 struct ring_migration {
@@ -42,18 +42,20 @@ void ring_migration_destroy(struct ring_migration *m)
 	free(m);
 }
 
-int ring_migration_key(struct ring_migration *m, const void *bytes, size_t len)
+int ring_migration_load_key(struct ring_migration *m, const void *bytes,
+			    size_t len)
 {
 	return old_load_key(&m->machine, bytes, len);
 }
 
-int ring_migration_meta(struct ring_migration *m, const void *bytes, size_t len)
+int ring_migration_load_meta(struct ring_migration *m, const void *bytes,
+			     size_t len)
 {
 	return old_load_meta(&m->machine, bytes, len);
 }
 
-int ring_migration_snapshot(struct ring_migration *m, const void *bytes,
-			    size_t len)
+int ring_migration_load_snapshot(struct ring_migration *m, const void *bytes,
+				 size_t len)
 {
 	struct bytes_in in = bytes_in_of(bytes, len);
 
@@ -113,7 +115,7 @@ static int replay(struct ring_migration *m, const struct wal_found *log,
 /* Return the index of the initial snapshot (the seed) of the new log. The seeds of all
  * nodes have the same term, so their indexes must preserve Raft's order of the old
  * logs: first by last term, then by length. */
-static uint64_t seed_index(const struct ring_migration *m)
+static uint64_t seed_snapshot_index(const struct ring_migration *m)
 {
 	return m->term * INDEXES_PER_TERM + m->index;
 }
@@ -129,7 +131,7 @@ static int write_seed(struct ring_migration *m, const struct wal_found *log,
 				  .generation = log->generation,
 				  .term = log->term > SEED_TERM ? log->term
 								: SEED_TERM,
-				  .index = seed_index(m),
+				  .index = seed_snapshot_index(m),
 				  .configuration = m->servers};
 	struct store_batch batch = {0};
 
@@ -177,8 +179,8 @@ size_t ring_migration_n_keys(const struct ring_migration *m)
 	return HASH_COUNT(m->machine.keys);
 }
 
-const char *ring_migration_name(const struct ring_migration *m,
-				const struct gossip_id *node)
+const char *ring_migration_node_name(const struct ring_migration *m,
+				     const struct gossip_id *node)
 {
 	uint32_t index = old_node_find(&m->machine, node);
 

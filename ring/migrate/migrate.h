@@ -21,11 +21,12 @@ void ring_migration_destroy(struct ring_migration *m);
 /* Load one row of the old store: a key, the state machine's metadata, or the snapshot's
  * metadata. An empty store has none of them. The bytes are copied. Each function
  * returns 0 or -EBADMSG. */
-int ring_migration_key(struct ring_migration *m, const void *bytes, size_t len);
-int ring_migration_meta(struct ring_migration *m, const void *bytes,
-			size_t len);
-int ring_migration_snapshot(struct ring_migration *m, const void *bytes,
+int ring_migration_load_key(struct ring_migration *m, const void *bytes,
 			    size_t len);
+int ring_migration_load_meta(struct ring_migration *m, const void *bytes,
+			     size_t len);
+int ring_migration_load_snapshot(struct ring_migration *m, const void *bytes,
+				 size_t len);
 
 struct ring_migration_ids {
 	struct gossip_id node;
@@ -43,7 +44,7 @@ int ring_migration_run(struct ring_migration *m, const char *from,
 
 size_t ring_migration_n_keys(const struct ring_migration *m);
 /* Get the name of a node, borrowed from m; NULL if the log does not know it. */
-const char *ring_migration_name(const struct ring_migration *m,
-				const struct gossip_id *node);
+const char *ring_migration_node_name(const struct ring_migration *m,
+				     const struct gossip_id *node);
 
 #endif

@@ -78,7 +78,8 @@ struct old_key *old_key_add(struct old_machine *m, struct bytes_in name);
 void old_key_set_note(struct old_key *key, struct bytes_in note);
 void old_keys_finish(struct old_machine *m);
 /* Apply an operation that node has requested. Returns false if it is refused. */
-bool old_operate(struct old_machine *m, uint32_t node, const struct old_op *op);
+bool old_apply_op(struct old_machine *m, uint32_t node,
+		  const struct old_op *op);
 void old_move_keys(struct old_machine *m, const struct old_move *move);
 
 /* ---- replay.c ---- */

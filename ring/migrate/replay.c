@@ -273,7 +273,7 @@ static void apply_request(struct old_machine *m, struct bytes_in *in)
 		read_op(in, &op);
 		was_done = is_accepted && !in->bad &&
 			   (was_done || !completes_submission(&op, &before)) &&
-			   old_operate(m, node, &op);
+			   old_apply_op(m, node, &op);
 		before = op;
 	}
 }

@@ -284,9 +284,10 @@ static void record_absent(struct plan *p, const char *node)
 	p->act(p->data, ACT_RECORD, PLAN_NOBODY);
 }
 
-/* With --fresh, any run on an absent host is obsolete. Otherwise only the
- * deleted run (report.former) is, because an absent host may have a later
- * one. */
+/* Write a tombstone for each run that an agent has deleted (report.former). With
+ * --fresh, also write one for each absent host, which covers any run on it. Without
+ * --fresh that would be wrong, because the host may have a newer run than the
+ * deleted one. */
 void census_record_discards(struct plan *p)
 {
 	for (size_t i = 0; i < p->n_hosts; i++) {

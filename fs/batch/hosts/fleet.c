@@ -49,7 +49,7 @@ struct driver {
 	struct peer *peers;
 	struct pollfd *fds;
 	uint64_t now_ms, boot_ms, ping_ms;
-	/* Follows now_ms until a second signal arrives. */
+	/* When the second signal arrived. Until then, this equals now_ms. */
 	uint64_t second_signal_ms;
 	uint64_t id; /* random: lets a host recognize this caller */
 };
@@ -387,9 +387,9 @@ static void serve_batch(struct driver *d, const struct pollfd p[2])
 		return;
 	struct frames *wire = &d->peers[d->plan->reader].link.wire;
 
-	if (f->batch->take_items(&body))
+	if (f->batch->put_next_items(&body))
 		frames_put_buf(wire, FRAME_ITEMS, &body);
-	if (f->batch->take_receipt(&body))
+	if (f->batch->put_next_receipt(&body))
 		frames_put_buf(wire, FRAME_RECEIVED, &body);
 }
 

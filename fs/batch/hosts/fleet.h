@@ -28,9 +28,9 @@ struct fleet_batch {
 	/* Called for a new reader: append the body of FRAME_READ. */
 	void (*begin)(struct buf *body);
 	/* Append the body of the next FRAME_ITEMS. False: none is ready. */
-	bool (*take_items)(struct buf *body);
-	/* Like take_items(), for FRAME_RECEIVED. */
-	bool (*take_receipt)(struct buf *body);
+	bool (*put_next_items)(struct buf *body);
+	/* Like put_next_items(), for FRAME_RECEIVED. */
+	bool (*put_next_receipt)(struct buf *body);
 	/* Handle a frame from or about the current reader, or FRAME_PULLED. */
 	void (*on_frame)(enum frame type, struct bytes_in body);
 	/* Build the FRAME_PULL for a FRAME_LOCATED. Returns the host to send it

@@ -168,7 +168,7 @@ static void read_ring(const char *dir, char ring[ID_SIZE])
 		 at != NULL && workdir_has(dir, "state/started") ? at + 8 : "");
 }
 
-static json_t *ask_daemon(const char *dir)
+static json_t *read_status_if_running(const char *dir)
 {
 	return instance_pid(dir) != 0 ? read_status(dir) : NULL;
 }
@@ -236,7 +236,8 @@ void instance_inspect(const char *dir, struct node_facts *out,
 	out->port = o.port;
 	out->is_client = o.is_client;
 	out->is_loopback = o.is_loopback;
-	json_t *status = out->ring[0] != '\0' ? ask_daemon(dir) : NULL;
+	json_t *status =
+		out->ring[0] != '\0' ? read_status_if_running(dir) : NULL;
 
 	if (status != NULL) {
 		out->is_ready =
@@ -255,7 +256,7 @@ void instance_inspect(const char *dir, struct node_facts *out,
 
 json_t *instance_status(const char *dir)
 {
-	json_t *status = ask_daemon(dir);
+	json_t *status = read_status_if_running(dir);
 
 	if (status != NULL)
 		return status;
@@ -358,7 +359,7 @@ static int mount_node(const char *dir, const struct instance_config *config,
 
 static bool runs_older_release(const char *dir)
 {
-	json_t *status = ask_daemon(dir);
+	json_t *status = read_status_if_running(dir);
 	bool is = status != NULL &&
 		  strverscmp(nodes_word(status, "version"), VERSION) < 0;
 

@@ -8,7 +8,8 @@
 #include "fs/batch/hosts/census.h"
 #include "gossip/base/duration.h"
 
-#define SLOW_HOST_MS 2000 /* wait for a slow minority of hosts */
+/* How long to wait for slow hosts before starting or ending without them. */
+#define SLOW_HOST_MS 2000
 #define RETRY_MS     2000 /* delay before reconnecting; doubles up to 32 s */
 /* Replace a reader whose node has not been ready for this long. */
 #define READER_MS 8000
@@ -119,7 +120,7 @@ static bool has_running_node(const struct plan *p)
 	return false;
 }
 
-static bool may_decide(const struct plan *p)
+static bool have_enough_answered(const struct plan *p)
 {
 	if (count_hosts(p, IN(CONNECTING)) == 0)
 		return true;
@@ -200,7 +201,7 @@ static void consider_resuming(struct plan *p)
 
 /* Start over if the ring is lost. Reconnect, so that no reply about the old
  * ring can still arrive. */
-static void check_ring(struct plan *p)
+static void start_over_if_ring_lost(struct plan *p)
 {
 	if (p->is_new_ring && p->now_ms > p->ready_ms + NEW_RING_MS)
 		memcpy(p->abandoned, p->ring, sizeof(p->ring));
@@ -353,8 +354,8 @@ static bool cannot_reach(const struct plan *p, size_t from, size_t to)
 
 /* Count the hosts in `states` that cannot reach host i, or that it cannot
  * reach. *other is set to the last of them. */
-static size_t count_unreachable(const struct plan *p, size_t i, unsigned states,
-				size_t *other)
+static size_t count_unreachable_peers(const struct plan *p, size_t i,
+				      unsigned states, size_t *other)
 {
 	size_t n = 0;
 
@@ -392,8 +393,8 @@ static void select_hosts(struct plan *p)
 		for (size_t i = 0; i < p->n_hosts; i++) {
 			size_t n =
 				is_in(p, i, IN(PROBED))
-					? count_unreachable(p, i, PARTICIPATING,
-							    &other)
+					? count_unreachable_peers(
+						  p, i, PARTICIPATING, &other)
 					: SIZE_MAX;
 
 			if (n < fewest) {
@@ -401,8 +402,8 @@ static void select_hosts(struct plan *p)
 				best = i;
 			}
 		}
-		if (count_unreachable(p, best, IN(MEMBER) | IN(ACCEPTED),
-				      &other) > 0)
+		if (count_unreachable_peers(p, best, IN(MEMBER) | IN(ACCEPTED),
+					    &other) > 0)
 			reject_unreachable(p, best, other);
 		else
 			set_host_state(p, best, HOST_ACCEPTED);
@@ -729,11 +730,11 @@ void plan_begin(struct plan *p)
 
 static void step_ring(struct plan *p)
 {
-	check_ring(p);
+	start_over_if_ring_lost(p);
 	choose_ring(p);
 	consider_resuming(p);
 	consider_starting_over(p);
-	check_ring(p);
+	start_over_if_ring_lost(p);
 	choose_ring(p);
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, IN(AWAY)) && p->now_ms >= p->hosts[i].retry_ms)
@@ -749,7 +750,8 @@ void plan_step(struct plan *p, uint64_t now_ms)
 {
 	assert(now_ms >= p->now_ms);
 	p->now_ms = now_ms;
-	if (!p->is_decided && p->ending == END_NONE && may_decide(p)) {
+	if (!p->is_decided && p->ending == END_NONE &&
+	    have_enough_answered(p)) {
 		p->is_decided = true;
 		p->is_guest =
 			p->goal == GOAL_BATCH && census_should_use_up_ring(p);
@@ -793,7 +795,8 @@ void plan_reported(struct plan *p, size_t host, const struct report *r)
 			continue;
 		snprintf(why, sizeof(why), "it is the same host as %s",
 			 p->hosts[i].name);
-		/* Any state is counted under the host's other name. */
+		/* If the host has node state, its other entry in p->hosts accounts
+		 * for it. */
 		h->has_no_state = true;
 		plan_failed(p, host, why, false);
 		return;

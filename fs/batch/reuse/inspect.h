@@ -28,8 +28,9 @@ struct file_state inspect_quickly(const char *path);
 /* Inspect a per-item file (paths.h), without reading its contents. */
 struct inspection inspect_item_file(const char *path);
 
-/* Inspect a file that all items name. Its version ignores the inode number and
- * the ctime, because --basefile makes a new copy for each run. */
+/* Inspect a shared file (paths.h): one that is in the command line of every item.
+ * The returned version does not depend on the inode number or the ctime, because
+ * --basefile makes a new copy for each run. */
 struct inspection inspect_shared_file(const struct path *path);
 
 /* Wait for the next tick of the coarse clock that the kernel uses for file

@@ -219,7 +219,7 @@ static void add_shared_parts(struct paths *p)
 			add_name(p, p->shared_parts.at[i].name, PATH_PART);
 }
 
-static void add_script(struct paths *p, const struct text *names)
+static void add_script_words(struct paths *p, const struct text *names)
 {
 	struct position at = {PATH_COMMAND, false};
 
@@ -295,7 +295,7 @@ static void add_inner_script(struct paths *p, const char *source,
 			rest = span_after(rest, 1);
 		}
 	}
-	add_script(p, &names);
+	add_script_words(p, &names);
 	text_finish(&names);
 	script_finish(&inner);
 }
@@ -350,7 +350,7 @@ static size_t add_nested_scripts(struct paths *p, const struct text *names,
 
 void paths_add_script(struct paths *p, const struct script *s)
 {
-	add_script(p, &s->names);
+	add_script_words(p, &s->names);
 	for (size_t at = 0; at < s->names.len;)
 		at = add_nested_scripts(p, &s->names, at);
 	add_shared_parts(p);

@@ -265,7 +265,8 @@ int review_read_initial_state(struct review *r)
 		return rc;
 	if (r->is_waiting)
 		r->view.began_us = wall_us();
-	/* A host that missed the ^C holds its keys until its lease expires. */
+	/* A host that was unreachable when the batch was stopped holds its keys
+	 * until its lease expires. */
 	bool has_stragglers =
 		r->was_stopped && r->view.is_running && r->paths != NULL;
 	bool waits = has_stragglers && must_wait(r);
@@ -361,7 +362,8 @@ static enum reuse check_file(struct review *r, const struct path *path,
 		verdict = check_common_output(r, path);
 	if (verdict != REUSE_DOUBTFUL)
 		return verdict;
-	/* A change since this run began may come from another of its items. */
+	/* If the file changed after this run began, another item of this run may
+	 * have written it. */
 	return now.changed_us > r->view.began_us ? REUSE_OK
 						 : check_written_file(r, now);
 }
@@ -456,8 +458,9 @@ static int review_task(struct review *r, struct task *task,
 		stored_add_change(retries, "retry", item, result.token, copies);
 		free(copies);
 	}
-	/* Query the key again. task->is_old stays set until the key is seen
-	 * running, or the retry has been accepted. */
+	/* The key is about to be retried, or its result is gone, so query its state
+	 * again. Leave task->is_old set: if the retry cannot be sent, the old result
+	 * must be reviewed again. */
 	if (runs_again || (rc == -ENOENT && needs_review(r)))
 		tasks_move(&r->tracker->tasks, task, TASK_UNKNOWN);
 	free(item);

@@ -58,7 +58,7 @@ static void on_submitted(void *data, const char *name, int rc)
 	task->was_seen |= is_there;
 	task->is_old = rc == -EEXIST;
 	tasks_move(&m->tracker.tasks, task, is_there ? TASK_UNKNOWN : TASK_NEW);
-	if (is_there || !tracker_may_act(&m->tracker))
+	if (is_there || !tracker_may_use_mount(&m->tracker))
 		return;
 	tracker_fail(&m->tracker, rc);
 	if (rc == -ENOSPC && m->tracker.status != 0)
@@ -113,7 +113,7 @@ static void retry_lost(struct map *m)
 
 		m->group[i]->n_losses -= is_refused;
 		tasks_move(&t->tasks, m->group[i], TASK_UNKNOWN);
-		if (is_refused && tracker_may_act(t))
+		if (is_refused && tracker_may_use_mount(t))
 			tracker_fail(t, rcs[i]);
 		free(names[i]);
 	}
@@ -350,7 +350,8 @@ static void collect(struct map *m)
 	results_collect(&m->results);
 	/* Check for barred nodes here, because a node is barred only when a key
 	 * that failed on it succeeds elsewhere. */
-	if (boot_ms() >= m->barred_check_ms && tracker_may_act(&m->tracker)) {
+	if (boot_ms() >= m->barred_check_ms &&
+	    tracker_may_use_mount(&m->tracker)) {
 		messages_barred(&m->messages);
 		m->barred_check_ms = boot_ms() + SECOND_MS;
 	}
@@ -414,10 +415,10 @@ static void perform(struct map *m, enum batch_action action)
 		retry_lost(m);
 		break;
 	case BATCH_QUERY_PENDING:
-		tracker_ask_again(t);
+		tracker_requery_pending(t);
 		break;
 	case BATCH_QUERY_DEFERRED:
-		outcomes_ask_deferred(&t->outcomes);
+		outcomes_requery_deferred(&t->outcomes);
 		break;
 	case BATCH_PRINT:
 		results_print(&m->results);
@@ -457,7 +458,7 @@ static void step(struct map *m)
 		.now_ms = boot_ms(),
 		.tasks = &t->tasks,
 		.counts = &t->counts,
-		.may_act = tracker_may_act(t),
+		.may_act = tracker_may_use_mount(t),
 		.has_error = t->status != 0,
 		.is_closed = m->is_closed,
 		.is_input_over = m->batch->input->is_over,
@@ -485,7 +486,7 @@ static int report_summary(struct map *m)
 	pool_child_set_reused(0);
 	messages_barred(&m->messages);
 	messages_summary(&m->messages, n_not_retried);
-	int status = tracker_sum_up(t);
+	int status = tracker_report_failures(t);
 
 	/* --retry-failed retries only items of the input, so an empty input is
 	 * a usage error if failed keys exist. */

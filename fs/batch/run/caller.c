@@ -65,17 +65,17 @@ static void begin_reader(struct buf *body)
 	delivery_begin(&caller.delivery, body);
 }
 
-static bool take_items(struct buf *body)
+static bool put_next_items(struct buf *body)
 {
-	return delivery_take_items(&caller.delivery, caller.input->is_over,
-				   body);
+	return delivery_put_next_items(&caller.delivery, caller.input->is_over,
+				       body);
 }
 
-static bool take_receipt(struct buf *body)
+static bool put_next_receipt(struct buf *body)
 {
-	return delivery_take_receipt(&caller.delivery,
-				     printer_demand(&caller.printer), boot_ms(),
-				     body);
+	return delivery_put_next_receipt(&caller.delivery,
+					 printer_demand(&caller.printer),
+					 boot_ms(), body);
 }
 
 static size_t start_pull(struct bytes_in located, struct buf *request)
@@ -429,8 +429,8 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 		.prepare_poll = prepare_poll,
 		.serve = handle_io,
 		.begin = begin_reader,
-		.take_items = take_items,
-		.take_receipt = take_receipt,
+		.put_next_items = put_next_items,
+		.put_next_receipt = put_next_receipt,
 		.on_frame = on_frame,
 		.pull = start_pull,
 		.before_message = hide_progress};

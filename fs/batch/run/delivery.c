@@ -67,8 +67,8 @@ bool delivery_has_result(struct bytes_in request, uint32_t number)
 /* Send no items until the reader has sent its initial view of the queue. If a
  * reader changed the queue and died before its view arrived, the next reader
  * would mistake old results for those of a running batch. */
-bool delivery_take_items(struct delivery *d, bool is_input_over,
-			 struct buf *body)
+bool delivery_put_next_items(struct delivery *d, bool is_input_over,
+			     struct buf *body)
 {
 	if (!d->has_view || !d->reader.wants_items ||
 	    (d->reader.n_sent == d->tasks->n && !is_input_over))
@@ -91,8 +91,8 @@ static void end_pull(struct delivery *d)
 	d->reader.n_pulls++;
 }
 
-bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
-			   uint64_t now_ms, struct buf *body)
+bool delivery_put_next_receipt(struct delivery *d, enum flow_demand demand,
+			       uint64_t now_ms, struct buf *body)
 {
 	if (d->reader.is_pulling &&
 	    d->plan->hosts[d->reader.source].state != HOST_MEMBER)

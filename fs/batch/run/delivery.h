@@ -90,12 +90,12 @@ void delivery_begin(struct delivery *d, struct buf *body);
 bool delivery_has_result(struct bytes_in request, uint32_t number);
 
 /* Append the body of the next FRAME_ITEMS. Returns false if none is due. */
-bool delivery_take_items(struct delivery *d, bool is_input_over,
-			 struct buf *body);
+bool delivery_put_next_items(struct delivery *d, bool is_input_over,
+			     struct buf *body);
 
 /* Append the body of the next FRAME_RECEIVED. Returns false if none is due. */
-bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
-			   uint64_t now_ms, struct buf *body);
+bool delivery_put_next_receipt(struct delivery *d, enum flow_demand demand,
+			       uint64_t now_ms, struct buf *body);
 
 /* Return whether --halt has ended the batch, so that no more results come. */
 bool delivery_is_halted(const struct delivery *d);

@@ -493,8 +493,9 @@ static int fix_log(const struct state_exam *e)
 	return ring_salvage_log(s->dir, &s->cluster, &s->node, false);
 }
 
-/* Repair the log without another node. Takes e. Other files may be damaged as well,
- * so the state is then examined again. */
+/* Repair the log without help from another node. Then examine the state again,
+ * because other files may be damaged as well. Releases e, and returns the exit
+ * status. */
 static int salvage(const struct cli *c, const struct options *o,
 		   struct state_exam *e)
 {

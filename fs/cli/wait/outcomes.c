@@ -6,7 +6,7 @@
 
 #include "gossip/base/util.h"
 
-/* How often a key is submitted again if it disappears before the watch reports it. */
+/* The limit on resubmissions of a key that disappears before the watch reports it. */
 #define LOSSES_MAX 3
 
 /* ---- Messages ---- */
@@ -121,7 +121,7 @@ static void set_failure(struct outcomes *o, struct task *task,
 
 /* ---- Gaps and spans ---- */
 
-static void ask_again(struct outcomes *o, enum task_stage stage)
+static void requery_stage(struct outcomes *o, enum task_stage stage)
 {
 	for (size_t i = 0; o->tasks->n_in[stage] > 0; i++)
 		if (tasks_at(o->tasks, i)->stage == stage)
@@ -132,7 +132,7 @@ static void ask_again(struct outcomes *o, enum task_stage stage)
 static void handle_gap(struct outcomes *o)
 {
 	o->has_uncounted_discards |= o->span != 0 && !o->last.is_counted;
-	ask_again(o, TASK_PENDING);
+	requery_stage(o, TASK_PENDING);
 }
 
 static void update_discards(struct outcomes *o, const struct record *r)
@@ -339,7 +339,7 @@ static void handle_counts(struct outcomes *o, const struct record *r)
 	/* A node that is catching up may skip intermediate states of a key, and so not
 	 * report its end. If no key is left, query the tasks that still seem pending. */
 	if (o->counts->n_left == 0)
-		ask_again(o, TASK_PENDING);
+		requery_stage(o, TASK_PENDING);
 }
 
 /* ---- The interface ---- */
@@ -364,7 +364,7 @@ void outcomes_ask(struct outcomes *o, struct text *out)
 	}
 }
 
-void outcomes_hear(struct outcomes *o, const struct record *r)
+void outcomes_on_record(struct outcomes *o, const struct record *r)
 {
 	if (record_is(r, "answer") || record_is(r, "changed")) {
 		char *name = span_copy(record_get(r, "key"));
@@ -384,18 +384,18 @@ void outcomes_hear(struct outcomes *o, const struct record *r)
 void outcomes_on_close(struct outcomes *o)
 {
 	o->counts->are_known = false;
-	ask_again(o, TASK_ASKED);
+	requery_stage(o, TASK_ASKED);
 	handle_gap(o);
 }
 
-void outcomes_ask_again(struct outcomes *o)
+void outcomes_requery_pending(struct outcomes *o)
 {
-	ask_again(o, TASK_PENDING);
+	requery_stage(o, TASK_PENDING);
 }
 
-void outcomes_ask_deferred(struct outcomes *o)
+void outcomes_requery_deferred(struct outcomes *o)
 {
-	ask_again(o, TASK_DEFERRED);
+	requery_stage(o, TASK_DEFERRED);
 }
 
 size_t outcomes_left(const struct outcomes *o)

@@ -72,7 +72,10 @@ struct outcomes {
 
 	/* Private to outcomes.c. */
 	struct discards last;
-	uint32_t span; /* the current span; 0 before the first count */
+	/* The number of the current span: a period in which the discard count is
+	 * known and constant. It is 0 until the daemon first reports the queue's
+	 * counts. */
+	uint32_t span;
 	/* Keys may have been discarded that n_discarded does not include. */
 	bool has_uncounted_discards;
 	/* The increase of the daemon's discard count since its first report. */
@@ -86,17 +89,17 @@ struct outcomes {
 void outcomes_ask(struct outcomes *o, struct text *out);
 
 /* Process a record from the watch. */
-void outcomes_hear(struct outcomes *o, const struct record *r);
+void outcomes_on_record(struct outcomes *o, const struct record *r);
 
 /* Call this when the watch is closed. All asked and pending tasks will be queried again
  * through the next watch. */
 void outcomes_on_close(struct outcomes *o);
 
 /* Move all pending tasks to TASK_UNKNOWN, so that they are queried again. */
-void outcomes_ask_again(struct outcomes *o);
+void outcomes_requery_pending(struct outcomes *o);
 
 /* Move all deferred tasks to TASK_UNKNOWN, so that they are queried again. */
-void outcomes_ask_deferred(struct outcomes *o);
+void outcomes_requery_deferred(struct outcomes *o);
 
 /* Return the number of tasks that have not ended. */
 size_t outcomes_left(const struct outcomes *o);

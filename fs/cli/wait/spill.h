@@ -42,9 +42,9 @@ static inline uint64_t spill_size(const struct spill *s)
 /* Append n bytes. Returns their position. */
 uint64_t spill_add(struct spill *s, const void *bytes, size_t n);
 
-/* Append n bytes of a file that never changes, without copying them. Takes fd.
- * An open file keeps its space even if it is removed, so this returns false if
- * that disk is nearly full, or if too many files are attached. */
+/* Append n bytes of a file that never changes, without copying them. Takes ownership
+ * of fd. An open file keeps its space even if it is removed, so this returns false
+ * if that disk is nearly full, or if too many files are attached. */
 bool spill_attach(struct spill *s, int fd, uint64_t offset, uint64_t n);
 
 /* Copy the n bytes at position at to out. */

@@ -79,7 +79,7 @@ static void on_record(void *data, const struct record *r)
 {
 	struct tracker *t = data;
 
-	outcomes_hear(&t->outcomes, r);
+	outcomes_on_record(&t->outcomes, r);
 	if (t->outcomes.is_removed)
 		tracker_fail(t, -ENOENT);
 }
@@ -231,12 +231,12 @@ void tracker_await_answers(struct tracker *t)
 	tracker_hide(t);
 }
 
-void tracker_ask_again(struct tracker *t)
+void tracker_requery_pending(struct tracker *t)
 {
-	outcomes_ask_again(&t->outcomes);
+	outcomes_requery_pending(&t->outcomes);
 }
 
-bool tracker_may_act(const struct tracker *t)
+bool tracker_may_use_mount(const struct tracker *t)
 {
 	return t->is_connected && t->status == 0 && t->again_ms == 0;
 }
@@ -347,7 +347,7 @@ static void print_retry_advice(const struct tracker *t)
 	free(option);
 }
 
-int tracker_sum_up(struct tracker *t)
+int tracker_report_failures(struct tracker *t)
 {
 	const struct tasks *all = &t->tasks;
 	bool has_parked = false;

@@ -23,7 +23,7 @@ struct tracker {
 	struct queue_counts counts;
 	struct outcomes outcomes;
 	int status; /* exit status of a reported fatal error, or 0 */
-	unsigned n_connections; /* how often the watch has been opened */
+	unsigned n_connections; /* how many times the watch was opened */
 	bool has_terminal;	/* stderr is a terminal */
 	bool is_mid_line;	/* other output ended in the middle of a line */
 
@@ -64,11 +64,11 @@ void tracker_await_answers(struct tracker *t);
 
 /* Query all pending tasks, so that their state is current once the replies
  * arrive. */
-void tracker_ask_again(struct tracker *t);
+void tracker_requery_pending(struct tracker *t);
 
 /* Return whether the subcommand may use the mount now: the watch is connected, no fatal
  * error has occurred, and no retry delay is running. */
-bool tracker_may_act(const struct tracker *t);
+bool tracker_may_use_mount(const struct tracker *t);
 
 /* Handle the negative errno rc from the mount. A temporary error starts a short retry
  * delay, and any other sets t->status. -EINTR starts the delay without a message. */
@@ -90,6 +90,6 @@ const char *tracker_begin_message(struct tracker *t);
 /* Print a line for each task that has failed; on a terminal also how to look at
  * them, and how to retry them. Returns the exit status: 0 if all have provably
  * succeeded, else 1. */
-int tracker_sum_up(struct tracker *t);
+int tracker_report_failures(struct tracker *t);
 
 #endif

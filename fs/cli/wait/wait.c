@@ -23,7 +23,7 @@ static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 		tracker_wait(t, NULL, 0, end_ms);
 		enum queue_stage stage = outcomes_queue_stage(&t->outcomes);
 
-		if (!tracker_may_act(t) || stage == QUEUE_BUSY)
+		if (!tracker_may_use_mount(t) || stage == QUEUE_BUSY)
 			continue;
 		int rc = stage == QUEUE_ONLY_FAILED ? tracker_add_unfinished(t)
 						    : 0;
@@ -63,7 +63,7 @@ static int run(struct cli *c)
 	tracker_add(&t, c->args, c->n);
 	bool is_late = (c->n_given == 0 && !wait_for_queue(&t, end_ms)) ||
 		       !tracker_await(&t, end_ms);
-	int status = t.status != 0 ? t.status : tracker_sum_up(&t);
+	int status = t.status != 0 ? t.status : tracker_report_failures(&t);
 
 	if (t.status == 0 && is_late) {
 		report_timeout(&t);

@@ -19,7 +19,7 @@
 /* Create the ballast, and return 0 or a positive errno. This runs in a child, because a
  * hung disk can block it uninterruptibly. The child closes stderr first, since the
  * daemon waits for end of file on that pipe. */
-static int allocate(const char *dir)
+static int allocate_ballast(const char *dir)
 {
 	close(STDERR_FILENO);
 	int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -37,7 +37,7 @@ static int allocate(const char *dir)
 
 int ballast_make(const char *dir)
 {
-	return -abs(apart_in_child(allocate, dir, WAIT_MS));
+	return -abs(apart_in_child(allocate_ballast, dir, WAIT_MS));
 }
 
 void ballast_release(int dir_fd)

@@ -12,7 +12,8 @@
 #include "gossip/base/bytes.h"
 #include "gossip/base/fd.h"
 
-static int reopen(const struct state *s, struct opening *o, char *errmsg)
+static int reopen_state_dir(const struct state *s, struct opening *o,
+			    char *errmsg)
 {
 	o->dir = s->dir;
 	o->errmsg = errmsg;
@@ -37,7 +38,7 @@ int state_load_vote(const struct state *s, struct bootstrap_vote *out,
 	struct opening o = {0};
 	char bytes[FILE_MAX];
 	struct scan scan;
-	int rc = reopen(s, &o, errmsg);
+	int rc = reopen_state_dir(s, &o, errmsg);
 
 	*out = (struct bootstrap_vote){0};
 	if (rc != 0)
@@ -61,7 +62,7 @@ int state_save_vote(const struct state *s, const struct bootstrap_vote *vote,
 	struct opening o = {0};
 	char bytes[FILE_MAX];
 	char id[GOSSIP_ID_SIZE];
-	int rc = reopen(s, &o, errmsg);
+	int rc = reopen_state_dir(s, &o, errmsg);
 
 	if (rc != 0)
 		return rc;
@@ -106,7 +107,7 @@ int state_create_cluster(struct state *s, const struct state_wish *wish,
 			 char *errmsg)
 {
 	struct opening o = {.wish = wish, .fd = -1};
-	int rc = reopen(s, &o, errmsg);
+	int rc = reopen_state_dir(s, &o, errmsg);
 
 	s->is_restored = wish->backup != NULL;
 	if (rc == 0)
@@ -141,7 +142,7 @@ int state_accept_cluster(const struct state *s, const struct state_wish *wish,
 		vote.ballot != 0 && gossip_id_equal(&tagged, cluster);
 
 	if (rc == 0)
-		rc = reopen(s, &o, errmsg);
+		rc = reopen_state_dir(s, &o, errmsg);
 	if (rc == 0 && !is_restored && wish->must_restore)
 		rc = state_refuse(&o, -EEXIST,
 				  "the backup was not restored, because a node "

@@ -19,8 +19,8 @@
 
 static const struct state_wish no_options;
 
-static int open_again(const struct state_exam *e, struct opening *o,
-		      char *errmsg)
+static int reopen_state_dir(const struct state_exam *e, struct opening *o,
+			    char *errmsg)
 {
 	*o = (struct opening){.dir = e->state.dir, .wish = &no_options};
 	o->errmsg = errmsg;
@@ -214,7 +214,7 @@ int state_repair_identity_and_boot(const struct state_exam *e,
 {
 	struct state s = e->state;
 	struct opening o;
-	int rc = open_again(e, &o, errmsg);
+	int rc = reopen_state_dir(e, &o, errmsg);
 
 	assert(e->damage <= DAMAGE_COPIED);
 	if (rc != 0)
@@ -231,7 +231,7 @@ int state_set_store_aside(const struct state_exam *e, char **aside,
 			  char errmsg[RING_ERRMSG_SIZE])
 {
 	struct opening o;
-	int rc = open_again(e, &o, errmsg);
+	int rc = reopen_state_dir(e, &o, errmsg);
 
 	assert(e->bare.is_whole);
 	*aside = NULL;
@@ -289,7 +289,7 @@ int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 {
 	const struct state s = {.node = e->state.node, .boot = e->state.boot};
 	struct opening o;
-	int rc = open_again(e, &o, errmsg);
+	int rc = reopen_state_dir(e, &o, errmsg);
 
 	*aside = NULL;
 	if (rc != 0)

@@ -50,7 +50,7 @@ const struct blame_record *suspect_record(const struct queue *q, uint32_t node);
 struct suspect *suspect_add(struct machine *k, struct queue *q, uint32_t node);
 /* Update q's count of barred nodes. Call this whenever s->record.standing may have
  * changed. */
-void suspect_recount(struct queue *q, struct suspect *s);
+void suspect_update_barred_count(struct queue *q, struct suspect *s);
 void suspect_set_standing(struct queue *q, struct suspect *s,
 			  enum blame_standing to);
 

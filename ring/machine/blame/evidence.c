@@ -6,8 +6,10 @@
 #include "gossip/base/util.h"
 
 /* The tolerance when a wall-clock interval is compared with one in machine time. */
-#define SKEW_MS	 50
-#define RETRY_MS 1000 /* the shortest backoff after an uncounted attempt */
+#define SKEW_MS 50
+/* The shortest backoff after a failure that does not use up one of the key's
+ * attempts. */
+#define RETRY_MS 1000
 
 /* A key's failed attempts since it was last submitted or retried, newest first. */
 struct failures {
@@ -122,6 +124,7 @@ static void add_recently_active(const struct machine *k,
 			add_untried(k, key, q->suspects.at[i].node, f);
 }
 
+/* Add to f the nodes on which key has failed, and those that could still try it. */
 static void add_places(const struct machine *k, const struct ring_key *key,
 		       struct blame_failure *f)
 {
@@ -189,7 +192,7 @@ static enum blame record_failure(const struct machine *k,
 		blame_on_proof(&s->record);
 	if (s->trial_id == key->id)
 		s->trial_id = s->trial_start_ms = 0;
-	suspect_recount(q, s);
+	suspect_update_barred_count(q, s);
 	return blame;
 }
 
@@ -210,8 +213,9 @@ enum blame evidence_on_failure(struct machine *k, const struct ring_key *key,
 	bool parks = op->type == RING_PARK;
 	const struct blame_failure f = {
 		.is_first = key->attempts == 0,
-		/* A request to park a shard is not treated as its last attempt. Only
-		 * the shard's attempt count decides that. */
+		/* A request to park the key makes this its last attempt. That does
+		 * not apply to a shard (a key of a queue with spread=even), for
+		 * which only the number of attempts decides. */
 		.is_last = (parks && !queue_is_spread(q)) ||
 			   !fail_has_spare(k, key),
 		.is_final = fail_is_final(k, key, op)};
@@ -262,6 +266,6 @@ void evidence_on_success(struct machine *k, const struct ring_key *key)
 					 k->now_ms - s->since_ms + SKEW_MS)
 			continue;
 		blame_on_proof(&s->record);
-		suspect_recount(q, s);
+		suspect_update_barred_count(q, s);
 	}
 }

@@ -84,7 +84,8 @@ enum blame blame_on_failure(struct blame_record *r,
 		pause_or_bar(r, f);
 	if (f->is_final || !f->is_last || !needs_other_place(f))
 		return BLAME_KEY;
-	/* Pause the place, because nothing else slows down uncounted attempts. */
+	/* This failure does not use up an attempt. Pause the place, because nothing
+	 * else slows down such failures. */
 	if (may_pause)
 		r->standing = STANDING_PAUSED;
 	return BLAME_UNDECIDED;

@@ -80,7 +80,7 @@ struct suspect *suspect_add(struct machine *k, struct queue *q, uint32_t node)
 	return &all->at[i];
 }
 
-void suspect_recount(struct queue *q, struct suspect *s)
+void suspect_update_barred_count(struct queue *q, struct suspect *s)
 {
 	q->suspects.n_barred -= s->is_counted;
 	s->is_counted = blame_is_barred(&s->record);
@@ -93,7 +93,7 @@ void suspect_set_standing(struct queue *q, struct suspect *s,
 			  enum blame_standing to)
 {
 	s->record.standing = (uint8_t)to;
-	suspect_recount(q, s);
+	suspect_update_barred_count(q, s);
 	if (!blame_is_barred(&s->record))
 		text_replace(&s->error, NULL, 0);
 }

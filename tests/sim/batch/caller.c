@@ -339,8 +339,8 @@ int sim_caller_tick(void)
 	if (bw_below(10) == 0) /* stdout is slow */
 		delivery_flushed(&caller.delivery);
 	if (p->reader != PLAN_NOBODY &&
-	    delivery_take_items(&caller.delivery, caller.tasks.n == N_ITEMS,
-				&items))
+	    delivery_put_next_items(&caller.delivery, caller.tasks.n == N_ITEMS,
+				    &items))
 		frames_put_buf(&caller.links[p->reader].down, FRAME_ITEMS,
 			       &items);
 	if (bw.planted == PLANTED_USURPER)

@@ -46,7 +46,7 @@ static void tell_state(const char *word, uint32_t i)
 		record_add_string(&line, "outcome", "failed");
 	text_puts(&line, "\n");
 	if (record_take(&(struct span){line.base, line.len}, &record) == 1)
-		outcomes_hear(&reader.outcomes, &record);
+		outcomes_on_record(&reader.outcomes, &record);
 	text_finish(&line);
 	reader.due_ms = 0;
 }
@@ -219,7 +219,7 @@ static void perform(enum batch_action action)
 		collect();
 		break;
 	case BATCH_QUERY_DEFERRED:
-		outcomes_ask_deferred(&reader.outcomes);
+		outcomes_requery_deferred(&reader.outcomes);
 		break;
 	case BATCH_COMPLETE:
 		frames_put(reader.wire, FRAME_COMPLETE, &(uint8_t){END_REMOVE},

@@ -245,7 +245,7 @@ static void hear_falsely(struct waiter *w, const struct record *r)
 	text_add(&text, r->fields.at, r->fields.len);
 	text_puts(&text, "\n");
 	if (record_take(&(struct span){text.base, text.len}, &lie) == 1)
-		outcomes_hear(&w->outcomes, &lie);
+		outcomes_on_record(&w->outcomes, &lie);
 	text_finish(&text);
 }
 
@@ -263,7 +263,7 @@ static void read_records(struct waiter *w)
 		    span_take(&state, "none"))
 			hear_falsely(w, &r);
 		else
-			outcomes_hear(&w->outcomes, &r);
+			outcomes_on_record(&w->outcomes, &r);
 	}
 	if (rest.len > 0)
 		memmove(w->unread.base, rest.at, rest.len);

@@ -59,7 +59,7 @@ static void expect_receipt(uint32_t n_pulls, uint64_t n_bytes)
 {
 	struct buf b = {0};
 
-	check(delivery_take_receipt(&d, FLOW_ALL, 0, &b), "no receipt");
+	check(delivery_put_next_receipt(&d, FLOW_ALL, 0, &b), "no receipt");
 	struct bytes_in in = bytes_in_of(b.base, b.len);
 
 	bytes_take(&in, 5);

@@ -37,7 +37,7 @@ static void hear(const char *line)
 	}
 	text_puts(&text, "\n");
 	check_int(record_take(&(struct span){text.base, text.len}, &r), 1);
-	outcomes_hear(&o, &r);
+	outcomes_on_record(&o, &r);
 	text_finish(&text);
 	free(copy);
 }
