@@ -4,16 +4,26 @@
 #include <stdlib.h>
 
 #include "fs/text/item_risk.h"
+#include "gossip/base/hash.h"
 
 #include <utlist.h>
 
 #define IN_RECOVER (1U << RING_VIEW_RECOVER)
 #define STALE_MIN  1024 /* fewer stale entries are not worth a new heap */
 
+struct ranked_id {
+	uint64_t rank, id;
+};
+
 struct risky_offers {
 	uint32_t submitter;
-	struct heap ids; /* never empty */
+	struct heap ids; /* ranked by when they were skipped; never empty */
 	struct risky_offers *next;
+};
+
+struct kept_place {
+	uint64_t id, token; /* of the key */
+	UT_hash_handle hh;
 };
 
 static bool is_older(const void *a, const void *b, const void *data)
@@ -26,6 +36,45 @@ static const struct heap_order by_age = {
 	.size = sizeof(uint64_t),
 	.is_before = is_older,
 };
+
+static bool has_lower_rank(const void *a, const void *b, const void *data)
+{
+	const struct ranked_id *x = a;
+	const struct ranked_id *y = b;
+
+	(void)data;
+	return x->rank != y->rank ? x->rank < y->rank : x->id < y->id;
+}
+
+static const struct heap_order by_rank = {
+	.size = sizeof(struct ranked_id),
+	.is_before = has_lower_rank,
+};
+
+/* Remove the first entry, and its duplicates: a key that was offered again can have
+ * several. */
+static void pop_equal(struct heap *h, const struct heap_order *order, void *out)
+{
+	heap_pop(h, order, out);
+	while (h->n > 0 && !order->is_before(out, heap_first(h), NULL))
+		heap_remove(h, order, 0);
+}
+
+static uint64_t pop_id(struct heap *h)
+{
+	uint64_t id = 0;
+
+	pop_equal(h, &by_age, &id);
+	return id;
+}
+
+static uint64_t pop_ranked_id(struct heap *h)
+{
+	struct ranked_id first;
+
+	pop_equal(h, &by_rank, &first);
+	return first.id;
+}
 
 /* ---- Which keys a worker may take ---- */
 
@@ -86,8 +135,8 @@ static void add_risky(struct offers *o, const struct ring_key *key)
 		risky->submitter = ring_key_submitter(key);
 		LL_PREPEND(o->risky, risky);
 	}
-	heap_push(&risky->ids, &by_age, &key->id);
-	o->risky_version++;
+	heap_push(&risky->ids, &by_rank,
+		  &(struct ranked_id){++o->risky_version, key->id});
 }
 
 static void remove_risky(struct offers *o, struct risky_offers *risky)
@@ -95,6 +144,26 @@ static void remove_risky(struct offers *o, struct risky_offers *risky)
 	LL_DELETE(o->risky, risky);
 	heap_finish(&risky->ids);
 	free(risky);
+}
+
+/* Remove the first skipped key that such a worker trusts. Returns its id, or 0. */
+static uint64_t pop_risky(struct offers *o, struct offers_trust trust)
+{
+	struct risky_offers *first = NULL;
+
+	for (struct risky_offers *risky = o->risky; risky != NULL;
+	     risky = risky->next)
+		if (trusts_user(trust, risky->submitter) &&
+		    (first == NULL ||
+		     has_lower_rank(risky->ids.items, first->ids.items, NULL)))
+			first = risky;
+	if (first == NULL)
+		return 0;
+	uint64_t id = pop_ranked_id(&first->ids);
+
+	if (first->ids.n == 0)
+		remove_risky(o, first);
+	return id;
 }
 
 size_t offers_list_skipped(const struct offers *o, const struct ring *r,
@@ -105,12 +174,12 @@ size_t offers_list_skipped(const struct offers *o, const struct ring *r,
 
 	for (const struct risky_offers *risky = o->risky; risky != NULL;
 	     risky = risky->next) {
-		const uint64_t *ids = risky->ids.items;
+		const struct ranked_id *ids = risky->ids.items;
 
 		if (trusts_user(trust, risky->submitter))
 			continue;
 		for (size_t i = 0; i < risky->ids.n && n < max; i++) {
-			const struct ring_key *key = ring_find_id(r, ids[i]);
+			const struct ring_key *key = ring_find_id(r, ids[i].id);
 
 			if (is_available(r, key) &&
 			    !offers_is_trusted(key, trust))
@@ -120,15 +189,87 @@ size_t offers_list_skipped(const struct offers *o, const struct ring *r,
 	return n;
 }
 
+/* ---- Keys that have come back ---- */
+
+static struct kept_place *find_kept_place(const struct offers *o, uint64_t id)
+{
+	struct kept_place *kept = NULL;
+
+	HASH_FIND(hh, o->kept_places, &id, sizeof(id), kept);
+	return kept;
+}
+
+void offers_keep_place(struct offers *o, const struct ring_key *key)
+{
+	if (key->queue != RING_TOP)
+		return;
+	struct kept_place *kept = find_kept_place(o, key->id);
+
+	if (kept == NULL) {
+		kept = xcalloc(1, sizeof(*kept));
+		kept->id = key->id;
+		HASH_ADD(hh, o->kept_places, id, sizeof(kept->id), kept);
+	}
+	kept->token = key->token;
+}
+
+static void expire_kept_place(struct offers *o,
+			      const struct ring_change *change)
+{
+	struct kept_place *kept = find_kept_place(o, change->key->id);
+
+	if (kept == NULL ||
+	    (!change->removed && kept->token == change->key->token))
+		return;
+	HASH_DEL(o->kept_places, kept);
+	free(kept);
+}
+
+/* Return whether key was given back, retried, or resubmitted after a run. */
+static bool has_come_back(const struct offers *o, const struct ring_key *key)
+{
+	const struct ring_again *again = ring_key_again(key);
+	const struct kept_place *kept = find_kept_place(o, key->id);
+
+	if (key->reason == RING_GIVEN_BACK)
+		return kept == NULL || kept->token != key->token;
+	if (key->reason == RING_SUBMITTED)
+		return again != NULL && again->n_served + again->n_failed > 0;
+	return key->reason == RING_RETRIED;
+}
+
+/* Return the log's time at which key became available. It stays the same if the offer
+ * moves to another node. */
+static uint64_t available_ms(const struct ring_key *key)
+{
+	return key->since_ms + key->backoff_ms;
+}
+
+/* Return whether key was already waiting when requeued came back. Ids and tokens share a
+ * counter, so the first test also covers older keys that were recovered later. */
+static bool was_waiting(const struct ring_key *key,
+			const struct ring_key *requeued)
+{
+	return key->id < requeued->token ||
+	       key->since_ms <= available_ms(requeued);
+}
+
 /* ---- The order ---- */
 
-void offers_finish(struct offers *o)
+static void clear_heaps(struct offers *o)
 {
 	while (o->risky != NULL)
 		remove_risky(o, o->risky);
 	heap_finish(&o->ready);
+	heap_finish(&o->requeued);
 	heap_finish(&o->deferred);
 	o->is_built = false;
+}
+
+void offers_finish(struct offers *o)
+{
+	clear_heaps(o);
+	HASH_FREE_ALL(o->kept_places);
 }
 
 static void build(struct offers *o, const struct ring *r)
@@ -155,7 +296,7 @@ static size_t count_offers(const struct ring *r)
 
 static size_t count_entries(const struct offers *o)
 {
-	size_t n = o->ready.n;
+	size_t n = (size_t)o->ready.n + o->requeued.n;
 
 	for (const struct risky_offers *risky = o->risky; risky != NULL;
 	     risky = risky->next)
@@ -166,6 +307,7 @@ static size_t count_entries(const struct offers *o)
 void offers_on_change(struct offers *o, const struct ring *r,
 		      const struct ring_change *change)
 {
+	expire_kept_place(o, change);
 	if (!o->is_built || change->key->queue != RING_TOP)
 		return;
 	if (change->after & ~change->before & IN_RECOVER)
@@ -173,39 +315,62 @@ void offers_on_change(struct offers *o, const struct ring *r,
 	/* Each stale entry stems from a change, so a new heap costs O(1) pushes for
 	 * each change. */
 	if (count_entries(o) > 2 * count_offers(r) + STALE_MIN)
-		offers_finish(o);
+		clear_heaps(o);
 }
 
-/* A key that was offered again can have several entries. */
-static uint64_t pop_id(struct heap *h)
+/* Return the key of the first entry that belongs in o->ready, or NULL. The entries
+ * before it are moved to other heaps. */
+static const struct ring_key *first_ready(struct offers *o,
+					  const struct ring *r)
 {
-	uint64_t id = *(const uint64_t *)heap_first(h);
+	const uint64_t *id = NULL;
 
-	while (h->n > 0 && *(const uint64_t *)heap_first(h) == id)
-		heap_remove(h, &by_age, 0);
-	return id;
+	while ((id = heap_first(&o->ready)) != NULL) {
+		const struct ring_key *key = ring_find_id(r, *id);
+
+		if (!is_available(r, key))
+			offers_defer(o, r, *id);
+		else if (has_come_back(o, key))
+			heap_push(&o->requeued, &by_rank,
+				  &(struct ranked_id){available_ms(key), *id});
+		else
+			return key;
+		pop_id(&o->ready);
+	}
+	return NULL;
 }
 
-/* Remove the oldest entry of the heaps that such a worker uses. Returns 0 if they are
- * empty. */
-static uint64_t pop_oldest(struct offers *o, struct offers_trust trust)
+/* The same for o->requeued. */
+static const struct ring_key *first_requeued(struct offers *o,
+					     const struct ring *r)
 {
-	struct heap *oldest = &o->ready;
-	struct risky_offers *owner = NULL;
+	const struct ranked_id *first = NULL;
 
-	for (struct risky_offers *risky = o->risky; risky != NULL;
-	     risky = risky->next)
-		if (trusts_user(trust, risky->submitter) &&
-		    (oldest->n == 0 ||
-		     is_older(risky->ids.items, oldest->items, NULL))) {
-			oldest = &risky->ids;
-			owner = risky;
-		}
-	uint64_t id = oldest->n > 0 ? pop_id(oldest) : 0;
+	while ((first = heap_first(&o->requeued)) != NULL) {
+		const struct ring_key *key = ring_find_id(r, first->id);
 
-	if (owner != NULL && oldest->n == 0)
-		remove_risky(o, owner);
-	return id;
+		if (is_available(r, key) && available_ms(key) == first->rank)
+			return key;
+		offers_defer(o, r, pop_ranked_id(&o->requeued));
+	}
+	return NULL;
+}
+
+/* Remove the next entry of the heaps that such a worker uses. Returns 0 if they are
+ * empty. Skipped keys are first, because their turn has already come. */
+static uint64_t pop_next(struct offers *o, const struct ring *r,
+			 struct offers_trust trust)
+{
+	uint64_t id = pop_risky(o, trust);
+
+	if (id != 0)
+		return id;
+	const struct ring_key *ready = first_ready(o, r);
+	const struct ring_key *requeued = first_requeued(o, r);
+
+	if (ready != NULL && (requeued == NULL || was_waiting(ready, requeued)))
+		return pop_id(&o->ready);
+	return requeued != NULL ? pop_ranked_id(&o->requeued) : 0;
 }
 
 const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
@@ -215,7 +380,7 @@ const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
 
 	if (!o->is_built)
 		build(o, r);
-	while ((id = pop_oldest(o, trust)) != 0) {
+	while ((id = pop_next(o, r, trust)) != 0) {
 		const struct ring_key *key = ring_find_id(r, id);
 
 		if (!is_available(r, key))

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The keys of the top level's recover/, oldest first, for taker.c.
+/* The keys of the top level's recover/ in their order, for taker.c.
  *
  * The ring does not order these keys, so this is a heap of their ids, which only grow.
  * It is built when the first key is wanted, and then follows the changes. Scripts take
  * keys beside it, so an entry may be stale, and is checked when its turn comes.
+ *
+ * A key that has come back after an attempt must not starve younger keys. When its id is
+ * the least, it moves to a second heap, which is ordered by the time of its return. The
+ * two heaps are merged so that it follows the keys that were waiting at that time.
  *
  * A key with a risky item (fs/text/item_risk.h) is only for workers that trust its
  * submitter. When its turn comes, it moves to a heap of that submitter, so that other
@@ -25,7 +29,9 @@ struct offers_trust {
 struct offers {
 	bool is_built;
 	struct heap ready;
-	struct heap deferred; /* until offers_restore() */
+	struct heap requeued;		/* keys that have come back */
+	struct heap deferred;		/* until offers_restore() */
+	struct kept_place *kept_places; /* see offers_keep_place() */
 	struct risky_offers
 		*risky;		/* a list, with one heap for each submitter */
 	uint64_t risky_version; /* grows whenever a key is added to those */
@@ -33,7 +39,8 @@ struct offers {
 
 static inline bool offers_are_exhausted(const struct offers *o)
 {
-	return o->is_built && o->ready.n == 0 && o->risky == NULL;
+	return o->is_built && o->ready.n == 0 && o->requeued.n == 0 &&
+	       o->risky == NULL;
 }
 
 bool offers_is_trusted(const struct ring_key *key, struct offers_trust trust);
@@ -45,7 +52,11 @@ void offers_finish(struct offers *o);
 void offers_on_change(struct offers *o, const struct ring *r,
 		      const struct ring_change *change);
 
-/* Remove and return the oldest key that a worker may take, or NULL. The key is borrowed
+/* Call this before returning a key on which no work has begun. The ring reports it as
+ * given back, but it keeps its age while it stays on this node. */
+void offers_keep_place(struct offers *o, const struct ring_key *key);
+
+/* Remove and return the next key that a worker may take, or NULL. The key is borrowed
  * until the next turn of the loop. */
 const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
 				  struct offers_trust trust);
