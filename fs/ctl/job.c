@@ -7,6 +7,7 @@
 
 #include "fs/ctl/nodes.h"
 #include "fs/ctl/throttle.h"
+#include "fs/keys/attempts.h"
 #include "fs/keys/attributes.h"
 #include "fs/output/brief.h"
 #include "fs/posix/permit.h"
@@ -231,6 +232,8 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 		return -EINVAL;
 	if (put_fingerprint(r, op) < 0)
 		return -EINVAL;
+	if (record_number(r, "running") != 0)
+		attempts_require_running(op);
 	op->args.changed_files = record_number(r, "changed");
 	op->args.outcome = (uint8_t)outcome;
 	op->args.cause = (uint8_t)cause;

@@ -17,6 +17,7 @@
 
 #include "fs/ctl/job.h"
 #include "fs/ctl/session_impl.h"
+#include "fs/keys/attempts.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/taker.h"
 #include "fs/keys/worker.h"
@@ -487,6 +488,7 @@ static void settle(struct session *s, const struct record *r,
 	op.name = key->name;
 	op.args.is_excused = record_is(r, "decline");
 	op.id = key->id;
+	attempts_require_running(&op);
 	if (type == RING_GIVE || type == RING_PARK) {
 		op.note = why.at;
 		op.note_len = (uint32_t)why.len;
@@ -544,6 +546,7 @@ static void save_value(struct session *s, const struct call *c,
 		op.name = key->name;
 		op.id = key->id;
 		rc = put_saving(s, c, r, &op);
+		attempts_require_running(&op);
 	}
 	if (rc == 0)
 		add_op(s, results, op);

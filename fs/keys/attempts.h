@@ -13,6 +13,14 @@ struct attempt {
 	UT_hash_handle by_token;
 };
 
+/* Make op fail with ENOENT unless its key is running. A token does not ensure that,
+ * because a key that is given back can keep it. No key has this number of submissions,
+ * and the ring checks the number only for keys that are not running. */
+static inline void attempts_require_running(struct ring_op *op)
+{
+	op->args.n_submissions = UINT64_MAX;
+}
+
 /* Return the entry for an attempt. It replaces that of an earlier attempt of the
  * same key, and is borrowed until the next turn of the loop. */
 struct attempt *attempts_remember(struct tree *t, uint64_t id, uint64_t token);

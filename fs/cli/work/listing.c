@@ -374,7 +374,8 @@ static int give_back(const struct loop *l, const struct job *job)
 	return rc == -ENOENT ? -EAGAIN : rc;
 }
 
-/* A key that was given back can keep its token, so finish-at would still end it. */
+/* A key that was given back can keep its token. Daemons before 1.7.0 ignore the field
+ * `running`, and would still finish it. */
 static bool was_given_back(const struct job *job)
 {
 	char facts[WORK_FACTS_SIZE];
@@ -398,16 +399,27 @@ static void settle(struct loop *l, struct job *job)
 		  rc == 0 && work_is_in(l->keys_dir, "parked", job->core.key));
 }
 
+/* Every daemon that has the paths of attempts also understands records. */
+static void add_finish(const struct loop *l, const struct job *job,
+		       struct text *ask)
+{
+	if (l->has_attempts) {
+		if (ask->len == 0)
+			text_puts(ask, "records\n");
+		verdict_add(l, job, ask);
+		return;
+	}
+	text_printf(ask, "%s-at %llu ", verdict_word(l, job),
+		    (unsigned long long)job->core.token);
+	text_add(ask, job->core.key, strlen(job->core.key) + 1);
+}
+
 static void ask_to_finish(struct loop *l)
 {
-	struct text *ask = &offers.round.ask;
-
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next) {
 		if (j->state != JOB_SETTLES || j->verdict != JOB_FINISH)
 			continue;
-		text_printf(ask, "%s-at %llu ", verdict_word(l, job_from(j)),
-			    (unsigned long long)j->token);
-		text_add(ask, j->key, strlen(j->key) + 1);
+		add_finish(l, job_from(j), &offers.round.ask);
 		job_from(j)->is_in_round = true;
 	}
 }

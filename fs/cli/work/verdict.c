@@ -161,6 +161,7 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 	text_puts(out, verdict_word(l, job));
 	record_add_string(out, "key", job->core.key);
 	record_add_number(out, "token", job->core.token);
+	record_add_number(out, "running", 1);
 	if (verdict == JOB_GIVE || verdict == JOB_PARK ||
 	    verdict == JOB_DECLINE) {
 		verdict_error(l, job, why);
