@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fs/ctl/nodes.h"
+#include "fs/ctl/session.h"
 #include "fs/ctl/throttle.h"
 #include "fs/keys/attempts.h"
 #include "fs/keys/attributes.h"
@@ -384,6 +385,7 @@ static bool part_send(struct job_part *p)
 	} else if (p->items[0].verb == BATCH_FORCE) {
 		ring_force(c->tree->ring, boot_ms(), &p->request);
 	} else {
+		sessions_on_request(c->tree, &p->request, true);
 		ring_submit(c->tree->ring, boot_ms(), &p->request);
 	}
 	for (size_t i = 0; i < p->n_items; i++)
@@ -570,6 +572,7 @@ static void on_part(struct ring_request *request)
 	struct sender *s = job->sender;
 	size_t load = p->load;
 
+	sessions_on_request(s->tree, request, false);
 	part_settle(p);
 	job->n_open--;
 	if (is_over(job))

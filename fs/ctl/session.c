@@ -58,8 +58,9 @@ struct assignment {
 	uint64_t id, token;
 	struct session *session;
 	struct worker *worker;
-	bool is_settling; /* its result is under way */
-	bool is_ended_by_path;
+	bool is_settling;	 /* its result is under way */
+	bool has_pending_finish; /* from a command of ctl */
+	const char *lost_flag;	 /* for the record `lost`, or NULL */
 	enum release release;
 	UT_hash_handle hh;    /* in the session, by token */
 	UT_hash_handle by_id; /* in the tree, while it is the key's latest */
@@ -164,15 +165,37 @@ static void mark_stalled(struct session *s)
 		DL_APPEND(braking, s);
 }
 
-/* Return whether a call through the path of a's attempt is ending that attempt. */
-static bool is_ended_by_path(const struct assignment *a, const char *name)
+static bool finishes(const struct ring_op *op, const struct assignment *a)
 {
+	return op->token == a->token &&
+	       (op->type == RING_FINISH || op->type == RING_KEEP);
+}
+
+void sessions_on_request(struct tree *t, const struct ring_request *request,
+			 bool is_pending)
+{
+	for (size_t i = 0; i < request->n_ops; i++) {
+		struct assignment *a = latest_of(t, request->ops[i].id);
+
+		if (a != NULL && finishes(&request->ops[i], a))
+			a->has_pending_finish = is_pending;
+	}
+}
+
+/* Return the flag that says how a caller on this node is ending the attempt of a, or
+ * NULL. The ring reports a change before it answers the request that made it. */
+static const char *lost_flag_of(const struct assignment *a, const char *name)
+{
+	bool is_finished = a->has_pending_finish;
+
 	for (const struct call *c = call_waiting(a->session->tree, name);
-	     c != NULL; c = c->next)
+	     c != NULL; c = c->next) {
 		if (c->op.token == a->token && c->op.type != RING_NOTE &&
 		    c->dir_id == a->token && c->dir->which == TREE_ATTEMPT)
-			return true;
-	return false;
+			return "path";
+		is_finished |= finishes(&c->op, a);
+	}
+	return is_finished ? "finished" : NULL;
 }
 
 /* Tell the worker what others have done to its key. */
@@ -185,8 +208,7 @@ static void review(struct assignment *a)
 		return;
 	if (key == NULL || key->token != a->token ||
 	    !ring_key_is_running(key)) {
-		session_send_token(s, "lost", a->token,
-				   a->is_ended_by_path ? "path" : NULL);
+		session_send_token(s, "lost", a->token, a->lost_flag);
 		if (!worker_has_begun(a->worker))
 			mark_stalled(s);
 		drop(s, a);
@@ -714,7 +736,7 @@ static void on_change(struct tree *t, const struct ring_change *change)
 
 	if (a == NULL)
 		return;
-	a->is_ended_by_path = is_ended_by_path(a, change->key->name);
+	a->lost_flag = lost_flag_of(a, change->key->name);
 	review(a);
 }
 

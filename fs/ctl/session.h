@@ -13,4 +13,9 @@ extern const struct stream_form session_form;
  * Returns when the next call is due at the latest. */
 uint64_t sessions_tick(uint64_t now_ms);
 
+/* Report that a request of ctl's commands was submitted, or has ended. If it finishes
+ * the key of a session, the record `lost` says so. Not for forced finishes. */
+void sessions_on_request(struct tree *t, const struct ring_request *request,
+			 bool is_pending);
+
 #endif

@@ -181,7 +181,7 @@ enum pool_event_kind {
 	POOL_ON_RESERVED,   /* its key is still reserved for it */
 	POOL_ON_UNRESERVED, /* ... or is not, but may yet be retaken */
 	POOL_ON_LOST,	    /* the key was lost, or could not be taken */
-	POOL_ON_SELF_ENDED, /* the attempt was ended through its own path */
+	POOL_ON_SELF_ENDED, /* by its path, or by a finish on this node */
 	POOL_ON_RELEASED,   /* end: JOB_MOVED or JOB_CANCELLED */
 	POOL_ON_SETTLED, /* rc, is_parked: the answer to a verdict or return */
 	/* About a job and its command. */

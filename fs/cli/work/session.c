@@ -343,7 +343,8 @@ static void on_news(struct loop *l, const struct record *r)
 		return;
 	}
 	jobs_reap(l);
-	if (record_number(r, "path") != 0) {
+	if (record_number(r, "path") != 0 ||
+	    record_number(r, "finished") != 0) {
 		TELL(l, job, POOL_ON_SELF_ENDED);
 		return;
 	}
