@@ -3,7 +3,7 @@
  *
  * batch.c parses the bytes; this file makes operations of the ring from them.
  *
- *   read-only    reads give the help text
+ *   read-only    reads give the help text. The file may be a hold (hold.h)
  *   write-only   write -> line -> ring -> line -> ring ... -> the write returns.
  *                The first refusal is the errno of the write; the rest of that
  *                write is dropped, with any incomplete line
@@ -31,6 +31,7 @@
 #include "fs/ctl/watches.h"
 #include "fs/log/log.h"
 #include "fs/ctl/backup.h"
+#include "fs/ctl/hold.h"
 #include "fs/ctl/listing.h"
 #include "fs/ctl/nodes.h"
 #include "fs/ctl/job.h"
@@ -41,7 +42,7 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-/* Data of a ctl that is open for writing. */
+/* Data of a ctl that is open for writing, or is a hold. */
 struct ctl {
 	struct batch batch;
 	size_t at;	 /* offset of the next read in the handle's text */
@@ -50,6 +51,7 @@ struct ctl {
 	bool busy;	 /* write-only: a write is not finished */
 	struct tree_backup *backup; /* read-write: being read; or NULL */
 	struct stream *stream;	    /* read-write: it has become one; or NULL */
+	struct hold *hold;	    /* read-only; or NULL */
 };
 
 static const struct stream_form *const forms[] = {&session_form, &watch_form,
@@ -324,10 +326,16 @@ static int ctl_render(struct tree *t, uint64_t id, struct text *out)
 static void ctl_open(struct call *c)
 {
 	int access = c->fi.flags & O_ACCMODE;
+	struct hold *hold = hold_create(c->tree, c->handle);
 
 	turns_end(c->tree, c->pid);
-	if (access != O_WRONLY)
+	if (hold != NULL) {
+		struct ctl *ctl = c->handle->data = xcalloc(1, sizeof(*ctl));
+
+		ctl->hold = hold;
+	} else if (access != O_WRONLY) {
 		batch_help(&c->handle->text);
+	}
 	if (access != O_RDONLY) {
 		struct ctl *ctl = xcalloc(1, sizeof(*ctl));
 
@@ -347,7 +355,9 @@ static void ctl_read(struct call *c)
 {
 	struct ctl *ctl = c->handle->data;
 
-	if (ctl == NULL) {
+	if (ctl == NULL || ctl->hold != NULL) {
+		if (c->handle->text.len == 0) /* a hold is rarely read */
+			batch_help(&c->handle->text);
 		call_reply_slice(c, &c->handle->text);
 		return;
 	}
@@ -425,7 +435,6 @@ static void ctl_release(struct tree *t, struct handle *h)
 {
 	struct ctl *ctl = h->data;
 
-	(void)t;
 	if (ctl == NULL)
 		return;
 	if (ctl->collecting)
@@ -436,13 +445,15 @@ static void ctl_release(struct tree *t, struct handle *h)
 			"the last line that was written to ctl was not carried "
 			"out, because it did not end with a newline");
 	stream_end(ctl->stream);
+	hold_destroy(t, ctl->hold);
 	tree_backup_end(ctl->backup);
 	batch_finish(&ctl->batch);
 	free(ctl);
 }
 
 enum {
-	TAG_STREAM = 1
+	TAG_STREAM = 1,
+	TAG_HOLD = 2,
 };
 
 /* Save also what was written and not carried out yet. A backup or a listing is
@@ -465,14 +476,19 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_u64(out, ctl->at);
 	buf_chunk(out, ctl->batch.base + ctl->batch.at,
 		  ctl->batch.len - ctl->batch.at);
-	struct buf fields = {0}, stream = {0};
+	struct buf fields = {0}, stream = {0}, hold = {0};
 
 	if (ctl->stream != NULL && !is_dropped) {
 		buf_string(&stream, ctl->stream->form->line);
 		stream_save(ctl->stream, &stream);
 		field_put_nested(&fields, TAG_STREAM, &stream);
 	}
+	if (ctl->hold != NULL) {
+		hold_save(ctl->hold, &hold);
+		field_put_nested(&fields, TAG_HOLD, &hold);
+	}
 	free(stream.base);
+	free(hold.base);
 	tree_save_fields(t, &fields, out);
 }
 
@@ -510,6 +526,8 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	while (field_next(&fields, &f)) {
 		if (f.tag == TAG_STREAM)
 			load_stream(t, h, &f.value);
+		else if (f.tag == TAG_HOLD)
+			ctl->hold = hold_load(t, h, &f.value);
 		in->bad |= f.value.bad;
 	}
 }

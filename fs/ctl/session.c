@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/ctl/hold.h"
 #include "fs/ctl/job.h"
 #include "fs/ctl/session_impl.h"
 #include "fs/keys/attempts.h"
@@ -131,7 +132,10 @@ static void drop(struct session *s, struct assignment *a)
 	supersede(s->tree, a);
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last frees it */
 	HASH_DEL(s->by_token, a);
-	worker_end(a->worker);
+	if (s->stream == NULL && !s->tree->draining)
+		hold_take_worker(a->worker);
+	else
+		worker_end(a->worker);
 	free(a);
 }
 
@@ -614,12 +618,17 @@ static void take(struct session *s, const struct record *r,
 	free(name);
 }
 
-static int begin_work(struct session *s, uint64_t token, pid_t tid)
+static int begin_work(struct session *s, const struct call *c,
+		      const struct record *r)
 {
+	uint64_t token = record_number(r, "token");
 	struct assignment *a = find(s, token);
 
-	if (a != NULL && !a->is_settling && worker_begin(a->worker, tid))
+	if (a != NULL && !a->is_settling && worker_begin(a->worker, c->pid)) {
+		if (record_number(r, "hold") != 0)
+			hold_bind(c->handle, token);
 		return 0;
+	}
 	if (a != NULL && a->is_settling)
 		return -ESTALE;
 	session_send_token(s, "lost", token, NULL);
@@ -641,7 +650,7 @@ static int carry_out(struct session *s, const struct call *c,
 		return want(s, record_number(r, "n"));
 	}
 	if (record_is(r, "begin"))
-		return begin_work(s, record_number(r, "token"), c->pid);
+		return begin_work(s, c, r);
 	if (record_is(r, "trust"))
 		return trust(s, record_number(r, "uid"));
 	if (record_is(r, "rest"))

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* A worker's session: an open ctl that takes keys and reports their
  * results (ringfs-ctl(5)). The last close gives back all of its keys, like
- * closing a locked file in recover/. Thread: the loop. */
+ * closing a locked file in recover/, except for those with a hold (hold.h).
+ * Thread: the loop. */
 #ifndef FS_CTL_SESSION_H
 #define FS_CTL_SESSION_H
 

@@ -2,6 +2,7 @@
 /* Formats the records that the daemon sends to the worker of a session. */
 #include "fs/ctl/session_impl.h"
 
+#include "fs/ctl/hold.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/taker.h"
 
@@ -84,6 +85,8 @@ void session_send_key(struct session *s, const struct ring_key *key,
 			  session_is_at_top(s)
 				  ? ring_count(s->tree->ring, RING_VIEW_RECOVER)
 				  : queue_of(s)->n_waiting);
+	if (hold_is_supported(s->tree))
+		record_add_number(out, "hold", 1);
 	if (is_wanted)
 		record_add_number(out, "wanted", 1);
 	end_record(out);

@@ -5,7 +5,8 @@
  *   want -> key -> begin -> the command runs -> finish, give, let ... -> done
  *              `-> return, because no command will run soon
  *
- * The session holds all keys of the pool, and all commands inherit it.
+ * The session holds all keys of the pool, and each command inherits a hold on its own
+ * attempt (fs/ctl/hold.h). If the daemon has no holds, commands inherit the session.
  *
  * While keys are taken ahead, records are collected for some milliseconds, so
  * that many share a commit. An urgent key waits behind those that were taken
@@ -13,6 +14,7 @@
 #include "fs/cli/work/trust.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +26,7 @@
 #include "fs/cli/work/share.h"
 #include "fs/ctl/record.h"
 #include "fs/text/item_risk.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define SHORT_MS      50 /* a command that ends earlier is very short */
@@ -48,6 +51,8 @@ static struct session {
 	uint64_t count_ms; /* when to send `count` */
 	bool was_empty;	   /* by the last counts, and no key has come since */
 	bool is_paused;
+	bool has_holds;	      /* the daemon supports them */
+	bool has_warned;      /* of a hold that could not be opened */
 	bool awaited_restart; /* work_awaits_restart() before the last `count` */
 	struct share share;
 } session = {.ctl = {.fd = -1, .news = -1}};
@@ -71,12 +76,19 @@ static int send_records(struct loop *l, struct text *records)
 	return rc;
 }
 
+static void add_begin(struct text *out, const struct job *job)
+{
+	text_puts(out, "begin");
+	record_add_number(out, "token", job->core.token);
+	add_record(out, "", job->lock >= 0 ? "hold" : NULL, 1);
+}
+
 /* It does no harm to begin a key twice. */
 static int send_begin(struct loop *l, const struct job *job)
 {
 	struct text record = {0};
 
-	add_record(&record, "begin", "token", job->core.token);
+	add_begin(&record, job);
 	int rc = send_records(l, &record);
 
 	text_finish(&record);
@@ -141,7 +153,7 @@ static void retake(struct loop *l, struct job *job)
 	text_puts(&session.out, "\n");
 }
 
-/* advance() sends the `begin` of all jobs in one write. */
+/* advance() starts the command, so that `begin` can share a write with other records. */
 static void start(struct loop *l, struct job *job)
 {
 	if (!supervisor_has_time() || job_is_left(l, job))
@@ -206,30 +218,72 @@ static void on_refused(struct loop *l, int rc)
 	TELL(l, NULL, POOL_ON_UNSURE, .rc = rc);
 }
 
-/* rc is the result of the write that sent the jobs' `begin` records. After an
- * error, resend each record separately to find out which ones failed. */
-static void start_all(struct loop *l, int rc)
+/* Without a hold, a command is still supervised. Its key is then not kept for its
+ * descendants if all of our processes are killed. */
+static void open_hold(const struct loop *l, struct job *job)
 {
-	for (struct pool_job *j = l->core.jobs, *next = NULL; j; j = next) {
-		next = j->next;
-		if (j->state != JOB_STARTS)
-			continue;
-		int own_rc = rc == 0 ? 0 : send_begin(l, job_from(j));
+	char *path = xasprintf("/proc/self/fd/%d", session.ctl.fd);
 
-		/* The daemon may have hung for so long that other nodes have the key. */
-		if (own_rc == 0 && supervisor_has_time())
-			job_start(l, job_from(j), session.ctl.fd);
-		else
-			TELL(l, job_from(j),
-			     own_rc == -ESTALE ? POOL_ON_LOST
-					       : POOL_ON_DEFERRED);
-	}
+	job->lock = open(path, O_RDONLY | O_SYNC | O_CLOEXEC);
+	int rc = job->lock < 0 ? -errno : 0;
+
+	free(path);
+	if (rc == 0 || rc == -ESTALE || work_is_gone(rc) || session.has_warned)
+		return;
+	session.has_warned = true;
+	cli_say(l->verb,
+		"warning: '%s': its command inherits no descriptor that holds "
+		"the key: %s",
+		job_item(job), strerror(-rc));
+}
+
+/* Return the next job that is to start, or NULL. Its hold is the newest one, as `begin`
+ * requires. */
+static struct job *prepare_next(const struct loop *l)
+{
+	struct pool_job *j = l->core.jobs;
+
+	while (j != NULL && j->state != JOB_STARTS)
+		j = j->next;
+	if (j != NULL && session.has_holds)
+		open_hold(l, job_from(j));
+	return job_from(j);
+}
+
+/* rc is the result of the job's `begin`. */
+static void start_begun(struct loop *l, struct job *job, int rc)
+{
+	/* The daemon may have hung for so long that other nodes have the key. */
+	if (rc == 0 && supervisor_has_time())
+		job_start(l, job,
+			  session.has_holds ? job->lock : session.ctl.fd);
+	else
+		TELL(l, job, rc == -ESTALE ? POOL_ON_LOST : POOL_ON_DEFERRED);
+	fd_close(&job->lock);
+}
+
+/* Send the collected records, with the `begin` of the first job that is to start. After
+ * an error, that record is sent again, to find out whether it has failed. */
+static void send_collected(struct loop *l)
+{
+	struct job *job = prepare_next(l);
+
+	session.send_ms =
+		boot_ms() + (l->queue != NULL ? GATHER_MS : TOP_GATHER_MS);
+	if (job != NULL)
+		add_begin(&session.out, job);
+	int rc = send_records(l, &session.out);
+
+	if (rc < 0 && rc != -ESTALE && !work_is_gone(rc))
+		on_refused(l, rc);
+	if (job != NULL)
+		start_begun(l, job, rc == 0 ? 0 : send_begin(l, job));
 }
 
 static uint64_t advance(struct loop *l)
 {
 	const struct pool_core *c = &l->core;
-	struct text begins = {0};
+	struct job *job = NULL;
 	uint64_t due_ms = l->pool.once ? ask_counts(l) : ask_share();
 
 	want_less(l);
@@ -237,21 +291,11 @@ static uint64_t advance(struct loop *l)
 	/* Records may wait if the next command finds a key without them. */
 	bool is_due = pool_depth(c) == 0 || c->n_in[JOB_RESERVED] == 0 ||
 		      boot_ms() >= session.send_ms;
-	struct text *records = is_due ? &session.out : &begins;
 
 	if (is_due && session.out.len > 0)
-		session.send_ms =
-			boot_ms() +
-			(l->queue != NULL ? GATHER_MS : TOP_GATHER_MS);
-	for (const struct pool_job *j = c->jobs; j != NULL; j = j->next)
-		if (j->state == JOB_STARTS)
-			add_record(records, "begin", "token", j->token);
-	int rc = send_records(l, records);
-
-	text_finish(&begins);
-	if (is_due && rc < 0 && rc != -ESTALE && !work_is_gone(rc))
-		on_refused(l, rc);
-	start_all(l, rc);
+		send_collected(l);
+	while ((job = prepare_next(l)) != NULL)
+		start_begun(l, job, send_begin(l, job));
 	if (expects_keys(l))
 		due_ms = least(due_ms, session.expected_ms);
 	return session.out.len > 0 ? session.send_ms : due_ms;
@@ -274,6 +318,7 @@ static void on_key(struct loop *l, const struct record *r)
 
 	job_set_facts(job, facts);
 	free(facts);
+	session.has_holds = record_number(r, "hold") != 0;
 	struct pool_job *adrift = pool_job_of_life(&l->core, &job->core);
 
 	if (adrift != NULL) {

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/hold.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+
+#include "fs/vfs/quota.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+/* A hold counts for this much memory in its user's quota, and not as an open file.
+ * Otherwise a large pool would leave no files for its commands. */
+#define HOLD_BYTES 4096
+
+struct hold {
+	struct handle *handle;
+	uint64_t token;		  /* of its attempt; 0 if it is unbound */
+	struct worker *worker;	  /* NULL while the session has it */
+	struct hold *prev, *next; /* if it is unbound */
+	UT_hash_handle hh;	  /* otherwise */
+};
+
+/* A process has only one tree. */
+static struct hold *unbound; /* newest first */
+static struct hold *by_token;
+
+static struct hold *find(uint64_t token)
+{
+	struct hold *hold = NULL;
+
+	HASH_FIND(hh, by_token, &token, sizeof(token), hold);
+	return hold;
+}
+
+static void bind_token(struct hold *hold, uint64_t token)
+{
+	DL_DELETE(unbound, hold);
+	hold->token = token;
+	HASH_ADD(hh, by_token, token, sizeof(token), hold);
+}
+
+static void unbind(struct hold *hold)
+{
+	if (hold == NULL || hold->token == 0)
+		return;
+	HASH_DEL(by_token, hold);
+	hold->token = 0;
+	DL_APPEND(unbound, hold);
+}
+
+static struct hold *add(struct tree *t, struct handle *h)
+{
+	struct hold *hold = xcalloc(1, sizeof(*hold));
+
+	hold->handle = h;
+	DL_PREPEND(unbound, hold);
+	if (h->n_bytes > 0)
+		quota_give(t, h->uid, 1, 0);
+	return hold;
+}
+
+struct hold *hold_create(struct tree *t, struct handle *h)
+{
+	if ((h->flags & (O_ACCMODE | O_SYNC)) != (O_RDONLY | O_SYNC) ||
+	    !hold_is_supported(t))
+		return NULL;
+	handle_charge(t, h, HOLD_BYTES); /* or else it counts as a file */
+	return add(t, h);
+}
+
+void hold_destroy(struct tree *t, struct hold *hold)
+{
+	if (hold == NULL)
+		return;
+	if (hold->worker != NULL)
+		worker_end(hold->worker);
+	if (hold->handle->n_bytes > 0) /* handle_free() subtracts a file */
+		quota_keep(t, hold->handle->uid, 1, 0);
+	unbind(hold);
+	DL_DELETE(unbound, hold);
+	free(hold);
+}
+
+void hold_bind(const struct handle *session, uint64_t token)
+{
+	struct hold *former = find(token);
+	struct hold *hold = unbound;
+
+	while (hold != NULL && (hold->handle->id != session->id ||
+				hold->handle->uid != session->uid))
+		hold = hold->next;
+	if (hold == NULL ||
+	    (former != NULL && former->handle->number > hold->handle->number))
+		return;
+	unbind(former);
+	bind_token(hold, token);
+}
+
+void hold_take_worker(struct worker *w)
+{
+	const struct ring_key *key = worker_key(w);
+	struct hold *hold = key != NULL ? find(key->token) : NULL;
+
+	if (hold != NULL)
+		hold->worker = w;
+	else
+		worker_end(w);
+}
+
+void hold_save(const struct hold *hold, struct buf *out)
+{
+	const struct ring_key *key =
+		hold->worker != NULL ? worker_key(hold->worker) : NULL;
+
+	buf_u64(out, hold->token);
+	buf_u64(out, key != NULL ? key->id : 0);
+	buf_u8(out, key != NULL && key->queue == RING_TOP);
+}
+
+struct hold *hold_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct hold *hold = add(t, h);
+	uint64_t token = bytes_u64(in);
+	uint64_t id = bytes_u64(in);
+	bool is_at_top = bytes_u8(in) != 0;
+
+	if (token != 0)
+		bind_token(hold, token);
+	if (id == 0)
+		return hold;
+	hold->worker = worker_make(t, id, token);
+	if (is_at_top)
+		worker_lock(hold->worker);
+	worker_begin(hold->worker, 0);
+	return hold;
+}
