@@ -22,6 +22,17 @@ stop_work() {
 	WORKERS=()
 }
 
+open_session() { # N: open a session of $M as descriptor 8, and ask for N keys
+	exec 8<>"$M/ctl"
+	printf 'worker\nwant n=%s:%s\n' "${#1}" "$1" >&8
+}
+
+send_about() { # KEY WORD: send that session a record with the token of KEY
+	local token
+	token=$(attribute "$M" "$1" token)
+	echo "$2 token=${#token}:$token" >&8
+}
+
 is_held_by() { # KEY FILE: the command of KEY runs, and has inherited this file
 	local pid
 	pid=$(sed -n "s/^$1 //p" "$RAN")

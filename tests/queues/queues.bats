@@ -495,7 +495,7 @@ upgrade() {
 	echo "cancel c" >ctl
 	says "^release token=.*:${token[c]} cancelled"
 	rm owned/c
-	says "^lost token=.*:${token[c]}$"
+	says "^lost token=.*:${token[c]} finished=1:1$"
 	refused Stale bash -c 'cat >&7' < <(record begin token=${token[c]})
 	refused 'Invalid argument' bash -c 'echo "want n=x" >&7'
 	refused 'No space' bash -c 'cat >&7' < <(record want n=5000)

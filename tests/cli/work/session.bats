@@ -237,7 +237,7 @@ submit_as_nobody() { # ITEM...
 	rm "$M/owned/by-name"
 	rm "$M/$(getfattr --absolute-names --only-values -n user.ring.path "$M/owned/by-path")"
 	wait_for 10 grep -q '^lost.* path=' "$RAN.records"
-	grep -qx 'lost token=[0-9:]*' "$RAN.records"
+	grep -qx 'lost token=[0-9:]* finished=1:1' "$RAN.records"
 	kill $!
 }
 
