@@ -519,6 +519,8 @@ static void settle(struct session *s, const struct record *r,
 		op.note = why.at;
 		op.note_len = (uint32_t)why.len;
 	}
+	if (type == RING_RETURN && !worker_has_begun(a->worker))
+		offers_keep_place(takers_offers(s->tree), key);
 	if (type == RING_KEEP)
 		brief_lend(key, &op.args);
 	if (s->brake.limit > 0 && op.note_len > 0 && !op.args.is_excused) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* In a queue, the ring assigns keys to takers (RING_NEXT). At the top level it only
- * offers keys to the node. The dispatcher below pairs the oldest offer with the oldest
+ * offers keys to the node. The dispatcher below pairs the next offer with the oldest
  * idle taker, and takes the key by name, as a script would. The takes of one pass are one
  * request, because the ring looks at every pending request for each change. */
 #include "fs/keys/taker.h"
@@ -301,7 +301,7 @@ void takers_reconsider(struct tree *t)
 	offers_restore(&takers_of(t)->offers);
 }
 
-const struct offers *takers_offers(const struct tree *t)
+struct offers *takers_offers(const struct tree *t)
 {
 	return &takers_of(t)->offers;
 }
