@@ -9,19 +9,21 @@
  *                               us: the log is given up. The caller makes
  *                               another one, with a new raft id, which is
  *                               filled again
- *   moved, no leader            it is mute, except for pre-votes, which bind
- *                               nobody; until all voters are there, and all
+ *   moved, no leader            it is mute, except for terms and pre-votes, which
+ *                               bind nobody; until all voters are there, and all
  *                               would vote for the same candidate:
  *     it is this server         its log is the longest of all: it goes on
- *     it is another one         which asks for our vote, and says so: it gets
- *                               the vote, and we go on, behind it
+ *     it is another one         which asks for our vote, and says so: we go on,
+ *                               and vote as if we already had its log
  *
  * A cluster needs the last case if a majority of it was moved, or one of two.
  * It is safe. A committed entry is in the log of some server that was not
  * copied, or that was copied with it, and a candidate without that entry gets
  * no vote from there. If there is a leader, it says no. If a majority was set
  * back to a backup, nobody can tell. If a voter is missing, this server waits
- * for it, or for a user's decision (fs/daemon/state/state.h).
+ * for it, or for a user's decision (fs/daemon/state/state.h). The original may
+ * have voted in the candidate's term, but in no later one, or some voter would have
+ * refused. So this server votes again from the next term on.
  *
  * A log that begins with a seed (seed.h) counts as moved when a leader turns out
  * to have an older seed. Each server of a converted cluster has made its own,
@@ -47,13 +49,13 @@
 #include "gossip/base/util.h"
 #include "ring/disk/witness.h"
 
-#define HEARD_MS    1000 /* after a longer break, a leader is heard anew */
-#define REFUTED_MS  2000
-#define GRANT_MS    2000       /* how long a yes counts */
-#define FORKED_TERM UINT64_MAX /* a fork's terms do not compare with ours */
-#define ABSENT_MS   3000       /* followers hear each other more often */
-#define SHOW_MS	    1000       /* between two timelines for the same server */
-#define KEEP_MS	    50	       /* between two writes of the timeline */
+#define HEARD_MS       1000 /* after a longer break, a leader is heard anew */
+#define REFUTED_MS     2000
+#define GRANT_TIMEOUTS 4	  /* election timeouts for which a yes counts */
+#define FORKED_TERM    UINT64_MAX /* a fork's terms do not compare with ours */
+#define ABSENT_MS      3000	  /* followers hear each other more often */
+#define SHOW_MS	       1000 /* between two timelines for the same server */
+#define KEEP_MS	       50   /* between two writes of the timeline */
 
 struct keep_job {
 	struct disk_job job;
@@ -74,7 +76,8 @@ static bool has_granted(const struct group *g, uint64_t server)
 
 	return p != NULL && p->granted_index != 0 &&
 	       p->granted_index == libraft_last_index(g) &&
-	       g->now_ms - p->granted_ms <= GRANT_MS;
+	       g->now_ms - p->granted_ms <=
+		       GRANT_TIMEOUTS * group_election_ms(g);
 }
 
 bool group_moved_has_all(const struct group *g)
@@ -113,8 +116,22 @@ void group_moved_open(struct group *g)
 		go_on(g, "it is the only voter");
 }
 
+/* Could a vote for this candidate contradict what the original has promised? */
+static bool is_barred(const struct group *g, const struct raft_request_vote *v)
+{
+	const struct raft_request_vote *chosen = &g->moved_choice;
+
+	if (!v->pre_vote && v->term <= chosen->term)
+		return true;
+	return v->last_log_term != chosen->last_log_term
+		       ? v->last_log_term < chosen->last_log_term
+		       : v->last_log_index < chosen->last_log_index;
+}
+
 bool group_moved_sends(const struct group *g, const struct raft_message *m)
 {
+	if (m->type == RAFT_REQUEST_VOTE && is_barred(g, &m->request_vote))
+		return false;
 	if (!g->is_moved)
 		return true;
 	if (m->type == RAFT_REQUEST_VOTE)
@@ -124,11 +141,9 @@ bool group_moved_sends(const struct group *g, const struct raft_message *m)
 }
 
 /* Note for how long the same leader has been heard without a break, in one
- * term. */
+ * term. Our own term may be higher, from elections that nobody has heard of. */
 static void hear_leader(struct group *g, const struct peer *p, uint64_t term)
 {
-	if (term < raft_current_term(&g->raft))
-		return;
 	if (g->moved_heard_ms == NEVER || term != g->moved_term ||
 	    p->server != g->moved_leader ||
 	    g->now_ms - g->moved_heard_ms > HEARD_MS)
@@ -145,23 +160,32 @@ bool group_moved_is_refuted(const struct group *g)
 	       g->moved_heard_ms - g->moved_since_ms >= REFUTED_MS;
 }
 
+/* A candidate never returns to the pre-vote. So its request is answered as one, and
+ * its next request can say that all agree. */
 static bool takes_vote(struct group *g, const struct peer *p,
-		       const struct wire_message *m)
+		       struct wire_message *m)
 {
-	if (m->raft.request_vote.pre_vote)
+	struct raft_request_vote *v = &m->raft.request_vote;
+
+	if (v->pre_vote)
 		return true;
-	if (m->by_all && votes(g, p->server))
+	libraft_enter_term(g, p, v->term);
+	if (m->by_all && votes(g, p->server)) {
+		g->moved_choice = *v;
 		go_on(g, "all voters are reachable, and another one has the "
 			 "longest log");
-	return !g->is_moved;
+	}
+	v->pre_vote = true;
+	return v->last_log_index > 0; /* An empty log only tells a term. */
 }
 
-static bool takes_result(struct group *g)
+static void go_on_if_chosen(struct group *g, const struct peer *p)
 {
-	if (group_moved_has_all(g))
-		go_on(g, "all voters are reachable, and this one has the "
-			 "longest log");
-	return !g->is_moved;
+	if (!group_moved_has_all(g))
+		return;
+	g->moved_choice.term = raft_current_term(&g->raft) + 1;
+	libraft_enter_term(g, p, g->moved_choice.term);
+	go_on(g, "all voters are reachable, and this one has the longest log");
 }
 
 /* Note which servers would vote for us. Every server does this, whether it was
@@ -174,7 +198,8 @@ static void note_grant(struct group *g, struct peer *p,
 	if (m->kind == RAFT_APPEND_ENTRIES || m->kind == RAFT_INSTALL_SNAPSHOT)
 		for (size_t i = 0; i < g->n_peers; i++)
 			g->peers[i]->granted_index = 0;
-	if (m->kind != RAFT_REQUEST_VOTE_RESULT || !r->pre_vote)
+	if (m->kind != RAFT_REQUEST_VOTE_RESULT ||
+	    (!r->pre_vote && !r->vote_granted))
 		return;
 	p->granted_ms = g->now_ms;
 	p->granted_index = r->vote_granted ? raft_last_index(&g->raft) : 0;
@@ -474,14 +499,20 @@ static bool is_forked_leader(struct group *g, const struct peer *leader,
 	return true;
 }
 
-bool group_moved_takes(struct group *g, struct peer *p,
-		       const struct wire_message *m)
+bool group_moved_takes(struct group *g, struct peer *p, struct wire_message *m)
 {
 	if (is_forked_leader(g, p, m))
 		return false;
 	note_grant(g, p, m);
 	if (contradicts_seed(g, m))
 		g->is_moved = true;
+	/* The library refuses an empty log, but still learns the term. */
+	if (m->kind == RAFT_REQUEST_VOTE &&
+	    is_barred(g, &m->raft.request_vote)) {
+		m->raft.request_vote.last_log_index = 0;
+		m->raft.request_vote.last_log_term = 0;
+		m->by_all = false;
+	}
 	if (!g->is_moved)
 		return true;
 	switch (m->kind) {
@@ -494,7 +525,9 @@ bool group_moved_takes(struct group *g, struct peer *p,
 	case RAFT_REQUEST_VOTE:
 		return takes_vote(g, p, m);
 	case RAFT_REQUEST_VOTE_RESULT:
-		return m->raft.request_vote_result.pre_vote && takes_result(g);
+		if (m->raft.request_vote_result.pre_vote)
+			go_on_if_chosen(g, p);
+		return false;
 	default:
 		return false;
 	}

@@ -44,7 +44,7 @@ static void recv_vote(struct group *g, struct peer *p, struct raft_message *m)
 {
 	struct wire_message told;
 
-	if (!g->is_moved && libraft_tell_term(g, p, &m->request_vote, &told))
+	if (libraft_tell_term(g, p, &m->request_vote, &told))
 		group_net_post(g, &p->node, false, &told);
 	if (!group_election_takes(g, p, m))
 		return;
