@@ -3,7 +3,8 @@
  *
  * - nobody else shows at this instant what this node shows as held or offered;
  * - a node that shows anything is up, in this very life, in every machine that
- *   has come as far: a lease never overlaps a down.
+ *   has come as far: a lease never overlaps a down;
+ * - its servers are those of every log and snapshot at the same index and term.
  *
  * At every entry that any machine applies:
  *
@@ -66,6 +67,7 @@ static struct {
 	uint64_t *entries, *hashes; /* by index; 0: none yet */
 	uint64_t *applied_us;	    /* by index: when it was applied first */
 	uint64_t top, top_told;
+	uint64_t checked_snapshots[NODES_MAX + 1];
 	struct effect *effects[EFFECTS];
 	struct key_life *lives[LIVES];
 	struct copy *copies[NODES_MAX + 1][COPIES];
@@ -96,6 +98,7 @@ void broken(const char *format, ...)
 void check_init(void)
 {
 	memset(&history, 0, sizeof(history));
+	group_forget_places();
 	history.entries = calloc(INDEXES, sizeof(*history.entries));
 	history.hashes = calloc(INDEXES, sizeof(*history.hashes));
 	history.applied_us = calloc(INDEXES, sizeof(*history.applied_us));
@@ -648,6 +651,10 @@ void check_node(struct node *n)
 
 	history.has_keys[n->number] = self != NULL && self->n_keys > 0;
 	history.n_instants++;
+	if (!group_has_right_servers(n->ring->group,
+				     &history.checked_snapshots[n->number]))
+		broken("%s has the wrong servers in its log or its snapshot",
+		       n->name);
 	/* check_hash() reports a real difference first. */
 	if (n->ring->audit.round.verdict.n > 0)
 		broken("%s falsely reports a diverged replica", n->name);

@@ -4,6 +4,7 @@
 #include "ring/disk/wal_impl.h"
 #include "ring/log/group_impl.h"
 #include "ring/machine/machine_impl.h"
+#include "tests/unit/log/places.h"
 
 bool group_set_waiting(struct group *g, bool waits)
 {
@@ -33,6 +34,21 @@ void group_forget_lag(struct group *g)
 bool group_feeds(const struct group *g)
 {
 	return g->feed.n_readers > 0;
+}
+
+void group_forget_places(void)
+{
+	places_forget();
+}
+
+bool group_has_right_servers(const struct group *g, uint64_t *checked_snapshot)
+{
+	bool is_new = libraft_snapshot(g).index != *checked_snapshot &&
+		      !libraft_is_installing(g);
+
+	if (is_new)
+		*checked_snapshot = libraft_snapshot(g).index;
+	return places_accept_log(g) && (!is_new || places_accept_snapshot(g));
 }
 
 void machine_set_memory(struct machine *k, uint64_t ms)

@@ -28,6 +28,11 @@ void group_forget_lag(struct group *g);
 /* Does this node feed the log to others? */
 bool group_feeds(const struct group *g);
 
+/* The invariant in tests/unit/log/places.h. The snapshot is checked only if its index
+ * differs from *checked_snapshot, which is then updated. */
+void group_forget_places(void);
+bool group_has_right_servers(const struct group *g, uint64_t *checked_snapshot);
+
 /* Forget a node that has been down for so long when a new one comes. */
 void machine_set_memory(struct machine *k, uint64_t ms);
 

@@ -476,6 +476,73 @@ static void churn(void)
 	expect_critical_zone(false);
 }
 
+/* Make the leader n give or take a vote. Returns whether it has begun to. */
+static bool change_vote(struct node *n)
+{
+	const struct ring *r = n->ring;
+	struct group_server s =
+		r->log.servers[below((uint32_t)r->log.n_servers)];
+	bool demotes = s.role == RING_ROLE_VOTER && r->log.n_voters > 4;
+
+	/* A promotion would wait for a server that cannot be reached. */
+	if (r->log.status.is_changing ||
+	    net_is_cut(n->number, number_of(&s.node)))
+		return false;
+	world.now = n;
+	int rc = group_change(n->group, node_ms(n),
+			      demotes ? GROUP_TO_STANDBY : GROUP_TO_VOTER,
+			      s.server, NULL);
+
+	node_turn(n);
+	world.now = NULL;
+	return rc == 0;
+}
+
+/* Begin a change as soon as a leader accepts one, and return that leader. */
+static uint32_t change_at_once(void)
+{
+	uint64_t end_us = world.sim.now_us + SETTLE_MS * MS;
+
+	while (world.sim.now_us < end_us) {
+		for (uint32_t i = 1; i <= N_NODES; i++)
+			if (ring_of(i) != NULL &&
+			    ring_of(i)->log.status.is_leader &&
+			    change_vote(&world.nodes[i]))
+				return i;
+		world_run(world.sim.now_us + MS / 10);
+	}
+	broken("no leader accepts a change of the voters");
+}
+
+/* Connect only the nodes that are both in the set of bits, or both outside it. */
+static void partition(uint32_t side)
+{
+	for (uint32_t i = 1; i <= N_NODES; i++)
+		for (uint32_t k = 1; k <= N_NODES; k++)
+			world.cut[i][k] =
+				((side >> i) & 1U) != ((side >> k) & 1U);
+	net_set();
+}
+
+/* The voters change several times in a row. The last change reaches only one
+ * follower, which may have missed the others. */
+static void roll_back(void)
+{
+	for (unsigned round = 0; round < N_ROUNDS; round++) {
+		uint32_t follower = pick_follower();
+
+		isolate(follower, one_in(2));
+		pass(1000);
+		for (uint32_t n = 1 + below(8); n > 0; n--)
+			change_at_once();
+		partition(1U << change_at_once() | 1U << follower);
+		pass(2000);
+		partition(0);
+		pass(3000);
+	}
+	expect(5, 2);
+}
+
 /* ---- Scenarios of new nodes ---- */
 
 static enum end any_end(void)
@@ -663,6 +730,7 @@ static const struct scenario {
 	{"lose-zone", lose_zone, 9, false, "xxxyyyzzz"},
 	{"use-three", use_three, 5, false, "xxxxxyzy"},
 	{"churn", churn, 9, true, "xxyyzxxxx"},
+	{"rollback", roll_back, 5, false, ""},
 	{"rebuild", rebuild, 3, false, ""},
 	{"rebuild-pairs", rebuild_pairs, 5, false, ""},
 	{"lose-logs", lose_logs, 3, false, ""},

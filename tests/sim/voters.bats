@@ -44,6 +44,10 @@ simulate() { # SCENARIO...: see sim/node_voters.c
 	simulate lose-zone use-three churn
 }
 
+@test "holes 45: a rollback keeps the committed changes of the voters" {
+	simulate rollback
+}
+
 @test "a voter that restarts keeps its vote" {
 	simulate restart
 }
