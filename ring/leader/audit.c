@@ -5,6 +5,9 @@
  * log. The message precedes later commits, so each node can hash its own state when
  * it reaches that index. A node that is already past the index skips the round.
  *
+ * From AUDIT_VOTERS_LEVEL on, the hash includes the voters. The index then also
+ * counts the entries that the state machine does not see, such as their changes.
+ *
  * Voters always answer, and other nodes only if they differ or did so before.
  * Answers return along the same paths. tally.c judges them, and the next round
  * carries the verdict. Releases before 1.5.0 ignore both messages. */
@@ -13,6 +16,8 @@
 
 #include "ring/replicas.h"
 #include "ring/ring_impl.h"
+
+#define AUDIT_VOTERS_LEVEL 9
 
 #define ROUND_MS  2000
 #define EXPIRY_MS 10000 /* of a verdict; it outlasts an election */
@@ -109,6 +114,33 @@ static void set_round(struct ring *r, const struct message_audit *round)
 
 /* ---- Rounds and answers ---- */
 
+static bool compares_voters(const struct ring *r)
+{
+	return machine_level(r->keys) >= AUDIT_VOTERS_LEVEL;
+}
+
+static uint64_t current_index(const struct ring *r)
+{
+	struct group_status status;
+
+	group_status(r->group, &status);
+	return compares_voters(r) ? status.applied : machine_index(r->keys);
+}
+
+/* Returns false if this node does not have the state at that index. */
+static bool hash_at(const struct ring *r, uint64_t index, uint64_t *out)
+{
+	uint64_t voters = 0;
+
+	if (machine_is_moving(r->keys) || machine_index(r->keys) > index)
+		return false;
+	if (compares_voters(r) ? !group_hash_voters(r->group, index, &voters)
+			       : machine_index(r->keys) < index)
+		return false;
+	*out = machine_hash(r->keys) ^ voters;
+	return true;
+}
+
 static void send_round(struct ring *r)
 {
 	const struct gossip_id *reader = NULL;
@@ -156,15 +188,12 @@ static void send_hash(struct ring *r, const struct message_hash *answer)
 void audit_compare(struct ring *r)
 {
 	const struct message_audit *round = &r->audit.round;
+	struct message_hash answer = {.term = round->term,
+				      .number = round->number,
+				      .node = r->config.id};
 
-	if (!r->audit.is_pending || machine_index(r->keys) != round->index ||
-	    machine_is_moving(r->keys))
+	if (!r->audit.is_pending || !hash_at(r, round->index, &answer.hash))
 		return;
-	const struct message_hash answer = {.term = round->term,
-					    .number = round->number,
-					    .hash = machine_hash(r->keys),
-					    .node = r->config.id};
-
 	r->audit.is_pending = false;
 	r->audit.has_answered = true;
 	if (answer.hash != round->hash ||
@@ -200,14 +229,18 @@ void audit_on_hash(struct ring *r, struct bytes_in *body)
 static void begin_round(struct ring *r)
 {
 	struct audit *a = &r->audit;
+	uint64_t index = current_index(r);
+	uint64_t hash = 0;
 
+	if (!hash_at(r, index, &hash))
+		return;
 	a->tally.n_voters = r->log.n_voters;
 	const struct message_audit round = {
 		.term = r->log.status.term,
 		.number =
 			r->now_ms, /* Unlike a counter, it survives an upgrade. */
-		.index = machine_index(r->keys),
-		.hash = machine_hash(r->keys),
+		.index = index,
+		.hash = hash,
 		.verdict = tally_judge(&a->tally, &a->round.verdict)};
 
 	set_round(r, &round);
@@ -224,7 +257,6 @@ void audit_run(struct ring *r)
 	audit_compare(r);
 	if (!r->log.status.is_leader && age_ms >= EXPIRY_MS)
 		set_round(r, &(struct message_audit){0});
-	else if (r->log.status.is_leader && age_ms >= ROUND_MS &&
-		 !machine_is_moving(r->keys))
+	else if (r->log.status.is_leader && age_ms >= ROUND_MS)
 		begin_round(r);
 }

@@ -78,3 +78,32 @@ are_equal() { # ID...
 	back 1
 	are_equal n1 n2
 }
+
+@test "holes 41: a node with outdated voters is named, and the advice repairs it" {
+	local i id note
+	cluster 3
+	claim_noted n1 k
+
+	# n2 gets a snapshot, so its log has no change of the voters.
+	stop_node n2
+	can_claim n1 large
+	printf -v note '%65000s' ''
+	for ((i = 0; i < 160; i++)); do echo "$note" >"$(mnt n1)/owned/large"; done
+	back 2
+	grep 'received the state' "$(log_of n2)"
+	stop_node n2
+	run -1 grep 'state.* differ' "$(log_of n1)"
+	"$TOOLS/lose_voter" n2/state
+	back 2
+	voters n2 2
+	for id in n1 n2 n3; do
+		wait_for 20 reports $id "the state of n2 differs.*'ringfs repair'"
+		has_condition $id replicas_diverged
+	done
+
+	stop_node n2
+	on 2 "$RINGFS_BIN" repair --state "$PWD/n2/state"
+	back 2
+	for id in n1 n2 n3; do wait_for 30 voters $id 3; done
+	are_equal n1 n2 n3
+}

@@ -25,7 +25,7 @@ $(TOOL) $(BENCH): %: %.o
 	$(LINK) -o $@ $^ $(LIBS)
 # One machine starts it thousands of times, in the place of a fleet.
 $O/tests/bench/meter: LIBS = -static -lpthread
-$O/tests/bench/snapshot $O/tests/tools/conditions: $(LIB)
+$O/tests/bench/snapshot $O/tests/tools/conditions $O/tests/tools/lose_voter: $(LIB)
 $(SIM): $(SIMOBJ) $(LIB)
 	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
 $(HASTY): $O/fs/main.o $(HASTY).o $(LIB)
