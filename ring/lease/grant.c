@@ -26,7 +26,9 @@ bool lease_word(const struct lease *l, const struct gossip_id *id)
 {
 	const struct row *row = lease_row(l, id);
 
-	return l->raft.is_leader && row != NULL && row->is_up && row->word;
+	/* During its restart grace, a node is up although its daemon has exited. */
+	return l->raft.is_leader && row != NULL && row->is_up &&
+	       !row->has_proof && row->word;
 }
 
 static void asked_drop(struct lease *l, size_t i)

@@ -5,6 +5,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/session
 load ../lib/take
 
 local_setup() {
@@ -101,4 +102,56 @@ both_read() { # NAME KEY
 	has_failures "$M" k 0
 	has_failures "$M/queues/q" k 0
 	end_process "${READERS[@]:2}"
+}
+
+@test "with a restart grace, a stop lets jobs finish and hands back the rest, but not those of work" {
+	export RAN=$BATS_TEST_TMPDIR/ran
+	MEMBER_ARGS=(--restart-grace 10m)
+	start
+	Q=$(mnt n3)/queues/q
+	start_work n3 -Q q -j 1 -- sh -c "$HOLD"
+	submit "$Q" command
+	wait_for 20 test -s "$RAN"
+	block_readers n3 first
+	submit_both n3 long
+	both_read first long
+	submit "$Q" short
+	start_reader "$Q" short
+	READERS+=("$READER")
+	wait_for 20 has_read short short
+	block_reader "$Q" idle
+
+	kill "$(pid_of n3)"
+	wait_for 10 grep -q 'stopping: ' "$(log_of n3)"
+	is n3 ready
+	mv "$Q/$(<short)" "$Q/done/"
+	exits_with 0 "$(pid_of n3)"
+	rm n3.pid
+	exits_with 1 "$READER"
+	start_readers n2 heir
+	both_read heir long
+	has_failures "$M" long 0
+	has_failures "$M/queues/q" long 0
+
+	back 3 --restart-grace 10m
+	wait_for 20 test -e "$Q/owned/command"
+	end_commands command
+	wait_for 20 test -e "$Q/done/command"
+	[ "$(wc -l <"$RAN")" = 1 ]
+	stop_work
+	end_process "${READERS[@]}"
+}
+
+@test "with a restart grace, no key is assigned to the idle reader of a stopped node" {
+	MEMBER_ARGS=(--restart-grace 10m)
+	start
+	block_reader "$(mnt n3)/queues/q" idle
+	wait_for 10 grep -qx 1 "$M/queues/q/status/workers"
+	stop_node n3
+	exits_with 1 "$READER"
+	run -1 grep 'although workers' "$(log_of n3)"
+	insist submit "$M/queues/q" k
+	start_reader "$M/queues/q" other
+	wait_for 20 has_read other k
+	end_process "$READER"
 }
