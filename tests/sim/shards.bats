@@ -55,6 +55,30 @@ told() { # [OPTION...]
 	EOF
 }
 
+@test "a node that adds one worker after each move needs one calm time, until it pauses" {
+	story <<-'EOF'
+		work 4 1
+		run 450
+		show moves
+		> moves=0
+		run 300
+		work 4 1
+		run 200
+		work 4 1
+		run 200
+		show moves
+		> moves=3
+		run 1000
+		work 4 1
+		run 450
+		show moves
+		> moves=0
+		run 300
+		show moves
+		> moves=1
+	EOF
+}
+
 @test "a join, a drain, a kill, a cut and a rolling upgrade: even again, with the fewest moves" {
 	story <<-'EOF'
 		work 4 64
