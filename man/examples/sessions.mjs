@@ -13,7 +13,7 @@ const report = (error) => console.error(error.message);
 async function serve(path) {
 	const key = basename(path), tmp = `${dirname(path)}/.tmp`;
 	let count = Number(await readFile(path, 'utf8'));
-	while (!fs.existsSync(`${queue}/release/${key}`)) {
+	while (fs.existsSync(path) && !fs.existsSync(`${queue}/release/${key}`)) {
 		await sleep(500); // your work
 		await writeFile(tmp, `${++count}\n`);
 		await rename(tmp, path);
@@ -34,16 +34,21 @@ async function waitForKey(take, watcher) {
 	}
 }
 
-for (;;) {
-	let take, watcher;
-	try {
-		watcher = fs.watch(`${queue}/status`);
-		take = await open(`${queue}/take`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
-		serve(await waitForKey(take, watcher)).finally(() => take.close()).catch(report);
-	} catch (error) {
-		report(error);
-		await take?.close().catch(report);
-		await sleep(1000);
+async function accept() {
+	for (;;) {
+		let take, watcher;
+		try {
+			watcher = fs.watch(`${queue}/status`);
+			take = await open(`${queue}/take`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
+			serve(await waitForKey(take, watcher)).finally(() => take.close()).catch(report);
+		} catch (error) {
+			report(error);
+			await take?.close().catch(report);
+			await sleep(1000);
+		}
+		watcher?.close();
 	}
-	watcher?.close();
 }
+
+process.on('SIGTERM', () => process.exit());
+for (let i = 0; i < 32; i++) accept(); // This many sessions can move here at a time.

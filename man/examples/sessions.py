@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Usage: sessions.py DIR, where DIR is a queue with spread=even. Each session
 # counts, and saves its count as a checkpoint. See ringfs-programming(7).
-import os, sys, threading, time
+import os, signal, sys, threading, time
 
 queue = sys.argv[1]
 
@@ -10,7 +10,7 @@ def serve(take, path):
     with take:  # An exception closes it too, and ends only this session.
         with open(path) as note:
             count = int(note.read() or 0)
-        while not os.path.exists(f"{queue}/release/{key}"):
+        while os.path.exists(path) and not os.path.exists(f"{queue}/release/{key}"):
             time.sleep(0.5)  # your work
             count += 1
             with open(f"{directory}/.tmp", "w") as note:
@@ -23,9 +23,15 @@ def start_session():
     path = f"{queue}/{os.fsdecode(take.read()[:-1])}"
     threading.Thread(target=serve, args=(take, path), daemon=True).start()
 
-while True:
-    try:
-        start_session()
-    except OSError as error:
-        print(error, file=sys.stderr)
-        time.sleep(1)
+def accept():
+    while True:
+        try:
+            start_session()
+        except OSError as error:
+            print(error, file=sys.stderr)
+            time.sleep(1)
+
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+for _ in range(64):  # This many sessions can move here at a time.
+    threading.Thread(target=accept, daemon=True).start()
+signal.pause()

@@ -1,10 +1,13 @@
 #!/bin/sh
 # Usage: sessions.sh DIR, where DIR is a queue with spread=even. Each session
 # counts, and saves its count as a checkpoint. See ringfs-programming(7).
+queue=$1 pids=
+
 serve() { # PATH
 	key=${1##*/} tmp=${1%/*}/.tmp
 	count=$(cat "$1") || exit
-	until [ -e "release/$key" ]; do
+	# $$ is the main process, so the session ends with the service.
+	while [ -e "$1" ] && [ ! -e "$queue/release/$key" ] && kill -0 $$ 2>/dev/null; do
 		sleep 0.5 # your work
 		count=$((count + 1))
 		echo "$count" >"$tmp" && mv "$tmp" "$1" || exit
@@ -13,7 +16,15 @@ serve() { # PATH
 }
 
 # A background command inherits descriptor 3, but not the standard input.
-while :; do
-	(cd "$1" && [ -e take ] &&
-		{ IFS= read -r path <&3 && { serve "$path" & } } 3<>take) || sleep 1
+start_session() {
+	IFS= read -r path <&3 && (serve "$queue/$path" &)
+}
+
+trap 'kill $pids 2>/dev/null; exit 0' TERM INT
+for _ in 1 2 3 4 5 6 7 8; do # This many sessions can move here at a time.
+	while kill -0 $$ 2>/dev/null; do
+		{ [ -e "$queue/take" ] && start_session 3<>"$queue/take"; } || sleep 1
+	done &
+	pids="$pids $!"
 done
+wait

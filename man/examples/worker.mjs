@@ -1,16 +1,33 @@
 #!/usr/bin/env node
 // Usage: worker.mjs DIR, where DIR is a queue or the mount. See ringfs-programming(7).
-import { open, readFile, rename } from 'node:fs/promises';
+import fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const queue = process.argv[2];
+let job;
+const end = (dir) => fs.renameSync(job, `${queue}/${dir}/${job.split('/').pop()}`);
 async function work(take) {
-	const job = `${queue}/${(await take.readFile('utf8')).slice(0, -1)}`;
-	console.log('shipping', (await readFile(job, 'utf8')).trim()); // your work
-	await rename(job, `${queue}/done/${job.split('/').pop()}`);
+	for (job = null; !job;) { // A blocking read would block process.exit().
+		const watcher = fs.watch(`${queue}/status`, { signal: AbortSignal.timeout(1000) });
+		try {
+			job = `${queue}/${fs.readFileSync(take, 'utf8').slice(0, -1)}`;
+		} catch (error) {
+			if (error.code !== 'EAGAIN') throw error;
+			await new Promise((wake) => watcher.on('change', wake).on('close', wake));
+		}
+		watcher.close();
+	}
+	try {
+		console.log('shipping', (await fs.promises.readFile(job, 'utf8')).trim()); // your work
+	} catch (error) {
+		fs.writeSync(take, String(error));
+		return end('recover');
+	}
+	end('done');
 }
+process.on('SIGTERM', () => { try { if (job) end('submit'); } finally { process.exit(); } });
 for (;;) {
-	await open(`${queue}/take`, 'r+')
-		.then((take) => work(take).finally(() => take.close()))
+	await fs.promises.open(`${queue}/take`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK)
+		.then((take) => work(take.fd).finally(() => take.close()))
 		.catch((error) => sleep(1000, console.error(error.message)));
 }

@@ -1,6 +1,27 @@
 #!/bin/sh
 # Usage: worker.sh DIR, where DIR is a queue or the mount. See ringfs-programming(7).
+queue=$1 job='' pid=''
+work() {
+	end=submit
+	IFS= read -r job <&3 || return
+	ship "$queue/$job" & # your work; in the background, so that the trap can run
+	pid=$!
+	if wait "$pid"; then
+		end='done'
+	else
+		echo "ship exited with status $?" >&3
+		end=recover
+	fi
+	pid=
+	mv "$queue/$job" "$queue/$end/"
+}
+stop() {
+	[ -z "$pid" ] || kill "$pid" 2>/dev/null
+	wait
+	[ ! -f "$queue/$job" ] || mv "$queue/$job" "$queue/$end/"
+	exit 0
+}
+trap stop TERM INT
 while :; do
-	(cd "$1" && [ -e take ] &&
-		{ IFS= read -r job && ship "$job" && mv "$job" done/; } <>take) || sleep 1
+	{ [ -e "$queue/take" ] && work 3<>"$queue/take"; } || sleep 1
 done

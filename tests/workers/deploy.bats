@@ -1,0 +1,113 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The example workers and session services under SIGTERM, and with jobs that fail.
+# shellcheck disable=SC2016 # inner shells have their own variables
+load ../helper
+load ../lib/take
+
+EXAMPLES=$ROOT/man/examples
+
+# In the copies of the workers, the job `bad` fails and leaves a child that has `take`
+# open. Any other job creates the file `busy`, and never ends.
+local_setup() {
+	need fuse getfattr
+	cd "$BATS_TEST_TMPDIR" || return
+	one_node
+	make_roots
+	Q=${ROOTS[1]}
+	setfattr -n user.ring.attempts -v 1 "$Q"
+	mkdir bin
+	PATH=$PWD/bin:$PATH
+	cat >bin/ship <<-'EOT'
+		#!/bin/sh
+		[ "${1##*/}" != bad ] || { sleep 600 & echo $! >child; exit 7; }
+		: >busy
+		exec sleep 600
+	EOT
+	chmod +x bin/ship
+	cp "$EXAMPLES/worker.sh" .
+	sed 's/print.*# your work/__import__("subprocess").run(["ship", job], stdout=take, check=True)/' \
+		"$EXAMPLES/worker.py" >worker.py
+	sed 's|console.*// your work|await ship(take);|' "$EXAMPLES/worker.mjs" - >worker.mjs <<-'EOT'
+		import { execFileSync } from 'node:child_process';
+		async function ship(take) {
+			if (job.endsWith('/bad')) execFileSync('ship', [job], { stdio: [0, take, 2] });
+			fs.writeFileSync('busy', '');
+			await sleep(600000);
+		}
+	EOT
+}
+
+is_waiting() {
+	(($(<"$Q/status/workers") > 0))
+}
+
+has_no_workers() {
+	[ "$(<"$Q/status/workers")" = 0 ]
+}
+
+# Run COMMAND until CONDITION holds, and send SIGTERM to TARGET.
+deploy() { # CONDITION process|group|init COMMAND...
+	local wrapper=(setsid) pid
+	[ "$2" != init ] || wrapper=(unshare --pid --fork)
+	rm -f busy
+	spawn "${wrapper[@]}" "${@:3}" "$Q"
+	pid=$!
+	wait_for 20 eval "$1"
+	case $2 in
+	process) kill "$pid" ;;
+	group) kill -- "-$pid" ;;
+	init) xargs kill <"/proc/$pid/task/$pid/children" ;;
+	esac
+	exits_with 0 "$pid"
+	wait_for 10 has_no_workers
+}
+
+check_worker() { # ERROR COMMAND...
+	local target
+	need root unshare
+	for target in process init; do deploy is_waiting $target "${@:2}"; done
+	submit "$Q" bad long
+	for target in process group init; do
+		deploy 'test -e busy' $target "${@:2}"
+		wait_for 10 test -e "$Q/recover/long"
+		has_failures "$Q" long 0
+	done
+	[ -e "$Q/parked/bad" ]
+	[[ $(attribute "$Q" bad error) == "$1"* ]]
+	kill "$(<child)"
+}
+
+@test "worker.sh reports errors and survives deploys in dash" {
+	need dash
+	check_worker 'ship exited with status 7' dash worker.sh
+}
+
+@test "worker.sh reports errors and survives deploys in bash" {
+	check_worker 'ship exited with status 7' bash worker.sh
+}
+
+@test "worker.sh reports errors and survives deploys in BusyBox" {
+	need busybox
+	check_worker 'ship exited with status 7' busybox sh worker.sh
+}
+
+@test "worker.py reports errors and survives deploys" {
+	need python3
+	check_worker 'CalledProcessError(7' python3 worker.py
+}
+
+@test "worker.mjs reports errors and survives deploys" {
+	need node
+	check_worker 'Error: Command failed' node worker.mjs
+}
+
+@test "the session services keep several takes waiting, and leave none after SIGTERM" {
+	need python3 node
+	for program in sh:sh python3:py node:mjs; do
+		echo 0 >"$Q/submit/$program"
+		deploy 'grep -q "^$program " counts && (($(<"$Q/status/workers") > 4))' process \
+			"${program%:*}" "$EXAMPLES/sessions.${program#*:}" >counts
+		wait_for 10 test ! -e "$Q/owned/$program"
+	done
+}
