@@ -32,6 +32,7 @@ struct ring_queue {
 	uint16_t mode;	   /* of a private queue; enforced by the daemons */
 	uint64_t made_us;
 	uint64_t policy[RING_N_POLICIES];
+	uint64_t resumed_us; /* when it last ceased to be halted, or 0 */
 
 	uint32_t n_keys;       /* unfinished ones, in whatever state */
 	uint32_t n_waiting;    /* ready, and waiting for a worker */
@@ -77,6 +78,12 @@ struct ring_queue {
 static inline uint32_t ring_queue_n_workers(const struct ring_queue *q)
 {
 	return q->n_running + q->n_idle + q->n_watching;
+}
+
+static inline bool ring_queue_is_halted(const struct ring_queue *q)
+{
+	return q->policy[RING_POLICY_PAUSED] != 0 ||
+	       q->policy[RING_POLICY_CLOSED] != 0;
 }
 
 /* As the token of RING_MAKE_QUEUE: the queue is private from the start. Ignored
@@ -256,6 +263,11 @@ static inline bool ring_counts_as_running(const struct ring *r,
 
 /* Get the wall clock time at which a key that is delayed becomes ready. */
 uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key);
+
+/* Return the wall clock time from which the age of key, which is in q, counts. Returns
+ * 0 if it is done, parked or being submitted, or waits for a time or a dependency. */
+uint64_t ring_key_aging_since_us(const struct ring_queue *q,
+				 const struct ring_key *key);
 
 /* A dependency that has not succeeded yet. */
 struct ring_after {

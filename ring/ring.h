@@ -170,6 +170,8 @@ struct ring_again {
  * allocated separately, because one restart gives every held key a history. */
 struct ring_rare {
 	uint64_t began_us; /* of the running attempt, if not since_us; or 0 */
+	uint64_t heartbeat_ms; /* the policy for the running attempt, or 0 */
+	uint64_t ready_us; /* when its age began, if not at claimed_us; or 0 */
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
 	char *fingerprint; /* see struct ring_args; text, or NULL */
 	struct ring_again *again; /* or NULL */
@@ -482,7 +484,7 @@ enum ring_op_type {
 	RING_REMOVE_QUEUE, /* 0; ENOENT; ENOTEMPTY: it has unfinished keys;
 			    * EPERM: it is protected, and has done keys */
 	RING_SET_POLICY,   /* id: an enum ring_policy; token: the value. 0;
-			    * ENOENT, EINVAL. RING_TOP has only a patience */
+			    * ENOENT, EINVAL. See ring_policy_is_at_top() */
 	RING_DEMAND,	   /* private to ring/: this node wants token more keys
 			    * for this user, and id fewer */
 	/* Wait until this caller has taken the next key of the queue. It must be

@@ -27,7 +27,7 @@
 static uint64_t end_ms(const struct machine *k, const struct ring_key *key)
 {
 	return key->since_ms +
-	       queue_policy(k, queue_of(k, key), RING_POLICY_KEEP) * 1000;
+	       queue_of(k, key)->pub.policy[RING_POLICY_KEEP] * 1000;
 }
 
 bool done_is_over(const struct machine *k, const struct ring_key *key)

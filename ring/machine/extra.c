@@ -13,6 +13,8 @@
  *   70  retain_s
  *   71  the output
  *   72  began_us
+ *   75  heartbeat_ms
+ *   76  ready_us
  *   80  if it was submitted again: n_submitted u64 | n_noted u64 | n_served u64
  *       | since_us u64 | at_us u64 | priority i16 | is_cancelled u8
  *       | note_len u32 | note
@@ -61,6 +63,8 @@ enum {
 	TAG_RETAIN,
 	TAG_OUTPUT,
 	TAG_BEGAN,
+	TAG_HEARTBEAT = 75,
+	TAG_READY,
 	TAG_AGAIN = 80,
 	TAG_AGAIN_FAILED,
 	TAG_AGAIN_PLACE,
@@ -166,7 +170,14 @@ static void set_stderr_tail(struct ring_key *key, const void *text, size_t len)
 		text_replace(&extra_rare_of(key)->stderr_tail, text, len);
 }
 
-/* began_us is left out, because it does not count towards the memory limit. */
+/* These do not count towards the memory limit, because the changes that set them
+ * cannot be refused. */
+static bool has_rare_times(const struct ring_rare *rare)
+{
+	return rare->began_us != 0 || rare->heartbeat_ms != 0 ||
+	       rare->ready_us != 0;
+}
+
 static bool has_rare_fields(const struct ring_rare *rare)
 {
 	return rare->stderr_tail != NULL || rare->retain_s != 0 ||
@@ -187,8 +198,8 @@ void extra_trim(struct ring_key *key)
 	if (x == NULL)
 		return;
 	if (x->rare != NULL && !ring_key_is_running(key))
-		x->rare->began_us = 0;
-	if (x->rare != NULL && x->rare->began_us == 0 &&
+		x->rare->began_us = x->rare->heartbeat_ms = 0;
+	if (x->rare != NULL && !has_rare_times(x->rare) &&
 	    !has_rare_fields(x->rare)) {
 		free(x->rare);
 		x->rare = NULL;
@@ -550,6 +561,10 @@ void extra_put(struct buf *b, const struct ring_key *key)
 		field_put(b, TAG_OUTPUT, x->output, x->output_len);
 	if (rare->began_us != 0)
 		field_put_number(b, TAG_BEGAN, rare->began_us);
+	if (rare->heartbeat_ms != 0)
+		field_put_number(b, TAG_HEARTBEAT, rare->heartbeat_ms);
+	if (rare->ready_us != 0)
+		field_put_number(b, TAG_READY, rare->ready_us);
 	if (rare->again != NULL) {
 		put_again(&list, rare->again);
 		field_put_nested(b, TAG_AGAIN, &list);
@@ -689,6 +704,13 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 		return rare->again != NULL;
 	case TAG_BEGAN:
 		extra_rare_of(key)->began_us = field_number(in, f, UINT64_MAX);
+		return true;
+	case TAG_HEARTBEAT:
+		extra_rare_of(key)->heartbeat_ms =
+			field_number(in, f, INT64_MAX);
+		return true;
+	case TAG_READY:
+		extra_rare_of(key)->ready_us = field_number(in, f, UINT64_MAX);
 		return true;
 	case TAG_RETAIN:
 		extra_rare_of(key)->retain_s =

@@ -22,9 +22,10 @@ bool fail_has_run_long(const struct machine *k, const struct ring_key *key)
 	       (queue_is_spread(queue_of(k, key)) ? SHARD_LONG_MS : LONG_MS);
 }
 
-static uint64_t most_attempts(const struct machine *k, const struct queue *q)
+static uint64_t most_attempts(const struct machine *k,
+			      const struct ring_key *key)
 {
-	return queue_policy(k, q, RING_POLICY_ATTEMPTS);
+	return queue_of(k, key)->pub.policy[RING_POLICY_ATTEMPTS];
 }
 
 void fail_count(struct machine *k, struct ring_key *key, enum ring_cause cause,
@@ -41,14 +42,14 @@ void fail_count(struct machine *k, struct ring_key *key, enum ring_cause cause,
 
 bool fail_has_spare(const struct machine *k, const struct ring_key *key)
 {
-	uint64_t most = most_attempts(k, queue_of(k, key));
+	uint64_t most = most_attempts(k, key);
 
 	return most == 0 || key->attempts + 1U < most;
 }
 
 bool fail_is_last(const struct machine *k, const struct ring_key *key)
 {
-	uint64_t most = most_attempts(k, queue_of(k, key));
+	uint64_t most = most_attempts(k, key);
 
 	return most != 0 && key->attempts >= most;
 }
@@ -57,7 +58,7 @@ bool fail_is_final(const struct machine *k, const struct ring_key *key,
 		   const struct entry_op *op)
 {
 	return (op->type == RING_PARK && !op->args.is_spent) ||
-	       most_attempts(k, queue_of(k, key)) == 1;
+	       most_attempts(k, key) == 1;
 }
 
 /* The back-off doubles from the first to the longest. In a queue it varies by up
@@ -66,7 +67,7 @@ bool fail_is_final(const struct machine *k, const struct ring_key *key,
 uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 			 unsigned failures)
 {
-	uint64_t pair = queue_policy(k, queue_of(k, key), RING_POLICY_BACKOFF);
+	uint64_t pair = queue_of(k, key)->pub.policy[RING_POLICY_BACKOFF];
 	uint64_t first = ring_pair_first(pair),
 		 longest = ring_pair_second(pair);
 

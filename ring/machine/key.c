@@ -146,6 +146,7 @@ void key_end(struct machine *k, struct ring_key *key,
 		memory_fit_history(k, key, was);
 	if (was->state != RING_DONE || key->state != RING_DONE)
 		queue_note_activity(k, queue_of(k, key));
+	age_on_change(k, key, was);
 	extra_trim(key);
 	extra_share(key);
 	depend_link(k, key);

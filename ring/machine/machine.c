@@ -138,6 +138,7 @@ static void start(struct machine *k, const struct item *item)
 	k->started = true;
 	k->cluster = item->cluster;
 	k->settings = item->settings;
+	queue_init_policy(k, &k->top);
 	machine_place_alloc(k);
 }
 

@@ -26,6 +26,7 @@
  * staffing.c* since when keys have had no worker
  * blame/      whose fault a failure is: the key's or the node's
  * fail.c      what counts as a failure, and its back-off
+ * age.c       when the age of a key begins
  * groups.c*   the groups of a queue, and which ready key is the next
  * memory.c    how much memory the keys take, and who may add to it
  * order.c     the lists that have an order
@@ -644,9 +645,6 @@ void table_drop_loaded(struct machine *k); /* frees those that are left */
 void table_remove(struct table *t, const struct ring_key *key);
 size_t queue_rank(const struct machine *k, uint64_t id);      /* older queues */
 struct queue *queue_at(const struct machine *k, uint32_t id); /* or NULL */
-/* Get a value of the policy; the top level has the ring's settings. */
-uint64_t queue_policy(const struct machine *k, const struct queue *q,
-		      enum ring_policy p);
 void ids_push(struct ids *ids, uint64_t id);
 void ids_shrink(struct ids *ids); /* call it after n was lowered */
 void ids_sort(struct ids *ids);
@@ -699,6 +697,8 @@ void queue_count_start(const struct machine *k, struct queue *q);
 void queue_note_activity(const struct machine *k, struct queue *q);
 void queue_remove(struct machine *k, struct queue *q);	/* all keys are done */
 void queue_destroy(struct machine *k, struct queue *q); /* it has no name */
+/* Give q the default policy. The settings must be known. */
+void queue_init_policy(const struct machine *k, struct queue *q);
 void queue_put(struct buf *b, const struct queue *q);
 bool queue_get(struct bytes_in in, struct machine *k); /* after the nodes */
 struct demand *demand_find(const struct queue *q, const struct machine_user *u);
@@ -845,6 +845,11 @@ bool fail_is_last(const struct machine *k, const struct ring_key *key);
 /* Get the back-off of key after so many failures in a row. */
 uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 			 unsigned failures);
+
+/* age.c. Call these between key_begin() and key_end(). */
+void age_restart(const struct machine *k, struct ring_key *key);
+void age_on_change(const struct machine *k, struct ring_key *key,
+		   const struct machine_was *was);
 
 /* blame/evidence.c */
 /* Decide who is at fault for the failure that op reports. Call this between
@@ -1004,6 +1009,8 @@ void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
 /* Block key, which is ready, if a dependency was retried meanwhile. This is a
  * whole change, with its begin and end. False: key may start. */
 bool schedule_block(struct machine *k, struct ring_key *key);
+/* An unsupervised attempt begins: bind it to the current policy `heartbeat`. */
+void schedule_require_heartbeat(const struct machine *k, struct ring_key *key);
 /* Let this user's node hold key. */
 void schedule_start(struct machine *k, struct ring_key *key,
 		    const struct machine_user *user);

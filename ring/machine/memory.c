@@ -398,8 +398,7 @@ static void find_largest(const struct machine *k, struct ring_memory *out)
 	}
 	const struct ring_key *oldest =
 		order_first(k, &most->stages[STAGE_DONE]);
-	uint64_t keep_s = most == &k->top ? k->settings.keep_s
-					  : most->pub.policy[RING_POLICY_KEEP];
+	uint64_t keep_s = most->pub.policy[RING_POLICY_KEEP];
 
 	out->largest = &most->pub;
 	out->largest_bytes = most->pub.bytes - evictable_of(most);

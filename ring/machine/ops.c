@@ -171,6 +171,8 @@ static int op_set(struct act *a)
 	set_attributes(a, sets, after);
 	if (sets & (RING_SETS_AT | RING_SETS_AFTER) && !key->submitting &&
 	    (key->state == RING_OFFERED || is_waiting(key))) {
+		if (key->backoff_ms > 0) /* Ending a backoff is a retry. */
+			age_restart(a->k, key);
 		key->backoff_ms = 0;
 		schedule_admit(a->k, key, ++a->k->token);
 	}
@@ -215,6 +217,7 @@ static void begin_life(struct act *a, struct queue *q, uint32_t owner)
 		key->reason = RING_CLAIMED;
 		key->place = key->queue != RING_TOP ? key->id : 0;
 		queue_count_start(a->k, q);
+		schedule_require_heartbeat(a->k, key);
 		return;
 	}
 	key->state = RING_OFFERED;
@@ -967,7 +970,7 @@ static int op_keep(struct act *a)
 	if (key->state == RING_DONE)
 		return a->op->args.retain_s != 0 ? renew(a) : -ENOENT;
 	if (is_remote(a) ||
-	    queue_policy(a->k, queue_of(a->k, key), RING_POLICY_KEEP) == 0)
+	    queue_of(a->k, key)->pub.policy[RING_POLICY_KEEP] == 0)
 		return op_finish(a);
 	return make_done(a);
 }

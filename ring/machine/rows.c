@@ -68,7 +68,14 @@ enum meta_tag {
 	META_PROLONG_MS = 17,
 	META_PATIENCE = 18, /* of the top level */
 	META_GROUPS = 32,   /* see groups.c; the hash has their sum instead */
+	META_POLICY = 64,   /* plus an enum ring_policy; see policy_tag() */
 };
+
+/* Return the tag of a field of the top level's policy. */
+static uint32_t policy_tag(enum ring_policy p)
+{
+	return p == RING_POLICY_PATIENCE ? META_PATIENCE : META_POLICY + p;
+}
 
 /* ---- To the store ---- */
 
@@ -191,9 +198,11 @@ static void put_tail(struct buf *b, const struct machine *k)
 		field_put_number(b, META_PROLONGATION, k->prolongation);
 		field_put_number(b, META_PROLONG_MS, k->prolong_ms);
 	}
-	if (k->top.pub.policy[RING_POLICY_PATIENCE] != 0)
-		field_put_number(b, META_PATIENCE,
-				 k->top.pub.policy[RING_POLICY_PATIENCE]);
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		if (k->top.pub.policy[p] !=
+		    ring_policy_default(p, &k->settings))
+			field_put_number(b, policy_tag(p),
+					 k->top.pub.policy[p]);
 }
 
 static void put_groups(struct buf *b, const struct machine *k)
@@ -414,6 +423,7 @@ static int get_settings(struct bytes_in *r, struct machine *k)
 		return -EBADMSG;
 	memcpy(k->cluster.b, cluster, sizeof(k->cluster.b));
 	k->settings = s;
+	queue_init_policy(k, &k->top);
 	k->started = true;
 	machine_place_alloc(k);
 	return 0;
@@ -529,6 +539,17 @@ static int get_memory(struct bytes_in *r, struct machine *k)
 			  k->memory_mib <= RING_MEMORY_MIB_MAX);
 }
 
+static bool get_policy(struct bytes_in *r, struct field f, struct machine *k)
+{
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++) {
+		if (f.tag != policy_tag(p) || !ring_policy_is_at_top(p))
+			continue;
+		k->top.pub.policy[p] = field_number(r, f, UINT64_MAX);
+		return ring_policy_is_valid(p, k->top.pub.policy[p]);
+	}
+	return false;
+}
+
 static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 {
 	if (f.tag == META_LAST_QUEUE)
@@ -537,9 +558,8 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 		k->top.pub.n_discarded = field_number(r, f, UINT64_MAX);
 	else if (f.tag == META_SUCCEEDED)
 		k->top.pub.n_succeeded = field_number(r, f, UINT64_MAX);
-	else if (f.tag == META_PATIENCE)
-		k->top.pub.policy[RING_POLICY_PATIENCE] =
-			field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_PATIENCE || f.tag >= META_POLICY)
+		return get_policy(r, f, k);
 	else if (f.tag == META_SUSPECTS)
 		return suspects_get(f.value, k, &k->top);
 	else if (f.tag == META_FORMER)
@@ -581,10 +601,7 @@ static int get_tagged(struct bytes_in *r, struct machine *k)
 			return -EBADMSG;
 	}
 	ring_settings_add(&k->settings, &settings, 1);
-	return bad_unless(
-		k->level > 1 &&
-		ring_policy_is_valid(RING_POLICY_PATIENCE,
-				     k->top.pub.policy[RING_POLICY_PATIENCE]));
+	return bad_unless(k->level > 1);
 }
 
 int machine_load_meta(struct machine *k, const void *meta, size_t len)

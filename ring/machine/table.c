@@ -309,13 +309,6 @@ size_t queue_rank(const struct machine *k, uint64_t id)
 	return lower_bound(k->n_queues, is_older, (const void *)k->queues, &id);
 }
 
-uint64_t queue_policy(const struct machine *k, const struct queue *q,
-		      enum ring_policy p)
-{
-	return q == &k->top ? ring_policy_default(p, &k->settings)
-			    : q->pub.policy[p];
-}
-
 struct queue *queue_at(const struct machine *k, uint32_t id)
 {
 	if (id == RING_TOP)

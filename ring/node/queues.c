@@ -115,7 +115,8 @@ void queues_replace(struct ring *r, const struct machine *old)
 	while ((q = machine_next_queue(old, q)) != NULL)
 		if (machine_queue_id(r->keys, q->id) == NULL)
 			queues_on_change(r, q, RING_QUEUE_REMOVED);
-	while ((q = machine_next_queue(r->keys, q)) != NULL) {
+	for (q = machine_queue_id(r->keys, RING_TOP); q != NULL;
+	     q = machine_next_queue(r->keys, q)) {
 		const struct ring_queue *was = machine_queue_id(old, q->id);
 
 		if (was == NULL)

@@ -46,6 +46,21 @@ unsigned ring_policy_level(enum ring_policy p)
 	return levels[p];
 }
 
+bool ring_policy_is_at_top(enum ring_policy p)
+{
+	switch (p) {
+	case RING_POLICY_ATTEMPTS:
+	case RING_POLICY_BACKOFF:
+	case RING_POLICY_TIMEOUT:
+	case RING_POLICY_KEEP:
+	case RING_POLICY_PATIENCE:
+	case RING_POLICY_HEARTBEAT:
+		return true;
+	default:
+		return false;
+	}
+}
+
 enum ring_policy ring_policy_find(const char *name)
 {
 	enum ring_policy p = 0;

@@ -36,7 +36,7 @@ enum ring_policy_kind {
 	X(BACKOFF, "backoff", BACKOFF, 3, \
 	  "TIME..TIME  the first and the longest pause before a retry") \
 	X(TIMEOUT, "timeout", TIMEOUT, 3, \
-	  "TIME|none   the default of 'ringfs work --timeout'") \
+	  "TIME|none   default of 'work --timeout'; see also heartbeat") \
 	X(KEEP, "keep", KEEP, 3, \
 	  "TIME           how long finished keys are remembered") \
 	X(SPREAD, "spread", SPREAD, 3, \
@@ -56,7 +56,9 @@ enum ring_policy_kind {
 	X(GROUP_BY_USER, "group_by_user", FLAG, 4, \
 	  "0|1   a new key's group is the user who submits it") \
 	X(PROTECT, "protect", FLAG, 6, \
-	  "0|1         rm and rmdir cannot remove jobs or their records")
+	  "0|1         rm and rmdir cannot remove jobs or their records") \
+	X(HEARTBEAT, "heartbeat", TIMEOUT, 9, \
+	  "TIME|none a plain-file attempt fails if untouched this long")
 
 enum ring_policy {
 #define X(id, name, kind, level, help) RING_POLICY_##id,
@@ -99,6 +101,9 @@ static inline uint64_t ring_patience_s(uint64_t value)
 
 /* Get the feature level that it takes to set p. */
 unsigned ring_policy_level(enum ring_policy p);
+
+/* Return whether the top level has the field p. */
+bool ring_policy_is_at_top(enum ring_policy p);
 
 /* "limit", "rate" ...: the attribute is user.ring.NAME. */
 extern const char *const ring_policy_names[RING_N_POLICIES];

@@ -118,8 +118,10 @@ static void revive(const struct machine *k, struct ring_key *key)
 		    &(struct ending){.outcome = RING_OUTCOME_RESUBMITTED,
 				     .node = RING_NONE});
 	key->flags &= (uint8_t)~RING_FLAG_CANCELLED;
-	if (key->state == RING_DONE)
+	if (key->state == RING_DONE) {
 		key->cause = RING_CAUSE_NONE;
+		age_restart(k, key);
+	}
 	key->place = key->attempts = 0;
 	key->reason = RING_SUBMITTED;
 }

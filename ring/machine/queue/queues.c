@@ -82,6 +82,12 @@ void queue_note_activity(const struct machine *k, struct queue *q)
 
 /* ---- Policy ---- */
 
+void queue_init_policy(const struct machine *k, struct queue *q)
+{
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		q->pub.policy[p] = ring_policy_default(p, &k->settings);
+}
+
 uint64_t queue_opens_ms(const struct queue *q)
 {
 	return pace_opens_ms(pace_of(q, RING_POLICY_RATE), q->busy_us);
@@ -91,8 +97,7 @@ bool queue_may_start(const struct machine *k, const struct queue *q)
 {
 	uint64_t limit = q->pub.policy[RING_POLICY_LIMIT];
 
-	return q->pub.policy[RING_POLICY_PAUSED] == 0 &&
-	       q->pub.policy[RING_POLICY_CLOSED] == 0 &&
+	return !ring_queue_is_halted(&q->pub) &&
 	       (limit == 0 || q->pub.n_running + q->pub.n_restarting < limit) &&
 	       queue_opens_ms(q) <= k->now_ms;
 }
@@ -435,8 +440,7 @@ int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 				     .gid = op->gid,
 				     .made_us = k->wall_us};
 	memcpy(q->pub.name, op->name, op->name_len);
-	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
-		q->pub.policy[p] = ring_policy_default(p, &k->settings);
+	queue_init_policy(k, q);
 	reset_keep(k, q);
 	set_private(q, k->level >= RING_LEVEL_1_2 &&
 			       op->token == RING_MAKE_PRIVATE);
@@ -560,11 +564,16 @@ static int op_set_policy(struct machine *k, struct queue *q,
 		q->pub.has_default_keep = false;
 		memory_review(k, q);
 	}
+	bool was_halted = ring_queue_is_halted(&q->pub);
+
 	count_all_shards(k, q, -1);
 	if (op->id == RING_POLICY_PRIVATE)
 		set_private(q, op->token != 0);
 	q->pub.policy[op->id] = op->token;
 	count_all_shards(k, q, 1);
+	if (was_halted && !ring_queue_is_halted(&q->pub) &&
+	    k->level >= RING_KEY_AGE_LEVEL)
+		q->pub.resumed_us = k->wall_us;
 	q->busy_us =
 		pace_adopt(pace_of(q, RING_POLICY_RATE), q->busy_us, k->now_ms);
 	if (is_of_groups(op->id))
@@ -573,17 +582,25 @@ static int op_set_policy(struct machine *k, struct queue *q,
 	return 0;
 }
 
-/* The settings are the policy of the top level, except for its patience. */
+static bool may_set_at_top(const struct machine *k, uint64_t p)
+{
+	if (p >= RING_N_POLICIES || ring_policy_level(p) > k->level)
+		return false;
+	return k->level >= RING_TOP_POLICY_LEVEL ? ring_policy_is_at_top(p)
+						 : p == RING_POLICY_PATIENCE;
+}
+
 static int op_on_top(struct machine *k, const struct entry_op *op)
 {
-	if (op->type != RING_SET_POLICY || op->id != RING_POLICY_PATIENCE ||
-	    ring_policy_level(RING_POLICY_PATIENCE) > k->level)
+	if (op->type != RING_SET_POLICY || !may_set_at_top(k, op->id))
 		return -ENOENT;
 	if (!op->as_owner)
 		return -EPERM;
-	if (!ring_policy_is_valid(RING_POLICY_PATIENCE, op->token))
+	if (!ring_policy_is_valid((enum ring_policy)op->id, op->token))
 		return -EINVAL;
-	k->top.pub.policy[RING_POLICY_PATIENCE] = op->token;
+	k->top.pub.policy[op->id] = op->token;
+	if (k->level >= RING_TOP_POLICY_LEVEL)
+		tell(k, &k->top, RING_QUEUE_CHANGED);
 	return 0;
 }
 

@@ -155,11 +155,21 @@ bool schedule_block(struct machine *k, struct ring_key *key)
 	return true;
 }
 
+void schedule_require_heartbeat(const struct machine *k, struct ring_key *key)
+{
+	uint64_t ms = queue_of(k, key)->pub.policy[RING_POLICY_HEARTBEAT];
+
+	if (ms != 0 && !ring_key_is_once(key))
+		extra_rare_of(key)->heartbeat_ms = ms;
+}
+
 void schedule_start(struct machine *k, struct ring_key *key,
 		    const struct machine_user *user)
 {
 	key->token = ++k->token;
 	reserve_on_take(k, key, user);
+	if (user->is_unsupervised)
+		schedule_require_heartbeat(k, key);
 	if (!key_is_restarting(key)) { /* else its command only goes on */
 		queue_count_start(k, queue_of(k, key));
 		key_group_count_start(k, key);

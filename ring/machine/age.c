@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: MIT */
+/* Records when the age of a key begins: when it could first have started, or when a
+ * user retried it. Failures, backoffs and moves do not change that time.
+ *
+ * Most keys can start as soon as they exist. They use claimed_us, and need no memory
+ * for another time. */
+#include "ring/machine/machine_impl.h"
+
+#include "gossip/base/util.h"
+
+#define PRECISION_US 1000000
+
+static bool is_aging(enum ring_state state, bool is_submitting, bool is_timed)
+{
+	if (state == RING_DELAYED)
+		return !is_timed;
+	return state != RING_PARKED && state != RING_DONE &&
+	       state != RING_BLOCKED && !is_submitting;
+}
+
+static bool is_key_aging(const struct ring_key *key)
+{
+	return is_aging(key->state, key->submitting, key->backoff_ms == 0);
+}
+
+static void forget_start(struct ring_key *key)
+{
+	if (ring_rare(key->extra)->ready_us != 0)
+		extra_rare_of(key)->ready_us = 0;
+}
+
+void age_restart(const struct machine *k, struct ring_key *key)
+{
+	if (k->level >= RING_KEY_AGE_LEVEL &&
+	    k->wall_us >= key->claimed_us + PRECISION_US)
+		extra_rare_of(key)->ready_us = k->wall_us;
+}
+
+void age_on_change(const struct machine *k, struct ring_key *key,
+		   const struct machine_was *was)
+{
+	if (!is_key_aging(key))
+		forget_start(key);
+	else if (was->existed && !is_aging(was->state, was->submitting,
+					   was->stage == STAGE_TIMED))
+		age_restart(k, key);
+}
+
+uint64_t ring_key_aging_since_us(const struct ring_queue *q,
+				 const struct ring_key *key)
+{
+	uint64_t us = most(key->claimed_us, ring_rare(key->extra)->ready_us);
+
+	return is_key_aging(key) ? most(us, q->resumed_us) : 0;
+}
