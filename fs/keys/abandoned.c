@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Each held key has a timer. All timers have the same duration, so restarting one
- * moves it to the end of a list, and only the head of the list can be due. Locks
- * are checked when a timer is due.
+/* A held key has one timer for each rule that applies to it. Locks and workers are
+ * checked when a timer is due.
  *
  * An application cannot show that it is alive while the daemon is stalled or has
  * no quorum. So stalls are not counted, and nothing expires for a whole period
@@ -9,15 +8,14 @@
  * key may be in use again by then; its timers start anew. */
 #include "fs/keys/abandoned.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/keys/dirs.h"
 #include "fs/keys/worker.h"
 #include "fs/log/log.h"
+#include "gossip/base/heap.h"
 #include "gossip/base/util.h"
-
-#include <utlist.h>
 
 enum {
 	TICK_MS = 250,
@@ -25,20 +23,29 @@ enum {
 	SLICE = 1024,		/* keys examined in one turn of the loop */
 };
 
+enum rule {
+	RULE_HEARTBEAT,
+	RULE_RECOVER_AFTER,
+	N_RULES
+};
+
 struct timer {
 	uint64_t id, token; /* of the key */
-	uint64_t due_ms;    /* by clock_ms() */
-	struct timer *prev, *next;
+	enum rule rule;
+	uint32_t at; /* its index in the heap */
+	uint64_t period_ms;
+	uint64_t due_ms; /* by clock_ms() */
 	UT_hash_handle hh;
 };
 
 struct abandoned {
-	struct timer *by_id;
-	struct timer *timers; /* earliest first */
+	struct timer *by_id[N_RULES];
+	struct heap timers; /* of pointers, earliest first */
 
-	uint64_t ticked_ms;	/* boot time of the last tick */
-	uint64_t elapsed_ms;	/* clock_ms() at that tick */
-	uint64_t not_before_ms; /* by clock_ms() */
+	uint64_t ticked_ms;  /* boot time of the last tick */
+	uint64_t elapsed_ms; /* clock_ms() at that tick */
+	uint64_t
+		outage_ms; /* clock_ms() at the last tick that refused writes */
 
 	/* Keys that were already held when this program began, as after an
 	 * upgrade, and that have no timer yet. */
@@ -46,9 +53,8 @@ struct abandoned {
 	uint64_t *inherited;
 	size_t n_inherited;
 
-	bool is_sending;
-	struct ring_request request;
-	struct ring_op ops[SLICE];
+	struct ring_request request; /* under way if it has operations */
+	size_t cap_ops;
 };
 
 /* ---- Timers ---- */
@@ -61,60 +67,88 @@ static uint64_t clock_ms(const struct abandoned *a, uint64_t now_ms)
 	return a->elapsed_ms + least(gap_ms, STALL_MS);
 }
 
-static struct timer *find_timer(const struct abandoned *a, uint64_t id)
+static bool is_earlier(const void *a, const void *b, const void *data)
+{
+	(void)data;
+	return (*(struct timer *const *)a)->due_ms <
+	       (*(struct timer *const *)b)->due_ms;
+}
+
+static void on_move(const void *timer, uint32_t at, const void *data)
+{
+	(void)data;
+	(*(struct timer *const *)timer)->at = at;
+}
+
+static const struct heap_order earliest_first = {
+	.size = sizeof(struct timer *),
+	.is_before = is_earlier,
+	.on_move = on_move,
+};
+
+static void remove_timer(struct abandoned *a, enum rule rule, uint64_t id)
 {
 	struct timer *timer = NULL;
 
-	HASH_FIND(hh, a->by_id, &id, sizeof(id), timer);
-	return timer;
-}
-
-static void remove_timer(struct abandoned *a, struct timer *timer)
-{
-	assert(a->by_id != NULL);
-	DL_DELETE(a->timers, timer);
-	HASH_DEL(a->by_id, timer);
+	HASH_FIND(hh, a->by_id[rule], &id, sizeof(id), timer);
+	if (timer == NULL)
+		return;
+	heap_remove(&a->timers, &earliest_first, timer->at);
+	HASH_DEL(a->by_id[rule], timer);
 	free(timer);
 }
 
-static bool is_held_here(const struct tree *t, const struct ring_key *key)
+/* Return how long key may be idle under rule, or 0 if the rule does not apply. */
+static uint64_t period_of(const struct tree *t, enum rule rule,
+			  const struct ring_key *key)
 {
-	return key != NULL && ring_key_is_running(key) &&
-	       key->holder == ring_self(t->ring);
+	if (key == NULL || !ring_key_is_running(key) ||
+	    key->holder != ring_self(t->ring))
+		return 0;
+	return rule == RULE_HEARTBEAT ? ring_rare(key->extra)->heartbeat_ms
+				      : t->recover_after_ms;
 }
 
-/* Start the timer of a key anew, or remove it if this node has lost the key. */
-static void restart_timer(struct tree *t, uint64_t id)
+/* Start a timer of a key anew, or remove it if the rule no longer applies. */
+static void restart_timer(struct tree *t, enum rule rule, uint64_t id)
 {
 	struct abandoned *a = t->abandoned;
 	const struct ring_key *key = ring_find_id(t->ring, id);
-	struct timer *timer = find_timer(a, id);
+	uint64_t period_ms = period_of(t, rule, key);
 
-	if (timer != NULL)
-		remove_timer(a, timer);
-	if (!is_held_here(t, key))
+	remove_timer(a, rule, id);
+	if (period_ms == 0)
 		return;
-	timer = xcalloc(1, sizeof(*timer));
-	timer->id = id;
-	timer->token = key->token;
-	timer->due_ms = clock_ms(a, boot_ms()) + t->recover_after_ms;
-	HASH_ADD(hh, a->by_id, id, sizeof(timer->id), timer);
-	DL_APPEND(a->timers, timer);
+	struct timer *timer = xmalloc(sizeof(*timer));
+
+	*timer = (struct timer){.id = id,
+				.token = key->token,
+				.rule = rule,
+				.period_ms = period_ms,
+				.due_ms = clock_ms(a, boot_ms()) + period_ms};
+	HASH_ADD(hh, a->by_id[rule], id, sizeof(timer->id), timer);
+	heap_push(&a->timers, &earliest_first, (const void *)&timer);
 }
 
-static void inherit_from(struct tree *t, uint32_t queue)
+void abandoned_on_activity(struct tree *t, uint64_t id)
 {
-	struct abandoned *a = t->abandoned;
-	size_t n = 0;
-	uint64_t *ids = ring_list_in(t->ring, queue, RING_VIEW_OWNED, &n);
+	for (enum rule rule = 0; rule < N_RULES; rule++)
+		restart_timer(t, rule, id);
+}
 
-	if (n > 0) {
-		a->inherited = xrealloc(a->inherited,
-					(a->n_inherited + n) * sizeof(*ids));
-		memcpy(a->inherited + a->n_inherited, ids, n * sizeof(*ids));
-		a->n_inherited += n;
+static void list_inherited(struct abandoned *a, const struct ring *r)
+{
+	size_t n_top = 0, n_jobs = 0;
+	uint64_t *ids = ring_list_in(r, RING_TOP, RING_VIEW_OWNED, &n_top);
+	const uint64_t *jobs = ring_jobs(r, ring_self(r), &n_jobs);
+
+	if (n_jobs > 0) {
+		ids = xrealloc(ids, (n_top + n_jobs) * sizeof(*ids));
+		memcpy(ids + n_top, jobs, n_jobs * sizeof(*ids));
 	}
-	free(ids);
+	a->has_listed = true;
+	a->inherited = ids;
+	a->n_inherited = n_top + n_jobs;
 }
 
 /* Start the timers of some inherited keys. */
@@ -122,15 +156,14 @@ static void inherit(struct tree *t)
 {
 	struct abandoned *a = t->abandoned;
 
-	if (!a->has_listed) {
-		a->has_listed = true;
-		inherit_from(t, RING_TOP);
-		for (const struct ring_queue *q = NULL;
-		     (q = ring_next_queue(t->ring, q)) != NULL;)
-			inherit_from(t, q->id);
-	}
+	if (!a->has_listed)
+		list_inherited(a, t->ring);
 	for (size_t i = 0; i < SLICE && a->n_inherited > 0; i++)
-		restart_timer(t, a->inherited[--a->n_inherited]);
+		abandoned_on_activity(t, a->inherited[--a->n_inherited]);
+	if (a->n_inherited == 0) {
+		free(a->inherited);
+		a->inherited = NULL;
+	}
 }
 
 /* ---- Expiry ---- */
@@ -159,17 +192,27 @@ static bool is_locked(const struct tree *t, const struct ring_key *key)
 static bool is_abandoned(struct tree *t, const struct timer *timer,
 			 const struct ring_key *key)
 {
-	return key != NULL && key->token == timer->token &&
-	       ring_shows(t->ring, key, RING_VIEW_OWNED) &&
-	       !(key->flags & RING_FLAG_DISPATCHED) &&
-	       !worker_has_key(t, key) && !is_locked(t, key) &&
-	       !is_being_changed(t, key);
+	if (key == NULL || key->token != timer->token ||
+	    !ring_shows(t->ring, key, RING_VIEW_OWNED) ||
+	    is_being_changed(t, key))
+		return false;
+	bool is_for_worker =
+		key->flags & RING_FLAG_DISPATCHED || worker_has_key(t, key);
+
+	if (timer->rule == RULE_RECOVER_AFTER)
+		return !is_for_worker && !is_locked(t, key);
+	/* A key that is only reserved for a worker has no attempt yet. */
+	return !is_for_worker || tree_has_worker(t, key);
 }
 
-static struct ring_op giving(const struct ring_key *key)
+static struct ring_op giving(enum rule rule, const struct ring_key *key)
 {
-	static const char why[] =
-		"it was abandoned: no lock and no change for --recover-after";
+	bool is_timeout = rule == RULE_HEARTBEAT;
+	const char *why =
+		is_timeout
+			? "it missed its heartbeat: no write or touch in time"
+			: "it was abandoned: no lock and no change for "
+			  "--recover-after";
 
 	return (struct ring_op){
 		.type = RING_GIVE,
@@ -177,125 +220,149 @@ static struct ring_op giving(const struct ring_key *key)
 		.id = key->id,
 		.token = key->token,
 		.note = why,
-		.note_len = sizeof(why) - 1,
+		.note_len = (uint32_t)strlen(why),
 		.as_owner = true,
+		.args.outcome = is_timeout ? RING_OUTCOME_TIMEOUT : 0,
+		.args.cause = is_timeout ? RING_CAUSE_TIMEOUT : 0,
 	};
+}
+
+static void log_given(const struct ring_request *request, enum ring_cause cause,
+		      const char *setting)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; request->rc == 0 && i < request->n_ops; i++)
+		n += request->ops[i].rc == 0 &&
+		     request->ops[i].args.cause == cause;
+	if (n > 0)
+		log_info("gave back %zu abandoned %s (%s)", n,
+			 n == 1 ? "key" : "keys", setting);
 }
 
 static void on_given(struct ring_request *request)
 {
-	struct abandoned *a = request->data;
-	size_t n = 0;
-
-	a->is_sending = false;
-	for (size_t i = 0; request->rc == 0 && i < request->n_ops; i++)
-		n += request->ops[i].rc == 0;
-	if (n > 0)
-		log_info(
-			n == 1 ? "gave back %zu abandoned key (--recover-after)"
-			       : "gave back %zu abandoned keys "
-				 "(--recover-after)",
-			n);
+	log_given(request, RING_CAUSE_TIMEOUT, "heartbeat");
+	log_given(request, RING_CAUSE_NONE, "--recover-after");
+	request->n_ops = 0;
 }
 
-static bool has_due_timer(const struct abandoned *a)
+static struct timer *due_timer(const struct abandoned *a)
 {
-	return a->timers != NULL && a->timers->due_ms <= a->elapsed_ms &&
-	       a->not_before_ms <= a->elapsed_ms;
+	struct timer **first = (struct timer **)heap_first(&a->timers);
+
+	return first != NULL && (*first)->due_ms <= a->elapsed_ms ? *first
+								  : NULL;
+}
+
+/* Set a timer that is due to a later time. Add its key to the request if need be. */
+static void examine(struct tree *t, struct timer *timer)
+{
+	struct abandoned *a = t->abandoned;
+	struct ring_request *r = &a->request;
+	const struct ring_key *key = ring_find_id(t->ring, timer->id);
+
+	if (a->outage_ms + timer->period_ms > a->elapsed_ms) {
+		timer->due_ms = a->outage_ms + timer->period_ms;
+		heap_replace(&a->timers, &earliest_first, timer->at,
+			     (const void *)&timer);
+		return;
+	}
+	if (is_abandoned(t, timer, key)) {
+		r->ops = xgrown(r->ops, r->n_ops, &a->cap_ops, sizeof(*r->ops));
+		r->ops[r->n_ops++] = giving(timer->rule, key);
+	}
+	restart_timer(t, timer->rule, timer->id);
 }
 
 /* Examine some timers that are due, and give back their keys in one request. */
 static void expire(struct tree *t, uint64_t now_ms)
 {
 	struct abandoned *a = t->abandoned;
-	size_t n = 0;
 
-	for (size_t i = 0; i < SLICE && has_due_timer(a); i++) {
-		uint64_t id = a->timers->id;
-		const struct ring_key *key = ring_find_id(t->ring, id);
-
-		if (is_abandoned(t, a->timers, key))
-			a->ops[n++] = giving(key);
-		restart_timer(t, id);
-	}
-	if (n == 0)
-		return;
-	a->is_sending = true;
-	a->request = (struct ring_request){
-		.ops = a->ops, .n_ops = n, .cb = on_given, .data = a};
-	ring_submit(t->ring, now_ms, &a->request);
+	a->request =
+		(struct ring_request){.ops = a->request.ops, .cb = on_given};
+	for (size_t i = 0; i < SLICE && due_timer(a) != NULL; i++)
+		examine(t, due_timer(a));
+	if (a->request.n_ops > 0)
+		ring_submit(t->ring, now_ms, &a->request);
 }
 
 static bool has_work(const struct tree *t)
 {
 	const struct abandoned *a = t->abandoned;
 
-	return !a->is_sending && !t->is_held &&
-	       (a->n_inherited > 0 || has_due_timer(a));
+	return !abandoned_is_busy(t) && !t->is_held &&
+	       (a->n_inherited > 0 || due_timer(a) != NULL);
+}
+
+static void tick(struct tree *t, uint64_t now_ms)
+{
+	struct abandoned *a = t->abandoned;
+	struct ring_status status;
+
+	a->elapsed_ms = clock_ms(a, now_ms);
+	a->ticked_ms = now_ms;
+	ring_status(t->ring, &status);
+	if (status.is_shown || a->has_listed)
+		inherit(t);
+	/* With a full disk, writes and touches are refused, too. */
+	if (!status.is_shown || !status.has_quorum ||
+	    status.health == RING_FULL)
+		a->outage_ms = a->elapsed_ms;
+	if (has_work(t))
+		expire(t, now_ms);
 }
 
 /* ---- For the directory ---- */
 
 void abandoned_init(struct tree *t)
 {
-	if (t->recover_after_ms != 0)
-		t->abandoned = xcalloc(1, sizeof(*t->abandoned));
+	t->abandoned = xcalloc(1, sizeof(*t->abandoned));
 }
 
 void abandoned_finish(struct tree *t)
 {
 	struct abandoned *a = t->abandoned;
 
-	if (a == NULL)
-		return;
-	while (a->timers != NULL)
-		remove_timer(a, a->timers);
+	for (enum rule rule = 0; rule < N_RULES; rule++)
+		HASH_FREE_ALL(a->by_id[rule]);
+	heap_finish(&a->timers);
+	free(a->request.ops);
 	free(a->inherited);
 	free(a);
 }
 
 void abandoned_on_change(struct tree *t, const struct ring_change *change)
 {
-	unsigned stays = change->before & change->after;
+	bool was_owned = change->before & 1U << RING_VIEW_OWNED;
+	bool is_owned = change->after & 1U << RING_VIEW_OWNED;
 
-	if (t->abandoned != NULL &&
-	    (change->note || !(stays & 1U << RING_VIEW_OWNED)))
-		restart_timer(t, change->key->id);
+	if (was_owned != is_owned || (is_owned && change->note))
+		abandoned_on_activity(t, change->key->id);
 }
 
 void abandoned_on_unlock(struct tree *t, const struct handle *h, uint64_t ino)
 {
-	if (t->abandoned == NULL || t->draining ||
-	    tree_dir_of(t, ino) != t->dirs[TREE_KEYS])
-		return;
-	if (!h->is_reader)
-		restart_timer(t, tree_node(t, ino).id);
+	if (t->recover_after_ms != 0 && !t->draining && !h->is_reader &&
+	    tree_dir_of(t, ino) == t->dirs[TREE_KEYS])
+		restart_timer(t, RULE_RECOVER_AFTER, tree_node(t, ino).id);
 }
 
 uint64_t abandoned_tick(struct tree *t, uint64_t now_ms)
 {
-	struct abandoned *a = t->abandoned;
-	struct ring_status status;
+	const struct abandoned *a = t->abandoned;
 
-	if (a == NULL || t->draining)
+	if (t->draining)
 		return UINT64_MAX;
-	if (now_ms < a->ticked_ms + TICK_MS && !has_work(t))
-		return a->ticked_ms + TICK_MS;
-	a->elapsed_ms = clock_ms(a, now_ms);
-	a->ticked_ms = now_ms;
-	ring_status(t->ring, &status);
-	if (status.is_shown)
-		inherit(t);
-	/* With a full disk, writes and touches are refused, too. */
-	if (!status.is_shown || !status.has_quorum ||
-	    status.health == RING_FULL)
-		a->not_before_ms = a->elapsed_ms + t->recover_after_ms;
+	if (now_ms >= a->ticked_ms + TICK_MS || !a->has_listed || has_work(t))
+		tick(t, now_ms);
 	if (has_work(t))
-		expire(t, now_ms);
-	return status.is_shown && has_work(t) ? now_ms : now_ms + TICK_MS;
+		return now_ms;
+	return a->timers.n > 0 ? a->ticked_ms + TICK_MS : UINT64_MAX;
 }
 
 bool abandoned_is_busy(const struct tree *t)
 {
-	return t->abandoned != NULL && t->abandoned->is_sending;
+	return t->abandoned->request.n_ops > 0;
 }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* --recover-after: gives back the keys of this node that nobody has locked or
- * changed for that long. Without the option, these functions do nothing.
- *
- * They are for the struct dir of owned/. Thread: the loop. */
+/* Gives back the keys of this node whose holders show no sign of life: for the policy
+ * `heartbeat`, and for --recover-after. Thread: the loop. */
 #ifndef FS_KEYS_ABANDONED_H
 #define FS_KEYS_ABANDONED_H
 
 #include "fs/vfs/vfs.h"
 
+/* For the struct dir of owned/. */
 void abandoned_init(struct tree *t);
 void abandoned_finish(struct tree *t);
 void abandoned_on_change(struct tree *t, const struct ring_change *change);
+void abandoned_on_activity(struct tree *t, uint64_t id);
 void abandoned_on_unlock(struct tree *t, const struct handle *h, uint64_t ino);
 uint64_t abandoned_tick(struct tree *t, uint64_t now_ms);
 bool abandoned_is_busy(const struct tree *t);

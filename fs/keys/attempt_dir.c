@@ -248,7 +248,7 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	else if (to_set & FUSE_SET_ATTR_MTIME_NOW)
 		keyfile_touch(c, key);
 	else
-		call_reply(c, 0);
+		keyfile_accept_setattr(c, key, to_set);
 }
 
 static int get_xattr(struct tree *t, uint64_t token, const char *name,

@@ -279,6 +279,14 @@ static bool keyfile_same(const struct ring_key *key, const struct stat *st,
 	return !(to_set & FUSE_SET_ATTR_GID) || st->st_gid == key->gid;
 }
 
+void keyfile_accept_setattr(struct call *c, const struct ring_key *key,
+			    int to_set)
+{
+	if (to_set & FUSE_SET_ATTR_MTIME)
+		tree_on_activity(c->tree, key->id);
+	call_reply(c, 0);
+}
+
 void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 {
 	struct tree *t = c->tree;
@@ -311,7 +319,10 @@ void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 		   !keyfile_same(key, st, to_set)) {
 		rc = -EPERM;
 	}
-	call_reply(c, rc);
+	if (rc == 0)
+		keyfile_accept_setattr(c, key, to_set);
+	else
+		call_reply(c, rc);
 }
 
 /* ---- Open files ---- */
@@ -493,7 +504,7 @@ static void set_others(struct call *c, const struct ring_key *key, int to_set)
 	    maker_is(c, c->id) != MAKER_OPEN)
 		keyfile_touch(c, key);
 	else
-		call_reply(c, 0);
+		keyfile_accept_setattr(c, key, to_set);
 }
 
 void held_setattr(struct call *c, const struct stat *st, int to_set)

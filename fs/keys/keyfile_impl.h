@@ -22,6 +22,11 @@ struct keyfile {
 	bool truncates_later;
 };
 
+/* Reply to a setattr that stores nothing. A new mtime still counts as a heartbeat,
+ * because many languages can only pass an explicit time. */
+void keyfile_accept_setattr(struct call *c, const struct ring_key *key,
+			    int to_set);
+
 /* Return the key of h, or NULL if h may not change it any more. */
 const struct ring_key *keyfile_key_of(const struct tree *t,
 				      const struct handle *h);

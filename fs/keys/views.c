@@ -278,6 +278,7 @@ const struct dir dir_owned = {
 	.move = owned_move,
 	.rename = keyfile_move,
 	.on_change = abandoned_on_change,
+	.on_activity = abandoned_on_activity,
 	.on_unlock = abandoned_on_unlock,
 	.on_flush = abandoned_tick,
 	.is_busy = abandoned_is_busy,

@@ -428,6 +428,7 @@ void worker_adopt(struct call *c, struct worker *w)
 	h->worker = w;
 	w->handle = h;
 	worker_begin(w, c->pid);
+	tree_on_activity(c->tree, w->id);
 	tree_lock_take(c->tree, h);
 }
 

@@ -301,6 +301,8 @@ struct dir {
 	void (*on_watch)(struct tree *t, uint32_t queue, bool on);
 	/* Called when the file h releases the local lock ino (flock.h). */
 	void (*on_unlock)(struct tree *t, const struct handle *h, uint64_t ino);
+	/* Only for owned/; see tree_on_activity(). */
+	void (*on_activity)(struct tree *t, uint64_t id);
 	/* Called when members have arrived, changed or gone. */
 	void (*on_peers)(struct tree *t);
 	/* Called once per turn of the loop. Returns when the next call is due

@@ -102,6 +102,12 @@ static inline bool tree_is_live(const struct tree *t, const struct dir *d)
 	return d->level == 0 || d->level <= ring_level(t->ring);
 }
 
+/* Report a sign of life from the holder of the key id that the ring does not see. */
+static inline void tree_on_activity(struct tree *t, uint64_t id)
+{
+	t->dirs[TREE_OWNED]->on_activity(t, id);
+}
+
 /* Return a pointer to the data of directory d in this tree. It is NULL at
  * first; the directory's finish() frees it. */
 static inline void **tree_data(struct tree *t, enum tree_dir d)

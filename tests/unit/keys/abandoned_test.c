@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* --recover-after in virtual time: what restarts a key's timer, what keeps a key
- * from expiring, and which time does not count. */
+/* --recover-after and `heartbeat` in virtual time: what restarts a key's timer, what
+ * keeps a key from expiring, and which time does not count. */
 #include "fs/keys/abandoned.h"
 #include "tests/unit/vfs/tree_rig.h"
 
@@ -10,6 +10,8 @@ enum {
 	STEP_MS = 50,
 	LONG_MS = 25000, /* ends in the middle of a period */
 };
+
+static bool by_heartbeat; /* which of the two with_key() sets */
 
 static void pass(struct rig *r, uint64_t ms)
 {
@@ -21,6 +23,14 @@ static void pass(struct rig *r, uint64_t ms)
 	}
 }
 
+static void require_heartbeat(struct ring_key *key)
+{
+	static struct ring_rare rare = {.heartbeat_ms = PERIOD_MS};
+	static struct ring_extra extra = {.rare = &rare};
+
+	key->extra = &extra;
+}
+
 /* The key "k" is older than the timers, as after an upgrade. */
 static struct rig *with_key(enum ring_state state, uint32_t holder)
 {
@@ -28,7 +38,11 @@ static struct rig *with_key(enum ring_state state, uint32_t holder)
 
 	r->ring->status.is_shown = r->ring->status.has_quorum = true;
 	fake_key(r->ring, "k", state, holder, "note");
-	r->tree->recover_after_ms = PERIOD_MS;
+	if (by_heartbeat)
+		require_heartbeat(fake_get(r->ring, "k"));
+	else
+		r->tree->recover_after_ms = PERIOD_MS;
+	abandoned_finish(r->tree);
 	abandoned_init(r->tree);
 	return r;
 }
@@ -77,8 +91,11 @@ static void test_signs_of_life(void)
 	r = with_idle_key();
 	check_int(rig_touch(r, rig_ino(r, OWNED, "k")), 0);
 	expires_in(r, PERIOD_MS, "after a touch");
+}
 
-	r = with_idle_key();
+static void test_lock_defers_recovery(void)
+{
+	struct rig *r = with_idle_key();
 	struct rig_file f = open_key(r, OWNED, O_RDONLY);
 
 	check_int(rig_lock(r, FUSE_SETLK, &f, F_RDLCK, FUSE_LK_FLOCK), 0);
@@ -193,13 +210,35 @@ static void test_refusal(void)
 	expires_in(r, PERIOD_MS / 2, "after a request that failed");
 }
 
-int main(void)
+static void test_lock_is_no_heartbeat(void)
+{
+	struct rig *r = with_idle_key();
+	struct rig_file f = open_key(r, OWNED, O_RDONLY);
+
+	r->tree->recover_after_ms = LONG_MS;
+	check_int(rig_lock(r, FUSE_SETLK, &f, F_WRLCK, FUSE_LK_FLOCK), 0);
+	rig_close(r, &f);
+	f = open_key(r, OWNED, O_RDONLY);
+	check_int(rig_lock(r, FUSE_SETLK, &f, F_WRLCK, FUSE_LK_FLOCK), 0);
+	expires_in(r, PERIOD_MS / 2, "although it is unlocked and locked");
+}
+
+static void test_common_rules(void)
 {
 	test_signs_of_life();
 	test_pending_write();
 	test_lost_time();
-	test_exempt_keys();
 	test_next_attempt();
 	test_refusal();
+}
+
+int main(void)
+{
+	test_common_rules();
+	test_lock_defers_recovery();
+	test_exempt_keys();
+	by_heartbeat = true;
+	test_common_rules();
+	test_lock_is_no_heartbeat();
 	return 0;
 }
