@@ -414,21 +414,30 @@ void cli_check_item(const char *verb, const char *item)
 		cli_usage(verb, "%s", flaw);
 }
 
+int cli_read_policy(const char *keys_dir, enum ring_policy p, uint64_t *value)
+{
+	char why[RING_ERRMSG_SIZE];
+	struct text text = {0};
+	uint64_t parsed = 0;
+	int rc = cli_read_xattr(-1, keys_dir, ring_policy_names[p], &text);
+
+	if (rc == 0)
+		rc = ring_policy_parse(p, text.base, &parsed, why);
+	if (rc == 0)
+		*value = parsed;
+	text_finish(&text);
+	return rc;
+}
+
 uint64_t cli_keep_s(const struct cli_mount *m)
 {
-	static const struct duration_rule rule = {SECOND_MS, 0, UINT64_MAX,
-						  true};
-	char why[GOSSIP_ERRMSG_SIZE];
-	uint64_t keep_s = UINT64_MAX, ms;
+	uint64_t keep_s = UINT64_MAX;
 	struct text text = {0};
 
-	if (m->queue == NULL &&
+	if (cli_read_policy(m->keys_dir, RING_POLICY_KEEP, &keep_s) != 0 &&
+	    m->queue == NULL &&
 	    cli_read_file(m->fd, "status/limits", &text) == 0)
 		keep_s = cli_number_in(text.base, "keep_s");
-	if (m->queue != NULL &&
-	    cli_read_xattr(-1, m->keys_dir, "keep", &text) == 0 &&
-	    duration_parse(text.base, &rule, &ms, why) == 0)
-		keep_s = ms / SECOND_MS;
 	text_finish(&text);
 	return keep_s;
 }
@@ -438,8 +447,8 @@ int cli_check_keep(const char *verb, const struct cli_mount *m)
 	if (cli_keep_s(m) != 0)
 		return EX_OK;
 	if (m->queue == NULL)
-		cli_say(verb, "this cluster does not keep finished keys: it "
-			      "was started with --keep 0");
+		cli_say(verb, "this cluster does not keep finished keys; "
+			      "try: ringfs queue / keep=1d");
 	else
 		cli_say(verb,
 			"the queue does not keep finished keys; try: ringfs "

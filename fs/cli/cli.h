@@ -18,6 +18,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "ring/queues.h"
+
 struct text;
 
 /* ---- Shared helpers (cli.c) ---- */
@@ -141,6 +143,10 @@ void cli_check_key(const char *verb, const char *key);
 
 /* Exit with 64 unless item is valid as one. */
 void cli_check_item(const char *verb, const char *item);
+
+/* Read a field of the policy of a queue or of the top level. Returns 0, or a negative
+ * errno and leaves *value unchanged; -ENODATA: the feature level is too low. */
+int cli_read_policy(const char *keys_dir, enum ring_policy p, uint64_t *value);
 
 /* Return for how many seconds the queue of m, or its top level, remembers a key
  * that is done. UINT64_MAX: that cannot be read now. */

@@ -285,9 +285,11 @@ static bool conflicts(const struct ring *r, const struct ring_key *key,
 		      uint64_t other_id)
 {
 	const struct ring_key *other = ring_find_id(r, other_id);
+	uint64_t limit =
+		ring_queue_id(r, RING_TOP)->policy[RING_POLICY_ATTEMPTS];
 
-	return is_suspect(other) && most(key->attempts, other->attempts) + 1 >=
-					    ring_settings(r)->max_attempts;
+	return is_suspect(other) && limit != 0 &&
+	       most(key->attempts, other->attempts) + 1 >= limit;
 }
 
 /* After a crash, a worker runs last attempts one at a time (fs/cli/work/core.h). A key
@@ -760,7 +762,9 @@ static void on_news(struct stream *stream,
 	if (change != NULL) {
 		if (change->news == RING_QUEUE_REMOVED)
 			session_send_word(s, "removed");
-		else if (!session_is_at_top(s))
+		else if (session_is_at_top(s))
+			session_send_top_policy(s);
+		else
 			session_send_policy(s);
 		return;
 	}

@@ -115,9 +115,12 @@ void session_send_policy(struct session *s)
 void session_send_top_policy(struct session *s)
 {
 	struct text *out = begin_record(s, "policy");
+	const uint64_t *policy = queue_of(s)->policy;
 
-	record_add_number(out, "attempts",
-			  ring_settings(s->tree->ring)->max_attempts);
+	record_add_number(out, "attempts", policy[RING_POLICY_ATTEMPTS]);
+	if (policy[RING_POLICY_TIMEOUT] != 0)
+		record_add_number(out, "timeout_ms",
+				  policy[RING_POLICY_TIMEOUT]);
 	end_record(out);
 }
 

@@ -17,6 +17,14 @@ static void reply_xattr(fuse_req_t req, const struct text *x, size_t size)
 		fuse_reply_buf(req, x->base, x->len);
 }
 
+/* The root of the mount has the attributes of the queue RING_TOP. */
+static struct node node_of(const struct tree *t, fuse_ino_t ino)
+{
+	if (ino == FUSE_ROOT_ID && ring_level(t->ring) >= RING_TOP_POLICY_LEVEL)
+		ino = tree_ino_of(TREE_QUEUES, RING_TOP);
+	return tree_node(t, ino);
+}
+
 static bool is_secret(fuse_req_t req, const struct node *n)
 {
 	return n->files->public_xattr == NULL &&
@@ -40,7 +48,7 @@ void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 		   size_t size)
 {
 	struct tree *t = fuse_req_userdata(req);
-	struct node n = tree_node(t, ino);
+	struct node n = node_of(t, ino);
 	struct text x = {0};
 	int rc = -ENODATA;
 
@@ -57,7 +65,7 @@ void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 void tree_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
 	struct tree *t = fuse_req_userdata(req);
-	struct node n = tree_node(t, ino);
+	struct node n = node_of(t, ino);
 	const char *const *names = n.files != NULL && !is_secret(req, &n)
 					   ? n.files->xattr_names
 					   : NULL;
@@ -108,7 +116,7 @@ static struct call *call_for(fuse_req_t req, const struct node *n,
 void tree_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 		   const char *value, size_t size, int flags)
 {
-	struct node n = tree_node(fuse_req_userdata(req), ino);
+	struct node n = node_of(fuse_req_userdata(req), ino);
 	struct call *c = call_for(
 		req, &n, name, n.files != NULL && n.files->set_xattr != NULL);
 
@@ -119,7 +127,7 @@ void tree_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 
 void tree_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-	struct node n = tree_node(fuse_req_userdata(req), ino);
+	struct node n = node_of(fuse_req_userdata(req), ino);
 
 	if (n.files == NULL || n.files->remove_xattr == NULL) {
 		fuse_reply_err(req, EOPNOTSUPP);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* queues/: a directory for each queue, whose attributes are its policy; and
- * status/ in each of them. The id of an entry of queues/ is that of its queue. */
+ * status/ in each of them. The id of an entry of queues/ is that of its queue.
+ * The id RING_TOP is never listed, and serves the attributes of the mount's root. */
 #include "fs/keys/dirs.h"
 
 #include <errno.h>
@@ -83,8 +84,7 @@ static void remove_queue(struct call *c)
 static void on_queue(struct tree *t, const struct ring_queue_change *change)
 {
 	if (change->news == RING_QUEUE_CHANGED) {
-		tree_post_in(t, change->id, TREE_QUEUE_STATUS, "json",
-			     HERALD_MODIFY);
+		tree_post_status(t, change->id);
 		return;
 	}
 	if (change->news != RING_QUEUE_MADE)
@@ -101,6 +101,10 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
 	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
 
+	if (id == RING_TOP) {
+		tree_attr_dir(t, NULL, RING_TOP, st);
+		return 0;
+	}
 	st->st_mode = S_IFDIR | t->write_mode;
 	st->st_nlink = 2;
 	st->st_size = 0;
@@ -123,12 +127,35 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 static const char *const policy_attributes[] = {RING_POLICIES(POLICY_ATTRIBUTE)
 							NULL};
 
+static bool has_policy(uint64_t queue, enum ring_policy p)
+{
+	return queue != RING_TOP || ring_policy_is_at_top(p);
+}
+
+/* Return the field that an attribute of queue stands for, or RING_N_POLICIES. */
+static enum ring_policy find_policy(uint64_t queue, const char *attribute)
+{
+	enum ring_policy p = ring_policy_find(attributes_word(attribute));
+
+	return has_policy(queue, p) ? p : RING_N_POLICIES;
+}
+
+/* Return whether attribute is `word`, one of those that only a batch needs. */
+static bool is_for_batch(uint64_t queue, const char *attribute,
+			 const char *word)
+{
+	return queue != RING_TOP &&
+	       strcmp(attributes_word(attribute), word) == 0;
+}
+
 /* Add the whole policy, as lines. */
 static void put_policy(const struct ring_queue *q, struct text *out)
 {
 	char value[RING_POLICY_SIZE];
 
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++) {
+		if (!has_policy(q->id, p))
+			continue;
 		ring_policy_text(p, q->policy[p], value);
 		text_printf(out, "%s %s\n", ring_policy_names[p], value);
 	}
@@ -158,10 +185,10 @@ static int get_policy(struct tree *t, uint64_t id, const char *name,
 		      struct text *out)
 {
 	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
-	enum ring_policy p = ring_policy_find(attributes_word(name));
+	enum ring_policy p = find_policy(id, name);
 	char value[RING_POLICY_SIZE];
 
-	if (strcmp(attributes_word(name), "activity") == 0)
+	if (is_for_batch(id, name, "activity"))
 		return get_activity(t->ring, q, out);
 	if (p == RING_N_POLICIES && strcmp(name, "user.ring") != 0)
 		return -ENODATA;
@@ -202,7 +229,7 @@ static int keep_policy(const struct call *c, enum ring_policy p, uint64_t value)
 /* Set the policy c->name to text, or to its default if text is NULL. */
 static void change_policy(struct call *c, const char *text)
 {
-	enum ring_policy p = ring_policy_find(attributes_word(c->name));
+	enum ring_policy p = find_policy(c->queue, c->name);
 	char why[RING_ERRMSG_SIZE];
 	int rc = p == RING_N_POLICIES ? -EOPNOTSUPP : 0;
 
@@ -258,9 +285,9 @@ static void set_policy(struct call *c, const char *value, size_t len)
 
 	if (strlen(text) != len)
 		call_reply(c, -EINVAL);
-	else if (strcmp(attributes_word(c->name), "batch") == 0)
+	else if (is_for_batch(c->queue, c->name, "batch"))
 		mark_batch(c, text);
-	else if (strcmp(attributes_word(c->name), "fingerprint") == 0)
+	else if (is_for_batch(c->queue, c->name, "fingerprint"))
 		set_fingerprint(c, text);
 	else
 		change_policy(c, text);
@@ -270,7 +297,7 @@ static void set_policy(struct call *c, const char *value, size_t len)
 static void reset_policy(struct call *c)
 {
 	if (ring_policy_find(attributes_word(c->name)) == RING_POLICY_KEEP &&
-	    ring_level(c->tree->ring) >= RING_LEVEL_1_2)
+	    c->queue != RING_TOP && ring_level(c->tree->ring) >= RING_LEVEL_1_2)
 		mark(c, RING_MARK_DEFAULT_KEEP);
 	else
 		change_policy(c, NULL);

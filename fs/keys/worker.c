@@ -139,13 +139,11 @@ static void mark_shared(struct worker *w)
 static bool is_excused(const struct worker *w, const struct ring_key *key)
 {
 	const struct ring *r = w->tree->ring;
-	const struct ring_queue *q =
-		key->queue == RING_TOP ? NULL : ring_queue_id(r, key->queue);
-	uint64_t max = q != NULL ? q->policy[RING_POLICY_ATTEMPTS]
-				 : ring_settings(r)->max_attempts;
+	uint64_t max =
+		ring_queue_id(r, key->queue)->policy[RING_POLICY_ATTEMPTS];
 
-	return w->has_begun && w->is_shared && ring_level(r) >= 2 &&
-	       (max != 0 || q == NULL) && key->attempts + 1u >= max &&
+	return w->has_begun && w->is_shared && ring_level(r) >= 2 && max != 0 &&
+	       key->attempts + 1u >= max &&
 	       ring_key_verdict(key).cause != RING_CAUSE_WORKER_DIED;
 }
 

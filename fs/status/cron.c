@@ -423,9 +423,7 @@ const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
 
 		if (!last->is_done || key == NULL || q == NULL)
 			continue;
-		uint64_t keep_s = q->id == RING_TOP
-					  ? ring_settings(r)->keep_s
-					  : q->policy[RING_POLICY_KEEP];
+		uint64_t keep_s = q->policy[RING_POLICY_KEEP];
 		uint64_t since_ms = key->since_ms > job->renewed_ms
 					    ? key->since_ms
 					    : job->renewed_ms;

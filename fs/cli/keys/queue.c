@@ -113,6 +113,11 @@ const struct cli_verb verb_queues = {
 
 /* ---- queue: the policy ---- */
 
+static bool is_top(const struct cli *c)
+{
+	return strcmp(c->args[0], "/") == 0;
+}
+
 static int show_policy(const struct cli *c)
 {
 	json_t *object = json_object();
@@ -123,6 +128,8 @@ static int show_policy(const struct cli *c)
 		const char *name = ring_policy_names[i];
 		struct text value = {0};
 
+		if (is_top(c) && !ring_policy_is_at_top(i))
+			continue;
 		rc = cli_read_xattr(-1, c->m.keys_dir, name, &value);
 		if (rc == -ENODATA &&
 		    ring_policy_level(i) > RING_QUEUES_LEVEL) {
@@ -138,7 +145,9 @@ static int show_policy(const struct cli *c)
 	if (rc == 0 && json)
 		nodes_print(json_incref(object));
 	json_decref(object);
-	return rc == 0 ? EX_OK : cli_refused(c->verb, c->m.queue, rc, "");
+	if (rc == -ENODATA && is_top(c))
+		return ctl_refused(&c->m, c->verb, "/", -EPROTONOSUPPORT);
+	return rc == 0 ? EX_OK : cli_refused(c->verb, c->args[0], rc, "");
 }
 
 /* Return the policy that NAME=VALUE sets. Exits with 64 if it is wrong. */
@@ -181,6 +190,11 @@ static int set_policy(const struct cli *c)
 				"group_limit or a group_rate",
 				c->args[i]);
 			return 1;
+		}
+		if (rc == -EACCES && is_top(c)) {
+			cli_say(c->verb, "only root and the mount's owner may "
+					 "set the policy of the top level");
+			return EX_NOPERM;
 		}
 		/* An older daemon does not know the name. */
 		if (rc < 0)
@@ -293,9 +307,30 @@ static int remove_queue(const struct cli *c)
 	return 1;
 }
 
+static void check_top(const struct cli *c)
+{
+	const char *names[RING_N_POLICIES];
+	size_t n = 0;
+
+	if (removes)
+		cli_usage(c->verb, "the top level cannot be removed");
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		if (ring_policy_is_at_top(p))
+			names[n++] = ring_policy_names[p];
+	for (size_t i = 1; i < c->n; i++)
+		if (!ring_policy_is_at_top(check_setting(c->verb, c->args[i])))
+			cli_usage(c->verb,
+				  "'%s' needs a queue; at the top level, the "
+				  "name must be %s",
+				  c->args[i], xlist((char *const *)names, n));
+}
+
 static void check_queue(const struct cli *c)
 {
-	cli_check_key(c->verb, c->args[0]);
+	if (is_top(c))
+		check_top(c);
+	else
+		cli_check_key(c->verb, c->args[0]);
 	if (force && !removes)
 		cli_usage(c->verb, "--force can only be used with --remove");
 	if (removes && c->n > 1)
@@ -306,7 +341,7 @@ static void check_queue(const struct cli *c)
 
 static int run_queue(struct cli *c)
 {
-	cli_queue_choose(c->verb, &c->m, c->args[0]);
+	cli_queue_choose(c->verb, &c->m, is_top(c) ? "" : c->args[0]);
 	int status = cli_queue_open(c->verb, &c->m, c->n > 1);
 
 	if (status != EX_OK)
@@ -331,9 +366,11 @@ const struct cli_verb verb_queue = {
 	.name = "queue",
 	.summary = "show or set the policy of a queue, or remove it",
 	.usage = "[OPTION]... Q [NAME=VALUE]...\n--remove [--force] Q",
-	.about = "Show or change the policy of the queue Q. A change creates "
-		 "the queue if necessary, and applies to keys that are taken "
-		 "afterwards." RING_POLICIES(POLICY_HELP),
+	.about =
+		"Show or change the policy of the queue Q, or of the top "
+		"level if Q is /. A change creates the queue if necessary, and "
+		"applies to keys that are taken afterwards." RING_POLICIES(
+			POLICY_HELP),
 	.options = queue_options,
 	.status = "0 success; 1 there is no such queue, or it has unfinished "
 		  "keys; 75 try again (no quorum)",

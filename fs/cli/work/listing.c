@@ -153,6 +153,26 @@ static void on_retake(struct loop *l, struct job *taken)
 
 /* ---- Taking ---- */
 
+static void limit_attempts(struct loop *l, uint64_t attempts)
+{
+	l->core.terms.max_attempts = attempts != 0 ? attempts : UINT64_MAX;
+	/* If the node dies, all its keys count as failed. */
+	l->core.terms.n_ahead = attempts != 1 ? l->pool.n_jobs : 0;
+}
+
+/* No event reports a change of the policy, so it is read before keys are taken. */
+static void read_policy(struct loop *l)
+{
+	uint64_t attempts = 0;
+
+	if (cli_read_policy(l->keys_dir, RING_POLICY_ATTEMPTS, &attempts) != 0)
+		return;
+	limit_attempts(l, attempts);
+	if (!l->is_once)
+		cli_read_policy(l->keys_dir, RING_POLICY_TIMEOUT,
+				&l->timeout_ms);
+}
+
 static void list(struct loop *l)
 {
 	int rc = 0;
@@ -256,6 +276,8 @@ static void take_next(struct loop *l)
 {
 	if (offers.n == 0)
 		list(l);
+	if (offers.n > 0)
+		read_policy(l);
 	size_t most = room(l);
 
 	for (int i = 0; i < PICKS_MAX && offers.round.n_takes < most &&
@@ -611,9 +633,7 @@ static int open_listing(struct loop *l)
 	t->rejoin_ms = WORK_REJOIN_MS;
 	t->short_ms = WORK_SHORT_MS;
 	t->ahead_ms = WORK_AHEAD_MS;
-	t->max_attempts = work_limit(l->dir, "max_attempts");
-	/* If the node dies, all its keys count as failed. */
-	t->n_ahead = t->max_attempts > 1 ? l->pool.n_jobs : 0;
+	limit_attempts(l, work_limit(l->dir, "max_attempts"));
 	offers.is_stale = true;
 	return rc < 0 ? rc : watch_tree(l);
 }

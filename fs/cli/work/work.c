@@ -37,11 +37,11 @@ static const struct cli_option options[] = {
 	{"attempts", .value = "N", .number = &given.attempts, .least = 1,
 	 .most = 65535,
 	 .help = "park a key after N or more failures (default and maximum: "
-		 "the ring's max-attempts)"},
+		 "the policy's attempts)"},
 	{"timeout", .value = "TIME", .duration_ms = &given.timeout_ms,
 	 .least = 1, .most = 7 * DAY_MS,
 	 .help = "stop a CMD that runs for longer than TIME, up to 7d "
-		 "(default: the queue's timeout)"},
+		 "(default: the policy's timeout)"},
 	{"once", .abbreviations = ABBREVIATIONS("o", "on"), .flag = &given.once,
 	 .help = "work on all keys that are offered, here or on other nodes, "
 		 "then exit; in a queue, also wait for those in back-off"},
@@ -131,19 +131,20 @@ static int allow_files(const struct cli *c, unsigned n_jobs)
 
 static void check_attempts(const struct cli *c, unsigned attempts)
 {
-	uint64_t most = 0;
+	if (attempts == 0)
+		return;
+	uint64_t setting =
+		c->m.queue == NULL ? work_limit(c->m.dir, "max_attempts") : 0;
+	uint64_t most = setting;
 
-	if (attempts > 0 && c->m.queue != NULL)
-		work_number(c->m.keys_dir, "attempts", &most);
-	else if (attempts > 0)
-		most = work_limit(c->m.dir, "max_attempts");
+	cli_read_policy(c->m.keys_dir, RING_POLICY_ATTEMPTS, &most);
 	if (most > 0 && attempts > most)
 		cli_say(c->verb,
 			"--attempts %u has no effect: this %s parks a key "
 			"after %u (%s)",
 			attempts, c->m.queue != NULL ? "queue" : "ring",
 			(unsigned)most,
-			c->m.queue != NULL ? "attempts=" : "--max-attempts");
+			most != setting ? "attempts=" : "--max-attempts");
 }
 
 /* An older daemon has no output/. One that is down does not count as older. */
