@@ -266,6 +266,19 @@ static size_t n_taking(const struct ring_pending *p)
 	return n;
 }
 
+/* Give p the next sequence number, and queue it. */
+static void link_pending(struct ring *r, struct ring_pending *p)
+{
+	struct requests *all = &r->requests;
+
+	p->seq = all->next_seq++;
+	p->next = NULL;
+	p->at = all->tail;
+	*p->at = p;
+	all->tail = &p->next;
+	all->n_taking += n_taking(p);
+}
+
 static void unlink_pending(struct ring *r, struct ring_pending *p)
 {
 	r->requests.n_taking -= n_taking(p);
@@ -423,6 +436,7 @@ static bool adopt(struct ring *r, struct ring_request *req)
 		p->req = req;
 		set_deadline(r, p);
 		p->late = false;
+		p->is_adopted = true;
 		req->pending = p;
 		r->requests.n_abandoned--;
 		return true;
@@ -540,11 +554,18 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 		return; /* sent before it was adopted, with an older deadline */
 	assert(rc != 0 || n == p->n_ops);
 	unlink_pending(r, p);
+	r->requests.stalled = false;
+	/* The key that caused this refusal may have been finished before the present
+	 * caller began, so ask again as a new request. */
+	if (p->is_adopted && p->req != NULL && rc == 0 && answers[0].rc != 0) {
+		p->is_adopted = p->tried = p->in_doubt = false;
+		link_pending(r, p);
+		return;
+	}
 	for (size_t i = 0; rc == 0 && i < n; i++)
 		shown |= take_answer(r, p, i, &answers[i]);
 	for (size_t i = 0; rc != 0 && i < p->n_ops; i++)
 		shown |= set_leaving(r, &p->ops[i], false);
-	r->requests.stalled = false;
 	/* If the whole request was refused, nothing was done: this life was
 	 * declared over, or the request came too late. */
 	if (p->req != NULL)
@@ -754,16 +775,12 @@ void request_submit(struct ring *r, struct ring_request *req)
 	if (!request_accept(r, req) || adopt(r, req))
 		return;
 	struct ring_pending *p = pending_of(r, req);
-	p->seq = all->next_seq++;
+	link_pending(r, p);
 	set_deadline(r, p);
 	if (req->cork_ms != 0)
 		p->corked_ms = r->now_ms + req->cork_ms;
 	all->latest_ms = r->now_ms;
 	req->pending = p;
-	p->at = all->tail;
-	*p->at = p;
-	all->tail = &p->next;
-	all->n_taking += n_taking(p);
 	for (size_t i = 0; i < p->n_ops; i++)
 		set_leaving(r, &p->ops[i], true);
 }

@@ -19,6 +19,7 @@ struct ring_pending {
 			     * this term */
 	bool tried;	    /* in some term: it may be in the log */
 	bool late;	    /* the deadline has passed */
+	bool is_adopted;    /* it was sent before its caller began */
 	bool in_doubt;	    /* a store has replaced entries that may have held
 			     * its answer */
 	bool last_of_batch; /* when this one is answered, one message less is

@@ -466,6 +466,8 @@ void calls_finish(void);
 void calls_run(void);		/* EVENT_CALL */
 void calls_abandon(void *call); /* EVENT_ABANDON */
 void calls_check(void);		/* no caller waits too long */
+/* Attribute e to the call that has sent it after its adopted claim was refused. */
+void calls_on_effect(struct effect *e);
 unsigned calls_pending(void);
 /* Send the node a request for a name of its own, which is then finished, to see
  * that it serves. */

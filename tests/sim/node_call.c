@@ -91,6 +91,26 @@ void calls_print(void)
 
 /* ---- Answers ---- */
 
+static bool has_adopted_refusal(const struct call *c)
+{
+	const struct effect *e = c->effect;
+
+	return e != NULL && e->is_adopted && e->n == 1 && e->answers[0].rc != 0;
+}
+
+void calls_on_effect(struct effect *e)
+{
+	for (struct call *c = calls; c != NULL; c = c->next) {
+		if (!has_adopted_refusal(c) || c->node != e->node ||
+		    c->effect->boot != e->boot || c->req.pending == NULL ||
+		    c->req.pending->seq != e->seq)
+			continue;
+		e->is_asked = true;
+		e->after = c->effect->after;
+		c->effect = e;
+	}
+}
+
 static void compare(const struct call *c)
 {
 	const struct effect *e = c->effect;
@@ -102,6 +122,8 @@ static void compare(const struct call *c)
 	if (e->rc != 0 || e->n != c->req.n_ops)
 		broken("request %u.%llu.%llu is answered as another", c->node,
 		       (unsigned long long)e->boot, (unsigned long long)e->seq);
+	if (has_adopted_refusal(c))
+		broken("%s gets the refusal of an earlier call", c->names[0]);
 	check_answered(e->index);
 	for (size_t i = 0; i < c->req.n_ops; i++) {
 		const struct ring_op *op = &c->ops[i];
@@ -145,6 +167,8 @@ static void on_answer(struct ring_request *req)
 	case -EROFS:
 	case -ENOSPC:
 	case -EAGAIN:
+		if (has_adopted_refusal(c))
+			break;
 		if (c->effect != NULL && c->effect->index != 0)
 			broken("request %u.%llu.%llu is refused (%d), and took "
 			       "effect at %llu",

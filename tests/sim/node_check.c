@@ -275,6 +275,7 @@ static void on_request(void *data, const struct machine_origin *o)
 	struct effect *e = effect_of(o);
 
 	if (e != NULL && history.is_first) {
+		calls_on_effect(e);
 		if (e->index != 0)
 			broken("request %u.%llu.%llu takes effect at %llu and "
 			       "at %llu",

@@ -498,6 +498,39 @@ static void test_doubt(void)
 	end_cluster();
 }
 
+/* Claim a key that the leader holds on a node that lags, abandon the claim, and repeat
+ * it. Returns the result of the repeat. */
+static int repeat_refused_claim(const char *name, bool is_finished_between)
+{
+	int l = leader(), one = (l + 1) % 3, other = (l + 2) % 3;
+	struct asked a;
+
+	cut[l][one] = cut[other][one] = true;
+	check_int(ask(l, RING_CLAIM, name), 0);
+	begin(one, &a, RING_CLAIM, name);
+	run_for(20);
+	ring_abandon(hosts[one].ring, &a.req);
+	wait_until(5, a.done, "answer");
+	check_int(a.rc, -EINTR);
+	if (is_finished_between)
+		check_int(ask(l, RING_FINISH, name), 0);
+	begin(one, &a, RING_CLAIM, name);
+	memset(cut, 0, sizeof(cut));
+	wait_until(5, a.done, "answer");
+	return a.rc;
+}
+
+static void test_adopted_refusal(void)
+{
+	new_cluster(3, RING_CLAIMS_ANY);
+	wait_until(5, status_of(0).n_voters == 3, "three voters");
+	check_int(repeat_refused_claim("held", false), -EEXIST);
+	check_int(repeat_refused_claim("finished", true), 0);
+	ok("holes 24: a repeated claim is not refused because of a key that "
+	   "was finished before it began");
+	end_cluster();
+}
+
 static void test_two(void)
 {
 	new_cluster(2, RING_CLAIMS_ANY);
@@ -555,7 +588,7 @@ static void all(uint64_t seed)
 		test_cut_follower, test_cut_leader,    test_blink,
 		test_old_offer,	   test_two,	       test_stop,
 		test_proof,	   test_back_at_once,  test_no_majority,
-		test_reload,	   test_doubt};
+		test_reload,	   test_doubt,	       test_adopted_refusal};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
