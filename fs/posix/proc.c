@@ -90,6 +90,10 @@ bool proc_is_user_thread(pid_t tid)
 {
 	char n_pages[2];
 
+	/* This is much cheaper than /proc. Kernel threads have no process group. A thread
+	 * that we may not signal can be hidden in /proc, and must then stay unknown. */
+	if (tid > 0 && getpgid(tid) > 0 && kill(tid, 0) == 0)
+		return true;
 	return proc_read(tid, "statm", n_pages, sizeof(n_pages)) > 0 &&
 	       n_pages[0] != '0';
 }

@@ -39,7 +39,7 @@ ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size);
 /* Get the command name of the thread tid. Returns false if it is not known. */
 bool proc_name(pid_t tid, char name[PROC_NAME_SIZE]);
 
-/* Return whether tid is known to be a live thread of a program, not of the kernel. */
+/* Return whether tid is known to be a thread of a program, not of the kernel. */
 bool proc_is_user_thread(pid_t tid);
 
 /* Return the state of the thread tid as ps(1) shows it; 'X' if there is no such thread,

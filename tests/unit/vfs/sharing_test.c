@@ -13,6 +13,7 @@ enum {
 };
 
 static char state; /* of every thread */
+static unsigned n_inspections;
 
 static bool is_user_thread(pid_t tid)
 {
@@ -22,6 +23,7 @@ static bool is_user_thread(pid_t tid)
 static char thread_state(pid_t tid)
 {
 	(void)tid;
+	n_inspections++;
 	return state;
 }
 
@@ -124,6 +126,22 @@ static void test_result_is_kept(char waits_in, uint64_t ms, int expected)
 	   expected == 0 ? "kept" : "dropped", waits_in);
 }
 
+static void test_waiting_for_lock(void)
+{
+	struct rig *r = begin(false);
+
+	check_int(finish(r), ESTALE);
+	check_int(look_up_owned(r), 0);
+	n_inspections = 0;
+	pass(r, 1000, 'D');
+	check(n_inspections <= 4, "%u inspections", n_inspections);
+	pass(r, 250, 'X');
+	check(!sharing_is_busy(r->tree), "a retry outlives its thread");
+	rig_destroy(r);
+	ok("a thread that waits for the lock is seldom inspected, but its "
+	   "death is noticed");
+}
+
 /* The thread tid looks up "k" in owned/, and then in recover/ after it has moved there. */
 static int look_up_moved(struct rig *r, pid_t tid, bool calls_between)
 {
@@ -162,6 +180,7 @@ int main(void)
 	test_not_repeated();
 	test_reused_tid();
 	test_restarted_rename();
+	test_waiting_for_lock();
 	test_result_is_kept('D', 600000, 0);
 	test_result_is_kept('R', 30000, 0);
 	test_result_is_kept('S', 10000, ENOENT);
