@@ -417,7 +417,7 @@ need fuse root ip nsenter
 ON_ONE_RING=(serial batch isolated free_lock elect waiters events requests)
 ON_THEIR_OWN=(callers slow_callers handlers takers listing failover idle grow behind work
 	jobs_rate crowds latencies commands submissions large_notes large_outputs growth options
-	follower sessions fleet release_{claims,slow,shared,slow_shared,script,queues,commands})
+	follower sessions fleet release_{claims,slow,script,queues,commands})
 ON_HOSTS=(slow_link release_failover kill script busy partition siege many)
 (($# > 0)) || set -- "${ON_ONE_RING[@]}" "${ON_THEIR_OWN[@]}" "${ON_HOSTS[@]}"
 trap clean_up EXIT

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Many callers on one follower, for cluster.bash. Three clusters take turns: nodes n1
-# to n3 with the defaults, s1 to s3 with --shared-commits, and etcd.
+# to n3 with the defaults, s1 to s3 with shared-commits=no, and etcd.
 # shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
 N_CONCURRENT=${N_CONCURRENT:-1920} # keys in one turn
 
@@ -61,46 +61,59 @@ etcd_turn() {
 	sample "etcd take and finish" $((take * finish / (take + finish)))
 }
 
-# Set PLAIN and SHARED to a follower of each cluster.
-start_plain_and_shared() {
+# Set PLAIN and SEPARATE to a follower of each cluster.
+start_plain_and_separate() {
 	start_beside n
-	start_beside s --shared-commits
+	start_beside s -o shared-commits=no
 	PLAIN=$(follower_of "$(leader n1)")
-	SHARED=$(follower_of "$(leader s1)")
+	SEPARATE=$(follower_of "$(leader s1)")
 }
 
-versus_etcd() { # WHAT OURS THEIRS [PLAIN-GOAL] [SHARED-GOAL]
+versus_etcd() { # WHAT OURS THEIRS [GOAL]
 	versus "$1" "plain $2" "etcd $3" /s etcd "${4-}"
-	versus "$1, --shared-commits" "shared $2" "etcd $3" /s etcd "${5-}"
+	versus "$1, shared-commits=no" "separate $2" "etcd $3" /s etcd
 }
 
-one_caller() { # PREFIX PLAIN-ID SHARED-ID N
+# Unlike a single thread, each new process is made to retry its call.
+touch_and_rm() { # MNT N
+	local i
+	for ((i = 0; i < $2; i++)); do
+		must touch "$1/keys/lone"
+		must rm "$1/keys/lone"
+	done
+}
+
+one_caller() { # PREFIX PLAIN-ID SEPARATE-ID N
 	local i
 	for ((i = 0; i < 4 * TURNS + 1; i++)); do
 		sample "plain one" "$(claim_and_finish "$(mnt "$2")" "$4")"
-		sample "shared one" "$(claim_and_finish "$(mnt "$3")" "$4")"
+		sample "separate one" "$(claim_and_finish "$(mnt "$3")" "$4")"
+		timed "plain script" touch_and_rm "$(mnt "$2")" 15
+		timed "separate script" touch_and_rm "$(mnt "$3")" 15
 	done
-	versus "${1}one caller claims and finishes, --shared-commits" \
-		"shared one" "plain one" us "without the option" ">=0.95"
+	versus "${1}one caller claims and finishes" \
+		"plain one" "separate one" us shared-commits=no ">=0.95"
+	versus "${1}one script runs touch and rm 15 times" \
+		"plain script" "separate script" s shared-commits=no ">=0.95"
 }
 
 # Callers that pass one at a time get only N keys, because their rate is steady.
-compare_callers() { # PREFIX N [GOAL CTL-GOAL]
+compare_callers() { # PREFIX N [CTL-GOAL]
 	local i
-	start_plain_and_shared
+	start_plain_and_separate
 	# This comes first, while both clusters have the same history.
-	one_caller "$1" "$PLAIN" "$SHARED" $(($2 / 12))
+	one_caller "$1" "$PLAIN" "$SEPARATE" $(($2 / 12))
 	must start_etcd
 	for ((i = 0; i < TURNS; i++)); do
-		keys_turn plain "$2" "$PLAIN"
+		keys_turn plain "$N_CONCURRENT" "$PLAIN"
 		ctl_turn plain "$N_CONCURRENT" "$PLAIN"
 		etcd_turn
-		keys_turn shared "$N_CONCURRENT" "$SHARED"
+		keys_turn separate "$2" "$SEPARATE"
 	done
-	versus_etcd "${1}64 callers claim" claim claim "" "${3-}"
-	versus_etcd "${1}64 callers take" take take "" "${3-}"
-	versus_etcd "${1}64 callers finish" finish finish "" ">=1"
-	versus "${1}64 callers open ctl for each claim" "plain ctl" "etcd claim" /s etcd "${4-}"
+	versus_etcd "${1}64 callers claim" claim claim ">=1.2"
+	versus_etcd "${1}64 callers take" take take ">=1.2"
+	versus_etcd "${1}64 callers finish" finish finish ">=1.2"
+	versus "${1}64 callers open ctl for each claim" "plain ctl" "etcd claim" /s etcd "${3-}"
 	stop_etcd
 	stop_ring
 }
@@ -110,21 +123,21 @@ callers() {
 }
 
 slow_callers() {
-	ON="$BENCH/delay 3" compare_callers "slow disk: " $((N_CONCURRENT / 10)) ">=1" ">=0.5"
+	ON="$BENCH/delay 3" compare_callers "slow disk: " $((N_CONCURRENT / 10)) ">=0.5"
 }
 
 # The renames of a handler, on a slow disk.
 handlers() {
 	local i ON="$BENCH/delay 3"
-	start_plain_and_shared
+	start_plain_and_separate
 	must start_etcd
 	for ((i = 0; i < TURNS; i++)); do
-		handlers_turn plain $((N_CONCURRENT / 10)) "$PLAIN"
+		handlers_turn plain "$N_CONCURRENT" "$PLAIN"
 		etcd_turn
-		handlers_turn shared "$N_CONCURRENT" "$SHARED"
+		handlers_turn separate $((N_CONCURRENT / 10)) "$SEPARATE"
 	done
 	versus_etcd "slow disk: 64 handlers save checkpoints" checkpoint take
-	versus_etcd "slow disk: 64 handlers move keys to done/" "done" finish "" ">=0.8"
+	versus_etcd "slow disk: 64 handlers move keys to done/" "done" finish ">=0.8"
 	stop_etcd
 	stop_ring
 }
@@ -145,18 +158,18 @@ takers_with_events() {
 # Workers on `take`, beside an update and a delete in etcd.
 takers() {
 	local i where
-	start_plain_and_shared
+	start_plain_and_separate
 	must start_etcd
-	must wait_for 10 test -e "$(mnt "$PLAIN")/take" -a -e "$(mnt "$SHARED")/take"
+	must wait_for 10 test -e "$(mnt "$PLAIN")/take" -a -e "$(mnt "$SEPARATE")/take"
 	for ((i = 0; i < TURNS; i++)); do
 		workers_turn plain worker-rm "$N_CONCURRENT" "$PLAIN"
-		workers_turn plain worker-mv $((N_CONCURRENT / 4)) "$PLAIN"
+		workers_turn plain worker-mv $((N_CONCURRENT / 2)) "$PLAIN"
 		etcd_turn
-		workers_turn shared worker-rm "$N_CONCURRENT" "$SHARED"
-		workers_turn shared worker-mv $((N_CONCURRENT / 2)) "$SHARED"
+		workers_turn separate worker-rm "$N_CONCURRENT" "$SEPARATE"
+		workers_turn separate worker-mv $((N_CONCURRENT / 4)) "$SEPARATE"
 	done
 	for where in top queue; do
-		versus_etcd "take and rm, $where" "$where worker-rm" "take and finish" ">=1" ">=1"
+		versus_etcd "take and rm, $where" "$where worker-rm" "take and finish" ">=1"
 		versus_etcd "take and mv, $where" "$where worker-mv" "take and finish"
 	done
 	takers_with_events
@@ -184,9 +197,9 @@ list_beside_claims() { # WHAT CLUSTER FLUSH-MS N [GOAL]
 listing() {
 	local what="ls keys beside 32 callers"
 	with_shim start_beside n
-	with_shim start_beside s --shared-commits
-	list_beside_claims "slow disk: $what" n 3 11
-	list_beside_claims "slow disk: $what, --shared-commits" s 3 101 "<=1"
-	list_beside_claims "flushes of 100 ms: $what, --shared-commits" s 100 11 "<=1"
+	with_shim start_beside s -o shared-commits=no
+	list_beside_claims "slow disk: $what, shared-commits=no" s 3 11
+	list_beside_claims "slow disk: $what" n 3 101 "<=2"
+	list_beside_claims "flushes of 100 ms: $what" n 100 11 "<=2"
 	stop_ring
 }

@@ -5,10 +5,10 @@
 RELEASE_TURNS=${RELEASE_TURNS:-12}
 
 # Start a cluster of each program: nodes o1 to o3 of the release, and n1 to n3.
-start_both() { # [OPTION...]
+start_both() {
 	OLD_BIN=$(optimized_release) || exit
-	RINGFS_BIN=$OLD_BIN start_beside o "$@"
-	start_beside n "$@"
+	RINGFS_BIN=$OLD_BIN start_beside o
+	start_beside n
 }
 
 on_cluster() { # old|new COMMAND...
@@ -73,48 +73,24 @@ release_claims() {
 }
 
 slow_turn() {
-	keys_turn "$1" 64 "$FOLLOWER"
+	keys_turn "$1" $((N_CONCURRENT / 10)) "$FOLLOWER"
 	ctl_turn "$1" 128 "$FOLLOWER"
 }
+
+renames_turn() { handlers_turn "$1" $((N_CONCURRENT / 10)) "$FOLLOWER"; }
 
 release_slow() {
 	local RELEASE_TURNS=$((RELEASE_TURNS / 2)) # The delay makes the turns alike.
 	ON="$BENCH/delay 3" start_both
 	in_turns slow_turn
+	in_turns renames_turn
 	versus_release <<-EOT
 		claim /s slow disk: 64 callers claim
 		take /s slow disk: 64 callers take
 		finish /s slow disk: 64 callers finish
 		ctl /s slow disk: 64 callers open ctl for each claim
-	EOT
-	stop_ring
-}
-
-shared_turn() { keys_turn "$1" $((N_CONCURRENT / 3)) "$FOLLOWER"; }
-renames_turn() { handlers_turn "$1" $((N_CONCURRENT / 10)) "$FOLLOWER"; }
-
-compare_shared() { # PREFIX
-	start_both --shared-commits
-	in_turns shared_turn
-	versus_release <<-EOT
-		claim /s ${1}64 callers claim, --shared-commits
-		take /s ${1}64 callers take, --shared-commits
-		finish /s ${1}64 callers finish, --shared-commits
-	EOT
-}
-
-release_shared() {
-	compare_shared ""
-	stop_ring
-}
-
-release_slow_shared() {
-	local RELEASE_TURNS=$((RELEASE_TURNS / 2))
-	ON="$BENCH/delay 3" compare_shared "slow disk: "
-	in_turns renames_turn
-	versus_release <<-EOT
-		checkpoint /s slow disk: 64 handlers save checkpoints, --shared-commits
-		done /s slow disk: 64 handlers move keys to done/, --shared-commits
+		checkpoint /s slow disk: 64 handlers save checkpoints
+		done /s slow disk: 64 handlers move keys to done/
 	EOT
 	stop_ring
 }
