@@ -61,6 +61,52 @@ adopt_and_give_back() { # CHECK
 	check_new_holder
 }
 
+upgrade_to() { # PROGRAM
+	install "$1" ringfs
+	"$NEW" upgrade
+}
+
+sharing_is() { # 0 | 1
+	grep -qx "shared_commits $1" "$M/status/limits"
+}
+
+@test "commits stay separate after an upgrade from 1.6.0, and no setting prevents going back" {
+	mount_with 1.6.0
+	join_node b a --client
+	stop_node b
+	upgrade_to "$NEW"
+	wait_for 10 has_holder_but "$holder"
+	sharing_is 0
+	for option in '' -oshared-commits={no,yes}; do
+		stop_node a
+		start_node a --persistent $option
+		upgrade_to "$OLD"
+		upgrade_to "$NEW"
+		if [[ $option == *yes ]]; then sharing_is 1; else sharing_is 0; fi
+	done
+	check_early_delete
+}
+
+@test "commits stay separate while a service manager keeps starting the holder of 1.6.0" {
+	need python3
+	OLD=$("$ROOT/tests/compat/release.bash" 1.6.0)
+	export RINGFS_HOLDER=$PWD/holder
+	spawn python3 -c 'if True:
+		import socket, subprocess, sys
+		listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+		listener.bind("holder")
+		listener.listen()
+		open("listening", "w")
+		while True:
+			subprocess.run(["ringfs-holder"], executable=sys.argv[1], stdin=listener)' "$OLD"
+	wait_for 10 test -e listening
+	one_node --persistent
+	sharing_is 0
+	stop_node a
+	start_node a --persistent --shared-commits
+	sharing_is 1
+}
+
 @test "a mount of 1.4.0 is not adopted in another PID namespace" {
 	need root unshare
 	mount_with 1.4.0
