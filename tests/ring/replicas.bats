@@ -5,6 +5,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/rollback
 
 DIVERGES=1
 
@@ -77,6 +78,13 @@ are_equal() { # ID...
 	on 1 "$RINGFS_BIN" repair --state "$PWD/n1/state"
 	back 1
 	are_equal n1 n2
+}
+
+@test "holes 45: a rollback keeps the committed changes of the voters" {
+	local id
+	roll_back_demotion "$RINGFS_BIN" "$RINGFS_BIN"
+	for id in n1 n2 n3 n4; do wait_for 10 voters $id 5; done
+	run -1 grep 'state.* differ' "$(log_of n1)"
 }
 
 @test "holes 41: a node with outdated voters is named, and the advice repairs it" {
