@@ -538,9 +538,8 @@ static void roll_back(void)
 		partition(1U << change_at_once() | 1U << follower);
 		pass(2000);
 		partition(0);
-		pass(3000);
+		expect(5, 2);
 	}
-	expect(5, 2);
 }
 
 /* ---- Scenarios of new nodes ---- */
