@@ -29,15 +29,16 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define SHORT_MS      50 /* a command that ends earlier is very short */
-#define AHEAD	      8 /* at most, keys that are taken ahead for each command */
-#define AHEAD_MAX     256  /* ... and for all */
-#define AHEAD_MS      100  /* for such a key to wait */
-#define GATHER_MS     25   /* for records, while keys are taken ahead */
-#define TOP_GATHER_MS 10   /* the same at the top level, which takes fewer */
-#define COUNT_MS      250  /* with --once: between two looks at the queue */
-#define REJOIN_MS     3000 /* for the answer to a retake */
-#define WANTS_MAX     (POOL_JOBS_MAX + AHEAD_MAX)
+#define SHORT_MS       50 /* a command that ends earlier is very short */
+#define AHEAD	       8 /* at most, keys that are taken ahead for each command */
+#define AHEAD_MAX      256  /* ... and for all */
+#define AHEAD_MS       100  /* for such a key to wait */
+#define GATHER_MS      25   /* for records, while keys are taken ahead */
+#define TOP_GATHER_MS  10   /* the same at the top level, which takes fewer */
+#define COUNT_MS       250  /* with --once: between two looks at the queue */
+#define LINGER_LOOK_MS 10   /* at least, between two looks at other nodes */
+#define REJOIN_MS      3000 /* for the answer to a retake */
+#define WANTS_MAX      (POOL_JOBS_MAX + AHEAD_MAX)
 
 static struct session {
 	struct channel ctl;
@@ -48,8 +49,9 @@ static struct session {
 	/* Each counts for the user's quota. If that has no room, fewer at a time
 	 * still fill all slots. */
 	size_t most_wanted;
-	uint64_t count_ms; /* when to send `count` */
-	bool was_empty;	   /* by the last counts, and no key has come since */
+	uint64_t count_ms;  /* when to send `count` */
+	uint64_t linger_ms; /* since when keys of other nodes are awaited */
+	bool was_empty;	    /* by the last counts, and no key has come since */
 	bool is_paused;
 	bool has_holds;	      /* the daemon supports them */
 	bool has_warned;      /* of a hold that could not be opened */
@@ -184,6 +186,18 @@ static bool is_idle(const struct loop *l)
 	       c->n_in[JOB_RESERVED] + c->n_in[JOB_DEFERRED] == 0;
 }
 
+/* Put off the next `count` while other nodes have keys that may move here, for up to
+ * WORK_LINGER_MS. At the end of a batch, their own workers soon finish them. */
+static void linger(const struct loop *l)
+{
+	uint64_t waited_ms = boot_ms() - session.linger_ms;
+
+	if (waited_ms < WORK_LINGER_MS && work_is_elsewhere(l->dir))
+		session.count_ms =
+			boot_ms() + least(LINGER_LOOK_MS + waited_ms / 2,
+					  WORK_LINGER_MS - waited_ms);
+}
+
 /* With --once: ask whether anything is left. Returns when that is due. */
 static uint64_t ask_counts(const struct loop *l)
 {
@@ -193,6 +207,9 @@ static uint64_t ask_counts(const struct loop *l)
 	}
 	if (!is_idle(l))
 		return POOL_NEVER;
+	if (l->queue == NULL && session.was_empty &&
+	    boot_ms() >= session.count_ms)
+		linger(l);
 	if (boot_ms() >= session.count_ms) {
 		session.count_ms = POOL_NEVER; /* until the answer */
 		session.awaited_restart = l->queue == NULL &&
@@ -341,6 +358,10 @@ static void on_key(struct loop *l, const struct record *r)
 	session.n_wanted -= session.n_wanted > 0;
 	session.was_empty = false;
 	l->core.terms.n_waiting = record_number(r, "waiting");
+	/* After the last offer, --once need not wait to count again. */
+	if (l->queue == NULL && l->core.terms.n_waiting == 0 &&
+	    session.count_ms != POOL_NEVER)
+		session.count_ms = 0;
 	TELL(l, job, POOL_ON_TAKEN);
 }
 
@@ -459,8 +480,10 @@ static void on_top_counts(struct loop *l, const struct record *r)
 
 	if (was_empty && !awaits_keys)
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
-	else if (awaits_keys || work_is_elsewhere(l->dir))
+	else if (awaits_keys)
 		session.count_ms += WORK_LINGER_MS;
+	else
+		session.linger_ms = boot_ms();
 }
 
 static void on_share_counts(const struct record *r)
