@@ -13,6 +13,7 @@
 #include "fs/keys/keyfile.h"
 #include "fs/keys/remind.h"
 #include "fs/keys/take_core.h"
+#include "fs/keys/taker.h"
 #include "fs/posix/permit.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -219,6 +220,8 @@ static void give_back(struct worker *w, struct call *c)
 		tree_lock_renew(w->tree, lock, 0);
 	if (w->lock != NULL)
 		tree_lock_renew(w->tree, w->lock->id, 0);
+	if (!w->has_begun)
+		offers_keep_place(takers_offers(w->tree), key);
 	struct ring_op op = giving(w, key);
 
 	if (w->is_stopped && w->has_begun)
