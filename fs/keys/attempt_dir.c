@@ -104,14 +104,12 @@ static const struct ring_key *file_key(struct call *c)
 
 /* ---- Ending the attempt ---- */
 
-/* Make the operation of c depend on the current attempt of key. The token is not
- * enough, because a key that is given back can keep it. No key has this number of
- * submissions, so the operation applies only while the key is running. */
+/* Make the operation of c depend on the current attempt of key. */
 static void restrict_to(struct call *c, const struct ring_key *key)
 {
 	c->op.id = key->id;
 	c->op.token = key->token;
-	c->op.args.n_submissions = UINT64_MAX;
+	attempts_require_running(&c->op);
 }
 
 static void end_attempt(struct call *c, const struct ring_key *key,
