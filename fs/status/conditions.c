@@ -20,6 +20,7 @@ static void (*const put_reason[HEALTH_N_CONDITIONS])(const struct facts *f,
 	[HEALTH_NO_EVENTS] = facts_put_events_reason,
 	[HEALTH_MEMORY_FULL] = facts_put_memory_reason,
 	[HEALTH_KEYS_STUCK] = facts_put_worker_reason,
+	[HEALTH_KEYS_OVERDUE] = facts_put_age_reason,
 	[HEALTH_CRON_OVERDUE] = facts_put_cron_reason,
 	[HEALTH_ONCE_FAILED] = facts_put_once_reason,
 };

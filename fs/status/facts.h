@@ -27,6 +27,7 @@
 #include "fs/herald/herald.h"
 #include "fs/status/cron.h"
 #include "fs/status/health.h"
+#include "fs/status/overdue.h"
 #include "fs/status/rates.h"
 #include "fs/status/trend.h"
 #include "gossip/base/text.h"
@@ -149,6 +150,7 @@ struct facts {
 	size_t n_crons;
 	struct cron_failure failures[CRON_FAILURES];
 	size_t n_failures;
+	const struct overdue_keys *overdue; /* borrowed; may be NULL */
 
 	/* Only with FACTS_LISTS; for the whole cluster. Those that wait are of
 	 * the top level. Those that are retried have no n_all. */
@@ -252,6 +254,8 @@ void facts_put_memory_reason(const struct facts *f, struct text *out);
 void facts_put_worker_reason(const struct facts *f, struct text *out);
 bool facts_lacks_workers(const struct facts_queue *q); /* is it named there? */
 bool facts_top_lacks_workers(const struct facts *f);
+/* Name the oldest key of each queue that exceeds its max_age. Needs FACTS_QUEUES. */
+void facts_put_age_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the jobs of `once --every` that have missed runs, or
  * hang; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_cron_reason(const struct facts *f, struct text *out);

@@ -277,6 +277,11 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 			       "Keys lack workers, cannot start, or keep "
 			       "failing. Start or repair the workers; 'ringfs "
 			       "show KEY' says what a key waits for."},
+	[HEALTH_KEYS_OVERDUE] =
+		{"keys_overdue", HEALTH_WARNING, HEALTH_OF_WORK, "age_reason",
+		 NULL,
+		 "A key has been unfinished for longer than the policy "
+		 "'max_age' allows. Add workers, or repair or finish the job."},
 	[HEALTH_CRON_OVERDUE] =
 		{"cron_overdue", HEALTH_WARNING, HEALTH_OF_WORK, "cron_reason",
 		 NULL,

@@ -48,6 +48,7 @@ static void status_on_queue(struct tree *t,
 {
 	if (change->news == RING_QUEUE_REMOVED)
 		rates_forget(&status_of(t)->rates, change->id);
+	overdue_on_policy(&status_of(t)->overdue);
 	status_text_key_news(t);
 }
 
@@ -123,6 +124,8 @@ static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
 	cron_open(&status_of(t)->cron, t->ring); /* before the first caller */
 	uint64_t due_ms = renew_runs(t, now_ms);
 
+	due_ms = least(due_ms, overdue_step(&status_of(t)->overdue, t->ring,
+					    now_ms, wall_us()));
 	due_ms = least(due_ms, log_conditions(t, now_ms));
 	return least(due_ms, announce_events(t, now_ms));
 }
@@ -157,6 +160,8 @@ static void status_on_status(struct tree *t)
 
 	status_on_peers(t);
 	s->events.status++;
+	overdue_on_policy(
+		&s->overdue); /* A replay of the log reports no queues. */
 	s->events_owed = true;
 	ring_status(t->ring, &now);
 	if (now.health == s->health && strcmp(now.reason, s->reason) == 0)

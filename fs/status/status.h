@@ -25,6 +25,7 @@ struct status {
 	struct health_log conditions;
 	struct rates rates;
 	struct cron cron;
+	struct overdue overdue;
 	uint64_t renew_ms;	 /* when the cron jobs are next looked at */
 	struct trend memory;	 /* that is pinned */
 	bool events_owed;	 /* a change has not been announced yet */

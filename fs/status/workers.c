@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: MIT */
-/* Writes worker_reason: the warning about keys that cannot start, lack workers or
- * keep failing. */
+/* Writes worker_reason and age_reason: the warnings about keys that cannot start, lack
+ * workers, keep failing or are overdue. */
 #include "fs/status/facts.h"
 
 #include "gossip/base/duration.h"
 
-static void put_key(const struct ring_key *key, bool is_private,
-		    struct text *out)
+static void put_key(const char *item, bool is_private, struct text *out)
 {
 	if (is_private) {
 		text_puts(out, "a key");
 		return;
 	}
 	text_puts(out, "'");
-	facts_put_sentence(out, ring_key_item(key));
+	facts_put_sentence(out, item);
 	text_puts(out, "'");
 }
 
@@ -22,7 +21,7 @@ static void put_cause(const struct facts *f, const struct ring_obstacle *o,
 {
 	if (o->kind == RING_OBSTACLE_LAST_ATTEMPT) {
 		text_puts(out, "the end of ");
-		put_key(o->ahead, is_private, out);
+		put_key(ring_key_item(o->ahead), is_private, out);
 		text_puts(out, " on ");
 		facts_put_name(out, facts_node_name(f, o->ahead->holder));
 		text_puts(out, ", because last attempts after a crash run one "
@@ -44,7 +43,7 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 {
 	bool is_private = f->is_shared && ring_queue_is_private(q);
 
-	put_key(o->key, is_private, out);
+	put_key(ring_key_item(o->key), is_private, out);
 	if (q != NULL) {
 		text_puts(out, " in ");
 		facts_put_name(out, q->name);
@@ -173,4 +172,24 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	}
 	n += put_obstacles(f, n == 0, out);
 	put_failing(f, n == 0, out);
+}
+
+void facts_put_age_reason(const struct facts *f, struct text *out)
+{
+	char time[DURATION_TEXT_SIZE];
+	size_t n = f->overdue != NULL ? f->overdue->n : 0;
+
+	for (size_t i = 0; i < n && i < OVERDUE_NAMED; i++) {
+		const struct overdue_key *key = &f->overdue->at[i];
+
+		text_puts(out, i > 0 ? "; " : "");
+		put_key(key->name, f->is_shared && key->is_private, out);
+		text_puts(out,
+			  key->queue[0] != '\0' ? " in " : " at the top level");
+		facts_put_name(out, key->queue);
+		text_printf(out, " has been unfinished for %s",
+			    duration_round((double)key->age_s, time));
+	}
+	if (n > OVERDUE_NAMED)
+		text_printf(out, "; and %zu more", n - OVERDUE_NAMED);
 }

@@ -55,6 +55,7 @@ bool ring_policy_is_at_top(enum ring_policy p)
 	case RING_POLICY_KEEP:
 	case RING_POLICY_PATIENCE:
 	case RING_POLICY_HEARTBEAT:
+	case RING_POLICY_MAX_AGE:
 		return true;
 	default:
 		return false;

@@ -58,7 +58,9 @@ enum ring_policy_kind {
 	X(PROTECT, "protect", FLAG, 6, \
 	  "0|1         rm and rmdir cannot remove jobs or their records") \
 	X(HEARTBEAT, "heartbeat", TIMEOUT, 9, \
-	  "TIME|none a plain-file attempt fails if untouched this long")
+	  "TIME|none a plain-file attempt fails if untouched this long") \
+	X(MAX_AGE, "max_age", TIMEOUT, 9, \
+	  "TIME|none   status warns of keys unfinished for longer")
 
 enum ring_policy {
 #define X(id, name, kind, level, help) RING_POLICY_##id,

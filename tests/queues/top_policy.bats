@@ -25,6 +25,7 @@ has_policy() { # ROOT NAME VALUE
 		keep 1h
 		patience 5m
 		heartbeat none
+		max_age none
 	EOF
 	getfattr --absolute-names --only-values -n user.ring "$M" | output_is
 	grep -x 'max_attempts 3' "$M/status/limits"

@@ -129,16 +129,32 @@ static void show_queues(const json_t *document)
 /* Print the document's simple members. */
 static void show_text(const json_t *document, const char *word, const char *dir)
 {
-	static const char *const names[] = {
-		"name",		 "state",	  "writable",
-		"reason",	 "leader",	  "keys",
-		"owned",	 "recovering",	  "releasing",
-		"parked",	 "done",	  "version",
-		"pid",		 "level",	  "level_reason",
-		"clock_reason",	 "disk_reason",	  "foreign_reason",
-		"memory_reason", "worker_reason", "cron_reason",
-		"voter_reason",	 "events_reason", "bootstrap_reason",
-		"replica_reason"};
+	static const char *const names[] = {"name",
+					    "state",
+					    "writable",
+					    "reason",
+					    "leader",
+					    "keys",
+					    "owned",
+					    "recovering",
+					    "releasing",
+					    "parked",
+					    "done",
+					    "version",
+					    "pid",
+					    "level",
+					    "level_reason",
+					    "clock_reason",
+					    "disk_reason",
+					    "foreign_reason",
+					    "memory_reason",
+					    "worker_reason",
+					    "cron_reason",
+					    "voter_reason",
+					    "events_reason",
+					    "bootstrap_reason",
+					    "replica_reason",
+					    "age_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);

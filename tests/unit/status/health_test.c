@@ -63,6 +63,14 @@ static void set_once(bool is_fault)
 	f.failures[0] = (struct cron_failure){.name = "job", .queue = ""};
 }
 
+static void set_overdue(bool is_fault)
+{
+	static struct overdue_keys keys = {.at = {{.name = "k", .age_s = 60}}};
+
+	keys.n = is_fault;
+	f.overdue = &keys;
+}
+
 static void set_memory(bool is_fault)
 {
 	static const struct ring_queue top = {.id = RING_TOP, .name = ""};
@@ -140,6 +148,9 @@ static void set_case(enum health_condition c, bool is_fault)
 		break;
 	case HEALTH_KEYS_STUCK:
 		f.top_unstaffed_s = ring_patience_s(f.top_patience) + is_fault;
+		break;
+	case HEALTH_KEYS_OVERDUE:
+		set_overdue(is_fault);
 		break;
 	case HEALTH_CRON_OVERDUE:
 		set_cron(is_fault);
