@@ -32,6 +32,7 @@ static void copy_state(unsigned i, const char *from, const char *to)
 	(void)snprintf(command, sizeof(command),
 		       "rm -rf '%s%s' && cp -r '%s%s' '%s%s'", dir, to, dir,
 		       from, dir, to);
+	/* NOLINTNEXTLINE(cert-env33-c): the test has made these paths */
 	check_int(system(command), 0);
 }
 

@@ -67,9 +67,11 @@ static void test_committed_conflict(void)
 	send_entry(before.term + 1, before.last, before.term);
 	check(!rig_status(1).failed, "the same entry is no conflict");
 	send_entry(before.term + 1, before.last, before.term + 1);
-	check(rig_status(1).failed, "it continues");
-	check(strstr(rig_status(1).errmsg, "the leader has a different one"),
-	      "%s", rig_status(1).errmsg);
+	struct group_status s = rig_status(1);
+
+	check(s.failed, "it continues");
+	check(strstr(s.errmsg, "the leader has a different one"), "%s",
+	      s.errmsg);
 	rig_end();
 	ok("libraft 1: a conflict with a committed entry stops the server");
 }
