@@ -473,7 +473,8 @@ static void on_top_counts(struct loop *l, const struct record *r)
 		take_refused(l, l->what, rc);
 	session.was_empty =
 		is_idle(l) && (rc < 0 || record_number(r, "offered") == 0);
-	session.count_ms = boot_ms() + (session.was_empty ? 0 : COUNT_MS);
+	session.count_ms =
+		boot_ms() + (is_idle(l) && !session.was_empty ? COUNT_MS : 0);
 	if (!session.was_empty)
 		return;
 	bool awaits_keys = session.awaited_restart || work_awaits_probe(l->dir);
