@@ -140,7 +140,7 @@ release_queues() {
 	stop_ring
 }
 
-top_turn() { run_all "$1 top" $((N_TRUE / 3)) by_top_level "r$2-"; }
+top_turn() { run_all "$1 top" $((N_TRUE / 3)) by_work_once "r$2-"; }
 work_turn() { run_all "$1 work" $((N_TRUE / 3)) by_work "r$2-"; }
 
 map_turn() {
@@ -148,19 +148,15 @@ map_turn() {
 		ringfs map -m "$(mnt "$FOLLOWER")" -Q "map$2" -j 12 -- /bin/true
 }
 
-with_workers() { # HIRE FUNCTION
+release_commands() {
 	local crew=()
-	on_cluster old "$1"
-	on_cluster new "$1"
-	in_turns "$2"
+	start_both
+	in_turns top_turn
+	on_cluster old hire_for_true
+	on_cluster new hire_for_true
+	in_turns work_turn
 	kill "${crew[@]}"
 	wait "${crew[@]}"
-}
-
-release_commands() {
-	start_both
-	with_workers hire_at_top_level top_turn
-	with_workers hire_for_true work_turn
 	in_turns map_turn
 	versus_release <<-EOT
 		top /s true from the top level

@@ -63,39 +63,31 @@ seconds_since() { # MICROSECONDS
 	quotient $((${EPOCHREALTIME/./} - $1)) 1000000
 }
 
-by_top_level() { # PREFIX: submits the keys, and waits until none is left
-	local end=$((SECONDS + 60)) dir
-	dir=$(mnt "$LEADER")
-	sed "s/^/$1/" | ringfs submit -m "$dir" - || return
-	until [ "$(<"$dir/status/keys")" = 0 ]; do
-		((SECONDS < end)) || die "keys are left after a minute"
-		sleep 0.02
-	done
-}
-
-hire_at_top_level() { # adds their pids to crew
-	local k
+# Like xargs, these workers start and exit within the measured time.
+by_work_once() { # PREFIX
+	local k pid pids=()
+	sed "s/^/$1/" | ringfs submit -m "$(mnt "$LEADER")" - || return
 	for k in 1 2 3; do
-		spawn "$RINGFS_BIN" work -j 4 -m "$(mnt "${LEADER%?}$k")" \
+		spawn "$RINGFS_BIN" work --once -j 4 -m "$(mnt "${LEADER%?}$k")" \
 			-- /bin/true 2>>"$D/log/work"
-		crew+=($!)
+		pids+=($!)
 	done
+	for pid in "${pids[@]}"; do wait "$pid" || return; done
 }
 
 # What a job costs besides its command.
 jobs_rate() {
-	local i crew=()
+	local i
 	start_ring 3
-	hire_at_top_level
 	for i in 1 2 3; do
-		run_all top "$N_TRUE" by_top_level "r$i-"
+		run_all top "$N_TRUE" by_work_once "r$i-"
+		must sync "$(mnt "$LEADER")"
+		must grep -qx 0 "$(mnt "$LEADER")/status/keys"
 		heralds_rest
 		run_all xargs "$N_TRUE" xargs -n 1 -P 12 /bin/true
 	done
 	UNLIKE="xargs runs on one machine, and stores nothing" \
 		true_versus_xargs "from the top level" top "<=1.4"
-	kill "${crew[@]}"
-	wait "${crew[@]}"
 	stop_ring
 }
 
