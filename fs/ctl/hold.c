@@ -42,8 +42,6 @@ static void bind_token(struct hold *hold, uint64_t token)
 
 static void unbind(struct hold *hold)
 {
-	if (hold == NULL || hold->token == 0)
-		return;
 	HASH_DEL(by_token, hold);
 	hold->token = 0;
 	DL_APPEND(unbound, hold);
@@ -77,8 +75,10 @@ void hold_destroy(struct tree *t, struct hold *hold)
 		worker_end(hold->worker);
 	if (hold->handle->n_bytes > 0) /* handle_free() subtracts a file */
 		quota_keep(t, hold->handle->uid, 1, 0);
-	unbind(hold);
-	DL_DELETE(unbound, hold);
+	if (hold->token != 0)
+		HASH_DEL(by_token, hold);
+	else
+		DL_DELETE(unbound, hold);
 	free(hold);
 }
 
@@ -93,7 +93,8 @@ void hold_bind(const struct handle *session, uint64_t token)
 	if (hold == NULL ||
 	    (former != NULL && former->handle->number > hold->handle->number))
 		return;
-	unbind(former);
+	if (former != NULL)
+		unbind(former);
 	bind_token(hold, token);
 }
 
