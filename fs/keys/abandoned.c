@@ -227,23 +227,32 @@ static struct ring_op giving(enum rule rule, const struct ring_key *key)
 	};
 }
 
-static void log_given(const struct ring_request *request, enum ring_cause cause,
-		      const char *setting)
+static size_t count_given(const struct ring_request *request,
+			  enum ring_cause cause)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; request->rc == 0 && i < request->n_ops; i++)
 		n += request->ops[i].rc == 0 &&
 		     request->ops[i].args.cause == cause;
-	if (n > 0)
-		log_info("gave back %zu abandoned %s (%s)", n,
-			 n == 1 ? "key" : "keys", setting);
+	return n;
 }
 
 static void on_given(struct ring_request *request)
 {
-	log_given(request, RING_CAUSE_TIMEOUT, "heartbeat");
-	log_given(request, RING_CAUSE_NONE, "--recover-after");
+	size_t n = count_given(request, RING_CAUSE_TIMEOUT);
+
+	if (n > 0)
+		log_info(n == 1 ? "%zu attempt missed its heartbeat"
+				: "%zu attempts missed their heartbeats",
+			 n);
+	n = count_given(request, RING_CAUSE_NONE);
+	if (n > 0)
+		log_info(
+			n == 1 ? "gave back %zu abandoned key (--recover-after)"
+			       : "gave back %zu abandoned keys "
+				 "(--recover-after)",
+			n);
 	request->n_ops = 0;
 }
 
