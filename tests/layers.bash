@@ -148,7 +148,7 @@ room fs/daemon/holder fs/log/log.h fs/vfs/journal.h fs/fuse/raw.h fs/daemon/moun
 room fs/daemon ring/{ring,absent,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/{gossip,bootstrap,family}.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
 	fs/vfs/{tree,dir,sharing}.h fs/fuse/{ops,adopt,placeholder}.h fs/{keys,rpc,values}/dirs.h \
-	fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade}
+	fs/keys/take.h fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade}
 
 # The command. What a verb knows:
 verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "fs/ctl/nodes.h"
+#include "fs/ctl/outcome.h"
 #include "fs/ctl/session.h"
 #include "fs/ctl/throttle.h"
-#include "fs/keys/attempts.h"
 #include "fs/keys/attributes.h"
 #include "fs/output/brief.h"
 #include "fs/posix/permit.h"
@@ -198,53 +198,6 @@ static void adapt_op(const struct ring *r, const struct batch_item *item,
 	}
 }
 
-static int put_fingerprint(const struct record *r, struct ring_op *op)
-{
-	struct span line = record_get(r, "fingerprint");
-
-	if (line.len > RING_FILES_MAX ||
-	    (line.len > 0 && memchr(line.at, '\n', line.len) != NULL))
-		return -EINVAL;
-	op->args.fingerprint = (struct ring_bytes){line.at, line.len};
-	return 0;
-}
-
-int job_put_outcome(const struct record *r, struct ring_op *op)
-{
-	struct span status = record_get(r, "status"),
-		    tail = record_get(r, "stderr"),
-		    name = record_get(r, "cause");
-	enum ring_cause cause = ring_cause_parse(name.at, name.len);
-	uint64_t outcome = record_number(r, "outcome");
-	uint64_t blame = record_number(r, "blame");
-	int sign = status.len > 0 && span_take(&status, "-") ? -1 : 1;
-	int n = 0;
-
-	for (size_t i = 0; i < status.len; i++) {
-		if (status.at[i] < '0' || status.at[i] > '9' || i == 4)
-			return -EINVAL;
-		n = n * 10 + (status.at[i] - '0');
-	}
-	if (tail.len > RING_STDERR_MAX)
-		tail = span_after(tail, tail.len - RING_STDERR_MAX);
-	if (outcome >= RING_N_OUTCOMES || blame >= N_BLAMES ||
-	    cause > RING_CAUSE_WORKER_DIED ||
-	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
-		return -EINVAL;
-	if (put_fingerprint(r, op) < 0)
-		return -EINVAL;
-	if (record_number(r, "running") != 0)
-		attempts_require_running(op);
-	op->args.changed_files = record_number(r, "changed");
-	op->args.outcome = (uint8_t)outcome;
-	op->args.cause = (uint8_t)cause;
-	op->args.blame = (uint8_t)blame;
-	op->args.is_spent = record_number(r, "spent") != 0;
-	op->args.status = (int16_t)(sign * n);
-	op->args.stderr_tail = (struct ring_bytes){tail.at, tail.len};
-	return 0;
-}
-
 /* Put the fields of the record of item into op, which borrows from a. 0, or why
  * they are refused. */
 static int put_fields(const struct call *c, const struct batch_item *item,
@@ -256,7 +209,7 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 	int rc = 0;
 
 	if (!makes_key(item) && item->verb != BATCH_SET)
-		return job_put_outcome(&r, op);
+		return outcome_parse(&r, op);
 	for (const struct attribute *g = NULL;
 	     rc == 0 && (g = attribute_next_given(g)) != NULL;)
 		if ((value = record_get(&r, g->name)).at != NULL)
@@ -273,7 +226,7 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 		return rc;
 	}
 	if (rc == 0)
-		rc = put_fingerprint(&r, op);
+		rc = outcome_parse_fingerprint(&r, op);
 	op->args.sets = attributes_resets(c->tree, a);
 	op->args.retain_s =
 		(uint32_t)least(record_number(&r, "retain"), UINT32_MAX);

@@ -70,8 +70,4 @@ int job_rc(const struct job *job);
 
 void job_free(struct job *job);
 
-/* Put the fields outcome, status and stderr of r into op, which borrows from r.
- * 0 or -EINVAL. */
-int job_put_outcome(const struct record *r, struct ring_op *op);
-
 #endif

@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "fs/ctl/hold.h"
-#include "fs/ctl/job.h"
+#include "fs/ctl/outcome.h"
 #include "fs/ctl/session_impl.h"
 #include "fs/keys/attempts.h"
 #include "fs/keys/attributes.h"
@@ -505,7 +505,7 @@ static void settle(struct session *s, const struct record *r,
 	const struct ring_key *key =
 		a != NULL ? ring_find_id(s->tree->ring, a->id) : NULL;
 	struct span why = record_get(r, "why");
-	int rc = why.len > RING_ERROR_MAX ? -EFBIG : job_put_outcome(r, &op);
+	int rc = why.len > RING_ERROR_MAX ? -EFBIG : outcome_parse(r, &op);
 
 	if (key == NULL || a->is_settling)
 		rc = key == NULL ? -ENOENT : -EBUSY;
@@ -522,7 +522,7 @@ static void settle(struct session *s, const struct record *r,
 		op.note_len = (uint32_t)why.len;
 	}
 	if (type == RING_RETURN && !worker_has_begun(a->worker))
-		offers_keep_place(takers_offers(s->tree), key);
+		offers_keep_place(worker_offers(s->tree), key);
 	if (type == RING_KEEP)
 		brief_lend(key, &op.args);
 	if (s->brake.limit > 0 && op.note_len > 0 && !op.args.is_excused) {

@@ -191,7 +191,7 @@ void session_send_refused(struct session *s, const struct ring_key *key, int rc)
 /* Report the keys that s does not trust, until there are too many. */
 void session_send_skipped(struct session *s)
 {
-	const struct offers *offers = takers_offers(s->tree);
+	const struct offers *offers = worker_offers(s->tree);
 	const struct ring_key *keys[SKIPPED_MAX];
 
 	if (s->risky_version >= offers->risky_version)

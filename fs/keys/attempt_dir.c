@@ -117,7 +117,7 @@ static void end_attempt(struct call *c, const struct ring_key *key,
 {
 	restrict_to(c, key);
 	call_set_op(c, type);
-	worker_explain(c, key);
+	worker_explain(c, key, type);
 	if (c->to != NULL)
 		sharing_commit(c, NULL);
 	else /* An unlink locks only the attempt's own directory. */

@@ -9,7 +9,6 @@
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
 #include "fs/keys/remind.h"
-#include "fs/keys/worker.h"
 #include "fs/posix/permit.h"
 #include "fs/vfs/sharing.h"
 #include "fs/workarounds/workarounds.h"
@@ -108,7 +107,6 @@ static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
 	c->op.id = key->id;
 	c->op.token = key->token;
 	c->op.args.is_unsupervised = op == RING_TAKE;
-	worker_explain(c, key);
 	return 0;
 }
 

@@ -44,10 +44,10 @@ struct takers {
 	bool are_files_stopped;
 
 	/* The top level. */
-	struct taker *idle; /* next in turn first */
-	struct offers offers;
-	bool is_paused;	 /* until again_ms */
-	bool is_counted; /* as an idle worker */
+	struct taker *idle;    /* next in turn first */
+	struct offers *offers; /* borrowed from worker.c */
+	bool is_paused;	       /* until again_ms */
+	bool is_counted;       /* as an idle worker */
 	/* See awaits_event(). */
 	uint64_t event_until_ms;
 	size_t n_events;
@@ -140,7 +140,7 @@ static void on_missed(struct taker *k, uint64_t id, int rc)
 	struct takers *takers = takers_of(k->tree);
 	const struct ring_key *key = ring_find_id(k->tree->ring, id);
 
-	offers_defer(&takers->offers, k->tree->ring, id);
+	offers_defer(takers->offers, k->tree->ring, id);
 	takers->is_paused |= rc != -ENOENT;
 	ask_later(takers);
 	if (k->config.on_taken == NULL) {
@@ -259,11 +259,11 @@ static void serve_idle(struct tree *t, enum ring_health health)
 	struct takes *takes = NULL;
 	struct taker *k = takers->idle;
 
-	while (k != NULL && !offers_are_exhausted(&takers->offers)) {
+	while (k != NULL && !offers_are_exhausted(takers->offers)) {
 		const struct ring_key *key = NULL;
 
 		if (is_served(k, served))
-			key = offers_pop(&takers->offers, t->ring,
+			key = offers_pop(takers->offers, t->ring,
 					 k->config.trust);
 		else
 			ask_later(takers);
@@ -275,7 +275,7 @@ static void serve_idle(struct tree *t, enum ring_health health)
 		if (found != NULL)
 			add_take(&takes, found, key);
 		else if (key != NULL)
-			offers_defer(&takers->offers, t->ring, key->id);
+			offers_defer(takers->offers, t->ring, key->id);
 	}
 	submit_takes(t, &takes);
 }
@@ -286,24 +286,19 @@ void takers_dispatch(struct tree *t)
 	struct ring_status s;
 
 	if (takers->idle == NULL || takers->is_paused || t->draining ||
-	    t->is_held || offers_are_exhausted(&takers->offers))
+	    t->is_held || offers_are_exhausted(takers->offers))
 		return;
 	ring_status(t->ring, &s);
 	takers->is_paused = !s.is_shown || s.health == RING_STOPPING;
 	if (!takers->is_paused)
 		serve_idle(t, s.health);
-	if (takers->is_paused || takers->offers.deferred.n > 0)
+	if (takers->is_paused || takers->offers->deferred.n > 0)
 		ask_later(takers);
 }
 
 void takers_reconsider(struct tree *t)
 {
-	offers_restore(&takers_of(t)->offers);
-}
-
-struct offers *takers_offers(const struct tree *t)
-{
-	return &takers_of(t)->offers;
+	offers_restore(takers_of(t)->offers);
 }
 
 /* Only a taker that the dispatcher could not serve is idle. If the others counted, the
@@ -423,7 +418,7 @@ static void ask_again(struct takers *takers)
 {
 	takers->again_ms = 0;
 	takers->is_paused = false;
-	offers_restore(&takers->offers);
+	offers_restore(takers->offers);
 	for (struct taker *k = takers->refused, *next = NULL; k; k = next) {
 		next = k->next;
 		ask_queue(k);
@@ -444,10 +439,10 @@ uint64_t takers_tick(struct tree *t, uint64_t now_ms)
 void takers_on_change(struct tree *t, const struct ring_change *change)
 {
 	struct takers *takers = takers_of(t);
-	bool was_empty = takers->offers.ready.n == 0;
+	bool was_empty = takers->offers->ready.n == 0;
 
-	offers_on_change(&takers->offers, t->ring, change);
-	if (was_empty && takers->offers.ready.n > 0 && takers->idle != NULL) {
+	offers_on_change(takers->offers, t->ring, change);
+	if (was_empty && takers->offers->ready.n > 0 && takers->idle != NULL) {
 		takers->event_until_ms = boot_ms() + AGAIN_MS;
 		takers->n_events = 0;
 	}
@@ -470,12 +465,12 @@ bool takers_are_busy(const struct tree *t)
 void takers_init(struct tree *t)
 {
 	*tree_data(t, TREE_TAKE) = xcalloc(1, sizeof(struct takers));
+	takers_of(t)->offers = worker_offers(t);
 }
 
 void takers_finish(struct tree *t)
 {
 	assert(takers_of(t)->asking == NULL && takers_of(t)->refused == NULL &&
 	       takers_of(t)->idle == NULL && takers_of(t)->stopped == NULL);
-	offers_finish(&takers_of(t)->offers);
 	free(takers_of(t));
 }

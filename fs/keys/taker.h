@@ -45,7 +45,6 @@ uint64_t taker_pending_id(const struct taker *k);
 void takers_dispatch(struct tree *t);
 /* Offer the skipped keys again now, because must_skip() may have changed. */
 void takers_reconsider(struct tree *t);
-struct offers *takers_offers(const struct tree *t);
 
 /* From now on, keep the unsupervised takers waiting without asking for keys. A take by
  * name that is being committed is still delivered. Start no taker with is_nowait then. */

@@ -11,6 +11,7 @@
 #include "fs/keys/attributes.h"
 #include "fs/keys/discards.h"
 #include "fs/keys/keyfile.h"
+#include "fs/keys/keyfile_impl.h"
 #include "fs/keys/maker.h"
 #include "fs/keys/parked.h"
 #include "fs/keys/remind.h"
@@ -266,6 +267,16 @@ static const struct files held_files = {
 	.remove_xattr = attributes_remove,
 };
 
+static void owned_rename(struct call *c)
+{
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, c->name);
+
+	if (key != NULL)
+		worker_explain(c, key, keyfile_move_op(RING_VIEW_OWNED, c->to));
+	keyfile_move(c);
+}
+
 const struct dir dir_owned = {
 	.which = TREE_OWNED,
 	.name = "owned",
@@ -276,7 +287,7 @@ const struct dir dir_owned = {
 	.unlink = keyfile_finish,
 	.receive = owned_receive,
 	.move = owned_move,
-	.rename = keyfile_move,
+	.rename = owned_rename,
 	.on_change = abandoned_on_change,
 	.on_activity = abandoned_on_activity,
 	.on_unlock = abandoned_on_unlock,

@@ -13,7 +13,6 @@
 #include "fs/keys/keyfile.h"
 #include "fs/keys/remind.h"
 #include "fs/keys/take_core.h"
-#include "fs/keys/taker.h"
 #include "fs/posix/permit.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -54,6 +53,7 @@ struct workers {
 	struct worker *by_token;
 	struct worker *kept;  /* the one with the least until_ms first */
 	uint64_t reserved_ms; /* when a reservation was last committed */
+	struct offers offers;
 };
 
 static struct workers *workers_of(struct tree *t)
@@ -63,6 +63,11 @@ static struct workers *workers_of(struct tree *t)
 	if (*all == NULL)
 		*all = xcalloc(1, sizeof(**all));
 	return *all;
+}
+
+struct offers *worker_offers(struct tree *t)
+{
+	return &workers_of(t)->offers;
 }
 
 /* ---- Holding ---- */
@@ -221,7 +226,7 @@ static void give_back(struct worker *w, struct call *c)
 	if (w->lock != NULL)
 		tree_lock_renew(w->tree, w->lock->id, 0);
 	if (!w->has_begun)
-		offers_keep_place(takers_offers(w->tree), key);
+		offers_keep_place(worker_offers(w->tree), key);
 	struct ring_op op = giving(w, key);
 
 	if (w->is_stopped && w->has_begun)
@@ -444,10 +449,11 @@ void worker_set_error(struct worker *w, const struct take_error *error)
 	w->error = error;
 }
 
-void worker_explain(struct call *c, const struct ring_key *key)
+void worker_explain(struct call *c, const struct ring_key *key,
+		    enum ring_op_type type)
 {
-	if ((c->op.type != RING_GIVE && c->op.type != RING_PARK) ||
-	    c->op.args.is_excused || !ring_key_is_running(key))
+	if ((type != RING_GIVE && type != RING_PARK) || c->op.args.is_excused ||
+	    !ring_key_is_running(key))
 		return;
 	const struct ring_bytes why = error_of(worker_of_key(c->tree, key));
 
@@ -674,5 +680,6 @@ void worker_finish(struct tree *t)
 	struct workers *all = workers_of(t);
 
 	assert(all->kept == NULL);
+	offers_finish(&all->offers);
 	free(all);
 }

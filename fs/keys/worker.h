@@ -24,6 +24,7 @@
 #ifndef FS_KEYS_WORKER_H
 #define FS_KEYS_WORKER_H
 
+#include "fs/keys/offers.h"
 #include "fs/keys/take_error.h"
 #include "fs/vfs/vfs.h"
 
@@ -50,8 +51,11 @@ void worker_adopt(struct call *c, struct worker *w);
 void worker_stop(struct worker *w);
 /* Use error as the reason if the attempt of w fails. It is borrowed until w ends. */
 void worker_set_error(struct worker *w, const struct take_error *error);
-/* If the operation of c gives back or parks key, add the error of the key's worker. */
-void worker_explain(struct call *c, const struct ring_key *key);
+/* If type gives back or parks key, add the error of the key's worker to c->op. */
+void worker_explain(struct call *c, const struct ring_key *key,
+		    enum ring_op_type type);
+/* Return the order in which workers get the keys of the top level. */
+struct offers *worker_offers(struct tree *t);
 /* Return the key of w, or NULL if it is lost. */
 const struct ring_key *worker_key(const struct worker *w);
 /* Return whether a worker has taken or reserved key. */

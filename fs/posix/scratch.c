@@ -290,10 +290,12 @@ static bool fits(struct usage used, size_t n, struct usage limit,
 	if (n == 0 ? used.n_files < limit.n_files
 		   : used.n_bytes + n <= limit.n_bytes)
 		return true;
-	log_warning("user %u has reached the limit of %zu scratch files or %zu "
-		    "MiB per %s; remove unused temporary files, which 'ls -A' "
-		    "lists",
-		    uid, limit.n_files, limit.n_bytes >> 20, scope);
+	log_warning_in(
+		NULL, 0,
+		"user %u has reached the limit of %zu scratch files or %zu "
+		"MiB per %s; remove unused temporary files, which 'ls -A' "
+		"lists",
+		uid, limit.n_files, limit.n_bytes >> 20, scope);
 	return false;
 }
 

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT */
+/* Parses the fields of a record that say how an attempt has ended. */
+#ifndef FS_CTL_OUTCOME_H
+#define FS_CTL_OUTCOME_H
+
+#include "fs/ctl/record.h"
+#include "ring/queues.h"
+
+/* Put those fields of r into op, which borrows from r. Returns 0 or -EINVAL. */
+int outcome_parse(const struct record *r, struct ring_op *op);
+
+/* The same for the field `fingerprint` alone. */
+int outcome_parse_fingerprint(const struct record *r, struct ring_op *op);
+
+#endif
