@@ -14,6 +14,8 @@ CFLAGS ?= -O2 -g
 # part of the program. RAFT_ARCHIVE=FILE names its sources; else they are downloaded.
 RAFT_DIR = $O/raft
 RAFT   = $(RAFT_DIR)/libraft.a
+# Where the archive of `make dist` has those sources.
+DIST_RAFT = fs/packaging/libraft/source
 # As system headers, those of the libraries need not satisfy our warnings.
 PKG_CFLAGS := -I$(RAFT_DIR) $(shell $(PKG_CONFIG) --cflags $(PKGS) lmdb 2>/dev/null)
 XCFLAGS = -std=c11 $(WARN) -I. -D_GNU_SOURCE -DFUSE_USE_VERSION=314 \
@@ -54,7 +56,7 @@ $O/deps-found:
 	@CC='$(CC)' PKG_CONFIG='$(PKG_CONFIG)' fs/packaging/deps --check
 	@mkdir -p $(@D) && touch $@
 # A build in another folder reuses the download. make exports the user's flags by itself.
-$(RAFT): export RAFT_ARCHIVE ?= $(wildcard build/raft/source)
+$(RAFT): export RAFT_ARCHIVE ?= $(firstword $(wildcard $(DIST_RAFT) build/raft/source))
 $(RAFT): | $O/deps-found
 	@CC='$(CC)' AR='$(AR)' SAN='$(SAN)' fs/packaging/raft $(@D)
 $O/%.o: %.c Makefile $(RAFT) | $O/deps-found
@@ -95,6 +97,7 @@ Build:
 Install (fs/packaging/install.mk):
   install        install below prefix=$(prefix); DESTDIR= is supported
   uninstall      remove what install has installed
+  dist           make a source archive that builds without a network
   deb            build a Debian package
   rpm            build an rpm
 Test (tests/README.md has all targets):

@@ -83,4 +83,9 @@ rpm:
 	@fs/packaging/deps rpm
 	@echo "make: building the package, which takes a minute or two"
 	@fs/packaging/rpm $(VERSION)
-.PHONY: install uninstall deb rpm
+# The committed HEAD with the sources of libraft, build/ringfs-VERSION.tar.gz. It builds
+# without a network. Building the library has verified its sources.
+dist: $(RAFT)
+	git archive --prefix=ringfs-$(VERSION)/$(dir $(DIST_RAFT)) --add-file=$(RAFT_DIR)/source \
+		--prefix=ringfs-$(VERSION)/ -o build/ringfs-$(VERSION).tar.gz HEAD
+.PHONY: install uninstall dist deb rpm

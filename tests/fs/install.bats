@@ -288,3 +288,18 @@ pin_small_library() {
 	grep -qx install <<<"$targets"
 	for target in $targets; do grep -qr "^$target:" --include=Makefile --include='*.mk' src; done
 }
+
+@test "the archive of make dist builds libraft without a network" {
+	need root unshare git
+	make_source
+	cp "$ROOT"/fs/packaging/{deps,raft} src/fs/packaging/
+	git -C src init -q
+	git -C src add Makefile fs tests
+	git -C src -c user.name=test -c user.email=test@ringfs.example commit -qm test
+	cp -r "$ROOT/build/raft" src/build/
+	make -s -C src dist
+	tar -xf src/build/ringfs-*.tar.gz
+	cd ringfs-*
+	[ ! -e build ]
+	unshare --net make -s CFLAGS=-O0 build/raft/libraft.a
+}
