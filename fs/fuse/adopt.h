@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The tree of a persistent mount, which earlier daemons may have served.
+/* Takes over a persistent mount that earlier daemons may have served.
  *
- * The kernel still has their node ids and handles. Ids that come from the log mean
- * the same to every daemon (but see fs/vfs/generation.h). All others, and all handles, are counted from
- * tree_config.first_id, so this daemon never takes an old one for its own.
+ * The kernel still has node ids and file handles from those daemons. Ids that
+ * come from the Raft log mean the same to every daemon (but see
+ * fs/vfs/generation.h). All other ids, and all handles, start at
+ * tree_config.first_id, so they never collide with old ones.
  *
  * Thread: the loop. */
 #ifndef FS_FUSE_ADOPT_H
@@ -14,16 +15,17 @@
 
 struct fuse_in_header;
 
-/* Continue from the journal of the last daemon, and tell watchers what has
- * changed. Call this right after tree_create(). */
+/* Restore the state in the previous daemon's journal, and raise inotify events
+ * for what has changed. Call this right after tree_create(). */
 void adopt_replay(struct tree *t, struct bytes_in records);
 
-/* Add the present state to j, and all changes from now on. j is borrowed until
- * the next call, and may be NULL. */
+/* Write the current state to the journal j, and append all later changes. j is
+ * borrowed until the next call, and may be NULL. */
 void adopt_record(struct tree *t, struct journal *j);
 
-/* Look at a request of len bytes before it is handled. Returns 0, or ENOTCONN if it
- * is about a file that was opened under an earlier daemon. */
+/* Check a request of len bytes before it is dispatched, and journal its poll
+ * handle, if any. Returns 0, or ENOTCONN if the request refers to an open file or
+ * a key's inode from an earlier daemon. */
 int adopt_screen(struct tree *t, const struct fuse_in_header *in, size_t len);
 
 #endif

@@ -5,18 +5,18 @@
 
 #include "fs/vfs/tree.h"
 
-/* Their userdata is the tree. */
+/* The session's userdata must be the struct tree. */
 extern const struct fuse_lowlevel_ops tree_ops;
 
-/* ---- Takeover by another process (passed.c) ---- */
+/* ---- Handover during an upgrade (passed.c) ---- */
 
-/* Return whether something is under way that cannot be saved. It ends soon,
- * even if no request is received. */
+/* Return whether an operation that cannot be saved is in progress. Such an
+ * operation ends soon, even if the daemon reads no more requests. */
 bool tree_is_busy(const struct tree *t);
 
-/* Save the tree; and restore it, right after tree_create(). Return 0 or
- * -EBADMSG. tree_save() writes the format of ringfs 1.0.0, and may be used only
- * if tree_fits_fixed(). */
+/* tree_save_tagged() serializes the tree. tree_save() does so in the fixed format
+ * of ringfs 1.0.0, and requires tree_fits_fixed(). Call tree_load() right after
+ * tree_create(); it returns 0 or -EBADMSG. */
 struct buf;
 struct bytes_in;
 void tree_save_tagged(struct tree *t, struct buf *out);

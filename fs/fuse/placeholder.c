@@ -14,11 +14,12 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* Node ids and handles are counted from here. The tree uses neither, and ignores
- * it when the kernel forgets such a node (fs/vfs/node.c). */
+/* The placeholder's first node id and file handle. The tree does not use this
+ * range, and ignores a FORGET for such a node (fs/vfs/node.c). */
 #define FIRST_ID (UINT64_C(254) << 56)
 
-/* An open file keeps its contents until the reason has changed this often. */
+/* Number of reason texts kept. An open file reads the text from the time of its
+ * open, or fails with ESTALE once that text has been dropped. */
 #define N_REASONS 8
 
 #define OPCODE_STATX 52 /* missing from the headers of Linux before 6.6 */
@@ -33,9 +34,9 @@ enum entry {
 
 struct placeholder {
 	struct placeholder_config config;
-	char *reasons[N_REASONS]; /* by handle */
-	uint64_t handle;	  /* of the latest reason */
-	uint64_t failed_handle;	  /* the first one since the failure, or 0 */
+	char *reasons[N_REASONS]; /* index: handle % N_REASONS */
+	uint64_t handle;	  /* file handle for the latest reason */
+	uint64_t failed_handle;	  /* first handle that shows "failed", or 0 */
 	bool is_retired;
 };
 
@@ -85,7 +86,8 @@ static const char *state_of(const struct placeholder *p, uint64_t handle)
 								   : "joining";
 }
 
-static void put_member(struct text *out, const char *name, const char *value)
+static void put_json_member(struct text *out, const char *name,
+			    const char *value)
 {
 	text_printf(out, ", \"%s\": ", name);
 	json_add_string(out, value, strlen(value));
@@ -97,12 +99,12 @@ static void put_json(const struct placeholder *p, const char *state,
 	text_printf(out,
 		    "{\"starting\": true, \"writable\": false, \"pid\": %d",
 		    getpid());
-	put_member(out, "name", p->config.name);
-	put_member(out, "version", VERSION);
-	put_member(out, "mountpoint", p->config.mountpoint);
-	put_member(out, "state", state);
-	put_member(out, "reason_code", state);
-	put_member(out, "reason", reason);
+	put_json_member(out, "name", p->config.name);
+	put_json_member(out, "version", VERSION);
+	put_json_member(out, "mountpoint", p->config.mountpoint);
+	put_json_member(out, "state", state);
+	put_json_member(out, "reason_code", state);
+	put_json_member(out, "reason", reason);
 	text_puts(out, "}\n");
 }
 
@@ -149,7 +151,7 @@ static int get_attributes(const struct fuse_in_header *in, struct text *out)
 	return 0;
 }
 
-static int get_statistics(struct text *out)
+static int get_statfs(struct text *out)
 {
 	const struct fuse_statfs_out reply = {
 		.st = {.bsize = 4096, .namelen = NAME_MAX}};
@@ -195,9 +197,10 @@ static int read_file(const struct placeholder *p,
 	return 0;
 }
 
-/* After ESTALE, the kernel looks the path up again, and finds the tree. */
-static int handle(struct placeholder *p, const struct fuse_in_header *in,
-		  struct text *out)
+/* A retired placeholder replies ESTALE, so that the kernel looks up the path
+ * again and reaches the real tree. */
+static int handle_request(struct placeholder *p,
+			  const struct fuse_in_header *in, struct text *out)
 {
 	switch (in->opcode) {
 	case FUSE_LOOKUP:
@@ -209,7 +212,7 @@ static int handle(struct placeholder *p, const struct fuse_in_header *in,
 	case FUSE_GETATTR:
 		return get_attributes(in, out);
 	case FUSE_STATFS:
-		return get_statistics(out);
+		return get_statfs(out);
 	case FUSE_ACCESS:
 	case FUSE_FLUSH:
 	case FUSE_RELEASE:
@@ -231,7 +234,7 @@ bool placeholder_answer(struct placeholder *p, int device,
 
 	if (p->is_retired && in->nodeid - FIRST_ID >= N_ENTRIES)
 		return false;
-	int error = handle(p, in, &reply);
+	int error = handle_request(p, in, &reply);
 
 	if (error == EAGAIN && p->failed_handle != 0)
 		error = EIO;

@@ -14,7 +14,7 @@
 #include "fs/posix/proc.h"
 #include "fs/vfs/inspector.h"
 
-#define SYSTEM_CALL_MS 2000 /* until a preempted caller sleeps */
+#define SYSTEM_CALL_MS 2000 /* longest wait for a preempted caller to sleep */
 
 struct failed_open {
 	int error;
@@ -24,7 +24,7 @@ struct failed_open {
 
 /* Check whether the first argument of the caller's system call is a fanotify
  * descriptor. Thread: a helper. */
-static void inspect(void *facts, size_t size)
+static void detect_scanner(void *facts, size_t size)
 {
 	struct failed_open *o = facts;
 	char text[64], link[32];
@@ -54,7 +54,7 @@ void scanner_open_or_fail(struct call *c, int error)
 	const struct failed_open o = {.error = error, .tid = c->pid};
 
 	if (error == ENOENT || error == ESTALE)
-		inspector_ask(call_detach(c), &o, sizeof(o), inspect,
+		inspector_ask(call_detach(c), &o, sizeof(o), detect_scanner,
 			      on_inspected);
 	else
 		fuse_reply_err(c->req, error);

@@ -4,7 +4,8 @@
 #define FS_VFS_BOUNDS_H
 
 enum {
-	/* The swap file of an editor for the longest note has 130 kB. */
+	/* Limits on temporary files, in total and per user. An editor's swap file
+	 * for the longest note takes 130 kB. */
 	SCRATCH_FILES = 8192,
 	SCRATCH_BYTES = 64 << 20,
 	SCRATCH_USER_FILES = 2048,
@@ -14,9 +15,9 @@ enum {
 	QUOTA_BYTES = 64 << 20,
 };
 
-/* For ctl. */
+/* Limits on a batch that is written to ctl. */
 #define BATCH_LINE_MAX	(4096 + 255)	   /* bytes in a record */
 #define BATCH_BYTES_MAX (50 * 1024 * 1024) /* bytes in a whole batch */
-#define BATCH_OPS_MAX	200000		   /* ring operations in it */
+#define BATCH_OPS_MAX	200000		   /* ring operations in a batch */
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Requests of the kernel, until they are answered. Thread: the loop. */
+/* The state of a FUSE request, from its arrival until the reply. Thread: the
+ * loop. */
 #ifndef FS_VFS_CALL_H
 #define FS_VFS_CALL_H
 
@@ -26,12 +27,12 @@ enum call_what {
 struct call {
 	struct tree *tree;
 	struct held *held; /* NULL: answered, but the ring is not done yet */
-	fuse_req_t req;	   /* that of held, or NULL */
+	fuse_req_t req;	   /* held->req, or NULL */
 	enum call_what what;
-	const struct dir *dir; /* that of the request, or of the file */
+	const struct dir *dir; /* directory of the name or file */
 	const struct dir *to;  /* target directory of a rename */
 	const struct files *files;
-	uint32_t queue;	 /* of dir and to */
+	uint32_t queue;	 /* queue that contains dir and to */
 	uint64_t dir_id; /* id of the directory that contains name */
 	uint64_t id;
 	char name[RING_NAME_MAX + 1];
@@ -42,14 +43,14 @@ struct call {
 	struct handle *handle;
 	struct fuse_file_info fi;
 	size_t size;
-	off_t offset;	/* of a read */
+	off_t offset;	/* file offset of a read */
 	bool is_stream; /* the file is read and written in parallel */
 
 	/* For call_wait(). */
 	bool may_repeat;   /* it is safe to repeat after an upgrade */
-	bool is_long;	   /* a signal ends it at once */
-	uint64_t limit_ms; /* when it stops waiting; or 0 */
-	int expired;	   /* errno at that time */
+	bool is_long;	   /* a signal ends the wait at once */
+	uint64_t limit_ms; /* deadline of the wait, or 0 */
+	int expired;	   /* errno to reply at the deadline */
 	int drained;	   /* errno if the mount ends; 0: ETIMEDOUT */
 
 	/* The views (bit sets of 1 << enum ring_view) in which the kernel
@@ -64,7 +65,7 @@ struct call {
 	/* Private to call.c. */
 	unsigned heard_creates, heard_deletes, heard_modifies;
 	struct ring_op op; /* filled in by the handler, for call_commit() */
-	struct text note;  /* memory of op.note */
+	struct text note;  /* buffer that op.note points to */
 	size_t n_bytes;	   /* size of the note, for quota.h */
 	struct ring_request request;
 	void (*done)(struct call *c, int rc);
@@ -77,7 +78,7 @@ struct call {
 	bool waits;
 };
 
-/* Make a call for the kernel's request. Never NULL; ends with call_reply(). */
+/* Create a call for req. Never returns NULL. call_reply() frees the call. */
 struct call *call_make(fuse_req_t req, enum call_what what);
 /* Like call_make(), for a request about name in the directory at, or about the
  * attribute name of the file at. */
@@ -93,14 +94,15 @@ void call_reply_bytes(struct call *c, const void *bytes, size_t n);
 
 /* Answer a CALL_READ of a file whose contents are text. */
 void call_reply_slice(struct call *c, const struct text *text);
-/* The same for the handle's text. A read from the beginning renders it anew. */
+/* Answer a CALL_READ from the handle's text. A read at offset 0 renders the text
+ * again first. */
 void call_reply_text(struct call *c);
 
 /* Submit c->op to the ring. Then done(c, rc) is called, which must end with
  * call_reply(); if done is NULL, call_reply() is called directly. If the caller
- * has too much under way (-ENOSPC), this happens inside this function. done is
- * not called if the call was interrupted in the meantime. Data borrowed by op
- * may be released when this function returns. */
+ * is over its quota (-ENOSPC), that happens before this function returns. done is
+ * not called if the call was interrupted in the meantime. Data borrowed by op may
+ * be released when this function returns. */
 void call_commit(struct call *c, void (*done)(struct call *c, int rc));
 
 /* Return the result for a call whose last step had the result rc, but whose earlier
@@ -139,13 +141,15 @@ void call_wait(struct call *c, void (*left)(void *data), void *data);
  * time of requests, it gets EAGAIN before that (fuse 9). */
 void call_wait_long(struct call *c, void (*left)(void *data), void *data);
 
-/* Answer the blocked call c now. When the ring answers, c is only released. */
+/* Fail the blocked call c now, without waiting for the ring. When the ring's
+ * result arrives, c is freed without a second reply. */
 void call_leave(struct call *c, int error);
 
-/* Call this after replying to c->req directly. It becomes NULL. */
+/* Call this after replying to c->req directly. It sets c->req to NULL. */
 void call_note_reply(struct call *c);
 
-/* Give c, which has no request, the request h; and take its request away again. */
+/* call_attach() makes h the request of c, which must have none. call_detach()
+ * removes the request from c and returns it unanswered. */
 void call_attach(struct call *c, struct held *h);
 struct held *call_detach(struct call *c);
 
@@ -154,7 +158,8 @@ static inline bool call_is_interrupted(const struct call *c)
 	return c->held != NULL && held_is_interrupted(c->held);
 }
 
-/* Block c, which has no request, until call_go_on(). Its events are held back. */
+/* Block c, which has no request, until call_go_on(). Its inotify events are
+ * deferred. */
 void call_suspend(struct call *c);
 
 /* Unblock c once none of its requests is pending. The caller must then use
@@ -184,15 +189,15 @@ void call_set_op(struct call *c, enum ring_op_type type);
  * name. Then received(c, rc) is called, which must end with call_reply(). */
 void call_hand_over(struct call *c, const char *name, const struct text *text,
 		    void (*received)(struct call *c, int rc));
-/* End a receive(). */
+/* Complete the receive() operation of a struct dir with the result rc. */
 void tree_received(struct call *c, int rc);
 
 /* Parse the value of an extended attribute as a decimal number of at most 9
  * digits. Returns 0 if the value is invalid. */
 uint64_t xattr_number(const char *value, size_t len);
 
-/* For struct files: accept every change of attributes without effect, because
- * cp -p, install, touch and the `>` of a shell make them. */
+/* A setattr() for struct files that succeeds and changes nothing. cp -p, install,
+ * touch and the shell's `>` all set attributes, and must not fail. */
 void xattr_accept(struct call *c, const struct stat *st, int to_set);
 
 #endif

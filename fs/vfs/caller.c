@@ -7,7 +7,7 @@
 
 #include "fs/vfs/vfs.h"
 
-#define SWEEP_MIN 256 /* new records between two sweeps */
+#define SWEEP_MIN 256 /* minimum of new records between two sweeps */
 
 struct caller *caller_find(const struct tree *t, pid_t tid)
 {
@@ -37,12 +37,12 @@ void caller_reply_error(fuse_req_t req, int error)
 	fuse_reply_err(req, error);
 }
 
-static bool is_needed(const struct caller *c)
+static bool is_in_use(const struct caller *c)
 {
 	return c->retry != NULL || kill(c->tid, 0) == 0 || errno != ESRCH;
 }
 
-static void destroy(struct caller *c)
+static void free_caller(struct caller *c)
 {
 	assert(c->retry == NULL);
 	free(c->late_name);
@@ -51,17 +51,17 @@ static void destroy(struct caller *c)
 	free(c);
 }
 
-static void sweep(struct tree *t, bool keeps_needed)
+static void remove_callers(struct tree *t, bool keeps_used)
 {
 	struct caller *c = t->callers;
 
 	HASH_CLEAR(hh, t->callers);
 	for (struct caller *next = NULL; c != NULL; c = next) {
 		next = c->hh.next;
-		if (keeps_needed && is_needed(c))
+		if (keeps_used && is_in_use(c))
 			HASH_ADD_INT(t->callers, tid, c);
 		else
-			destroy(c);
+			free_caller(c);
 	}
 	t->n_swept_callers = HASH_COUNT(t->callers);
 }
@@ -69,10 +69,10 @@ static void sweep(struct tree *t, bool keeps_needed)
 void caller_sweep(struct tree *t)
 {
 	if (HASH_COUNT(t->callers) >= 2 * t->n_swept_callers + SWEEP_MIN)
-		sweep(t, true);
+		remove_callers(t, true);
 }
 
 void caller_finish(struct tree *t)
 {
-	sweep(t, false);
+	remove_callers(t, false);
 }

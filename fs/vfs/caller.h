@@ -16,27 +16,29 @@ struct caller {
 	pid_t tid;
 
 	/* After ESTALE, the kernel retries the system call, but only once (fuse 5). */
-	bool has_retried; /* since its last change of a key */
+	bool has_retried; /* got ESTALE since it last changed a key */
 
-	/* sharing.c. A retry keeps the record. */
+	/* For sharing.c. The record is not freed while retry is set. */
 	struct retry *retry;
 	bool names_target; /* its last rename looked up the target directory */
 
-	/* fuse/rename.c: the key that its last lookups have named. */
+	/* For fuse/rename.c: the key that the thread looked up last. */
 	struct found_key {
 		fuse_ino_t dir;	  /* 0: none */
-		uint64_t hash;	  /* of the name */
-		bool was_refused; /* in another directory, with ESTALE */
+		uint64_t hash;	  /* hash of the key's name */
+		bool was_refused; /* got ESTALE in another directory */
 	} found;
 
-	/* keys/views.c: until then, an open in keys/ is a retry. */
+	/* For keys/views.c: an open in keys/ before this time counts as a retry. */
 	uint64_t reopen_until_ms;
 
-	/* keys/worker.c: until then, it finds this name in recover/. */
+	/* For keys/worker.c: until this time, the thread's lookups of late_name
+	 * in recover/ succeed (fuse 12). */
 	uint64_t late_until_ms;
 	char *late_name; /* freed with the record */
 
-	/* keys/draft.c: the last file that it has sent, and whether it retries an open. */
+	/* For keys/draft.c: the draft that the thread submitted last, and whether
+	 * the thread is retrying an open. */
 	uint64_t draft_number, draft_ms;
 	bool reopens_draft;
 
@@ -56,7 +58,8 @@ struct caller *caller_of(struct tree *t, pid_t tid);
  * must be sent with this function. */
 void caller_reply_error(fuse_req_t req, int error);
 
-/* Forget the threads that have exited, whenever the table has doubled. */
+/* Free the records of threads that have exited. Does nothing until the table has
+ * doubled in size since the last sweep. */
 void caller_sweep(struct tree *t);
 void caller_finish(struct tree *t);
 

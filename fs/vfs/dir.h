@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a directory of the tree consists of.
+/* The interface that each directory of the filesystem implements.
  *
  * A directory has one `const struct dir` and, for the files in it, one `const
  * struct files`. Both are tables of functions. A missing function (NULL)
@@ -89,12 +89,13 @@ struct files {
 	 * c->size, then call call_reply(c, 0). NULL: attr or render has it. */
 	void (*get_size)(struct call *c);
 
-	/* Add the whole contents. Called when the file is opened, for the text
-	 * of the handle, and for the size in every getattr unless attr has set
-	 * one: keep it cheap. 0 or -ENOENT. NULL: the file is empty. */
+	/* Append the file's contents to out. Called at each open, and to find the
+	 * size in each getattr unless attr() has set one, so keep it cheap. 0 or
+	 * -ENOENT. NULL: the file is empty. */
 	int (*render)(struct tree *t, uint64_t id, struct text *out);
 
-	/* Add the target of a symbolic link. 0 or -ENOENT. NULL: EINVAL. */
+	/* Append the target of a symbolic link to out. 0 or -ENOENT. NULL:
+	 * EINVAL. */
 	int (*readlink)(struct tree *t, uint64_t id, struct text *out);
 
 	/* Open the file: c->handle exists with an empty text, and c->fi.flags
@@ -115,7 +116,7 @@ struct files {
 	 * NULL: EPERM. */
 	void (*setattr)(struct call *c, const struct stat *st, int to_set);
 
-	/* NULL: 0. */
+	/* Handle fsync(2). NULL: it succeeds. */
 	int (*fsync)(struct tree *t, struct handle *h);
 
 	/* Called for each poll(2), before is_readable(). It must not answer req. */
@@ -125,9 +126,9 @@ struct files {
 	 * is always readable. */
 	bool (*is_readable)(const struct handle *h);
 
-	/* A copy of the open file c->handle, which is open for writing, is
-	 * closed; close(2) waits for the reply. NULL: do nothing; the kernel
-	 * does not even ask. */
+	/* Called for each close(2) of a descriptor of c->handle, if that is open
+	 * for writing. close(2) waits for the reply. NULL: the kernel sends no
+	 * FLUSH. */
 	void (*flush)(struct call *c);
 
 	/* Handle flock(2) of c->handle, if the lock is not local to this
@@ -135,9 +136,9 @@ struct files {
 	 * NULL: use a local lock. */
 	void (*flock)(struct call *c, int op);
 
-	/* Determine the local lock of an open file: the lock belongs to node id
-	 * *ino, and expires when the version changes. 0, -ESTALE; -ENOLCK:
-	 * there is none. NULL: the file's own lock. */
+	/* Choose the local lock for an open file. The lock belongs to the node id
+	 * *ino, and expires when *version changes. Returns 0, -ESTALE, or -ENOLCK
+	 * if the file cannot be locked. NULL: lock the file's own inode. */
 	int (*lock)(struct tree *t, const struct handle *h, uint64_t *ino,
 		    uint64_t *version);
 
@@ -149,13 +150,14 @@ struct files {
 	void (*save)(struct tree *t, const struct handle *h, struct buf *out);
 	void (*load)(struct tree *t, struct handle *h, struct bytes_in *in);
 
-	/* The names of the attributes, terminated by NULL, and a function that
-	 * adds the value of one, without newline. 0; -ENODATA (also for unknown
-	 * names; then it is not listed) or -ENOENT. */
+	/* xattr_names lists the extended attributes, and ends with NULL. xattr()
+	 * appends the value of one to out, without a newline. It returns 0,
+	 * -ENOENT, or -ENODATA for an attribute that is unset or unknown.
+	 * listxattr(2) omits those. */
 	const char *const *xattr_names;
 	int (*xattr)(struct tree *t, uint64_t id, const char *name,
 		     struct text *out);
-	/* The same, for a caller who may not read the file's private queue.
+	/* Like xattr(), for a caller who may not read the file's private queue.
 	 * NULL: EACCES. */
 	int (*public_xattr)(struct tree *t, uint64_t id, const char *name,
 			    struct text *out);
@@ -169,8 +171,8 @@ enum {
 	/* Mode 0775 if there is a group, else 0755. Names with a leading dot
 	 * are scratch files. (Other directories always have 0755.) */
 	DIR_WRITABLE = 1,
-	DIR_HERALDED = 2,    /* changes in it may be announced */
-	DIR_BEST_EFFORT = 4, /* ... and dropped when too many wait */
+	DIR_HERALDED = 2,    /* the herald raises inotify events in it */
+	DIR_BEST_EFFORT = 4, /* events are dropped if too many are queued */
 	/* Not a directory, but a file in the root. Each lookup gives it another
 	 * id, so that each open has a node of its own, because the kernel locks
 	 * the node during a write. With DIR_CONSTANT, each queue has only one id.
@@ -178,7 +180,7 @@ enum {
 	DIR_IS_FILE = 8,
 	DIR_SERIALS = 16,   /* ids have a serial number above DIR_ID_BITS */
 	DIR_REWRITTEN = 32, /* a MODIFY includes a CLOSE_WRITE */
-	DIR_DELAYED = 64,   /* announced some ms later, if still true */
+	DIR_DELAYED = 64,   /* events wait some ms; outdated ones are dropped */
 	/* Files in it have mode 0664 if there is a group, else 0644. Whoever may
 	 * write one may call its setattr, which must store no attributes. */
 	DIR_SHARED = 128,
@@ -217,7 +219,8 @@ enum {
 /* A directory. Each function may be NULL. */
 struct dir {
 	enum tree_dir which;
-	/* Unique. What comes before a slash is not shown. */
+	/* A unique name. If it contains a slash, users see only the part after
+	 * it. */
 	const char *name;
 	/* Below this feature level the directory is empty, and the daemon can
 	 * be downgraded to a release that lacks it. Such directories come
@@ -227,9 +230,9 @@ struct dir {
 	const struct files *files;
 	enum ring_view view; /* with DIR_VIEW */
 
-	/* If the entries are directories: their description, which is an entry
-	 * of the table that the root does not show. NULL: the entries are
-	 * files. */
+	/* If the entries are subdirectories, the struct dir that implements them.
+	 * It is in the table of directories, but the root does not list it. NULL:
+	 * the entries are files. */
 	const struct dir *below;
 
 	/* Replaces lookup() in directories where every name exists, and is
@@ -238,8 +241,8 @@ struct dir {
 	 * -ENOSPC. */
 	int (*refer)(struct tree *t, const struct node *at, const char *name,
 		     uid_t uid, uint64_t *id);
-	/* The kernel drops n references to id, an entry of this directory. Set
-	 * where refer is. */
+	/* The kernel drops n references to id, an entry of this directory.
+	 * Required if refer() is set. */
 	void (*forget)(struct tree *t, uint64_t id, uint64_t n);
 
 	/* Find the id of name in the directory at. 0 or -ENOENT. */
@@ -312,7 +315,7 @@ struct dir {
 	void (*on_hold)(struct tree *t);
 	/* On unmount, answer blocked callers that did not use call_wait(). */
 	void (*drain)(struct tree *t);
-	/* Make tree_data() when the tree is created, and release it. */
+	/* Allocate and free the directory's private data, *tree_data(). */
 	void (*init)(struct tree *t);
 	void (*finish)(struct tree *t);
 
@@ -320,8 +323,8 @@ struct dir {
 	 * restore it there, before any open file (passed.c). */
 	void (*save)(struct tree *t, struct buf *out);
 	void (*load)(struct tree *t, struct bytes_in *in);
-	/* Return whether something is under way that cannot be saved. It must
-	 * end soon. NULL: never. */
+	/* Return whether an operation is in progress that an upgrade cannot save.
+	 * The operation must end soon. NULL: never busy. */
 	bool (*is_busy)(const struct tree *t);
 };
 

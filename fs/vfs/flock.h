@@ -13,7 +13,7 @@ void tree_lock_finish(struct tree *t);
 void tree_lock_ask(fuse_req_t req, fuse_ino_t ino, struct handle *h, int op);
 /* Give h an exclusive lock, if the lock is free. */
 void tree_lock_take(struct tree *t, struct handle *h);
-/* Take the lock away from h. */
+/* Release the lock that h holds. */
 void tree_lock_drop(struct tree *t, struct handle *h);
 /* Handle the last close of h. */
 void tree_lock_close(struct tree *t, struct handle *h);
@@ -21,8 +21,8 @@ void tree_lock_close(struct tree *t, struct handle *h);
  * another version are notified. */
 void tree_lock_renew(struct tree *t, uint64_t ino, uint64_t version);
 
-/* Grant locks, and give up the places of interrupted callers that have not returned.
- * Returns when the next call is due. */
+/* Grant free locks to waiters, and drop the queue positions of interrupted
+ * callers that have not retried. Returns the time at which to call this again. */
 uint64_t tree_lock_tick(struct tree *t, uint64_t now_ms);
 void tree_lock_drain(struct tree *t);
 
@@ -44,8 +44,8 @@ const struct handle *tree_lock_next_holder(const struct tree *t, uint64_t ino,
 /* Save the local lock that h holds, and restore it. */
 void tree_lock_save(const struct handle *h, struct buf *out);
 void tree_lock_load(struct tree *t, struct handle *h, struct bytes_in *in);
-/* Return whether a place is kept for an interrupted caller, or a lock is about
- * to be granted. */
+/* Return whether a queue position is reserved for an interrupted caller, or a
+ * lock is about to be granted. */
 bool tree_lock_is_busy(const struct tree *t);
 
 #endif

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Tells the inodes of keys from those that an earlier daemon of a persistent mount
- * gave out. A descriptor from that time must not see or change a later attempt.
+/* Detects inodes of keys that the kernel got from an earlier daemon of a
+ * persistent mount. A descriptor that was opened under that daemon must not see
+ * or change a later attempt.
  *
  * A key keeps its node id across a restart, and requests such as GETXATTR name no
- * open file. But each daemon has its own generation number, so the kernel disowns
- * the old inode at the next lookup. Until then, the daemon refuses the node id.
+ * open file. But each daemon has its own generation number, so the kernel
+ * invalidates the old inode at the next lookup. Until then, the daemon refuses
+ * the node id.
  *
  * Linux compares generation numbers since 5.14 and 5.10.63 (commit 15db16837a35).
  * An older kernel keeps the inode, so after the lookup such requests reach the key.
@@ -19,10 +21,13 @@
 #include "gossip/base/buf.h"
 
 struct generation {
-	/* For all files: old readers must not share their pages. */
+	/* The inode generation of all files, not only keys. Files that were
+	 * opened under an earlier daemon must not share cached pages with new
+	 * ones. */
 	uint32_t number;
-	uint64_t last_old_key; /* the highest id when the mount was adopted */
-	/* The node ids of such keys that were looked up since. */
+	uint64_t last_old_key; /* highest key id when the mount was adopted */
+	/* Node ids of keys up to last_old_key that were looked up after the
+	 * adoption. */
 	struct renewed *renewed;
 };
 
@@ -32,7 +37,8 @@ void generation_renew(struct generation *g, uint64_t key, uint64_t ino);
 /* Return whether only an earlier daemon can have given out ino. */
 bool generation_is_old(const struct generation *g, uint64_t key, uint64_t ino);
 
-/* For upgrades. The number comes from tree_config.first_id. */
+/* Save and restore g across an upgrade. g->number is not saved, because it is
+ * derived from tree_config.first_id. */
 void generation_save(const struct generation *g, struct buf *out);
 void generation_load(struct generation *g, struct bytes_in *in);
 

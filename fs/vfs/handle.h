@@ -12,15 +12,17 @@ struct handle {
 	const struct files *files;
 	uint64_t id;
 	uint64_t
-		node_id; /* of its file, if id has become that of a key; or 0 */
-	int flags;	 /* flags of open(2) */
-	uid_t uid;	 /* its user, for quota.h */
-	bool is_reader;	 /* that user may not take keys (--recover-after) */
-	size_t n_bytes;	 /* also for quota.h; see handle_charge() */
-	struct text text;	/* contents for read; fixed at open */
-	void *data;		/* for the functions in files */
-	bool is_held;		/* also for them */
-	bool is_opening;	/* private to passed.c */
+		/* The file's original id, if id was replaced by that of a key;
+		 * else 0. */
+		node_id;
+	int flags;	  /* flags of open(2) */
+	uid_t uid;	  /* user who opened it, for quota.h */
+	bool is_reader;	  /* that user may not take keys (--recover-after) */
+	size_t n_bytes;	  /* memory in use; see handle_charge() */
+	struct text text; /* contents for read; fixed at open */
+	void *data;	  /* private to the struct files */
+	bool is_held;	  /* private to the struct files */
+	bool is_opening;  /* private to passed.c */
 	struct file_lock *lock; /* private to flock.c */
 	struct worker *worker;	/* private to worker.c */
 	struct take *take;	/* private to take.c */
@@ -29,7 +31,8 @@ struct handle {
 	uint64_t poll_handle;		/* private to adopt.c */
 	struct page_reader *reader;	/* private to pages.c */
 	uint64_t
-		version; /* for pages.c: which contents a file with get_size() reads */
+		/* For pages.c: identifies the contents of a file with get_size(). */
+		version;
 	fuse_ino_t ino; /* for pages.c; 0 after an upgrade */
 
 	uint64_t number; /* struct fuse_file_info's fh */
@@ -41,16 +44,16 @@ struct handle {
 struct handle *handle_make(fuse_req_t req, const struct files *files,
 			   uint64_t id, int flags);
 void handle_free(struct tree *t, struct handle *h);
-/* Add an open file with the number that the kernel knows. The caller fills
- * it. */
+/* Add an open file under the given FUSE file handle. The caller sets the other
+ * members. */
 struct handle *handle_add(struct tree *t, const struct files *files,
 			  uint64_t number);
 /* Return the open file with that number, which is fh of struct
  * fuse_file_info. */
 struct handle *handle_find(const struct tree *t, uint64_t number);
 
-/* Record that the open file h uses n_bytes of memory from now on. 0, or
- * -ENOSPC: the user has too much already, so this is not allowed. */
+/* Set the memory that h counts against its user's quota to n_bytes. Returns 0, or
+ * -ENOSPC if that would exceed the quota. */
 int handle_charge(struct tree *t, struct handle *h, size_t n_bytes);
 
 /* Truncate the text of h, which is a note, or extend it with zeros. 0; -EFBIG;
@@ -61,8 +64,8 @@ int handle_resize_note(struct tree *t, struct handle *h, uint64_t len);
  * above. */
 int handle_render(struct tree *t, struct handle *h);
 
-/* Return the poll(2) events for which h is ready. Takes poller, which is NULL
- * unless a process waits for h. */
+/* Return the poll(2) events for which h is ready. Takes ownership of poller,
+ * which is NULL unless a process waits for h. */
 unsigned handle_poll(struct handle *h, struct fuse_pollhandle *poller);
 /* If a process waits for h in poll(2), make the kernel poll h again. */
 void handle_wake(const struct tree *t, struct handle *h);

@@ -10,7 +10,9 @@
 #include "gossip/base/heap.h"
 #include "gossip/base/util.h"
 
-#define ENDS_PER_TURN 1024 /* thousands of callers may be killed at once */
+/* Most waits to end in one loop iteration. Thousands of callers may be killed at
+ * once. */
+#define ENDS_PER_TURN 1024
 
 /* A message that is being handled. Most are answered at once, and need no copy. */
 struct dispatch {
@@ -25,9 +27,9 @@ static struct {
 	struct fuse_session *session;
 	struct dispatch *dispatch; /* the innermost one, or NULL */
 	struct held *oldest;
-	struct heap waiting; /* of pointers, by due_ms */
+	struct heap waiting; /* struct held pointers, ordered by due_ms */
 	unsigned n_ending;
-} all;
+} requests;
 
 /* ---- States ---- */
 
@@ -38,21 +40,21 @@ static bool is_due_before(const void *a, const void *b, const void *data)
 	       (*(struct held *const *)b)->due_ms;
 }
 
-static void on_move(const void *item, uint32_t at, const void *data)
+static void on_heap_move(const void *item, uint32_t at, const void *data)
 {
 	(void)data;
 	(*(struct held *const *)item)->heap_index = at;
 }
 
-static const struct heap_order by_due = {sizeof(void *), is_due_before, on_move,
-					 NULL};
+static const struct heap_order by_due = {sizeof(void *), is_due_before,
+					 on_heap_move, NULL};
 
 static uint64_t deadline_of(const struct held *h)
 {
 	return h->wait.until_ms != 0 ? h->wait.until_ms : UINT64_MAX;
 }
 
-static uint64_t due_of(const struct held *h)
+static uint64_t wait_end_ms(const struct held *h)
 {
 	return held_is_interrupted(h)
 		       ? least(deadline_of(h), h->signal_ms + h->wait.grace_ms)
@@ -61,15 +63,15 @@ static uint64_t due_of(const struct held *h)
 
 static void enqueue(struct held *h)
 {
-	h->due_ms = due_of(h);
-	heap_push(&all.waiting, &by_due, &h);
+	h->due_ms = wait_end_ms(h);
+	heap_push(&requests.waiting, &by_due, &h);
 	if (h->wait.queue != NULL)
 		DL_APPEND(*h->wait.queue, h);
 }
 
 static void dequeue(struct held *h)
 {
-	heap_remove(&all.waiting, &by_due, h->heap_index);
+	heap_remove(&requests.waiting, &by_due, h->heap_index);
 	if (h->wait.queue != NULL)
 		DL_DELETE(*h->wait.queue, h);
 }
@@ -81,9 +83,9 @@ static void set_state(struct held *h, enum held_state state)
 	assert(state != HELD_ENDING || h->state == HELD_WAITING);
 	if (h->state == HELD_WAITING)
 		dequeue(h);
-	all.n_ending -= h->state == HELD_ENDING;
+	requests.n_ending -= h->state == HELD_ENDING;
 	h->state = state;
-	all.n_ending += h->state == HELD_ENDING;
+	requests.n_ending += h->state == HELD_ENDING;
 	if (h->state == HELD_WAITING)
 		enqueue(h);
 }
@@ -92,7 +94,7 @@ static void set_state(struct held *h, enum held_state state)
 
 struct held *held_create(fuse_req_t req)
 {
-	struct dispatch *d = all.dispatch;
+	struct dispatch *d = requests.dispatch;
 	struct held *h = xmalloc(sizeof(*h));
 
 	assert(d != NULL && !d->was_held);
@@ -100,29 +102,30 @@ struct held *held_create(fuse_req_t req)
 		.req = req, .message = *d->message, .signal_ms = d->signal_ms};
 	d->was_held = true;
 	d->held = h;
-	DL_APPEND2(all.oldest, h, older, newer);
+	DL_APPEND2(requests.oldest, h, older, newer);
 	return h;
 }
 
-/* Forget h, and return its copy of the message, or NULL if it has none yet. */
-static void *destroy(struct held *h)
+/* Unlink and free h. Returns its copy of the message, which the caller must free,
+ * or NULL if no copy was made yet. */
+static void *free_except_message(struct held *h)
 {
 	void *copy = h->message.mem;
 
 	set_state(h, HELD_RELEASED);
-	for (struct dispatch *d = all.dispatch; d != NULL; d = d->outer)
+	for (struct dispatch *d = requests.dispatch; d != NULL; d = d->outer)
 		if (d->held == h) {
 			d->held = NULL;
 			copy = NULL;
 		}
-	DL_DELETE2(all.oldest, h, older, newer);
+	DL_DELETE2(requests.oldest, h, older, newer);
 	free(h);
 	return copy;
 }
 
 void held_release(struct held *h)
 {
-	free(destroy(h));
+	free(free_except_message(h));
 }
 
 void held_fail(struct held *h, int error)
@@ -133,11 +136,11 @@ void held_fail(struct held *h, int error)
 
 static void dispatch(const struct fuse_buf *message, uint64_t signal_ms)
 {
-	struct dispatch d = {message, signal_ms, .outer = all.dispatch};
+	struct dispatch d = {message, signal_ms, .outer = requests.dispatch};
 
-	all.dispatch = &d;
-	fuse_session_process_buf(all.session, message);
-	all.dispatch = d.outer;
+	requests.dispatch = &d;
+	fuse_session_process_buf(requests.session, message);
+	requests.dispatch = d.outer;
 	if (d.held != NULL)
 		d.held->message.mem = memcpy(xmalloc(message->size),
 					     message->mem, message->size);
@@ -145,7 +148,7 @@ static void dispatch(const struct fuse_buf *message, uint64_t signal_ms)
 
 void held_dispatch(struct fuse_session *session, const struct fuse_buf *message)
 {
-	all.session = session;
+	requests.session = session;
 	dispatch(message, 0);
 }
 
@@ -154,8 +157,8 @@ void held_redispatch(struct held *h)
 	const struct fuse_buf message = h->message;
 	uint64_t signal_ms = h->signal_ms;
 
-	fuse_reply_none(h->req); /* libfuse makes a new one for the message */
-	void *copy = destroy(h);
+	fuse_reply_none(h->req); /* dispatch() creates a new request */
+	void *copy = free_except_message(h);
 
 	dispatch(&message, signal_ms);
 	free(copy);
@@ -173,18 +176,19 @@ static void on_interrupt(fuse_req_t req, void *held)
 	if (!held_is_interrupted(h))
 		h->signal_ms = boot_ms();
 	if (h->state == HELD_WAITING) {
-		h->due_ms = due_of(h);
-		heap_replace(&all.waiting, &by_due, h->heap_index, &h);
+		h->due_ms = wait_end_ms(h);
+		heap_replace(&requests.waiting, &by_due, h->heap_index, &h);
 	}
 }
 
 static void end_wait(struct held *h, enum held_cause cause)
 {
-	unsigned n_ending = all.n_ending;
+	unsigned n_ending = requests.n_ending;
 
 	set_state(h, HELD_ENDING);
 	h->wait.on_end(h, cause);
-	assert(all.n_ending == n_ending); /* on_end() has not dropped it */
+	/* on_end() must have freed h or made it wait again. */
+	assert(requests.n_ending == n_ending);
 }
 
 void held_wait(struct held *h, const struct held_wait *wait)
@@ -195,7 +199,7 @@ void held_wait(struct held *h, const struct held_wait *wait)
 	set_state(h, HELD_WAITING);
 	if (t->draining)
 		end_wait(h, HELD_SHUTDOWN);
-	else /* calls it at once if the signal came earlier */
+	else /* calls on_interrupt() at once if already interrupted */
 		fuse_req_interrupt_func(h->req, on_interrupt, h);
 }
 
@@ -207,21 +211,21 @@ void held_resume(struct held *h)
 
 bool held_is_overdue(void)
 {
-	uint64_t signal_ms = all.dispatch->signal_ms;
+	uint64_t signal_ms = requests.dispatch->signal_ms;
 
 	return signal_ms != 0 && boot_ms() >= signal_ms + HELD_GRACE_MS;
 }
 
 static struct held *first_due(void)
 {
-	struct held **first = heap_first(&all.waiting);
+	struct held **first = heap_first(&requests.waiting);
 
 	return first != NULL ? *first : NULL;
 }
 
 uint64_t held_due_ms(void)
 {
-	return all.waiting.n > 0 ? first_due()->due_ms : UINT64_MAX;
+	return requests.waiting.n > 0 ? first_due()->due_ms : UINT64_MAX;
 }
 
 void held_tick(uint64_t now_ms)
@@ -238,7 +242,7 @@ void held_tick(uint64_t now_ms)
 
 void held_drain(void)
 {
-	while (all.waiting.n > 0)
+	while (requests.waiting.n > 0)
 		end_wait(first_due(), HELD_SHUTDOWN);
 }
 
@@ -246,13 +250,13 @@ void held_drain(void)
 
 bool held_is_empty(void)
 {
-	return all.oldest == NULL;
+	return requests.oldest == NULL;
 }
 
 /* The kernel reports a signal only once, so the next program would miss it. */
 bool held_is_busy(void)
 {
-	for (const struct held *h = all.oldest; h != NULL; h = h->newer)
+	for (const struct held *h = requests.oldest; h != NULL; h = h->newer)
 		if (h->state == HELD_WAITING &&
 		    (!h->wait.may_repeat || held_is_interrupted(h)))
 			return true;
@@ -263,9 +267,9 @@ void held_save(struct buf *out)
 {
 	uint32_t n = 0;
 
-	for (const struct held *h = all.oldest; h != NULL; h = h->newer)
+	for (const struct held *h = requests.oldest; h != NULL; h = h->newer)
 		n++;
 	buf_u32(out, n);
-	for (const struct held *h = all.oldest; h != NULL; h = h->newer)
+	for (const struct held *h = requests.oldest; h != NULL; h = h->newer)
 		buf_chunk(out, h->message.mem, h->message.size);
 }

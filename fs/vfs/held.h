@@ -44,7 +44,7 @@ struct held_wait {
 
 struct held {
 	fuse_req_t req;
-	struct held_wait wait; /* the last one */
+	struct held_wait wait; /* the current or most recent wait */
 
 	/* Private. */
 	enum held_state {
@@ -66,7 +66,8 @@ struct held {
 /* Hold the request that is being dispatched. This can be done once. */
 struct held *held_create(fuse_req_t req);
 
-/* Begin a wait, which is copied. During a shutdown, it ends inside this function. */
+/* Make h wait. *wait is copied. During a shutdown, on_end() is called before this
+ * function returns. */
 void held_wait(struct held *h, const struct held_wait *wait);
 /* End the wait of h, if it has one. */
 void held_resume(struct held *h);
@@ -75,7 +76,8 @@ void held_resume(struct held *h);
 void held_release(struct held *h);
 /* Reply with an errno, or with 0 for success, and free h. */
 void held_fail(struct held *h, int error);
-/* Free h, and pass its request to its handler again. It must have changed nothing. */
+/* Free h, and pass its request to its handler again. The handler must not have
+ * changed any state for it yet. */
 void held_redispatch(struct held *h);
 
 /* Return whether the caller has got a signal during a wait. */

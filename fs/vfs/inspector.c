@@ -28,11 +28,11 @@ enum {
 };
 
 struct job {
-	struct inspection is;
+	struct inspection inspection;
 	void *facts;
 	unsigned n_checks;
 	bool is_reported;  /* done() was called */
-	bool is_abandoned; /* it hangs, or the mount ends */
+	bool is_abandoned; /* timed out, or the daemon is stopping */
 	struct job *prev, *next;
 };
 
@@ -41,7 +41,7 @@ struct helper {
 	pthread_t thread;
 	int pipe; /* a descriptor in the loop's table */
 	sem_t go;
-	struct job *job; /* NULL: idle; if go is posted, the thread ends */
+	struct job *job; /* NULL: idle; posting go then ends the thread */
 	atomic_bool is_done;
 };
 
@@ -64,7 +64,7 @@ static _Thread_local bool is_running;
 static void run_job(struct job *job)
 {
 	is_running = true;
-	job->is.run(job->facts, job->is.size);
+	job->inspection.run(job->facts, job->inspection.size);
 	is_running = false;
 }
 
@@ -152,23 +152,25 @@ static void free_job(struct job *job)
 	free(job);
 }
 
-static void report(struct inspector *in, struct job *job, const void *facts)
+static void report_result(struct inspector *in, struct job *job,
+			  const void *facts)
 {
 	if (job->is_reported)
 		return;
 	job->is_reported = true;
 	in->n_pending--;
-	job->is.done(job->is.data, facts);
+	job->inspection.done(job->inspection.data, facts);
 }
 
-static void abandon(struct inspector *in, struct job *job)
+static void abandon_job(struct inspector *in, struct job *job)
 {
 	job->is_abandoned = true;
-	report(in, job, NULL);
+	report_result(in, job, NULL);
 }
 
-/* Find a helper for the user uid. 0; -EAGAIN: a job will soon end or be abandoned;
- * -EBUSY: all threads that this user may have hang. */
+/* Find or start an idle helper for the user uid. Returns 0; -EAGAIN if the job
+ * must wait for a running one; or -EBUSY if no helper is available and all
+ * running jobs hang. */
 static int find_helper(struct inspector *in, uid_t uid, struct helper **out)
 {
 	size_t n_own = 0;
@@ -180,7 +182,7 @@ static int find_helper(struct inspector *in, uid_t uid, struct helper **out)
 
 		if (job == NULL && *out == NULL)
 			*out = in->helpers[i];
-		n_own += job != NULL && job->is.uid == uid;
+		n_own += job != NULL && job->inspection.uid == uid;
 		may_end |= job != NULL && !job->is_abandoned;
 	}
 	if (n_own >= HELPERS_PER_USER)
@@ -193,12 +195,12 @@ static int find_helper(struct inspector *in, uid_t uid, struct helper **out)
 }
 
 /* Give job to a helper, queue it, or fail it. */
-static void dispatch(struct inspector *in, struct job *job)
+static void dispatch_job(struct inspector *in, struct job *job)
 {
 	struct helper *h = NULL;
 	int rc = in->is_draining || job->is_reported
 			 ? -EBUSY
-			 : find_helper(in, job->is.uid, &h);
+			 : find_helper(in, job->inspection.uid, &h);
 
 	if (rc == 0) {
 		h->job = job;
@@ -206,7 +208,7 @@ static void dispatch(struct inspector *in, struct job *job)
 	} else if (rc == -EAGAIN) {
 		DL_APPEND(in->queue, job);
 	} else {
-		report(in, job, NULL);
+		report_result(in, job, NULL);
 		free_job(job);
 	}
 }
@@ -218,12 +220,13 @@ static void dispatch_queue(struct inspector *in)
 	in->queue = NULL;
 	for (struct job *next = NULL; job != NULL; job = next) {
 		next = job->next;
-		dispatch(in, job);
+		dispatch_job(in, job);
 	}
 }
 
-/* Return whether the job of h has ended or was abandoned just now. */
-static bool collect(struct inspector *in, struct helper *h, bool is_check)
+/* Report the job of h if it has finished, or abandon it if it has timed out.
+ * Returns whether either happened. is_check is true once per CHECK_MS. */
+static bool poll_helper(struct inspector *in, struct helper *h, bool is_check)
 {
 	struct job *job = h->job;
 
@@ -231,7 +234,7 @@ static bool collect(struct inspector *in, struct helper *h, bool is_check)
 		return false;
 	if (atomic_exchange(&h->is_done, false)) {
 		h->job = NULL;
-		report(in, job, job->facts);
+		report_result(in, job, job->facts);
 		free_job(job);
 		return true;
 	}
@@ -239,8 +242,8 @@ static bool collect(struct inspector *in, struct helper *h, bool is_check)
 		return false;
 	log_warning("/proc does not answer for a caller with uid %u, so its "
 		    "system call may fail",
-		    (unsigned)job->is.uid);
-	abandon(in, job);
+		    (unsigned)job->inspection.uid);
+	abandon_job(in, job);
 	return true;
 }
 
@@ -258,8 +261,8 @@ void inspector_destroy(struct inspector *in)
 	for (size_t i = 0; i < in->n_helpers; i++) {
 		struct helper *h = in->helpers[i];
 
-		collect(in, h, false);
-		if (h->job != NULL) { /* it ends with the process */
+		poll_helper(in, h, false);
+		if (h->job != NULL) { /* the thread hangs; do not join it */
 			pthread_detach(h->thread);
 			continue;
 		}
@@ -273,12 +276,14 @@ void inspector_destroy(struct inspector *in)
 	free(in);
 }
 
-static struct job *add_job(struct inspector *in, const struct inspection *is)
+static struct job *add_job(struct inspector *in,
+			   const struct inspection *inspection)
 {
 	struct job *job = xcalloc(1, sizeof(*job));
 
-	job->is = *is;
-	job->facts = memcpy(xmalloc(is->size), is->facts, is->size);
+	job->inspection = *inspection;
+	job->facts = memcpy(xmalloc(inspection->size), inspection->facts,
+			    inspection->size);
 	in->n_pending++;
 	return job;
 }
@@ -286,11 +291,11 @@ static struct job *add_job(struct inspector *in, const struct inspection *is)
 static void start_job(struct inspector *in, struct job *job)
 {
 	if (in->loop != NULL) {
-		dispatch(in, job);
+		dispatch_job(in, job);
 		return;
 	}
 	run_job(job);
-	report(in, job, job->facts);
+	report_result(in, job, job->facts);
 	free_job(job);
 }
 
@@ -300,15 +305,15 @@ void inspector_start(struct inspector *in, const struct inspection *inspection)
 }
 
 /* The state of inspector_ask(). */
-struct question {
+struct held_inspection {
 	struct held *held;
 	void (*done)(struct held *h, const void *facts);
 	max_align_t facts[];
 };
 
-static void on_answer(void *question, const void *facts)
+static void on_held_inspected(void *held_inspection, const void *facts)
 {
-	struct question *q = question;
+	struct held_inspection *q = held_inspection;
 
 	held_resume(q->held);
 	q->done(q->held, facts != NULL ? facts : q->facts);
@@ -320,7 +325,7 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 	const struct tree *t = fuse_req_userdata(h->req);
 
 	(void)cause;
-	report(t->inspector, h->wait.data, NULL);
+	report_result(t->inspector, h->wait.data, NULL);
 }
 
 void inspector_ask(struct held *h, const void *facts, size_t size,
@@ -328,10 +333,11 @@ void inspector_ask(struct held *h, const void *facts, size_t size,
 		   void (*done)(struct held *h, const void *facts))
 {
 	const struct tree *t = fuse_req_userdata(h->req);
-	struct question *q = xmalloc(sizeof(*q) + size);
-	const struct inspection is = {
-		fuse_req_ctx(h->req)->uid, facts, size, run, on_answer, q};
-	struct job *job = add_job(t->inspector, &is);
+	struct held_inspection *q = xmalloc(sizeof(*q) + size);
+	const struct inspection inspection = {
+		fuse_req_ctx(h->req)->uid, facts, size, run,
+		on_held_inspected,	   q};
+	struct job *job = add_job(t->inspector, &inspection);
 
 	q->held = h;
 	q->done = done;
@@ -349,7 +355,7 @@ void inspector_tick(struct inspector *in, uint64_t now_ms)
 	if (is_check)
 		in->check_ms = now_ms + CHECK_MS;
 	for (size_t i = 0; i < in->n_helpers; i++)
-		has_changed |= collect(in, in->helpers[i], is_check);
+		has_changed |= poll_helper(in, in->helpers[i], is_check);
 	if (has_changed)
 		dispatch_queue(in);
 }
@@ -372,7 +378,7 @@ void inspector_drain(struct inspector *in)
 		struct job *job = in->helpers[i]->job;
 
 		if (job != NULL)
-			abandon(in, job);
+			abandon_job(in, job);
 	}
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Inspects callers on helper threads, so that the loop never waits for one.
  *
- * Many files in /proc/PID wait for a lock that the process may hold while it waits
- * for us (posix/proc.h). A request that needs such a file is put aside until a
+ * Many files in /proc/PID wait for a lock that the process may hold while it
+ * waits for us (posix/proc.h). A request that needs such a file is held until a
  * helper has read it. An inspection that hangs is abandoned after about 3 s, and
  * keeps its thread. Each user may occupy only a few threads.
  *
@@ -21,9 +21,10 @@ struct uv_loop_s;
 
 struct inspection {
 	uid_t uid;	   /* of the caller */
-	const void *facts; /* copied: the question, and room for the answer */
+	const void *facts; /* input and output of run(); copied */
 	size_t size;
-	/* Complete the copy, and touch nothing else. Thread: a helper. */
+	/* Store the results in the copy of facts. Must access no other state of
+	 * the daemon. Thread: a helper. */
 	void (*run)(void *facts, size_t size);
 	/* facts is borrowed during the call. It is NULL if the inspection was
 	 * abandoned. */
@@ -40,8 +41,9 @@ void inspector_destroy(struct inspector *in);
  * inspector_tick() or inspector_drain(), or here if it cannot begin. */
 void inspector_start(struct inspector *in, const struct inspection *inspection);
 
-/* Inspect the caller of h, which waits meanwhile. done() must end h. If the inspection is
- * abandoned, which a signal does after HELD_GRACE_MS, it gets the facts unchanged. */
+/* Make the request h wait while run() inspects its caller. done() must end h. If
+ * the inspection is abandoned, done() gets the original facts. A signal to the
+ * caller abandons it after HELD_GRACE_MS. */
 void inspector_ask(struct held *h, const void *facts, size_t size,
 		   void (*run)(void *facts, size_t size),
 		   void (*done)(struct held *h, const void *facts));

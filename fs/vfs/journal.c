@@ -12,7 +12,8 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-/* A journal may grow to twice its first size, and by this much more. */
+/* A journal is due for rewriting when it exceeds twice its initial size plus this
+ * many bytes. */
 #define SLACK_BYTES ((size_t)64 << 10)
 
 void journal_init(struct journal *j, const struct buf *head)
@@ -21,7 +22,7 @@ void journal_init(struct journal *j, const struct buf *head)
 	buf_chunk(&j->bytes, head->base, head->len);
 }
 
-static int flush(struct journal *j)
+static int write_buffered(struct journal *j)
 {
 	int rc = write_all(j->fd, (const char *)j->bytes.base, j->bytes.len);
 
@@ -35,7 +36,7 @@ int journal_create_file(struct journal *j)
 	j->fd = memfd_create("ringfs-journal", MFD_CLOEXEC);
 	if (j->fd < 0 || fcntl(j->fd, F_SETFL, O_APPEND) < 0)
 		return -errno;
-	int rc = flush(j);
+	int rc = write_buffered(j);
 
 	free(j->bytes.base); /* it may be large */
 	j->bytes = (struct buf){0};
@@ -65,7 +66,7 @@ void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
 	buf_put(&j->bytes, name, len);
 	buf_u64(&j->bytes, value);
 	if (j->fd >= 0)
-		flush(j);
+		write_buffered(j);
 }
 
 bool journal_is_long(const struct journal *j)
@@ -83,16 +84,17 @@ void journal_read(int fd, struct buf *bytes, struct bytes_in *head,
 	*head = bytes_chunk(records);
 }
 
-/* A record that counts. Its key, which is its id and name, stays in the journal. */
-struct current {
+/* The latest value for an id and name. The hash key points into the journal's
+ * bytes. */
+struct latest_record {
 	uint64_t value;
 	UT_hash_handle hh;
 };
 
-static void set(struct current **all, const uint8_t *key, size_t len,
-		uint64_t value)
+static void set_latest(struct latest_record **all, const uint8_t *key,
+		       size_t len, uint64_t value)
 {
-	struct current *c = NULL;
+	struct latest_record *c = NULL;
 
 	HASH_FIND(hh, *all, key, len, c);
 	if (c == NULL) {
@@ -102,8 +104,8 @@ static void set(struct current **all, const uint8_t *key, size_t len,
 	c->value = value;
 }
 
-static void report(const struct current *c, enum journal_kind kind,
-		   journal_cb cb, void *data)
+static void replay_record(const struct latest_record *c, enum journal_kind kind,
+			  journal_cb cb, void *data)
 {
 	struct bytes_in key = bytes_in_of(c->hh.key, c->hh.keylen);
 	char name[UINT8_MAX + 1] = "";
@@ -116,7 +118,7 @@ static void report(const struct current *c, enum journal_kind kind,
 void journal_replay(struct bytes_in records, enum journal_kind kind,
 		    journal_cb cb, void *data)
 {
-	struct current *all = NULL;
+	struct latest_record *all = NULL;
 
 	while (bytes_left(&records) > 0 && !records.bad) {
 		bool is_wanted = bytes_u8(&records) == kind;
@@ -127,10 +129,11 @@ void journal_replay(struct bytes_in records, enum journal_kind kind,
 		uint64_t value = bytes_u64(&records);
 
 		if (is_wanted && !records.bad)
-			set(&all, key, sizeof(uint64_t) + 1 + len, value);
+			set_latest(&all, key, sizeof(uint64_t) + 1 + len,
+				   value);
 	}
-	for (const struct current *c = all; c != NULL; c = c->hh.next)
+	for (const struct latest_record *c = all; c != NULL; c = c->hh.next)
 		if (c->value != 0)
-			report(c, kind, cb, data);
+			replay_record(c, kind, cb, data);
 	HASH_FREE_ALL(all);
 }

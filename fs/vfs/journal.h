@@ -2,10 +2,10 @@
 /* The journal of a persistent mount: what the next daemon must know about the
  * kernel's view of the mount, even if this one is killed.
  *
- * It is an append-only memfd, which the holder keeps open (fs/daemon/holder/holder.h).
- * The last record with the same kind, id and name counts, and the value 0 removes
- * it. Holders and daemons of different releases share a journal, so readers skip
- * unknown kinds.
+ * It is an append-only memfd, which the holder keeps open
+ * (fs/daemon/holder/holder.h). A record replaces earlier ones with the same kind,
+ * id and name, and the value 0 deletes them. Holders and daemons of different
+ * releases share a journal, so readers skip unknown kinds.
  *
  *	journal  head length:4  head  record...
  *	record   kind:1  id:8  name length:1  name  value:8
@@ -22,19 +22,21 @@ enum journal_kind {
 	/* A directory that may have watchers. id: its node id; value: the
 	 * kernel's lookup count. */
 	JOURNAL_DIRECTORY = 1,
-	/* A name whose DELETE event is due when the daemon ends, or is due already.
-	 * id: the node id of its directory; value: 1 or JOURNAL_URGENT. */
+	/* A name that needs a DELETE event if the daemon exits now. id: the node
+	 * id of its directory; value: 1 or JOURNAL_URGENT. */
 	JOURNAL_ENTRY,
-	/* An open recover/ that attracts keys. id: its handle. */
+	/* An open recover/ that counts as a waiting worker. id: its handle. */
 	JOURNAL_WAITER,
 	/* An open file that was polled. id: the kernel's poll handle. */
 	JOURNAL_POLLER,
-	/* The name of a directory. id: the node id of its parent; value: its own. */
+	/* The name of a directory. id: the node id of its parent; value: its own
+	 * node id. */
 	JOURNAL_NAME,
 	/* A directory that only some users may search. id: its node id; value: the
 	 * user id of its owner, plus 1. */
 	JOURNAL_PRIVATE,
-	/* A change of name that the kernel is retrying. id: the thread. */
+	/* A create, unlink or rename that the kernel is retrying (sharing.c). id:
+	 * the caller's thread id; name: the key. */
 	JOURNAL_RETRY,
 };
 
@@ -50,12 +52,12 @@ struct journal_record {
 struct journal {
 	int fd;		   /* -1: records are collected in bytes */
 	struct buf bytes;  /* not written yet */
-	size_t len, limit; /* of the file, in bytes */
+	size_t len, limit; /* file size and rewrite threshold, in bytes */
 };
 
 /* Begin a journal in memory. head is copied. */
 void journal_init(struct journal *j, const struct buf *head);
-/* Write it to a new file, j->fd. 0 or a negative errno. */
+/* Write the journal to a new memfd, j->fd. 0 or a negative errno. */
 int journal_create_file(struct journal *j);
 void journal_finish(struct journal *j);
 
@@ -67,14 +69,15 @@ void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
 /* Return whether most records may be obsolete, so that j should be rewritten. */
 bool journal_is_long(const struct journal *j);
 
-/* Read the file fd into bytes, and split it. Both parts are borrowed from bytes,
- * and are empty if the file cannot be read. */
+/* Read the file fd into bytes, and split it into head and records. Both parts are
+ * borrowed from bytes, and are empty if the file cannot be read. */
 void journal_read(int fd, struct buf *bytes, struct bytes_in *head,
 		  struct bytes_in *records);
 
 typedef void (*journal_cb)(void *data, const struct journal_record *r);
 
-/* Call cb for each record of this kind that still counts, oldest first. */
+/* Call cb for each record of this kind that was neither replaced nor deleted,
+ * oldest first. */
 void journal_replay(struct bytes_in records, enum journal_kind kind,
 		    journal_cb cb, void *data);
 

@@ -6,12 +6,12 @@
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
-/* A herald that is stopped, or is blocked in its next call, has finished this one but
- * does not report it. */
+/* Longest delay of an open. The herald may have finished its SETATTR without
+ * reporting that, because it is stopped or is blocked in its next system call. */
 #define WAIT_MAX_MS 1000
 
-/* The last reply in a directory. The herald has one thread for each, so the kernel has
- * processed all earlier ones. */
+/* The latest reply to a SETATTR of the herald in one directory. The herald has
+ * one thread per directory, so the kernel has processed all earlier replies. */
 struct late_size {
 	uint64_t id; /* of the file */
 	off_t size;
@@ -45,7 +45,7 @@ void late_size_record(struct tree *t, const struct node *n, off_t size)
 		.id = n->id, .size = size, .is_pending = true};
 }
 
-static bool is_pending(const struct tree *t, enum tree_dir dir)
+static bool is_setattr_pending(const struct tree *t, enum tree_dir dir)
 {
 	return t->late_sizes[dir].is_pending && !t->draining &&
 	       t->herald != NULL && herald_is_modifying(t->herald, dir);
@@ -69,8 +69,9 @@ bool late_size_defers(fuse_req_t req, const struct request *r)
 	struct stat st;
 
 	if ((r->flags & O_ACCMODE) == O_WRONLY || late->id != n.id ||
-	    !is_pending(t, n.in->which) || tree_attr(t, n.in, n.id, &st) != 0 ||
-	    st.st_size == late->size || held_is_overdue())
+	    !is_setattr_pending(t, n.in->which) ||
+	    tree_attr(t, n.in, n.id, &st) != 0 || st.st_size == late->size ||
+	    held_is_overdue())
 		return false;
 	held_wait(held_create(req),
 		  &(struct held_wait){.on_end = on_wait_end,
@@ -84,6 +85,7 @@ bool late_size_defers(fuse_req_t req, const struct request *r)
 void late_size_tick(struct tree *t)
 {
 	for (enum tree_dir dir = 0; dir < TREE_N_DIRS; dir++)
-		if (t->late_sizes[dir].opens != NULL && !is_pending(t, dir))
+		if (t->late_sizes[dir].opens != NULL &&
+		    !is_setattr_pending(t, dir))
 			resume_opens(&t->late_sizes[dir]);
 }

@@ -20,7 +20,8 @@ void late_size_finish(struct tree *t);
 /* Call this when the herald's SETATTR of the file n is answered with size. */
 void late_size_record(struct tree *t, const struct node *n, off_t size);
 
-/* Return whether req is an open that must wait. If so, it is dispatched again. */
+/* Return whether req is an open that must wait. If so, it is held and dispatched
+ * again later. */
 bool late_size_defers(fuse_req_t req, const struct request *r);
 
 /* Resume the opens that need not wait any longer. */

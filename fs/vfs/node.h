@@ -17,7 +17,7 @@ struct node {
 	bool root, ghost;
 };
 
-/* A directory of a queue that the kernel knows; notify.h counts them. */
+/* A queue's directory to which the kernel holds lookup references (notify.h). */
 struct known_dir {
 	uint64_t ino;
 	uint64_t n_refs;
@@ -31,13 +31,14 @@ struct node tree_node(const struct tree *t, fuse_ino_t ino);
 const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino);
 /* Count the directories that have reached their feature level. */
 unsigned tree_n_live_dirs(const struct tree *t);
-/* Return the name by which roots show d. */
+/* Return the name under which d is listed in the root of the mount or of a queue. */
 const char *tree_dir_name(const struct dir *d);
 /* Return the name of a queue, borrowed until the next turn of the loop; NULL if
  * it is gone, or the top level. */
 const char *tree_queue_name(const struct tree *t, uint32_t queue);
-/* Return NULL if the names in a queue are public. Otherwise return the queue's name,
- * borrowed likewise. A removed queue may have been private, and is "(removed)". */
+/* Return NULL if the names in a queue are public. Otherwise return the queue's
+ * name, borrowed until the next turn of the loop. A removed queue may have been
+ * private, and is "(removed)". */
 const char *tree_private_queue(const struct tree *t, uint32_t queue);
 /* Return whether the root of queue has an entry for d. */
 bool tree_is_shown(const struct tree *t, const struct dir *d, uint32_t queue);
@@ -49,7 +50,7 @@ struct known_dir *tree_known(const struct tree *t, uint32_t queue,
 			     enum tree_dir d);
 /* Return a new id for a DIR_IS_FILE of queue. */
 uint64_t tree_serial(struct tree *t, uint32_t queue);
-/* Return the only id of such a file with DIR_CONSTANT. */
+/* Return the fixed id of a file in queue that has DIR_IS_FILE and DIR_CONSTANT. */
 uint64_t tree_constant_id(uint32_t queue);
 fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id);
 /* Return the inode number for stat(2), which is the same for each lookup of a
@@ -66,17 +67,18 @@ void tree_attr_dir(const struct tree *t, const struct dir *d, uint32_t queue,
 /* Get the type, mode and owner of an entry of d. 0, or -ENOENT if it is gone. */
 int tree_attr_owner(struct tree *t, const struct dir *d, uint64_t id,
 		    struct stat *st);
-/* Get all its attributes. */
+/* Like tree_attr_owner(), but get all attributes. */
 int tree_attr(struct tree *t, const struct dir *d, uint64_t id,
 	      struct stat *st);
 /* Return how long the kernel may cache the attributes of an entry of d, in
  * seconds. */
 double tree_attr_timeout(const struct dir *d);
-/* Like tree_attr(), as an entry. The kernel may cache subdirectories, but no
- * files. */
+/* Like tree_attr(), but fill in a LOOKUP reply. The kernel may cache the names of
+ * subdirectories, but not those of files. */
 int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
 	       struct fuse_entry_param *e);
-/* Find name in at, as an entry. 0 or a negative errno. */
+/* Look up name in the directory at, and fill in the reply e. 0 or a negative
+ * errno. */
 int tree_find(struct tree *t, const struct node *at, const char *name,
 	      struct fuse_entry_param *e);
 /* Create a placeholder entry for a name in d that is already gone, or that only

@@ -93,8 +93,8 @@ void tree_forget_queue(struct tree *t, uint32_t queue, const char *name)
 			herald_forget_queue(t->herald, d, name);
 }
 
-static bool owes_delete(const struct tree *t, uint32_t queue, enum tree_dir d,
-			const char *name)
+static bool is_delete_pending(const struct tree *t, uint32_t queue,
+			      enum tree_dir d, const char *name)
 {
 	char path[HERALD_PATH_SIZE];
 
@@ -105,7 +105,8 @@ static bool owes_delete(const struct tree *t, uint32_t queue, enum tree_dir d,
 void tree_journal_entry(struct tree *t, uint32_t queue, enum tree_dir d,
 			const char *name, bool exists)
 {
-	if (t->journal == NULL || (!exists && owes_delete(t, queue, d, name)))
+	if (t->journal == NULL ||
+	    (!exists && is_delete_pending(t, queue, d, name)))
 		return;
 	journal_add(t->journal, JOURNAL_ENTRY,
 		    tree_ino_of_dir(t->dirs[d], queue), name,
@@ -169,7 +170,7 @@ void tree_known_add(struct tree *t, const struct node *at, int64_t n)
 	if (k == NULL) {
 		k = xcalloc(1, sizeof(*k));
 		k->ino = tree_ino_of_dir(d, at->queue);
-		/* Its changes were not followed so far. */
+		/* The mtime was not tracked until now, so assume a change. */
 		clock_gettime(CLOCK_REALTIME, &k->changed);
 		HASH_ADD(hh, t->known_dirs, ino, sizeof(k->ino), k);
 	}

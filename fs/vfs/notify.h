@@ -13,7 +13,7 @@
 
 /* Update the mtime of directory d, because its listing has changed. */
 void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d);
-/* Let the herald announce to watchers that this happened to name in d. */
+/* Make the herald raise the inotify event `what` for name in d. */
 void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		  const char *name, enum herald_what what);
 /* Announce a MODIFY of status/json in queue, to wake the readers of ctl or take that
@@ -28,28 +28,30 @@ bool tree_is_rewritten(const struct dir *d, uint32_t remind_ms);
  * just raising an event for it. */
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name);
-/* Drop those for all names in a queue that is gone. */
+/* Drop the pending events for all names in a removed queue. */
 void tree_forget_queue(struct tree *t, uint32_t queue, const char *name);
 
-/* Record whether name is in d, which shows only what ends with this daemon. On a
- * persistent mount, the holder announces the DELETE. Call this after posting the
- * change, because the name stays in the journal while the herald owes its DELETE. */
+/* Journal whether name exists in d, a directory whose entries vanish when the
+ * daemon exits. ringfs-holder then raises their DELETE events. Call this after
+ * posting the change, because a name stays in the journal while its DELETE is
+ * pending in the herald. */
 void tree_journal_entry(struct tree *t, uint32_t queue, enum tree_dir d,
 			const char *name, bool exists);
 
-/* Record the directories of the queue with this name, or that it is gone. */
+/* Journal the directories of the named queue, or the queue's removal. */
 void tree_journal_queue(struct tree *t, const char *name);
-/* Record the directories in the root of queue. */
+/* Journal the directories in the root of queue. */
 void tree_journal_root(struct tree *t, uint32_t queue);
 
 /* Add n, which may be negative, to the kernel's lookup count for `at`. */
 void tree_known_add(struct tree *t, const struct node *at, int64_t n);
-/* Save these references for the program that takes over, and restore them. */
+/* Save and restore the lookup counts across an upgrade. */
 void tree_known_save(const struct tree *t, struct buf *out);
 void tree_known_load(struct tree *t, struct bytes_in *in);
 void tree_known_finish(struct tree *t);
 
-/* Write name as the herald knows it. False: the queue is gone. */
+/* Write the herald's path for name to out: NAME at the top level, else
+ * QUEUE/NAME. Returns false if the queue was removed. */
 bool tree_herald_name(const struct tree *t, uint32_t queue, const char *name,
 		      char out[HERALD_PATH_SIZE]);
 

@@ -10,9 +10,11 @@
 #include "gossip/base/util.h"
 
 #define UNKNOWN_SIZE ((off_t)-1)
-/* Cached instead of an unknown size. No reader gets that far. */
+/* The size that the kernel caches if the real one is unknown. It is so large that
+ * no reader reaches it. */
 #define ENDLESS_SIZE ((off_t)1 << 50)
-/* Cached for `take`. It exceeds the length of any attempt's path. */
+/* The size that the kernel caches for `take`. It exceeds the length of any
+ * attempt's path. */
 #define TAKE_SIZE 512
 
 enum contents {
@@ -29,26 +31,31 @@ struct inode_key {
 	uint64_t id;
 };
 
-/* Whether the kernel has the size that it was told last. It drops a reply that another
- * one overtakes, and pads a file with zeros if it has cached too large a size. */
+/* Whether the kernel has cached the size that the daemon sent last. The kernel
+ * ignores a reply that another one overtakes, and pads a file with zeros if the
+ * cached size is too large. */
 enum certainty {
 	SIZE_CERTAIN,
 	SIZE_WRITTEN, /* certain once the kernel has finished a write */
 	SIZE_CHANGED, /* replies with different sizes may be under way */
-	SIZE_SETTLED, /* none are, so it is certain for a thread that asks for it */
+	SIZE_SETTLED, /* no such replies; certain after a reader's getattr */
 };
 
 /* A file that is open for reading. */
 struct page_reader {
 	struct cached_inode *inode;
 	const struct handle *handle;
-	pid_t opener; /* 0: any thread of another PID namespace */
-	pid_t asker; /* of the size since the open, preferably the opener; or -1 */
-	bool is_early;	/* it may have asked before the size was settled */
-	bool is_mapped; /* it is exempt from the rules */
-	bool has_pages; /* some were served; it needs no request to read them */
-	bool may_resume;  /* some were served since its last read(2) */
-	uint64_t version; /* of its snapshot or output, else of those pages */
+	pid_t opener; /* thread id; 0 if in another PID namespace */
+	/* A thread that has sent a getattr since the open, preferably the opener;
+	 * or -1. */
+	pid_t getattr_tid;
+	bool may_have_old_size; /* was open before SIZE_SETTLED */
+	bool is_mapped;	 /* may use mmap(2), so rules 2 and 3 do not apply */
+	bool has_pages;	 /* can read cached pages without a request */
+	bool may_resume; /* pages were served since its last read(2) */
+	/* Identifies the reader's snapshot or command output. For live contents,
+	 * it identifies the pages that were served. */
+	uint64_t version;
 	struct page_reader *prev, *next;
 };
 
@@ -57,17 +64,18 @@ struct cached_inode {
 	struct inode_key key;
 	enum contents contents;
 	struct page_reader *readers; /* oldest first */
-	off_t size; /* what the kernel was told last, or UNKNOWN_SIZE */
+	off_t size; /* last size sent to the kernel, or UNKNOWN_SIZE */
 	enum certainty certainty;
-	bool is_refused;    /* no splice is served until the last close */
-	bool is_filled;	    /* the cache may have pages */
-	struct text served; /* see pages_record() */
+	bool refuses_splice; /* stays set until the last close */
+	bool is_filled;	     /* the cache may have pages */
+	struct text served;  /* see pages_record() */
 	UT_hash_handle hh;
 };
 
-/* For recently looked up inodes, the range of the sizes that the kernel was told. It
- * has one of them, whichever replies it has dropped. Only the first open uses this. */
-#define N_RANGES 1021 /* a prime, so that the directory counts, too */
+/* The smallest and largest size sent to the kernel, for recently looked up
+ * inodes. The cached size is in this range, whichever replies the kernel has
+ * ignored. Only the first open of an inode uses the range. */
+#define N_RANGES 1021 /* prime, so an id's directory bits affect the slot */
 
 static struct size_range {
 	fuse_ino_t ino;
@@ -80,7 +88,7 @@ static struct size_range *range_slot(fuse_ino_t ino)
 }
 
 /* Widen the range of ino to include size, and return it. */
-static struct size_range tell_size(fuse_ino_t ino, off_t size)
+static struct size_range record_sent_size(fuse_ino_t ino, off_t size)
 {
 	struct size_range *r = range_slot(ino);
 
@@ -93,17 +101,18 @@ static struct size_range tell_size(fuse_ino_t ino, off_t size)
 	return *r;
 }
 
-/* The kernel's own handling is right for these: the contents of an inode never
- * change, only grow, or change only by local writes. `take` has its own rule. */
-static bool is_ordinary(const struct dir *d)
+/* Return whether the files in d are exempt from the rules in pages.h. Their
+ * contents never change, only grow, or change only by local writes, all of which
+ * the kernel handles correctly. `take` has its own rule. */
+static bool is_exempt_dir(const struct dir *d)
 {
 	return d->which == TREE_STATUS || d->which == TREE_EVENTS ||
 	       d->which == TREE_SCRATCH || d->which == TREE_DRAFT ||
 	       d->which == TREE_TAKE;
 }
 
-static struct cached_inode *find_key(const struct tree *t, const void *table,
-				     uint64_t id)
+static struct cached_inode *find_inode_by_key(const struct tree *t,
+					      const void *table, uint64_t id)
 {
 	const struct inode_key key = {table, id};
 	struct cached_inode *inode = NULL;
@@ -112,7 +121,7 @@ static struct cached_inode *find_key(const struct tree *t, const void *table,
 	return inode;
 }
 
-static struct cached_inode *find(const struct tree *t, fuse_ino_t ino)
+static struct cached_inode *find_inode(const struct tree *t, fuse_ino_t ino)
 {
 	if (t->cached_inodes == NULL)
 		return NULL;
@@ -120,9 +129,9 @@ static struct cached_inode *find(const struct tree *t, fuse_ino_t ino)
 
 	if (n.files == NULL)
 		return NULL;
-	struct cached_inode *inode = find_key(t, n.in, n.id);
+	struct cached_inode *inode = find_inode_by_key(t, n.in, n.id);
 
-	return inode != NULL ? inode : find_key(t, n.files, n.id);
+	return inode != NULL ? inode : find_inode_by_key(t, n.files, n.id);
 }
 
 static enum contents contents_of(const struct handle *h, bool is_stream)
@@ -134,8 +143,8 @@ static enum contents contents_of(const struct handle *h, bool is_stream)
 	return h->files->read == NULL ? CONTENTS_SNAPSHOT : CONTENTS_LIVE;
 }
 
-static struct cached_inode *add(struct tree *t, struct inode_key key,
-				const struct handle *h, bool is_stream)
+static struct cached_inode *add_inode(struct tree *t, struct inode_key key,
+				      const struct handle *h, bool is_stream)
 {
 	struct cached_inode *inode = xcalloc(1, sizeof(*inode));
 
@@ -149,7 +158,8 @@ static struct cached_inode *add(struct tree *t, struct inode_key key,
 	return inode;
 }
 
-/* Return whether any reader may have spliced pages. If one may, so may all older ones. */
+/* Return whether any reader may have spliced pages. Checking the oldest is
+ * enough, because has_pages is set for all readers at once. */
 static bool has_pages(const struct cached_inode *inode)
 {
 	return inode->readers != NULL && inode->readers->has_pages;
@@ -161,14 +171,17 @@ static void add_reader(struct cached_inode *inode, struct handle *h,
 		       pid_t opener)
 {
 	h->reader = xmalloc(sizeof(*h->reader));
-	*h->reader = (struct page_reader){
-		.inode = inode, .handle = h, .opener = opener, .asker = -1};
+	*h->reader = (struct page_reader){.inode = inode,
+					  .handle = h,
+					  .opener = opener,
+					  .getattr_tid = -1};
 	DL_APPEND(inode->readers, h->reader);
 }
 
 /* Return the size of what h would read now, or UNKNOWN_SIZE. Set *version to a
  * number that distinguishes its contents from others. */
-static off_t measure(struct tree *t, const struct handle *h, uint64_t *version)
+static off_t measure_contents(struct tree *t, const struct handle *h,
+			      uint64_t *version)
 {
 	const struct node n = tree_node(t, h->ino);
 	enum contents contents = h->reader->inode->contents;
@@ -204,9 +217,9 @@ static void drop_pages(const struct tree *t, fuse_ino_t ino)
 }
 
 /* Make the cached size at least size, by storing a last byte. Nobody reads that
- * byte, because the kernel drops all pages when the open succeeds. This locks a page,
- * too. */
-static void raise_size(const struct tree *t, fuse_ino_t ino, off_t size)
+ * byte, because the kernel drops all pages when the open succeeds. This locks a
+ * page, so the restriction of drop_pages() applies. */
+static void raise_cached_size(const struct tree *t, fuse_ino_t ino, off_t size)
 {
 	char byte = 0;
 	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
@@ -216,7 +229,7 @@ static void raise_size(const struct tree *t, fuse_ino_t ino, off_t size)
 		fuse_lowlevel_notify_store(t->session, ino, size - 1, &last, 0);
 }
 
-static void open_first(const struct call *c, off_t size)
+static void on_first_open(const struct call *c, off_t size)
 {
 	const struct handle *h = c->handle;
 	struct cached_inode *inode = h->reader->inode;
@@ -228,7 +241,7 @@ static void open_first(const struct call *c, off_t size)
 	/* The reply to a CREATE has the size, and O_TRUNC resets it. */
 	if (c->what != CALL_OPEN || h->flags & O_TRUNC)
 		return;
-	const struct size_range range = tell_size(h->ino, inode->size);
+	const struct size_range range = record_sent_size(h->ino, inode->size);
 
 	if (range.max > inode->size)
 		inode->certainty = SIZE_SETTLED;
@@ -236,7 +249,7 @@ static void open_first(const struct call *c, off_t size)
 		return;
 	if (inode->size != ENDLESS_SIZE)
 		drop_pages(c->tree, h->ino);
-	raise_size(c->tree, h->ino, inode->size);
+	raise_cached_size(c->tree, h->ino, inode->size);
 	/* Linux 5.10 would otherwise answer fstat(2) with that size. */
 	if (inode->size == ENDLESS_SIZE)
 		drop_attributes(c->tree, h->ino);
@@ -244,7 +257,7 @@ static void open_first(const struct call *c, off_t size)
 
 /* Let the next fstat(2) correct the size, if the file has changed since an earlier
  * reader opened it. */
-static void open_again(const struct call *c, off_t size)
+static void on_further_open(const struct call *c, off_t size)
 {
 	struct cached_inode *inode = c->handle->reader->inode;
 
@@ -254,7 +267,7 @@ static void open_again(const struct call *c, off_t size)
 	drop_attributes(c->tree, c->handle->ino);
 	inode->certainty = SIZE_SETTLED;
 	for (struct page_reader *r = inode->readers; r != NULL; r = r->next)
-		r->is_early = r != c->handle->reader;
+		r->may_have_old_size = r != c->handle->reader;
 }
 
 void pages_open(const struct call *c)
@@ -266,24 +279,24 @@ void pages_open(const struct call *c)
 	const struct node n = tree_node(c->tree, h->ino);
 
 	if (c->what == CALL_CREATE)
-		tell_size(h->ino, 0);
+		record_sent_size(h->ino, 0);
 	if (h->flags & O_TRUNC)
 		pages_on_write(c->tree, h->ino, 0);
-	if ((h->flags & O_ACCMODE) == O_WRONLY || is_ordinary(n.in))
+	if ((h->flags & O_ACCMODE) == O_WRONLY || is_exempt_dir(n.in))
 		return;
-	struct cached_inode *inode = find(c->tree, h->ino);
+	struct cached_inode *inode = find_inode(c->tree, h->ino);
 
 	if (inode == NULL)
-		inode = add(c->tree, (struct inode_key){n.in, n.id}, h,
-			    c->is_stream);
-	inode->is_refused |= c->is_stream;
+		inode = add_inode(c->tree, (struct inode_key){n.in, n.id}, h,
+				  c->is_stream);
+	inode->refuses_splice |= c->is_stream;
 	add_reader(inode, h, c->pid);
-	off_t size = measure(c->tree, h, &h->reader->version);
+	off_t size = measure_contents(c->tree, h, &h->reader->version);
 
 	if (inode->readers == h->reader)
-		open_first(c, size);
+		on_first_open(c, size);
 	else
-		open_again(c, size);
+		on_further_open(c, size);
 }
 
 void pages_inherit(struct tree *t, struct handle *h)
@@ -293,15 +306,16 @@ void pages_inherit(struct tree *t, struct handle *h)
 			 h->files == t->dirs[TREE_SERVE]->files;
 
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (t->dirs[i]->files == h->files && is_ordinary(t->dirs[i]))
+		if (t->dirs[i]->files == h->files && is_exempt_dir(t->dirs[i]))
 			return;
 	if ((h->flags & O_ACCMODE) == O_WRONLY)
 		return;
-	struct cached_inode *inode = find_key(t, h->files, id);
+	struct cached_inode *inode = find_inode_by_key(t, h->files, id);
 
 	if (inode == NULL)
-		inode = add(t, (struct inode_key){h->files, id}, h, is_stream);
-	inode->is_refused = true;
+		inode = add_inode(t, (struct inode_key){h->files, id}, h,
+				  is_stream);
+	inode->refuses_splice = true;
 	if (inode->contents == CONTENTS_SNAPSHOT &&
 	    (off_t)h->text.len > inode->size)
 		inode->size = (off_t)h->text.len;
@@ -339,21 +353,21 @@ bool pages_is_stream(const struct handle *h)
 	return h->reader->inode->contents == CONTENTS_STREAM;
 }
 
-static bool has_asked(const struct call *c)
+static bool has_requested_size(const struct call *c)
 {
 	const struct page_reader *r = c->handle->reader;
 
-	return r->asker == r->opener || r->asker == c->pid;
+	return r->getattr_tid == r->opener || r->getattr_tid == c->pid;
 }
 
 /* Return whether every reader of inode may get pages of this version. */
-static bool can_share(struct tree *t, const struct cached_inode *inode,
-		      uint64_t version)
+static bool can_share_pages(struct tree *t, const struct cached_inode *inode,
+			    uint64_t version)
 {
 	for (struct page_reader *r = inode->readers; r != NULL; r = r->next) {
 		if (inode->contents == CONTENTS_SNAPSHOT && !r->has_pages &&
 		    (r->handle->flags & O_ACCMODE) == O_RDWR)
-			measure(t, r->handle, &r->version);
+			measure_contents(t, r->handle, &r->version);
 		if (r->version != version &&
 		    (r->has_pages || inode->contents != CONTENTS_LIVE))
 			return false;
@@ -361,23 +375,24 @@ static bool can_share(struct tree *t, const struct cached_inode *inode,
 	return true;
 }
 
-/* Apply rule 2 to c. */
+/* Return whether the splice c may be served (rule 2 in pages.h). If so, record
+ * that all readers of the inode have pages. */
 static bool admit_splice(const struct call *c)
 {
 	struct cached_inode *inode = c->handle->reader->inode;
 	uint64_t version = 0;
 
-	if (inode->certainty == SIZE_SETTLED && has_asked(c) &&
-	    !c->handle->reader->is_early)
+	if (inode->certainty == SIZE_SETTLED && has_requested_size(c) &&
+	    !c->handle->reader->may_have_old_size)
 		inode->certainty = SIZE_CERTAIN;
-	if (inode->is_refused || inode->certainty != SIZE_CERTAIN ||
+	if (inode->refuses_splice || inode->certainty != SIZE_CERTAIN ||
 	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
 		return false;
 	/* A file that fetches its size calls pages_fit() itself. */
-	if (measure(c->tree, c->handle, &version) != inode->size &&
+	if (measure_contents(c->tree, c->handle, &version) != inode->size &&
 	    inode->contents != CONTENTS_FETCHED)
 		return false;
-	if (!can_share(c->tree, inode, version))
+	if (!can_share_pages(c->tree, inode, version))
 		return false;
 	for (struct page_reader *r = inode->readers; r != NULL; r = r->next) {
 		r->version = version;
@@ -392,10 +407,11 @@ bool pages_admit(const struct call *c, enum pages_use use)
 
 	if (pages_is_stream(c->handle))
 		return false;
-	/* A file that fetches its size has none to map until the caller asks for it. */
+	/* A caller must know the size to map a file. If the size has to be
+	 * fetched and the caller has not requested it, this is a splice. */
 	if (use == PAGES_USE_UNKNOWN &&
-	    r->inode->contents == CONTENTS_FETCHED && !r->inode->is_refused &&
-	    !has_asked(c))
+	    r->inode->contents == CONTENTS_FETCHED &&
+	    !r->inode->refuses_splice && !has_requested_size(c))
 		use = PAGES_SPLICED;
 	if (use == PAGES_SPLICED && !admit_splice(c))
 		return false;
@@ -438,11 +454,11 @@ bool pages_resume(const struct call *c, bool is_sequential)
 
 void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 {
-	struct cached_inode *inode = find(t, ino);
+	struct cached_inode *inode = find_inode(t, ino);
 
 	if (end == 0 && range_slot(ino)->ino == ino)
 		range_slot(ino)->max = 0;
-	tell_size(ino, end);
+	record_sent_size(ino, end);
 	if (inode == NULL || inode->contents == CONTENTS_STREAM)
 		return;
 	if (end > inode->size)
@@ -475,10 +491,10 @@ static bool has_longer_snapshot(const struct cached_inode *inode, off_t size)
 	return r != NULL;
 }
 
-/* Return whether the kernel must keep its cached size instead of taking size. A
- * reader must not reach a wrong end, because it sends no request there that could
- * be refused. */
-static bool keeps_size(const struct cached_inode *inode, off_t size)
+/* Return whether the kernel must keep its cached size instead of taking size. At
+ * the cached size, a reader gets end-of-file without a request, so the daemon
+ * could not prevent a truncated read. */
+static bool must_keep_size(const struct cached_inode *inode, off_t size)
 {
 	if (inode->size == size || inode->size == UNKNOWN_SIZE ||
 	    inode->certainty == SIZE_WRITTEN)
@@ -514,7 +530,7 @@ static off_t size_to_cache(struct cached_inode *inode, off_t size)
 		return size;
 	if (inode->contents == CONTENTS_FETCHED)
 		size = inode->size > 0 ? inode->size : ENDLESS_SIZE;
-	if (!keeps_size(inode, size))
+	if (!must_keep_size(inode, size))
 		set_size(inode, size);
 	return inode->size;
 }
@@ -525,46 +541,47 @@ static bool is_take(const struct tree *t, fuse_ino_t ino)
 }
 
 /* Return whether each fstat(2) of inode must reach the daemon. */
-static bool awaits_asker(const struct cached_inode *inode)
+static bool needs_getattr(const struct cached_inode *inode)
 {
 	return inode != NULL && inode->certainty == SIZE_SETTLED;
 }
 
 int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 {
-	struct cached_inode *inode = find(fuse_req_userdata(req), e->ino);
+	struct cached_inode *inode = find_inode(fuse_req_userdata(req), e->ino);
 	struct fuse_entry_param cached = *e;
 
 	cached.attr.st_size = is_take(fuse_req_userdata(req), e->ino)
 				      ? TAKE_SIZE
 				      : size_to_cache(inode, e->attr.st_size);
-	if (cached.attr.st_size != e->attr.st_size || awaits_asker(inode))
+	if (cached.attr.st_size != e->attr.st_size || needs_getattr(inode))
 		cached.attr_timeout = 0;
 	if (range_slot(e->ino)->ino != e->ino)
 		*range_slot(e->ino) =
 			(struct size_range){e->ino, ENDLESS_SIZE, 0};
-	tell_size(e->ino, cached.attr.st_size);
+	record_sent_size(e->ino, cached.attr.st_size);
 	return fuse_reply_entry(req, &cached);
 }
 
 int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st)
 {
-	struct cached_inode *inode = find(fuse_req_userdata(req), ino);
+	struct cached_inode *inode = find_inode(fuse_req_userdata(req), ino);
 	struct stat cached = *st;
 
 	cached.st_size = size_to_cache(inode, st->st_size);
-	tell_size(ino, cached.st_size);
+	record_sent_size(ino, cached.st_size);
 	return fuse_reply_attr(req, &cached, 0);
 }
 
-/* Return whether the size in the reply to a getattr of the thread tid may be cached. */
-static bool may_cache(struct cached_inode *inode, off_t size, pid_t tid,
-		      bool is_seek)
+/* Record a getattr by the thread tid. Returns whether the kernel may cache the
+ * size in the reply. */
+static bool accept_getattr_size(struct cached_inode *inode, off_t size,
+				pid_t tid, bool is_seek)
 {
 	for (struct page_reader *r = inode->readers; r != NULL; r = r->next)
-		if (r->asker != r->opener)
-			r->asker = tid;
-	if (keeps_size(inode, size) &&
+		if (r->getattr_tid != r->opener)
+			r->getattr_tid = tid;
+	if (must_keep_size(inode, size) &&
 	    (!is_seek || inode->contents == CONTENTS_STREAM)) {
 		/* The kernel then also drops the other pending replies. */
 		inode->certainty = SIZE_CHANGED;
@@ -578,17 +595,19 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 			double timeout_s, bool is_seek)
 {
 	const struct tree *t = fuse_req_userdata(req);
-	struct cached_inode *inode = find(t, ino);
+	struct cached_inode *inode = find_inode(t, ino);
 
-	/* stat(2) gets the reply in any case. */
+	/* stat(2) returns the attributes in the reply even if drop_attributes()
+	 * keeps them out of the cache. */
 	if (is_take(t, ino)) {
 		if (!is_seek)
 			drop_attributes(t, ino);
 		return fuse_reply_attr(req, st, 0);
 	}
 	if (inode != NULL &&
-	    !may_cache(inode, st->st_size, fuse_req_ctx(req)->pid, is_seek))
+	    !accept_getattr_size(inode, st->st_size, fuse_req_ctx(req)->pid,
+				 is_seek))
 		drop_attributes(t, ino);
-	tell_size(ino, st->st_size);
-	return fuse_reply_attr(req, st, awaits_asker(inode) ? 0 : timeout_s);
+	record_sent_size(ino, st->st_size);
+	return fuse_reply_attr(req, st, needs_getattr(inode) ? 0 : timeout_s);
 }

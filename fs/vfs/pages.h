@@ -27,9 +27,10 @@
  * does ask. stat(2) always reaches the daemon and shows 0, because some programs read
  * no more than a nonzero size.
  *
- * One case is beyond the daemon's control. After an open with O_TRUNC, the
- * kernel sets the cached size to 0 until the next write, lookup or stat(2).
- * Only a different INIT reply would prevent that, and upgrades need the same.
+ * One case is beyond the daemon's control. After an open with O_TRUNC, the kernel
+ * sets the cached size to 0 until the next write, lookup or stat(2). Only a
+ * different INIT reply would prevent that, but an upgrade requires both programs
+ * to use the same reply.
  *
  * Thread: the loop. */
 #ifndef FS_VFS_PAGES_H
@@ -39,8 +40,8 @@
 
 /* Call this before the successful reply to c, which opens or creates a file. */
 void pages_open(const struct call *c);
-/* Record h, which the previous program has opened. The state of its page cache
- * is unknown, so its requests for pages fail. */
+/* Register h, which was opened before an upgrade. The state of its page cache is
+ * unknown, so splices from it fail. */
 void pages_inherit(struct tree *t, struct handle *h);
 void pages_close(struct tree *t, struct handle *h);
 
@@ -59,19 +60,24 @@ enum pages_use {
 
 /* Return whether a request for pages of h must pass pages_admit(). */
 bool pages_need_admission(const struct handle *h);
-/* Return whether such a file has no pages for any use. */
+/* Return whether h is a stream, which can be neither spliced nor mapped. h must
+ * satisfy pages_need_admission(). */
 bool pages_is_stream(const struct handle *h);
 
 /* Return whether the request for pages c may be served. */
 bool pages_admit(const struct call *c, enum pages_use use);
-/* Return whether contents of this size may fill the admitted requests of h. */
+/* Return whether contents of size bytes may be served as pages of h: the size
+ * equals the cached one, or h is mapped. */
 bool pages_fit(const struct handle *h, uint64_t size);
 
-/* For files whose reads renew the handle's text. A reader may take pages from the cache
- * without a request, and continue with read(2) at any offset. Call pages_record() before
- * a reply from that text. pages_resume() returns whether c continues to read that text:
- * either is_sequential, because it begins where the last reply ended, or it may follow
- * pages. In the second case, the text is set to their contents. */
+/* For files whose reads render the handle's text again. A reader may take pages
+ * from the cache without a request, and then continue with read(2) at any offset.
+ * It must get the same contents both ways.
+ *
+ * Call pages_record() before replying from the handle's text. pages_resume()
+ * returns whether the read c must use the existing text. That is so if c begins
+ * where the last reply ended (is_sequential), or if it may follow cached pages.
+ * In the second case, the text is set to the contents of those pages. */
 void pages_record(const struct call *c);
 bool pages_resume(const struct call *c, bool is_sequential);
 

@@ -22,7 +22,7 @@ enum request_type {
 /* Members that do not apply to its type are 0. Names are borrowed. */
 struct request {
 	enum request_type type;
-	fuse_ino_t ino; /* of the file; of its directory if there is a name */
+	fuse_ino_t ino; /* the parent directory if name is set, else the file */
 	const char *name;
 	int flags; /* of an open or create, or the mask of access(2) */
 	fuse_ino_t new_parent;

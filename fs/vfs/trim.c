@@ -3,12 +3,12 @@
 
 #include <malloc.h>
 
-/* Memory is returned after so many events, and at the end of a burst after fewer.
- * Requests wait meanwhile: 3 ms, instead of 23 ms if 800,000 finished keys are
- * returned at once (measured). */
+/* Call malloc_trim() after TRIM_AFTER events, or after TRIM_AT_END events once a
+ * burst is over. It blocks the loop for about 3 ms, whereas a single call after
+ * 800,000 finished keys took 23 ms. */
 #define TRIM_AFTER  65536
 #define TRIM_AT_END 8192
-#define CALM_MS	    200 /* without an event: the burst is over */
+#define IDLE_MS	    200 /* a burst is over after this long without events */
 /* Freed log entries count only at the end of a burst. Until then, new entries reuse
  * their memory, which the kernel would otherwise have to clear again. */
 #define LOG_BYTES_PER_EVENT 256
@@ -20,7 +20,7 @@ uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t log_bytes,
 	uint64_t freed = log_bytes - t->log_bytes_trimmed;
 
 	if (n_events + log_bytes != t->n_seen)
-		t->calm_ms = now_ms + CALM_MS;
+		t->calm_ms = now_ms + IDLE_MS;
 	t->n_seen = n_events + log_bytes;
 	if (n + freed / LOG_BYTES_PER_EVENT < TRIM_AT_END)
 		return UINT64_MAX;

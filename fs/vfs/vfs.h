@@ -65,7 +65,7 @@ struct tree {
 	struct errand *errands;
 	uint64_t errands_ms; /* when to retry rejected errands */
 	struct kept_waiter *kept_waiters;
-	const struct dir *queues;     /* the one with DIR_QUEUES */
+	const struct dir *queues;     /* the directory with DIR_QUEUES */
 	struct known_dir *known_dirs; /* by node id */
 	size_t looked_up; /* bit set: top directories that the kernel may know */
 	struct streams *streams;	      /* private to ctl/stream.c */
@@ -80,10 +80,10 @@ struct tree {
 	bool is_held;			      /* see tree_hold() */
 	uint64_t groups_rest_ms;	      /* private to permit.c */
 	const struct dir *const *dirs;	      /* by enum tree_dir */
-	enum tree_dir views[RING_N_VIEWS];    /* the directory of each */
+	enum tree_dir views[RING_N_VIEWS];    /* directory of each view */
 	void *data[TREE_N_DIRS];	      /* see tree_data() */
 	struct timespec changed[TREE_N_DIRS]; /* mtime of each directory */
-	uint64_t n_changes;		      /* of keys, so far */
+	uint64_t n_changes;		      /* key changes so far */
 	struct trim trim;
 	bool passes_fixed; /* an upgrade uses the fixed format of 1.0.0 */
 	bool warned_pid;
@@ -102,7 +102,8 @@ static inline bool tree_is_live(const struct tree *t, const struct dir *d)
 	return d->level == 0 || d->level <= ring_level(t->ring);
 }
 
-/* Report a sign of life from the holder of the key id that the ring does not see. */
+/* Report that the worker that holds the key id is active, for activity that
+ * causes no ring operation. */
 static inline void tree_on_activity(struct tree *t, uint64_t id)
 {
 	t->dirs[TREE_OWNED]->on_activity(t, id);
