@@ -11,18 +11,24 @@
 #include <utlist.h>
 #include <xxhash.h>
 
-#define AGAIN_MS     100  /* between two tries to start, or to take by name */
-#define DEFERRED_MS  4000 /* the daemon keeps a reservation for 5 s */
-#define SIGNALLED_MS 1000 /* the same signal may still be on its way to us */
-#define EXIT_MS	     1000 /* for a command that has ended its own attempt */
-#define REST_MS	     5000
-#define LONG_LIST    4 /* waiting keys for each slot, to take any ahead */
+/* Retry interval for starting a command or retaking a key. */
+#define RETRY_INTERVAL_MS 100
+/* Limit for JOB_DEFERRED. The daemon keeps a reservation for only 5 s. */
+#define MAX_DEFERRAL_MS 4000
+/* How long the worker waits for the signal that has killed a command. */
+#define SIGNAL_WAIT_MS 1000
+/* How long a command may keep running after it has ended its own attempt. */
+#define EXIT_GRACE_MS 1000
+/* Duration of pool_rest(). */
+#define PAUSE_MS 5000
+/* Prefetch only if at least this many keys per slot are waiting. */
+#define PREFETCH_MIN_BACKLOG 4
 
 #define TO(state) (1u << (state))
 
 /* ---- State transitions ---- */
 
-static const unsigned job_may_follow[JOB_N_STATES] = {
+static const unsigned job_transitions[JOB_N_STATES] = {
 	[JOB_NEW] = TO(JOB_TAKES) | TO(JOB_RESERVED),
 	[JOB_TAKES] = TO(JOB_RESERVED) | TO(JOB_OVER),
 	[JOB_RESERVED] = TO(JOB_STARTS) | TO(JOB_DEFERRED) | TO(JOB_RETURNS) |
@@ -35,12 +41,12 @@ static const unsigned job_may_follow[JOB_N_STATES] = {
 	[JOB_LINGERS] = TO(JOB_STOPS) | TO(JOB_FLUSHES),
 	[JOB_STOPS] = TO(JOB_FLUSHES),
 	[JOB_FLUSHES] = TO(JOB_ENDED),
-	/* A new daemon gets the output again. */
+	/* A job returns to JOB_FLUSHES to send its output to a new daemon. */
 	[JOB_ENDED] = TO(JOB_SETTLES) | TO(JOB_FLUSHES) | TO(JOB_OVER),
 	[JOB_SETTLES] = TO(JOB_ENDED) | TO(JOB_OVER),
 };
 
-static const unsigned pool_may_follow[] = {
+static const unsigned pool_transitions[] = {
 	[POOL_WORKS] = TO(POOL_REFUSED) | TO(POOL_WAITS) | TO(POOL_STOPS) |
 		       TO(POOL_GONE),
 	[POOL_REFUSED] = TO(POOL_WORKS) | TO(POOL_WAITS) | TO(POOL_STOPS) |
@@ -50,23 +56,23 @@ static const unsigned pool_may_follow[] = {
 	[POOL_GONE] = 0,
 };
 
-static void add_wish(struct pool_core *c, struct pool_wish wish)
+static void append_action(struct pool_core *c, struct pool_wish action)
 {
-	c->wishes =
-		xgrown(c->wishes, c->n_wishes, &c->cap_wishes, sizeof(wish));
-	c->wishes[c->n_wishes++] = wish;
+	c->actions = xgrown(c->actions, c->n_actions, &c->cap_actions,
+			    sizeof(action));
+	c->actions[c->n_actions++] = action;
 }
 
-static void wish(struct pool_core *c, enum pool_wish_kind kind,
-		 struct pool_job *job)
+static void request_action(struct pool_core *c, enum pool_wish_kind kind,
+			   struct pool_job *job)
 {
-	add_wish(c, (struct pool_wish){.kind = kind, .job = job});
+	append_action(c, (struct pool_wish){.kind = kind, .job = job});
 }
 
-static void say(struct pool_core *c, struct pool_job *job, const char *text,
-		int rc)
+static void request_message(struct pool_core *c, struct pool_job *job,
+			    const char *text, int rc)
 {
-	add_wish(c, (struct pool_wish){POOL_WISH_SAY, job, text, rc});
+	append_action(c, (struct pool_wish){POOL_WISH_SAY, job, text, rc});
 }
 
 static bool has_slot(enum job_state state)
@@ -74,22 +80,24 @@ static bool has_slot(enum job_state state)
 	return state >= JOB_STARTS && state <= JOB_STOPS;
 }
 
-static uint64_t hash_of(const struct pool_job *job)
+static uint64_t key_hash(const struct pool_job *job)
 {
 	return XXH3_64bits_withSeed(job->key, strlen(job->key),
 				    XXH3_64bits(job->life, strlen(job->life)));
 }
 
-static size_t n_usable(const struct pool_core *c)
+static size_t n_usable_slots(const struct pool_core *c)
 {
-	return least(c->n_jobs, c->config.n_slots - places_n_closed(c->places));
+	return least(c->n_jobs,
+		     c->config.n_slots - places_n_blocked_slots(c->places));
 }
 
-static void move(struct pool_core *c, struct pool_job *job, enum job_state to)
+static void set_job_state(struct pool_core *c, struct pool_job *job,
+			  enum job_state to)
 {
 	enum job_state from = job->state;
 
-	assert(job_may_follow[from] & TO(to));
+	assert(job_transitions[from] & TO(to));
 	if (from == JOB_NEW)
 		DL_APPEND(c->jobs, job);
 	else
@@ -99,7 +107,7 @@ static void move(struct pool_core *c, struct pool_job *job, enum job_state to)
 	c->due_ms = 0;
 	c->n_cleared += job->is_suspect && from <= JOB_STOPS && to > JOB_STOPS;
 	if (to == JOB_STARTS)
-		job->slot = places_take(c->places, hash_of(job), c->now_ms);
+		job->slot = places_take(c->places, key_hash(job), c->now_ms);
 	if (has_slot(from) && !has_slot(to)) {
 		places_release(c->places, job->slot);
 		job->slot = 0;
@@ -107,19 +115,19 @@ static void move(struct pool_core *c, struct pool_job *job, enum job_state to)
 	if (to == JOB_OVER) {
 		/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
 		DL_DELETE(c->jobs, job);
-		wish(c, POOL_WISH_FORGET, job);
+		request_action(c, POOL_WISH_FORGET, job);
 	}
 }
 
-static void move_pool(struct pool_core *c, enum pool_state to)
+static void set_pool_state(struct pool_core *c, enum pool_state to)
 {
-	assert(pool_may_follow[c->state] & TO(to));
+	assert(pool_transitions[c->state] & TO(to));
 	c->state = to;
 	c->wait_ms = 0;
 	c->due_ms = 0;
 }
 
-static void urge(struct pool_core *c, enum pool_urge to)
+static void raise_urgency(struct pool_core *c, enum pool_urge to)
 {
 	if (to <= c->urge)
 		return;
@@ -129,27 +137,27 @@ static void urge(struct pool_core *c, enum pool_urge to)
 
 /* Return whether at_ms has been reached. If not, schedule a step for that
  * time. */
-static bool is_due(struct pool_core *c, uint64_t at_ms)
+static bool due_or_schedule(struct pool_core *c, uint64_t at_ms)
 {
 	if (at_ms > c->now_ms)
 		c->due_ms = least(c->due_ms, at_ms);
 	return at_ms <= c->now_ms;
 }
 
-static uint64_t next_wait_ms(uint64_t wait_ms)
+static uint64_t next_backoff_ms(uint64_t wait_ms)
 {
 	return wait_ms == 0 ? POOL_RETRY_MIN_MS
 			    : least(2 * wait_ms, POOL_RETRY_MAX_MS);
 }
 
-/* ---- Beginning ---- */
+/* ---- Starting commands ---- */
 
-bool pool_is_off(const struct pool_core *c)
+bool pool_rejects_keys(const struct pool_core *c)
 {
+	/* While a key is being returned, no later key may overtake it. */
 	return c->urge != POOL_GO_ON || !pool_is_served(c) ||
 	       c->now_ms < c->rest_ms || c->brake == POOL_SUSPENDED ||
-	       c->n_in[JOB_RETURNS] >
-		       0; /* no key may pass one that goes back */
+	       c->n_in[JOB_RETURNS] > 0;
 }
 
 static bool is_last_attempt(const struct pool_core *c,
@@ -158,10 +166,12 @@ static bool is_last_attempt(const struct pool_core *c,
 	return job->n_failed + 1 >= c->terms.max_attempts;
 }
 
-/* Return whether job must wait for another job whose state is between first and
- * JOB_STOPS. */
-static bool must_wait(const struct pool_core *c, const struct pool_job *job,
-		      enum job_state first)
+/* Return whether job must wait for another job: one that runs the same key, or
+ * another suspect (invariant 4 in core.h). Only jobs in the states from `first`
+ * to JOB_STOPS count. */
+static bool has_conflicting_job(const struct pool_core *c,
+				const struct pool_job *job,
+				enum job_state first)
 {
 	for (const struct pool_job *j = c->jobs; j != NULL; j = j->next) {
 		if (j->state < first || j->state > JOB_STOPS)
@@ -175,86 +185,94 @@ static bool must_wait(const struct pool_core *c, const struct pool_job *job,
 	return false;
 }
 
-static void give_up_reserved(struct pool_core *c, struct pool_job *job)
+static void return_unstarted_key(struct pool_core *c, struct pool_job *job)
 {
-	move(c, job, JOB_RETURNS);
+	set_job_state(c, job, JOB_RETURNS);
 	job->due_ms = POOL_NEVER;
-	wish(c, POOL_WISH_RETURN, job);
+	request_action(c, POOL_WISH_RETURN, job);
 }
 
-static void mind_reserved(struct pool_core *c, struct pool_job *job)
+static void start_or_return_job(struct pool_core *c, struct pool_job *job)
 {
 	bool is_deferred = job->state == JOB_DEFERRED;
-	bool has_room = pool_n_busy(c) < n_usable(c);
+	bool has_room = pool_n_busy(c) < n_usable_slots(c);
 	bool is_late =
 		is_deferred
-			? is_due(c, job->since_ms + DEFERRED_MS)
+			? due_or_schedule(c, job->since_ms + MAX_DEFERRAL_MS)
 			: !has_room &&
-				  is_due(c, job->since_ms + c->terms.ahead_ms);
+				  due_or_schedule(c, job->since_ms +
+							     c->terms.ahead_ms);
 
-	if (is_late || pool_is_off(c)) {
-		give_up_reserved(c, job);
-	} else if (!has_room || !is_due(c, job->due_ms)) {
+	if (is_late || pool_rejects_keys(c)) {
+		return_unstarted_key(c, job);
+	} else if (!has_room || !due_or_schedule(c, job->due_ms)) {
 		return;
-	} else if (!must_wait(c, job, JOB_STARTS)) {
-		move(c, job, JOB_STARTS);
-		wish(c, POOL_WISH_START, job);
+	} else if (!has_conflicting_job(c, job, JOB_STARTS)) {
+		set_job_state(c, job, JOB_STARTS);
+		request_action(c, POOL_WISH_START, job);
 	} else if (!is_deferred) {
-		move(c, job, JOB_DEFERRED);
+		set_job_state(c, job, JOB_DEFERRED);
 	}
 }
 
 static void on_taken(struct pool_core *c, struct pool_job *job)
 {
-	move(c, job, JOB_RESERVED);
+	set_job_state(c, job, JOB_RESERVED);
 	job->since_ms = c->now_ms;
 	if (c->state == POOL_REFUSED)
-		move_pool(c, POOL_WORKS);
-	if (c->n_in[JOB_RETURNS] > 0) /* it was on its way when that one left */
-		give_up_reserved(c, job);
+		set_pool_state(c, POOL_WORKS);
+	/* This key must not overtake a key that is being returned. */
+	if (c->n_in[JOB_RETURNS] > 0)
+		return_unstarted_key(c, job);
 }
 
-/* ---- Ending ---- */
+/* ---- Stopping commands ---- */
 
-static bool is_by_signal(enum job_end end)
+static bool is_signal_end(enum job_end end)
 {
 	return end == JOB_SIGNALLED || end == JOB_TOLD || end == JOB_NODE_STOPS;
 }
 
-static void set_end(struct pool_core *c, struct pool_job *job, enum job_end end)
+static void record_end_cause(struct pool_core *c, struct pool_job *job,
+			     enum job_end end)
 {
 	assert(end != JOB_END_NONE);
 	job->end = end;
 	c->n_failed += end != JOB_SUCCEEDED && end != JOB_MOVED;
 }
 
-static void stop(struct pool_core *c, struct pool_job *job, enum job_end end)
+static void stop_job(struct pool_core *c, struct pool_job *job,
+		     enum job_end end)
 {
 	assert(end != JOB_SUCCEEDED);
 	if (job->state != JOB_RUNS)
 		return;
-	set_end(c, job, end);
-	move(c, job, JOB_STOPS);
+	record_end_cause(c, job, end);
+	set_job_state(c, job, JOB_STOPS);
 	if (end == JOB_CUT_OFF)
-		say(c, job,
-		    "this node was cut off, or its daemon hung, or its disk "
-		    "stalled; the command was stopped because the lease "
-		    "expired ('ringfs mount --lease' or 'ringfs up --outage' "
-		    "sets a longer one)",
-		    0);
+		request_message(
+			c, job,
+			"this node was cut off, or its daemon hung, or its "
+			"disk "
+			"stalled; the command was stopped because the lease "
+			"expired ('ringfs mount --lease' or 'ringfs up "
+			"--outage' "
+			"sets a longer one)",
+			0);
 	if (end == JOB_LOST)
-		say(c, job, "it is no longer held here; its command is stopped",
-		    0);
-	wish(c, POOL_WISH_STOP, job);
+		request_message(
+			c, job,
+			"it is no longer held here; its command is stopped", 0);
+	request_action(c, POOL_WISH_STOP, job);
 }
 
-static void stop_all(struct pool_core *c, enum job_end end)
+static void stop_all_jobs(struct pool_core *c, enum job_end end)
 {
 	for (struct pool_job *job = c->jobs; job != NULL; job = job->next)
-		stop(c, job, end);
+		stop_job(c, job, end);
 }
 
-static void judge_slot(struct pool_core *c, struct pool_job *job)
+static void record_slot_result(struct pool_core *c, struct pool_job *job)
 {
 	uint64_t most = least(c->terms.max_attempts,
 			      c->config.attempts != 0 ? c->config.attempts
@@ -267,36 +285,37 @@ static void judge_slot(struct pool_core *c, struct pool_job *job)
 
 	job->last_slot = job->slot;
 	if (job->end == JOB_SUCCEEDED)
-		places_on_success(c->places, job->slot, hash_of(job));
+		places_on_success(c->places, job->slot, key_hash(job));
 	else if (job->end == JOB_FAILED || job->end == JOB_LATE)
 		job->blame = places_on_failure(c->places, job->slot,
-					       hash_of(job), f);
+					       key_hash(job), f);
 }
 
 /* A signal that is sent to all processes may reach a command before it reaches
  * this worker. So if a signal ended the command, delay the verdict. */
-static void flush(struct pool_core *c, struct pool_job *job)
+static void begin_flush(struct pool_core *c, struct pool_job *job)
 {
-	uint64_t wait_ms =
-		job->end == JOB_SIGNALLED ? SIGNALLED_MS : POOL_TOLD_MS;
+	uint64_t wait_ms = job->end == JOB_SIGNALLED ? SIGNAL_WAIT_MS
+						     : POOL_SIGNAL_DELAY_MS;
 
-	judge_slot(c, job);
-	move(c, job, JOB_FLUSHES);
-	job->due_ms = is_by_signal(job->end) && c->urge < POOL_END
+	record_slot_result(c, job);
+	set_job_state(c, job, JOB_FLUSHES);
+	job->due_ms = is_signal_end(job->end) && c->urge < POOL_END
 			      ? c->now_ms + wait_ms
 			      : 0;
-	wish(c, POOL_WISH_FLUSH, job);
+	request_action(c, POOL_WISH_FLUSH, job);
 }
 
-/* This worker has now received the signal for which job's verdict was
- * delayed. */
-static void doubt(struct pool_core *c, struct pool_job *job)
+/* A termination signal has arrived just after a shard's command exited with
+ * status 0. Assume that the signal caused the exit, and do not finish the
+ * key. */
+static void revoke_lingering_success(struct pool_core *c, struct pool_job *job)
 {
 	if (job->state != JOB_LINGERS)
 		return;
-	set_end(c, job, JOB_TOLD);
-	move(c, job, JOB_STOPS);
-	wish(c, POOL_WISH_STOP, job);
+	record_end_cause(c, job, JOB_TOLD);
+	set_job_state(c, job, JOB_STOPS);
+	request_action(c, POOL_WISH_STOP, job);
 }
 
 static void on_started(struct pool_core *c, struct pool_job *job, int rc,
@@ -304,11 +323,11 @@ static void on_started(struct pool_core *c, struct pool_job *job, int rc,
 {
 	job->since_ms = c->now_ms;
 	if (rc == 0) {
-		move(c, job, JOB_RUNS);
+		set_job_state(c, job, JOB_RUNS);
 		return;
 	}
-	set_end(c, job, end == JOB_FORBIDDEN ? end : JOB_UNABLE);
-	flush(c, job);
+	record_end_cause(c, job, end == JOB_FORBIDDEN ? end : JOB_UNABLE);
+	begin_flush(c, job);
 }
 
 static void on_exited(struct pool_core *c, struct pool_job *job,
@@ -320,15 +339,17 @@ static void on_exited(struct pool_core *c, struct pool_job *job,
 	if (job->is_told && end != JOB_SIGNALLED)
 		end = JOB_TOLD;
 	if (end != JOB_SUCCEEDED) {
-		stop(c, job, end); /* what it has left behind */
+		stop_job(c, job, end); /* stop its remaining descendants */
 	} else if (job->state == JOB_RUNS && c->terms.is_spread) {
-		/* Its slot is idle meanwhile, so not for long after a short run. */
-		set_end(c, job, end);
-		move(c, job, JOB_LINGERS);
-		job->due_ms = c->now_ms + least(POOL_TOLD_MS, c->took_ms / 4);
+		/* Wait in case a signal caused the exit. The slot is idle
+		 * meanwhile, so wait for at most a quarter of the run time. */
+		record_end_cause(c, job, end);
+		set_job_state(c, job, JOB_LINGERS);
+		job->due_ms =
+			c->now_ms + least(POOL_SIGNAL_DELAY_MS, c->took_ms / 4);
 	} else if (job->state == JOB_RUNS) {
-		set_end(c, job, end);
-		flush(c, job);
+		record_end_cause(c, job, end);
+		begin_flush(c, job);
 	}
 }
 
@@ -337,12 +358,13 @@ static void on_lost(struct pool_core *c, struct pool_job *job)
 	job->is_adrift = false;
 	c->due_ms = 0;
 	if (job->state < JOB_RUNS)
-		move(c, job, JOB_OVER);
+		set_job_state(c, job, JOB_OVER);
 	else
-		stop(c, job, JOB_LOST);
+		stop_job(c, job, JOB_LOST);
 }
 
-/* The mv or rm that has ended the attempt may not even have returned yet. */
+/* The attempt was ended on this node, probably by an mv or rm in the command.
+ * That call may not have returned yet, so give the command time to exit. */
 static void on_self_ended(struct pool_core *c, struct pool_job *job)
 {
 	job->is_self_ended = true;
@@ -350,7 +372,7 @@ static void on_self_ended(struct pool_core *c, struct pool_job *job)
 		on_lost(c, job);
 		return;
 	}
-	job->due_ms = c->now_ms + EXIT_MS;
+	job->due_ms = c->now_ms + EXIT_GRACE_MS;
 	c->due_ms = 0;
 }
 
@@ -360,15 +382,15 @@ static void on_released(struct pool_core *c, struct pool_job *job,
 			enum job_end end)
 {
 	if (job->state == JOB_RESERVED || job->state == JOB_DEFERRED)
-		give_up_reserved(c, job);
+		return_unstarted_key(c, job);
 	else
-		stop(c, job, end);
+		stop_job(c, job, end);
 }
 
-/* ---- Settling ---- */
+/* ---- Sending verdicts ---- */
 
-static enum job_verdict verdict_of(const struct pool_core *c,
-				   const struct pool_job *job)
+static enum job_verdict choose_verdict(const struct pool_core *c,
+				       const struct pool_job *job)
 {
 	if (job->end == JOB_SUCCEEDED)
 		return JOB_FINISH;
@@ -383,7 +405,7 @@ static enum job_verdict verdict_of(const struct pool_core *c,
 		c->config.keeps_stops ? JOB_DECLINE : JOB_RETURN;
 	uint64_t n_failed = job->n_failed + (job->is_counted ? 0 : 1);
 
-	if (job->has_stayed || (is_by_signal(job->end) && c->urge >= POOL_END))
+	if (job->has_stayed || (is_signal_end(job->end) && c->urge >= POOL_END))
 		return excused;
 	if (c->config.attempts != 0 && n_failed >= c->config.attempts)
 		return JOB_PARK;
@@ -391,104 +413,110 @@ static enum job_verdict verdict_of(const struct pool_core *c,
 }
 
 /* Reporting the verdict failed with rc. Try again later if that can help. */
-static void retry(struct pool_core *c, struct pool_job *job, int rc,
-		  bool is_quiet)
+static void retry_verdict(struct pool_core *c, struct pool_job *job, int rc,
+			  bool is_quiet)
 {
-	bool gives_up = !pool_may_pass(rc) || c->urge >= POOL_HURRY;
+	bool gives_up = !pool_is_transient_error(rc) || c->urge >= POOL_HURRY;
 
 	if (gives_up || (!is_quiet && job->n_tries == 0 &&
 			 job->end != JOB_LOST && job->end != JOB_CUT_OFF))
-		say(c, job,
-		    job->end == JOB_SUCCEEDED ? "cannot finish it: "
-					      : "cannot give it back: ",
-		    rc);
+		request_message(c, job,
+				job->end == JOB_SUCCEEDED
+					? "cannot finish it: "
+					: "cannot give it back: ",
+				rc);
 	job->n_tries++;
-	job->wait_ms = next_wait_ms(job->wait_ms);
+	job->wait_ms = next_backoff_ms(job->wait_ms);
 	job->due_ms = c->now_ms + job->wait_ms;
 	c->n_unsettled += gives_up;
 	if (gives_up || job->state != JOB_ENDED)
-		move(c, job, gives_up ? JOB_OVER : JOB_ENDED);
+		set_job_state(c, job, gives_up ? JOB_OVER : JOB_ENDED);
 }
 
-static void mind_ended(struct pool_core *c, struct pool_job *job)
+static void send_verdict_if_due(struct pool_core *c, struct pool_job *job)
 {
 	bool hurries = c->urge >= POOL_HURRY;
 
 	if (c->state == POOL_WAITS ||
 	    (job->is_adrift && !hurries && c->state != POOL_GONE))
 		return;
-	/* An orphan cannot tell which processes still have the key's file open.
-	 * The key is given back when the last of them ends. */
+	/* Without a daemon, no verdict can be sent. An orphaned worker reports
+	 * only successes, because it cannot tell which processes still have the
+	 * key's file open. The key is given back when the last of them
+	 * exits. */
 	if (c->state == POOL_GONE ||
 	    (c->urge == POOL_ORPHAN && job->end != JOB_SUCCEEDED)) {
-		move(c, job, JOB_OVER);
+		set_job_state(c, job, JOB_OVER);
 	} else if (job->is_adrift) {
-		retry(c, job, -EAGAIN, false);
+		retry_verdict(c, job, -EAGAIN, false);
 	} else if (hurries || (c->urge >= POOL_END && job->n_tries == 0) ||
-		   is_due(c, job->due_ms)) {
-		job->verdict = verdict_of(c, job);
+		   due_or_schedule(c, job->due_ms)) {
+		job->verdict = choose_verdict(c, job);
 		if (job->end == JOB_UNABLE && c->config.is_patient)
 			pool_rest(c);
 		else if (job->end == JOB_UNABLE)
-			urge(c, POOL_DRAIN);
-		move(c, job, JOB_SETTLES);
-		wish(c, POOL_WISH_SETTLE, job);
+			raise_urgency(c, POOL_DRAIN);
+		set_job_state(c, job, JOB_SETTLES);
+		request_action(c, POOL_WISH_SETTLE, job);
 	}
 }
 
-static void on_confirmed(struct pool_core *c, struct pool_job *job,
-			 bool is_parked)
+static void on_verdict_accepted(struct pool_core *c, struct pool_job *job,
+				bool is_parked)
 {
 	if (job->verdict == JOB_FINISH) {
 		c->n_done++;
 	} else {
 		c->n_given += job->verdict != JOB_LET || is_parked;
-		wish(c, is_parked ? POOL_WISH_PARKED : POOL_WISH_GIVEN, job);
+		request_action(
+			c, is_parked ? POOL_WISH_PARKED : POOL_WISH_GIVEN, job);
 	}
 	if (is_parked)
-		places_forget(c->places, hash_of(job));
+		places_forget(c->places, key_hash(job));
 	if (c->config.is_single && c->n_done + c->n_given > 0)
-		urge(c, POOL_DRAIN);
-	move(c, job, JOB_OVER);
+		raise_urgency(c, POOL_DRAIN);
+	set_job_state(c, job, JOB_OVER);
 }
 
-/* After POOL_ON_UNSURE, the answer may come for a job that is ENDED again. */
+/* Handle the reply to a verdict or a return. After POOL_ON_UNSURE, a late reply
+ * may find the job back in JOB_ENDED. */
 static void on_settled(struct pool_core *c, struct pool_job *job, int rc,
 		       bool is_parked)
 {
-	if (job->state == JOB_RETURNS && pool_may_pass(rc)) {
+	if (job->state == JOB_RETURNS && pool_is_transient_error(rc)) {
 		job->due_ms = c->now_ms + POOL_RETRY_MIN_MS;
 		c->due_ms = 0;
 	} else if (job->state == JOB_RETURNS) {
-		move(c, job, JOB_OVER);
+		set_job_state(c, job, JOB_OVER);
 	} else if (job->state != JOB_SETTLES &&
 		   (job->state != JOB_ENDED || job->n_tries == 0)) {
 		return;
 	} else if (rc == 0) {
-		on_confirmed(c, job, is_parked);
+		on_verdict_accepted(c, job, is_parked);
 	} else if (job->verdict == JOB_LET && job->state == JOB_SETTLES) {
 		job->has_stayed = true;
-		move(c, job, JOB_ENDED);
-	} else if (rc == -ENOENT) { /* somebody else has settled it */
+		set_job_state(c, job, JOB_ENDED);
+	} else if (rc == -ENOENT) { /* the attempt has already ended */
 		if (job->verdict == JOB_FINISH && job->n_tries == 0 &&
 		    !job->is_self_ended)
-			say(c, job,
-			    "the command succeeded, but this node no longer "
-			    "held "
-			    "the key",
-			    0);
-		move(c, job, JOB_OVER);
+			request_message(c, job,
+					"the command succeeded, but this node "
+					"no longer "
+					"held "
+					"the key",
+					0);
+		set_job_state(c, job, JOB_OVER);
 	} else {
-		retry(c, job, rc, false);
+		retry_verdict(c, job, rc, false);
 	}
 }
 
-static void on_unsure(struct pool_core *c, int rc)
+static void retry_pending_requests(struct pool_core *c, int rc)
 {
 	for (struct pool_job *job = c->jobs, *next = NULL; job; job = next) {
 		next = job->next;
 		if (job->state == JOB_SETTLES)
-			retry(c, job, rc, true);
+			retry_verdict(c, job, rc, true);
 		else if (job->state == JOB_RETURNS)
 			on_settled(c, job, rc, false);
 	}
@@ -496,38 +524,39 @@ static void on_unsure(struct pool_core *c, int rc)
 
 /* ---- The pool and its daemon ---- */
 
-static void on_urged(struct pool_core *c, enum pool_urge to)
+static void on_exit_request(struct pool_core *c, enum pool_urge to)
 {
-	urge(c, to);
+	raise_urgency(c, to);
 	if (to == POOL_END || to == POOL_HURRY)
 		for (struct pool_job *job = c->jobs; job; job = job->next)
-			doubt(c, job);
+			revoke_lingering_success(c, job);
 	/* The commands of shards would never end by themselves. */
 	if (to >= POOL_HURRY || (to == POOL_END && c->terms.is_spread))
-		stop_all(c, JOB_TOLD);
+		stop_all_jobs(c, JOB_TOLD);
 }
 
-static void on_refused(struct pool_core *c, int rc)
+static void on_take_refused(struct pool_core *c, int rc)
 {
 	if (c->state == POOL_WORKS)
-		move_pool(c, POOL_REFUSED);
-	c->wait_ms = pool_may_pass(rc) ? next_wait_ms(c->wait_ms)
-				       : POOL_RETRY_MAX_MS;
-	pool_look_in(c, c->wait_ms);
+		set_pool_state(c, POOL_REFUSED);
+	c->wait_ms = pool_is_transient_error(rc) ? next_backoff_ms(c->wait_ms)
+						 : POOL_RETRY_MAX_MS;
+	pool_schedule_look(c, c->wait_ms);
 }
 
-static void give_up(struct pool_core *c, enum pool_state to, const char *why)
+static void shut_down_pool(struct pool_core *c, enum pool_state to,
+			   const char *why)
 {
 	if (c->state != POOL_STOPS)
-		say(c, NULL, why, 0);
-	move_pool(c, to);
-	urge(c, POOL_END);
-	stop_all(c, JOB_NODE_STOPS);
+		request_message(c, NULL, why, 0);
+	set_pool_state(c, to);
+	raise_urgency(c, POOL_END);
+	stop_all_jobs(c, JOB_NODE_STOPS);
 }
 
 /* The daemon is gone. Wait for a restart, but leave enough of the restart grace
  * to stop the commands before their keys are reassigned. */
-static void on_gone(struct pool_core *c)
+static void on_daemon_gone(struct pool_core *c)
 {
 	const struct pool_terms *t = &c->terms;
 
@@ -535,27 +564,27 @@ static void on_gone(struct pool_core *c)
 		next = job->next;
 		job->is_adrift = !job->is_self_ended;
 		if (job->state < JOB_RUNS) {
-			move(c, job, JOB_OVER);
+			set_job_state(c, job, JOB_OVER);
 		} else if (job->state == JOB_SETTLES) {
 			job->n_tries++;
-			move(c, job, JOB_ENDED);
+			set_job_state(c, job, JOB_ENDED);
 		}
 	}
 	if (t->grace_ms == 0 || c->urge >= POOL_HURRY ||
 	    c->state == POOL_STOPS) {
-		give_up(c, POOL_GONE,
-			"it was unmounted, or its daemon is dead");
+		shut_down_pool(c, POOL_GONE,
+			       "it was unmounted, or its daemon is dead");
 		return;
 	}
-	move_pool(c, POOL_WAITS);
+	set_pool_state(c, POOL_WAITS);
 	c->until_ms =
 		c->now_ms + t->grace_ms - least(t->stop_ms, t->grace_ms / 2);
 }
 
-static void on_served(struct pool_core *c)
+static void on_new_daemon(struct pool_core *c)
 {
 	assert(c->state == POOL_WAITS);
-	move_pool(c, POOL_WORKS);
+	set_pool_state(c, POOL_WORKS);
 	for (struct pool_job *job = c->jobs; job != NULL; job = job->next)
 		job->adrift_ms = c->now_ms + c->terms.rejoin_ms;
 }
@@ -572,33 +601,32 @@ static void on_retaken(struct pool_core *c, struct pool_job *job,
 	job->is_adrift = false;
 	if (job->state != JOB_ENDED)
 		return;
-	move(c, job, JOB_FLUSHES);
+	set_job_state(c, job, JOB_FLUSHES);
 	job->due_ms = 0;
 }
 
-/* The command of job kept running without a daemon. Try to take its key again
- * from the restarted daemon, for as long as that reserves it. The deadline of the
- * command itself is the watchdog's. */
-static void mind_adrift(struct pool_core *c, struct pool_job *job)
+/* The command of job has outlived its daemon. Periodically ask the new daemon
+ * for the key. If that takes too long, the watchdog stops the command. */
+static void retake_if_due(struct pool_core *c, struct pool_job *job)
 {
-	if (!is_due(c, job->retake_ms))
+	if (!due_or_schedule(c, job->retake_ms))
 		return;
-	job->retake_ms = c->now_ms + AGAIN_MS;
-	is_due(c, job->retake_ms);
-	wish(c, POOL_WISH_RETAKE, job);
+	job->retake_ms = c->now_ms + RETRY_INTERVAL_MS;
+	due_or_schedule(c, job->retake_ms);
+	request_action(c, POOL_WISH_RETAKE, job);
 }
 
-static void mind_places(struct pool_core *c)
+static void update_slot_bars(struct pool_core *c)
 {
 	bool is_barred = false;
 	unsigned slot = 0;
 
-	is_due(c, places_step(c->places, c->now_ms));
+	due_or_schedule(c, places_step(c->places, c->now_ms));
 	while ((slot = places_next_change(c->places, &is_barred)) != 0)
-		add_wish(c, (struct pool_wish){
-				    .kind = is_barred ? POOL_WISH_BARRED
-						      : POOL_WISH_UNBARRED,
-				    .text = c->config.values[slot - 1]});
+		append_action(c, (struct pool_wish){
+					 .kind = is_barred ? POOL_WISH_BARRED
+							   : POOL_WISH_UNBARRED,
+					 .text = c->config.values[slot - 1]});
 }
 
 /* ---- For the driver ---- */
@@ -619,7 +647,7 @@ void pool_core_init(struct pool_core *c, const struct pool_config *config,
 void pool_core_finish(struct pool_core *c)
 {
 	places_destroy(c->places);
-	free(c->wishes);
+	free(c->actions);
 }
 
 void pool_adjust(struct pool_core *c, unsigned n_jobs, unsigned attempts,
@@ -639,7 +667,7 @@ void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e)
 	c->now_ms = now_ms;
 	switch (e.kind) {
 	case POOL_ON_TAKING:
-		move(c, job, JOB_TAKES);
+		set_job_state(c, job, JOB_TAKES);
 		break;
 	case POOL_ON_TAKEN:
 		on_taken(c, job);
@@ -670,106 +698,109 @@ void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e)
 		on_started(c, job, e.rc, e.end);
 		break;
 	case POOL_ON_DEFERRED:
-		move(c, job, JOB_DEFERRED);
-		job->due_ms = now_ms + AGAIN_MS;
+		set_job_state(c, job, JOB_DEFERRED);
+		job->due_ms = now_ms + RETRY_INTERVAL_MS;
 		break;
 	case POOL_ON_TOLD:
 		job->is_told = true;
-		doubt(c, job);
+		revoke_lingering_success(c, job);
 		break;
 	case POOL_ON_INTERRUPTED:
-		stop(c, job, e.end);
+		stop_job(c, job, e.end);
 		break;
 	case POOL_ON_EXITED:
 		on_exited(c, job, e.end);
 		break;
 	case POOL_ON_STOPPED:
 		assert(job->state == JOB_STOPS);
-		flush(c, job);
+		begin_flush(c, job);
 		break;
 	case POOL_ON_FLUSHED:
-		move(c, job, JOB_ENDED);
+		set_job_state(c, job, JOB_ENDED);
 		break;
 	case POOL_ON_URGED:
-		on_urged(c, e.urge);
+		on_exit_request(c, e.urge);
 		break;
 	case POOL_ON_REFUSED:
-		on_refused(c, e.rc);
+		on_take_refused(c, e.rc);
 		break;
 	case POOL_ON_UNSURE:
-		on_unsure(c, e.rc);
+		retry_pending_requests(c, e.rc);
 		break;
 	case POOL_ON_DENIED:
-		give_up(c, POOL_STOPS,
-			"you may no longer take keys of this queue");
+		shut_down_pool(c, POOL_STOPS,
+			       "you may no longer take keys of this queue");
 		break;
 	case POOL_ON_STOPPING:
 		if (c->state != POOL_STOPS)
-			give_up(c, POOL_STOPS, "its daemon stops");
+			shut_down_pool(c, POOL_STOPS, "its daemon stops");
 		break;
 	case POOL_ON_GONE:
-		on_gone(c);
+		on_daemon_gone(c);
 		break;
 	case POOL_ON_SERVED:
-		on_served(c);
+		on_new_daemon(c);
 		break;
 	}
 }
 
 void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake)
 {
-	assert(c->n_wishes == 0);
+	assert(c->n_actions == 0);
 	c->now_ms = now_ms;
 	c->brake = brake;
 	c->due_ms = POOL_NEVER;
-	if (c->state == POOL_WAITS && is_due(c, c->until_ms))
-		give_up(c, POOL_GONE,
+	if (c->state == POOL_WAITS && due_or_schedule(c, c->until_ms))
+		shut_down_pool(
+			c, POOL_GONE,
 			"its daemon exited, and was not restarted in time");
-	mind_places(c);
-	/* Verdicts come first: one of them may make the pool rest. */
+	update_slot_bars(c);
+	/* Decide verdicts before starting jobs, because a verdict may pause the
+	 * pool. */
 	for (struct pool_job *job = c->jobs, *next = NULL; job; job = next) {
 		next = job->next;
 		if (job->is_adrift && pool_is_served(c))
-			mind_adrift(c, job);
+			retake_if_due(c, job);
 		if (job->state == JOB_RUNS && job->is_self_ended &&
-		    is_due(c, job->due_ms))
+		    due_or_schedule(c, job->due_ms))
 			on_lost(c, job);
-		if (job->state == JOB_LINGERS && is_due(c, job->due_ms))
-			flush(c, job);
+		if (job->state == JOB_LINGERS &&
+		    due_or_schedule(c, job->due_ms))
+			begin_flush(c, job);
 		if (job->state == JOB_FLUSHES &&
 		    (c->urge >= POOL_HURRY || c->state == POOL_GONE))
-			move(c, job, JOB_ENDED);
+			set_job_state(c, job, JOB_ENDED);
 		if (job->state == JOB_ENDED)
-			mind_ended(c, job);
+			send_verdict_if_due(c, job);
 	}
 	for (struct pool_job *job = c->jobs; job != NULL; job = job->next) {
 		if (job->state == JOB_RESERVED || job->state == JOB_DEFERRED) {
-			mind_reserved(c, job);
+			start_or_return_job(c, job);
 		} else if (job->state == JOB_RETURNS &&
-			   is_due(c, job->due_ms)) {
+			   due_or_schedule(c, job->due_ms)) {
 			job->due_ms = POOL_NEVER;
-			wish(c, POOL_WISH_RETURN, job);
+			request_action(c, POOL_WISH_RETURN, job);
 		}
 	}
-	if (is_due(c, c->look_ms)) {
+	if (due_or_schedule(c, c->look_ms)) {
 		c->look_ms = POOL_NEVER;
-		pool_look_in(c, c->config.look_ms);
-		wish(c, POOL_WISH_LOOK, NULL);
+		pool_schedule_look(c, c->config.look_ms);
+		request_action(c, POOL_WISH_LOOK, NULL);
 	}
-	is_due(c, c->rest_ms);
+	due_or_schedule(c, c->rest_ms);
 }
 
 bool pool_next_wish(struct pool_core *c, struct pool_wish *out)
 {
-	if (c->n_granted == c->n_wishes) {
-		c->n_granted = c->n_wishes = 0;
+	if (c->n_delivered == c->n_actions) {
+		c->n_delivered = c->n_actions = 0;
 		return false;
 	}
-	*out = c->wishes[c->n_granted++];
+	*out = c->actions[c->n_delivered++];
 	return true;
 }
 
-void pool_look_in(struct pool_core *c, uint64_t ms)
+void pool_schedule_look(struct pool_core *c, uint64_t ms)
 {
 	c->look_ms = least(c->look_ms, c->now_ms + ms);
 	c->due_ms = least(c->due_ms, c->look_ms);
@@ -777,32 +808,32 @@ void pool_look_in(struct pool_core *c, uint64_t ms)
 
 void pool_rest(struct pool_core *c)
 {
-	c->rest_ms = c->now_ms + REST_MS;
+	c->rest_ms = c->now_ms + PAUSE_MS;
 	c->due_ms = 0;
 }
 
-size_t pool_room(const struct pool_core *c)
+size_t pool_n_wanted(const struct pool_core *c)
 {
-	size_t n_slots = n_usable(c);
-	size_t most = n_slots * (1 + pool_depth(c));
+	size_t n_slots = n_usable_slots(c);
+	size_t most = n_slots * (1 + pool_prefetch_depth(c));
 	size_t n_deferred = c->n_in[JOB_DEFERRED];
 	size_t n = pool_n_busy(c) + c->n_in[JOB_TAKES] + c->n_in[JOB_RESERVED] +
 		   n_deferred - least(n_deferred, n_slots);
 
 	if (c->config.is_wary)
 		n += c->n_in[JOB_FLUSHES] + c->n_in[JOB_ENDED];
-	if (pool_is_off(c) || c->brake != POOL_FREE)
+	if (pool_rejects_keys(c) || c->brake != POOL_FREE)
 		return 0;
 	return most - least(most, n);
 }
 
-size_t pool_depth(const struct pool_core *c)
+size_t pool_prefetch_depth(const struct pool_core *c)
 {
 	const struct pool_terms *t = &c->terms;
 
-	if (pool_is_off(c) || c->config.is_wary || c->brake != POOL_FREE ||
-	    c->now_ms >= c->ended_ms + t->short_ms ||
-	    t->n_waiting < LONG_LIST * (size_t)c->n_jobs)
+	if (pool_rejects_keys(c) || c->config.is_wary ||
+	    c->brake != POOL_FREE || c->now_ms >= c->ended_ms + t->short_ms ||
+	    t->n_waiting < PREFETCH_MIN_BACKLOG * (size_t)c->n_jobs)
 		return 0;
 	return least(t->n_ahead / c->n_jobs, t->short_ms / (c->took_ms + 1));
 }
@@ -815,10 +846,10 @@ size_t pool_n_busy(const struct pool_core *c)
 
 bool pool_would_defer(const struct pool_core *c, const struct pool_job *job)
 {
-	return job->is_suspect && must_wait(c, job, JOB_TAKES);
+	return job->is_suspect && has_conflicting_job(c, job, JOB_TAKES);
 }
 
-struct pool_job *pool_job_with(const struct pool_core *c, uint64_t token)
+struct pool_job *pool_job_by_token(const struct pool_core *c, uint64_t token)
 {
 	struct pool_job *job = c->jobs;
 
@@ -836,8 +867,8 @@ struct pool_job *pool_job_adrift(const struct pool_core *c, const char *key)
 	return job;
 }
 
-struct pool_job *pool_job_of_life(struct pool_core *c,
-				  const struct pool_job *taken)
+struct pool_job *pool_match_adrift_job(struct pool_core *c,
+				       const struct pool_job *taken)
 {
 	struct pool_job *job = pool_job_adrift(c, taken->key);
 
@@ -862,7 +893,7 @@ bool pool_is_served(const struct pool_core *c)
 	return c->state != POOL_WAITS && c->state != POOL_GONE;
 }
 
-bool pool_may_pass(int rc)
+bool pool_is_transient_error(int rc)
 {
 	return rc == -EROFS || rc == -EAGAIN || rc == -ETIMEDOUT ||
 	       rc == -ENOSPC || rc == -EINTR;

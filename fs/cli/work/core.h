@@ -27,14 +27,14 @@
  *
  * The state of the pool depends on the daemon:
  *
- *   WORKS <-> REFUSED     the daemon answers, but gives no keys
+ *   WORKS <-> REFUSED     the daemon answers, but refuses to give out keys
  *     |^        |
- *     |'- WAITS <         it is gone, and the node keeps its keys for the next
- *     v     |             one: commands go on, and their jobs are adrift
- *   STOPS   |             it ends: commands are stopped, and keys given back
- *     `-> GONE            commands are stopped, and nothing can be settled
+ *     |'- WAITS <         the daemon is gone, but may restart: commands keep
+ *     v     |             running, and jobs are "adrift" until they are retaken
+ *   STOPS   |             the daemon is stopping: stop commands, give keys back
+ *     `-> GONE            stop commands; no verdict can be sent
  *
- * Thread: any one. */
+ * Thread: any, but only one at a time. */
 #ifndef FS_CLI_WORK_CORE_H
 #define FS_CLI_WORK_CORE_H
 
@@ -44,17 +44,19 @@
 
 #include "fs/cli/work/places.h"
 
-#define POOL_NEVER	  UINT64_MAX
-#define POOL_RETRY_MIN_MS 1000 /* after a temporary refusal; doubles */
+#define POOL_NEVER UINT64_MAX
+/* First retry delay after a transient error; it doubles up to the maximum. */
+#define POOL_RETRY_MIN_MS 1000
 #define POOL_RETRY_MAX_MS 30000
-#define POOL_TOLD_MS	  200 /* for a signal to reach all of our processes */
+/* Time allowed for a signal to reach both the commands and the worker. */
+#define POOL_SIGNAL_DELAY_MS 200
 
 enum job_state {
 	JOB_NEW,
 	JOB_TAKES,    /* its key is being taken */
-	JOB_RESERVED, /* it waits for a slot */
+	JOB_RESERVED, /* the key is taken; waiting for a slot */
 	JOB_DEFERRED, /* cannot start yet; other jobs may overtake it */
-	JOB_RETURNS,  /* its key goes back untouched */
+	JOB_RETURNS,  /* the key is being returned without having run */
 	JOB_STARTS,
 	JOB_RUNS,
 	/* A shard's command exited with status 0. It probably received a signal
@@ -63,7 +65,7 @@ enum job_state {
 	JOB_STOPS,
 	JOB_FLUSHES, /* output is stored before the verdict is sent */
 	JOB_ENDED,   /* the verdict is due at due_ms */
-	JOB_SETTLES, /* the verdict is under way */
+	JOB_SETTLES, /* the verdict was sent; waiting for the reply */
 	JOB_OVER,
 	JOB_N_STATES
 };
@@ -75,50 +77,52 @@ enum job_end {
 	JOB_SUCCEEDED,
 	JOB_FAILED,
 	JOB_UNABLE,    /* this machine cannot run it, but others may */
-	JOB_LATE,      /* it has run out of time */
+	JOB_LATE,      /* the command exceeded its timeout */
 	JOB_SIGNALLED, /* killed by a termination signal */
 	JOB_TOLD,      /* stopped by us, or by a signal that we also got */
 	JOB_NODE_STOPS,
 	JOB_CUT_OFF, /* the node's lease has run out */
 	JOB_LOST,    /* the key is not ours any more */
-	JOB_MOVED,   /* the key is in release/, for another node */
+	JOB_MOVED,   /* the key must be released to another node */
 	JOB_CANCELLED,
-	JOB_FORBIDDEN, /* its item must not be run */
+	JOB_FORBIDDEN, /* the item is unsafe to run (trust.h) */
 };
 
 /* Each verdict corresponds to a command of ctl. */
 enum job_verdict {
 	JOB_FINISH,
-	JOB_GIVE,    /* a failed attempt */
+	JOB_GIVE,    /* give the key back, and count a failure */
 	JOB_PARK,    /* the last attempt has failed */
-	JOB_DECLINE, /* not a failure, but recorded in the history */
-	JOB_RETURN,  /* as if it had not been taken */
+	JOB_DECLINE, /* give back; in the history, but not a failure */
+	JOB_RETURN,  /* give back, as if it had never been taken */
 	JOB_LET,     /* release the key, as requested */
 };
 
-/* The driver makes a job, and keeps it in place until POOL_WISH_FORGET. */
+/* The driver allocates a job, and must not move or free it before
+ * POOL_WISH_FORGET. */
 struct pool_job {
 	/* Set by the driver. */
 	char *key;
 	uint64_t token;
 	char life[32]; /* identifies the key's incarnation across restarts */
-	uint64_t n_failed; /* attempts before this one */
+	uint64_t n_failed; /* number of earlier failed attempts */
 	bool is_suspect;   /* its last attempt ended in a crash */
 
 	enum job_state state;
 	enum job_end end;
 	enum job_verdict verdict;
-	unsigned slot;	    /* from 1; 0: it has none */
-	unsigned last_slot; /* in which its command ran; or 0 */
-	enum blame blame;   /* for a failure: the key, or that slot */
+	unsigned slot;	    /* numbered from 1; 0 if the job has none */
+	unsigned last_slot; /* the slot in which the command ran, or 0 */
+	enum blame blame;   /* whether the key or the slot is at fault */
 	bool is_adrift;	    /* the daemon that gave us the key is gone */
-	bool is_told;	    /* somebody else has told its command to stop */
+	bool is_told;	    /* the command may have got our signal, too */
 	bool is_counted;    /* the ring has already counted this failure */
-	bool is_self_ended; /* its command may run until due_ms */
-	bool has_stayed;    /* the key has left release/ again */
-	uint64_t since_ms;  /* when it was reserved, or its command began */
+	/* See POOL_ON_SELF_ENDED; the command may run until due_ms. */
+	bool is_self_ended;
+	bool has_stayed;   /* JOB_LET failed: the key has left release/ */
+	uint64_t since_ms; /* when it was reserved, or its command began */
 	uint64_t due_ms, wait_ms, retake_ms;
-	uint64_t adrift_ms; /* until when an adrift job waits for its key */
+	uint64_t adrift_ms; /* when to stop trying to retake the key */
 	unsigned n_tries;   /* verdicts that were not confirmed */
 	struct pool_job *prev, *next;
 };
@@ -143,28 +147,31 @@ enum pool_urge {
 /* External conditions that pause the pool. */
 enum pool_brake {
 	POOL_FREE,
-	POOL_CLOGGED,	/* output waits for its reader: take no more keys */
-	POOL_SUSPENDED, /* as by ^Z: begin no commands either */
+	POOL_CLOGGED,	/* output is backed up: take no more keys */
+	POOL_SUSPENDED, /* as by ^Z: also start no commands */
 };
 
 struct pool_config {
 	unsigned n_slots;
-	char *const *values; /* of the slots, or NULL; borrowed */
+	char *const *values; /* the --slots values, or NULL; borrowed */
 	unsigned attempts;   /* failures before parking; 0: the ring's limit */
-	unsigned look_ms;    /* between two POOL_WISH_LOOK */
+	unsigned look_ms;    /* interval of POOL_WISH_LOOK */
 	bool is_single;	     /* end after the first key that was settled */
-	bool is_patient;  /* pause instead of exiting if commands cannot run */
-	bool is_wary;	  /* refill a slot only after its verdict is sent */
-	bool keeps_stops; /* decline the key of a command that was stopped */
-	bool keeps_reasons; /* decline a key whose command cannot run */
+	bool is_patient; /* pause instead of exiting if commands cannot run */
+	bool is_wary;	 /* refill a slot only after its verdict is sent */
+	/* Use JOB_DECLINE instead of JOB_RETURN for a stopped command. */
+	bool keeps_stops;
+	bool keeps_reasons; /* likewise for a command that cannot run */
 };
 
 /* Parameters from the ring or queue. The driver may change them at any time. */
 struct pool_terms {
-	uint64_t grace_ms;     /* how long keys are kept without a daemon */
-	uint64_t stop_ms;      /* time allowed for stopping a command */
-	uint64_t rejoin_ms;    /* to retake a key that is not reserved */
-	uint64_t max_attempts; /* the ring's or the queue's */
+	uint64_t grace_ms; /* how long keys are kept without a daemon */
+	uint64_t stop_ms;  /* time allowed for stopping a command */
+	/* Time allowed for retaking a key that the new daemon has not
+	 * reserved. */
+	uint64_t rejoin_ms;
+	uint64_t max_attempts; /* failures after which a key is parked */
 	bool is_spread;	       /* the keys are shards */
 	/* Taking a key costs a commit, so up to n_ahead keys are prefetched
 	 * while commands finish within short_ms and many keys are waiting. They
@@ -174,28 +181,36 @@ struct pool_terms {
 };
 
 enum pool_event_kind {
-	/* About a job and its key. */
-	POOL_ON_TAKING,	    /* a new job's key was requested */
-	POOL_ON_TAKEN,	    /* may also introduce a new job */
-	POOL_ON_RETAKEN,    /* an adrift job has a new token, and n_failed */
-	POOL_ON_RESERVED,   /* its key is still reserved for it */
-	POOL_ON_UNRESERVED, /* ... or is not, but may yet be retaken */
-	POOL_ON_LOST,	    /* the key was lost, or could not be taken */
-	POOL_ON_SELF_ENDED, /* by its path, or by a finish on this node */
-	POOL_ON_RELEASED,   /* end: JOB_MOVED or JOB_CANCELLED */
-	POOL_ON_SETTLED, /* rc, is_parked: the answer to a verdict or return */
-	/* About a job and its command. */
-	POOL_ON_STARTED,     /* rc < 0: it could not be run */
+	/* ---- Events about a job and its key ---- */
+	POOL_ON_TAKING,	  /* a new job's key was requested */
+	POOL_ON_TAKEN,	  /* may also introduce a new job */
+	POOL_ON_RETAKEN,  /* an adrift job has its key again; uses n_failed */
+	POOL_ON_RESERVED, /* the new daemon reserves the adrift job's key */
+	/* The key is not reserved, but a retake may still succeed. */
+	POOL_ON_UNRESERVED,
+	POOL_ON_LOST, /* the key was lost, or could not be taken */
+	/* The attempt was ended through its path in the mount, or the key was
+	 * finished by name on this node. */
+	POOL_ON_SELF_ENDED,
+	/* The key must be released; `end` is JOB_MOVED or JOB_CANCELLED. */
+	POOL_ON_RELEASED,
+	/* The daemon has replied to a verdict or return; uses rc and
+	 * is_parked. */
+	POOL_ON_SETTLED,
+	/* ---- Events about a job and its command ---- */
+	POOL_ON_STARTED,     /* if rc < 0, the command could not be run */
 	POOL_ON_DEFERRED,    /* it was not started: try again soon */
-	POOL_ON_TOLD,	     /* it may have got a signal that was sent to us */
-	POOL_ON_INTERRUPTED, /* end: the supervisor has begun to stop it */
-	POOL_ON_EXITED,	     /* end: as its status says */
+	POOL_ON_TOLD,	     /* the command may have got our signal, too */
+	POOL_ON_INTERRUPTED, /* the supervisor is stopping it; uses `end` */
+	POOL_ON_EXITED,	     /* `end` is derived from the exit status */
 	POOL_ON_STOPPED,     /* its last process has ended */
 	POOL_ON_FLUSHED,
-	/* About the pool. */
-	POOL_ON_URGED,	  /* urge */
-	POOL_ON_REFUSED,  /* rc: why no key was taken */
-	POOL_ON_UNSURE,	  /* rc: verdicts and returns may have been dropped */
+	/* ---- Events about the pool ---- */
+	POOL_ON_URGED,	 /* the pool must exit; uses `urge` */
+	POOL_ON_REFUSED, /* taking keys failed with rc */
+	/* A write failed with rc, so verdicts and returns may have been
+	 * lost. */
+	POOL_ON_UNSURE,
 	POOL_ON_DENIED,	  /* the user has lost access to the queue */
 	POOL_ON_STOPPING, /* the daemon is stopping */
 	POOL_ON_GONE,	  /* the daemon is gone; no more replies will come */
@@ -216,17 +231,18 @@ struct pool_event {
 enum pool_wish_kind {
 	POOL_WISH_START,  /* STARTED, DEFERRED or LOST, before the next step */
 	POOL_WISH_STOP,	  /* STOPPED */
-	POOL_WISH_FLUSH,  /* FLUSHED. Its supervision is over */
+	POOL_WISH_FLUSH,  /* FLUSHED; also stop supervising the command */
 	POOL_WISH_SETTLE, /* SETTLED */
 	POOL_WISH_RETURN, /* SETTLED */
 	POOL_WISH_RETAKE, /* LOST, RESERVED or UNRESERVED; later RETAKEN */
 	POOL_WISH_FORGET, /* the driver may free the job */
 	POOL_WISH_LOOK,	  /* check everything, in case an event was missed */
-	POOL_WISH_SAY,	  /* text, and rc unless it is 0; job may be NULL */
-	POOL_WISH_GIVEN,  /* say that the key was given back */
-	POOL_WISH_PARKED, /* ... or parked */
-	POOL_WISH_BARRED, /* say that the slot with the value text is barred */
-	POOL_WISH_UNBARRED, /* ... or is in use again */
+	/* Print text, and the error rc unless it is 0; job may be NULL. */
+	POOL_WISH_SAY,
+	POOL_WISH_GIVEN,    /* print that the key was given back */
+	POOL_WISH_PARKED,   /* print that the key was parked */
+	POOL_WISH_BARRED,   /* print that the slot value `text` is barred */
+	POOL_WISH_UNBARRED, /* print that it is no longer barred */
 };
 
 struct pool_wish {
@@ -245,25 +261,27 @@ struct pool_core {
 	enum pool_urge urge;
 	enum pool_brake brake;
 
-	struct pool_job *jobs; /* in the order in which they came */
+	struct pool_job *jobs; /* oldest first */
 	size_t n_in[JOB_N_STATES];
 	struct places *places;
 
 	uint64_t now_ms;
-	uint64_t due_ms;   /* of the next step; 0: as soon as no wish is left */
-	uint64_t look_ms;  /* of the next POOL_WISH_LOOK */
-	uint64_t rest_ms;  /* no command begins until then */
-	uint64_t wait_ms;  /* the back-off of POOL_REFUSED */
-	uint64_t until_ms; /* end of POOL_WAITS */
-	uint64_t ended_ms, took_ms; /* of the last command that has ended */
+	/* When to call pool_step(); 0 means as soon as all actions are done. */
+	uint64_t due_ms;
+	uint64_t look_ms;  /* time of the next POOL_WISH_LOOK */
+	uint64_t rest_ms;  /* no command starts before this time */
+	uint64_t wait_ms;  /* current retry delay in POOL_REFUSED */
+	uint64_t until_ms; /* when POOL_WAITS times out */
+	/* Exit time and run time of the command that exited last. */
+	uint64_t ended_ms, took_ms;
 
-	size_t n_done, n_given; /* keys */
+	size_t n_done, n_given; /* keys finished, and given back or parked */
 	size_t n_unsettled;	/* abandoned verdicts */
 	size_t n_failed;	/* commands that have not succeeded or moved */
 	size_t n_cleared;	/* suspects that have stopped blocking others */
 
-	struct pool_wish *wishes;
-	size_t n_wishes, n_granted, cap_wishes;
+	struct pool_wish *actions;
+	size_t n_actions, n_delivered, cap_actions;
 };
 
 void pool_core_init(struct pool_core *c, const struct pool_config *config,
@@ -275,53 +293,55 @@ void pool_core_finish(struct pool_core *c);
 void pool_adjust(struct pool_core *c, unsigned n_jobs, unsigned attempts,
 		 bool is_wary);
 
-/* Process an event. May be called while carrying out a wish. */
+/* Process an event. The driver may call this while it performs an action. */
 void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e);
 
-/* Do what is due. All wishes must have been taken. */
+/* Handle expired timers, start jobs and decide verdicts. The driver must first
+ * have fetched all actions with pool_next_wish(). */
 void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake);
 
-/* Take the next wish. Returns whether there was one. */
+/* Dequeue the next action for the driver. Returns false if there is none. */
 bool pool_next_wish(struct pool_core *c, struct pool_wish *out);
 
 /* Schedule the next POOL_WISH_LOOK within ms. */
-void pool_look_in(struct pool_core *c, uint64_t ms);
+void pool_schedule_look(struct pool_core *c, uint64_t ms);
 
-/* Leave the keys to other workers for some seconds. */
+/* Pause the pool for 5 s, so that other workers get the keys. */
 void pool_rest(struct pool_core *c);
 
 /* Return whether the pool would return any key that it gets now. */
-bool pool_is_off(const struct pool_core *c);
+bool pool_rejects_keys(const struct pool_core *c);
 
 /* Return how many more keys the pool wants now. */
-size_t pool_room(const struct pool_core *c);
+size_t pool_n_wanted(const struct pool_core *c);
 
 /* Return how many keys to prefetch per slot. */
-size_t pool_depth(const struct pool_core *c);
+size_t pool_prefetch_depth(const struct pool_core *c);
 
 /* Return how many slots are in use. */
 size_t pool_n_busy(const struct pool_core *c);
 
-/* Return whether job, which is new, would have to wait for a suspect. */
+/* Return whether the new job is a suspect that would have to wait for another
+ * job (invariants 1 and 4). */
 bool pool_would_defer(const struct pool_core *c, const struct pool_job *job);
 
 /* Find a job; NULL if there is none. */
-struct pool_job *pool_job_with(const struct pool_core *c, uint64_t token);
+struct pool_job *pool_job_by_token(const struct pool_core *c, uint64_t token);
 struct pool_job *pool_job_adrift(const struct pool_core *c, const char *key);
 
 /* Find the adrift job for the same key incarnation as the new job `taken`, or
  * return NULL. An adrift job for another incarnation is marked as lost. */
-struct pool_job *pool_job_of_life(struct pool_core *c,
-				  const struct pool_job *taken);
+struct pool_job *pool_match_adrift_job(struct pool_core *c,
+				       const struct pool_job *taken);
 
-/* Return whether the pool has nothing left to do. */
+/* Return whether the pool was asked to exit, and has no work left. */
 bool pool_is_over(const struct pool_core *c);
 
-/* Return whether a daemon answers. */
+/* Return whether the pool is connected to a daemon. */
 bool pool_is_served(const struct pool_core *c);
 
 /* Return whether an error is temporary, such as a lost quorum, an unknown
  * outcome or a full disk. */
-bool pool_may_pass(int rc);
+bool pool_is_transient_error(int rc);
 
 #endif

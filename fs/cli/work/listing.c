@@ -21,32 +21,39 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define STILL_BUSY_MS 1000 /* a command of another process has the key */
-#define UNSEEN_MS     500  /* one of our keys is invisible */
-#define DEAF_MS	      250  /* between two looks without inotify */
-#define PICKS_MAX     256  /* names looked at before events are handled */
+/* Delay before listing again if an earlier command still runs for a key. */
+#define BUSY_RECHECK_MS 1000
+/* Delay before checking again a held key that owned/ does not show. */
+#define HIDDEN_RECHECK_MS 500
+#define POLL_INTERVAL_MS  250 /* used if inotify is unavailable */
+/* Maximum number of names to examine before returning to the event loop. */
+#define PICKS_MAX 256
 
 static struct {
 	int inotify;
-	int owned, release, state; /* its watches */
+	int owned, release, state; /* inotify watch descriptors */
 	/* recover/, open while workers wait: this attracts keys from other
 	 * nodes. */
 	int idle;
 	struct round round;
 
-	char **names;	     /* the last listing */
-	size_t n, n_seen;    /* names; the first ones were taken, or tried */
-	bool is_stale;	     /* there was an event since */
-	bool is_last;	     /* --once ends if it has no key to take */
-	bool awaits_restart; /* unless keys were still reserved */
-	size_t n_picked;     /* of its keys */
-	size_t n_deferred;   /* those that must wait for a suspect */
-	size_t n_cleared;    /* that of the core, when the last one had to */
-	uint64_t
-		linger_ms; /* with --once: when to list again without an event */
+	char **names;	  /* the last listing */
+	size_t n, n_seen; /* number of names, and how many were tried */
+	bool is_stale;	  /* recover/ may have changed since the listing */
+	/* With --once: exit if this listing has no key to take. */
+	bool is_last;
+	/* Keys are reserved after a daemon restart, so --once must not exit
+	 * yet. */
+	bool awaits_restart;
+	size_t n_picked;   /* listed keys that were added to a round */
+	size_t n_deferred; /* listed keys that must wait for a suspect */
+	/* The core's n_cleared when the first of those keys was deferred. */
+	size_t n_cleared;
+	/* With --once: when to list again without an event. */
+	uint64_t linger_ms;
 } offers = {.inotify = -1, .idle = -1};
 
-static void forget_names(void)
+static void free_listing(void)
 {
 	cli_list_free(offers.names, offers.n);
 	offers.names = NULL;
@@ -55,8 +62,11 @@ static void forget_names(void)
 
 /* ---- Keys that are held ---- */
 
-/* A key is leaving if somebody has removed it from release/. */
-static void mind_release(struct loop *l, struct job *job, const char *facts)
+/* Tell the core if the key must be released. That is so if somebody has removed
+ * it from release/ ("leaving"), or if it is in release/ and either was
+ * cancelled or --handover is set. */
+static void release_if_requested(struct loop *l, struct job *job,
+				 const char *facts)
 {
 	bool is_cancelled = job_has_fact(facts, "cancelled", "1");
 
@@ -68,10 +78,11 @@ static void mind_release(struct loop *l, struct job *job, const char *facts)
 	     .end = is_cancelled ? JOB_CANCELLED : JOB_MOVED);
 }
 
-/* Without a lease a node does not show any key as its own. But within the
- * restart grace the key has not been offered to anybody else yet. Nor is a key
- * lost that a new daemon has reserved, before the core has heard of the restart. */
-static void check(struct loop *l, struct job *job)
+/* Tell the core if the job's key is lost or must be released. A key that is
+ * missing from owned/ is not lost in two cases. A node without a lease hides
+ * its keys, but keeps them during the restart grace. And a new daemon may have
+ * reserved the key before the core has learned of the restart. */
+static void check_ownership(struct loop *l, struct job *job)
 {
 	char *path = work_path(l->keys_dir, "owned", job->core.key);
 	char facts[WORK_FACTS_SIZE];
@@ -79,26 +90,27 @@ static void check(struct loop *l, struct job *job)
 	struct left left;
 
 	free(path);
-	jobs_reap(l); /* the daemon may have hung for long */
+	jobs_reap(l); /* commands may have exited while the read was blocked */
 	l->has_lost_daemon |= work_is_gone(rc);
 	if (rc == -ENOENT &&
 	    (work_has_flag(l->keys_dir, job->core.key, "restarting") ||
 	     (supervisor_read_lease(&left) == 0 && job_is_ours(l, job) == 0)))
-		pool_look_in(&l->core, UNSEEN_MS);
+		pool_schedule_look(&l->core, HIDDEN_RECHECK_MS);
 	else if (rc == -ENOENT ||
 		 (rc == 0 && cli_number_in(facts, "token") != job->core.token))
 		TELL(l, job, POOL_ON_LOST);
 	else
-		mind_release(l, job, facts);
+		release_if_requested(l, job, facts);
 }
 
-/* Check that the keys of all commands, or only the key name, are still ours. */
-static void check_all(struct loop *l, const char *name)
+/* Check that this worker still holds the key `name`, or the keys of all running
+ * jobs if name is NULL. */
+static void check_running_jobs(struct loop *l, const char *name)
 {
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
 		if (j->state == JOB_RUNS && !j->is_adrift &&
 		    (name == NULL || strcmp(name, j->key) == 0))
-			check(l, job_from(j));
+			check_ownership(l, job_from(j));
 }
 
 static int read_facts(struct job *job)
@@ -112,14 +124,14 @@ static int read_facts(struct job *job)
 
 /* ---- Retaking ---- */
 
-static void retake(struct loop *l, struct job *job)
+static void schedule_retake(struct loop *l, struct job *job)
 {
 	(void)l;
 	job->wants_retake = true;
 }
 
 /* Add the retakes to the next round, so that they share a commit. */
-static void ask_to_retake(struct loop *l)
+static void add_retakes_to_round(struct loop *l)
 {
 	struct round *r = &offers.round;
 
@@ -135,11 +147,11 @@ static void ask_to_retake(struct loop *l)
 	}
 }
 
-static void on_retake(struct loop *l, struct job *taken)
+static void on_retake_result(struct loop *l, struct job *taken)
 {
 	struct pool_job *adrift =
 		taken->lock >= 0 && read_facts(taken) == 0
-			? pool_job_of_life(&l->core, &taken->core)
+			? pool_match_adrift_job(&l->core, &taken->core)
 			: NULL;
 
 	if (adrift == NULL || work_begin(taken->lock) != 0) {
@@ -147,16 +159,17 @@ static void on_retake(struct loop *l, struct job *taken)
 		return;
 	}
 	if (job_has_fact(taken->facts, "cancelled", "1"))
-		pool_look_in(&l->core, 0);
+		pool_schedule_look(&l->core, 0);
 	job_adopt(l, job_from(adrift), taken);
 }
 
 /* ---- Taking ---- */
 
-static void limit_attempts(struct loop *l, uint64_t attempts)
+static void set_max_attempts(struct loop *l, uint64_t attempts)
 {
 	l->core.terms.max_attempts = attempts != 0 ? attempts : UINT64_MAX;
-	/* If the node dies, all its keys count as failed. */
+	/* If the node dies, even prefetched keys count as failed. So do not
+	 * prefetch keys that have only one attempt. */
 	l->core.terms.n_ahead = attempts != 1 ? l->pool.n_jobs : 0;
 }
 
@@ -167,22 +180,23 @@ static void read_policy(struct loop *l)
 
 	if (cli_read_policy(l->keys_dir, RING_POLICY_ATTEMPTS, &attempts) != 0)
 		return;
-	limit_attempts(l, attempts);
+	set_max_attempts(l, attempts);
 	if (!l->is_once)
 		cli_read_policy(l->keys_dir, RING_POLICY_TIMEOUT,
 				&l->timeout_ms);
 }
 
-static void list(struct loop *l)
+static void list_offers(struct loop *l)
 {
 	int rc = 0;
 
-	forget_names(); /* even an empty listing has an array */
+	free_listing(); /* even an empty listing has an array */
 	offers.is_last = l->pool.once && !offers.is_stale;
 	offers.n_picked = offers.n_deferred = 0;
 	l->look_again = false;
-	/* --once promises to see what was offered before it began, but this
-	 * node may not have heard of it yet. No command waits for us here. */
+	/* --once must see every key that was offered before it started, so wait
+	 * until this node has caught up with the log. Blocking is harmless
+	 * while no command runs. */
 	if (l->pool.once && pool_n_busy(&l->core) == 0)
 		rc = cli_catch_up(l->dir);
 	offers.awaits_restart = offers.is_last && work_awaits_restart(l->dir);
@@ -196,8 +210,9 @@ static void list(struct loop *l)
 	offers.linger_ms = boot_ms();
 }
 
-/* With --once: the listing had no key to take. Decide when to list again. */
-static void found_none(struct loop *l)
+/* With --once, the listing had no key to take. Exit, or decide when to list
+ * again. */
+static void exit_or_relist(struct loop *l)
 {
 	if (offers.n_deferred > 0) {
 		offers.linger_ms = POOL_NEVER;
@@ -214,17 +229,17 @@ static void found_none(struct loop *l)
 
 /* Decide whether the key of job, which is new, is to be taken now. job->lock is the
  * result of work_open(). */
-static bool is_picked(struct loop *l, struct job *job)
+static bool should_take(struct loop *l, struct job *job)
 {
 	int rc = read_facts(job);
 
-	/* The attempt to take it reports other errors. */
+	/* Errors other than ENOENT are reported when the take fails. */
 	if (job->lock == -ENOENT || rc == -ENOENT ||
 	    (!l->is_once && job_has_fact(job->facts, "once", "1")))
 		return false;
 	if (pool_job_adrift(&l->core, job->core.key) != NULL ||
 	    job_is_left(l, job)) {
-		pool_look_in(&l->core, STILL_BUSY_MS);
+		pool_schedule_look(&l->core, BUSY_RECHECK_MS);
 		return false;
 	}
 	if (!pool_would_defer(&l->core, &job->core))
@@ -234,18 +249,19 @@ static bool is_picked(struct loop *l, struct job *job)
 	return false;
 }
 
-static void consider(struct loop *l, const char *key)
+static void add_take_to_round(struct loop *l, const char *key)
 {
 	struct round *r = &offers.round;
 	struct job *job = job_create(xstrdup(key));
 
 	job->lock = work_open(l->keys_dir, key, l->is_once);
-	if (!is_picked(l, job)) {
+	if (!should_take(l, job)) {
 		job_destroy(job);
 		return;
 	}
-	/* The key is reserved for a command that has survived a restart. The open
-	 * file belongs to one daemon, so no restart can come before the lock. */
+	/* Do not take a key that is reserved for a command that has survived a
+	 * restart. This check cannot race with a restart, which would
+	 * invalidate the open file. */
 	if (!l->is_reserve_short &&
 	    job_has_fact(job->facts, "restarting", "1")) {
 		fd_close(&job->lock);
@@ -258,46 +274,44 @@ static void consider(struct loop *l, const char *key)
 	TELL(l, job, POOL_ON_TAKING);
 }
 
-static size_t room(struct loop *l)
+static size_t n_keys_to_take(struct loop *l)
 {
 	l->core.terms.n_waiting = offers.n - offers.n_seen;
-	return least(pool_room(&l->core), ROUND_TAKES_MAX);
+	return least(pool_n_wanted(&l->core), ROUND_TAKES_MAX);
 }
 
-/* Return whether there is something to take or list. */
-static bool has_more(const struct loop *l)
+static bool may_have_offers(const struct loop *l)
 {
 	return offers.n > 0 || offers.is_stale ||
 	       (l->pool.once && boot_ms() >= offers.linger_ms);
 }
 
-/* Add keys to the next round. */
-static void take_next(struct loop *l)
+static void add_takes_to_round(struct loop *l)
 {
 	if (offers.n == 0)
-		list(l);
+		list_offers(l);
 	if (offers.n > 0)
 		read_policy(l);
-	size_t most = room(l);
+	size_t most = n_keys_to_take(l);
 
 	for (int i = 0; i < PICKS_MAX && offers.round.n_takes < most &&
 			offers.n_seen < offers.n;
 	     i++)
-		consider(l, offers.names[offers.n_seen++]);
+		add_take_to_round(l, offers.names[offers.n_seen++]);
 	if (offers.n_seen < offers.n)
 		return;
-	forget_names();
+	free_listing();
 	if (l->pool.once && offers.n_picked == 0)
-		found_none(l);
+		exit_or_relist(l);
 }
 
-/* The key of job could not be taken, or begun. */
-static void miss(struct loop *l, struct job *job, int rc)
+/* Taking the job's key, or beginning its attempt, has failed with rc. */
+static void on_take_failed(struct loop *l, struct job *job, int rc)
 {
 	if (rc != -ENOENT && rc != -ESTALE)
 		take_refused(l, job->core.key, rc);
-	if (pool_may_pass(rc))
-		forget_names(); /* the others would be refused, too */
+	if (pool_is_transient_error(rc))
+		free_listing(); /* the others would be refused, too */
 	TELL(l, job, POOL_ON_LOST);
 }
 
@@ -315,7 +329,7 @@ static int read_note(struct job *job)
 
 /* If this process is killed after work_begin(), the attempt counts as failed
  * even if no command has run. So read as much as possible before that call. */
-static void start(struct loop *l, struct job *job)
+static void begin_attempt(struct loop *l, struct job *job)
 {
 	int rc = l->may_begin == NULL || l->may_begin(l, job->lock) ? 0
 								    : -ENOENT;
@@ -331,29 +345,30 @@ static void start(struct loop *l, struct job *job)
 		rc = work_begin(job->lock);
 	if (rc == 0)
 		rc = read_facts(job);
-	/* The daemon may have hung for so long that other nodes have the key,
-	 * and not know it yet. */
+	/* If the daemon hung until its lease expired, another node may have the
+	 * key, even though the calls above succeeded. */
 	if (rc == 0 && !supervisor_has_time()) {
 		work_put_off(job->lock);
 		rc = -ENOENT;
 	}
 	if (rc < 0) {
-		miss(l, job, rc);
+		on_take_failed(l, job, rc);
 		return;
 	}
 	job_start(l, job, job->lock);
-	mind_release(l, job, job->facts);
+	release_if_requested(l, job, job->facts);
 }
 
-static void put_back(struct loop *l, struct job *job)
+static void return_key(struct loop *l, struct job *job)
 {
 	fd_close(&job->lock);
 	TELL(l, job, POOL_ON_SETTLED);
 }
 
-/* ---- Settling ---- */
+/* ---- Sending verdicts ---- */
 
-static void on_answer(struct loop *l, struct job *job, int rc, bool is_parked)
+static void on_verdict_reply(struct loop *l, struct job *job, int rc,
+			     bool is_parked)
 {
 	/* A new daemon does not know the token of the former one. */
 	if (work_is_gone(rc) || (rc == -ENOENT && l->has_lost_daemon))
@@ -362,8 +377,9 @@ static void on_answer(struct loop *l, struct job *job, int rc, bool is_parked)
 		TELL(l, job, POOL_ON_SETTLED, .rc = rc, .is_parked = is_parked);
 }
 
-/* Give the key back with the simpler ctl commands, which carry no history. */
-static int give_back_plainly(const struct loop *l, const struct job *job)
+/* Give the key back with the ctl commands of older daemons, which record no
+ * history. */
+static int give_back_legacy(const struct loop *l, const struct job *job)
 {
 	char *verb = xasprintf("%s-at", verdict_word(l, job));
 	char why[WORK_ERROR_SIZE];
@@ -389,8 +405,8 @@ static int give_back(const struct loop *l, const struct job *job)
 		return rc;
 	verdict_add(l, job, &record);
 	rc = ctl_tell(l->keys_dir, &record);
-	if (rc == -EINVAL) /* the daemon is older */
-		rc = give_back_plainly(l, job);
+	if (rc == -EINVAL) /* an older daemon rejects records */
+		rc = give_back_legacy(l, job);
 	text_finish(&record);
 	/* The key is held, but cannot be given back yet: try again later. */
 	return rc == -ENOENT ? -EAGAIN : rc;
@@ -408,20 +424,22 @@ static bool was_given_back(const struct job *job)
 		job_has_fact(facts, "state", "delayed"));
 }
 
-static void settle(struct loop *l, struct job *job)
+static void send_verdict(struct loop *l, struct job *job)
 {
-	if (job->core.verdict == JOB_FINISH) { /* the next round does it */
+	if (job->core.verdict == JOB_FINISH) { /* sent with the next round */
 		if (was_given_back(job))
-			on_answer(l, job, -ENOENT, false);
+			on_verdict_reply(l, job, -ENOENT, false);
 		return;
 	}
 	int rc = give_back(l, job);
 
-	on_answer(l, job, rc,
-		  rc == 0 && work_is_in(l->keys_dir, "parked", job->core.key));
+	on_verdict_reply(
+		l, job, rc,
+		rc == 0 && work_is_in(l->keys_dir, "parked", job->core.key));
 }
 
-/* Every daemon that has the paths of attempts also understands records. */
+/* Append the request that finishes the job's key to ask. Use the record format
+ * if has_attempts shows that the daemon is new enough. */
 static void add_finish(const struct loop *l, const struct job *job,
 		       struct text *ask)
 {
@@ -436,7 +454,7 @@ static void add_finish(const struct loop *l, const struct job *job,
 	text_add(ask, job->core.key, strlen(job->core.key) + 1);
 }
 
-static void ask_to_finish(struct loop *l)
+static void add_finishes_to_round(struct loop *l)
 {
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next) {
 		if (j->state != JOB_SETTLES || j->verdict != JOB_FINISH)
@@ -446,7 +464,7 @@ static void ask_to_finish(struct loop *l)
 	}
 }
 
-static void hear_round(struct loop *l)
+static void handle_round_results(struct loop *l)
 {
 	struct round *r = &offers.round;
 	size_t at = 0;
@@ -457,20 +475,21 @@ static void hear_round(struct loop *l)
 		if (!job_from(j)->is_in_round)
 			continue;
 		job_from(j)->is_in_round = false;
-		on_answer(l, job_from(j),
-			  r->rc < 0 ? r->rc : ctl_next_answer(&r->answer, &at),
-			  false);
+		on_verdict_reply(l, job_from(j),
+				 r->rc < 0 ? r->rc
+					   : ctl_next_answer(&r->answer, &at),
+				 false);
 	}
 	for (size_t i = 0; i < r->n_takes; i++) {
 		struct job *job = r->takes[i].job;
 
 		job->lock = r->takes[i].lock;
 		if (r->takes[i].is_retake) {
-			on_retake(l, job);
+			on_retake_result(l, job);
 			continue;
 		}
 		if (job->lock < 0) {
-			miss(l, job, job->lock);
+			on_take_failed(l, job, job->lock);
 			continue;
 		}
 		offers.is_stale |= l->pool.once; /* more may have arrived */
@@ -481,7 +500,7 @@ static void hear_round(struct loop *l)
 
 /* ---- Events ---- */
 
-static int watch(const char *dir, const char *name, uint32_t mask)
+static int add_watch(const char *dir, const char *name, uint32_t mask)
 {
 	char *path = xasprintf("%s/%s", dir, name);
 	int wd = inotify_add_watch(offers.inotify, path, mask);
@@ -499,27 +518,31 @@ static int watch_tree(const struct loop *l)
 	const char *dir = l->keys_dir;
 
 	offers.inotify = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
-	int rc = offers.inotify < 0 ? -errno : watch(dir, "recover", arrives);
+	int rc = offers.inotify < 0 ? -errno
+				    : add_watch(dir, "recover", arrives);
 
 	if (rc >= 0 && l->is_once)
-		rc = watch(dir, "done", arrives);
+		rc = add_watch(dir, "done", arrives);
 	if (rc >= 0)
-		rc = offers.state = watch(l->dir, "status/state", IN_MODIFY);
-	/* A key that is in release/ may be cancelled, or be told to leave. */
+		rc = offers.state =
+			add_watch(l->dir, "status/state", IN_MODIFY);
+	/* Watch for changes and removals too: a key in release/ can later be
+	 * cancelled, or forced to leave. */
 	if (rc >= 0)
 		rc = offers.release =
-			watch(dir, "release",
-			      arrives | IN_MODIFY | IN_ATTRIB | IN_DELETE);
+			add_watch(dir, "release",
+				  arrives | IN_MODIFY | IN_ATTRIB | IN_DELETE);
 	if (rc >= 0)
 		rc = offers.owned =
-			watch(dir, "owned", IN_DELETE | IN_MOVED_FROM);
+			add_watch(dir, "owned", IN_DELETE | IN_MOVED_FROM);
 	if (rc < 0)
 		fd_close(&offers.inotify);
 	return rc >= 0 || rc == -EMFILE || rc == -ENOSPC ? 0 : rc;
 }
 
-/* Detect that the daemon is stopping. It gives the commands a few seconds. */
-static void look_at_state(struct loop *l)
+/* A daemon that is shutting down waits only a few seconds for the commands to
+ * exit. */
+static void check_daemon_stopping(struct loop *l)
 {
 	if (!cli_is_state(l->dir, "stopping"))
 		return;
@@ -527,17 +550,17 @@ static void look_at_state(struct loop *l)
 	TELL(l, NULL, POOL_ON_STOPPING);
 }
 
-static void look(struct loop *l)
+static void recheck_all(struct loop *l)
 {
 	offers.is_stale = true;
 	if (offers.inotify < 0) {
 		watch_tree(l);
-		look_at_state(l);
+		check_daemon_stopping(l);
 	}
-	check_all(l, NULL);
+	check_running_jobs(l, NULL);
 }
 
-static void hear_event(struct loop *l, const struct inotify_event *e)
+static void handle_inotify_event(struct loop *l, const struct inotify_event *e)
 {
 	const char *name = e->len > 0 ? e->name : "";
 	struct pool_job *adrift = pool_job_adrift(&l->core, name);
@@ -545,13 +568,13 @@ static void hear_event(struct loop *l, const struct inotify_event *e)
 	if (e->mask & (IN_UNMOUNT | IN_IGNORED))
 		l->has_lost_daemon = true;
 	else if (e->mask & IN_Q_OVERFLOW)
-		look(l);
+		recheck_all(l);
 	else if (e->wd == offers.state)
-		look_at_state(l);
+		check_daemon_stopping(l);
 	else if (e->wd == offers.owned || e->wd == offers.release)
-		check_all(l, name);
-	else if (adrift != NULL) /* before anybody else takes it */
-		retake(l, job_from(adrift));
+		check_running_jobs(l, name);
+	else if (adrift != NULL) /* retake it before another worker does */
+		schedule_retake(l, job_from(adrift));
 	if (e->wd != offers.state && e->wd != offers.owned &&
 	    e->wd != offers.release)
 		offers.is_stale |= !l->is_once || strcmp(name, l->what) == 0;
@@ -563,7 +586,7 @@ static void get_fds(int fds[2])
 	fds[1] = offers.round.over;
 }
 
-static void hear(struct loop *l, const bool is_readable[2])
+static void handle_events(struct loop *l, const bool is_readable[2])
 {
 	_Alignas(struct inotify_event) char all[16384];
 	ssize_t n = 0;
@@ -574,17 +597,17 @@ static void hear(struct loop *l, const bool is_readable[2])
 			/* inotify(7) guarantees the alignment. */
 			const struct inotify_event *e = (const void *)p;
 
-			hear_event(l, e);
+			handle_inotify_event(l, e);
 			p += sizeof(*e) + e->len;
 		}
 	}
 	if (is_readable[1])
-		hear_round(l);
+		handle_round_results(l);
 }
 
 /* Keep recover/ open while workers wait. This tells the ring that they wait,
  * and it sends keys from nodes without workers (ringfs-tree.5). */
-static void say_idle(const struct loop *l, bool is_idle)
+static void advertise_idle(const struct loop *l, bool is_idle)
 {
 	if (!is_idle)
 		fd_close(&offers.idle);
@@ -596,29 +619,31 @@ static void say_idle(const struct loop *l, bool is_idle)
 	free(path);
 }
 
-static uint64_t advance(struct loop *l)
+static uint64_t start_round_if_due(struct loop *l)
 {
 	struct round *r = &offers.round;
 
 	if (offers.inotify < 0)
-		pool_look_in(&l->core, DEAF_MS);
+		pool_schedule_look(&l->core, POLL_INTERVAL_MS);
 	if (offers.n_deferred > 0 && offers.n_cleared != l->core.n_cleared)
 		offers.is_stale = true;
 	if (pool_n_busy(&l->core) < l->pool.n_jobs)
-		r->next_ms = 0; /* a worker waits */
+		r->next_ms = 0; /* a slot is idle, so do not delay the round */
 	if (round_is_next(r)) {
-		ask_to_retake(l);
-		if (r->n_takes == 0 && room(l) > 0 && has_more(l))
-			take_next(l);
-		ask_to_finish(l);
+		add_retakes_to_round(l);
+		if (r->n_takes == 0 && n_keys_to_take(l) > 0 &&
+		    may_have_offers(l))
+			add_takes_to_round(l);
+		add_finishes_to_round(l);
 		round_begin(r);
 	}
-	bool has_room = room(l) > 0;
+	bool has_room = n_keys_to_take(l) > 0;
 
-	say_idle(l, has_room && !has_more(l) && r->n_takes == 0 && !l->is_once);
+	advertise_idle(l, has_room && !may_have_offers(l) && r->n_takes == 0 &&
+				  !l->is_once);
 	if (r->is_running)
 		return POOL_NEVER;
-	if (l->core.n_in[JOB_SETTLES] > 0 || (has_room && has_more(l)))
+	if (l->core.n_in[JOB_SETTLES] > 0 || (has_room && may_have_offers(l)))
 		return r->next_ms;
 	return l->pool.once && has_room ? offers.linger_ms : POOL_NEVER;
 }
@@ -633,7 +658,7 @@ static int open_listing(struct loop *l)
 	t->rejoin_ms = WORK_REJOIN_MS;
 	t->short_ms = WORK_SHORT_MS;
 	t->ahead_ms = WORK_AHEAD_MS;
-	limit_attempts(l, work_limit(l->dir, "max_attempts"));
+	set_max_attempts(l, work_limit(l->dir, "max_attempts"));
 	offers.is_stale = true;
 	return rc < 0 ? rc : watch_tree(l);
 }
@@ -641,23 +666,24 @@ static int open_listing(struct loop *l)
 static void close_listing(struct loop *l)
 {
 	if (offers.round.is_running)
-		hear_round(l); /* without a daemon, it fails soon */
+		handle_round_results(
+			l); /* returns quickly if the daemon is gone */
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
 		fd_close(&job_from(j)->lock);
 	fd_close(&offers.inotify);
 	fd_close(&offers.idle);
-	forget_names();
+	free_listing();
 }
 
 const struct source listing_source = {
 	.open = open_listing,
 	.close = close_listing,
 	.fds = get_fds,
-	.hear = hear,
-	.advance = advance,
-	.look = look,
-	.start = start,
-	.settle = settle,
-	.put_back = put_back,
-	.retake = retake,
+	.hear = handle_events,
+	.advance = start_round_if_due,
+	.look = recheck_all,
+	.start = begin_attempt,
+	.settle = send_verdict,
+	.put_back = return_key,
+	.retake = schedule_retake,
 };

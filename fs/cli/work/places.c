@@ -12,9 +12,11 @@ struct place {
 	struct blame_record record;
 	uint64_t n_erased; /* how often a success has erased the record */
 	unsigned first_slot, n_free;
-	unsigned trial; /* the slot of a command that began after a failure */
-	uint64_t trial_ms;
-	bool was_barred; /* as last reported */
+	/* The slot of a command that started after a failure here, or 0. If it
+	 * runs for blame_trial_ms(), that counts as a success. */
+	unsigned trial_slot;
+	uint64_t trial_start_ms;
+	bool was_barred; /* as last reported by places_next_change() */
 };
 
 struct slot {
@@ -24,14 +26,14 @@ struct slot {
 
 /* The last failure of a key in a place. */
 struct failure {
-	uint64_t id;	   /* the key plus the place's first slot */
-	uint64_t n_erased; /* of the place, at that time */
+	uint64_t id;	   /* the key's hash plus the place's first_slot */
+	uint64_t n_erased; /* the place's n_erased at the failure */
 	UT_hash_handle hh;
 };
 
 struct places {
 	struct place *at;
-	struct slot *slots; /* from 1 */
+	struct slot *slots; /* indexed from 1 */
 	unsigned n, n_slots;
 	struct failure *failures; /* the oldest first */
 	uint64_t n_succeeded;
@@ -78,19 +80,19 @@ static void erase_record(struct place *place)
 {
 	place->record = (struct blame_record){0};
 	place->n_erased++;
-	place->trial = 0;
+	place->trial_slot = 0;
 }
 
-static unsigned n_open(const struct place *place)
+static unsigned n_available_slots(const struct place *place)
 {
 	if (place->record.standing == STANDING_PROBED)
 		return place->n_free > 0;
 	return place->record.standing == STANDING_OPEN ? place->n_free : 0;
 }
 
-/* If all places are suspects, the keys or the machine are at fault. So a pool
- * always has an open place. */
-static void lift_if_all_fail(struct places *p)
+/* If all places are suspects, the keys or the machine are at fault, so reopen
+ * them all. This ensures that a pool always has an open place. */
+static void reopen_if_all_suspect(struct places *p)
 {
 	for (unsigned i = 0; i < p->n; i++)
 		if (!blame_is_suspect(&p->at[i].record))
@@ -99,28 +101,28 @@ static void lift_if_all_fail(struct places *p)
 		p->at[i].record.standing = STANDING_OPEN;
 }
 
-static uint64_t step_place(struct place *place, uint64_t now_ms)
+static uint64_t run_place_timers(struct place *place, uint64_t now_ms)
 {
 	struct blame_record *r = &place->record;
-	uint64_t erase_ms = place->trial != 0
-				    ? place->trial_ms + blame_trial_ms(r)
+	uint64_t erase_ms = place->trial_slot != 0
+				    ? place->trial_start_ms + blame_trial_ms(r)
 				    : UINT64_MAX;
 
 	if (erase_ms <= now_ms) {
 		erase_record(place);
 		return UINT64_MAX;
 	}
-	if (place->trial != 0 && blame_is_barred(r))
+	if (place->trial_slot != 0 && blame_is_barred(r))
 		return erase_ms;
 	if (blame_resume_ms(r, false) <= now_ms)
 		blame_resume(r);
 	return least(erase_ms, blame_resume_ms(r, false));
 }
 
-/* Lower is better. Prefer a place where key has not failed, then a healthy
- * one. */
-static unsigned rank_of(const struct places *p, uint64_t key,
-			const struct place *place)
+/* Rank a place for key; lower is better. In order of importance, prefer a place
+ * that is not barred, where key has not failed, and that is not a suspect. */
+static unsigned place_rank(const struct places *p, uint64_t key,
+			   const struct place *place)
 {
 	return 4U * blame_is_barred(&place->record) +
 	       2U * (find_failure(p, key, place) != NULL) +
@@ -164,16 +166,16 @@ uint64_t places_step(struct places *p, uint64_t now_ms)
 	uint64_t due_ms = UINT64_MAX;
 
 	for (unsigned i = 0; i < p->n; i++)
-		due_ms = least(due_ms, step_place(&p->at[i], now_ms));
+		due_ms = least(due_ms, run_place_timers(&p->at[i], now_ms));
 	return due_ms;
 }
 
-size_t places_n_closed(const struct places *p)
+size_t places_n_blocked_slots(const struct places *p)
 {
 	size_t n = 0;
 
 	for (unsigned i = 0; i < p->n; i++)
-		n += p->at[i].n_free - n_open(&p->at[i]);
+		n += p->at[i].n_free - n_available_slots(&p->at[i]);
 	return n;
 }
 
@@ -184,11 +186,11 @@ unsigned places_take(struct places *p, uint64_t key, uint64_t now_ms)
 	for (unsigned slot = 1; slot <= p->n_slots && best_rank > 0; slot++) {
 		const struct slot *s = &p->slots[slot];
 
-		if (s->is_used || n_open(s->place) == 0 ||
-		    rank_of(p, key, s->place) >= best_rank)
+		if (s->is_used || n_available_slots(s->place) == 0 ||
+		    place_rank(p, key, s->place) >= best_rank)
 			continue;
 		best = slot;
-		best_rank = rank_of(p, key, s->place);
+		best_rank = place_rank(p, key, s->place);
 	}
 	assert(best != 0);
 	struct place *place = p->slots[best].place;
@@ -197,9 +199,9 @@ unsigned places_take(struct places *p, uint64_t key, uint64_t now_ms)
 	place->n_free--;
 	if (blame_is_barred(&place->record))
 		blame_on_probe(&place->record);
-	if (place->record.n_strikes > 0 && place->trial == 0) {
-		place->trial = best;
-		place->trial_ms = now_ms;
+	if (place->record.n_strikes > 0 && place->trial_slot == 0) {
+		place->trial_slot = best;
+		place->trial_start_ms = now_ms;
 	}
 	return best;
 }
@@ -211,8 +213,8 @@ void places_release(struct places *p, unsigned slot)
 	assert(s->is_used);
 	s->is_used = false;
 	s->place->n_free++;
-	if (s->place->trial == slot)
-		s->place->trial = 0;
+	if (s->place->trial_slot == slot)
+		s->place->trial_slot = 0;
 }
 
 enum blame places_on_failure(struct places *p, unsigned slot, uint64_t key,
@@ -234,9 +236,9 @@ enum blame places_on_failure(struct places *p, unsigned slot, uint64_t key,
 	f.n_succeeded = p->n_succeeded;
 	enum blame blame = blame_on_failure(&place->record, &f);
 
-	if (place->trial == slot)
-		place->trial = 0;
-	lift_if_all_fail(p);
+	if (place->trial_slot == slot)
+		place->trial_slot = 0;
+	reopen_if_all_suspect(p);
 	return blame;
 }
 

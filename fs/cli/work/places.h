@@ -12,7 +12,8 @@
 
 #include "ring/blame.h"
 
-#define PLACES_FAILURES_MAX 65536 /* beyond that, the oldest are forgotten */
+/* Failures remembered; the oldest are evicted. */
+#define PLACES_FAILURES_MAX 65536
 
 struct places;
 
@@ -20,13 +21,16 @@ struct places;
 struct places *places_create(unsigned n_slots, char *const *values);
 void places_destroy(struct places *p);
 
-/* End the pauses that are over. Returns when to call this again. */
+/* End the pauses and trial runs that have expired. Returns when to call this
+ * again. */
 uint64_t places_step(struct places *p, uint64_t now_ms);
 
-/* Return how many slots are free, but must not be used now. */
-size_t places_n_closed(const struct places *p);
+/* Return how many free slots are unusable because their place is paused or
+ * barred. */
+size_t places_n_blocked_slots(const struct places *p);
 
-/* Occupy the best slot for key. There must be a free slot that is not closed. */
+/* Occupy the best slot for key, and return its number. There must be a free
+ * slot that is not blocked. */
 unsigned places_take(struct places *p, uint64_t key, uint64_t now_ms);
 void places_release(struct places *p, unsigned slot);
 
@@ -39,8 +43,8 @@ void places_on_success(struct places *p, unsigned slot, uint64_t key);
 /* Forget where key has failed. */
 void places_forget(struct places *p, uint64_t key);
 
-/* Return a slot of a place whose bar has begun or ended since the last call, or
- * 0 if there is none. */
+/* Return the first slot of a place that has become barred or unbarred, or 0 if
+ * there is none. Each change is reported once. */
 unsigned places_next_change(struct places *p, bool *is_barred);
 
 #endif

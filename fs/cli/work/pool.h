@@ -13,7 +13,7 @@ struct pool_slots {
 	char *name;
 	char **values;
 	size_t n;
-	int presence; /* see pool_await_slots(); 0: none */
+	int presence; /* the socket from pool_await_slots(), or 0 */
 };
 
 #define POOL_SLOTS_OPTION(pool)                                                \
@@ -28,43 +28,48 @@ struct pool_slots {
 
 /* The members are the options of `ringfs work`. */
 struct pool {
-	char **command; /* n_words */
+	char **command; /* has n_words elements */
 	size_t n_words;
 	unsigned n_jobs, attempts;
 	uint64_t timeout_ms;
 	bool keep, once, handover, output;
 	struct pool_slots slots;
-	unsigned n_hosts; /* that start such a pool together (share.h); or 0 */
+	/* Number of hosts that start a pool for the same batch (share.h), or
+	 * 0. */
+	unsigned n_hosts;
 	/* Take no other keys while this many have failed here and not succeeded
 	 * since. 0: no limit. Applies only to queues. */
 	unsigned halt_after;
 	bool takes_unsafe; /* run the items that trust.h objects to */
 	bool shows_progress;
 	bool shares_terminal; /* commands may write to /dev/tty */
-	bool is_quiet;	      /* no message about a single key */
+	bool is_quiet;	      /* print no messages about individual keys */
 	pid_t parent;	      /* see struct supervisor_config */
 	/* If set, it is called every second, and may change n_jobs, attempts,
 	 * halt_after and timeout_ms. Running commands are not affected. */
 	void (*update)(struct pool *p);
 	/* Gets a copy of each message about a barred slot. May be NULL. */
 	void (*warn)(const char *line);
-	/* Told on each turn whether unread output holds up commands. May be NULL. */
+	/* Called in each loop iteration, with whether commands are blocked
+	 * because their output is not being read. May be NULL. */
 	void (*on_backpressure)(bool is_blocked);
-	/* Gives the command for an item, terminated by NULL; free() releases each
-	 * word and the array. slot is the slot's value, or its number if there
-	 * are none. NULL: the item is added to the command. */
+	/* Return the NULL-terminated argv for an item. The caller frees each
+	 * word and the array. slot is the slot's value, or its number without
+	 * --slots. If this hook is NULL, the item is added to `command`. */
 	char **(*make_command)(const struct pool *p, const char *item,
 			       const char *slot);
-	/* Both or neither. before_command() saves what it needs in *state.
-	 * after_command() gives fields for the record that reports the result. It
-	 * is called as the command ends; that record may be sent much later. */
+	/* Set both hooks or neither. before_command() saves what it needs in
+	 * *state. after_command() appends fields for the ctl record that
+	 * reports the result. It is called when the command exits, although the
+	 * record may be sent much later. */
 	void (*before_command)(const char *item, struct text *state);
 	void (*after_command)(const char *item, const char *facts,
 			      const struct text *state, bool has_failed,
 			      struct text *record);
 };
 
-/* Get the value of the first slot, for a command that is not run. */
+/* Return the value of the first slot. Use it to build a command line that will
+ * not be run. */
 static inline const char *pool_any_slot(const struct pool *p)
 {
 	return p->slots.n > 0 ? p->slots.values[0] : "1";
@@ -81,14 +86,14 @@ void pool_parse_slots(const char *verb, struct pool *p);
  * p->slots.presence open. */
 void pool_await_slots(struct pool *p);
 
-/* Check that the pool can run for the keys of c->m. Returns the exit status,
- * after a line on stderr if it is not 0. */
+/* Check that the pool can run for the keys of c->m. Returns 0, or prints an
+ * error and returns an exit status. */
 int pool_check(const struct cli *c, const struct pool *p);
 
-/* Work until a signal says to end, or with `once` until nothing is left. The
- * calling process becomes the first of the supervisor's three (supervisor.h), so
- * a verb that has more to do calls this in a child. The descriptors of c->m are
- * closed. Returns the exit status of `ringfs work`. */
+/* Run the pool until a termination signal arrives or, with p->once, no key is
+ * left. The calling process becomes the parent of the watchdog (supervisor.h),
+ * so a subcommand that has other work must fork first. Closes the descriptors
+ * of c->m. Returns the exit status of `ringfs work`. */
 int pool_run(struct cli *c, const struct pool *p);
 
 #endif

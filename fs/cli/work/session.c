@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/* Keys from a queue or the top level, through one open file of its ctl: a worker's
- * session (ringfs-ctl.5). Nothing here waits for a commit.
+/* Takes keys from a queue or the top level through a worker session, which is
+ * one open ctl file (ringfs-ctl.5). Nothing here waits for a commit.
  *
  *   want -> key -> begin -> the command runs -> finish, give, let ... -> done
  *              `-> return, because no command will run soon
  *
- * The session holds all keys of the pool, and each command inherits a hold on its own
- * attempt (fs/ctl/hold.h). If the daemon has no holds, commands inherit the session.
+ * The session holds all keys of the pool. Each command inherits a "hold", a
+ * descriptor that keeps only its own attempt alive (fs/ctl/hold.h). If the
+ * daemon does not support holds, commands inherit the session.
  *
- * While keys are taken ahead, records are collected for some milliseconds, so
- * that many share a commit. An urgent key waits behind those that were taken
- * ahead, so their time is short. */
+ * While keys are prefetched ("taken ahead"), records are buffered for a few
+ * milliseconds, so that many share a commit. Prefetched keys delay any urgent
+ * key that arrives later, so they are kept only briefly. */
 #include "fs/cli/work/trust.h"
 
 #include <errno.h>
@@ -29,32 +30,42 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define SHORT_MS       50 /* a command that ends earlier is very short */
-#define AHEAD	       8 /* at most, keys that are taken ahead for each command */
-#define AHEAD_MAX      256  /* ... and for all */
-#define AHEAD_MS       100  /* for such a key to wait */
-#define GATHER_MS      25   /* for records, while keys are taken ahead */
-#define TOP_GATHER_MS  10   /* the same at the top level, which takes fewer */
-#define COUNT_MS       250  /* with --once: between two looks at the queue */
-#define LINGER_LOOK_MS 10   /* at least, between two looks at other nodes */
-#define REJOIN_MS      3000 /* for the answer to a retake */
+/* Prefetch only if commands finish within this time. */
+#define SHORT_MS       50
+#define AHEAD_PER_SLOT 8   /* maximum prefetched keys per slot */
+#define AHEAD_MAX      256 /* maximum prefetched keys per pool */
+/* An unused prefetched key is returned after this time. */
+#define AHEAD_MS 100
+/* How long records are buffered while prefetching. */
+#define BATCH_MS 25
+/* The same for the top level, which prefetches fewer keys. */
+#define TOP_BATCH_MS 10
+#define COUNT_MS     250 /* with --once: interval between `count` requests */
+/* Minimum interval between checks for keys on other nodes. */
+#define LINGER_POLL_MS 10
+#define REJOIN_MS      3000 /* timeout for retaking a key */
 #define WANTS_MAX      (POOL_JOBS_MAX + AHEAD_MAX)
 
 static struct session {
 	struct channel ctl;
-	struct text out;      /* records that are not sent yet */
-	uint64_t send_ms;     /* out may wait until then */
-	size_t n_wanted;      /* keys that were asked for, and have not come */
-	uint64_t expected_ms; /* until then, they are probably being taken */
-	/* Each counts for the user's quota. If that has no room, fewer at a time
-	 * still fill all slots. */
-	size_t most_wanted;
-	uint64_t count_ms;  /* when to send `count` */
-	uint64_t linger_ms; /* since when keys of other nodes are awaited */
-	bool was_empty;	    /* by the last counts, and no key has come since */
+	struct text out;  /* records that are not sent yet */
+	uint64_t send_ms; /* when `out` must be sent */
+	size_t n_wanted;  /* keys requested but not yet received */
+	/* Until this time, the daemon is probably still taking the prefetched
+	 * keys. */
+	uint64_t expected_ms;
+	/* Limit for n_wanted. Each request counts against the user's quota, so
+	 * the limit is lowered after a refusal. Smaller requests still fill all
+	 * slots eventually. */
+	size_t max_wanted;
+	uint64_t count_ms; /* when to send `count` */
+	/* When --once began to wait for keys from other nodes. */
+	uint64_t linger_start_ms;
+	/* The last `counts` showed no keys, and none has arrived since. */
+	bool was_empty;
 	bool is_paused;
-	bool has_holds;	      /* the daemon supports them */
-	bool has_warned;      /* of a hold that could not be opened */
+	bool has_holds;	      /* the daemon supports holds */
+	bool has_warned;      /* open_hold() has printed its warning */
 	bool awaited_restart; /* work_awaits_restart() before the last `count` */
 	struct share share;
 } session = {.ctl = {.fd = -1, .news = -1}};
@@ -85,7 +96,7 @@ static void add_begin(struct text *out, const struct job *job)
 	add_record(out, "", job->lock >= 0 ? "hold" : NULL, 1);
 }
 
-/* It does no harm to begin a key twice. */
+/* `begin` is idempotent, so it is safe to send again. */
 static int send_begin(struct loop *l, const struct job *job)
 {
 	struct text record = {0};
@@ -97,28 +108,29 @@ static int send_begin(struct loop *l, const struct job *job)
 	return rc;
 }
 
-/* A key that is withdrawn while it is being taken is returned, and at the top level its
- * reason changes. So a pool that only stops to take keys ahead lets them arrive. */
-static bool expects_keys(const struct loop *l)
+/* Return whether requested top-level keys are probably being taken right now.
+ * Cancelling the request would return those keys, which changes their `reason`
+ * attribute. So a pool that merely stops prefetching lets them arrive. */
+static bool is_prefetch_in_flight(const struct loop *l)
 {
 	return l->queue == NULL && session.n_wanted > 0 &&
-	       boot_ms() < session.expected_ms && !pool_is_off(&l->core);
+	       boot_ms() < session.expected_ms && !pool_rejects_keys(&l->core);
 }
 
 /* Withdraw surplus requests for keys. Call this before giving a key back, or
  * the same key would be dispatched here again at once. */
-static void want_less(const struct loop *l)
+static void cancel_surplus_requests(const struct loop *l)
 {
-	if (session.n_wanted <= pool_room(&l->core) ||
-	    pool_depth(&l->core) > 0 || expects_keys(l))
+	if (session.n_wanted <= pool_n_wanted(&l->core) ||
+	    pool_prefetch_depth(&l->core) > 0 || is_prefetch_in_flight(l))
 		return;
 	add_record(&session.out, "rest", NULL, 0);
 	session.n_wanted = 0;
 }
 
-static void want_more(const struct loop *l)
+static void request_keys(const struct loop *l)
 {
-	size_t n = least(pool_room(&l->core), session.most_wanted);
+	size_t n = least(pool_n_wanted(&l->core), session.max_wanted);
 	size_t limit = share_limit(&session.share, boot_ms());
 	size_t n_held = pool_n_busy(&l->core) + l->core.n_in[JOB_RESERVED];
 
@@ -130,24 +142,24 @@ static void want_more(const struct loop *l)
 	add_record(&session.out, "", l->pool.halt_after != 0 ? "halt" : NULL,
 		   l->pool.halt_after);
 	session.n_wanted = n;
-	if (pool_depth(&l->core) > 0)
+	if (pool_prefetch_depth(&l->core) > 0)
 		session.expected_ms = boot_ms() + WORK_SHORT_MS;
 }
 
-static void settle(struct loop *l, struct job *job)
+static void queue_verdict(struct loop *l, struct job *job)
 {
-	want_less(l);
+	cancel_surplus_requests(l);
 	verdict_add(l, job, &session.out);
 }
 
-static void put_back(struct loop *l, struct job *job)
+static void queue_return(struct loop *l, struct job *job)
 {
-	want_less(l);
+	cancel_surplus_requests(l);
 	add_record(&session.out, "return", "token", job->core.token);
 	session.send_ms = 0;
 }
 
-static void retake(struct loop *l, struct job *job)
+static void queue_retake(struct loop *l, struct job *job)
 {
 	(void)l;
 	text_puts(&session.out, "take");
@@ -155,15 +167,17 @@ static void retake(struct loop *l, struct job *job)
 	text_puts(&session.out, "\n");
 }
 
-/* advance() starts the command, so that `begin` can share a write with other records. */
-static void start(struct loop *l, struct job *job)
+/* The command is started later, by send_requests_and_start_jobs(), so that `begin` can share a write
+ * with other records. */
+static void defer_unless_startable(struct loop *l, struct job *job)
 {
 	if (!supervisor_has_time() || job_is_left(l, job))
 		TELL(l, job, POOL_ON_DEFERRED);
 }
 
-/* Ask for the counts that the share depends on. Returns when to call this again. */
-static uint64_t ask_share(void)
+/* Poll the queue's counts while the pool is limited to its share of a batch
+ * (share.h). Returns when to call this again. */
+static uint64_t request_share_counts(void)
 {
 	if (share_limit(&session.share, boot_ms()) == SHARE_ALL)
 		return POOL_NEVER;
@@ -174,42 +188,45 @@ static uint64_t ask_share(void)
 	return least(session.count_ms, session.share.until_ms);
 }
 
-/* Return whether --once ends if no key is left. In a queue it first waits for its
- * commands, because their keys may be retried. At the top level, a free slot is enough. */
+/* Return whether the pool is idle enough for --once to exit if no key is left.
+ * In a queue, all jobs must be over, because their keys may be retried. At the
+ * top level, a free slot is enough. */
 static bool is_idle(const struct loop *l)
 {
 	const struct pool_core *c = &l->core;
 
 	if (l->queue != NULL)
 		return c->urge == POOL_GO_ON && c->jobs == NULL;
-	return pool_room(c) > 0 && pool_n_busy(c) < c->n_jobs &&
+	return pool_n_wanted(c) > 0 && pool_n_busy(c) < c->n_jobs &&
 	       c->n_in[JOB_RESERVED] + c->n_in[JOB_DEFERRED] == 0;
 }
 
-/* Put off the next `count` while other nodes have keys that may move here, for up to
- * WORK_LINGER_MS. At the end of a batch, their own workers soon finish them. */
-static void linger(const struct loop *l)
+/* Delay the next `count` for up to WORK_LINGER_MS while other nodes have keys
+ * that may move here. Poll meanwhile, because at the end of a batch those nodes
+ * soon finish the keys themselves. */
+static void delay_count_for_remote_keys(const struct loop *l)
 {
-	uint64_t waited_ms = boot_ms() - session.linger_ms;
+	uint64_t waited_ms = boot_ms() - session.linger_start_ms;
 
 	if (waited_ms < WORK_LINGER_MS && work_is_elsewhere(l->dir))
 		session.count_ms =
-			boot_ms() + least(LINGER_LOOK_MS + waited_ms / 2,
+			boot_ms() + least(LINGER_POLL_MS + waited_ms / 2,
 					  WORK_LINGER_MS - waited_ms);
 }
 
-/* With --once: ask whether anything is left. Returns when that is due. */
-static uint64_t ask_counts(const struct loop *l)
+/* With --once: ask the daemon whether any keys are left. Returns when to call
+ * this again. */
+static uint64_t request_once_counts(const struct loop *l)
 {
 	if (!is_idle(l) && session.count_ms != POOL_NEVER) {
-		session.count_ms = 0; /* ask as soon as it is */
+		session.count_ms = 0; /* ask as soon as the pool is idle */
 		session.was_empty = false;
 	}
 	if (!is_idle(l))
 		return POOL_NEVER;
 	if (l->queue == NULL && session.was_empty &&
 	    boot_ms() >= session.count_ms)
-		linger(l);
+		delay_count_for_remote_keys(l);
 	if (boot_ms() >= session.count_ms) {
 		session.count_ms = POOL_NEVER; /* until the answer */
 		session.awaited_restart = l->queue == NULL &&
@@ -220,13 +237,14 @@ static uint64_t ask_counts(const struct loop *l)
 	return session.count_ms;
 }
 
-/* The daemon is there, but may have dropped any record of the last write. */
-static void on_refused(struct loop *l, int rc)
+/* The daemon has refused a write with rc, and may have dropped any record in
+ * it. */
+static void on_write_failed(struct loop *l, int rc)
 {
-	session.most_wanted = session.n_wanted / 2;
-	if (session.most_wanted == 0)
+	session.max_wanted = session.n_wanted / 2;
+	if (session.max_wanted == 0)
 		take_refused(l, l->what, rc);
-	if (session.most_wanted == 0 && l->pool.once)
+	if (session.max_wanted == 0 && l->pool.once)
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	if (session.n_wanted > 0)
 		add_record(&session.out, "rest", NULL, 0);
@@ -235,8 +253,10 @@ static void on_refused(struct loop *l, int rc)
 	TELL(l, NULL, POOL_ON_UNSURE, .rc = rc);
 }
 
-/* Without a hold, a command is still supervised. Its key is then not kept for its
- * descendants if all of our processes are killed. */
+/* Open the hold that the job's command inherits. If that fails, the command
+ * still runs under supervision. But if all ringfs processes of the worker are
+ * then killed, the key is given back even if descendants of the command are
+ * running. */
 static void open_hold(const struct loop *l, struct job *job)
 {
 	char *path = xasprintf("/proc/self/fd/%d", session.ctl.fd);
@@ -254,9 +274,10 @@ static void open_hold(const struct loop *l, struct job *job)
 		job_item(job), strerror(-rc));
 }
 
-/* Return the next job that is to start, or NULL. Its hold is the newest one, as `begin`
- * requires. */
-static struct job *prepare_next(const struct loop *l)
+/* Return the next job in JOB_STARTS, or NULL, and open its hold. Send its
+ * `begin` before calling this again, because `begin` binds the most recently
+ * opened hold. */
+static struct job *prepare_next_start(const struct loop *l)
 {
 	struct pool_job *j = l->core.jobs;
 
@@ -268,7 +289,7 @@ static struct job *prepare_next(const struct loop *l)
 }
 
 /* rc is the result of the job's `begin`. */
-static void start_begun(struct loop *l, struct job *job, int rc)
+static void start_if_begun(struct loop *l, struct job *job, int rc)
 {
 	/* The daemon may have hung for so long that other nodes have the key. */
 	if (rc == 0 && supervisor_has_time())
@@ -279,49 +300,52 @@ static void start_begun(struct loop *l, struct job *job, int rc)
 	fd_close(&job->lock);
 }
 
-/* Send the collected records, with the `begin` of the first job that is to start. After
- * an error, that record is sent again, to find out whether it has failed. */
-static void send_collected(struct loop *l)
+/* Send the buffered records, together with the `begin` of the next job to
+ * start. If the write fails, resend `begin` alone to get its own result. */
+static void flush_records(struct loop *l)
 {
-	struct job *job = prepare_next(l);
+	struct job *job = prepare_next_start(l);
 
 	session.send_ms =
-		boot_ms() + (l->queue != NULL ? GATHER_MS : TOP_GATHER_MS);
+		boot_ms() + (l->queue != NULL ? BATCH_MS : TOP_BATCH_MS);
 	if (job != NULL)
 		add_begin(&session.out, job);
 	int rc = send_records(l, &session.out);
 
 	if (rc < 0 && rc != -ESTALE && !work_is_gone(rc))
-		on_refused(l, rc);
+		on_write_failed(l, rc);
 	if (job != NULL)
-		start_begun(l, job, rc == 0 ? 0 : send_begin(l, job));
+		start_if_begun(l, job, rc == 0 ? 0 : send_begin(l, job));
 }
 
-static uint64_t advance(struct loop *l)
+static uint64_t send_requests_and_start_jobs(struct loop *l)
 {
 	const struct pool_core *c = &l->core;
 	struct job *job = NULL;
-	uint64_t due_ms = l->pool.once ? ask_counts(l) : ask_share();
+	uint64_t due_ms =
+		l->pool.once ? request_once_counts(l) : request_share_counts();
 
-	want_less(l);
-	want_more(l);
-	/* Records may wait if the next command finds a key without them. */
-	bool is_due = pool_depth(c) == 0 || c->n_in[JOB_RESERVED] == 0 ||
+	cancel_surplus_requests(l);
+	request_keys(l);
+	/* Keep buffering only while a prefetched key is ready for the next
+	 * command. */
+	bool is_due = pool_prefetch_depth(c) == 0 ||
+		      c->n_in[JOB_RESERVED] == 0 ||
 		      boot_ms() >= session.send_ms;
 
 	if (is_due && session.out.len > 0)
-		send_collected(l);
-	while ((job = prepare_next(l)) != NULL)
-		start_begun(l, job, send_begin(l, job));
-	if (expects_keys(l))
+		flush_records(l);
+	while ((job = prepare_next_start(l)) != NULL)
+		start_if_begun(l, job, send_begin(l, job));
+	if (is_prefetch_in_flight(l))
 		due_ms = least(due_ms, session.expected_ms);
 	return session.out.len > 0 ? session.send_ms : due_ms;
 }
 
-static void look(struct loop *l)
+static void raise_request_limit(struct loop *l)
 {
 	(void)l;
-	session.most_wanted = least(2 * session.most_wanted + 1, WANTS_MAX);
+	session.max_wanted = least(2 * session.max_wanted + 1, WANTS_MAX);
 }
 
 /* ---- Reading ---- */
@@ -336,7 +360,7 @@ static void on_key(struct loop *l, const struct record *r)
 	job_set_facts(job, facts);
 	free(facts);
 	session.has_holds = record_number(r, "hold") != 0;
-	struct pool_job *adrift = pool_job_of_life(&l->core, &job->core);
+	struct pool_job *adrift = pool_match_adrift_job(&l->core, &job->core);
 
 	if (adrift != NULL) {
 		if (record_number(r, "wanted") != 0)
@@ -350,7 +374,8 @@ static void on_key(struct loop *l, const struct record *r)
 	if (item.len > 0 &&
 	    (l->queue != NULL || item_risk_has_digest(job->core.key)))
 		job->item = span_copy(item);
-	if (l->queue != NULL) /* else the daemon skips such keys */
+	/* At the top level, the daemon skips unsafe items itself. */
+	if (l->queue != NULL)
 		job->objection =
 			trust_objection(l, "keys", job->core.key, job->item);
 	if (note.len > 0)
@@ -358,7 +383,8 @@ static void on_key(struct loop *l, const struct record *r)
 	session.n_wanted -= session.n_wanted > 0;
 	session.was_empty = false;
 	l->core.terms.n_waiting = record_number(r, "waiting");
-	/* After the last offer, --once need not wait to count again. */
+	/* This was the last offered key, so --once can send `count`
+	 * immediately. */
 	if (l->queue == NULL && l->core.terms.n_waiting == 0 &&
 	    session.count_ms != POOL_NEVER)
 		session.count_ms = 0;
@@ -377,7 +403,8 @@ static void on_skipped(const struct loop *l, const struct record *r)
 	free(key);
 }
 
-/* The daemon tries again by itself. */
+/* The daemon could not take a key. It retries by itself, so the request is not
+ * sent again. */
 static void on_take_refused(struct loop *l, const struct record *r)
 {
 	char *key = span_copy(record_get(r, "key"));
@@ -386,7 +413,8 @@ static void on_take_refused(struct loop *l, const struct record *r)
 	free(key);
 }
 
-/* Without --handover, a top-level key stays until it is forced to leave. */
+/* Without --handover, a top-level key is released only if it is cancelled or
+ * forced to leave. */
 static bool must_release(const struct loop *l, const struct record *r)
 {
 	return l->queue != NULL || l->pool.handover ||
@@ -394,14 +422,15 @@ static bool must_release(const struct loop *l, const struct record *r)
 	       record_number(r, "leaving") != 0;
 }
 
-static void on_news(struct loop *l, const struct record *r)
+static void on_job_record(struct loop *l, const struct record *r)
 {
-	struct job *job =
-		job_from(pool_job_with(&l->core, record_number(r, "token")));
+	struct job *job = job_from(
+		pool_job_by_token(&l->core, record_number(r, "token")));
 	int rc = -(int)record_number(r, "errno");
 
-	if (job == NULL ||
-	    rc == -EBUSY) /* the answer to the first one follows */
+	/* EBUSY rejects a duplicate verdict. The reply to the original is still
+	 * to come. */
+	if (job == NULL || rc == -EBUSY)
 		return;
 	if (record_is(r, "done")) {
 		TELL(l, job, POOL_ON_SETTLED, .rc = rc,
@@ -428,12 +457,13 @@ static void on_policy(struct loop *l, const struct record *r)
 	session.is_paused = record_number(r, "paused") != 0;
 	t->is_spread = record_number(r, "spread") != 0;
 	t->max_attempts = attempts != 0 ? attempts : UINT64_MAX;
-	t->n_ahead = least(AHEAD * (size_t)l->pool.n_jobs, AHEAD_MAX);
-	/* A top-level key that is returned loses its reason, and all keys of a node
-	 * that dies count as failed. */
+	t->n_ahead = least(AHEAD_PER_SLOT * (size_t)l->pool.n_jobs, AHEAD_MAX);
+	/* Prefetch less at the top level. Returning a key there overwrites its
+	 * `reason`, and if the node dies, all of its keys count as failed. */
 	if (l->queue == NULL)
 		t->n_ahead = l->pool.n_jobs;
-	/* A key that is taken ahead would count against these. */
+	/* Do not prefetch if a key that has not started could use up its only
+	 * attempt, a limit or a rate, or if the queue is spread or paused. */
 	if (attempts == 1 || t->is_spread || session.is_paused ||
 	    record_number(r, "limit") != 0 || record_number(r, "rate") != 0 ||
 	    record_number(r, "group_limit") != 0 ||
@@ -444,7 +474,7 @@ static void on_policy(struct loop *l, const struct record *r)
 /* A key that was just dispatched to this node no longer counts as waiting, but
  * may arrive after the counts. So the queue is only known to be empty after two
  * such answers in a row. */
-static void on_counts(struct loop *l, const struct record *r)
+static void on_queue_counts(struct loop *l, const struct record *r)
 {
 	uint64_t n = record_number(r, "waiting") + record_number(r, "retrying");
 	int rc = -(int)record_number(r, "errno");
@@ -463,7 +493,8 @@ static void on_counts(struct loop *l, const struct record *r)
 	session.count_ms = is_idle(l) && !is_empty ? boot_ms() + COUNT_MS : 0;
 }
 
-/* At the top level, keys of other nodes get time to arrive between the two answers. */
+/* Like on_queue_counts(), for the top level. Between the two empty answers, wait for
+ * keys that other nodes may send here. */
 static void on_top_counts(struct loop *l, const struct record *r)
 {
 	int rc = -(int)record_number(r, "errno");
@@ -484,7 +515,7 @@ static void on_top_counts(struct loop *l, const struct record *r)
 	else if (awaits_keys)
 		session.count_ms += WORK_LINGER_MS;
 	else
-		session.linger_ms = boot_ms();
+		session.linger_start_ms = boot_ms();
 }
 
 static void on_share_counts(const struct record *r)
@@ -504,7 +535,7 @@ static void on_record(void *loop, const struct record *r)
 		on_key(l, r);
 	} else if (record_is(r, "done") || record_is(r, "lost") ||
 		   (record_is(r, "release") && must_release(l, r))) {
-		on_news(l, r);
+		on_job_record(l, r);
 	} else if (record_is(r, "policy")) {
 		on_policy(l, r);
 	} else if (record_is(r, "skipped")) {
@@ -514,7 +545,7 @@ static void on_record(void *loop, const struct record *r)
 	} else if (record_is(r, "counts") && l->queue == NULL) {
 		on_top_counts(l, r);
 	} else if (record_is(r, "counts") && l->pool.once) {
-		on_counts(l, r);
+		on_queue_counts(l, r);
 	} else if (record_is(r, "counts")) {
 		on_share_counts(r);
 	} else if (record_is(r, "stopping")) {
@@ -532,7 +563,7 @@ static void get_fds(int fds[2])
 	fds[0] = session.ctl.news;
 }
 
-static void hear(struct loop *l, const bool is_readable[2])
+static void receive_records(struct loop *l, const bool is_readable[2])
 {
 	int rc = is_readable[0] ? channel_receive(&session.ctl, on_record, l)
 				: 0;
@@ -548,7 +579,7 @@ static void hear(struct loop *l, const bool is_readable[2])
 	}
 }
 
-/* ---- The file ---- */
+/* ---- Opening and closing ---- */
 
 static int open_session(struct loop *l)
 {
@@ -558,7 +589,7 @@ static int open_session(struct loop *l)
 	t->rejoin_ms = is_queue ? REJOIN_MS : WORK_REJOIN_MS;
 	t->short_ms = is_queue ? SHORT_MS : WORK_SHORT_MS;
 	t->ahead_ms = is_queue ? AHEAD_MS : WORK_AHEAD_MS;
-	session = (struct session){.most_wanted = WANTS_MAX,
+	session = (struct session){.max_wanted = WANTS_MAX,
 				   .share = share_begin(l->pool.n_hosts,
 							l->pool.n_jobs,
 							boot_ms())};
@@ -585,11 +616,11 @@ const struct source session_source = {
 	.open = open_session,
 	.close = close_session,
 	.fds = get_fds,
-	.hear = hear,
-	.advance = advance,
-	.look = look,
-	.start = start,
-	.settle = settle,
-	.put_back = put_back,
-	.retake = retake,
+	.hear = receive_records,
+	.advance = send_requests_and_start_jobs,
+	.look = raise_request_limit,
+	.start = defer_unless_startable,
+	.settle = queue_verdict,
+	.put_back = queue_return,
+	.retake = queue_retake,
 };

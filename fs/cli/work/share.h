@@ -22,10 +22,12 @@ struct share {
 
 struct share share_begin(unsigned n_hosts, unsigned n_slots, uint64_t now_ms);
 
-/* n_keys are waiting or running, and n_nodes have workers. */
+/* Update the share from the queue's counts: n_keys keys are waiting or running,
+ * and n_nodes nodes have workers. */
 void share_on_counts(struct share *s, size_t n_keys, size_t n_nodes);
 
-/* Return how many keys the pool may hold. SHARE_ALL is final. */
+/* Return how many keys the pool may hold. Once the result is SHARE_ALL, it
+ * never changes. */
 size_t share_limit(const struct share *s, uint64_t now_ms);
 
 #endif

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* The option --slots.
  *
- * The commands of a killed worker have PROC_GRACE_MS to end, and a worker that is
- * started at once must not use their GPUs meanwhile. So each worker listens on an
- * abstract socket, which its watchdog inherits, and accepts nothing. A connection
- * tells which process has begun to listen, and hangs up when the socket is closed.
- * If that process has ended and the socket is open, commands are being stopped. */
+ * The commands of a killed worker have PROC_GRACE_MS to exit, and a new worker
+ * must not use their slots, such as GPUs, meanwhile. So each worker listens on
+ * an abstract socket, which its watchdog inherits, and never accepts. A new
+ * worker connects, and gets the listener's pid from SO_PEERCRED. If that
+ * process has exited, its watchdog is still stopping commands. The connection
+ * hangs up when the watchdog exits. */
 #include "fs/cli/work/pool.h"
 
 #include <errno.h>
@@ -22,10 +23,11 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-#define WORKERS_MAX                                                            \
-	16 /* with slots of one name; further ones are not awaited */
+/* Number of socket addresses per user and slot name. Nobody waits for the
+ * commands of further workers. */
+#define WORKERS_MAX 16
 
-static bool is_name(const char *text, size_t len)
+static bool is_variable_name(const char *text, size_t len)
 {
 	static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
 				      "abcdefghijklmnopqrstuvwxyz0123456789";
@@ -34,7 +36,8 @@ static bool is_name(const char *text, size_t len)
 	       strspn(text, "0123456789") == 0;
 }
 
-static void add_values(const char *verb, struct pool_slots *s, const char *list)
+static void parse_values(const char *verb, struct pool_slots *s,
+			 const char *list)
 {
 	static char *values[POOL_JOBS_MAX];
 	static char *copy; /* lives as long as the process, like the option */
@@ -60,7 +63,7 @@ void pool_parse_slots(const char *verb, struct pool *p)
 		return;
 	size_t len = strcspn(s->option, "=");
 
-	if (!is_name(s->option, len))
+	if (!is_variable_name(s->option, len))
 		cli_usage(verb, "--slots must be NAME=VALUE,... or NAME, where "
 				"NAME is an environment variable");
 	if (strncmp(s->option, "RINGFS", strlen("RINGFS")) == 0)
@@ -75,12 +78,12 @@ void pool_parse_slots(const char *verb, struct pool *p)
 			  "--slots: the environment variable %s is not set; "
 			  "write %s=VALUE,...",
 			  s->name, s->name);
-	add_values(verb, s, list);
+	parse_values(verb, s, list);
 	if (p->n_jobs == 0 || p->n_jobs > s->n)
 		p->n_jobs = (unsigned)s->n;
 }
 
-static struct sockaddr_un address_of(const char *name, unsigned number)
+static struct sockaddr_un worker_address(const char *name, unsigned number)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNIX};
 
@@ -90,7 +93,7 @@ static struct sockaddr_un address_of(const char *name, unsigned number)
 }
 
 /* Unlike kill(2), this counts a zombie as ended. */
-static bool has_ended(pid_t pid)
+static bool has_exited(pid_t pid)
 {
 	struct pollfd p = {(int)syscall(SYS_pidfd_open, pid, 0), POLLIN, 0};
 
@@ -102,7 +105,7 @@ static bool has_ended(pid_t pid)
 	return has;
 }
 
-static void await_worker(const struct sockaddr_un *a)
+static void await_dead_workers_commands(const struct sockaddr_un *a)
 {
 	struct pollfd p = {
 		.fd = socket(AF_UNIX,
@@ -114,12 +117,12 @@ static void await_worker(const struct sockaddr_un *a)
 		return;
 	if (connect(p.fd, (const struct sockaddr *)a, sizeof(*a)) == 0 &&
 	    getsockopt(p.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
-	    peer.uid == geteuid() && has_ended(peer.pid))
+	    peer.uid == geteuid() && has_exited(peer.pid))
 		poll(&p, 1, 2 * PROC_GRACE_MS);
 	close(p.fd);
 }
 
-/* Returns the socket, or 0 if the address is in use. */
+/* Return a listening socket, or 0 on failure, as when the address is in use. */
 static int listen_at(const struct sockaddr_un *a)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -138,9 +141,9 @@ void pool_await_slots(struct pool *p)
 	struct pool_slots *s = &p->slots;
 
 	for (unsigned i = 0; s->n > 0 && i < WORKERS_MAX; i++) {
-		struct sockaddr_un a = address_of(s->name, i);
+		struct sockaddr_un a = worker_address(s->name, i);
 
-		await_worker(&a);
+		await_dead_workers_commands(&a);
 		if (s->presence == 0)
 			s->presence = listen_at(&a);
 	}

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The items of other users that a worker does not run (ringfs-security.7). */
+/* Decides which items of other users are too risky for a worker to run
+ * (ringfs-security.7). */
 #ifndef FS_CLI_WORK_TRUST_H
 #define FS_CLI_WORK_TRUST_H
 

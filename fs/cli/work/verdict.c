@@ -46,10 +46,10 @@ static enum ring_cause cause_of(const struct job *job)
 }
 
 /* Write how the command has ended. Returns the length. */
-static int write_end(const struct loop *l, const struct job *job,
-		     char out[WORK_ERROR_SIZE])
+static int format_end_cause(const struct loop *l, const struct job *job,
+			    char out[WORK_ERROR_SIZE])
 {
-	static const char *const whys[] = {
+	static const char *const reasons[] = {
 		[JOB_LATE] = "the command ran out of time",
 		[JOB_TOLD] = "it was stopped",
 		[JOB_NODE_STOPS] = "its node stops",
@@ -60,9 +60,9 @@ static int write_end(const struct loop *l, const struct job *job,
 		[JOB_FORBIDDEN] = NULL};
 	int status = job->proc.status;
 
-	if (whys[job->core.end] != NULL)
+	if (reasons[job->core.end] != NULL)
 		return snprintf(out, WORK_ERROR_SIZE, "%s",
-				whys[job->core.end]);
+				reasons[job->core.end]);
 	if (job->objection != NULL)
 		return snprintf(out, WORK_ERROR_SIZE,
 				"not run without --unsafe-items: %s",
@@ -87,12 +87,13 @@ static int write_end(const struct loop *l, const struct job *job,
 	return len;
 }
 
-/* Write why the key is given back. Returns the length. */
-static int write_why(const struct loop *l, const struct job *job,
-		     char out[WORK_ERROR_SIZE])
+/* Format why the key is given back. After a failure or timeout, include the
+ * --slots value. Returns the length. */
+static int format_reason(const struct loop *l, const struct job *job,
+			 char out[WORK_ERROR_SIZE])
 {
 	const struct pool_slots *s = &l->pool.slots;
-	int n = write_end(l, job, out);
+	int n = format_end_cause(l, job, out);
 
 	if (s->n == 0 || job->core.last_slot == 0 ||
 	    (job->core.end != JOB_FAILED && job->core.end != JOB_LATE))
@@ -106,7 +107,8 @@ static int write_why(const struct loop *l, const struct job *job,
 }
 
 /* Copy the end of the command's stderr to out, without its NULs. */
-static void copy_tail(const struct job *job, char out[CAPTURE_TAIL_BYTES + 1])
+static void copy_stderr_tail(const struct job *job,
+			     char out[CAPTURE_TAIL_BYTES + 1])
 {
 	size_t len = 0;
 	const char *tail =
@@ -124,12 +126,12 @@ void verdict_error(const struct loop *l, const struct job *job,
 {
 	char tail[CAPTURE_TAIL_BYTES + 1];
 
-	copy_tail(job, tail);
+	copy_stderr_tail(job, tail);
 	for (size_t len = strlen(tail); len > 0 && tail[len - 1] == '\n'; len--)
 		tail[len - 1] = '\0';
 	const char *end = strrchr(tail, '\n');
 	const char *last = end != NULL ? end + 1 : tail;
-	int n = write_why(l, job, out);
+	int n = format_reason(l, job, out);
 
 	if (last[0] != '\0')
 		snprintf(out + n, WORK_ERROR_SIZE - (size_t)n, ": %.*s",
@@ -138,7 +140,7 @@ void verdict_error(const struct loop *l, const struct job *job,
 
 /* Return the buffer for the last error in the slot with this value. A process has
  * only one pool. */
-static char *slot_error(const struct pool_slots *s, const char *value)
+static char *slot_error_buffer(const struct pool_slots *s, const char *value)
 {
 	static char(*errors)[WORK_ERROR_SIZE];
 	size_t i = 0;
@@ -169,8 +171,8 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 		if (s->n > 0 && job->core.last_slot != 0)
 			verdict_error(
 				l, job,
-				slot_error(s,
-					   s->values[job->core.last_slot - 1]));
+				slot_error_buffer(
+					s, s->values[job->core.last_slot - 1]));
 		record_add_string(out, "cause", ring_cause_name(cause_of(job)));
 		record_add_number(out, "outcome",
 				  job->core.end == JOB_LATE
@@ -180,22 +182,23 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 			 WIFEXITED(status) ? WEXITSTATUS(status)
 					   : -WTERMSIG(status));
 		record_add_string(out, "status", why);
-		copy_tail(job, tail);
+		copy_stderr_tail(job, tail);
 		record_add_string(out, "stderr", tail);
 	}
 	if (job->fields.len > 0)
 		text_add(out, job->fields.base, job->fields.len);
 	if (job->core.blame != BLAME_KEY)
 		record_add_number(out, "blame", job->core.blame);
-	/* With --attempts 1, no key may run twice. */
+	/* `spent` lets the ring retry the key elsewhere if this node may be at
+	 * fault. Omit it with --attempts 1, where no key may run twice. */
 	if (verdict == JOB_PARK && l->pool.attempts > 1 &&
 	    job->objection == NULL)
 		record_add_number(out, "spent", 1);
 	text_puts(out, "\n");
 }
 
-/* A key's start time is cleared when it starts. So if it has one now, its
- * command has set it. */
+/* The attribute `at` is cleared when an attempt starts. So if the key has it
+ * now, the command has set it. */
 static bool is_postponed(const struct loop *l, const struct job *job)
 {
 	char *path = work_path(l->keys_dir, "keys", job->core.key);
@@ -207,14 +210,14 @@ static bool is_postponed(const struct loop *l, const struct job *job)
 	return rc == 0;
 }
 
-static void say_given(const struct loop *l, const struct job *job,
-		      bool is_parked)
+static void print_given_back(const struct loop *l, const struct job *job,
+			     bool is_parked)
 {
 	bool is_let = job->core.verdict == JOB_LET;
 	const char *how = is_let ? "handed over" : "given back";
 	char why[WORK_ERROR_SIZE];
 
-	write_why(l, job, why);
+	format_reason(l, job, why);
 	if (!is_parked && !is_let && is_postponed(l, job))
 		cli_say(l->verb, "'%s': postponed by its command",
 			job_item(job));
@@ -223,12 +226,13 @@ static void say_given(const struct loop *l, const struct job *job,
 			is_parked ? "parked" : how);
 }
 
-static void say_slot(const struct loop *l, const struct pool_wish *wish)
+static void print_slot_change(const struct loop *l,
+			      const struct pool_wish *wish)
 {
 	char *shown = cli_printable(wish->text);
 	bool is_barred = wish->kind == POOL_WISH_BARRED;
 	const char *error =
-		is_barred ? slot_error(&l->pool.slots, wish->text) : "";
+		is_barred ? slot_error_buffer(&l->pool.slots, wish->text) : "";
 	char *line = xasprintf(
 		"%s=%s: %s%s%s", l->pool.slots.name, shown,
 		is_barred
@@ -252,10 +256,11 @@ void verdict_say(const struct loop *l, const struct pool_wish *wish)
 
 	if (wish->kind == POOL_WISH_BARRED ||
 	    wish->kind == POOL_WISH_UNBARRED) {
-		say_slot(l, wish);
+		print_slot_change(l, wish);
 		return;
 	}
-	/* `map` itself says that the daemon is gone, and waits for the next. */
+	/* A quiet pool does not report that the daemon is gone. `map` does that
+	 * itself, and waits for a restart. */
 	if (job == NULL && (!l->pool.is_quiet || l->core.state != POOL_GONE)) {
 		char *shown = cli_printable(l->dir);
 
@@ -267,13 +272,14 @@ void verdict_say(const struct loop *l, const struct pool_wish *wish)
 		cli_say(l->verb, "'%s': %s%s", job_item(job), wish->text,
 			wish->rc != 0 ? strerror(-wish->rc) : "");
 	} else {
-		say_given(l, job, wish->kind == POOL_WISH_PARKED);
+		print_given_back(l, job, wish->kind == POOL_WISH_PARKED);
 	}
 }
 
 void take_refused(struct loop *l, const char *what, int rc)
 {
-	int status = pool_may_pass(rc) ? EX_TEMPFAIL : cli_status_of(rc);
+	int status =
+		pool_is_transient_error(rc) ? EX_TEMPFAIL : cli_status_of(rc);
 
 	if (work_is_gone(rc)) {
 		l->has_lost_daemon = true;
@@ -287,12 +293,14 @@ void take_refused(struct loop *l, const char *what, int rc)
 		char *why = work_refusal(l->dir, rc);
 
 		cli_say(l->verb, "'%s': cannot take it%s: %s", shown,
-			pool_may_pass(rc) && !l->pool.once ? " yet" : "", why);
+			pool_is_transient_error(rc) && !l->pool.once ? " yet"
+								     : "",
+			why);
 		free(why);
 		free(shown);
 	}
 	TELL(l, NULL, POOL_ON_REFUSED, .rc = rc);
-	/* If the only key of the loop may not be taken, do not wait. */
+	/* `once` has only one key, so exit if the user may not take it. */
 	if (l->is_once && status == EX_NOPERM) {
 		l->status = EX_NOPERM;
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);

@@ -395,7 +395,7 @@ static void on_key(struct sim_pool *p, const struct ring_key *key)
 	snprintf(t->core.life, sizeof(t->core.life), "%llu/%llu",
 		 (unsigned long long)key->id,
 		 (unsigned long long)ring_key_submission(key));
-	struct pool_job *adrift = pool_job_of_life(&p->core, &t->core);
+	struct pool_job *adrift = pool_match_adrift_job(&p->core, &t->core);
 
 	if (adrift == NULL) {
 		TELL(p, POOL_ON_TAKEN, .job = &t->core);
@@ -424,7 +424,7 @@ static void hear_take(struct sim_pool *p, const struct ask *a)
 
 static void hear_verdict(struct sim_pool *p, const struct ask *a, int rc)
 {
-	struct pool_job *job = pool_job_with(&p->core, a->op.token);
+	struct pool_job *job = pool_job_by_token(&p->core, a->op.token);
 	const struct ring_key *key = ring_find_id(p->node->ring, a->op.id);
 
 	if (job != NULL)
@@ -527,9 +527,10 @@ static void take_listed(struct sim_pool *p)
 
 static void send_asks(struct sim_pool *p)
 {
-	size_t room = is_served(p) && p->may_want ? pool_room(&p->core) : 0;
+	size_t room = is_served(p) && p->may_want ? pool_n_wanted(&p->core) : 0;
 
-	if (n_wanted(p) > room && (room == 0 || pool_depth(&p->core) == 0))
+	if (n_wanted(p) > room &&
+	    (room == 0 || pool_prefetch_depth(&p->core) == 0))
 		want_none(p);
 	if (now_us() < p->send_us)
 		return;
@@ -747,7 +748,7 @@ static void have_mishap(struct sim_pool *p)
 	else if (which == 1)
 		p->resume_us = now_us() + below(2 * SECOND);
 	else if (p->signal_us == NEVER_US)
-		p->signal_us = now_us() + below(POOL_TOLD_MS * MS / 2);
+		p->signal_us = now_us() + below(POOL_SIGNAL_DELAY_MS * MS / 2);
 	for (struct command *c = p->commands; c && which == 3; c = c->next)
 		if (now_us() < c->exit_us)
 			signal_command(c, GRACE_US);
@@ -999,7 +1000,7 @@ bool pools_work_on(void *node, const struct ring_key *key)
 {
 	for (const struct sim_pool *p = all.pools; p != NULL; p = p->next)
 		if (p->node == node && p->is_running &&
-		    pool_job_with(&p->core, key->token) != NULL)
+		    pool_job_by_token(&p->core, key->token) != NULL)
 			return true;
 	return false;
 }

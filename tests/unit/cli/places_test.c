@@ -43,20 +43,20 @@ static void test_dead_value(void)
 	check_int(take(100), 1);
 	for (int key = 1; key <= 9; key++)
 		check_int(fail_in(2, key, early), BLAME_KEY);
-	check_int(places_n_closed(p), 0);
+	check_int(places_n_blocked_slots(p), 0);
 	check_int(fail_in(2, 1, last), BLAME_UNDECIDED);
 	check_int(fail_in(2, 10, only), BLAME_KEY);
 	succeed(1, 100);
 	check_int(places_next_change(p, &is_barred), 0);
 	succeed(take(1), 1);
 	check(places_next_change(p, &is_barred) == 2 && is_barred, "proven");
-	check_int(places_n_closed(p), 2);
+	check_int(places_n_blocked_slots(p), 2);
 	check_int(take(101), 1);
 	check_int(fail_in(2, 2, early), BLAME_PLACE);
 	check_int(take(2), 2);
-	check_int(places_n_closed(p), 1);
+	check_int(places_n_blocked_slots(p), 1);
 	places_step(p, now_ms += BLAME_TRIAL_MS);
-	check_int(places_n_closed(p), 0);
+	check_int(places_n_blocked_slots(p), 0);
 	places_destroy(p);
 	ok("a value is barred on proof, until a probe keeps running");
 }
@@ -69,7 +69,7 @@ static void test_bad_keys(void)
 
 		check_int(fail_in(first, key, early), BLAME_KEY);
 		check_int(fail_in(3 - first, key, last), BLAME_KEY);
-		check_int(places_n_closed(p), 0);
+		check_int(places_n_blocked_slots(p), 0);
 	}
 	places_destroy(p);
 	p = places_create(2, NULL);
