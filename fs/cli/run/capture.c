@@ -16,31 +16,40 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define SEND_MS	       200  /* output of a running command may wait so long */
-#define BUSY_MS	       5    /* until a daemon without room is asked again */
-#define RETRY_MS       100  /* the same after other errors */
-#define PAUSE_MS       50   /* the same while a batch waits for space */
-#define ASK_MS	       1000 /* between OUTPUT_MAY_START, with little output */
-#define IDLE_MS	       300 /* until the file is closed: it keeps the mount busy */
-#define WRITE_BYTES    (96u << 10) /* Linux before 4.20 splits at 128 KiB */
-#define RELAY_BYTES    (64u << 10) /* with more to pass on, commands wait */
-#define PIPE_BYTES     (1u << 20)  /* an unprivileged pipe holds no more */
-#define SHORT_BYTES    512	   /* such output is no reason to ask */
+/* Maximum delay before a running command's output is sent to the daemon. */
+#define SEND_MS	      200
+#define BUSY_RETRY_MS 5	  /* retry delay after EAGAIN or EBUSY */
+#define RETRY_MS      100 /* retry delay after other errors */
+#define PAUSE_MS      50  /* retry delay while a batch waits for space */
+/* Interval between OUTPUT_MAY_START requests while commands print little. */
+#define ASK_MS 1000
+/* Close OUTPUT_CTL after this idle time, because it keeps the mount busy. */
+#define IDLE_MS 300
+/* Target size of a write. Linux before 4.20 splits FUSE writes at 128 KiB. */
+#define WRITE_BYTES (96u << 10)
+/* Stop reading the pipes while this much output waits to be forwarded. */
+#define RELAY_BYTES (64u << 10)
+#define PIPE_BYTES  (1u << 20) /* largest pipe of an unprivileged user */
+/* Output up to this size does not trigger an extra OUTPUT_MAY_START request. */
+#define SHORT_BYTES    512
 #define EVENTS_AT_ONCE 64
-#define QUICK_MS       20 /* a quick command ends earlier, with short output */
-#define QUICK_SERIES   16 /* after so many, the next is expected to be quick */
-/* A user's pipes share 64 MiB. Beyond that, all new ones are tiny. */
+/* A command is "quick" if it exits within this time and has short output. */
+#define QUICK_MS 20
+/* After this many quick commands in a row, expect the next to be quick. */
+#define QUICK_SERIES 16
+/* Maximum number of enlarged pipes. Once a user's pipes total 64 MiB, Linux
+ * gives new ones the minimum size. */
 #define WIDE_PIPES_MAX 16
 
 struct stream {
 	struct capture *capture;
 	int fd; /* the read end of its pipe; -1: none */
 	bool is_watched;
-	bool is_wide;	   /* its pipe holds OUTPUT_APPEND_BYTES */
-	uint64_t size;	   /* of all that was read */
-	struct buf unsent; /* its last bytes, from at on */
+	bool is_wide;	   /* the pipe was enlarged to OUTPUT_APPEND_BYTES */
+	uint64_t size;	   /* total bytes read from the pipe */
+	struct buf unsent; /* the bytes from offset `at` are not yet sent */
 	size_t at;
-	uint32_t n_sending; /* of them, in the write that is being made */
+	uint32_t n_sending; /* unsent bytes included in the current write */
 };
 
 struct capture {
@@ -49,17 +58,19 @@ struct capture {
 	uint64_t id;
 	uint32_t attempt, former;
 	uint64_t send_ms; /* when to send to the daemon; 0: nothing to send */
-	uint64_t
-		linger_ms; /* until when it waits for its pipes to close; or 0 */
+	/* Deadline for the pipes to close after a success, or 0. */
+	uint64_t linger_ms;
 	uint64_t begun_ms;
-	/* It is expected to be quick. Its pipes are read when it has ended or
-	 * after QUICK_MS, which saves up to three wake-ups. */
+	/* The command is expected to be quick, so its pipes are read only when
+	 * it exits or after QUICK_MS. This saves up to three wake-ups. */
 	bool is_unwatched;
-	bool is_sending, has_sent, has_ended, is_cut, is_released;
+	bool is_sending, has_sent, has_ended, is_incomplete, is_released;
 	bool has_succeeded;
-	bool is_bounded;  /* only the head and the tail of stdout are needed */
-	bool sends_alone; /* its last write was refused, maybe due to another */
-	uint64_t blocked_ms; /* since when it waits for space; or 0 */
+	bool is_bounded; /* only the head and the tail of stdout are needed */
+	/* A write was refused; retry without other captures to find the
+	 * cause. */
+	bool sends_alone;
+	uint64_t blocked_ms; /* when the daemon first had no space, or 0 */
 	size_t tail_len;
 	char tail[CAPTURE_TAIL_BYTES];
 	struct capture *prev, *next;
@@ -67,18 +78,19 @@ struct capture {
 
 struct captures {
 	struct captures_config config;
-	bool passes_on[OUTPUT_N_STREAMS];
+	bool forwards[OUTPUT_N_STREAMS];
 	bool prints_to_terminal, is_mid_line;
 	struct capture *captures;
 	int epoll;
 	bool watches_relay;
-	int ctl; /* the daemon's file; -1: closed */
+	int ctl; /* descriptor of OUTPUT_CTL, or -1 */
 	uint64_t head_bytes;
-	uint64_t used_ms;    /* of the last write, or the last try */
-	uint64_t retry_ms;   /* no write before */
-	uint64_t failing_ms; /* since when writes fail; 0: they do not */
+	uint64_t used_ms;    /* time of the last attempt to send output */
+	uint64_t retry_ms;   /* do not send output before this time */
+	uint64_t failing_ms; /* when writes began to fail, or 0 */
 	bool limits_waiting;
-	unsigned n_quick;	  /* commands in a row, up to QUICK_SERIES */
+	/* Quick commands in a row, up to QUICK_SERIES. */
+	unsigned n_quick;
 	unsigned n_wide;	  /* open pipes with is_wide */
 	bool needs_short_appends; /* the daemon or the kernel is old */
 	/* The answer to OUTPUT_MAY_START, and when to ask again. */
@@ -87,7 +99,7 @@ struct captures {
 	uint64_t asked_ms, ask_ms;
 };
 
-static enum output_stream which(const struct stream *s)
+static enum output_stream stream_id(const struct stream *s)
 {
 	return s == s->capture->streams ? OUTPUT_STDOUT : OUTPUT_STDERR;
 }
@@ -97,14 +109,14 @@ static size_t n_unsent(const struct stream *s)
 	return s->unsent.len - s->at;
 }
 
-static bool is_short(const struct capture *c)
+static bool has_short_output(const struct capture *c)
 {
 	return c->streams[OUTPUT_STDOUT].size +
 		       c->streams[OUTPUT_STDERR].size <=
 	       SHORT_BYTES;
 }
 
-static bool is_stalled(const struct captures *all)
+static bool is_daemon_stalled(const struct captures *all)
 {
 	return !all->is_batch && all->failing_ms != 0 &&
 	       all->used_ms >= all->failing_ms + CAPTURE_STALL_MS;
@@ -113,23 +125,24 @@ static bool is_stalled(const struct captures *all)
 /* Once the head of a stream is full, the daemon keeps only the tail. So the
  * middle need not be sent, and a command with huge output is not slowed
  * down. */
-static bool is_behind_head(const struct stream *s)
+static bool is_past_head(const struct stream *s)
 {
-	return (s->capture->is_bounded || which(s) == OUTPUT_STDERR) &&
+	return (s->capture->is_bounded || stream_id(s) == OUTPUT_STDERR) &&
 	       s->size - n_unsent(s) >= s->capture->all->head_bytes;
 }
 
-static bool may_drop(const struct stream *s)
+static bool may_drop_output(const struct stream *s)
 {
-	return is_behind_head(s) || is_stalled(s->capture->all);
+	return is_past_head(s) || is_daemon_stalled(s->capture->all);
 }
 
-/* Return how much of s one append may have. Bounded output is dropped in whole
- * appends, so only a batch's results use long ones. */
-static size_t append_bytes(const struct stream *s)
+/* Return the size limit of one append record for s. Only the unbounded stdout
+ * of a batch uses long records, because bounded output is dropped in whole
+ * records. */
+static size_t max_append_bytes(const struct stream *s)
 {
 	const struct capture *c = s->capture;
-	bool is_long = which(s) == OUTPUT_STDOUT && c->all->is_batch &&
+	bool is_long = stream_id(s) == OUTPUT_STDOUT && c->all->is_batch &&
 		       !c->is_bounded && !c->all->needs_short_appends &&
 		       c->all->head_bytes >= OUTPUT_APPEND_BYTES;
 
@@ -138,7 +151,7 @@ static size_t append_bytes(const struct stream *s)
 
 /* ---- Reading the pipes ---- */
 
-static void watch(struct stream *s, bool on)
+static void set_watched(struct stream *s, bool on)
 {
 	struct epoll_event e = {.events = EPOLLIN, .data.ptr = s};
 
@@ -152,13 +165,15 @@ static void close_pipe(struct stream *s)
 {
 	if (s->fd < 0)
 		return;
-	watch(s, false); /* a child that is being started has a copy */
+	/* close() alone does not remove the pipe from epoll while a forked
+	 * child has a copy. */
+	set_watched(s, false);
 	close(s->fd);
 	s->fd = -1;
 	s->capture->all->n_wide -= s->is_wide;
 }
 
-static void widen_pipe(struct stream *s)
+static void enlarge_pipe(struct stream *s)
 {
 	struct captures *all = s->capture->all;
 
@@ -168,7 +183,7 @@ static void widen_pipe(struct stream *s)
 	all->n_wide += s->is_wide;
 }
 
-static void keep_tail(struct capture *c, const char *bytes, size_t n)
+static void update_stderr_tail(struct capture *c, const char *bytes, size_t n)
 {
 	size_t n_new = least(n, sizeof(c->tail));
 	size_t n_old = least(c->tail_len, sizeof(c->tail) - n_new);
@@ -178,10 +193,11 @@ static void keep_tail(struct capture *c, const char *bytes, size_t n)
 	c->tail_len = n_old + n_new;
 }
 
-/* Return the place for n more unsent bytes. */
-static char *make_room(struct stream *s, size_t n)
+/* Return a pointer to space for n more bytes in s->unsent. If output may be
+ * dropped, first discard all but its tail. */
+static char *reserve_buffer(struct stream *s, size_t n)
 {
-	if (may_drop(s) && n_unsent(s) > OUTPUT_TAIL_BYTES)
+	if (may_drop_output(s) && n_unsent(s) > OUTPUT_TAIL_BYTES)
 		s->at = s->unsent.len - OUTPUT_TAIL_BYTES;
 	if (s->at > 0 && s->at >= n_unsent(s)) {
 		s->unsent.len -= s->at;
@@ -193,8 +209,9 @@ static char *make_room(struct stream *s, size_t n)
 	return (char *)s->unsent.base + s->unsent.len;
 }
 
-/* Keep the n bytes that were put at the place from make_room(). */
-static void keep(struct stream *s, size_t n)
+/* Account for n bytes that were written to the space from reserve_buffer(), and
+ * schedule their sending. */
+static void commit_buffer(struct stream *s, size_t n)
 {
 	struct capture *c = s->capture;
 
@@ -202,62 +219,65 @@ static void keep(struct stream *s, size_t n)
 	s->size += n;
 	if (c->blocked_ms != 0)
 		return;
-	if (n_unsent(s) >= append_bytes(s) && !is_behind_head(s))
+	if (n_unsent(s) >= max_append_bytes(s) && !is_past_head(s))
 		c->send_ms = boot_ms();
 	else if (c->send_ms == 0)
 		c->send_ms = boot_ms() + SEND_MS;
 }
 
-/* Read up to the end of a long append, straight into the stream's buffer. */
+/* Read directly into the stream's buffer, until the unsent bytes are a multiple
+ * of OUTPUT_APPEND_BYTES. Returns the number of bytes read. */
 static size_t read_in_place(struct stream *s)
 {
 	size_t room = OUTPUT_APPEND_BYTES - n_unsent(s) % OUTPUT_APPEND_BYTES;
 
-	widen_pipe(s);
-	ssize_t n = read(s->fd, make_room(s, room), room);
+	enlarge_pipe(s);
+	ssize_t n = read(s->fd, reserve_buffer(s, room), room);
 
 	if (n == 0)
 		close_pipe(s);
 	if (n <= 0)
 		return 0;
-	keep(s, (size_t)n);
+	commit_buffer(s, (size_t)n);
 	return (size_t)n;
 }
 
-/* Returns the number of bytes; 0: there are none now. */
+/* Read once from the pipe, and forward and buffer the data. Returns the number
+ * of bytes read, or 0 if none are available. */
 static size_t read_piece(struct stream *s)
 {
 	static char piece[OUTPUT_PIECE_BYTES];
 	struct capture *c = s->capture;
 
 	if (s->fd >= 0 && s->size >= sizeof(piece) && !c->has_ended &&
-	    append_bytes(s) > sizeof(piece) && !c->all->passes_on[which(s)])
+	    max_append_bytes(s) > sizeof(piece) &&
+	    !c->all->forwards[stream_id(s)])
 		return read_in_place(s);
-	bool is_stderr = which(s) == OUTPUT_STDERR;
+	bool is_stderr = stream_id(s) == OUTPUT_STDERR;
 	ssize_t n = s->fd < 0 ? -1 : read(s->fd, piece, sizeof(piece));
 
 	if (n == 0)
 		close_pipe(s);
 	if (n <= 0)
 		return 0;
-	if (c->all->passes_on[which(s)])
+	if (c->all->forwards[stream_id(s)])
 		relay_put_to(is_stderr ? STDERR_FILENO : STDOUT_FILENO, piece,
 			     (size_t)n);
-	if (c->all->passes_on[which(s)] &&
+	if (c->all->forwards[stream_id(s)] &&
 	    (is_stderr || c->all->prints_to_terminal))
 		c->all->is_mid_line = piece[n - 1] != '\n';
 	if (is_stderr)
-		keep_tail(c, piece, (size_t)n);
+		update_stderr_tail(c, piece, (size_t)n);
 	if (c->all->config.keeps && !c->has_ended) {
-		memcpy(make_room(s, (size_t)n), piece, (size_t)n);
-		keep(s, (size_t)n);
+		memcpy(reserve_buffer(s, (size_t)n), piece, (size_t)n);
+		commit_buffer(s, (size_t)n);
 	}
 	return (size_t)n;
 }
 
 /* Read only what is available now: a process that the command left behind may
  * write forever. */
-static void drain(struct capture *c)
+static void drain_pipes(struct capture *c)
 {
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
 		for (size_t sum = 0, n = 1; n > 0 && sum <= PIPE_BYTES;
@@ -265,7 +285,7 @@ static void drain(struct capture *c)
 			n = read_piece(&c->streams[i]);
 }
 
-static void read_ready(const struct captures *all)
+static void read_ready_pipes(const struct captures *all)
 {
 	struct epoll_event events[EVENTS_AT_ONCE];
 	int n = epoll_wait(all->epoll, events, EVENTS_AT_ONCE, 0);
@@ -276,10 +296,10 @@ static void read_ready(const struct captures *all)
 }
 
 /* Watch the pipes whose buffers have room. */
-static void watch_all(struct captures *all)
+static void update_epoll_set(struct captures *all)
 {
 	struct epoll_event e = {.events = EPOLLIN};
-	int relay = relay_listen();
+	int relay = relay_progress_fd();
 	bool is_full = relay_backlog() >= RELAY_BYTES;
 
 	if (all->watches_relay != is_full)
@@ -289,11 +309,12 @@ static void watch_all(struct captures *all)
 	for (struct capture *c = all->captures; c != NULL; c = c->next)
 		for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
 			struct stream *s = &c->streams[i];
-			bool has_room =
-				n_unsent(s) < OUTPUT_TAIL_BYTES || may_drop(s);
+			bool has_room = n_unsent(s) < OUTPUT_TAIL_BYTES ||
+					may_drop_output(s);
 
-			watch(s, s->fd >= 0 && has_room && !c->is_unwatched &&
-					 !(is_full && all->passes_on[i]));
+			set_watched(s, s->fd >= 0 && has_room &&
+					       !c->is_unwatched &&
+					       !(is_full && all->forwards[i]));
 		}
 }
 
@@ -323,7 +344,7 @@ static void put_appends(struct capture *c, struct buf *message)
 				  .former = c->former,
 				  .flags = c->has_sent ? 0 : OUTPUT_FIRST};
 	size_t room = WRITE_BYTES - message->len;
-	bool is_last = c->has_ended && !c->is_cut;
+	bool is_last = c->has_ended && !c->is_incomplete;
 
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
 		struct stream *s = &c->streams[i];
@@ -331,9 +352,9 @@ static void put_appends(struct capture *c, struct buf *message)
 		s->n_sending =
 			least(n_unsent(s), least(room, OUTPUT_PIECE_BYTES));
 		room -= s->n_sending;
-		if (append_bytes(s) > OUTPUT_PIECE_BYTES &&
+		if (max_append_bytes(s) > OUTPUT_PIECE_BYTES &&
 		    n_unsent(&c->streams[OUTPUT_STDERR]) == 0)
-			s->n_sending = least(n_unsent(s), append_bytes(s));
+			s->n_sending = least(n_unsent(s), max_append_bytes(s));
 		is_last &= s->n_sending == n_unsent(s);
 		a.sizes[i] = s->size - n_unsent(s);
 	}
@@ -359,7 +380,7 @@ static void put_appends(struct capture *c, struct buf *message)
 	}
 }
 
-/* The daemon has taken what put_appends() added. */
+/* The daemon has accepted the records from put_appends(). */
 static void on_sent(struct capture *c)
 {
 	size_t n_left = 0;
@@ -375,13 +396,14 @@ static void on_sent(struct capture *c)
 	if (n_left > 0)
 		return;
 	c->send_ms = 0;
-	if (c->has_ended && c->all->is_batch && !is_short(c))
-		c->all->ask_ms = 0; /* before its slot is used again */
+	if (c->has_ended && c->all->is_batch && !has_short_output(c))
+		/* Check for space before the next command starts. */
+		c->all->ask_ms = 0;
 }
 
 /* The daemon has refused a write with ENOBUFS or EFBIG. It does not say for
  * which capture, so each of them first tries again alone. */
-static void on_refused(struct capture *c, int rc, uint64_t now_ms)
+static void on_no_space(struct capture *c, int rc, uint64_t now_ms)
 {
 	if (!c->sends_alone) {
 		c->sends_alone = true;
@@ -396,11 +418,13 @@ static void on_refused(struct capture *c, int rc, uint64_t now_ms)
 		return;
 	}
 	c->send_ms = now_ms + PAUSE_MS;
-	if (c->linger_ms != 0) /* a filter cannot finish meanwhile */
+	/* Extend the deadline, because a filter such as tee is blocked
+	 * meanwhile. */
+	if (c->linger_ms != 0)
 		c->linger_ms = now_ms + CAPTURE_LINGER_MS;
 }
 
-static void note_result(struct captures *all, int rc)
+static void record_write_result(struct captures *all, int rc)
 {
 	uint64_t now_ms = boot_ms();
 	bool is_busy = rc == -EAGAIN || rc == -EBUSY;
@@ -412,12 +436,13 @@ static void note_result(struct captures *all, int rc)
 		all->failing_ms = now_ms;
 	all->used_ms = now_ms;
 	if (rc != 0)
-		all->retry_ms = now_ms + (is_busy ? BUSY_MS : RETRY_MS);
+		all->retry_ms = now_ms + (is_busy ? BUSY_RETRY_MS : RETRY_MS);
 	if (rc != 0 && !is_busy)
 		fd_close(&all->ctl);
 }
 
-static void put_due(struct captures *all, uint64_t now_ms, struct buf *message)
+static void put_due_appends(struct captures *all, uint64_t now_ms,
+			    struct buf *message)
 {
 	for (struct capture *c = all->captures;
 	     c != NULL && message->len < WRITE_BYTES; c = c->next) {
@@ -433,13 +458,14 @@ static void put_due(struct captures *all, uint64_t now_ms, struct buf *message)
 	}
 }
 
-/* Make one write with what is due. Returns whether another may follow. */
-static bool send_due(struct captures *all, uint64_t now_ms)
+/* Send the output that is due, in one write. Returns whether the caller should
+ * try another write. */
+static bool send_due_output(struct captures *all, uint64_t now_ms)
 {
 	struct buf message = {0};
 	struct capture *c;
 
-	put_due(all, now_ms, &message);
+	put_due_appends(all, now_ms, &message);
 	if (message.len == 0)
 		return false;
 	int rc = write_ctl(all, &message);
@@ -447,17 +473,18 @@ static bool send_due(struct captures *all, uint64_t now_ms)
 
 	all->needs_short_appends |= rc == -EINVAL;
 	free(message.base);
-	note_result(all, is_refused ? 0 : rc);
+	record_write_result(all, is_refused ? 0 : rc);
 	if (now_ms >= all->asked_ms + ASK_MS)
 		all->ask_ms = now_ms;
 	for (c = all->captures; c != NULL; c = c->next) {
 		if (c->is_sending && rc == 0)
 			on_sent(c);
 		else if (c->is_sending && is_refused)
-			on_refused(c, rc, now_ms);
+			on_no_space(c, rc, now_ms);
 		c->is_sending = false;
 	}
-	c = all->captures; /* a command that floods must not always be first */
+	/* Rotate the list, so that one command cannot starve the others. */
+	c = all->captures;
 	if (rc == 0 && c != NULL && c->next != NULL) {
 		DL_DELETE(all->captures, c);
 		DL_APPEND(all->captures, c);
@@ -507,12 +534,12 @@ static void capture_free(struct capture *c)
 	free(c);
 }
 
-static bool is_over(const struct capture *c)
+static bool can_free(const struct capture *c)
 {
 	return c->is_released && !capture_is_open(c);
 }
 
-static bool is_null(int fd)
+static bool is_dev_null(int fd)
 {
 	struct stat st, null;
 
@@ -530,8 +557,8 @@ struct captures *captures_create(const struct captures_config *config)
 
 	*all = (struct captures){
 		.config = *config,
-		.passes_on = {!config->is_quiet && !is_null(STDOUT_FILENO),
-			      !config->is_quiet && !is_null(STDERR_FILENO)},
+		.forwards = {!config->is_quiet && !is_dev_null(STDOUT_FILENO),
+			     !config->is_quiet && !is_dev_null(STDERR_FILENO)},
 		.prints_to_terminal = isatty(STDOUT_FILENO),
 		.epoll = epoll,
 		.ctl = -1,
@@ -539,9 +566,9 @@ struct captures *captures_create(const struct captures_config *config)
 	return all;
 }
 
-/* Leave the pipe of s to cat(1), if it is still open: a daemon that the command has
- * started would get SIGPIPE otherwise. */
-static void bequeath(const struct stream *s)
+/* If the pipe of s is still open when the worker exits, start cat(1) to read
+ * it. Otherwise a background process of the command would get SIGPIPE. */
+static void hand_pipe_to_cat(const struct stream *s)
 {
 	char name[] = "cat", *argv[] = {name, NULL};
 	posix_spawn_file_actions_t actions;
@@ -553,13 +580,14 @@ static void bequeath(const struct stream *s)
 	int rc =
 		posix_spawn_file_actions_adddup2(&actions, s->fd, STDIN_FILENO);
 
-	if (!s->capture->all->passes_on[which(s)])
+	if (!s->capture->all->forwards[stream_id(s)])
 		rc |= posix_spawn_file_actions_addopen(
 			&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-	else if (which(s) == OUTPUT_STDERR)
+	else if (stream_id(s) == OUTPUT_STDERR)
 		rc |= posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO,
 						       STDOUT_FILENO);
-	/* Whoever reads our streams waits for cat only if it writes to them. */
+	/* Redirect cat's stderr, so that a reader of the worker's stderr does
+	 * not needlessly wait for cat to exit. */
 	rc |= posix_spawn_file_actions_addopen(&actions, STDERR_FILENO,
 					       "/dev/null", O_WRONLY, 0);
 	if (rc == 0)
@@ -576,9 +604,9 @@ void captures_destroy(struct captures *all)
 	DL_FOREACH_SAFE(all->captures, c, next)
 	{
 		c->has_ended = true;
-		drain(c);
+		drain_pipes(c);
 		for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
-			bequeath(&c->streams[i]);
+			hand_pipe_to_cat(&c->streams[i]);
 		capture_free(c);
 	}
 	fd_close(&all->ctl);
@@ -617,7 +645,7 @@ void captures_run(struct captures *all, bool is_readable)
 	struct capture *c, *next;
 
 	if (is_readable)
-		read_ready(all);
+		read_ready_pipes(all);
 	uint64_t now_ms = boot_ms();
 
 	for (c = all->captures; c != NULL; c = c->next) {
@@ -627,15 +655,15 @@ void captures_run(struct captures *all, bool is_readable)
 			capture_end(c, false);
 	}
 	now_ms = boot_ms();
-	while (now_ms >= all->retry_ms && send_due(all, now_ms))
+	while (now_ms >= all->retry_ms && send_due_output(all, now_ms))
 		continue;
 	if (now_ms >= all->ask_ms)
 		ask_may_start(all, now_ms);
 	if (now_ms >= all->used_ms + IDLE_MS)
 		fd_close(&all->ctl);
-	watch_all(all);
+	update_epoll_set(all);
 	DL_FOREACH_SAFE(all->captures, c, next)
-	if (is_over(c))
+	if (can_free(c))
 		capture_free(c);
 }
 
@@ -689,7 +717,7 @@ struct capture *capture_begin(struct captures *all, uint64_t id,
 			 ? make_pipe(&c->streams[OUTPUT_STDERR])
 			 : -1;
 	if (fds[1] >= 0) {
-		watch_all(all);
+		update_epoll_set(all);
 		return c;
 	}
 	fd_close(&fds[0]);
@@ -715,8 +743,8 @@ void capture_end(struct capture *c, bool has_succeeded)
 
 	if (c->has_ended)
 		return;
-	drain(c);
-	bool is_quick = is_short(c) && now_ms < c->begun_ms + QUICK_MS;
+	drain_pipes(c);
+	bool is_quick = has_short_output(c) && now_ms < c->begun_ms + QUICK_MS;
 
 	all->n_quick = is_quick ? least(all->n_quick + 1, QUICK_SERIES) : 0;
 	c->is_unwatched = false;
@@ -733,7 +761,7 @@ void capture_end(struct capture *c, bool has_succeeded)
 
 void capture_cut(struct capture *c)
 {
-	c->is_cut = true;
+	c->is_incomplete = true;
 }
 
 bool capture_is_open(const struct capture *c)
@@ -744,7 +772,7 @@ bool capture_is_open(const struct capture *c)
 
 bool capture_is_stored(const struct capture *c)
 {
-	return c->has_ended && (c->send_ms == 0 || is_stalled(c->all));
+	return c->has_ended && (c->send_ms == 0 || is_daemon_stalled(c->all));
 }
 
 const char *capture_tail(const struct capture *c, size_t *len)
@@ -764,6 +792,6 @@ void capture_release(struct capture *c)
 		c->streams[i].unsent = (struct buf){0};
 		c->streams[i].at = 0;
 	}
-	if (is_over(c))
+	if (can_free(c))
 		capture_free(c);
 }

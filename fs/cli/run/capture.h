@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The standard output and error of a worker's commands: they are read from
- * pipes, passed on to the worker's own streams, and stored by the daemon.
+/* Captures the stdout and stderr of a worker's commands. The output is read
+ * from pipes, forwarded to the worker's own streams, and sent to the daemon for
+ * storage.
  *
  * Nothing here waits for a reader or a disk. If either is slow, the pipes are
  * not read, so that the command waits. If the daemon takes nothing for
@@ -20,8 +21,8 @@
 #define CAPTURE_LINGER_MS  2000
 #define CAPTURE_TAIL_BYTES 2048
 
-struct capture;	 /* of one command */
-struct captures; /* of all commands */
+struct capture;	 /* the output of one command */
+struct captures; /* all captures of a worker */
 
 struct captures_config {
 	const char *dir;   /* the mountpoint; borrowed */
@@ -30,9 +31,10 @@ struct captures_config {
 	bool is_quiet;	   /* do not forward output */
 };
 
-/* NULL, with errno, if there is no descriptor left. */
+/* Returns NULL and sets errno if no descriptor is available. */
 struct captures *captures_create(const struct captures_config *config);
-/* Pass on what is in the pipes now, and release all captures. Accepts NULL. */
+/* Forward the data that is in the pipes now, and free all captures. Accepts
+ * NULL. */
 void captures_destroy(struct captures *all);
 
 /* Get the descriptor that is readable when captures_run() has work. */
@@ -60,9 +62,10 @@ void captures_run(struct captures *all, bool is_readable);
 /* Return when captures_run() must be called next; UINT64_MAX: never. */
 uint64_t captures_due(const struct captures *all);
 
-/* Make the pipes for the command of this attempt. fds gets its stdout and its
- * stderr, or -1 for one that it inherits; the caller closes them after the
- * start. NULL, with errno, if there is no descriptor left. */
+/* Create the pipes for the command of this attempt. fds receives the command's
+ * stdout and stderr, or -1 for a stream that it inherits. The caller closes
+ * them after starting the command. Returns NULL and sets errno if no descriptor
+ * is available. */
 struct capture *capture_begin(struct captures *all, uint64_t id,
 			      uint32_t attempt, int fds[2]);
 
@@ -79,19 +82,19 @@ void capture_end(struct capture *c, bool has_succeeded);
  * command whose key may still count as a success. */
 void capture_cut(struct capture *c);
 
-/* Return whether some process still has one of the pipes. */
+/* Return whether either pipe has not yet reached end of file. */
 bool capture_is_open(const struct capture *c);
 
 /* Return whether the result of the command may be sent: the daemon has all of
  * its output, or will not get it. */
 bool capture_is_stored(const struct capture *c);
 
-/* Get the last CAPTURE_TAIL_BYTES of its stderr; borrowed until the next call
- * of these functions. */
+/* Return the last CAPTURE_TAIL_BYTES of the command's stderr. The pointer is
+ * valid until the next call into this module. */
 const char *capture_tail(const struct capture *c, size_t *len);
 
-/* Give c up; accepts NULL. Its pipes are read as long as descendants have them
- * open, since their next write would kill them otherwise. */
+/* Release the caller's reference to c, which may be NULL. The pipes are still
+ * read while descendants have them open, to spare those a SIGPIPE. */
 void capture_release(struct capture *c);
 
 #endif

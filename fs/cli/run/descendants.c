@@ -7,7 +7,7 @@
 
 #include "gossip/base/util.h"
 
-static bool has(const struct pid_set *set, pid_t pid)
+static bool pid_set_has(const struct pid_set *set, pid_t pid)
 {
 	for (size_t i = 0; i < set->n; i++)
 		if (set->all[i] == pid)
@@ -15,9 +15,9 @@ static bool has(const struct pid_set *set, pid_t pid)
 	return false;
 }
 
-static void add(struct pid_set *set, pid_t pid)
+static void pid_set_add(struct pid_set *set, pid_t pid)
 {
-	if (has(set, pid))
+	if (pid_set_has(set, pid))
 		return;
 	set->all = xgrown(set->all, set->n, &set->cap, sizeof(pid));
 	set->all[set->n++] = pid;
@@ -30,21 +30,21 @@ void descendants_finish(struct descendants *d)
 	free(d->ended.all);
 }
 
-/* Return whether e is a process of a command in a pool. Its parent has been
- * judged already. */
-static bool belongs(struct descendants *d, const struct proc_tree *t,
-		    const struct proc_entry *e)
+/* Return whether process e belongs to d's command, which runs in a pool.
+ * is_marked must already be set for e's parent. */
+static bool belongs_to_command(struct descendants *d, const struct proc_tree *t,
+			       const struct proc_entry *e)
 {
 	const struct proc_entry *parent = &t->all[e->parent];
 
 	if (parent->is_marked || e->pid == d->command ||
-	    e->group == d->command || has(&d->groups, e->group))
+	    e->group == d->command || pid_set_has(&d->groups, e->group))
 		return true;
 	if (parent->pid != d->worker || e->tag != d->tag)
 		return false;
 	if (!d->was_marked && e->session != d->session)
-		add(&d->spared, e->session);
-	return !has(&d->spared, e->session);
+		pid_set_add(&d->spared, e->session);
+	return !pid_set_has(&d->spared, e->session);
 }
 
 void descendants_mark(struct descendants *d, struct proc_tree *t)
@@ -53,11 +53,11 @@ void descendants_mark(struct descendants *d, struct proc_tree *t)
 	for (size_t i = 1; i < t->n; i++) {
 		struct proc_entry *e = &t->all[i];
 
-		e->is_marked =
-			d->is_pool ? belongs(d, t, e) : e->pid != d->worker;
+		e->is_marked = d->is_pool ? belongs_to_command(d, t, e)
+					  : e->pid != d->worker;
 		if (d->is_pool && e->is_marked && e->group > 1 &&
 		    e->group != d->command && e->group != d->verb_group)
-			add(&d->groups, e->group);
+			pid_set_add(&d->groups, e->group);
 	}
 	d->was_marked = true;
 }
@@ -73,26 +73,27 @@ void descendants_signal(const struct descendants *d, const struct proc_tree *t,
 			kill(t->all[i].pid, signo);
 }
 
-static enum descendants_state state_of(struct descendants *d, pid_t pid)
+static enum descendants_state process_state(struct descendants *d, pid_t pid)
 {
-	if (has(&d->ended, pid))
+	if (pid_set_has(&d->ended, pid))
 		return DESCENDANTS_ENDED;
 	if (proc_is_running(pid))
 		return DESCENDANTS_RUN;
-	add(&d->ended, pid);
+	pid_set_add(&d->ended, pid);
 	return DESCENDANTS_UNKNOWN;
 }
 
-enum descendants_state descendants_look(struct descendants *d,
-					struct proc_tree *t)
+enum descendants_state descendants_check(struct descendants *d,
+					 struct proc_tree *t)
 {
-	enum descendants_state all = state_of(d, d->command);
+	enum descendants_state all = process_state(d, d->command);
 
 	descendants_mark(d, t);
 	for (size_t i = 1; all != DESCENDANTS_RUN && i < t->n; i++) {
 		const struct proc_entry *e = &t->all[i];
-		enum descendants_state one =
-			e->is_marked ? state_of(d, e->pid) : DESCENDANTS_ENDED;
+		enum descendants_state one = e->is_marked
+						     ? process_state(d, e->pid)
+						     : DESCENDANTS_ENDED;
 
 		if (one != DESCENDANTS_ENDED)
 			all = one;

@@ -26,27 +26,29 @@ struct pid_set {
 	size_t n, cap;
 };
 
-/* Fill in the first part; the rest starts from {0}. */
+/* The caller sets the members up to `session`, and zeroes the rest. */
 struct descendants {
 	pid_t command, worker;
 	bool is_pool;
-	uint32_t tag;		   /* of the command; only in a pool */
-	pid_t verb_group, session; /* of the user's process */
+	uint32_t tag; /* the command's tag; only in a pool */
+	/* Process group and session of the process that the user started. */
+	pid_t verb_group, session;
 
 	bool was_marked;
-	struct pid_set groups; /* besides that of the command */
-	struct pid_set spared; /* sessions of daemons */
+	struct pid_set groups; /* process groups other than the command's own */
+	struct pid_set spared; /* sessions of daemons, which are left running */
 	struct pid_set ended;
 };
 
 void descendants_finish(struct descendants *d);
 
-/* Mark the processes of d in the watchdog's tree t, and note their groups. Call
- * it before the first signal, while the parents still live. */
+/* Set is_marked for the command's processes in t, and remember their process
+ * groups. Call this before sending the first signal, while their parents are
+ * still alive. */
 void descendants_mark(struct descendants *d, struct proc_tree *t);
 
-/* Send signo to the groups that are noted. For a single command, send it to the
- * processes that were just marked in t. */
+/* In a pool, send signo to the command's process group and the remembered
+ * groups. For a single command, send it to the processes just marked in t. */
 void descendants_signal(const struct descendants *d, const struct proc_tree *t,
 			int signo);
 
@@ -56,9 +58,9 @@ enum descendants_state {
 	DESCENDANTS_ENDED,
 };
 
-/* Mark the processes of d, and tell their state. t must have been read after the
- * previous call for d. */
-enum descendants_state descendants_look(struct descendants *d,
-					struct proc_tree *t);
+/* Mark the command's processes, and return whether they have all exited. t must
+ * have been read after the previous call for d. */
+enum descendants_state descendants_check(struct descendants *d,
+					 struct proc_tree *t);
 
 #endif

@@ -15,17 +15,19 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* A running worker notices at once that the daemon is stopping. This covers a
- * suspended worker; the daemon waits for 8 s. */
-#define STATE_MS 1000
+/* Interval for checking whether the daemon is stopping. Only a suspended worker
+ * needs this, because a running one notices at once. The daemon waits for
+ * 8 s. */
+#define STATE_POLL_MS 1000
 
 /* Without a minimum pause, many readers could keep the daemon from renewing its
  * lease. */
 #define PAUSE_MIN_MS 10
 
-/* Below feature level 6, a restarted node's keys can move 5 s after it has
- * rejoined. It mounts right after that. These times count from when the new daemon
- * is seen, and so leave a second for mounting. */
+/* Delays from seeing a new daemon until SIGTERM and SIGKILL, below feature
+ * level 6. There, a restarted node's keys can move 5 s after it has rejoined.
+ * The daemon mounts right after rejoining, and these delays allow a second for
+ * that. */
 #define SHORT_TERM_MS 3500
 #define SHORT_KILL_MS 4000
 
@@ -64,12 +66,13 @@ bool lease_daemon_has_ended(int fd)
 
 /* ---- The thread ---- */
 
-/* A later daemon at the same path has a lease, too, but not our keys.
+/* Update the known lease from a report. Ignore reports once the daemon is gone:
+ * its successor has a lease too, but not our keys.
  *
- * The time left is counted from when we asked, so a late answer, as during an
- * upgrade, makes the lease look shorter than it is. We keep the known end, unless
- * the answer is earlier even when it is counted from now. */
-static void take(struct lease_watch *w, const struct left *left)
+ * The remaining time is counted from the request, so a late reply, as during an
+ * upgrade, understates the lease. So move the expiry earlier only if the term
+ * has changed, or if it is earlier even when counted from the reply. */
+static void merge_report(struct lease_watch *w, const struct left *left)
 {
 	uint64_t known_ms = w->left.until_ms;
 	uint64_t latest_ms = left->until_ms + (boot_ms() - left->asked_ms);
@@ -82,14 +85,15 @@ static void take(struct lease_watch *w, const struct left *left)
 		w->left.until_ms = known_ms;
 }
 
-/* What the thread knows of the daemon that it tracks. */
-struct tracked {
+/* The polling thread's own copy of the values from lease_watch_set(). */
+struct tracked_daemon {
 	struct lease_terms terms;
 	unsigned n_terms;
 	int daemon; /* from lease_open_daemon() */
 };
 
-static void wait_until_wanted(struct lease_watch *w, struct tracked *t)
+static void wait_until_polling_enabled(struct lease_watch *w,
+				       struct tracked_daemon *t)
 {
 	int former = -1;
 
@@ -98,7 +102,8 @@ static void wait_until_wanted(struct lease_watch *w, struct tracked *t)
 		pthread_cond_wait(&w->wanted, &w->lock);
 	if (t->n_terms != w->n_terms) {
 		former = t->daemon;
-		*t = (struct tracked){w->terms, w->n_terms, w->next_daemon};
+		*t = (struct tracked_daemon){w->terms, w->n_terms,
+					     w->next_daemon};
 		w->next_daemon = -1;
 	}
 	pthread_mutex_unlock(&w->lock);
@@ -107,7 +112,7 @@ static void wait_until_wanted(struct lease_watch *w, struct tracked *t)
 
 /* If the daemon has no lease to report, the previous report remains valid. Returns
  * whether the daemon is gone. */
-static bool read_lease(struct lease_watch *w, const struct tracked *t,
+static bool read_lease(struct lease_watch *w, const struct tracked_daemon *t,
 		       bool with_state)
 {
 	struct left left;
@@ -117,7 +122,7 @@ static bool read_lease(struct lease_watch *w, const struct tracked *t,
 
 	pthread_mutex_lock(&w->lock);
 	if (rc == 0 && !has_ended)
-		take(w, &left);
+		merge_report(w, &left);
 	w->tried_ms = left.asked_ms;
 	pthread_mutex_unlock(&w->lock);
 	bool stops = with_state && cli_is_state(w->dir, "stopping");
@@ -135,9 +140,9 @@ static bool read_lease(struct lease_watch *w, const struct tracked *t,
 	return is_dead;
 }
 
-/* Read more often as the end comes near, so that a renewal that is just in time
- * is not missed. */
-static int pause_ms(struct lease_watch *w, uint64_t look_ms)
+/* Poll more often as the SIGTERM deadline approaches, so that a last-moment
+ * renewal is not missed. */
+static int poll_delay_ms(struct lease_watch *w, uint64_t look_ms)
 {
 	uint64_t now_ms = boot_ms(), term_ms = lease_watch_deadlines(w).term_ms;
 
@@ -146,24 +151,25 @@ static int pause_ms(struct lease_watch *w, uint64_t look_ms)
 	return (int)least(look_ms, (term_ms - now_ms) / 2 + PAUSE_MIN_MS);
 }
 
-static void *read_on(void *data)
+static void *poll_thread_main(void *data)
 {
 	struct lease_watch *w = data;
-	struct tracked t = {.daemon = -1};
+	struct tracked_daemon t = {.daemon = -1};
 	uint64_t state_ms = 0;
 
 	for (;;) {
-		wait_until_wanted(w, &t);
+		wait_until_polling_enabled(w, &t);
 		bool with_state =
 			t.terms.ends_with_daemon && boot_ms() >= state_ms;
 
 		if (with_state)
-			state_ms = boot_ms() + STATE_MS;
+			state_ms = boot_ms() + STATE_POLL_MS;
 		bool is_gone = read_lease(w, &t, with_state);
-		/* The daemon's end cuts the pause short, but only once. */
+		/* Wake up early if the daemon exits. After that, the descriptor
+		 * is always ready, so ignore it. */
 		struct pollfd end = {.fd = is_gone ? -1 : t.daemon};
 
-		poll(&end, 1, pause_ms(w, t.terms.look_ms));
+		poll(&end, 1, poll_delay_ms(w, t.terms.look_ms));
 	}
 	return NULL;
 }
@@ -185,12 +191,12 @@ int lease_watch_start(struct lease_watch *w, const char *dir, const char *path)
 		.wanted = PTHREAD_COND_INITIALIZER};
 	if (w->news < 0 || w->mounts < 0)
 		return -errno;
-	int rc = pthread_create(&thread, NULL, read_on, w);
+	int rc = pthread_create(&thread, NULL, poll_thread_main, w);
 
 	return rc != 0 ? -rc : -pthread_detach(thread);
 }
 
-void lease_watch_replace(struct lease_watch *w)
+void lease_watch_mark_replaced(struct lease_watch *w)
 {
 	w->replaced_ms = least(w->replaced_ms, boot_ms());
 	pthread_mutex_lock(&w->lock);
@@ -212,17 +218,17 @@ void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms,
 	fd_close(&unused);
 	w->seen = terms->mount;
 	w->replaced_ms = UINT64_MAX;
-	lease_watch_hear(w);
+	lease_watch_handle_events(w);
 }
 
 void lease_watch_report(struct lease_watch *w, const struct left *left)
 {
 	pthread_mutex_lock(&w->lock);
-	take(w, left);
+	merge_report(w, left);
 	pthread_mutex_unlock(&w->lock);
 }
 
-void lease_watch_want(struct lease_watch *w, bool is_wanted)
+void lease_watch_set_polling(struct lease_watch *w, bool is_wanted)
 {
 	pthread_mutex_lock(&w->lock);
 	w->is_wanted = is_wanted;
@@ -231,7 +237,7 @@ void lease_watch_want(struct lease_watch *w, bool is_wanted)
 	pthread_mutex_unlock(&w->lock);
 }
 
-void lease_watch_hear(struct lease_watch *w)
+void lease_watch_handle_events(struct lease_watch *w)
 {
 	eventfd_t n;
 	int mount = mounts_ring_at(w->dir);

@@ -7,12 +7,13 @@
  *   0          the last renewal that was granted was sent
  *   SIGTERM    4/5 lease             2/3 ttl
  *   SIGKILL    19/20 lease           5/6 ttl
- *   the heir   lease                 ttl
+ *   takeover   lease                 ttl
  *
  * When the daemon is gone, its successor reserves our keys. Commands whose keys
  * are not retaken have a second deadline for that: see lease_reservation().
  *
- * Thread: the main one, on which only left_read() waits for the daemon. */
+ * Thread: the main one. The lease_watch functions leave reading the lease to
+ * the polling thread. */
 #ifndef FS_CLI_RUN_LEASE_H
 #define FS_CLI_RUN_LEASE_H
 
@@ -63,8 +64,9 @@ struct lease_reservation {
 	uint64_t term_ms, kill_ms; /* when a command must get these signals */
 };
 
-/* Get the deadline of a command whose daemon has last answered a request that was
- * sent at asked_ms. ring/machine/reserve.c explains why it is safe. */
+/* Return when to signal a command whose key has not been retaken. asked_ms is
+ * the send time of the last request that the old daemon answered.
+ * ring/machine/reserve.c explains why these deadlines are safe. */
 static inline struct lease_reservation lease_reservation(uint64_t asked_ms,
 							 uint64_t reserve_ms)
 {
@@ -77,10 +79,13 @@ static inline struct lease_reservation lease_reservation(uint64_t asked_ms,
 
 struct lease_watch {
 	const char *dir, *path; /* borrowed */
-	int news;		/* readable when the daemon has ended */
-	int mounts;		/* has POLLPRI when any mount has changed */
-	int seen;		/* id of the mount last seen at dir, or -1 */
-	/* When a mount after that of the terms was first seen, or UINT64_MAX. */
+	/* Eventfd: the daemon is stopping or has exited. */
+	int news;
+	/* mountinfo; POLLPRI means that a mount changed. */
+	int mounts;
+	int seen; /* id of the mount last seen at dir, or -1 */
+	/* When a successor of the tracked daemon was first seen, or
+	 * UINT64_MAX. */
 	uint64_t replaced_ms;
 
 	pthread_mutex_t lock; /* protects the rest */
@@ -93,36 +98,40 @@ struct lease_watch {
 	bool is_gone;
 	bool has_successor; /* another daemon has answered on a persistent mount */
 	unsigned n_terms; /* counts the calls of lease_watch_set() */
-	int next_daemon; /* for the thread, which alone may block on it; or -1 */
+	/* A descriptor from lease_open_daemon(), or -1. It is passed to the
+	 * polling thread, because polling it can block. */
+	int next_daemon;
 };
 
-/* Start to follow the lease in the file path of the ring at dir. w lives as long
- * as the process. 0 or a negative errno. */
+/* Start the thread that polls the lease file `path` of the mount at dir. w must
+ * live as long as the process. Returns 0 or a negative errno. */
 int lease_watch_start(struct lease_watch *w, const char *dir, const char *path);
 
-/* Note that a new daemon runs, which another process has seen first. */
-void lease_watch_replace(struct lease_watch *w);
+/* Record that the daemon was replaced. The worker may notice that first. */
+void lease_watch_mark_replaced(struct lease_watch *w);
 
 /* Switch to a new daemon. The previous daemon's lease remains valid. Takes daemon,
  * which is from lease_open_daemon(). */
 void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms,
 		     int daemon);
 
-/* Take a report that another process has read, if it is newer than ours. */
+/* Use a lease report that another process has read, unless ours is newer. */
 void lease_watch_report(struct lease_watch *w, const struct left *left);
 
 /* Start or pause polling. */
-void lease_watch_want(struct lease_watch *w, bool is_wanted);
+void lease_watch_set_polling(struct lease_watch *w, bool is_wanted);
 
-/* Call this when news or mounts is ready. */
-void lease_watch_hear(struct lease_watch *w);
+/* Call this when poll(2) reports w->news or w->mounts. */
+void lease_watch_handle_events(struct lease_watch *w);
 
-/* Wait until the latest read is a recent one, but not beyond end_ms. */
+/* Wait until the thread has completed a read that began within the last polling
+ * interval, or until end_ms. */
 void lease_watch_refresh(struct lease_watch *w, uint64_t end_ms);
 
 struct lease_deadlines {
 	uint64_t term_ms, kill_ms; /* when commands must get these signals */
-	bool has_ended;		   /* they must be stopped now */
+	/* Stop them now: the daemon is stopping or gone. */
+	bool has_ended;
 };
 struct lease_deadlines lease_watch_deadlines(struct lease_watch *w);
 

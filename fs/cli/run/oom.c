@@ -12,18 +12,18 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* The same for all commands, so that the largest is killed first. Another
- * program is killed before it only if that program is larger by half of all
- * memory. */
+/* The oom_score_adj of every command, so that the largest command is killed
+ * first. A process with the default score is killed earlier only if it is
+ * larger by half of all memory. */
 #define SCORE	   500
 #define SCORE_TEXT "500"
-#define FRESH_MS   1000
+#define CACHE_MS   1000
 
 static struct {
 	uint64_t n_killed, read_ms;
-} seen;
+} cache;
 
-void oom_volunteer(void)
+void oom_raise_score(void)
 {
 	char text[8] = "";
 	int fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
@@ -36,7 +36,7 @@ void oom_volunteer(void)
 	close(fd);
 }
 
-static uint64_t read_count(void)
+static uint64_t read_kill_count(void)
 {
 	static const char name[] = "\noom_kill ";
 	struct text stat = {0};
@@ -45,22 +45,23 @@ static uint64_t read_count(void)
 				 : NULL;
 
 	if (at != NULL)
-		seen.n_killed = strtoull(at + strlen(name), NULL, 10);
-	seen.read_ms = boot_ms();
+		cache.n_killed = strtoull(at + strlen(name), NULL, 10);
+	cache.read_ms = boot_ms();
 	text_finish(&stat);
-	return seen.n_killed;
+	return cache.n_killed;
 }
 
 uint64_t oom_count(void)
 {
-	return seen.read_ms != 0 && boot_ms() < seen.read_ms + FRESH_MS
-		       ? seen.n_killed
-		       : read_count();
+	return cache.read_ms != 0 && boot_ms() < cache.read_ms + CACHE_MS
+		       ? cache.n_killed
+		       : read_kill_count();
 }
 
-/* A shell reports the death of its child with the same status. */
+/* Also accept exit status 137, with which a shell reports that its child was
+ * killed. */
 bool oom_has_killed(int status, uint64_t n_before)
 {
 	return proc_exit_status(status) == 128 + SIGKILL &&
-	       read_count() > n_before;
+	       read_kill_count() > n_before;
 }

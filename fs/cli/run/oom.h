@@ -8,7 +8,7 @@
 
 /* Make the OOM killer prefer this process, which is about to execute a command,
  * to the worker and the daemon. Safe in a child of vfork(2). */
-void oom_volunteer(void);
+void oom_raise_score(void);
 
 /* Return the number of OOM kills on this machine, cached for up to a second. */
 uint64_t oom_count(void);

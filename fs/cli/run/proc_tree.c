@@ -41,39 +41,39 @@ static uint32_t tag_of(pid_t pid)
 	return (uint32_t)limit.rlim_cur;
 }
 
-/* Return whether the entry i is this process, or one of its children. */
-static bool is_near(const struct proc_tree *t, size_t i)
+static bool is_self_or_child(const struct proc_tree *t, size_t i)
 {
 	return i == 0 || t->all[i].parent == 0;
 }
 
-/* The kernel's list skips a child only if one that it has listed is reaped
- * meanwhile. So a list is complete if all in it exist afterwards. */
-static void add(struct proc_tree *t, pid_t pid, size_t parent)
+/* A `children` file in /proc skips a child only if an already listed child is
+ * reaped during the read. So the list is complete if every listed process still
+ * exists. */
+static void add_process(struct proc_tree *t, pid_t pid, size_t parent)
 {
 	struct proc_entry e = {.pid = pid, .parent = parent};
 
-	if (is_near(t, parent)) {
+	if (is_self_or_child(t, parent)) {
 		e.session = getsid(pid);
 		e.tag = tag_of(pid);
 	}
 	e.group = getpgid(pid);
-	t->has_gaps |= e.group < 0 && is_near(t, parent);
+	t->has_gaps |= e.group < 0 && is_self_or_child(t, parent);
 	t->all = xgrown(t->all, t->n, &t->cap, sizeof(*t->all));
 	t->all[t->n++] = e;
 }
 
-static void add_children_of(struct proc_tree *t, size_t parent, int tasks,
-			    const char *thread)
+static void add_thread_children(struct proc_tree *t, size_t parent, int tasks,
+				const char *thread)
 {
 	char *path = xasprintf("%s/children", thread);
 	struct text pids = {0};
 	long pid;
 
 	if (cli_read_file(tasks, path, &pids) < 0)
-		t->has_gaps |= is_near(t, parent);
+		t->has_gaps |= is_self_or_child(t, parent);
 	for (char *at = pids.base; (pid = strtol(at, &at, 10)) > 0;)
-		add(t, (pid_t)pid, parent);
+		add_process(t, (pid_t)pid, parent);
 	text_finish(&pids);
 	free(path);
 }
@@ -86,12 +86,12 @@ static void add_children(struct proc_tree *t, size_t parent)
 
 	free(path);
 	if (tasks == NULL) {
-		t->has_gaps |= is_near(t, parent);
+		t->has_gaps |= is_self_or_child(t, parent);
 		return;
 	}
 	while ((e = readdir(tasks)) != NULL)
 		if (e->d_name[0] != '.')
-			add_children_of(t, parent, dirfd(tasks), e->d_name);
+			add_thread_children(t, parent, dirfd(tasks), e->d_name);
 	closedir(tasks);
 }
 
@@ -99,7 +99,7 @@ void proc_tree_read_children(struct proc_tree *t)
 {
 	t->n = 0;
 	t->has_gaps = false;
-	add(t, getpid(), 0);
+	add_process(t, getpid(), 0);
 	add_children(t, 0);
 }
 
@@ -150,7 +150,7 @@ bool proc_is_stopped(pid_t pid)
 	return is;
 }
 
-static bool contains(const struct proc_tree *t, pid_t pid)
+static bool contains_pid(const struct proc_tree *t, pid_t pid)
 {
 	for (size_t i = 0; t != NULL && i < t->n; i++)
 		if (t->all[i].pid == pid)
@@ -159,7 +159,8 @@ static bool contains(const struct proc_tree *t, pid_t pid)
 }
 
 /* Returns whether any process got the signal. */
-static bool kill_once(struct proc_tree *t, const struct proc_tree *spared)
+static bool kill_descendants_once(struct proc_tree *t,
+				  const struct proc_tree *spared)
 {
 	bool found = false;
 
@@ -169,8 +170,8 @@ static bool kill_once(struct proc_tree *t, const struct proc_tree *spared)
 	for (size_t i = 1; i < t->n; i++) {
 		struct proc_entry *e = &t->all[i];
 
-		e->is_marked =
-			t->all[e->parent].is_marked || contains(spared, e->pid);
+		e->is_marked = t->all[e->parent].is_marked ||
+			       contains_pid(spared, e->pid);
 		if (!e->is_marked && kill(e->pid, SIGKILL) == 0)
 			found = true;
 	}
@@ -182,7 +183,7 @@ void proc_tree_kill(const struct proc_tree *spared, unsigned limit_ms)
 	uint64_t end_ms = boot_ms() + limit_ms;
 	struct proc_tree t = {0};
 
-	while (kill_once(&t, spared) && boot_ms() < end_ms)
+	while (kill_descendants_once(&t, spared) && boot_ms() < end_ms)
 		poll(NULL, 0, 2);
 	proc_tree_finish(&t);
 }

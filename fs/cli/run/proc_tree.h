@@ -18,7 +18,7 @@ struct proc_entry {
 	pid_t pid, group;
 	size_t parent;	/* its index in the tree */
 	bool is_marked; /* for the caller */
-	/* Only of our children and grandchildren; else 0. */
+	/* Set only for this process, its children and its grandchildren. */
 	pid_t session;
 	uint32_t tag;
 };
@@ -30,10 +30,10 @@ struct proc_tree {
 	bool has_gaps; /* a child or grandchild may be missing */
 };
 
-/* Replace the contents of t, which starts from {0}. A process whose parent ends
- * meanwhile may be missed. */
+/* Fill t with this process and its descendants. t must be zeroed before its
+ * first use. A process whose parent exits during the scan may be missed. */
 void proc_tree_read(struct proc_tree *t);
-/* The same, for our children alone. */
+/* Like proc_tree_read(), but only for direct children. */
 void proc_tree_read_children(struct proc_tree *t);
 void proc_tree_finish(struct proc_tree *t);
 

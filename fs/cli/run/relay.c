@@ -20,21 +20,22 @@
 static struct relay {
 	pthread_mutex_t lock; /* protects queue */
 	pthread_cond_t filled;
-	struct buf
-		queue; /* a descriptor in one byte, and a chunk for it; ... */
-	atomic_size_t backlog; /* queued, or in the hands of the thread */
+	/* Entries of: descriptor u8 | data, as written by buf_chunk(). */
+	struct buf queue;
+	atomic_size_t backlog; /* bytes queued or being written */
 	int progress;	       /* eventfd */
 	bool has_thread;
 } relay;
 
 /* Output that cannot be written is dropped: there is nowhere to report the
  * error. */
-static void write_out(int fd, const char *bytes, size_t n)
+static void write_blocking(int fd, const char *bytes, size_t n)
 {
 	struct pollfd room = {.fd = fd, .events = POLLOUT};
 
 	while (n > 0) {
-		/* Small pieces show that a slow reader is still there. */
+		/* Write small pieces, so that relay_flush() sees progress even
+		 * with a slow reader. */
 		ssize_t got = write(fd, bytes, least(n, PIPE_BUF));
 
 		if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
@@ -50,7 +51,7 @@ static void write_out(int fd, const char *bytes, size_t n)
 	}
 }
 
-static void *write_queue(void *data)
+static void *writer_thread_main(void *data)
 {
 	for (;;) {
 		pthread_mutex_lock(&relay.lock);
@@ -65,8 +66,8 @@ static void *write_queue(void *data)
 			int fd = bytes_u8(&in);
 			struct bytes_in chunk = bytes_chunk(&in);
 
-			write_out(fd, (const char *)chunk.at,
-				  bytes_left(&chunk));
+			write_blocking(fd, (const char *)chunk.at,
+				       bytes_left(&chunk));
 		}
 		free(taken.base);
 	}
@@ -83,7 +84,7 @@ static bool start_thread(void)
 
 	sigfillset(&all);
 	pthread_sigmask(SIG_BLOCK, &all, &was);
-	int rc = pthread_create(&thread, NULL, write_queue, NULL);
+	int rc = pthread_create(&thread, NULL, writer_thread_main, NULL);
 
 	pthread_sigmask(SIG_SETMASK, &was, NULL);
 	return rc == 0 && pthread_detach(thread) == 0;
@@ -95,7 +96,8 @@ void relay_put_to(int fd, const char *bytes, size_t n)
 		relay.has_thread = start_thread();
 	relay.backlog += n;
 	if (!relay.has_thread) {
-		write_out(fd, bytes, n); /* the user's limit of processes */
+		/* No thread, probably because of RLIMIT_NPROC. */
+		write_blocking(fd, bytes, n);
 		return;
 	}
 	pthread_mutex_lock(&relay.lock);
@@ -110,7 +112,7 @@ void relay_put(const char *bytes, size_t n)
 	relay_put_to(STDERR_FILENO, bytes, n);
 }
 
-static ssize_t on_print(void *data, const char *bytes, size_t n)
+static ssize_t on_stderr_write(void *data, const char *bytes, size_t n)
 {
 	(void)data;
 	relay_put(bytes, n);
@@ -119,8 +121,8 @@ static ssize_t on_print(void *data, const char *bytes, size_t n)
 
 void relay_start(void)
 {
-	FILE *stream = fopencookie(NULL, "w",
-				   (cookie_io_functions_t){.write = on_print});
+	FILE *stream = fopencookie(
+		NULL, "w", (cookie_io_functions_t){.write = on_stderr_write});
 
 	relay = (struct relay){.lock = PTHREAD_MUTEX_INITIALIZER,
 			       .filled = PTHREAD_COND_INITIALIZER,
@@ -135,7 +137,7 @@ size_t relay_backlog(void)
 	return relay.backlog;
 }
 
-int relay_listen(void)
+int relay_progress_fd(void)
 {
 	eventfd_t n;
 
@@ -149,7 +151,7 @@ void relay_flush(int hurry)
 	struct pollfd p[] = {{.fd = relay.progress, .events = POLLIN},
 			     {.fd = hurry, .events = POLLIN}};
 
-	for (relay_listen(); relay.backlog > 0; relay_listen()) {
+	for (relay_progress_fd(); relay.backlog > 0; relay_progress_fd()) {
 		if (poll(p, 2, p[1].fd < 0 ? STALL_MS : -1) == 0)
 			return;
 		if (p[1].revents != 0)

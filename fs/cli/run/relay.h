@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* From now on, what is printed to the stream stderr is queued. Descriptor 2
- * stays as it is. A child that was forked must call this again. */
+/* Redirect the stdio stream stderr to the queue. Descriptor 2 is not changed. A
+ * forked child must call this again. */
 void relay_start(void);
 
 /* Queue bytes for fd, which is 1 or 2. relay_put() uses stderr. */
@@ -20,9 +20,9 @@ void relay_put(const char *bytes, size_t n);
 /* Return the number of bytes that are not written yet. */
 size_t relay_backlog(void);
 
-/* Return a descriptor that becomes readable when more of them are written.
+/* Reset and return a descriptor that becomes readable when the backlog shrinks.
  * Call this before relay_backlog(), so that no progress is missed. */
-int relay_listen(void);
+int relay_progress_fd(void);
 
 /* Wait until the queue is written. If the reader stalls for a second, drop the
  * rest. Unless hurry is -1, nothing is dropped before that descriptor is

@@ -30,31 +30,33 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define SUSPENDED_MS 100
-#define HUNG_MS	     100 /* for processes that hang with the daemon to die */
+#define SUSPENDED_POLL_MS 100
+/* How long to wait after SIGKILL for processes that are blocked on a hung
+ * daemon. */
+#define HUNG_KILL_WAIT_MS 100
 
 static struct {
 	const struct supervisor_config *config;
 	struct watchdog_board *board;
-	int messages; /* to the watchdog */
+	int messages; /* socket to the watchdog */
 	pid_t worker;
-	bool has_hung; /* the user's process has given up on the others */
+	bool has_hung; /* gave up waiting because the daemon hangs */
 	struct lease_terms terms;
 	dev_t device;	  /* of the mount */
 	struct left left; /* the latest lease that the worker has read */
 	int daemon;	  /* see supervisor_set_lease() */
 } supervisor = {.daemon = -1};
 
-static int cannot_start(void)
+static int report_start_failure(void)
 {
 	cli_say(supervisor.config->verb, "cannot start: %s", strerror(errno));
 	return EX_OSERR;
 }
 
-/* ---- The watchdog and the worker begin ---- */
+/* ---- Starting the watchdog and the worker ---- */
 
-static _Noreturn void be_worker(int (*run)(void *data, int asked), void *data,
-				int asked)
+static _Noreturn void worker_main(int (*run)(void *data, int asked), void *data,
+				  int asked)
 {
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	supervisor.worker = getpid();
@@ -63,38 +65,40 @@ static _Noreturn void be_worker(int (*run)(void *data, int asked), void *data,
 	int status = run(data, asked);
 
 	relay_flush(-1);
-	/* The SIGCONT that ends a suspension would hang a leak checker that is
-	 * just stopping this process. */
+	/* Do not exit while suspended. LeakSanitizer stops the process at exit,
+	 * and would hang if the SIGCONT that ends the suspension arrived
+	 * then. */
 	while (supervisor_is_suspended())
-		poll(NULL, 0, SUSPENDED_MS);
+		poll(NULL, 0, SUSPENDED_POLL_MS);
 	exit(status);
 }
 
-static int be_watchdog(int (*run)(void *data, int asked), void *data,
-		       int signals)
+static int watchdog_main(int (*run)(void *data, int asked), void *data,
+			 int signals)
 {
 	int messages[2], asked[2];
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, messages) <
 		    0 ||
 	    pipe2(asked, O_CLOEXEC) < 0)
-		return cannot_start();
+		return report_start_failure();
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	pid_t group = getpgrp(), session = getsid(0), worker = proc_fork();
 
 	if (worker < 0)
-		return cannot_start();
+		return report_start_failure();
 	if (worker == 0) {
 		close(signals);
 		close(messages[0]);
 		close(asked[1]);
 		supervisor.messages = messages[1];
 		title_set("worker");
-		be_worker(run, data, asked[0]);
+		worker_main(run, data, asked[0]);
 	}
-	/* A group of our own would not do. With a parent in another group of
-	 * its session, the verb's group would never count as orphaned, and
-	 * could stay stopped for ever after its shell has ended. */
+	/* A new process group is not enough. The worker's parent would be in
+	 * another group of the same session, so the user's process group would
+	 * never count as orphaned. It could then stay stopped forever after its
+	 * shell exits. */
 	setsid();
 	close(asked[0]);
 	silence_drop_streams();
@@ -114,9 +118,9 @@ static int be_watchdog(int (*run)(void *data, int asked), void *data,
 
 /* ---- The user's process ---- */
 
-/* Reap all children: the first process of a container has any number. Returns
- * whether the watchdog was among them. */
-static bool has_ended(pid_t watchdog, int *status)
+/* Reap all children that have exited; as PID 1 of a container, this process may
+ * have many. Returns true as soon as the watchdog is reaped. */
+static bool reap_children(pid_t watchdog, int *status)
 {
 	pid_t pid;
 
@@ -125,19 +129,19 @@ static bool has_ended(pid_t watchdog, int *status)
 			continue;
 		if (!WIFSTOPPED(*status))
 			return true;
-		kill(watchdog, SIGCONT); /* it must keep the time */
+		kill(watchdog, SIGCONT); /* it must enforce the deadlines */
 	}
 	return false;
 }
 
-/* Pass signals on until the watchdog has ended, or the verb gives up on its
- * daemon. Returns the wait status. */
-static int pass_signals(pid_t watchdog, int signals, const sigset_t *set)
+/* Forward signals to the watchdog until it exits, or until the wait for a hung
+ * daemon times out (fs/front/silence.h). Returns a wait status. */
+static int forward_signals(pid_t watchdog, int signals, const sigset_t *set)
 {
 	siginfo_t info;
 	int status;
 
-	while (!has_ended(watchdog, &status)) {
+	while (!reap_children(watchdog, &status)) {
 		int signo;
 
 		if (silence_has_ended(&signo)) {
@@ -155,9 +159,11 @@ static int pass_signals(pid_t watchdog, int signals, const sigset_t *set)
 	return status;
 }
 
-/* Return the exit status for the watchdog's wait status. Children that we had
- * before the watchdog are the shell's, as in 2> >(logger). */
-static int conclude(int status, const struct proc_tree *inherited)
+/* Convert the watchdog's wait status to an exit status. If the watchdog was
+ * killed or the daemon hangs, kill all descendants except `inherited`. Those
+ * were started by the shell, as in 2> >(logger). */
+static int clean_up_after_watchdog(int status,
+				   const struct proc_tree *inherited)
 {
 	int signo = supervisor.board->fatal_signal;
 
@@ -165,8 +171,9 @@ static int conclude(int status, const struct proc_tree *inherited)
 	if (WIFSIGNALED(status))
 		signo = WTERMSIG(status);
 	if (WIFSIGNALED(status) || supervisor.has_hung)
-		proc_tree_kill(inherited,
-			       supervisor.has_hung ? HUNG_MS : PROC_GRACE_MS);
+		proc_tree_kill(inherited, supervisor.has_hung
+						  ? HUNG_KILL_WAIT_MS
+						  : PROC_GRACE_MS);
 	if (signo == 0 && !supervisor.board->is_unable)
 		return proc_exit_status(status);
 	relay_start();
@@ -177,7 +184,7 @@ static int conclude(int status, const struct proc_tree *inherited)
 			"commands are stopped",
 			signo);
 	else
-		cannot_start();
+		report_start_failure();
 	relay_flush(-1);
 	return proc_exit_status(status);
 }
@@ -195,13 +202,14 @@ int supervise(const struct supervisor_config *config,
 		mmap(NULL, sizeof(*supervisor.board), PROT_READ | PROT_WRITE,
 		     MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	if (supervisor.board == MAP_FAILED || pipe2(signals, O_CLOEXEC) < 0)
-		return cannot_start();
+		return report_start_failure();
 	unsigned n_tags;
 
 	random_fill(&n_tags, sizeof(n_tags));
 	supervisor.board->n_tags = n_tags;
 	front_block_signals(&set);
-	silence_watch(NULL, config->dir); /* a child of a verb has to itself */
+	/* Needed if the caller is a forked child of the subcommand. */
+	silence_watch(NULL, config->dir);
 	if (config->deadline_ms != 0)
 		silence_ends_at(config->deadline_ms, 0);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
@@ -213,28 +221,31 @@ int supervise(const struct supervisor_config *config,
 		proc_tree_finish(&inherited);
 		close(signals[1]);
 		title_set("watchdog");
-		/* Not exit(): a thread of it may hang in the mount. */
-		_exit(be_watchdog(run, data, signals[0]));
+		/* Avoid exit(), because the lease thread may be blocked on the
+		 * mount. */
+		_exit(watchdog_main(run, data, signals[0]));
 	}
-	int status = watchdog < 0 ? cannot_start() : EX_OK;
+	int status = watchdog < 0 ? report_start_failure() : EX_OK;
 
 	close(signals[0]);
 	if (status == EX_OK) {
 		sdnotify("READY=1");
-		status = conclude(pass_signals(watchdog, signals[1], &set),
-				  &inherited);
+		status = clean_up_after_watchdog(
+			forward_signals(watchdog, signals[1], &set),
+			&inherited);
 	}
 	proc_tree_finish(&inherited);
-	if (supervisor
-		    .has_hung) /* exit() might wait for the thread that asks */
+	/* exit() might wait for the thread that is blocked on the daemon. */
+	if (supervisor.has_hung)
 		_exit(status);
 	return status;
 }
 
 /* ---- For the worker ---- */
 
-/* If the watchdog is gone, this process is being killed. */
-static void tell(const struct watchdog_message *m)
+/* Errors are ignored: if the watchdog is gone, this process is about to be
+ * killed. */
+static void send_to_watchdog(const struct watchdog_message *m)
 {
 	fd_send(supervisor.messages, m, sizeof(*m), -1);
 }
@@ -265,13 +276,13 @@ int supervisor_read_lease(struct left *out)
 	int rc = left_read(supervisor.config->lease_path, out);
 
 	if (rc == 0 && lease_daemon_has_ended(supervisor.daemon))
-		rc = -ENOTCONN; /* that is the lease of its successor */
+		rc = -ENOTCONN; /* a new daemon has answered */
 	if (rc == 0)
 		supervisor.left = *out;
 	return rc;
 }
 
-static bool is_time_left(void)
+static bool has_enough_lease(void)
 {
 	return boot_ms() + supervisor.terms.notice_ms <
 	       supervisor.left.until_ms;
@@ -283,11 +294,12 @@ bool supervisor_has_time(void)
 
 	if (boot_ms() >= supervisor.left.asked_ms + supervisor.terms.look_ms)
 		supervisor_read_lease(&left);
-	return is_time_left();
+	return has_enough_lease();
 }
 
-/* Return whether the mount has been detached. Its daemon is not asked. */
-static bool is_detached(void)
+/* Return whether the mount has been detached, without sending a request to the
+ * daemon. */
+static bool is_mount_detached(void)
 {
 	struct statx st;
 
@@ -303,25 +315,26 @@ static bool is_detached(void)
  * watchdog reads it. The herald detaches the mount and then checks the fence;
  * this function uses the opposite order. So either the herald waits for the
  * command, or the command does not start. */
-static int announce(void *data)
+static int register_command(void *data)
 {
 	struct watchdog_message *m = data;
 	bool is_fenced =
 		supervisor.terms.ends_with_daemon && supervisor.device != 0;
 	int fence = is_fenced ? fence_hold(supervisor.device) : -1;
 
-	if (is_fenced && is_detached())
+	if (is_fenced && is_mount_detached())
 		supervisor.left = (struct left){0};
-	if (supervisor.config->lease_path != NULL && !is_time_left())
+	if (supervisor.config->lease_path != NULL && !has_enough_lease())
 		return -ETIME;
 	if (supervisor.config->holds_keys)
-		oom_volunteer();
+		oom_raise_score();
 	if (m->tag != 0)
 		proc_set_tag(m->tag);
 	m->pid = getpid();
 	supervisor.board->verdicts[m->pid] = STOP_NONE;
 	if (fd_send(supervisor.messages, m, sizeof(*m), fence) < 0)
-		tell(m); /* the user has too many descriptors under way */
+		/* Too many descriptors are in flight, so omit the fence. */
+		send_to_watchdog(m);
 	return 0;
 }
 
@@ -335,7 +348,7 @@ int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms)
 	how.group = supervisor.config->kind == SUPERVISOR_POOL;
 	if (how.group)
 		m.tag = proc_tag_for(supervisor.board->n_tags++);
-	how.before_exec = announce;
+	how.before_exec = register_command;
 	how.data = &m;
 	int rc = proc_start(p, &how);
 
@@ -347,12 +360,13 @@ int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms)
 
 void supervisor_retaken(const struct proc *p)
 {
-	tell(&(struct watchdog_message){.request = WATCHDOG_RETAKEN,
-					.pid = p->pid});
+	send_to_watchdog(&(struct watchdog_message){.request = WATCHDOG_RETAKEN,
+						    .pid = p->pid});
 }
 
-/* Return whether the worker has a child with this tag that is no daemon. The
- * list has no gaps, because only the caller reaps these children. */
+/* Return whether the worker has a child with this tag that is still in its
+ * session, and so is not a daemon. The scan misses no child, because only the
+ * caller reaps them. */
 static bool has_orphan(uint32_t tag)
 {
 	struct proc_tree t = {0};
@@ -366,9 +380,9 @@ static bool has_orphan(uint32_t tag)
 	return has;
 }
 
-/* Return whether a reaped command has left nothing behind. This spares the
- * watchdog a look at all processes for each command that fails. */
-static bool has_left_nothing(const struct proc *p)
+/* Return whether the command is reaped and has no descendants left. This check
+ * saves the watchdog a scan of all processes for each failed command. */
+static bool has_no_descendants(const struct proc *p)
 {
 	siginfo_t info;
 
@@ -384,13 +398,13 @@ void supervisor_stop(const struct proc *p)
 {
 	unsigned char none = STOP_NONE;
 
-	if (has_left_nothing(p))
+	if (has_no_descendants(p))
 		atomic_compare_exchange_strong(
 			&supervisor.board->verdicts[p->pid], &none,
 			STOP_ASKED | VERDICT_GONE);
 	else
-		tell(&(struct watchdog_message){.request = WATCHDOG_STOP,
-						.pid = p->pid});
+		send_to_watchdog(&(struct watchdog_message){
+			.request = WATCHDOG_STOP, .pid = p->pid});
 }
 
 enum stop_cause supervisor_cause(const struct proc *p)
@@ -411,12 +425,12 @@ bool supervisor_is_gone(const struct proc *p)
 
 void supervisor_release(const struct proc *p)
 {
-	tell(&(struct watchdog_message){.request = WATCHDOG_RELEASE,
-					.pid = p->pid});
+	send_to_watchdog(&(struct watchdog_message){.request = WATCHDOG_RELEASE,
+						    .pid = p->pid});
 }
 
 void supervisor_abandon(pid_t child)
 {
-	tell(&(struct watchdog_message){.request = WATCHDOG_ABANDON,
-					.owner = child});
+	send_to_watchdog(&(struct watchdog_message){.request = WATCHDOG_ABANDON,
+						    .owner = child});
 }

@@ -41,8 +41,8 @@ struct supervisor_config {
 	const char *verb;
 	enum supervisor_kind kind;
 	const char *dir; /* the mountpoint */
-	/* The file that has left_ms: for how long commands may run. NULL: they
-	 * need no lease. */
+	/* The file whose field left_ms says how long commands may still run.
+	 * NULL if they need no lease. */
 	const char *lease_path;
 	/* Other nodes may wait for the worker's keys, so the worker keeps
 	 * running while the user's process is suspended. See
@@ -77,7 +77,8 @@ bool supervisor_is_suspended(void);
  * is from lease_open_daemon(), and borrowed until the next call. */
 void supervisor_set_lease(const struct lease_terms *terms, int daemon);
 
-/* Read the lease. Blocks while the daemon hangs. Results as of left_read(). */
+/* Read the lease. Blocks while the daemon hangs. Returns as left_read(), or
+ * -ENOTCONN if the daemon was replaced. */
 int supervisor_read_lease(struct left *out);
 
 /* Return whether enough of the lease is left to start a command. It is read
@@ -90,7 +91,7 @@ bool supervisor_has_time(void);
 enum stop_cause {
 	STOP_NONE,
 	STOP_ASKED,  /* by supervisor_stop() */
-	STOP_SIGNAL, /* the verb was asked to end, or killed */
+	STOP_SIGNAL, /* the subcommand was signalled or killed */
 	STOP_TIMEOUT,
 	STOP_LEASE,
 	STOP_DAEMON,  /* the daemon is stopping or gone */
@@ -125,7 +126,8 @@ bool supervisor_is_gone(const struct proc *p);
 /* Stop supervising a reaped command. Its remaining descendants keep running. */
 void supervisor_release(const struct proc *p);
 
-/* Kill and release the commands of a child of the worker that has ended. */
+/* A child of the worker has exited. Kill and release the command that it
+ * started. */
 void supervisor_abandon(pid_t child);
 
 #endif

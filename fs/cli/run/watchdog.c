@@ -27,25 +27,36 @@
 
 #include <utlist.h>
 
-#define NEVER	    UINT64_MAX
-#define TURN_MS	    1000 /* timeouts do not count the time of a suspend */
-#define LOOK_MAX_MS 100	 /* between two looks at commands that stop */
-#define STUCK_MS    1000 /* after SIGKILL: the rest hangs in the kernel */
-#define FROZEN_MS   100	 /* a wait that is so late was no ordinary one */
-#define REFRESH_MS  200	 /* to ask for the lease after that */
-#define SETTLE_MS   5000 /* for a silent daemon to take the last results */
-#define RESUME_MS   100	 /* between two looks at a verb that is suspended */
-#define N_LOOKS	    3	 /* in a row, while the tree changes under them */
-#define BATCH_MS    10	 /* between two reads of messages that come fast */
-#define NICE	    (-10)
+#define NEVER UINT64_MAX
+/* Wake up this often, because poll(2) timeouts do not advance during system
+ * suspend. */
+#define MAX_SLEEP_MS 1000
+/* Longest interval between scans for the processes of a stopping command. */
+#define SCAN_INTERVAL_MAX_MS 100
+/* Processes that survive SIGKILL for this long are stuck in the kernel, and
+ * count as gone. */
+#define STUCK_MS 1000
+/* If poll(2) returns this late, the process was frozen. */
+#define FROZEN_MS 100
+/* How long to wait for a fresh lease report after a freeze. */
+#define REFRESH_MS 200
+/* At exit, how long an unresponsive daemon gets to accept the last results. */
+#define SETTLE_MS 5000
+/* Interval for checking whether the user's process has resumed. */
+#define SUSPENDED_POLL_MS 100
+/* Limit on consecutive scans while the process tree keeps changing. */
+#define MAX_SCANS 3
+#define BATCH_MS  10 /* interval between reads while messages are batched */
+#define NICE	  (-10)
 
 static const struct lease_reservation unreserved = {NEVER, NEVER};
 
 struct command {
-	pid_t pid, owner; /* owner 0: it has ended */
+	pid_t pid, owner; /* owner is the parent, or 0 once that has exited */
 	struct descendants all;
-	uint64_t timeout_ms;		   /* when its time is up */
-	struct lease_reservation reserved; /* until its key is retaken */
+	uint64_t timeout_ms; /* when the command times out */
+	/* Deadlines that apply until the key is retaken. */
+	struct lease_reservation reserved;
 	enum stop_cause cause;
 	uint64_t stopped_ms, kill_ms;
 	uint64_t killed_ms; /* when it got its first SIGKILL */
@@ -57,19 +68,21 @@ struct watchdog {
 	struct watchdog_config config;
 	struct command *commands;
 	struct proc_tree tree;
-	bool is_tree_read; /* ... in this turn */
+	bool is_tree_read; /* `tree` is up to date for this loop iteration */
 	struct lease_watch lease;
 	bool has_lease;
-	dev_t device; /* whose fence is to be held; 0: none */
+	dev_t device; /* the mount whose fence must be held, or 0 */
 	int fence;    /* -1: not held */
-	int asked;  /* the first signal to end, for which a pool waits; or 0 */
-	int ending; /* the signal for which all is stopped; or 0 */
-	bool has_begun;	      /* a command has */
-	bool is_hurried;      /* a silent daemon ends the verb */
-	uint64_t look_ms;     /* when to look at the verb's processes */
+	/* A pool's first termination signal, which lets commands finish; or
+	 * 0. */
+	int asked;
+	int stop_signal;	/* the signal that stops all commands, or 0 */
+	bool has_begun;		/* at least one command has started */
+	bool has_exit_deadline; /* exit if the daemon does not respond */
+	uint64_t check_ms;    /* when to call check_stopped_processes() next */
 	uint64_t released_ms; /* when a command last ended by itself */
-	uint64_t
-		batch_ms; /* until then, a message does not wake this process */
+	/* Until this time, messages do not wake this process. */
+	uint64_t batch_ms;
 };
 
 /* ---- The processes of a command ---- */
@@ -79,10 +92,10 @@ static bool is_pool(const struct watchdog *w)
 	return w->config.verb->kind == SUPERVISOR_POOL;
 }
 
-/* Return the tree as it is in this turn. */
-static struct proc_tree *tree_of(struct watchdog *w)
+/* Return the process tree, and scan /proc first if the copy is out of date. */
+static struct proc_tree *cached_proc_tree(struct watchdog *w)
 {
-	for (int i = 0; i < N_LOOKS && !w->is_tree_read; i++) {
+	for (int i = 0; i < MAX_SCANS && !w->is_tree_read; i++) {
 		proc_tree_read(&w->tree);
 		w->is_tree_read = !w->tree.has_gaps;
 	}
@@ -90,9 +103,9 @@ static struct proc_tree *tree_of(struct watchdog *w)
 	return &w->tree;
 }
 
-static void mark(struct watchdog *w, struct command *c)
+static void mark_descendants(struct watchdog *w, struct command *c)
 {
-	descendants_mark(&c->all, tree_of(w));
+	descendants_mark(&c->all, cached_proc_tree(w));
 }
 
 static void signal_marked(const struct watchdog *w, const struct command *c,
@@ -103,8 +116,8 @@ static void signal_marked(const struct watchdog *w, const struct command *c,
 
 /* ---- Stopping ---- */
 
-static void publish(const struct watchdog *w, const struct command *c,
-		    unsigned bits)
+static void notify_owner(const struct watchdog *w, const struct command *c,
+			 unsigned bits)
 {
 	w->config.board->verdicts[c->pid] |= (unsigned char)bits;
 	if (c->owner != 0)
@@ -112,8 +125,8 @@ static void publish(const struct watchdog *w, const struct command *c,
 }
 
 /* Start stopping c by sending signo. signo is 0 if c was already signalled. */
-static void stop(struct watchdog *w, struct command *c, enum stop_cause cause,
-		 int signo)
+static void stop_command(struct watchdog *w, struct command *c,
+			 enum stop_cause cause, int signo)
 {
 	unsigned char none = STOP_NONE;
 
@@ -123,8 +136,9 @@ static void stop(struct watchdog *w, struct command *c, enum stop_cause cause,
 	c->stopped_ms = boot_ms();
 	c->kill_ms =
 		cause == STOP_LEASE ? NEVER : c->stopped_ms + PROC_GRACE_MS;
-	mark(w, c);
-	/* The owner may have found that nothing is left. */
+	mark_descendants(w, c);
+	/* supervisor_stop() may already have recorded that no process is
+	 * left. */
 	c->is_gone = !atomic_compare_exchange_strong(
 		&w->config.board->verdicts[c->pid], &none,
 		cause | (proc_is_running(c->pid) ? VERDICT_INTERRUPTED : 0));
@@ -132,16 +146,17 @@ static void stop(struct watchdog *w, struct command *c, enum stop_cause cause,
 		return;
 	signal_marked(w, c, signo);
 	signal_marked(w, c, SIGCONT);
-	publish(w, c, 0);
+	notify_owner(w, c, 0);
 }
 
-static void stop_all(struct watchdog *w, enum stop_cause cause, int signo)
+static void stop_all_commands(struct watchdog *w, enum stop_cause cause,
+			      int signo)
 {
 	for (struct command *c = w->commands; c != NULL; c = c->next)
-		stop(w, c, cause, signo);
+		stop_command(w, c, cause, signo);
 }
 
-static void forget(struct watchdog *w, struct command *c)
+static void remove_command(struct watchdog *w, struct command *c)
 {
 	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): c is listed */
 	DL_DELETE(w->commands, c);
@@ -156,7 +171,7 @@ static bool is_stopping(const struct command *c)
 
 /* If the daemon is gone, all keys must be retaken in time. A further restart does
  * not extend their reservations. */
-static void note_reservations(struct watchdog *w)
+static void update_retake_deadlines(struct watchdog *w)
 {
 	if (!w->config.verb->holds_keys)
 		return;
@@ -173,12 +188,11 @@ static void stop_unless_retaken(struct watchdog *w, struct command *c)
 {
 	if (boot_ms() < c->reserved.term_ms)
 		return;
-	stop(w, c, STOP_RESTART, SIGTERM);
+	stop_command(w, c, STOP_RESTART, SIGTERM);
 	c->kill_ms = least(c->kill_ms, c->reserved.kill_ms);
 }
 
-/* Send SIGKILL where it is due. */
-static void kill_late(struct watchdog *w, uint64_t lease_kill_ms)
+static void kill_overdue_commands(struct watchdog *w, uint64_t lease_kill_ms)
 {
 	uint64_t now_ms = boot_ms();
 
@@ -189,16 +203,18 @@ static void kill_late(struct watchdog *w, uint64_t lease_kill_ms)
 			c->kill_ms = least(c->kill_ms, now_ms);
 		if (now_ms < c->kill_ms)
 			continue;
+		/* A pool signals whole process groups, and needs no new
+		 * scan. */
 		if (!is_pool(w))
-			mark(w, c); /* a pool's groups need not wait for it */
+			mark_descendants(w, c);
 		signal_marked(w, c, SIGKILL);
 		c->killed_ms = least(c->killed_ms, boot_ms());
 	}
 }
 
-/* Find the commands that are gone. Returns whether another look may find
- * more. */
-static bool find_gone(struct watchdog *w)
+/* Report each stopping command whose processes have all exited or are stuck.
+ * Returns whether the scan was inconclusive, and should be repeated. */
+static bool detect_exited_commands(struct watchdog *w)
 {
 	struct command *c, *next;
 	bool is_unknown = false;
@@ -206,20 +222,21 @@ static bool find_gone(struct watchdog *w)
 	DL_FOREACH_SAFE(w->commands, c, next)
 	{
 		enum descendants_state state =
-			is_stopping(c) ? descendants_look(&c->all, tree_of(w))
+			is_stopping(c) ? descendants_check(&c->all,
+							   cached_proc_tree(w))
 				       : DESCENDANTS_RUN;
 		bool is_stuck = is_stopping(c) && state != DESCENDANTS_ENDED &&
 				c->killed_ms < boot_ms() - STUCK_MS;
 
-		if (is_stuck) /* this look may have found others */
+		if (is_stuck) /* the scan may have found new processes */
 			signal_marked(w, c, SIGKILL);
 		if (is_stuck || state == DESCENDANTS_ENDED) {
 			c->is_gone = true;
-			publish(w, c, VERDICT_GONE);
+			notify_owner(w, c, VERDICT_GONE);
 		}
 		is_unknown |= state == DESCENDANTS_UNKNOWN;
 		if (c->is_gone && c->owner == 0)
-			forget(w, c);
+			remove_command(w, c);
 	}
 	w->is_tree_read = false;
 	return is_unknown;
@@ -227,7 +244,8 @@ static bool find_gone(struct watchdog *w)
 
 /* Return when to check c next. Most commands exit soon after their signal, so
  * the first checks are the most frequent. */
-static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
+static uint64_t next_check_ms(const struct command *c,
+			      const struct lease_deadlines *d)
 {
 	uint64_t now_ms = boot_ms(), kill_ms = least(c->kill_ms, d->kill_ms);
 
@@ -238,44 +256,46 @@ static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
 		return NEVER;
 	uint64_t last_ms = kill_ms <= now_ms ? c->kill_ms : c->stopped_ms;
 	uint64_t waited_ms = now_ms - least(now_ms, last_ms);
-	uint64_t look_ms = now_ms + least(1 + waited_ms / 4, LOOK_MAX_MS);
+	uint64_t check_ms =
+		now_ms + least(1 + waited_ms / 4, SCAN_INTERVAL_MAX_MS);
 
-	return kill_ms > now_ms ? least(look_ms, kill_ms) : look_ms;
+	return kill_ms > now_ms ? least(check_ms, kill_ms) : check_ms;
 }
 
 /* A subcommand that was asked to exit, and has no commands left, does not wait
  * for a hung daemon. After only its first signal, a pool does wait if it may
  * have results to report. */
-static void mind_ending(struct watchdog *w, bool has_commands)
+static void update_exit_deadline(struct watchdog *w, bool has_commands)
 {
 	bool has_results = w->has_begun && w->config.verb->holds_keys;
-	int signo = w->ending != 0 || has_results ? w->ending : w->asked;
+	int signo =
+		w->stop_signal != 0 || has_results ? w->stop_signal : w->asked;
 	bool is = signo != 0 && !has_commands;
 
-	if (is && !w->is_hurried)
+	if (is && !w->has_exit_deadline)
 		silence_ends_at(has_results ? boot_ms() + SETTLE_MS : 0, signo);
-	w->is_hurried = is;
+	w->has_exit_deadline = is;
 }
 
 /* Hold the fence, and read the lease, as long as any command lives. */
-static void follow_commands(struct watchdog *w)
+static void update_fence_and_polling(struct watchdog *w)
 {
 	bool is_any = false;
 
 	for (const struct command *c = w->commands; c != NULL; c = c->next)
 		is_any |= !c->is_gone;
 	if (w->has_lease)
-		lease_watch_want(&w->lease, is_any);
+		lease_watch_set_polling(&w->lease, is_any);
 	if (is_any && w->fence < 0 && w->device != 0)
 		w->fence = fence_hold(w->device);
 	if (!is_any && w->fence >= 0) {
 		close(w->fence);
 		w->fence = -1;
 	}
-	mind_ending(w, is_any);
+	update_exit_deadline(w, is_any);
 }
 
-static struct lease_deadlines deadlines(struct watchdog *w)
+static struct lease_deadlines get_lease_deadlines(struct watchdog *w)
 {
 	if (!w->has_lease)
 		return (struct lease_deadlines){NEVER, NEVER, false};
@@ -283,37 +303,37 @@ static struct lease_deadlines deadlines(struct watchdog *w)
 }
 
 /* Do what is due, and return the next deadline. */
-static uint64_t advance(struct watchdog *w)
+static uint64_t enforce_deadlines(struct watchdog *w)
 {
-	struct lease_deadlines d = deadlines(w);
+	struct lease_deadlines d = get_lease_deadlines(w);
 	struct command *c;
 
 	if (d.has_ended)
-		stop_all(w, STOP_DAEMON, SIGTERM);
+		stop_all_commands(w, STOP_DAEMON, SIGTERM);
 	if (boot_ms() >= d.term_ms)
-		stop_all(w, STOP_LEASE, SIGTERM);
-	note_reservations(w);
+		stop_all_commands(w, STOP_LEASE, SIGTERM);
+	update_retake_deadlines(w);
 	for (c = w->commands; c != NULL; c = c->next) {
 		stop_unless_retaken(w, c);
 		if (boot_ms() >= c->timeout_ms)
-			stop(w, c, STOP_TIMEOUT, SIGTERM);
+			stop_command(w, c, STOP_TIMEOUT, SIGTERM);
 		if (c->cause == STOP_LEASE) /* even if the lease comes back */
 			c->kill_ms = least(c->kill_ms, d.kill_ms);
 	}
-	kill_late(w, d.kill_ms);
-	for (int i = 1; find_gone(w) && i < N_LOOKS; i++)
+	kill_overdue_commands(w, d.kill_ms);
+	for (int i = 1; detect_exited_commands(w) && i < MAX_SCANS; i++)
 		continue;
-	follow_commands(w);
+	update_fence_and_polling(w);
 	uint64_t due_ms = NEVER;
 
 	for (c = w->commands; c != NULL; c = c->next)
-		due_ms = least(due_ms, due_of(c, &d));
+		due_ms = least(due_ms, next_check_ms(c, &d));
 	return due_ms;
 }
 
 /* ---- Messages ---- */
 
-static void add(struct watchdog *w, const struct watchdog_message *m)
+static void add_command(struct watchdog *w, const struct watchdog_message *m)
 {
 	struct command *c = xcalloc(1, sizeof(*c));
 
@@ -329,20 +349,20 @@ static void add(struct watchdog *w, const struct watchdog_message *m)
 				      .verb_group = w->config.verb_group,
 				      .session = w->config.session};
 	w->has_begun = true;
-	w->is_hurried = false;
+	w->has_exit_deadline = false;
 	silence_ends_at(NEVER, 0);
 	w->is_tree_read = false;
 	DL_APPEND(w->commands, c);
 	if (w->has_lease)
 		lease_watch_report(&w->lease, &m->left);
-	if (w->ending != 0) /* the worker had not heard of it yet */
-		stop(w, c, STOP_SIGNAL, SIGTERM);
+	if (w->stop_signal != 0) /* started before the worker saw the signal */
+		stop_command(w, c, STOP_SIGNAL, SIGTERM);
 }
 
 /* Two wake-ups for each command are a large part of the cost of a very short one.
  * So while commands end in quick succession, read their messages in batches. Any
  * other event ends the wait, and is handled after the messages. */
-static void note_release(struct watchdog *w)
+static void update_message_batching(struct watchdog *w)
 {
 	uint64_t now_ms = boot_ms();
 
@@ -351,16 +371,17 @@ static void note_release(struct watchdog *w)
 	w->released_ms = now_ms;
 }
 
-/* Takes fd, which came with the message, or is -1. */
-static void handle(struct watchdog *w, const struct watchdog_message *m, int fd)
+/* Takes ownership of fd, the descriptor that came with the message, or -1. */
+static void handle_message(struct watchdog *w, const struct watchdog_message *m,
+			   int fd)
 {
 	struct command *c;
 
 	DL_SEARCH_SCALAR(w->commands, c, pid, m->pid);
 	switch (m->request) {
 	case WATCHDOG_LEASE:
-		lease_watch_replace(&w->lease);
-		note_reservations(w);
+		lease_watch_mark_replaced(&w->lease);
+		update_retake_deadlines(w);
 		lease_watch_set(&w->lease, &m->terms, fd);
 		w->device = m->terms.ends_with_daemon ? m->device : 0;
 		break;
@@ -369,59 +390,60 @@ static void handle(struct watchdog *w, const struct watchdog_message *m, int fd)
 			w->fence = fd;
 		else if (fd >= 0)
 			close(fd);
-		add(w, m);
+		add_command(w, m);
 		break;
 	case WATCHDOG_RETAKEN:
 		if (c != NULL)
 			c->reserved = unreserved;
 		break;
 	case WATCHDOG_STOP:
-		/* To many services a second SIGTERM means: do not clean up. */
+		/* Do not send SIGTERM twice, because many services then skip
+		 * their cleanup. */
 		if (c != NULL)
-			stop(w, c, STOP_ASKED,
-			     w->ending == SIGTERM ? 0 : SIGTERM);
+			stop_command(w, c, STOP_ASKED,
+				     w->stop_signal == SIGTERM ? 0 : SIGTERM);
 		break;
 	case WATCHDOG_RELEASE:
 		if (c != NULL && c->cause == STOP_NONE)
-			note_release(w);
+			update_message_batching(w);
 		if (c != NULL)
-			forget(w, c);
+			remove_command(w, c);
 		break;
 	case WATCHDOG_ABANDON:
 		DL_SEARCH_SCALAR(w->commands, c, owner, m->owner);
 		if (c == NULL)
 			break;
 		c->owner = 0;
-		stop(w, c, STOP_ASKED, SIGKILL);
+		stop_command(w, c, STOP_ASKED, SIGKILL);
 		c->kill_ms = boot_ms();
 		break;
 	}
 }
 
-static void hear_messages(struct watchdog *w)
+static void receive_messages(struct watchdog *w)
 {
 	struct watchdog_message m;
 	int fd;
 
 	while (fd_receive(w->config.messages, &m, sizeof(m), &fd) == sizeof(m))
-		handle(w, &m, fd);
+		handle_message(w, &m, fd);
 }
 
 /* ---- Signals ---- */
 
-static void tell_worker(const struct watchdog *w, int byte)
+static void notify_worker(const struct watchdog *w, int byte)
 {
 	write_all(w->config.asked, &(char){(char)byte}, 1);
 }
 
-static void end_urgently(struct watchdog *w, int signo)
+static void begin_urgent_exit(struct watchdog *w, int signo)
 {
-	w->ending = signo;
-	tell_worker(w, signo | SUPERVISOR_URGENT);
+	w->stop_signal = signo;
+	notify_worker(w, signo | SUPERVISOR_URGENT);
 }
 
-/* Return whether signo is for the command alone, which may take it as an order
- * to reload, or to reopen its log. */
+/* Return whether signo should only be forwarded to the command, and not end the
+ * subcommand. The command may use it to reload, or to reopen its log. */
 static bool is_for_command(const struct watchdog *w, int signo)
 {
 	enum supervisor_kind kind = w->config.verb->kind;
@@ -442,24 +464,25 @@ static void on_signal(struct watchdog *w, int signo, bool is_from_terminal)
 			kill(c->pid, signo);
 	} else if (is_pool(w) && w->asked == 0 && signo != SIGQUIT) {
 		w->asked = signo;
-		tell_worker(w, signo);
+		notify_worker(w, signo);
 	} else if (is_pool(w)) {
-		end_urgently(w, signo);
-		stop_all(w, STOP_SIGNAL, SIGTERM);
+		begin_urgent_exit(w, signo);
+		stop_all_commands(w, STOP_SIGNAL, SIGTERM);
 	} else if (w->config.verb->kind == SUPERVISOR_JOB) {
-		end_urgently(w, signo);
-		stop_all(w, STOP_SIGNAL, is_from_terminal ? 0 : signo);
+		begin_urgent_exit(w, signo);
+		stop_all_commands(w, STOP_SIGNAL, is_from_terminal ? 0 : signo);
 	} else {
-		end_urgently(w, signo);
+		begin_urgent_exit(w, signo);
 		if (c != NULL && !is_from_terminal) {
-			mark(w, c);
+			mark_descendants(w, c);
 			signal_marked(w, c, signo);
 		}
 	}
 }
 
-/* A worker that runs gets no SIGCONT. It may be ending, and a leak checker that
- * is just stopping it would wait for ever. */
+/* Send SIGCONT only if the worker is stopped. A running worker may be exiting,
+ * and SIGCONT would then hang LeakSanitizer, which stops the process to scan
+ * it. */
 static void continue_worker(const struct watchdog *w)
 {
 	if (proc_is_stopped(w->config.worker))
@@ -470,15 +493,15 @@ static void continue_worker(const struct watchdog *w)
  * commands have succeeded. */
 static void on_orphaned(struct watchdog *w)
 {
-	w->look_ms = 0; /* the worker may be stopped */
+	w->check_ms = 0; /* the worker may be stopped */
 	close(w->config.signals);
 	close(w->config.asked);
 	w->config.signals = w->config.asked = -1;
-	w->ending = SIGKILL;
-	stop_all(w, STOP_SIGNAL, SIGTERM);
+	w->stop_signal = SIGKILL;
+	stop_all_commands(w, STOP_SIGNAL, SIGTERM);
 }
 
-static void hear_signal(struct watchdog *w)
+static void receive_signal(struct watchdog *w)
 {
 	unsigned char byte;
 
@@ -489,11 +512,12 @@ static void hear_signal(struct watchdog *w)
 			  (byte & WATCHDOG_FROM_TERMINAL) != 0);
 }
 
-/* ---- A verb that is suspended ---- */
+/* ---- Suspension of the user's process ---- */
 
-/* A child that SIGSTOP has caught before it left the verb's group keeps the
- * worker in vfork(2). */
-static void continue_starting(struct watchdog *w)
+/* SIGSTOP may stop a new child before it has left the user's process group.
+ * Resume such children, because the worker is blocked in vfork(2) until they
+ * exec. */
+static void continue_vforked_children(struct watchdog *w)
 {
 	proc_tree_read(&w->tree);
 	for (size_t i = 1; i < w->tree.n; i++) {
@@ -505,9 +529,10 @@ static void continue_starting(struct watchdog *w)
 	}
 }
 
-/* Keep the worker running while the user's process is stopped, and tell it so.
- * The kernel reports a stop only to the parent, so it has to be looked for. */
-static void mind_suspension(struct watchdog *w)
+/* Keep the worker running while the user's process is stopped, and notify it of
+ * changes. This needs polling, because the kernel reports a stop only to the
+ * parent. */
+static void update_suspension(struct watchdog *w)
 {
 	pid_t parent = w->config.verb->parent;
 	bool is = w->config.signals >= 0 &&
@@ -520,27 +545,27 @@ static void mind_suspension(struct watchdog *w)
 	if (is)
 		continue_worker(w);
 	if (is && !was && is_pool(w))
-		continue_starting(w);
+		continue_vforked_children(w);
 }
 
-/* Look at the verb's processes. */
-static void look(struct watchdog *w)
+static void check_stopped_processes(struct watchdog *w)
 {
 	struct watchdog_board *board = w->config.board;
 	bool is_orphaned = w->config.signals < 0;
 
 	if (w->config.verb->holds_keys)
-		mind_suspension(w);
+		update_suspension(w);
 	if (is_orphaned)
 		continue_worker(w);
-	w->look_ms = boot_ms() + (board->is_suspended ? RESUME_MS : TURN_MS);
+	w->check_ms = boot_ms() +
+		      (board->is_suspended ? SUSPENDED_POLL_MS : MAX_SLEEP_MS);
 	if (!w->config.verb->holds_keys && !is_orphaned)
-		w->look_ms = NEVER;
+		w->check_ms = NEVER;
 }
 
 /* ---- The loop ---- */
 
-static uint64_t awake_ms(void)
+static uint64_t monotonic_ms(void)
 {
 	struct timespec t;
 
@@ -551,9 +576,9 @@ static uint64_t awake_ms(void)
 /* This process was frozen, as by `docker pause`, while its daemon may have kept
  * running. Do not stop commands because of a lease report from before the
  * freeze. */
-static void catch_up(struct watchdog *w)
+static void refresh_lease_after_freeze(struct watchdog *w)
 {
-	struct lease_deadlines d = deadlines(w);
+	struct lease_deadlines d = get_lease_deadlines(w);
 	uint64_t now_ms = boot_ms(), end_ms = now_ms + REFRESH_MS;
 
 	if (now_ms >= d.term_ms)
@@ -563,11 +588,12 @@ static void catch_up(struct watchdog *w)
 }
 
 /* Wait until due_ms or an event, and handle the events. */
-static void hear(struct watchdog *w, int children, uint64_t due_ms)
+static void wait_for_events(struct watchdog *w, int children, uint64_t due_ms)
 {
 	bool is_batching = boot_ms() < w->batch_ms;
 	bool is_busy = w->has_lease && (w->commands != NULL || is_batching);
-	/* A stalled worker may yet start a command for a former daemon's key. */
+	/* Watch the mounts even without commands: a stalled worker may still
+	 * start one for a key from an earlier daemon. */
 	bool needs_mounts = is_busy || w->config.verb->holds_keys;
 	struct pollfd p[] = {
 		{.fd = w->config.signals, .events = POLLIN},
@@ -578,24 +604,25 @@ static void hear(struct watchdog *w, int children, uint64_t due_ms)
 
 	if (is_batching)
 		due_ms = least(due_ms, w->batch_ms);
-	uint64_t wait_ms = least(due_ms - least(due_ms, boot_ms()), TURN_MS);
-	uint64_t late_ms = awake_ms() + wait_ms + FROZEN_MS;
+	uint64_t wait_ms =
+		least(due_ms - least(due_ms, boot_ms()), MAX_SLEEP_MS);
+	uint64_t late_ms = monotonic_ms() + wait_ms + FROZEN_MS;
 
 	poll(p, sizeof(p) / sizeof(p[0]), due_ms == NEVER ? -1 : (int)wait_ms);
 	w->is_tree_read = false;
-	hear_messages(w);
+	receive_messages(w);
 	if (p[0].revents != 0)
-		hear_signal(w);
+		receive_signal(w);
 	if (p[2].revents != 0)
 		proc_hear_children(children);
 	if (p[3].revents != 0 || p[4].revents != 0)
-		lease_watch_hear(&w->lease);
-	if (is_busy && awake_ms() > late_ms)
-		catch_up(w);
+		lease_watch_handle_events(&w->lease);
+	if (is_busy && monotonic_ms() > late_ms)
+		refresh_lease_after_freeze(w);
 }
 
 /* Convert the worker's wait status to the subcommand's exit status. */
-static int conclude(const struct watchdog *w, int status)
+static int clean_up_after_worker(const struct watchdog *w, int status)
 {
 	if (WIFSIGNALED(status) || w->commands != NULL || w->config.signals < 0)
 		proc_tree_kill(NULL, PROC_GRACE_MS);
@@ -606,13 +633,14 @@ static int conclude(const struct watchdog *w, int status)
 
 int watchdog_run(const struct watchdog_config *config)
 {
-	static struct watchdog w; /* a thread uses it to the end */
+	static struct watchdog w; /* the lease thread outlives this call */
 	int children = proc_listen_to_children(), status;
 	const char *path = config->verb->lease_path;
 
 	w = (struct watchdog){
 		.config = *config, .has_lease = path != NULL, .fence = -1};
-	/* Commands may keep all processors busy. Only root may do this. */
+	/* Raise the priority, because commands may keep all processors busy.
+	 * Without privileges, this fails harmlessly. */
 	setpriority(PRIO_PROCESS, 0, NICE);
 	fcntl(config->asked, F_SETFL, O_NONBLOCK);
 	if (children < 0 ||
@@ -622,10 +650,11 @@ int watchdog_run(const struct watchdog_config *config)
 		return -1;
 	}
 	while (waitpid(config->worker, &status, WNOHANG) == 0) {
-		if (boot_ms() >= w.look_ms)
-			look(&w);
-		hear(&w, children, least(advance(&w), w.look_ms));
+		if (boot_ms() >= w.check_ms)
+			check_stopped_processes(&w);
+		wait_for_events(&w, children,
+				least(enforce_deadlines(&w), w.check_ms));
 	}
-	hear_messages(&w);
-	return conclude(&w, status);
+	receive_messages(&w);
+	return clean_up_after_worker(&w, status);
 }

@@ -10,6 +10,8 @@
 
 #include "fs/cli/run/supervisor.h"
 
+/* The comments list the members of struct watchdog_message that each request
+ * uses. */
 enum watchdog_request {
 	WATCHDOG_LEASE,	  /* terms, device */
 	WATCHDOG_START,	  /* pid, owner, tag, timeout_ms, left; a fence */
@@ -23,25 +25,29 @@ struct watchdog_message {
 	enum watchdog_request request;
 	pid_t pid;    /* the command */
 	pid_t owner;  /* its parent */
-	uint32_t tag; /* of its processes */
+	uint32_t tag; /* see proc_tag_for() */
 	uint64_t timeout_ms;
 	struct left left; /* the lease as the owner knows it */
 	struct lease_terms terms;
 	dev_t device; /* of the mount */
 };
 
-/* A verdict is an enum stop_cause with these bits. */
+/* A command's verdict is one byte: an enum stop_cause, ORed with these
+ * flags. */
 #define VERDICT_CAUSE	    0x0f
 #define VERDICT_INTERRUPTED 0x10
 #define VERDICT_GONE	    0x20
 
 #define WATCHDOG_N_PIDS (1 << 22) /* PID_MAX_LIMIT of Linux */
 
+/* The memory that the three processes share. */
 struct watchdog_board {
-	atomic_int fatal_signal;  /* by which the worker was killed; or 0 */
+	atomic_int fatal_signal;  /* the signal that killed the worker, or 0 */
 	atomic_bool is_suspended; /* the user's process is stopped */
 	atomic_bool is_unable;	  /* the watchdog could not start */
-	atomic_uint n_tags; /* starts at random, as supervisors can nest */
+	/* Counter for tags. It starts at a random value, because supervisors
+	 * can be nested. */
+	atomic_uint n_tags;
 	atomic_uchar verdicts[WATCHDOG_N_PIDS]; /* by the command's pid */
 };
 
@@ -52,14 +58,15 @@ struct watchdog_config {
 	const struct supervisor_config *verb;
 	struct watchdog_board *board;
 	pid_t worker;
-	pid_t verb_group, session; /* those of the user's process */
-	int signals;  /* to read: a byte for each signal of that process */
-	int messages; /* to read */
-	int asked;    /* to write: see supervise() */
+	/* Process group and session of the user's process. */
+	pid_t verb_group, session;
+	int signals;  /* pipe with one byte per signal to the user's process */
+	int messages; /* socket that delivers struct watchdog_message */
+	int asked;    /* pipe to the worker; see supervise() */
 };
 
-/* Supervise until the worker has ended. Returns the verb's exit status; -1:
- * there are too few descriptors or threads, and the worker was killed. */
+/* Supervise until the worker exits, and return the subcommand's exit status. If
+ * descriptors or threads are exhausted, kill the worker and return -1. */
 int watchdog_run(const struct watchdog_config *config);
 
 #endif
