@@ -5,6 +5,7 @@
 #
 #   tests/compat/release.bash NAME [MAKE_TARGET]...
 #   tests/compat/release.bash NAME --sources   only unpack it, and print its folder
+#   tests/compat/release.bash NAME --tools     the same, and build the tools of its tests
 #   tests/compat/release.bash NAME --deb       build its package, and print that path
 #
 # NAME is in releases.tsv, or is "latest". The version in the Makefile means HEAD until
@@ -58,8 +59,18 @@ if [ -e "$top/build/raft/raft.pc" ]; then
 fi
 # The caller's make must not pass its variables on, and a newer compiler's
 # warnings are no errors in an old release.
-if [ ! -x "$dir/build/ringfs" ] || (($# > 1)); then
+build() { # TARGET...
 	env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$dir" \
-		CFLAGS="${RINGFS_RELEASE_OPT:--O0} -w" all "${@:2}" >&2 || die "$name cannot be built"
+		CFLAGS="${RINGFS_RELEASE_OPT:--O0} -w" "$@" >&2 || die "$name cannot be built"
+}
+
+if [ "${2-}" = --tools ]; then
+	mapfile -t tools < <(cd "$dir" && printf 'build/%s\n' tests/{tools,shim}/*.c |
+		sed '/shim/s/c$/so/; s/\.c$//')
+	build "${tools[@]}"
+	echo "$dir" && exit
+fi
+if [ ! -x "$dir/build/ringfs" ] || (($# > 1)); then
+	build all "${@:2}"
 fi
 echo "$dir/build/ringfs"

@@ -10,6 +10,7 @@
 #   chaos    mixed clusters under load and random faults
 #   suite    the shell tests of each release (suite.bash)
 #   changed  of these, each distinct test once, unless today's tests include it
+#   timed    of those, the ones that measure time
 set -u
 cd "$(dirname "$0")/../.." || exit
 . tests/compat/releases.bash
@@ -54,7 +55,7 @@ all_tests() {
 	return $rc
 }
 
-suites() { # [--changed]
+suites() { # [OPTION...]
 	local release rc=0
 	for release in $(release_versions); do
 		tests/compat/suite.bash "$@" "$release" || rc=1
@@ -70,6 +71,7 @@ for part; do
 	chaos) chaos ;;
 	suite) suites ;;
 	changed) suites --changed ;;
+	timed) suites --changed --timed ;;
 	*) echo "run.bash: there is no part '$part'" >&2 && false ;;
 	esac || rc=1
 done

@@ -1,136 +1,116 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Run the shell tests of a release, as they were, against this program.
+# Run the shell tests of a release against this program, each once. See README.md.
 #
-#   tests/compat/suite.bash [--changed] RELEASE [FILE...]
+#   tests/compat/suite.bash [OPTION]... RELEASE [FILE...]
 #
-# A FILE is written as fs/keys.bats; by default all are run. --changed leaves out
-# the tests that a later release or today's suite has in the same words; see distinct.py.
+# A FILE is written as fs/keys.bats; by default all are run. Each option leaves out tests:
 #
-# A test may fail only if suite-RELEASE.tsv says why. If a test that is listed
-# there passes, that is an error, too, unless its kind is "timing". A test that
-# fails beside others is run again alone, because many of them measure time; the
-# summary counts these. The output is kept in build/compat.
-set -u
+#   --changed     only those that no later version has in the same words (distinct.py)
+#   --listed      only those in suite-RELEASE.tsv
+#   --match ERE   only those whose "FILE<tab>TITLE" matches
+#   --timed       only those in timed.list
+#   --untimed     only the others
+#
+# JOBS tests run at a time, and then those in timed.list one by one. The output is kept in
+# build/compat/RELEASE/logs.
+set -u -o pipefail
 export LC_ALL=C
 top=$(cd "$(dirname "$0")/../.." && pwd)
-only_changed=
-[ "${1-}" != --changed ] || { only_changed=1 && shift; }
+here=$top/tests/compat
+. "$here/releases.bash"
+
+die() {
+	echo "suite.bash: $*" >&2
+	exit 1
+}
+
+# The tests look for their tools beside the program: those of the release, but for
+# those that are made of the program's own parts, and history_check, which must know
+# after which errors this program's outcome is unknown.
+copy_release() {
+	local old
+	old=$("$here/release.bash" "$release" --tools) &&
+		rm -rf "$out" && mkdir -p "$out"/{logs,tests,tree} &&
+		tar -c -C "$old" --exclude ./build . | tar -x -C "$out/tree" &&
+		cp "$top/build/ringfs" "$out/" &&
+		cp -r "$old"/build/tests/{tools,shim} "$top"/build/tests/{chaos,sim} "$out/tests/" &&
+		cp "$top/build/tests/tools/history_check" "$out/tests/tools/" &&
+		ln -s "$top/build/gossip" "$out/" # a test inspects these objects
+}
+
+apply_patches() {
+	local file
+	for file in "$here"/patches/*.patch; do
+		! grep -qsE "^Releases:.* $release( |\$)" "$file" ||
+			patch -sf -p1 -F0 --no-backup-if-mismatch -d "$out/tree" <"$file" ||
+			die "$file does not apply to $release"
+	done
+}
+
+# The others test the release's own checks, or need its history, a browser or whole systems.
+default_files() {
+	find . -mindepth 2 -maxdepth 3 -name '*.bats' -printf '%P\n' | sort |
+		grep -vE '^(compat/|guards/|runner/|system/|status/page|ssh/slow/)'
+}
+
+# ---- Filters for lines of the form "FILE<tab>TITLE" ----
+
+only_changed() {
+	local later trees=()
+	for later in $(release_versions | sed "0,/^$release\$/d"); do
+		trees+=("$("$here/release.bash" "$later" --sources)") || return
+	done
+	cut -f 1 | uniq | "$here/distinct.py" "$out/tree" "$listed" "${trees[@]}" "$top"
+}
+
+only_listed() { grep -xF -f <(cut -f 1,2 "$listed") || (($? == 1)); }
+only_match() { grep -E -- "$pattern" || (($? == 1)); }
+only_timed() { by_timed_list 1; }
+only_untimed() { by_timed_list 0; }
+
+by_timed_list() { # IS_LISTED
+	awk -F '\t' -v want="$1" 'FILENAME != "-" { timed[$0]; next } ($2 in timed) == want' \
+		"$here/timed.list" -
+}
+
+# ---- Running ----
+
+run_tests() { # timed|untimed JOBS
+	local tests
+	tests=$("only_$1" <"$out/chosen")
+	[ -z "$tests" ] ||
+		"$top/tests/runner/parallel.bash" "$2" "$out/logs/$1" <<<"$tests" >/dev/null
+}
+
+filters=()
+while [[ ${1-} == -* ]]; do
+	case $1 in
+	--changed) filters=(changed "${filters[@]}") ;; # it must see whole files
+	--listed | --timed | --untimed) filters+=("${1#--}") ;;
+	--match) filters+=(match) && pattern=${2?--match needs a pattern} && shift ;;
+	*) die "there is no option $1" ;;
+	esac
+	shift
+done
 release=${1:?name a release}
 shift
-. "$top/tests/compat/releases.bash"
-listed=$top/tests/compat/suite-$release.tsv
+listed=$here/suite-$release.tsv
 [ -e "$listed" ] || listed=/dev/null
 out=$top/build/compat/$release
 
-old=$("$top/tests/compat/release.bash" "$release" --sources) || exit
-mapfile -t tools < <(cd "$old" && printf 'build/%s\n' tests/{tools,shim}/*.c |
-	sed '/shim/s/c$/so/; s/\.c$//')
-"$top/tests/compat/release.bash" "$release" "${tools[@]}" >/dev/null || exit
+copy_release && apply_patches && cd "$out/tree/tests" || exit
+# shellcheck disable=SC2046 # names without blanks
+(($# > 0)) || set -- $(default_files)
+tests=$("$top/tests/runner/select.bash" "$@") || exit
+for filter in "${filters[@]}"; do tests=$("only_$filter" <<<"$tests") || exit; done
+echo "$tests" >"$out/chosen"
 
-# The tests look for their tools beside the program: those of the release, but for
-# those that are made of the program's own parts.
-rm -rf "$out"
-mkdir -p "$out/tests"
-cp "$top/build/ringfs" "$out/"
-cp -r "$old"/build/tests/{tools,shim} "$top"/build/tests/{chaos,sim} "$out/tests/" ||
-	exit
-ln -s "$top/build/gossip" "$out/" # a test inspects these objects
-export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} out
+# Every release ran its own tests with this PATIENCE.
+export RINGFS_BIN=$out/ringfs PATIENCE=${PATIENCE:-3} BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600}
 # The release's own scripts look for libraft, which the system may not have.
 [ ! -e "$top/build/raft/raft.pc" ] ||
 	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft
-cd "$old/tests" || exit
-# The others test the release's own checks, or need its history, a browser or whole systems.
-# shellcheck disable=SC2046 # names without blanks
-(($# > 0)) || set -- $({ compgen -G '*/*.bats'; compgen -G '*/*/*.bats'; } | sort |
-	grep -vE '^(compat/|guards/|runner/|system/|status/page|ssh/slow/)')
-
-later_trees() { # prints the folders of the later releases, and today's
-	local later
-	for later in $(release_versions | sed "0,/^$release\$/d"); do
-		"$top/tests/compat/release.bash" "$later" --sources
-	done
-	echo "$top"
-}
-
-filter_for() { # prints a pattern for the names of tests on stdin
-	sed 's/[^A-Za-z0-9 ]\{1,\}/.+/g; s/.*/^&$/' | paste -sd '|'
-}
-
-run_file() { # FILE SUFFIX [OPTION...]
-	bats --tap "${@:3}" "$1" >"$out/${1//\//-}.$2" 2>&1 </dev/null
-}
-
-run_first() { # FILE
-	run_file "$1" tap --filter "$(<"$out/${1//\//-}.filter")" || :
-}
-export -f run_file run_first
-
-if [ -n "$only_changed" ]; then
-	mapfile -t trees < <(later_trees)
-	"$top/tests/compat/distinct.py" "$old" "$listed" "${trees[@]}" <<<"$*" >"$out/chosen" ||
-		exit
-fi
-files=()
-for file; do
-	filter=.
-	[ -z "$only_changed" ] ||
-		filter=$(awk -F '\t' -v file="$file" '$1 == file { print $2 }' "$out/chosen" |
-			filter_for)
-	[ -z "$filter" ] || files+=("$file")
-	echo "$filter" >"$out/${file//\//-}.filter"
-done
-set -- "${files[@]}"
-(($# > 0)) || { echo "$release's tests: all are among later ones" && exit; }
-
-results() { # FILE SUFFIX WORD: prints "FILE<tab>NAME" of the tests with WORD
-	sed -n "/# skip/d; s|^$3 [0-9]* |$1\t|p" "$out/${1//\//-}.$2" |
-		sed 's/ # timeout after .*//'
-}
-
-is_complete() { # FILE: each test that was planned has a result
-	awk '/^1\.\./ { planned = substr($0, 4) } /^(not )?ok / { n++ }
-		END { exit planned == "" || n != planned + 0 }' "$out/${1//\//-}.tap"
-}
-
-passes_alone() { # FILE NAME NUMBER
-	run_file "$1" "again-$3" --filter "$(filter_for <<<"$2")" &&
-		[ -n "$(results "$1" "again-$3" ok)" ]
-}
-
-# shellcheck disable=SC2016 # the inner shell's
-printf '%s\n' "$@" |
-	xargs -P "${JOBS:-$((2 * $(nproc)))}" -I {} bash -c 'run_first "$1"' - {}
-
-n_passed=0 n_again=0 n_listed=0 n_wrong=0
-is_listed() { # FILE NAME [KIND]
-	grep -qF "$1"$'\t'"$2"$'\t'"${3-}" "$listed"
-}
-wrong() { # SENTENCE
-	echo "not ok: $*"
-	n_wrong=$((n_wrong + 1))
-}
-
-for file; do
-	is_complete "$file" || wrong "$file did not run to its end"
-	while IFS=$'\t' read -r _ name; do
-		n_passed=$((n_passed + 1))
-		! is_listed "$file" "$name" || is_listed "$file" "$name" timing: ||
-			wrong "it is listed, but passes: $file"$'\t'"$name"
-	done < <(results "$file" tap ok)
-	while IFS=$'\t' read -r _ name; do
-		if is_listed "$file" "$name"; then
-			n_listed=$((n_listed + 1))
-		elif passes_alone "$file" "$name" $((n_again + n_wrong)); then
-			echo "# it passes only alone: $file"$'\t'"$name"
-			n_again=$((n_again + 1))
-		else
-			wrong "$file"$'\t'"$name"
-		fi
-	done < <(results "$file" tap 'not ok')
-done
-echo "$release's tests: $n_passed passed, $n_again passed alone," \
-	"$(cat "$out"/*.tap | grep -c '# skip') skipped, $n_listed failed as listed," \
-	"$n_wrong wrong"
-((n_wrong == 0))
+run_tests untimed "${JOBS:-$((2 * $(nproc)))}"
+run_tests timed 1
+"$here/verdict.py" "$out" "$listed"
