@@ -7,6 +7,7 @@
 # Each stage runs in its own clone of HEAD, from which all files but its inputs are removed.
 # So its result counts for every commit with the same inputs and the same command.
 # Results and logs stay in build/release, and so does the clone of a stage that has failed.
+# When that stage runs again, its earlier log is kept as STAGE-HASH.failed-N.log.
 #
 # MAX_LOAD limits the sum of the loads of the running stages.
 set -u -o pipefail
@@ -85,6 +86,15 @@ copy_build() { # NAME
 		find "$copy" -type f -exec touch -d "@$EPOCHREALTIME" {} +
 }
 
+# A failure may not happen again, so its log is never replaced.
+keep_failed_log() { # NAME
+	local n=1
+	[ -e "${RECORD[$1]}.log" ] && ! has_passed "$1" || return 0
+	while [ -e "${RECORD[$1]}.failed-$n.log" ]; do n=$((n + 1)); done
+	echo "check-release: the previous log of $1 is now ${RECORD[$1]}.failed-$n.log"
+	mv "${RECORD[$1]}.log" "${RECORD[$1]}.failed-$n.log"
+}
+
 # Where Linux divides the processors among sessions (autogroups, in sched(7)), these nice
 # values give each stage a share in proportion to its load.
 NICE_BY_LOAD=(19 7 4 2 1 0)
@@ -102,7 +112,7 @@ start_stage() { # NAME
 		[ ! -v "$name" ] || variables+=("$name=${!name}")
 	done
 	echo "check-release: ${COMMAND[$1]} >${RECORD[$1]}.log"
-	echo unfinished >"${RECORD[$1]}.result" && make_clone "$1" &&
+	keep_failed_log "$1" && echo unfinished >"${RECORD[$1]}.result" && make_clone "$1" &&
 		{ [ "$1" = build ] || copy_build "$1"; } || give_up "cannot prepare the stage $1"
 	setsid "${isolated[@]}" env -i --default-signal -C "$RECORDS/$1" "${variables[@]}" \
 		STRICT=1 sh -c "$script" </dev/null >"${RECORD[$1]}.log" 2>&1 &

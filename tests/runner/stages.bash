@@ -11,6 +11,7 @@
 # shellcheck disable=SC2046,SC2207 # lists of patterns, which release.bash does not expand
 
 LOAD_PER_CPU=4
+ALONE=10000 # more than any MAX_LOAD
 OPTIONAL=('*.md' man/demo.svg '*.bats' '*_test.c' tests/{bench,compat,fuzz,system}
 	tests/{chaos,fuzz,lint,package}.bash tests/batch/hosts/slow
 	tests/runner/{guards,lists,release.bash,stages.bash})
@@ -30,11 +31,13 @@ listed() { # LIST...: prints these lists, and the files that they name
 excluded=($(listed virtual manual)) # what a run of tests with real daemons leaves out
 ci_tests=('*.bats' ':!tests/'{compat,system,runner/guards,batch/hosts/slow})
 compat_scripts=(tests/compat/release{.bash,s.bash,s.tsv})
+suite_inputs=('*.bats' tests/compat/{'*.bash','*.py',patches,releases.tsv,timed.list} tests/chaos.bash)
 packaged_docs=(CHANGES.md README.md 'man/*.[1-8].md')
 
 # The stages with the highest load come first, or the others would keep them waiting. Then
 # come the longest. Only bare-* run `make check`, which plays the README and the guide.
 bare=($(listed check) "${excluded[@]}" tests/system/bare.bash README.md man/ringfs-guide.7.md)
+stage suites-timed $ALONE 'make check-compat PARTS=timed' "${suite_inputs[@]}" 'tests/compat/suite-*'
 stage bare-unstable 5 'make check-bare RELEASE=unstable' "${bare[@]}" tests/system/uutils.bats
 stage ci-bats 5 'tests/run.bash other_bats' "${ci_tests[@]}" tests/chaos.bash \
 	$(listed check disk plain persistent separate) "${excluded[@]}"
@@ -47,10 +50,11 @@ stage separate 4 'tests/run.bash separate' $(listed separate-release) "${exclude
 
 # These compare the old tests with today's. Without the manual, they play every old page.
 for release in $(. tests/compat/releases.bash && release_versions); do
-	stage "suite-$release" 2 "tests/compat/suite.bash --changed $release" '*.bats' \
-		tests/compat/{'*.bash',distinct.py,releases.tsv,"suite-$release.tsv"} tests/chaos.bash
+	stage "suite-$release" 2 "tests/compat/suite.bash --changed --untimed $release" \
+		"${suite_inputs[@]}" "tests/compat/suite-$release.tsv"
 done
-stage compat-tests 1 'make check-compat PARTS=tests' tests/compat ':!tests/compat/suite*'
+stage compat-tests 1 'make check-compat PARTS=tests' tests/compat \
+	':!tests/compat/'{'suite*',patches,timed.list,README.md}
 for kernel in 5.10 6.12 6.1 6.12-old; do
 	stage "linux-$kernel" 2 "make check-kernels KERNELS=$kernel" \
 		tests/system/kernels $(listed kernels{,-changed,-reads,-commits})

@@ -59,6 +59,23 @@ has_row() { # STAGE RESULT
 	[ "$(ran)" = deb ]
 }
 
+@test "the log of each failed run of a stage is kept" {
+	for reason in first second; do
+		echo "echo $reason; false" >"$T/deb"
+		run -1 release deb
+	done
+	rm "$T/deb"
+	run -1 release deb
+	has_row deb passed
+	[ "$(grep -hxE 'first|second' build/release/deb-*.failed-[12].log | xargs)" = 'first second' ]
+	[ "$(find build/release -name '*.failed-*' | wc -l)" = 2 ]
+}
+
+@test "no stage runs beside the old tests that measure time" {
+	MAX_LOAD=9999 run -1 release suites-timed analysis
+	[[ $output == *'suites-timed passed'*'compilers tidy >'* ]]
+}
+
 @test "each stage names a target or a stage that exists, and each kernel has a stage" {
 	run -1 release deb
 	for target in $(grep -oE ' make [a-z][a-z-]+' <<<"$output" | cut -d ' ' -f 3); do
@@ -85,10 +102,10 @@ has_row() { # STAGE RESULT
 	[ "$(ran)" = 'bare-12 bare-13 bare-unstable deb manual rpm' ]
 	change tests/fs/a.bats
 	run -0 release
-	[ "$(ran)" = 'ci-bats manual sanitized-bats suite-1.0.0 suite-1.1.0' ]
+	[ "$(ran)" = 'ci-bats manual sanitized-bats suite-1.0.0 suite-1.1.0 suites-timed' ]
 	change tests/compat/suite-1.1.0.tsv
 	run -0 release
-	[ "$(ran)" = 'manual suite-1.1.0' ]
+	[ "$(ran)" = 'manual suite-1.1.0 suites-timed' ]
 	sed -i 's/make check-fleet/& -s/' tests/runner/stages.bash
 	commit
 	run -0 release
@@ -201,7 +218,7 @@ has_row() { # STAGE RESULT
 	[ "$(ran)" = 'build machines' ]
 	has_row machines passed
 	run -1 release deb nothing
-	says "no stage 'nothing'; the stages are: bare-unstable "
+	says "no stage 'nothing'; the stages are: suites-timed "
 	[ "$(ran)" = '' ]
 	MAX_LOAD=abc run -1 release deb
 	says 'MAX_LOAD must be'
