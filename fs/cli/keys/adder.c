@@ -14,26 +14,29 @@
 #include "gossip/base/util.h"
 
 #define HEAD "records\n"
-/* In a batch. The daemon parses one in a single turn. */
-#define KEYS_MAX 20000
-/* About the most that is sent at a time. It is much less than ctl allows, because
- * a batch counts towards the memory of its user in the daemon.
- * Buffers double, so it leaves room for the last record below a power of two. */
+/* The daemon parses a whole batch in one event loop iteration, so limit its
+ * keys. */
+#define BATCH_KEYS_MAX 20000
+/* A batch is sent when it reaches this size. That is far below the limit of
+ * ctl, because a batch counts against the user's memory quota in the daemon.
+ * Buffers grow by doubling, so the last record must still fit below a power of
+ * two. */
 #define BATCH_BYTES ((2 << 20) - RECORD_BYTES_MAX)
 /* This leaves room in a record for the longest note and item. */
 #define AFTER_BYTES_MAX (180 << 10)
 
-/* Return the K of a dependency. All up to the first slash names a queue. */
-static const char *key_in(const char *after)
+/* Return the key part of a dependency K, Q/K or Q/: whatever follows the first
+ * slash, if there is one. */
+static const char *dependency_key(const char *after)
 {
 	const char *slash = strchr(after, '/');
 
 	return slash != NULL ? slash + 1 : after;
 }
 
-static void add_after(struct text *out, const char *after)
+static void add_dependency_field(struct text *out, const char *after)
 {
-	const char *key = key_in(after);
+	const char *key = dependency_key(after);
 	char room[ITEM_NAME_SIZE];
 	char *text = xasprintf("%.*s%s", (int)(key - after), after,
 			       key[0] != '\0' ? item_name(key, room) : "");
@@ -47,7 +50,7 @@ const char *adder_afters_flaw(const char *const *after, size_t n)
 	struct text fields = {0};
 
 	for (size_t i = 0; i < n; i++)
-		add_after(&fields, after[i]);
+		add_dependency_field(&fields, after[i]);
 	bool is_long = fields.len > AFTER_BYTES_MAX;
 
 	text_finish(&fields);
@@ -56,9 +59,11 @@ const char *adder_afters_flaw(const char *const *after, size_t n)
 		       : NULL;
 }
 
-/* A priority of 0 replaces that of a key which is submitted again. */
-static bool is_given(const struct adder *a, const struct attribute *g,
-		     const struct ring_args *args)
+/* Also send an explicit priority of 0, although it is the default. It must
+ * replace the priority of a key that is submitted again. */
+static bool should_send_attribute(const struct adder *a,
+				  const struct attribute *g,
+				  const struct ring_args *args)
 {
 	return attribute_is_set(g, args) ||
 	       (g->kind == KIND_PRIORITY && args->sets & g->sets &&
@@ -77,7 +82,7 @@ void adder_add(struct adder *a, const struct new_key *key)
 	for (const struct attribute *g = NULL; (g = attribute_next_given(g));) {
 		struct text value = {0};
 
-		if (!is_given(a, g, &key->args))
+		if (!should_send_attribute(a, g, &key->args))
 			continue;
 		attribute_format(g, &key->args, &value);
 		record_add(out, g->name, value.base, value.len);
@@ -88,16 +93,16 @@ void adder_add(struct adder *a, const struct new_key *key)
 	if (key->args.is_exclusive)
 		record_add_number(out, "exclusive", 1);
 	for (size_t i = 0; i < key->n_after; i++)
-		add_after(out, key->after[i]);
+		add_dependency_field(out, key->after[i]);
 	text_puts(out, "\n");
-	if (++a->n_records == KEYS_MAX || out->len >= BATCH_BYTES)
+	if (++a->n_records == BATCH_KEYS_MAX || out->len >= BATCH_BYTES)
 		adder_send(a);
 }
 
 int adder_read_after(const struct cli_mount *m, const char *after,
 		     const char *name, struct text *out)
 {
-	const char *key = key_in(after);
+	const char *key = dependency_key(after);
 	char *dir = key == after      ? xasprintf("%s", m->keys_dir)
 		    : after[0] == '/' ? xasprintf("%s", m->dir)
 				      : xasprintf("%s/queues/%.*s", m->dir,
@@ -113,7 +118,8 @@ int adder_read_after(const struct cli_mount *m, const char *after,
 	return rc;
 }
 
-/* rc is the result of the batch as a whole. */
+/* Call on_result for each key of the batch. If rc is negative, the whole batch
+ * has failed with that error. */
 static void report_batch(struct adder *a, struct span batch, int rc,
 			 const struct text *answer)
 {

@@ -19,7 +19,7 @@ struct new_key {
 	const char *fingerprint; /* see ringfs-ctl.5; or NULL */
 };
 
-/* Set the first three, and leave the rest zero. */
+/* The caller sets m, on_result and data, and zeroes the rest. */
 struct adder {
 	const struct cli_mount *m;
 	/* Gets the result for each key, 0 or a negative errno, in the order in
@@ -27,13 +27,14 @@ struct adder {
 	void (*on_result)(void *data, const char *item, int rc);
 	void *data;
 
-	struct text records; /* that are not sent yet */
+	struct text records; /* the batch that is being built */
 	size_t n_records;
-	bool has_sent;	 /* the daemon has accepted a batch */
+	bool has_sent;	 /* at least one batch was sent */
 	bool is_refused; /* the daemon does not support such batches */
 };
 
-/* Return why a key cannot wait for these n dependencies together; or NULL. */
+/* Return an error message if the n dependencies are too long for one record, or
+ * NULL. */
 const char *adder_afters_flaw(const char *const *after, size_t n);
 
 /* Append the attribute user.ring.NAME of the dependency `after` to out. Appends
@@ -44,9 +45,9 @@ int adder_read_after(const struct cli_mount *m, const char *after,
 /* Add key, which is copied. Whenever a batch is full, it is submitted. */
 void adder_add(struct adder *a, const struct new_key *key);
 
-/* Submit the rest, report the results, and release the memory.
- * -EINVAL: the daemon does not know such batches; nothing was done or
- * reported. */
+/* Submit the remaining keys, report their results, and free the buffer. Returns
+ * -EINVAL if the daemon is too old for batches of records; then nothing was
+ * submitted or reported. */
 int adder_send(struct adder *a);
 
 #endif

@@ -13,16 +13,21 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define PREFIX	    "queue:"
-#define LOOKUPS_MAX 256 /* in one queue; then it is cheaper to list it */
+#define PREFIX "queue:"
+/* After this many lookups in one queue, it is cheaper to list the queue. */
+#define LOOKUPS_MAX 256
 
-/* A lookup takes several requests, and many keys often wait for the same. */
+/* A cache entry for a name. A lookup takes several requests, and many keys
+ * often share a dependency. */
 struct after_name {
 	UT_hash_handle hh;
-	char *meaning;	       /* NULL: it was not resolved */
-	bool is_known, exists; /* if text is Q/ or Q/K, and K a key's name */
-	bool is_listed;	    /* Q/: its keys that are not known do not exist */
-	unsigned n_lookups; /* Q/: of its keys */
+	char *meaning; /* the result of after_resolve(), or NULL */
+	/* The cached lookup, if text is Q/ or Q/K, where K is a key name. */
+	bool is_known, exists;
+	/* For Q/: all keys of the queue are cached, so any other key does not
+	 * exist. */
+	bool is_listed;
+	unsigned n_lookups; /* for Q/: keys looked up so far */
 	char text[];
 };
 
@@ -35,7 +40,8 @@ static struct after_name *find_name(const struct after_names *n,
 	return name;
 }
 
-static struct after_name *get_name(struct after_names *n, const char *text)
+static struct after_name *find_or_add_name(struct after_names *n,
+					   const char *text)
 {
 	struct after_name *name = find_name(n, text);
 	size_t len = strlen(text);
@@ -48,17 +54,17 @@ static struct after_name *get_name(struct after_names *n, const char *text)
 	return name;
 }
 
-/* ---- The two readings ---- */
+/* ---- Parsing a name as a path or as an item ---- */
 
-static bool has_prefix(const char *name)
+static bool has_queue_prefix(const char *name)
 {
 	return strncmp(name, PREFIX, strlen(PREFIX)) == 0 &&
 	       strchr(name, '/') != NULL;
 }
 
-static const char *without_prefix(const char *name)
+static const char *skip_queue_prefix(const char *name)
 {
-	return has_prefix(name) ? name + strlen(PREFIX) : name;
+	return has_queue_prefix(name) ? name + strlen(PREFIX) : name;
 }
 
 /* Return why path, which has a slash, is not Q/K, /K or Q/; or NULL. */
@@ -75,19 +81,21 @@ static const char *path_flaw(const char *path)
 	return flaw != NULL || key[0] == '\0' ? flaw : item_flaw(key);
 }
 
-/* Return name read as Q/K, /K or Q/; NULL if it cannot be read so. */
+/* Interpret name as Q/K, /K or Q/, and return it without "queue:". Returns NULL
+ * if it has none of these forms. */
 static const char *as_path(const char *name)
 {
-	const char *path = without_prefix(name);
+	const char *path = skip_queue_prefix(name);
 
 	return strchr(path, '/') != NULL && path_flaw(path) == NULL ? path
 								    : NULL;
 }
 
-/* Return the key for name read as an item; NULL if it cannot be read so. */
+/* Interpret name as an item, and return its key name. Returns NULL if it is
+ * invalid or has the prefix "queue:". */
 static const char *as_item(const char *name, char room[ITEM_NAME_SIZE])
 {
-	return has_prefix(name) || item_flaw(name) != NULL
+	return has_queue_prefix(name) || item_flaw(name) != NULL
 		       ? NULL
 		       : item_name(name, room);
 }
@@ -96,17 +104,17 @@ const char *after_flaw(const char *name)
 {
 	if (as_path(name) != NULL)
 		return NULL;
-	return has_prefix(name) ? path_flaw(without_prefix(name))
-				: item_flaw(name);
+	return has_queue_prefix(name) ? path_flaw(skip_queue_prefix(name))
+				      : item_flaw(name);
 }
 
-/* ---- What exists ---- */
+/* ---- Checking existence ---- */
 
-static void look_up(struct after_names *n, struct after_name *name)
+static void query_existence(struct after_names *n, struct after_name *name)
 {
 	const struct cli_mount *m = &n->c->m;
 	struct text state = {0};
-	/* Another node may have added it a moment ago. */
+	/* Catch up once, because another node may just have added the key. */
 	int rc = n->has_caught_up ? 0 : cli_catch_up(m->dir);
 
 	n->has_caught_up = true;
@@ -122,26 +130,27 @@ static void look_up(struct after_names *n, struct after_name *name)
 }
 
 /* prefix is Q/, or / for the top level. free() releases the result. */
-static char *path_of(const char *prefix, const char *item)
+static char *qualified_name(const char *prefix, const char *item)
 {
 	char room[ITEM_NAME_SIZE];
 
 	return xasprintf("%s%s", prefix, item_name(item, room));
 }
 
-static struct after_name *get_key(struct after_names *n, const char *prefix,
-				  const char *item)
+static struct after_name *find_or_add_key(struct after_names *n,
+					  const char *prefix, const char *item)
 {
-	char *path = path_of(prefix, item);
-	struct after_name *key = get_name(n, path);
+	char *path = qualified_name(prefix, item);
+	struct after_name *key = find_or_add_name(n, path);
 
 	free(path);
 	return key;
 }
 
-/* False: the folder cannot be listed. */
-static bool list_keys(struct after_names *n, const char *prefix,
-		      const char *folder)
+/* Cache all keys in a folder of the queue. Returns false if it cannot be
+ * listed. */
+static bool cache_listing(struct after_names *n, const char *prefix,
+			  const char *folder)
 {
 	char *dir = xasprintf("%s%s%s", n->c->m.dir,
 			      prefix[0] == '/' ? "" : "/queues/", prefix);
@@ -150,7 +159,7 @@ static bool list_keys(struct after_names *n, const char *prefix,
 	int rc = cli_list(dir, folder, &names, &count);
 
 	for (size_t i = 0; i < count; i++) {
-		struct after_name *key = get_key(n, prefix, names[i]);
+		struct after_name *key = find_or_add_key(n, prefix, names[i]);
 
 		key->is_known = key->exists = true;
 	}
@@ -160,24 +169,24 @@ static bool list_keys(struct after_names *n, const char *prefix,
 }
 
 /* An empty item stands for the queue itself. */
-static bool exists_in(struct after_names *n, const char *prefix,
-		      const char *item)
+static bool exists_in_queue(struct after_names *n, const char *prefix,
+			    const char *item)
 {
-	struct after_name *queue = get_name(n, prefix);
+	struct after_name *queue = find_or_add_name(n, prefix);
 
 	if (!queue->is_known)
-		look_up(n, queue);
-	if (item[0] == '\0') /* our own queue is made if it is missing */
+		query_existence(n, queue);
+	if (item[0] == '\0') /* the target queue is created if it is missing */
 		return queue->exists || strcmp(prefix, n->prefix) == 0;
-	struct after_name *key = get_key(n, prefix, item);
+	struct after_name *key = find_or_add_key(n, prefix, item);
 
 	if (key->is_known || !queue->exists || queue->is_listed)
 		return key->exists;
 	if (++queue->n_lookups == LOOKUPS_MAX)
-		queue->is_listed = list_keys(n, prefix, "keys") &&
-				   list_keys(n, prefix, "done");
+		queue->is_listed = cache_listing(n, prefix, "keys") &&
+				   cache_listing(n, prefix, "done");
 	if (!key->is_known)
-		look_up(n, key);
+		query_existence(n, key);
 	return key->exists;
 }
 
@@ -185,7 +194,7 @@ static bool path_exists(struct after_names *n, const char *path)
 {
 	const char *item = strchr(path, '/') + 1;
 	char *prefix = span_copy((struct span){path, (size_t)(item - path)});
-	bool exists = exists_in(n, prefix, item);
+	bool exists = exists_in_queue(n, prefix, item);
 
 	free(prefix);
 	return exists;
@@ -206,15 +215,15 @@ void after_mention(struct after_names *n, const char *name)
 	size_t len = strlen(n->prefix);
 
 	if (key != NULL)
-		get_key(n, n->prefix, key);
+		find_or_add_key(n, n->prefix, key);
 	if (path != NULL && strncmp(path, n->prefix, len) == 0 &&
 	    path[len] != '\0')
-		get_key(n, n->prefix, path + len);
+		find_or_add_key(n, n->prefix, path + len);
 }
 
 void after_expect(struct after_names *n, const char *item)
 {
-	char *path = path_of(n->prefix, item);
+	char *path = qualified_name(n->prefix, item);
 	struct after_name *key = find_name(n, path);
 
 	if (key != NULL)
@@ -222,7 +231,7 @@ void after_expect(struct after_names *n, const char *item)
 	free(path);
 }
 
-/* ---- Choosing ---- */
+/* ---- Resolving ---- */
 
 static char *explain_missing(const char *name, const char *path)
 {
@@ -241,7 +250,7 @@ static char *explain_missing(const char *name, const char *path)
 			 slash + 1, (int)(slash - path), path);
 }
 
-static char *explain_both(const struct after_names *n, const char *name)
+static char *explain_ambiguous(const struct after_names *n, const char *name)
 {
 	return xasprintf("'%s' is ambiguous; write '" PREFIX
 			 "%s%s' for this item, or '" PREFIX
@@ -253,16 +262,17 @@ int after_resolve(struct after_names *n, const char *name)
 {
 	char room[ITEM_NAME_SIZE];
 	const char *key = as_item(name, room), *path = as_path(name);
-	bool has_key = key != NULL && exists_in(n, n->prefix, key);
+	bool has_key = key != NULL && exists_in_queue(n, n->prefix, key);
 	bool has_path = path != NULL && path_exists(n, path);
-	struct after_name *known = get_name(n, name);
+	struct after_name *known = find_or_add_name(n, name);
 
 	free(known->meaning);
 	known->meaning = xstrdup(has_key || path == NULL ? key : path);
 	if (has_key != has_path)
 		return 0;
 	free(n->why);
-	n->why = has_key ? explain_both(n, name) : explain_missing(name, path);
+	n->why = has_key ? explain_ambiguous(n, name)
+			 : explain_missing(name, path);
 	return has_key ? -ENOTUNIQ : -ESRCH;
 }
 

@@ -14,8 +14,8 @@ struct cli;
 
 struct after_names {
 	const struct cli *c;
-	char *prefix; /* Q/ of the queue to which keys are added */
-	char *why;    /* of the last refusal */
+	char *prefix; /* "Q/" for the target queue; "/" for the top level */
+	char *why;    /* the last error message of after_resolve() */
 	struct after_name *all;
 	bool has_caught_up;
 };

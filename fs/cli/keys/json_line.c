@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* jansson keeps no positions, rounds numbers, and refuses large ones and some
- * strings. So it sees only the outline of a note, to say whether the line is
- * well-formed. The functions that find the note accept anything. */
+/* A note must be stored as it was written. But jansson keeps no source
+ * positions, rounds numbers, and rejects large numbers and some strings. So
+ * this file locates the note itself, without validating it, and jansson checks
+ * the syntax of a simplified copy. */
 #include "fs/cli/keys/json_line.h"
 
 #include <ctype.h>
@@ -12,7 +13,8 @@
 
 #define BLOCK_BYTES 64
 
-/* Return the length of the string at the beginning of s; else 1. */
+/* Return the length of the JSON string at the start of s, including its quotes.
+ * Any other token counts as one byte. */
 static size_t token_len(struct span s)
 {
 	if (s.at[0] != '"')
@@ -42,7 +44,7 @@ static bool is_plain_block(const unsigned char *p)
 	return n_special == 0;
 }
 
-/* Return whether value is a string that stands for the bytes between its quotes. */
+/* Return whether value is a valid JSON string without escapes. */
 static bool is_plain_string(struct span value)
 {
 	const unsigned char *p = (const unsigned char *)value.at;
@@ -60,7 +62,8 @@ static bool is_plain_string(struct span value)
 	return true;
 }
 
-/* A name may be written with escapes. */
+/* Return whether the quoted member name is "note", which may be written with
+ * escapes. */
 static bool is_note_name(struct span name)
 {
 	if (memchr(name.at, '\\', name.len) == NULL)
@@ -99,9 +102,9 @@ static struct span find_note(struct span line)
 	return (struct span){line.at, 0};
 }
 
-/* Return whether value is well-formed, with its strings emptied, and at most two
- * digits in a row. */
-static bool has_outline(struct span value, json_error_t *error)
+/* Check the JSON syntax of value. jansson gets a copy with empty strings and
+ * with runs of digits cut to two, so that its limits do not apply. */
+static bool is_well_formed(struct span value, json_error_t *error)
 {
 	struct text outline = {0};
 	size_t n_digits = 0;
@@ -131,13 +134,14 @@ json_t *json_line_parse(struct span line, struct span *raw_note,
 	struct span note = *raw_note = find_note(line);
 	struct text copy = {0};
 
-	/* jansson takes 30 ns for each byte of a string, so it decodes only those
-	 * with escapes. null stands for the default. */
+	/* jansson takes 30 ns per byte of a string, so let it decode the note
+	 * only if it has escapes, or is null, which selects the default
+	 * note. */
 	if (is_plain_string(note))
 		*raw_note = (struct span){note.at + 1, note.len - 2};
 	else if (note.len == 0 || note.at[0] == '"' || note.at[0] == 'n')
 		return json_loadb(line.at, line.len, flags, error);
-	else if (!has_outline(note, error))
+	else if (!is_well_formed(note, error))
 		return NULL;
 	size_t before = (size_t)(note.at - line.at);
 	struct span rest = span_after(line, before + note.len);

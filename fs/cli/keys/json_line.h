@@ -7,9 +7,10 @@
 
 #include "gossip/base/textfile.h"
 
-/* Return line as a new value, or NULL and the error. If its member "note" is a
- * string or null there, that is the note. Otherwise the member is only a
- * placeholder, and the note is *raw_note, a part of line. */
+/* Parse line, and return a new reference, or NULL with *error set. If the
+ * member "note" of the result is a string or null, that is the note. Otherwise
+ * the member is a placeholder, and the note is *raw_note, which points into
+ * line. */
 json_t *json_line_parse(struct span line, struct span *raw_note,
 			json_error_t *error);
 

@@ -27,20 +27,24 @@
 #include "fs/text/item.h"
 
 #define VERB	       "submit"
-#define LINE_BYTES_MAX (1 << 20) /* has room for a note that is all escapes */
+#define LINE_BYTES_MAX (1 << 20) /* fits a note that consists of escapes */
 #define BLOCK_BYTES    (256 << 10)
-#define MEMORY_BYTES   (64 << 20) /* of the spill buffer */
+/* Buffered lines beyond this size go to a temporary file. */
+#define MEMORY_BYTES (64 << 20)
 
-/* The ids of attributes are tags, too. */
+/* Tags of buffered values. Lower tags are those of enum attribute_id. */
 enum {
 	VALUE_KEY = N_ATTRIBUTES,
 	VALUE_NOTE,
-	VALUE_AFTER_LIST, /* empty; it replaces the default by those that follow */
+	/* Has no data. The VALUE_AFTER entries that follow replace the default
+	 * dependencies. */
+	VALUE_AFTER_LIST,
 	VALUE_AFTER,
 	VALUE_END
 };
 
-/* One line. Its key borrows from the line's object or block, and from the rest. */
+/* One input line. The pointers in `key` are borrowed from the JSON object or
+ * the buffered block, from this struct, and from the defaults. */
 struct line {
 	struct jsonl *all;
 	const char *file;
@@ -49,12 +53,12 @@ struct line {
 	const char *after[RING_AFTER_MAX];
 	char why[GOSSIP_ERRMSG_SIZE];
 
-	/* While it is checked. */
-	json_t *object;	      /* what the line says */
+	/* Used only while parsing. */
+	json_t *object;	      /* the parsed line */
 	struct span raw_note; /* the note, if it needs no decoding */
-	json_t *numbers;      /* an array: see name_in() */
-	struct text text;     /* of an attribute */
-	struct buf block;     /* gets its values */
+	json_t *numbers;      /* an array: see get_name() */
+	struct text text;     /* scratch buffer for an attribute's value */
+	struct buf block;     /* the block to which values are appended */
 };
 
 static void put_value(struct line *l, unsigned tag, const char *bytes, size_t n)
@@ -73,19 +77,19 @@ static _Noreturn void refuse_member(const struct line *l, const char *name,
 }
 
 /* Return value as a string, or NULL if it is not a string or contains a NUL. */
-static const char *string_in(const json_t *value)
+static const char *get_string(const json_t *value)
 {
 	const char *s = json_string_value(value);
 
 	return s != NULL && strlen(s) == json_string_length(value) ? s : NULL;
 }
 
-/* Return the name that value stands for, like string_in(). A whole number
- * stands for its digits, which are kept in l->numbers. */
-static const char *name_in(struct line *l, const json_t *value)
+/* Like get_string(), but also convert an integer to a decimal string, which
+ * l->numbers owns. */
+static const char *get_name(struct line *l, const json_t *value)
 {
 	if (!json_is_integer(value))
-		return string_in(value);
+		return get_string(value);
 	json_t *digits = json_sprintf("%" JSON_INTEGER_FORMAT,
 				      json_integer_value(value));
 
@@ -97,9 +101,9 @@ static const char *name_in(struct line *l, const json_t *value)
  *
  * Each function returns why the value is wrong, or NULL. */
 
-static const char *read_name(struct line *l, const json_t *value)
+static const char *read_key_member(struct line *l, const json_t *value)
 {
-	l->key.item = name_in(l, value);
+	l->key.item = get_name(l, value);
 	if (l->key.item == NULL)
 		return "must be a string without a NUL, or a whole number";
 	put_value(l, VALUE_KEY, l->key.item, strlen(l->key.item));
@@ -118,12 +122,13 @@ static const char *read_note_member(struct line *l, const json_t *value)
 	return note.len > RING_NOTE_MAX ? "is longer than 65536 bytes" : NULL;
 }
 
-/* Add value to text, as an attribute of this kind is written. */
-static const char *spell(struct line *l, enum attribute_kind kind,
-			 const json_t *value, struct text *text)
+/* Append value to text in the syntax that attribute_parse() expects for this
+ * kind. */
+static const char *format_attribute(struct line *l, enum attribute_kind kind,
+				    const json_t *value, struct text *text)
 {
 	const char *s =
-		kind == KIND_NAME ? name_in(l, value) : string_in(value);
+		kind == KIND_NAME ? get_name(l, value) : get_string(value);
 	double n = json_number_value(value);
 
 	switch (kind) {
@@ -139,14 +144,15 @@ static const char *spell(struct line *l, enum attribute_kind kind,
 		text_printf(text, "%d", (int)n);
 		return NULL;
 	case KIND_TIME:
-		/* Before 2001 it is rather a date such as 20261227, or a delay. */
+		/* A timestamp before 2001 is probably meant as a date such as
+		 * 20261227, or as a delay. */
 		if (n > 1 && n < 1e9)
 			return "a number means seconds since 1970; write a "
 			       "date as \"2027-01-05\", and a delay as "
 			       "\"+10m\"";
 		if (json_is_number(value))
 			text_printf(text, "@%.6f", n);
-		else /* An empty text would stand for no time. */
+		else /* "?" forces an error; "" would mean no start time. */
 			text_puts(text, s != NULL && s[0] != '\0' ? s : "?");
 		return NULL;
 	default:
@@ -164,7 +170,7 @@ static const char *read_attribute(struct line *l, const struct attribute *a,
 	struct text *text = &l->text;
 
 	text->len = 0;
-	const char *flaw = spell(l, a->kind, value, text);
+	const char *flaw = format_attribute(l, a->kind, value, text);
 
 	if (flaw != NULL)
 		return flaw;
@@ -203,8 +209,8 @@ static const char *read_after(struct line *l, const json_t *value)
 		return "has more than 1024 keys";
 	put_value(l, VALUE_AFTER_LIST, "", 0);
 	for (size_t i = 0; i < l->key.n_after && flaw == NULL; i++) {
-		l->after[i] =
-			name_in(l, is_array ? json_array_get(value, i) : value);
+		l->after[i] = get_name(l, is_array ? json_array_get(value, i)
+						   : value);
 		flaw = l->after[i] == NULL
 			       ? "must be a key, or an array of keys"
 			       : read_dependency(l, l->after[i]);
@@ -219,7 +225,7 @@ static const char *read_member(struct line *l, const char *name,
 	static const struct {
 		const char *name;
 		const char *(*read)(struct line *l, const json_t *value);
-	} members[] = {{"key", read_name},
+	} members[] = {{"key", read_key_member},
 		       {"note", read_note_member},
 		       {"after", read_after}};
 	const struct attribute *a = attribute_find(name);
@@ -235,14 +241,14 @@ static const char *read_member(struct line *l, const char *name,
 
 /* ---- Into the spill buffer ---- */
 
-static void end_block(struct line *l)
+static void flush_block(struct line *l)
 {
 	spill_add(&l->all->lines, &l->block.len, sizeof(l->block.len));
 	spill_add(&l->all->lines, l->block.base, l->block.len);
 	l->block.len = 0;
 }
 
-static void check_line(struct line *l, struct span text)
+static void parse_line(struct line *l, struct span text)
 {
 	json_error_t error;
 	const json_t *value = NULL;
@@ -268,13 +274,13 @@ static void check_line(struct line *l, struct span text)
 			  l->number);
 	buf_u8(&l->block, VALUE_END);
 	if (l->block.len >= BLOCK_BYTES)
-		end_block(l);
+		flush_block(l);
 	json_decref(l->object);
 	json_array_clear(l->numbers);
 }
 
-/* Results as of textfile_read(). */
-static int check_lines(struct line *l, int fd)
+/* Validate and buffer all lines of fd. Returns as textfile_read(). */
+static int parse_file(struct line *l, int fd)
 {
 	static const struct textfile_limits limits = {
 		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, LINE_BYTES_MAX};
@@ -289,12 +295,13 @@ static int check_lines(struct line *l, int fd)
 
 		for (textfile_init(&f, part); textfile_next(&f);) {
 			l->number = n_before + f.number;
-			check_line(l, f.line);
+			parse_line(l, f.line);
 		}
-		l->number = n_before + f.number; /* the last may be blank */
+		/* Count trailing blank lines. */
+		l->number = n_before + f.number;
 	}
 	if (l->block.len > 0)
-		end_block(l);
+		flush_block(l);
 	free(l->block.base);
 	text_finish(&l->text);
 	json_decref(l->numbers);
@@ -309,7 +316,8 @@ void jsonl_init(struct jsonl *j, const struct new_key *defaults,
 		.defaults = defaults, .names = names, .is_queued = is_queued};
 	spill_init(&j->lines, VERB);
 	j->lines.tail_bytes = MEMORY_BYTES;
-	/* Release 1.1.0 reads so much text without a temporary file. */
+	/* If no temporary file can be used, buffer this much in memory, so that
+	 * all input that release 1.1.0 accepted still works. */
 	j->lines.fallback_bytes = 4 * (size_t)NAMES_LIST_BYTES_MAX;
 }
 
@@ -323,7 +331,7 @@ void jsonl_read(struct jsonl *j, const char *path)
 	j->files[j->n_files - 1] = l.file;
 	int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 	int rc = fd < 0 ? gossip_refuse(l.why, -EIO, "%s", strerror(errno))
-			: check_lines(&l, fd);
+			: parse_file(&l, fd);
 
 	if (rc == -EFBIG || rc == -EILSEQ)
 		cli_usage(VERB, "%s: %s", l.file, l.why);
@@ -337,7 +345,7 @@ void jsonl_read(struct jsonl *j, const char *path)
 
 /* ---- Out of the spill buffer ---- */
 
-static void take_value(struct line *l, unsigned tag, struct span value)
+static void decode_value(struct line *l, unsigned tag, struct span value)
 {
 	if (tag == VALUE_KEY) {
 		l->key.item = value.at;
@@ -355,7 +363,7 @@ static void take_value(struct line *l, unsigned tag, struct span value)
 	}
 }
 
-static void take_line(struct line *l, struct bytes_in *block)
+static void decode_line(struct line *l, struct bytes_in *block)
 {
 	l->key = *l->all->defaults;
 	l->number = bytes_u32(block);
@@ -363,9 +371,9 @@ static void take_line(struct line *l, struct bytes_in *block)
 		struct bytes_in value = bytes_chunk(block);
 
 		assert(bytes_left(&value) > 0);
-		take_value(l, tag,
-			   (struct span){(const char *)value.at,
-					 bytes_left(&value) - 1});
+		decode_value(l, tag,
+			     (struct span){(const char *)value.at,
+					   bytes_left(&value) - 1});
 	}
 }
 
@@ -385,14 +393,14 @@ static void each_line(struct jsonl *j,
 
 		l.file = j->files[bytes_u32(&block)];
 		while (bytes_left(&block) > 0) {
-			take_line(&l, &block);
+			decode_line(&l, &block);
 			on_line(&l, data);
 		}
 	}
 	free(bytes);
 }
 
-static size_t n_own_afters(const struct line *l)
+static size_t n_own_dependencies(const struct line *l)
 {
 	return l->key.after == l->after ? l->key.n_after : 0;
 }
@@ -401,12 +409,12 @@ static void resolve_line(struct line *l, void *data)
 {
 	struct after_names *names = data;
 
-	for (size_t i = 0; i < n_own_afters(l); i++)
+	for (size_t i = 0; i < n_own_dependencies(l); i++)
 		if (after_resolve(names, l->after[i]) < 0)
 			refuse_member(l, "after", names->why);
-	for (size_t i = 0; i < n_own_afters(l); i++)
+	for (size_t i = 0; i < n_own_dependencies(l); i++)
 		l->after[i] = after_meaning(names, l->after[i]);
-	const char *flaw = adder_afters_flaw(l->after, n_own_afters(l));
+	const char *flaw = adder_afters_flaw(l->after, n_own_dependencies(l));
 
 	if (flaw != NULL)
 		refuse_member(l, "after", flaw);
@@ -420,7 +428,7 @@ void jsonl_resolve(struct jsonl *j)
 
 static void add_line(struct line *l, void *adder)
 {
-	for (size_t i = 0; i < n_own_afters(l); i++)
+	for (size_t i = 0; i < n_own_dependencies(l); i++)
 		l->after[i] = after_meaning(l->all->names, l->after[i]);
 	adder_add(adder, &l->key);
 }

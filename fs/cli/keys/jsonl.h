@@ -16,8 +16,8 @@ struct jsonl {
 	const struct new_key *defaults; /* for members that a line omits */
 	struct after_names *names;
 	bool is_queued;
-	uint8_t uses;	    /* enum ring_attribute: those that any line has */
-	bool has_after;	    /* in any line */
+	uint8_t uses;	    /* mask of enum ring_attribute, for all lines */
+	bool has_after;	    /* some line has dependencies */
 	const char **files; /* for messages */
 	size_t n_files;
 	struct spill lines; /* validated lines */

@@ -29,11 +29,11 @@
 	"running, waiting, delayed, blocked, submitting, parked (or failed), " \
 	"done"
 
-static bool all_queues, is_long, is_null, json;
+static bool all_queues, is_long, is_nul_separated, json;
 static const char *match, *error_match, *node, *group;
 static struct cli_words states;
 static uint64_t older_ms;
-static bool wants_parked; /* --state names it */
+static bool wants_parked; /* --state includes parked or failed */
 
 static const struct cli_option options[] = {
 	{"all-queues", .flag = &all_queues,
@@ -56,7 +56,7 @@ static const struct cli_option options[] = {
 	 .help = "only keys that have been in their state for TIME, up to 49d"},
 	{"long", 'l', .flag = &is_long,
 	 .help = "add state, failed attempts, node, age and error"},
-	{"null", '0', .flag = &is_null,
+	{"null", '0', .flag = &is_nul_separated,
 	 .help = "end each item with a NUL byte"},
 	{"json", .flag = &json, .help = "print a JSON object on each line"},
 	{0}};
@@ -66,7 +66,7 @@ struct list {
 	const char *queue; /* "" is the top level */
 	uint64_t now_us;
 	bool is_terminal;
-	bool has_ended; /* the daemon has said so, of this queue */
+	bool has_ended; /* this queue's `end` record has arrived */
 	size_t n_printed, n_left_out;
 	struct text out;
 };
@@ -81,7 +81,7 @@ struct key {
 
 /* ---- The request ---- */
 
-static bool is_word(struct span s, const char *word)
+static bool equals_word(struct span s, const char *word)
 {
 	return span_take(&s, word) && s.len == 0;
 }
@@ -94,13 +94,13 @@ static bool add_state(struct span name, struct text *request)
 					    "done"};
 	size_t before = request->len;
 
-	if (is_word(name, "failed") || is_word(name, "parked")) {
+	if (equals_word(name, "failed") || equals_word(name, "parked")) {
 		record_add_string(request, "state", "parked");
 		wants_parked = true;
 		return true;
 	}
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (is_word(name, names[i]) || is_word(name, "all"))
+		if (equals_word(name, names[i]) || equals_word(name, "all"))
 			record_add_string(request, "state", names[i]);
 	return request->len > before;
 }
@@ -130,11 +130,11 @@ static void put_request(const char *verb, struct text *request)
 	text_puts(request, "\n");
 }
 
-static void check(const struct cli *c)
+static void check_options(const struct cli *c)
 {
 	struct text request = {0};
 
-	if (is_long + is_null + json > 1)
+	if (is_long + is_nul_separated + json > 1)
 		cli_usage(c->verb,
 			  "only one of -l, -0 and --json can be given");
 	put_request(c->verb, &request);
@@ -143,7 +143,7 @@ static void check(const struct cli *c)
 
 /* ---- Printing ---- */
 
-static void flush(struct list *l)
+static void flush_output(struct list *l)
 {
 	cli_put(l->verb, l->out.base, l->out.len);
 	l->out.len = 0;
@@ -151,7 +151,7 @@ static void flush(struct list *l)
 
 static void put_name(struct list *l, const char *name, char end)
 {
-	if (is_long || (l->is_terminal && !is_null))
+	if (is_long || (l->is_terminal && !is_nul_separated))
 		quote_add(&l->out, name, strlen(name));
 	else
 		text_puts(&l->out, name);
@@ -194,8 +194,10 @@ static void put_long(struct list *l, const struct key *key)
 		put_name(l, key->error, '\n');
 }
 
-/* An object of jansson for each key would take most of the time. */
-static void put_bytes(struct text *out, const char *name, const char *value)
+/* Append "name":"value" and a comma. Use jansson only for invalid UTF-8,
+ * because an object for each key would dominate the run time. */
+static void put_json_member(struct text *out, const char *name,
+			    const char *value)
 {
 	size_t len = strlen(value);
 
@@ -220,25 +222,25 @@ static void put_bytes(struct text *out, const char *name, const char *value)
 static void put_json(struct list *l, const struct key *key)
 {
 	text_puts(&l->out, "{");
-	put_bytes(&l->out, "key", key->item);
-	put_bytes(&l->out, "queue", l->queue);
-	put_bytes(&l->out, "state", key->state);
-	put_bytes(&l->out, "node", key->node);
-	put_bytes(&l->out, "error", key->error);
+	put_json_member(&l->out, "key", key->item);
+	put_json_member(&l->out, "queue", l->queue);
+	put_json_member(&l->out, "state", key->state);
+	put_json_member(&l->out, "node", key->node);
+	put_json_member(&l->out, "error", key->error);
 	if (key->result[0] != '\0')
-		put_bytes(&l->out, "result", key->result);
+		put_json_member(&l->out, "result", key->result);
 	if (key->cause[0] != '\0')
-		put_bytes(&l->out, "cause", key->cause);
+		put_json_member(&l->out, "cause", key->cause);
 	if (key->group[0] != '\0')
-		put_bytes(&l->out, "group", key->group);
+		put_json_member(&l->out, "group", key->group);
 	text_printf(&l->out,
 		    "\"attempts\":%" PRIu64 ",\"since\":%" PRIu64 "}\n",
 		    key->attempts, key->since_us / 1000000);
 }
 
-/* The next subcommand in a pipeline would split an item at a line break. */
-/* Readers of lists skip a blank line. */
-static bool is_line(const char *item)
+/* The next subcommand in a pipeline would split an item at a line break, and
+ * would skip a blank one. */
+static bool is_one_nonblank_line(const char *item)
 {
 	struct span line = textfile_clean((struct span){item, strlen(item)});
 
@@ -247,20 +249,20 @@ static bool is_line(const char *item)
 
 static void put_plain(struct list *l, const struct key *key)
 {
-	if (!is_null && !l->is_terminal &&
-	    (!is_line(key->item) ||
+	if (!is_nul_separated && !l->is_terminal &&
+	    (!is_one_nonblank_line(key->item) ||
 	     (all_queues && strpbrk(l->queue, "\r\n") != NULL))) {
 		l->n_left_out++;
 		return;
 	}
 	if (all_queues)
 		put_name(l, l->queue, '\t');
-	put_name(l, key->item, is_null ? '\0' : '\n');
+	put_name(l, key->item, is_nul_separated ? '\0' : '\n');
 }
 
 /* ---- Reading ---- */
 
-static bool is_wanted(const struct list *l, const struct key *key)
+static bool matches_filters(const struct list *l, const struct key *key)
 {
 	return (match == NULL || fnmatch(match, key->item, 0) == 0) &&
 	       (error_match == NULL ||
@@ -282,7 +284,7 @@ static void copy_field(const struct record *r, const char *name, char *out,
 	out[n] = '\0';
 }
 
-static void hear_key(struct list *l, const struct record *r)
+static void print_key_record(struct list *l, const struct record *r)
 {
 	static struct key key;
 
@@ -301,7 +303,7 @@ static void hear_key(struct list *l, const struct record *r)
 	if (key.cause[0] != '\0' && strcmp(key.state, "done") == 0)
 		(void)snprintf(key.error, sizeof(key.error), "%s: %s",
 			       key.result, key.cause);
-	if (!is_wanted(l, &key))
+	if (!matches_filters(l, &key))
 		return;
 	if (json)
 		put_json(l, &key);
@@ -313,7 +315,7 @@ static void hear_key(struct list *l, const struct record *r)
 }
 
 /* Handle the complete records of in, and remove them. 0 or -EPROTO. */
-static int hear(struct list *l, struct text *in)
+static int consume_records(struct list *l, struct text *in)
 {
 	struct span rest = {in->base, in->len};
 	struct record r;
@@ -321,16 +323,16 @@ static int hear(struct list *l, struct text *in)
 
 	while ((rc = record_take(&rest, &r)) == 1) {
 		if (record_is(&r, "key"))
-			hear_key(l, &r);
+			print_key_record(l, &r);
 		l->has_ended = record_is(&r, "end");
 	}
 	memmove(in->base, rest.at, rest.len);
 	in->len = rest.len;
-	flush(l);
+	flush_output(l);
 	return rc < 0 ? -EPROTO : 0;
 }
 
-/* 0 or a negative errno. */
+/* Print the matching keys of one queue. Returns 0 or a negative errno. */
 static int list_queue(void *data, const struct cli_mount *m)
 {
 	static char piece[PIECE_BYTES];
@@ -352,7 +354,7 @@ static int list_queue(void *data, const struct cli_mount *m)
 			break;
 		}
 		text_add(&text, piece, (size_t)n);
-		rc = hear(l, &text);
+		rc = consume_records(l, &text);
 	}
 	if (fd >= 0)
 		close(fd);
@@ -360,7 +362,7 @@ static int list_queue(void *data, const struct cli_mount *m)
 	return rc;
 }
 
-static int refuse(const struct cli *c, int rc)
+static int report_list_error(const struct cli *c, int rc)
 {
 	if (rc == -EINVAL) {
 		cli_say(c->verb, "the daemon runs an older release; 'ringfs "
@@ -376,7 +378,7 @@ static int refuse(const struct cli *c, int rc)
 	return cli_status_of(rc);
 }
 
-static int run(struct cli *c)
+static int run_list(struct cli *c)
 {
 	int behind = cli_catch_up(c->m.dir);
 	struct list l = {.verb = c->verb,
@@ -391,7 +393,7 @@ static int run(struct cli *c)
 
 	text_finish(&l.out);
 	if (rc < 0)
-		return refuse(c, rc);
+		return report_list_error(c, rc);
 	if (wants_parked && !all_queues)
 		scope_mention_parked(c);
 	if (l.n_left_out > 0)
@@ -427,6 +429,6 @@ const struct cli_verb verb_list = {
 		 "ringfs list -Q q --error '*timeout*' | ringfs retry -Q q -"},
 	.ring = CLI_ANY_RING,
 	.queue = CLI_QUEUE_EXISTS,
-	.check = check,
-	.run = run,
+	.check = check_options,
+	.run = run_list,
 };

@@ -13,8 +13,9 @@
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS	  200	/* as often as a worker sends */
-#define RETURN_MS 30000 /* for a node or a daemon to come back, with -f */
+#define POLL_MS 200 /* the interval at which workers send output */
+/* How long -f waits for a node or daemon to come back. */
+#define OUTAGE_WAIT_MS 30000
 
 static bool follows, wants_stderr;
 static unsigned attempt;
@@ -30,9 +31,10 @@ static const struct cli_option options[] = {
 	 .help = "the Nth attempt of the key's history (default: the latest)"},
 	{0}};
 
-/* Print what there is now. The file is closed in between, so that the mount is
- * not busy, and the next daemon is found. */
-static int print_new(const struct cli *c, struct fetch *f)
+/* Print the output that has arrived since the last call. Reopen the file each
+ * time, so that it does not keep the mount busy, and a restarted daemon is
+ * found. */
+static int print_new_output(const struct cli *c, struct fetch *f)
 {
 	int fd = fetch_open(c->m.dir), rc = fd;
 
@@ -67,15 +69,15 @@ static unsigned next_attempt(const struct cli *c, const struct fetch *f)
 	return n;
 }
 
-/* Return whether the attempt is still to come. */
-static bool will_begin(const struct cli *c, const struct fetch *f)
+/* Return whether the requested attempt is running or may still start. */
+static bool is_attempt_pending(const struct cli *c, const struct fetch *f)
 {
 	unsigned next = next_attempt(c, f);
 
 	return next != 0 && (attempt == 0 || attempt >= next);
 }
 
-static bool is_of_once(const struct cli *c)
+static bool is_once_key(const struct cli *c)
 {
 	int dir = open(c->m.keys_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct text once = {0};
@@ -88,30 +90,30 @@ static bool is_of_once(const struct cli *c)
 	return is;
 }
 
-static int follow(const struct cli *c, struct fetch *f)
+static int follow_output(const struct cli *c, struct fetch *f)
 {
 	/* A pipe without a reader always reports POLLERR. */
 	struct pollfd reader = {.fd = STDOUT_FILENO};
 	uint64_t until_ms = 0;
 
 	for (;;) {
-		bool may_begin =
-			f->cursor.query.name.id == 0 && will_begin(c, f);
-		int rc = print_new(c, f);
+		bool may_begin = f->cursor.query.name.id == 0 &&
+				 is_attempt_pending(c, f);
+		int rc = print_new_output(c, f);
 		enum output_state state = f->cursor.state;
 
 		if (rc == 0 && (state == OUTPUT_RUNNING ||
 				(state == OUTPUT_NO_ATTEMPT && may_begin)))
-			until_ms = boot_ms() + RETURN_MS;
+			until_ms = boot_ms() + OUTAGE_WAIT_MS;
 		else if ((rc == 0 && state < OUTPUT_NODE_DOWN) ||
 			 boot_ms() >= until_ms)
 			return rc;
-		if (poll(&reader, 1, LOOK_MS) > 0)
+		if (poll(&reader, 1, POLL_MS) > 0)
 			exit(EX_OK);
 	}
 }
 
-static int status_of(enum output_state state)
+static int exit_status_of(enum output_state state)
 {
 	if (state == OUTPUT_WHOLE || state == OUTPUT_RUNNING)
 		return EX_OK;
@@ -120,8 +122,8 @@ static int status_of(enum output_state state)
 	return state >= OUTPUT_NODE_DOWN ? EX_TEMPFAIL : EX_DATAERR;
 }
 
-/* A person who sees nothing probably looks for the other stream. */
-static void mention_stderr(const struct cli *c, const struct fetch *f)
+/* stdout was empty, so tell the user if there is output on stderr. */
+static void suggest_stderr(const struct cli *c, const struct fetch *f)
 {
 	struct fetch other = {.cursor.query = f->cursor.query}, *one = &other;
 	int fd = fetch_open(c->m.dir);
@@ -138,8 +140,8 @@ static void mention_stderr(const struct cli *c, const struct fetch *f)
 
 /* Warn that the key is unfinished, so that exit status 0 is not mistaken for
  * its result. */
-static void mention_unended(const struct cli *c, const struct fetch *f,
-			    bool is_latest)
+static void warn_if_unfinished(const struct cli *c, const struct fetch *f,
+			       bool is_latest)
 {
 	unsigned printed = f->cursor.query.name.attempt;
 
@@ -155,31 +157,32 @@ static void mention_unended(const struct cli *c, const struct fetch *f,
 			c->args[0], printed);
 }
 
-static int run(struct cli *c)
+static int run_output(struct cli *c)
 {
 	char room[ITEM_NAME_SIZE];
 	struct fetch f;
 
-	/* The daemon answers as if a key that must not be read did not exist. */
+	/* Check access here, because the daemon reports an unreadable key as
+	 * missing. */
 	if (faccessat(c->m.keys_fd, ".", R_OK, AT_EACCESS) != 0 &&
 	    errno == EACCES)
 		return cli_refused(c->verb, c->args[0], -EACCES, "");
 	fetch_init(&f, c->m.queue, item_name(c->args[0], room),
 		   wants_stderr ? OUTPUT_STDERR : OUTPUT_STDOUT);
 	cli_mount_leave(&c->m);
-	cli_catch_up(c->m.dir); /* without a majority, go by what is known */
+	cli_catch_up(c->m.dir); /* without a quorum, use the local state */
 	bool is_latest = attempt == 0;
 
 	if (follows && attempt == 0)
 		attempt = next_attempt(c, &f);
 	f.cursor.query.name.attempt = attempt;
-	int rc = follows ? follow(c, &f) : print_new(c, &f);
+	int rc = follows ? follow_output(c, &f) : print_new_output(c, &f);
 	int status = rc != 0 ? cli_refused(c->verb, c->args[0], rc, "")
-			     : status_of(f.cursor.state);
+			     : exit_status_of(f.cursor.state);
 
 	if (rc == 0 && status != EX_OK) {
 		char *why =
-			f.cursor.state == OUTPUT_NOT_STORED && is_of_once(c)
+			f.cursor.state == OUTPUT_NOT_STORED && is_once_key(c)
 				? xstrdup("'ringfs once' keeps no output: the "
 					  "output went to its caller's stdout")
 				: fetch_why(&f);
@@ -188,10 +191,10 @@ static int run(struct cli *c)
 		free(why);
 	}
 	if (status == EX_OK)
-		mention_unended(c, &f, is_latest);
+		warn_if_unfinished(c, &f, is_latest);
 	if (status == EX_OK && f.size == 0 && !wants_stderr &&
 	    isatty(STDOUT_FILENO))
-		mention_stderr(c, &f);
+		suggest_stderr(c, &f);
 	fetch_finish(&f);
 	return status;
 }
@@ -224,5 +227,5 @@ const struct cli_verb verb_output = {
 	.most = 1,
 	.what = "the key",
 	.prints_results = true,
-	.run = run,
+	.run = run_output,
 };

@@ -20,10 +20,11 @@
 #include "ring/queues.h"
 #include "ring/settings/policy.h"
 
-#define STOP_MS 10000 /* for cancelled commands to end */
-#define LOOK_MS 50
-#define N_PASSES                                                               \
-	20 /* over a queue that cannot be closed, and is being filled */
+#define STOP_MS 10000 /* how long cancelled commands get to exit */
+#define POLL_MS 50
+/* How often to empty a queue that cannot be closed, and keeps getting new
+ * keys. */
+#define MAX_PASSES 20
 
 static bool json, removes, force;
 static struct survey survey;
@@ -113,7 +114,7 @@ const struct cli_verb verb_queues = {
 
 /* ---- queue: the policy ---- */
 
-static bool is_top(const struct cli *c)
+static bool is_top_level(const struct cli *c)
 {
 	return strcmp(c->args[0], "/") == 0;
 }
@@ -128,7 +129,7 @@ static int show_policy(const struct cli *c)
 		const char *name = ring_policy_names[i];
 		struct text value = {0};
 
-		if (is_top(c) && !ring_policy_is_at_top(i))
+		if (is_top_level(c) && !ring_policy_is_at_top(i))
 			continue;
 		rc = cli_read_xattr(-1, c->m.keys_dir, name, &value);
 		if (rc == -ENODATA &&
@@ -145,12 +146,13 @@ static int show_policy(const struct cli *c)
 	if (rc == 0 && json)
 		nodes_print(json_incref(object));
 	json_decref(object);
-	if (rc == -ENODATA && is_top(c))
+	if (rc == -ENODATA && is_top_level(c))
 		return ctl_refused(&c->m, c->verb, "/", -EPROTONOSUPPORT);
 	return rc == 0 ? EX_OK : cli_refused(c->verb, c->args[0], rc, "");
 }
 
-/* Return the policy that NAME=VALUE sets. Exits with 64 if it is wrong. */
+/* Validate NAME=VALUE, and return the policy field that it sets. Exits with
+ * status 64 if it is invalid. */
 static enum ring_policy check_setting(const char *verb, const char *setting)
 {
 	size_t len = strcspn(setting, "=");
@@ -184,14 +186,16 @@ static int set_policy(const struct cli *c)
 				 : 0;
 
 		free(name);
-		if (rc == -EINVAL) { /* The value itself was checked. */
+		/* The value is valid, so EINVAL means a conflict with another
+		 * field. */
+		if (rc == -EINVAL) {
 			cli_say(c->verb,
 				"'%s': a queue with spread=even cannot have a "
 				"group_limit or a group_rate",
 				c->args[i]);
 			return 1;
 		}
-		if (rc == -EACCES && is_top(c)) {
+		if (rc == -EACCES && is_top_level(c)) {
 			cli_say(c->verb, "only root and the mount's owner may "
 					 "set the policy of the top level");
 			return EX_NOPERM;
@@ -207,15 +211,16 @@ static int set_policy(const struct cli *c)
 
 /* ---- queue: removing it ---- */
 
-static int apply_to(const struct cli *keys, const char *word)
+static int run_ctl_on_keys(const struct cli *keys, const char *word)
 {
 	return ctl_run(keys,
 		       &(struct ctl_batch){.word = word, .may_lack = true});
 }
 
-/* Finish only cancelled keys. Finishing any other running key would count as a
- * success, and let its dependents start. */
-static int empty_queue(const struct cli *c)
+/* Cancel the keys, wait for their commands, and force-finish those same keys.
+ * Finishing a running key that was not cancelled would count as a success, and
+ * let its dependents start. */
+static int discard_all_keys(const struct cli *c)
 {
 	uint64_t end_ms = boot_ms() + STOP_MS;
 	struct cli keys = *c;
@@ -223,13 +228,14 @@ static int empty_queue(const struct cli *c)
 	keys.n_given = 0; /* the user has named none of them */
 	int rc = ctl_list(&keys, "keys/");
 	int status = rc < 0 ? cli_refused(c->verb, c->m.queue, rc, "")
-			    : apply_to(&keys, "cancel");
+			    : run_ctl_on_keys(&keys, "cancel");
 
 	while (status == EX_OK &&
 	       cli_read_number(c->m.keys_fd, "status/running") > 0 &&
 	       boot_ms() < end_ms)
-		poll(NULL, 0, LOOK_MS);
-	/* The newest keys are at the end of the queue's heaps, and cheap to remove. */
+		poll(NULL, 0, POLL_MS);
+	/* Remove the newest keys first. They are at the end of the queue's
+	 * heaps, where removal is cheap. */
 	for (size_t i = 0; i < keys.n / 2; i++) {
 		char *older = keys.args[i];
 
@@ -237,13 +243,14 @@ static int empty_queue(const struct cli *c)
 		keys.args[keys.n - 1 - i] = older;
 	}
 	if (status == EX_OK)
-		status = apply_to(&keys, "force");
+		status = run_ctl_on_keys(&keys, "force");
 	cli_list_free(keys.args, keys.n);
 	return status;
 }
 
-/* Below feature level 4 a queue cannot be closed, only paused. A refusal shows again
- * in the next step. Returns the setting that was made, or NULL. */
+/* Close the queue, or pause it below feature level 4. Returns the name of the
+ * field that was set, or NULL. Errors are not reported, because the next step
+ * gets them too. */
 static const char *close_queue(const struct cli *c)
 {
 	if (setxattr(c->m.keys_dir, "user.ring.closed", "1", 1, 0) == 0)
@@ -259,8 +266,9 @@ static int remove_dir(const struct cli *c)
 					: 0;
 }
 
-/* Only users who may remove the queue can lift its protection. */
-static int remove_with_records(const struct cli *c)
+/* Remove the queue, clearing `protect` if necessary, and restore that on
+ * failure. Only users who may remove the queue can clear it. */
+static int unprotect_and_remove(const struct cli *c)
 {
 	int rc = remove_dir(c);
 
@@ -284,13 +292,13 @@ static int remove_queue(const struct cli *c)
 	int rc = 0;
 
 	for (int pass = 0; status == EX_OK; pass++) {
-		rc = remove_with_records(c);
-		if (rc != -ENOTEMPTY || !force || pass == N_PASSES)
+		rc = unprotect_and_remove(c);
+		if (rc != -ENOTEMPTY || !force || pass == MAX_PASSES)
 			break;
 		if (closed == NULL)
 			closed = close_queue(c);
 		cli_catch_up(c->m.dir);
-		status = empty_queue(c);
+		status = discard_all_keys(c);
 	}
 	if (rc != 0 && closed != NULL)
 		cli_say(c->verb,
@@ -307,7 +315,7 @@ static int remove_queue(const struct cli *c)
 	return 1;
 }
 
-static void check_top(const struct cli *c)
+static void check_top_level_args(const struct cli *c)
 {
 	const char *names[RING_N_POLICIES];
 	size_t n = 0;
@@ -327,8 +335,8 @@ static void check_top(const struct cli *c)
 
 static void check_queue(const struct cli *c)
 {
-	if (is_top(c))
-		check_top(c);
+	if (is_top_level(c))
+		check_top_level_args(c);
 	else
 		cli_check_key(c->verb, c->args[0]);
 	if (force && !removes)
@@ -341,7 +349,7 @@ static void check_queue(const struct cli *c)
 
 static int run_queue(struct cli *c)
 {
-	cli_queue_choose(c->verb, &c->m, is_top(c) ? "" : c->args[0]);
+	cli_queue_choose(c->verb, &c->m, is_top_level(c) ? "" : c->args[0]);
 	int status = cli_queue_open(c->verb, &c->m, c->n > 1);
 
 	if (status != EX_OK)

@@ -10,7 +10,7 @@
 
 #define NAMED_MAX 10
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
 	return strcmp(*(char *const *)a, *(char *const *)b);
 }
@@ -30,7 +30,7 @@ int scope_each_queue(const struct cli_mount *m,
 	if (rc == 0)
 		rc = cli_list(m->dir, "queues", &names, &n);
 	if (n > 0)
-		qsort((void *)names, n, sizeof(*names), by_name);
+		qsort((void *)names, n, sizeof(*names), compare_names);
 	for (size_t i = 0; i < n && (rc == 0 || rc == -ENOENT); i++) {
 		one.queue = names[i];
 		one.keys_dir = xasprintf("%s/queues/%s", m->dir, names[i]);
@@ -47,14 +47,14 @@ int scope_each_queue(const struct cli_mount *m,
 	return rc == -ENOENT ? 0 : rc;
 }
 
-struct mention {
+struct parked_queues {
 	struct text names;
 	size_t n;
 };
 
 static int add_if_parked(void *data, const struct cli_mount *queue)
 {
-	struct mention *m = data;
+	struct parked_queues *m = data;
 	long long n = cli_read_number(queue->keys_fd, "status/parked");
 
 	if (queue->queue != NULL && n > 0 && ++m->n <= NAMED_MAX)
@@ -65,7 +65,7 @@ static int add_if_parked(void *data, const struct cli_mount *queue)
 
 void scope_mention_parked(const struct cli *c)
 {
-	struct mention m = {0};
+	struct parked_queues m = {0};
 
 	if (c->m.queue == NULL)
 		(void)scope_each_queue(&c->m, add_if_parked, &m);

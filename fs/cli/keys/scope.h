@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What `list` and `retry` do beyond the chosen queue. */
+/* Helpers with which `list` and `retry` visit all queues. */
 #ifndef FS_CLI_KEYS_SCOPE_H
 #define FS_CLI_KEYS_SCOPE_H
 
@@ -12,7 +12,7 @@ int scope_each_queue(const struct cli_mount *m,
 		     int (*visit)(void *data, const struct cli_mount *queue),
 		     void *data);
 
-/* If c is about the top level, name the queues that have parked keys on stderr. */
+/* If no queue was selected, print to stderr which queues have parked keys. */
 void scope_mention_parked(const struct cli *c);
 
 #endif

@@ -10,10 +10,12 @@
 #include "fs/text/item.h"
 #include "gossip/base/textfile.h"
 
-#define NAMED_MAX 5 /* of the keys for which one waits */
+#define NAMED_MAX 5 /* at most this many dependencies are named */
 
-/* Return an attribute as a number; 0 if it is none. `at` begins with an @. */
-static uint64_t read_whole(int dir_fd, const char *path, const char *name)
+/* Return an attribute as an integer, or 0 if it is missing or not a number.
+ * Skips the leading @ of a time. */
+static uint64_t read_number_xattr(int dir_fd, const char *path,
+				  const char *name)
 {
 	struct text value = {0};
 
@@ -26,8 +28,8 @@ static uint64_t read_whole(int dir_fd, const char *path, const char *name)
 
 static void put_delay(int dir_fd, const char *path, struct text *out)
 {
-	time_t ready = (time_t)read_whole(dir_fd, path, "ready");
-	bool is_asked = (time_t)read_whole(dir_fd, path, "at") == ready;
+	time_t ready = (time_t)read_number_xattr(dir_fd, path, "ready");
+	bool is_asked = (time_t)read_number_xattr(dir_fd, path, "at") == ready;
 	char date[32] = "";
 	struct tm tm;
 
@@ -38,7 +40,8 @@ static void put_delay(int dir_fd, const char *path, struct text *out)
 		    date);
 }
 
-/* one is K, Q/K or Q/. A key goes by its item. */
+/* Describe one dependency, of the form K, Q/K or Q/. Show a key's item instead
+ * of its name. */
 static void put_dependency(const struct cli_mount *m, const char *one,
 			   struct text *out)
 {
@@ -74,7 +77,7 @@ static void put_dependencies(const struct cli_mount *m, const char *path,
 }
 
 /* Describe how the key's group delays it. Returns false if it does not. */
-static bool put_hold(int dir_fd, const char *path, struct text *out)
+static bool put_group_wait(int dir_fd, const char *path, struct text *out)
 {
 	struct text hold = {0}, policy = {0};
 	bool is_held = cli_read_xattr(dir_fd, path, "hold", &hold) == 0;
@@ -94,31 +97,33 @@ static bool put_hold(int dir_fd, const char *path, struct text *out)
 	return is_held;
 }
 
-static void put_turn(int dir_fd, const char *path, struct text *out)
+static void put_queue_wait(int dir_fd, const char *path, struct text *out)
 {
-	long long limit = (long long)read_whole(dir_fd, ".", "limit");
+	long long limit = (long long)read_number_xattr(dir_fd, ".", "limit");
 	long long running = cli_read_number(dir_fd, "status/running");
 	long long workers = cli_read_number(dir_fd, "status/workers");
 
-	if (read_whole(dir_fd, ".", "paused") != 0)
+	if (read_number_xattr(dir_fd, ".", "paused") != 0)
 		text_puts(out, "the queue, which is paused");
 	else if (workers == 0)
 		text_puts(out, "a worker, and the queue has none");
-	else if (put_hold(dir_fd, path, out))
+	else if (put_group_wait(dir_fd, path, out))
 		return;
 	else if (limit > 0 && running >= limit)
 		text_printf(out, "room below the queue's limit of %lld", limit);
-	else if (workers > running && read_whole(dir_fd, ".", "rate") != 0)
+	else if (workers > running &&
+		 read_number_xattr(dir_fd, ".", "rate") != 0)
 		text_puts(out, "its turn, at the queue's rate");
 	else
 		text_puts(out, "a free worker");
 }
 
-/* Say so if not every worker of the top level takes the key. Returns false if
- * they all do. */
-static bool put_trust(int dir_fd, const char *path, struct text *out)
+/* If the item is unsafe, so that only some top-level workers take it, describe
+ * those workers and return true. */
+static bool put_trusted_worker_wait(int dir_fd, const char *path,
+				    struct text *out)
 {
-	uint64_t uid = read_whole(dir_fd, path, "submitter");
+	uint64_t uid = read_number_xattr(dir_fd, path, "submitter");
 	struct text item = {0};
 	bool is_unsafe = uid != 0 &&
 			 cli_read_xattr(dir_fd, path, "item", &item) == 0 &&
@@ -134,19 +139,20 @@ static bool put_trust(int dir_fd, const char *path, struct text *out)
 	return is_unsafe;
 }
 
-static void put_top_level(int dir_fd, const char *path, struct text *out)
+static void put_top_level_wait(int dir_fd, const char *path, struct text *out)
 {
 	struct text holder = {0};
 
 	cli_read_xattr(dir_fd, path, "holder", &holder);
-	if (!put_trust(dir_fd, path, out))
+	if (!put_trusted_worker_wait(dir_fd, path, out))
 		text_printf(out, "a worker to take it from recover/ on %s",
 			    holder.len > 0 ? holder.base : "any node");
 	text_finish(&holder);
 }
 
-/* Such a key has a holder only if no other node may run it. */
-static void put_space(int dir_fd, const char *path, struct text *out)
+/* A key that waits for disk space has a holder only if no other node may run
+ * it. */
+static void put_disk_space_wait(int dir_fd, const char *path, struct text *out)
 {
 	struct text holder = {0};
 
@@ -159,8 +165,8 @@ static void put_space(int dir_fd, const char *path, struct text *out)
 	text_finish(&holder);
 }
 
-/* Describe what keeps the key from the free workers. Returns false if nothing
- * does. */
+/* Describe why idle workers cannot take the key, from its attribute `obstacle`.
+ * Returns false if there is no obstacle. */
 static bool put_obstacle(int dir_fd, const char *path, struct text *out)
 {
 	struct text value = {0};
@@ -175,7 +181,7 @@ static bool put_obstacle(int dir_fd, const char *path, struct text *out)
 			    "crash run one at a time",
 			    ahead.at);
 	else if (strcmp(value.base, "disk") == 0)
-		put_space(dir_fd, path, out);
+		put_disk_space_wait(dir_fd, path, out);
 	else if (strcmp(value.base, "barred") == 0)
 		text_puts(out, "a free worker on a node that is not barred");
 	else if (strcmp(value.base, "backoff") == 0)
@@ -191,17 +197,17 @@ void waits_put(const struct cli_mount *m, const char *path, struct text *out)
 	if (put_obstacle(m->keys_fd, path, out))
 		return;
 	cli_read_xattr(m->keys_fd, path, "state", &state);
-	if (read_whole(m->keys_fd, path, "submitting") != 0)
+	if (read_number_xattr(m->keys_fd, path, "submitting") != 0)
 		text_puts(out, "its producer, which still has the file open");
 	else if (strcmp(state.base, "delayed") == 0)
 		put_delay(m->keys_fd, path, out);
 	else if (strcmp(state.base, "blocked") == 0)
 		put_dependencies(m, path, out);
 	else if (strcmp(state.base, "offered") == 0 && m->queue != NULL &&
-		 read_whole(m->keys_fd, path, "once") == 0)
-		put_turn(m->keys_fd, path, out);
+		 read_number_xattr(m->keys_fd, path, "once") == 0)
+		put_queue_wait(m->keys_fd, path, out);
 	else if (strcmp(state.base, "offered") == 0 &&
-		 read_whole(m->keys_fd, path, "once") == 0)
-		put_top_level(m->keys_fd, path, out);
+		 read_number_xattr(m->keys_fd, path, "once") == 0)
+		put_top_level_wait(m->keys_fd, path, out);
 	text_finish(&state);
 }
