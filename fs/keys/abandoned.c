@@ -19,8 +19,9 @@
 
 enum {
 	TICK_MS = 250,
-	STALL_MS = 2 * TICK_MS, /* a longer gap between ticks counts as this */
-	SLICE = 1024,		/* keys examined in one turn of the loop */
+	/* The most that one gap between ticks adds to clock_ms(). */
+	STALL_MS = 2 * TICK_MS,
+	SLICE = 1024, /* keys examined in one turn of the loop */
 };
 
 enum rule {
@@ -34,7 +35,7 @@ struct timer {
 	enum rule rule;
 	uint32_t at; /* its index in the heap */
 	uint64_t period_ms;
-	uint64_t due_ms; /* by clock_ms() */
+	uint64_t due_ms; /* on the clock of clock_ms() */
 	UT_hash_handle hh;
 };
 
@@ -44,8 +45,8 @@ struct abandoned {
 
 	uint64_t ticked_ms;  /* boot time of the last tick */
 	uint64_t elapsed_ms; /* clock_ms() at that tick */
-	uint64_t
-		outage_ms; /* clock_ms() at the last tick that refused writes */
+	/* clock_ms() at the last tick at which the node refused writes. */
+	uint64_t outage_ms;
 
 	/* Keys that were already held when this program began, as after an
 	 * upgrade, and that have no timer yet. */
@@ -53,7 +54,7 @@ struct abandoned {
 	uint64_t *inherited;
 	size_t n_inherited;
 
-	struct ring_request request; /* under way if it has operations */
+	struct ring_request request; /* pending while n_ops > 0 */
 	size_t cap_ops;
 };
 
@@ -99,8 +100,8 @@ static void remove_timer(struct abandoned *a, enum rule rule, uint64_t id)
 }
 
 /* Return how long key may be idle under rule, or 0 if the rule does not apply. */
-static uint64_t period_of(const struct tree *t, enum rule rule,
-			  const struct ring_key *key)
+static uint64_t idle_limit_ms(const struct tree *t, enum rule rule,
+			      const struct ring_key *key)
 {
 	if (key == NULL || !ring_key_is_running(key) ||
 	    key->holder != ring_self(t->ring))
@@ -114,7 +115,7 @@ static void restart_timer(struct tree *t, enum rule rule, uint64_t id)
 {
 	struct abandoned *a = t->abandoned;
 	const struct ring_key *key = ring_find_id(t->ring, id);
-	uint64_t period_ms = period_of(t, rule, key);
+	uint64_t period_ms = idle_limit_ms(t, rule, key);
 
 	remove_timer(a, rule, id);
 	if (period_ms == 0)
@@ -151,8 +152,8 @@ static void list_inherited(struct abandoned *a, const struct ring *r)
 	a->n_inherited = n_top + n_jobs;
 }
 
-/* Start the timers of some inherited keys. */
-static void inherit(struct tree *t)
+/* Start the timers of up to SLICE inherited keys. */
+static void start_inherited_timers(struct tree *t)
 {
 	struct abandoned *a = t->abandoned;
 
@@ -177,7 +178,8 @@ static bool is_being_changed(struct tree *t, const struct ring_key *key)
 	return false;
 }
 
-/* Anybody who may read a key can lock it, but a mere reader cannot be working on it. */
+/* Return whether a file of key is locked. Locks of users with only read permission
+ * are ignored, because those users cannot be working on the key. */
 static bool is_locked(const struct tree *t, const struct ring_key *key)
 {
 	const uint64_t ino = tree_ino_of(TREE_KEYS, key->id);
@@ -205,7 +207,7 @@ static bool is_abandoned(struct tree *t, const struct timer *timer,
 	return !is_for_worker || tree_has_worker(t, key);
 }
 
-static struct ring_op giving(enum rule rule, const struct ring_key *key)
+static struct ring_op make_give_op(enum rule rule, const struct ring_key *key)
 {
 	bool is_timeout = rule == RULE_HEARTBEAT;
 	const char *why =
@@ -227,8 +229,8 @@ static struct ring_op giving(enum rule rule, const struct ring_key *key)
 	};
 }
 
-static size_t count_given(const struct ring_request *request,
-			  enum ring_cause cause)
+static size_t count_given_back(const struct ring_request *request,
+			       enum ring_cause cause)
 {
 	size_t n = 0;
 
@@ -238,15 +240,15 @@ static size_t count_given(const struct ring_request *request,
 	return n;
 }
 
-static void on_given(struct ring_request *request)
+static void on_given_back(struct ring_request *request)
 {
-	size_t n = count_given(request, RING_CAUSE_TIMEOUT);
+	size_t n = count_given_back(request, RING_CAUSE_TIMEOUT);
 
 	if (n > 0)
 		log_info(n == 1 ? "%zu attempt missed its heartbeat"
 				: "%zu attempts missed their heartbeats",
 			 n);
-	n = count_given(request, RING_CAUSE_NONE);
+	n = count_given_back(request, RING_CAUSE_NONE);
 	if (n > 0)
 		log_info(
 			n == 1 ? "gave back %zu abandoned key (--recover-after)"
@@ -264,8 +266,9 @@ static struct timer *due_timer(const struct abandoned *a)
 								  : NULL;
 }
 
-/* Set a timer that is due to a later time. Add its key to the request if need be. */
-static void examine(struct tree *t, struct timer *timer)
+/* Reschedule a timer that is due. If its key is abandoned, add an operation to the
+ * request that gives the key back. */
+static void handle_due_timer(struct tree *t, struct timer *timer)
 {
 	struct abandoned *a = t->abandoned;
 	struct ring_request *r = &a->request;
@@ -279,20 +282,20 @@ static void examine(struct tree *t, struct timer *timer)
 	}
 	if (is_abandoned(t, timer, key)) {
 		r->ops = xgrown(r->ops, r->n_ops, &a->cap_ops, sizeof(*r->ops));
-		r->ops[r->n_ops++] = giving(timer->rule, key);
+		r->ops[r->n_ops++] = make_give_op(timer->rule, key);
 	}
 	restart_timer(t, timer->rule, timer->id);
 }
 
-/* Examine some timers that are due, and give back their keys in one request. */
-static void expire(struct tree *t, uint64_t now_ms)
+/* Handle up to SLICE due timers, and give back the abandoned keys in one request. */
+static void expire_timers(struct tree *t, uint64_t now_ms)
 {
 	struct abandoned *a = t->abandoned;
 
-	a->request =
-		(struct ring_request){.ops = a->request.ops, .cb = on_given};
+	a->request = (struct ring_request){.ops = a->request.ops,
+					   .cb = on_given_back};
 	for (size_t i = 0; i < SLICE && due_timer(a) != NULL; i++)
-		examine(t, due_timer(a));
+		handle_due_timer(t, due_timer(a));
 	if (a->request.n_ops > 0)
 		ring_submit(t->ring, now_ms, &a->request);
 }
@@ -314,16 +317,16 @@ static void tick(struct tree *t, uint64_t now_ms)
 	a->ticked_ms = now_ms;
 	ring_status(t->ring, &status);
 	if (status.is_shown || a->has_listed)
-		inherit(t);
+		start_inherited_timers(t);
 	/* With a full disk, writes and touches are refused, too. */
 	if (!status.is_shown || !status.has_quorum ||
 	    status.health == RING_FULL)
 		a->outage_ms = a->elapsed_ms;
 	if (has_work(t))
-		expire(t, now_ms);
+		expire_timers(t, now_ms);
 }
 
-/* ---- For the directory ---- */
+/* ---- Callbacks of owned/ ---- */
 
 void abandoned_init(struct tree *t)
 {

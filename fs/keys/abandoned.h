@@ -6,7 +6,7 @@
 
 #include "fs/vfs/vfs.h"
 
-/* For the struct dir of owned/. */
+/* Callbacks for the struct dir of owned/. */
 void abandoned_init(struct tree *t);
 void abandoned_finish(struct tree *t);
 void abandoned_on_change(struct tree *t, const struct ring_change *change);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* .attempts/ID-TOKEN/K is owned/K for as long as the key has that id and token.
  *
- * Every change through it names both to the ring, so the state machine rejects a
+ * Every change through it carries the id and token, so the state machine rejects a
  * change that arrives after the attempt has ended. The file is not listed. It has
  * the name of its key, so that `mv PATH done/` works and raises the right event.
  * All other names are scratch files (scratch.h).
@@ -37,7 +37,7 @@ enum {
 
 /* ---- Names ---- */
 
-static bool is_name_of(const char *name, uint64_t id, uint64_t token)
+static bool is_attempt_name(const char *name, uint64_t id, uint64_t token)
 {
 	char expected[NAME_SIZE];
 
@@ -54,8 +54,8 @@ static int lookup_attempt(struct tree *t, const struct node *at,
 
 	if (key == NULL || !ring_shows(t->ring, key, RING_VIEW_OWNED) ||
 	    key->queue != at->queue ||
-	    (!is_name_of(name, key->id, key->token) &&
-	     !is_name_of(name, key->id, attempts_first_token_of(t, key))))
+	    (!is_attempt_name(name, key->id, key->token) &&
+	     !is_attempt_name(name, key->id, attempts_first_token_of(t, key))))
 		return -ENOENT;
 	*token = attempts_remember(t, key->id, key->token)->token;
 	return 0;
@@ -81,7 +81,7 @@ static uint32_t queue_of(struct tree *t, uint64_t token)
 
 /* Return the key that c names in an attempt's directory. If there is none, reply
  * with an error and return NULL. */
-static const struct ring_key *named_key(struct call *c)
+static const struct ring_key *named_key_or_reply(struct call *c)
 {
 	const struct ring_key *key = attempts_key_of(c->tree, c->dir_id);
 
@@ -91,8 +91,9 @@ static const struct ring_key *named_key(struct call *c)
 	return NULL;
 }
 
-/* The same for a call about the file. */
-static const struct ring_key *file_key(struct call *c)
+/* Return the key of the attempt file on which c operates. If the attempt has ended,
+ * reply with an error and return NULL. */
+static const struct ring_key *file_key_or_reply(struct call *c)
 {
 	const struct ring_key *key = attempts_key_of(c->tree, c->id);
 	bool is_open = c->handle != NULL && c->what != CALL_OPEN;
@@ -104,8 +105,8 @@ static const struct ring_key *file_key(struct call *c)
 
 /* ---- Ending the attempt ---- */
 
-/* Make the operation of c depend on the current attempt of key. */
-static void restrict_to(struct call *c, const struct ring_key *key)
+/* Make the operation of c fail unless the current attempt of key is still running. */
+static void restrict_to_attempt(struct call *c, const struct ring_key *key)
 {
 	c->op.id = key->id;
 	c->op.token = key->token;
@@ -115,7 +116,7 @@ static void restrict_to(struct call *c, const struct ring_key *key)
 static void end_attempt(struct call *c, const struct ring_key *key,
 			enum ring_op_type type)
 {
-	restrict_to(c, key);
+	restrict_to_attempt(c, key);
 	call_set_op(c, type);
 	worker_explain(c, key, type);
 	if (c->to != NULL)
@@ -143,7 +144,7 @@ static void stop_attempt(struct call *c, const struct ring_key *key)
 
 static void finish_key(struct call *c)
 {
-	const struct ring_key *key = named_key(c);
+	const struct ring_key *key = named_key_or_reply(c);
 
 	if (key != NULL && !workarounds_unlink(c))
 		end_attempt(c, key, RING_FINISH);
@@ -151,7 +152,7 @@ static void finish_key(struct call *c)
 
 static void move_key(struct call *c)
 {
-	const struct ring_key *key = named_key(c);
+	const struct ring_key *key = named_key_or_reply(c);
 	enum ring_op_type type = keyfile_move_op(RING_VIEW_OWNED, c->to);
 
 	if (key == NULL)
@@ -170,16 +171,17 @@ static void move_key(struct call *c)
 
 static void receive_note(struct call *c)
 {
-	const struct ring_key *key = named_key(c);
+	const struct ring_key *key = named_key_or_reply(c);
 
 	if (key != NULL)
 		keyfile_replace(c, key);
 }
 
-/* Only a tool whose unlink has changed nothing may create the file again. */
+/* Some tools replace a file by unlinking and creating it. The create is allowed only
+ * if a workaround has ignored the unlink. */
 static void create_file(struct call *c)
 {
-	if (named_key(c) != NULL && !workarounds_create(c))
+	if (named_key_or_reply(c) != NULL && !workarounds_create(c))
 		call_reply(c, -EPERM);
 }
 
@@ -202,7 +204,7 @@ static int get_attr(struct tree *t, uint64_t token, struct stat *st)
 
 static void open_file(struct call *c)
 {
-	const struct ring_key *key = file_key(c);
+	const struct ring_key *key = file_key_or_reply(c);
 
 	if (key == NULL)
 		return;
@@ -220,7 +222,7 @@ static void read_file(struct call *c)
 {
 	const struct keyfile *f = c->handle->data;
 
-	if (file_key(c) == NULL)
+	if (file_key_or_reply(c) == NULL)
 		return;
 	if (f->truncates_later)
 		call_reply_bytes(c, NULL, 0);
@@ -230,14 +232,14 @@ static void read_file(struct call *c)
 
 static void write_file(struct call *c, const char *bytes, size_t n, off_t off)
 {
-	if (file_key(c) != NULL)
+	if (file_key_or_reply(c) != NULL)
 		keyfile_write(c, bytes, n, off);
 }
 
 /* As in owned/, modes and owners are accepted but not stored. */
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
-	const struct ring_key *key = file_key(c);
+	const struct ring_key *key = file_key_or_reply(c);
 
 	if (key == NULL)
 		return;
@@ -257,7 +259,7 @@ static int get_xattr(struct tree *t, uint64_t token, const char *name,
 	return attributes_get(t, key != NULL ? key->id : 0, name, out);
 }
 
-static int resume(struct attempt *a, struct span value)
+static int set_first_token(struct attempt *a, struct span value)
 {
 	char *text = span_copy(value), *end = NULL;
 	uint64_t token = strtoull(text, &end, DECIMAL);
@@ -272,16 +274,17 @@ static int resume(struct attempt *a, struct span value)
 
 static void set_xattr(struct call *c, const char *value, size_t len)
 {
-	const struct ring_key *key = file_key(c);
+	const struct ring_key *key = file_key_or_reply(c);
 
 	if (key == NULL)
 		return;
 	if (strcmp(c->name, ATTEMPT_RESUMES) == 0) {
-		call_reply(c, resume(attempts_find_token(c->tree, key->token),
-				     (struct span){value, len}));
+		call_reply(c, set_first_token(
+				      attempts_find_token(c->tree, key->token),
+				      (struct span){value, len}));
 		return;
 	}
-	restrict_to(c, key);
+	restrict_to_attempt(c, key);
 	c->id = key->id;
 	attributes_set(c, value, len);
 }
@@ -307,8 +310,9 @@ static void load_file(struct tree *t, struct handle *h, struct bytes_in *in)
 		in->bad = true;
 }
 
-/* Below their feature level, the directories work but are not saved. The next
- * program may be an older one, which cannot take over an open file of this kind. */
+/* Delay an upgrade while an attempt file is open and the cluster is below the
+ * directory's feature level. The file is not saved then, because the next daemon may
+ * be an older release that cannot restore it. */
 static bool is_busy(const struct tree *t)
 {
 	if (tree_is_live(t, &dir_attempt))

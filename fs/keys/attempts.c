@@ -33,7 +33,7 @@ struct attempt *attempts_find_token(const struct tree *t, uint64_t token)
 	return a;
 }
 
-static void forget(struct tree *t, struct attempt *a)
+static void remove_attempt(struct tree *t, struct attempt *a)
 {
 	struct attempts *all = attempts_of(t);
 
@@ -52,7 +52,7 @@ struct attempt *attempts_remember(struct tree *t, uint64_t id, uint64_t token)
 	if (a != NULL && a->token == token)
 		return a;
 	if (a != NULL)
-		forget(t, a);
+		remove_attempt(t, a);
 	a = xcalloc(1, sizeof(*a));
 	a->id = id;
 	a->token = a->first_token = token;
@@ -68,7 +68,7 @@ void attempts_on_change(struct tree *t, const struct ring_change *change)
 
 	if (a != NULL && (change->removed || key->token != a->token ||
 			  !ring_key_is_running(key)))
-		forget(t, a);
+		remove_attempt(t, a);
 }
 
 static bool is_owned(const struct tree *t, const struct ring_key *key)

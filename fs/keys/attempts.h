@@ -13,16 +13,17 @@ struct attempt {
 	UT_hash_handle by_token;
 };
 
-/* Make op fail with ENOENT unless its key is running. A token does not ensure that,
- * because a key that is given back can keep it. No key has this number of submissions,
- * and the ring checks the number only for keys that are not running. */
+/* Make op fail with ENOENT unless its key is running. Checking the token is not
+ * enough, because a key can keep its token when it is given back. The ring compares
+ * n_submissions only for keys that are not running, so an impossible value rejects
+ * exactly those. */
 static inline void attempts_require_running(struct ring_op *op)
 {
 	op->args.n_submissions = UINT64_MAX;
 }
 
-/* Return the entry for an attempt. It replaces that of an earlier attempt of the
- * same key, and is borrowed until the next turn of the loop. */
+/* Find or add the entry for an attempt, replacing any entry for an earlier attempt of
+ * the same key. The pointer is valid until the next loop iteration. */
 struct attempt *attempts_remember(struct tree *t, uint64_t id, uint64_t token);
 /* Return the entry with this token, or NULL. */
 struct attempt *attempts_find_token(const struct tree *t, uint64_t token);
@@ -38,7 +39,7 @@ uint64_t attempts_first_token_of(const struct tree *t,
 bool attempts_put_path(const struct tree *t, const struct ring_key *key,
 		       struct text *out);
 
-/* For struct dir. */
+/* Callbacks for the struct dir of .attempts/. */
 void attempts_on_change(struct tree *t, const struct ring_change *change);
 void attempts_init(struct tree *t);
 void attempts_finish(struct tree *t);

@@ -34,7 +34,8 @@ bool attributes_is_typo(const char *word)
 
 /* ---- Reading ---- */
 
-/* These return whether there is a value. */
+/* The put_*() functions append a value to out. Those that return bool return false if
+ * the attribute has no value. */
 static bool put_string(struct text *out, const char *s)
 {
 	if (s != NULL)
@@ -55,8 +56,8 @@ static bool put_time(struct text *out, const char *prefix, uint64_t us)
 	return true;
 }
 
-static bool put_after(const struct tree *t, const struct ring_key *key,
-		      struct text *out)
+static bool put_dependencies(const struct tree *t, const struct ring_key *key,
+			     struct text *out)
 {
 	struct ring_after after[RING_AFTER_MAX];
 	size_t n = key->extra != NULL ? ring_key_after(t->ring, key, after) : 0;
@@ -81,8 +82,8 @@ static bool put_after(const struct tree *t, const struct ring_key *key,
 	return n > 0;
 }
 
-static bool put_hold(const struct tree *t, const struct ring_key *key,
-		     struct text *out)
+static bool put_group_hold(const struct tree *t, const struct ring_key *key,
+			   struct text *out)
 {
 	const struct ring_key *ahead = NULL;
 	enum ring_hold hold = ring_key_hold(t->ring, key, &ahead);
@@ -120,8 +121,8 @@ static void put_field(struct text *out, const char *s, char end)
 	text_add(out, &end, 1);
 }
 
-static void put_event(const struct tree *t, const struct ring_attempt *a,
-		      const char *outcome, struct text *out)
+static void put_history_line(const struct tree *t, const struct ring_attempt *a,
+			     const char *outcome, struct text *out)
 {
 	text_printf(out, "%u\t", a->number);
 	put_field(out, tree_node_name(t, a->node), '\t');
@@ -133,7 +134,8 @@ static void put_event(const struct tree *t, const struct ring_attempt *a,
 	put_field(out, a->why, '\n');
 }
 
-/* A restarting key of a queue is shown as still held: only its worker can take it. */
+/* While the holder's daemon restarts, a queue's key is shown as still held, because
+ * only its previous worker can take it. */
 static enum ring_state shown_state(const struct tree *t,
 				   const struct ring_key *key)
 {
@@ -159,25 +161,26 @@ static bool put_history(const struct tree *t, const struct ring_key *key,
 				       .number = ring_key_attempt(key),
 				       .node = key->holder};
 
-	/* The log has ended that attempt, but its command may go on. */
-	bool goes_on = ring_is_restarting(t->ring, key) && n > 0 &&
-		       events[n - 1].outcome == RING_OUTCOME_STOPPED;
+	/* The log records a restart as the end of the attempt, but the command may
+	 * still be running. */
+	bool may_still_run = ring_is_restarting(t->ring, key) && n > 0 &&
+			     events[n - 1].outcome == RING_OUTCOME_STOPPED;
 
-	if (goes_on) {
+	if (may_still_run) {
 		running = events[--n];
 		running.ended_us = 0;
 	}
-	put_event(t, &made, "submitted", out);
+	put_history_line(t, &made, "submitted", out);
 	for (size_t i = 0; i < n; i++)
-		put_event(t, &events[i], ring_outcome_name(events[i].outcome),
-			  out);
-	if (ring_key_is_running(key) || goes_on)
-		put_event(t, &running, "running", out);
+		put_history_line(t, &events[i],
+				 ring_outcome_name(events[i].outcome), out);
+	if (ring_key_is_running(key) || may_still_run)
+		put_history_line(t, &running, "running", out);
 	return true;
 }
 
-/* Only the holder knows its processes. A key that was dispatched has a worker, even
- * before that has begun. */
+/* This attribute exists only on the holder, because other nodes cannot see its
+ * processes. A dispatched key counts as attended even before its worker starts. */
 static bool put_unattended(struct tree *t, const struct ring_key *key,
 			   struct text *out)
 {
@@ -186,8 +189,8 @@ static bool put_unattended(struct tree *t, const struct ring_key *key,
 				       !tree_has_worker(t, key));
 }
 
-static bool put(struct tree *t, const struct ring_key *key,
-		enum attribute_id which, struct text *out)
+static bool put_attribute(struct tree *t, const struct ring_key *key,
+			  enum attribute_id which, struct text *out)
 {
 	static const struct ring_extra none;
 	const struct ring_extra *extra =
@@ -235,7 +238,7 @@ static bool put(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_GROUP:
 		return put_string(out, key->group);
 	case ATTRIBUTE_HOLD:
-		return put_hold(t, key, out);
+		return put_group_hold(t, key, out);
 	case ATTRIBUTE_OBSTACLE:
 		return put_obstacle(t, key, out);
 	case ATTRIBUTE_AGAIN:
@@ -268,7 +271,7 @@ static bool put(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_ITEM:
 		return put_string(out, extra->item);
 	case ATTRIBUTE_AFTER:
-		return put_after(t, key, out);
+		return put_dependencies(t, key, out);
 	case ATTRIBUTE_FINGERPRINT:
 		return put_string(out, ring_rare(extra)->fingerprint);
 	case ATTRIBUTE_STDERR:
@@ -295,7 +298,7 @@ static void put_line(struct tree *t, const struct ring_key *key,
 	size_t len = out->len;
 
 	text_printf(out, "%s ", attribute_table[which].name);
-	if (put(t, key, which, out))
+	if (put_attribute(t, key, which, out))
 		text_puts(out, "\n");
 	else
 		out->len = len;
@@ -325,7 +328,7 @@ int attributes_get(struct tree *t, uint64_t id, const char *name,
 							      : -ENOENT;
 	if (is_all)
 		put_all(t, key, out);
-	return is_all || put(t, key, which->id, out) ? 0 : -ENODATA;
+	return is_all || put_attribute(t, key, which->id, out) ? 0 : -ENODATA;
 }
 
 /* ---- Setting ---- */
@@ -343,8 +346,9 @@ static bool is_dependency(struct span s)
 	       (n + 1 == s.len || name_is_good(slash + 1, s.len - n - 1));
 }
 
-/* To wait for a key of another queue is to learn what becomes of it. */
-static bool may_await(const struct call *c, struct span dependency)
+/* A dependency reveals the outcome of the other key, so one in a private queue
+ * requires read permission for that queue. */
+static bool may_depend_on(const struct call *c, struct span dependency)
 {
 	const char *slash = memchr(dependency.at, '/', dependency.len);
 
@@ -360,9 +364,10 @@ static bool may_await(const struct call *c, struct span dependency)
 		permit_queue(c->req, q->id, PERMIT_READ) == 0);
 }
 
-/* The dependencies are lines, or end with a NUL if value has one. */
-static int parse_after(struct attributes *a, const struct call *c,
-		       struct span value)
+/* Dependencies are separated by NULs if value contains one, and otherwise by
+ * newlines. */
+static int parse_dependencies(struct attributes *a, const struct call *c,
+			      struct span value)
 {
 	char sep = value.len > 0 && memchr(value.at, '\0', value.len) ? '\0'
 								      : '\n';
@@ -376,7 +381,7 @@ static int parse_after(struct attributes *a, const struct call *c,
 						     : value.len};
 
 		rc = is_dependency(one) ? 0 : -EINVAL;
-		if (rc == 0 && !may_await(c, one))
+		if (rc == 0 && !may_depend_on(c, one))
 			rc = -EPERM;
 		text_add(&a->after, one.at, one.len);
 		text_add(&a->after, "", 1);
@@ -406,9 +411,9 @@ static int parse_item(struct attributes *a, struct span value)
 	return 0;
 }
 
-/* Like attribute_parse(), but a gets a copy of a name. */
-static int keep(struct attributes *a, const struct attribute *which,
-		struct span value)
+/* Like attribute_parse(), but copy a string value into a instead of borrowing it. */
+static int parse_and_copy(struct attributes *a, const struct attribute *which,
+			  struct span value)
 {
 	struct ring_args args = a->args;
 	char why[GOSSIP_ERRMSG_SIZE];
@@ -435,7 +440,7 @@ int attributes_parse(struct attributes *a, const struct attributes_key *key,
 	if (which == NULL)
 		return -EOPNOTSUPP;
 	if (which->id == ATTRIBUTE_AFTER)
-		return parse_after(a, key->call, text);
+		return parse_dependencies(a, key->call, text);
 	if (which->id == ATTRIBUTE_ITEM)
 		return parse_item(a, text);
 	if (which->kind == KIND_NONE ||
@@ -444,7 +449,7 @@ int attributes_parse(struct attributes *a, const struct attributes_key *key,
 	if (which->level > RING_QUEUES_LEVEL &&
 	    which->level > ring_level(key->call->tree->ring))
 		return -EPROTONOSUPPORT;
-	return keep(a, which, text);
+	return parse_and_copy(a, which, text);
 }
 
 void attributes_lend(const struct attributes *a, struct ring_args *args)
@@ -467,14 +472,14 @@ void attributes_finish(struct attributes *a)
 {
 	for (const struct attribute *g = NULL; (g = attribute_next_given(g));)
 		if (g->kind == KIND_NAME)
-			keep(a, g, (struct span){0});
+			parse_and_copy(a, g, (struct span){0});
 	text_finish(&a->after);
 	text_finish(&a->item);
 	*a = (struct attributes){0};
 }
 
-/* Those that ringfs 1.1.0 has come first, in fixed places. The later ones are
- * fields with their texts, whose tags are their bits in `sets`. */
+/* The attributes of ringfs 1.1.0 come first, in a fixed order. Newer ones follow as
+ * tagged text fields. An attribute's tag is its bit in `sets`. */
 void attributes_save(const struct tree *t, const struct attributes *a,
 		     struct buf *out)
 {
@@ -516,7 +521,7 @@ void attributes_load(const struct tree *t, struct attributes *a,
 		for (const struct attribute *g = NULL;
 		     (g = attribute_next_given(g));)
 			if (g->sets == f.tag)
-				in->bad |= keep(a, g, value) != 0;
+				in->bad |= parse_and_copy(a, g, value) != 0;
 	}
 }
 

@@ -12,20 +12,21 @@
 /* Return the part of name after ATTRIBUTE_PREFIX, or "" without that prefix. */
 const char *attributes_word(const char *name);
 
-/* Return whether word, from attributes_word(), is meant for us but names no
- * attribute. */
+/* Return whether word, a result of attributes_word(), had ATTRIBUTE_PREFIX but is not
+ * a known attribute. */
 bool attributes_is_typo(const char *word);
 
-/* For struct files. Setting one replies: 0; EOPNOTSUPP, EINVAL, E2BIG, and the
- * errors of RING_SET. */
+/* Callbacks for struct files. attributes_set() replies with 0, or with an error of
+ * attributes_parse() or RING_SET. */
 extern const char *const attributes_names[];
 int attributes_get(struct tree *t, uint64_t id, const char *name,
 		   struct text *out);
 void attributes_set(struct call *c, const char *value, size_t len);
-void attributes_remove(struct call *c); /* a time or a name can be removed */
+/* Only attributes of KIND_TIME or KIND_NAME can be removed. */
+void attributes_remove(struct call *c);
 
-/* The attributes that a user has set, before the ring has them. Start from {0};
- * attributes_finish() releases them. */
+/* Attributes that a user has set, but that are not committed yet. Initialize with
+ * {0}, and free with attributes_finish(). */
 struct attributes {
 	uint8_t sets;		 /* enum ring_attribute */
 	struct ring_args args;	 /* GIVEN rows of fs/text/attribute.h */
@@ -33,17 +34,20 @@ struct attributes {
 	size_t n_after;
 };
 
-/* The target key, which may not exist yet, and the request that sets them. */
+/* The request that sets an attribute, and the queue of its key. The key may not exist
+ * yet. */
 struct attributes_key {
 	const struct call *call;
 	uint32_t queue;
 };
 
-/* Set the attribute word of key. An `after` is added to those that a
- * has. 0; otherwise a is unchanged: -EOPNOTSUPP, there is no such attribute;
- * -EINVAL; -E2BIG, the item is too long,
- * or the dependencies are too many; -EPERM, one is in a private queue;
- * -EPROTONOSUPPORT, the feature level is too low. */
+/* Parse value as the attribute named word, and store it in a. Dependencies (`after`)
+ * are appended to the existing ones.
+ *
+ * Returns 0, or leaves a unchanged and returns -EOPNOTSUPP if the attribute is
+ * unknown or cannot be set on this key; -EINVAL; -E2BIG if the item is too long or
+ * there are too many dependencies; -EPERM if a dependency is in a queue that the
+ * caller may not read; or -EPROTONOSUPPORT if the feature level is too low. */
 int attributes_parse(struct attributes *a, const struct attributes_key *key,
 		     const char *word, const char *value, size_t len);
 

@@ -13,7 +13,7 @@ extern const struct dir dir_keys, dir_owned, dir_recover, dir_release,
 /* Return whether a process works on a key that this node holds, as far as the
  * locks on its files tell. */
 bool tree_has_workers(const struct tree *t);
-/* The same for one key. */
+/* Like tree_has_workers(), but for one key. */
 bool tree_has_worker(struct tree *t, const struct ring_key *key);
 
 #endif

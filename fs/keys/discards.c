@@ -26,7 +26,7 @@ struct discards {
 	uint64_t due_ms;
 };
 
-static char *describe(const struct call *c)
+static char *describe_discard(const struct call *c)
 {
 	const char *queue = tree_queue_name(c->tree, c->queue);
 	char program[PROC_NAME_SIZE];
@@ -44,11 +44,11 @@ static char *describe(const struct call *c)
 	return quoted;
 }
 
-static struct tally tally_of(const struct call *c, enum discards_kind kind)
+static struct tally new_tally(const struct call *c, enum discards_kind kind)
 {
 	const char *queue = tree_private_queue(c->tree, c->queue);
 
-	return (struct tally){c->uid, kind, 1, describe(c),
+	return (struct tally){c->uid, kind, 1, describe_discard(c),
 			      queue != NULL ? xstrdup(queue) : NULL};
 }
 
@@ -66,7 +66,7 @@ void discards_add(const struct call *c, enum discards_kind kind)
 			return;
 		}
 	if (d->n_users < USERS_MAX)
-		d->users[d->n_users++] = tally_of(c, kind);
+		d->users[d->n_users++] = new_tally(c, kind);
 	else if (kind != DISCARDS_RENAMED)
 		d->n_other_keys++;
 	discards_tick(c->tree, boot_ms());

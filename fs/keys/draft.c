@@ -46,20 +46,20 @@
 
 #include <utlist.h>
 
-/* The kernel locks the directory for each create, so many producers arrive one by
- * one, and each commit takes processor time from those that are still queued. So
- * requests are corked: the more producers there are, the longer. */
-#define CROWD		 4 /* with more requests in flight, more are expected */
-#define CORK_MS		 2 /* if more are expected */
-#define PRODUCERS_PER_MS 10 /* of corking */
+/* The kernel serializes the creates in a directory, and each commit takes CPU time
+ * from the producers that are still waiting. Requests are therefore corked: delayed,
+ * so that several share a commit. The delay grows with the number of producers. */
+#define BUSY_REQUESTS	 4  /* with more in flight, expect further requests */
+#define CORK_MS		 2  /* the delay if further requests are expected */
+#define PRODUCERS_PER_MS 10 /* producers that add 1 ms of delay */
 #define CORK_MAX_MS	 5
-#define INSPECT_MS	 2 /* for which closes are gathered: see flush() */
+#define INSPECT_MS	 2 /* how long flush() collects closes */
 #define BUSY_MS		 100 /* a busy producer sends its next file within this time */
 
-/* A call that waits for the ring. */
+/* A FUSE request that waits for a commit. */
 struct waiter {
 	struct call *call;
-	bool brings_data; /* the submission is incomplete without it */
+	bool carries_data; /* the submission is incomplete without it */
 	struct waiter *next;
 };
 
@@ -72,26 +72,31 @@ struct draft_name {
 struct draft {
 	struct tree *tree;
 	uint64_t id;
-	struct draft_name is;
-	struct handle *handle; /* its text is the note; NULL: closed */
+	struct draft_name path;
+	/* The open file, whose text is the note, or NULL after the final close. */
+	struct handle *handle;
 	uid_t uid;
 	gid_t gid;
 	pid_t tid; /* of its creator */
 	struct producers producers;
-	struct attributes attributes; /* those that were not sent yet */
+	struct attributes attributes; /* not sent to the ring yet */
 
 	uint64_t key_id;      /* 0: the ring has no key yet */
 	uint64_t n_producers; /* see count_producers() */
 	bool is_scanned;      /* see find_scanned() */
 	bool is_partial;
-	bool is_in_series; /* it came before the last file's key was offered */
-	bool is_dirty;	   /* the note or is_partial was not sent yet */
-	bool is_torn;	   /* the last call that brought data was interrupted */
-	int error;	   /* why it will be withdrawn; all later calls fail */
+	/* The file was first sent while a background operation, typically the offer
+	 * of the previous file's key, was pending. */
+	bool is_in_series;
+	bool is_dirty; /* the note or is_partial was not sent yet */
+	/* The last request that carried data was interrupted. */
+	bool is_torn;
+	/* If not 0, later calls fail with this error and the key is withdrawn. */
+	int error;
 
-	bool is_asked;		/* a request is under way */
-	struct waiter *sent;	/* for that one */
-	struct waiter *waiting; /* for the next one */
+	bool is_in_flight;	/* a ring request is pending */
+	struct waiter *sent;	/* waiters for the pending request */
+	struct waiter *waiting; /* waiters for the next request */
 	struct ring_op ops[2];
 	struct ring_request request;
 	UT_hash_handle hh, by_name;
@@ -99,10 +104,10 @@ struct draft {
 
 struct drafts {
 	struct draft *by_id, *by_name;
-	size_t n_asked;	     /* of them, with a request under way */
+	size_t n_in_flight;  /* drafts with a pending request */
 	uint64_t n_files;    /* sent so far */
 	struct buf closing;  /* a struct closer for each gathered close */
-	uint64_t inspect_ms; /* when they will be */
+	uint64_t inspect_ms; /* when to inspect those closes */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
@@ -121,7 +126,8 @@ static uint8_t cork_ms(const struct draft *d, bool expects_more)
 }
 
 /* Record a new file of the thread tid, and estimate the number of busy producers.
- * They take turns, so it is the number of files since this thread's last one. */
+ * Producers alternate, so the estimate is the number of files sent since this
+ * thread's previous one. */
 static uint64_t count_producers(struct tree *t, pid_t tid)
 {
 	struct caller *caller = caller_of(t, tid);
@@ -135,7 +141,7 @@ static uint64_t count_producers(struct tree *t, pid_t tid)
 	return n;
 }
 
-static struct draft *find(const struct tree *t, uint64_t id)
+static struct draft *find_draft(const struct tree *t, uint64_t id)
 {
 	struct draft *d = NULL;
 
@@ -143,44 +149,44 @@ static struct draft *find(const struct tree *t, uint64_t id)
 	return d;
 }
 
-static struct draft_name name_in(uint32_t queue, const char *name)
+static struct draft_name make_draft_name(uint32_t queue, const char *name)
 {
-	struct draft_name is = {.queue = queue};
+	struct draft_name path = {.queue = queue};
 
-	memcpy(is.name, name, strnlen(name, RING_NAME_MAX));
-	return is;
+	memcpy(path.name, name, strnlen(name, RING_NAME_MAX));
+	return path;
 }
 
-static struct draft *add(struct tree *t, struct handle *h, uint32_t queue,
-			 const char *name)
+static struct draft *add_draft(struct tree *t, struct handle *h, uint32_t queue,
+			       const char *name)
 {
 	struct draft *d = xcalloc(1, sizeof(*d));
 
 	d->tree = t;
 	d->id = h->id;
-	d->is = name_in(queue, name);
+	d->path = make_draft_name(queue, name);
 	d->handle = h;
 	d->uid = h->uid;
 	h->data = d;
 	HASH_ADD(hh, drafts_of(t)->by_id, id, sizeof(d->id), d);
-	HASH_ADD(by_name, drafts_of(t)->by_name, is, sizeof(d->is), d);
+	HASH_ADD(by_name, drafts_of(t)->by_name, path, sizeof(d->path), d);
 	return d;
 }
 
-static bool is_whole(const struct draft *d)
+static bool is_intact(const struct draft *d)
 {
 	return d->error == 0 && !d->is_torn && !d->producers.lacks_note;
 }
 
 /* Offer or withdraw the key, and release d. */
-static void end(struct draft *d)
+static void end_draft(struct draft *d)
 {
 	struct tree *t = d->tree;
 	const struct ring_op op = {
-		.type = is_whole(d) ? producers_verdict(&d->producers,
-							ring_level(t->ring))
-				    : RING_FINISH,
-		.name = d->is.name,
+		.type = is_intact(d) ? producers_verdict(&d->producers,
+							 ring_level(t->ring))
+				     : RING_FINISH,
+		.name = d->path.name,
 		.id = d->key_id,
 		.as_owner = true,
 		.args.is_producer = 1,
@@ -188,7 +194,7 @@ static void end(struct draft *d)
 
 	if (d->key_id != 0 && !t->draining) {
 		errand_run_corked(t, &op, cork_ms(d, d->is_in_series));
-		if (is_whole(d))
+		if (is_intact(d))
 			maker_close(t, maker_add(t, d->key_id, d->tid));
 	}
 	HASH_DELETE(hh, drafts_of(t)->by_id, d);
@@ -198,11 +204,11 @@ static void end(struct draft *d)
 
 /* ---- Committing ---- */
 
-static void answer(struct draft *d, struct waiter *w, int rc)
+static void reply_to_waiters(struct draft *d, struct waiter *w, int rc)
 {
 	for (struct waiter *next = NULL; w != NULL; w = next) {
 		next = w->next;
-		if (w->brings_data)
+		if (w->carries_data)
 			d->is_torn = w->call->req == NULL;
 		call_go_on(w->call);
 		call_reply(w->call, rc);
@@ -210,17 +216,17 @@ static void answer(struct draft *d, struct waiter *w, int rc)
 	}
 }
 
-static void on_answer(struct ring_request *request);
+static void on_committed(struct ring_request *request);
 
-static bool has_news(const struct draft *d)
+static bool has_unsent_changes(const struct draft *d)
 {
 	return d->is_dirty || (d->key_id != 0 && d->attributes.sets != 0);
 }
 
-static void send_news(struct draft *d)
+static void send_changes(struct draft *d)
 {
 	const struct ring_op about = {
-		.name = d->is.name,
+		.name = d->path.name,
 		.id = d->key_id,
 		.uid = d->uid,
 		.gid = d->gid,
@@ -239,7 +245,7 @@ static void send_news(struct draft *d)
 	if (d->key_id == 0) {
 		d->n_producers = count_producers(d->tree, d->tid);
 		d->is_in_series = d->tree->errands != NULL;
-		op->args.queue = d->is.queue;
+		op->args.queue = d->path.queue;
 		attributes_lend(&d->attributes, &op->args);
 		op->args.sets = attributes_resets(d->tree, &d->attributes);
 		op->args.is_complete = op->args.is_again && !d->is_partial;
@@ -252,14 +258,16 @@ static void send_news(struct draft *d)
 	}
 	d->request = (struct ring_request){.ops = d->ops,
 					   .n_ops = (size_t)(op - d->ops) + 1,
-					   .cb = on_answer,
+					   .cb = on_committed,
 					   .data = d};
-	d->request.cork_ms = cork_ms(d, ++drafts_of(d->tree)->n_asked > CROWD);
+	d->request.cork_ms =
+		cork_ms(d, ++drafts_of(d->tree)->n_in_flight > BUSY_REQUESTS);
 	ring_submit(d->tree->ring, boot_ms(), &d->request);
-	if (d->key_id != 0 || !op->args.is_again) /* else they may be needed */
+	/* A resubmission keeps its attributes, to send them again at the close. */
+	if (d->key_id != 0 || !op->args.is_again)
 		attributes_finish(&d->attributes);
 	d->is_dirty = false;
-	d->is_asked = true;
+	d->is_in_flight = true;
 	d->sent = d->waiting;
 	d->waiting = NULL;
 }
@@ -274,17 +282,17 @@ static void set_key(struct draft *d, uint64_t id)
 
 /* Log the failure, because there may be no caller to report it to. The request
  * is not retried, because its note could then overwrite a newer one. */
-static void warn_unless_repeated(const struct draft *d, int rc)
+static void warn_if_resubmit_failed(const struct draft *d, int rc)
 {
 	if (rc != 0)
 		log_warning_in(
-			tree_private_queue(d->tree, d->is.queue), rc,
+			tree_private_queue(d->tree, d->path.queue), rc,
 			"a file in submit/ was closed, but resubmitting its "
 			"key failed, so the key may not run again: %s",
-			d->is.name);
+			d->path.name);
 }
 
-static void on_answer(struct ring_request *request)
+static void on_committed(struct ring_request *request)
 {
 	struct draft *d = request->data;
 	struct waiter *sent = d->sent;
@@ -296,7 +304,7 @@ static void on_answer(struct ring_request *request)
 	if (rc == -EALREADY)
 		rc = 0;
 	else if (d->ops[0].args.is_complete)
-		warn_unless_repeated(d, rc);
+		warn_if_resubmit_failed(d, rc);
 	else if (d->key_id == 0 && rc == 0)
 		set_key(d, d->ops[0].got_id);
 	else if (d->key_id != 0 && rc == -ENOENT)
@@ -304,60 +312,61 @@ static void on_answer(struct ring_request *request)
 	/* A close that only confirms the note must not withdraw the key if it
 	 * fails: bash has reported success by then. So the key may still run. */
 	for (const struct waiter *w = sent; w != NULL; w = w->next)
-		is_needed |= w->brings_data;
+		is_needed |= w->carries_data;
 	if (is_needed && d->error == 0)
 		d->error = rc;
 	if (d->error == 0)
 		rc = call_in_doubt(rc);
-	d->is_dirty |= rc != 0; /* the next close asks again */
-	d->is_asked = false;
-	drafts_of(d->tree)->n_asked--;
+	d->is_dirty |= rc != 0; /* the next close retries */
+	d->is_in_flight = false;
+	drafts_of(d->tree)->n_in_flight--;
 	d->sent = NULL;
-	answer(d, sent, rc);
-	if (d->waiting != NULL && d->error == 0 && has_news(d) &&
+	reply_to_waiters(d, sent, rc);
+	if (d->waiting != NULL && d->error == 0 && has_unsent_changes(d) &&
 	    d->handle != NULL && !d->tree->draining) {
-		send_news(d);
+		send_changes(d);
 		return;
 	}
-	answer(d, d->waiting, d->error != 0 ? d->error : rc);
+	reply_to_waiters(d, d->waiting, d->error != 0 ? d->error : rc);
 	d->waiting = NULL;
 	if (d->handle == NULL)
-		end(d);
+		end_draft(d);
 }
 
-/* The caller was interrupted. The request goes on. */
-static void on_left(void *data)
+/* The ring request continues even though its caller was interrupted. */
+static void on_interrupted(void *data)
 {
 	(void)data;
 }
 
 /* Reply to c once everything in d is committed. */
-static void commit(struct draft *d, struct call *c, bool brings_data)
+static void commit_and_reply(struct draft *d, struct call *c, bool carries_data)
 {
-	if (d->error != 0 || (!d->is_asked && !has_news(d))) {
+	if (d->error != 0 || (!d->is_in_flight && !has_unsent_changes(d))) {
 		call_reply(c, d->error);
 		return;
 	}
 	if (c->tree->draining) {
-		bool may_run = !brings_data && (d->key_id != 0 || d->is_asked);
+		bool may_run =
+			!carries_data && (d->key_id != 0 || d->is_in_flight);
 
 		call_reply(c, may_run ? -ETIMEDOUT : -EROFS);
 		return;
 	}
 	struct waiter *w = xcalloc(1, sizeof(*w));
 
-	*w = (struct waiter){.call = c, .brings_data = brings_data};
+	*w = (struct waiter){.call = c, .carries_data = carries_data};
 	LL_APPEND(d->waiting, w);
-	if (!d->is_asked)
-		send_news(d);
-	call_wait(c, on_left, d);
+	if (!d->is_in_flight)
+		send_changes(d);
+	call_wait(c, on_interrupted, d);
 }
 
 static bool is_busy(const struct tree *t)
 {
 	const struct draft *d = drafts_of(t)->by_id;
 
-	while (d != NULL && !d->is_asked)
+	while (d != NULL && !d->is_in_flight)
 		d = d->hh.next;
 	return d != NULL || drafts_of(t)->closing.len > 0;
 }
@@ -371,20 +380,21 @@ bool draft_may_repeat(const struct tree *t, uint32_t queue)
 	return q != NULL && q->policy[RING_POLICY_AGAIN] != 0;
 }
 
-static bool is_again(const struct call *c)
+static bool allows_resubmission(const struct call *c)
 {
 	return draft_may_repeat(c->tree, c->queue) && !(c->fi.flags & O_EXCL);
 }
 
-/* Return why the ring would refuse a new key, as far as this node knows. */
-static int refusal(const struct call *c)
+/* Return the error with which the ring would refuse the new key, judging by this
+ * node's state, or 0. */
+static int check_create(const struct call *c)
 {
 	struct ring_status status;
 
 	if (tree_queue_name(c->tree, c->queue) == NULL)
 		return -ENOENT;
 	if (ring_find_in(c->tree->ring, c->queue, c->name) != NULL &&
-	    !is_again(c))
+	    !allows_resubmission(c))
 		return -EEXIST;
 	ring_status(c->tree->ring, &status);
 	if (status.health == RING_READY ||
@@ -397,7 +407,7 @@ static int refusal(const struct call *c)
 
 void draft_create(struct call *c)
 {
-	int rc = refusal(c);
+	int rc = check_create(c);
 
 	caller_of(c->tree, c->pid)->reopens_draft = false;
 	if (rc == 0) {
@@ -405,11 +415,12 @@ void draft_create(struct call *c)
 		c->dir = &dir_draft;
 		c->files = c->handle->files = dir_draft.files;
 		c->id = c->handle->id = ++c->tree->last_serial;
-		struct draft *d = add(c->tree, c->handle, c->queue, c->name);
+		struct draft *d =
+			add_draft(c->tree, c->handle, c->queue, c->name);
 
 		d->gid = c->gid;
 		d->tid = c->pid;
-		if (is_again(c))
+		if (allows_resubmission(c))
 			attributes_parse(&d->attributes,
 					 &(struct attributes_key){c, c->queue},
 					 "again", "1", 1);
@@ -419,19 +430,22 @@ void draft_create(struct call *c)
 	call_reply(c, rc);
 }
 
-/* A virus scanner may look up a new file while its creator waits for the verdict. Some
- * kernels keep the directory locked meanwhile. After ENOENT they would repeat the
- * lookup under that lock, and deadlock. So even with `again`, a draft has its name
- * from the scanner's open until the first write. */
+/* Return the newest draft of this name that a virus scanner has opened and that is
+ * still unwritten, or NULL.
+ *
+ * A scanner may look up a new file while the creator waits for the scan. Some kernels
+ * keep the directory locked meanwhile. After ENOENT they would repeat the lookup
+ * under that lock, and deadlock. So lookups must find such a draft even with the
+ * policy `again`, which normally hides drafts. */
 static const struct draft *find_scanned(const struct tree *t,
-					const struct draft_name *is)
+					const struct draft_name *path)
 {
 	const struct draft *newest = NULL;
 
 	for (const struct draft *d = drafts_of(t)->by_name; d != NULL;
 	     d = d->by_name.next)
 		if (d->is_scanned && !d->producers.is_written &&
-		    memcmp(&d->is, is, sizeof(*is)) == 0)
+		    memcmp(&d->path, path, sizeof(*path)) == 0)
 			newest = d;
 	return newest;
 }
@@ -439,14 +453,14 @@ static const struct draft *find_scanned(const struct tree *t,
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid)
 {
-	struct draft_name is = name_in(at->queue, name);
+	struct draft_name path = make_draft_name(at->queue, name);
 	const struct draft *d = NULL;
 
-	HASH_FIND(by_name, drafts_of(t)->by_name, &is, sizeof(is), d);
+	HASH_FIND(by_name, drafts_of(t)->by_name, &path, sizeof(path), d);
 	if (d != NULL && draft_may_repeat(t, at->queue))
 		d = tid == 0 || caller_of(t, tid)->reopens_draft
 			    ? NULL
-			    : find_scanned(t, &is);
+			    : find_scanned(t, &path);
 	return d != NULL ? tree_ino_of(TREE_DRAFT, d->id) : 0;
 }
 
@@ -454,7 +468,7 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 
 static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
-	const struct draft *d = find(t, id);
+	const struct draft *d = find_draft(t, id);
 
 	if (d == NULL || d->handle == NULL)
 		return -ENOENT;
@@ -475,11 +489,12 @@ static int open_copy(struct call *c, const struct draft *d)
 	return handle_charge(c->tree, c->handle, c->handle->text.len);
 }
 
-/* The kernel may have cached the name of an earlier draft. ESTALE makes it
- * repeat the lookup, but only once, so this thread must not find a scanned draft then. */
-static void open_again(struct call *c)
+/* A writer can get here through the cached name of an earlier draft. ESTALE makes the
+ * kernel repeat the lookup, but only once, so reopens_draft hides scanned drafts from
+ * that lookup. */
+static void open_existing(struct call *c)
 {
-	struct draft *d = find(c->tree, c->id);
+	struct draft *d = find_draft(c->tree, c->id);
 	bool is_reader = (c->fi.flags & O_ACCMODE) == O_RDONLY;
 
 	if (!is_reader)
@@ -489,14 +504,14 @@ static void open_again(struct call *c)
 	if (is_reader)
 		call_reply(c,
 			   c->fi.flags & O_TRUNC ? -ENOENT : open_copy(c, d));
-	else if (d == NULL || draft_may_repeat(c->tree, d->is.queue))
+	else if (d == NULL || draft_may_repeat(c->tree, d->path.queue))
 		call_reply(c, -ESTALE);
 	else
 		call_reply(c, -EEXIST);
 }
 
-/* Truncate the note, or extend it with zeros. A refusal is kept in d. */
-static void resize(struct draft *d, uint64_t len)
+/* Truncate the note, or extend it with zeros. A failure is stored in d->error. */
+static void resize_note(struct draft *d, uint64_t len)
 {
 	size_t old_len = d->handle->text.len;
 
@@ -512,31 +527,31 @@ static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
 	struct text *note = &c->handle->text;
 
 	if ((uint64_t)off + n > note->len)
-		resize(d, (uint64_t)off + n);
+		resize_note(d, (uint64_t)off + n);
 	if (d->error == 0 && n > 0) {
 		memcpy(note->base + off, bytes, n);
 		d->is_dirty = d->is_partial = true;
 		producers_write(&d->producers, c->pid);
 	}
-	commit(d, c, true);
+	commit_and_reply(d, c, true);
 }
 
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
-	struct draft *d = find(c->tree, c->id);
+	struct draft *d = find_draft(c->tree, c->id);
 
 	if (d == NULL || d->handle == NULL) {
 		call_reply(c, -ESTALE);
 	} else if (to_set & FUSE_SET_ATTR_SIZE && c->handle != NULL) {
-		resize(d, (uint64_t)st->st_size);
-		commit(d, c, true);
+		resize_note(d, (uint64_t)st->st_size);
+		commit_and_reply(d, c, true);
 	} else if (!(to_set & (FUSE_SET_ATTR_SIZE | KEYFILE_TIMES))) {
 		call_reply(c, 0);
 	} else if (to_set & FUSE_SET_ATTR_SIZE || c->pid != d->tid) {
 		call_reply(c,
-			   -EEXIST); /* a second touch has not submitted it */
+			   -EEXIST); /* only the creator's touch may succeed */
 	} else {
-		commit(d, c, false);
+		commit_and_reply(d, c, false);
 	}
 }
 
@@ -561,7 +576,7 @@ static void on_closed(struct call *c, const struct closer *closer)
 	else if (how == CLOSING_REDIRECTS)
 		call_reply(c, d->error);
 	else
-		commit(d, c, false);
+		commit_and_reply(d, c, false);
 }
 
 static void inspect_closes(struct tree *t)
@@ -575,14 +590,14 @@ static void inspect_closes(struct tree *t)
 	free(closing.base);
 }
 
-/* If many threads of one process produce, each close would scan the descriptors of
- * all the others. Their closes are gathered, so that one scan serves them all. */
+/* Each close scans the descriptors of its process, which is slow if many of its
+ * threads are producers. Their closes are collected, and share one scan. */
 static void flush(struct call *c)
 {
 	const struct draft *d = c->handle->data;
 	struct drafts *all = drafts_of(c->tree);
 	bool is_thread = c->pid == d->tid && c->pid != d->producers.all[0];
-	struct closer closer = producers_ask(&d->producers, c, d->is.name,
+	struct closer closer = producers_ask(&d->producers, c, d->path.name,
 					     tree_number_of(&dir_draft, d->id));
 
 	closer.done = on_closed;
@@ -615,7 +630,7 @@ static int sync_note(struct tree *t, struct handle *h)
 static int get_xattr(struct tree *t, uint64_t id, const char *name,
 		     struct text *out)
 {
-	const struct draft *d = find(t, id);
+	const struct draft *d = find_draft(t, id);
 
 	return d != NULL && d->key_id != 0
 		       ? attributes_get(t, d->key_id, name, out)
@@ -624,7 +639,7 @@ static int get_xattr(struct tree *t, uint64_t id, const char *name,
 
 static void set_xattr(struct call *c, const char *value, size_t len)
 {
-	struct draft *d = find(c->tree, c->id);
+	struct draft *d = find_draft(c->tree, c->id);
 
 	if (d == NULL || d->handle == NULL) {
 		call_reply(c, -ESTALE);
@@ -632,17 +647,19 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	}
 	const char *word = attributes_word(c->name);
 
-	if (strcmp(word, "after") == 0) /* it is replaced, not added to */
+	/* Setting `after` replaces the dependencies instead of appending. */
+	if (strcmp(word, "after") == 0)
 		d->attributes.after.len = d->attributes.n_after = 0;
-	const struct attributes_key key = {c, d->is.queue};
+	const struct attributes_key key = {c, d->path.queue};
 	int rc = attributes_parse(&d->attributes, &key, word, value, len);
 
-	/* The key must not start without an attribute that was meant for it. But
-	 * cp -a also tries those of other programs, and read-only ones. */
+	/* A rejected attribute withdraws the key, which must not run without it.
+	 * Foreign and read-only attributes are exempt, because cp -a tries to copy
+	 * them. */
 	if (d->error == 0 && (rc != -EOPNOTSUPP || attributes_is_typo(word)))
 		d->error = rc;
-	if (rc == 0 && (d->key_id != 0 || d->is_asked))
-		commit(d, c, true);
+	if (rc == 0 && (d->key_id != 0 || d->is_in_flight))
+		commit_and_reply(d, c, true);
 	else
 		call_reply(c, rc != 0 ? rc : d->error);
 }
@@ -650,18 +667,18 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 /* Send a resubmission whose writes were all validated, but whose producers'
  * last close was not identified. If the note may be incomplete, withdraw it
  * instead: parking would change the existing key. */
-static void repeat_late(struct draft *d)
+static void resubmit_at_release(struct draft *d)
 {
 	if (d->key_id != 0 || !d->attributes.args.is_again || !d->is_partial ||
-	    d->is_dirty || d->is_asked || !is_whole(d))
+	    d->is_dirty || d->is_in_flight || !is_intact(d))
 		return;
 	if (d->producers.is_doubtful || d->tree->draining) {
-		warn_unless_repeated(d, -ECANCELED);
+		warn_if_resubmit_failed(d, -ECANCELED);
 		return;
 	}
 	d->is_partial = false;
 	d->is_dirty = true;
-	send_news(d);
+	send_changes(d);
 }
 
 static void release(struct tree *t, struct handle *h)
@@ -670,20 +687,20 @@ static void release(struct tree *t, struct handle *h)
 
 	if (d == NULL) /* a second open, which was refused */
 		return;
-	repeat_late(d);
+	resubmit_at_release(d);
 	d->handle = NULL;
 	HASH_DELETE(by_name, drafts_of(t)->by_name, d);
-	if (!d->is_asked)
-		end(d);
+	if (!d->is_in_flight)
+		end_draft(d);
 }
 
-/* No request is under way now: see is_busy(). */
+/* No request is pending, because is_busy() delays the upgrade until then. */
 static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct draft *d = h->data;
 
-	buf_u32(out, d->is.queue);
-	buf_string(out, d->is.name);
+	buf_u32(out, d->path.queue);
+	buf_string(out, d->path.name);
 	buf_u32(out, d->gid);
 	buf_u32(out, (uint32_t)d->tid);
 	producers_save(&d->producers, out);
@@ -701,7 +718,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 {
 	uint32_t queue = bytes_u32(in);
 	char *name = buf_string_of(in);
-	struct draft *d = add(t, h, queue, name);
+	struct draft *d = add_draft(t, h, queue, name);
 
 	free(name);
 	d->gid = bytes_u32(in);
@@ -729,14 +746,14 @@ static void finish(struct tree *t)
 
 static uint32_t queue_of(struct tree *t, uint64_t id)
 {
-	const struct draft *d = find(t, id);
+	const struct draft *d = find_draft(t, id);
 
-	return d != NULL ? d->is.queue : RING_TOP;
+	return d != NULL ? d->path.queue : RING_TOP;
 }
 
 static const struct files draft_files = {
 	.attr = attr,
-	.open = open_again,
+	.open = open_existing,
 	.write = write_note,
 	.setattr = set_attr,
 	.fsync = sync_note,
@@ -749,7 +766,7 @@ static const struct files draft_files = {
 	.remove_xattr = attributes_remove,
 };
 
-/* In the table only for the node ids of drafts; not shown. */
+/* This directory is never visible. It only provides the node ids of drafts. */
 const struct dir dir_draft = {
 	.which = TREE_DRAFT,
 	.name = "Q/draft",

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What keyfile.c, keyfile_note.c, submission.c and attempt_dir.c share. */
+/* Declarations shared by keyfile.c, keyfile_note.c, submission.c and
+ * attempt_dir.c. */
 #ifndef FS_KEYS_KEYFILE_IMPL_H
 #define FS_KEYS_KEYFILE_IMPL_H
 
@@ -9,7 +10,7 @@
 struct keyfile {
 	uint64_t token;
 	struct maker *maker;	       /* if this handle made the key */
-	struct submission *submission; /* if it did so in submit/ */
+	struct submission *submission; /* if it made the key in submit/ */
 	bool is_torn; /* the last write or truncation has failed */
 	off_t next;   /* where the last read ended */
 
@@ -18,7 +19,8 @@ struct keyfile {
 	uint64_t hash;	 /* of the note after this file's last change */
 	int refusal;	 /* error that restored `old`; later writes fail too */
 
-	/* It was opened with O_TRUNC, and its first write replaces the note. */
+	/* The file was opened with O_TRUNC, which is deferred until its first
+	 * write. */
 	bool truncates_later;
 };
 
@@ -31,10 +33,10 @@ void keyfile_accept_setattr(struct call *c, const struct ring_key *key,
 const struct ring_key *keyfile_key_of(const struct tree *t,
 				      const struct handle *h);
 
-/* Set the name and queue of c, a call about a file, to those of key. */
+/* Copy the name and queue of key to the request c. */
 void keyfile_concern(struct call *c, const struct ring_key *key);
 
-/* Commit the note of key once more as it is, with the flags in c->op. */
+/* Commit the unchanged note of key again, with the flags in c->op. */
 void keyfile_resend(struct call *c, const struct ring_key *key,
 		    void (*done)(struct call *c, int rc));
 

@@ -17,12 +17,14 @@ void keyfile_concern(struct call *c, const struct ring_key *key)
 	c->queue = key->queue;
 }
 
-/* Return the key of an open file, or NULL if that life is over. A key that is
- * being submitted gets a new token when its ring owner changes. */
+/* An open file becomes stale when its key is removed or gets a new token. An open
+ * submission is exempt from the token check, because its token changes with the ring
+ * owner. */
 const struct ring_key *keyfile_key_of(const struct tree *t,
 				      const struct handle *h)
 {
-	const struct keyfile *f = h->data; /* NULL: opened too late */
+	/* f is NULL if the key was already gone when the file was opened. */
+	const struct keyfile *f = h->data;
 	const struct ring_key *key = ring_find_id(t->ring, h->id);
 
 	if (key == NULL || f == NULL)
@@ -46,8 +48,8 @@ struct submission *keyfile_submission(const struct handle *h)
 				  : NULL;
 }
 
-/* Reply to a change of the note. A submission of which a part is refused stays
- * refused: the rest would leave a hole in it. */
+/* Reply to a write or truncation. A submission remembers its first error, because
+ * later writes would leave a hole in the note. */
 static void reply_change(struct call *c, int rc)
 {
 	struct submission *s =
@@ -66,8 +68,8 @@ static void set_torn(const struct call *c, bool is_torn)
 		f->is_torn = is_torn;
 }
 
-/* Return the token that a change of the note must name. An open submission names none,
- * because its token may change before the commit. It sets is_producer instead. */
+/* Return the token to send with a change of the note. An open submission sends 0 and
+ * sets is_producer, because its token may change before the commit. */
 static uint64_t token_for_note(const struct ring_key *key)
 {
 	return key->submitting ? 0 : key->token;
@@ -76,7 +78,7 @@ static uint64_t token_for_note(const struct ring_key *key)
 /* Return the note as it will be after all pending writes. Each write replaces
  * the whole note, and writes to the same key in two directories do not wait for
  * each other. */
-static struct text note_of(struct tree *t, const struct ring_key *key)
+static struct text latest_note(struct tree *t, const struct ring_key *key)
 {
 	const struct call *c = call_waiting(t, key->name);
 
@@ -88,7 +90,7 @@ static struct text note_of(struct tree *t, const struct ring_key *key)
 }
 
 /* Make c->note from old, truncated or extended to len. */
-static void take_note(struct call *c, const struct text *old, size_t len)
+static void copy_note(struct call *c, const struct text *old, size_t len)
 {
 	assert(len <= RING_NOTE_MAX);
 	c->note = (struct text){
@@ -122,7 +124,8 @@ static uint64_t hash_of(const struct text *note)
 	return note->len > 0 ? hash_bytes(note->base, note->len) : 0;
 }
 
-/* The file of c is about to empty the note: keep a copy. 0 or -ENOSPC. */
+/* Save a copy of the note before c empties it, so that refuse_note() can restore it.
+ * Returns 0 or -ENOSPC. */
 static int begin_replacing(struct call *c, const struct text *note)
 {
 	struct keyfile *f = c->handle->data;
@@ -152,13 +155,13 @@ static void on_restored(struct call *c, int rc)
 {
 	const struct keyfile *f = c->handle->data;
 
-	/* The caller needs to know why its own change has failed. */
+	/* Report why the caller's change failed, not the result of the restore. */
 	(void)rc;
 	call_reply(c, f->refusal != 0 ? f->refusal : -ENOSPC);
 }
 
-/* Refuse a change with rc. If it is part of a new note, put the old one back
- * first, unless another file has written a note in the meantime. */
+/* Fail a change with rc. If this file was replacing the note, first restore the old
+ * note, unless another file has written one in the meantime. */
 static void refuse_note(struct call *c, int rc)
 {
 	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
@@ -166,7 +169,7 @@ static void refuse_note(struct call *c, int rc)
 		f != NULL && f->replaces ? keyfile_key_of(c->tree, c->handle)
 					 : NULL;
 	struct text now =
-		key != NULL ? note_of(c->tree, key) : (struct text){0};
+		key != NULL ? latest_note(c->tree, key) : (struct text){0};
 
 	if (key == NULL || c->what == CALL_OPEN || hash_of(&now) != f->hash ||
 	    f->submission != NULL) {
@@ -175,13 +178,13 @@ static void refuse_note(struct call *c, int rc)
 	}
 	f->refusal = rc;
 	text_finish(&c->note);
-	take_note(c, &f->old, f->old.len);
+	copy_note(c, &f->old, f->old.len);
 	end_replacing(c->tree, c->handle);
 	keyfile_concern(c, key);
 	send_note(c, key, c->handle->uid, on_restored);
 }
 
-static void on_note(struct call *c, int rc)
+static void on_note_committed(struct call *c, int rc)
 {
 	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
 
@@ -193,30 +196,32 @@ static void on_note(struct call *c, int rc)
 		f->is_torn = false;
 		f->truncates_later = false;
 		f->hash = hash_of(&c->note);
-		text_finish(&c->handle->text); /* the next read gets the new */
+		text_finish(&c->handle->text); /* invalidate the read buffer */
 	}
-	/* If the life is over, an open file gets another error than a path. */
+	/* If the key is gone or has a new token, an open file gets ESTALE, and a path
+	 * gets ENOENT. */
 	if (rc == -ENOENT && c->handle != NULL && c->what != CALL_OPEN)
 		rc = -ESTALE;
 	reply_change(c, rc);
 }
 
-/* An open file may be written to by another user than the one whom the kernel
- * has let open it. */
+/* Commit as the user who opened the file. The descriptor may since have been passed
+ * to another user. */
 static void commit_note(struct call *c, const struct ring_key *key)
 {
 	if (c->handle != NULL && keyfile_submission(c->handle) != NULL)
 		c->op.args.flags = submission_flags(c->tree);
 	keyfile_concern(c, key);
-	send_note(c, key, c->handle != NULL ? c->handle->uid : c->uid, on_note);
+	send_note(c, key, c->handle != NULL ? c->handle->uid : c->uid,
+		  on_note_committed);
 }
 
 void keyfile_resend(struct call *c, const struct ring_key *key,
 		    void (*done)(struct call *c, int rc))
 {
-	struct text now = note_of(c->tree, key);
+	struct text now = latest_note(c->tree, key);
 
-	take_note(c, &now, now.len);
+	copy_note(c, &now, now.len);
 	keyfile_concern(c, key);
 	send_note(c, key, c->handle->uid, done);
 }
@@ -228,13 +233,13 @@ void keyfile_replace(struct call *c, const struct ring_key *key)
 
 void keyfile_touch(struct call *c, const struct ring_key *key)
 {
-	struct text now = note_of(c->tree, key);
+	struct text now = latest_note(c->tree, key);
 
-	take_note(c, &now, now.len);
+	copy_note(c, &now, now.len);
 	commit_note(c, key);
 }
 
-/* Ask this while the caller waits, because its groups cannot be found out later. */
+/* Call this during the request, because the caller's groups cannot be read later. */
 static bool may_only_read(const struct call *c, const struct ring_key *key)
 {
 	return !permit_key(c->tree, key, c->uid) &&
@@ -250,7 +255,7 @@ void keyfile_open(struct call *c)
 		call_reply(c, -ENOENT);
 		return;
 	}
-	/* Not only the read fails, since shells ignore that in $(<FILE). */
+	/* Fail the open too, because shells ignore read errors in $(<FILE). */
 	if (key->flags & RING_FLAG_NOTE_LOST) {
 		call_reply(c, -ENODATA);
 		return;
@@ -261,14 +266,14 @@ void keyfile_open(struct call *c)
 	c->handle->data = f;
 	if (c->tree->recover_after_ms != 0)
 		c->handle->is_reader = may_only_read(c, key);
-	struct text now = note_of(c->tree, key);
-	bool cuts = c->fi.flags & O_TRUNC;
-	int rc = cuts ? begin_replacing(c, &now) : 0;
+	struct text now = latest_note(c->tree, key);
+	bool truncates = c->fi.flags & O_TRUNC;
+	int rc = truncates ? begin_replacing(c, &now) : 0;
 
 	/* Truncate now, and not with the first write. The shell closes a copy
 	 * of the descriptor before it writes, so a close cannot tell `: > f`
 	 * from `echo > f`; and the former must be durable when it returns. */
-	if (rc == 0 && cuts && (key->note_len > 0 || now.len > 0))
+	if (rc == 0 && truncates && (key->note_len > 0 || now.len > 0))
 		commit_note(c, key);
 	else
 		call_reply(c, rc);
@@ -278,10 +283,10 @@ void keyfile_open(struct call *c)
  * it stopped, it keeps the note that it began with, so that it never gets parts
  * of two notes; but text that was appended since then is added. Any other read
  * gets the current note. */
-static void refresh(struct text *seen, const struct ring_key *key,
-		    bool reads_on)
+static void refresh_read_buffer(struct text *seen, const struct ring_key *key,
+				bool is_sequential)
 {
-	if (reads_on &&
+	if (is_sequential &&
 	    (key->note_len <= seen->len ||
 	     (seen->len > 0 && memcmp(seen->base, key->note, seen->len) != 0)))
 		return;
@@ -300,7 +305,8 @@ void keyfile_read(struct call *c)
 		call_reply(c, key == NULL ? -ESTALE : -ENODATA);
 		return;
 	}
-	refresh(seen, key, pages_resume(c, off != 0 && off == f->next));
+	refresh_read_buffer(seen, key,
+			    pages_resume(c, off != 0 && off == f->next));
 	if (handle_charge(c->tree, c->handle, seen->len + f->old.len) != 0) {
 		text_finish(seen);
 		call_reply(c, -ENOSPC);
@@ -322,10 +328,11 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 		return;
 	}
 	const struct keyfile *f = c->handle->data;
-	struct text old = note_of(c->tree, key);
+	struct text old = latest_note(c->tree, key);
 
 	set_torn(c, true);
-	if (f->refusal != 0) { /* the rest of a new note would damage the old */
+	/* Further writes would corrupt the old note, which was restored. */
+	if (f->refusal != 0) {
 		call_reply(c, f->refusal);
 		return;
 	}
@@ -344,7 +351,7 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 	}
 	size_t end = (size_t)off + n;
 
-	take_note(c, &old, end > old.len ? end : old.len);
+	copy_note(c, &old, end > old.len ? end : old.len);
 	memcpy(c->note.base + off, bytes, n);
 	commit_note(c, key);
 }
@@ -365,7 +372,7 @@ void keyfile_resize(struct call *c, off_t size)
 void keyfile_resize_key(struct call *c, const struct ring_key *key, off_t size)
 {
 	const struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
-	struct text old = note_of(c->tree, key);
+	struct text old = latest_note(c->tree, key);
 	int rc = (uint64_t)size > RING_NOTE_MAX ? -EFBIG : 0;
 
 	if (rc == 0 && f != NULL)
@@ -381,7 +388,7 @@ void keyfile_resize_key(struct call *c, const struct ring_key *key, off_t size)
 		call_reply(c, 0); /* no change */
 		return;
 	}
-	take_note(c, &old, (size_t)size);
+	copy_note(c, &old, (size_t)size);
 	commit_note(c, key);
 }
 
@@ -389,6 +396,7 @@ int keyfile_fsync(struct tree *t, struct handle *h)
 {
 	if (keyfile_key_of(t, h) == NULL)
 		return -ESTALE;
-	end_replacing(t, h); /* the note is durable already; now it is final */
+	/* The note is already durable. From now on, the old one is not restored. */
+	end_replacing(t, h);
 	return 0;
 }

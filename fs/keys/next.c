@@ -21,9 +21,9 @@
 /* An inode of `next` that is open for writing. */
 struct slot {
 	uint64_t id;
-	uint64_t key_id;     /* 0: its open still waits */
-	struct call *open;   /* until then */
-	struct taker *taker; /* likewise */
+	uint64_t key_id;     /* 0 while the open is blocked */
+	struct call *open;   /* the blocked open */
+	struct taker *taker; /* valid while the open is blocked */
 	UT_hash_handle hh;
 };
 
@@ -69,12 +69,13 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 
 	/* The caller may have been killed in this turn of the loop. */
 	if (call_is_interrupted(c)) {
-		s->taker = NULL; /* held_tick() answers it */
+		s->taker = NULL; /* held_tick() replies to c */
 		return false;
 	}
 	if (rc == 0 &&
 	    permit_queue(c->req, key->queue, PERMIT_READ | PERMIT_WRITE) != 0) {
-		s->taker = NULL; /* the mode has changed while it waited */
+		/* The queue's permissions changed while the open was blocked. */
+		s->taker = NULL;
 		call_go_on(c);
 		call_reply(c, -EACCES);
 		return false;
@@ -88,7 +89,7 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	return true;
 }
 
-static void on_left(void *data)
+static void on_interrupted(void *data)
 {
 	struct slot *s = data;
 
@@ -133,7 +134,7 @@ static void open_next(struct call *c)
 	c->handle->node_id = c->id;
 	s->open = c;
 	s->taker = taker_start(t, &config);
-	call_wait_long(c, on_left, s);
+	call_wait_long(c, on_interrupted, s);
 }
 
 static int render(struct tree *t, uint64_t id, struct text *out)

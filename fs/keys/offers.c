@@ -9,7 +9,7 @@
 #include <utlist.h>
 
 #define IN_RECOVER (1U << RING_VIEW_RECOVER)
-#define STALE_MIN  1024 /* fewer stale entries are not worth a new heap */
+#define STALE_MIN  1024 /* stale entries tolerated before a rebuild */
 
 struct ranked_id {
 	uint64_t rank, id;
@@ -53,7 +53,8 @@ static const struct heap_order by_rank = {
 
 /* Remove the first entry, and its duplicates: a key that was offered again can have
  * several. */
-static void pop_equal(struct heap *h, const struct heap_order *order, void *out)
+static void pop_with_duplicates(struct heap *h, const struct heap_order *order,
+				void *out)
 {
 	heap_pop(h, order, out);
 	while (h->n > 0 && !order->is_before(out, heap_first(h), NULL))
@@ -64,7 +65,7 @@ static uint64_t pop_id(struct heap *h)
 {
 	uint64_t id = 0;
 
-	pop_equal(h, &by_age, &id);
+	pop_with_duplicates(h, &by_age, &id);
 	return id;
 }
 
@@ -72,7 +73,7 @@ static uint64_t pop_ranked_id(struct heap *h)
 {
 	struct ranked_id first;
 
-	pop_equal(h, &by_rank, &first);
+	pop_with_duplicates(h, &by_rank, &first);
 	return first.id;
 }
 
@@ -101,8 +102,8 @@ bool offers_is_trusted(const struct ring_key *key, struct offers_trust trust)
 	       item_risk(key->name, ring_key_item(key), true) == NULL;
 }
 
-static bool exist_at(const struct ring *r, uint32_t node,
-		     struct offers_trust trust)
+static bool has_offers_for_node(const struct ring *r, uint32_t node,
+				struct offers_trust trust)
 {
 	size_t n = 0;
 	const uint64_t *ids =
@@ -119,8 +120,8 @@ static bool exist_at(const struct ring *r, uint32_t node,
 
 bool offers_exist(const struct ring *r, struct offers_trust trust)
 {
-	return exist_at(r, ring_self(r), trust) ||
-	       exist_at(r, RING_NONE, trust);
+	return has_offers_for_node(r, ring_self(r), trust) ||
+	       has_offers_for_node(r, RING_NONE, trust);
 }
 
 /* ---- Keys with risky items ---- */
@@ -146,7 +147,7 @@ static void remove_risky(struct offers *o, struct risky_offers *risky)
 	free(risky);
 }
 
-/* Remove the first skipped key that such a worker trusts. Returns its id, or 0. */
+/* Pop the earliest skipped key whose submitter is trusted. Returns its id, or 0. */
 static uint64_t pop_risky(struct offers *o, struct offers_trust trust)
 {
 	struct risky_offers *first = NULL;
@@ -189,7 +190,7 @@ size_t offers_list_skipped(const struct offers *o, const struct ring *r,
 	return n;
 }
 
-/* ---- Keys that have come back ---- */
+/* ---- Requeued keys ---- */
 
 static struct kept_place *find_kept_place(const struct offers *o, uint64_t id)
 {
@@ -226,7 +227,7 @@ static void expire_kept_place(struct offers *o,
 }
 
 /* Return whether key was given back, retried, or resubmitted after a run. */
-static bool has_come_back(const struct offers *o, const struct ring_key *key)
+static bool is_requeued(const struct offers *o, const struct ring_key *key)
 {
 	const struct ring_again *again = ring_key_again(key);
 	const struct kept_place *kept = find_kept_place(o, key->id);
@@ -245,8 +246,9 @@ static uint64_t available_ms(const struct ring_key *key)
 	return key->since_ms + key->backoff_ms;
 }
 
-/* Return whether key was already waiting when requeued came back. Ids and tokens share a
- * counter, so the first test also covers older keys that were recovered later. */
+/* Return whether key was already waiting when the other key was requeued. Ids and
+ * tokens come from one counter, so the first comparison is also true for an older key
+ * that was recovered later. */
 static bool was_waiting(const struct ring_key *key,
 			const struct ring_key *requeued)
 {
@@ -272,7 +274,7 @@ void offers_finish(struct offers *o)
 	HASH_FREE_ALL(o->kept_places);
 }
 
-static void build(struct offers *o, const struct ring *r)
+static void build_ready_heap(struct offers *o, const struct ring *r)
 {
 	size_t n = 0;
 	uint64_t *ids = ring_list(r, RING_VIEW_RECOVER, &n);
@@ -283,7 +285,7 @@ static void build(struct offers *o, const struct ring *r)
 	o->is_built = true;
 }
 
-/* Count what build() would list. Unlike ring_count(), this includes hidden keys. */
+/* Count what build_ready_heap() would list. Unlike ring_count(), this includes hidden keys. */
 static size_t count_offers(const struct ring *r)
 {
 	size_t n_own = 0;
@@ -312,14 +314,14 @@ void offers_on_change(struct offers *o, const struct ring *r,
 		return;
 	if (change->after & ~change->before & IN_RECOVER)
 		heap_push(&o->ready, &by_age, &change->key->id);
-	/* Each stale entry stems from a change, so a new heap costs O(1) pushes for
-	 * each change. */
+	/* Rebuild the heaps when most entries are stale. Each stale entry stems from
+	 * one change, so the amortized cost is O(1) pushes per change. */
 	if (count_entries(o) > 2 * count_offers(r) + STALE_MIN)
 		clear_heaps(o);
 }
 
-/* Return the key of the first entry that belongs in o->ready, or NULL. The entries
- * before it are moved to other heaps. */
+/* Return the oldest available key in o->ready that was not requeued, or NULL. Entries
+ * before it are dropped or moved to other heaps. */
 static const struct ring_key *first_ready(struct offers *o,
 					  const struct ring *r)
 {
@@ -330,7 +332,7 @@ static const struct ring_key *first_ready(struct offers *o,
 
 		if (!is_available(r, key))
 			offers_defer(o, r, *id);
-		else if (has_come_back(o, key))
+		else if (is_requeued(o, key))
 			heap_push(&o->requeued, &by_rank,
 				  &(struct ranked_id){available_ms(key), *id});
 		else
@@ -340,7 +342,8 @@ static const struct ring_key *first_ready(struct offers *o,
 	return NULL;
 }
 
-/* The same for o->requeued. */
+/* Return the first available key in o->requeued, or NULL. Stale entries before it are
+ * dropped or deferred. */
 static const struct ring_key *first_requeued(struct offers *o,
 					     const struct ring *r)
 {
@@ -356,8 +359,8 @@ static const struct ring_key *first_requeued(struct offers *o,
 	return NULL;
 }
 
-/* Remove the next entry of the heaps that such a worker uses. Returns 0 if they are
- * empty. Skipped keys are first, because their turn has already come. */
+/* Pop the id of the next candidate for a worker with this trust, or return 0. Skipped
+ * keys come first, because they have already reached the front once. */
 static uint64_t pop_next(struct offers *o, const struct ring *r,
 			 struct offers_trust trust)
 {
@@ -379,7 +382,7 @@ const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
 	uint64_t id = 0;
 
 	if (!o->is_built)
-		build(o, r);
+		build_ready_heap(o, r);
 	while ((id = pop_next(o, r, trust)) != 0) {
 		const struct ring_key *key = ring_find_id(r, id);
 
@@ -393,7 +396,8 @@ const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
 	return NULL;
 }
 
-/* A key that was last reported as hidden comes back by offers_on_change(). */
+/* A key that the ring last reported as hidden is dropped. offers_on_change() adds it
+ * again when it becomes visible. */
 void offers_defer(struct offers *o, const struct ring *r, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(r, id);

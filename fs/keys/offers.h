@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* The keys of the top level's recover/ in their order, for taker.c.
+/* Orders the keys of the top level's recover/, for taker.c.
  *
- * The ring does not order these keys, so this is a heap of their ids, which only grow.
- * It is built when the first key is wanted, and then follows the changes. Scripts take
- * keys beside it, so an entry may be stale, and is checked when its turn comes.
+ * The ring does not order these keys. Ids increase with time, so a min-heap of ids
+ * gives the oldest key. The heap is built on first use, and updated on each change.
+ * Scripts can take keys directly, so an entry may be stale, and is checked when it is
+ * popped.
  *
- * A key that has come back after an attempt must not starve younger keys. When its id is
- * the least, it moves to a second heap, which is ordered by the time of its return. The
- * two heaps are merged so that it follows the keys that were waiting at that time.
+ * A key that is requeued after an attempt must not starve younger keys. When it
+ * reaches the top, it moves to a second heap, ordered by requeue time. The heaps are
+ * merged so that it follows the keys that were waiting at that time.
  *
  * A key with a risky item (fs/text/item_risk.h) is only for workers that trust its
- * submitter. When its turn comes, it moves to a heap of that submitter, so that other
- * workers skip it only once.
+ * submitter. When a worker skips it, it moves to a heap for that submitter, so that
+ * it is skipped only once.
+ *
  * Thread: the loop. */
 #ifndef FS_KEYS_OFFERS_H
 #define FS_KEYS_OFFERS_H
@@ -19,9 +21,9 @@
 #include "gossip/base/heap.h"
 #include "ring/queues.h"
 
-/* Whose risky items a worker runs. All zeros means everybody's. */
+/* The submitters whose risky items a worker accepts. All zeros means everybody. */
 struct offers_trust {
-	bool is_limited; /* to those of root and of uid */
+	bool is_limited; /* trust only root and uid */
 	uint32_t uid;
 };
 
@@ -29,12 +31,11 @@ struct offers_trust {
 struct offers {
 	bool is_built;
 	struct heap ready;
-	struct heap requeued;		/* keys that have come back */
-	struct heap deferred;		/* until offers_restore() */
+	struct heap requeued; /* keys offered again after an attempt */
+	struct heap deferred; /* until offers_restore() */
 	struct kept_place *kept_places; /* see offers_keep_place() */
-	struct risky_offers
-		*risky;		/* a list, with one heap for each submitter */
-	uint64_t risky_version; /* grows whenever a key is added to those */
+	struct risky_offers *risky;	/* one heap per submitter */
+	uint64_t risky_version; /* incremented for each key added to risky */
 };
 
 static inline bool offers_are_exhausted(const struct offers *o)
@@ -45,15 +46,15 @@ static inline bool offers_are_exhausted(const struct offers *o)
 
 bool offers_is_trusted(const struct ring_key *key, struct offers_trust trust);
 
-/* Return whether recover/ lists a key that such a worker may take. */
+/* Return whether recover/ lists a key that a worker with this trust may take. */
 bool offers_exist(const struct ring *r, struct offers_trust trust);
 
 void offers_finish(struct offers *o);
 void offers_on_change(struct offers *o, const struct ring *r,
 		      const struct ring_change *change);
 
-/* Call this before returning a key on which no work has begun. The ring reports it as
- * given back, but it keeps its age while it stays on this node. */
+/* Call this before returning a key on which no work has begun. The ring reports the
+ * key as given back, but it keeps its position while it stays on this node. */
 void offers_keep_place(struct offers *o, const struct ring_key *key);
 
 /* Remove and return the next key that a worker may take, or NULL. The key is borrowed
@@ -61,14 +62,14 @@ void offers_keep_place(struct offers *o, const struct ring_key *key);
 const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
 				  struct offers_trust trust);
 
-/* Get up to max keys that offers_pop() has skipped for such a worker, and return their
- * number. They are borrowed in the same way. */
+/* Get up to max keys that offers_pop() has skipped and that trust excludes. Returns
+ * their number. The keys are valid until the next loop iteration. */
 size_t offers_list_skipped(const struct offers *o, const struct ring *r,
 			   struct offers_trust trust,
 			   const struct ring_key **keys, size_t max);
 
-/* Set aside a key that could not be taken, if it is still offered here. The ring may
- * report no further change of it. */
+/* Defer a key that could not be taken, if it is still offered here. It cannot be
+ * dropped, because the ring may never report it again. */
 void offers_defer(struct offers *o, const struct ring *r, uint64_t id);
 /* Put all deferred keys back in their places. */
 void offers_restore(struct offers *o);

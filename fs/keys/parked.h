@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Correcting a parked key by renaming a file over it. These are for the struct dir
- * of parked/. Thread: the loop. */
+/* Callbacks for the struct dir of parked/, which let users correct the note of a
+ * parked key by renaming a file over it. Thread: the loop. */
 #ifndef FS_KEYS_PARKED_H
 #define FS_KEYS_PARKED_H
 

@@ -45,8 +45,9 @@ static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 	return tree_queue_name(t, (uint32_t)id);
 }
 
-static void commit(struct call *c, enum ring_op_type type, uint32_t queue,
-		   void (*done)(struct call *c, int rc))
+static void commit_queue_op(struct call *c, enum ring_op_type type,
+			    uint32_t queue,
+			    void (*done)(struct call *c, int rc))
 {
 	call_set_op(c, type);
 	c->op.args.queue = queue;
@@ -61,13 +62,15 @@ static void on_made_or_removed(struct call *c, int rc)
 	call_reply(c, rc);
 }
 
-/* A umask can leave the mode 0700, but cannot add the sticky bit. */
-static void make(struct call *c)
+/* Mode 01700 requests a private queue. Plain 0700 would be ambiguous, because a umask
+ * can produce it. */
+static void make_queue(struct call *c)
 {
 	if ((c->mode & 07777) == (S_ISVTX | S_IRWXU))
 		c->op.token = RING_MAKE_PRIVATE;
 	if (name_is_good(c->name, strlen(c->name)))
-		commit(c, RING_MAKE_QUEUE, RING_TOP, on_made_or_removed);
+		commit_queue_op(c, RING_MAKE_QUEUE, RING_TOP,
+				on_made_or_removed);
 	else
 		call_reply(c, -EINVAL);
 }
@@ -75,8 +78,8 @@ static void make(struct call *c)
 static void remove_queue(struct call *c)
 {
 	if (lookup(c->tree, NULL, c->name, &c->id) == 0)
-		commit(c, RING_REMOVE_QUEUE, (uint32_t)c->id,
-		       on_made_or_removed);
+		commit_queue_op(c, RING_REMOVE_QUEUE, (uint32_t)c->id,
+				on_made_or_removed);
 	else
 		call_reply(c, -ENOENT);
 }
@@ -95,8 +98,8 @@ static void on_queue(struct tree *t, const struct ring_queue_change *change)
 						  : HERALD_DELETE);
 }
 
-/* A queue that is gone still has attributes, like any removed directory that a
- * process is in. */
+/* stat(2) still succeeds on a removed queue, as on any removed directory that is a
+ * process's working directory. */
 static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
 	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
@@ -140,15 +143,16 @@ static enum ring_policy find_policy(uint64_t queue, const char *attribute)
 	return has_policy(queue, p) ? p : RING_N_POLICIES;
 }
 
-/* Return whether attribute is `word`, one of those that only a batch needs. */
-static bool is_for_batch(uint64_t queue, const char *attribute,
-			 const char *word)
+/* Return whether attribute is user.ring.WORD. The top level has no batch
+ * attributes. */
+static bool is_batch_attribute(uint64_t queue, const char *attribute,
+			       const char *word)
 {
 	return queue != RING_TOP &&
 	       strcmp(attributes_word(attribute), word) == 0;
 }
 
-/* Add the whole policy, as lines. */
+/* Append one "NAME VALUE" line for each policy field. */
 static void put_policy(const struct ring_queue *q, struct text *out)
 {
 	char value[RING_POLICY_SIZE];
@@ -188,7 +192,7 @@ static int get_policy(struct tree *t, uint64_t id, const char *name,
 	enum ring_policy p = find_policy(id, name);
 	char value[RING_POLICY_SIZE];
 
-	if (is_for_batch(id, name, "activity"))
+	if (is_batch_attribute(id, name, "activity"))
 		return get_activity(t->ring, q, out);
 	if (p == RING_N_POLICIES && strcmp(name, "user.ring") != 0)
 		return -ENODATA;
@@ -216,8 +220,9 @@ static int get_with_fingerprint(struct tree *t, uint64_t id, const char *name,
 	return rc;
 }
 
-/* Below its feature level, a policy can only be set to the value that it has. */
-static int keep_policy(const struct call *c, enum ring_policy p, uint64_t value)
+/* Below its feature level, a policy field accepts only its current value. */
+static int check_policy_unchanged(const struct call *c, enum ring_policy p,
+				  uint64_t value)
 {
 	const struct ring_queue *q = ring_queue_id(c->tree->ring, c->queue);
 
@@ -242,26 +247,26 @@ static void change_policy(struct call *c, const char *text)
 	if (rc != 0)
 		call_reply(c, rc);
 	else if (ring_policy_level(p) > ring_level(c->tree->ring))
-		call_reply(c, keep_policy(c, p, c->op.token));
+		call_reply(c, check_policy_unchanged(c, p, c->op.token));
 	else
-		commit(c, RING_SET_POLICY, c->queue, NULL);
+		commit_queue_op(c, RING_SET_POLICY, c->queue, NULL);
 }
 
-static void mark(struct call *c, enum ring_mark which)
+static void commit_mark(struct call *c, enum ring_mark which)
 {
 	c->op.token = which;
-	commit(c, RING_MARK_QUEUE, c->queue, NULL);
+	commit_queue_op(c, RING_MARK_QUEUE, c->queue, NULL);
 }
 
 /* user.ring.batch can only be written. */
 static void mark_batch(struct call *c, const char *text)
 {
 	if (strcmp(text, "own") == 0)
-		mark(c, RING_MARK_OWN);
+		commit_mark(c, RING_MARK_OWN);
 	else if (strcmp(text, "open") == 0)
-		mark(c, RING_MARK_OPEN);
+		commit_mark(c, RING_MARK_OPEN);
 	else if (strcmp(text, "delivered") == 0)
-		mark(c, RING_MARK_DELIVERED);
+		commit_mark(c, RING_MARK_DELIVERED);
 	else
 		call_reply(c, -EINVAL);
 }
@@ -274,7 +279,7 @@ static void set_fingerprint(struct call *c, const char *text)
 	else if (strlen(text) > RING_FILES_MAX || strchr(text, '\n') != NULL)
 		call_reply(c, -EINVAL);
 	else
-		mark(c, RING_MARK_FINGERPRINT);
+		commit_mark(c, RING_MARK_FINGERPRINT);
 }
 
 static void set_policy(struct call *c, const char *value, size_t len)
@@ -285,9 +290,9 @@ static void set_policy(struct call *c, const char *value, size_t len)
 
 	if (strlen(text) != len)
 		call_reply(c, -EINVAL);
-	else if (is_for_batch(c->queue, c->name, "batch"))
+	else if (is_batch_attribute(c->queue, c->name, "batch"))
 		mark_batch(c, text);
-	else if (is_for_batch(c->queue, c->name, "fingerprint"))
+	else if (is_batch_attribute(c->queue, c->name, "fingerprint"))
 		set_fingerprint(c, text);
 	else
 		change_policy(c, text);
@@ -298,7 +303,7 @@ static void reset_policy(struct call *c)
 {
 	if (ring_policy_find(attributes_word(c->name)) == RING_POLICY_KEEP &&
 	    c->queue != RING_TOP && ring_level(c->tree->ring) >= RING_LEVEL_1_2)
-		mark(c, RING_MARK_DEFAULT_KEEP);
+		commit_mark(c, RING_MARK_DEFAULT_KEEP);
 	else
 		change_policy(c, NULL);
 }
@@ -315,10 +320,10 @@ static void set_access(struct call *c, const struct stat *st, int to_set)
 		c->op.id = ring_pair(
 			to_set & FUSE_SET_ATTR_UID ? st->st_uid : RING_NONE,
 			to_set & FUSE_SET_ATTR_GID ? st->st_gid : RING_NONE);
-		mark(c, RING_MARK_OWNER);
+		commit_mark(c, RING_MARK_OWNER);
 	} else {
 		c->op.id = st->st_mode & 0777;
-		mark(c, RING_MARK_MODE);
+		commit_mark(c, RING_MARK_MODE);
 	}
 }
 
@@ -341,14 +346,14 @@ const struct dir dir_queues = {
 	.lookup = lookup,
 	.list = list,
 	.name_of = name_of,
-	.mkdir = make,
+	.mkdir = make_queue,
 	.rmdir = remove_queue,
 	.on_queue = on_queue,
 };
 
 /* ---- status/ ----
  *
- * An id is the queue, above the byte with the number of the file. */
+ * A file's id is (queue id << 8) | index in facts_queue_files. */
 
 static int status_lookup(struct tree *t, const struct node *at,
 			 const char *name, uint64_t *id)
@@ -400,8 +405,8 @@ static void status_on_change(struct tree *t, const struct ring_change *change)
 			     HERALD_MODIFY);
 }
 
-/* When the files of a queue were first seen with their present contents. Some
- * change without any event, so the contents are compared, as in the top status/. */
+/* The mtimes of a queue's status files. Some files change without an event, so
+ * changes are detected by hashing the contents, as in the top-level status/. */
 struct status_times {
 	uint32_t queue;
 	uint64_t hash[FACTS_QUEUE_FILES];

@@ -10,12 +10,13 @@
 #include "gossip/base/util.h"
 
 enum {
-	/* The next take may be refused too, so do not provoke it at once. */
+	/* The delay after a refused take. An immediate retry would probably fail
+	 * too. */
 	REFUSED_MS = 1000,
 	PAUSE_MS = 100,	  /* between checks whether reminders can resume */
 	BACKLOG_MAX = 64, /* pending events that pause the reminders */
 	SLICE = 1024,	  /* keys scheduled in one turn of the loop */
-	TAG_REFUSED = 1,  /* in an upgrade: the ids of keys, each a u64 */
+	TAG_REFUSED = 1,  /* handover field: key ids, each a u64 */
 };
 
 struct reminders {
@@ -68,14 +69,14 @@ void remind_on_change(struct tree *t, const struct ring_change *change)
 		remind_after(t, change->key->id, t->remind_ms);
 }
 
-static bool is_followed(const struct tree *t, uint32_t queue)
+static bool may_have_watchers(const struct tree *t, uint32_t queue)
 {
 	return queue == RING_TOP || tree_known(t, queue, TREE_RECOVER) != NULL;
 }
 
 void remind_add_queue(struct tree *t, uint32_t queue)
 {
-	if (t->remind_ms == 0 || !is_followed(t, queue))
+	if (t->remind_ms == 0 || !may_have_watchers(t, queue))
 		return;
 	size_t n = 0; /* at most RING_WINDOW */
 	uint64_t *ids = ring_list_in(t->ring, queue, RING_VIEW_RECOVER, &n);
@@ -85,8 +86,9 @@ void remind_add_queue(struct tree *t, uint32_t queue)
 	free(ids);
 }
 
-/* Schedule some of the keys for which no change will be reported. */
-static void inherit(struct tree *t)
+/* Schedule a slice of the keys that were offered before this daemon started. The ring
+ * reports no change for them. */
+static void schedule_inherited(struct tree *t)
 {
 	struct reminders *r = t->reminders;
 	const struct ring_queue *q = NULL;
@@ -108,7 +110,7 @@ static void inherit(struct tree *t)
 
 /* ---- Sending ---- */
 
-/* A node that drains, or is low on disk space, refuses only other changes. */
+/* A node that is draining or low on disk space still accepts takes. */
 static bool accepts_takes(const struct tree *t)
 {
 	struct ring_status s;
@@ -118,11 +120,11 @@ static bool accepts_takes(const struct tree *t)
 	       s.health != RING_FAILED && s.health != RING_STOPPING;
 }
 
-static void announce(struct tree *t, uint64_t id)
+static void send_reminder(struct tree *t, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
-	if (key == NULL || !is_followed(t, key->queue))
+	if (key == NULL || !may_have_watchers(t, key->queue))
 		schedule_remove(&t->reminders->schedule, id);
 	else if (ring_shows(t->ring, key, RING_VIEW_RECOVER))
 		tree_repeat_in(t, key->queue, TREE_RECOVER, key->name);
@@ -151,15 +153,15 @@ uint64_t remind_tick(struct tree *t, uint64_t now_ms)
 		r->paused_until_ms = now_ms + PAUSE_MS;
 		return r->paused_until_ms;
 	}
-	inherit(t);
+	schedule_inherited(t);
 	while (schedule_next(&r->schedule, now_ms, &id))
-		announce(t, id);
+		send_reminder(t, id);
 	return next_tick_ms(r);
 }
 
 /* ---- Upgrades ---- */
 
-/* With --remind, the next program schedules all keys anyway. */
+/* Save the ids only without --remind. With it, the next daemon schedules all keys. */
 void remind_save(struct tree *t, struct buf *out)
 {
 	const struct schedule *s = &t->reminders->schedule;

@@ -15,7 +15,7 @@ void remind_on_take(struct tree *t, uint64_t id, int rc);
 /* Start the reminders of a queue whose recover/ may have watchers from now on. */
 void remind_add_queue(struct tree *t, uint32_t queue);
 
-/* For the struct dir of recover/. */
+/* Callbacks for the struct dir of recover/. */
 void remind_init(struct tree *t);
 void remind_finish(struct tree *t);
 void remind_on_change(struct tree *t, const struct ring_change *change);

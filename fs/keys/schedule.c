@@ -7,8 +7,8 @@
 struct entry {
 	uint64_t id;
 	uint64_t due_ms;
-	uint32_t n_periods; /* of the current interval */
-	uint32_t at;	    /* in by_due */
+	uint32_t n_periods; /* length of the current interval */
+	uint32_t at;	    /* index in the heap by_due */
 };
 
 static struct entry *entry_of(const void *item)
@@ -39,7 +39,7 @@ static struct entry *entry_at(const struct schedule *s, size_t i)
 	return entry_of(heap_item(&s->by_due, &order, i));
 }
 
-static struct entry *find(const struct schedule *s, uint64_t id)
+static struct entry *find_entry(const struct schedule *s, uint64_t id)
 {
 	uint64_t hash = hash_number(id);
 	size_t at = index_begin(&s->by_id, hash);
@@ -66,7 +66,7 @@ void schedule_finish(struct schedule *s)
 
 void schedule_add(struct schedule *s, uint64_t id, uint64_t due_ms)
 {
-	struct entry *e = find(s, id);
+	struct entry *e = find_entry(s, id);
 
 	if (e != NULL) {
 		set_due(s, e, least(e->due_ms, due_ms));
@@ -80,7 +80,7 @@ void schedule_add(struct schedule *s, uint64_t id, uint64_t due_ms)
 
 void schedule_remove(struct schedule *s, uint64_t id)
 {
-	struct entry *e = s->by_due.n > 0 ? find(s, id) : NULL;
+	struct entry *e = s->by_due.n > 0 ? find_entry(s, id) : NULL;
 
 	if (e == NULL)
 		return;

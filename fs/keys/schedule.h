@@ -34,7 +34,7 @@ void schedule_finish(struct schedule *s);
 void schedule_add(struct schedule *s, uint64_t id, uint64_t due_ms);
 void schedule_remove(struct schedule *s, uint64_t id);
 
-/* Return when schedule_next() has a key; UINT64_MAX if there is none. */
+/* Return the earliest time at which schedule_next() succeeds, or UINT64_MAX. */
 uint64_t schedule_due_ms(const struct schedule *s);
 
 /* Get a key to announce now, and schedule its next reminder. Returns false if no

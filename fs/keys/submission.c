@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* An open file that has submitted its key at the top level. Its note is partial in
- * the log until its producers have closed it. */
+/* Open files in the top-level submit/. The key has RING_FLAG_PARTIAL until the
+ * producers have closed the file. */
 #include <errno.h>
 
 #include "fs/keys/keyfile_impl.h"

@@ -24,7 +24,7 @@ struct take {
 	struct handle *handle;
 	uint32_t queue;
 	gid_t gid;
-	struct taker *taker;	    /* while it is asking */
+	struct taker *taker;	    /* valid in TAKE_ASKING */
 	struct worker *reservation; /* while a key is reserved */
 	struct call *reader;	    /* a blocked read, or NULL */
 	struct take_error error;
@@ -39,7 +39,7 @@ static bool has_path(const struct take *f)
 static bool on_taken(void *data, const struct ring_key *key, int rc);
 
 /* Apply an event. c is the read, or NULL. */
-static void step(struct take *f, enum take_event event, struct call *c)
+static void apply_event(struct take *f, enum take_event event, struct call *c)
 {
 	unsigned actions = take_core_step(&f->core, event, boot_ms());
 
@@ -69,8 +69,9 @@ static int check_access(const struct take *f, fuse_req_t req)
 	return -permit_queue(req, f->queue, PERMIT_READ | PERMIT_WRITE);
 }
 
-/* Write the path of the reserved key. Returns false if its attempt must not begin: the
- * key is lost or asked for, or this node has no lease. */
+/* Put the path of the reserved key into the handle's text. Returns false if the
+ * attempt must not begin: the key is lost or being released, or this node has no
+ * lease. */
 static bool render_path(struct take *f)
 {
 	const struct ring_key *key = worker_key(f->reservation);
@@ -86,23 +87,23 @@ static bool render_path(struct take *f)
 
 /* Handle the read c, or a poll if c is NULL. Returns 0 if the path can be read, -EAGAIN
  * if the file waits for a key, or another negative errno. */
-static int ask(struct take *f, fuse_req_t req, struct call *c)
+static int request_key(struct take *f, fuse_req_t req, struct call *c)
 {
 	if (f->core.state == TAKE_DELIVERED)
 		return 0;
 	int rc = check_access(f, req);
 
 	if (rc != 0 || (f->core.state == TAKE_RESERVED && !render_path(f)))
-		step(f, TAKE_ON_WITHDRAW, NULL);
+		apply_event(f, TAKE_ON_WITHDRAW, NULL);
 	if (rc != 0)
 		return rc;
 	bool reads_path = c != NULL && (size_t)c->offset < f->handle->text.len;
 
-	step(f, reads_path ? TAKE_ON_READ : TAKE_ON_POLL, c);
+	apply_event(f, reads_path ? TAKE_ON_READ : TAKE_ON_POLL, c);
 	return has_path(f) ? 0 : -EAGAIN;
 }
 
-static void reply(struct call *c, int rc)
+static void reply_with_path(struct call *c, int rc)
 {
 	if (rc == 0)
 		call_reply_slice(c, &c->handle->text);
@@ -116,11 +117,11 @@ static void end_read(struct take *f, int rc)
 
 	f->reader = NULL;
 	call_go_on(c);
-	reply(c, rc);
+	reply_with_path(c, rc);
 }
 
-/* The read was answered with an error. The request stays. */
-static void on_left(void *take)
+/* The blocked read has failed, but the file keeps waiting for a key. */
+static void on_interrupted(void *take)
 {
 	end_read(take, -EINTR);
 }
@@ -132,14 +133,14 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 
 	if (rc == 0)
 		f->reservation = worker_make(f->tree, key->id, key->token);
-	step(f, rc == 0 ? TAKE_ON_KEY : TAKE_ON_REFUSAL, NULL);
+	apply_event(f, rc == 0 ? TAKE_ON_KEY : TAKE_ON_REFUSAL, NULL);
 	handle_wake(f->tree, f->handle);
 	if (c == NULL)
 		tree_post_status(f->tree, f->queue);
 	/* The reader may have been killed in this turn of the loop. */
 	if (c == NULL || call_is_interrupted(c))
 		return true;
-	rc = ask(f, c->req, c);
+	rc = request_key(f, c->req, c);
 	if (rc != -EAGAIN)
 		end_read(f, rc);
 	return true;
@@ -159,14 +160,14 @@ static void read_take(struct call *c)
 		call_reply(c, f == NULL ? 0 : -EBUSY);
 		return;
 	}
-	int rc = ask(f, c->req, c);
+	int rc = request_key(f, c->req, c);
 
 	if (rc != -EAGAIN || c->fi.flags & O_NONBLOCK) {
-		reply(c, rc);
+		reply_with_path(c, rc);
 		return;
 	}
 	f->reader = c;
-	call_wait_long(c, on_left, f);
+	call_wait_long(c, on_interrupted, f);
 }
 
 /* After an upgrade, a file whose key was given back has no worker. */
@@ -189,11 +190,11 @@ static void write_take(struct call *c, const char *bytes, size_t n, off_t off)
 	call_reply(c, is_delivered ? 0 : -EPERM);
 }
 
-/* The result of ask() is reported by the next read. */
+/* A poll requests a key. The next read reports the path or the error. */
 static void poll_take(fuse_req_t req, struct handle *h)
 {
 	if (h->take != NULL && h->take->reader == NULL)
-		ask(h->take, req, NULL);
+		request_key(h->take, req, NULL);
 }
 
 static bool is_readable(const struct handle *h)
@@ -229,7 +230,7 @@ static void refuse_flock(struct call *c, int op)
 static void release(struct tree *t, struct handle *h)
 {
 	if (h->take != NULL)
-		step(h->take, TAKE_ON_WITHDRAW, NULL);
+		apply_event(h->take, TAKE_ON_WITHDRAW, NULL);
 	worker_release(t, h);
 	free(h->take);
 }
@@ -237,7 +238,7 @@ static void release(struct tree *t, struct handle *h)
 /* ---- Stopping ---- */
 
 /* Return the worker of h, if h is an open `take` or `next` that has a key. */
-static struct worker *holder_of(const struct handle *h)
+static struct worker *worker_with_key(const struct handle *h)
 {
 	struct worker *w = h->worker;
 
@@ -253,13 +254,13 @@ void take_stop(struct tree *t)
 	takers_stop_files(t);
 	for (struct handle *h = t->handles; h != NULL; h = h->hh.next)
 		if (h->take != NULL && h->take->core.state == TAKE_RESERVED)
-			step(h->take, TAKE_ON_WITHDRAW, NULL);
+			apply_event(h->take, TAKE_ON_WITHDRAW, NULL);
 }
 
 bool take_has_keys(const struct tree *t)
 {
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
-		if (holder_of(h) != NULL)
+		if (worker_with_key(h) != NULL)
 			return true;
 	return takers_ask_for_files(t) || t->errands != NULL;
 }
@@ -269,7 +270,7 @@ size_t take_hand_back(struct tree *t)
 	size_t n = 0;
 
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
-		struct worker *w = holder_of(h);
+		struct worker *w = worker_with_key(h);
 
 		if (w != NULL) {
 			worker_stop(w);
@@ -300,7 +301,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_chunk(out, f->error.bytes, f->error.len);
 }
 
-/* A reservation begins anew, because nobody could read during the upgrade. */
+/* A reservation's timeout restarts, because nobody could read during the upgrade. */
 static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 {
 	if ((h->flags & O_ACCMODE) != O_RDWR)
@@ -320,13 +321,13 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 		add_error(f, (const char *)error.at, bytes_left(&error));
 	}
 	if (state == TAKE_ASKING) {
-		step(f, TAKE_ON_POLL, NULL);
+		apply_event(f, TAKE_ON_POLL, NULL);
 	} else if (state == TAKE_DELIVERED) {
 		f->core.state = TAKE_DELIVERED;
 	} else if (token != 0) {
 		f->core.state = TAKE_ASKING;
 		f->reservation = worker_make(t, id, token);
-		step(f, TAKE_ON_KEY, NULL);
+		apply_event(f, TAKE_ON_KEY, NULL);
 	}
 }
 

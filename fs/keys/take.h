@@ -9,13 +9,16 @@
 
 #include "fs/vfs/tree.h"
 
-/* Give these files no more keys, and return the keys that are only reserved. */
+/* Stop giving keys to open `take` and `next` files, and return their reserved
+ * keys. */
 void take_stop(struct tree *t);
 
-/* Return whether one of the files has a key, or may be taking or returning one. */
+/* Return whether an open `take` or `next` has a key, or may be taking or returning
+ * one. */
 bool take_has_keys(const struct tree *t);
 
-/* Give back the keys of these files without a failure. Returns their number. */
+/* Give back the keys of all open `take` and `next` files, without counting a failure.
+ * Returns the number of keys. */
 size_t take_hand_back(struct tree *t);
 
 #endif

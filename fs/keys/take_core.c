@@ -14,7 +14,8 @@ static unsigned withdraw(struct take_core *core)
 	return state == TAKE_ASKING ? TAKE_CANCEL : TAKE_RETURN;
 }
 
-static unsigned ask(struct take_core *core, bool is_read, uint64_t now_ms)
+static unsigned on_poll_or_read(struct take_core *core, bool is_read,
+				uint64_t now_ms)
 {
 	unsigned actions = 0;
 
@@ -34,7 +35,7 @@ unsigned take_core_step(struct take_core *core, enum take_event event,
 			uint64_t now_ms)
 {
 	if (event == TAKE_ON_POLL || event == TAKE_ON_READ)
-		return ask(core, event == TAKE_ON_READ, now_ms);
+		return on_poll_or_read(core, event == TAKE_ON_READ, now_ms);
 	if (event == TAKE_ON_WITHDRAW)
 		return withdraw(core);
 	assert(core->state == TAKE_ASKING);

@@ -13,8 +13,9 @@
 
 #include <stdint.h>
 
-/* How long a key stays reserved for a worker, which may be stopped, as by ^Z. worker.c
- * returns the key at that time, also for sessions and shared locks. */
+/* How long a key stays reserved for a worker that has not started on it. The worker
+ * may be suspended, as by ^Z. worker.c then returns the key, and applies the same
+ * limit to sessions and shared locks. */
 #define TAKE_RESERVED_MS 5000
 
 enum take_state {
@@ -28,7 +29,7 @@ enum take_event {
 	TAKE_ON_POLL,	 /* also a read that would return no byte of the path */
 	TAKE_ON_READ,	 /* a read of any part of the path */
 	TAKE_ON_KEY,	 /* the request has got a key */
-	TAKE_ON_REFUSAL, /* the request has ended without one */
+	TAKE_ON_REFUSAL, /* the request has ended without a key */
 	TAKE_ON_WITHDRAW, /* a close, or the reserved key cannot be delivered */
 };
 

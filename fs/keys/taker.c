@@ -14,13 +14,13 @@
 
 #include <utlist.h>
 
-#define AGAIN_MS  200 /* how often a refused taker asks */
+#define RETRY_MS  200 /* delay before a refused taker retries */
 #define BATCH_MAX 256 /* takes in one request */
 
 struct taker {
 	struct tree *tree;
 	struct taker_config config; /* on_taken is NULL once it is cancelled */
-	struct taker **list;	    /* the list of struct takers that has it */
+	struct taker **list;	    /* the list that it is on, or NULL */
 	struct taker *prev, *next;
 	uint64_t key_id; /* of its last take by name */
 
@@ -37,17 +37,17 @@ struct takes {
 };
 
 struct takers {
-	struct taker *asking;  /* they wait for the ring's answer */
-	struct taker *refused; /* by a queue; they ask at again_ms */
-	uint64_t again_ms;     /* 0: nothing was refused */
-	struct taker *stopped; /* they never ask again */
+	struct taker *asking;  /* waiting for the ring's reply */
+	struct taker *refused; /* by a queue; they retry at retry_ms */
+	uint64_t retry_ms;     /* 0: nothing was refused */
+	struct taker *stopped; /* see takers_stop_files() */
 	bool are_files_stopped;
 
 	/* The top level. */
-	struct taker *idle;    /* next in turn first */
+	struct taker *idle;    /* in the order in which they get keys */
 	struct offers *offers; /* borrowed from worker.c */
-	bool is_paused;	       /* until again_ms */
-	bool is_counted;       /* as an idle worker */
+	bool is_paused;	       /* until retry_ms */
+	bool is_counted;       /* reported to the ring as an idle worker */
 	/* See awaits_event(). */
 	uint64_t event_until_ms;
 	size_t n_events;
@@ -63,14 +63,14 @@ static bool is_at_top(const struct taker *k)
 	return k->config.queue == RING_TOP;
 }
 
-static void ask_later(struct takers *takers)
+static void schedule_retry(struct takers *takers)
 {
-	if (takers->again_ms == 0)
-		takers->again_ms = boot_ms() + AGAIN_MS;
+	if (takers->retry_ms == 0)
+		takers->retry_ms = boot_ms() + RETRY_MS;
 }
 
 /* Move k to the end of list, or out of all lists if that is NULL. */
-static void move_to(struct taker *k, struct taker **list)
+static void move_to_list(struct taker *k, struct taker **list)
 {
 	if (k->list != NULL)
 		DL_DELETE(*k->list, k);
@@ -79,25 +79,26 @@ static void move_to(struct taker *k, struct taker **list)
 		DL_APPEND(*list, k);
 }
 
-/* Set k aside if it must get no more keys. Returns whether it was. */
-static bool set_aside(struct taker *k)
+/* Move k to the stopped list if takers_stop_files() applies to it. Returns true if
+ * so. */
+static bool stop_if_files_stopped(struct taker *k)
 {
 	struct takers *takers = takers_of(k->tree);
 
 	if (!takers->are_files_stopped || !k->config.is_unsupervised)
 		return false;
-	move_to(k, &takers->stopped);
+	move_to_list(k, &takers->stopped);
 	return true;
 }
 
 static void taker_free(struct taker *k)
 {
-	move_to(k, NULL);
+	move_to_list(k, NULL);
 	free(k);
 }
 
-/* Return op as an operation of k's user. */
-static struct ring_op op_for(const struct taker *k, struct ring_op op)
+/* Return op with the credentials of k's user. */
+static struct ring_op with_credentials(const struct taker *k, struct ring_op op)
 {
 	op.uid = k->config.uid;
 	op.gid = k->config.gid;
@@ -107,8 +108,8 @@ static struct ring_op op_for(const struct taker *k, struct ring_op op)
 }
 
 /* Return the key that op has taken, unless it is lost again. */
-static const struct ring_key *taken_by(const struct tree *t,
-				       const struct ring_op *op)
+static const struct ring_key *key_taken_by(const struct tree *t,
+					   const struct ring_op *op)
 {
 	const struct ring_key *key = ring_find_id(t->ring, op->got_id);
 
@@ -118,7 +119,8 @@ static const struct ring_key *taken_by(const struct tree *t,
 		       : NULL;
 }
 
-/* End k with key, or with the error rc. */
+/* Free k, and pass key or the error rc to its callback. If k was cancelled or the
+ * callback declines, the key is returned to the ring. */
 static void deliver(struct taker *k, const struct ring_key *key, int rc)
 {
 	struct tree *t = k->tree;
@@ -133,30 +135,30 @@ static void deliver(struct taker *k, const struct ring_key *key, int rc)
 
 /* ---- The dispatcher of the top level ---- */
 
-/* k has not got the key id, and keeps its turn. ENOENT concerns only that key, so the
- * next one is tried at once. */
-static void on_missed(struct taker *k, uint64_t id, int rc)
+/* k failed to take the key id, and goes back to the front of the idle list. Errors
+ * pause the dispatcher, except for ENOENT, which concerns only that key. */
+static void on_take_failed(struct taker *k, uint64_t id, int rc)
 {
 	struct takers *takers = takers_of(k->tree);
 	const struct ring_key *key = ring_find_id(k->tree->ring, id);
 
 	offers_defer(takers->offers, k->tree->ring, id);
 	takers->is_paused |= rc != -ENOENT;
-	ask_later(takers);
+	schedule_retry(takers);
 	if (k->config.on_taken == NULL) {
 		taker_free(k);
 		return;
 	}
-	if (set_aside(k))
+	if (stop_if_files_stopped(k))
 		return;
-	move_to(k, NULL);
+	move_to_list(k, NULL);
 	k->list = &takers->idle;
 	DL_PREPEND(takers->idle, k);
 	if (rc != -ENOENT && key != NULL && k->config.on_refused != NULL)
 		k->config.on_refused(k->config.data, key, rc);
 }
 
-static void on_takes(struct ring_request *request)
+static void on_takes_committed(struct ring_request *request)
 {
 	struct takes *takes = request->data;
 
@@ -165,12 +167,12 @@ static void on_takes(struct ring_request *request)
 		struct taker *k = takes->takers[i];
 		int rc = request->rc != 0 ? request->rc : op->rc;
 		const struct ring_key *key =
-			rc == 0 ? taken_by(k->tree, op) : NULL;
+			rc == 0 ? key_taken_by(k->tree, op) : NULL;
 
 		if (key != NULL)
 			deliver(k, key, 0);
 		else
-			on_missed(k, op->id, rc != 0 ? rc : -ENOENT);
+			on_take_failed(k, op->id, rc != 0 ? rc : -ENOENT);
 	}
 	free(request->ops);
 	free(takes);
@@ -188,26 +190,28 @@ static void add_take(struct takes **takes, struct taker *k,
 {
 	if (*takes == NULL) {
 		*takes = xcalloc(1, sizeof(**takes));
-		(*takes)->request =
-			(struct ring_request){.cb = on_takes, .data = *takes};
+		(*takes)->request = (struct ring_request){
+			.cb = on_takes_committed, .data = *takes};
 	}
 	struct ring_request *r = &(*takes)->request;
 
 	r->ops = xgrown(r->ops, r->n_ops, &(*takes)->cap_ops, sizeof(*r->ops));
-	r->ops[r->n_ops] = op_for(k, (struct ring_op){.type = RING_TAKE,
-						      .name = key->name,
-						      .id = key->id,
-						      .token = key->token});
+	r->ops[r->n_ops] =
+		with_credentials(k, (struct ring_op){.type = RING_TAKE,
+						     .name = key->name,
+						     .id = key->id,
+						     .token = key->token});
 	(*takes)->takers[r->n_ops++] = k;
 	k->key_id = key->id;
-	move_to(k, &takers_of(k->tree)->asking);
+	move_to_list(k, &takers_of(k->tree)->asking);
 	if (r->n_ops == BATCH_MAX)
 		submit_takes(k->tree, takes);
 }
 
-/* The herald drops the CREATE of a key that has left recover/ again. So a key that finds
- * idle sessions waits for the next event there, like a worker that watches the directory.
- * There are no events unless somebody has looked it up. */
+/* Return whether sessions must wait for the herald's next event in recover/. The
+ * herald drops the CREATE event of a key that was already taken, so watchers would
+ * miss a key that an idle session took at once. There are no events, and so no wait,
+ * unless somebody has looked up recover/. */
 static bool awaits_event(const struct tree *t)
 {
 	struct takers *takers = takers_of(t);
@@ -220,8 +224,9 @@ static bool awaits_event(const struct tree *t)
 	return boot_ms() < takers->event_until_ms;
 }
 
-/* The file `take` behaves as in a queue, and gets no keys on a draining node. A session
- * gets the last offers there, like a worker that lists recover/. */
+/* Return whether `take` files may get top-level keys. As in a queue, they get none on
+ * a draining node. Sessions still get the remaining offers, like a worker that lists
+ * recover/. */
 static bool may_start_keys(const struct ring *r, enum ring_health health)
 {
 	return (health == RING_READY || health == RING_FULL) &&
@@ -266,7 +271,7 @@ static void serve_idle(struct tree *t, enum ring_health health)
 			key = offers_pop(takers->offers, t->ring,
 					 k->config.trust);
 		else
-			ask_later(takers);
+			schedule_retry(takers);
 		struct taker *found =
 			key != NULL ? find_taker(k, served, key) : NULL;
 
@@ -293,7 +298,7 @@ void takers_dispatch(struct tree *t)
 	if (!takers->is_paused)
 		serve_idle(t, s.health);
 	if (takers->is_paused || takers->offers->deferred.n > 0)
-		ask_later(takers);
+		schedule_retry(takers);
 }
 
 void takers_reconsider(struct tree *t)
@@ -301,8 +306,9 @@ void takers_reconsider(struct tree *t)
 	offers_restore(takers_of(t)->offers);
 }
 
-/* Only a taker that the dispatcher could not serve is idle. If the others counted, the
- * ring would conclude that they ignore the backlog, and offer all of it on all nodes. */
+/* Tell the ring whether a taker is still idle after dispatching. If takers counted as
+ * idle before that, the ring would conclude that they ignore the backlog, and offer
+ * all of it on all nodes. */
 static void report_idle(struct tree *t)
 {
 	struct takers *takers = takers_of(t);
@@ -315,11 +321,12 @@ static void report_idle(struct tree *t)
 
 /* ---- Queues ---- */
 
-static void on_next(struct ring_request *request)
+static void on_next_result(struct ring_request *request)
 {
 	struct taker *k = request->data;
 	int rc = request->rc != 0 ? request->rc : k->op.rc;
-	const struct ring_key *key = rc == 0 ? taken_by(k->tree, &k->op) : NULL;
+	const struct ring_key *key =
+		rc == 0 ? key_taken_by(k->tree, &k->op) : NULL;
 
 	if (rc == 0 && key == NULL)
 		rc = -EAGAIN;
@@ -328,24 +335,26 @@ static void on_next(struct ring_request *request)
 		deliver(k, key, rc);
 		return;
 	}
-	move_to(k, &takers_of(k->tree)->refused);
-	ask_later(takers_of(k->tree));
+	move_to_list(k, &takers_of(k->tree)->refused);
+	schedule_retry(takers_of(k->tree));
 }
 
-static void ask_queue(struct taker *k)
+static void request_next_key(struct taker *k)
 {
 	const struct tree *t = k->tree;
 
-	if (set_aside(k) || t->draining || (t->is_held && !k->config.is_nowait))
+	if (stop_if_files_stopped(k) || t->draining ||
+	    (t->is_held && !k->config.is_nowait))
 		return;
-	k->op = op_for(k, (struct ring_op){
-				  .type = RING_NEXT,
-				  .name = "next",
-				  .args = {.queue = k->config.queue,
-					   .is_nowait = k->config.is_nowait}});
+	k->op = with_credentials(
+		k,
+		(struct ring_op){.type = RING_NEXT,
+				 .name = "next",
+				 .args = {.queue = k->config.queue,
+					  .is_nowait = k->config.is_nowait}});
 	k->request = (struct ring_request){
-		.ops = &k->op, .n_ops = 1, .cb = on_next, .data = k};
-	move_to(k, &takers_of(t)->asking);
+		.ops = &k->op, .n_ops = 1, .cb = on_next_result, .data = k};
+	move_to_list(k, &takers_of(t)->asking);
 	ring_submit(t->ring, boot_ms(), &k->request);
 }
 
@@ -358,18 +367,19 @@ struct taker *taker_start(struct tree *t, const struct taker_config *config)
 	assert(config->queue != RING_TOP || !config->is_nowait);
 	k->tree = t;
 	k->config = *config;
-	if (set_aside(k))
+	if (stop_if_files_stopped(k))
 		return k;
 	if (is_at_top(k)) {
-		move_to(k, &takers_of(t)->idle);
+		move_to_list(k, &takers_of(t)->idle);
 	} else {
-		move_to(k, &takers_of(t)->refused);
-		ask_queue(k);
+		move_to_list(k, &takers_of(t)->refused);
+		request_next_key(k);
 	}
 	return k;
 }
 
-/* A take by name ends soon, and deliver() then returns the key. */
+/* A pending top-level take is left to complete, and deliver() then returns its
+ * key. */
 void taker_cancel(struct taker *k)
 {
 	k->config.on_taken = NULL;
@@ -391,7 +401,7 @@ void takers_stop_files(struct tree *t)
 	takers->are_files_stopped = true;
 	for (struct taker *k = takers->idle, *next = NULL; k; k = next) {
 		next = k->next;
-		set_aside(k);
+		stop_if_files_stopped(k);
 	}
 	for (struct taker *k = takers->asking; k != NULL; k = k->next)
 		if (k->config.is_unsupervised && !k->config.is_nowait &&
@@ -414,14 +424,14 @@ bool takers_ask_for_files(const struct tree *t)
 
 /* ---- Events of the tree ---- */
 
-static void ask_again(struct takers *takers)
+static void retry_refused(struct takers *takers)
 {
-	takers->again_ms = 0;
+	takers->retry_ms = 0;
 	takers->is_paused = false;
 	offers_restore(takers->offers);
 	for (struct taker *k = takers->refused, *next = NULL; k; k = next) {
 		next = k->next;
-		ask_queue(k);
+		request_next_key(k);
 	}
 }
 
@@ -429,11 +439,11 @@ uint64_t takers_tick(struct tree *t, uint64_t now_ms)
 {
 	struct takers *takers = takers_of(t);
 
-	if (takers->again_ms != 0 && takers->again_ms <= now_ms)
-		ask_again(takers);
+	if (takers->retry_ms != 0 && takers->retry_ms <= now_ms)
+		retry_refused(takers);
 	takers_dispatch(t);
 	report_idle(t);
-	return takers->again_ms != 0 ? takers->again_ms : UINT64_MAX;
+	return takers->retry_ms != 0 ? takers->retry_ms : UINT64_MAX;
 }
 
 void takers_on_change(struct tree *t, const struct ring_change *change)
@@ -443,7 +453,7 @@ void takers_on_change(struct tree *t, const struct ring_change *change)
 
 	offers_on_change(takers->offers, t->ring, change);
 	if (was_empty && takers->offers->ready.n > 0 && takers->idle != NULL) {
-		takers->event_until_ms = boot_ms() + AGAIN_MS;
+		takers->event_until_ms = boot_ms() + RETRY_MS;
 		takers->n_events = 0;
 	}
 }
@@ -454,7 +464,7 @@ void takers_on_hold(struct tree *t)
 	for (struct taker *k = takers_of(t)->asking; k != NULL; k = k->next)
 		if (t->is_held && !k->config.is_nowait && !is_at_top(k))
 			ring_abandon(t->ring, &k->request);
-	ask_again(takers_of(t));
+	retry_refused(takers_of(t));
 }
 
 bool takers_are_busy(const struct tree *t)

@@ -46,14 +46,15 @@ void takers_dispatch(struct tree *t);
 /* Offer the skipped keys again now, because must_skip() may have changed. */
 void takers_reconsider(struct tree *t);
 
-/* From now on, keep the unsupervised takers waiting without asking for keys. A take by
- * name that is being committed is still delivered. Start no taker with is_nowait then. */
+/* Stop requesting keys for unsupervised takers (`take` and `next`), which stay
+ * blocked. A take that is already being committed is still delivered. Do not start a
+ * taker with is_nowait after this call. */
 void takers_stop_files(struct tree *t);
 bool takers_serve_files(const struct tree *t);
 /* Return whether an unsupervised taker waits for the ring's answer. */
 bool takers_ask_for_files(const struct tree *t);
 
-/* For the struct dir of `take`. They run at every feature level. */
+/* Callbacks for the struct dir of `take`. They run at every feature level. */
 void takers_on_change(struct tree *t, const struct ring_change *change);
 uint64_t takers_tick(struct tree *t, uint64_t now_ms);
 void takers_on_hold(struct tree *t);

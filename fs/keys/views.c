@@ -28,10 +28,12 @@
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 
-#define RETRY_MS 1000 /* a retry without O_CREAT may never reach us */
+/* How long to expect the kernel's retry of an open. Without O_CREAT, it may never
+ * come. */
+#define RETRY_MS 1000
 
-/* Return whether c is an open that the kernel repeats after refuse_if_there(). */
-static bool end_retry(const struct call *c)
+/* Return whether c is an open that the kernel repeats after refuse_if_exists(). */
+static bool consume_retry_flag(const struct call *c)
 {
 	struct caller *caller = caller_find(c->tree, c->pid);
 
@@ -54,7 +56,7 @@ static void on_claimed(struct call *c, int rc)
 
 static void keys_create(struct call *c)
 {
-	end_retry(c);
+	consume_retry_flag(c);
 	if (workarounds_create(c))
 		return;
 	c->creates = 1u << RING_VIEW_KEYS;
@@ -67,17 +69,17 @@ static void keys_receive(struct call *c)
 	keyfile_receive(c, RING_CLAIM, tree_received);
 }
 
-/* Return whether key certainly exists. Only this node can finish the keys that
- * it holds; for others, our copy may be outdated. That includes what is offered
- * here, since an offer can move or be open to all nodes. */
-static bool is_ours(const struct tree *t, const struct ring_key *key)
+/* A key that this node holds certainly exists, because only this node can finish it.
+ * The local copy of any other key may be stale. That includes keys offered here,
+ * since an offer can move or be open to all nodes. */
+static bool is_owned_here(const struct tree *t, const struct ring_key *key)
 {
 	return key != NULL && ring_shows(t->ring, key, RING_VIEW_OWNED);
 }
 
 /* Refuse the open if the key still exists. Otherwise reply with ESTALE: the
  * kernel then looks up the name again, finds nothing, and creates it. */
-static void refuse_if_there(struct call *c, int rc)
+static void refuse_if_exists(struct call *c, int rc)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
@@ -107,10 +109,10 @@ static void open_key(struct call *c)
 	}
 	/* The kernel retries only once. This node had caught up by then, so the
 	 * key that the retry has found did exist during the call. */
-	if (end_retry(c) || is_ours(c->tree, key))
+	if (consume_retry_flag(c) || is_owned_here(c->tree, key))
 		call_reply(c, -EEXIST);
 	else
-		call_catch_up(c, refuse_if_there);
+		call_catch_up(c, refuse_if_exists);
 }
 
 static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
@@ -228,8 +230,8 @@ static void owned_move(struct call *c, const char *new_name)
 		ring_find_in(c->tree->ring, c->queue, c->name);
 	int rc = strcmp(c->name, new_name) == 0 ? -EPERM : -ENOENT;
 
-	/* The ring checks this only for the second step, when the note has
-	 * moved already. */
+	/* Check the permission now. The ring would check it only when finishing the
+	 * source, after the note was copied. */
 	if (rc == -ENOENT && key != NULL &&
 	    ring_shows(c->tree->ring, key, RING_VIEW_OWNED))
 		rc = permit_key(c->tree, key, c->uid) &&
@@ -249,7 +251,7 @@ static void owned_move(struct call *c, const char *new_name)
 		       replaces ? on_note_replaced : finish_source);
 }
 
-/* Also the files in parked/ and done/. */
+/* The file operations of owned/, parked/ and done/. */
 static const struct files held_files = {
 	.attr = keyfile_attr,
 	.open = held_open,
@@ -300,10 +302,9 @@ const struct dir dir_owned = {
 /* recover/: keys that are offered to this node and not yet taken by a worker.
  * Moving one to owned/ takes it, and so does flock. If many try, one wins. */
 
-/* Attributes never fail here. A program that opens a file to lock it may be too
- * late at any step: the lookup found the key, and now it is finished. It still
- * gets a file, which has no key, and flock(2) reports the rest: see
- * worker.h. */
+/* getattr never fails in recover/. A key may be finished between a worker's lookup
+ * and its open. The open still succeeds, and flock(2) reports that the key is gone;
+ * see worker.h. */
 static int recover_attr(struct tree *t, uint64_t id, struct stat *st)
 {
 	keyfile_attr(t, id, st);
@@ -396,15 +397,15 @@ const struct dir dir_recover = {
 	.is_busy = worker_is_busy,
 };
 
-/* release/: keys that are held here, but this node is asked to let go of them.
- * The contents name the heir. Removing a file lets go, but not before the key's
- * worker has ended. */
+/* release/: keys that this node holds and is asked to hand over. At the top level, a
+ * file contains the name of the next holder. Removing a file releases the key once
+ * its worker has ended. */
 
 static int release_attr(struct tree *t, uint64_t id, struct stat *st)
 {
 	int rc = keyfile_attr(t, id, st);
 
-	st->st_size = -1; /* that of the rendered text */
+	st->st_size = -1; /* use the length of the rendered text */
 	return rc;
 }
 
@@ -416,7 +417,7 @@ static int release_render(struct tree *t, uint64_t id, struct text *out)
 		return -ENOENT;
 	uint32_t heir = ring_vnode_owner(t->ring, key->vnode);
 
-	/* Which node gets a key of a queue is decided when it is let go of. */
+	/* In a queue, the next holder is chosen only after the release. */
 	if (key->queue != RING_TOP)
 		text_puts(out, key->flags & RING_FLAG_CANCELLED ? "cancelled\n"
 								: "moved\n");
@@ -434,7 +435,7 @@ static void release_open(struct call *c)
 	call_reply(c, reads ? handle_render(c->tree, c->handle) : -EPERM);
 }
 
-static void let_go(struct call *c)
+static void release_unlink(struct call *c)
 {
 	if (workarounds_unlink(c))
 		return;
@@ -453,22 +454,21 @@ static void let_go(struct call *c)
 	}
 }
 
-/* After a change of the placement, the files may name other heirs. An
- * unnecessary MODIFY does no harm, so only the latest placement is
- * remembered. */
+/* A new placement may change the next holders, so raise MODIFY for all files. A
+ * spurious event is harmless, so only the placement's epoch is compared. */
 static void release_on_status(struct tree *t)
 {
-	uint64_t **told = (uint64_t **)tree_data(t, TREE_RELEASE);
+	uint64_t **announced_epoch = (uint64_t **)tree_data(t, TREE_RELEASE);
 	const struct node at = {.dir = &dir_release};
 	struct ring_status status;
 	size_t n;
 
-	if (*told == NULL)
-		*told = xcalloc(1, sizeof(**told));
+	if (*announced_epoch == NULL)
+		*announced_epoch = xcalloc(1, sizeof(**announced_epoch));
 	ring_status(t->ring, &status);
-	if (**told == status.epoch)
+	if (**announced_epoch == status.epoch)
 		return;
-	**told = status.epoch;
+	**announced_epoch = status.epoch;
 	uint64_t *ids = keyfile_list(t, &at, &n);
 
 	for (size_t i = 0; i < n; i++) {
@@ -501,7 +501,7 @@ const struct dir dir_release = {
 	.flags = VIEW_FLAGS,
 	.files = &release_files,
 	SHOWS(RING_VIEW_RELEASE),
-	.unlink = let_go,
+	.unlink = release_unlink,
 	.on_status = release_on_status,
 	.finish = release_finish,
 };
