@@ -12,19 +12,20 @@
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
-#define BACKUPS_MAX 4 /* at once, as each may double the memory */
+/* Limits concurrent backups, because each may need as much memory as the daemon. */
+#define BACKUPS_MAX 4
 #define PIPE_BYTES  (1 << 20)
 #define REAP_MS	    20
 
 struct tree_backup {
-	int fd;	   /* of the pipe; -1: the backup was ended */
+	int fd;	   /* the pipe's read end; -1 after tree_backup_end() */
 	pid_t pid; /* 0: the child was reaped */
-	int rc;	   /* how the child has ended */
+	int rc;	   /* the child's result: 0 or a negative errno */
 	struct tree_backup *next;
 };
 
 /* If memory runs out, the kernel should kill the backup, not the daemon. */
-static void offer_to_oom_killer(void)
+static void raise_oom_score(void)
 {
 	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
@@ -46,8 +47,10 @@ static _Noreturn void run_child(const struct tree *t, int fd, pid_t daemon)
 	if (getppid() != daemon)
 		_exit(ECANCELED);
 	prctl(PR_SET_NAME, "ringfs-backup");
-	offer_to_oom_killer();
-	setsid(); /* the daemon's session may have its priority, too */
+	raise_oom_score();
+	/* Leave the daemon's session, whose scheduling autogroup may have a raised
+	 * priority. */
+	setsid();
 	if (getpriority(PRIO_PROCESS, 0) < 0)
 		set_priority(0);
 	int rc = t->write_backup(t->data_of_owner, STDOUT_FILENO);

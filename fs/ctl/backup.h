@@ -17,24 +17,24 @@ struct call;
 struct tree;
 struct tree_backup;
 
-/* Begin a backup for the caller of c. 0; -EPERM: it may not administer the
- * node; -EBUSY: too many are under way; -ENOMEM, ... */
+/* Start a backup for the caller of c. Returns 0; -EPERM if the caller may not
+ * administer the node; -EBUSY if too many backups are running; or another negative
+ * errno. */
 int tree_backup_begin(const struct call *c, struct tree_backup **out);
 
-/* Answer a read with the next bytes of b; it never waits. Valid replies: buf,
- * which is empty at the end; err EAGAIN: there are none yet; ENODATA: the node
- * lacks some values or events for the moment; ETIMEDOUT: the child was
- * ended. */
+/* Reply to a read with the next bytes of b, without blocking. An empty reply marks
+ * the end. The read fails with EAGAIN if no bytes are ready, ENODATA if the node
+ * temporarily lacks some values or events, and ETIMEDOUT if the child was killed. */
 void tree_backup_read(struct call *c, struct tree_backup *b);
 
-/* End b, complete or not. Takes b; accepts NULL. */
+/* End b, and kill its child if necessary. Takes ownership of b, which may be NULL. */
 void tree_backup_end(struct tree_backup *b);
 
 /* Reap the children of the backups that were ended. Returns when the next call
  * is due. */
 uint64_t tree_backups_reap(struct tree *t, uint64_t now_ms);
 
-/* Kill all children, and wait for them: this program ends, or is replaced. */
+/* Kill and reap all children, before the daemon exits or is upgraded. */
 void tree_backups_cancel(struct tree *t);
 
 #endif

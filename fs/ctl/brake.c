@@ -6,8 +6,9 @@
 #include "gossip/base/mem.h"
 #include "ring/queues.h"
 
-/* If enough keys are parked, the batch halts within this time. Otherwise the
- * parked keys belong to another batch, and must not block this one forever. */
+/* How long parked keys still count as failing once there are N of them. Their batch
+ * halts within this time. If the session continues, they belong to another batch, and
+ * must not block this one forever. */
 #define PARKED_MS 5000
 
 void brake_finish(struct brake *b)
@@ -32,7 +33,7 @@ void brake_add(struct brake *b, uint64_t id)
 	b->keys[b->n++] = (struct failing){.id = id};
 }
 
-/* A key that runs may not have its failure in the log yet. */
+/* A running key still counts, because its failure may not be committed yet. */
 static bool is_failing(const struct ring *ring, const struct ring_key *key,
 		       bool counts_parked)
 {
@@ -43,7 +44,7 @@ static bool is_failing(const struct ring *ring, const struct ring_key *key,
 	return ring_counts_as_running(ring, key) || key->attempts > 0;
 }
 
-void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms)
+void brake_prune(struct brake *b, const struct ring *ring, uint64_t now_ms)
 {
 	bool counts_parked =
 		b->parked_ms == 0 || now_ms < b->parked_ms + PARKED_MS;
@@ -52,7 +53,7 @@ void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms)
 	for (size_t i = 0; i < b->n; i++) {
 		const struct ring_key *key = ring_find_id(ring, b->keys[i].id);
 
-		if (!b->keys[i].is_asked &&
+		if (!b->keys[i].is_being_taken &&
 		    !is_failing(ring, key, counts_parked))
 			continue;
 		b->keys[n++] = b->keys[i];

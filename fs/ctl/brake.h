@@ -14,16 +14,16 @@
 
 struct failing {
 	uint64_t id;
-	bool is_asked; /* the session is taking it again */
+	bool is_being_taken; /* the session is taking it again */
 };
 
-/* Begins as {0}. */
+/* Initialize with {0}. */
 struct brake {
 	uint64_t limit; /* N; 0: none */
 	struct failing *keys;
 	size_t n, cap;
-	uint64_t
-		parked_ms; /* since when N of them are parked; 0: they are not */
+	/* When the number of parked keys reached N, or 0 while there are fewer. */
+	uint64_t parked_ms;
 };
 
 void brake_finish(struct brake *b);
@@ -31,13 +31,14 @@ void brake_finish(struct brake *b);
 /* Find the key with this id; NULL if it is not failing. */
 struct failing *brake_find(const struct brake *b, uint64_t id);
 
-/* An attempt of that key has failed. */
+/* Record that an attempt of the key id has failed. */
 void brake_add(struct brake *b, uint64_t id);
 
 /* Drop the keys that are no longer failing. */
-void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms);
+void brake_prune(struct brake *b, const struct ring *ring, uint64_t now_ms);
 
-/* For an upgrade, when no key is being taken. An empty input loads no brake. */
+/* Save and restore b in an upgrade. No take may be pending. Loading an empty input
+ * leaves the brake off. */
 void brake_save(const struct brake *b, struct buf *out);
 void brake_load(struct brake *b, struct bytes_in *in);
 

@@ -17,15 +17,15 @@ struct hold {
 	struct handle *handle;
 	uint64_t token;		  /* of its attempt; 0 if it is unbound */
 	struct worker *worker;	  /* NULL while the session has it */
-	struct hold *prev, *next; /* if it is unbound */
-	UT_hash_handle hh;	  /* otherwise */
+	struct hold *prev, *next; /* in the list `unbound` */
+	UT_hash_handle hh;	  /* in by_token, once it is bound */
 };
 
 /* A process has only one tree. */
 static struct hold *unbound; /* newest first */
 static struct hold *by_token;
 
-static struct hold *find(uint64_t token)
+static struct hold *find_hold(uint64_t token)
 {
 	struct hold *hold = NULL;
 
@@ -47,7 +47,7 @@ static void unbind(struct hold *hold)
 	DL_APPEND(unbound, hold);
 }
 
-static struct hold *add(struct tree *t, struct handle *h)
+static struct hold *add_hold(struct tree *t, struct handle *h)
 {
 	struct hold *hold = xcalloc(1, sizeof(*hold));
 
@@ -63,8 +63,9 @@ struct hold *hold_create(struct tree *t, struct handle *h)
 	if ((h->flags & (O_ACCMODE | O_SYNC)) != (O_RDONLY | O_SYNC) ||
 	    !hold_is_supported(t))
 		return NULL;
-	handle_charge(t, h, HOLD_BYTES); /* or else it counts as a file */
-	return add(t, h);
+	/* If the memory quota refuses this, the hold counts as an open file. */
+	handle_charge(t, h, HOLD_BYTES);
+	return add_hold(t, h);
 }
 
 void hold_destroy(struct tree *t, struct hold *hold)
@@ -84,7 +85,7 @@ void hold_destroy(struct tree *t, struct hold *hold)
 
 void hold_bind(const struct handle *session, uint64_t token)
 {
-	struct hold *former = find(token);
+	struct hold *former = find_hold(token);
 	struct hold *hold = unbound;
 
 	while (hold != NULL && (hold->handle->id != session->id ||
@@ -101,7 +102,7 @@ void hold_bind(const struct handle *session, uint64_t token)
 void hold_take_worker(struct worker *w)
 {
 	const struct ring_key *key = worker_key(w);
-	struct hold *hold = key != NULL ? find(key->token) : NULL;
+	struct hold *hold = key != NULL ? find_hold(key->token) : NULL;
 
 	if (hold != NULL)
 		hold->worker = w;
@@ -121,7 +122,7 @@ void hold_save(const struct hold *hold, struct buf *out)
 
 struct hold *hold_load(struct tree *t, struct handle *h, struct bytes_in *in)
 {
-	struct hold *hold = add(t, h);
+	struct hold *hold = add_hold(t, h);
 	uint64_t token = bytes_u64(in);
 	uint64_t id = bytes_u64(in);
 	bool is_at_top = bytes_u8(in) != 0;

@@ -6,7 +6,7 @@
  *
  * Every lookup of ctl gives a new inode. A worker makes a hold by opening the inode of
  * its session again, through /proc, which needs one FUSE request. The path of the attempt
- * would need three. As for `once`, O_SYNC tells this open from that of other readers.
+ * would need three. O_SYNC distinguishes this open from an ordinary read-only one.
  * Thread: the loop. */
 #ifndef FS_CTL_HOLD_H
 #define FS_CTL_HOLD_H
@@ -31,8 +31,8 @@ void hold_destroy(struct tree *t, struct hold *hold);
 /* Bind the newest hold of the session's file and user, if any, to the attempt with this
  * token. It replaces an older hold of that attempt. */
 void hold_bind(const struct handle *session, uint64_t token);
-/* Take w, whose session has ended. It ends with the hold of its attempt, or at once if
- * there is none. */
+/* Take ownership of w, whose session has ended. w ends when the hold of its attempt
+ * is closed, or at once if there is no hold. */
 void hold_take_worker(struct worker *w);
 
 /* For upgrades. */

@@ -14,9 +14,11 @@
 #include "gossip/base/util.h"
 #include "ring/queues.h"
 
-#define SLICE		 2048 /* keys in one turn: about a millisecond */
+#define SLICE		 2048 /* keys per loop iteration: about 1 ms */
 #define UNREAD_BYTES_MAX (256 << 10)
-#define TIME_BITS	 50 /* of a rank; the priority has 11, and the state 3 */
+/* From its high bits down, a rank has 3 bits of state, 11 of priority, and the
+ * time. */
+#define TIME_BITS 50
 
 /* In the order in which they are listed. */
 enum state {
@@ -43,16 +45,16 @@ struct entry {
 struct listing {
 	struct stream *stream;
 	enum {
-		PHASE_WAITS,
-		PHASE_SEARCHES,
-		PHASE_SORTS,
-		PHASE_TELLS,
-		PHASE_OVER
+		PHASE_IDLE,
+		PHASE_SEARCHING,
+		PHASE_SORTING,
+		PHASE_SENDING,
+		PHASE_DONE
 	} phase;
 	unsigned states; /* bits of enum state */
 	bool has_details;
 	struct ring_search *search; /* for dependents, or NULL */
-	uint64_t *ids;		    /* those that are not in the heap yet */
+	uint64_t *ids; /* those from n_sorted on are not in the heap yet */
 	size_t n_ids, n_sorted;
 	struct heap heap;
 	struct listing *prev, *next;
@@ -83,15 +85,15 @@ static enum state state_of(const struct ring *r, const struct ring_key *key)
 	}
 }
 
-/* Keys of equal rank go by their ids, which is the order of submission. */
+/* Return the sort key. Ties are broken by id, which is the order of submission. */
 static uint64_t rank_of(const struct ring *r, const struct ring_key *key)
 {
 	enum state state = state_of(r, key);
-	uint64_t turn = 0;
+	uint64_t priority_rank = 0;
 	uint64_t time = key->since_us / 1000;
 
 	if (state == STATE_WAITING || state == STATE_BLOCKED)
-		turn = (uint64_t)(RING_PRIORITY_MAX - key->priority);
+		priority_rank = (uint64_t)(RING_PRIORITY_MAX - key->priority);
 	if (state == STATE_WAITING)
 		time = key->queue != RING_TOP ? key->place
 					      : key->since_ms + key->backoff_ms;
@@ -99,11 +101,13 @@ static uint64_t rank_of(const struct ring *r, const struct ring_key *key)
 		time = ring_ready_us(r, key) / 1000;
 	else if (state == STATE_BLOCKED)
 		time = 0;
-	return (uint64_t)state << (TIME_BITS + 11) | turn << TIME_BITS |
+	return (uint64_t)state << (TIME_BITS + 11) |
+	       priority_rank << TIME_BITS |
 	       least(time, (UINT64_C(1) << TIME_BITS) - 1);
 }
 
-/* A key that has failed can hold up its group through its back-off. */
+/* A key that waits behind a delayed key of its group, such as one in its backoff, is
+ * listed right after that key. */
 static uint64_t rank_in_group(const struct ring *r, const struct ring_key *key)
 {
 	const struct ring_key *ahead;
@@ -125,13 +129,14 @@ static bool is_before(const void *entry_a, const void *entry_b,
 	return a->rank != b->rank ? a->rank < b->rank : a->id < b->id;
 }
 
-static const struct heap_order first_first = {.size = sizeof(struct entry),
-					      .is_before = is_before};
+static const struct heap_order by_rank = {.size = sizeof(struct entry),
+					  .is_before = is_before};
 
 /* ---- Slices ---- */
 
 /* Returns NULL if the key is gone, hidden, or not in a requested state. */
-static const struct ring_key *find(const struct listing *l, uint64_t id)
+static const struct ring_key *find_listable(const struct listing *l,
+					    uint64_t id)
 {
 	const struct ring *r = l->stream->tree->ring;
 	const struct ring_key *key = ring_find_id(r, id);
@@ -174,7 +179,7 @@ static void search_slice(struct listing *l)
 
 	add_ids(l, ids, n);
 	end_search(l);
-	l->phase = PHASE_SORTS;
+	l->phase = PHASE_SORTING;
 }
 
 static void sort_slice(struct listing *l)
@@ -182,10 +187,11 @@ static void sort_slice(struct listing *l)
 	size_t end = least(l->n_sorted + SLICE, l->n_ids);
 
 	for (; l->n_sorted < end; l->n_sorted++) {
-		const struct ring_key *key = find(l, l->ids[l->n_sorted]);
+		const struct ring_key *key =
+			find_listable(l, l->ids[l->n_sorted]);
 
 		if (key != NULL)
-			heap_push(&l->heap, &first_first,
+			heap_push(&l->heap, &by_rank,
 				  &(struct entry){
 					  rank_in_group(l->stream->tree->ring,
 							key),
@@ -195,7 +201,7 @@ static void sort_slice(struct listing *l)
 		return;
 	free(l->ids);
 	l->ids = NULL;
-	l->phase = PHASE_TELLS;
+	l->phase = PHASE_SENDING;
 }
 
 static void add_details(const struct tree *t, const struct ring_key *key,
@@ -219,9 +225,9 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 		record_add_string(out, "error", ring_key_error(key));
 }
 
-/* A listing is piped into other subcommands, where an item that does not match its
- * key would name a different key. */
-static const char *item_that_names(const struct ring_key *key)
+/* Return the item only if it maps to the key's name. Listings are piped into other
+ * subcommands, where any other item would select a different key. */
+static const char *item_or_key_name(const struct ring_key *key)
 {
 	const char *item = ring_key_item(key);
 	char room[ITEM_NAME_SIZE];
@@ -232,7 +238,7 @@ static const char *item_that_names(const struct ring_key *key)
 		       : key->name;
 }
 
-static void tell_slice(struct listing *l)
+static void send_slice(struct listing *l)
 {
 	struct text *out = stream_output(l->stream);
 
@@ -241,8 +247,8 @@ static void tell_slice(struct listing *l)
 	     i++) {
 		struct entry first;
 
-		heap_pop(&l->heap, &first_first, &first);
-		const struct ring_key *key = find(l, first.id);
+		heap_pop(&l->heap, &by_rank, &first);
+		const struct ring_key *key = find_listable(l, first.id);
 
 		if (key == NULL)
 			continue;
@@ -250,7 +256,7 @@ static void tell_slice(struct listing *l)
 			tree_queue_name(l->stream->tree, key->queue);
 
 		text_puts(out, "key");
-		record_add_string(out, "item", item_that_names(key));
+		record_add_string(out, "item", item_or_key_name(key));
 		if (key->queue != l->stream->queue)
 			record_add_string(out, "queue",
 					  queue != NULL ? queue : "");
@@ -264,20 +270,20 @@ static void tell_slice(struct listing *l)
 	heap_finish(&l->heap);
 	l->stream->n_bytes = 0;
 	stream_charge(l->stream, 0);
-	l->phase = PHASE_OVER;
+	l->phase = PHASE_DONE;
 }
 
 static bool has_work(const struct listing *l)
 {
-	return l->phase == PHASE_SEARCHES || l->phase == PHASE_SORTS ||
-	       (l->phase == PHASE_TELLS &&
+	return l->phase == PHASE_SEARCHING || l->phase == PHASE_SORTING ||
+	       (l->phase == PHASE_SENDING &&
 		stream_unread(l->stream) < UNREAD_BYTES_MAX);
 }
 
 /* ---- The request ---- */
 
 /* Returns 0 if a state name is unknown. */
-static unsigned states_of(const struct record *r)
+static unsigned parse_states(const struct record *r)
 {
 	unsigned states = 0;
 	struct span name;
@@ -320,7 +326,7 @@ static int select_keys(struct listing *l)
 					 : RING_VIEW_KEYS);
 	if (rc == 0 && l->states != unfinished)
 		rc = copy_ids(l, RING_VIEW_DONE);
-	l->phase = PHASE_SORTS;
+	l->phase = PHASE_SORTING;
 	return rc;
 }
 
@@ -344,7 +350,7 @@ static int select_dependents(struct listing *l, const struct record *r)
 	}
 	if (record_number(r, "more") == 0) {
 		ring_search_step(ring, l->search, 0); /* lists the candidates */
-		l->phase = PHASE_SEARCHES;
+		l->phase = PHASE_SEARCHING;
 	}
 	/* Each id of the search may become a listed key. */
 	return stream_charge(l->stream,
@@ -352,30 +358,30 @@ static int select_dependents(struct listing *l, const struct record *r)
 				     sizeof(uint64_t) * KEY_BYTES);
 }
 
-static int request(struct stream *s, const struct record *r)
+static int handle_request(struct stream *s, const struct record *r)
 {
 	struct listing *l = s->data;
 	bool wants_dependents = record_is(r, "dependents");
 
-	if (l->phase != PHASE_WAITS || states_of(r) == 0 ||
+	if (l->phase != PHASE_IDLE || parse_states(r) == 0 ||
 	    (!wants_dependents && (!record_is(r, "keys") || l->search != NULL)))
 		return -EINVAL;
 	if (ring_queue_id(l->stream->tree->ring, l->stream->queue) == NULL)
 		return -ENOENT;
-	l->states = states_of(r);
+	l->states = parse_states(r);
 	l->has_details = record_number(r, "details") != 0;
 	int rc = wants_dependents ? select_dependents(l, r) : select_keys(l);
 
 	if (rc != 0) {
 		end_search(l);
-		l->phase = PHASE_OVER;
+		l->phase = PHASE_DONE;
 	}
 	return rc;
 }
 
 /* ---- The stream ---- */
 
-static int begin(struct stream *s)
+static int begin_listing(struct stream *s)
 {
 	struct listing *l = s->data = xcalloc(1, sizeof(*l));
 
@@ -384,7 +390,7 @@ static int begin(struct stream *s)
 	return 0;
 }
 
-static void end(struct stream *s)
+static void end_listing(struct stream *s)
 {
 	struct listing *l = s->data;
 
@@ -398,9 +404,9 @@ static void end(struct stream *s)
 
 const struct stream_form listing_form = {
 	.line = "list\n",
-	.begin = begin,
-	.take = request,
-	.end = end,
+	.begin = begin_listing,
+	.take = handle_request,
+	.end = end_listing,
 };
 
 /* A short listing never waits. */
@@ -409,7 +415,7 @@ static bool passes_throttle(const struct listing *l)
 	return l->n_ids <= SLICE || throttle_admit(&throttle, load_measure());
 }
 
-/* All listings share one slice, in turn. */
+/* Each call runs one slice of one listing, in round-robin order. */
 uint64_t listings_tick(uint64_t now_ms)
 {
 	struct listing *l = listings;
@@ -424,12 +430,12 @@ uint64_t listings_tick(uint64_t now_ms)
 	}
 	if (l == NULL)
 		return due_ms;
-	if (l->phase == PHASE_SEARCHES)
+	if (l->phase == PHASE_SEARCHING)
 		search_slice(l);
-	if (l->phase == PHASE_SORTS)
+	if (l->phase == PHASE_SORTING)
 		sort_slice(l);
-	if (l->phase == PHASE_TELLS)
-		tell_slice(l);
+	if (l->phase == PHASE_SENDING)
+		send_slice(l);
 	DL_DELETE(listings, l);
 	DL_APPEND(listings, l);
 	return now_ms;

@@ -2,7 +2,7 @@
 /* The form `list` of ctl (ringfs-ctl.5): the keys of one queue, in the order in
  * which they will start.
  *
- *   WAITS ---> SORTS ---> TELLS ---> OVER
+ *   IDLE ---> SEARCHING (only for dependents) ---> SORTING ---> SENDING ---> DONE
  *
  * A request copies the key ids. Each loop iteration pushes some ids onto a
  * heap, and later pops them as fast as the client reads. A listing therefore

@@ -6,7 +6,8 @@
 #include "fs/ctl/record.h"
 #include "ring/queues.h"
 
-/* Put those fields of r into op, which borrows from r. Returns 0 or -EINVAL. */
+/* Parse the outcome fields of r into op, which borrows from r. Returns 0 or
+ * -EINVAL. */
 int outcome_parse(const struct record *r, struct ring_op *op);
 
 /* The same for the field `fingerprint` alone. */

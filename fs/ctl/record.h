@@ -23,14 +23,14 @@ struct record {
 	struct span fields;
 };
 
-/* Take the first record from stream. 1; 0 if it is not complete yet; -EINVAL if
- * it is malformed, or longer than RECORD_BYTES_MAX. */
+/* Consume the first record of stream. Returns 1 on success, 0 if the record is
+ * incomplete, or -EINVAL if it is malformed or longer than RECORD_BYTES_MAX. */
 int record_take(struct span *stream, struct record *out);
 
 bool record_is(const struct record *r, const char *word);
 
-/* Take the next field of this name from fields, which begins as a copy of a
- * record's. Returns whether there is one. */
+/* Find the next field with this name, and advance *fields past it. Start with a copy
+ * of record.fields. Returns false if there are no more. */
 bool record_next(struct span *fields, const char *name, struct span *value);
 
 /* Get the first field of this name. If there is none, its `at` is NULL. */

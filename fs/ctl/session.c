@@ -8,7 +8,7 @@
  *           ... -> release -> let -> done
  *           ... -> the last close
  *
- * The results of one write are one request of the ring. */
+ * The operations of one write share a ring request, up to RING_OPS_MAX of them. */
 #include "fs/ctl/session.h"
 
 #include <errno.h>
@@ -29,17 +29,19 @@
 
 enum {
 	WANTS_MAX = 4096,
-	/* What a wanted key counts for in the quota: its note comes later. */
+	/* The quota charged for each requested key, whose note size is not known
+	 * yet. */
 	WANT_BYTES = RING_NOTE_MAX / 2,
-	OPS_MAX = 4 * RING_OPS_MAX, /* under way, beyond which a write fails */
-	BRAKE_MS = 20,	 /* between two looks at keys that are failing */
-	OP_BYTES = 1024, /* what each counts for in the quota */
+	/* With this many operations pending, further writes fail. */
+	OPS_MAX = 4 * RING_OPS_MAX,
+	POLL_MS = 20,	 /* interval for checking polled_sessions */
+	OP_BYTES = 1024, /* quota charged for a pending operation */
 };
 
 /* The sessions that have failing keys or are stalled; a process has one tree. */
-static struct session *braking;
+static struct session *polled_sessions;
 /* The open sessions of the top level. */
-static struct session *at_top;
+static struct session *top_sessions;
 
 struct want {
 	struct session *session;
@@ -47,7 +49,7 @@ struct want {
 	struct want *prev, *next;
 };
 
-/* What the record `release` has said about a key. An upgrade saves these numbers. */
+/* The last `release` record sent for a key. These values are saved in an upgrade. */
 enum release {
 	RELEASE_NONE,
 	RELEASE_ASKED,
@@ -59,12 +61,12 @@ struct assignment {
 	uint64_t id, token;
 	struct session *session;
 	struct worker *worker;
-	bool is_settling;	 /* its result is under way */
-	bool has_pending_finish; /* from a command of ctl */
+	bool is_ending;		 /* its result is being committed */
+	bool has_pending_finish; /* a ctl command is finishing the key */
 	const char *lost_flag;	 /* for the record `lost`, or NULL */
 	enum release release;
 	UT_hash_handle hh;    /* in the session, by token */
-	UT_hash_handle by_id; /* in the tree, while it is the key's latest */
+	UT_hash_handle by_id; /* in tree->assignments, while is_latest */
 	bool is_latest;
 };
 
@@ -87,7 +89,8 @@ static const struct {
 
 /* ---- Keys ---- */
 
-static struct assignment *find(const struct session *s, uint64_t token)
+static struct assignment *find_assignment(const struct session *s,
+					  uint64_t token)
 {
 	struct assignment *a = NULL;
 
@@ -95,7 +98,7 @@ static struct assignment *find(const struct session *s, uint64_t token)
 	return a;
 }
 
-static struct assignment *latest_of(const struct tree *t, uint64_t id)
+static struct assignment *latest_assignment(const struct tree *t, uint64_t id)
 {
 	struct assignment *a = NULL;
 
@@ -103,7 +106,7 @@ static struct assignment *latest_of(const struct tree *t, uint64_t id)
 	return a;
 }
 
-static void supersede(struct tree *t, struct assignment *a)
+static void clear_latest(struct tree *t, struct assignment *a)
 {
 	if (a == NULL || !a->is_latest)
 		return;
@@ -111,7 +114,8 @@ static void supersede(struct tree *t, struct assignment *a)
 	a->is_latest = false;
 }
 
-static struct assignment *assign(struct session *s, uint64_t id, uint64_t token)
+static struct assignment *add_assignment(struct session *s, uint64_t id,
+					 uint64_t token)
 {
 	struct assignment *a = xcalloc(1, sizeof(*a));
 
@@ -120,16 +124,17 @@ static struct assignment *assign(struct session *s, uint64_t id, uint64_t token)
 	a->worker = worker_make(s->tree, id, token);
 	if (session_is_at_top(s))
 		worker_lock(a->worker);
-	supersede(s->tree, latest_of(s->tree, id));
+	clear_latest(s->tree, latest_assignment(s->tree, id));
 	HASH_ADD(hh, s->by_token, token, sizeof(token), a);
 	HASH_ADD(by_id, s->tree->assignments, id, sizeof(id), a);
 	return a;
 }
 
-/* Forget a, and give its key back if the session still has it. */
-static void drop(struct session *s, struct assignment *a)
+/* Free a. If it still has its key, give the key back, unless the session was closed
+ * and a hold keeps the attempt alive. */
+static void drop_assignment(struct session *s, struct assignment *a)
 {
-	supersede(s->tree, a);
+	clear_latest(s->tree, a);
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last frees it */
 	HASH_DEL(s->by_token, a);
 	if (s->stream == NULL && !s->tree->draining)
@@ -139,9 +144,9 @@ static void drop(struct session *s, struct assignment *a)
 	free(a);
 }
 
-/* A top-level worker may keep a key that is only asked for. So it is told again when
- * the key must leave. */
-static void review_release(struct assignment *a, const struct ring_key *key)
+/* Send `release` when the key is asked for. A top-level worker may ignore that, so it
+ * gets a second record when the release becomes mandatory. */
+static void notify_release(struct assignment *a, const struct ring_key *key)
 {
 	struct session *s = a->session;
 	const char *flag = NULL;
@@ -160,16 +165,18 @@ static void review_release(struct assignment *a, const struct ring_key *key)
 		session_send_token(s, "release", a->token, flag);
 }
 
-/* A frozen worker would otherwise hold up the same key once for each of its wants.
- * sessions_tick() withdraws them, until the worker reads again. */
+/* Have sessions_tick() suspend the session's requests for keys until the worker reads
+ * again. A frozen worker would otherwise reserve the same key once for each
+ * request. */
 static void mark_stalled(struct session *s)
 {
 	s->is_stalled = true;
 	if (s->prev == NULL)
-		DL_APPEND(braking, s);
+		DL_APPEND(polled_sessions, s);
 }
 
-static bool finishes(const struct ring_op *op, const struct assignment *a)
+static bool op_finishes_key(const struct ring_op *op,
+			    const struct assignment *a)
 {
 	return op->token == a->token &&
 	       (op->type == RING_FINISH || op->type == RING_KEEP);
@@ -179,15 +186,17 @@ void sessions_on_request(struct tree *t, const struct ring_request *request,
 			 bool is_pending)
 {
 	for (size_t i = 0; i < request->n_ops; i++) {
-		struct assignment *a = latest_of(t, request->ops[i].id);
+		struct assignment *a = latest_assignment(t, request->ops[i].id);
 
-		if (a != NULL && finishes(&request->ops[i], a))
+		if (a != NULL && op_finishes_key(&request->ops[i], a))
 			a->has_pending_finish = is_pending;
 	}
 }
 
-/* Return the flag that says how a caller on this node is ending the attempt of a, or
- * NULL. The ring reports a change before it answers the request that made it. */
+/* Return the flag for the record `lost`: "path" if a local caller is ending the
+ * attempt through .attempts/, "finished" if one is finishing the key in another way,
+ * or NULL. That caller's request is still pending, because the ring reports changes
+ * before it replies. */
 static const char *lost_flag_of(const struct assignment *a, const char *name)
 {
 	bool is_finished = a->has_pending_finish;
@@ -197,51 +206,52 @@ static const char *lost_flag_of(const struct assignment *a, const char *name)
 		if (c->op.token == a->token && c->op.type != RING_NOTE &&
 		    c->dir_id == a->token && c->dir->which == TREE_ATTEMPT)
 			return "path";
-		is_finished |= finishes(&c->op, a);
+		is_finished |= op_finishes_key(&c->op, a);
 	}
 	return is_finished ? "finished" : NULL;
 }
 
-/* Tell the worker what others have done to its key. */
-static void review(struct assignment *a)
+/* Notify the worker if it has lost the key, or must release it. May free a. */
+static void notify_worker(struct assignment *a)
 {
 	struct session *s = a->session;
 	const struct ring_key *key = ring_find_id(s->tree->ring, a->id);
 
-	if (a->is_settling || s->stream == NULL)
+	if (a->is_ending || s->stream == NULL)
 		return;
 	if (key == NULL || key->token != a->token ||
 	    !ring_key_is_running(key)) {
 		session_send_token(s, "lost", a->token, a->lost_flag);
 		if (!worker_has_begun(a->worker))
 			mark_stalled(s);
-		drop(s, a);
+		drop_assignment(s, a);
 	} else {
-		review_release(a, key);
+		notify_release(a, key);
 	}
 }
 
-static void review_all(struct session *s)
+static void notify_all_changes(struct session *s)
 {
 	s->has_releases = false;
 	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
 		next = a->hh.next;
-		review(a);
+		notify_worker(a);
 	}
 }
 
-/* is_wanted: the key answers `want`, and not `take`. */
-static void hand_out(struct session *s, const struct ring_key *key,
-		     bool is_wanted)
+/* Send key to the worker. is_wanted is true in reply to `want`, and false for
+ * `take`. */
+static void deliver_key(struct session *s, const struct ring_key *key,
+			bool is_wanted)
 {
-	struct assignment *former = latest_of(s->tree, key->id);
+	struct assignment *former = latest_assignment(s->tree, key->id);
 
 	/* A key that is given back and taken in one turn reports no change. */
 	if (former != NULL)
-		review(former);
+		notify_worker(former);
 	s->is_refused = false;
 	session_send_key(s, key, is_wanted);
-	review(assign(s, key->id, key->token));
+	notify_worker(add_assignment(s, key->id, key->token));
 }
 
 /* ---- Requests for keys ---- */
@@ -260,8 +270,8 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	struct session *s = w->session;
 
 	want_free(s, w);
-	if (rc == 0) /* else the record `removed` tells */
-		hand_out(s, key, true);
+	if (rc == 0) /* a failure is reported by the record `removed` */
+		deliver_key(s, key, true);
 	return true;
 }
 
@@ -280,7 +290,8 @@ static bool is_suspect(const struct ring_key *key)
 	return key != NULL && ring_cause_is_crash(key->cause);
 }
 
-/* Return whether the suspect key must not run beside the key other_id. */
+/* key is suspected of a crash. Return whether the key other_id is too, and one of the
+ * two is on its last attempt, so that they must not run together. */
 static bool conflicts(const struct ring *r, const struct ring_key *key,
 		      uint64_t other_id)
 {
@@ -302,7 +313,7 @@ static bool must_skip(void *data, const struct ring_key *key)
 	if (!is_suspect(key))
 		return false;
 	for (const struct assignment *a = s->by_token; a; a = a->hh.next)
-		if (!a->is_settling && conflicts(r, key, a->id))
+		if (!a->is_ending && conflicts(r, key, a->id))
 			return true;
 	for (const struct want *w = s->wants; w != NULL; w = w->next)
 		if (w->taker != NULL &&
@@ -311,7 +322,7 @@ static bool must_skip(void *data, const struct ring_key *key)
 	return false;
 }
 
-/* Let w wait for the next key of the queue, or not. */
+/* Start or cancel the taker with which w waits for a key. */
 static void set_taker(struct want *w, bool on)
 {
 	const struct stream *stream = w->session->stream;
@@ -355,16 +366,16 @@ static void apply_brake(struct session *s)
 	bool needs_ticks = s->brake.n > 0 || s->is_stalled;
 
 	if (needs_ticks && s->prev == NULL) {
-		DL_APPEND(braking, s);
+		DL_APPEND(polled_sessions, s);
 	} else if (!needs_ticks && s->prev != NULL) {
-		DL_DELETE(braking, s);
+		DL_DELETE(polled_sessions, s);
 		s->prev = NULL;
 	}
 	for (struct want *w = s->wants; w != NULL; w = w->next)
 		set_taker(w, !brake_is_on(&s->brake) && !s->is_stalled);
 }
 
-static int want(struct session *s, uint64_t n)
+static int add_wants(struct session *s, uint64_t n)
 {
 	if (n > WANTS_MAX - s->n_wants || n > OPS_MAX - s->n_new ||
 	    stream_charge(s->stream, n * WANT_BYTES) != 0)
@@ -375,14 +386,15 @@ static int want(struct session *s, uint64_t n)
 	return 0;
 }
 
-static void rest(struct session *s)
+static void cancel_wants(struct session *s)
 {
 	while (s->wants != NULL)
 		drop_want(s);
 }
 
-/* Requests that are outstanding would keep the former trust. */
-static int trust(struct session *s, uint64_t uid)
+/* This fails while wants are pending, because their takers have copied the old
+ * trust. */
+static int set_trust(struct session *s, uint64_t uid)
 {
 	if (!session_is_at_top(s) || s->wants != NULL || uid > UINT32_MAX)
 		return -EINVAL;
@@ -394,42 +406,43 @@ static int trust(struct session *s, uint64_t uid)
 
 /* ---- Results ---- */
 
-static void on_took(struct session *s, const struct ring_op *op, int rc)
+static void on_take_result(struct session *s, const struct ring_op *op, int rc)
 {
 	const struct ring_key *key = ring_find_id(s->tree->ring, op->id);
 	struct failing *f = brake_find(&s->brake, op->id);
-	bool is_for_want = f != NULL && f->is_asked;
+	bool is_for_want = f != NULL && f->is_being_taken;
 
 	if (is_for_want)
-		f->is_asked = false;
+		f->is_being_taken = false;
 	if (rc == 0 &&
 	    (s->stream == NULL || (is_for_want && s->wants == NULL))) {
 		worker_end(worker_make(s->tree, op->id, op->got_token));
 	} else if (rc == 0 && key != NULL && key->token == op->got_token) {
 		if (is_for_want)
 			drop_want(s);
-		hand_out(s, key, is_for_want);
+		deliver_key(s, key, is_for_want);
 	} else if (s->stream != NULL && !is_for_want) {
 		session_send_missed(s, op->name, strlen(op->name));
 	}
 }
 
-static void on_settled(struct session *s, const struct ring_op *op, int rc)
+static void on_attempt_ended(struct session *s, const struct ring_op *op,
+			     int rc)
 {
 	const struct ring_key *key = ring_find_id(s->tree->ring, op->id);
-	struct assignment *a = find(s, op->token);
+	struct assignment *a = find_assignment(s, op->token);
 
-	a->is_settling = false;
+	a->is_ending = false;
 	if (s->stream != NULL)
 		session_send_done(s, op->token, rc,
 				  key != NULL && key->state == RING_PARKED);
 	if (rc == 0 || rc == -ENOENT || s->stream == NULL)
-		drop(s, a);
+		drop_assignment(s, a);
 	else
-		review(a);
+		notify_worker(a);
 }
 
-static bool is_saving(const struct ring_op *op)
+static bool is_update(const struct ring_op *op)
 {
 	return op->type == RING_NOTE || op->type == RING_SET;
 }
@@ -444,10 +457,10 @@ static void on_results(struct ring_request *request)
 		int rc = request->rc != 0 ? request->rc : op->rc;
 
 		if (op->type == RING_TAKE)
-			on_took(s, op, rc);
-		else if (!call_is_barrier(op) && !is_saving(op))
-			on_settled(s, op, rc);
-		else if (s->stream != NULL && is_saving(op))
+			on_take_result(s, op, rc);
+		else if (!call_is_barrier(op) && !is_update(op))
+			on_attempt_ended(s, op, rc);
+		else if (s->stream != NULL && is_update(op))
 			session_send_saved(s, op->token, rc);
 		else if (s->stream != NULL)
 			session_send_counts(s, request->rc);
@@ -464,7 +477,7 @@ static void on_results(struct ring_request *request)
 		free(s);
 }
 
-static void submit(struct session *s, struct results **results)
+static void submit_results(struct session *s, struct results **results)
 {
 	if (*results == NULL)
 		return;
@@ -494,20 +507,20 @@ static void add_op(struct session *s, struct results **results,
 	r->request.ops[r->request.n_ops++] = op;
 	r->n_bytes += op.type == RING_NOTE ? op.note_len : 0;
 	if (r->request.n_ops == RING_OPS_MAX)
-		submit(s, results);
+		submit_results(s, results);
 }
 
-static void settle(struct session *s, const struct record *r,
-		   enum ring_op_type type, struct results **results)
+static void end_attempt(struct session *s, const struct record *r,
+			enum ring_op_type type, struct results **results)
 {
 	struct ring_op op = {.type = type, .token = record_number(r, "token")};
-	struct assignment *a = find(s, op.token);
+	struct assignment *a = find_assignment(s, op.token);
 	const struct ring_key *key =
 		a != NULL ? ring_find_id(s->tree->ring, a->id) : NULL;
 	struct span why = record_get(r, "why");
 	int rc = why.len > RING_ERROR_MAX ? -EFBIG : outcome_parse(r, &op);
 
-	if (key == NULL || a->is_settling)
+	if (key == NULL || a->is_ending)
 		rc = key == NULL ? -ENOENT : -EBUSY;
 	if (rc != 0) {
 		session_send_done(s, op.token, rc, false);
@@ -529,15 +542,15 @@ static void settle(struct session *s, const struct record *r,
 		brake_add(&s->brake, key->id);
 		apply_brake(s);
 	}
-	a->is_settling = true;
+	a->is_ending = true;
 	if (session_is_at_top(s) && is_suspect(key))
 		takers_reconsider(s->tree);
 	add_op(s, results, op);
 }
 
 /* Fill in op from a `note` or `set` record. Returns 0, or the error. */
-static int put_saving(struct session *s, const struct call *c,
-		      const struct record *r, struct ring_op *op)
+static int parse_update(struct session *s, const struct call *c,
+			const struct record *r, struct ring_op *op)
 {
 	struct span value =
 		record_get(r, op->type == RING_NOTE ? "note" : "at");
@@ -561,21 +574,21 @@ static int put_saving(struct session *s, const struct call *c,
 	return rc;
 }
 
-static void save_value(struct session *s, const struct call *c,
+static void update_key(struct session *s, const struct call *c,
 		       const struct record *r, struct results **results)
 {
 	struct ring_op op = {.type = record_is(r, "note") ? RING_NOTE
 							  : RING_SET,
 			     .token = record_number(r, "token")};
-	const struct assignment *a = find(s, op.token);
+	const struct assignment *a = find_assignment(s, op.token);
 	const struct ring_key *key =
 		a != NULL ? ring_find_id(s->tree->ring, a->id) : NULL;
 	int rc = -ENOENT;
 
-	if (key != NULL && !a->is_settling) {
+	if (key != NULL && !a->is_ending) {
 		op.name = key->name;
 		op.id = key->id;
-		rc = put_saving(s, c, r, &op);
+		rc = parse_update(s, c, r, &op);
 		attempts_require_running(&op);
 	}
 	if (rc == 0)
@@ -604,8 +617,8 @@ static bool may_take(const struct session *s, const struct ring_key *key)
 		offers_is_trusted(key, s->trust));
 }
 
-static void take(struct session *s, const struct record *r,
-		 struct results **results)
+static void take_by_name(struct session *s, const struct record *r,
+			 struct results **results)
 {
 	struct span wanted = record_get(r, "key");
 	char *name = wanted.len > 0 ? span_copy(wanted) : xstrdup("");
@@ -626,43 +639,43 @@ static int begin_work(struct session *s, const struct call *c,
 		      const struct record *r)
 {
 	uint64_t token = record_number(r, "token");
-	struct assignment *a = find(s, token);
+	struct assignment *a = find_assignment(s, token);
 
-	if (a != NULL && !a->is_settling && worker_begin(a->worker, c->pid)) {
+	if (a != NULL && !a->is_ending && worker_begin(a->worker, c->pid)) {
 		if (record_number(r, "hold") != 0)
 			hold_bind(c->handle, token);
 		return 0;
 	}
-	if (a != NULL && a->is_settling)
+	if (a != NULL && a->is_ending)
 		return -ESTALE;
 	session_send_token(s, "lost", token, NULL);
 	if (a != NULL)
-		drop(s, a);
+		drop_assignment(s, a);
 	return -ESTALE;
 }
 
-static int carry_out(struct session *s, const struct call *c,
-		     const struct record *r, struct results **results)
+static int handle_record(struct session *s, const struct call *c,
+			 const struct record *r, struct results **results)
 {
 	for (size_t i = 0; i < sizeof(endings) / sizeof(endings[0]); i++)
 		if (record_is(r, endings[i].word)) {
-			settle(s, r, endings[i].op, results);
+			end_attempt(s, r, endings[i].op, results);
 			return 0;
 		}
 	if (record_is(r, "want")) {
 		s->brake.limit = record_number(r, "halt");
-		return want(s, record_number(r, "n"));
+		return add_wants(s, record_number(r, "n"));
 	}
 	if (record_is(r, "begin"))
 		return begin_work(s, c, r);
 	if (record_is(r, "trust"))
-		return trust(s, record_number(r, "uid"));
+		return set_trust(s, record_number(r, "uid"));
 	if (record_is(r, "rest"))
-		rest(s);
+		cancel_wants(s);
 	else if (record_is(r, "take"))
-		take(s, r, results);
+		take_by_name(s, r, results);
 	else if (record_is(r, "note") || record_is(r, "set"))
-		save_value(s, c, r, results);
+		update_key(s, c, r, results);
 	else if (record_is(r, "count"))
 		add_op(s, results, call_barrier());
 	else
@@ -670,7 +683,7 @@ static int carry_out(struct session *s, const struct call *c,
 	return 0;
 }
 
-/* Answer wants with the failing keys whose back-off is over. */
+/* Serve the pending wants with failing keys whose backoff has expired. */
 static void take_failing(struct session *s)
 {
 	const struct ring *ring = s->tree->ring;
@@ -678,49 +691,55 @@ static void take_failing(struct session *s)
 	size_t n_asked = 0;
 
 	for (size_t i = 0; i < s->brake.n; i++)
-		n_asked += s->brake.keys[i].is_asked;
+		n_asked += s->brake.keys[i].is_being_taken;
 	for (size_t i = 0; i < s->brake.n && n_asked < s->n_wants; i++) {
 		struct failing *f = &s->brake.keys[i];
 		const struct ring_key *key = ring_find_id(ring, f->id);
 
-		if (f->is_asked || !ring_shows(ring, key, RING_VIEW_RECOVER))
+		if (f->is_being_taken ||
+		    !ring_shows(ring, key, RING_VIEW_RECOVER))
 			continue;
-		f->is_asked = true;
+		f->is_being_taken = true;
 		n_asked++;
 		add_take(s, key, &results);
 	}
-	submit(s, &results);
+	submit_results(s, &results);
 }
 
-/* The ring reports no change when a key is removed from release/, or cancelled there. */
+/* Poll the top-level sessions, because the ring reports no change when a key in
+ * release/ is removed or cancelled. */
 static void tick_top_level(void)
 {
-	if (at_top != NULL)
-		takers_dispatch(at_top->tree); /* it finds the keys to skip */
-	for (struct session *s = at_top; s != NULL; s = s->next_top) {
+	if (top_sessions != NULL)
+		/* Dispatch first, because that finds the keys to report as
+		 * skipped. */
+		takers_dispatch(top_sessions->tree);
+	for (struct session *s = top_sessions; s != NULL; s = s->next_top) {
 		if (s->has_releases)
-			review_all(s);
+			notify_all_changes(s);
 		session_send_skipped(s);
 	}
 }
 
 uint64_t sessions_tick(uint64_t now_ms)
 {
-	for (struct session *s = braking, *next = NULL; s != NULL; s = next) {
+	for (struct session *s = polled_sessions, *next = NULL; s != NULL;
+	     s = next) {
 		next = s->next;
 		s->is_stalled &= stream_unread(s->stream) > 0;
-		brake_review(&s->brake, s->tree->ring, now_ms);
+		brake_prune(&s->brake, s->tree->ring, now_ms);
 		apply_brake(s);
 		if (brake_is_on(&s->brake) && !s->tree->is_held)
 			take_failing(s);
 	}
 	tick_top_level();
-	return braking != NULL ? now_ms + BRAKE_MS : UINT64_MAX;
+	return polled_sessions != NULL ? now_ms + POLL_MS : UINT64_MAX;
 }
 
 /* ---- The stream ---- */
 
-/* All records are carried out, up to OPS_MAX. The result is the first error. */
+/* Handle records until OPS_MAX operations are pending. An error does not stop later
+ * records. Returns the first error, or -ENOSPC if input is left at that limit. */
 static int write_records(struct stream *stream, const struct call *c,
 			 struct span *input)
 {
@@ -731,13 +750,13 @@ static int write_records(struct stream *stream, const struct call *c,
 
 	s->n_new = 0;
 	while (s->n_ops < OPS_MAX && record_take(input, &r) == 1) {
-		int rc = carry_out(s, c, &r, &results);
+		int rc = handle_record(s, c, &r, &results);
 
 		first = first != 0 ? first : rc;
 	}
 	if (s->n_ops >= OPS_MAX && input->len > 0)
 		first = -ENOSPC;
-	submit(s, &results);
+	submit_results(s, &results);
 	if (session_is_at_top(s))
 		takers_dispatch(s->tree);
 	return first;
@@ -745,12 +764,12 @@ static int write_records(struct stream *stream, const struct call *c,
 
 static void on_change(struct tree *t, const struct ring_change *change)
 {
-	struct assignment *a = latest_of(t, change->key->id);
+	struct assignment *a = latest_assignment(t, change->key->id);
 
 	if (a == NULL)
 		return;
 	a->lost_flag = lost_flag_of(a, change->key->name);
-	review(a);
+	notify_worker(a);
 }
 
 static void on_news(struct stream *stream,
@@ -768,57 +787,58 @@ static void on_news(struct stream *stream,
 			session_send_policy(s);
 		return;
 	}
-	/* Keys that were hidden for want of a lease may be gone unreported. */
-	review_all(s);
+	/* While the node had no lease, its keys may have been lost without a
+	 * report. */
+	notify_all_changes(s);
 	ring_status(s->tree->ring, &status);
 	if (status.health == RING_STOPPING && !s->is_stopping)
 		session_send_word(s, "stopping");
 	s->is_stopping = status.health == RING_STOPPING;
 }
 
-static struct session *make(struct stream *stream)
+static struct session *create_session(struct stream *stream)
 {
 	struct session *s = xcalloc(1, sizeof(*s));
 
 	*s = (struct session){.tree = stream->tree, .stream = stream};
 	stream->data = s;
 	if (session_is_at_top(s))
-		DL_APPEND2(at_top, s, prev_top, next_top);
+		DL_APPEND2(top_sessions, s, prev_top, next_top);
 	return s;
 }
 
 /* Below its feature level, a top-level session could be handed over to a release that
  * has no dispatcher. */
-static int begin(struct stream *stream)
+static int begin_session(struct stream *stream)
 {
 	if (stream->queue == RING_TOP) {
 		if (ring_level(stream->tree->ring) < RING_TAKE_FILE_LEVEL)
 			return -EINVAL;
-		session_send_top_policy(make(stream));
+		session_send_top_policy(create_session(stream));
 	} else {
 		if (tree_queue_name(stream->tree, stream->queue) == NULL)
 			return -ENOENT;
-		session_send_policy(make(stream));
+		session_send_policy(create_session(stream));
 	}
 	on_news(stream, NULL);
 	return 0;
 }
 
-static void end(struct stream *stream)
+static void end_session(struct stream *stream)
 {
 	struct session *s = stream->data;
 
-	rest(s);
+	cancel_wants(s);
 	brake_finish(&s->brake);
 	s->is_stalled = false;
 	apply_brake(s);
 	if (session_is_at_top(s))
-		DL_DELETE2(at_top, s, prev_top, next_top);
+		DL_DELETE2(top_sessions, s, prev_top, next_top);
 	s->stream = NULL;
 	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
 		next = a->hh.next;
-		if (!a->is_settling)
-			drop(s, a);
+		if (!a->is_ending)
+			drop_assignment(s, a);
 	}
 	if (s->n_ops == 0)
 		free(s);
@@ -845,12 +865,12 @@ static void save(const struct stream *stream, struct buf *out)
 
 static void load(struct stream *stream, struct bytes_in *in)
 {
-	struct session *s = make(stream);
+	struct session *s = create_session(stream);
 	uint64_t n_wants = least(bytes_u32(in), WANTS_MAX);
 
 	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
 		uint64_t id = bytes_u64(in);
-		struct assignment *a = assign(s, id, bytes_u64(in));
+		struct assignment *a = add_assignment(s, id, bytes_u64(in));
 
 		if (bytes_u8(in) != 0)
 			worker_begin(a->worker, 0);
@@ -877,9 +897,9 @@ static bool is_busy(const struct stream *stream)
 
 const struct stream_form session_form = {
 	.line = "worker\n",
-	.begin = begin,
+	.begin = begin_session,
 	.write = write_records,
-	.end = end,
+	.end = end_session,
 	.on_change = on_change,
 	.on_news = on_news,
 	.save = save,

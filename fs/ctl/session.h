@@ -10,12 +10,13 @@
 
 extern const struct stream_form session_form;
 
-/* Look after the sessions that have failing keys (brake.h), and those of the top level.
- * Returns when the next call is due at the latest. */
+/* Poll the sessions that have failing keys (brake.h), are stalled, or belong to the
+ * top level. Returns the deadline for the next call. */
 uint64_t sessions_tick(uint64_t now_ms);
 
-/* Report that a request of ctl's commands was submitted, or has ended. If it finishes
- * the key of a session, the record `lost` says so. Not for forced finishes. */
+/* Call this when a ctl command submits a ring request, and again when the request
+ * completes. If it finishes a session's key, the record `lost` gets the flag
+ * `finished`. Do not call it for forced finishes. */
 void sessions_on_request(struct tree *t, const struct ring_request *request,
 			 bool is_pending);
 

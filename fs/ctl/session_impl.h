@@ -9,19 +9,21 @@
 
 struct session {
 	struct tree *tree;
-	struct stream *stream; /* NULL: closed, but requests are under way */
+	struct stream *stream; /* NULL once the file is closed */
 	struct want *wants;
 	size_t n_wants;
-	/* Wants of the present write. Those that `rest` has ended keep their
-	 * memory until the ring's next turn. */
+	/* The number of keys requested by the current write. It includes those
+	 * cancelled by `rest`, whose memory is freed only in the ring's next
+	 * iteration. */
 	size_t n_new;
-	size_t n_ops; /* under way */
+	/* Pending ring operations, which keep the session allocated. */
+	size_t n_ops;
 	struct assignment *by_token;
 	bool is_stopping;
-	/* It lost a key before `begin`, and has not read that yet. */
+	/* The worker lost a key before `begin`, and still has unread records. */
 	bool is_stalled;
 	struct brake brake;
-	struct session *prev, *next; /* in braking */
+	struct session *prev, *next; /* in polled_sessions */
 
 	/* Only at the top level. */
 	struct offers_trust trust;

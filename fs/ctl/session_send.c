@@ -166,7 +166,7 @@ void session_send_counts(struct session *s, int rc)
 				  offers_exist(s->tree->ring, s->trust));
 	else
 		add_queue_counts(s, out);
-	if (rc != 0) /* they may be out of date */
+	if (rc != 0) /* the counts may be stale */
 		record_add_number(out, "errno", (uint64_t)-rc);
 	end_record(out);
 }
@@ -188,7 +188,8 @@ void session_send_refused(struct session *s, const struct ring_key *key, int rc)
 	end_record(out);
 }
 
-/* Report the keys that s does not trust, until there are too many. */
+/* Report the keys that were skipped because s does not trust them. Reports stop after
+ * one has reached SKIPPED_MAX keys. */
 void session_send_skipped(struct session *s)
 {
 	const struct offers *offers = worker_offers(s->tree);

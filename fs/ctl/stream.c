@@ -14,16 +14,16 @@
 
 struct streams {
 	struct stream *all;
-	struct stream *due; /* their output has grown in this turn */
+	struct stream *due; /* streams with new output to flush */
 };
 
-static struct stream *first_of(const struct tree *t)
+static struct stream *first_stream(const struct tree *t)
 {
 	return t->streams != NULL ? t->streams->all : NULL;
 }
 
-static struct stream *make(struct tree *t, struct handle *h,
-			   const struct stream_form *form)
+static struct stream *create_stream(struct tree *t, struct handle *h,
+				    const struct stream_form *form)
 {
 	struct stream *s = xcalloc(1, sizeof(*s));
 
@@ -35,7 +35,7 @@ static struct stream *make(struct tree *t, struct handle *h,
 	return s;
 }
 
-static void destroy(struct stream *s)
+static void destroy_stream(struct stream *s)
 {
 	struct streams *streams = s->tree->streams;
 
@@ -75,7 +75,7 @@ int stream_begin(const struct call *c, const struct stream_form *form,
 {
 	if (permit_queue(c->req, c->queue, PERMIT_READ) != 0)
 		return -EACCES;
-	struct stream *s = make(c->tree, c->handle, form);
+	struct stream *s = create_stream(c->tree, c->handle, form);
 	struct text before = c->handle->text;
 
 	s->queue = c->queue;
@@ -86,7 +86,7 @@ int stream_begin(const struct call *c, const struct stream_form *form,
 	if (rc != 0) {
 		text_finish(&c->handle->text);
 		c->handle->text = before;
-		destroy(s);
+		destroy_stream(s);
 		return rc;
 	}
 	text_finish(&before);
@@ -94,7 +94,7 @@ int stream_begin(const struct call *c, const struct stream_form *form,
 	return 0;
 }
 
-static int take_each(struct stream *s, struct span *input)
+static int handle_records(struct stream *s, struct span *input)
 {
 	struct record r;
 	int rc = 0;
@@ -116,7 +116,7 @@ int stream_write(struct stream *s, const struct call *c, struct span bytes)
 	text_add(&s->input, bytes.at, bytes.len);
 	struct span rest = {s->input.base, s->input.len};
 	int rc = s->form->write != NULL ? s->form->write(s, c, &rest)
-					: take_each(s, &rest);
+					: handle_records(s, &rest);
 	struct span ahead = rest;
 
 	if (record_take(&ahead, &r) != 0) {
@@ -128,12 +128,12 @@ int stream_write(struct stream *s, const struct call *c, struct span bytes)
 	return rc;
 }
 
-static void give(struct stream *s, struct call *c)
+static void reply_with_output(struct stream *s, struct call *c)
 {
 	struct text *output = &s->handle->text;
 	size_t n = least(c->size, output->len - s->at);
 
-	/* A stream must not outlast the right to read its queue. */
+	/* Check the permission on every read, because it may have been revoked. */
 	if (c->req != NULL &&
 	    permit_queue(c->req, s->queue, PERMIT_READ) != 0) {
 		call_reply(c, -EACCES);
@@ -150,7 +150,7 @@ static void give(struct stream *s, struct call *c)
 		text_finish(output);
 }
 
-static struct call *take_reader(struct stream *s)
+static struct call *unblock_reader(struct stream *s)
 {
 	struct call *c = s->reader;
 
@@ -159,9 +159,9 @@ static struct call *take_reader(struct stream *s)
 	return c;
 }
 
-static void on_left(void *stream)
+static void on_interrupted(void *stream)
 {
-	call_reply(take_reader(stream), 0);
+	call_reply(unblock_reader(stream), 0);
 }
 
 void stream_read(struct stream *s, struct call *c)
@@ -169,12 +169,12 @@ void stream_read(struct stream *s, struct call *c)
 	if (s->reader != NULL) {
 		call_reply(c, -EBUSY);
 	} else if (s->at < s->handle->text.len) {
-		give(s, c);
+		reply_with_output(s, c);
 	} else if (c->fi.flags & O_NONBLOCK) {
 		call_reply(c, -EAGAIN);
 	} else {
 		s->reader = c;
-		call_wait_long(c, on_left, s);
+		call_wait_long(c, on_interrupted, s);
 	}
 }
 
@@ -183,7 +183,7 @@ void stream_end(struct stream *s)
 	if (s == NULL)
 		return;
 	s->form->end(s);
-	destroy(s);
+	destroy_stream(s);
 }
 
 void stream_save(const struct stream *s, struct buf *out)
@@ -199,7 +199,7 @@ void stream_save(const struct stream *s, struct buf *out)
 struct stream *stream_load(struct tree *t, struct handle *h,
 			   const struct stream_form *form, struct bytes_in *in)
 {
-	struct stream *s = make(t, h, form);
+	struct stream *s = create_stream(t, h, form);
 
 	s->queue = bytes_u32(in);
 	s->gid = bytes_u32(in);
@@ -211,14 +211,14 @@ struct stream *stream_load(struct tree *t, struct handle *h,
 
 void streams_on_status(struct tree *t)
 {
-	for (struct stream *s = first_of(t); s != NULL; s = s->next)
+	for (struct stream *s = first_stream(t); s != NULL; s = s->next)
 		if (s->form->on_news != NULL)
 			s->form->on_news(s, NULL);
 }
 
 void streams_on_queue(struct tree *t, const struct ring_queue_change *change)
 {
-	for (struct stream *s = first_of(t); s != NULL; s = s->next)
+	for (struct stream *s = first_stream(t); s != NULL; s = s->next)
 		if (s->queue == change->id && s->form->on_news != NULL)
 			s->form->on_news(s, change);
 }
@@ -231,7 +231,7 @@ void streams_flush(struct tree *t)
 		DL_DELETE2(t->streams->due, s, prev_due, next_due);
 		s->is_due = false;
 		if (s->reader != NULL && s->at < s->handle->text.len)
-			give(s, take_reader(s));
+			reply_with_output(s, unblock_reader(s));
 		else if (s->handle->flags & O_NONBLOCK && stream_unread(s) > 0)
 			tree_post_status(t, s->queue);
 		if (stream_unread(s) > 0)
@@ -241,7 +241,7 @@ void streams_flush(struct tree *t)
 
 bool streams_are_busy(const struct tree *t)
 {
-	for (const struct stream *s = first_of(t); s != NULL; s = s->next)
+	for (const struct stream *s = first_stream(t); s != NULL; s = s->next)
 		if (s->form->is_busy != NULL && s->form->is_busy(s))
 			return true;
 	return false;

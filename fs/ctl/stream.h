@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* An open ctl as a stream of records in both directions (record.h).
+/* An open ctl as a bidirectional stream of records (record.h).
  *
- * A write is carried out, or begun, at once. A read waits until there is
- * something, while writes go on. What was added in one turn of the loop comes in
- * one read. An event loop waits in poll(2) instead, or for the inotify event that
- * is raised if the file was opened with O_NONBLOCK.
- * Each form of stream has its own records. Thread: the loop. */
+ * Writes never block. A read blocks until there is output, and writes can continue
+ * meanwhile. Readers are woken once per loop iteration, so records arrive in batches.
+ * A client with an event loop can wait in poll(2), or for the inotify event that is
+ * raised if the file was opened with O_NONBLOCK.
+ *
+ * A form (worker, watch or list) defines the records. Thread: the loop. */
 #ifndef FS_CTL_STREAM_H
 #define FS_CTL_STREAM_H
 
@@ -16,7 +17,8 @@ struct stream;
 
 struct stream_form {
 	const char *line; /* selects this form; includes the newline */
-	/* Make s->data. 0, or a negative errno: then end() is not called. */
+	/* Allocate s->data. Returns 0 or a negative errno. After an error, end() is
+	 * not called. */
 	int (*begin)(struct stream *s);
 	/* Carry out the complete records of a write, up to the first that is
 	 * malformed; record_take() removes them from input. Returns the result
@@ -26,7 +28,7 @@ struct stream_form {
 	/* Alternative to write(): handle one record. On error, the write fails
 	 * and its remaining records are dropped. */
 	int (*take)(struct stream *s, const struct record *r);
-	/* The last close. s is gone afterwards. */
+	/* Called at the last close, just before s is freed. */
 	void (*end)(struct stream *s);
 
 	/* Called once for each change of a key, while any stream exists. May
@@ -55,7 +57,7 @@ struct stream {
 
 	/* Private to stream.c. */
 	struct handle *handle; /* its text is the output */
-	size_t at;	       /* of the next read */
+	size_t at;	       /* offset of the next read */
 	struct text input;     /* an incomplete record */
 	struct call *reader;
 	bool is_due;
@@ -73,12 +75,13 @@ int stream_charge(struct stream *s, size_t n);
 
 int stream_begin(const struct call *c, const struct stream_form *form,
 		 struct stream **out);
-/* 0; -EINVAL: a record is malformed, and the rest is dropped; -ENOSPC: too much
- * is unread, and nothing was done; or the form's error. */
+/* Returns 0 or the form's error; -EINVAL if a record is malformed, which drops the
+ * rest of the input; or -ENOSPC, without handling any record, if too much output is
+ * unread or the quota is exceeded. */
 int stream_write(struct stream *s, const struct call *c, struct span bytes);
 /* Valid replies: buf; err EAGAIN, EINTR, EROFS; EBUSY: another read waits. */
 void stream_read(struct stream *s, struct call *c);
-/* Takes s; accepts NULL. */
+/* End and free s, which may be NULL. */
 void stream_end(struct stream *s);
 void stream_save(const struct stream *s, struct buf *out);
 struct stream *stream_load(struct tree *t, struct handle *h,

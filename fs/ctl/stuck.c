@@ -3,7 +3,7 @@
 
 #include "gossip/base/util.h"
 
-#define SLICE 8192 /* keys in one turn: one or two milliseconds */
+#define SLICE 8192 /* keys per loop iteration: 1 to 2 ms */
 
 static bool is_less(const void *a, const void *b, const void *data)
 {

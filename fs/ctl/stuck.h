@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Lists the stuck keys of a queue, a slice at a time:
+/* Lists the stuck keys of a queue: those that are blocked behind a parked key.
  *
- *   copy the blocked keys -> put those that are stuck into a heap -> empty that
- *
- * Each key of the list was stuck at some moment since it was begun. */
+ * A search copies the ids of the blocked keys, then filters and heap-sorts them in
+ * slices. Each key in the result was stuck at some moment during the search. */
 #ifndef FS_CTL_STUCK_H
 #define FS_CTL_STUCK_H
 
 #include "gossip/base/heap.h"
 #include "ring/queues.h"
 
-/* All zeros: no list is being made. */
+/* All zeros means that no search is running. */
 struct stuck_search {
 	uint64_t *ids; /* first the blocked keys, then the result */
 	size_t n_blocked, n_examined, n_found;
@@ -24,8 +23,8 @@ static inline bool stuck_is_searching(const struct stuck_search *s)
 
 void stuck_begin(struct stuck_search *s, const struct ring *r, uint32_t queue);
 
-/* Do one slice. If that was the last, return the *n ids in ascending order, which
- * free() releases; else NULL. */
+/* Run one slice of the search. Returns NULL until it is complete, and then *n ids in
+ * ascending order, which the caller frees. */
 uint64_t *stuck_continue(struct stuck_search *s, const struct ring *r,
 			 size_t *n);
 

@@ -21,7 +21,7 @@
 /* The longest pause. A batch must progress even if other work keeps the loop busy. */
 #define THROTTLE_MAX_US 12000
 
-/* Begins as {0}. */
+/* Initialize with {0}. */
 struct throttle {
 	struct load_sample last;
 	uint64_t resume_us; /* the end of the current pause; 0: none */

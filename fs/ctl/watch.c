@@ -10,29 +10,30 @@
 #include "gossip/base/util.h"
 
 #define UNREAD_BYTES_MAX  (1 << 20)  /* beyond this, reports are dropped */
-#define ANSWERS_BYTES_MAX (12 << 20) /* and beyond this, questions refused */
-#define COUNTS_MS	  250  /* between two of them, while keys are left */
-#define RESUME_MS	  1000 /* see recheck_resuming() */
-#define STUCK_MS	  100 /* between two listings of stuck keys, at least */
-#define STUCK_PER_MS	  100 /* a ms more for so many blocked keys */
+#define ANSWERS_BYTES_MAX (12 << 20) /* beyond this, queries fail */
+/* The minimum interval between `counts` records while unfinished keys remain. */
+#define COUNTS_MS    250
+#define RESUME_MS    1000 /* see recheck_resuming() */
+#define STUCK_MS     100  /* minimum pause between searches for stuck keys */
+#define STUCK_PER_MS 100  /* blocked keys that add 1 ms to STUCK_MS */
 
 struct watch {
 	struct watch_reader reader;
 	const struct ring *ring;
 	uint32_t queue;
-	uint64_t series;     /* see add_discards() */
-	bool has_missed;     /* reports were dropped */
-	bool is_over;	     /* the queue was removed, and that is reported */
-	bool has_resuming;   /* a parked key was reported as pending */
-	uint64_t recheck_ms; /* when the reader is to ask again; or 0 */
+	uint64_t series;       /* see add_discards() */
+	bool has_missed;       /* reports were dropped */
+	bool is_queue_removed; /* the record `removed` was sent */
+	bool has_resuming;     /* a parked key was reported as pending */
+	uint64_t recheck_ms;   /* when to send `missed`, or 0 */
 
-	uint64_t *stuck; /* the ids of such keys, sorted */
+	uint64_t *stuck; /* the ids of the stuck keys, sorted */
 	size_t n_stuck;
-	struct stuck_search search; /* for the next such list */
-	uint64_t stuck_index;	    /* of the log when the last search began */
-	uint64_t stuck_ms;  /* they are not listed again before this time */
-	struct text counts; /* the last record of that kind */
-	uint64_t counts_ms; /* the next one waits until then */
+	struct stuck_search search; /* builds the next `stuck` */
+	uint64_t stuck_index; /* log index at the start of the last search */
+	uint64_t stuck_ms;    /* earliest time of the next search */
+	struct text counts;   /* the last `counts` record */
+	uint64_t counts_ms;   /* earliest time of the next `counts` */
 };
 
 static struct text *output(const struct watch *w)
@@ -45,14 +46,14 @@ static size_t n_unread(const struct watch *w)
 	return w->reader.n_unread(w->reader.data);
 }
 
-static bool is_among(uint64_t id, const uint64_t *ids, size_t n)
+static bool contains_id(uint64_t id, const uint64_t *ids, size_t n)
 {
 	return n > 0 && bsearch(&id, ids, n, sizeof(id), compare_u64) != NULL;
 }
 
-/* The evidence for a reader that has missed reports. Two counts can be compared
- * only if they are of the same queue and the same log, which the series
- * identifies. */
+/* Add the queue's discard counter. With it, a reader that has missed reports can rule
+ * out that a vanished key was discarded. Counters are comparable only within one
+ * series: the same queue and the same Raft log. */
 static void add_discards(const struct watch *w, const struct ring_queue *q,
 			 struct text *out)
 {
@@ -65,7 +66,7 @@ static void add_discards(const struct watch *w, const struct ring_queue *q,
 
 /* An id can be reused after a recovery, so combine it with the key's claim
  * time. */
-static void add_life(const struct ring_key *key, struct text *out)
+static void add_incarnation(const struct ring_key *key, struct text *out)
 {
 	uint64_t hash = XXH3_64bits_withSeed(NULL, 0, key->claimed_us);
 
@@ -230,7 +231,7 @@ static void add_state(struct watch *w, const struct ring_key *key,
 		add_failure(key, out);
 		add_verdict(v, out);
 	} else if (key->state == RING_BLOCKED &&
-		   is_among(key->id, w->stuck, w->n_stuck)) {
+		   contains_id(key->id, w->stuck, w->n_stuck)) {
 		record_add_string(out, "state", "stuck");
 		add_dependency(w, key, out);
 	} else {
@@ -243,7 +244,8 @@ static void add_state(struct watch *w, const struct ring_key *key,
 }
 
 /* end is the final state of a key that no longer exists, or NULL. */
-static void report(struct watch *w, const struct ring_key *key, const char *end)
+static void report_change(struct watch *w, const struct ring_key *key,
+			  const char *end)
 {
 	w->has_missed |= n_unread(w) > UNREAD_BYTES_MAX;
 	if (w->has_missed)
@@ -256,14 +258,14 @@ static void report(struct watch *w, const struct ring_key *key, const char *end)
 		record_add_string(out, "state", end);
 	else
 		add_state(w, key, out);
-	add_life(key, out);
+	add_incarnation(key, out);
 	add_interruption(w, key, out);
 	text_puts(out, "\n");
 }
 
 /* Report the keys that are among ids, and not among others. Both are sorted. */
-static void report_missing(struct watch *w, const uint64_t *ids, size_t n,
-			   const uint64_t *others, size_t n_others)
+static void report_difference(struct watch *w, const uint64_t *ids, size_t n,
+			      const uint64_t *others, size_t n_others)
 {
 	for (size_t i = 0, j = 0; i < n && !w->has_missed; i++) {
 		while (j < n_others && others[j] < ids[i])
@@ -274,7 +276,7 @@ static void report_missing(struct watch *w, const uint64_t *ids, size_t n,
 				: ring_find_id(w->ring, ids[i]);
 
 		if (key != NULL)
-			report(w, key, NULL);
+			report_change(w, key, NULL);
 	}
 }
 
@@ -285,8 +287,8 @@ static void set_stuck(struct watch *w, uint64_t *ids, size_t n)
 
 	w->stuck = ids;
 	w->n_stuck = n;
-	report_missing(w, ids, n, former, n_former);
-	report_missing(w, former, n_former, ids, n);
+	report_difference(w, ids, n, former, n_former);
+	report_difference(w, former, n_former, ids, n);
 	free(former);
 }
 
@@ -294,8 +296,8 @@ static void set_stuck(struct watch *w, uint64_t *ids, size_t n)
  * queue, so any log entry invalidates the list. Rebuilding it takes time for
  * each blocked key, so the interval grows with their number. Returns whether
  * the list is up to date or has just been rebuilt. */
-static bool list_stuck(struct watch *w, const struct ring_queue *q,
-		       uint64_t now_ms, uint64_t *due_ms)
+static bool refresh_stuck(struct watch *w, const struct ring_queue *q,
+			  uint64_t now_ms, uint64_t *due_ms)
 {
 	struct ring_status status;
 	size_t n = 0;
@@ -393,8 +395,8 @@ void watch_on_gap(struct watch *w)
 	w->has_missed = true;
 }
 
-/* An answer can be 300 times as long as its question, so the limit is checked
- * for each. */
+/* An answer can be 300 times as long as its query, so check the limit for each
+ * query. */
 int watch_ask(struct watch *w, const struct record *r)
 {
 	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
@@ -414,7 +416,7 @@ int watch_ask(struct watch *w, const struct record *r)
 	record_add_string(out, "key", name);
 	if (key != NULL) {
 		add_state(w, key, out);
-		add_life(key, out);
+		add_incarnation(key, out);
 		add_interruption(w, key, out);
 	} else {
 		record_add_string(out, "state", "none");
@@ -435,18 +437,20 @@ void watch_on_change(struct watch *w, const struct ring_change *change)
 	if (change->is_skipped)
 		watch_on_gap(w);
 	else if (change->removed && key->state != RING_DONE)
-		report(w, key,
-		       ring_key_is_discarded(key) ? "discarded" : "finished");
+		report_change(w, key,
+			      ring_key_is_discarded(key) ? "discarded"
+							 : "finished");
 	else if (!change->removed &&
 		 ((change->before ^ change->after) & ends ||
 		  was_just_interrupted(key) ||
 		  (change->note && ring_key_again(key) != NULL &&
 		   key->state != RING_DONE)))
-		report(w, key, NULL);
+		report_change(w, key, NULL);
 }
 
-/* A key that was about to resume stays parked, without a change of its own, if its
- * dependency is cancelled again. So the reader has to ask once more. */
+/* A parked key that is about to resume is reported as pending. If its dependency is
+ * cancelled again, it stays parked and no change is reported. So send `missed` after
+ * RESUME_MS, which makes the reader query its keys again. */
 static uint64_t recheck_resuming(struct watch *w, uint64_t now_ms)
 {
 	if (!w->has_resuming)
@@ -465,17 +469,18 @@ uint64_t watch_tick(struct watch *w, uint64_t now_ms)
 {
 	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
 
-	if (q == NULL && !w->is_over)
+	if (q == NULL && !w->is_queue_removed)
 		text_puts(output(w), "removed\n");
-	w->is_over = q == NULL;
+	w->is_queue_removed = q == NULL;
 	if (q == NULL || n_unread(w) > (w->has_missed ? 0 : UNREAD_BYTES_MAX))
 		return UINT64_MAX;
 	if (w->has_missed)
 		text_puts(output(w), "missed\n");
 	w->has_missed = false;
 	uint64_t recheck_ms = recheck_resuming(w, now_ms), stuck_ms = 0;
-	/* While the list is old, its keys may have been freed. */
-	size_t n_stuck = list_stuck(w, q, now_ms, &stuck_ms) ? w->n_stuck : 0;
+	/* Ignore a stale list, because its keys may no longer be stuck. */
+	size_t n_stuck =
+		refresh_stuck(w, q, now_ms, &stuck_ms) ? w->n_stuck : 0;
 
 	return least(least(stuck_ms, recheck_ms),
 		     report_counts(w, q, n_stuck, now_ms));

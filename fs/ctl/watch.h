@@ -20,7 +20,7 @@ struct watch;
 /* Where the records go. */
 struct watch_reader {
 	struct text *(*output)(void *data); /* the text to add them to */
-	size_t (*n_unread)(void *data);	    /* bytes of it */
+	size_t (*n_unread)(void *data);	    /* unread bytes in that text */
 	void *data;
 };
 

@@ -29,7 +29,7 @@ static struct watch *watch_of(const struct stream *s)
 	return ((const struct open_watch *)s->data)->watch;
 }
 
-static int begin(struct stream *s)
+static int begin_watch(struct stream *s)
 {
 	struct open_watch *o = s->data = xcalloc(1, sizeof(*o));
 
@@ -39,7 +39,7 @@ static int begin(struct stream *s)
 	return 0;
 }
 
-static void end(struct stream *s)
+static void end_watch(struct stream *s)
 {
 	struct open_watch *o = s->data;
 
@@ -48,7 +48,7 @@ static void end(struct stream *s)
 	free(o);
 }
 
-static int ask(struct stream *s, const struct record *r)
+static int handle_query(struct stream *s, const struct record *r)
 {
 	return watch_ask(watch_of(s), r);
 }
@@ -63,15 +63,15 @@ static void on_change(struct tree *t, const struct ring_change *change)
 static void load(struct stream *s, struct bytes_in *in)
 {
 	(void)in;
-	begin(s);
+	begin_watch(s);
 	watch_on_gap(watch_of(s));
 }
 
 const struct stream_form watch_form = {
 	.line = "watch\n",
-	.begin = begin,
-	.take = ask,
-	.end = end,
+	.begin = begin_watch,
+	.take = handle_query,
+	.end = end_watch,
 	.on_change = on_change,
 	.load = load,
 };
