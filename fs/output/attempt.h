@@ -5,11 +5,11 @@
 
 #include "ring/ring.h"
 
-/* Get the number of the attempt of key that began last; 0: there is none. */
+/* Return the number of the latest attempt of key, or 0 if none has begun. */
 uint32_t output_latest(const struct ring_key *key);
 
-/* Get the node on which that attempt of key runs or ran; RING_NONE if the key
- * does not remember it. */
+/* Return the node on which an attempt of key runs or ran, or RING_NONE if the attempt
+ * is not in the key's history. */
 uint32_t output_node_of(const struct ring_key *key, uint32_t attempt);
 
 #endif

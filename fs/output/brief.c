@@ -20,17 +20,17 @@ _Static_assert(HEADER_BYTES + BRIEF_BYTES <= RING_OUTPUT_MAX, "it must fit");
 struct brief {
 	uint64_t id;
 	uint32_t attempt;
-	struct buf streams[OUTPUT_N_STREAMS]; /* their beginnings */
-	/* For the log, once the command has ended. */
+	struct buf streams[OUTPUT_N_STREAMS]; /* up to BRIEF_BYTES each */
+	/* What is committed to the Raft log. Set when the command has ended. */
 	bool is_silent;
 	struct buf record;
 	UT_hash_handle hh;
 };
 
 static struct brief *briefs; /* by id; a process has one tree */
-static size_t n_swept;	     /* that the last sweep has left */
+static size_t n_after_sweep; /* entries left by the last sweep */
 
-static struct brief *find(uint64_t id)
+static struct brief *find_brief(uint64_t id)
 {
 	struct brief *b = NULL;
 
@@ -38,7 +38,7 @@ static struct brief *find(uint64_t id)
 	return b;
 }
 
-static void destroy(struct brief *b)
+static void destroy_brief(struct brief *b)
 {
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last frees it */
 	HASH_DEL(briefs, b);
@@ -62,17 +62,18 @@ static void sweep(const struct ring *ring)
 		next = b->hh.next;
 		if (ring == NULL ||
 		    !is_running(ring_find_id(ring, b->id), b->attempt))
-			destroy(b);
+			destroy_brief(b);
 	}
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): see destroy() */
-	n_swept = HASH_COUNT(briefs);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): see destroy_brief() */
+	n_after_sweep = HASH_COUNT(briefs);
 }
 
-static struct brief *begin(const struct ring *ring, struct output_name name)
+static struct brief *create_brief(const struct ring *ring,
+				  struct output_name name)
 {
 	struct brief *b = xcalloc(1, sizeof(*b));
 
-	if (HASH_COUNT(briefs) >= 2 * n_swept + SWEEP_MIN)
+	if (HASH_COUNT(briefs) >= 2 * n_after_sweep + SWEEP_MIN)
 		sweep(ring);
 	b->id = name.id;
 	b->attempt = name.attempt;
@@ -80,7 +81,8 @@ static struct brief *begin(const struct ring *ring, struct output_name name)
 	return b;
 }
 
-static void end(struct brief *b, const uint64_t sizes[OUTPUT_N_STREAMS])
+static void encode_record(struct brief *b,
+			  const uint64_t sizes[OUTPUT_N_STREAMS])
 {
 	const struct buf *out = &b->streams[OUTPUT_STDOUT];
 	const struct buf *err = &b->streams[OUTPUT_STDERR];
@@ -101,24 +103,24 @@ static void end(struct brief *b, const uint64_t sizes[OUTPUT_N_STREAMS])
 
 void brief_append(const struct ring *ring, const struct output_append *a)
 {
-	struct brief *b = find(a->name.id);
+	struct brief *b = find_brief(a->name.id);
 
 	if (!is_running(ring_find_id(ring, a->name.id), a->name.attempt))
 		return;
 	if (b != NULL &&
 	    (a->flags & OUTPUT_FIRST || b->attempt != a->name.attempt)) {
-		destroy(b);
+		destroy_brief(b);
 		b = NULL;
 	}
 	if (b == NULL)
-		b = begin(ring, a->name);
+		b = create_brief(ring, a->name);
 	struct buf *stream = &b->streams[a->stream];
 	uint64_t size = a->sizes[a->stream];
 
 	if (a->len > 0 && size <= BRIEF_BYTES && stream->len + a->len == size)
 		buf_put(stream, a->bytes, a->len);
 	if (a->flags & OUTPUT_LAST)
-		end(b, a->sizes);
+		encode_record(b, a->sizes);
 }
 
 void brief_finish(void)
@@ -128,7 +130,7 @@ void brief_finish(void)
 
 void brief_lend(const struct ring_key *key, struct ring_args *args)
 {
-	const struct brief *b = find(key->id);
+	const struct brief *b = find_brief(key->id);
 
 	if (b == NULL || !is_running(key, b->attempt))
 		return;

@@ -74,7 +74,8 @@ static uint64_t modified_ns(const struct stat *st)
 	       (uint64_t)st->st_mtim.tv_nsec;
 }
 
-/* id 8 | attempt 4 | offset 8 | size 8 | inode 8 | modified_ns 8 | dir chunk */
+/* Layout of a location, with sizes in bytes: id 8, attempt 4, offset 8, size 8, inode
+ * 8, modified_ns 8, and dir with a length prefix. */
 bool bulk_locate(const char *dir, struct output_name name, uint64_t offset,
 		 uint64_t size, struct buf *out)
 {
@@ -127,7 +128,7 @@ void bulk_rename(const char *dir, struct output_name name, uint32_t former)
 	char *from = path_of(dir, name.id, former);
 	char *to = path_of(dir, name.id, name.attempt);
 
-	(void)rename(from, to); /* or else readers see a gap */
+	(void)rename(from, to); /* on failure, readers see a gap */
 	free(to);
 	free(from);
 }

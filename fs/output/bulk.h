@@ -30,7 +30,7 @@ bool bulk_locate(const char *dir, struct output_name name, uint64_t offset,
  * to a different file here, or to another user's; or another negative errno. */
 int bulk_open(struct bytes_in location, uint64_t *offset, uint64_t *size);
 
-/* Give the file of attempt `former`, if there is one, its new name. */
+/* Rename the file of attempt `former`, if it exists, to that of name.attempt. */
 void bulk_rename(const char *dir, struct output_name name, uint32_t former);
 
 void bulk_remove(const char *dir, struct output_name name);

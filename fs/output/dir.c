@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* output/: a file for each key that has had an attempt, with the standard output
- * of the latest; and the hidden file for workers and for the command (wire.h).
+/* output/ has a file for each key that has had an attempt, with the standard output
+ * of the latest attempt. Workers and subcommands use the hidden file .ctl (wire.h).
  *
- * Such a file ends with an error unless it was whole. A seek goes to a position
- * of the stream; in reading on, a gap counts only as the line that stands for
- * it. */
+ * If output was lost or truncated, reading ends with an error instead of EOF. A seek
+ * offset is a position in the command's stream. In sequential reads, a gap advances
+ * the file offset only by the length of the line that reports it. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -20,7 +20,8 @@
 /* An open output/K. The handle's text is what was fetched last. */
 struct reader {
 	struct output_cursor cursor;
-	uint64_t text_at, read_at; /* offsets of that text, and of the read */
+	/* The file offsets of the handle's text and of the current read. */
+	uint64_t text_at, read_at;
 };
 
 /* ---- The hidden file ---- */
@@ -69,7 +70,7 @@ static bool next_append(const struct call *c, struct bytes_in *in,
 	return false;
 }
 
-static int store(struct call *c, struct bytes_in appends)
+static int store_appends(struct call *c, struct bytes_in appends)
 {
 	struct tree *t = c->tree;
 	struct bytes_in checked = appends;
@@ -92,7 +93,7 @@ static int store(struct call *c, struct bytes_in appends)
 	return rc;
 }
 
-static int may_start(const struct tree *t, struct bytes_in in)
+static int check_may_start(const struct tree *t, struct bytes_in in)
 {
 	char name[RING_NAME_MAX + 1] = "";
 
@@ -129,9 +130,9 @@ static void write_ctl(struct call *c, const char *bytes, size_t n, off_t off)
 
 	(void)off;
 	if (verb == OUTPUT_STORE)
-		call_reply(c, store(c, in));
+		call_reply(c, store_appends(c, in));
 	else if (verb == OUTPUT_MAY_START)
-		call_reply(c, may_start(c->tree, in));
+		call_reply(c, check_may_start(c->tree, in));
 	else
 		call_reply(c,
 			   verb == OUTPUT_QUERY ? set_queries(c, in) : -EINVAL);
@@ -169,8 +170,8 @@ static const int errors[OUTPUT_N_STATES] = {
 	[OUTPUT_UNREADABLE] = -EIO,
 };
 
-static void ask_one(struct call *c, const struct output_query *q,
-		    size_t max_len, output_query_cb done)
+static void send_query(struct call *c, const struct output_query *q,
+		       size_t max_len, output_query_cb done)
 {
 	struct buf query = {0};
 
@@ -183,14 +184,14 @@ static void ask_one(struct call *c, const struct output_query *q,
 static void on_fetched(struct call *c, struct bytes_in answers);
 
 /* Fetch until the read can be filled: to tar(1), a short read means the end. */
-static void fill(struct call *c, bool is_at_end)
+static void fill_read(struct call *c, bool is_at_end)
 {
 	const struct reader *r = c->handle->data;
 	const struct text *text = &c->handle->text;
 	size_t skip = r->read_at - r->text_at, n = text->len - skip;
 
 	if (n < c->size && !is_at_end)
-		ask_one(c, &r->cursor.query, OUTPUT_PIECE_BYTES, on_fetched);
+		send_query(c, &r->cursor.query, OUTPUT_PIECE_BYTES, on_fetched);
 	else if (n > 0)
 		call_reply_bytes(c, text->base + skip, least(n, c->size));
 	else
@@ -205,7 +206,7 @@ static void on_fetched(struct call *c, struct bytes_in answers)
 	struct output_answer a;
 
 	output_get_answer(&answers, &a);
-	if (a.size < r->read_at && text->len == 0) { /* behind the end */
+	if (a.size < r->read_at && text->len == 0) { /* past the end */
 		call_reply(c, errors[a.state]);
 		return;
 	}
@@ -214,7 +215,7 @@ static void on_fetched(struct call *c, struct bytes_in answers)
 	text->len -= skip;
 	r->text_at += skip;
 	output_advance(&r->cursor, &a, text);
-	fill(c, r->cursor.is_at_end);
+	fill_read(c, r->cursor.is_at_end);
 }
 
 /* Return whether another pread(2) of the same open file waits. */
@@ -249,7 +250,7 @@ static void read_key(struct call *c, uint64_t off)
 		h->text.len = 0;
 	}
 	r->read_at = off;
-	fill(c, r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE);
+	fill_read(c, r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE);
 }
 
 static void on_pages(struct call *c, struct bytes_in answers);
@@ -264,11 +265,12 @@ static void fill_pages(struct call *c)
 		.at = (uint64_t)c->offset + c->note.len,
 	};
 
-	ask_one(c, &query, least(c->size - c->note.len, OUTPUT_PIECE_BYTES),
-		on_pages);
+	send_query(c, &query, least(c->size - c->note.len, OUTPUT_PIECE_BYTES),
+		   on_pages);
 }
 
-/* Pages can express neither a gap nor an error at the end. read(2) does. */
+/* The page cache cannot represent a gap or a final error, so such output fails here
+ * with EINVAL. It is still available through read(2). */
 static void on_pages(struct call *c, struct bytes_in answers)
 {
 	uint64_t at = (uint64_t)c->offset + c->note.len;
@@ -336,8 +338,8 @@ static void get_size(struct call *c)
 	if (c->id == CTL_ID)
 		call_reply(c, 0);
 	else
-		ask_one(c, &(struct output_query){.name.id = c->id}, 1,
-			reply_size);
+		send_query(c, &(struct output_query){.name.id = c->id}, 1,
+			   reply_size);
 }
 
 static void open_output(struct call *c)

@@ -6,14 +6,15 @@
 #include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
-/* With a smaller capacity, the disk is at fault rather than the output. */
+/* Below this capacity, output waits instead of being dropped under rule 4, because
+ * the cause is a full disk. */
 #define CAPACITY_MIN_BYTES (1u << 20)
 
 struct pin {
 	struct output_name name;
 	struct pin_queue *queue;
 	uint64_t n_bytes;
-	uint64_t blocked_ms; /* since when its appends wait; 0: they do not */
+	uint64_t blocked_ms; /* when its appends began to wait, or 0 */
 	bool has_ended, is_dropped[OUTPUT_N_STREAMS];
 	struct pin *prev, *next; /* in queue->running, until it has ended */
 	UT_hash_handle hh;
@@ -30,7 +31,7 @@ struct pin_queue {
 
 /* ---- Counting ---- */
 
-static struct pin *find(const struct pins *all, uint64_t id)
+static struct pin *find_pin(const struct pins *all, uint64_t id)
 {
 	struct pin *p = NULL;
 
@@ -46,8 +47,8 @@ static struct pin_queue *find_queue(const struct pins *all, uint32_t id)
 	return q;
 }
 
-static struct pin *create(struct pins *all, uint32_t queue,
-			  const struct output_append *a)
+static struct pin *create_pin(struct pins *all, uint32_t queue,
+			      const struct output_append *a)
 {
 	struct pin *p = xcalloc(1, sizeof(*p));
 	struct pin_queue *q = find_queue(all, queue);
@@ -66,7 +67,7 @@ static struct pin *create(struct pins *all, uint32_t queue,
 	return p;
 }
 
-static void end(struct pin *p)
+static void mark_ended(struct pin *p)
 {
 	if (p->has_ended)
 		return;
@@ -75,7 +76,7 @@ static void end(struct pin *p)
 	DL_DELETE(p->queue->running, p);
 }
 
-static void grow(struct pins *all, struct pin *p, uint64_t n)
+static void add_bytes(struct pins *all, struct pin *p, uint64_t n)
 {
 	p->n_bytes += n;
 	p->queue->n_bytes += n;
@@ -83,11 +84,11 @@ static void grow(struct pins *all, struct pin *p, uint64_t n)
 	all->n_bytes += n;
 }
 
-static void destroy(struct pins *all, struct pin *p)
+static void destroy_pin(struct pins *all, struct pin *p)
 {
 	struct pin_queue *q = p->queue;
 
-	end(p);
+	mark_ended(p);
 	assert(q->n_ended_bytes >= p->n_bytes && all->n_bytes >= q->n_bytes);
 	q->n_ended_bytes -= p->n_bytes;
 	q->n_bytes -= p->n_bytes;
@@ -101,17 +102,17 @@ static void destroy(struct pins *all, struct pin *p)
 }
 
 /* A key has one pin, so a new command replaces that of the previous one. */
-static struct pin *pin_for(struct pins *all, uint32_t queue,
-			   const struct output_append *a)
+static struct pin *find_or_create_pin(struct pins *all, uint32_t queue,
+				      const struct output_append *a)
 {
-	struct pin *p = find(all, a->name.id);
+	struct pin *p = find_pin(all, a->name.id);
 
 	if (p != NULL && a->flags & OUTPUT_FIRST &&
 	    (p->n_bytes > 0 || p->has_ended)) {
 		pins_release(all, p->name, all->released_ms);
 		p = NULL;
 	}
-	return p != NULL ? p : create(all, queue, a);
+	return p != NULL ? p : create_pin(all, queue, a);
 }
 
 /* Standard error is not part of the result, and keeps its size limit. */
@@ -120,8 +121,8 @@ static uint64_t stderr_max(const struct pins *all)
 	return all->limit_bytes / OUTPUT_HEAD_SHARE + OUTPUT_TAIL_BYTES;
 }
 
-static uint64_t cost_of(const struct pins *all, const struct pin *p,
-			const struct output_append *a)
+static uint64_t bytes_to_pin(const struct pins *all, const struct pin *p,
+			     const struct output_append *a)
 {
 	bool replaces_tail = a->stream == OUTPUT_STDERR &&
 			     a->sizes[OUTPUT_STDERR] > stderr_max(all);
@@ -160,12 +161,13 @@ static bool must_end_first(const struct pin *p)
 	return p->queue->n_ended_bytes == 0 && p == largest_running(p->queue);
 }
 
-static bool fits(const struct pins *all, const struct pin *p, uint64_t n)
+static bool fits_budget(const struct pins *all, const struct pin *p, uint64_t n)
 {
 	const struct pin_queue *q = p->queue;
 	uint64_t budget = budget_of(all, q), total = q->n_bytes + n;
 
-	/* Rule 1 limits the number of short outputs. */
+	/* A short output may exceed the budget, because rule 1 limits how many there
+	 * are. */
 	if (p->n_bytes + n <= OUTPUT_PIECE_BYTES)
 		return all->free_bytes >= 2 * RING_DISK_FULL_BYTES;
 	if (total <= budget / 2)
@@ -194,7 +196,7 @@ static bool can_never_fit(const struct pins *all, const struct pin *p,
 void pins_finish(struct pins *all)
 {
 	while (all->by_id != NULL)
-		destroy(all, all->by_id);
+		destroy_pin(all, all->by_id);
 }
 
 size_t pins_count(const struct pins *all)
@@ -204,7 +206,7 @@ size_t pins_count(const struct pins *all)
 
 bool pins_has(const struct pins *all, struct output_name name)
 {
-	const struct pin *p = find(all, name.id);
+	const struct pin *p = find_pin(all, name.id);
 
 	return p != NULL && p->name.attempt == name.attempt;
 }
@@ -212,10 +214,10 @@ bool pins_has(const struct pins *all, struct output_name name)
 bool pins_admit(struct pins *all, uint32_t queue, const struct output_append *a,
 		uint64_t now_ms)
 {
-	struct pin *p = pin_for(all, queue, a);
-	uint64_t n = cost_of(all, p, a);
+	struct pin *p = find_or_create_pin(all, queue, a);
+	uint64_t n = bytes_to_pin(all, p, a);
 
-	if (n == 0 || fits(all, p, n))
+	if (n == 0 || fits_budget(all, p, n))
 		return true;
 	if (p->blocked_ms == 0 || pins_is_disk_low(all))
 		p->blocked_ms = now_ms;
@@ -225,13 +227,13 @@ bool pins_admit(struct pins *all, uint32_t queue, const struct output_append *a,
 
 void pins_add(struct pins *all, uint32_t queue, struct output_append *a)
 {
-	struct pin *p = pin_for(all, queue, a);
+	struct pin *p = find_or_create_pin(all, queue, a);
 
 	p->name.attempt = a->name.attempt;
 	p->blocked_ms = 0;
-	grow(all, p, cost_of(all, p, a));
+	add_bytes(all, p, bytes_to_pin(all, p, a));
 	if (a->flags & OUTPUT_LAST)
-		end(p);
+		mark_ended(p);
 	a->flags |= OUTPUT_PIN;
 	if (p->is_dropped[OUTPUT_STDOUT])
 		a->flags |= OUTPUT_TOO_LARGE;
@@ -242,19 +244,19 @@ void pins_add(struct pins *all, uint32_t queue, struct output_append *a)
 void pins_restore(struct pins *all, uint32_t queue,
 		  const struct output_append *a)
 {
-	grow(all, pin_for(all, queue, a),
-	     a->sizes[OUTPUT_STDOUT] +
-		     least(a->sizes[OUTPUT_STDERR], stderr_max(all)));
+	add_bytes(all, find_or_create_pin(all, queue, a),
+		  a->sizes[OUTPUT_STDOUT] +
+			  least(a->sizes[OUTPUT_STDERR], stderr_max(all)));
 }
 
 void pins_release(struct pins *all, struct output_name name, uint64_t now_ms)
 {
-	struct pin *p = find(all, name.id);
+	struct pin *p = find_pin(all, name.id);
 
 	if (p == NULL || p->name.attempt != name.attempt)
 		return;
 	all->released_ms = now_ms;
-	destroy(all, p);
+	destroy_pin(all, p);
 	all->on_release(all->data, name);
 }
 
@@ -268,7 +270,7 @@ void pins_review(struct pins *all,
 
 		next = p->hh.next;
 		if (state == PIN_ENDED)
-			end(p);
+			mark_ended(p);
 		else if (state == PIN_OBSOLETE)
 			pins_release(all, p->name, now_ms);
 	}
@@ -288,7 +290,7 @@ bool pins_is_paused(const struct pins *all, uint32_t queue)
 
 bool pins_is_blocked(const struct pins *all, uint64_t id)
 {
-	const struct pin *p = find(all, id);
+	const struct pin *p = find_pin(all, id);
 
 	return p != NULL && p->blocked_ms != 0;
 }

@@ -18,7 +18,7 @@
 #define N_HANDLERS 16
 #define ANSWER_MS  10000
 
-/* Answers the queries of one conversation at a time. */
+/* The server side: answers the queries of one RPC session at a time. */
 struct handler {
 	struct talk_end end; /* must be first */
 	struct tree *tree;
@@ -26,13 +26,13 @@ struct handler {
 	bool is_reading;
 };
 
-/* The conversation of a read with one node. */
+/* The client side: the RPC session with one of the nodes that a read queries. */
 struct part {
 	struct talk_end end; /* must be first */
 	struct read *read;
 	uint32_t node;
 	struct buf queries, answers;
-	struct bytes_in rest;	   /* of answers, while they are merged */
+	struct bytes_in rest;	   /* the answers that are not merged yet */
 	enum output_state failure; /* for the queries that have no answer */
 	struct part *next;
 };
@@ -44,7 +44,7 @@ struct slot {
 	bool is_running;
 	struct buf answer;	   /* if the log has the output */
 	struct part *part;	   /* NULL: no node is asked */
-	enum output_state failure; /* then this is why */
+	enum output_state failure; /* the result if part is NULL */
 };
 
 /* A call that waits for answers. */
@@ -69,8 +69,8 @@ static struct queries *queries_of(struct tree *t)
 	return *tree_data(t, TREE_OUTPUT);
 }
 
-/* Move what e can read to out, up to max_bytes in all. 0: that was the end;
- * else as talk_read(). */
+/* Append the available input of e to out. Returns 0 at the end of the input, -EIO if
+ * out would exceed max_bytes, or an error of talk_read(). */
 static int receive(struct talk_end *e, struct buf *out, size_t max_bytes)
 {
 	const char *bytes;
@@ -104,7 +104,7 @@ size_t output_count_queries(struct bytes_in queries)
 
 /* ---- The node that has the output ---- */
 
-static void sit_again(struct handler *h, int rc)
+static void reset_handler(struct handler *h, int rc)
 {
 	talk_leave(&h->end, rc, boot_ms());
 	free(h->read.queries.base);
@@ -120,10 +120,10 @@ static void on_read(struct output_read *r)
 	struct handler *h = (struct handler *)(void *)at;
 
 	talk_write(&h->end, (const char *)r->answers.base, r->answers.len);
-	sit_again(h, 0);
+	reset_handler(h, 0);
 }
 
-static void on_handler_news(struct talk_end *e)
+static void on_handler_event(struct talk_end *e)
 {
 	struct handler *h = (struct handler *)(void *)e;
 	struct buf *queries = &h->read.queries;
@@ -141,19 +141,20 @@ static void on_handler_news(struct talk_end *e)
 	if (h->is_reading)
 		output_spool_read(h->tree->output, h->tree->ring, &h->read);
 	else
-		sit_again(h, -EIO);
+		reset_handler(h, -EIO);
 }
 
-/* ---- The end of a read ---- */
+/* ---- Completing a read ---- */
 
-/* Correct the store's answer by what the ring knows of the attempt. */
-static void judge(const struct slot *slot, struct output_answer *a)
+/* Correct the state in the store's answer. Only the ring knows whether the attempt is
+ * still running. */
+static void correct_state(const struct slot *slot, struct output_answer *a)
 {
 	if (slot->is_running && a->state == OUTPUT_NOT_STORED) {
 		a->state = OUTPUT_RUNNING; /* it has printed nothing yet */
 		a->size = a->at = slot->at;
 	} else if (!slot->is_running && a->state == OUTPUT_RUNNING) {
-		a->state = OUTPUT_PARTIAL; /* its end will never come */
+		a->state = OUTPUT_PARTIAL; /* the end of the output was lost */
 	}
 }
 
@@ -173,11 +174,11 @@ static void put_answer(const struct tree *t, const struct slot *slot,
 	a.name = slot->name;
 	snprintf(a.node, sizeof(a.node), "%s",
 		 tree_node_name(t, p != NULL ? p->node : RING_NONE));
-	judge(slot, &a);
+	correct_state(slot, &a);
 	output_put_answer(out, &a);
 }
 
-/* Release r; its call does not wait any more. */
+/* Free r, whose FUSE request must no longer be blocked. */
 static void read_free(struct tree *t, struct read *r, uid_t uid)
 {
 	struct part *p, *next;
@@ -196,7 +197,7 @@ static void read_free(struct tree *t, struct read *r, uid_t uid)
 	free(r);
 }
 
-static void on_left(void *data)
+static void on_interrupted(void *data)
 {
 	struct read *r = data;
 	struct call *c = r->call;
@@ -223,7 +224,7 @@ static bool can_forward(const struct read *r)
 	return bytes_left(&in) == 0;
 }
 
-/* Gives the answers, in the order of the queries. */
+/* Return the answers in the order of the queries. The caller frees the buffer. */
 static struct buf merge_answers(struct read *r)
 {
 	struct buf all = {0};
@@ -268,7 +269,7 @@ static bool is_up(const struct tree *t, const struct ring_node *node)
 	       talk_is_alive(t, &node->id);
 }
 
-static void on_part_news(struct talk_end *e)
+static void on_part_event(struct talk_end *e)
 {
 	struct part *p = (struct part *)(void *)e;
 	const struct tree *t = p->read->call->tree;
@@ -284,9 +285,9 @@ static void on_part_news(struct talk_end *e)
 	read_end_if_answered(p->read);
 }
 
-/* ---- Its beginning ---- */
+/* ---- Starting a read ---- */
 
-static struct part *part_for(struct read *r, uint32_t node)
+static struct part *part_for_node(struct read *r, uint32_t node)
 {
 	struct part *p;
 
@@ -294,7 +295,7 @@ static struct part *part_for(struct read *r, uint32_t node)
 	if (p != NULL)
 		return p;
 	p = xcalloc(1, sizeof(*p));
-	p->end.on_news = on_part_news;
+	p->end.on_news = on_part_event;
 	p->read = r;
 	p->node = node;
 	p->failure = OUTPUT_UNREADABLE;
@@ -352,7 +353,7 @@ static void add_slot(struct read *r, const struct output_query *q,
 				stream, max_len);
 		return;
 	}
-	/* A restore by release 1.1.0 has left attempts without their nodes. */
+	/* In a backup that was restored by release 1.1.0, attempts have no node. */
 	slot->failure = attempt != 0 && attempt == output_latest(key)
 				? OUTPUT_NOT_STORED
 				: OUTPUT_NO_ATTEMPT;
@@ -360,7 +361,7 @@ static void add_slot(struct read *r, const struct output_query *q,
 		return;
 	slot->is_running = attempt == output_latest(key) &&
 			   ring_counts_as_running(r->call->tree->ring, key);
-	slot->part = part_for(r, node);
+	slot->part = part_for_node(r, node);
 	struct output_query sent = {
 		.name = slot->name,
 		.stream = q->stream,
@@ -374,7 +375,7 @@ static void add_slot(struct read *r, const struct output_query *q,
 	output_put_query(&slot->part->queries, &sent);
 }
 
-static void ask(struct call *c, struct part *p)
+static void send_queries(struct call *c, struct part *p)
 {
 	struct tree *t = c->tree;
 	const struct ring_node *node = ring_node(t->ring, p->node);
@@ -427,16 +428,16 @@ void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
 			r, &q,
 			least(share - OUTPUT_ANSWER_BYTES, OUTPUT_PIECE_BYTES));
 	for (struct part *p = r->parts; p != NULL; p = p->next)
-		ask(c, p);
+		send_queries(c, p);
 	c->may_repeat = true;
 	c->drained = ESHUTDOWN;
-	call_wait(c, on_left, r);
+	call_wait(c, on_interrupted, r);
 	read_end_if_answered(r);
 }
 
 /* ---- For the directory ---- */
 
-static void on_over(void *data, const struct talk_topic *topic)
+static void on_session_end(void *data, const struct talk_topic *topic)
 {
 	(void)data;
 	(void)topic;
@@ -447,11 +448,11 @@ void output_queries_init(struct tree *t)
 	struct queries *all = xcalloc(1, sizeof(*all));
 
 	*tree_data(t, TREE_OUTPUT) = all;
-	t->builtin_talks = talks_create(on_over, NULL);
+	t->builtin_talks = talks_create(on_session_end, NULL);
 	for (size_t i = 0; i < N_HANDLERS; i++) {
 		struct handler *h = &all->handlers[i];
 
-		h->end.on_news = on_handler_news;
+		h->end.on_news = on_handler_event;
 		h->tree = t;
 		h->read.done = on_read;
 		talk_sit(t->builtin_talks, &h->end, COMMAND);
@@ -462,7 +463,8 @@ void output_queries_finish(struct tree *t)
 {
 	struct queries *all = queries_of(t);
 
-	/* A thread that hangs in the disk may still use a handler. */
+	/* Leak the handlers if the store's thread, blocked in disk I/O, may still use
+	 * one. */
 	for (size_t i = 0; i < N_HANDLERS; i++)
 		if (all->handlers[i].is_reading)
 			return;

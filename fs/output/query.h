@@ -14,8 +14,8 @@
 #include "fs/output/wire.h"
 #include "fs/vfs/vfs.h"
 
-/* Check queries that come from outside, and return their number; 0 if they are
- * malformed, or too many. */
+/* Validate untrusted queries. Returns their number, or 0 if they are malformed or
+ * exceed the limits in wire.h. */
 size_t output_count_queries(struct bytes_in queries);
 
 /* Get an answer to each of queries, which are borrowed, within 10 s. All answers

@@ -18,9 +18,9 @@
 #define COMMIT_MS     10    /* between commits, unless somebody waits */
 #define STEP_MS	      50    /* between the steps of a sweep */
 #define SWEEP_MS      2000  /* between sweeps */
-#define SPACE_MS      100   /* between measurements for waiting workers */
+#define SPACE_MS      100   /* between disk space checks while workers wait */
 #define REVIEW_MS     1000  /* between reviews of the pins, at least */
-#define PINS_PER_MS   20    /* that interval grows with their number */
+#define PINS_PER_MS   20    /* pins that add 1 ms to REVIEW_MS */
 #define NOTICE_MS     60000 /* between notices of dropped output */
 
 /* One round of work for the thread, done in the order of the members. The
@@ -30,14 +30,15 @@ struct task {
 	struct output_store *store;
 	struct buf appends;
 	struct output_read *reads;
-	/* A step of a sweep: remove ids, and list the next ones into it. */
+	/* A sweep removes the output of keys that no longer exist. Each step removes
+	 * the output of ids, then refills ids with the next candidates. */
 	bool sweeps;
 	uint64_t ids[OUTPUT_LIST_MAX], after;
 	size_t n_ids;
 	bool closes;
 	uint64_t pinned_bytes;
 	/* Results. */
-	bool has_listed_pins; /* the first task does that */
+	bool has_listed_pins; /* set by the first task */
 	struct buf old_pins;
 	struct output_space space;
 	int write_rc, read_rc;
@@ -47,8 +48,8 @@ struct task {
 struct output_spool {
 	uv_loop_t *loop;
 	struct pins pins;
-	bool has_pins;	  /* those of earlier daemons are restored */
-	bool wants_space; /* a worker depends on a new measurement */
+	bool has_restored_pins; /* the pins of earlier daemons are loaded */
+	bool wants_space;	/* a worker depends on a new measurement */
 	uint64_t space_ms, review_ms; /* not before these times */
 	struct task task;
 	bool is_busy;
@@ -63,7 +64,7 @@ struct output_spool {
 
 /* ---- The thread ---- */
 
-static void sweep(struct task *task)
+static void run_sweep_step(struct task *task)
 {
 	if (task->n_ids > 0)
 		output_store_remove(task->store, task->ids, task->n_ids);
@@ -96,7 +97,7 @@ static void do_task(uv_work_t *work)
 			task->read_rc = rc;
 	}
 	if (task->sweeps)
-		sweep(task);
+		run_sweep_step(task);
 	task->space = output_store_space(task->store);
 	if (task->closes)
 		output_store_destroy(task->store);
@@ -104,9 +105,9 @@ static void do_task(uv_work_t *work)
 
 /* ---- Pins ---- */
 
-/* Return whether a `map` will come for all output of the queue. Nodes of older
- * releases would not pass on its receipts. */
-static bool is_awaited(const struct ring *ring, uint32_t queue)
+/* Return whether a `map` will fetch all output of the queue. This needs the feature
+ * level of 1.3, because older nodes do not forward receipts. */
+static bool is_awaited_by_map(const struct ring *ring, uint32_t queue)
 {
 	const struct ring_queue *q = ring_queue_id(ring, queue);
 
@@ -132,11 +133,11 @@ static bool needs_pin(const struct output_spool *s, const struct ring *ring,
 		return false;
 	/* After a restart, the worker may not know the new attempt yet. */
 	return pins_has(&s->pins, a->name) ||
-	       (is_awaited(ring, key->queue) &&
+	       (is_awaited_by_map(ring, key->queue) &&
 		a->name.attempt >= output_latest(key));
 }
 
-static enum pin_state state_of(const void *data, struct output_name name)
+static enum pin_state pin_state_of(const void *data, struct output_name name)
 {
 	const struct ring *ring = data;
 	const struct ring_key *key = ring_find_id(ring, name.id);
@@ -148,7 +149,7 @@ static enum pin_state state_of(const void *data, struct output_name name)
 	if (ring_counts_as_running(ring, key))
 		return PIN_RUNNING;
 	return has_ended(key) && name.attempt == output_latest(key) &&
-			       is_awaited(ring, key->queue)
+			       is_awaited_by_map(ring, key->queue)
 		       ? PIN_ENDED
 		       : PIN_OBSOLETE;
 }
@@ -177,19 +178,20 @@ static void restore_pins(struct output_spool *s, const struct ring *ring)
 	}
 	free(s->task.old_pins.base);
 	s->task.old_pins = (struct buf){0};
-	s->has_pins = true;
+	s->has_restored_pins = true;
 }
 
 /* Returns when the next review is due. */
 static uint64_t review_pins(struct output_spool *s, const struct ring *ring,
 			    uint64_t now_ms)
 {
-	if (!s->has_pins && s->task.has_listed_pins && ring_is_shown(ring))
+	if (!s->has_restored_pins && s->task.has_listed_pins &&
+	    ring_is_shown(ring))
 		restore_pins(s, ring);
 	if (pins_count(&s->pins) == 0 || !ring_is_shown(ring))
 		return UINT64_MAX;
 	if (now_ms >= s->review_ms) {
-		pins_review(&s->pins, state_of, ring, now_ms);
+		pins_review(&s->pins, pin_state_of, ring, now_ms);
 		s->review_ms =
 			now_ms + REVIEW_MS + pins_count(&s->pins) / PINS_PER_MS;
 	}
@@ -213,20 +215,20 @@ static void apply_query(struct output_spool *s, const struct ring *ring,
 
 /* ---- The loop ---- */
 
-static const char *reason_of(int rc)
+static const char *describe_error(int rc)
 {
 	if (rc == -EUCLEAN)
 		return OUTPUT_STORE_FILE " was damaged, and is removed";
 	return rc == -ENOSPC ? "the disk is almost full" : strerror(-rc);
 }
 
-static void report(struct output_spool *s)
+static void log_task_errors(struct output_spool *s)
 {
 	struct task *task = &s->task;
 
 	if (task->write_rc != s->write_rc && task->write_rc != 0)
 		log_warning("output of commands is lost: %s",
-			    reason_of(task->write_rc));
+			    describe_error(task->write_rc));
 	else if (task->write_rc != s->write_rc)
 		log_info("output of commands is stored again");
 	s->write_rc = task->write_rc;
@@ -236,7 +238,7 @@ static void report(struct output_spool *s)
 		s->notice_ms = boot_ms() + NOTICE_MS;
 		if (task->read_rc != 0)
 			log_warning("output of commands cannot be read: %s",
-				    reason_of(task->read_rc));
+				    describe_error(task->read_rc));
 		else
 			log_warning("the oldest output of commands is dropped "
 				    "to make room; see --output-mib");
@@ -253,7 +255,7 @@ static void on_task_done(uv_work_t *work, int status)
 	struct output_read *r, *next;
 
 	(void)status;
-	report(s);
+	log_task_errors(s);
 	s->pins.capacity_bytes = s->task.space.capacity_bytes;
 	s->pins.free_bytes = s->task.space.free_bytes;
 	s->space_ms = boot_ms() + SPACE_MS;
@@ -330,12 +332,13 @@ uint64_t output_spool_limit(const struct output_spool *s)
 	return s->pins.limit_bytes;
 }
 
-/* Return whether the pins may decide. An idle node does not measure its disk, so
- * the first caller after a pause has to try again. */
-static bool knows_space(struct output_spool *s)
+/* Request a measurement of the disk space. Returns whether the last one is recent and
+ * the pins are restored. An idle node does not measure, so the first caller after a
+ * pause has to retry. */
+static bool poll_disk_space(struct output_spool *s)
 {
 	s->wants_space = true;
-	return s->has_pins && boot_ms() < s->space_ms + SPACE_MS;
+	return s->has_restored_pins && boot_ms() < s->space_ms + SPACE_MS;
 }
 
 int output_spool_admit(struct output_spool *s, const struct ring *ring,
@@ -347,7 +350,7 @@ int output_spool_admit(struct output_spool *s, const struct ring *ring,
 
 	if (!needs_pin(s, ring, key, a)) {
 		if (is_behind)
-			return is_awaited(ring, key->queue) &&
+			return is_awaited_by_map(ring, key->queue) &&
 					       a->flags & OUTPUT_CAN_WAIT
 				       ? -EBUSY
 				       : -EAGAIN;
@@ -356,7 +359,7 @@ int output_spool_admit(struct output_spool *s, const struct ring *ring,
 			       ? -EFBIG
 			       : 0;
 	}
-	if (is_behind || !knows_space(s))
+	if (is_behind || !poll_disk_space(s))
 		return -EBUSY;
 	return pins_admit(&s->pins, key->queue, a, boot_ms()) ? 0 : -ENOBUFS;
 }
@@ -376,9 +379,9 @@ void output_spool_append(struct output_spool *s, const struct ring *ring,
 int output_spool_may_start(struct output_spool *s, const struct ring *ring,
 			   uint32_t queue)
 {
-	if (!is_awaited(ring, queue))
+	if (!is_awaited_by_map(ring, queue))
 		return -ENOENT;
-	bool is_known = knows_space(s);
+	bool is_known = poll_disk_space(s);
 
 	if (is_known && pins_is_disk_low(&s->pins))
 		return -ENOSPC;
@@ -408,8 +411,8 @@ void output_spool_on_removed(struct output_spool *s)
 	s->has_garbage = true;
 }
 
-/* Of the ids that the last step has listed, leave those to be removed. */
-static void prepare_step(struct output_spool *s, const struct ring *ring)
+/* Filter the ids from the last step, keeping those whose keys no longer exist. */
+static void prepare_sweep_step(struct output_spool *s, const struct ring *ring)
 {
 	struct task *task = &s->task;
 	size_t n = 0;
@@ -443,7 +446,7 @@ uint64_t output_spool_run(struct output_spool *s, const struct ring *ring,
 	if (now_ms < least(sweep_ms, commit_ms))
 		return least(least(sweep_ms, commit_ms), review_ms);
 	if (now_ms >= sweep_ms)
-		prepare_step(s, ring);
+		prepare_sweep_step(s, ring);
 	if (s->appends.len > 0)
 		s->commit_ms = now_ms + COMMIT_MS;
 	start_task(s, now_ms >= sweep_ms);

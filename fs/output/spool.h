@@ -36,7 +36,7 @@ void output_spool_append(struct output_spool *s, const struct ring *ring,
 int output_spool_may_start(struct output_spool *s, const struct ring *ring,
 			   uint32_t queue);
 
-/* Owned by the caller; it stays in place, and untouched, until done. */
+/* Owned by the caller, which must not move or access it until done() is called. */
 struct output_read {
 	struct buf queries;
 	struct buf answers; /* result: one for each query is added */
@@ -46,11 +46,11 @@ struct output_read {
 void output_spool_read(struct output_spool *s, const struct ring *ring,
 		       struct output_read *r);
 
-/* Note that the ring has forgotten a key. */
+/* Schedule a sweep, because the ring has removed a key. */
 void output_spool_on_removed(struct output_spool *s);
 
-/* Start what is due. Call it in each turn of the loop; returns when the next
- * call is due at the latest. */
+/* Start any commit, read or sweep that is due. Call this in each loop iteration.
+ * Returns the deadline for the next call. */
 uint64_t output_spool_run(struct output_spool *s, const struct ring *ring,
 			  uint64_t now_ms);
 

@@ -15,12 +15,14 @@
  * this, no output is written; with less than twice as much, the file does not
  * grow. */
 #define RESERVE_BYTES RING_DISK_LOW_BYTES
-#define N_ATTEMPTS    16 /* the latest of a key that are kept, besides its first */
-#define ROW_BYTES     128 /* what an output takes besides its bytes, about */
+/* The output of a key's first attempt is kept, and that of this many latest ones. */
+#define N_ATTEMPTS 16
+#define ROW_BYTES  128 /* approximate overhead of one output */
 /* Pinned output may use more of the disk, but leaves the log room to grow. */
 #define PIN_RESERVE_BYTES (RESERVE_BYTES + RING_DISK_FULL_BYTES)
-#define SHRINK_BYTES	  (4u << 20) /* unused pages that are worth returning */
-#define ENDED_TOO_LARGE	  2	     /* a value of has_ended */
+/* The size of the free pages above which the database is worth shrinking. */
+#define SHRINK_BYTES	(4u << 20)
+#define ENDED_TOO_LARGE 2 /* a value of has_ended */
 
 /* Each append replaces the row in outputs, so the lowest rowid is the output
  * that was written longest ago. */
@@ -36,9 +38,10 @@ static const struct db_tables tables = {
 	.format = 1,
 };
 
-/* The outputs that have a payer, in the same order, and the sum of each payer.
- * Release 1.1.0 lacks these tables and ignores them, so a charge can outlast its
- * output. Dropping that output then removes the charge. */
+/* Quota accounting. `charges` has a row for each output that is charged to a user,
+ * oldest first, and `payers` has each user's total. Release 1.1.0 ignores these
+ * tables, so a charge can outlive its output. Evicting that output again removes the
+ * charge. */
 static const char payers_schema[] =
 	"CREATE TABLE IF NOT EXISTS charges (id INTEGER, attempt INTEGER,"
 	" payer INTEGER, bytes INTEGER, UNIQUE (id, attempt));"
@@ -168,8 +171,9 @@ static bool next_row(struct output_store *s, sqlite3_stmt *st)
 }
 
 /* The caller resets the statement. */
-static sqlite3_stmt *bound(const struct output_store *s, enum statement which,
-			   const uint64_t values[6])
+static sqlite3_stmt *bind_statement(const struct output_store *s,
+				    enum statement which,
+				    const uint64_t values[6])
 {
 	sqlite3_stmt *st = s->statements[which];
 
@@ -178,11 +182,12 @@ static sqlite3_stmt *bound(const struct output_store *s, enum statement which,
 	return st;
 }
 
-/* Run a statement, and return whether it has a row; that is copied to row. */
-static bool get(struct output_store *s, enum statement which,
-		const uint64_t values[6], uint64_t row[3])
+/* Run a statement, and copy its first result row to row. Returns false if it has
+ * none. */
+static bool query_row(struct output_store *s, enum statement which,
+		      const uint64_t values[6], uint64_t row[3])
 {
-	sqlite3_stmt *st = bound(s, which, values);
+	sqlite3_stmt *st = bind_statement(s, which, values);
 	bool has_row = next_row(s, st);
 
 	for (int i = 0; has_row && i < sqlite3_column_count(st); i++)
@@ -191,17 +196,17 @@ static bool get(struct output_store *s, enum statement which,
 	return has_row;
 }
 
-static void change(struct output_store *s, enum statement which,
-		   const uint64_t values[6])
+static void execute(struct output_store *s, enum statement which,
+		    const uint64_t values[6])
 {
 	uint64_t none[3];
 
-	get(s, which, values, none);
+	query_row(s, which, values, none);
 }
 
-/* ---- The file ---- */
+/* ---- The database ---- */
 
-static void close_file(struct output_store *s)
+static void close_database(struct output_store *s)
 {
 	for (int i = 0; i < N_STATEMENTS; i++) {
 		sqlite3_finalize(s->statements[i]);
@@ -211,7 +216,7 @@ static void close_file(struct output_store *s)
 	s->db = NULL;
 }
 
-static int open_file(struct output_store *s)
+static int open_database(struct output_store *s)
 {
 	int rc = db_open(s->path, &s->db);
 
@@ -228,18 +233,18 @@ static int open_file(struct output_store *s)
 		rc = db_err(s->db, sqlite3_prepare_v2(s->db, sql[i], -1,
 						      &s->statements[i], NULL));
 	if (rc != 0)
-		close_file(s);
+		close_database(s);
 	else /* a daemon that stops need not wait for a flush */
 		sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1,
 				  NULL);
 	return rc;
 }
 
-static void remove_file(struct output_store *s)
+static void remove_database(struct output_store *s)
 {
 	char *log = xasprintf("%s-wal", s->path);
 
-	close_file(s);
+	close_database(s);
 	unlink(log);
 	unlink(s->path);
 	free(log);
@@ -260,12 +265,12 @@ static struct range bulk_range(struct output_store *s, struct output_name name)
 	uint64_t row[3] = {0};
 
 	if (s->bulk_bytes > 0)
-		get(s, GET_FILE, WITH(name.id, name.attempt, name.attempt),
-		    row);
+		query_row(s, GET_FILE,
+			  WITH(name.id, name.attempt, name.attempt), row);
 	return (struct range){row[0], row[1]};
 }
 
-static bool is_known(void *data, struct output_name name)
+static bool has_file_row(void *data, struct output_name name)
 {
 	struct output_store *s = data;
 
@@ -275,50 +280,50 @@ static bool is_known(void *data, struct output_name name)
 /* Return the size of all stored output, and update s->db_bytes. */
 static uint64_t used_bytes(struct output_store *s)
 {
-	uint64_t sizes[3] = {0}; /* of the file; of its used pages */
+	uint64_t sizes[3] = {0}; /* file size, bytes in used pages */
 
-	get(s, GET_SIZES, WITH(0), sizes);
+	query_row(s, GET_SIZES, WITH(0), sizes);
 	s->db_bytes = sizes[0];
 	return sizes[1] + s->bulk_bytes;
 }
 
 /* A crash or a rollback can leave plain files that have no row. */
-static void recount(struct output_store *s)
+static void recount_and_prune(struct output_store *s)
 {
 	uint64_t sum[3] = {0};
 
 	s->db_bytes = s->evict_from = 0;
 	if (s->db != NULL) {
-		get(s, SUM_FILES, WITH(0), sum);
+		query_row(s, SUM_FILES, WITH(0), sum);
 		used_bytes(s);
 	}
 	s->bulk_bytes = sum[0];
-	bulk_prune(s->bulk_dir, is_known, s);
+	bulk_prune(s->bulk_dir, has_file_row, s);
 	s->is_counted = true;
 }
 
-/* Begin a call, and its transaction. False if there is no file, or s->rc is
- * set. end() follows in any case. */
-static bool begin(struct output_store *s, bool makes_file)
+/* Open the database if necessary, and begin a transaction. Returns false if there is
+ * no database, or after an error, which is in s->rc. Always call end_transaction() afterwards. */
+static bool begin_transaction(struct output_store *s, bool makes_file)
 {
 	s->rc = 0;
 	if (s->db == NULL && (makes_file || access(s->path, F_OK) == 0))
-		s->rc = open_file(s);
+		s->rc = open_database(s);
 	if (s->db != NULL)
 		s->rc = db_run(s->db, "BEGIN");
 	if (s->rc == 0 && !s->is_counted)
-		recount(s);
+		recount_and_prune(s);
 	return s->db != NULL && s->rc == 0;
 }
 
-static int end(struct output_store *s)
+static int end_transaction(struct output_store *s)
 {
 	if (s->db != NULL && s->rc == 0)
 		s->rc = db_run(s->db, "COMMIT");
 	if (s->db != NULL && s->rc != 0)
 		db_run(s->db, "ROLLBACK");
 	if (s->rc == -EUCLEAN)
-		remove_file(s);
+		remove_database(s);
 	s->is_counted &= s->rc == 0;
 	return s->rc;
 }
@@ -339,7 +344,7 @@ void output_store_destroy(struct output_store *s)
 {
 	if (s == NULL)
 		return;
-	close_file(s);
+	close_database(s);
 	free(s->bulk_dir);
 	free(s->path);
 	free(s->dir);
@@ -349,8 +354,8 @@ void output_store_destroy(struct output_store *s)
 /* ---- Space ---- */
 
 /* Return how much the store can hold while `reserve` bytes stay free. */
-static uint64_t room_above(const struct output_store *s, uint64_t free_bytes,
-			   uint64_t reserve)
+static uint64_t capacity_with_reserve(const struct output_store *s,
+				      uint64_t free_bytes, uint64_t reserve)
 {
 	uint64_t total = s->db_bytes + s->bulk_bytes + free_bytes;
 
@@ -365,15 +370,18 @@ struct output_space output_store_space(const struct output_store *s)
 				      : 0;
 
 	return (struct output_space){
-		room_above(s, free_bytes, PIN_RESERVE_BYTES), free_bytes};
+		capacity_with_reserve(s, free_bytes, PIN_RESERVE_BYTES),
+		free_bytes};
 }
 
-/* Return the size above which output is evicted. Even on a small disk, other
- * output gets a part of the capacity that is not pinned. */
-static uint64_t room_of(const struct output_store *s, uint64_t pinned_bytes,
-			struct output_space space)
+/* Return the total size above which output is evicted. Even on a small disk, unpinned
+ * output gets a quarter of the capacity that the pins leave. */
+static uint64_t eviction_threshold(const struct output_store *s,
+				   uint64_t pinned_bytes,
+				   struct output_space space)
 {
-	uint64_t room = room_above(s, space.free_bytes, 2 * RESERVE_BYTES);
+	uint64_t room =
+		capacity_with_reserve(s, space.free_bytes, 2 * RESERVE_BYTES);
 	uint64_t spare = space.capacity_bytes -
 			 least(space.capacity_bytes, pinned_bytes);
 	uint64_t minimum = pinned_bytes > 0
@@ -391,22 +399,23 @@ static void drop_files(struct output_store *s, uint64_t id,
 	uint64_t file[3] = {0}; /* at, len, attempt */
 
 	while (s->bulk_bytes > 0 &&
-	       get(s, GET_FILE, WITH(id, first_attempt, last_attempt), file)) {
+	       query_row(s, GET_FILE, WITH(id, first_attempt, last_attempt),
+			 file)) {
 		bulk_remove(s->bulk_dir,
 			    (struct output_name){id, 0, (uint32_t)file[2]});
-		change(s, DROP_FILE, WITH(id, file[2]));
+		execute(s, DROP_FILE, WITH(id, file[2]));
 		s->bulk_bytes -= file[1];
 	}
 }
 
-static void drop(struct output_store *s, uint64_t id, uint64_t first_attempt,
-		 uint64_t last_attempt)
+static void drop_attempts(struct output_store *s, uint64_t id,
+			  uint64_t first_attempt, uint64_t last_attempt)
 {
-	change(s, DROP_OUTPUTS, WITH(id, first_attempt, last_attempt));
-	change(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
+	execute(s, DROP_OUTPUTS, WITH(id, first_attempt, last_attempt));
+	execute(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
 	drop_files(s, id, first_attempt, last_attempt);
-	change(s, DROP_PINS, WITH(id, first_attempt, last_attempt));
-	change(s, DROP_CHARGES, WITH(id, first_attempt, last_attempt));
+	execute(s, DROP_PINS, WITH(id, first_attempt, last_attempt));
+	execute(s, DROP_CHARGES, WITH(id, first_attempt, last_attempt));
 }
 
 /* Returns false if all remaining output is pinned. */
@@ -414,14 +423,15 @@ static bool evict_one(struct output_store *s, uint64_t room)
 {
 	uint64_t row[3] = {0}; /* id, attempt, rowid */
 
-	if (!get(s, GET_EXCESS, WITH(share_max(room)), row)) {
-		bool is_found = get(s, GET_OLDEST, WITH(s->evict_from), row);
+	if (!query_row(s, GET_EXCESS, WITH(share_max(room)), row)) {
+		bool is_found =
+			query_row(s, GET_OLDEST, WITH(s->evict_from), row);
 
 		s->evict_from = is_found ? row[2] : INT64_MAX;
 		if (!is_found)
 			return false;
 	}
-	drop(s, row[0], row[1], row[1]);
+	drop_attempts(s, row[0], row[1], row[1]);
 	return true;
 }
 
@@ -429,8 +439,8 @@ static void unpin(struct output_store *s, struct output_name name)
 {
 	uint64_t row[3] = {0};
 
-	change(s, DROP_PINS, WITH(name.id, name.attempt, name.attempt));
-	if (get(s, GET_ROWID, WITH(name.id, name.attempt), row))
+	execute(s, DROP_PINS, WITH(name.id, name.attempt, name.attempt));
+	if (query_row(s, GET_ROWID, WITH(name.id, name.attempt), row))
 		s->evict_from = least(s->evict_from, row[0]);
 }
 
@@ -448,9 +458,9 @@ static bool put_bulk(struct output_store *s, const struct output_append *a)
 		return false;
 	s->rc = bulk_write(s->bulk_dir, a, file.len);
 	s->bulk_bytes += a->len;
-	change(s, PUT_FILE,
-	       WITH(a->name.id, a->name.attempt, at - file.len,
-		    file.len + a->len));
+	execute(s, PUT_FILE,
+		WITH(a->name.id, a->name.attempt, at - file.len,
+		     file.len + a->len));
 	return true;
 }
 
@@ -458,19 +468,19 @@ static void put_piece(struct output_store *s, const struct output_append *a)
 {
 	uint64_t id = a->name.id, attempt = a->name.attempt;
 	uint64_t size = a->sizes[a->stream];
-	sqlite3_stmt *st = bound(s, PUT_PIECE,
-				 WITH(id, attempt, a->stream, size - a->len));
+	sqlite3_stmt *st = bind_statement(
+		s, PUT_PIECE, WITH(id, attempt, a->stream, size - a->len));
 
 	sqlite3_bind_blob(st, 5, a->bytes, (int)a->len, SQLITE_STATIC);
 	next_row(s, st);
 	sqlite3_reset(st);
 	if (size > s->head_bytes + OUTPUT_TAIL_BYTES)
-		change(s, DROP_MIDDLE,
-		       WITH(id, attempt, a->stream, s->head_bytes,
-			    size - OUTPUT_TAIL_BYTES));
+		execute(s, DROP_MIDDLE,
+			WITH(id, attempt, a->stream, s->head_bytes,
+			     size - OUTPUT_TAIL_BYTES));
 }
 
-static void charge(struct output_store *s, const struct output_append *a)
+static void charge_payer(struct output_store *s, const struct output_append *a)
 {
 	uint64_t id = a->name.id, attempt = a->name.attempt;
 	struct range file = bulk_range(s, a->name);
@@ -481,39 +491,40 @@ static void charge(struct output_store *s, const struct output_append *a)
 								  : a->sizes[i],
 			       s->head_bytes + OUTPUT_TAIL_BYTES);
 	if (a->former != 0)
-		change(s, DROP_CHARGES, WITH(id, a->former, a->former));
-	change(s, DROP_CHARGES, WITH(id, attempt, attempt));
-	change(s, PUT_CHARGE, WITH(id, attempt, a->payer, bytes));
+		execute(s, DROP_CHARGES, WITH(id, a->former, a->former));
+	execute(s, DROP_CHARGES, WITH(id, attempt, attempt));
+	execute(s, PUT_CHARGE, WITH(id, attempt, a->payer, bytes));
 }
 
-static void append(struct output_store *s, const struct output_append *a)
+static void store_append(struct output_store *s, const struct output_append *a)
 {
 	uint64_t id = a->name.id, attempt = a->name.attempt;
 	uint64_t ended = a->flags & OUTPUT_TOO_LARGE ? ENDED_TOO_LARGE : 1;
 
 	if (a->flags & OUTPUT_FIRST)
-		change(s, DROP_PIECES, WITH(id, attempt, attempt));
-	/* A result that has failed must not keep the disk full. */
+		execute(s, DROP_PIECES, WITH(id, attempt, attempt));
+	/* A result that was too large is unusable, so its file must not keep the disk
+	 * full. */
 	if (a->flags & (OUTPUT_FIRST | OUTPUT_TOO_LARGE))
 		drop_files(s, id, attempt, attempt);
 	if (a->flags & OUTPUT_FIRST && attempt > N_ATTEMPTS)
-		drop(s, id, 2, attempt - N_ATTEMPTS);
+		drop_attempts(s, id, 2, attempt - N_ATTEMPTS);
 	if (a->former != 0) {
-		change(s, RENAME_OUTPUT, WITH(id, a->former, attempt));
-		change(s, RENAME_PIECES, WITH(id, a->former, attempt));
-		change(s, RENAME_FILE, WITH(id, a->former, attempt));
+		execute(s, RENAME_OUTPUT, WITH(id, a->former, attempt));
+		execute(s, RENAME_PIECES, WITH(id, a->former, attempt));
+		execute(s, RENAME_FILE, WITH(id, a->former, attempt));
 		bulk_rename(s->bulk_dir, a->name, a->former);
 	}
 	if (a->flags & OUTPUT_PIN)
-		change(s, PUT_PIN, WITH(id, attempt));
+		execute(s, PUT_PIN, WITH(id, attempt));
 	if (a->len > 0 && !put_bulk(s, a))
 		put_piece(s, a);
 	if (a->payer != SHARE_NO_PAYER)
-		charge(s, a);
-	change(s, PUT_OUTPUT,
-	       WITH(id, attempt, a->name.claimed_us, a->sizes[OUTPUT_STDOUT],
-		    a->sizes[OUTPUT_STDERR],
-		    a->flags & OUTPUT_LAST ? ended : 0));
+		charge_payer(s, a);
+	execute(s, PUT_OUTPUT,
+		WITH(id, attempt, a->name.claimed_us, a->sizes[OUTPUT_STDOUT],
+		     a->sizes[OUTPUT_STDERR],
+		     a->flags & OUTPUT_LAST ? ended : 0));
 	s->evict_from = least(s->evict_from,
 			      (uint64_t)sqlite3_last_insert_rowid(s->db));
 }
@@ -539,7 +550,7 @@ static bool append_all(struct output_store *s, struct bytes_in appends,
 		if (a.flags & OUTPUT_UNPIN)
 			unpin(s, a.name);
 		else if (a.flags & OUTPUT_PIN || has_room)
-			append(s, &a);
+			store_append(s, &a);
 		else
 			is_complete = false;
 	return is_complete;
@@ -551,11 +562,11 @@ int output_store_write(struct output_store *s, struct bytes_in appends,
 	if (s->db == NULL && !changes_pins(appends) &&
 	    output_store_space(s).free_bytes < RESERVE_BYTES)
 		return -ENOSPC;
-	if (!begin(s, true))
-		return end(s);
+	if (!begin_transaction(s, true))
+		return end_transaction(s);
 	uint64_t used = used_bytes(s), n = bytes_left(&appends);
 	struct output_space space = output_store_space(s);
-	uint64_t room = room_of(s, pinned_bytes, space);
+	uint64_t room = eviction_threshold(s, pinned_bytes, space);
 	bool has_room = space.free_bytes >= RESERVE_BYTES && n <= room;
 	/* Evicting from the database alone would not help a full disk. */
 	bool evicts = has_room || s->bulk_bytes > 0 ||
@@ -571,7 +582,7 @@ int output_store_write(struct output_store *s, struct bytes_in appends,
 		       on_disk > used + n + SHRINK_BYTES;
 	bool is_complete = append_all(s, appends, has_room);
 
-	if (end(s) == 0 && shrinks) {
+	if (end_transaction(s) == 0 && shrinks) {
 		db_shrink(s->db);
 		used_bytes(s);
 	}
@@ -580,29 +591,29 @@ int output_store_write(struct output_store *s, struct bytes_in appends,
 
 /* ---- Reading ---- */
 
-/* Append the first bytes at or behind q->at, up to the next gap. Returns their
- * position. */
+/* Append the first contiguous stored bytes at or after q->at, up to q->max_len.
+ * Returns their position in the stream. */
 static uint64_t get_pieces(struct output_store *s, const struct output_query *q,
 			   struct buf *bytes)
 {
-	sqlite3_stmt *st =
-		bound(s, GET_PIECES,
-		      WITH(q->name.id, q->name.attempt, q->stream, q->at));
+	sqlite3_stmt *st = bind_statement(
+		s, GET_PIECES,
+		WITH(q->name.id, q->name.attempt, q->stream, q->at));
 	uint64_t next = q->at;
 	size_t len = 0;
 
 	while (len < q->max_len && next_row(s, st)) {
 		uint64_t at = (uint64_t)sqlite3_column_int64(st, 0);
 		const char *piece = sqlite3_column_blob(st, 1);
-		uint64_t behind = at + (uint64_t)sqlite3_column_bytes(st, 1);
+		uint64_t piece_end = at + (uint64_t)sqlite3_column_bytes(st, 1);
 
 		if (at > next && len > 0)
 			break;
 		if (at > next)
 			next = at;
-		if (behind <= next)
+		if (piece_end <= next)
 			continue;
-		size_t n = least(behind - next, q->max_len - len);
+		size_t n = least(piece_end - next, q->max_len - len);
 
 		buf_put(bytes, piece + (next - at), n);
 		next += n;
@@ -612,7 +623,7 @@ static uint64_t get_pieces(struct output_store *s, const struct output_query *q,
 	return next - len;
 }
 
-/* The same for a stream of which a part is in a plain file. */
+/* Like get_pieces(), but read from the plain file if it covers q->at. */
 static uint64_t get_bytes(struct output_store *s, const struct output_query *q,
 			  struct range file, struct buf *bytes)
 {
@@ -625,16 +636,17 @@ static uint64_t get_bytes(struct output_store *s, const struct output_query *q,
 	return q->at;
 }
 
-static void answer(struct output_store *s, const struct output_query *q,
-		   struct buf *out)
+static void answer_query(struct output_store *s, const struct output_query *q,
+			 struct buf *out)
 {
 	struct output_answer a = {.state = OUTPUT_NOT_STORED, .name = q->name};
 	struct range file = {0};
 	uint64_t row[3] = {0}; /* the sizes of the streams; has_ended */
 
 	if (s->db != NULL &&
-	    get(s, GET_OUTPUT,
-		WITH(q->name.id, q->name.attempt, q->name.claimed_us), row)) {
+	    query_row(s, GET_OUTPUT,
+		      WITH(q->name.id, q->name.attempt, q->name.claimed_us),
+		      row)) {
 		a.state = row[2] != 0 ? OUTPUT_WHOLE : OUTPUT_RUNNING;
 		a.size = row[q->stream];
 		if (q->stream == OUTPUT_STDOUT) {
@@ -644,10 +656,11 @@ static void answer(struct output_store *s, const struct output_query *q,
 		a.is_over_limit = a.is_too_large ||
 				  (file.len == 0 &&
 				   a.size > s->head_bytes + OUTPUT_TAIL_BYTES);
-		a.is_pinned =
-			get(s, GET_PIN, WITH(q->name.id, q->name.attempt), row);
+		a.is_pinned = query_row(s, GET_PIN,
+					WITH(q->name.id, q->name.attempt), row);
 	}
-	/* Read the bytes into their place, and then correct the head. */
+	/* Write a provisional header, read the bytes directly after it, and then
+	 * rewrite the header. */
 	size_t head_at = out->len;
 
 	if (head_at == 0 && q->at + OUTPUT_PIECE_BYTES < a.size)
@@ -684,16 +697,16 @@ int output_store_read(struct output_store *s, struct bytes_in queries,
 {
 	struct output_query q;
 
-	begin(s, false);
+	begin_transaction(s, false);
 	while (output_get_query(&queries, &q))
-		answer(s, &q, out);
-	return end(s);
+		answer_query(s, &q, out);
+	return end_transaction(s);
 }
 
 int output_store_list_pins(struct output_store *s, struct buf *out)
 {
-	if (!begin(s, false))
-		return end(s);
+	if (!begin_transaction(s, false))
+		return end_transaction(s);
 	sqlite3_stmt *st = s->statements[LIST_PINS];
 
 	while (next_row(s, st)) {
@@ -706,7 +719,7 @@ int output_store_list_pins(struct output_store *s, struct buf *out)
 		output_put_append(out, &a);
 	}
 	sqlite3_reset(st);
-	return end(s);
+	return end_transaction(s);
 }
 
 /* ---- Cleaning up ---- */
@@ -715,23 +728,23 @@ int output_store_list(struct output_store *s, uint64_t after,
 		      uint64_t ids[OUTPUT_LIST_MAX], size_t *n)
 {
 	*n = 0;
-	if (begin(s, false)) {
-		sqlite3_stmt *st = bound(s, LIST_IDS, WITH(after));
+	if (begin_transaction(s, false)) {
+		sqlite3_stmt *st = bind_statement(s, LIST_IDS, WITH(after));
 
 		while (*n < OUTPUT_LIST_MAX && next_row(s, st))
 			ids[(*n)++] = (uint64_t)sqlite3_column_int64(st, 0);
 		sqlite3_reset(st);
 	}
-	return end(s);
+	return end_transaction(s);
 }
 
 int output_store_remove(struct output_store *s, const uint64_t *ids, size_t n)
 {
-	bool is_open = begin(s, false);
+	bool is_open = begin_transaction(s, false);
 
 	for (size_t i = 0; is_open && i < n; i++)
-		drop(s, ids[i], 0, UINT32_MAX);
-	if (end(s) == 0 && is_open) {
+		drop_attempts(s, ids[i], 0, UINT32_MAX);
+	if (end_transaction(s) == 0 && is_open) {
 		db_shrink(s->db);
 		used_bytes(s);
 	}

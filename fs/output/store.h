@@ -35,7 +35,7 @@ struct output_space {
 };
 struct output_space output_store_space(const struct output_store *s);
 
-/* Add an append without bytes to out for each pinned output. */
+/* For each pinned output, add an append record to out, with its sizes but no data. */
 int output_store_list_pins(struct output_store *s, struct buf *out);
 
 /* Add an answer to out for each of queries. An output without an end is

@@ -14,7 +14,7 @@
 
 /* ---- Parts of records ---- */
 
-/* Returns what end_record() needs. */
+/* Returns the record's offset in out, for end_record(). */
 static size_t begin_record(struct buf *out, const struct output_name *name)
 {
 	size_t start = out->len;
@@ -26,7 +26,7 @@ static size_t begin_record(struct buf *out, const struct output_name *name)
 	return start;
 }
 
-/* n_more bytes of the record are not in out yet. */
+/* Fill in the record's length, including n_more bytes that the caller will append. */
 static void end_record(struct buf *out, size_t start, size_t n_more)
 {
 	struct bytes_out length = bytes_out_of(out->base + start, 4);

@@ -15,7 +15,7 @@
 
 /* A write to this file consists of an enum output_verb and its records. A read
  * returns the answers to the last queries. Before the first query, it returns
- * the size of a stream's head, in 8 bytes. */
+ * the size of a stream's head (see below), as a little-endian u64. */
 #define OUTPUT_CTL_NAME ".ctl"
 #define OUTPUT_CTL	"output/" OUTPUT_CTL_NAME
 
@@ -38,12 +38,14 @@ enum output_verb {
 
 /* Only the head and the tail of a long stream are kept, unless it is a pinned
  * standard output. The head's size is a fraction of the node's limit. */
-#define OUTPUT_HEAD_SHARE  16
-#define OUTPUT_TAIL_BYTES  (1u << 20)
-#define OUTPUT_PIECE_BYTES (64u << 10)	/* at most, in an answer */
-#define OUTPUT_QUERIES_MAX 128		/* in one write */
-#define OUTPUT_READ_BYTES  (512u << 10) /* at most, in all their answers */
-/* At most, in an append. A daemon of an older release refuses more than
+#define OUTPUT_HEAD_SHARE 16
+#define OUTPUT_TAIL_BYTES (1u << 20)
+/* The maximum data size of one answer. */
+#define OUTPUT_PIECE_BYTES (64u << 10)
+#define OUTPUT_QUERIES_MAX 128 /* in one write */
+/* The maximum size of all answers to one write. */
+#define OUTPUT_READ_BYTES (512u << 10)
+/* The maximum data size of one append. A daemon of an older release refuses more than
  * OUTPUT_PIECE_BYTES with EINVAL. */
 #define OUTPUT_APPEND_BYTES (512u << 10)
 
@@ -71,7 +73,8 @@ enum output_state {
 /* One attempt of a key. */
 struct output_name {
 	uint64_t id;
-	/* Set by the daemon. After recover-quorum, an id may be given again. */
+	/* The key's claim time, set by the daemon. It distinguishes keys whose id was
+	 * reused after recover-quorum. */
 	uint64_t claimed_us;
 	uint32_t attempt;
 };
@@ -85,15 +88,15 @@ enum output_append_flag {
 	OUTPUT_WORKER_FLAGS = 15,
 	/* The daemon sets the others, for its store. */
 	OUTPUT_PIN = 16,
-	OUTPUT_UNPIN = 32,     /* only the name counts */
+	OUTPUT_UNPIN = 32,     /* ignores all fields but the name */
 	OUTPUT_TOO_LARGE = 64, /* the end of stdout was dropped */
 };
 
-/* The next bytes of a stream, if any. */
+/* Appends zero or more bytes to one stream of an attempt. */
 struct output_append {
 	struct output_name name;
-	/* If not 0: the command began in this attempt, and has outlived a
-	 * restart of the daemon. What is stored for it gets the new name. */
+	/* The previous attempt number of a command that has outlived a restart of the
+	 * daemon, or 0. The output stored under that number moves to name.attempt. */
 	uint32_t former;
 	uint32_t payer; /* set by the daemon: see gossip/base/share.h */
 	uint8_t flags, stream;
@@ -110,7 +113,7 @@ enum output_receipt {
 	OUTPUT_UNWANTED, /* release it only if its queue is paused */
 };
 
-/* How a node is holding back the queue of a key. */
+/* The backpressure that a node applies to a key's queue; see pins.h. */
 enum output_pressure {
 	OUTPUT_FLOWING,
 	OUTPUT_PAUSED,	/* no new command starts */
@@ -118,26 +121,30 @@ enum output_pressure {
 };
 
 struct output_query {
-	/* With id 0, queue and key name the key. Attempt 0 is the latest. */
+	/* If name.id is 0, the key is looked up by the strings `queue` and `key`.
+	 * Attempt 0 means the latest. */
 	struct output_name name;
 	char queue[RING_NAME_MAX + 1], key[RING_NAME_MAX + 1];
 	uint8_t stream;
 	uint64_t at;
 	uint32_t max_len; /* set by the daemon */
 	uint8_t receipt;  /* enum output_receipt */
-	uint8_t pressure; /* set by the daemon, for its store's answer */
-	char node[RING_NAME_MAX + 1]; /* likewise */
-	bool wants_location; /* instead of bytes, if they are in a plain file */
+	/* The daemons set these two, and the store copies them into its answer. */
+	uint8_t pressure;
+	char node[RING_NAME_MAX + 1];
+	/* If the data is in a plain file, answer with its location (bulk.h)
+	 * instead. */
+	bool wants_location;
 };
 
 struct output_answer {
 	/* The state at the end of the stream, if the reader saw no gap. */
 	enum output_state state;
 	bool is_over_limit;
-	bool has_read_error; /* OUTPUT_UNREADABLE is the node's own answer */
+	bool has_read_error; /* the node replied, but its store failed */
 	bool lacks_room; /* the node's disk is too full to store output now */
 	bool is_pinned, is_too_large;
-	bool is_location; /* `bytes` is one (bulk.h), and not output */
+	bool is_location; /* `bytes` is a location (bulk.h), not output */
 	uint8_t pressure; /* enum output_pressure */
 	struct output_name name;
 	char node[RING_NAME_MAX + 1]; /* where the attempt ran */
@@ -150,7 +157,8 @@ struct output_answer {
 /* The size of an answer without its bytes, at most. */
 #define OUTPUT_ANSWER_BYTES (47 + RING_NAME_MAX)
 
-/* Each get returns false at the end, and sets in->bad for a malformed record. */
+/* The output_get_*() functions return false at the end of the input, or for a
+ * malformed record, which also sets in->bad. */
 void output_put_append(struct buf *out, const struct output_append *a);
 bool output_get_append(struct bytes_in *in, struct output_append *a);
 void output_put_query(struct buf *out, const struct output_query *q);
