@@ -83,7 +83,7 @@ has_asked() { # PID: wait has had its first answer
 	grep -q 'submitted=' "trace-$1"
 }
 
-@test "wait ends with the run for the last submission before it, though others follow" {
+@test "wait returns after the run for the latest earlier submission, despite later submissions" {
 	need strace
 	alone again=1
 	gated_worker -Q q
@@ -107,7 +107,7 @@ has_asked() { # PID: wait has had its first answer
 	end_worker
 }
 
-@test "cancel ends the promise, and retry runs the newest note" {
+@test "cancel parks a resubmitted key without another run, and retry uses the newest note" {
 	alone again=1
 	gated_worker -Q q
 	ringfs submit -Q q --note 1 k
@@ -127,7 +127,7 @@ note_is() { # TEXT
 	[ "$(cat "$Q/keys/k")" = "$1" ]
 }
 
-@test "again=1: files in submit/ count when they are whole, and leave the key alone if not" {
+@test "again=1: a complete file in submit/ resubmits the key, and an incomplete one changes nothing" {
 	need python3 setfattr
 	alone again=1
 	for i in {1..20}; do
@@ -199,7 +199,7 @@ note_is() { # TEXT
 	EOT
 }
 
-@test "again=1: a submission outlasts the withdrawal of the one that made the key" {
+@test "again=1: a resubmission survives the withdrawal of the original submission" {
 	alone again=1
 	run -137 bash -c 'exec 4>"$0"; echo half >&4
 		"$1" submit -Q q --note whole k 4>&- && kill -9 $$' "$Q/submit/k" "$RINGFS_BIN"
@@ -207,7 +207,7 @@ note_is() { # TEXT
 	wait_for 10 grep -qx 1 "$Q/status/waiting"
 }
 
-@test "again=1: a priority of 0 counts if it is given, also while the key runs" {
+@test "again=1: an explicit priority of 0 takes effect, even while the key runs" {
 	need setfattr
 	alone again=1
 	priority_is() { ringfs show -Q q k | grep -qE "^priority +$1\$"; }

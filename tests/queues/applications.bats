@@ -29,7 +29,7 @@ hear() { # WORD
 	echo "$line"
 }
 
-@test "callers in both languages get results and exceptions from workers in both" {
+@test "Python and Node.js callers get results and exceptions from workers in either language" {
 	ringfs queue words attempts=1
 	yes 'four short words here' | head -n 50000 >large
 	(($(wc -c <large) > 1000000))
@@ -102,7 +102,7 @@ hear() { # WORD
 	[ -z "$(ls -A "$Q/keys")$(ls -A "$Q/submit")" ]
 }
 
-@test "an event announces a record that no change of a key comes with" {
+@test "a nonblocking session gets an inotify event for a new record, even if no key has changed" {
 	run -0 timeout 100 node -e '
 		const fs = require("fs"), { O_RDWR, O_NONBLOCK } = fs.constants;
 		const fd = fs.openSync(process.argv[1] + "/ctl", O_RDWR | O_NONBLOCK);
@@ -119,7 +119,7 @@ hear() { # WORD
 		fs.writeSync(fd, "worker\n");' "$Q"
 }
 
-@test "a session writes the note of its key and postpones it, and of no other key" {
+@test "a session can write the note of its own key and postpone it, but cannot change other keys" {
 	ringfs submit -Q words --note old k
 	exec 8<>"$Q/ctl"
 	printf 'worker\nwant n=1:1\n' >&8

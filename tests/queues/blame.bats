@@ -125,7 +125,7 @@ has_failed() { # FILE
 	ends a 0
 }
 
-@test "jobs with one attempt are not parked for a node that was stopped before it got them" {
+@test "jobs with attempts=1 are not parked when they are dispatched to a frozen node" {
 	three_nodes
 	ringfs queue q attempts=1
 	for id in a c; do start $id work -m $id/mnt -Q q -j8 -- sh -c 'echo "$0" >>ran'; done
@@ -188,7 +188,7 @@ has_failed() { # FILE
 	[[ $output == *'ended by signal 9'* ]]
 }
 
-@test "a command that outlives its daemon is one attempt, which began when it did, even if it is cancelled" {
+@test "a command that outlives its daemon stays one attempt with its original start time, even if cancelled" {
 	attempts() { getfattr --only-values -n user.ring.history "$M/queues/q/keys/k" | cut -f1,3 | grep -v '^0'; }
 	batch_node --restart-grace 60s
 	ringfs submit -Q q k
@@ -209,7 +209,7 @@ has_failed() { # FILE
 	ends w 0
 }
 
-@test "work --once does not end while a last attempt is on its way to it" {
+@test "work --once does not exit while a last attempt is being dispatched to it" {
 	local i
 	three_nodes
 	ringfs queue q attempts=1

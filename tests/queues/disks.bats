@@ -15,7 +15,7 @@ holds() { # ID N: so many keys of the queue q
 	(($(ls "$1/mnt/queues/q/owned" | wc -l) == $2))
 }
 
-@test "a node with a full disk gives up its shards until it has room, and all nodes say so" {
+@test "a node with a full disk gives up its shards until it has space, and all nodes report that" {
 	need root
 	small_state b 300m
 	three_nodes
@@ -56,7 +56,7 @@ holds() { # ID N: so many keys of the queue q
 	wait "${PID[@]}" || true
 }
 
-@test "if its disk fills while map runs, it leaves the items to others, and prints all results" {
+@test "when the local disk fills, map leaves its items to other nodes and still prints all results" {
 	need root
 	small_state a 300m
 	batch_node

@@ -57,7 +57,7 @@ waits_for() { # KEY
 	[ "$(ringfs list -Q q --state 'done' --group 7 | sort | xargs)" = "b1 b2" ]
 }
 
-@test "show says what a group makes a key wait for, and nothing overtakes by name" {
+@test "show reports why a group delays a key, and a take by name cannot bypass the group" {
 	groups_node backoff=1h
 	ringfs submit -Q q --group a a1 a2 a3
 	exec 5<>"$Q/next"

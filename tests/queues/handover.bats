@@ -72,7 +72,7 @@ moves_at_its_end() { # [STATE]
 	moves_at_its_end
 }
 
-@test "the end of a worker whose key is asked for is a handover, and no failure" {
+@test "a worker that exits while its key is in release/ causes a handover, not a failure" {
 	asked_for recover
 	wait_for 10 shows a release k
 	moves_at_its_end releasing
@@ -87,7 +87,7 @@ moves_at_its_end() { # [STATE]
 	kill "$WORKER"
 }
 
-@test "after rm release/K, work stops the command, and the heir's begins with its last note" {
+@test "after rm release/K, work stops the command, and the next holder starts with the last note" {
 	one_node --claims owner
 	offer k
 	cat >"$T/consume" <<-'EOF'
@@ -158,7 +158,7 @@ holds() { # QUEUE N
 	[ "$(find "$1/owned" -type f | wc -l)" = "$2" ]
 }
 
-@test "a shell script hands a shard over, and a call follows it" {
+@test "a shell worker hands a shard over, and calls are routed to the new holder" {
 	one_node
 	join_node b a
 	wait_for 10 mkdir "$A/queues/q"

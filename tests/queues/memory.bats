@@ -28,7 +28,7 @@ checks() { # STATUS
 	((status == $1))
 }
 
-@test "finished jobs lose their notes to new ones, which is no alarm and no false result" {
+@test "notes of finished jobs are evicted for new jobs, without a warning or a wrong result" {
 	small_node
 	local i
 	for i in 0 30 60 90; do finish_jobs app $((i + 1)) $((i + 30)); done
@@ -49,7 +49,7 @@ checks() { # STATUS
 	lacks_note "$M/queues/app/done/j1"
 }
 
-@test "a queue whose keep was set is refused alone, with one explanation and a warning" {
+@test "a queue that fills the memory under an explicit keep refuses jobs with one explanation, while others accept them" {
 	small_node
 	ringfs queue app keep=7d
 	finish_jobs app 1 40
@@ -95,7 +95,7 @@ checks() { # STATUS
 	seq -f j%.0f 61 80 | ringfs submit -Q q --note-file note -
 }
 
-@test "a map that does not fit says so, and goes on when there is room" {
+@test "map reports that the memory is full, and continues when there is room" {
 	small_node
 	seq -f %03000g 400 >items
 	run -71 ringfs map -a items -c 'echo ${#1}'
@@ -105,7 +105,7 @@ checks() { # STATUS
 	[ "$(uniq -c out | xargs)" = '400 3000' ]
 }
 
-@test "wait and map are right about keys that were forgotten early" {
+@test "wait and map report correct results for keys that were evicted early" {
 	small_node
 	seq 5 | ringfs map -Q app -k -- sh -c 'echo >>ran; echo "$0"' >first
 	ringfs submit -Q app --at +1h good bad
@@ -141,7 +141,7 @@ checks() { # STATUS
 		"$M/status/metrics.prom")
 }
 
-@test "batches that do not run are one row, and their queues go when keep is over" {
+@test "idle batches share one status row, and their queues are removed when keep expires" {
 	small_node
 	local i
 	for i in 1 2 3; do echo x | ringfs map -- echo $i; done
@@ -159,7 +159,7 @@ checks() { # STATUS
 
 only_named() { [ "$(ls "$M/queues")" = named ]; }
 
-@test "keys without a worker are a warning, unless that is meant, or a batch was interrupted" {
+@test "keys without a worker raise a warning, except with patience=none or in an interrupted batch" {
 	small_node
 	seq 3 >batch.in
 	start batch map -j1 -- sh -c 'echo >>ran; read -r _ <>never'
@@ -188,7 +188,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	[ "${lines[*]}" = "1 1 1 1" ]
 }
 
-@test "an interrupted batch excuses only itself, not the other keys of its queue" {
+@test "an interrupted batch does not suppress the no-worker warning for other keys of its queue" {
 	small_node
 	ringfs queue mail patience=1s
 	seq 3 >batch.in
@@ -204,7 +204,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	wait_for 20 says 'worker_reason keys have had no worker in mail .*'
 }
 
-@test "keys of the top level without a worker are a warning, but not claims, nor keys behind a busy worker" {
+@test "top-level keys without a worker raise a warning, but claims and keys behind a busy worker do not" {
 	small_node
 	echo patience 1s >"$M/ctl"
 	touch "$M/keys/claimed"
@@ -231,7 +231,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	checks 0
 }
 
-@test "a worker that cannot run its command counts as none" {
+@test "a worker that cannot run its command does not suppress the no-worker warning" {
 	small_node
 	printf '#!/bin/sh\necho >>ran\n' >job
 	chmod +x job
@@ -255,7 +255,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	wait_for 20 checks 0
 }
 
-@test "nor does one that takes only other keys" {
+@test "a worker whose --only excludes a key does not suppress the no-worker warning" {
 	small_node
 	echo patience 2s >"$M/ctl"
 	start worker work --only 'a*' -- true
@@ -270,7 +270,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	checks 0
 }
 
-@test "the remedies for a full memory fit parked keys, and a limit that was lowered" {
+@test "the advice for a full memory takes parked keys and a lowered limit into account" {
 	small_node
 	echo memory 8 >"$M/ctl"
 	seq -f j%.0f 200 | ringfs submit -Q 'a|b' --note-file note -
@@ -291,7 +291,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	[ ! -e "$M/queues/mistyped" ]
 }
 
-@test "status speaks of refusals only when the memory is full" {
+@test "status mentions refusals only when the memory is full" {
 	small_node
 	seq -f j%.0f 32 | ringfs submit -Q app --note-file note -
 	[ "$(<"$M/status/reason")" = 'this node serves' ]

@@ -169,7 +169,7 @@ upgrade() {
 	[ -z "$(ls "$Q/done")" ]
 }
 
-@test "scratch files go with their queue, and leave their room" {
+@test "removing a queue removes its scratch files and frees their quota" {
 	one_queue
 	touch submit/.{1..2048}
 	run -1 grep 'reached the limit' "$M/status/log"
@@ -184,7 +184,7 @@ upgrade() {
 	exec 7>&-
 }
 
-@test "a name is another key in each queue, and keys do not change queues" {
+@test "the same name is a different key in each queue, and keys cannot move between queues" {
 	one_queue
 	mkdir ../r
 	echo one >keys/k
@@ -306,7 +306,7 @@ upgrade() {
 	counts waiting 0
 }
 
-@test "a queue is found at once on a node that lags, and a cut-off node answers" {
+@test "a lagging node finds a new queue at once, and lookups on a partitioned node do not hang" {
 	shared_queue
 	local i
 	for i in {1..30}; do
@@ -342,7 +342,7 @@ upgrade() {
 	[ "$(jq -r .state status/json)" = parked ]
 }
 
-@test "creating waits for no commit, and of two nodes one gets the name" {
+@test "a create in submit/ does not wait for a commit, and only one of two nodes gets the name" {
 	shared_queue
 	run -0 perl -e 'open A, ">$ARGV[0]" and open B, ">$ARGV[1]" or die "open: $!";
 		syswrite A, "a" or die; close A or die;
@@ -459,7 +459,7 @@ upgrade() {
 	counts workers 0
 }
 
-@test "rmdir beside producers and a worker removes no key that was submitted" {
+@test "rmdir of a queue with active producers and a worker loses no submitted key" {
 	one_queue
 	cd "$T"
 	start_worker
@@ -476,7 +476,7 @@ upgrade() {
 	diff submitted <(cut -d : -f 1 worked)
 }
 
-@test "a session takes keys, settles them, and hears what others do to them" {
+@test "a session takes keys, reports their results, and is notified of changes by others" {
 	one_queue
 	submit a b c d e
 	start_session
@@ -518,7 +518,7 @@ upgrade() {
 	end_session
 }
 
-@test "a daemon that stops tells those who wait" {
+@test "stopping the daemon unblocks waiting workers and sessions" {
 	one_queue
 	start_worker
 	start_session
@@ -533,7 +533,7 @@ upgrade() {
 
 # ---- Events ----
 
-@test "watchers hear of queues and keys that another node has changed" {
+@test "watchers get events for queues and keys that another node has changed" {
 	shared_queue
 	cd "$T/b/mnt"
 	start_watch queues queues/q/{keys,recover,done,status}

@@ -5,7 +5,7 @@
 load ../helper
 load ../lib/batch
 
-@test "queue --remove --force parks what waits for keys that still run, or begin meanwhile" {
+@test "queue --remove --force parks the dependents of keys that are running or start meanwhile" {
 	batch_node
 	join_node b a
 	ringfs submit -Q q first
@@ -38,7 +38,7 @@ load ../lib/batch
 	wait "$first"
 }
 
-@test "finish --force of a cancelled key that still runs here is no success" {
+@test "finish --force of a cancelled key that still runs here does not count as a success" {
 	batch_node
 	ringfs submit -Q q k
 	ringfs submit -Q q --after k heir
@@ -50,7 +50,7 @@ load ../lib/batch
 	wait_for 10 test -e "$M/queues/q/parked/heir"
 }
 
-@test "finish --force of a key that a worker runs is no success, here or on another node" {
+@test "finish --force of a key that a worker runs does not count as a success, on any node" {
 	batch_node
 	join_node b a
 	local node
@@ -77,7 +77,7 @@ load ../lib/batch
 	wait_for 10 test -e "$M/queues/b/recover/next"
 }
 
-@test "announcements for a queue that is gone are dropped, and count as no failure" {
+@test "events for a removed queue are dropped, and do not count as failures" {
 	batch_node
 	ringfs queue q paused=0
 	ls "$M/queues/q/done"

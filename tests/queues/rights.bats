@@ -149,7 +149,7 @@ submit_mismatched() { # USER DIR NAME ITEM
 	is_in_state $key offered
 }
 
-@test "what root's worker has finished still counts for its submitter" {
+@test "a key that root's worker has finished still counts towards its submitter's quota" {
 	echo memory 1 >"$M/ctl"
 	head -c 30000 /dev/zero >note
 	local i=0
@@ -254,7 +254,7 @@ is_full_for() { # USER FILE
 	[ "$(grep -c 'j  *open' listed)" = 1024 ]
 }
 
-@test "what root's worker prints for one member does not push out the output of another" {
+@test "output of one member's jobs under root's worker does not evict another member's output" {
 	stop_node a
 	start_node a --group "$GROUP" --allow-other --output-mib 16
 	wait_for 20 as bob ringfs submit -Q open his
@@ -264,7 +264,7 @@ is_full_for() { # USER FILE
 	run -65 as ann ringfs output -Q open 1
 }
 
-@test "with group_by_user, one member cannot fill the limit, whichever groups he names" {
+@test "with group_by_user, one member cannot fill the limit by naming several groups" {
 	as root ringfs queue open limit=2 group_limit=1 group_by_user=1
 	as ann ringfs submit -Q open --priority 9 a1 a2
 	as ann ringfs submit -Q open --priority 9 --group other a3
@@ -348,7 +348,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	[ "$has" = "$want" ] || fail "$1 in $2 may: $has; expected: $want"
 }
 
-@test "who may do what in an open queue, whose mode is ignored" {
+@test "each kind of user has the expected permissions in an open queue, whose mode is ignored" {
 	as ann mkdir -m 700 "$M/queues/q"
 	fill q
 	as ann chmod 700 "$M/queues/q"
@@ -356,7 +356,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	may stranger q $READ
 }
 
-@test "who may do what in a private queue" {
+@test "each kind of user has the expected permissions in a private queue" {
 	as ann ringfs queue q private=1
 	fill q
 	[ "$(stat -c %a:%u:%g "$M/queues/q")" = "700:${UIDS[ann]}:${UIDS[ann]}" ]
@@ -374,7 +374,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	may cat q $ADD
 }
 
-@test "who may only submit cannot read the submission that another has open" {
+@test "a user who may only submit cannot read another user's open submission" {
 	as ann ringfs queue q private=1
 	as ann chgrp $TEAM "$M/queues/q"
 	as ann chmod 730 "$M/queues/q"

@@ -111,7 +111,7 @@ all_upgrade() {
 	for k in 1 2 3 4; do wait_for 20 "$RINGFS_BIN" upgrade -m "$(mnt "n$k")"; done
 }
 
-@test "consumers stay even through a join, a drain, a kill, a cut and a rolling upgrade" {
+@test "shards stay balanced through a join, a drain, a kill, a partition and a rolling upgrade" {
 	# On a busy machine a short lease would stop consumers that no step is about.
 	MEMBER_ARGS=(--lease "${LEASE:-4s}")
 	hosts 4

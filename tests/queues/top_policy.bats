@@ -13,7 +13,7 @@ has_policy() { # ROOT NAME VALUE
 	[ "$(getfattr --absolute-names --only-values -n "user.ring.$2" "$1")" = "$3" ]
 }
 
-@test "the policy starts from the settings, leaves them alone, and is in backups" {
+@test "the top-level policy defaults to the cluster settings, does not change them, and is backed up" {
 	one_node --max-attempts 3 --keep 1h
 	RINGFS_QUEUE=other ringfs queue / attempts=25 backoff=1s..10m
 	echo patience 5m >"$M/ctl"
@@ -39,7 +39,7 @@ has_policy() { # ROOT NAME VALUE
 	has_policy "$M" keep 1h
 }
 
-@test "the fields of queues and --remove are refused" {
+@test "the top level refuses queue-only policy fields and --remove" {
 	one_node
 	run -64 ringfs queue / attempts=2 limit=1
 	[[ $output == *"'limit=1' needs a queue"* ]]

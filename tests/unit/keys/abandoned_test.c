@@ -130,7 +130,7 @@ static void test_outage(struct ring_status during, const char *when)
 	expires_in(r, PERIOD_MS, when);
 }
 
-static void test_lost_time(void)
+static void test_outages_and_stalls(void)
 {
 	test_outage((struct ring_status){.is_shown = true},
 		    "after a loss of the quorum");
@@ -199,7 +199,7 @@ static void test_next_attempt(void)
 		   "although a late expiry of its last attempt arrives");
 }
 
-static void test_refusal(void)
+static void test_failed_request(void)
 {
 	struct rig *r = with_idle_key();
 
@@ -227,9 +227,9 @@ static void test_common_rules(void)
 {
 	test_signs_of_life();
 	test_pending_write();
-	test_lost_time();
+	test_outages_and_stalls();
 	test_next_attempt();
-	test_refusal();
+	test_failed_request();
 }
 
 int main(void)

@@ -164,7 +164,7 @@ int main(void)
 	   "nothing");
 	for (enum change c = 0; c < N_CHANGES; c++)
 		test_late_commit(c);
-	ok("nor does a change that is committed after the attempt has ended");
+	ok("a change that is committed after its attempt ended has no effect");
 	test_other_name();
 	test_handover();
 	return 0;

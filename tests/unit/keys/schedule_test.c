@@ -34,7 +34,7 @@ static void test_intervals(void)
 	ok("a key that returns begins with short intervals");
 }
 
-static void test_once(void)
+static void test_single_reminder(void)
 {
 	struct schedule s = {0};
 
@@ -51,7 +51,7 @@ static void test_once(void)
 	ok("without a period, a key gets one reminder, at its earliest time");
 }
 
-static void test_rate(void)
+static void test_rate_limit(void)
 {
 	const uint64_t n_keys = 10000;
 	struct schedule s = {.period_ms = 1000};
@@ -78,7 +78,7 @@ static void test_rate(void)
 int main(void)
 {
 	test_intervals();
-	test_once();
-	test_rate();
+	test_single_reminder();
+	test_rate_limit();
 	return 0;
 }

@@ -49,7 +49,7 @@ static void check_path(struct rig *r, const struct rig_file *f, const char *end)
 	check(strstr((char *)r->bytes, end) != NULL, "%s", r->bytes);
 }
 
-static void test_rival(void)
+static void test_key_lost_to_rival(void)
 {
 	struct rig *r = with_offers();
 
@@ -69,7 +69,7 @@ static void test_rival(void)
 	   "once");
 }
 
-static void test_refusal(void)
+static void test_retry_after_refusal(void)
 {
 	struct rig *r = with_offers();
 	struct rig_file f = ask(r);
@@ -114,7 +114,7 @@ static void test_drain(void)
 	ok("a node with a full disk takes offers, unless it is also draining");
 }
 
-static void test_close(void)
+static void test_close_during_take(void)
 {
 	struct rig *r = with_offers();
 	struct rig_file f = ask(r);
@@ -129,7 +129,7 @@ static void test_close(void)
 	ok("a key that is taken after the close is returned");
 }
 
-static void test_expiry(void)
+static void test_reservation_expiry(void)
 {
 	struct rig *r = with_offers();
 	struct rig_file f = ask(r);
@@ -167,7 +167,7 @@ static void test_stale_offers(void)
 	ok("no offer is lost when the stale ones are dropped");
 }
 
-static void test_idle(void)
+static void test_idle_worker_count(void)
 {
 	struct rig *r = with_offers();
 
@@ -188,12 +188,12 @@ static void test_idle(void)
 
 int main(void)
 {
-	test_idle();
-	test_rival();
-	test_refusal();
+	test_idle_worker_count();
+	test_key_lost_to_rival();
+	test_retry_after_refusal();
 	test_drain();
-	test_close();
-	test_expiry();
+	test_close_during_take();
+	test_reservation_expiry();
 	test_stale_offers();
 	return 0;
 }

@@ -51,7 +51,7 @@ static void receive(uint64_t id)
 	pins_release(&pins, (struct output_name){id, 0, 1}, now_ms);
 }
 
-static void test_unread(void)
+static void test_unread_results_pause(void)
 {
 	reset();
 	put(1, 50, true);
@@ -72,7 +72,7 @@ static void test_unread(void)
 	ok("receipts free the space");
 }
 
-static void test_turns(void)
+static void test_concurrent_commands(void)
 {
 	for (unsigned n = 2; n <= 32; n++) {
 		unsigned written[32] = {0}, n_left = n;
@@ -122,8 +122,8 @@ static void test_quota(void)
 static void body(uint64_t seed)
 {
 	(void)seed;
-	test_unread();
-	test_turns();
+	test_unread_results_pause();
+	test_concurrent_commands();
 	test_too_large();
 	test_quota();
 	pins_finish(&pins);

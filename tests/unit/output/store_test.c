@@ -126,7 +126,7 @@ static uint64_t file_size(void)
 	return (uint64_t)st.st_size;
 }
 
-static void test_whole(void)
+static void test_complete_output(void)
 {
 	static const uint64_t sizes[] = {
 		0, 1, 50000, 50001, 200000, HEAD + OUTPUT_TAIL_BYTES};
@@ -172,7 +172,7 @@ static void test_gaps(void)
 		check_int(read_all(id, 1).state, OUTPUT_PARTIAL);
 		check_int(read_all(id, 1).n_gaps, 1);
 	}
-	ok("a lost middle, beginning or end is seen");
+	ok("a reader detects a lost middle, beginning or end");
 }
 
 static void test_attempts(void)
@@ -198,7 +198,7 @@ static void test_attempts(void)
 	ok("the first attempt of a key is kept, and the last ones");
 }
 
-static void test_room(void)
+static void test_eviction(void)
 {
 	uint64_t ids[OUTPUT_LIST_MAX];
 	size_t n;
@@ -223,7 +223,7 @@ static void test_room(void)
 	ok("removed output gives its space back");
 }
 
-static void test_damage(void)
+static void test_corrupt_database(void)
 {
 	use_store("damage");
 	char *path = xasprintf("%s/" OUTPUT_STORE_FILE, dir);
@@ -234,7 +234,7 @@ static void test_damage(void)
 	check_int(read_all(1, 1).state, OUTPUT_UNREADABLE);
 	check_int(write_whole(1, 1, 10), 0);
 	check_int(read_all(1, 1).state, OUTPUT_WHOLE);
-	ok("a damaged file is made anew");
+	ok("a damaged database is recreated");
 
 	sqlite3 *db;
 
@@ -248,7 +248,7 @@ static void test_damage(void)
 	check_int(write_whole(2, 1, 10), -EUCLEAN);
 	check_int(write_whole(3, 1, 10), 0);
 	check_int(read_all(3, 1).state, OUTPUT_WHOLE);
-	ok("so is one whose header forbids writing");
+	ok("a database whose header forbids writing is recreated");
 }
 
 static void test_small_disk(void)
@@ -268,7 +268,7 @@ static void test_small_disk(void)
 	check_int(mount(NULL, dir, NULL, MS_REMOUNT, "size=60m"), 0);
 	check_int(write_whole(26, 1, 1), -ENOSPC);
 	check_int(read_all(25, 1).state, OUTPUT_WHOLE);
-	ok("the last of the disk is left to the ring");
+	ok("the last free disk space is reserved for the ring");
 }
 
 static void write_paid(uint64_t id, uint32_t payer)
@@ -279,7 +279,7 @@ static void write_paid(uint64_t id, uint32_t payer)
 	check_int(write_range(a, 0, MIB), 0);
 }
 
-static void test_shares(void)
+static void test_user_quotas(void)
 {
 	use_store("shares");
 	for (uint64_t id = 1; id <= 6; id++)
@@ -297,7 +297,7 @@ static void test_shares(void)
 		write_paid(id, 0);
 	check_int(read_all(1, 1).state, OUTPUT_NOT_STORED);
 	check_int(read_all(29, 1).state, OUTPUT_WHOLE);
-	ok("who has more than his share loses output first, down to that "
+	ok("a user over quota loses output first, down to the allowed "
 	   "share");
 }
 
@@ -316,7 +316,7 @@ static void test_pins(void)
 	write_whole(9, 1, 2 * MIB);
 	check_int(read_all(1, 1).state, OUTPUT_NOT_STORED);
 	check_int(read_all(6, 1).state, OUTPUT_WHOLE);
-	ok("without its pin, it is the oldest");
+	ok("an unpinned output is evicted by its original age");
 }
 
 static void test_bulk(void)
@@ -333,7 +333,7 @@ static void test_bulk(void)
 	ok("a plain file follows its command to the next attempt");
 	check_int(truncate(path, MIB), 0);
 	check_int(read_all(1, 2).state, OUTPUT_PARTIAL);
-	ok("one that has lost its end is not whole");
+	ok("a truncated plain file is reported as incomplete");
 	output_store_remove(store, (uint64_t[]){1}, 1);
 	check_int(mknod(path, S_IFREG | 0600, 0), 0);
 	use_store(NULL);
@@ -382,12 +382,12 @@ static void test_location(void)
 		    3 * MIB);
 	check_int(bulk_open(bytes_in_of(a.bytes, a.len), &offset, &size),
 		  -ESTALE);
-	ok("which opens no other file of the same name and size");
+	ok("a location opens no other file of the same name and size");
 	char *path = xasprintf("%s/" OUTPUT_BULK_DIR "/1.1", dir);
 
 	check_int(truncate(path, 2 * MIB), 0);
 	check(!locate(&answer).is_location, "it is truncated");
-	ok("a file that has lost its end has none");
+	ok("a truncated plain file has no location");
 	free(path);
 	close(fd);
 	free(answer.base);
@@ -396,15 +396,15 @@ static void test_location(void)
 static void body(uint64_t seed)
 {
 	(void)seed;
-	test_whole();
+	test_complete_output();
 	test_gaps();
 	test_attempts();
-	test_room();
-	test_shares();
+	test_eviction();
+	test_user_quotas();
 	test_pins();
 	test_bulk();
 	test_location();
-	test_damage();
+	test_corrupt_database();
 	test_small_disk();
 	output_store_destroy(store);
 }
