@@ -11,10 +11,9 @@
 struct handle {
 	const struct files *files;
 	uint64_t id;
-	uint64_t
-		/* The file's original id, if id was replaced by that of a key;
-		 * else 0. */
-		node_id;
+	/* The file's original id, if id was replaced by that of a key;
+	 * else 0. */
+	uint64_t node_id;
 	int flags;	  /* flags of open(2) */
 	uid_t uid;	  /* user who opened it, for quota.h */
 	bool is_reader;	  /* that user may not take keys (--recover-after) */
@@ -30,9 +29,8 @@ struct handle {
 	struct fuse_pollhandle *poller; /* private to handle.c */
 	uint64_t poll_handle;		/* private to adopt.c */
 	struct page_reader *reader;	/* private to pages.c */
-	uint64_t
-		/* For pages.c: identifies the contents of a file with get_size(). */
-		version;
+	/* For pages.c: identifies the contents of a file with get_size(). */
+	uint64_t version;
 	fuse_ino_t ino; /* for pages.c; 0 after an upgrade */
 
 	uint64_t number; /* struct fuse_file_info's fh */
