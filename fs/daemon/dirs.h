@@ -9,7 +9,7 @@
 #include "fs/values/dirs.h"
 #include "fs/vfs/tree.h"
 
-/* By enum tree_dir. */
+/* Indexed by enum tree_dir. */
 extern const struct dir *const daemon_dirs[];
 
 #endif

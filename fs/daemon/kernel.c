@@ -12,7 +12,7 @@
 
 #include "fs/log/log.h"
 
-/* Tell whether valgrind runs this program. Before 3.20 it has no pidfds, and
+/* Return whether valgrind runs this program. Before 3.20 it has no pidfds, and
  * whoever profiles the daemon can do without them. */
 static bool is_under_valgrind(void)
 {

@@ -15,9 +15,9 @@
 #include "gossip/bootstrap.h"
 #include "gossip/family.h"
 
-/* After a takeover, from when the keys are read. */
-#define ENTER_MS 2000 /* callers wait no longer for the lease */
-#define HEAR_MS	 400  /* after that, the leader is asked by way of others */
+/* Timeouts after an upgrade, counted from when the stored keys are loaded. */
+#define LEASE_WAIT_MS  2000 /* longest time that callers wait for the lease */
+#define LEADER_WAIT_MS 400  /* then reach the leader through other nodes */
 
 static bool on_vote(void *data, const struct bootstrap_vote *vote)
 {
@@ -46,7 +46,7 @@ static int create_cluster(struct node *n, char *errmsg)
 	return node_start_cluster(n, errmsg);
 }
 
-static void on_closed(void *data)
+static void on_cluster_closed(void *data)
 {
 	struct node *n = data;
 	char errmsg[RING_ERRMSG_SIZE];
@@ -62,7 +62,7 @@ static void on_closed(void *data)
 		node_fail(n, rc, "%s", errmsg);
 }
 
-static void on_create(void *data)
+static void on_chosen_to_create(void *data)
 {
 	struct node *n = data;
 
@@ -70,11 +70,11 @@ static void on_create(void *data)
 		return;
 	n->is_creating = true;
 	uv_timer_stop(&n->join);
-	cluster_close(n->cluster, on_closed, n);
+	cluster_close(n->cluster, on_cluster_closed, n);
 	n->cluster = NULL;
 }
 
-static enum bootstrap_rank rank_of(const struct options *o)
+static enum bootstrap_rank bootstrap_rank_of(const struct options *o)
 {
 	if (o->is_client)
 		return BOOTSTRAP_CLIENT;
@@ -90,11 +90,11 @@ static int enable_bootstrap(struct node *n, char *errmsg)
 		.list = o->joins,
 		.n_list = o->n_joins,
 		.expect = o->expect,
-		.rank = rank_of(o),
+		.rank = bootstrap_rank_of(o),
 		.backup_hash = backup_hash(n->wish.backup),
 		.was_member = state_was_member(&n->state),
 		.on_vote = on_vote,
-		.on_create = on_create,
+		.on_create = on_chosen_to_create,
 		.data = n};
 	int rc = state_has_cluster(&n->state)
 			 ? 0
@@ -120,8 +120,8 @@ static int open_stored_ring(struct node *n, char *errmsg)
 
 	if (n->passed != NULL) {
 		n->passed->device = aside_take(n->passed->device);
-		n->passed->until_ms = boot_ms() + ENTER_MS;
-		n->passed->hear_ms = boot_ms() + HEAR_MS;
+		n->passed->until_ms = boot_ms() + LEASE_WAIT_MS;
+		n->passed->hear_ms = boot_ms() + LEADER_WAIT_MS;
 	}
 	return rc;
 }

@@ -11,9 +11,10 @@
 
 #include "fs/log/log.h"
 
-#define STAGGER_MS 4000 /* by so much, the shutdowns may differ */
+#define STAGGER_MS 4000 /* allowed gap between the nodes' shutdowns */
 
-/* Only a service is told of a shutdown while its network still works. */
+/* Return whether systemd runs the daemon as a service. Only a service is stopped
+ * while the network still works. */
 static bool is_service(void)
 {
 	const char *socket = getenv("NOTIFY_SOCKET");
@@ -21,7 +22,8 @@ static bool is_service(void)
 	return socket != NULL && socket[0] != '\0';
 }
 
-/* A stopping node drains until its workers have exited. */
+/* Wait longer for a node that is draining, because a stopping node drains until
+ * its workers have exited. */
 uint32_t node_linger_ms(struct node *n, uint64_t now_ms)
 {
 	const struct ring_node *other = NULL;

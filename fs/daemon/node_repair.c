@@ -15,7 +15,7 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* ---- The command ---- */
+/* ---- Suggesting a repair command ---- */
 
 static void put_option(struct text *out, const char *name, const char *path)
 {
@@ -23,8 +23,9 @@ static void put_option(struct text *out, const char *name, const char *path)
 	quote_for_shell(out, path);
 }
 
-/* Advice to use --join or --new, for a node that is not started by a command line. */
-static char *explain_options(const struct options *o, const char *sentence)
+/* sentence advises --join or --new. Return a copy that adds what to do if the
+ * node is started by `ringfs up` or from a configuration file. */
+static char *add_join_advice(const struct options *o, const char *sentence)
 {
 	if (launch_is_by_up(o->state))
 		return xasprintf("%s; with 'ringfs up', name a running member "
@@ -62,7 +63,7 @@ char *node_advice(const struct options *o, enum state_remedy remedy,
 	const char *lead_in = state_remedy_lead_in(remedy);
 
 	if (remedy == REMEDY_CHOOSE)
-		return explain_options(o, sentence);
+		return add_join_advice(o, sentence);
 	if (lead_in == NULL)
 		return xstrdup(sentence);
 	char *command = node_repair_command(o);
@@ -118,17 +119,17 @@ void node_report(void *node, const struct gossip_id *about,
 	}
 }
 
-/* ---- The mark of a member ---- */
+/* ---- The membership marker, STATE.member ---- */
 
-/* Thread: worker. */
-static void write_mark(uv_work_t *work)
+/* Thread: libuv's pool. */
+static void write_member_marker(uv_work_t *work)
 {
 	struct node *n = work->data;
 
 	n->mark.rc = state_mark_member(n->state.dir, n->mark.address);
 }
 
-static void on_mark_written(uv_work_t *work, int status)
+static void on_marker_written(uv_work_t *work, int status)
 {
 	const struct node *n = work->data;
 
@@ -144,8 +145,9 @@ static bool is_loopback(const char *address)
 	       strncmp(address, "[::1]", 5) == 0;
 }
 
-/* Nodes that share one machine are assumed to be an experiment, whose state
- * directories are often removed on purpose. */
+/* Write the marker only when a member on another machine is seen. Nodes that
+ * share one machine are assumed to be an experiment, whose state directories are
+ * often removed on purpose. */
 void node_mark_member(struct node *n, const struct gossip_id *other)
 {
 	const struct gossip *g = cluster_gossip(n->cluster);
@@ -159,5 +161,6 @@ void node_mark_member(struct node *n, const struct gossip_id *other)
 		return;
 	memcpy(n->mark.address, m.address, sizeof(m.address));
 	n->mark.work.data = n;
-	uv_queue_work(&n->loop, &n->mark.work, write_mark, on_mark_written);
+	uv_queue_work(&n->loop, &n->mark.work, write_member_marker,
+		      on_marker_written);
 }

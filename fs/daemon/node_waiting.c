@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tells users what a node waits for before it has a tree. */
+/* Reports what a starting node is waiting for, until it serves the filesystem. */
 #include "fs/daemon/node_impl.h"
 
 #include <stdlib.h>
@@ -17,7 +17,7 @@
 #define LOST_QUORUM_REMEDY                                                     \
 	"if most voters are lost for good, see 'ringfs recover-quorum --help'"
 
-static char *what_is_awaited(const struct node *n)
+static char *describe_join_wait(const struct node *n)
 {
 	bool is_proved = false;
 	const char *refusal = cluster_waits(n->cluster, &is_proved);
@@ -38,7 +38,8 @@ static char *what_is_awaited(const struct node *n)
 	return why;
 }
 
-/* A former member has not read a backup that only its configuration names. */
+/* Return whether a backup is configured but was not read. A former member ignores
+ * a backup that is named only in its configuration file. */
 static bool ignores_backup(const struct node *n)
 {
 	return options_join_or_create(n->options) &&
@@ -48,7 +49,7 @@ static bool ignores_backup(const struct node *n)
 
 static char *why_no_cluster(const struct node *n)
 {
-	char *awaited = what_is_awaited(n);
+	char *awaited = describe_join_wait(n);
 	bool is_ipv6 = gossip_may_need_ipv6(cluster_gossip(n->cluster));
 	char *why = xasprintf(
 		"%s%s%s", awaited, is_ipv6 ? "; " GOSSIP_IPV6_HINT : "",
@@ -58,7 +59,8 @@ static char *why_no_cluster(const struct node *n)
 	return why;
 }
 
-/* Until it has three voters, a new cluster cannot survive its creator. */
+/* Until it has three voters, a new cluster cannot survive the loss of the node
+ * that created it. */
 static bool depends_on_creator(const struct node *n, uint32_t n_voters)
 {
 	return n_voters < 3 && n_voters < n->options->expect;
@@ -116,7 +118,7 @@ void node_waiting_log(struct node *n)
 	n->logged_reason = why;
 }
 
-static void on_asked(uv_poll_t *handle, int status, int events)
+static void on_status_query(uv_poll_t *handle, int status, int events)
 {
 	const struct node *n = handle->data;
 	char *why = node_waiting_reason(n);
@@ -139,7 +141,7 @@ void node_waiting_listen(struct node *n)
 	}
 	n->starting.is_open = true;
 	n->starting.poll.data = n;
-	uv_poll_start(&n->starting.poll, UV_READABLE, on_asked);
+	uv_poll_start(&n->starting.poll, UV_READABLE, on_status_query);
 }
 
 void node_waiting_end(struct node *n)

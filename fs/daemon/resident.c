@@ -8,11 +8,12 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define SCORE "-900" /* as in ringfs.service */
+#define OOM_SCORE_ADJ "-900" /* as in ringfs.service */
 
-/* The first object is the program. All of it is locked, since the workers and
- * their watchdogs share its pages; of the libraries, only what is used. */
-static int lock_object(struct dl_phdr_info *info, size_t size, void *data)
+/* Lock the read-only segments of an ELF object in memory. The first object is the
+ * executable. It is locked in full, because the workers and their watchdogs share
+ * its pages. Pages of libraries are locked only once they are used. */
+static int mlock_elf_object(struct dl_phdr_info *info, size_t size, void *data)
 {
 	bool *is_library = data;
 
@@ -31,7 +32,7 @@ static int lock_object(struct dl_phdr_info *info, size_t size, void *data)
 }
 
 /* Keep an OOM score that was set explicitly. */
-static void lower_score(void)
+static void lower_oom_score(void)
 {
 	char text[8] = "";
 	int fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
@@ -39,7 +40,7 @@ static void lower_score(void)
 	if (fd < 0)
 		return;
 	if (read(fd, text, sizeof(text) - 1) > 0 && strcmp(text, "0\n") == 0)
-		(void)!pwrite(fd, SCORE, strlen(SCORE), 0);
+		(void)!pwrite(fd, OOM_SCORE_ADJ, strlen(OOM_SCORE_ADJ), 0);
 	close(fd);
 }
 
@@ -47,6 +48,6 @@ void resident_begin(void)
 {
 	bool is_library = false;
 
-	dl_iterate_phdr(lock_object, &is_library);
-	lower_score();
+	dl_iterate_phdr(mlock_elf_object, &is_library);
+	lower_oom_score();
 }

@@ -11,7 +11,7 @@
 #include "gossip/base/util.h"
 
 #define RECORD_MAX (2 << 20) /* bytes; a configuration has at most 1 MiB */
-#define NAMES_MAX  300	     /* bytes of the result */
+#define NAMES_MAX  300	     /* longest result of changes_find(), in bytes */
 
 void changes_add_entry(struct text *record, const struct config_entry *e)
 {
@@ -41,7 +41,7 @@ void changes_save(const char *state, const char *record)
 	free(path);
 }
 
-/* NULL: there is no record. */
+/* Return the contents of STATE/config, or NULL if it is missing or invalid. */
 static char *read_record(const char *state)
 {
 	char *path = xasprintf("%s/config", state);
@@ -63,8 +63,8 @@ static char *read_record(const char *state)
 /* Add to names the name of each line that is in `these` but not in `those`.
  * Both begin with a newline. In names, each name has ", " before and after
  * it. */
-static void add_missing(const char *these, const char *those,
-			struct text *names)
+static void add_missing_names(const char *these, const char *those,
+			      struct text *names)
 {
 	const char *end;
 
@@ -89,7 +89,7 @@ static int on_entry(void *record, const struct config_entry *e,
 	return 0;
 }
 
-static char *compare(const char *path, const char *before)
+static char *list_changed_options(const char *path, const char *before)
 {
 	const size_t comma = strlen(", ");
 	struct text names = {0};
@@ -101,8 +101,8 @@ static char *compare(const char *path, const char *before)
 	int rc = config_read(path, on_entry, &now);
 
 	text_add(&now, "", 1);
-	add_missing(now.base, before, &names);
-	add_missing(before, now.base, &names);
+	add_missing_names(now.base, before, &names);
+	add_missing_names(before, now.base, &names);
 	if (rc != 0)
 		result = xstrdup("possibly all of them, since the "
 				 "configuration file cannot be read");
@@ -126,9 +126,9 @@ char *changes_find(const char *state)
 	const char *entries = strchr(record, '\n');
 	char *path = xasprintf("%.*s", (int)(entries - record), record);
 
-	/* A pipe was for the start alone. */
+	/* Only a regular file can be read again; a pipe was consumed at startup. */
 	if (stat(path, &st) == 0 && S_ISREG(st.st_mode))
-		result = compare(path, entries);
+		result = list_changed_options(path, entries);
 	free(path);
 	free(record);
 	return result;

@@ -11,12 +11,13 @@
 
 void changes_add_entry(struct text *record, const struct config_entry *e);
 
-/* Save the record, or remove the former one if record is NULL. If that fails,
- * changes are not reported. */
+/* Write record to STATE/config, or remove that file if record is NULL. If the
+ * write fails, changes_find() will report no changes. */
 void changes_save(const char *state, const char *record);
 
-/* Name the options that differ by now, as "a, b"; NULL: there are none, or that
- * is unknown. free() releases the result. */
+/* Return the names of the options that have changed since startup, as "a, b".
+ * Returns NULL if there are none, or if that is unknown. The caller frees the
+ * result. */
 char *changes_find(const char *state);
 
 #endif

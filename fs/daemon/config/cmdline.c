@@ -15,25 +15,27 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
-#define NAMES_MAX 64  /* of one verb, with their abbreviations */
-#define LONG	  256 /* getopt's value of the first option without a letter */
-#define WIDTH	  72
-#define MEANINGS  21 /* column at which an option's description begins */
+#define NAMES_MAX 64 /* long options and abbreviations per subcommand */
+/* getopt_long() returns values from here up for options without a letter. */
+#define FIRST_LONG_VALUE 256
+#define WIDTH		 72
+#define HELP_COLUMN	 21 /* column at which an option's description begins */
 
 /* ---- Parsing ---- */
 
 /* The arguments of getopt_long(), and the option for each of its results. */
-struct names {
+struct getopt_tables {
 	char letters[2 * NAMES_MAX + 2];
 	struct option longs[NAMES_MAX + 1];
 	size_t n;
-	const struct cli_option *options[LONG + NAMES_MAX];
+	const struct cli_option *options[FIRST_LONG_VALUE + NAMES_MAX];
 };
 
-static void add_option(struct names *all, const struct cli_option *o)
+static void add_option(struct getopt_tables *all, const struct cli_option *o)
 {
 	struct option name = {o->name, no_argument, NULL,
-			      o->letter != 0 ? o->letter : LONG + (int)all->n};
+			      o->letter != 0 ? o->letter
+					     : FIRST_LONG_VALUE + (int)all->n};
 	size_t len = strlen(all->letters);
 
 	if (o->value != NULL)
@@ -42,7 +44,8 @@ static void add_option(struct names *all, const struct cli_option *o)
 	if (o->letter != 0)
 		snprintf(all->letters + len, sizeof(all->letters) - len, "%c%s",
 			 o->letter, o->value != NULL ? ":" : "");
-	/* getopt_long() prefers an abbreviation that matches exactly. */
+	/* Register each abbreviation as an option of its own, because
+	 * getopt_long() prefers an exact match to an ambiguous prefix. */
 	for (size_t i = 0; name.name != NULL && name.name[0] != '\0'; i++) {
 		assert(all->n < NAMES_MAX);
 		all->longs[all->n++] = name;
@@ -51,9 +54,11 @@ static void add_option(struct names *all, const struct cli_option *o)
 	all->options[name.val] = o;
 }
 
-/* Return argument for a message: quoted, and with the option's own name in the
- * place of an abbreviation from the table. free() releases it. */
-static char *spell_out(const struct names *all, const char *argument)
+/* Return a quoted copy of argument for an error message. A registered
+ * abbreviation is replaced by the option's full name. The caller frees the
+ * result. */
+static char *expand_abbreviation(const struct getopt_tables *all,
+				 const char *argument)
 {
 	char *quoted = quote_string(argument);
 	size_t len = strcspn(quoted, "=");
@@ -74,15 +79,16 @@ static char *spell_out(const struct names *all, const char *argument)
 }
 
 /* Run getopt_long() again on quoted arguments, so that it prints the error. */
-static void say_wrong_option(const char *verb, const struct names *all,
-			     int argc, char **argv)
+static void print_getopt_error(const char *verb,
+			       const struct getopt_tables *all, int argc,
+			       char **argv)
 {
 	char **quoted = xcalloc((size_t)argc + 1, sizeof(*quoted));
 	int c = 0;
 
 	quoted[0] = xasprintf("ringfs: %s", verb);
 	for (int i = 1; i < argc; i++)
-		quoted[i] = spell_out(all, argv[i]);
+		quoted[i] = expand_abbreviation(all, argv[i]);
 	opterr = 1;
 	optind = 0;
 	while (c >= 0 && c != '?')
@@ -92,8 +98,8 @@ static void say_wrong_option(const char *verb, const struct names *all,
 	free(quoted);
 }
 
-static void suggest_option(const struct cmdline *line, const struct names *all,
-			   const char *option)
+static void suggest_option(const struct cmdline *line,
+			   const struct getopt_tables *all, const char *option)
 {
 	struct suggestion s = {.typed = option + strlen("--")};
 
@@ -103,20 +109,23 @@ static void suggest_option(const struct cmdline *line, const struct names *all,
 		quote_say(line->verb, "did you mean '--%s'?", s.best);
 }
 
-/* getopt_long() has just failed at written. */
-static void advise(const struct cmdline *line, const struct names *all,
-		   int letter, const char *written)
+/* Suggest alternatives if getopt_long() has rejected argument as an unknown
+ * option. letter is getopt's optopt. */
+static void print_option_hints(const struct cmdline *line,
+			       const struct getopt_tables *all, int letter,
+			       const char *argument)
 {
-	size_t len = strcspn(written, "=");
+	size_t len = strcspn(argument, "=");
 	bool is_known = letter > 0 && all->options[letter] != NULL;
 
-	for (size_t i = 0; i < all->n && letter == 0; i++) /* ambiguous */
+	for (size_t i = 0; i < all->n && letter == 0;
+	     i++) /* an ambiguous prefix? */
 		is_known |=
-			strncmp(all->longs[i].name, written + 2, len - 2) == 0;
+			strncmp(all->longs[i].name, argument + 2, len - 2) == 0;
 	if (is_known)
 		return;
 	char *option = letter != 0 ? xasprintf("-%c", letter)
-				   : xasprintf("%.*s", (int)len, written);
+				   : xasprintf("%.*s", (int)len, argument);
 
 	if (letter == 0)
 		suggest_option(line, all, option);
@@ -126,17 +135,17 @@ static void advise(const struct cmdline *line, const struct names *all,
 }
 
 static int handle_option(const struct cmdline *line, const struct cli_option *o,
-			 const char *written)
+			 const char *argument)
 {
 	assert(o != NULL);
 	if (o->in_full &&
-	    strcmp(written + strspn(written, "-"), o->name) != 0) {
+	    strcmp(argument + strspn(argument, "-"), o->name) != 0) {
 		quote_say(line->verb, "write --%s in full", o->name);
 		return cmdline_hint(line->verb);
 	}
-	/* As in `-Q $EMPTY -- CMD`. */
-	if (line->has_command && optarg == written &&
-	    strcmp(written, "--") == 0) {
+	/* Catch `-Q $EMPTY -- CMD`, where getopt takes "--" as the value. */
+	if (line->has_command && optarg == argument &&
+	    strcmp(argument, "--") == 0) {
 		quote_say(line->verb, "the value of --%s is missing before --",
 			  o->name);
 		return cmdline_hint(line->verb);
@@ -146,9 +155,10 @@ static int handle_option(const struct cmdline *line, const struct cli_option *o,
 
 int cmdline_read(const struct cmdline *line, int argc, char **argv)
 {
-	/* With '+', getopt stops at the command, so that its options stay its
-	 * own. */
-	struct names all = {.letters = {line->has_command ? '+' : '\0'}};
+	/* With '+', getopt stops at the user's command, and does not parse that
+	 * command's options. */
+	struct getopt_tables all = {
+		.letters = {line->has_command ? '+' : '\0'}};
 	int rc = 0;
 
 	for (size_t i = 0; i < CMDLINE_TABLES; i++)
@@ -163,11 +173,11 @@ int cmdline_read(const struct cmdline *line, int argc, char **argv)
 		if (c < 0)
 			break;
 		if (c == '?') {
-			const char *written = argv[optind - 1];
+			const char *argument = argv[optind - 1];
 			int letter = optopt;
 
-			say_wrong_option(line->verb, &all, argc, argv);
-			advise(line, &all, letter, written);
+			print_getopt_error(line->verb, &all, argc, argv);
+			print_option_hints(line, &all, letter, argument);
 			return cmdline_hint(line->verb);
 		}
 		rc = handle_option(line, all.options[c], argv[optind - 1]);
@@ -245,9 +255,9 @@ int cmdline_set(const struct cli_option *o, const char *value,
 
 /* ---- Help ---- */
 
-/* Print the n bytes at s, wrapped at WIDTH columns. The cursor is at the column
- * indent, and so begin the other lines. */
-static void wrap(const char *s, size_t n, int indent)
+/* Print the n bytes at s, wrapped at WIDTH columns. The cursor must be at column
+ * indent, where continuation lines also begin. */
+static void print_wrapped(const char *s, size_t n, int indent)
 {
 	const char *end = s + n;
 
@@ -274,12 +284,12 @@ void cmdline_put_option(const struct cli_option *o)
 		at += printf("--%s", o->name);
 	if (o->value != NULL)
 		at += printf("%s%s", o->value[0] == '[' ? "" : " ", o->value);
-	if (at + 2 > MEANINGS) {
+	if (at + 2 > HELP_COLUMN) {
 		putchar('\n');
 		at = 0;
 	}
-	printf("%*s", MEANINGS - at, "");
-	wrap(o->help, strlen(o->help), MEANINGS);
+	printf("%*s", HELP_COLUMN - at, "");
+	print_wrapped(o->help, strlen(o->help), HELP_COLUMN);
 }
 
 void cmdline_put_text(const char *s)
@@ -290,7 +300,7 @@ void cmdline_put_text(const char *s)
 		if (*s == ' ')
 			printf("%.*s\n", (int)n, s);
 		else
-			wrap(s, n, 0);
+			print_wrapped(s, n, 0);
 		s += n + (s[n] == '\n');
 	}
 }

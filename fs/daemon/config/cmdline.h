@@ -30,7 +30,7 @@ struct cli_member {
 	size_t count_at; /* CLI_LIST: the offset of its size_t count */
 };
 
-/* A row of a table, which ends with {0}. */
+/* One option. A table of options ends with {0}. */
 struct cli_option {
 	const char *name; /* without the dashes; "": it has only a letter */
 	char letter;	  /* short option; 0: none */
@@ -54,7 +54,7 @@ struct cli_option {
 	 * means seconds. */
 	uint64_t *duration_ms;
 	bool whole_seconds;
-	/* Results as of cmdline_set(). */
+	/* A custom parser. It returns the same results as cmdline_set(). */
 	int (*set)(const struct cli_option *o, const char *value, char *why);
 
 	/* For the daemon, whose options also come from -o and from a file. */
@@ -67,7 +67,7 @@ struct cli_option {
 	/* For a path: if a file exists at the path with this suffix, the path
 	 * is in use. */
 	const char *data_suffix;
-	unsigned section; /* of the help text */
+	unsigned section; /* section of --help that lists it */
 };
 
 #define CMDLINE_TABLES 4
@@ -86,14 +86,15 @@ struct cmdline {
 };
 
 /* Parse the options; afterwards the arguments begin at optind. Returns 0, the
- * first other result of on_option(), or that of cmdline_hint(). */
+ * first nonzero result of on_option(), or EX_USAGE after printing an error. */
 int cmdline_read(const struct cmdline *line, int argc, char **argv);
 
 /* Print "Try 'ringfs VERB --help'", and return 64. */
 int cmdline_hint(const char *verb);
 
-/* Store value, which is borrowed. 0, or -EINVAL with the rest of the sentence
- * "VALUE: ..." in why. On success, why stays as it is, or gets a warning. */
+/* Parse value and store it where o says. Strings are not copied. Returns 0, or
+ * -EINVAL with a message in why that is meant to follow "VALUE: ". On success,
+ * why is unchanged or contains a warning. */
 int cmdline_set(const struct cli_option *o, const char *value,
 		char why[GOSSIP_ERRMSG_SIZE]);
 

@@ -29,9 +29,9 @@ const char *config_take_quote(struct span *s)
 	return NULL;
 }
 
-/* If s begins with a quotation that is closed, store its contents in inside and
- * advance past it. */
-static bool take_quotation(struct span *s, struct span *inside)
+/* If s begins with a complete quoted string, store the text between the quotes in
+ * *inside, and advance s past the closing quote. */
+static bool take_quoted_string(struct span *s, struct span *inside)
 {
 	struct span rest = *s;
 	const char *mark = config_take_quote(&rest);
@@ -53,7 +53,7 @@ bool config_unquote(struct span *value)
 	if (config_take_quote(&rest) == NULL)
 		return true;
 	rest = *value;
-	if (!take_quotation(&rest, &inside) || rest.len > 0)
+	if (!take_quoted_string(&rest, &inside) || rest.len > 0)
 		return false;
 	*value = inside;
 	return true;
@@ -64,18 +64,19 @@ static bool is_comment(struct span word)
 	return word.len > 0 && (word.at[0] == '#' || word.at[0] == ';');
 }
 
-/* Return the value in what follows the '='. A comment begins with a word of its
- * own, outside of quotes. */
-static struct span cut_comment(struct span text)
+/* Return text, the part of a line after '=', without its comment. A comment
+ * begins at an unquoted word that starts with '#' or ';'. */
+static struct span strip_comment(struct span text)
 {
 	struct span rest = span_trim(text);
 	struct span value = {rest.at, 0};
 	struct span inside;
 
-	if (!take_quotation(&rest, &inside)) {
+	if (!take_quoted_string(&rest, &inside)) {
 		struct span first = span_take_word(&rest);
 
-		/* As the first word, "#1" and an attached ";a" are values. */
+		/* In "x = #1", "x=#" and "x=;a", the first word is a value and
+		 * not a comment. */
 		if (is_comment(first) && first.at > text.at &&
 		    (first.at[0] == ';' || first.len == 1))
 			return value;
@@ -88,8 +89,9 @@ static struct span cut_comment(struct span text)
 	}
 }
 
-/* text reaches from the '=' to the end of the file. */
-static struct span literal_of(struct span text)
+/* Parse a value as ringfs 1.0.0 did. text begins after the '=', and extends to
+ * the end of the file. */
+static struct span parse_legacy_value(struct span text)
 {
 	size_t n = 0;
 
@@ -105,7 +107,8 @@ static struct span literal_of(struct span text)
 	return text;
 }
 
-/* Parse the current line of f. 1; 0 for a comment; -EINVAL. */
+/* Parse the current line of f. Returns 1 for an entry, 0 for a comment, or
+ * -EINVAL. */
 static int parse_entry(const struct textfile *f, struct config_entry *out,
 		       char why[GOSSIP_ERRMSG_SIZE])
 {
@@ -130,9 +133,9 @@ static int parse_entry(const struct textfile *f, struct config_entry *out,
 	*out = (struct config_entry){
 		.line = f->number,
 		.name = span_trim((struct span){line.at, n}),
-		.value = cut_comment(text)};
+		.value = strip_comment(text)};
 	text.len = (size_t)(f->rest.at + f->rest.len - text.at);
-	out->literal = literal_of(text);
+	out->literal = parse_legacy_value(text);
 	return 1;
 }
 

@@ -8,7 +8,7 @@
 
 #include "gossip/base/textfile.h"
 
-/* All of it is borrowed until the callback returns. */
+/* One NAME = VALUE line. The spans are valid until the callback returns. */
 struct config_entry {
 	unsigned line;
 	struct span name;
@@ -22,7 +22,7 @@ typedef int (*config_cb)(void *data, const struct config_entry *entry,
 			 char why[GOSSIP_ERRMSG_SIZE]);
 
 /* Call on_entry for each entry of the file at path, until the first error.
- * 0; or a negative errno, after a line on stderr. */
+ * Returns 0, or prints the error to stderr and returns a negative errno. */
 int config_read(const char *path, config_cb on_entry, void *data);
 
 /* If s begins with a quotation mark, advance past it and return the mark that

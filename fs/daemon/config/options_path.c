@@ -22,8 +22,8 @@ static bool has_data(const struct cli_option *def, const char *path)
 	return has;
 }
 
-/* Return the home of the user whose name has len bytes, or ours for none. NULL
- * if it is unknown. */
+/* Return the home directory of the user whose name is the len bytes at name, or
+ * of the current user if len is 0. Returns NULL if it is unknown. */
 static const char *home_of(const char *name, size_t len)
 {
 	const char *home = getenv("HOME");
@@ -49,8 +49,9 @@ static char *expand_home(const char *path)
 	return home == NULL ? NULL : xasprintf("%s%s", home, path + 1 + len);
 }
 
-/* Return what looks like the syntax of another kind of file, or NULL. */
-static const char *doubt_about(const struct options_word *w)
+/* Return an error message if a path in the configuration file seems to use
+ * another format's syntax, such as $HOME or a trailing comma. Otherwise NULL. */
+static const char *check_path_syntax(const struct options_word *w)
 {
 	const char *path = w->value;
 	size_t len = strlen(path);
@@ -70,8 +71,8 @@ static const char *doubt_about(const struct options_word *w)
 	return NULL;
 }
 
-static int refuse_literal(const char *meant, const char *literal,
-			  char why[RING_ERRMSG_SIZE])
+static int reject_legacy_path(const char *meant, const char *literal,
+			      char why[RING_ERRMSG_SIZE])
 {
 	char *found = options_absolute(literal);
 
@@ -88,16 +89,16 @@ int options_find_path(const struct cli_option *def,
 		      const struct options_word *w, char **out,
 		      char why[RING_ERRMSG_SIZE])
 {
-	const char *doubt = doubt_about(w);
+	const char *problem = check_path_syntax(w);
 
 	*out = expand_home(w->value);
 	if (*out == NULL) {
 		*out = xstrdup(w->value);
-		doubt = "there is no such home directory";
+		problem = "there is no such home directory";
 	}
 	if (strcmp(*out, w->literal) != 0 && has_data(def, w->literal))
-		return refuse_literal(*out, w->literal, why);
-	if (doubt != NULL && !has_data(def, *out))
-		return gossip_refuse(why, -EINVAL, "%s", doubt);
+		return reject_legacy_path(*out, w->literal, why);
+	if (problem != NULL && !has_data(def, *out))
+		return gossip_refuse(why, -EINVAL, "%s", problem);
 	return 0;
 }

@@ -26,11 +26,11 @@ struct pass {
 	int root;
 	bool is_urgent; /* it handles only urgent entries, or only the others */
 	uint64_t dir_id;
-	int dir; /* of dir_id, or -1 */
+	int dir; /* descriptor of the directory dir_id, or -1 */
 };
 
-/* Return a descriptor, or -1. Another filesystem may be mounted at path, and its files
- * must not be removed. */
+/* Open the directory at path. Returns -1 on error, or if the directory belongs to
+ * another filesystem, whose files must not be removed. */
 static int open_in_mount(const struct standin *s, int at, const char *path)
 {
 	int fd = openat(at, path, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -40,7 +40,7 @@ static int open_in_mount(const struct standin *s, int at, const char *path)
 	return fd;
 }
 
-static void announce(void *data, const struct journal_record *r)
+static void raise_delete_event(void *data, const struct journal_record *r)
 {
 	struct pass *p = data;
 	char path[PATH_MAX];
@@ -57,16 +57,18 @@ static void announce(void *data, const struct journal_record *r)
 		unlinkat(p->dir, r->name, 0);
 }
 
-static void announce_all(const struct standin *s, int root)
+static void raise_delete_events(const struct standin *s, int root)
 {
 	struct pass p = {s, root, .is_urgent = true, .dir = -1};
 
-	journal_replay(s->records, JOURNAL_ENTRY, announce, &p);
+	journal_replay(s->records, JOURNAL_ENTRY, raise_delete_event, &p);
 	p.is_urgent = false;
-	journal_replay(s->records, JOURNAL_ENTRY, announce, &p);
+	journal_replay(s->records, JOURNAL_ENTRY, raise_delete_event, &p);
 }
 
-static bool show_pid(int root)
+/* Look up a name that contains our pid, so that the parent can compare it with
+ * the pid that the kernel reports. Returns whether the lookup succeeded. */
+static bool identify_to_parent(int root)
 {
 	char name[NAME_MAX];
 
@@ -83,13 +85,14 @@ static void run_child(const struct standin *s, int daemon)
 	if (daemon >= 0)
 		dup2(daemon, STDIN_FILENO);
 	fd_close_range(STDERR_FILENO + 1, ~0U); /* fuse 8 */
-	/* A daemon that has only lost its socket would carry out our unlinks. */
+	/* Wait until the daemon has exited. If it has only lost its socket, it
+	 * would treat our unlinks as real ones. */
 	if (daemon >= 0 && poll(&exited, 1, -1) != 1)
 		return;
 	int root = open_in_mount(s, AT_FDCWD, s->held->dir);
 
-	if (root >= 0 && show_pid(root) && daemon >= 0)
-		announce_all(s, root);
+	if (root >= 0 && identify_to_parent(root) && daemon >= 0)
+		raise_delete_events(s, root);
 }
 
 /* ---- In the parent ---- */
@@ -104,8 +107,9 @@ void standin_start_child(struct standin *s, int daemon)
 	s->child_fd = (int)syscall(SYS_pidfd_open, s->child, 0);
 }
 
-/* Even a killed child may wait for a directory's lock, so go on answering. */
-static void reap(struct standin *s, uint64_t kill_ms)
+/* Wait for the child to exit, and kill it at the time kill_ms. Keep answering
+ * requests, because even a killed child may be waiting for a directory lock. */
+static void reap_child(struct standin *s, uint64_t kill_ms)
 {
 	struct pollfd p[] = {{.fd = s->child_fd, .events = POLLIN},
 			     {.fd = s->held->device, .events = POLLIN}};
@@ -122,7 +126,7 @@ static void reap(struct standin *s, uint64_t kill_ms)
 
 void standin_end_child(struct standin *s)
 {
-	reap(s, 0);
+	reap_child(s, 0);
 }
 
 bool standin_ids_agree(const struct holding *held)
@@ -131,7 +135,7 @@ bool standin_ids_agree(const struct holding *held)
 
 	standin_init(&s, held);
 	standin_start_child(&s, -1);
-	reap(&s, boot_ms() + PROBE_MS);
+	reap_child(&s, boot_ms() + PROBE_MS);
 	standin_finish(&s);
 	return s.is_recognized;
 }

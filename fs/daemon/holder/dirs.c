@@ -15,14 +15,14 @@ struct held_dir {
 	uint64_t id;
 	uint64_t n_refs; /* the kernel's lookup count */
 	bool is_private, is_looked_up;
-	uid_t owner;	      /* if it is private */
-	uint64_t listable_ms; /* until this boot time */
+	uid_t owner;	      /* valid if is_private */
+	uint64_t listable_ms; /* may be listed until this boot_ms() */
 	UT_hash_handle hh, name_hh;
 	uint64_t parent; /* together with name, the key of by_name */
 	char name[];
 };
 
-static struct held_dir *find(const struct held_dirs *all, uint64_t id)
+static struct held_dir *find_dir(const struct held_dirs *all, uint64_t id)
 {
 	struct held_dir *d = NULL;
 
@@ -45,7 +45,7 @@ static void load_name(void *data, const struct journal_record *r)
 
 static void load_property(void *all, const struct journal_record *r)
 {
-	struct held_dir *d = find(all, r->id);
+	struct held_dir *d = find_dir(all, r->id);
 
 	if (d != NULL && r->kind == JOURNAL_PRIVATE) {
 		d->is_private = true;
@@ -89,7 +89,7 @@ uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
 	buf_put(&key, name, strlen(name));
 	HASH_FIND(name_hh, all->by_name, key.base, key.len, d);
 	free(key.base);
-	if (d == NULL || !may_search(find(all, parent), uid))
+	if (d == NULL || !may_search(find_dir(all, parent), uid))
 		return 0;
 	d->n_refs++;
 	d->is_looked_up = true;
@@ -99,7 +99,7 @@ uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
 void held_dirs_allow_listing(struct held_dirs *all, uint64_t id,
 			     uint64_t until_ms)
 {
-	struct held_dir *d = find(all, id);
+	struct held_dir *d = find_dir(all, id);
 
 	if (d != NULL)
 		d->listable_ms = until_ms;
@@ -108,7 +108,7 @@ void held_dirs_allow_listing(struct held_dirs *all, uint64_t id,
 bool held_dirs_is_listable(const struct held_dirs *all, uint64_t id,
 			   uint64_t now_ms)
 {
-	const struct held_dir *d = find(all, id);
+	const struct held_dir *d = find_dir(all, id);
 
 	return d != NULL && now_ms < d->listable_ms;
 }
@@ -119,7 +119,7 @@ bool held_dirs_watched_path(const struct held_dirs *all, uint64_t id,
 	const struct held_dir *chain[DEPTH_MAX];
 	size_t n = 0;
 
-	while (n < DEPTH_MAX && (chain[n] = find(all, id)) != NULL)
+	while (n < DEPTH_MAX && (chain[n] = find_dir(all, id)) != NULL)
 		id = chain[n++]->parent;
 	if (n == 0 || id != FUSE_ROOT_ID || chain[0]->n_refs == 0)
 		return false;

@@ -13,7 +13,7 @@ struct held_dirs {
 };
 
 void held_dirs_init(struct held_dirs *all, struct bytes_in records);
-/* Add the lookups that were counted to j, and release all. */
+/* Append the changed lookup counts to the journal j, and free the table. */
 void held_dirs_finish(struct held_dirs *all, struct journal *j);
 
 /* Count a lookup of name in parent, and return its node id. 0: there is no such
@@ -21,7 +21,8 @@ void held_dirs_finish(struct held_dirs *all, struct journal *j);
 uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
 			   const char *name, uid_t uid);
 
-/* Record and check until which boot time a directory may be listed. */
+/* Allow listing the directory id until the time until_ms (see boot_ms()), and
+ * check whether that is still allowed. */
 void held_dirs_allow_listing(struct held_dirs *all, uint64_t id,
 			     uint64_t until_ms);
 bool held_dirs_is_listable(const struct held_dirs *all, uint64_t id,

@@ -9,22 +9,22 @@
 #include "fs/daemon/holder/holder.h"
 
 struct holder_link {
-	char *path; /* of the holder's socket; free() releases it */
-	int socket; /* or -1 */
-	/* What a holder is given. The descriptors are borrowed; it gets a clone of
-	 * the device. */
+	char *path; /* socket path; the owner frees it */
+	int socket; /* -1: not connected */
+	/* The mount to send to a holder. The descriptors are borrowed. The holder
+	 * gets a clone of ours.device. */
 	struct holding ours;
 	bool is_held;	     /* the holder has the mount */
-	unsigned n_failures; /* since it last had it */
-	uint8_t version;     /* of the holder */
-	bool has_replaced;   /* an outdated holder */
+	unsigned n_failures; /* consecutive failed connections */
+	uint8_t version;     /* the holder's HOLDER_VERSION */
+	bool has_replaced;   /* an outdated holder was replaced */
 	bool is_started, is_stopped;
 	uv_poll_t poll; /* open while is_started and socket >= 0 */
 	uv_timer_t timer;
 };
 
-/* The socket is in the state directory, unless the environment names that of a
- * holder which systemd starts. */
+/* The socket is STATE/holder, unless $RINGFS_HOLDER names the socket of a holder
+ * that systemd starts. */
 void holder_link_init(struct holder_link *l, const char *state_dir);
 
 /* Ask a running holder for the mount at dir, and block for a few seconds at most.
@@ -33,11 +33,13 @@ void holder_link_init(struct holder_link *l, const char *state_dir);
 bool holder_link_take(struct holder_link *l, const char *dir,
 		      struct holding *out);
 
-/* Close the connection, before holder_link_start(). */
+/* Close the connection without adopting the mount. After holder_link_start(), use
+ * holder_link_stop() instead. */
 void holder_link_decline(struct holder_link *l);
 
-/* Keep a holder supplied with l->ours. The first call starts the handles, which
- * must be closed with the loop. Call it again when the journal was replaced. */
+/* Send l->ours to the holder, and to any holder that replaces it. The first call
+ * creates libuv handles, which must be closed with the loop. Call this again
+ * after replacing the journal. */
 void holder_link_start(struct holder_link *l, uv_loop_t *loop);
 
 /* Return whether the holder has the mount, or could not be started. */

@@ -20,28 +20,30 @@ struct standin {
 	const struct holding *held; /* borrowed */
 	struct journal journal;	    /* appends to held->journal */
 	struct buf bytes;	    /* the journal as the daemon left it */
-	struct bytes_in records;    /* in bytes */
+	struct bytes_in records;    /* points into the buffer above */
 	struct held_dirs dirs;
 	void *buffer;
 	size_t size;
-	pid_t child;	    /* or -1 */
+	pid_t child;	    /* -1: no child is running */
 	int child_fd;	    /* its pidfd, or -1 */
-	bool is_recognized; /* the child's requests have its own ids */
+	bool is_recognized; /* the kernel reports the child's ids correctly */
 };
 
 void standin_init(struct standin *s, const struct holding *held);
-/* The child must have ended, because a daemon would carry out its unlinks. */
+/* Call standin_end_child() first, because a daemon would treat the child's
+ * unlinks as real ones. */
 void standin_finish(struct standin *s);
 
-/* Answer the requests that wait. False: the connection has ended. */
+/* Answer pending requests. Returns false if the FUSE connection has ended. */
 bool standin_answer(struct standin *s);
 
 /* ---- child.c ---- */
 
 #define STANDIN_PID_FORMAT ".ringfs-pid-%d"
 
-/* Start the child. When the process with the pidfd daemon has exited, the child raises
- * IN_DELETE for the entries in the journal. If daemon is -1, it only shows its pid. */
+/* Start the child. daemon is the pidfd of the last daemon. Once that process has
+ * exited, the child raises IN_DELETE for the entries in the journal. If daemon is
+ * -1, the child only makes the lookup that identifies it. */
 void standin_start_child(struct standin *s, int daemon);
 /* Kill and reap the child, if there is one. */
 void standin_end_child(struct standin *s);

@@ -19,7 +19,8 @@ static bool has_served(const struct budget *b, uint32_t tid)
 	return false;
 }
 
-/* The kernel sends RELEASE and FORGET without a thread, on behalf of many. */
+/* RELEASE and FORGET have the tid 0. They stand for many different threads, so
+ * they do not count as repeated requests of one thread. */
 void budget_spend(struct budget *b, uint32_t tid)
 {
 	assert(b->n_requests < BUDGET_REQUESTS_MAX);

@@ -21,7 +21,7 @@ struct budget {
 	uint64_t begin_us;
 	unsigned n_requests;
 	unsigned n_counted;
-	uint32_t tids[BUDGET_REQUESTS_MAX]; /* by request */
+	uint32_t tids[BUDGET_REQUESTS_MAX]; /* the thread of each request */
 };
 
 /* Return whether the turn may handle another request. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Asks systemd about the package's service, for a verb that finds no ring. */
+/* Asks systemd for the state of ringfs.service, so that a subcommand can explain
+ * why it finds no mount. */
 #include "fs/daemon/mount/mounts.h"
 
 #include <fcntl.h>
@@ -34,7 +35,8 @@ static pid_t start_systemctl(int out)
 	return pid;
 }
 
-/* answer stays as it is if there is no systemd, or if it hangs. */
+/* Read the output of `systemctl show` into answer, which must be zeroed. It stays
+ * empty if systemd is missing or hangs. */
 static void ask_systemd(char answer[ANSWER_SIZE])
 {
 	size_t len = 0;

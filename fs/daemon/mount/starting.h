@@ -15,14 +15,16 @@
 /* Return a nonblocking socket that listens for the canonical path dir, or -1. */
 int starting_listen(const char *dir);
 
-/* Answer one caller. Other users get the sentence only if is_public. */
+/* Accept one connection, and send it sentence. Users other than root and the
+ * daemon's own get it only if is_public. */
 void starting_answer(int listener, const char *sentence, bool is_public);
 
-/* Return a sentence about the daemon, of root or this user, that is starting at
- * dir; or NULL. It is valid until the next call. Blocks for 2 s at most. */
+/* Return the status message of the daemon that is starting at dir, or NULL if
+ * there is none that runs as root or as this user. The result is valid until the
+ * next call. Blocks for 2 s at most. */
 const char *starting_ask(const char *dir);
 
-/* Return the process id of that daemon, or 0. */
+/* Return the process id of the daemon that is starting at dir, or 0. */
 pid_t starting_pid(const char *dir);
 
 #endif

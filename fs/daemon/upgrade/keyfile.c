@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Both programs check the file, because either may be a release that does not. The
- * new one reads the daemon's keys from status/keyring. */
+/* Both the old and the new program check the file, because either may be a
+ * release that does not. The new one reads the daemon's keys from status/keyring. */
 #include "fs/daemon/upgrade/keyfile.h"
 
 #include <errno.h>
@@ -22,7 +22,7 @@ struct key_ids {
 	uint64_t used;
 };
 
-static bool has(const struct key_ids *keys, uint64_t id)
+static bool has_key(const struct key_ids *keys, uint64_t id)
 {
 	for (size_t i = 0; i < keys->n; i++)
 		if (keys->ids[i] == id)
@@ -30,15 +30,16 @@ static bool has(const struct key_ids *keys, uint64_t id)
 	return false;
 }
 
-static void add(struct key_ids *keys, uint64_t id, bool is_used)
+static void add_key(struct key_ids *keys, uint64_t id, bool is_used)
 {
 	keys->ids[keys->n++] = id;
 	if (is_used)
 		keys->used = id;
 }
 
-/* There are none if the mount is no longer at its mountpoint. */
-static struct key_ids read_running(const char *mountpoint)
+/* Read the ids of the running daemon's secret keys. The result is empty if the
+ * mount is no longer at its mountpoint. */
+static struct key_ids read_daemon_keys(const char *mountpoint)
 {
 	char *path = xasprintf("%s/status/keyring", mountpoint);
 	FILE *file = fopen(path, "re");
@@ -50,8 +51,8 @@ static struct key_ids read_running(const char *mountpoint)
 		return keys;
 	while (keys.n < GOSSIP_KEYS_MAX &&
 	       fgets(line, sizeof(line), file) != NULL)
-		add(&keys, strtoull(line, NULL, 16),
-		    strstr(line, " used ") != NULL);
+		add_key(&keys, strtoull(line, NULL, 16),
+			strstr(line, " used ") != NULL);
 	fclose(file);
 	return keys;
 }
@@ -71,15 +72,15 @@ static int refuse_mismatch(const char *path, uint64_t used, char *errmsg)
 		path, used);
 }
 
-static int compare(const char *path, const struct key_ids *running,
-		   char *errmsg)
+static int compare_key_file(const char *path, const struct key_ids *running,
+			    char *errmsg)
 {
 	struct key_ids stored = {0};
 	int rc = gossip_keyfile_ids(path, stored.ids, &stored.n, errmsg);
 
 	if (rc != 0 || running->n == 0)
 		return rc;
-	if (has(&stored, running->used) && has(running, stored.ids[0]))
+	if (has_key(&stored, running->used) && has_key(running, stored.ids[0]))
 		return 0;
 	return refuse_mismatch(path, running->used, errmsg);
 }
@@ -87,9 +88,9 @@ static int compare(const char *path, const struct key_ids *running,
 int keyfile_check_current(const char *path, const char *mountpoint,
 			  char *errmsg)
 {
-	const struct key_ids running = read_running(mountpoint);
+	const struct key_ids running = read_daemon_keys(mountpoint);
 
-	return compare(path, &running, errmsg);
+	return compare_key_file(path, &running, errmsg);
 }
 
 struct comparison {
@@ -98,12 +99,12 @@ struct comparison {
 	uint64_t asked_ms; /* so that apart_run() never reuses a late result */
 };
 
-static int compare_apart(const void *arg)
+static int compare_in_thread(const void *arg)
 {
 	const struct comparison *c = arg;
 	char errmsg[GOSSIP_ERRMSG_SIZE];
 
-	return compare(c->path, &c->running, errmsg);
+	return compare_key_file(c->path, &c->running, errmsg);
 }
 
 int keyfile_check_own(const struct options *o, const struct gossip *g,
@@ -120,8 +121,8 @@ int keyfile_check_own(const struct options *o, const struct gossip *g,
 	free(path);
 	while (c.running.n < GOSSIP_KEYS_MAX &&
 	       gossip_key_next(g, &cursor, &key))
-		add(&c.running, key.id, key.is_used);
-	int rc = apart_run(compare_apart, &c, sizeof(c));
+		add_key(&c.running, key.id, key.is_used);
+	int rc = apart_run(compare_in_thread, &c, sizeof(c));
 
 	if (rc == -EKEYREJECTED)
 		return refuse_mismatch(c.path, c.running.used, errmsg);

@@ -10,9 +10,9 @@ struct options;
 /* Return the path of the key file. free() releases it. */
 char *keyfile_path(const struct options *o, const char *state);
 
-/* Compare the file at path with the secret keys of the daemon at mountpoint.
- * 0, or a negative errno with errmsg; -ENOKEY: there is no such file.
- * Thread: the check of an upgrade; blocks. */
+/* Compare the file at path with the secret keys of the daemon at mountpoint. 0,
+ * or a negative errno with errmsg; -ENOKEY: there is no such file. Blocks. The
+ * new program calls this when it checks an upgrade. */
 int keyfile_check_current(const char *path, const char *mountpoint,
 			  char *errmsg);
 

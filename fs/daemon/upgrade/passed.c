@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The bytes of the message for the program that takes over. Integers are
- * little-endian. A chunk is a length of 4 bytes, and so many bytes.
+/* Encodes and decodes the handover message of an upgrade. Integers are
+ * little-endian. A chunk is a 4-byte length followed by that many bytes.
  *
  *   message   PASSED_MAGIC u64 | format u32 | parts
  *   parts     format 7: a tagged field for each (gossip/base/fields.h)
