@@ -9,14 +9,14 @@
 
 #include "gossip/inquiry.h"
 
-/* A member may be slow, the others may be electing a leader, or they may not
- * have noticed yet that the node has ended. */
+/* Ask several times. A member may be slow, an election may be in progress, or the
+ * members may not have noticed yet that the node has stopped. */
 #define ROUNDS	 4
 #define PAUSE_MS 700
 
-static enum inquiry_verdict judge(const struct inquiry *q,
-				  const struct gossip_reply *reply,
-				  struct hello_report *report)
+static enum inquiry_verdict classify_reply(const struct inquiry *q,
+					   const struct gossip_reply *reply,
+					   struct hello_report *report)
 {
 	*report = (struct hello_report){0};
 	if (reply->kind == GOSSIP_SILENT)
@@ -36,14 +36,14 @@ static enum inquiry_verdict judge(const struct inquiry *q,
 		       : INQUIRY_NO_MAJORITY;
 }
 
-static void keep_best(const struct inquiry *q,
-		      const struct gossip_reply *replies,
-		      struct inquiry_result *best)
+static void keep_best_reply(const struct inquiry *q,
+			    const struct gossip_reply *replies,
+			    struct inquiry_result *best)
 {
 	for (size_t i = 0; i < q->n; i++) {
 		struct inquiry_result r = {.who = i};
 
-		r.verdict = judge(q, &replies[i], &r.report);
+		r.verdict = classify_reply(q, &replies[i], &r.report);
 		if (r.verdict > best->verdict ||
 		    (r.verdict == best->verdict && r.report.n_voters > 0))
 			*best = r;
@@ -86,7 +86,7 @@ int inquiry_run(const struct inquiry *q, struct inquiry_result *out,
 		poll(NULL, 0, i > 0 ? PAUSE_MS : 0);
 		rc = gossip_inquire(&config, replies, errmsg);
 		if (rc == 0)
-			keep_best(q, replies, out);
+			keep_best_reply(q, replies, out);
 	}
 	free(replies);
 	return rc;

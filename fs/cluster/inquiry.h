@@ -17,7 +17,7 @@ enum inquiry_verdict {
 };
 
 struct inquiry {
-	char *const *addresses; /* n, each HOST:PORT; borrowed */
+	char *const *addresses; /* n HOST:PORT strings; borrowed */
 	size_t n;
 	const char *key_file; /* borrowed */
 	bool is_insecure;
@@ -30,8 +30,8 @@ struct inquiry_result {
 	struct hello_report report;
 };
 
-/* Get the most helpful answer. 0; else the key file is unusable, and errmsg
- * says why. */
+/* Query all addresses, and store the answer with the highest verdict in *out.
+ * Returns 0, or nonzero with a message in errmsg if the key file is unusable. */
 int inquiry_run(const struct inquiry *q, struct inquiry_result *out,
 		char errmsg[RING_ERRMSG_SIZE]);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What is known about the members, and what this node publishes. */
+/* Reads and publishes traits: the named values, such as weight and role, that
+ * each member spreads by gossip. Also collects gossip's statistics. */
 #include "fs/cluster/cluster_impl.h"
 
 #include <inttypes.h>
@@ -11,20 +12,20 @@
 #include "gossip/base/util.h"
 #include "gossip/bootstrap.h"
 
-#define SAY_MS	      1000
-#define TAG_WORD_SIZE 16
-#define LEVEL_SIZE    32
-#define CLOCK_SIZE    40
-#define CLOCK_STEP_MS 500 /* a smaller change of the clock is not published */
-#define CLOCK_MAX_MS  ((int64_t)1 << 60)
+#define PUBLISH_INTERVAL_MS 1000
+#define TAG_TRAIT_SIZE	    16
+#define LEVEL_SIZE	    32
+#define CLOCK_SIZE	    40
+#define CLOCK_STEP_MS	    500 /* a smaller change of the clock is not published */
+#define CLOCK_MAX_MS	    ((int64_t)1 << 60)
 
 /* ---- Converting members to peers ---- */
 
-static uint64_t said_number(const struct gossip *g, const struct gossip_id *id,
-			    const char *word)
+static uint64_t read_number_trait(const struct gossip *g,
+				  const struct gossip_id *id, const char *trait)
 {
 	size_t len;
-	const char *digits = gossip_said(g, id, word, &len);
+	const char *digits = gossip_said(g, id, trait, &len);
 	uint64_t v = 0;
 
 	if (digits == NULL || len == 0 || len > 10)
@@ -37,11 +38,11 @@ static uint64_t said_number(const struct gossip *g, const struct gossip_id *id,
 	return v;
 }
 
-static void said_text(const struct gossip *g, const struct gossip_id *id,
-		      const char *word, char *out, size_t size)
+static void read_text_trait(const struct gossip *g, const struct gossip_id *id,
+			    const char *trait, char *out, size_t size)
 {
 	size_t len;
-	const char *text = gossip_said(g, id, word, &len);
+	const char *text = gossip_said(g, id, trait, &len);
 
 	if (text == NULL || len >= size || memchr(text, '\0', len) != NULL)
 		len = 0;
@@ -50,16 +51,16 @@ static void said_text(const struct gossip *g, const struct gossip_id *id,
 	out[len] = '\0';
 }
 
-/* A trait survives a restart of its member, and ringfs 1.0.0 would not withdraw
- * this one after a downgrade. So it is valid only for the start that it
- * names. */
-static unsigned long said_for_boot(const struct gossip *g,
-				   const struct gossip_member *m,
-				   const char *word)
+/* Read a trait of the form "VALUE BOOT". Returns 0 unless BOOT is the member's
+ * current boot count. Traits survive a restart, and after a downgrade ringfs
+ * 1.0.0 would not withdraw one that it does not know. */
+static unsigned long read_boot_trait(const struct gossip *g,
+				     const struct gossip_member *m,
+				     const char *trait)
 {
 	char text[LEVEL_SIZE], *end;
 
-	said_text(g, &m->id, word, text, sizeof(text));
+	read_text_trait(g, &m->id, trait, text, sizeof(text));
 	unsigned long value = strtoul(text, &end, 10);
 
 	return *end == ' ' && strtoul(end, NULL, 10) == m->boot ? value : 0;
@@ -68,16 +69,16 @@ static unsigned long said_for_boot(const struct gossip *g,
 unsigned cluster_level_of(const struct gossip *g, const struct gossip_member *m)
 {
 	unsigned long level =
-		m->is_self ? RING_LEVEL : said_for_boot(g, m, "level");
+		m->is_self ? RING_LEVEL : read_boot_trait(g, m, "level");
 
 	return level > 1 && level <= UINT8_MAX ? (unsigned)level : 1;
 }
 
-/* A later release may know more causes. */
-static enum ring_stall said_stall(const struct gossip *g,
+/* A later release may publish other causes, which become RING_STALL_UNKNOWN. */
+static enum ring_stall read_stall(const struct gossip *g,
 				  const struct gossip_member *m)
 {
-	unsigned long cause = said_for_boot(g, m, "stall");
+	unsigned long cause = read_boot_trait(g, m, "stall");
 
 	if (m->state != MEMBER_ALIVE)
 		return RING_STALL_NONE;
@@ -85,13 +86,14 @@ static enum ring_stall said_stall(const struct gossip *g,
 					: RING_STALL_UNKNOWN;
 }
 
-/* Like the level, the clock counts only for the start that it names. */
-static void said_clock(const struct cluster *c, const struct gossip_member *m,
-		       struct peer *out)
+/* Compute the offset of the member's clock from ours. As in read_boot_trait(),
+ * the trait is valid only for the member's current boot count. */
+static void read_clock_offset(const struct cluster *c,
+			      const struct gossip_member *m, struct peer *out)
 {
 	char text[CLOCK_SIZE], *end;
 
-	said_text(c->gossip, &m->id, "clock", text, sizeof(text));
+	read_text_trait(c->gossip, &m->id, "clock", text, sizeof(text));
 	int64_t origin_ms = strtoll(text, &end, 10);
 
 	out->has_clock = m->state == MEMBER_ALIVE && c->origin_ms != 0 &&
@@ -100,17 +102,18 @@ static void said_clock(const struct cluster *c, const struct gossip_member *m,
 	out->clock_ms = out->has_clock ? origin_ms - c->origin_ms : 0;
 }
 
-static void said_role(const struct gossip *g, const struct gossip_id *id,
+static void read_role(const struct gossip *g, const struct gossip_id *id,
 		      char out[PEER_ROLE_SIZE])
 {
-	said_text(g, id, "role", out, PEER_ROLE_SIZE);
+	read_text_trait(g, id, "role", out, PEER_ROLE_SIZE);
 	if (strcmp(out, "voter") != 0 && strcmp(out, "standby") != 0 &&
 	    strcmp(out, "client") != 0)
 		out[0] = '\0';
 }
 
-/* The first of the member's keys is the one that it seals with (gossip.h). */
-static uint64_t said_key(const struct gossip *g, const struct gossip_id *id)
+/* The first of the member's keys is the one that it encrypts with (gossip.h). */
+static uint64_t read_primary_key_id(const struct gossip *g,
+				    const struct gossip_id *id)
 {
 	size_t len;
 	const void *ids = gossip_said(g, id, "key-ids", &len);
@@ -119,21 +122,21 @@ static uint64_t said_key(const struct gossip *g, const struct gossip_id *id)
 	return bytes_u64(&in);
 }
 
-static void tag_word(unsigned i, char word[TAG_WORD_SIZE])
+static void tag_trait_name(unsigned i, char trait[TAG_TRAIT_SIZE])
 {
-	snprintf(word, TAG_WORD_SIZE, "tag-%u", i);
+	snprintf(trait, TAG_TRAIT_SIZE, "tag-%u", i);
 }
 
-static void said_tags(const struct gossip *g, const struct gossip_id *id,
+static void read_tags(const struct gossip *g, const struct gossip_id *id,
 		      struct peer *out)
 {
-	char word[TAG_WORD_SIZE];
+	char trait[TAG_TRAIT_SIZE];
 	const char *text;
 	size_t len;
 
 	for (unsigned i = 0; i < PEER_TAGS_MAX; i++) {
-		tag_word(i, word);
-		text = gossip_said(g, id, word, &len);
+		tag_trait_name(i, trait);
+		text = gossip_said(g, id, trait, &len);
 		if (len == 0)
 			return;
 		if (peers_tag_flaw(text, len, &out->tags[out->n_tags]) == NULL)
@@ -141,7 +144,8 @@ static void said_tags(const struct gossip *g, const struct gossip_id *id,
 	}
 }
 
-/* Show the accuser's name, or its id if the name is unknown. */
+/* Store the name of the member that reported m as failed, or its id if the name
+ * is unknown. */
 static void put_accuser(const struct gossip *g, const struct gossip_member *m,
 			struct peer *out)
 {
@@ -173,20 +177,21 @@ static void fill_peer(const struct cluster *c, const struct gossip_member *m,
 		.boot = m->boot,
 		.since_us = m->since_us,
 		.rtt_us = m->rtt_us,
-		.weight = said_number(g, &m->id, "weight"),
-		.n_vnodes = said_number(g, &m->id, "vnodes"),
-		.n_keys = said_number(g, &m->id, "keys"),
-		.seals_with = said_key(g, &m->id),
+		.weight = read_number_trait(g, &m->id, "weight"),
+		.n_vnodes = read_number_trait(g, &m->id, "vnodes"),
+		.n_keys = read_number_trait(g, &m->id, "keys"),
+		.seals_with = read_primary_key_id(g, &m->id),
 		.level = cluster_level_of(g, m),
-		.stall = said_stall(g, m),
+		.stall = read_stall(g, m),
 		.node = RING_NONE,
 		.is_self = m->is_self,
 	};
 	snprintf(out->address, sizeof(out->address), "%s", m->address);
-	said_text(g, &m->id, "version", out->version, sizeof(out->version));
-	said_role(g, &m->id, out->role);
-	said_tags(g, &m->id, out);
-	said_clock(c, m, out);
+	read_text_trait(g, &m->id, "version", out->version,
+			sizeof(out->version));
+	read_role(g, &m->id, out->role);
+	read_tags(g, &m->id, out);
+	read_clock_offset(c, m, out);
 	put_accuser(g, m, out);
 }
 
@@ -213,32 +218,33 @@ bool cluster_find(const struct cluster *c, const struct gossip_id *id,
 
 /* ---- Publishing our traits ---- */
 
-static void say_number(struct cluster *c, const char *word, uint32_t value)
+static void publish_number(struct cluster *c, const char *trait, uint32_t value)
 {
 	char digits[16];
 	int n = snprintf(digits, sizeof(digits), "%" PRIu32, value);
 
-	gossip_say(c->gossip, word, digits, (size_t)n);
+	gossip_say(c->gossip, trait, digits, (size_t)n);
 }
 
-static void say_for_boot(struct cluster *c, const char *word, unsigned value)
+static void publish_boot_trait(struct cluster *c, const char *trait,
+			       unsigned value)
 {
 	char text[LEVEL_SIZE];
 	int n = snprintf(text, sizeof(text), "%u %" PRIu32, value,
 			 c->config.gossip.boot);
 
-	gossip_say(c->gossip, word, text, (size_t)n);
+	gossip_say(c->gossip, trait, text, (size_t)n);
 }
 
 void cluster_say_level(struct cluster *c)
 {
-	say_for_boot(c, "level", RING_LEVEL);
+	publish_boot_trait(c, "level", RING_LEVEL);
 }
 
 void cluster_say_stall(struct cluster *c, enum ring_stall stall)
 {
 	if (stall != c->stall)
-		say_for_boot(c, "stall", stall);
+		publish_boot_trait(c, "stall", stall);
 	c->stall = stall;
 }
 
@@ -248,7 +254,7 @@ void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)
 
 	if (now_ms < c->clock_look_ms)
 		return;
-	c->clock_look_ms = now_ms + SAY_MS;
+	c->clock_look_ms = now_ms + PUBLISH_INTERVAL_MS;
 	int64_t origin_ms = (int64_t)(wall_us() / 1000) -
 			    (int64_t)(log_ms + (boot_ms() - now_ms));
 
@@ -263,10 +269,10 @@ void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)
 
 /* Publish the tags. Tags that only the previous incarnation had are set to
  * empty. */
-static void say_tags(struct cluster *c)
+static void publish_tags(struct cluster *c)
 {
 	const struct cluster_config *o = &c->config;
-	char word[TAG_WORD_SIZE];
+	char trait[TAG_TRAIT_SIZE];
 	uint32_t cursor = 0;
 	struct gossip_member self;
 	size_t len;
@@ -274,12 +280,12 @@ static void say_tags(struct cluster *c)
 	if (!gossip_next(c->gossip, &cursor, &self))
 		return;
 	for (unsigned i = 0; i < PEER_TAGS_MAX; i++) {
-		tag_word(i, word);
+		tag_trait_name(i, trait);
 		if (i < o->n_tags)
-			gossip_say(c->gossip, word, o->tags[i],
+			gossip_say(c->gossip, trait, o->tags[i],
 				   strlen(o->tags[i]));
-		else if (gossip_said(c->gossip, &self.id, word, &len) != NULL)
-			gossip_say(c->gossip, word, "", 0);
+		else if (gossip_said(c->gossip, &self.id, trait, &len) != NULL)
+			gossip_say(c->gossip, trait, "", 0);
 	}
 }
 
@@ -295,14 +301,14 @@ uint32_t cluster_say(struct cluster *c, uint64_t now_ms,
 	if (now_ms < c->say_ms)
 		return (uint32_t)(c->say_ms - now_ms);
 	if (!c->has_said)
-		say_tags(c);
-	say_number(c, "weight", self->weight);
-	say_number(c, "vnodes", self->n_vnodes);
-	say_number(c, "keys", self->n_keys);
+		publish_tags(c);
+	publish_number(c, "weight", self->weight);
+	publish_number(c, "vnodes", self->n_vnodes);
+	publish_number(c, "keys", self->n_keys);
 	gossip_say(c->gossip, "role", self->role, strlen(self->role));
 	c->said = *self;
 	c->has_said = true;
-	c->say_ms = now_ms + SAY_MS;
+	c->say_ms = now_ms + PUBLISH_INTERVAL_MS;
 	return UINT32_MAX;
 }
 

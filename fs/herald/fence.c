@@ -12,8 +12,9 @@
 
 #define FENCE_FILE "/dev/null"
 
-/* All mounts without a block device have the same major number. */
-static struct flock byte_of(unsigned minor_number, short type)
+/* The minor number is enough to identify a mount, because all mounts without a
+ * block device have the same major number. */
+static struct flock lock_range_of(unsigned minor_number, short type)
 {
 	return (struct flock){.l_type = type,
 			      .l_whence = SEEK_SET,
@@ -23,7 +24,7 @@ static struct flock byte_of(unsigned minor_number, short type)
 
 int fence_hold(dev_t device)
 {
-	struct flock byte = byte_of(minor(device), F_RDLCK);
+	struct flock byte = lock_range_of(minor(device), F_RDLCK);
 	int fd = open(FENCE_FILE, O_RDONLY | O_CLOEXEC);
 
 	if (fd >= 0)
@@ -33,7 +34,7 @@ int fence_hold(dev_t device)
 
 static bool is_held(int file, unsigned minor_number)
 {
-	struct flock byte = byte_of(minor_number, F_WRLCK);
+	struct flock byte = lock_range_of(minor_number, F_WRLCK);
 
 	return fcntl(file, F_OFD_GETLK, &byte) == 0 && byte.l_type != F_UNLCK;
 }

@@ -23,11 +23,13 @@ static inline uint64_t stop_notice_ms(uint64_t keep_ms)
 	return keep_ms < 25000 ? keep_ms / 5 : 5000;
 }
 
-/* Hold the fence of a mount until the result is closed; -1 if that fails. */
+/* Take the fence of a mount. Returns a descriptor that holds it until closed, or
+ * -1. A failure to lock the byte is not reported. */
 int fence_hold(dev_t device);
 
-/* Get the device of the mount whose root is path, or fd if path is ""; or 0. Its
- * daemon is not asked. */
+/* Return the device number of path, relative to fd, or of fd itself if path is
+ * "". Returns 0 on error. For the root of a mount, this sends no request to the
+ * daemon. */
 dev_t fence_device(int fd, const char *path);
 
 /* Wait until nobody holds the fence of a mount, or until boot_ms() is end_ms. */

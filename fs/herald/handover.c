@@ -22,8 +22,8 @@ bool herald_is_steady(const struct herald *h)
 	       (h->state == SERVING && !h->gone && h->out.len == 0);
 }
 
-/* From now on the child's packets are for the next program. */
-static void leave_child(struct herald *h)
+/* Stop reading the child's packets, so that the next program receives them. */
+static void detach_child(struct herald *h)
 {
 	h->is_left = true;
 	h->state = DYING;
@@ -37,7 +37,7 @@ void herald_pass_on(struct herald *h, struct buf *out)
 	int fd = h->state == SERVING ? fcntl(h->fd, F_DUPFD, 0) : -1;
 
 	if (fd >= 0)
-		leave_child(h);
+		detach_child(h);
 	herald_cpu_free(&h->cpu, h->tids, h->n_tids);
 	herald_queue_save(&h->queue, out);
 	buf_u32(out, (uint32_t)fd);
@@ -48,21 +48,21 @@ void herald_pass_on(struct herald *h, struct buf *out)
 		buf_u32(out, (uint32_t)h->tids[i]);
 }
 
-static void on_ended(uv_poll_t *poll, int status, int events)
+static void on_adopted_child_exit(uv_poll_t *poll, int status, int events)
 {
 	struct herald *h = poll->data;
-	int how = 0;
+	int wait_status = 0;
 
 	(void)status;
 	(void)events;
-	if (waitpid(h->pid, &how, WNOHANG) == 0)
+	if (waitpid(h->pid, &wait_status, WNOHANG) == 0)
 		return;
 	uv_poll_stop(poll);
-	herald_on_exit(h, WIFEXITED(how) ? WEXITSTATUS(how) : 0,
-		       WIFSIGNALED(how) ? WTERMSIG(how) : 0);
+	herald_on_exit(h, WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 0,
+		       WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0);
 }
 
-static bool adopt(struct herald *h, struct bytes_in *in)
+static bool adopt_child(struct herald *h, struct bytes_in *in)
 {
 	herald_queue_load(&h->queue, in);
 	h->fd = (int)bytes_u32(in);
@@ -73,7 +73,7 @@ static bool adopt(struct herald *h, struct bytes_in *in)
 	h->begun = true;
 	if (!in->bad && h->fd >= 0)
 		h->pidfd = (int)syscall(SYS_pidfd_open, h->pid, 0);
-	if (h->pidfd < 0) { /* it has ended, or there was none */
+	if (h->pidfd < 0) { /* the child has exited, or there was none */
 		fd_close(&h->fd);
 		h->n_tids = 0;
 		herald_queue_settle(&h->queue);
@@ -87,7 +87,7 @@ static bool adopt(struct herald *h, struct bytes_in *in)
 	h->poll.data = h;
 	h->n_child = 2;
 	h->state = SERVING;
-	uv_poll_start(&h->life.adopted, UV_READABLE, on_ended);
+	uv_poll_start(&h->life.adopted, UV_READABLE, on_adopted_child_exit);
 	herald_listen(h);
 	return true;
 }
@@ -97,7 +97,7 @@ int herald_adopt(const struct herald_config *config, struct bytes_in *in,
 {
 	int rc = herald_make(config, out);
 
-	if (rc == 0 && !adopt(*out, in))
+	if (rc == 0 && !adopt_child(*out, in))
 		herald_start(*out);
 	return rc;
 }

@@ -30,38 +30,40 @@ struct herald {
 	pid_t pid; /* of the child, until it is reaped */
 	union {
 		uv_process_t process;
-		uv_poll_t
-			adopted; /* its pidfd, if another process started it */
+		/* Polls the pidfd of a child that was started before an
+			 * upgrade. */
+		uv_poll_t adopted;
 	} life;
 	int pidfd; /* of an adopted child; else -1 */
 	uv_poll_t poll;
 	int fd;		     /* our end of the socket, or -1 */
-	int place;	     /* config->place, or -1 */
-	unsigned n_child;    /* open handles of life and poll */
+	int place;	     /* the mountpoint's lock, or -1 */
+	unsigned n_child;    /* how many of life and poll are open */
 	bool wants_write;    /* poll also waits for room in the socket */
 	unsigned n_silent;   /* ticks since the child's last packet */
-	uint64_t backoff_ms; /* until the next start */
+	uint64_t backoff_ms; /* delay before the next restart */
 	uint64_t restarts;
 	pid_t tids[HERALD_DIRS];
 	size_t n_tids;
 	struct herald_packet out;      /* len 0: empty; else not sent yet */
 	struct herald_packet obituary; /* len 0: none */
-	bool owes_obituary;	       /* the child lacks the latest one */
+	bool owes_obituary;	       /* the latest one was not sent yet */
 	struct herald_cpu cpu;
 
-	bool begun;	   /* the mount serves */
+	bool begun;	   /* the mount is serving requests */
 	bool gone;	   /* the mount is missing, or covered by another */
-	unsigned n_gone;   /* ticks since it was last there */
+	unsigned n_gone;   /* ticks since the mount was last seen */
 	uint64_t mount_id; /* 0 until the first child has reported it */
 
-	uv_timer_t
-		timer;	 /* DOWN: next start; else ticks; closing: time limit */
-	uv_idle_t flush; /* active: posted records can be sent */
-	uv_idle_t sweep; /* while void records are left */
+	/* The restart delay in the state DOWN, the timeout while closing,
+	 * and otherwise a periodic tick. */
+	uv_timer_t timer;
+	uv_idle_t flush;  /* active: posted records can be sent */
+	uv_idle_t sweep;  /* active: cancelled records remain */
 	uv_timer_t delay; /* active: some records are delayed */
-	unsigned n_open;  /* open handles of these four */
+	unsigned n_open;  /* how many of the four above are open */
 	bool closing;
-	bool is_left; /* the child is left to the next process */
+	bool is_left; /* the child was handed over in an upgrade */
 	void (*close_cb)(void *data);
 	void *close_data;
 };

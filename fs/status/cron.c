@@ -12,7 +12,7 @@
 #include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MAX 1000 /* runs of one list that are looked at for a judgement */
+#define SCAN_MAX 1000 /* most entries that are examined in one list */
 
 #define HIDDEN_NAME "(private)"
 
@@ -33,10 +33,10 @@ struct cron_run {
 };
 
 struct cron_job {
-	struct cron_run *runs[2]; /* by is_done; the newest slot first */
+	struct cron_run *runs[2]; /* index: is_done; newest slot first */
 	uint64_t last_success_s;
-	uint64_t renewed_ms; /* log time when this node last asked for that */
-	uint32_t payer;	     /* of the first run that was seen */
+	uint64_t renewed_ms; /* log time of this node's last renewal request */
+	uint32_t payer;	     /* user charged for the first run seen */
 	UT_hash_handle hh;
 	uint32_t queue; /* with the name, the key of the hash */
 	char name[];
@@ -48,7 +48,7 @@ static_assert(offsetof(struct cron_job, name) ==
 
 /* ---- The index ---- */
 
-static bool has_room(const struct cron *c, uint32_t payer)
+static bool may_add_job(const struct cron *c, uint32_t payer)
 {
 	unsigned most =
 		payer == SHARE_NO_PAYER ? CRON_JOBS_MAX : CRON_JOBS_MAX / 2;
@@ -57,10 +57,10 @@ static bool has_room(const struct cron *c, uint32_t payer)
 	       shares_admit(c->shares, payer, 1, CRON_JOBS_MAX);
 }
 
-/* Find or create the job of which key is a run. Returns NULL if key is not a
- * run. */
-static struct cron_job *job_of(struct cron *c, const struct ring_key *key,
-			       struct slot *slot)
+/* Find or create the job of which key is a run. Returns NULL if key is not a run,
+ * or if a new job would exceed the limits. */
+static struct cron_job *
+find_or_add_job(struct cron *c, const struct ring_key *key, struct slot *slot)
 {
 	const char *item = ring_key_item(key), *at = strrchr(item, '@');
 
@@ -75,7 +75,7 @@ static struct cron_job *job_of(struct cron *c, const struct ring_key *key,
 	bool is_run = slot_parse(job->name, key->name, slot);
 
 	HASH_FIND(hh, c->jobs, hash_key, key_len, known);
-	if (!is_run || known != NULL || !has_room(c, key->payer)) {
+	if (!is_run || known != NULL || !may_add_job(c, key->payer)) {
 		free(job);
 		return is_run ? known : NULL;
 	}
@@ -85,8 +85,9 @@ static struct cron_job *job_of(struct cron *c, const struct ring_key *key,
 	return job;
 }
 
-/* Runs mostly come in the order of their slots. */
-static void list_run(struct cron_run *run, bool is_in_order)
+/* Add run to its job's list, at its sorted position if is_in_order. The search is
+ * short, because a new run usually has the newest slot. */
+static void insert_run(struct cron_run *run, bool is_in_order)
 {
 	struct cron_run **list = &run->job->runs[run->is_done], *at = *list;
 
@@ -99,7 +100,8 @@ static void list_run(struct cron_run *run, bool is_in_order)
 		DL_APPEND(*list, run);
 }
 
-static void note_success(struct cron_job *job, const struct ring_key *key)
+static void update_last_success(struct cron_job *job,
+				const struct ring_key *key)
 {
 	uint64_t ended_s = key->since_us / 1000000;
 
@@ -108,7 +110,7 @@ static void note_success(struct cron_job *job, const struct ring_key *key)
 		job->last_success_s = ended_s;
 }
 
-static void forget(struct cron *c, struct cron_run *run)
+static void remove_run(struct cron *c, struct cron_run *run)
 {
 	struct cron_job *job = run->job;
 
@@ -138,7 +140,7 @@ static void set_unfinished(struct cron *c, uint64_t id, bool is_unfinished)
 	}
 }
 
-static void note(struct cron *c, const struct ring_key *key)
+static void index_key(struct cron *c, const struct ring_key *key)
 {
 	struct cron_run *run;
 
@@ -148,7 +150,7 @@ static void note(struct cron *c, const struct ring_key *key)
 		DL_DELETE(run->job->runs[run->is_done], run);
 	} else {
 		struct slot slot;
-		struct cron_job *job = job_of(c, key, &slot);
+		struct cron_job *job = find_or_add_job(c, key, &slot);
 
 		if (job == NULL)
 			return;
@@ -163,12 +165,12 @@ static void note(struct cron *c, const struct ring_key *key)
 		HASH_ADD(hh, c->runs, id, sizeof(run->id), run);
 	}
 	run->is_done = key->state == RING_DONE;
-	list_run(run, c->is_open);
-	note_success(run->job, key);
+	insert_run(run, c->is_open);
+	update_last_success(run->job, key);
 }
 
-static void note_view(struct cron *c, const struct ring *r, uint32_t queue,
-		      enum ring_view view)
+static void index_view(struct cron *c, const struct ring *r, uint32_t queue,
+		       enum ring_view view)
 {
 	size_t n;
 	const uint64_t *ids = ring_lives(r, queue, view, RING_NONE, &n);
@@ -177,7 +179,7 @@ static void note_view(struct cron *c, const struct ring *r, uint32_t queue,
 		const struct ring_key *key = ring_find_id(r, ids[i]);
 
 		if (ring_key_is_once(key))
-			note(c, key);
+			index_key(c, key);
 	}
 }
 
@@ -202,8 +204,8 @@ void cron_open(struct cron *c, const struct ring *r)
 	do {
 		uint32_t id = q != NULL ? q->id : RING_TOP;
 
-		note_view(c, r, id, RING_VIEW_KEYS);
-		note_view(c, r, id, RING_VIEW_DONE);
+		index_view(c, r, id, RING_VIEW_KEYS);
+		index_view(c, r, id, RING_VIEW_DONE);
 	} while ((q = ring_next_queue(r, q)) != NULL);
 	for (struct cron_job *job = c->jobs; job != NULL; job = job->hh.next) {
 		sort_runs(&job->runs[false]);
@@ -216,7 +218,7 @@ void cron_finish(struct cron *c)
 {
 	while (c->runs != NULL)
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
-		forget(c, c->runs);
+		remove_run(c, c->runs);
 	while (c->unfinished != NULL)
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
 		set_unfinished(c, c->unfinished->id, false);
@@ -230,16 +232,16 @@ void cron_on_change(struct cron *c, const struct ring_change *change)
 	if (!ring_key_is_once(key))
 		return;
 	if (!change->removed) {
-		note(c, key);
+		index_key(c, key);
 		return;
 	}
 	set_unfinished(c, key->id, false);
 	HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
 	if (run != NULL)
-		forget(c, run);
+		remove_run(c, run);
 }
 
-/* ---- Judging a job ---- */
+/* ---- Evaluating a job ---- */
 
 static const struct cron_run *newest_run(const struct cron_job *job)
 {
@@ -252,7 +254,7 @@ static const struct cron_run *newest_run(const struct cron_job *job)
 
 /* Return the slot that run counts for. If its caller's clock was ahead, that is
  * the latest slot that a correct clock could have chosen at the time. */
-static struct slot counted_slot(const struct cron_run *run, uint64_t now_s)
+static struct slot effective_slot(const struct cron_run *run, uint64_t now_s)
 {
 	uint64_t every_s = run->slot.every_s;
 
@@ -261,10 +263,12 @@ static struct slot counted_slot(const struct cron_run *run, uint64_t now_s)
 	return slot_at(run->created_s + every_s, every_s);
 }
 
-/* If the leader's clock was ahead too, nothing says when the run took place. */
-static uint64_t rank_of(const struct cron_run *run, uint64_t now_s)
+/* Return when the effective slot of run begins. Returns 0 if that is in the
+ * future too: the leader's clock was also ahead, so the time of the run is
+ * unknown. */
+static uint64_t effective_begin_s(const struct cron_run *run, uint64_t now_s)
 {
-	struct slot slot = counted_slot(run, now_s);
+	struct slot slot = effective_slot(run, now_s);
 
 	return slot_is_future(slot, now_s) ? 0 : slot.begin_s;
 }
@@ -272,14 +276,14 @@ static uint64_t rank_of(const struct cron_run *run, uint64_t now_s)
 static bool is_later(const struct cron_run *a, const struct cron_run *b,
 		     uint64_t now_s)
 {
-	uint64_t rank_a = rank_of(a, now_s);
-	uint64_t rank_b = rank_of(b, now_s);
+	uint64_t a_s = effective_begin_s(a, now_s);
+	uint64_t b_s = effective_begin_s(b, now_s);
 
-	return rank_a != rank_b ? rank_a > rank_b : a->id > b->id;
+	return a_s != b_s ? a_s > b_s : a->id > b->id;
 }
 
-/* Return the run by which job is judged. It is the one with the newest slot,
- * unless that slot lies in the future. */
+/* Return the run that determines the state of job. It is the one with the newest
+ * slot, unless that slot lies in the future. */
 static const struct cron_run *last_run(const struct cron_job *job,
 				       uint64_t now_s)
 {
@@ -296,9 +300,11 @@ static const struct cron_run *last_run(const struct cron_job *job,
 	return last;
 }
 
-/* Only a mark that is newer than the run has passed the check of permissions. */
-static bool has_mark(const struct ring *r, const struct cron_job *job,
-		     struct slot slot, const struct cron_run *last)
+/* Return whether a key marks job as retired at slot. The marker must be newer
+ * than the last run, because only then has it passed the permission check. */
+static bool has_retirement_marker(const struct ring *r,
+				  const struct cron_job *job, struct slot slot,
+				  const struct cron_run *last)
 {
 	char room[ITEM_NAME_SIZE], *item = slot_retirement(job->name, slot);
 	const struct ring_key *mark =
@@ -315,18 +321,18 @@ static bool has_mark(const struct ring *r, const struct cron_job *job,
 static bool is_retired(const struct ring *r, const struct cron_job *job,
 		       const struct cron_run *last)
 {
-	return has_mark(r, job, last->slot, last) ||
-	       has_mark(r, job, newest_run(job)->slot, last);
+	return has_retirement_marker(r, job, last->slot, last) ||
+	       has_retirement_marker(r, job, newest_run(job)->slot, last);
 }
 
-/* Count the runs that were skipped since running began. */
+/* Count the runs that were skipped for overlap since the run `running` began. */
 static uint64_t count_skipped(const struct ring *r, const struct cron_job *job,
 			      const struct ring_key *running, uint64_t now_s)
 {
 	uint64_t n = 0;
 
 	for (const struct cron_run *run = job->runs[true];
-	     run != NULL && n < LOOK_MAX; run = run->next) {
+	     run != NULL && n < SCAN_MAX; run = run->next) {
 		const struct ring_key *key = ring_find_id(r, run->id);
 
 		if (key != NULL && key->token >= running->token &&
@@ -345,7 +351,7 @@ static const struct ring_key *find_running(const struct ring *r,
 	const struct cron_run *run = job->runs[false];
 	const struct ring_key *running = NULL;
 
-	for (int i = 0; run != NULL && i < LOOK_MAX; i++, run = run->next) {
+	for (int i = 0; run != NULL && i < SCAN_MAX; i++, run = run->next) {
 		const struct ring_key *key = ring_find_id(r, run->id);
 
 		if (key != NULL && ring_counts_as_running(r, key))
@@ -374,8 +380,8 @@ static const char *state_of(const struct cron_facts *f, bool is_running,
 		       : "failed";
 }
 
-static struct cron_facts judge(const struct ring *r, const struct cron_job *job,
-			       uint64_t now_s)
+static struct cron_facts
+evaluate_job(const struct ring *r, const struct cron_job *job, uint64_t now_s)
 {
 	const struct cron_run *last = last_run(job, now_s);
 	const struct ring_key *running = find_running(r, job);
@@ -386,7 +392,7 @@ static struct cron_facts judge(const struct ring *r, const struct cron_job *job,
 			       .patience_s = last->patience_s,
 			       .last_success_s = job->last_success_s};
 	struct slot due =
-		slot_next_due(counted_slot(last, now_s), last->patience_s);
+		slot_next_due(effective_slot(last, now_s), last->patience_s);
 
 	if (!f.is_retired)
 		f.n_missed = (now_s - least(now_s, due.begin_s)) / due.every_s;
@@ -406,7 +412,7 @@ struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 	*n = 0;
 	for (const struct cron_job *job = c->jobs; job; job = job->hh.next)
 		if (ring_queue_id(r, job->queue) != NULL)
-			all[(*n)++] = judge(r, job, now_s);
+			all[(*n)++] = evaluate_job(r, job, now_s);
 	return all;
 }
 
@@ -443,7 +449,7 @@ size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
 	const struct cron_key *at = c->unfinished;
 	size_t n = 0;
 
-	for (int i = 0; at != NULL && i < LOOK_MAX && n < CRON_FAILURES;
+	for (int i = 0; at != NULL && i < SCAN_MAX && n < CRON_FAILURES;
 	     i++, at = at->hh.next) {
 		const struct ring_key *key = ring_find_id(r, at->id);
 
@@ -463,7 +469,7 @@ size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
 
 /* ---- Private queues ---- */
 
-static bool is_in_trouble(const struct cron_facts *f)
+static bool is_overdue(const struct cron_facts *f)
 {
 	return f->n_missed > 0 || f->n_skipped >= CRON_SKIPPED_WARN;
 }
@@ -472,12 +478,12 @@ static bool is_worse(const struct cron_facts *a, const struct cron_facts *b)
 {
 	if (a->is_retired != b->is_retired)
 		return b->is_retired;
-	if (is_in_trouble(a) != is_in_trouble(b))
-		return is_in_trouble(a);
+	if (is_overdue(a) != is_overdue(b))
+		return is_overdue(a);
 	return a->last_success_s < b->last_success_s;
 }
 
-/* The names of queues are borrowed from the ring, so equal ones have one address. */
+/* Queue names point into the ring, so they can be compared by address. */
 size_t cron_hide(struct cron_facts *all, size_t n, const struct ring *r)
 {
 	size_t n_left = 0;

@@ -8,17 +8,18 @@
 #include "fs/text/slot.h"
 #include "ring/queues.h"
 
-#define CRON_JOBS_MAX	  4096 /* more are not watched */
+#define CRON_JOBS_MAX	  4096 /* further jobs are not monitored */
 #define CRON_SKIPPED_WARN 3    /* consecutive runs skipped due to overlap */
 #define CRON_FAILURES	  3    /* failures listed in a warning */
 
-/* Zero at first. */
+/* The index of jobs and runs. Start from {0}. */
 struct cron {
 	bool is_open;
 	struct cron_job *jobs;
 	struct cron_run *runs;
-	struct cron_key *unfinished; /* all of `once`, also without --every */
-	struct shares *shares;	     /* per-user job counts */
+	struct cron_key
+		*unfinished;   /* keys of `once`, with or without --every */
+	struct shares *shares; /* per-user job counts */
 };
 
 /* Names are borrowed until the next turn of the loop. */
@@ -30,14 +31,15 @@ struct cron_facts {
 	uint64_t patience_s;	 /* `once --patience` of that run */
 	uint64_t last_success_s; /* 0: none is known */
 	uint64_t n_missed;  /* whole slots since last, beyond the patience */
-	uint64_t n_skipped; /* because an earlier run is still active */
+	uint64_t n_skipped; /* runs skipped while an earlier one is active */
 	uint64_t running_s; /* duration of the active run */
 };
 
-/* A key of `once` that waits for another attempt. Borrowed in the same way. */
+/* A key of `once` that waits for another attempt. The names are borrowed until
+ * the next turn of the loop. */
 struct cron_failure {
 	const char *name, *queue;
-	bool is_slot; /* of a cron job */
+	bool is_slot; /* the key is a run of `once --every` */
 };
 
 /* Build the index from all keys, unless it already exists. */
@@ -66,7 +68,7 @@ size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
  * "(private)". Returns the new number of jobs. */
 size_t cron_hide(struct cron_facts *all, size_t n, const struct ring *r);
 
-/* Leave only the jobs of one queue. Returns how many these are. */
+/* Keep only the jobs of one queue. Returns their number. */
 size_t cron_select(struct cron_facts *all, size_t n, const char *queue);
 
 #endif

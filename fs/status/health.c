@@ -12,7 +12,7 @@
 #define QUEUES_NAMED	3
 #define FAILOVER_VOTERS 3
 
-static bool is(const char *a, const char *b)
+static bool str_equal(const char *a, const char *b)
 {
 	return strcmp(a, b) == 0;
 }
@@ -27,40 +27,43 @@ static void begin_clause(struct text *out)
 static bool is_isolated(const struct health *h, struct text *details)
 {
 	(void)details;
-	return is(h->state, "isolated");
+	return str_equal(h->state, "isolated");
 }
 
 static bool is_joining(const struct health *h, struct text *details)
 {
 	(void)details;
-	return is(h->state, "joining");
+	return str_equal(h->state, "joining");
 }
 
 static bool is_draining(const struct health *h, struct text *details)
 {
 	(void)details;
-	return is(h->state, "draining");
+	return str_equal(h->state, "draining");
 }
 
 static bool is_stopping(const struct health *h, struct text *details)
 {
 	(void)details;
-	return is(h->state, "stopping") || is(h->state, "leaving");
+	return str_equal(h->state, "stopping") ||
+	       str_equal(h->state, "leaving");
 }
 
 static bool is_not_writable(const struct health *h, struct text *details)
 {
 	(void)details;
-	return is(h->state, "ready") && !h->is_writable;
+	return str_equal(h->state, "ready") && !h->is_writable;
 }
 
 /* ---- Tests of the members ---- */
 
-/* Name the members for which fault_of() returns a word. A member that has left
- * or retired is not expected back, so it is never at fault. */
-static bool name_members(const struct health *h,
-			 const char *(*fault_of)(const struct health_member *m),
-			 struct text *details)
+/* Append to details the members for which fault_of() returns a label, and return
+ * whether there are any. A member that has left or retired is not expected back,
+ * so it is never at fault. */
+static bool
+list_faulty_members(const struct health *h,
+		    const char *(*fault_of)(const struct health_member *m),
+		    struct text *details)
 {
 	size_t n = 0;
 
@@ -78,44 +81,48 @@ static bool name_members(const struct health *h,
 	return n > 0;
 }
 
-static const char *if_down(const struct health_member *m)
+static const char *down_label(const struct health_member *m)
 {
-	return is(m->word, "suspect") || is(m->word, "dead") ? m->word : NULL;
+	return str_equal(m->word, "suspect") || str_equal(m->word, "dead")
+		       ? m->word
+		       : NULL;
 }
 
-static const char *if_unreachable(const struct health_member *m)
+static const char *unreachable_label(const struct health_member *m)
 {
-	return is(m->word, "no-udp") || is(m->word, "no-tcp") ? m->word : NULL;
+	return str_equal(m->word, "no-udp") || str_equal(m->word, "no-tcp")
+		       ? m->word
+		       : NULL;
 }
 
-static const char *if_stalled(const struct health_member *m)
+static const char *stalled_label(const struct health_member *m)
 {
 	return m->is_stalled ? "stalled" : NULL;
 }
 
-static const char *if_flapping(const struct health_member *m)
+static const char *flapping_label(const struct health_member *m)
 {
 	return m->is_flapping ? "flapping" : NULL;
 }
 
 static bool has_member_down(const struct health *h, struct text *details)
 {
-	return name_members(h, if_down, details);
+	return list_faulty_members(h, down_label, details);
 }
 
 static bool has_member_unreachable(const struct health *h, struct text *details)
 {
-	return name_members(h, if_unreachable, details);
+	return list_faulty_members(h, unreachable_label, details);
 }
 
 static bool has_member_stalled(const struct health *h, struct text *details)
 {
-	return name_members(h, if_stalled, details);
+	return list_faulty_members(h, stalled_label, details);
 }
 
 static bool has_member_flapping(const struct health *h, struct text *details)
 {
-	return name_members(h, if_flapping, details);
+	return list_faulty_members(h, flapping_label, details);
 }
 
 static bool has_full_disk(const struct health *h, struct text *details)
@@ -134,15 +141,15 @@ static bool has_no_failover(const struct health *h, struct text *details)
 	       word_lacks_voters(h->n_voters, h->n_tolerated);
 }
 
-/* Clients count for --expect, but never vote. If they make up the number, the
- * ring was meant to have this few voters. */
+/* Clients count for --expect, but never vote. If voters and clients together
+ * reach --expect, the small number of voters is intended. */
 static bool has_too_few_voters(const struct health *h, struct text *details)
 {
 	uint64_t n_nodes = h->n_voters;
 
 	for (size_t i = 0; i < h->n_members; i++)
 		n_nodes += h->members[i].is_client &&
-			   !is(h->members[i].word, "left");
+			   !str_equal(h->members[i].word, "left");
 	if (h->expect < FAILOVER_VOTERS || h->n_voters >= FAILOVER_VOTERS ||
 	    n_nodes >= h->expect)
 		return false;
@@ -178,7 +185,7 @@ static bool has_failed_once(const struct health *h, struct text *details)
 
 /* ---- The table ---- */
 
-/* A test compares it with the one in ringfs-operating(7). */
+/* A test compares this table with the one in ringfs-operating(7). */
 const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_ISOLATED] =
 		{"isolated", HEALTH_CRITICAL, HEALTH_OF_NODE, NULL, is_isolated,
@@ -303,7 +310,7 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 const struct health_row *health_find(const char *name)
 {
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
-		if (is(health_rows[i].name, name))
+		if (str_equal(health_rows[i].name, name))
 			return &health_rows[i];
 	return NULL;
 }
@@ -388,7 +395,8 @@ void health_put_field(const struct health *h, const char *field,
 		      struct text *out)
 {
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++) {
-		if (h->reasons[i].len == 0 || !is(health_rows[i].field, field))
+		if (h->reasons[i].len == 0 ||
+		    !str_equal(health_rows[i].field, field))
 			continue;
 		begin_clause(out);
 		text_add(out, h->reasons[i].base, h->reasons[i].len);

@@ -97,7 +97,7 @@ struct health_row {
 
 extern const struct health_row health_rows[HEALTH_N_CONDITIONS];
 
-/* Both copy the name. */
+/* Add a member, or a queue that has parked keys. name is copied. */
 void health_add_member(struct health *h, const char *name,
 		       struct health_member member);
 void health_add_parked_queue(struct health *h, const char *name);
@@ -108,7 +108,7 @@ void health_finish(struct health *h);
 /* Return "ok", "degraded" or "isolated". */
 const char *health_word(const struct health *h);
 
-/* Add the reasons of all rows that have this field. */
+/* Append to out the reasons of all rows with this status/json field. */
 void health_put_field(const struct health *h, const char *field,
 		      struct text *out);
 

@@ -13,8 +13,8 @@ static void log_change(const struct health_row *row, const char *details)
 			    details[0] != '\0' ? details : row->message);
 }
 
-/* A start or a stop passes through conditions that need no attention, and a start
- * that fails has its own message. */
+/* Return whether new conditions should be logged. Those during startup and
+ * shutdown need no attention, and a failed startup logs its own message. */
 static bool is_in_service(struct health_log *l, const struct health *h)
 {
 	l->has_started |= h->details[HEALTH_JOINING] == NULL &&

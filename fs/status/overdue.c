@@ -6,9 +6,9 @@
 #include "gossip/base/util.h"
 
 enum {
-	SLICE = 2048,		/* keys examined in one step */
-	REST_MS = 1000,		/* the shortest pause between two scans */
-	KEYS_PER_REST_MS = 100, /* so a million keys give a pause of 10 s */
+	SLICE = 2048,		 /* keys examined in one step */
+	PAUSE_MIN_MS = 1000,	 /* the shortest pause between two scans */
+	KEYS_PER_PAUSE_MS = 100, /* so a million keys give a pause of 10 s */
 };
 
 static bool is_watched(const struct ring_queue *q)
@@ -23,16 +23,16 @@ static const struct ring_queue *find_watched(const struct ring *r, uint32_t id)
 {
 	const struct ring_queue *q = ring_queue_id(r, id);
 
-	if (q ==
-	    NULL) /* The previous queue, if it still exists, shortens the search. */
+	/* The previous queue, if it still exists, shortens the search. */
+	if (q == NULL)
 		q = ring_next_queue(r, ring_queue_id(r, id - 1));
 	while (q != NULL && (q->id < id || !is_watched(q)))
 		q = ring_next_queue(r, q);
 	return q;
 }
 
-static void examine(struct overdue_scan *s, const struct ring_queue *q,
-		    const struct ring_key *key)
+static void update_oldest(struct overdue_scan *s, const struct ring_queue *q,
+			  const struct ring_key *key)
 {
 	if (key == NULL || key->queue != q->id)
 		return;
@@ -51,8 +51,8 @@ static void move_to_queue(struct overdue_scan *s, uint32_t id)
 	s->n_left = s->oldest_us = 0;
 }
 
-static void judge_oldest(struct overdue_scan *s, const struct ring_queue *q,
-			 uint64_t now_us)
+static void record_if_overdue(struct overdue_scan *s,
+			      const struct ring_queue *q, uint64_t now_us)
 {
 	uint64_t age_ms = (now_us - least(s->oldest_us, now_us)) / 1000;
 
@@ -82,20 +82,20 @@ static void scan_slice(struct overdue *o, const struct ring *r,
 	if (s->n_left == 0 || s->n_left > n)
 		s->n_left = n;
 	for (size_t i = 0; i < SLICE && s->n_left > 0; i++, s->n_examined++)
-		examine(s, q, ring_find_id(r, ids[--s->n_left]));
+		update_oldest(s, q, ring_find_id(r, ids[--s->n_left]));
 	if (s->n_left > 0)
 		return;
 	for (size_t i = 0; i < least(o->result.n, OVERDUE_NAMED); i++)
-		examine(s, q, ring_find_id(r, o->result.at[i].id));
-	judge_oldest(s, q, now_us);
+		update_oldest(s, q, ring_find_id(r, o->result.at[i].id));
+	record_if_overdue(s, q, now_us);
 	move_to_queue(s, q->id + 1);
 }
 
 static void end_scan(struct overdue *o, const struct ring *r, uint64_t now_ms)
 {
 	o->result = o->scan.found;
-	o->due_ms =
-		now_ms + most(REST_MS, o->scan.n_examined / KEYS_PER_REST_MS);
+	o->due_ms = now_ms +
+		    most(PAUSE_MIN_MS, o->scan.n_examined / KEYS_PER_PAUSE_MS);
 	o->is_unused = o->result.n == 0 && find_watched(r, RING_TOP) == NULL;
 	o->scan = (struct overdue_scan){.queue = RING_TOP};
 }

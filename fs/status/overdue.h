@@ -21,14 +21,15 @@ struct overdue_key {
 };
 
 struct overdue_keys {
-	struct overdue_key at[OVERDUE_NAMED]; /* the first of n */
+	struct overdue_key
+		at[OVERDUE_NAMED]; /* n may exceed the array's size */
 	size_t n;
 };
 
 /* Start from {0}. */
 struct overdue {
 	struct overdue_keys result;
-	uint64_t due_ms; /* of the next step */
+	uint64_t due_ms; /* time of the next step */
 	bool is_unused;	 /* no queue has the policy */
 
 	/* The scan that is under way. */
@@ -36,9 +37,10 @@ struct overdue {
 		struct overdue_keys found;
 		size_t n_examined;
 		uint32_t queue;
-		size_t n_left; /* keys of that queue; 0: it was not begun */
-		uint64_t
-			oldest_us; /* when the age of oldest began; 0: there is none */
+		size_t n_left; /* keys left in that queue; 0: not begun */
+		/* Time from which the age of `oldest` counts; 0: no key
+			 * yet. */
+		uint64_t oldest_us;
 		struct overdue_key oldest;
 	} scan;
 };

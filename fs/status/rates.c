@@ -4,9 +4,9 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define BUCKET_MS 5000
-#define N_BUCKETS 12
-#define LEAST_MS  1000 /* a shorter time would exaggerate the first keys */
+#define BUCKET_MS     5000
+#define N_BUCKETS     12
+#define WINDOW_MIN_MS 1000 /* a shorter window would inflate the initial rate */
 
 struct rate {
 	uint32_t queue;
@@ -17,7 +17,7 @@ struct rate {
 	UT_hash_handle hh;
 };
 
-static struct rate *find(const struct rates *all, uint32_t queue)
+static struct rate *find_rate(const struct rates *all, uint32_t queue)
 {
 	struct rate *r;
 
@@ -33,7 +33,7 @@ static uint64_t first_bucket(uint64_t now_ms)
 	return last - least(last, N_BUCKETS - 1);
 }
 
-static uint64_t sum(const struct rate *r, uint64_t now_ms)
+static uint64_t sum_window(const struct rate *r, uint64_t now_ms)
 {
 	uint64_t n = 0;
 
@@ -42,11 +42,11 @@ static uint64_t sum(const struct rate *r, uint64_t now_ms)
 	return n;
 }
 
-static void add(struct rate *r, uint64_t n, uint64_t now_ms)
+static void add_successes(struct rate *r, uint64_t n, uint64_t now_ms)
 {
 	uint64_t bucket = now_ms / BUCKET_MS;
 
-	if (sum(r, now_ms) == 0)
+	if (sum_window(r, now_ms) == 0)
 		r->began_ms = now_ms;
 	for (uint64_t i = least(bucket - r->newest, N_BUCKETS); i > 0; i--)
 		r->counts[(r->newest + i) % N_BUCKETS] = 0;
@@ -62,21 +62,21 @@ void rates_finish(struct rates *all)
 void rates_note(struct rates *all, uint32_t queue, uint64_t total,
 		uint64_t now_ms)
 {
-	struct rate *r = find(all, queue);
+	struct rate *r = find_rate(all, queue);
 
 	if (r == NULL) {
 		r = xcalloc(1, sizeof(*r));
 		r->queue = queue;
 		HASH_ADD(hh, all->by_queue, queue, sizeof(r->queue), r);
 	} else if (total > r->total) {
-		add(r, total - r->total, now_ms);
+		add_successes(r, total - r->total, now_ms);
 	}
 	r->total = total;
 }
 
 void rates_forget(struct rates *all, uint32_t queue)
 {
-	struct rate *r = find(all, queue);
+	struct rate *r = find_rate(all, queue);
 
 	if (r == NULL)
 		return;
@@ -86,13 +86,13 @@ void rates_forget(struct rates *all, uint32_t queue)
 
 double rates_get(const struct rates *all, uint32_t queue, uint64_t now_ms)
 {
-	const struct rate *r = find(all, queue);
+	const struct rate *r = find_rate(all, queue);
 
 	if (r == NULL)
 		return 0;
 	uint64_t ms = least(now_ms - r->began_ms,
 			    now_ms - first_bucket(now_ms) * BUCKET_MS);
 
-	return (double)sum(r, now_ms) * 1000 /
-	       (double)(ms > LEAST_MS ? ms : LEAST_MS);
+	return (double)sum_window(r, now_ms) * 1000 /
+	       (double)(ms > WINDOW_MIN_MS ? ms : WINDOW_MIN_MS);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Gathers the facts about the work of the whole cluster: queues, totals, and a
- * few keys of each kind. The totals are exact, and cost time for each queue and
- * each node. The keys are chosen from a sample, so that a million of them cost
- * no more than a few thousand. */
+ * few keys of each kind. The totals are exact, and take time proportional to the
+ * number of queues and nodes. The keys are chosen from a sample, so that a
+ * million of them cost no more than a few thousand. */
 #include "fs/status/facts.h"
 
 #include <string.h>
@@ -45,7 +45,8 @@ static void add_counts(struct facts_counts *sum, const struct facts_counts *c)
 	sum->done += c->done;
 }
 
-static size_t count(const struct ring *r, enum ring_view view, uint32_t node)
+static size_t count_top_view(const struct ring *r, enum ring_view view,
+			     uint32_t node)
 {
 	size_t n;
 
@@ -58,14 +59,14 @@ static uint64_t age_s(uint64_t since_us, uint64_t now_us)
 	return (now_us - least(since_us, now_us)) / 1000000;
 }
 
-static uint64_t unstaffed_s(const struct ring *r, uint32_t queue)
+static uint64_t seconds_without_worker(const struct ring *r, uint32_t queue)
 {
 	uint64_t now_us = wall_us(), us = ring_unstaffed_us(r, queue, now_us);
 
 	return us != 0 ? age_s(us, now_us) : 0;
 }
 
-/* The keys of the top level that wait or run are kept by node. */
+/* The ring lists waiting and running top-level keys per node, so add them up. */
 static void count_top(struct facts *f, const struct ring *r)
 {
 	const struct ring_queue *top = ring_queue_id(r, RING_TOP);
@@ -73,17 +74,18 @@ static void count_top(struct facts *f, const struct ring *r)
 	f->top = counts_of(top);
 	f->top_failing = top->n_failing;
 	f->top_patience = top->policy[RING_POLICY_PATIENCE];
-	f->top_unstaffed_s = unstaffed_s(r, RING_TOP);
+	f->top_unstaffed_s = seconds_without_worker(r, RING_TOP);
 	f->top_bars.n = ring_bars(r, RING_TOP, f->top_bars.at, FACTS_BARS);
 	f->top_obstacle = ring_queue_obstacle(r, RING_TOP, wall_us());
 	f->is_top_shut = ring_is_shut(r);
 	f->n_restarting = ring_n_restarting(r, ring_self(r));
 	f->top.running = f->top_restarting = top->n_restarting;
-	f->top.waiting = count(r, RING_VIEW_RECOVER, RING_NONE);
+	f->top.waiting = count_top_view(r, RING_VIEW_RECOVER, RING_NONE);
 	for (uint32_t i = 0; i < f->n_nodes; i++) {
-		f->top.running += count(r, RING_VIEW_OWNED, f->nodes[i]->index);
-		f->top.waiting +=
-			count(r, RING_VIEW_RECOVER, f->nodes[i]->index);
+		f->top.running +=
+			count_top_view(r, RING_VIEW_OWNED, f->nodes[i]->index);
+		f->top.waiting += count_top_view(r, RING_VIEW_RECOVER,
+						 f->nodes[i]->index);
 	}
 }
 
@@ -96,15 +98,15 @@ static void count_by_peer(struct facts *f, const struct ring *r)
 		if (p->node == RING_NONE)
 			continue;
 		ring_jobs(r, p->node, &n);
-		p->n_running = n + count(r, RING_VIEW_OWNED, p->node) +
+		p->n_running = n + count_top_view(r, RING_VIEW_OWNED, p->node) +
 			       ring_n_restarting(r, p->node);
-		p->n_offered = count(r, RING_VIEW_RECOVER, p->node);
+		p->n_offered = count_top_view(r, RING_VIEW_RECOVER, p->node);
 	}
 }
 
 /* ---- Queues ---- */
 
-static const char *state_of(const struct ring_queue *q)
+static const char *queue_state(const struct ring_queue *q)
 {
 	uint64_t limit = q->policy[RING_POLICY_LIMIT];
 
@@ -137,7 +139,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 
 	*out = (struct facts_queue){
 		.queue = q,
-		.state = state_of(q),
+		.state = queue_state(q),
 		.counts = counts_of(q),
 		.n_workers = workers_of(q),
 		.obstacle = ring_queue_obstacle(r, q->id, now_us),
@@ -148,7 +150,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 	if (oldest_us != 0)
 		out->oldest_s = age_s(oldest_us, now_us);
 	if (q->policy[RING_POLICY_CLOSED] + q->policy[RING_POLICY_PAUSED] == 0)
-		out->unstaffed_s = unstaffed_s(r, q->id);
+		out->unstaffed_s = seconds_without_worker(r, q->id);
 	out->remembers_s = q->policy[RING_POLICY_KEEP];
 	if (q->evicted_us != 0)
 		out->remembers_s =
@@ -159,7 +161,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 			least(out->notes_s, age_s(q->stripped_us, now_us));
 	out->is_folded = q->is_batch && out->n_workers == 0;
 	out->bars.n = ring_bars(r, q->id, out->bars.at, FACTS_BARS);
-	/* An error ends with a line of the command's stderr. */
+	/* Hide a private queue's errors, which quote the command's stderr. */
 	if (f->is_shared && ring_queue_is_private(q))
 		for (size_t i = 0; i < FACTS_BARS; i++)
 			out->bars.at[i].error = "the queue is private";
@@ -168,8 +170,9 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 	out->is_spread = ring_shards(r, q->id, &out->shards);
 }
 
-/* Add q to the row of the batches. No queue can have that row's name. */
-static void fold(struct facts *f, const struct facts_queue *q)
+/* Add q to "map/*", the row that sums up batch queues without workers. No real
+ * queue can have that name. */
+static void add_to_batch_row(struct facts *f, const struct facts_queue *q)
 {
 	struct ring_queue *sum = &f->batches_queue;
 	struct facts_queue *row = &f->batches;
@@ -204,14 +207,14 @@ void facts_gather_queues(struct facts *f, const struct ring *r)
 		facts_add_queue(f, r, q);
 		add_counts(&f->totals, &f->queues[f->n_queues - 1].counts);
 		if (f->queues[f->n_queues - 1].is_folded)
-			fold(f, &f->queues[f->n_queues - 1]);
+			add_to_batch_row(f, &f->queues[f->n_queues - 1]);
 	}
 }
 
 /* ---- Lists of keys ---- */
 
-/* The keys with the lowest ranks are listed; UINT64_MAX: not this key. All users
- * read the same lists, so a shared mount leaves out private queues. */
+/* Ranks a key for a list. The lowest ranks are listed, and UINT64_MAX excludes
+ * the key. All users read the same lists, so a shared mount omits private queues. */
 typedef uint64_t rank_fn(const struct ring *r, const struct ring_key *key);
 
 struct scan {
@@ -223,7 +226,7 @@ struct scan {
 	uint64_t ranks[FACTS_ROWS];
 };
 
-static void consider(struct scan *s, const struct ring_key *key)
+static void insert_by_rank(struct scan *s, const struct ring_key *key)
 {
 	struct facts_rows *rows = s->rows;
 	uint64_t rank = s->rank_of(s->ring, key);
@@ -244,25 +247,27 @@ static void consider(struct scan *s, const struct ring_key *key)
 	s->ranks[at] = rank;
 }
 
-/* Examine a list's part of the sample, and at least one key. Lists mostly have
- * their oldest keys first, so it is taken from both ends. */
-static void examine(struct scan *s, const uint64_t *ids, size_t n)
+/* Rank a sample of ids: this list's proportional share of SAMPLE, and at least
+ * one key. Lists are roughly ordered by age, so the sample is taken from both
+ * ends. */
+static void sample_keys(struct scan *s, const uint64_t *ids, size_t n)
 {
 	size_t part = s->n_all <= SAMPLE ? n : n * SAMPLE / s->n_all + 1;
 
 	for (size_t i = 0; i < least(part, n); i++)
-		consider(s,
-			 ring_find_id(s->ring,
-				      ids[i % 2 == 0 ? i / 2 : n - 1 - i / 2]));
+		insert_by_rank(
+			s,
+			ring_find_id(s->ring,
+				     ids[i % 2 == 0 ? i / 2 : n - 1 - i / 2]));
 }
 
-static void examine_view(struct scan *s, uint32_t queue, enum ring_view view,
-			 uint32_t node)
+static void sample_view(struct scan *s, uint32_t queue, enum ring_view view,
+			uint32_t node)
 {
 	size_t n;
 	const uint64_t *ids = ring_lives(s->ring, queue, view, node, &n);
 
-	examine(s, ids, n);
+	sample_keys(s, ids, n);
 }
 
 static uint64_t newest_first(const struct ring *r, const struct ring_key *key)
@@ -271,8 +276,8 @@ static uint64_t newest_first(const struct ring *r, const struct ring_key *key)
 	return UINT64_MAX - 1 - key->since_us;
 }
 
-/* Shards never finish, so they would crowd out the keys that are running too
- * long. */
+/* Shards rank last. They never finish, so they would crowd out the keys that are
+ * running too long. */
 static uint64_t oldest_first(const struct ring *r, const struct ring_key *key)
 {
 	const struct ring_queue *q = ring_queue_id(r, key->queue);
@@ -306,8 +311,8 @@ static void list_running(struct facts *f, const struct ring *r)
 		size_t n;
 		const uint64_t *ids = ring_jobs(r, f->nodes[i]->index, &n);
 
-		examine(&s, ids, n);
-		examine_view(&s, RING_TOP, RING_VIEW_OWNED, f->nodes[i]->index);
+		sample_keys(&s, ids, n);
+		sample_view(&s, RING_TOP, RING_VIEW_OWNED, f->nodes[i]->index);
 	}
 }
 
@@ -318,10 +323,10 @@ static void list_waiting(struct facts *f, const struct ring *r)
 		{0}};
 
 	f->waiting.n_all = s.n_all;
-	examine_view(&s, RING_TOP, RING_VIEW_RECOVER, RING_NONE);
+	sample_view(&s, RING_TOP, RING_VIEW_RECOVER, RING_NONE);
 	for (uint32_t i = 0; i < f->n_nodes; i++)
-		examine_view(&s, RING_TOP, RING_VIEW_RECOVER,
-			     f->nodes[i]->index);
+		sample_view(&s, RING_TOP, RING_VIEW_RECOVER,
+			    f->nodes[i]->index);
 }
 
 static void list_parked(struct facts *f, const struct ring *r)
@@ -331,13 +336,14 @@ static void list_parked(struct facts *f, const struct ring *r)
 		{0}};
 
 	f->failed.n_all = s.n_all;
-	examine_view(&s, RING_TOP, RING_VIEW_PARKED, RING_NONE);
+	sample_view(&s, RING_TOP, RING_VIEW_PARKED, RING_NONE);
 	for (size_t i = 0; i < f->n_queues; i++)
-		examine_view(&s, f->queues[i].queue->id, RING_VIEW_PARKED,
-			     RING_NONE);
+		sample_view(&s, f->queues[i].queue->id, RING_VIEW_PARKED,
+			    RING_NONE);
 }
 
-/* The ring does not count the keys that wait for another attempt. */
+/* f->retrying gets no total. The sample is drawn from all keys of the top level
+ * and of the queues that have had a failure. */
 static void list_retrying(struct facts *f, const struct ring *r)
 {
 	struct scan s = {r,	      &f->retrying, last_failed_first,
@@ -346,11 +352,11 @@ static void list_retrying(struct facts *f, const struct ring *r)
 	for (size_t i = 0; i < f->n_queues; i++)
 		if (f->queues[i].queue->n_failed > 0)
 			s.n_all += f->queues[i].counts.keys;
-	examine_view(&s, RING_TOP, RING_VIEW_KEYS, RING_NONE);
+	sample_view(&s, RING_TOP, RING_VIEW_KEYS, RING_NONE);
 	for (size_t i = 0; i < f->n_queues; i++)
 		if (f->queues[i].queue->n_failed > 0)
-			examine_view(&s, f->queues[i].queue->id, RING_VIEW_KEYS,
-				     RING_NONE);
+			sample_view(&s, f->queues[i].queue->id, RING_VIEW_KEYS,
+				    RING_NONE);
 }
 
 void facts_gather_keys(struct facts *f, const struct ring *r)

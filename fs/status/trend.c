@@ -14,8 +14,9 @@ static const struct {
 	{DAY_MS, 7 * DAY_MS},
 };
 
-/* Sample the intervals that have begun while the quantity was value. */
-static void advance(struct trend_scale *s, uint64_t interval, uint64_t value)
+/* Record value as the sample of each interval that has begun since the last call. */
+static void advance_scale(struct trend_scale *s, uint64_t interval,
+			  uint64_t value)
 {
 	uint64_t n = s->interval != 0 ? interval - s->interval : 0;
 
@@ -31,14 +32,14 @@ static void advance(struct trend_scale *s, uint64_t interval, uint64_t value)
 void trend_note(struct trend *t, uint64_t value, uint64_t now_ms)
 {
 	for (int i = 0; i < TREND_SCALES; i++)
-		advance(&t->scales[i], now_ms / scales[i].interval_ms + 1,
-			t->value);
+		advance_scale(&t->scales[i], now_ms / scales[i].interval_ms + 1,
+			      t->value);
 	t->value = value;
 }
 
 /* Get the least growth in an interval; 0 if the quantity has since fallen by
  * more than that. */
-static uint64_t growth_of(const struct trend_scale *s, uint64_t value)
+static uint64_t min_growth(const struct trend_scale *s, uint64_t value)
 {
 	uint64_t growth = s->n == TREND_SAMPLES ? UINT64_MAX : 0;
 
@@ -58,7 +59,7 @@ uint64_t trend_reaches_ms(const struct trend *t, uint64_t limit,
 
 	trend_note(&now, t->value, now_ms);
 	for (int i = 0; i < TREND_SCALES; i++) {
-		uint64_t growth = growth_of(&now.scales[i], t->value);
+		uint64_t growth = min_growth(&now.scales[i], t->value);
 
 		if (growth == 0)
 			continue;

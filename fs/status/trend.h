@@ -15,7 +15,7 @@
 
 /* All zeros is empty. */
 struct trend {
-	uint64_t value; /* the last one that was noted */
+	uint64_t value; /* the last value passed to trend_note() */
 	struct trend_scale {
 		uint64_t interval; /* number of the newest interval */
 		uint64_t samples[TREND_SAMPLES]; /* the newest first */
@@ -26,8 +26,8 @@ struct trend {
 /* Record the quantity. Call it whenever that has changed. */
 void trend_note(struct trend *t, uint64_t value, uint64_t now_ms);
 
-/* Get in how many ms the quantity reaches limit; UINT64_MAX: that cannot be
- * foreseen. */
+/* Return the predicted time in ms until the quantity reaches limit, or UINT64_MAX
+ * if it is not growing steadily or the limit is too far off. */
 uint64_t trend_reaches_ms(const struct trend *t, uint64_t limit,
 			  uint64_t now_ms);
 

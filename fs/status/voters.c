@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The sentences that say which voters do not count, and what to do about it. */
+/* Writes the warnings about stalled or missing voters and critical zones, with
+ * their remedies. */
 #include "fs/status/facts.h"
 
 #include <string.h>
 
 #include "fs/status/word.h"
 
-static const char *cause_of(const struct peer *p)
+static const char *stall_cause(const struct peer *p)
 {
 	switch (p->stall) {
 	case RING_STALL_FAILED:
@@ -31,26 +32,27 @@ static void put_stalled(const struct peer *p, struct text *out)
 		  strcmp(p->role, "voter") == 0 ? "the voter " : "the node ");
 	facts_put_name(out, p->shown);
 	text_puts(out, " does not store the log");
-	if (cause_of(p) != NULL)
-		text_printf(out, " (%s)", cause_of(p));
+	if (stall_cause(p) != NULL)
+		text_printf(out, " (%s)", stall_cause(p));
 }
 
-/* Is the ring degraded because of a voter that gossip calls alive? */
-static bool is_awaited(const struct facts *f, const struct peer *p)
+/* Return whether the cluster has no failover, and p is a voter that is alive in
+ * gossip but still evicted from the ring. */
+static bool has_not_rejoined(const struct facts *f, const struct peer *p)
 {
 	return word_lacks_voters(f->status.n_voters, f->status.n_tolerated) &&
 	       p->state == MEMBER_ALIVE && p->is_evicted &&
 	       p->stall == RING_STALL_NONE && strcmp(p->role, "voter") == 0;
 }
 
-static void put_awaited(const struct peer *p, struct text *out)
+static void put_not_rejoined(const struct peer *p, struct text *out)
 {
 	text_puts(out, "the voter ");
 	facts_put_name(out, p->shown);
 	text_puts(out, " has not rejoined yet");
 }
 
-static void put_remedy(const struct facts *f, struct text *out)
+static void put_forget_advice(const struct facts *f, struct text *out)
 {
 	text_puts(out, "start the dead voters; or if they will not return, "
 		       "'ringfs forget");
@@ -86,15 +88,15 @@ void facts_put_failover_reason(const struct facts *f, struct text *out)
 	size_t n = 0;
 
 	for (size_t i = 0; i < f->n_peers; i++) {
-		if (!is_awaited(f, &f->peers[i]))
+		if (!has_not_rejoined(f, &f->peers[i]))
 			continue;
 		text_puts(out, n++ > 0 ? "; " : "");
-		put_awaited(&f->peers[i], out);
+		put_not_rejoined(&f->peers[i], out);
 	}
 	/* A standby would replace the dead voters without help. */
 	if (f->status.would_forget_help && f->n_standbys == 0) {
 		text_puts(out, n > 0 ? "; " : "");
-		put_remedy(f, out);
+		put_forget_advice(f, out);
 	}
 }
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-static bool is(const char *a, const char *b)
+static bool str_equal(const char *a, const char *b)
 {
 	return strcmp(a, b) == 0;
 }
@@ -18,22 +18,22 @@ const char *word_of_member(const char *state, const char *reach,
 {
 	if (is_retired)
 		return "retired";
-	if (is(reach, "tcp"))
+	if (str_equal(reach, "tcp"))
 		return "no-udp";
-	if (is(reach, "udp"))
+	if (str_equal(reach, "udp"))
 		return "no-tcp";
-	if (is(state, "alive") && is_stalled)
+	if (str_equal(state, "alive") && is_stalled)
 		return "stalled";
-	return is(state, "alive") && is_draining ? "draining" : state;
+	return str_equal(state, "alive") && is_draining ? "draining" : state;
 }
 
 bool word_is_gone(const char *word)
 {
-	return is(word, "left") || is(word, "retired");
+	return str_equal(word, "left") || str_equal(word, "retired");
 }
 
 bool word_is_missing(const char *word)
 {
-	return !is(word, "alive") && !is(word, "draining") &&
+	return !str_equal(word, "alive") && !str_equal(word, "draining") &&
 	       !word_is_gone(word);
 }

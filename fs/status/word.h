@@ -9,11 +9,12 @@
 
 #include <stdbool.h>
 
-/* Return whether so many voters are out that no other may fail. After a restart,
- * this is known seconds before gossip suspects a member. */
+/* Return whether a cluster with at least three voters can tolerate no further
+ * failure. After a restart, this is known seconds before gossip suspects a
+ * member. */
 bool word_lacks_voters(unsigned n_voters, unsigned n_tolerated);
 
-/* Get a member's state, or the more telling no-tcp, no-udp, stalled, draining or
+/* Get a member's state, or the more specific no-tcp, no-udp, stalled, draining or
  * retired. */
 const char *word_of_member(const char *state, const char *reach,
 			   bool is_draining, bool is_stalled, bool is_retired);

@@ -16,8 +16,9 @@ static void put_key(const char *item, bool is_private, struct text *out)
 	text_puts(out, "'");
 }
 
-static void put_cause(const struct facts *f, const struct ring_obstacle *o,
-		      bool is_private, struct text *out)
+static void put_obstacle_cause(const struct facts *f,
+			       const struct ring_obstacle *o, bool is_private,
+			       struct text *out)
 {
 	if (o->kind == RING_OBSTACLE_LAST_ATTEMPT) {
 		text_puts(out, "the end of ");
@@ -49,10 +50,11 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 		facts_put_name(out, q->name);
 	}
 	text_puts(out, " cannot start: it waits for ");
-	put_cause(f, o, is_private, out);
+	put_obstacle_cause(f, o, is_private, out);
 }
 
-/* Returns the number of keys that were named. */
+/* Describe the keys that cannot start, at most one per queue. Returns their
+ * number. */
 static size_t put_obstacles(const struct facts *f, bool is_first,
 			    struct text *out)
 {
@@ -77,9 +79,10 @@ static size_t put_obstacles(const struct facts *f, bool is_first,
 	return n;
 }
 
-/* One error is enough for a sentence; status/json has the others. */
-static void put_bars(const struct facts *f, const struct facts_bars *bars,
-		     struct text *out)
+/* Name the nodes on which a queue's keys keep failing. Only the first node's
+ * error is quoted; status/json has the others. */
+static void put_barred_nodes(const struct facts *f,
+			     const struct facts_bars *bars, struct text *out)
 {
 	for (size_t i = 0; i < bars->n && i < FACTS_BARS; i++) {
 		text_puts(out, i == 0 ? " fail on " : ", ");
@@ -92,8 +95,10 @@ static void put_bars(const struct facts *f, const struct facts_bars *bars,
 	text_puts(out, ")");
 }
 
-/* These keys would be parked if they had not been submitted again. */
-static void put_failing(const struct facts *f, bool is_first, struct text *out)
+/* Report the keys that failed all their attempts, and would be parked if they had
+ * not been submitted again. */
+static void put_resubmitted(const struct facts *f, bool is_first,
+			    struct text *out)
 {
 	uint64_t n_keys = f->top_failing;
 	size_t n = f->top_failing > 0;
@@ -114,7 +119,8 @@ static void put_failing(const struct facts *f, bool is_first, struct text *out)
 	text_puts(out, " ('ringfs list -l' shows the errors)");
 }
 
-/* Unlike the keys of a queue, a top-level key is usually listed on one node. */
+/* Name the nodes that have keys in recover/. Unlike the keys of a queue, a
+ * top-level key is usually listed on one node. */
 static void put_offering_nodes(const struct facts *f, struct text *out)
 {
 	size_t n = 0;
@@ -161,17 +167,17 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	if (f->top_bars.n > 0) {
 		text_puts(out, n++ > 0 ? "; " : "");
 		text_puts(out, "keys of the top level");
-		put_bars(f, &f->top_bars, out);
+		put_barred_nodes(f, &f->top_bars, out);
 	}
 	for (size_t i = 0, n_named = 0; i < f->n_queues; i++) {
 		if (f->queues[i].bars.n == 0 || n_named++ >= FACTS_ROWS)
 			continue;
 		text_puts(out, n++ > 0 ? "; keys of " : "keys of ");
 		facts_put_name(out, f->queues[i].queue->name);
-		put_bars(f, &f->queues[i].bars, out);
+		put_barred_nodes(f, &f->queues[i].bars, out);
 	}
 	n += put_obstacles(f, n == 0, out);
-	put_failing(f, n == 0, out);
+	put_resubmitted(f, n == 0, out);
 }
 
 void facts_put_age_reason(const struct facts *f, struct text *out)
