@@ -21,15 +21,15 @@
 #include "fs/daemon/upgrade/passed.h"
 #include "fs/text/suggest.h"
 
-/* ---- The table of verbs ---- */
+/* ---- The table of subcommands ---- */
 
-enum job {
+enum section {
 	MOUNTING,
 	KEYS,
 	COMMANDS,
 	LOOKING,
 	CLUSTER,
-	N_JOBS
+	N_SECTIONS
 };
 
 /* In the order of `ringfs help`. */
@@ -82,14 +82,14 @@ enum job {
 	V(CLUSTER, herald)                                                     \
 	V(CLUSTER, takeover)
 
-#define DECLARE(job, name) extern const struct cli_verb verb_##name;
+#define DECLARE(section, name) extern const struct cli_verb verb_##name;
 VERBS(DECLARE)
 
-#define ROW(job, name) {job, &verb_##name},
+#define ROW(section, name) {section, &verb_##name},
 static const struct row {
-	enum job job;
+	enum section section;
 	const struct cli_verb *verb;
-} rows[] = {VERBS(ROW){N_JOBS, NULL}};
+} rows[] = {VERBS(ROW){N_SECTIONS, NULL}};
 
 static const struct cli_verb *find_verb(const char *name)
 {
@@ -100,12 +100,12 @@ static const struct cli_verb *find_verb(const char *name)
 	return r->verb;
 }
 
-/* The completion for bash takes each line with two blanks in front for a verb,
- * from the heading "Verbs:" to the first empty line. Installed copies of the
- * completion depend on that heading. */
+/* The bash completion parses this text. Between the heading "Verbs:" and the
+ * next empty line, each line indented by two spaces is a subcommand. Keep the
+ * heading, because installed copies depend on it. */
 static void list_verbs(FILE *out)
 {
-	static const char *const titles[N_JOBS] = {
+	static const char *const titles[N_SECTIONS] = {
 		"Mounting", "Keys and queues", "Running commands", "Inspection",
 		"Administration"};
 
@@ -117,8 +117,8 @@ static void list_verbs(FILE *out)
 	      "Verbs:\n",
 	      out);
 	for (const struct row *r = rows; r->verb != NULL; r++) {
-		if (r == rows || r->job != r[-1].job)
-			fprintf(out, " %s:\n", titles[r->job]);
+		if (r == rows || r->section != r[-1].section)
+			fprintf(out, " %s:\n", titles[r->section]);
 		if (r->verb->summary != NULL)
 			fprintf(out, "  %-16s%s\n", r->verb->name,
 				r->verb->summary);
@@ -135,11 +135,10 @@ static void list_verbs(FILE *out)
 	      out);
 }
 
-/* Run the verb that argv[0] names, and return the exit status. */
-static bool lacks_stdout; /* the caller has closed it */
+static bool lacks_stdout; /* stdout was closed at startup */
 
-/* Let each write to stdout fail, as it would without fill_first_three(). */
-static void refuse_stdout(void)
+/* Let each write to stdout fail, as it would without open_standard_fds(). */
+static void make_stdout_unwritable(void)
 {
 	int fd = open("/dev/null", O_RDONLY);
 
@@ -147,7 +146,7 @@ static void refuse_stdout(void)
 	close(fd);
 }
 
-static int refuse_verb(const char *name)
+static int report_unknown_verb(const char *name)
 {
 	struct suggestion s = {.typed = name};
 	char *quoted = cli_printable(name);
@@ -165,19 +164,20 @@ static int refuse_verb(const char *name)
 	return EX_USAGE;
 }
 
+/* Run the subcommand that argv[0] names, and return the exit status. */
 static int run_verb(int argc, char **argv)
 {
 	const struct cli_verb *v = find_verb(argv[0]);
 
 	if (v != NULL && v->prints_results && lacks_stdout)
-		refuse_stdout();
+		make_stdout_unwritable();
 	if (v != NULL)
 		return v->main != NULL ? v->main(argc, argv)
 				       : cli_run_verb(v, argc, argv);
-	return refuse_verb(argv[0]);
+	return report_unknown_verb(argv[0]);
 }
 
-/* ---- Verbs about the program ---- */
+/* ---- help and version ---- */
 
 static int run_help(struct cli *c)
 {
@@ -240,7 +240,7 @@ const struct cli_verb verb_takeover = {.name = "takeover",
 /* Open the first three descriptors if they are closed. Otherwise the program's
  * own files would take their numbers, and messages would be written into
  * them. */
-static void fill_first_three(void)
+static void open_standard_fds(void)
 {
 	int fd;
 
@@ -251,18 +251,19 @@ static void fill_first_three(void)
 		close(fd);
 }
 
-/* Return large blocks to the system as soon as they are freed. By default the C
- * library soon keeps blocks of many megabytes, and then a daemon's keys lie
- * between what its largest batches have left. Log entries, of up to 4 MiB, stay
- * below the threshold: mapping each copy anew takes a third of a large submission. */
-static void return_large_blocks(void)
+/* Return large blocks to the system as soon as they are freed. By default,
+ * glibc raises its mmap threshold over time, and large batches then fragment
+ * the daemon's heap. Log entries, of up to 4 MiB, stay below this threshold,
+ * because mapping each copy would take a third of the time of a large
+ * submission. */
+static void tune_malloc(void)
 {
 	mallopt(M_MMAP_THRESHOLD, 8 << 20);
 	mallopt(M_TRIM_THRESHOLD, 32 << 20);
 }
 
-/* If the answer could not be written completely, fail. */
-static void close_stdout(void)
+/* Exit with an error if any output could not be written. */
+static void flush_stdout_or_fail(void)
 {
 	if (fflush(stdout) == 0 && !ferror(stdout))
 		return;
@@ -283,12 +284,12 @@ int main(int argc, char **argv)
 	char help[] = "help", version[] = "version";
 
 	lacks_stdout = fcntl(STDOUT_FILENO, F_GETFD) < 0;
-	fill_first_three();
-	/* If our parent ignores it, the kernel would reap our children, and
-	 * nobody would learn how they have ended. */
+	open_standard_fds();
+	/* If SIG_IGN was inherited, the kernel would reap our children, and
+	 * their exit statuses would be lost. */
 	signal(SIGCHLD, SIG_DFL);
-	return_large_blocks();
-	atexit(close_stdout);
+	tune_malloc();
+	atexit(flush_stdout_or_fail);
 	no_ring_standing_state = standing_state;
 	if (argc > 0 && strcmp(base_name(argv[0]), "mount.ringfs") == 0)
 		return cli_mount_helper(argc, argv);

@@ -14,7 +14,8 @@
 #include "gossip/image.h"
 #include "ring/backup/backup.h"
 
-#define TAKEN_MAX_US (UINT64_C(1) << 53) /* in the year 2255 */
+/* Latest valid backup time, in the year 2255. */
+#define TAKEN_MAX_US (UINT64_C(1) << 53)
 
 /* ---- Writing ---- */
 
@@ -28,7 +29,7 @@ static void put_key(void *writer, const void *bytes, size_t len)
 	backup_write(writer, BACKUP_KEY, bytes, len);
 }
 
-static void put_row(void *writer, const void *bytes, size_t len)
+static void put_gossip_row(void *writer, const void *bytes, size_t len)
 {
 	backup_write(writer, BACKUP_GOSSIP, bytes, len);
 }
@@ -43,7 +44,7 @@ int backup_dump(struct ring *ring, struct gossip *gossip, int fd)
 	backup_write_begin(&w, fd);
 	backup_write(&w, BACKUP_HEAD, head.base, head.len);
 	free(head.base);
-	int rc = gossip_dump(gossip, put_row, &w);
+	int rc = gossip_dump(gossip, put_gossip_row, &w);
 
 	if (rc == 0)
 		rc = ring_dump(ring, put_meta, put_key, &w);
@@ -58,12 +59,12 @@ struct backup {
 	bool has_head;
 	uint64_t hash;
 	uint64_t taken_us;
-	char version[32]; /* of the program that wrote it; printable */
+	char version[32]; /* the ringfs version that wrote it, sanitized */
 	struct ring_image *ring;
 	struct gossip_image *gossip;
 };
 
-static int get_head(struct backup *b, const void *bytes, size_t len)
+static int parse_head_item(struct backup *b, const void *bytes, size_t len)
 {
 	struct bytes_in in = bytes_in_of(bytes, len);
 
@@ -89,7 +90,7 @@ static int on_item(void *data, unsigned type, const void *bytes, size_t len)
 	b->hash = XXH3_64bits_withSeed(bytes, len, b->hash);
 	switch (type) {
 	case BACKUP_HEAD:
-		return get_head(b, bytes, len);
+		return parse_head_item(b, bytes, len);
 	case BACKUP_META:
 		return ring_image_meta(b->ring, bytes, len);
 	case BACKUP_KEY:
@@ -101,8 +102,9 @@ static int on_item(void *data, unsigned type, const void *bytes, size_t len)
 	}
 }
 
-/* As backup_feed(); -ENODATA: the file ends too early. */
-static int read_all(int fd, struct backup_reader *r)
+/* Feed the whole file to r. Returns as backup_feed(), an error of read(2), or
+ * -ENODATA if the file is truncated. */
+static int feed_file(int fd, struct backup_reader *r)
 {
 	char bytes[64 << 10];
 	ssize_t n;
@@ -117,8 +119,9 @@ static int read_all(int fd, struct backup_reader *r)
 	return rc == 0 && !r->is_complete ? -ENODATA : rc;
 }
 
-static int refuse(const struct backup *b, const struct backup_reader *r,
-		  const char *path, int rc, char *errmsg)
+static int explain_read_error(const struct backup *b,
+			      const struct backup_reader *r, const char *path,
+			      int rc, char *errmsg)
 {
 	char *why;
 
@@ -164,13 +167,13 @@ int backup_read(const char *path, struct backup **out,
 	b->ring = ring_image_create();
 	b->gossip = gossip_image_create();
 	if (fd >= 0) {
-		rc = read_all(fd, &r);
+		rc = feed_file(fd, &r);
 		close(fd);
 	}
 	if (rc == 0)
 		rc = ring_image_end(b->ring);
 	if (rc != 0) {
-		rc = refuse(b, &r, path, rc, errmsg);
+		rc = explain_read_error(b, &r, path, rc, errmsg);
 		backup_destroy(b);
 		b = NULL;
 	}

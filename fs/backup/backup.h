@@ -13,7 +13,7 @@ struct gossip;
  * an error of write(2). */
 int backup_dump(struct ring *ring, struct gossip *gossip, int fd);
 
-/* A backup in memory, checked. */
+/* A backup that has been read into memory and validated. */
 struct backup;
 
 /* Read the whole file at path; "-" is standard input. 0; otherwise errmsg is
@@ -24,8 +24,9 @@ int backup_read(const char *path, struct backup **out,
 void backup_destroy(struct backup *b); /* accepts NULL */
 
 struct backup_contents {
-	uint64_t taken_us;   /* wall clock */
-	const char *version; /* of its writer; borrowed from the backup */
+	uint64_t taken_us; /* wall clock */
+	/* The ringfs version that wrote the backup; borrowed from it. */
+	const char *version;
 	struct ring_census ring;
 };
 
@@ -38,9 +39,10 @@ uint64_t backup_hash(const struct backup *b);
 int backup_check(const struct backup *b, const struct ring_settings *asked,
 		 char errmsg[RING_ERRMSG_SIZE]);
 
-/* Write the log, the store and gossip's records of the first node of a new
- * cluster. The times in where are ignored. Call this once. 0; else errmsg is
- * filled, and a part may have been written: -ENOSPC, -EIO, ... */
+/* Create the Raft log, the store and the gossip records for the first node of a
+ * new cluster. The times in `where` are ignored. Call this only once. Returns
+ * 0, or a negative errno with errmsg set; some files may then have been
+ * written. */
 int backup_restore(struct backup *b, const struct ring_founding *where,
 		   char errmsg[RING_ERRMSG_SIZE]);
 

@@ -9,41 +9,42 @@
 #include "gossip/base/util.h"
 
 #define MAGIC_BYTES  14
-#define START_BYTES  (MAGIC_BYTES + 2)
+#define HEADER_BYTES (MAGIC_BYTES + 2)
 #define LENGTH_BYTES 8
 #define SUM_BYTES    8
-#define BLOCK_USUAL  (256u << 10) /* a block ends with the item that passes it */
+/* A block is written as soon as it reaches this size. */
+#define BLOCK_TARGET (256u << 10)
 #define ITEM_MAX     (1u << 30)
-#define BLOCK_MAX    (BLOCK_USUAL + 5 + ITEM_MAX)
+#define BLOCK_MAX    (BLOCK_TARGET + 5 + ITEM_MAX)
 
 /* The magic, and version 1. */
-static const char start[START_BYTES] = "ringfs backup\n\1";
+static const char file_header[HEADER_BYTES] = "ringfs backup\n\1";
 
 /* ---- Writing ---- */
 
-static void put(struct backup_writer *w, const void *bytes, size_t len)
+static void write_bytes(struct backup_writer *w, const void *bytes, size_t len)
 {
 	if (w->rc == 0)
 		w->rc = write_all(w->fd, bytes, len);
 }
 
-static void put_block(struct backup_writer *w)
+static void flush_block(struct backup_writer *w)
 {
 	uint32_t len = htole32((uint32_t)w->items.len);
 	uint32_t length[2] = {len, ~len};
 
 	w->sum = XXH3_64bits_withSeed(w->items.base, w->items.len, w->sum);
 	buf_u64(&w->items, w->sum);
-	put(w, length, sizeof(length));
-	put(w, w->items.base, w->items.len);
+	write_bytes(w, length, sizeof(length));
+	write_bytes(w, w->items.base, w->items.len);
 	w->items.len = 0;
 }
 
 void backup_write_begin(struct backup_writer *w, int fd)
 {
-	*w = (struct backup_writer){.fd = fd,
-				    .sum = XXH3_64bits(start, sizeof(start))};
-	put(w, start, sizeof(start));
+	*w = (struct backup_writer){
+		.fd = fd, .sum = XXH3_64bits(file_header, sizeof(file_header))};
+	write_bytes(w, file_header, sizeof(file_header));
 }
 
 void backup_write(struct backup_writer *w, enum backup_type type,
@@ -55,15 +56,15 @@ void backup_write(struct backup_writer *w, enum backup_type type,
 		return;
 	buf_u8(&w->items, (uint8_t)type);
 	buf_chunk(&w->items, bytes, len);
-	if (w->items.len >= BLOCK_USUAL)
-		put_block(w);
+	if (w->items.len >= BLOCK_TARGET)
+		flush_block(w);
 }
 
 int backup_write_end(struct backup_writer *w)
 {
 	if (w->items.len > 0)
-		put_block(w);
-	put_block(w);
+		flush_block(w);
+	flush_block(w);
 	free(w->items.base);
 	return w->rc;
 }
@@ -78,7 +79,7 @@ static size_t part_bytes(const struct backup_reader *r)
 	uint32_t len = bytes_u32(&in), inverse = bytes_u32(&in);
 
 	if (r->offset == 0)
-		return START_BYTES;
+		return HEADER_BYTES;
 	if (in.bad)
 		return LENGTH_BYTES;
 	if (len != (uint32_t)~inverse || len > BLOCK_MAX)
@@ -86,13 +87,13 @@ static size_t part_bytes(const struct backup_reader *r)
 	return LENGTH_BYTES + (size_t)len + SUM_BYTES;
 }
 
-static int read_start(struct backup_reader *r)
+static int read_header(struct backup_reader *r)
 {
-	if (memcmp(r->part.base, start, MAGIC_BYTES) != 0)
+	if (memcmp(r->part.base, file_header, MAGIC_BYTES) != 0)
 		return -EMEDIUMTYPE;
-	if (memcmp(r->part.base, start, START_BYTES) != 0)
+	if (memcmp(r->part.base, file_header, HEADER_BYTES) != 0)
 		return -EPROTONOSUPPORT;
-	r->sum = XXH3_64bits(start, sizeof(start));
+	r->sum = XXH3_64bits(file_header, sizeof(file_header));
 	return 0;
 }
 
@@ -134,7 +135,7 @@ int backup_feed(struct backup_reader *r, const void *bytes, size_t len)
 			return -EUCLEAN;
 		if (r->part.len < part_bytes(r))
 			continue;
-		int rc = r->offset == 0 ? read_start(r) : read_block(r);
+		int rc = r->offset == 0 ? read_header(r) : read_block(r);
 
 		if (rc != 0)
 			return rc;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The file of a backup: a stream of items in checked blocks. It is written and
- * read from beginning to end, so it may be a pipe. Integers are little-endian.
+/* The backup file format: a stream of items in checksummed blocks. It is
+ * written and read sequentially, so the file may be a pipe. Integers are
+ * little-endian.
  *
  *   file   magic "ringfs backup\n" | version u16 = 1 | blocks | the last block
  *   block  len u32 | ~len u32 | len bytes of whole items | sum u64
@@ -28,8 +29,9 @@ enum backup_type {
 	/* The first item: taken_us u64 | the program's version, a chunk. Later
 	 * releases may add fields. */
 	BACKUP_HEAD = 1,
-	BACKUP_META,   /* the machine without its keys: ring/machine/rows.c */
-	BACKUP_KEY,    /* the record of a key: the same */
+	/* The state machine without its keys (ring/machine/rows.c). */
+	BACKUP_META,
+	BACKUP_KEY,    /* one key's record (ring/machine/rows.c) */
 	BACKUP_GOSSIP, /* a row of values or events: gossip/image.c */
 	BACKUP_OPTIONAL = 128,
 };
@@ -50,12 +52,12 @@ int backup_write_end(struct backup_writer *w);
 
 /* Parses a file that arrives in chunks of any size. Initialize with zeros. */
 struct backup_reader {
-	/* Called for each item of a block whose sum is right. bytes are borrowed
-	 * for the call. An error ends the reading. May be NULL. */
+	/* Called for each item of a block with a valid checksum. bytes is
+	 * borrowed for the call. An error stops the parsing. May be NULL. */
 	int (*on_item)(void *data, unsigned type, const void *bytes,
 		       size_t len);
 	void *data;
-	uint64_t offset; /* of the part that is being collected */
+	uint64_t offset; /* file offset of the current header or block */
 	bool is_complete;
 
 	/* Private. */

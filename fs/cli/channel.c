@@ -15,7 +15,7 @@
 #define PIECE_BYTES (32 << 10)
 #define WAKE_SIGNAL SIGRTMIN
 
-static void *read_records(void *data)
+static void *reader_thread_main(void *data)
 {
 	struct channel *s = data;
 	char piece[PIECE_BYTES];
@@ -53,7 +53,7 @@ static int start_reader(struct channel *s)
 	sigfillset(&others);
 	sigdelset(&others, WAKE_SIGNAL);
 	pthread_sigmask(SIG_SETMASK, &others, &was);
-	int rc = pthread_create(&s->reader, NULL, read_records, s);
+	int rc = pthread_create(&s->reader, NULL, reader_thread_main, s);
 
 	pthread_sigmask(SIG_SETMASK, &was, NULL);
 	if (rc == 0) {
@@ -65,7 +65,8 @@ static int start_reader(struct channel *s)
 	return -rc;
 }
 
-/* A signal may come just before the read, so it is repeated. */
+/* Interrupt the thread's read(2) with a signal. Repeat the signal, because it
+ * may arrive just before the read begins. */
 static void stop_reader(struct channel *s)
 {
 	s->error = -ECANCELED;
@@ -103,7 +104,8 @@ void channel_close(struct channel *s)
 	*s = CHANNEL_CLOSED;
 }
 
-/* The kernel would split a long write in the middle of a record. */
+/* Write whole records in small groups, because the kernel would split a long
+ * write in the middle of a record. */
 int channel_send(const struct channel *s, struct text *records)
 {
 	struct span rest = {records->base, records->len};

@@ -14,7 +14,7 @@
 
 #include "fs/ctl/record.h"
 
-/* It must not move while it is open. */
+/* Do not move an open channel: its thread has a pointer to it. */
 struct channel {
 	int fd;	  /* -1: closed */
 	int news; /* for poll(2): readable when there are records */
@@ -35,7 +35,8 @@ void channel_close(struct channel *s);
  * last error. */
 int channel_send(const struct channel *s, struct text *records);
 
-/* Call on_record, which must not close s, for each record that has come. */
+/* Call on_record for each record received so far, without blocking. on_record
+ * must not close s. */
 int channel_receive(struct channel *s,
 		    void (*on_record)(void *data, const struct record *r),
 		    void *data);

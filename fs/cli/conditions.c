@@ -7,21 +7,22 @@
 #include "fs/status/health.h"
 #include "gossip/base/util.h"
 
-/* ---- The facts of an older daemon ---- */
+/* ---- Deriving conditions from an older daemon's status ---- */
 
-static bool has_word(const json_t *object, const char *name, const char *word)
+static bool field_equals(const json_t *object, const char *name,
+			 const char *word)
 {
 	return strcmp(nodes_word(object, name), word) == 0;
 }
 
-static struct health_member member_of(const json_t *node)
+static struct health_member parse_member(const json_t *node)
 {
 	return (struct health_member){
 		.word = nodes_state(node),
-		.is_client = has_word(node, "role", "client"),
+		.is_client = field_equals(node, "role", "client"),
 		.is_stalled = json_object_get(node, "stalled") != NULL,
 		.is_flapping = json_is_true(json_object_get(node, "flapping")),
-		.is_disk_full = has_word(node, "disk", "full")};
+		.is_disk_full = field_equals(node, "disk", "full")};
 }
 
 /* Daemons before 1.4.0 do not report how many failures they tolerate. */
@@ -40,13 +41,14 @@ static void read_numbers(const json_t *document, struct health *h)
 	h->n_once_failed = (uint64_t)nodes_number(document, "once_failed");
 }
 
-static void read_lists(const json_t *document, struct health *h)
+static void read_nodes_and_queues(const json_t *document, struct health *h)
 {
 	const json_t *item = NULL;
 	size_t i = 0;
 
 	json_array_foreach(json_object_get(document, "nodes"), i, item)
-		health_add_member(h, nodes_word(item, "name"), member_of(item));
+		health_add_member(h, nodes_word(item, "name"),
+				  parse_member(item));
 	json_array_foreach(json_object_get(document, "queues"), i, item)
 	{
 		if (nodes_number(item, "parked") > 0)
@@ -62,13 +64,14 @@ static bool has_overdue_job(const json_t *document)
 	json_array_foreach(json_object_get(document, "cron"), i, job)
 	{
 		if (nodes_number(job, "missed") > 0 ||
-		    has_word(job, "state", "hangs"))
+		    field_equals(job, "state", "hangs"))
 			return true;
 	}
 	return false;
 }
 
-static bool passes_test(const struct health *h, const struct health_row *row)
+static bool condition_holds(const struct health *h,
+			    const struct health_row *row)
 {
 	struct text details = {0};
 	bool passes = row->test != NULL && row->test(h, &details);
@@ -77,17 +80,19 @@ static bool passes_test(const struct health *h, const struct health_row *row)
 	return passes;
 }
 
-/* A field such as voter_reason has the sentences of several conditions. It goes
- * to the first one whose test passes, or else to the one that has no test. */
-static size_t owner_of_field(const json_t *document, const struct health *h,
-			     const char *field, size_t untested)
+/* Several conditions share a status field such as voter_reason. Return the one
+ * to which its text belongs: the first whose test is true, or else `untested`,
+ * which has no test. */
+static size_t condition_for_field(const json_t *document,
+				  const struct health *h, const char *field,
+				  size_t untested)
 {
 	if (untested == HEALTH_CRON_OVERDUE && has_overdue_job(document))
 		return untested;
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
 		if (health_rows[i].field != NULL &&
 		    strcmp(health_rows[i].field, field) == 0 &&
-		    passes_test(h, &health_rows[i]))
+		    condition_holds(h, &health_rows[i]))
 			return i;
 	return untested;
 }
@@ -99,13 +104,13 @@ static void read_reasons(const json_t *document, struct health *h)
 
 		if (row->field != NULL && row->test == NULL &&
 		    json_object_get(document, row->field) != NULL)
-			text_puts(&h->reasons[owner_of_field(document, h,
-							     row->field, i)],
+			text_puts(&h->reasons[condition_for_field(
+					  document, h, row->field, i)],
 				  nodes_word(document, row->field));
 	}
 }
 
-static json_t *list_active(const struct health *h)
+static json_t *active_conditions_json(const struct health *h)
 {
 	json_t *list = mem_check(json_array());
 
@@ -139,10 +144,10 @@ void conditions_derive(json_t *document)
 			!json_is_true(json_object_get(document, "disk_low"))};
 
 	read_numbers(document, &h);
-	read_lists(document, &h);
+	read_nodes_and_queues(document, &h);
 	read_reasons(document, &h);
 	health_evaluate(&h);
-	json_object_set_new(document, "conditions", list_active(&h));
+	json_object_set_new(document, "conditions", active_conditions_json(&h));
 	json_object_set_new(document, "word",
 			    json_string(nodes_has_given_up(document)
 						? "down"

@@ -11,9 +11,9 @@ struct text;
  * conditions, or is still starting. */
 void conditions_derive(json_t *document);
 
-/* For an array of conditions: add their names, separated by commas; or their
- * details, each after a semicolon. */
+/* Append the names of an array of conditions, separated by commas. */
 void conditions_put_names(const json_t *conditions, struct text *out);
+/* Append their details, each preceded by a semicolon. */
 void conditions_put_details(const json_t *conditions, struct text *out);
 
 #endif

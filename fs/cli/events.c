@@ -11,22 +11,22 @@
 #include "gossip/base/util.h"
 #include "ring/queues.h"
 
-static const char *take_field(char **line)
+static const char *next_field(char **line)
 {
 	const char *field = strsep(line, "\t");
 
 	return field != NULL ? field : "";
 }
 
-static void parse(char *line, struct event *out)
+static void parse_event(char *line, struct event *out)
 {
-	out->attempt = (unsigned)strtoul(take_field(&line), NULL, 10);
-	out->node = take_field(&line);
-	out->began = strtod(take_field(&line), NULL);
-	out->ended = strtod(take_field(&line), NULL);
-	out->outcome = take_field(&line);
-	out->status = (int)strtol(take_field(&line), NULL, 10);
-	out->why = take_field(&line);
+	out->attempt = (unsigned)strtoul(next_field(&line), NULL, 10);
+	out->node = next_field(&line);
+	out->began = strtod(next_field(&line), NULL);
+	out->ended = strtod(next_field(&line), NULL);
+	out->outcome = next_field(&line);
+	out->status = (int)strtol(next_field(&line), NULL, 10);
+	out->why = next_field(&line);
 }
 
 int events_read(int dir_fd, const char *path, struct events *out)
@@ -36,7 +36,7 @@ int events_read(int dir_fd, const char *path, struct events *out)
 	char *rest = rc == 0 ? out->text.base : NULL;
 
 	while (rest != NULL && rest[0] != '\0' && out->n < EVENTS_MAX)
-		parse(strsep(&rest, "\n"), &out->all[out->n++]);
+		parse_event(strsep(&rest, "\n"), &out->all[out->n++]);
 	return rc == -ENODATA ? 0 : rc;
 }
 
@@ -50,7 +50,8 @@ bool event_is(const struct event *e, const char *outcome)
 	return strcmp(e->outcome, outcome) == 0;
 }
 
-/* Convert the events that the ring stores, and return their number. */
+/* Convert the events whose outcome is an enum ring_outcome, and skip the
+ * others. Returns the number converted. */
 static size_t to_history(const struct events *events,
 			 struct ring_attempt out[EVENTS_MAX])
 {
@@ -68,7 +69,8 @@ static size_t to_history(const struct events *events,
 	return n;
 }
 
-static int judge_here(int dir_fd, const char *path, struct ring_verdict *out)
+static int derive_verdict(int dir_fd, const char *path,
+			  struct ring_verdict *out)
 {
 	struct ring_attempt history[EVENTS_MAX];
 	struct text state = {0}, error = {0};
@@ -99,7 +101,7 @@ int events_read_verdict(int dir_fd, const char *path, struct ring_verdict *out)
 
 	*out = (struct ring_verdict){0};
 	if (rc == -ENODATA) {
-		rc = judge_here(dir_fd, path, out);
+		rc = derive_verdict(dir_fd, path, out);
 	} else if (rc == 0) {
 		out->result = ring_result_parse(result.base, result.len);
 		if (out->result != RING_RESULT_SUCCEEDED)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The history of a key, as its attribute user.ring.history has it, and the verdict
- * on it (ring/result.h). */
+/* Reads a key's history from the attribute user.ring.history, and its verdict:
+ * the result and its cause (ring/result.h). */
 #ifndef FS_CLI_EVENTS_H
 #define FS_CLI_EVENTS_H
 
@@ -17,18 +17,18 @@ struct event {
 	unsigned attempt; /* 0: the event is not an attempt */
 	const char *node, *outcome, *why;
 	double began, ended; /* seconds since 1970; ended is 0 while it runs */
-	int status;	     /* exit status; below 0 a signal; 0: not known */
+	int status;	     /* exit status, negated signal, or 0 if unknown */
 };
 
 struct events {
 	struct event all[EVENTS_MAX]; /* the oldest first */
 	size_t n;
-	struct text text; /* the memory of the strings */
+	struct text text; /* the buffer that the strings point into */
 };
 
-/* Read the history of the key at path, below dir_fd. A daemon that keeps none
- * gives no events. 0 or a negative errno; events_finish() releases out in any
- * case. */
+/* Read the history of the key at path, relative to dir_fd. It is empty if the
+ * daemon keeps no history. Returns 0 or a negative errno. Call events_finish()
+ * in either case. */
 int events_read(int dir_fd, const char *path, struct events *out);
 void events_finish(struct events *events);
 
@@ -38,8 +38,9 @@ bool event_is(const struct event *e, const char *outcome);
  * report one, the ring's rules are applied here. 0 or a negative errno. */
 int events_read_verdict(int dir_fd, const char *path, struct ring_verdict *out);
 
-/* Get the cause of an unfinished key from its reported name, of len bytes. If there
- * is none, as with an older daemon, the key's error decides. */
+/* Parse the name of a cause, of len bytes, as reported for an unfinished key.
+ * If there is none, as with an older daemon, derive the cause from the key's
+ * error text. */
 enum ring_cause events_cause(const char *name, size_t len, const char *error);
 
 /* Append the start time of e in UTC, or its duration, such as 1.25s. */

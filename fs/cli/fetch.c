@@ -40,15 +40,17 @@ void fetch_finish(struct fetch *f)
 	text_finish(&f->bytes);
 }
 
-/* Send n queries. answers is valid until the next call. */
-static int exchange(int fd, const struct buf *message, size_t n,
-		    struct bytes_in *answers)
+/* Send a message with n queries, and read the answers. They are valid until the
+ * next call. */
+static int send_queries(int fd, const struct buf *message, size_t n,
+			struct bytes_in *answers)
 {
 	static char room[OUTPUT_READ_BYTES];
 
 	if (write(fd, message->base, message->len) < 0)
 		return -errno;
-	/* The kernel pins each page of the buffer. */
+	/* Read no more than needed, because the kernel pins each page of the
+	 * buffer. */
 	ssize_t len = read(fd, room, least(n * ANSWER_BYTES + 1, sizeof(room)));
 
 	if (len < 0)
@@ -57,7 +59,7 @@ static int exchange(int fd, const struct buf *message, size_t n,
 	return 0;
 }
 
-static int take_answer(struct fetch *f, struct bytes_in *answers)
+static int apply_answer(struct fetch *f, struct bytes_in *answers)
 {
 	struct output_answer a;
 
@@ -75,7 +77,7 @@ static int take_answer(struct fetch *f, struct bytes_in *answers)
 }
 
 /* Add queries for the pieces of f after the next one, and return their number. */
-static size_t put_ahead(const struct fetch *f, struct buf *message)
+static size_t put_readahead_queries(const struct fetch *f, struct buf *message)
 {
 	struct output_query q = f->cursor.query;
 	size_t n = 0;
@@ -98,18 +100,18 @@ int fetch_next(int fd, struct fetch *const *all, size_t n)
 	buf_u8(&message, OUTPUT_QUERY);
 	for (size_t i = 0; i < n; i++)
 		output_put_query(&message, &all[i]->cursor.query);
-	size_t n_ahead = n == 1 ? put_ahead(all[0], &message) : 0;
+	size_t n_ahead = n == 1 ? put_readahead_queries(all[0], &message) : 0;
 	uint64_t at = all[0]->cursor.query.at;
-	int rc = exchange(fd, &message, n + n_ahead, &answers);
+	int rc = send_queries(fd, &message, n + n_ahead, &answers);
 
 	free(message.base);
 	for (size_t i = 0; i < n && rc == 0; i++)
-		rc = take_answer(all[i], &answers);
+		rc = apply_answer(all[i], &answers);
 	for (size_t i = 0; i < n_ahead && rc == 0; i++) {
 		at += OUTPUT_PIECE_BYTES;
 		if (all[0]->cursor.query.at != at) /* a short piece, or a gap */
 			break;
-		rc = take_answer(all[0], &answers);
+		rc = apply_answer(all[0], &answers);
 	}
 	return rc;
 }
@@ -124,7 +126,7 @@ bool fetch_locate(int fd, const struct fetch *f, struct bytes_in *location)
 	q.wants_location = true;
 	buf_u8(&message, OUTPUT_QUERY);
 	output_put_query(&message, &q);
-	int rc = exchange(fd, &message, 1, &answers);
+	int rc = send_queries(fd, &message, 1, &answers);
 
 	free(message.base);
 	if (rc < 0 || !output_get_answer(&answers, &a))

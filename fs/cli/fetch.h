@@ -13,17 +13,17 @@
 /* One stream of one attempt. */
 struct fetch {
 	struct output_cursor cursor;
-	struct text bytes; /* fetched, and not taken yet */
-	uint64_t size;	   /* of the whole stream, so far */
+	struct text bytes; /* fetched, but not yet consumed by the caller */
+	uint64_t size;	   /* current size of the whole stream in bytes */
 	bool lacks_room;   /* the node's disk is too full for output */
 	bool is_pinned, is_too_large; /* see fs/output/pins.h */
 	enum output_pressure pressure;
-	bool has_read_error; /* the node has answered that it cannot read it */
+	bool has_read_error; /* the node could not read its stored output */
 	char node[RING_NAME_MAX + 1];
 };
 
-/* Open the file for these calls in the mount at dir. Returns its descriptor or
- * a negative errno. */
+/* Open OUTPUT_CTL in the mount at dir, for the functions below. Returns a
+ * descriptor or a negative errno. */
 int fetch_open(const char *dir);
 
 /* Prepare to fetch the latest attempt of key, which is a key name rather than

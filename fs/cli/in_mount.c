@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tells a file that is missing in a ring from a ring that was unmounted. */
+/* Distinguishes two causes of ENOENT: the file is missing, or ringfs was
+ * unmounted. */
 #include "fs/cli/cli.h"
 
 #include <errno.h>
@@ -34,7 +35,7 @@ static bool is_in_ring(int fd)
 	return query.is_ring;
 }
 
-/* The nearest directory above path that exists shows where the path leads. */
+/* Check whether the nearest existing ancestor of path is on a ringfs mount. */
 int cli_mount_error(const char *path, int rc)
 {
 	if (rc != -ENOENT)

@@ -15,7 +15,7 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-/* Takes name. */
+/* Takes ownership of name. */
 static void add_name(struct names *l, char *name)
 {
 	l->names = xgrown(l->names, l->n + 1, &l->cap, sizeof(*l->names));
@@ -23,9 +23,11 @@ static void add_name(struct names *l, char *name)
 	l->names[l->n] = NULL;
 }
 
-/* what is "line" or "name". */
-static void add_listed(struct names *l, const char *verb, struct span name,
-		       const char *what, unsigned number)
+/* Add a name from stdin, or exit if it is invalid. `what` ("line" or "name")
+ * and `number` give its position for the error message. */
+static void add_checked_name(struct names *l, const char *verb,
+			     struct span name, const char *what,
+			     unsigned number)
 {
 	add_name(l, span_copy(name));
 	const char *flaw = item_flaw(l->names[l->n - 1]);
@@ -36,7 +38,8 @@ static void add_listed(struct names *l, const char *verb, struct span name,
 			  flaw);
 }
 
-/* One stray NUL makes a list of lines look like a list of exact names. */
+/* Return whether a NUL-separated name looks like lines of text. A single stray
+ * NUL makes a whole text file count as NUL-separated. */
 static bool looks_like_lines(const char *name)
 {
 	size_t len = strlen(name);
@@ -51,7 +54,8 @@ bool names_is_line_end(struct span rest)
 	return span_take(&rest, "\n") && rest.len == 0;
 }
 
-static void add_exact(struct names *l, const char *verb, struct span list)
+static void add_nul_separated(struct names *l, const char *verb,
+			      struct span list)
 {
 	unsigned doubted = 0;
 
@@ -60,7 +64,7 @@ static void add_exact(struct names *l, const char *verb, struct span list)
 
 		if (names_is_line_end(list))
 			break;
-		add_listed(l, verb, name, "name", number);
+		add_checked_name(l, verb, name, "name", number);
 		if (doubted == 0 && looks_like_lines(l->names[l->n - 1]))
 			doubted = number;
 		list = span_after(list, least(name.len + 1, list.len));
@@ -80,7 +84,7 @@ const char *names_doubt(struct span name)
 	return json_is_utf8(name.at, name.len) ? NULL : "is not UTF-8";
 }
 
-static void keep_raw(struct names *l, struct span raw)
+static void save_raw_line(struct names *l, struct span raw)
 {
 	l->raws = xgrown(l->raws, l->n_raws, &l->raws_cap, sizeof(*l->raws));
 	l->raws[l->n_raws++] = (struct names_raw){l->n - 1, span_copy(raw)};
@@ -101,9 +105,9 @@ static void add_lines(struct names *l, const char *verb, struct span list)
 				  "standard input, line %u %s; for such names, "
 				  "end each with a NUL",
 				  f.number, flaw);
-		add_listed(l, verb, f.line, "line", f.number);
+		add_checked_name(l, verb, f.line, "line", f.number);
 		if (f.raw.len != f.line.len)
-			keep_raw(l, f.raw);
+			save_raw_line(l, f.raw);
 		if (doubt == NULL) {
 			doubt = names_doubt(f.line);
 			doubted_line = f.number;
@@ -131,7 +135,7 @@ static void add_stdin(struct names *l, const char *verb)
 		exit(EX_OSERR);
 	}
 	if (memchr(all.base, '\0', all.len) != NULL)
-		add_exact(l, verb, (struct span){all.base, all.len});
+		add_nul_separated(l, verb, (struct span){all.base, all.len});
 	else
 		add_lines(l, verb, (struct span){all.base, all.len});
 	text_finish(&all);

@@ -10,11 +10,11 @@
 #include "gossip/base/textfile.h"
 
 #define NAMES_LIST_MAX	     10000000	  /* lines on stdin */
-#define NAMES_LIST_BYTES_MAX (128u << 20) /* all of them together */
+#define NAMES_LIST_BYTES_MAX (128u << 20) /* total size of stdin */
 
 /* A line that had a carriage return or a byte order mark. */
 struct names_raw {
-	size_t index; /* of the name that it stands for */
+	size_t index; /* index of the cleaned name in `names` */
 	char *line;
 };
 
@@ -27,9 +27,10 @@ struct names {
 	size_t raws_cap;
 };
 
-/* Collect the names of n arguments. If stdin has a NUL, its names end with NULs
- * and are exact; else they are its lines (gossip/base/textfile.h). Exits with
- * 64 unless all are valid, so that nothing is done for a faulty list. */
+/* Collect the names from n arguments. If stdin contains a NUL, it is split at
+ * NULs and the names are used verbatim. Otherwise it is split into lines
+ * (gossip/base/textfile.h). Exits with status 64 if any name is invalid, before
+ * anything is changed. */
 void names_init(struct names *l, const char *verb, char *const *args, size_t n);
 
 /* If a key exists whose name is exactly the raw line, use that name. Otherwise

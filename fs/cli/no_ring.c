@@ -8,8 +8,9 @@
 
 char *(*no_ring_standing_state)(void);
 
-/* On a machine that has a node, `up` would start a second ring, in which jobs run
- * again. So it is mentioned only if the user has a node of `up`, too. */
+/* If this machine already has a node, `ringfs up` would start a second cluster,
+ * in which jobs run again. In that case, mention `up` only if the user already
+ * has a node that it created. */
 void no_ring_say(const char *verb)
 {
 	const char *why = service_why_no_ring();

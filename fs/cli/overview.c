@@ -15,7 +15,7 @@
 struct row {
 	const json_t *object;
 	long long weight;
-	size_t place;
+	size_t position;
 };
 
 static int heaviest_first(const void *x, const void *y)
@@ -24,13 +24,14 @@ static int heaviest_first(const void *x, const void *y)
 
 	if (a->weight != b->weight)
 		return a->weight > b->weight ? -1 : 1;
-	return a->place < b->place ? -1 : 1;
+	return a->position < b->position ? -1 : 1;
 }
 
-/* Get the objects of array as rows; free() releases them. They keep their order,
- * so that they do not jump about, unless there are more than most. */
-static struct row *choose(const json_t *array, size_t most,
-			  long long (*weigh)(const json_t *object))
+/* Return the objects of array as rows, which the caller frees. Sort by weight
+ * only if there are more than `most`, so that rows normally keep their
+ * positions between updates. */
+static struct row *rank_rows(const json_t *array, size_t most,
+			     long long (*weigh)(const json_t *object))
 {
 	size_t n = json_array_size(array);
 	struct row *rows = xcalloc(n + 1, sizeof(*rows));
@@ -45,9 +46,10 @@ static struct row *choose(const json_t *array, size_t most,
 	return rows;
 }
 
-/* Add t, which shows at most most of n rows, and release it. */
-static void put_part(struct cli_table *t, size_t most, size_t n,
-		     struct text *out)
+/* Append the table t to out, and free it. If only `most` of n rows are shown,
+ * add the number omitted. */
+static void put_truncated_table(struct cli_table *t, size_t most, size_t n,
+				struct text *out)
 {
 	cli_table_put(t, out);
 	cli_table_finish(t);
@@ -62,7 +64,7 @@ static const char *const states[] = {"waiting", "delayed", "blocked", "running",
 
 #define N_STATES (sizeof(states) / sizeof(states[0]))
 
-static long long keys_of(const json_t *queue)
+static long long n_unfinished_keys(const json_t *queue)
 {
 	return nodes_number(queue, "keys");
 }
@@ -76,10 +78,11 @@ static void add_progress(struct cli_table *t, const json_t *queue, double rate)
 	struct text cell = {0};
 
 	if (json_object_get(queue, "shards") != NULL) {
-		text_printf(&cell, "%lld of %lld run", running, keys_of(queue));
+		text_printf(&cell, "%lld of %lld run", running,
+			    n_unfinished_keys(queue));
 	} else {
 		text_printf(&cell, "%lld of %lld done", done,
-			    done + keys_of(queue));
+			    done + n_unfinished_keys(queue));
 		if (running > 0)
 			progress_put_left(left, rate, &cell);
 	}
@@ -129,14 +132,14 @@ void overview_put_queues(const json_t *queues, size_t most, struct text *out)
 	struct cli_table t = {.n_columns = 11,
 			      .left = 3U | 1U << 10,
 			      .expendable = {7, 4, 3, 8, 9}};
-	struct row *rows = choose(queues, most, keys_of);
+	struct row *rows = rank_rows(queues, most, n_unfinished_keys);
 	size_t n = json_array_size(queues);
 
 	for (size_t i = 0; i < t.n_columns; i++)
 		cli_table_add(&t, titles[i]);
 	for (size_t i = 0; i < least(n, most); i++)
 		add_queue(&t, rows[i].object);
-	put_part(&t, most, n, out);
+	put_truncated_table(&t, most, n, out);
 	free(rows);
 }
 
@@ -156,7 +159,7 @@ void overview_put_shards(const json_t *queue, size_t most, struct text *out)
 	const json_t *shards = json_object_get(queue, "shards");
 	const json_t *nodes = json_object_get(shards, "nodes");
 	struct cli_table t = {.n_columns = 6, .left = 1U | 1U << 5};
-	struct row *rows = choose(nodes, most, has_reason);
+	struct row *rows = rank_rows(nodes, most, has_reason);
 	size_t n = json_array_size(nodes);
 
 	text_printf(out,
@@ -176,6 +179,6 @@ void overview_put_shards(const json_t *queue, size_t most, struct text *out)
 				nodes_number(rows[i].object, numbers[k]));
 		cli_table_add(&t, nodes_word(rows[i].object, "reason"));
 	}
-	put_part(&t, most, n, out);
+	put_truncated_table(&t, most, n, out);
 	free(rows);
 }

@@ -10,7 +10,8 @@
 #include "fs/cli/nodes.h"
 #include "gossip/base/text.h"
 
-/* A code of a later daemon counts as a refusal, so its sentence is shown. */
+/* Treat any other code, even an unknown one from a newer daemon, as a refusal,
+ * so that its message is shown. */
 static enum reason_kind kind_of_code(const char *code)
 {
 	if (strcmp(code, "serves") == 0)
@@ -20,8 +21,9 @@ static enum reason_kind kind_of_code(const char *code)
 	return REASON_REFUSES;
 }
 
-/* False: the daemon gives no code. */
-static bool read_code(int dir_fd, struct text *text, struct reason *out)
+/* Read the reason from status/json. Returns false if it has no reason_code, or
+ * cannot be read. */
+static bool read_reason_code(int dir_fd, struct text *text, struct reason *out)
 {
 	if (cli_read_file(dir_fd, "status/json", text) < 0)
 		return false;
@@ -44,8 +46,10 @@ static bool read_code(int dir_fd, struct text *text, struct reason *out)
 	return has_code;
 }
 
-/* The daemon of ringfs 1.0.0 has no codes, but its sentences never change. */
-static void read_sentence(int dir_fd, struct text *text, struct reason *out)
+/* A 1.0.0 daemon reports no code, so match its messages, which can no longer
+ * change. */
+static void read_legacy_reason(int dir_fd, struct text *text,
+			       struct reason *out)
 {
 	static const char serves[] = "this node serves";
 
@@ -72,8 +76,8 @@ void reason_read(int dir_fd, struct reason *out)
 	struct text text = {0};
 
 	*out = (struct reason){.kind = REASON_NONE};
-	if (!read_code(dir_fd, &text, out))
-		read_sentence(dir_fd, &text, out);
+	if (!read_reason_code(dir_fd, &text, out))
+		read_legacy_reason(dir_fd, &text, out);
 	text_finish(&text);
 }
 

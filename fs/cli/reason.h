@@ -18,13 +18,13 @@ struct reason {
 	enum reason_kind kind;
 	bool is_disk; /* the shortage is of disk space, not memory */
 	char sentence[RING_ERRMSG_SIZE];
-	char level[RING_ERRMSG_SIZE]; /* who holds the feature level back */
+	char level[RING_ERRMSG_SIZE]; /* why the feature level cannot rise */
 };
 
 /* Is rc a refusal that the node can explain? */
 bool reason_is_needed(int rc);
 
-/* Ask the mount at dir_fd. */
+/* Read the current reason from the mount at dir_fd. */
 void reason_read(int dir_fd, struct reason *out);
 
 /* Return the message in reason that explains the error rc, or NULL. The reason

@@ -16,8 +16,8 @@
 /* The file in that directory has the name of the key. */
 #define ATTEMPT_PATH_FORMAT ATTEMPTS_DIR "/" ATTEMPT_NAME_FORMAT "/%s"
 
-/* A worker that has retaken its key after a restart of the daemon sets this
- * attribute, on the path with the new token, to the first token. */
+/* After a daemon restart, a worker retakes its key with a new token. It then
+ * sets this attribute on the new path, with the original token as the value. */
 #define ATTEMPT_RESUMES "user.ring.resumes"
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "gossip/base/duration.h"
 
-#define WORD_BYTES_MAX 64 /* of a value that is no name */
+#define WORD_BYTES_MAX 64 /* longest flag, priority or time */
 
 #define SHOWN(which, word, listing, flags)                                     \
 	{.name = (word), .id = ATTRIBUTE_##which, .traits = (flags)},
@@ -83,10 +83,11 @@ static int parse_name(struct span text, struct ring_bytes *name, char *why)
 	return 0;
 }
 
-static int parse(enum attribute_kind kind, struct span text, void *value,
-		 char *why)
+static int parse_value(enum attribute_kind kind, struct span text, void *value,
+		       char *why)
 {
-	char s[WORD_BYTES_MAX + 1] = "?"; /* which no kind accepts */
+	/* Stays invalid if text is too long. */
+	char s[WORD_BYTES_MAX + 1] = "?";
 
 	assert(kind != KIND_NONE);
 	if (text.len > 0 && memchr(text.at, '\0', text.len) != NULL)
@@ -110,7 +111,7 @@ static int parse(enum attribute_kind kind, struct span text, void *value,
 int attribute_parse(const struct attribute *a, struct span text,
 		    struct ring_args *args, char why[GOSSIP_ERRMSG_SIZE])
 {
-	int rc = parse(a->kind, text, attribute_in(a, args), why);
+	int rc = parse_value(a->kind, text, attribute_in(a, args), why);
 
 	if (rc == 0)
 		args->sets |= a->sets;

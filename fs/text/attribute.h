@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The attributes of a key: the one table that the daemon and the command share,
- * and the text of the values that users give. Pure. */
+/* The table of key attributes, which the daemon and the subcommands share, and
+ * the parsing and formatting of their values. Does no I/O. */
 #ifndef FS_TEXT_ATTRIBUTE_H
 #define FS_TEXT_ATTRIBUTE_H
 
@@ -9,14 +9,14 @@
 #include "ring/ring.h"
 
 enum attribute_trait {
-	IS_NUMBER = 1,	 /* in the JSON of `show` */
+	IS_NUMBER = 1,	 /* a number in the JSON of `show` */
 	IS_NAME = 2,	 /* a name, which may not be valid UTF-8 */
-	IS_SUMMED = 4,	 /* it has a line in user.ring */
+	IS_SUMMED = 4,	 /* included in the summary attribute user.ring */
 	IS_OPTIONAL = 8, /* ENODATA instead of ENOENT if the key is gone */
-	IS_QUEUED = 16,	 /* it can be given only in a queue */
+	IS_QUEUED = 16,	 /* can be set only for a key in a queue */
 };
 
-/* How a value is written. An empty time or name stands for none. */
+/* The syntax of a value. An empty time or name means that it is unset. */
 enum attribute_kind {
 	KIND_NONE,
 	KIND_FLAG,     /* 0 or 1; its option takes no value */
@@ -128,14 +128,15 @@ const struct attribute *attribute_next_given(const struct attribute *a);
 int attribute_parse(const struct attribute *a, struct span text,
 		    struct ring_args *args, char why[GOSSIP_ERRMSG_SIZE]);
 
-/* Add the value of a in args to out, so that attribute_parse() reads it back. */
+/* Append the value of attribute a in args to out, in the syntax of
+ * attribute_parse(). */
 void attribute_format(const struct attribute *a, const struct ring_args *args,
 		      struct text *out);
 
-/* Return whether a has a value in args, other than its default. */
+/* Return whether attribute a has a non-default value in args. */
 bool attribute_is_set(const struct attribute *a, const struct ring_args *args);
 
-/* Get the member of args that has the value of a. */
+/* Return a pointer to the member of args that stores attribute a. */
 static inline void *attribute_in(const struct attribute *a,
 				 const struct ring_args *args)
 {

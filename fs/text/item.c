@@ -5,7 +5,7 @@
 
 #include "gossip/base/utf8.h"
 
-#define READABLE_BYTES 64 /* of the item's end, in its name */
+#define READABLE_BYTES 64 /* how much of an item's tail appears in its name */
 
 const char *item_flaw(const char *item)
 {
@@ -17,9 +17,9 @@ const char *item_flaw(const char *item)
 	return NULL;
 }
 
-/* Can the character of len bytes at p stand in a name that needs no quotes in a
- * shell? Not isalnum(), which depends on the locale. */
-static bool is_plain(const unsigned char *p, size_t len)
+/* Return whether the UTF-8 character of len bytes at p needs no quoting in a
+ * shell. isalnum() is avoided because it depends on the locale. */
+static bool is_shell_safe(const unsigned char *p, size_t len)
 {
 	if (len != 1)
 		return len > 1 && !utf8_is_control(p);
@@ -27,9 +27,9 @@ static bool is_plain(const unsigned char *p, size_t len)
 	       (*p >= '0' && *p <= '9') || strchr("+,-.:=@_", *p) != NULL;
 }
 
-/* Write the end of item to out, with '_' for each byte that is not plain, and
- * without '.', '-' or '_' in front. Returns the end of what was written. */
-static char *put_readable(const char *item, size_t n, char *out)
+/* Copy the tail of item to out. Replace bytes that are not shell-safe with '_',
+ * and drop any leading '.', '-' and '_'. Returns the end of the output. */
+static char *put_sanitized_tail(const char *item, size_t n, char *out)
 {
 	size_t at = n > READABLE_BYTES ? n - READABLE_BYTES : 0;
 	char *end = out;
@@ -39,7 +39,7 @@ static char *put_readable(const char *item, size_t n, char *out)
 		size_t len = utf8_length(p, n - at);
 		const char *shown = item + at;
 
-		if (!is_plain(p, len)) {
+		if (!is_shell_safe(p, len)) {
 			shown = "_";
 			len = 1;
 		}
@@ -58,7 +58,7 @@ const char *item_name(const char *item, char room[ITEM_NAME_SIZE])
 
 	if (name_is_good(item, n))
 		return item;
-	char *end = put_readable(item, n, room);
+	char *end = put_sanitized_tail(item, n, room);
 
 	*end++ = '~';
 	item_digest(item, n, end);

@@ -17,7 +17,8 @@ void quote_add(struct text *out, const char *bytes, size_t n)
 	for (size_t i = 0; i < n;) {
 		const unsigned char *p = (const unsigned char *)bytes + i;
 		size_t len = utf8_length(p, n - i);
-		/* A terminal for 8-bit text reads a stray byte as C1. */
+		/* An 8-bit terminal treats the bytes 0x80 to 0x9f as C1 control
+		 * characters. */
 		bool is_control = len > 0 ? utf8_is_control(p) : *p < 0xa0;
 
 		for (size_t end = i + (len > 0 ? len : 1); i < end; i++)
@@ -56,9 +57,8 @@ void quote_for_shell(struct text *out, const char *word)
 	text_puts(out, "'");
 }
 
-/* systemd passes the device and inode
- * that it gave us (systemd.exec(5)), and stderr may have been redirected
- * since. */
+/* JOURNAL_STREAM has the device and inode of the journal's stream
+ * (systemd.exec(5)). Compare them, because stderr may have been redirected. */
 bool quote_is_journal(void)
 {
 	const char *stream = getenv("JOURNAL_STREAM");

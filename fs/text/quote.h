@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Names for a terminal. A name may contain any bytes, and some of them would
- * move the cursor or give the terminal commands. */
+/* Escapes names for terminals and shells. A name may contain any bytes,
+ * including terminal control sequences. */
 #ifndef FS_TEXT_QUOTE_H
 #define FS_TEXT_QUOTE_H
 
@@ -17,7 +17,7 @@ void quote_add(struct text *out, const char *bytes, size_t n);
 /* Return a quoted copy of s. free() releases it. */
 char *quote_string(const char *s);
 
-/* Add word to out, so that a shell reads it as one word, and as text. */
+/* Append word to out, quoted so that a shell reads it as one literal word. */
 void quote_for_shell(struct text *out, const char *word);
 
 /* Print "ringfs: VERB: " and the quoted message as one line on stderr. */
@@ -26,8 +26,8 @@ void quote_vsay(const char *verb, const char *format, va_list args)
 void quote_say(const char *verb, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 
-/* Return whether stderr is the journal. There those lines have the priority of
- * an error. */
+/* Return whether stderr is the systemd journal. If so, quote_say() gives its
+ * lines the error priority. */
 bool quote_is_journal(void);
 
 #endif

@@ -9,7 +9,7 @@
 #include "gossip/base/util.h"
 
 #define HOUR_S 3600
-#define SKEW_S 300 /* between the clocks of callers that start together */
+#define SKEW_S 300 /* tolerated clock skew between callers */
 #define WEEK_S (7 * 86400)
 
 static long utc_offset_s(time_t when)
@@ -20,9 +20,10 @@ static long utc_offset_s(time_t when)
 	return tm.tm_gmtoff;
 }
 
-/* Get how far local time is ahead of the least that it has been within a year.
- * tm_isdst does not say how far, and some zones set it in winter. */
-static uint64_t saving_s(time_t now)
+/* Return the daylight saving shift: the current UTC offset minus the lowest one
+ * of the past year. tm_isdst does not give the amount, and some zones set it in
+ * winter. */
+static uint64_t dst_shift_s(time_t now)
 {
 	long offset = utc_offset_s(now), standard = offset;
 
@@ -38,7 +39,7 @@ struct slot slot_of_caller(uint64_t now_s, uint64_t every_s)
 {
 	tzset();
 	if (every_s > HOUR_S)
-		now_s += saving_s((time_t)now_s);
+		now_s += dst_shift_s((time_t)now_s);
 	return slot_at(now_s, every_s);
 }
 
@@ -49,7 +50,7 @@ bool slot_is_used_up(uint64_t now_s, uint64_t every_s, uint64_t created_s)
 		       slot_of_caller(now_s, every_s).begin_s;
 }
 
-static const char *format_of(uint64_t every_s)
+static const char *time_format_for(uint64_t every_s)
 {
 	if (every_s % 60 != 0)
 		return "%Y-%m-%dT%H:%M:%SZ";
@@ -62,7 +63,7 @@ void slot_format(struct slot s, char out[SLOT_TEXT_SIZE])
 	struct tm tm = {0};
 
 	gmtime_r(&begin, &tm);
-	if (strftime(out, SLOT_TEXT_SIZE, format_of(s.every_s), &tm) == 0)
+	if (strftime(out, SLOT_TEXT_SIZE, time_format_for(s.every_s), &tm) == 0)
 		out[0] = '\0';
 }
 
@@ -84,8 +85,8 @@ char *slot_retirement(const char *job, struct slot s)
 	return item;
 }
 
-/* Parse what follows the '@' in a name. A name that was derived from an item
- * goes on with a tilde. */
+/* Parse the START_LENGTH that follows the '@' in a key name. Ignore the
+ * "~DIGEST" that item_name() may have appended. */
 static bool parse_suffix(const char *suffix, struct slot *out)
 {
 	static const struct duration_rule rule = {
@@ -97,7 +98,7 @@ static bool parse_suffix(const char *suffix, struct slot *out)
 
 	if (sscanf(suffix, "%23[^_]_%23[^~]", begin, every) != 2 ||
 	    duration_parse(every, &rule, &every_ms, why) < 0 ||
-	    strptime(begin, format_of(every_ms / SECOND_MS), &tm) == NULL)
+	    strptime(begin, time_format_for(every_ms / SECOND_MS), &tm) == NULL)
 		return false;
 	time_t begin_s = timegm(&tm);
 

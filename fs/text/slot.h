@@ -5,7 +5,8 @@
  *
  *   sync@2027-01-05T03:05Z_5m    report@2027-01-05_1d
  *
- * So the names alone say which slots were missed. Pure, but for the time zone. */
+ * So the names alone show which slots were missed. These functions depend only
+ * on their arguments and the time zone. */
 #ifndef FS_TEXT_SLOT_H
 #define FS_TEXT_SLOT_H
 
@@ -13,7 +14,7 @@
 #include <stdint.h>
 
 #define SLOT_EVERY_MAX_S (366 * 86400)
-#define SLOT_TEXT_SIZE	 24 /* for the beginning, NUL included */
+#define SLOT_TEXT_SIZE	 24 /* buffer size for slot_format() */
 #define SLOT_SUFFIX_MAX	 32 /* bytes that a slot adds to its job's name */
 #define SLOT_RETIRED	 "+end"
 
@@ -32,9 +33,10 @@ static inline struct slot slot_at(uint64_t now_s, uint64_t every_s)
  * previous slot. This shift is compensated for slots longer than an hour. */
 struct slot slot_of_caller(uint64_t now_s, uint64_t every_s);
 
-/* If that is not slot_at(), callers in other time zones use slot_at() at the same
- * moment, and the caller must join them unless an earlier start has used that slot.
- * Return whether a run that was created at created_s is from an earlier start. */
+/* Return whether a run created at created_s belongs to an earlier scheduled
+ * start than the one at now_s. This matters if slot_of_caller() differs from
+ * slot_at(). Callers in other time zones use slot_at() at that moment, and this
+ * caller must share their slot, unless an earlier start has used it. */
 bool slot_is_used_up(uint64_t now_s, uint64_t every_s, uint64_t created_s);
 
 static inline uint64_t slot_end_s(struct slot s)
@@ -42,9 +44,10 @@ static inline uint64_t slot_end_s(struct slot s)
 	return s.begin_s + s.every_s;
 }
 
-/* Return the `retain` time of a run. The run is remembered through its slot, the
- * job's patience and one more slot, so that it shows if that slot is missed.
- * This is also how the patience is recorded, in a form that all releases store. */
+/* Return the `retain` time of a run. patience_s is how long the job may go
+ * without a run before slots count as missed. A run is kept for its slot, that
+ * time and one more slot, so that a miss can be detected. This also records
+ * patience_s, in a field that all releases store. */
 static inline uint64_t slot_retain_s(struct slot s, uint64_t patience_s)
 {
 	return 2 * s.every_s + patience_s;
@@ -62,14 +65,16 @@ static inline struct slot slot_next_due(struct slot s, uint64_t patience_s)
 	return slot_at(slot_end_s(s) + patience_s, s.every_s);
 }
 
-/* Return whether only a caller with a wrong clock can have used s by now_s. The
- * next slot is in regular use: see slot_of_caller(). */
+/* Return whether s is so far after now_s that only a caller with a wrong clock
+ * can have used it. The next slot does not count, because slot_of_caller() may
+ * choose it. */
 static inline bool slot_is_future(struct slot s, uint64_t now_s)
 {
 	return s.begin_s > now_s + s.every_s;
 }
 
-/* Write the beginning of s, as exactly as its length requires. */
+/* Format the start time of s, with the precision that the slot's length
+ * requires. */
 void slot_format(struct slot s, char out[SLOT_TEXT_SIZE]);
 
 /* Make the item of the slot s of job. free() releases it. */

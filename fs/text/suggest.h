@@ -9,7 +9,7 @@
 struct suggestion {
 	const char *typed;
 	const char *best; /* NULL: no name was close enough */
-	size_t n_edits;	  /* between the two */
+	size_t n_edits;	  /* edit distance from typed to best */
 };
 
 /* Make name the best one if it is closer to the typed word than all earlier names.
