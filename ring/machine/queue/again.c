@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: MIT */
-/* Submitting a key that exists. After each such submission a run begins that has
- * its note, or a newer one.
+/* Resubmission of an existing key. Every resubmission is followed by a run that
+ * sees its note, or a newer note.
  *
  *                 the key                the submission
  *   waits    ->   keeps its place        takes effect at once
  *   done, parked  waits again            takes effect at once
- *   busy     ->   goes on                is kept apart; a later one replaces it
+ *   busy     ->   continues              stays pending; a later one replaces it
  *
- * A key is busy while somebody else may write its note: a command, or the
- * producer of its first submission. What is kept apart takes effect in the change
- * that ends this, whichever that is. So nobody sees the key done or parked in
- * between, and the keys that depend on it go on waiting. n_served and n_failed
- * record these ends for whoever waits for one submission.
+ * A key is busy while a command, or the producer of its first submission, may
+ * still write its note. A pending submission takes effect atomically with the
+ * change that ends the busy period. So the key is never visible as done or
+ * parked in between, and its dependents keep waiting. n_served and n_failed
+ * record the outcomes of those runs, for callers that wait for a particular
+ * submission.
  *
- * In an ordered group, a submission that is kept apart reserves its place when it
- * is made, so that keys submitted after it cannot overtake its run. */
+ * In an ordered group, a pending submission reserves its position immediately,
+ * so that keys submitted later cannot overtake it. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -22,14 +23,15 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
-#define DELAYS_MAX 10 /* for which new submissions can put a key off */
+/* Debouncing postpones a key by at most this many times the requested delay. */
+#define DEBOUNCE_FACTOR_MAX 10
 
-static bool is_over(const struct ring_key *key)
+static bool is_done_or_parked(const struct ring_key *key)
 {
 	return key->state == RING_DONE || key->state == RING_PARKED;
 }
 
-static struct ring_again *again_of(struct ring_key *key)
+static struct ring_again *get_or_create_again(struct ring_key *key)
 {
 	if (ring_key_again(key) != NULL)
 		return key->extra->rare->again;
@@ -43,8 +45,9 @@ static struct ring_again *again_of(struct ring_key *key)
 	return a;
 }
 
-/* Get the time of a key that had old_us, and for which at_us is asked. The bound
- * keeps it from being put off, and never makes it start sooner. */
+/* Return the new start time of a key that was due at old_us, and is resubmitted
+ * for at_us. The upper bound stops repeated submissions from postponing the key
+ * forever. That bound is never earlier than old_us. */
 static uint64_t debounce(const struct machine *k, const struct ring_again *a,
 			 uint64_t old_us, uint64_t at_us)
 {
@@ -52,9 +55,9 @@ static uint64_t debounce(const struct machine *k, const struct ring_again *a,
 		at_us = k->wall_us + (at_us - INSTANT_RELATIVE);
 	uint64_t delay_us = at_us - least(at_us, k->wall_us);
 
-	if (delay_us == 0 || delay_us > INSTANT_RELATIVE / DELAYS_MAX)
+	if (delay_us == 0 || delay_us > INSTANT_RELATIVE / DEBOUNCE_FACTOR_MAX)
 		return at_us;
-	uint64_t bound_us = a->since_us + DELAYS_MAX * delay_us;
+	uint64_t bound_us = a->since_us + DEBOUNCE_FACTOR_MAX * delay_us;
 
 	return least(at_us, old_us > bound_us ? old_us : bound_us);
 }
@@ -62,12 +65,12 @@ static uint64_t debounce(const struct machine *k, const struct ring_again *a,
 void again_submit(struct machine *k, struct ring_key *key,
 		  const struct entry_op *op)
 {
-	bool was_apart = ring_key_runs_again(key);
-	struct ring_again *a = again_of(key);
-	uint64_t old_us = was_apart ? a->at_us : key_at_us(key);
+	bool was_pending = ring_key_runs_again(key);
+	struct ring_again *a = get_or_create_again(key);
+	uint64_t old_us = was_pending ? a->at_us : key_at_us(key);
 
 	assert(k->level >= RING_LEVEL_1_2 && !ring_key_is_once(key));
-	if (a->since_us == 0 || is_over(key))
+	if (a->since_us == 0 || is_done_or_parked(key))
 		a->since_us = k->wall_us;
 	if (op->args.at_us != 0)
 		a->at_us = debounce(k, a, old_us, op->args.at_us);
@@ -87,8 +90,9 @@ void again_cancel(struct ring_key *key)
 		key->extra->rare->again->is_cancelled = true;
 }
 
-/* Give key what was kept apart. Returns whether it has to wait differently. */
-static bool take_effect(struct machine *k, struct ring_key *key)
+/* Copy the pending note, priority and start time to key. Returns whether key
+ * must be scheduled again, because of its start time or its dependencies. */
+static bool apply_pending_submission(struct machine *k, struct ring_key *key)
 {
 	struct ring_again *a = key->extra->rare->again;
 	bool is_timed =
@@ -112,7 +116,7 @@ static bool take_effect(struct machine *k, struct ring_key *key)
 	       depend_must_wait(k, key);
 }
 
-static void revive(const struct machine *k, struct ring_key *key)
+static void reset_for_new_run(const struct machine *k, struct ring_key *key)
 {
 	history_add(k, key,
 		    &(struct ending){.outcome = RING_OUTCOME_RESUBMITTED,
@@ -134,7 +138,7 @@ enum again_step again_settle(struct machine *k, struct ring_key *key)
 		return AGAIN_NOTHING;
 	if (key->state == RING_DONE)
 		a->n_served = a->n_noted;
-	else if (a->n_served == a->n_submitted) /* It was retried. */
+	else if (a->n_served == a->n_submitted) /* The done key was retried. */
 		a->n_noted = ++a->n_submitted;
 	if (ring_key_is_running(key) && !ring_key_runs_again(key))
 		a->since_us = 0;
@@ -145,12 +149,12 @@ enum again_step again_settle(struct machine *k, struct ring_key *key)
 		a->n_failed = a->n_noted;
 	bool is_cancelled = a->is_cancelled;
 	uint64_t place = a->place;
-	bool must_wait = take_effect(k, key);
+	bool must_wait = apply_pending_submission(k, key);
 
 	if (is_cancelled)
 		return key->state == RING_PARKED ? AGAIN_STAYS : AGAIN_CANCEL;
-	if (is_over(key)) {
-		revive(k, key);
+	if (is_done_or_parked(key)) {
+		reset_for_new_run(k, key);
 		key->place = place;
 		return AGAIN_ADMIT;
 	}

@@ -28,9 +28,11 @@
 
 #include "gossip/base/util.h"
 
-#define TELL_MAX 4096 /* keys in one entry, but one for each dependency */
+/* Waiters to notify per log entry. Each changed dependency notifies at least
+ * one, even beyond this limit. */
+#define NOTIFY_MAX 4096
 
-/* Get the oldest key that keeps t open, or NULL. */
+/* Return the oldest unfinished key that t covers, or NULL. */
 static struct ring_key *blocker_of(const struct machine *k, struct target t)
 {
 	if (!is_barrier(t)) {
@@ -45,7 +47,8 @@ static struct ring_key *blocker_of(const struct machine *k, struct target t)
 		       : NULL;
 }
 
-static bool is_open(const struct machine *k, struct target t, enum wait wait)
+static bool is_target_open(const struct machine *k, struct target t,
+			   enum wait wait)
 {
 	if (is_barrier(t))
 		return depend_frontiers(queue_at(k, t.queue)).at[wait] <= t.id;
@@ -57,7 +60,8 @@ static bool is_open(const struct machine *k, struct target t, enum wait wait)
 
 /* ---- A key that waits ---- */
 
-/* Get the failure that makes key wait in vain. why is NULL if there is none. */
+/* Return the most severe failure among the dependencies of key. Its `why` is
+ * NULL if none has failed. */
 static struct failure worst_failure(const struct machine *k,
 				    const struct ring_key *key)
 {
@@ -66,7 +70,8 @@ static struct failure worst_failure(const struct machine *k,
 
 	for (uint32_t i = 0; a != NULL && a->is_linked && i < a->n; i++) {
 		const struct dependency *d = a->edges[i].on;
-		const struct failure discard = sweep_discard(k, d->target);
+		const struct failure discard =
+			sweep_pending_discard(k, d->target);
 
 		if (discard.why != NULL && !has_failed(d, WAIT_RETRY))
 			return discard;
@@ -90,10 +95,11 @@ const char *depend_failure(const struct machine *k, const struct ring_key *key,
 	return f.why;
 }
 
-/* Below level 6, a failure is stored only as a text that ends with
- * ": QUEUE/ITEM". Its item is public only if that queue is known to be. */
-static void hide_by_text(const struct machine *k, const char *why,
-			 char out[RING_ERROR_MAX + 1])
+/* Below feature level 6, a failure is stored only as a message that ends with
+ * ": QUEUE/ITEM". If that queue is private or no longer exists, write the
+ * message to out without ITEM. Otherwise leave out unchanged. */
+static void redact_legacy_failure(const struct machine *k, const char *why,
+				  char out[RING_ERROR_MAX + 1])
 {
 	const char *colon = strstr(why, ": ");
 	const char *queue = colon != NULL ? colon + strlen(": ") : why;
@@ -117,7 +123,7 @@ void depend_explain(const struct machine *k, const struct ring_key *key,
 	    ring_queue_is_private(&queue_of(k, key)->pub))
 		return;
 	if (f.n_public == 0)
-		hide_by_text(k, f.why, out);
+		redact_legacy_failure(k, f.why, out);
 	else if (f.n_public < f.len)
 		(void)snprintf(out, RING_ERROR_MAX + 1, "%.*s(private)",
 			       f.n_public, f.why);
@@ -135,7 +141,8 @@ static struct ring_key *first_blocker(const struct machine *k,
 	return blocker;
 }
 
-static bool waits_in_vain(const struct machine *k, const struct ring_key *key)
+static bool has_failed_dependency(const struct machine *k,
+				  const struct ring_key *key)
 {
 	enum loss loss;
 
@@ -144,7 +151,7 @@ static bool waits_in_vain(const struct machine *k, const struct ring_key *key)
 
 bool depend_must_wait(const struct machine *k, const struct ring_key *key)
 {
-	return waits_in_vain(k, key) || first_blocker(k, key) != NULL;
+	return has_failed_dependency(k, key) || first_blocker(k, key) != NULL;
 }
 
 bool depend_is_decided(const struct machine *k, const struct ring_key *key)
@@ -154,8 +161,8 @@ bool depend_is_decided(const struct machine *k, const struct ring_key *key)
 	for (uint32_t i = 0; a != NULL && i < a->n; i++)
 		if (a->edges[i].on->is_open[a->wait] ||
 		    (k->sweeps != NULL &&
-		     is_open(k, a->edges[i].target, a->wait)))
-			return waits_in_vain(k, key);
+		     is_target_open(k, a->edges[i].target, a->wait)))
+			return has_failed_dependency(k, key);
 	return true;
 }
 
@@ -171,7 +178,8 @@ void depend_unlink(struct machine *k, struct ring_key *key)
 	a->n_open = a->n_failed = 0;
 }
 
-static struct dependency *find_or_create(struct machine *k, struct target t)
+static struct dependency *find_or_create_dependency(struct machine *k,
+						    struct target t)
 {
 	struct dependency *d = dependency_find(k, t);
 
@@ -181,7 +189,7 @@ static struct dependency *find_or_create(struct machine *k, struct target t)
 	for (enum wait wait = 0; wait < N_WAITS; wait++)
 		d->is_open[wait] =
 			is_barrier(t) ? sweep_frontier(k, t.queue, wait) <= t.id
-				      : is_open(k, t, wait);
+				      : is_target_open(k, t, wait);
 	return d;
 }
 
@@ -199,7 +207,7 @@ void depend_link(struct machine *k, struct ring_key *key)
 		return;
 	for (struct edge *e = a->edges; e < a->edges + a->n; e++) {
 		e->key = key;
-		e->on = find_or_create(k, e->target);
+		e->on = find_or_create_dependency(k, e->target);
 		waiters_add(k, e, wait);
 	}
 	a->is_linked = true;
@@ -228,14 +236,14 @@ void depend_on_met(struct machine *k, struct ring_key *key)
 /* Resolve "K", "Q/K" or "Q/" for waiter, a key in the queue own. waiter is NULL
  * if the key is about to be created. A barrier excludes newer keys of the
  * waiter's own queue, and keys that arrived during its submission. */
-static int resolve(const struct machine *k, const struct queue *own,
-		   const struct ring_key *waiter, const char *text,
-		   struct target *out)
+static int resolve_target(const struct machine *k, const struct queue *own,
+			  const struct ring_key *waiter, const char *text,
+			  struct target *out)
 {
 	const char *slash = strchr(text, '/');
 	const char *name = slash != NULL ? slash + 1 : text;
 	const struct queue *q = own;
-	uint64_t life = waiter != NULL ? waiter->id : k->token + 1;
+	uint64_t waiter_id = waiter != NULL ? waiter->id : k->token + 1;
 	bool allows_newer = k->level >= RING_LEVEL_1_3;
 
 	if (slash != NULL)
@@ -246,12 +254,12 @@ static int resolve(const struct machine *k, const struct queue *own,
 		return -ESRCH;
 	if (name[0] == '\0') {
 		*out = (struct target){.queue = q->pub.id,
-				       .id = least(q->newest, life - 1)};
+				       .id = least(q->newest, waiter_id - 1)};
 		if (slash == NULL || q == &k->top)
 			return -EINVAL;
 		bool is_complete = waiter != NULL && !waiter->submitting;
 
-		if (!is_complete || q == own || q->newest <= life)
+		if (!is_complete || q == own || q->newest <= waiter_id)
 			return 0;
 		out->id = q->newest;
 		return allows_newer ? 0 : -ELOOP;
@@ -263,7 +271,7 @@ static int resolve(const struct machine *k, const struct queue *own,
 	    (k->level >= RING_LEVEL_1_2 && ring_key_is_closed(key)))
 		return -ESRCH;
 	*out = (struct target){.id = key->id};
-	return key->id < life || allows_newer ? 0 : -ELOOP;
+	return key->id < waiter_id || allows_newer ? 0 : -ELOOP;
 }
 
 int depend_parse(struct machine *k, const struct queue *q,
@@ -284,7 +292,7 @@ int depend_parse(struct machine *k, const struct queue *q,
 	const char *at = text.base;
 
 	for (size_t i = 0; rc == 0 && i < n; i++, at += strlen(at) + 1)
-		rc = resolve(k, q, key, at, &a->edges[i].target);
+		rc = resolve_target(k, q, key, at, &a->edges[i].target);
 	if (rc == 0 && key != NULL && graph_has_cycle(k, key, a))
 		rc = -ELOOP;
 	if (rc != 0)
@@ -303,7 +311,8 @@ void depend_on_change(struct machine *k, const struct ring_key *key,
 		dependency_find(k, (struct target){.id = key->id});
 
 	if (d != NULL)
-		dependency_set_open(k, d, wait, is_open(k, d->target, wait));
+		dependency_set_open(k, d, wait,
+				    is_target_open(k, d->target, wait));
 	if (key->queue != RING_TOP)
 		sweep_on_frontier(k, key->queue, wait, before.at[wait]);
 }
@@ -359,12 +368,12 @@ size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 
 bool machine_is_resuming(const struct machine *k, const struct ring_key *key)
 {
-	if (!key_is_suspended(key) || waits_in_vain(k, key))
+	if (!key_is_suspended(key) || has_failed_dependency(k, key))
 		return false;
 	const struct after *a = key_after(key);
 
 	for (uint32_t i = 0; i < a->n; i++)
-		if (is_open(k, a->edges[i].target, WAIT_RETRY))
+		if (is_target_open(k, a->edges[i].target, WAIT_RETRY))
 			return false;
 	return true;
 }
@@ -373,11 +382,13 @@ bool machine_is_resuming(const struct machine *k, const struct ring_key *key)
  * parked. */
 static bool stays_blocked(const struct machine *k, const struct ring_key *key)
 {
-	return slot_of(key)->stage == STAGE_BLOCKED && !waits_in_vain(k, key);
+	return slot_of(key)->stage == STAGE_BLOCKED &&
+	       !has_failed_dependency(k, key);
 }
 
-/* Follow the first open dependency of each key, to one that is not blocked. The
- * keys on the way remember the result, so a long chain is walked once. */
+/* Return whether key waits for a parked key. Follows the first open dependency
+ * of each key until it reaches a key that is not blocked. The result is cached
+ * in the keys on the path, so a long chain is walked only once. */
 static bool is_stuck(struct machine *k, struct ring_key *key)
 {
 	struct ring_key *end = key;
@@ -398,7 +409,8 @@ static bool is_stuck(struct machine *k, struct ring_key *key)
 	return result;
 }
 
-static bool leads_to_parked(const struct machine *k, const struct dependency *d)
+static bool is_blocked_by_parked_key(const struct machine *k,
+				     const struct dependency *d)
 {
 	const struct ring_key *key = blocker_of(k, d->target);
 
@@ -406,8 +418,8 @@ static bool leads_to_parked(const struct machine *k, const struct dependency *d)
 	       has_waiters(d, WAIT_SUCCESS) && !has_failed(d, WAIT_SUCCESS);
 }
 
-/* Return whether any key could be stuck. This usually avoids visiting the n
- * keys. */
+/* Return false if no key can be waiting for a parked key. This check usually
+ * saves visiting all n blocked keys. */
 static bool may_be_stuck(const struct machine *k, size_t n)
 {
 	size_t n_parked = 0;
@@ -417,10 +429,10 @@ static bool may_be_stuck(const struct machine *k, size_t n)
 	if (n_parked == 0 || HASH_COUNT(k->awaited) + k->n_barriers > n)
 		return n_parked > 0;
 	for (const struct dependency *d = k->awaited; d != NULL; d = d->hh.next)
-		if (leads_to_parked(k, d))
+		if (is_blocked_by_parked_key(k, d))
 			return true;
 	for (size_t i = 0; i < k->n_barriers; i++)
-		if (leads_to_parked(k, barrier_at(k, i)))
+		if (is_blocked_by_parked_key(k, barrier_at(k, i)))
 			return true;
 	return false;
 }
@@ -450,9 +462,9 @@ bool machine_is_stuck(struct machine *k, uint64_t id)
 
 void depend_tell(struct machine *k)
 {
-	graph_forget(k);
+	graph_clear_cache(k);
 	sweep_run(k);
-	waiters_tell(k, k->level >= RING_LEVEL_1_2 ? TELL_MAX : SIZE_MAX);
+	waiters_notify(k, k->level >= RING_LEVEL_1_2 ? NOTIFY_MAX : SIZE_MAX);
 }
 
 bool depend_load_end(struct machine *k, const struct ids *keys)
@@ -471,7 +483,7 @@ bool depend_load_end(struct machine *k, const struct ids *keys)
 
 void depend_finish(struct machine *k)
 {
-	graph_forget(k);
+	graph_clear_cache(k);
 	sweep_finish(k);
 	dependencies_finish(k);
 }

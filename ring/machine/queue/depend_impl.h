@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What depend.c, graph.c, sweep.c and waiters.c share. */
+/* Internal interface between depend.c, graph.c, sweep.c and waiters.c. */
 #ifndef RING_MACHINE_QUEUE_DEPEND_IMPL_H
 #define RING_MACHINE_QUEUE_DEPEND_IMPL_H
 
@@ -11,12 +11,13 @@ struct failure {
 	size_t len;
 	uint64_t cause; /* id of the key that failed */
 	enum loss loss;
-	/* How many bytes of why everybody may read: all, or those before the
-	 * item of a private key. 0: not recorded, as below feature level 6. */
+	/* The length of the prefix of `why` that any user may read. It excludes
+	 * the item if the key is private. 0: not recorded, as below feature
+	 * level 6. */
 	uint8_t n_public;
 };
 
-/* In a stored loss or kind: a byte with n_public follows. */
+/* Flag in the stored `loss` or `kind` byte: the next byte is n_public. */
 enum {
 	HAS_N_PUBLIC = 0x80
 };
@@ -41,9 +42,12 @@ static inline unsigned failure_get_kind(struct bytes_in *in, uint8_t *n_public)
  * same state. If the state changes during a round, another round follows. */
 struct waiters {
 	struct dependency *of;
-	struct heap told, untold; /* of struct waiter; the oldest key first */
-	uint8_t news, old; /* the state known to `told` and to `untold` */
-	uint64_t last;	   /* during a round: the highest id notified */
+	/* Heaps of struct waiter, with the oldest key first. */
+	struct heap notified, pending;
+	/* The dependency's state as seen by the notified and by the pending
+	 * keys. */
+	uint8_t new_state, old_state;
+	uint64_t last; /* during a round: the highest id notified */
 	struct waiters *prev, *next; /* in machine.rounds, if prev is set */
 };
 
@@ -72,7 +76,8 @@ static inline bool has_failed(const struct dependency *d, enum wait wait)
 
 static inline bool has_waiters(const struct dependency *d, enum wait wait)
 {
-	return d->waiters[wait].told.n > 0 || d->waiters[wait].untold.n > 0;
+	return d->waiters[wait].notified.n > 0 ||
+	       d->waiters[wait].pending.n > 0;
 }
 
 /* ---- waiters.c ---- */
@@ -82,7 +87,7 @@ size_t barrier_rank(const struct machine *k, struct target t);
 struct dependency *barrier_at(const struct machine *k, size_t i);
 
 struct dependency *dependency_find(const struct machine *k, struct target t);
-/* It lasts until its last waiter is removed. */
+/* The dependency is freed when its last waiter is removed. */
 struct dependency *dependency_create(struct machine *k, struct target t);
 void dependency_set_open(struct machine *k, struct dependency *d,
 			 enum wait wait, bool on);
@@ -91,23 +96,23 @@ void dependency_fail(struct machine *k, struct dependency *d,
 
 void waiters_add(struct machine *k, struct edge *e, enum wait wait);
 void waiters_remove(struct machine *k, struct edge *e, enum wait wait);
-void waiters_tell(struct machine *k, size_t most);
-/* Restore the failures and rounds, when all keys are linked. */
+void waiters_notify(struct machine *k, size_t most);
+/* Restore the stored failures and rounds. Call this after linking all keys. */
 bool waiters_load(struct machine *k);
 void dependencies_finish(struct machine *k);
 
 /* ---- graph.c ---- */
 
-/* Call this when key has got its dependencies. */
+/* Call this after setting the dependencies of key. */
 void graph_add(struct machine *k, const struct ring_key *key);
 /* Return whether key would wait for itself if it had the dependencies a. */
 bool graph_has_cycle(struct machine *k, const struct ring_key *key,
 		     const struct after *a);
-void graph_forget(struct machine *k); /* at the end of an entry */
+void graph_clear_cache(struct machine *k); /* call at the end of each entry */
 
 /* ---- sweep.c ---- */
 
-/* A frontier of queue may have moved. */
+/* Update the barriers of queue if its frontier has moved away from `before`. */
 void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
 		       uint64_t before);
 /* Fail the barriers of queue that include the key f->cause. */
@@ -117,9 +122,10 @@ void sweep_on_failure(struct machine *k, uint32_t queue,
  * unsatisfied. */
 uint64_t sweep_frontier(const struct machine *k, uint32_t queue,
 			enum wait wait);
-/* Get a discard that has yet to reach the barrier t; else its why is NULL. */
-struct failure sweep_discard(const struct machine *k, struct target t);
-void sweep_run(struct machine *k); /* at the end of an entry */
+/* Return the failure of a discarded key that a sweep has yet to apply to the
+ * barrier t. Its `why` is NULL if there is none. */
+struct failure sweep_pending_discard(const struct machine *k, struct target t);
+void sweep_run(struct machine *k); /* call at the end of each entry */
 void sweep_finish(struct machine *k);
 
 #endif

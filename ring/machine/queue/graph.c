@@ -9,11 +9,11 @@
 
 /* ---- Sets of keys ---- */
 
-#define MARK_KEYS                                                              \
-	64 /* consecutive ids share a mark, to keep large sets small */
+/* Consecutive ids share a bitmap, to keep large sets small. */
+#define IDS_PER_BUCKET 64
 
-struct mark {
-	uint64_t id; /* of a queue, or of a key divided by MARK_KEYS */
+struct bucket {
+	uint64_t id; /* a queue id, or a key id divided by IDS_PER_BUCKET */
 	union {
 		uint64_t bound; /* for a queue: the id of a key */
 		uint64_t bits;	/* for keys: which of them are in the set */
@@ -22,40 +22,41 @@ struct mark {
 };
 
 struct key_set {
-	struct mark *keys, *queues;
+	struct bucket *keys, *queues;
 };
 
-static struct mark *find_mark(const struct mark *all, uint64_t id)
+static struct bucket *find_bucket(const struct bucket *all, uint64_t id)
 {
-	struct mark *mark = NULL;
+	struct bucket *bucket = NULL;
 
-	HASH_FIND(hh, all, &id, sizeof(id), mark);
-	return mark;
+	HASH_FIND(hh, all, &id, sizeof(id), bucket);
+	return bucket;
 }
 
-static struct mark *add_mark(struct mark **all, uint64_t id)
+static struct bucket *find_or_add_bucket(struct bucket **all, uint64_t id)
 {
-	struct mark *mark = find_mark(*all, id);
+	struct bucket *bucket = find_bucket(*all, id);
 
-	if (mark != NULL)
-		return mark;
-	mark = xcalloc(1, sizeof(*mark));
-	mark->id = id;
-	HASH_ADD(hh, *all, id, sizeof(mark->id), mark);
-	return mark;
+	if (bucket != NULL)
+		return bucket;
+	bucket = xcalloc(1, sizeof(*bucket));
+	bucket->id = id;
+	HASH_ADD(hh, *all, id, sizeof(bucket->id), bucket);
+	return bucket;
 }
 
 static bool has_id(const struct key_set *set, uint64_t id)
 {
-	const struct mark *mark = find_mark(set->keys, id / MARK_KEYS);
+	const struct bucket *bucket =
+		find_bucket(set->keys, id / IDS_PER_BUCKET);
 
-	return mark != NULL && (mark->bits >> id % MARK_KEYS & 1) != 0;
+	return bucket != NULL && (bucket->bits >> id % IDS_PER_BUCKET & 1) != 0;
 }
 
 static void add_id(struct key_set *set, uint64_t id)
 {
-	add_mark(&set->keys, id / MARK_KEYS)->bits |= UINT64_C(1)
-						      << id % MARK_KEYS;
+	find_or_add_bucket(&set->keys, id / IDS_PER_BUCKET)->bits |=
+		UINT64_C(1) << id % IDS_PER_BUCKET;
 }
 
 static void clear_set(struct key_set *set)
@@ -64,9 +65,11 @@ static void clear_set(struct key_set *set)
 	HASH_FREE_ALL(set->queues);
 }
 
-/* Add the keys of q that have dependencies, with ids from low to high. */
-static void collect(const struct machine *k, const struct queue *q,
-		    uint64_t low, uint64_t high, struct ids *out)
+/* Append to out the keys of q that have dependencies, and whose ids are between
+ * low and high, inclusive. */
+static void collect_dependent_keys(const struct machine *k,
+				   const struct queue *q, uint64_t low,
+				   uint64_t high, struct ids *out)
 {
 	if (q == NULL || !q->has_dependencies)
 		return;
@@ -97,27 +100,31 @@ void graph_add(struct machine *k, const struct ring_key *key)
 
 /* ---- Cycles ----
  *
- * k->ancestors has everything that the searches of this log entry have reached.
- * For a queue, that is all keys up to its bound. A search continues from this set,
- * so a pipeline that is submitted in order is traversed only once. */
+ * k->ancestors caches the keys that cycle checks have reached during this log
+ * entry. A queue in the set stands for all its keys with ids up to `bound`.
+ * Each check continues from this set, so a pipeline that is submitted in order
+ * is traversed only once. */
 
 static bool is_ancestor(const struct machine *k, const struct ring_key *key)
 {
-	const struct mark *queue = find_mark(k->ancestors->queues, key->queue);
+	const struct bucket *queue =
+		find_bucket(k->ancestors->queues, key->queue);
 
 	return (queue != NULL && key->id <= queue->bound) ||
 	       has_id(k->ancestors, key->id);
 }
 
-static void visit(const struct machine *k, struct target t, struct ids *pending)
+static void add_ancestor(const struct machine *k, struct target t,
+			 struct ids *pending)
 {
 	if (is_barrier(t)) {
-		struct mark *queue = add_mark(&k->ancestors->queues, t.queue);
+		struct bucket *queue =
+			find_or_add_bucket(&k->ancestors->queues, t.queue);
 
 		if (t.id <= queue->bound)
 			return;
-		collect(k, queue_at(k, t.queue), queue->bound + 1, t.id,
-			pending);
+		collect_dependent_keys(k, queue_at(k, t.queue),
+				       queue->bound + 1, t.id, pending);
 		queue->bound = t.id;
 	} else if (!has_id(k->ancestors, t.id)) {
 		add_id(k->ancestors, t.id);
@@ -126,8 +133,8 @@ static void visit(const struct machine *k, struct target t, struct ids *pending)
 }
 
 /* Return whether t includes key, or waits for it directly or indirectly. */
-static bool leads_to(struct machine *k, struct target t,
-		     const struct ring_key *key)
+static bool target_reaches_key(struct machine *k, struct target t,
+			       const struct ring_key *key)
 {
 	struct ids pending = {0};
 
@@ -137,14 +144,14 @@ static bool leads_to(struct machine *k, struct target t,
 		clear_set(k->ancestors);
 	if (t.id < key->id && k->newest_awaited < key->id)
 		return false;
-	visit(k, t, &pending);
+	add_ancestor(k, t, &pending);
 	while (pending.n > 0) {
 		const struct ring_key *next =
 			machine_find_id(k, pending.at[--pending.n]);
 		const struct after *a = next != NULL ? key_after(next) : NULL;
 
 		for (uint32_t i = 0; a != NULL && i < a->n; i++)
-			visit(k, a->edges[i].target, &pending);
+			add_ancestor(k, a->edges[i].target, &pending);
 	}
 	ids_finish(&pending);
 	return is_ancestor(k, key);
@@ -154,12 +161,12 @@ bool graph_has_cycle(struct machine *k, const struct ring_key *key,
 		     const struct after *a)
 {
 	for (uint32_t i = 0; i < a->n; i++)
-		if (leads_to(k, a->edges[i].target, key))
+		if (target_reaches_key(k, a->edges[i].target, key))
 			return true;
 	return false;
 }
 
-void graph_forget(struct machine *k)
+void graph_clear_cache(struct machine *k)
 {
 	if (k->ancestors != NULL)
 		clear_set(k->ancestors);
@@ -169,13 +176,14 @@ void graph_forget(struct machine *k)
 
 /* ---- Dependents ----
  *
- * A search passes over all keys with dependencies, oldest first, until a pass finds
- * no more. Dependencies are usually older than their keys, so the first pass finds
- * nearly all. It holds only ids, because the machine changes between its steps. */
+ * A search scans all keys that have dependencies, oldest first, and repeats
+ * until a pass finds no new dependent. A key is usually newer than its
+ * dependencies, so the first pass finds nearly all. The search stores ids
+ * instead of pointers, because keys may be removed between its steps. */
 
 struct ring_search {
-	struct key_set
-		set; /* the bound of a queue is its oldest key in the set */
+	/* Here, a queue's `bound` is the id of its oldest key in the set. */
+	struct key_set set;
 	bool has_begun;
 	bool has_grown; /* during this pass */
 	struct ids unsorted;
@@ -211,7 +219,7 @@ void ring_search_destroy(struct ring_search *s)
 
 void ring_search_add(struct ring_search *s, const struct ring_key *key)
 {
-	struct mark *queue = add_mark(&s->set.queues, key->queue);
+	struct bucket *queue = find_or_add_bucket(&s->set.queues, key->queue);
 
 	add_id(&s->set, key->id);
 	if (queue->bound == 0 || key->id < queue->bound)
@@ -222,7 +230,7 @@ static bool depends_on_set(const struct after *a, const struct key_set *set)
 {
 	for (uint32_t i = 0; i < a->n; i++) {
 		struct target t = a->edges[i].target;
-		const struct mark *queue = find_mark(set->queues, t.queue);
+		const struct bucket *queue = find_bucket(set->queues, t.queue);
 
 		if (is_barrier(t) ? queue != NULL && queue->bound <= t.id
 				  : has_id(set, t.id))
@@ -238,7 +246,8 @@ static void begin_search(const struct machine *k, struct ring_search *s)
 
 		if (!q->has_dependencies)
 			continue;
-		/* They are taken from the end, and sort fastest in order. */
+		/* Push in reverse: `unsorted` is consumed from its end, and the
+		 * heap is fastest with ascending ids. */
 		for (uint32_t i = q->all.n; i > 0; i--)
 			ids_push(&s->unsorted, q->all.at[i - 1]);
 		for (uint32_t i = done->n; i > 0; i--)
@@ -247,7 +256,8 @@ static void begin_search(const struct machine *k, struct ring_search *s)
 	s->has_begun = true;
 }
 
-static void sort_next(const struct machine *k, struct ring_search *s)
+static void enqueue_next_candidate(const struct machine *k,
+				   struct ring_search *s)
 {
 	uint64_t id = s->unsorted.at[--s->unsorted.n];
 	const struct ring_key *key = machine_find_id(k, id);
@@ -256,7 +266,8 @@ static void sort_next(const struct machine *k, struct ring_search *s)
 		heap_push(&s->pass, &oldest_first, &id);
 }
 
-static void examine_next(const struct machine *k, struct ring_search *s)
+static void examine_next_candidate(const struct machine *k,
+				   struct ring_search *s)
 {
 	uint64_t id = 0;
 
@@ -289,9 +300,9 @@ bool machine_search_step(const struct machine *k, struct ring_search *s,
 		begin_search(k, s);
 	for (; n > 0; n--) {
 		if (s->unsorted.n > 0)
-			sort_next(k, s);
+			enqueue_next_candidate(k, s);
 		else if (s->pass.n > 0)
-			examine_next(k, s);
+			examine_next_candidate(k, s);
 		else if (s->has_grown)
 			begin_pass(s);
 		else
@@ -312,7 +323,7 @@ size_t ring_search_bytes(const struct ring_search *s)
 		(size_t)s->unsorted.n + s->pass.n + s->next_pass.n + s->found.n;
 
 	return n_ids * sizeof(uint64_t) +
-	       HASH_COUNT(s->set.keys) * sizeof(struct mark);
+	       HASH_COUNT(s->set.keys) * sizeof(struct bucket);
 }
 
 /* ---- A key that waits for its own queue ---- */

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* The groups of a queue, and the choice of the next ready key.
  *
- * A group keeps its waiting keys in a sorted set, its line. The group is open
+ * A group keeps its waiting keys in a sorted set, `line`. The group is open
  * while its limit, rate and ordering allow one of those keys to start. Open
  * groups are in a heap, sorted by the priority of that key and then by rank.
- * The rank is the key's place, or the token of the group's last start if that
- * is later. So a group that was just served moves behind all waiting groups,
- * and a closed group adds no cost to taking a key. Keys without a group stay in
- * the queue's own heap, and share one rank.
+ * The rank is the key's position in the queue (`place`), or the token of the
+ * group's last start (`turn`) if that is later. So a group that was just served
+ * moves behind all waiting groups, and a closed group adds no cost to taking a
+ * key. Keys without a group stay in the queue's own heap, and share one rank.
  *
  * Nearly all of this is derived from the keys. The rest is the group's state:
  * its last start, kept while it has waiting or running keys, and its rate
@@ -27,19 +27,19 @@
 #include "gossip/base/util.h"
 #include "ring/machine/queue/pace.h"
 
-#define NOWHERE	    UINT32_MAX /* as an index in a heap */
+#define NOT_IN_HEAP UINT32_MAX
 #define STATE_BYTES (4 + 8 + 8 + 1 + 1)
 
-/* A key in the line of its group. */
-struct seat {
+/* An element of a group's sorted set of waiting keys. */
+struct line_entry {
 	struct treap node;
 	struct ring_key *key;
 };
 
-/* The order of a line: the ready keys, then those that keep their place through a
- * back-off. */
+/* The sort key of a group's waiting keys. Ready keys come first, followed by
+ * keys that keep their position during a back-off. */
 struct position {
-	bool is_resting;
+	bool is_backing_off;
 	int priority;
 	uint64_t place, id;
 };
@@ -60,9 +60,9 @@ static int compare_numbers(uint64_t a, uint64_t b)
 	return (a > b) - (a < b);
 }
 
-/* ---- The line ---- */
+/* ---- The waiting keys of a group ---- */
 
-static bool is_seated(const struct ring_key *key)
+static bool belongs_in_line(const struct ring_key *key)
 {
 	if (key->state == RING_OFFERED)
 		return !key->submitting;
@@ -76,37 +76,40 @@ static struct position position_of(const struct ring_key *key)
 				 key->place, key->id};
 }
 
-static int compare_seats(const void *sought, const struct treap *node)
+static int compare_positions(const void *sought, const struct treap *node)
 {
 	const struct position *a = sought;
-	const struct position b = position_of(((const struct seat *)node)->key);
+	const struct position b =
+		position_of(((const struct line_entry *)node)->key);
 
-	if (a->is_resting != b.is_resting)
-		return a->is_resting ? 1 : -1;
+	if (a->is_backing_off != b.is_backing_off)
+		return a->is_backing_off ? 1 : -1;
 	if (a->priority != b.priority)
 		return b.priority - a->priority;
 	return a->place != b.place ? compare_numbers(a->place, b.place)
 				   : compare_numbers(a->id, b.id);
 }
 
-/* Get the first ready or resting key with at most this priority; or NULL. */
-static struct ring_key *first_from(const struct key_group *g, bool is_resting,
-				   int priority)
+/* Return the first key of g with at most this priority, or NULL. is_backing_off
+ * selects the keys in a back-off instead of the ready keys. */
+static struct ring_key *first_at_or_below(const struct key_group *g,
+					  bool is_backing_off, int priority)
 {
-	const struct position from = {is_resting, priority, 0, 0};
-	const struct seat *s =
-		(struct seat *)treap_from(g->line, &from, compare_seats);
+	const struct position from = {is_backing_off, priority, 0, 0};
+	const struct line_entry *s = (struct line_entry *)treap_from(
+		g->line, &from, compare_positions);
 
-	return s != NULL && position_of(s->key).is_resting == is_resting
+	return s != NULL && position_of(s->key).is_backing_off == is_backing_off
 		       ? s->key
 		       : NULL;
 }
 
-/* Get the resting key that keeps a place before key, in its priority; or NULL. */
-static struct ring_key *resting_before(const struct key_group *g,
-				       const struct ring_key *key)
+/* Return a key in a back-off that has the same priority as key and an earlier
+ * position, or NULL. */
+static struct ring_key *backoff_key_ahead(const struct key_group *g,
+					  const struct ring_key *key)
 {
-	struct ring_key *other = first_from(g, true, key->priority);
+	struct ring_key *other = first_at_or_below(g, true, key->priority);
 
 	if (other == NULL || other->priority != key->priority)
 		return NULL;
@@ -121,7 +124,7 @@ static bool is_ordered(const struct queue *q)
 	return q->pub.policy[RING_POLICY_GROUP_LIMIT] == 1;
 }
 
-static bool is_full(const struct queue *q, const struct key_group *g)
+static bool is_at_group_limit(const struct queue *q, const struct key_group *g)
 {
 	uint64_t limit = q->pub.policy[RING_POLICY_GROUP_LIMIT];
 
@@ -130,21 +133,22 @@ static bool is_full(const struct queue *q, const struct key_group *g)
 
 /* Get the key of g that may start now, or NULL. Each iteration skips a priority
  * that is held up by an earlier key in its back-off. */
-static struct ring_key *next_of(const struct queue *q,
-				const struct key_group *g)
+static struct ring_key *next_startable_key(const struct queue *q,
+					   const struct key_group *g)
 {
-	if (g->is_pausing || is_full(q, g))
+	if (g->is_pausing || is_at_group_limit(q, g))
 		return NULL;
-	struct ring_key *key = first_from(g, false, RING_PRIORITY_MAX);
+	struct ring_key *key = first_at_or_below(g, false, RING_PRIORITY_MAX);
 
-	while (key != NULL && is_ordered(q) && resting_before(g, key) != NULL)
-		key = first_from(g, false, key->priority - 1);
+	while (key != NULL && is_ordered(q) &&
+	       backoff_key_ahead(g, key) != NULL)
+		key = first_at_or_below(g, false, key->priority - 1);
 	return key;
 }
 
 /* ---- The heaps ---- */
 
-struct sorting {
+struct sort_context {
 	enum group_heap heap;
 	struct pace pace; /* only for GROUPS_KEPT */
 };
@@ -167,7 +171,7 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 {
 	const struct key_group *a = *(struct key_group *const *)item_a;
 	const struct key_group *b = *(struct key_group *const *)item_b;
-	const struct sorting *s = data;
+	const struct sort_context *s = data;
 	int side = 0;
 
 	if (s->heap == GROUPS_LARGE)
@@ -185,7 +189,7 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 
 static void on_move(const void *item, uint32_t at, const void *data)
 {
-	const struct sorting *s = data;
+	const struct sort_context *s = data;
 
 	(*(struct key_group *const *)item)->at[s->heap] = at;
 }
@@ -198,21 +202,23 @@ static struct key_group *group_at(const struct queue *q, enum group_heap heap,
 	return at < h->n ? ((struct key_group **)h->items)[at] : NULL;
 }
 
-/* Put g into a heap, move it to its place there, or take it out. */
-static void settle(struct queue *q, enum group_heap heap, struct key_group *g,
-		   bool belongs)
+/* If `belongs`, insert g into the heap or update its position. Otherwise remove
+ * g from the heap. */
+static void update_heap(struct queue *q, enum group_heap heap,
+			struct key_group *g, bool belongs)
 {
-	if (!belongs && g->at[heap] == NOWHERE)
+	if (!belongs && g->at[heap] == NOT_IN_HEAP)
 		return;
-	const struct sorting s = {heap, pace_of(q, RING_POLICY_GROUP_RATE)};
+	const struct sort_context s = {heap,
+				       pace_of(q, RING_POLICY_GROUP_RATE)};
 	const struct heap_order order = {sizeof(struct key_group *), is_before,
 					 on_move, &s};
 	struct heap *h = &q->groups.heaps[heap];
 
 	if (!belongs) {
 		heap_remove(h, &order, g->at[heap]);
-		g->at[heap] = NOWHERE;
-	} else if (g->at[heap] == NOWHERE) {
+		g->at[heap] = NOT_IN_HEAP;
+	} else if (g->at[heap] == NOT_IN_HEAP) {
 		heap_push(h, &order, (const void *)&g);
 	} else {
 		heap_replace(h, &order, g->at[heap], (const void *)&g);
@@ -223,12 +229,13 @@ static void settle(struct queue *q, enum group_heap heap, struct key_group *g,
 	}
 }
 
-/* Get the first groups of a heap, in order. Returns their number. The next one is
- * always a child of one that was taken before. */
-static size_t list_first(const struct queue *q, enum group_heap heap,
-			 struct key_group **out, size_t most)
+/* Copy the first `most` groups of a heap to out, in order, and return their
+ * number. The heap is not modified: the next group is always a child of one
+ * already copied, so a temporary heap tracks those children. */
+static size_t list_first_groups(const struct queue *q, enum group_heap heap,
+				struct key_group **out, size_t most)
 {
-	const struct sorting s = {.heap = heap};
+	const struct sort_context s = {.heap = heap};
 	const struct heap_order order = {sizeof(struct key_group *), is_before,
 					 NULL, &s};
 	struct key_group *g = group_at(q, heap, 0);
@@ -269,8 +276,8 @@ static void put_state(struct buf *b, const struct queue *q,
 	buf_put(b, g->name, len);
 }
 
-static uint64_t sum_of(struct machine *k, const struct queue *q,
-		       const struct key_group *g)
+static uint64_t hash_state(struct machine *k, const struct queue *q,
+			   const struct key_group *g)
 {
 	if (!has_state(g))
 		return 0;
@@ -283,16 +290,17 @@ static void set_state(struct machine *k, struct queue *q, struct key_group *g,
 		      struct state s)
 {
 	assert(s.busy_us != 0 || !s.is_pausing);
-	k->group_sum -= sum_of(k, q, g);
+	k->group_sum -= hash_state(k, q, g);
 	g->turn = s.turn;
 	g->busy_us = s.busy_us;
 	g->is_pausing = s.is_pausing;
-	k->group_sum += sum_of(k, q, g);
-	settle(q, GROUPS_KEPT, g, has_state(g));
+	k->group_sum += hash_state(k, q, g);
+	update_heap(q, GROUPS_KEPT, g, has_state(g));
 }
 
-static void set_busy(struct machine *k, struct queue *q, struct key_group *g,
-		     uint64_t turn, uint64_t busy_us)
+static void set_turn_and_rate(struct machine *k, struct queue *q,
+			      struct key_group *g, uint64_t turn,
+			      uint64_t busy_us)
 {
 	struct pace pace = pace_of(q, RING_POLICY_GROUP_RATE);
 
@@ -305,8 +313,8 @@ static void set_busy(struct machine *k, struct queue *q, struct key_group *g,
 
 /* A group's memory is normally charged to its keys (memory.c). A group without
  * keys is charged to the queue. */
-static void count_keyless(struct machine *k, struct queue *q,
-			  const struct key_group *g, int n)
+static void charge_empty_group(struct machine *k, struct queue *q,
+			       const struct key_group *g, int n)
 {
 	uint64_t bytes =
 		(uint64_t)(n * (int64_t)key_group_bytes(strlen(g->name)));
@@ -318,8 +326,8 @@ static void count_keyless(struct machine *k, struct queue *q,
 
 /* Find or insert the group of q that has draft's name. Takes ownership of
  * draft. */
-static struct key_group *intern(struct machine *k, struct queue *q,
-				struct key_group *draft)
+static struct key_group *intern_group(struct machine *k, struct queue *q,
+				      struct key_group *draft)
 {
 	struct treap *found =
 		treap_from(q->groups.by_name, draft->name, compare_names);
@@ -329,18 +337,19 @@ static struct key_group *intern(struct machine *k, struct queue *q,
 		return (struct key_group *)found;
 	}
 	for (int i = 0; i < N_GROUP_HEAPS; i++)
-		draft->at[i] = NOWHERE;
+		draft->at[i] = NOT_IN_HEAP;
 	treap_insert(&q->groups.by_name, &draft->node, draft->name,
 		     compare_names);
-	count_keyless(k, q, draft, 1);
+	charge_empty_group(k, q, draft, 1);
 	return draft;
 }
 
 /* Recompute everything that is derived from the keys and state of g. Frees g if
  * it has neither. */
-static void review(struct machine *k, struct queue *q, struct key_group *g)
+static void refresh_group(struct machine *k, struct queue *q,
+			  struct key_group *g)
 {
-	const struct ring_key *next = next_of(q, g);
+	const struct ring_key *next = next_startable_key(q, g);
 
 	if (g->turn != 0 && g->line == NULL && g->n_running == 0 && !k->loading)
 		set_state(k, q, g,
@@ -349,12 +358,12 @@ static void review(struct machine *k, struct queue *q, struct key_group *g)
 		g->priority = next->priority;
 		g->rank = most(next->place, g->turn);
 	}
-	settle(q, GROUPS_OPEN, g, next != NULL);
-	settle(q, GROUPS_LARGE, g, g->n_unfinished > 1);
+	update_heap(q, GROUPS_OPEN, g, next != NULL);
+	update_heap(q, GROUPS_LARGE, g, g->n_unfinished > 1);
 	if (g->n_keys > 0 || has_state(g))
 		return;
 	assert(g->line == NULL && g->n_running == 0);
-	count_keyless(k, q, g, -1);
+	charge_empty_group(k, q, g, -1);
 	free(treap_remove(&q->groups.by_name, g->name, compare_names));
 	if (q->groups.by_name == NULL)
 		q->groups.turn = 0;
@@ -366,9 +375,9 @@ void groups_finish(struct machine *k, struct queue *q)
 		struct key_group *g =
 			(struct key_group *)treap_unlink(&q->groups.by_name);
 
-		k->group_sum -= sum_of(k, q, g);
+		k->group_sum -= hash_state(k, q, g);
 		if (g->n_keys == 0)
-			count_keyless(k, q, g, -1);
+			charge_empty_group(k, q, g, -1);
 		while (g->line != NULL)
 			free(treap_unlink(&g->line));
 		free(g);
@@ -379,14 +388,14 @@ void groups_finish(struct machine *k, struct queue *q)
 
 /* ---- Keys ---- */
 
-static void attach(struct machine *k, struct ring_key *key,
-		   struct key_group *draft)
+static void attach_to_group(struct machine *k, struct ring_key *key,
+			    struct key_group *draft)
 {
 	struct queue *q = queue_of(k, key);
-	struct key_group *g = intern(k, q, draft);
+	struct key_group *g = intern_group(k, q, draft);
 
 	if (g->n_keys++ == 0)
-		count_keyless(k, q, g, -1);
+		charge_empty_group(k, q, g, -1);
 	key->group = g->name;
 }
 
@@ -403,12 +412,13 @@ void key_group_set(struct machine *k, struct ring_key *key,
 {
 	if (key_group_is(key, name))
 		return;
-	if (key->state == RING_DELAYED) /* It has not failed in the new one. */
+	/* A key in a back-off must not hold up its new group. */
+	if (key->state == RING_DELAYED)
 		key->place = 0;
 	key_group_drop(k, key);
 	key->group = NULL;
 	if (name.len > 0)
-		attach(k, key, key_group_draft(name.base, name.len));
+		attach_to_group(k, key, key_group_draft(name.base, name.len));
 }
 
 void key_group_drop(struct machine *k, const struct ring_key *key)
@@ -418,11 +428,12 @@ void key_group_drop(struct machine *k, const struct ring_key *key)
 	struct key_group *g = group_of(key);
 
 	if (--g->n_keys == 0)
-		count_keyless(k, queue_of(k, key), g, 1);
-	review(k, queue_of(k, key), g);
+		charge_empty_group(k, queue_of(k, key), g, 1);
+	refresh_group(k, queue_of(k, key), g);
 }
 
-static void count(struct key_group *g, const struct ring_key *key, int n)
+static void adjust_key_counts(struct key_group *g, const struct ring_key *key,
+			      int n)
 {
 	if (key->state != RING_DONE)
 		g->n_unfinished += (uint32_t)n;
@@ -436,9 +447,10 @@ void key_group_leave(const struct ring_key *key)
 		return;
 	const struct position at = position_of(key);
 
-	count(group_of(key), key, -1);
-	if (is_seated(key))
-		free(treap_remove(&group_of(key)->line, &at, compare_seats));
+	adjust_key_counts(group_of(key), key, -1);
+	if (belongs_in_line(key))
+		free(treap_remove(&group_of(key)->line, &at,
+				  compare_positions));
 }
 
 void key_group_join(struct machine *k, struct ring_key *key)
@@ -447,15 +459,15 @@ void key_group_join(struct machine *k, struct ring_key *key)
 		return;
 	struct key_group *g = group_of(key);
 
-	count(g, key, 1);
-	if (is_seated(key)) {
+	adjust_key_counts(g, key, 1);
+	if (belongs_in_line(key)) {
 		const struct position at = position_of(key);
-		struct seat *s = xmalloc(sizeof(*s));
+		struct line_entry *s = xmalloc(sizeof(*s));
 
 		s->key = key;
-		treap_insert(&g->line, &s->node, &at, compare_seats);
+		treap_insert(&g->line, &s->node, &at, compare_positions);
 	}
-	review(k, queue_of(k, key), g);
+	refresh_group(k, queue_of(k, key), g);
 }
 
 void key_group_count_start(struct machine *k, const struct ring_key *key)
@@ -463,9 +475,9 @@ void key_group_count_start(struct machine *k, const struct ring_key *key)
 	struct queue *q = queue_of(k, key);
 
 	if (key->group != NULL)
-		set_busy(k, q, group_of(key), key->token,
-			 pace_take(pace_of(q, RING_POLICY_GROUP_RATE),
-				   group_of(key)->busy_us, k->now_ms));
+		set_turn_and_rate(k, q, group_of(key), key->token,
+				  pace_take(pace_of(q, RING_POLICY_GROUP_RATE),
+					    group_of(key)->busy_us, k->now_ms));
 	else if (q->groups.by_name != NULL)
 		q->groups.turn = key->token;
 }
@@ -485,24 +497,26 @@ enum ring_hold machine_hold(const struct machine *k, const struct ring_key *key,
 
 	if (is_ordered(q)) {
 		const struct ring_key *first =
-			first_from(g, false, key->priority);
+			first_at_or_below(g, false, key->priority);
 
-		*ahead = resting_before(g, first);
+		*ahead = backoff_key_ahead(g, first);
 		if (*ahead == NULL)
 			*ahead = first;
 		if (*ahead != key)
 			return RING_HOLD_ORDER;
 	}
-	if (is_full(q, g))
+	if (is_at_group_limit(q, g))
 		return RING_HOLD_LIMIT;
 	return g->is_pausing ? RING_HOLD_RATE : RING_HOLD_NONE;
 }
 
 /* ---- A queue ---- */
 
-/* Does key, the first one without a group, come before the next of g? */
-static bool is_own_turn(const struct queue *q, const struct ring_key *key,
-			const struct key_group *g)
+/* Return whether key, the first ungrouped key, starts before the next key of
+ * g. */
+static bool ungrouped_goes_first(const struct queue *q,
+				 const struct ring_key *key,
+				 const struct key_group *g)
 {
 	if (key->priority != g->priority)
 		return key->priority > g->priority;
@@ -514,36 +528,37 @@ struct ring_key *groups_next(const struct machine *k, const struct queue *q)
 	struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
 	const struct key_group *g = group_at(q, GROUPS_OPEN, 0);
 
-	return g == NULL || (key != NULL && is_own_turn(q, key, g))
+	return g == NULL || (key != NULL && ungrouped_goes_first(q, key, g))
 		       ? key
-		       : next_of(q, g);
+		       : next_startable_key(q, g);
 }
 
 size_t groups_window(const struct machine *k, const struct queue *q,
 		     uint64_t out[RING_WINDOW])
 {
 	struct key_group *groups[RING_WINDOW];
-	uint64_t own[RING_WINDOW];
-	size_t n_groups = list_first(q, GROUPS_OPEN, groups, RING_WINDOW);
-	size_t n_own =
-		order_turns(k, &q->stages[STAGE_READY], own, RING_WINDOW);
+	uint64_t ungrouped[RING_WINDOW];
+	size_t n_groups =
+		list_first_groups(q, GROUPS_OPEN, groups, RING_WINDOW);
+	size_t n_ungrouped =
+		order_turns(k, &q->stages[STAGE_READY], ungrouped, RING_WINDOW);
 	size_t i = 0, j = 0;
 
-	while (i + j < RING_WINDOW && i < n_own && j < n_groups) {
-		const struct ring_key *key = machine_find_id(k, own[i]);
+	while (i + j < RING_WINDOW && i < n_ungrouped && j < n_groups) {
+		const struct ring_key *key = machine_find_id(k, ungrouped[i]);
 
-		if (i == 0 ? is_own_turn(q, key, groups[j])
+		if (i == 0 ? ungrouped_goes_first(q, key, groups[j])
 			   : key->priority > groups[j]->priority) {
 			out[i++ + j] = key->id;
 		} else {
-			out[i + j] = next_of(q, groups[j])->id;
+			out[i + j] = next_startable_key(q, groups[j])->id;
 			j++;
 		}
 	}
-	for (; i + j < RING_WINDOW && i < n_own; i++)
-		out[i + j] = own[i];
+	for (; i + j < RING_WINDOW && i < n_ungrouped; i++)
+		out[i + j] = ungrouped[i];
 	for (; i + j < RING_WINDOW && j < n_groups; j++)
-		out[i + j] = next_of(q, groups[j])->id;
+		out[i + j] = next_startable_key(q, groups[j])->id;
 	return i + j;
 }
 
@@ -560,14 +575,15 @@ void groups_wake(struct machine *k, struct queue *q, size_t most)
 	for (; most > 0 && groups_due_ms(q) <= k->now_ms; most--) {
 		struct key_group *g = group_at(q, GROUPS_KEPT, 0);
 
-		set_busy(k, q, g, g->turn, g->busy_us);
-		review(k, q, g);
+		set_turn_and_rate(k, q, g, g->turn, g->busy_us);
+		refresh_group(k, q, g);
 	}
 }
 
-/* Only groups with state can be affected, because a group with a key that is
- * running or in its back-off has had a turn. Their heap is rebuilt, because its
- * order depends on the rate. */
+/* Apply a changed group limit or rate. Only groups with stored state can be
+ * affected: if a key is running or in a back-off, its group has a recorded
+ * start. The heap of these groups is rebuilt, because its order depends on the
+ * rate. */
 void groups_on_policy(struct machine *k, struct queue *q)
 {
 	struct pace pace = pace_of(q, RING_POLICY_GROUP_RATE);
@@ -577,10 +593,10 @@ void groups_on_policy(struct machine *k, struct queue *q)
 	for (uint32_t i = 0; i < kept.n; i++) {
 		struct key_group *g = ((struct key_group **)kept.items)[i];
 
-		g->at[GROUPS_KEPT] = NOWHERE;
-		set_busy(k, q, g, g->turn,
-			 pace_adopt(pace, g->busy_us, k->now_ms));
-		review(k, q, g);
+		g->at[GROUPS_KEPT] = NOT_IN_HEAP;
+		set_turn_and_rate(k, q, g, g->turn,
+				  pace_clamp(pace, g->busy_us, k->now_ms));
+		refresh_group(k, q, g);
 	}
 	heap_finish(&kept);
 }
@@ -590,8 +606,8 @@ size_t machine_groups(const struct machine *k, uint32_t queue,
 {
 	const struct queue *q = queue_at(k, queue);
 	struct key_group *groups[RING_GROUPS_LISTED];
-	size_t n = q != NULL ? list_first(q, GROUPS_LARGE, groups,
-					  RING_GROUPS_LISTED)
+	size_t n = q != NULL ? list_first_groups(q, GROUPS_LARGE, groups,
+						 RING_GROUPS_LISTED)
 			     : 0;
 
 	for (size_t i = 0; i < n; i++)
@@ -628,7 +644,8 @@ bool groups_get(struct bytes_in in, struct machine *k)
 		    !key_group_name_fits(name, len) ||
 		    (s.busy_us == 0 && (s.turn == 0 || s.is_pausing)))
 			return false;
-		set_state(k, q, intern(k, q, key_group_draft(name, len)), s);
+		set_state(k, q, intern_group(k, q, key_group_draft(name, len)),
+			  s);
 	}
 	return bytes_left(&in) == 0;
 }
@@ -637,6 +654,6 @@ void key_group_on_load(struct machine *k, struct ring_key *key)
 {
 	if (key->group == NULL)
 		return;
-	attach(k, key, group_of(key));
+	attach_to_group(k, key, group_of(key));
 	key_group_join(k, key);
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Derives the answers of ring/obstacle.h from the replicated state, so that every
- * node can give them. */
+/* Finds out why a ready key does not start (ring/obstacle.h). It reads only the
+ * state machine, so any node can answer. */
 #include "ring/machine/machine_impl.h"
 
 #include "gossip/base/util.h"
 
-#define SAMPLE	    1024  /* waiting keys to examine, on all nodes together */
+#define SAMPLE_KEYS 1024  /* waiting keys to examine, on all nodes together */
 #define LOOKUPS_MAX 32768 /* running keys to examine for one answer */
 #define RESERVED_MS 5000 /* a worker starts or returns a key within this time */
 
@@ -18,12 +18,13 @@ struct search {
 	struct ring_obstacle found;
 };
 
-static uint64_t later(uint64_t a_us, uint64_t b_us)
+static uint64_t later_of(uint64_t a_us, uint64_t b_us)
 {
 	return a_us > b_us ? a_us : b_us;
 }
 
-/* A return or another delay renews key->since_us, but adds no history. */
+/* Return when the last attempt of key ended. The history is preferred to
+ * key->since_us, which is also reset when the key is returned or delayed. */
 static uint64_t last_ended_us(const struct ring_key *key)
 {
 	const struct ring_extra *x = key->extra;
@@ -39,8 +40,8 @@ static bool is_found(const struct search *s)
 }
 
 /* Keep the first obstacle that is old enough. */
-static void report(struct search *s, enum ring_obstacle_kind kind,
-		   const struct ring_key *key, uint64_t since_us)
+static void record_obstacle(struct search *s, enum ring_obstacle_kind kind,
+			    const struct ring_key *key, uint64_t since_us)
 {
 	if (!is_found(s) && since_us < s->before_us)
 		s->found = (struct ring_obstacle){kind, key, NULL, since_us};
@@ -48,8 +49,9 @@ static void report(struct search *s, enum ring_obstacle_kind kind,
 
 /* ---- Last attempts ---- */
 
-/* In a queue, `work` gets a key that it must defer, holds it for a few seconds,
- * returns it, and gets it again. */
+/* Return whether `work` may be holding key without running it. In a queue,
+ * `work` holds a key that it must defer for a few seconds, returns the key, and
+ * receives it again. */
 static bool may_be_deferred(const struct search *s, const struct ring_key *key)
 {
 	return key->state == RING_HELD && key->flags & RING_FLAG_DISPATCHED &&
@@ -60,8 +62,9 @@ static bool may_be_deferred(const struct search *s, const struct ring_key *key)
 }
 
 /* This is the rule of must_wait() in fs/cli/work/core.c. */
-static bool holds_up(const struct search *s, const struct ring_key *running,
-		     const struct ring_key *key)
+static bool must_wait_for_running(const struct search *s,
+				  const struct ring_key *running,
+				  const struct ring_key *key)
 {
 	return running->queue == key->queue && !ring_key_is_once(running) &&
 	       running->supervision != RING_UNSUPERVISED &&
@@ -70,8 +73,8 @@ static bool holds_up(const struct search *s, const struct ring_key *running,
 	       (!fail_has_spare(s->k, running) || !fail_has_spare(s->k, key));
 }
 
-static void check_running(struct search *s, const struct ring_key *key,
-			  uint32_t node)
+static void check_running_keys(struct search *s, const struct ring_key *key,
+			       uint32_t node)
 {
 	const struct node *n = node_at(s->k, node);
 	const struct ids *ids = key->queue == RING_TOP ? &n->held : &n->jobs;
@@ -81,10 +84,10 @@ static void check_running(struct search *s, const struct ring_key *key,
 		const struct ring_key *other =
 			machine_find_id(s->k, ids->at[i]);
 
-		if (!holds_up(s, other, key))
+		if (!must_wait_for_running(s, other, key))
 			continue;
-		report(s, RING_OBSTACLE_LAST_ATTEMPT, key,
-		       later(other->since_us, last_ended_us(key)));
+		record_obstacle(s, RING_OBSTACLE_LAST_ATTEMPT, key,
+				later_of(other->since_us, last_ended_us(key)));
 		s->found.ahead = is_found(s) ? other : NULL;
 	}
 }
@@ -94,19 +97,20 @@ static void check_last_attempt(struct search *s, const struct ring_key *key)
 	if (!ring_cause_is_crash(key->cause))
 		return;
 	if (key->holder != RING_NONE) {
-		check_running(s, key, key->holder);
+		check_running_keys(s, key, key->holder);
 		return;
 	}
 	for (const struct load *l = s->q->loads; l != NULL; l = l->hh.next)
 		if (l->n_held > 0)
-			check_running(s, key, l->node);
+			check_running_keys(s, key, l->node);
 }
 
 /* ---- Nodes that may not run the key ---- */
 
-/* A worker that is between two keys is invisible, so the time counts from the end
- * of the node's last key. */
-static void check_owner(struct search *s, const struct ring_key *key)
+/* With claims=owner, check whether the key's owner lacks a worker. The log does
+ * not show a worker that is between two keys, so the obstacle begins no earlier
+ * than the end of the node's last key. */
+static void check_owner_has_worker(struct search *s, const struct ring_key *key)
 {
 	const struct node *n = node_at(s->k, key->holder);
 	const struct load *load = NULL;
@@ -115,19 +119,21 @@ static void check_owner(struct search *s, const struct ring_key *key)
 		return;
 	HASH_FIND(hh, s->q->loads, &key->holder, sizeof(key->holder), load);
 	if (load == NULL && n->releasing.n == 0)
-		report(s, RING_OBSTACLE_OWNER, key,
-		       later(key->since_us + key->backoff_ms * UINT64_C(1000),
-			     n->worked_us));
+		record_obstacle(s, RING_OBSTACLE_OWNER, key,
+				later_of(key->since_us + key->backoff_ms *
+								 UINT64_C(1000),
+					 n->worked_us));
 }
 
 /* Check whether the queue has idle workers, but gives keys to none of them. */
-static void check_idle(struct search *s, const struct ring_key *key)
+static void check_idle_workers(struct search *s, const struct ring_key *key)
 {
 	if (demand_next(s->k, s->q, NULL) != NULL)
 		return;
 	for (const struct demand *d = s->q->demands; d != NULL; d = d->next)
 		if (!suspect_is_shut(s->k, s->q, d->user.node))
-			report(s, RING_OBSTACLE_DISK, key, key->since_us);
+			record_obstacle(s, RING_OBSTACLE_DISK, key,
+					key->since_us);
 }
 
 static void check_space(struct search *s, const struct ring_key *key)
@@ -136,7 +142,7 @@ static void check_space(struct search *s, const struct ring_key *key)
 	    (key->holder != RING_NONE
 		     ? machine_lacks_space_for(s->k, key, key->holder)
 		     : space_is_short(s->k)))
-		report(s, RING_OBSTACLE_DISK, key, last_ended_us(key));
+		record_obstacle(s, RING_OBSTACLE_DISK, key, last_ended_us(key));
 }
 
 /* ---- Keys and queues ---- */
@@ -167,8 +173,8 @@ static void check_key(struct search *s, const struct ring_key *key)
 	} else if (is_ready(s, key)) {
 		check_space(s, key);
 		check_last_attempt(s, key);
-		check_idle(s, key);
-		check_owner(s, key);
+		check_idle_workers(s, key);
+		check_owner_has_worker(s, key);
 	}
 }
 
@@ -183,10 +189,11 @@ struct ring_obstacle machine_key_obstacle(const struct machine *k,
 
 	check_key(&s, key);
 	if (is_backing_off(&s, key))
-		report(&s, RING_OBSTACLE_BACKOFF, key, key->since_us);
+		record_obstacle(&s, RING_OBSTACLE_BACKOFF, key, key->since_us);
 	for (const struct demand *d = s.q->demands; d != NULL; d = d->next)
 		if (suspect_is_barred(s.q, d->user.node) && is_ready(&s, key))
-			report(&s, RING_OBSTACLE_BARRED, key, key->since_us);
+			record_obstacle(&s, RING_OBSTACLE_BARRED, key,
+					key->since_us);
 	return s.found;
 }
 
@@ -202,12 +209,12 @@ static void check_list(struct search *s, const struct ids *ids, size_t most)
 	}
 }
 
-static void check_top(struct search *s)
+static void check_top_level(struct search *s)
 {
-	check_list(s, &s->q->stages[STAGE_OPEN], SAMPLE);
+	check_list(s, &s->q->stages[STAGE_OPEN], SAMPLE_KEYS);
 	for (uint32_t i = 0; i < s->k->n_nodes; i++)
 		check_list(s, &s->k->nodes[i]->offered,
-			   SAMPLE / s->k->n_nodes + 1);
+			   SAMPLE_KEYS / s->k->n_nodes + 1);
 }
 
 static void check_queue(struct search *s)
@@ -221,7 +228,7 @@ static void check_queue(struct search *s)
 	for (const struct load *l = s->q->loads; l != NULL; l = l->hh.next)
 		if (l->n_held > 1)
 			check_list(s, &node_at(s->k, l->node)->jobs,
-				   SAMPLE / HASH_COUNT(s->q->loads) + 2);
+				   SAMPLE_KEYS / HASH_COUNT(s->q->loads) + 2);
 }
 
 struct ring_obstacle machine_queue_obstacle(const struct machine *k,
@@ -237,7 +244,7 @@ struct ring_obstacle machine_queue_obstacle(const struct machine *k,
 	s.before_us = now_us - patience_s * 1000000;
 	check_list(&s, &s.q->stages[STAGE_NO_SPACE], 1);
 	if (queue == RING_TOP)
-		check_top(&s);
+		check_top_level(&s);
 	else
 		check_queue(&s);
 	return s.found;

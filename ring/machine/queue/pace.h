@@ -30,13 +30,13 @@ static inline struct pace pace_of(const struct queue *q, enum ring_policy p)
 	return (struct pace){interval_us, burst * interval_us};
 }
 
-/* Get the machine time from which a key may start. */
+/* Return the earliest state machine time at which the next key may start. */
 static inline uint64_t pace_opens_ms(struct pace p, uint64_t busy_us)
 {
 	return busy_us > p.burst_us ? (busy_us - p.burst_us + 999) / 1000 : 0;
 }
 
-/* Get busy_us after a take. */
+/* Return the new value of busy_us after a key starts at now_ms. */
 static inline uint64_t pace_take(struct pace p, uint64_t busy_us,
 				 uint64_t now_ms)
 {
@@ -48,7 +48,7 @@ static inline uint64_t pace_take(struct pace p, uint64_t busy_us,
 
 /* Cap busy_us after a rate change, so that the next take waits no longer than
  * the new rate requires. */
-static inline uint64_t pace_adopt(struct pace p, uint64_t busy_us,
+static inline uint64_t pace_clamp(struct pace p, uint64_t busy_us,
 				  uint64_t now_ms)
 {
 	return least(busy_us, now_ms * 1000 + p.interval_us + p.burst_us);

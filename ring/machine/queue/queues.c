@@ -22,7 +22,7 @@
 #include "ring/machine/queue/pace.h"
 
 #define DEMANDS_MAX  65536   /* in all queues */
-#define WANTED_MAX   1048576 /* keys that the workers of a queue wait for */
+#define WANTED_MAX   1048576 /* total demand of one queue, in keys */
 #define PRIVATE_MODE 0700
 
 #define DEMAND_UNSUPERVISED 0x80000000U
@@ -115,7 +115,7 @@ static struct demand **demands_of(struct queue *q, const struct machine_user *u)
 	return u->is_by_name ? &q->watchers : &q->demands;
 }
 
-static uint32_t *count_of(struct queue *q, const struct machine_user *u)
+static uint32_t *worker_count_of(struct queue *q, const struct machine_user *u)
 {
 	return u->is_by_name ? &q->pub.n_watching : &q->pub.n_idle;
 }
@@ -134,9 +134,11 @@ static enum ring_disk disk_of(const struct machine *k, uint32_t node)
 	return node_at(k, node)->pub.disk;
 }
 
-/* A shard needs its checkpoints. Other keys go to the nodes with the most room
- * among those that have workers, even if all are full: finishing keys makes room.
- * Workers that watch recover/ keep no output, so only notes matter for them. */
+/* Return the worst disk state in which a node still receives keys of q. A shard
+ * needs a node that can store checkpoints. Other keys go to the nodes with the
+ * best disk state among those with workers, even if all are full, because
+ * finishing keys frees space. Workers that watch recover/ store no output, so
+ * their node only has to accept notes. */
 enum ring_disk queue_disk_limit(const struct machine *k, const struct queue *q)
 {
 	enum ring_disk best = RING_DISK_FULL;
@@ -192,7 +194,7 @@ static void demand_set(struct machine *k, struct queue *q, struct demand *d,
 		staffing_on_arrival(k, q);
 	if (n < d->n && !d->user.is_by_name)
 		staffing_on_leave(k, q, NULL);
-	*count_of(q, &d->user) += n - d->n;
+	*worker_count_of(q, &d->user) += n - d->n;
 	d->n = n;
 	if (n > 0)
 		return;
@@ -244,7 +246,7 @@ static int op_demand(struct machine *k, struct queue *q, uint32_t node,
 
 	if (op->token > 0 && node_at(k, node)->pub.is_draining)
 		return -EROFS;
-	if (op->token > WANTED_MAX - *count_of(q, &user) ||
+	if (op->token > WANTED_MAX - *worker_count_of(q, &user) ||
 	    (d == NULL && k->n_demands >= DEMANDS_MAX))
 		return -ENOSPC;
 	if (d == NULL)
@@ -257,7 +259,7 @@ static int op_demand(struct machine *k, struct queue *q, uint32_t node,
 
 /* ---- Load ---- */
 
-static struct load *load_of(struct queue *q, uint32_t node)
+static struct load *find_or_add_load(struct queue *q, uint32_t node)
 {
 	struct load *load;
 
@@ -276,8 +278,8 @@ static void load_free(struct queue *q, struct load *load)
 	free(load);
 }
 
-static void count_shards(struct machine *k, const struct queue *q,
-			 uint32_t index, uint32_t n)
+static void adjust_shard_count(struct machine *k, const struct queue *q,
+			       uint32_t index, uint32_t n)
 {
 	struct node *node = node_at(k, index);
 
@@ -285,10 +287,12 @@ static void count_shards(struct machine *k, const struct queue *q,
 		node->n_shards += n;
 }
 
-static void count_all_shards(struct machine *k, const struct queue *q, int sign)
+static void adjust_all_shard_counts(struct machine *k, const struct queue *q,
+				    int sign)
 {
 	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
-		count_shards(k, q, l->node, (uint32_t)sign * load_total(l));
+		adjust_shard_count(k, q, l->node,
+				   (uint32_t)sign * load_total(l));
 }
 
 void queue_count_load(struct machine *k, struct queue *q,
@@ -298,7 +302,7 @@ void queue_count_load(struct machine *k, struct queue *q,
 
 	if (!runs && was->stage != STAGE_BACKOFF)
 		return;
-	struct load *load = load_of(q, runs ? was->holder : was->from);
+	struct load *load = find_or_add_load(q, runs ? was->holder : was->from);
 
 	if (was->stage == STAGE_BACKOFF)
 		load->n_resting += (uint32_t)n;
@@ -308,7 +312,7 @@ void queue_count_load(struct machine *k, struct queue *q,
 		load->n_held += (uint32_t)n;
 	if (was->is_restarting)
 		load->n_restarting += (uint32_t)n;
-	count_shards(k, q, load->node, (uint32_t)n);
+	adjust_shard_count(k, q, load->node, (uint32_t)n);
 	if (load_total(load) == 0)
 		load_free(q, load);
 }
@@ -330,15 +334,15 @@ uint32_t machine_n_restarting(const struct machine *k, uint32_t node)
 
 /* ---- Creating and removing queues ---- */
 
-static void tell(struct machine *k, const struct queue *q,
-		 enum ring_queue_news news)
+static void emit_queue_event(struct machine *k, const struct queue *q,
+			     enum ring_queue_news news)
 {
 	if (k->events.on_queue != NULL)
 		k->events.on_queue(k->events.data, &q->pub, news);
 }
 
 /* Takes ownership of q, which must have the highest id. */
-static void add(struct machine *k, struct queue *q)
+static void insert_queue(struct machine *k, struct queue *q)
 {
 	k->queues = xgrown((void *)k->queues, k->n_queues, &k->cap_queues,
 			   sizeof(struct queue *));
@@ -349,7 +353,7 @@ static void add(struct machine *k, struct queue *q)
 	memory_review(k, q);
 }
 
-static void finish(struct machine *k, struct queue *q)
+static void free_queue_contents(struct machine *k, struct queue *q)
 {
 	demands_drop(k, q, RING_NONE);
 	suspect_clear(k, q, RING_NONE);
@@ -373,7 +377,7 @@ void queue_destroy(struct machine *k, struct queue *q)
 	memmove((void *)&k->queues[at], (void *)&k->queues[at + 1],
 		(--k->n_queues - at) * sizeof(struct queue *));
 	free(q->pub.fingerprint);
-	finish(k, q);
+	free_queue_contents(k, q);
 	free(q);
 }
 
@@ -383,7 +387,7 @@ void queues_finish(struct machine *k)
 	while (k->n_queues > 0)
 		queue_destroy(k, k->queues[k->n_queues - 1]);
 	free((void *)k->queues);
-	finish(k, &k->top);
+	free_queue_contents(k, &k->top);
 	ids_finish(&k->touched);
 }
 
@@ -444,13 +448,14 @@ int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 	reset_keep(k, q);
 	set_private(q, k->level >= RING_LEVEL_1_2 &&
 			       op->token == RING_MAKE_PRIVATE);
-	add(k, q);
-	tell(k, q, RING_QUEUE_MADE);
+	insert_queue(k, q);
+	emit_queue_event(k, q, RING_QUEUE_MADE);
 	answer->id = q->pub.id;
 	return 0;
 }
 
-/* The queue stays, without a name, until its done keys are forgotten. */
+/* The name becomes free at once, but the queue stays in memory until its done
+ * keys have been dropped. */
 void queue_remove(struct machine *k, struct queue *q)
 {
 	queue_touch(k, q);
@@ -458,7 +463,7 @@ void queue_remove(struct machine *k, struct queue *q)
 	demands_drop(k, q, RING_NONE);
 	q->is_removed = true;
 	q->pub.policy[RING_POLICY_KEEP] = 0;
-	tell(k, q, RING_QUEUE_REMOVED);
+	emit_queue_event(k, q, RING_QUEUE_REMOVED);
 }
 
 static int op_remove(struct machine *k, struct queue *q)
@@ -488,7 +493,7 @@ static int op_set_access(struct machine *k, struct queue *q,
 		q->pub.uid = uid != RING_NONE ? uid : q->pub.uid;
 		q->pub.gid = gid != RING_NONE ? gid : q->pub.gid;
 	}
-	tell(k, q, RING_QUEUE_CHANGED);
+	emit_queue_event(k, q, RING_QUEUE_CHANGED);
 	return 0;
 }
 
@@ -515,7 +520,7 @@ static int op_mark(struct machine *k, struct queue *q,
 		return op_set_fingerprint(k, q, op->args.fingerprint);
 	if (op->token == RING_MARK_DEFAULT_KEEP) {
 		reset_keep(k, q);
-		tell(k, q, RING_QUEUE_CHANGED);
+		emit_queue_event(k, q, RING_QUEUE_CHANGED);
 	} else if (op->token == RING_MARK_DELIVERED) {
 		q->pub.is_undelivered = q->pub.is_mixed = false;
 	} else if (memory_may_pin(k, op, q)) {
@@ -533,21 +538,21 @@ static int op_mark(struct machine *k, struct queue *q,
 	return 0;
 }
 
-static bool is_of_groups(uint64_t p)
+static bool is_group_policy(uint64_t p)
 {
 	return p == RING_POLICY_GROUP_LIMIT || p == RING_POLICY_GROUP_RATE;
 }
 
 /* Return whether op would combine spread=even with a group limit or rate. The
  * shares of shards assume that every key is free to start. */
-static bool clashes(const struct queue *q, const struct entry_op *op)
+static bool policy_conflicts(const struct queue *q, const struct entry_op *op)
 {
 	if (op->token == 0)
 		return false;
 	if (op->id == RING_POLICY_SPREAD)
 		return q->pub.policy[RING_POLICY_GROUP_LIMIT] != 0 ||
 		       q->pub.policy[RING_POLICY_GROUP_RATE] != 0;
-	return is_of_groups(op->id) && queue_is_spread(q);
+	return is_group_policy(op->id) && queue_is_spread(q);
 }
 
 static int op_set_policy(struct machine *k, struct queue *q,
@@ -556,7 +561,7 @@ static int op_set_policy(struct machine *k, struct queue *q,
 	if (op->id >= RING_N_POLICIES ||
 	    ring_policy_level((enum ring_policy)op->id) > k->level ||
 	    !ring_policy_is_valid((enum ring_policy)op->id, op->token) ||
-	    clashes(q, op))
+	    policy_conflicts(q, op))
 		return -EINVAL;
 	if (op->id == RING_POLICY_KEEP) {
 		if (op->token != 0 && !memory_may_pin(k, op, q))
@@ -566,19 +571,19 @@ static int op_set_policy(struct machine *k, struct queue *q,
 	}
 	bool was_halted = ring_queue_is_halted(&q->pub);
 
-	count_all_shards(k, q, -1);
+	adjust_all_shard_counts(k, q, -1);
 	if (op->id == RING_POLICY_PRIVATE)
 		set_private(q, op->token != 0);
 	q->pub.policy[op->id] = op->token;
-	count_all_shards(k, q, 1);
+	adjust_all_shard_counts(k, q, 1);
 	if (was_halted && !ring_queue_is_halted(&q->pub) &&
 	    k->level >= RING_KEY_AGE_LEVEL)
 		q->pub.resumed_us = k->wall_us;
 	q->busy_us =
-		pace_adopt(pace_of(q, RING_POLICY_RATE), q->busy_us, k->now_ms);
-	if (is_of_groups(op->id))
+		pace_clamp(pace_of(q, RING_POLICY_RATE), q->busy_us, k->now_ms);
+	if (is_group_policy(op->id))
 		groups_on_policy(k, q);
-	tell(k, q, RING_QUEUE_CHANGED);
+	emit_queue_event(k, q, RING_QUEUE_CHANGED);
 	return 0;
 }
 
@@ -590,7 +595,7 @@ static bool may_set_at_top(const struct machine *k, uint64_t p)
 						 : p == RING_POLICY_PATIENCE;
 }
 
-static int op_on_top(struct machine *k, const struct entry_op *op)
+static int op_set_top_policy(struct machine *k, const struct entry_op *op)
 {
 	if (op->type != RING_SET_POLICY || !may_set_at_top(k, op->id))
 		return -ENOENT;
@@ -600,7 +605,7 @@ static int op_on_top(struct machine *k, const struct entry_op *op)
 		return -EINVAL;
 	k->top.pub.policy[op->id] = op->token;
 	if (k->level >= RING_TOP_POLICY_LEVEL)
-		tell(k, &k->top, RING_QUEUE_CHANGED);
+		emit_queue_event(k, &k->top, RING_QUEUE_CHANGED);
 	return 0;
 }
 
@@ -611,7 +616,7 @@ int queues_op(struct machine *k, uint32_t node, const struct entry_op *op)
 	if (q == NULL)
 		return -ENOENT;
 	if (q == &k->top)
-		return op_on_top(k, op);
+		return op_set_top_policy(k, op);
 	queue_touch(k, q);
 	if (op->type == RING_DEMAND)
 		return op_demand(k, q, node, op);
@@ -676,14 +681,15 @@ static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
 		user.is_by_name = (n & DEMAND_BY_NAME) != 0;
 		n &= ~(DEMAND_UNSUPERVISED | DEMAND_BY_NAME);
 		if (node == NULL || !node->pub.up || n == 0 ||
-		    n > WANTED_MAX - *count_of(q, &user))
+		    n > WANTED_MAX - *worker_count_of(q, &user))
 			return false;
 		demand_set(k, q, demand_add(k, q, &user), n);
 	}
 	return !in.bad;
 }
 
-static bool get_optional(struct field f, struct machine *k, struct queue *q)
+static bool get_optional_field(struct field f, struct machine *k,
+			       struct queue *q)
 {
 	size_t len = bytes_left(&f.value);
 
@@ -696,19 +702,18 @@ static bool get_optional(struct field f, struct machine *k, struct queue *q)
 	return true;
 }
 
-/* Read the optional fields of a queue. */
-static bool get_rest(struct bytes_in in, struct machine *k, struct queue *q)
+static bool get_optional_fields(struct bytes_in in, struct machine *k,
+				struct queue *q)
 {
 	struct field f;
 
 	for (uint32_t last = 0; field_next(&in, &f); last = f.tag)
-		if (f.tag <= last || !get_optional(f, k, q))
+		if (f.tag <= last || !get_optional_field(f, k, q))
 			return false;
 	return !in.bad;
 }
 
-/* Validate a queue that was read from the store. */
-static bool is_valid(const struct machine *k, const struct queue *q)
+static bool is_valid_queue(const struct machine *k, const struct queue *q)
 {
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
 		if (!ring_policy_is_valid(p, q->pub.policy[p]))
@@ -730,11 +735,12 @@ bool queue_get(struct bytes_in in, struct machine *k)
 
 	if (is_good)
 		memcpy(q->pub.name, name.value.at, bytes_left(&name.value));
-	if (!is_good || !is_valid(k, q)) {
+	if (!is_good || !is_valid_queue(k, q)) {
 		free(q);
 		return false;
 	}
-	add(k, q);
+	insert_queue(k, q);
 	queue_touch(k, q);
-	return get_demands(demands.value, k, q) && get_rest(in, k, q);
+	return get_demands(demands.value, k, q) &&
+	       get_optional_fields(in, k, q);
 }

@@ -1,25 +1,29 @@
 /* SPDX-License-Identifier: MIT */
-/* When a key may start, and on which node.
+/* Decides when a key may start, and on which node.
  *
  *   submitted -> blocked -> delayed -> ready -> held
  *                              ^                 |
  *                              `---- back-off ---'
  *
- * At the end of each entry, every queue that has something to do does a slice of
- * it: keys whose dependencies or times have come become ready, ready keys go to
- * the nodes whose workers wait, and old done keys are forgotten. The queues share
- * the slice, so that the backlog of one delays no other. If work is left, or
- * when a time has come, the leader proposes an empty entry (leader/timer.c).
+ * At the end of each log entry, every queue does a limited amount of its
+ * pending work. Keys become ready if their dependencies are met and their start
+ * time has come, ready keys go to nodes with idle workers, and expired done
+ * keys are dropped. The queues share the limit equally, so that one queue's
+ * backlog does not delay the others. If work remains or a timer expires, the
+ * leader proposes an empty entry (leader/timer.c).
  *
- * `at` is compared with the leader's wall clock. Back-offs and rates go by
- * machine time, so that a leader with a wrong clock cannot prolong them. */
+ * A key's `at` time is compared with the leader's wall clock. Back-offs and
+ * rates use state machine time, so that a leader with a wrong clock cannot
+ * prolong them. */
 #include "ring/machine/machine_impl.h"
 
 #include <string.h>
 
 #include "gossip/base/util.h"
 
-#define STEPS_MAX 1024 /* of each kind, in one entry */
+/* Keys to wake, to dispatch and to expire per log entry; each is counted
+ * separately. */
+#define STEPS_MAX 1024
 
 /* ---- One key ---- */
 
@@ -44,9 +48,11 @@ static enum ring_state next_state(struct machine *k, struct ring_key *key)
 	return RING_OFFERED;
 }
 
-/* An open offer stays available to the nodes that have space, whichever disks
- * fill up later. */
-static uint32_t top_holder(const struct machine *k, const struct ring_key *key)
+/* Return the node to which a top-level key is offered. With claims=any, a key
+ * that needs disk space is offered to all nodes (RING_NONE), so that it stays
+ * available whichever disks fill up later. */
+static uint32_t top_level_offer_node(const struct machine *k,
+				     const struct ring_key *key)
 {
 	return key_needs_space(key) && k->settings.claims == RING_CLAIMS_ANY
 		       ? RING_NONE
@@ -64,7 +70,7 @@ void schedule_admit(struct machine *k, struct ring_key *key, uint64_t token)
 		 (key->queue != RING_TOP || key_needs_space(key)))
 		state = RING_DELAYED;
 	else if (key->queue == RING_TOP)
-		holder = top_holder(k, key);
+		holder = top_level_offer_node(k, key);
 	else if (key->place == 0)
 		key->place = token;
 	if (ring_key_is_running(key))
@@ -87,8 +93,9 @@ void schedule_park(struct machine *k, struct ring_key *key, uint64_t token)
 	key->flags &= (uint8_t) ~(RING_FLAG_PARTIAL | RING_FLAG_SUSPENDED);
 }
 
-static void park_for(struct machine *k, struct ring_key *key, uint64_t token,
-		     enum ring_cause cause, const char *why)
+static void park_with_error(struct machine *k, struct ring_key *key,
+			    uint64_t token, enum ring_cause cause,
+			    const char *why)
 {
 	extra_set_error(k, key, cause, why, strlen(why));
 	schedule_park(k, key, token);
@@ -102,27 +109,29 @@ void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
 	cancelled.outcome = RING_OUTCOME_CANCELLED;
 	history_add(k, key, &cancelled);
 	key->flags |= RING_FLAG_CANCELLED;
-	park_for(k, key, token, RING_CAUSE_CANCELLED, RING_ERROR_CANCELLED);
+	park_with_error(k, key, token, RING_CAUSE_CANCELLED,
+			RING_ERROR_CANCELLED);
 }
 
 void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 {
 	if (key->flags & RING_FLAG_PARTIAL)
-		park_for(k, key, token, RING_CAUSE_INCOMPLETE,
-			 RING_ERROR_INCOMPLETE
-			 ": the node that submitted it has ended");
+		park_with_error(k, key, token, RING_CAUSE_INCOMPLETE,
+				RING_ERROR_INCOMPLETE
+				": the node that submitted it has ended");
 	else if (schedule_decides(key))
 		schedule_admit(k, key, token);
 }
 
 bool schedule_settle(struct machine *k, struct ring_key *key)
 {
-	bool is_over = key->state == RING_DONE || key->state == RING_PARKED;
+	bool had_ended = key->state == RING_DONE || key->state == RING_PARKED;
 	enum again_step step = again_settle(k, key);
 
 	if (step < AGAIN_ADMIT)
 		return step != AGAIN_NOTHING;
-	/* The keys of a move come in no order, and so share its token. */
+	/* A move visits keys in no fixed order. To stay deterministic, they all
+	 * get the move's token. */
 	uint64_t token = k->move != NULL ? k->token : ++k->token;
 
 	if (step == AGAIN_ADMIT)
@@ -130,7 +139,9 @@ bool schedule_settle(struct machine *k, struct ring_key *key)
 	else
 		schedule_cancel(k, key, token,
 				&(struct ending){.node = RING_NONE});
-	if (is_over) /* A late removal of the key that was over must miss it. */
+	/* A new token stops a delayed removal of the done or parked key from
+	 * removing the resubmitted one. */
+	if (had_ended)
 		key->token = token;
 	return true;
 }
@@ -170,7 +181,8 @@ void schedule_start(struct machine *k, struct ring_key *key,
 	reserve_on_take(k, key, user);
 	if (user->is_unsupervised)
 		schedule_require_heartbeat(k, key);
-	if (!key_is_restarting(key)) { /* else its command only goes on */
+	/* A surviving command does not count as a new start. */
+	if (!key_is_restarting(key)) {
 		queue_count_start(k, queue_of(k, key));
 		key_group_count_start(k, key);
 	}
@@ -211,8 +223,8 @@ static uint64_t timed_due_us(const struct machine *k, const struct queue *q)
 }
 
 /* Get a key whose wait is over, or NULL. */
-static struct ring_key *next_awake(const struct machine *k,
-				   const struct queue *q)
+static struct ring_key *next_key_to_wake(const struct machine *k,
+					 const struct queue *q)
 {
 	if (backoff_due_ms(k, q) <= k->now_ms)
 		return order_first(k, &q->stages[STAGE_BACKOFF]);
@@ -227,7 +239,7 @@ static struct ring_key *next_awake(const struct machine *k,
 	return key != NULL && depend_is_decided(k, key) ? key : NULL;
 }
 
-static void wake(struct machine *k, struct ring_key *key)
+static void wake_key(struct machine *k, struct ring_key *key)
 {
 	enum loss loss = LOSS_CANCELLED;
 	bool was_reserved = key_is_restarting(key);
@@ -247,7 +259,7 @@ static void wake(struct machine *k, struct ring_key *key)
 		schedule_cancel(k, key, ++k->token,
 				&(struct ending){.node = key->from});
 	else if (failure != NULL)
-		park_for(k, key, ++k->token, RING_CAUSE_DEPENDENCY, why);
+		park_with_error(k, key, ++k->token, RING_CAUSE_DEPENDENCY, why);
 	else
 		schedule_admit(k, key, ++k->token);
 	if (was_reserved)
@@ -264,9 +276,9 @@ static bool may_dispatch(const struct machine *k, const struct queue *q)
 }
 
 /* Like demand_next(), but skip the workers of flapping nodes. */
-static struct demand *next_stable(const struct machine *k,
-				  const struct queue *q,
-				  const struct demand *after)
+static struct demand *next_stable_demand(const struct machine *k,
+					 const struct queue *q,
+					 const struct demand *after)
 {
 	struct demand *d = demand_next(k, q, after);
 
@@ -275,28 +287,31 @@ static struct demand *next_stable(const struct machine *k,
 	return d;
 }
 
-/* Choose the workers whose turn it is. If possible, a key that has failed goes to
- * a node where it has not, or at least to another node than last time. */
-static struct demand *choose(const struct machine *k, const struct queue *q,
-			     const struct ring_key *key)
+/* Choose the idle workers that receive key, round-robin. If possible, a key
+ * that has failed goes to a node where it has not failed yet, or at least to a
+ * different node than last time. */
+static struct demand *choose_demand(const struct machine *k,
+				    const struct queue *q,
+				    const struct ring_key *key)
 {
-	struct demand *first = next_stable(k, q, NULL);
+	struct demand *first = next_stable_demand(k, q, NULL);
 	struct demand *d = first;
 	bool has_failed = key->attempts > 0 || suspect_is_barred(q, key->from);
 
 	if (first == NULL)
 		return demand_next(k, q, NULL);
 	while (d != NULL && evidence_has_failed_on(k, key, d->user.node))
-		d = next_stable(k, q, d);
+		d = next_stable_demand(k, q, d);
 	if (d == NULL)
 		d = first;
 	while (d != NULL && has_failed && d->user.node == key->from)
-		d = next_stable(k, q, d);
+		d = next_stable_demand(k, q, d);
 	return d != NULL ? d : first;
 }
 
-/* The only idle workers would refuse the checkpoint of key, so let others pass. */
-static void await_space(struct machine *k, struct ring_key *key)
+/* Delay key, because the chosen node has no disk space for its checkpoint.
+ * Other keys may start in the meantime. */
+static void delay_until_space(struct machine *k, struct ring_key *key)
 {
 	struct machine_was was;
 
@@ -309,24 +324,26 @@ static void await_space(struct machine *k, struct ring_key *key)
 	schedule_end(k, key, &was, false);
 }
 
-static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
+static void dispatch_next_key(struct machine *k, struct queue *q,
+			      struct ring_shards *s)
 {
 	struct ring_key *key = groups_next(k, q);
 
 	if (schedule_block(k, key))
 		return;
 	struct demand *d = queue_is_spread(q) ? shards_choose(k, q, key, s)
-					      : choose(k, q, key);
+					      : choose_demand(k, q, key);
 	struct machine_was was;
 
 	if (machine_lacks_space_for(k, key, d->user.node)) {
-		await_space(k, key);
+		delay_until_space(k, key);
 		return;
 	}
 	key_begin(k, key, &was);
 	schedule_start(k, key, &d->user);
 	key->flags |= RING_FLAG_DISPATCHED;
-	/* The node may be dead already, and nobody knows it yet. */
+	/* The node may have died undetected, so a last attempt counts only
+	 * after the node confirms that it has begun. */
 	if (k->level >= RING_LEVEL_1_2 && !fail_has_spare(k, key))
 		key->flags |= RING_FLAG_UNBEGUN;
 	suspect_on_dispatch(k, q, key);
@@ -334,7 +351,7 @@ static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
 	schedule_end(k, key, &was, false);
 }
 
-static bool is_spent(const struct queue *q)
+static bool is_removed_and_empty(const struct queue *q)
 {
 	return q->is_removed && q->all.n == 0 && q->stages[STAGE_DONE].n == 0;
 }
@@ -342,32 +359,35 @@ static bool is_spent(const struct queue *q)
 /* With a million keys, a step takes up to 20 us, and a caller waits for about
  * five entries. To limit that latency, from level 4 on, waking and expiring
  * keys get only half of n_steps. */
-static void work(struct machine *k, struct queue *q, size_t n_steps)
+static void run_queue(struct machine *k, struct queue *q, size_t n_steps)
 {
 	size_t n_timed =
 		k->level >= RING_LEVEL_1_2 ? (n_steps + 1) / 2 : n_steps;
 	struct ring_shards shards = {0};
 	struct ring_key *key;
 
-	for (size_t i = 0; i < n_timed && (key = next_awake(k, q)) != NULL; i++)
-		wake(k, key);
+	for (size_t i = 0;
+	     i < n_timed && (key = next_key_to_wake(k, q)) != NULL; i++)
+		wake_key(k, key);
 	groups_wake(k, q, n_steps);
 	suspects_review(k, q);
 	if (may_dispatch(k, q))
 		machine_shards(k, q->pub.id, &shards);
 	for (size_t i = 0; i < n_steps && may_dispatch(k, q); i++)
-		dispatch(k, q, &shards);
+		dispatch_next_key(k, q, &shards);
 	free(shards.nodes);
 	if (q != &k->top)
 		done_forget(k, q, n_timed);
 	done_expire_batch(k, q, n_timed);
-	if (is_spent(q))
+	if (is_removed_and_empty(q))
 		queue_destroy(k, q);
 }
 
-/* Get the times at which q has something to do. The end of a rate's pause is
- * among them even if no worker waits, since recover/ fills then. */
-static struct machine_due due_of(const struct machine *k, const struct queue *q)
+/* Return when q next has work to do. This includes the time when the rate limit
+ * allows the next start, even if no worker waits, because keys then appear in
+ * recover/. */
+static struct machine_due queue_due_times(const struct machine *k,
+					  const struct queue *q)
 {
 	struct machine_due due = {backoff_due_ms(k, q), timed_due_us(k, q)};
 
@@ -381,18 +401,18 @@ static struct machine_due due_of(const struct machine *k, const struct queue *q)
 		due.ms = least(due.ms, queue_opens_ms(q));
 	if (q->stages[STAGE_UNBLOCKED].n > 0 ||
 	    q->stages[STAGE_RESUMING].n > 0 || may_dispatch(k, q) ||
-	    is_spent(q))
+	    is_removed_and_empty(q))
 		due.ms = 0;
 	return due;
 }
 
 /* ---- All queues ----
  *
- * k->due is never later than the times of any queue that is not touched. It may
- * be earlier, and differ between replicas, since it only decides when all
- * queues are looked at. */
+ * k->due is a lower bound on the due times of the queues that are not in
+ * k->touched. It may be too early, and may differ between replicas, because it
+ * only decides when all queues are scanned. */
 
-static bool has_come(const struct machine *k, struct machine_due due)
+static bool is_due(const struct machine *k, struct machine_due due)
 {
 	return (due.ms <= k->now_ms && due.ms != UINT64_MAX) ||
 	       (due.us <= k->wall_us && due.us != UINT64_MAX);
@@ -400,17 +420,17 @@ static bool has_come(const struct machine *k, struct machine_due due)
 
 /* Merge the due times of the touched queues into k->due. If busy is not NULL,
  * queues that are already due are added to busy instead. */
-static void look(struct machine *k, struct ids *busy)
+static void scan_touched_queues(struct machine *k, struct ids *busy)
 {
 	for (uint32_t i = 0; i < k->touched.n; i++) {
 		struct queue *q = queue_at(k, (uint32_t)k->touched.at[i]);
 
 		if (q == NULL)
 			continue;
-		struct machine_due due = due_of(k, q);
+		struct machine_due due = queue_due_times(k, q);
 
 		q->is_touched = false;
-		if (busy != NULL && has_come(k, due)) {
+		if (busy != NULL && is_due(k, due)) {
 			ids_push(busy, q->pub.id);
 			continue;
 		}
@@ -422,7 +442,7 @@ static void look(struct machine *k, struct ids *busy)
 
 void schedule_look(struct machine *k)
 {
-	look(k, NULL);
+	scan_touched_queues(k, NULL);
 }
 
 void schedule_run(struct machine *k)
@@ -431,12 +451,12 @@ void schedule_run(struct machine *k)
 
 	depend_tell(k);
 	done_evict(k);
-	if (has_come(k, k->due)) {
+	if (is_due(k, k->due)) {
 		k->due = (struct machine_due){UINT64_MAX, UINT64_MAX};
 		queue_touch(k, &k->top);
 		queues_touch(k);
 	}
-	look(k, &busy);
+	scan_touched_queues(k, &busy);
 	if (busy.n == 0)
 		return;
 	ids_sort(&busy);
@@ -444,8 +464,8 @@ void schedule_run(struct machine *k)
 		struct queue *q = queue_at(k, (uint32_t)busy.at[i]);
 
 		queue_touch(k, q);
-		work(k, q, (STEPS_MAX + busy.n - 1) / busy.n);
+		run_queue(k, q, (STEPS_MAX + busy.n - 1) / busy.n);
 	}
 	ids_finish(&busy);
-	look(k, NULL);
+	scan_touched_queues(k, NULL);
 }

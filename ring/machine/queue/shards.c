@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* Queues with spread=even: which node gets a key that may start.
+/* Chooses the node for a ready key in a queue with spread=even.
  *
- * No assignment is stored. The shares follow from what the nodes run and how
- * many of their workers wait (apportion.c), and a key goes to a node that is
- * below its share. So a key never waits for one node while a worker of another
- * is idle. When nodes are above their shares, the leader asks them for keys
- * (leader/rebalance.c), which then start elsewhere like any other.
+ * No assignment is stored. Each node's share is computed from its running keys
+ * and idle workers (apportion.c), and a key goes to a node that is below its
+ * share. So a key never waits for one node while another has an idle worker.
+ * The leader asks nodes above their share to release keys (leader/rebalance.c),
+ * which are then scheduled normally.
  *
- * A key that has failed counts for its node during the back-off, and starts
- * there again. So a crash moves nothing. But before it is parked, it is tried on
- * another node. A node that is barred (blame/) has room only for a probe. */
+ * A failed key counts towards its node's share during the back-off, and
+ * restarts on that node, so a crash moves no keys. However, the key is tried on
+ * another node before it is parked. A barred node (blame/) has spare capacity
+ * only for one probe. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -29,7 +30,7 @@ _Static_assert(offsetof(struct ring_shard_node, node) == 0, "for by_node()");
 
 /* List the nodes that have workers, by index. capacity counts the idle
  * workers. */
-static void list_nodes(const struct queue *q, struct ring_shards *s)
+static void list_worker_nodes(const struct queue *q, struct ring_shards *s)
 {
 	size_t n = 0, cap = 0;
 
@@ -58,7 +59,8 @@ static void list_nodes(const struct queue *q, struct ring_shards *s)
 	}
 }
 
-/* A key in its back-off counts only as long as a worker there waits for it. */
+/* Add the node's keys to the counts in n. A key in a back-off counts only if
+ * the node has an idle worker for it. */
 static void add_load(const struct queue *q, struct ring_shard_node *n)
 {
 	const struct load *load;
@@ -77,8 +79,8 @@ static void add_load(const struct queue *q, struct ring_shard_node *n)
 	n->capacity += load->n_held + load->n_releasing;
 }
 
-static void describe_nodes(const struct machine *k, const struct queue *q,
-			   struct ring_shards *s)
+static void fill_node_details(const struct machine *k, const struct queue *q,
+			      struct ring_shards *s)
 {
 	uint64_t newest_epoch = 0;
 
@@ -104,8 +106,8 @@ static void describe_nodes(const struct machine *k, const struct queue *q,
 
 /* Count each node's shards of other queues, so that small queues avoid the
  * nodes that already have more. A large queue is balanced without this. */
-static void count_others(const struct machine *k, const struct queue *q,
-			 struct ring_shards *s)
+static void count_other_shards(const struct machine *k, const struct queue *q,
+			       struct ring_shards *s)
 {
 	if (k->level < RING_LEVEL_1_2 || !ring_shards_are_few(s))
 		return;
@@ -119,7 +121,8 @@ static void count_others(const struct machine *k, const struct queue *q,
 	}
 }
 
-/* Count the keys that wait, as far as the limit lets them join n_placed. */
+/* Count the waiting keys that the queue's limit allows to start, given that
+ * n_placed keys are already assigned to nodes. */
 static uint32_t n_admitted(const struct queue *q, uint32_t n_placed)
 {
 	uint64_t limit = q->pub.policy[RING_POLICY_LIMIT];
@@ -137,10 +140,10 @@ bool machine_shards(const struct machine *k, uint32_t queue,
 	*out = (struct ring_shards){0};
 	if (q == NULL || !queue_is_spread(q))
 		return false;
-	list_nodes(q, out);
-	describe_nodes(k, q, out);
+	list_worker_nodes(q, out);
+	fill_node_details(k, q, out);
 	out->n_shards += n_admitted(q, out->n_shards);
-	count_others(k, q, out);
+	count_other_shards(k, q, out);
 	ring_apportion(out->nodes, out->n_nodes, out->n_shards);
 	out->n_unplaced = out->n_shards;
 	for (size_t i = 0; i < out->n_nodes; i++) {
@@ -153,7 +156,7 @@ bool machine_shards(const struct machine *k, uint32_t queue,
 const char *ring_shard_reason(const struct ring_shards *s,
 			      const struct ring_shard_node *n)
 {
-	bool gives = n->n_releasing > 0 || n->n_held > n->share;
+	bool is_shedding = n->n_releasing > 0 || n->n_held > n->share;
 
 	if (n->lacks_room)
 		return "has no room for notes";
@@ -163,7 +166,7 @@ const char *ring_shard_reason(const struct ring_shards *s,
 		return n->share > 0 ? "drains, but no other node has a free "
 				      "worker"
 				    : "drains";
-	if (gives)
+	if (is_shedding)
 		return n->weight > 0 ? "above its share" : "has weight 0";
 	if (n->n_held < n->share)
 		return "below its share";
@@ -173,7 +176,7 @@ const char *ring_shard_reason(const struct ring_shards *s,
 	return n->weight > 0 ? NULL : "has weight 0";
 }
 
-/* ---- Starting and asking ---- */
+/* ---- Assigning and releasing shards ---- */
 
 static struct ring_shard_node *node_of(const struct ring_shards *s,
 				       const struct demand *d)
@@ -184,14 +187,15 @@ static struct ring_shard_node *node_of(const struct ring_shards *s,
 
 /* Return whether key was interrupted on a node whose workers are still
  * running. */
-static bool returns(const struct ring_key *key)
+static bool prefers_last_node(const struct ring_key *key)
 {
 	return key->reason == RING_GIVEN_BACK || key->reason == RING_RESTART;
 }
 
-/* Should key be tried on another node than the one on which it has failed? */
-static bool leaves(const struct machine *k, const struct queue *q,
-		   const struct ring_key *key)
+/* Return whether key should be retried on a different node after its
+ * failure. */
+static bool must_change_node(const struct machine *k, const struct queue *q,
+			     const struct ring_key *key)
 {
 	if (k->level < RING_LEVEL_1_2 || key->reason != RING_GIVEN_BACK)
 		return false;
@@ -199,30 +203,32 @@ static bool leaves(const struct machine *k, const struct queue *q,
 	       (key->attempts > 0 && !fail_has_spare(k, key));
 }
 
-/* How well a node suits a key. Ties go to the node whose turn it is. */
+/* How well a node suits a key, from worst to best. Ties are broken
+ * round-robin. */
 enum fit {
 	FIT_FLAPPING,
 	FIT_FAILED,
 	FIT_FAILED_EARLIER,
-	FIT_FULL, /* it has its share */
+	FIT_FULL, /* the node already has its share */
 	FIT_BELOW_SHARE,
-	FIT_HOME,
+	FIT_LAST_NODE,
 };
 
 static enum fit fit_of(const struct ring_shard_node *n,
 		       const struct ring_key *key, bool must_leave)
 {
-	if (n->node == key->from && returns(key))
-		return must_leave ? FIT_FAILED : FIT_HOME;
+	if (n->node == key->from && prefers_last_node(key))
+		return must_leave ? FIT_FAILED : FIT_LAST_NODE;
 	return n->n_held < n->share ? FIT_BELOW_SHARE : FIT_FULL;
 }
 
 struct demand *shards_choose(const struct machine *k, const struct queue *q,
 			     const struct ring_key *key, struct ring_shards *s)
 {
-	bool must_leave = leaves(k, q, key);
-	enum fit ideal =
-		returns(key) && !must_leave ? FIT_HOME : FIT_BELOW_SHARE;
+	bool must_leave = must_change_node(k, q, key);
+	enum fit ideal = prefers_last_node(key) && !must_leave
+				 ? FIT_LAST_NODE
+				 : FIT_BELOW_SHARE;
 	struct demand *best = NULL;
 	enum fit best_fit = FIT_FLAPPING;
 

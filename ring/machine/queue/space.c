@@ -4,14 +4,15 @@
  *
  *   held --- fails after the refusal ---> delayed --- a node has space ---> offered
  *
- * Such a key has RING_CAUSE_NO_SPACE until it fails for another reason. While no
- * suitable node accepts notes, it stays delayed, so that it neither causes log
- * entries nor stands in front of other keys. Those keep running on all nodes,
- * because finishing them frees space. */
+ * Such a key has RING_CAUSE_NO_SPACE until it fails for another reason. While
+ * no suitable node accepts notes, the key stays delayed, so that it neither
+ * causes log entries nor blocks other keys. Other keys keep running on all
+ * nodes, because finishing them frees space. */
 #include "ring/machine/machine_impl.h"
 
-/* recover/ lists only the first keys of a queue. On a node without space, it must
- * still reach the keys that can run there. */
+/* recover/ lists only the first RING_WINDOW keys of a queue. Keys that need
+ * space may fill only half of that, so that a node without space still sees
+ * keys that it can run. */
 #define READY_MAX (RING_WINDOW / 2)
 
 bool machine_refuses_notes(const struct machine *k, uint32_t node)
@@ -21,8 +22,9 @@ bool machine_refuses_notes(const struct machine *k, uint32_t node)
 	return n != NULL && n->pub.disk > RING_DISK_LOW;
 }
 
-/* With claims=any, no other node could take a key that is offered to this one. It
- * runs here, and becomes an open offer if its checkpoint is refused again. */
+/* With claims=any, a key that is offered to one node is exempt, because no
+ * other node could take it. The key runs there, and is offered to all nodes if
+ * its checkpoint is refused again. */
 bool machine_lacks_space_for(const struct machine *k,
 			     const struct ring_key *key, uint32_t node)
 {
@@ -31,8 +33,9 @@ bool machine_lacks_space_for(const struct machine *k,
 		k->settings.claims == RING_CLAIMS_OWNER);
 }
 
-/* Return whether any node that may take keys refuses notes, or accepts them. */
-static bool has_node(const struct machine *k, bool refuses_notes)
+/* Return whether machine_refuses_notes() equals refuses_notes for any node that
+ * is up and not draining. */
+static bool has_active_node(const struct machine *k, bool refuses_notes)
 {
 	for (uint32_t i = 0; i < k->n_nodes; i++) {
 		const struct ring_node *n = &k->nodes[i]->pub;
@@ -46,18 +49,19 @@ static bool has_node(const struct machine *k, bool refuses_notes)
 
 bool space_is_short(const struct machine *k)
 {
-	return has_node(k, true);
+	return has_active_node(k, true);
 }
 
-/* The log does not know a worker that only polls recover/. So unless a key would
- * be dispatched at once, some keys are offered to any node that has space. */
+/* Return whether a key of q that waits for disk space may become ready. Workers
+ * that only poll recover/ are not in the log. So if no known worker is idle,
+ * some keys become ready as long as any node has space. */
 bool space_is_available(const struct machine *k, const struct queue *q)
 {
 	const struct demand *next = demand_next(k, q, NULL);
 
 	if (next != NULL)
 		return !machine_refuses_notes(k, next->user.node);
-	if (!has_node(k, false))
+	if (!has_active_node(k, false))
 		return false;
 	return q == &k->top || q->pub.n_waiting < READY_MAX ||
 	       !space_is_short(k) || queue_disk_limit(k, q) <= RING_DISK_LOW;

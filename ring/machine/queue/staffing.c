@@ -14,8 +14,11 @@
 #include "gossip/base/util.h"
 #include "ring/machine/machine_impl.h"
 
-#define STREAK_GAP_US 30000000 /* between two returns; `work` rests for 5 s */
-#define BRIEF_US      2000000  /* so long such a worker may have a key */
+/* The longest gap between two returned keys of one streak; `work` pauses for 5
+ * s. */
+#define STREAK_GAP_US 30000000
+/* How long a worker that only returns its keys may hold one. */
+#define BRIEF_HOLD_US 2000000
 
 static bool is_beyond_patience(const struct queue *q, uint64_t from_us,
 			       uint64_t to_us)
@@ -41,7 +44,8 @@ void staffing_on_leave(const struct machine *k, struct queue *q,
 	struct staffing *s = &q->staffing;
 	uint64_t claimed_us = q == &k->top && key != NULL ? key->claimed_us : 0;
 
-	/* A worker of young keys must not hide one that works off the old ones. */
+	/* Keep the record of a recent worker that took old keys, instead of
+	 * replacing it with one that took a much newer key. */
 	if (is_beyond_patience(q, s->claimed_us, claimed_us) &&
 	    !is_beyond_patience(q, s->left_us, k->wall_us))
 		return;
@@ -49,16 +53,16 @@ void staffing_on_leave(const struct machine *k, struct queue *q,
 	s->claimed_us = claimed_us;
 }
 
-static uint64_t n_ended(const struct queue *q)
+static uint64_t n_ended_attempts(const struct queue *q)
 {
 	return q->pub.n_succeeded + q->pub.n_failed;
 }
 
-static bool has_streak(const struct queue *q, uint64_t now_us)
+static bool has_return_streak(const struct queue *q, uint64_t now_us)
 {
 	const struct staffing *s = &q->staffing;
 
-	return s->streak_us != 0 && s->n_ended == n_ended(q) &&
+	return s->streak_us != 0 && s->n_ended == n_ended_attempts(q) &&
 	       now_us <= s->returned_us + STREAK_GAP_US;
 }
 
@@ -66,28 +70,28 @@ void staffing_on_return(const struct machine *k, struct queue *q)
 {
 	struct staffing *s = &q->staffing;
 
-	if (!has_streak(q, k->wall_us))
+	if (!has_return_streak(q, k->wall_us))
 		s->streak_us = k->wall_us;
 	s->returned_us = k->wall_us;
-	s->n_ended = n_ended(q);
+	s->n_ended = n_ended_attempts(q);
 }
 
-/* The log does not know the idle workers of the top level, but these would have
- * taken the keys that they want. */
+/* Idle workers of the top level are not in the log. They can be ignored,
+ * because they would already have taken any key that they want. */
 uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,
 				 uint64_t now_us)
 {
 	const struct staffing *s = &q->staffing;
 	bool is_passed_over = oldest_us != 0 &&
 			      is_beyond_patience(q, oldest_us, s->claimed_us);
-	bool is_brief = now_us < s->arrived_us + BRIEF_US;
+	bool is_brief = now_us < s->arrived_us + BRIEF_HOLD_US;
 	uint64_t us = is_passed_over || oldest_us > s->left_us ? oldest_us
 							       : s->left_us;
 
 	assert(q->pub.id == RING_TOP || s->n_taken == 0);
 	if (has_workers(q) ? !is_brief : oldest_us == 0)
 		return 0;
-	if (has_streak(q, now_us))
+	if (has_return_streak(q, now_us))
 		return least(us, s->streak_us);
 	return is_passed_over || !has_workers(q) ? us : 0;
 }

@@ -14,8 +14,8 @@
  *   sweep  queue u32 | kind u8 | [n_public u8] | at u64 | last u64 | cause u64
  *          | why
  *
- * An outdated mark never lets a key start, because depend.c also checks the
- * queue itself and sweep_discard(). */
+ * A barrier with outdated state never lets a key start, because depend.c also
+ * checks the queue itself and sweep_pending_discard(). */
 #include "ring/machine/queue/depend_impl.h"
 
 #include <assert.h>
@@ -24,9 +24,9 @@
 
 #include "gossip/base/util.h"
 
-#define SLICE 4096 /* barriers in one entry */
-/* Each failure is stored until its keys are parked, so failures must not run far
- * ahead of schedule.c. */
+#define SLICE 4096 /* barriers to update per log entry */
+/* A failure is stored until schedule.c has parked its waiters. To limit that
+ * backlog, sweeps slow down once FAILURES_AHEAD failures are stored. */
 #define FAILURE_SLICE	   1024
 #define FAILURES_AHEAD	   4096
 #define SLOW_FAILURE_SLICE 64
@@ -43,10 +43,10 @@ struct sweep {
 	uint64_t at, last, cause;
 	char *why;
 	uint8_t n_public;	   /* as in struct failure */
-	struct sweep *prev, *next; /* in machine.sweeps, by compare() */
+	struct sweep *prev, *next; /* in machine.sweeps, by compare_sweeps() */
 };
 
-static int compare(const struct sweep *a, const struct sweep *b)
+static int compare_sweeps(const struct sweep *a, const struct sweep *b)
 {
 	if (a->queue != b->queue)
 		return a->queue < b->queue ? -1 : 1;
@@ -56,26 +56,27 @@ static int compare(const struct sweep *a, const struct sweep *b)
 }
 
 /* Takes ownership of s.why. */
-static void add(struct machine *k, struct sweep s)
+static void insert_sweep(struct machine *k, struct sweep s)
 {
 	struct sweep *copy = xmalloc(sizeof(*copy)), *next = k->sweeps;
 
 	*copy = s;
-	while (next != NULL && compare(next, copy) < 0)
+	while (next != NULL && compare_sweeps(next, copy) < 0)
 		next = next->next;
 	DL_PREPEND_ELEM(k->sweeps, next, copy);
 }
 
-static void drop(struct machine *k, struct sweep *s)
+static void remove_sweep(struct machine *k, struct sweep *s)
 {
 	DL_DELETE(k->sweeps, s);
 	free(s->why);
 	free(s);
 }
 
-/* Find a sweep that has yet to pass some key id between t and last. */
-static struct sweep *find(const struct machine *k, unsigned kind,
-			  struct target t, uint64_t last)
+/* Find a sweep of this kind in t.queue whose remaining range overlaps the key
+ * ids from t.id to last. */
+static struct sweep *find_sweep(const struct machine *k, unsigned kind,
+				struct target t, uint64_t last)
 {
 	for (struct sweep *s = k->sweeps; s != NULL; s = s->next)
 		if (s->queue == t.queue && s->kind == kind && s->at <= last &&
@@ -84,7 +85,8 @@ static struct sweep *find(const struct machine *k, unsigned kind,
 	return NULL;
 }
 
-static size_t rank(const struct machine *k, uint32_t queue, uint64_t id)
+static size_t barrier_index(const struct machine *k, uint32_t queue,
+			    uint64_t id)
 {
 	return barrier_rank(k, (struct target){queue, id});
 }
@@ -107,11 +109,11 @@ static bool take_budget(struct machine *k, size_t n)
 
 /* ---- Frontiers ---- */
 
-static const struct sweep *find_frontier(const struct machine *k,
-					 uint32_t queue, enum wait wait)
+static const struct sweep *find_frontier_sweep(const struct machine *k,
+					       uint32_t queue, enum wait wait)
 {
-	return find(k, KIND_FRONTIER + wait, (struct target){queue, 0},
-		    UINT64_MAX);
+	return find_sweep(k, KIND_FRONTIER + wait, (struct target){queue, 0},
+			  UINT64_MAX);
 }
 
 static uint64_t true_frontier(const struct machine *k, uint32_t queue,
@@ -122,7 +124,7 @@ static uint64_t true_frontier(const struct machine *k, uint32_t queue,
 
 uint64_t sweep_frontier(const struct machine *k, uint32_t queue, enum wait wait)
 {
-	const struct sweep *s = find_frontier(k, queue, wait);
+	const struct sweep *s = find_frontier_sweep(k, queue, wait);
 
 	return s != NULL ? s->at : true_frontier(k, queue, wait);
 }
@@ -132,8 +134,9 @@ uint64_t sweep_frontier(const struct machine *k, uint32_t queue, enum wait wait)
 static bool move_frontier(struct machine *k, struct sweep *s, size_t most)
 {
 	const enum wait wait = (enum wait)(s->kind - KIND_FRONTIER);
-	const size_t to = rank(k, s->queue, true_frontier(k, s->queue, wait));
-	size_t at = rank(k, s->queue, s->at);
+	const size_t to =
+		barrier_index(k, s->queue, true_frontier(k, s->queue, wait));
+	size_t at = barrier_index(k, s->queue, s->at);
 
 	assert(most > 0);
 	for (; most > 0 && at != to; most--) {
@@ -153,32 +156,34 @@ void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
 {
 	const uint64_t now = true_frontier(k, queue, wait);
 
-	if (now == before || find_frontier(k, queue, wait) != NULL)
+	if (now == before || find_frontier_sweep(k, queue, wait) != NULL)
 		return;
-	const size_t from = rank(k, queue, before), to = rank(k, queue, now);
+	const size_t from = barrier_index(k, queue, before),
+		     to = barrier_index(k, queue, now);
 	struct sweep s = {
 		.queue = queue, .kind = KIND_FRONTIER + wait, .at = before};
 
 	if (take_budget(k, from < to ? to - from : from - to))
 		move_frontier(k, &s, SIZE_MAX);
 	else
-		add(k, s);
+		insert_sweep(k, s);
 }
 
 /* ---- Failures ---- */
 
-/* A cancellation is cleared when the frontier of cancelled keys passes it. So
- * it may only be recorded behind that frontier. */
+/* Return whether a failure must wait for a frontier sweep. A sweep of the
+ * frontier of cancelled keys clears cancellations as it passes, so a new
+ * cancellation is applied only after that sweep has ended. */
 static bool awaits_frontier(const struct machine *k, uint32_t queue,
 			    enum loss loss)
 {
 	return loss == LOSS_CANCELLED &&
-	       find_frontier(k, queue, WAIT_RETRY) != NULL;
+	       find_frontier_sweep(k, queue, WAIT_RETRY) != NULL;
 }
 
 /* Overlapping failures are merged, and keep the oldest cause. */
-static void add_failure(struct machine *k, uint32_t queue,
-			const struct failure *f, uint64_t last)
+static void add_failure_sweep(struct machine *k, uint32_t queue,
+			      const struct failure *f, uint64_t last)
 {
 	struct sweep *old, s = {.queue = queue,
 				.kind = KIND_FAILURE + f->loss,
@@ -188,7 +193,8 @@ static void add_failure(struct machine *k, uint32_t queue,
 				.n_public = f->n_public};
 
 	text_replace(&s.why, f->why, f->len);
-	while ((old = find(k, s.kind, (struct target){queue, s.at}, s.last))) {
+	while ((old = find_sweep(k, s.kind, (struct target){queue, s.at},
+				 s.last))) {
 		s.at = least(s.at, old->at);
 		s.last = s.last > old->last ? s.last : old->last;
 		if (old->cause < s.cause) {
@@ -196,25 +202,28 @@ static void add_failure(struct machine *k, uint32_t queue,
 			s.n_public = old->n_public;
 		}
 		s.cause = least(s.cause, old->cause);
-		drop(k, old);
+		remove_sweep(k, old);
 	}
-	add(k, s);
+	insert_sweep(k, s);
 }
 
 void sweep_on_failure(struct machine *k, uint32_t queue,
 		      const struct failure *f)
 {
 	struct target *known = &k->last_failed[f->loss];
-	const size_t end = rank(k, queue, UINT64_MAX);
-	size_t at = rank(k, queue, f->cause);
+	const size_t end = barrier_index(k, queue, UINT64_MAX);
+	size_t at = barrier_index(k, queue, f->cause);
 
 	if (awaits_frontier(k, queue, f->loss) || !take_budget(k, end - at)) {
-		/* During a move, which barriers exist depends on the order. */
+		/* During a move, the set of barriers depends on the order in
+		 * which keys are visited. Cover the whole rest of the queue, to
+		 * stay deterministic. */
 		if (k->move != NULL)
-			add_failure(k, queue, f, queue_at(k, queue)->newest);
+			add_failure_sweep(k, queue, f,
+					  queue_at(k, queue)->newest);
 		else if (at < end)
-			add_failure(k, queue, f,
-				    barrier_at(k, end - 1)->target.id);
+			add_failure_sweep(k, queue, f,
+					  barrier_at(k, end - 1)->target.id);
 	} else if (known->queue != queue || known->id > f->cause) {
 		while (at < end)
 			dependency_fail(k, barrier_at(k, at++), f);
@@ -229,8 +238,9 @@ static struct failure failure_of(const struct sweep *s)
 				s->n_public};
 }
 
-/* Return whether s has ended. */
-static bool spread_failure(struct machine *k, struct sweep *s, size_t most)
+/* Apply the failure of s to up to `most` barriers. Returns whether the sweep is
+ * complete. */
+static bool propagate_failure(struct machine *k, struct sweep *s, size_t most)
 {
 	const struct failure f = failure_of(s);
 
@@ -239,8 +249,8 @@ static bool spread_failure(struct machine *k, struct sweep *s, size_t most)
 	if (f.loss == LOSS_CANCELLED &&
 	    s->at < true_frontier(k, s->queue, WAIT_RETRY))
 		s->at = true_frontier(k, s->queue, WAIT_RETRY);
-	const size_t end = rank(k, s->queue, s->last + 1);
-	size_t at = rank(k, s->queue, s->at);
+	const size_t end = barrier_index(k, s->queue, s->last + 1);
+	size_t at = barrier_index(k, s->queue, s->at);
 
 	for (; most > 0 && at < end; most--)
 		dependency_fail(k, barrier_at(k, at++), &f);
@@ -249,9 +259,10 @@ static bool spread_failure(struct machine *k, struct sweep *s, size_t most)
 	return at >= end;
 }
 
-struct failure sweep_discard(const struct machine *k, struct target t)
+struct failure sweep_pending_discard(const struct machine *k, struct target t)
 {
-	const struct sweep *s = find(k, KIND_FAILURE + LOSS_DISCARDED, t, t.id);
+	const struct sweep *s =
+		find_sweep(k, KIND_FAILURE + LOSS_DISCARDED, t, t.id);
 
 	return s != NULL ? failure_of(s) : (struct failure){0};
 }
@@ -272,15 +283,15 @@ void sweep_run(struct machine *k)
 	{
 		if (s->kind < KIND_FAILURE
 			    ? move_frontier(k, s, (SLICE + n - 1) / n)
-			    : spread_failure(k, s, (n_failures + n - 1) / n))
-			drop(k, s);
+			    : propagate_failure(k, s, (n_failures + n - 1) / n))
+			remove_sweep(k, s);
 	}
 }
 
 void sweep_finish(struct machine *k)
 {
 	while (k->sweeps != NULL)
-		drop(k, k->sweeps);
+		remove_sweep(k, k->sweeps);
 }
 
 void sweep_put(struct buf *b, const struct machine *k)
@@ -312,7 +323,7 @@ bool sweep_get(struct bytes_in in, struct machine *k)
 		    (len > 0) != (s.kind >= KIND_FAILURE))
 			return false;
 		text_replace(&s.why, (const char *)why.at, len);
-		add(k, s);
+		insert_sweep(k, s);
 	}
 	return true;
 }

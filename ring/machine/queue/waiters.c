@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Links keys to their dependencies, and tracks each key's possibly outdated
- * view of a dependency (its belief).
+/* Links keys to their dependencies, and tracks the state of a dependency that
+ * each key has last seen, which may be outdated.
  *
  * When a dependency changes, its waiters are notified at the end of the log
  * entry. A notification only updates counters, and may move the key between two
- * lists. schedule.c then updates the keys whose wait is decided. Both steps are
- * incremental, notification only from level 4 on. The oldest keys are notified
- * first, so one record describes the beliefs of all waiters:
+ * lists. schedule.c then updates the keys whose dependencies are met or have
+ * failed. Both steps are incremental, notification only from level 4 on. The
+ * oldest keys are notified first, so one record describes what all waiters have
+ * seen:
  *
- *   round    queue u32 | id u64 | wait u8 | old u8 | news u8 | last u64
+ *   round    queue u32 | id u64 | wait u8 | old u8 | new u8 | last u64
  *
  * A key that no longer exists looks as if it had succeeded. So a discarded or
  * skipped key is stored as a failure until no linked key is left. A
@@ -26,9 +27,9 @@
 
 /* The state of a dependency as last reported to a waiting key. */
 enum {
-	BELIEF_OPEN = 1,
-	BELIEF_FAILED = 2,
-	N_BELIEFS = 4
+	SEEN_OPEN = 1,
+	SEEN_FAILED = 2,
+	N_SEEN_STATES = 4
 };
 
 struct waiter {
@@ -41,9 +42,9 @@ static bool is_before(struct target a, struct target b)
 	return a.queue != b.queue ? a.queue < b.queue : a.id < b.id;
 }
 
-static uint64_t oldest_of(const struct ids *lives)
+static uint64_t oldest_of(const struct ids *ids_by_age)
 {
-	return lives->n > 0 ? lives->at[0] : UINT64_MAX;
+	return ids_by_age->n > 0 ? ids_by_age->at[0] : UINT64_MAX;
 }
 
 struct frontiers depend_frontiers(const struct queue *q)
@@ -76,92 +77,95 @@ static enum wait wait_of(const struct waiters *w)
 	return (enum wait)(w - w->of->waiters);
 }
 
-static uint8_t truth_of(const struct waiters *w)
+static uint8_t actual_state(const struct waiters *w)
 {
-	return (w->of->is_open[wait_of(w)] ? BELIEF_OPEN : 0) |
-	       (has_failed(w->of, wait_of(w)) ? BELIEF_FAILED : 0);
+	return (w->of->is_open[wait_of(w)] ? SEEN_OPEN : 0) |
+	       (has_failed(w->of, wait_of(w)) ? SEEN_FAILED : 0);
 }
 
-static bool is_behind(const struct waiters *w)
+static bool needs_notification(const struct waiters *w)
 {
-	return w->untold.n > 0 || (w->told.n > 0 && w->news != truth_of(w));
+	return w->pending.n > 0 ||
+	       (w->notified.n > 0 && w->new_state != actual_state(w));
 }
 
-static bool is_told(const struct waiters *w, const struct ring_key *key)
+static bool is_notified(const struct waiters *w, const struct ring_key *key)
 {
-	return w->untold.n == 0 || key->id <= w->last;
+	return w->pending.n == 0 || key->id <= w->last;
 }
 
-static void count_belief(struct after *a, unsigned belief, int n)
+static void count_seen_state(struct after *a, unsigned seen, int n)
 {
-	a->n_open += belief & BELIEF_OPEN ? (uint32_t)n : 0;
-	a->n_failed += belief & BELIEF_FAILED ? (uint32_t)n : 0;
+	a->n_open += seen & SEEN_OPEN ? (uint32_t)n : 0;
+	a->n_failed += seen & SEEN_FAILED ? (uint32_t)n : 0;
 }
 
-/* Call it after a change of d, or of its waiters. */
-static void review(struct machine *k, struct dependency *d)
+/* Keep the waiters of d in k->rounds exactly while they need notification. Call
+ * this after changing d or its waiters. */
+static void update_round_list(struct machine *k, struct dependency *d)
 {
 	for (struct waiters *w = d->waiters; w < d->waiters + N_WAITS; w++) {
-		if (is_behind(w) && w->prev == NULL) {
+		if (needs_notification(w) && w->prev == NULL) {
 			DL_APPEND(k->rounds, w);
-		} else if (!is_behind(w) && w->prev != NULL) {
+		} else if (!needs_notification(w) && w->prev != NULL) {
 			DL_DELETE(k->rounds, w);
 			w->prev = NULL;
 		}
 	}
 }
 
-static void begin_round(struct waiters *w, uint8_t news)
+static void begin_round(struct waiters *w, uint8_t new_state)
 {
-	assert(w->untold.n == 0);
-	heap_finish(&w->untold);
-	w->untold = w->told;
-	w->told = (struct heap){0};
-	w->old = w->news;
-	w->news = news;
+	assert(w->pending.n == 0);
+	heap_finish(&w->pending);
+	w->pending = w->notified;
+	w->notified = (struct heap){0};
+	w->old_state = w->new_state;
+	w->new_state = new_state;
 	w->last = 0;
 }
 
-static void tell_one(struct machine *k, struct waiters *w)
+static void notify_oldest(struct machine *k, struct waiters *w)
 {
 	struct waiter first;
 
-	heap_pop(&w->untold, &oldest_first, &first);
-	heap_push(&w->told, &oldest_first, &first);
+	heap_pop(&w->pending, &oldest_first, &first);
+	heap_push(&w->notified, &oldest_first, &first);
 	w->last = first.id;
 	struct after *a = key_after(first.edge->key);
 	bool was_decided = after_is_decided(a);
 
-	count_belief(a, w->old, -1);
-	count_belief(a, w->news, 1);
+	count_seen_state(a, w->old_state, -1);
+	count_seen_state(a, w->new_state, 1);
 	if (after_is_decided(a) != was_decided)
 		index_restage(k, first.edge->key);
 }
 
-static uint64_t first_untold(const struct waiters *w)
+static uint64_t first_pending_id(const struct waiters *w)
 {
-	return ((const struct waiter *)heap_first(&w->untold))->id;
+	return ((const struct waiter *)heap_first(&w->pending))->id;
 }
 
-/* A key may have named the same dependency several times. */
-static void tell_upto(struct machine *k, struct waiters *w, uint64_t id)
+/* Notify all waiters with ids up to id. One key appears several times if it has
+ * named the same dependency repeatedly. */
+static void notify_up_to(struct machine *k, struct waiters *w, uint64_t id)
 {
-	while (w->untold.n > 0 && first_untold(w) <= id)
-		tell_one(k, w);
+	while (w->pending.n > 0 && first_pending_id(w) <= id)
+		notify_oldest(k, w);
 }
 
-static void tell_some(struct machine *k, struct waiters *w, size_t most)
+static void notify_some(struct machine *k, struct waiters *w, size_t most)
 {
-	for (; most > 0 && is_behind(w); most--) {
-		if (w->untold.n == 0)
-			begin_round(w, truth_of(w));
-		tell_upto(k, w, first_untold(w));
+	for (; most > 0 && needs_notification(w); most--) {
+		if (w->pending.n == 0)
+			begin_round(w, actual_state(w));
+		notify_up_to(k, w, first_pending_id(w));
 	}
 }
 
-/* Each round gets an equal share, so their order does not matter, and a long one
- * delays no other. */
-void waiters_tell(struct machine *k, size_t most)
+/* The rounds share the limit `most` equally, so their order does not matter,
+ * and a long round does not delay the others. */
+void waiters_notify(struct machine *k, size_t most)
 {
 	struct waiters *w, *next;
 	size_t n;
@@ -169,8 +173,8 @@ void waiters_tell(struct machine *k, size_t most)
 	DL_COUNT(k->rounds, w, n);
 	DL_FOREACH_SAFE(k->rounds, w, next)
 	{
-		tell_some(k, w, most / n + (most < n));
-		if (is_behind(w))
+		notify_some(k, w, most / n + (most < n));
+		if (needs_notification(w))
 			continue;
 		DL_DELETE(k->rounds, w);
 		w->prev = NULL;
@@ -187,8 +191,8 @@ struct dependency *barrier_at(const struct machine *k, size_t i)
 				   : i + k->cap_barriers - k->n_barriers];
 }
 
-/* The barriers are in a gap buffer, because each key of a queue can have its own,
- * and a slice of keys then removes thousands of neighbours. */
+/* The barriers are in a gap buffer. Each key of a queue can have its own
+ * barrier, so one log entry may remove thousands of adjacent barriers. */
 static void move_gap(struct machine *k, size_t to)
 {
 	size_t size = k->cap_barriers - k->n_barriers, from = k->barrier_gap;
@@ -205,14 +209,14 @@ static void move_gap(struct machine *k, size_t to)
 	k->barrier_gap = to;
 }
 
-static bool lies_before(const void *k, size_t i, const void *t)
+static bool is_barrier_before(const void *k, size_t i, const void *t)
 {
 	return is_before(barrier_at(k, i)->target, *(const struct target *)t);
 }
 
 size_t barrier_rank(const struct machine *k, struct target t)
 {
-	return lower_bound(k->n_barriers, lies_before, k, &t);
+	return lower_bound(k->n_barriers, is_barrier_before, k, &t);
 }
 
 struct dependency *dependency_find(const struct machine *k, struct target t)
@@ -244,7 +248,8 @@ struct dependency *dependency_create(struct machine *k, struct target t)
 	size_t at = barrier_rank(k, t);
 
 	if (k->n_barriers == k->cap_barriers)
-		k->barrier_gap = k->n_barriers; /* It grows at its end. */
+		/* The array grows at its end, so the gap will be there. */
+		k->barrier_gap = k->n_barriers;
 	k->barriers = xgrown((void *)k->barriers, k->n_barriers,
 			     &k->cap_barriers, sizeof(struct dependency *));
 	move_gap(k, at);
@@ -262,7 +267,7 @@ static void drop_failure(struct machine *k, struct dependency *d)
 	k->n_failures--;
 }
 
-static void destroy(struct machine *k, struct dependency *d)
+static void destroy_dependency(struct machine *k, struct dependency *d)
 {
 	if (is_barrier(d->target)) {
 		move_gap(k, barrier_rank(k, d->target));
@@ -272,22 +277,21 @@ static void destroy(struct machine *k, struct dependency *d)
 		HASH_DEL(k->awaited, d);
 	}
 	for (enum wait wait = 0; wait < N_WAITS; wait++) {
-		heap_finish(&d->waiters[wait].told);
-		heap_finish(&d->waiters[wait].untold);
+		heap_finish(&d->waiters[wait].notified);
+		heap_finish(&d->waiters[wait].pending);
 	}
-	review(k, d);
+	update_round_list(k, d);
 	drop_failure(k, d);
 	free(d);
 }
 
-/* Drop the failure of d if it is a cancellation. */
-static void forgive(struct machine *k, struct dependency *d)
+static void clear_cancellation(struct machine *k, struct dependency *d)
 {
 	if (d->why == NULL || d->loss != LOSS_CANCELLED)
 		return;
 	drop_failure(k, d);
 	k->last_failed[LOSS_CANCELLED] = (struct target){0};
-	review(k, d);
+	update_round_list(k, d);
 }
 
 void dependencies_finish(struct machine *k)
@@ -295,9 +299,9 @@ void dependencies_finish(struct machine *k)
 	struct dependency *d, *next;
 
 	HASH_ITER (hh, k->awaited, d, next)
-		destroy(k, d);
+		destroy_dependency(k, d);
 	while (k->n_barriers > 0)
-		destroy(k, barrier_at(k, k->n_barriers - 1));
+		destroy_dependency(k, barrier_at(k, k->n_barriers - 1));
 	free((void *)k->barriers);
 	free(k->loaded_failures.base);
 	free(k->loaded_rounds.base);
@@ -310,12 +314,13 @@ void dependency_set_open(struct machine *k, struct dependency *d,
 		return;
 	d->is_open[wait] = on;
 	if (wait == WAIT_RETRY && !on)
-		forgive(k, d);
-	review(k, d);
+		clear_cancellation(k, d);
+	update_round_list(k, d);
 }
 
-/* Among equal losses the oldest cause wins. This keeps the result
- * deterministic, although a move visits keys in no fixed order. */
+/* The more severe failure wins, and among equals, that of the oldest key. This
+ * keeps the result deterministic, although a move visits keys in no fixed
+ * order. */
 void dependency_fail(struct machine *k, struct dependency *d,
 		     const struct failure *f)
 {
@@ -331,7 +336,7 @@ void dependency_fail(struct machine *k, struct dependency *d,
 	d->cause = f->cause;
 	d->loss = f->loss;
 	d->n_public = f->n_public;
-	review(k, d);
+	update_round_list(k, d);
 }
 
 void waiters_add(struct machine *k, struct edge *e, enum wait wait)
@@ -342,25 +347,26 @@ void waiters_add(struct machine *k, struct edge *e, enum wait wait)
 	if (is_barrier(e->target) && !has_waiters(e->on, wait))
 		memset(k->last_failed, 0, sizeof(k->last_failed));
 	if (!has_waiters(e->on, wait))
-		w->news = truth_of(w);
-	count_belief(key_after(key), is_told(w, key) ? w->news : w->old, 1);
-	heap_push(is_told(w, key) ? &w->told : &w->untold, &oldest_first,
-		  &(struct waiter){key->id, e});
+		w->new_state = actual_state(w);
+	count_seen_state(key_after(key),
+			 is_notified(w, key) ? w->new_state : w->old_state, 1);
+	heap_push(is_notified(w, key) ? &w->notified : &w->pending,
+		  &oldest_first, &(struct waiter){key->id, e});
 }
 
 void waiters_remove(struct machine *k, struct edge *e, enum wait wait)
 {
 	struct waiters *w = &e->on->waiters[wait];
 
-	heap_remove(is_told(w, e->key) ? &w->told : &w->untold, &oldest_first,
-		    e->at);
-	review(k, e->on);
+	heap_remove(is_notified(w, e->key) ? &w->notified : &w->pending,
+		    &oldest_first, e->at);
+	update_round_list(k, e->on);
 	if (has_waiters(e->on, WAIT_SUCCESS))
 		return;
 	if (has_waiters(e->on, WAIT_RETRY))
-		forgive(k, e->on);
+		clear_cancellation(k, e->on);
 	else
-		destroy(k, e->on);
+		destroy_dependency(k, e->on);
 }
 
 /* ---- The store ---- */
@@ -423,15 +429,16 @@ void depend_put_rounds(struct buf *b, const struct machine *k)
 		buf_u32(b, w->of->target.queue);
 		buf_u64(b, w->of->target.id);
 		buf_u8(b, (uint8_t)wait_of(w));
-		buf_u8(b, w->untold.n > 0 ? w->old : w->news);
-		buf_u8(b, w->news);
-		buf_u64(b, w->untold.n > 0 ? w->last : UINT64_MAX);
+		buf_u8(b, w->pending.n > 0 ? w->old_state : w->new_state);
+		buf_u8(b, w->new_state);
+		buf_u64(b, w->pending.n > 0 ? w->last : UINT64_MAX);
 	}
 	free((void *)all);
 }
 
 /* Freshly loaded keys see the current state of their dependencies. Replay the
- * stored rounds to restore the beliefs that they had when they were saved. */
+ * stored rounds to restore the state that each key had seen when it was
+ * saved. */
 static bool load_rounds(struct machine *k)
 {
 	struct bytes_in in =
@@ -442,23 +449,23 @@ static bool load_rounds(struct machine *k)
 
 		t.id = bytes_u64(&in);
 		unsigned wait = bytes_u8(&in);
-		uint8_t old = bytes_u8(&in);
-		uint8_t news = bytes_u8(&in);
+		uint8_t old_state = bytes_u8(&in);
+		uint8_t new_state = bytes_u8(&in);
 		uint64_t last = bytes_u64(&in);
 		struct dependency *d = dependency_find(k, t);
 
 		if (in.bad || d == NULL || wait >= N_WAITS ||
-		    old >= N_BELIEFS || news >= N_BELIEFS ||
-		    is_behind(&d->waiters[wait]))
+		    old_state >= N_SEEN_STATES || new_state >= N_SEEN_STATES ||
+		    needs_notification(&d->waiters[wait]))
 			return false;
 		struct waiters *w = &d->waiters[wait];
 
-		begin_round(w, old);
-		tell_upto(k, w, UINT64_MAX);
-		begin_round(w, news);
-		tell_upto(k, w, last);
+		begin_round(w, old_state);
+		notify_up_to(k, w, UINT64_MAX);
+		begin_round(w, new_state);
+		notify_up_to(k, w, last);
 		w->last = last;
-		review(k, d);
+		update_round_list(k, d);
 	}
 	return true;
 }
@@ -487,6 +494,6 @@ bool waiters_load(struct machine *k)
 						  cause, (enum loss)loss,
 						  n_public});
 	}
-	waiters_tell(k, SIZE_MAX);
+	waiters_notify(k, SIZE_MAX);
 	return !in.bad && load_rounds(k);
 }
