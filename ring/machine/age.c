@@ -2,8 +2,8 @@
 /* Records when the age of a key begins: when it could first have started, or when a
  * user retried it. Failures, backoffs and moves do not change that time.
  *
- * Most keys can start as soon as they exist. They use claimed_us, and need no memory
- * for another time. */
+ * Most keys can start as soon as they are created. Their age counts from
+ * claimed_us, so they need no memory for a second timestamp. */
 #include "ring/machine/machine_impl.h"
 
 #include "gossip/base/util.h"
@@ -23,7 +23,7 @@ static bool is_key_aging(const struct ring_key *key)
 	return is_aging(key->state, key->submitting, key->backoff_ms == 0);
 }
 
-static void forget_start(struct ring_key *key)
+static void clear_ready_time(struct ring_key *key)
 {
 	if (ring_rare(key->extra)->ready_us != 0)
 		extra_rare_of(key)->ready_us = 0;
@@ -40,7 +40,7 @@ void age_on_change(const struct machine *k, struct ring_key *key,
 		   const struct machine_was *was)
 {
 	if (!is_key_aging(key))
-		forget_start(key);
+		clear_ready_time(key);
 	else if (was->existed && !is_aging(was->state, was->submitting,
 					   was->stage == STAGE_TIMED))
 		age_restart(k, key);

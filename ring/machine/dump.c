@@ -8,7 +8,8 @@
 #include "ring/disk/store.h"
 #include "ring/machine/machine_impl.h"
 
-/* Returns the sum of the keys' checksums. */
+/* Pass each key's record to on_record. Returns the sum of the keys'
+ * checksums. */
 static uint64_t dump_keys(struct machine *k, machine_dump_cb on_record,
 			  void *data)
 {
@@ -65,8 +66,9 @@ uint64_t machine_last_token(const struct machine *k)
 	return k->token;
 }
 
-/* The loss of the cluster is not the key's fault, so no failure is counted. */
-static void release_key(struct machine *k, struct ring_key *key)
+/* Detach key from the nodes of the old cluster. The loss of the cluster is not
+ * the key's fault, so no failure is counted. */
+static void detach_key_from_nodes(struct machine *k, struct ring_key *key)
 {
 	struct machine_was was;
 
@@ -79,7 +81,7 @@ static void release_key(struct machine *k, struct ring_key *key)
 		schedule_adopt(k, key, k->token);
 	}
 	key->submitting = false;
-	schedule_settle(k, key); /* It may offer the key to a node. */
+	schedule_settle(k, key); /* This may offer the key to a node. */
 	if (key->state == RING_OFFERED && key->queue == RING_TOP) {
 		key_pass_offer(k, key, RING_NONE);
 	} else if (key->holder != RING_NONE) {
@@ -90,8 +92,10 @@ static void release_key(struct machine *k, struct ring_key *key)
 		key->token = k->token;
 	key_end(k, key, &was, false);
 
-	/* A second change, because the first needs the claimer to find the list
-	 * of its submissions. New nodes will get the indexes of the old ones. */
+	/* New nodes will reuse the old node indexes, so convert the key's
+	 * references to RING_FORMER indexes. This is a separate change, because
+	 * the one above needs key->claimer to find that node's list of
+	 * submissions. */
 	key_begin(k, key, &was);
 	key->from = former_add(k, key->from);
 	key->claimer = former_add(k, key->claimer);
@@ -102,7 +106,7 @@ static void release_key(struct machine *k, struct ring_key *key)
 	key_end(k, key, &was, false);
 }
 
-static void end_candidates(struct machine *k)
+static void remove_candidates(struct machine *k)
 {
 	const struct ring_election *e = NULL;
 
@@ -118,7 +122,7 @@ static void end_candidates(struct machine *k)
 						  .term = e->candidates->term});
 }
 
-static void forget_nodes(struct machine *k)
+static void remove_all_nodes(struct machine *k)
 {
 	HASH_CLEAR(by_id, k->nodes_by_id);
 	for (uint32_t i = 0; i < k->n_nodes; i++) {
@@ -142,10 +146,10 @@ void machine_refound(struct machine *k, const struct machine_founding *f)
 	uint64_t *ids = machine_list_all(k, &n);
 
 	for (size_t i = 0; i < n; i++)
-		release_key(k, machine_find_id(k, ids[i]));
+		detach_key_from_nodes(k, machine_find_id(k, ids[i]));
 	free(ids);
 	queues_on_life(k, RING_NONE);
-	end_candidates(k);
-	forget_nodes(k);
+	remove_candidates(k);
+	remove_all_nodes(k);
 	k->level = RING_LEVEL; /* as in any new cluster */
 }

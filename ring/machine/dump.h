@@ -6,16 +6,17 @@
 
 #include "ring/machine/machine.h"
 
-/* bytes are borrowed for the call. */
+/* bytes is valid only during the call. */
 typedef void (*machine_dump_cb)(void *data, const void *bytes, size_t len);
 
 /* Emit the metadata and then each record, in the format of machine_load_meta()
  * and machine_load_key(). This loses track of unsaved changes, so call it on a
- * copy. 0; -EBADMSG: the state does not match its hash, so the dump cannot be loaded. */
+ * copy. Returns 0, or -EBADMSG if the state does not match its hash, in which
+ * case the dump cannot be loaded. */
 int machine_dump(struct machine *k, machine_dump_cb on_meta,
 		 machine_dump_cb on_record, void *data);
 
-/* Get the last token or term that was given out. */
+/* Return the highest fencing token or election term issued so far. */
 uint64_t machine_last_token(const struct machine *k);
 
 struct machine_founding {

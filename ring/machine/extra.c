@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* What most keys do not have: a time, an item, dependencies, an error, a history.
- * The error has a fixed place in a key's record. The others follow the fields of
- * schema.c, each only if it is set:
+/* The optional fields of a key (struct ring_extra), such as its start time,
+ * item, dependencies, error and history. The error has a fixed position in the
+ * key's record. The other fields, if set, follow those of schema.c with these
+ * tags:
  *
  *   64  at_us
  *   65  the item
@@ -18,17 +19,18 @@
  *   80  if it was submitted again: n_submitted u64 | n_noted u64 | n_served u64
  *       | since_us u64 | at_us u64 | priority i16 | is_cancelled u8
  *       | note_len u32 | note
- *   81  n_failed, of such a key
+ *   81  n_failed of a resubmitted key
  *   82  the place of its pending submission
  *   90  the fingerprint
- *   96  the name of its group, which is no part of the struct
+ *   96  the name of its group, which is not in struct ring_extra
  *
- * A key that succeeds at its first attempt needs none of this. Its record has
- * the node and the end anyway, and the begin takes the room of its place.
+ * A key that succeeds at its first attempt needs no history. Its record already
+ * has the node and the end time, and began_us reuses the storage of `place`.
  *
- * A restart gives every claimed key a history of one event, whose times and node
- * are in the key's record, too. These keys share one struct, `restarted`, except
- * between key_begin() and key_end(). They are stored and counted like any other. */
+ * A daemon restart gives every claimed key a history of one event, whose times
+ * and node are also in the key's record. To save memory, these keys all point
+ * to shared_restart_extra, except between key_begin() and key_end(). This
+ * affects neither their stored form nor the memory charged for them. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -37,16 +39,16 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-/* What these count for in the limit of memory. The numbers are part of the
- * log's rules, so they do not follow the sizes of the structs. */
+/* The sizes that are charged against the memory limit. All replicas must agree
+ * on them, so they are fixed, and do not follow the sizes of the structs. */
 #define EXTRA_BYTES 64
 #define EVENT_BYTES 48
 #define EDGE_BYTES  64
 #define AGAIN_BYTES 80
 
-#define SHORT_ERROR_MAX 40 /* bytes in an error that is abridged */
+#define SHORT_ERROR_MAX 40 /* bytes of an error that extra_abridge() keeps */
 
-#define TAG_GROUP 96 /* the last one */
+#define TAG_GROUP 96 /* must be the highest tag */
 
 #define TARGET_BYTES (4 + 8)
 
@@ -71,13 +73,13 @@ enum {
 	TAG_FINGERPRINT = 90,
 };
 
-__extension__ static const struct ring_extra restarted = {
+__extension__ static const struct ring_extra shared_restart_extra = {
 	.n_history = 1,
 	.n_attempts = 1,
 	.history = {{.number = 1, .outcome = RING_OUTCOME_STOPPED}},
 };
 
-static size_t length(const char *text)
+static size_t strlen_or_zero(const char *text)
 {
 	return text != NULL ? strlen(text) : 0;
 }
@@ -100,7 +102,7 @@ bool text_fits(const void *bytes, size_t len, size_t most)
 
 struct ring_extra *extra_of(struct ring_key *key)
 {
-	assert(key->extra != &restarted);
+	assert(key->extra != &shared_restart_extra);
 	if (key->extra == NULL)
 		key->extra = xcalloc(1, sizeof(*key->extra));
 	return key->extra;
@@ -129,7 +131,7 @@ static void free_rare(struct ring_rare *rare)
 
 void extra_free(struct ring_extra *x)
 {
-	if (x == NULL || x == &restarted)
+	if (x == NULL || x == &shared_restart_extra)
 		return;
 	for (uint32_t i = 0; i < x->n_history; i++)
 		free(x->history[i].why);
@@ -170,8 +172,8 @@ static void set_stderr_tail(struct ring_key *key, const void *text, size_t len)
 		text_replace(&extra_rare_of(key)->stderr_tail, text, len);
 }
 
-/* These do not count towards the memory limit, because the changes that set them
- * cannot be refused. */
+/* These times do not count towards the memory limit, because the operations
+ * that set them cannot be rejected. */
 static bool has_rare_times(const struct ring_rare *rare)
 {
 	return rare->began_us != 0 || rare->heartbeat_ms != 0 ||
@@ -215,17 +217,17 @@ uint32_t extra_bytes(const struct ring_extra *x)
 	if (x == NULL)
 		return 0;
 	if (!has_tagged_fields(x))
-		return (uint32_t)length(x->error);
+		return (uint32_t)strlen_or_zero(x->error);
 	const struct ring_rare *rare = ring_rare(x);
-	size_t n = EXTRA_BYTES + length(x->error) + length(x->item) +
-		   length(rare->stderr_tail) + x->output_len +
-		   length(rare->fingerprint) +
+	size_t n = EXTRA_BYTES + strlen_or_zero(x->error) +
+		   strlen_or_zero(x->item) + strlen_or_zero(rare->stderr_tail) +
+		   x->output_len + strlen_or_zero(rare->fingerprint) +
 		   (x->after != NULL ? x->after->n * (size_t)EDGE_BYTES : 0);
 
 	if (rare->again != NULL)
 		n += AGAIN_BYTES + rare->again->note_len;
 	for (uint32_t i = 0; i < x->n_history; i++)
-		n += EVENT_BYTES + length(x->history[i].why);
+		n += EVENT_BYTES + strlen_or_zero(x->history[i].why);
 	return (uint32_t)n;
 }
 
@@ -270,8 +272,9 @@ static bool has_history(const struct ring_key *key)
 	return key->extra != NULL && key->extra->n_history > 0;
 }
 
-/* Takes the event's why. key->extra may move. */
-static void append(struct ring_key *key, const struct ring_attempt *event)
+/* Takes ownership of event->why, and may reallocate key->extra. A full history
+ * drops its second event, so that the first is always kept. */
+static void append_event(struct ring_key *key, const struct ring_attempt *event)
 {
 	struct ring_extra *x = extra_of(key);
 
@@ -292,7 +295,7 @@ static struct ring_attempt event_at(const struct ring_key *key, size_t i)
 {
 	struct ring_attempt event = key->extra->history[i];
 
-	if (key->extra == &restarted) {
+	if (key->extra == &shared_restart_extra) {
 		event.began_us = key->claimed_us;
 		event.ended_us = key->since_us;
 		event.node = key->from;
@@ -316,17 +319,17 @@ void extra_share(struct ring_key *key)
 	    e->began_us != key->claimed_us || e->ended_us != key->since_us)
 		return;
 	extra_free(x);
-	key->extra = (struct ring_extra *)&restarted;
+	key->extra = (struct ring_extra *)&shared_restart_extra;
 }
 
 void extra_unshare(struct ring_key *key)
 {
-	if (key->extra != &restarted)
+	if (key->extra != &shared_restart_extra)
 		return;
 	const struct ring_attempt event = event_at(key, 0);
 
 	key->extra = NULL;
-	append(key, &event);
+	append_event(key, &event);
 }
 
 size_t ring_key_history(const struct ring_key *key,
@@ -347,8 +350,9 @@ size_t ring_key_history(const struct ring_key *key,
 	return 1;
 }
 
-/* Being asked to let go changes since_us. Below feature level 5 the begin is then
- * estimated from machine time, which stands still while the cluster is down. */
+/* A release request overwrites since_us. Below feature level 5 the start time
+ * is not saved first, so it is estimated from state machine time, which does
+ * not advance while the cluster is down. */
 uint64_t machine_began_us(const struct machine *k, const struct ring_key *key)
 {
 	if (ring_rare(key->extra)->began_us != 0)
@@ -368,8 +372,8 @@ void history_keep_begin(const struct machine *k, struct ring_key *key)
 		extra_rare_of(key)->began_us = began_us;
 }
 
-/* Call this when an attempt of key ends. */
-static void keep_supervision(const struct machine *k, struct ring_key *key)
+/* Record whether the attempt that is ending was unsupervised. */
+static void record_supervision(const struct machine *k, struct ring_key *key)
 {
 	if (k->level >= RING_WAS_UNSUPERVISED_LEVEL && key->queue != RING_TOP)
 		key->was_unsupervised = ring_key_is_unsupervised(key);
@@ -388,16 +392,16 @@ void history_add(const struct machine *k, struct ring_key *key,
 	if (k->level < RING_QUEUES_LEVEL)
 		return;
 	if (!has_history(key) && ring_key_history(key, before) > 0)
-		append(key, &before[0]);
+		append_event(key, &before[0]);
 	if (ring_key_is_running(key) && !e->is_unbegun &&
 	    !(key->flags & RING_FLAG_UNBEGUN)) {
 		event.began_us = machine_began_us(k, key);
 		event.number = ring_key_attempt(key);
 		event.node = key->holder;
-		keep_supervision(k, key);
+		record_supervision(k, key);
 	}
 	text_replace(&event.why, e->why.base, e->why.len);
-	append(key, &event);
+	append_event(key, &event);
 	if (event.number != 0)
 		set_stderr_tail(key, e->stderr_tail.base, e->stderr_tail.len);
 }
@@ -409,7 +413,8 @@ void history_resume(const struct machine *k, struct ring_key *key)
 	struct ring_extra *x = key->extra;
 	struct ring_attempt *last = &x->history[x->n_history - 1];
 
-	/* Without any event, an abridged history would lose its count. */
+	/* Keep the only event of a shortened history: ring_key_attempt()
+	 * ignores the attempt count if the history is empty. */
 	if (last->outcome != RING_OUTCOME_STOPPED || last->number == 0 ||
 	    (x->n_history == 1 && last->number > 1))
 		return;
@@ -427,7 +432,7 @@ void history_add_success(const struct machine *k, struct ring_key *key)
 	key->began_us = 0;
 	if (k->level < RING_QUEUES_LEVEL || !ring_key_is_running(key))
 		return;
-	keep_supervision(k, key);
+	record_supervision(k, key);
 	if (has_history(key))
 		history_add(
 			k, key,
@@ -446,7 +451,7 @@ void extra_abridge(struct ring_key *key)
 		text_replace(&x->history[i].why, NULL, 0);
 	set_stderr_tail(key, NULL, 0);
 	extra_set_output(key, NULL, 0);
-	if (length(x->error) > SHORT_ERROR_MAX) {
+	if (strlen_or_zero(x->error) > SHORT_ERROR_MAX) {
 		size_t len = SHORT_ERROR_MAX;
 
 		while (len > 1 && (x->error[len] & 0xc0) == 0x80) /* UTF-8 */
@@ -463,11 +468,13 @@ void extra_abridge(struct ring_key *key)
 
 uint32_t extra_details(const struct ring_extra *x)
 {
-	size_t n = x != NULL ? length(ring_rare(x)->stderr_tail) + x->output_len
+	size_t n = x != NULL ? strlen_or_zero(ring_rare(x)->stderr_tail) +
+				       x->output_len
 			     : 0;
 
 	for (uint32_t i = 0; x != NULL && i < x->n_history; i++)
-		n += (i > 0 ? EVENT_BYTES : 0) + length(x->history[i].why);
+		n += (i > 0 ? EVENT_BYTES : 0) +
+		     strlen_or_zero(x->history[i].why);
 	return (uint32_t)n;
 }
 
@@ -477,7 +484,7 @@ uint32_t extra_reserve(const struct ring_extra *x)
 		return EXTRA_BYTES + EVENT_BYTES + SHORT_ERROR_MAX;
 	return (has_tagged_fields(x) ? 0 : EXTRA_BYTES) +
 	       (x->n_history > 0 ? 0 : EVENT_BYTES) + SHORT_ERROR_MAX -
-	       (uint32_t)least(length(x->error), SHORT_ERROR_MAX);
+	       (uint32_t)least(strlen_or_zero(x->error), SHORT_ERROR_MAX);
 }
 
 const char *ring_outcome_name(enum ring_outcome outcome)
@@ -516,7 +523,7 @@ static void put_event(struct buf *b, struct ring_attempt e)
 	buf_u32(b, e.node);
 	buf_u16(b, (uint16_t)e.status);
 	buf_u8(b, e.outcome);
-	buf_chunk(b, e.why, length(e.why));
+	buf_chunk(b, e.why, strlen_or_zero(e.why));
 }
 
 static void put_again(struct buf *b, const struct ring_again *a)
@@ -637,7 +644,7 @@ static bool get_history(struct bytes_in in, struct ring_key *key)
 		    key->extra->n_history == RING_HISTORY_MAX ||
 		    !get_text(bytes_chunk(&in), RING_ERROR_MAX, &e.why))
 			return false;
-		append(key, &e);
+		append_event(key, &e);
 	}
 	key->extra->n_attempts = n_attempts;
 	return !in.bad;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Keeps a delayed operation away from a newer job of the same name.
+/* Prevents a delayed operation from affecting a newer job with the same name.
  *
  * A key keeps its id when it is retried or resubmitted, and a waiting key also
  * keeps its token when it is resubmitted. So an operation may name a submission

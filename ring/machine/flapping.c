@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* In the store:
+/* Detects nodes in a crash loop; see flapping.h. The stored format is:
  *
  *   streak  n_crashes u8 | is_loop u8 | began_us u64 | since_ms u64 */
 #include "ring/machine/flapping.h"
@@ -22,7 +22,7 @@ static void set_crashes(struct node *n, unsigned n_crashes)
 	n->pub.is_flapping = n->streak.is_loop && n_crashes >= CRASHES_MAX;
 }
 
-static void clear(struct node *n)
+static void clear_streak(struct node *n)
 {
 	n->streak = (struct streak){0};
 	n->pub.is_flapping = false;
@@ -43,14 +43,14 @@ static bool is_other_up_since(const struct machine *k, const struct node *n,
 static void count_crash(const struct machine *k, struct node *n)
 {
 	if (!has_streak(n, k->now_ms))
-		clear(n);
+		clear_streak(n);
 	else if (is_other_up_since(k, n, n->streak.began_us))
 		n->streak.is_loop = true;
 	n->streak.began_us = n->pub.up_us;
 	set_crashes(n, n->streak.n_crashes + 1U);
 }
 
-static void damp(const struct machine *k, struct node *n)
+static void mark_flapping(const struct machine *k, struct node *n)
 {
 	n->streak.is_loop = true;
 	n->streak.since_ms = k->now_ms;
@@ -78,14 +78,15 @@ static uint64_t first_death_us(const struct ring_key *key)
 	return first_us;
 }
 
-/* What the running keys of a crashed node have been through before. */
-struct victims {
+/* A summary of the earlier failures of the keys that a crashed node was
+ * running. */
+struct past_failures {
 	bool has_failed;
 	uint64_t first_death_us;
 };
 
-static void add_victims(struct victims *v, const struct machine *k,
-			const struct ids *keys)
+static void add_past_failures(struct past_failures *v, const struct machine *k,
+			      const struct ids *keys)
 {
 	for (uint32_t i = 0; i < keys->n; i++) {
 		const struct ring_key *key = machine_find_id(k, keys->at[i]);
@@ -103,12 +104,13 @@ static bool has_crashed_since(const struct node *n, uint64_t us)
 	return n->streak.n_crashes > 0 && (!n->pub.up || n->pub.up_us >= us);
 }
 
-static void protect_keys(struct machine *k, const struct node *crashed)
+/* Apply the two rules in flapping.h for keys that have failed before. */
+static void apply_early_damping(struct machine *k, const struct node *crashed)
 {
-	struct victims v = {.first_death_us = UINT64_MAX};
+	struct past_failures v = {.first_death_us = UINT64_MAX};
 
-	add_victims(&v, k, &crashed->held);
-	add_victims(&v, k, &crashed->jobs);
+	add_past_failures(&v, k, &crashed->held);
+	add_past_failures(&v, k, &crashed->jobs);
 	bool is_urgent = v.first_death_us != UINT64_MAX &&
 			 is_other_up_since(k, crashed, v.first_death_us);
 
@@ -117,7 +119,7 @@ static void protect_keys(struct machine *k, const struct node *crashed)
 
 		if (is_urgent &&
 		    (n == crashed || has_crashed_since(n, v.first_death_us)))
-			damp(k, n);
+			mark_flapping(k, n);
 		else if (n->streak.is_loop && has_streak(n, k->now_ms))
 			set_crashes(n, CRASHES_MAX);
 	}
@@ -126,13 +128,13 @@ static void protect_keys(struct machine *k, const struct node *crashed)
 void flapping_on_end(struct machine *k, struct node *n, enum ring_reason reason)
 {
 	if (k->level < RING_LEVEL_1_5 || reason == RING_LEFT) {
-		clear(n);
+		clear_streak(n);
 		return;
 	}
 	count_crash(k, n);
-	/* An ordinary crash does not pay for a scan of the node's keys. */
+	/* Scan the node's keys only if one of them has failed before. */
 	if (n->n_failed > 0)
-		protect_keys(k, n);
+		apply_early_damping(k, n);
 }
 
 bool flapping_has_recovered(const struct machine *k, uint32_t node,

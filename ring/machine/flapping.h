@@ -29,7 +29,8 @@ struct streak {
 	uint8_t n_crashes; /* 0: its last incarnation did not crash */
 	bool is_loop;
 	uint64_t began_us; /* up_us of the last incarnation that crashed */
-	uint64_t since_ms; /* machine time from which the minute counts */
+	/* State machine time at which the required minute of uptime starts. */
+	uint64_t since_ms;
 };
 
 /* Record the end of an incarnation. Call this while n is up and has its keys.

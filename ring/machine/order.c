@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* The lists of keys that have an order. Each is a binary heap, and keys that are
- * equal in its order go by their lives, so that all replicas take the keys in
- * the same order. A key that joins is mostly the last one, and stays at the end.
- * A key that leaves from the end costs nothing, others O(log n). */
+/* Ordered lists of keys, as binary heaps. Ties are broken by key id, so that
+ * all replicas take the keys in the same order. A new key usually sorts last,
+ * and then stays at the end of the array. Removing the key at the end costs
+ * O(1), and any other key O(log n). */
 #include "gossip/base/heap.h"
 #include "ring/machine/machine_impl.h"
 
-/* Heaps hold ids, and looking them up is most of the cost of a change. Each step
- * compares two children, then uses one of them twice more, so both are cached. */
-struct sorting {
+/* The heaps store ids, and looking up their keys is most of the cost of an
+ * update. Each sift step compares two children, and then uses one of them twice
+ * more, so the last two lookups are cached. */
+struct sort_context {
 	const struct machine *k;
 	struct list list;
-	struct ring_key *moving; /* the key that is being placed, or NULL */
-	struct ring_key *
-		*recent; /* the last two that were looked up, or NULLs */
+	struct ring_key *moving;  /* the key that is being placed, or NULL */
+	struct ring_key **recent; /* the last two lookups, or NULLs */
 };
 
-static inline struct ring_key *key_of(const struct sorting *s, uint64_t id)
+static inline struct ring_key *find_key_cached(const struct sort_context *s,
+					       uint64_t id)
 {
 	if (s->moving != NULL && s->moving->id == id)
 		return s->moving;
@@ -30,14 +31,14 @@ static inline struct ring_key *key_of(const struct sorting *s, uint64_t id)
 
 uint64_t order_since_ms(const struct ring_key *key)
 {
-	if (key->submitting) /* it is not ready, whatever the time */
+	if (key->submitting) /* never ready while being submitted */
 		return UINT64_MAX;
 	if (key->state == RING_OFFERED && ring_key_is_once(key))
-		return UINT64_MAX; /* it waits for no worker, so it is not sent */
+		return UINT64_MAX; /* only `once` takes it, not a worker */
 	return key->since_ms + key->backoff_ms;
 }
 
-static uint64_t rank_of(enum order order, const struct ring_key *key)
+static uint64_t sort_value_of(enum order order, const struct ring_key *key)
 {
 	if (order == ORDER_SINCE)
 		return order_since_ms(key);
@@ -46,16 +47,16 @@ static uint64_t rank_of(enum order order, const struct ring_key *key)
 
 static bool is_before(const void *item_a, const void *item_b, const void *data)
 {
-	const struct sorting *s = data;
+	const struct sort_context *s = data;
 	uint64_t id_a = *(const uint64_t *)item_a;
 	uint64_t id_b = *(const uint64_t *)item_b;
 
 	if (s->list.order == ORDER_ID)
 		return id_a < id_b;
-	const struct ring_key *a = key_of(s, id_a);
-	const struct ring_key *b = key_of(s, id_b);
-	uint64_t rank_a = rank_of(s->list.order, a);
-	uint64_t rank_b = rank_of(s->list.order, b);
+	const struct ring_key *a = find_key_cached(s, id_a);
+	const struct ring_key *b = find_key_cached(s, id_b);
+	uint64_t rank_a = sort_value_of(s->list.order, a);
+	uint64_t rank_b = sort_value_of(s->list.order, b);
 
 	if (s->list.order == ORDER_TURN && a->priority != b->priority)
 		return a->priority > b->priority;
@@ -64,8 +65,8 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 
 static void on_move(const void *id, uint32_t at, const void *data)
 {
-	const struct sorting *s = data;
-	struct ring_key *key = key_of(s, *(const uint64_t *)id);
+	const struct sort_context *s = data;
+	struct ring_key *key = find_key_cached(s, *(const uint64_t *)id);
 
 	slot_of(key)->pos[s->list.kind] = at;
 }
@@ -74,7 +75,7 @@ void order_settle(const struct machine *k, struct list list,
 		  struct ring_key *key)
 {
 	struct ring_key *recent[2] = {NULL};
-	const struct sorting s = {k, list, key, recent};
+	const struct sort_context s = {k, list, key, recent};
 	const struct heap_order order = {sizeof(key->id), is_before, on_move,
 					 &s};
 	struct heap heap = {list.ids->at, list.ids->n, list.ids->cap};
@@ -89,7 +90,7 @@ struct ring_key *order_first(const struct machine *k, const struct ids *list)
 	return list->n > 0 ? machine_find_id(k, list->at[0]) : NULL;
 }
 
-/* If a key does not wait yet, no key below it in the heap does. */
+/* If a key is not due at now_ms, neither is any key below it in the heap. */
 size_t order_count(const struct machine *k, const struct ids *list,
 		   uint64_t now_ms, uint32_t i, size_t most)
 {
@@ -102,13 +103,13 @@ size_t order_count(const struct machine *k, const struct ids *list,
 	return n + order_count(k, list, now_ms, 2 * i + 2, most - n);
 }
 
-/* The next key is always a child of one that was taken before, so a second heap
- * holds these children. */
+/* Reads the heap in order without modifying it. The next key is always a child
+ * of one already copied, so a temporary heap tracks those children. */
 size_t order_turns(const struct machine *k, const struct ids *ready,
 		   uint64_t *out, size_t most)
 {
 	struct ring_key *recent[2] = {NULL};
-	const struct sorting s = {k, {.order = ORDER_TURN}, NULL, recent};
+	const struct sort_context s = {k, {.order = ORDER_TURN}, NULL, recent};
 	const struct heap_order order = {sizeof(*out), is_before, NULL, &s};
 	struct heap next = {0};
 	size_t n = 0;

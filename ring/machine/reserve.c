@@ -24,12 +24,14 @@
  * proposed after A. The reservation therefore ends after A + R. If no daemon
  * comes up, the leader waits for the lease and the grace instead (lease/ends.c).
  *
- * A retake ends the reservation, but the command does not have the new file that
- * holds its key. So if that file is closed without a verdict, or the worker never
- * learns of the retake, the command may still run, and the key is reserved again.
+ * A retake ends the reservation, but the surviving command does not have the
+ * new file descriptor that holds its key. If that descriptor is closed without
+ * a result, or the worker never learns of the retake, the command may still be
+ * running. The key is then reserved again.
  *
- * Nothing else ends a reservation early. In particular, it proves nothing that
- * the node sees no process and no fence: both may be in another container.
+ * Nothing else ends a reservation early. In particular, the command may be
+ * running even if the node sees neither its process nor its fence, because both
+ * may be in another container.
  *
  * Like a lease, this relies on a watchdog that runs whenever its commands do.
  *
@@ -43,10 +45,11 @@
 
 #include "gossip/base/duration.h"
 
-/* A second of the watchdog's clock, at most. No two clocks differ by more. */
+/* The longest that one second on the watchdog's clock can last on another
+ * clock, assuming a drift of at most 0.1%. */
 #define SLOW_SECOND_MS 1001
 
-static bool is_recorded(const struct machine *k)
+static bool records_supervision(const struct machine *k)
 {
 	return k->level >= RING_LEVEL_1_4;
 }
@@ -65,14 +68,15 @@ bool reserve_admits(const struct machine *k, const struct ring_key *key,
 {
 	if (!key_is_restarting(key) || key->from != node)
 		return false;
-	return !is_recorded(k) || (!op->args.is_unsupervised &&
-				   (op->uid == key->uid || op->as_owner));
+	return !records_supervision(k) ||
+	       (!op->args.is_unsupervised &&
+		(op->uid == key->uid || op->as_owner));
 }
 
 void reserve_on_take(const struct machine *k, struct ring_key *key,
 		     const struct machine_user *user)
 {
-	if (!is_recorded(k))
+	if (!records_supervision(k))
 		return;
 	if (user->is_unsupervised) {
 		key->supervision = RING_UNSUPERVISED;
@@ -91,8 +95,8 @@ void reserve_on_take(const struct machine *k, struct ring_key *key,
 
 /* A cancelled key is not parked while its command may be stopping, because a retry
  * would start a second command. */
-static bool is_reserved_unrecorded(const struct machine *k,
-				   const struct ring_key *key)
+static bool is_reserved_below_level6(const struct machine *k,
+				     const struct ring_key *key)
 {
 	if (key->flags & RING_FLAG_CANCELLED)
 		return k->level >= RING_LEVEL_1_3 &&
@@ -104,19 +108,21 @@ uint32_t reserve_ms_of(const struct machine *k, const struct ring_key *key)
 {
 	if (key->flags & RING_FLAG_UNBEGUN)
 		return 0;
-	if (!is_recorded(k))
-		return is_reserved_unrecorded(k, key) ? RING_RESERVE_MIN_MS : 0;
+	if (!records_supervision(k))
+		return is_reserved_below_level6(k, key) ? RING_RESERVE_MIN_MS
+							: 0;
 	if (key->reason == RING_CLAIMED ||
 	    key->supervision == RING_UNSUPERVISED)
 		return 0;
-	/* A key that was taken before the level rose has no record. */
+	/* reserve_s is 0 if the key was taken below feature level 6. */
 	uint32_t reserve_s = key->reserve_s != 0 ? key->reserve_s
 						 : reserve_s_of(k, key->holder);
 
 	return reserve_s * SLOW_SECOND_MS;
 }
 
-/* The watchdog stops the commands of a dead worker at once. */
+/* An implicit RING_GIVE means that the worker has died. The watchdog then stops
+ * its commands at once, so the shortest reservation is enough. */
 bool reserve_again(struct machine *k, struct ring_key *key,
 		   const struct entry_op *op)
 {
@@ -135,7 +141,7 @@ void reserve_on_expiry(const struct machine *k, struct ring_key *key)
 {
 	const struct node *n = node_at(k, key->from);
 
-	if (is_recorded(k) && key->queue == RING_TOP &&
+	if (records_supervision(k) && key->queue == RING_TOP &&
 	    key->state == RING_OFFERED && n != NULL && n->pub.up &&
 	    !n->pub.is_draining && !n->pub.is_flapping)
 		key->holder = key->from;
@@ -148,7 +154,7 @@ void reserve_on_expiry(const struct machine *k, struct ring_key *key)
 bool machine_is_restarting(const struct machine *k, const struct ring_key *key,
 			   uint64_t now_ms)
 {
-	if (is_recorded(k) || key->queue != RING_TOP ||
+	if (records_supervision(k) || key->queue != RING_TOP ||
 	    key->state == RING_DELAYED)
 		return key_is_restarting(key);
 	return key->state == RING_OFFERED && key->reason == RING_RESTART &&

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The one place that decides whether a key has succeeded, and why not.
+/* Decides whether a key has succeeded and, if not, what the cause was.
  *
  * From feature level 5 on, the cause is recorded with the error. Older keys, and
  * failures that a worker reports without a cause, have only the error text and the
@@ -70,7 +70,8 @@ static enum ring_cause event_cause(const struct ring_attempt *event)
 		       : RING_CAUSE_STOPPED;
 }
 
-/* `once` cancels a run before it closes it, unless it skips it for an overlap. */
+/* Infer why a key was closed without success. `once` cancels a run before
+ * closing it, unless it skips the run because of an overlap. */
 static enum ring_cause closed_cause(const struct ring_evidence *e)
 {
 	enum ring_cause cause = RING_CAUSE_OVERLAP;
@@ -174,7 +175,7 @@ bool ring_cause_is_crash(enum ring_cause cause)
 
 /* ---- Names ---- */
 
-static bool is_name(const char *known, const char *name, size_t len)
+static bool name_equals(const char *known, const char *name, size_t len)
 {
 	return strlen(known) == len && memcmp(known, name, len) == 0;
 }
@@ -192,7 +193,7 @@ const char *ring_cause_name(enum ring_cause cause)
 enum ring_result ring_result_parse(const char *name, size_t len)
 {
 	for (enum ring_result r = 0; r < RING_N_RESULTS; r++)
-		if (is_name(result_names[r], name, len))
+		if (name_equals(result_names[r], name, len))
 			return r;
 	return RING_RESULT_FAILED;
 }
@@ -200,7 +201,7 @@ enum ring_result ring_result_parse(const char *name, size_t len)
 enum ring_cause ring_cause_parse(const char *name, size_t len)
 {
 	for (enum ring_cause c = RING_CAUSE_FAILURE; c < RING_N_CAUSES; c++)
-		if (is_name(causes[c].name, name, len))
+		if (name_equals(causes[c].name, name, len))
 			return c;
 	return len == 0 ? RING_CAUSE_NONE : RING_CAUSE_FAILURE;
 }

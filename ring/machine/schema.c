@@ -4,8 +4,9 @@
  *
  * To add an operation: give it a number in ring.h, a line here, and a function
  * in ops.c. To add a field: give it a member in struct ring_args or struct
- * ring_key, and a line here with a new tag. A field that is 0 is not written,
- * so what does not use it keeps its bytes, and needs no higher level. */
+ * ring_key, and a line here with a new tag. A field that is 0 is not written.
+ * So records that do not use a new field keep their encoding, and need no
+ * higher feature level. */
 #include "ring/machine/machine_impl.h"
 
 #include "gossip/base/fields.h"
@@ -106,7 +107,7 @@ static const struct column key_columns[] = {
 	 FIELD_MEMBER(struct ring_key, was_unsupervised)},
 };
 
-#define TAG_POLICY 32 /* of its first field */
+#define TAG_POLICY 32 /* the tag of the first policy field */
 #define POLICY_COLUMN(id, name, kind, level, help)                             \
 	{TAG_POLICY + RING_POLICY_##id, level,                                 \
 	 FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_##id])},
@@ -144,7 +145,7 @@ static const struct column queue_columns[] = {
 	RING_POLICIES(POLICY_COLUMN)};
 
 struct schema {
-	const struct column *columns; /* by tag */
+	const struct column *columns; /* sorted by tag */
 	size_t n;
 };
 
@@ -162,7 +163,8 @@ static struct ring_bytes *bytes_of(const struct column *c, const void *base)
 	return (struct ring_bytes *)((const char *)base + c->member.offset);
 }
 
-/* Get the number in a column, or the length of its bytes. */
+/* Return the value of a numeric column, or the length of a byte string
+ * column. */
 static uint64_t value_of(const struct column *c, const void *base)
 {
 	return is_bytes(c) ? bytes_of(c, base)->len

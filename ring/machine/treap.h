@@ -18,10 +18,11 @@ struct treap {
 	struct treap *left, *right;
 };
 
-/* Below 0: sought comes before node; 0: it is that node. */
+/* Returns a negative number, 0 or a positive number if sought sorts before,
+ * equal to or after node. */
 typedef int (*treap_compare_cb)(const void *sought, const struct treap *node);
 
-/* The finalizer of SplitMix64. */
+/* Hash the node's address with the finalizer of SplitMix64. */
 static inline uint64_t treap_weight(const struct treap *node)
 {
 	uint64_t x = (uintptr_t)node;
@@ -96,7 +97,7 @@ static inline struct treap *treap_unlink(struct treap **at)
 	return node;
 }
 
-/* Remove the node that is sought, which must be there, and return it. */
+/* Remove and return the node that equals sought. That node must exist. */
 static inline struct treap *treap_remove(struct treap **at, const void *sought,
 					 treap_compare_cb compare)
 {
