@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /* Compares the state hashes of all nodes (holes 41).
  *
- * In each round, the leader sends its log index and its hash along the paths of the
- * log. The message precedes later commits, so each node can hash its own state when
- * it reaches that index. A node that is already past the index skips the round.
+ * In each round, the leader sends its log index and its hash over the same
+ * connections and relays as the log. The message precedes later commits, so
+ * each node can hash its own state when it reaches that index. A node that is
+ * already past the index skips the round.
  *
- * From AUDIT_VOTERS_LEVEL on, the hash includes the voters. The index then also
- * counts the entries that the state machine does not see, such as their changes.
+ * From AUDIT_VOTERS_LEVEL on, the hash includes the set of voters. The index
+ * then also counts entries that bypass the state machine, such as configuration
+ * changes.
  *
- * Voters always answer, and other nodes only if they differ or did so before.
- * Answers return along the same paths. tally.c judges them, and the next round
- * carries the verdict. Releases before 1.5.0 ignore both messages. */
+ * Voters always reply. Other nodes reply only if their hash differs, or if they
+ * are listed as diverged. Replies return by the same route. tally.c evaluates
+ * them, and the next round carries the verdict: the list of diverged nodes.
+ * Releases before 1.5.0 ignore both messages. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -20,14 +23,15 @@
 #define AUDIT_VOTERS_LEVEL 9
 
 #define ROUND_MS  2000
-#define EXPIRY_MS 10000 /* of a verdict; it outlasts an election */
+#define EXPIRY_MS 10000 /* lifetime of a verdict; longer than an election */
 
 #define NAMES_SIZE (RING_ERRMSG_SIZE - 256) /* leaves room for the remedy */
 
 /* ---- The verdict ---- */
 
-static void list_names(const struct ring *r, const struct message_verdict *v,
-		       char out[NAMES_SIZE])
+static void format_node_names(const struct ring *r,
+			      const struct message_verdict *v,
+			      char out[NAMES_SIZE])
 {
 	size_t len = 0;
 
@@ -52,7 +56,7 @@ void ring_replicas(const struct ring *r, struct ring_replicas *out)
 	*out = (struct ring_replicas){.n_diverged = (uint32_t)v->n};
 	if (v->n == 0)
 		return;
-	list_names(r, v, names);
+	format_node_names(r, v, names);
 	if (v->is_tie)
 		(void)snprintf(out->reason, sizeof(out->reason),
 			       "the states of %s differ, and no majority of "
@@ -68,8 +72,8 @@ void ring_replicas(const struct ring *r, struct ring_replicas *out)
 			       names);
 }
 
-static bool is_same(const struct message_verdict *a,
-		    const struct message_verdict *b)
+static bool verdicts_equal(const struct message_verdict *a,
+			   const struct message_verdict *b)
 {
 	for (size_t i = 0; i < a->n; i++)
 		if (a->is_tie != b->is_tie || !tally_names(b, &a->nodes[i].id))
@@ -77,10 +81,11 @@ static bool is_same(const struct message_verdict *a,
 	return a->n == b->n;
 }
 
-/* Until this node has answered, a verdict against it is about the state from before
- * its start, which may have been repaired. */
-static struct message_verdict to_report(const struct ring *r,
-					const struct message_verdict *v)
+/* Return the part of v that this node shows in its status. Until the node has
+ * compared its hash once, it omits itself: the verdict refers to its state
+ * before it started, which may have been repaired since. */
+static struct message_verdict verdict_to_report(const struct ring *r,
+						const struct message_verdict *v)
 {
 	struct message_verdict others = {0};
 
@@ -94,8 +99,9 @@ static struct message_verdict to_report(const struct ring *r,
 
 static void set_round(struct ring *r, const struct message_audit *round)
 {
-	const struct message_verdict reported = to_report(r, &round->verdict);
-	bool has_changed = !is_same(&reported, &r->audit.reported);
+	const struct message_verdict reported =
+		verdict_to_report(r, &round->verdict);
+	bool has_changed = !verdicts_equal(&reported, &r->audit.reported);
 	struct ring_replicas replicas;
 
 	r->audit = (struct audit){.round = *round,
@@ -154,8 +160,8 @@ static void send_round(struct ring *r)
 	free(b.base);
 }
 
-static bool is_newer(const struct message_audit *a,
-		     const struct message_audit *b)
+static bool is_newer_round(const struct message_audit *a,
+			   const struct message_audit *b)
 {
 	return a->term != b->term ? a->term > b->term : a->number > b->number;
 }
@@ -166,7 +172,7 @@ void audit_on_round(struct ring *r, const struct gossip_id *from,
 	struct message_audit round;
 
 	if (r->log.status.is_leader || message_get_audit(body, &round) != 0 ||
-	    !is_newer(&round, &r->audit.round))
+	    !is_newer_round(&round, &r->audit.round))
 		return;
 	set_round(r, &round);
 	r->audit.parent = *from;
@@ -237,8 +243,8 @@ static void begin_round(struct ring *r)
 	a->tally.n_voters = r->log.n_voters;
 	const struct message_audit round = {
 		.term = r->log.status.term,
-		.number =
-			r->now_ms, /* Unlike a counter, it survives an upgrade. */
+		/* Unlike a counter, the clock survives an upgrade. */
+		.number = r->now_ms,
 		.index = index,
 		.hash = hash,
 		.verdict = tally_judge(&a->tally, &a->round.verdict)};

@@ -13,7 +13,8 @@ struct audit {
 	struct hash_tally tally;    /* empty unless this node began the round */
 
 	bool has_answered; /* in any round since this node started */
-	struct message_verdict reported; /* in its status */
+	/* The verdict that this node shows in its status. */
+	struct message_verdict reported;
 };
 
 void audit_on_round(struct ring *r, const struct gossip_id *from,

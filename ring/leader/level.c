@@ -10,11 +10,13 @@
 
 #include "ring/ring_impl.h"
 
-#define LOOK_MS	  250
-#define STEADY_MS 2000	/* for which all must have had the level */
-#define RECALL_MS 10000 /* until gossip reports its former members as dead */
+#define CHECK_INTERVAL_MS 250
+/* How long all members must have supported the new level. */
+#define STEADY_MS 2000
+/* Time after startup for gossip to report previously known members as dead. */
+#define GOSSIP_STARTUP_MS 10000
 
-static unsigned level_of_members(const struct ring *r)
+static unsigned lowest_member_level(const struct ring *r)
 {
 	unsigned level = ring_own_level(r);
 
@@ -28,11 +30,11 @@ static unsigned level_of_members(const struct ring *r)
 	return level;
 }
 
-/* Has gossip yet to report a node that the log knows? A node that is down and
- * stays unknown is forgotten. */
-static bool is_any_unknown(const struct ring *r)
+/* Return whether the log has a node that gossip has not reported yet. After
+ * GOSSIP_STARTUP_MS, such a node counts as forgotten if it is down. */
+static bool has_unreported_node(const struct ring *r)
 {
-	bool is_early = r->now_ms - r->opened_ms < RECALL_MS;
+	bool is_early = r->now_ms - r->opened_ms < GOSSIP_STARTUP_MS;
 	const struct ring_node *n = machine_next_node(r->keys, NULL);
 
 	for (; n != NULL; n = machine_next_node(r->keys, n)) {
@@ -49,7 +51,7 @@ static bool is_any_unknown(const struct ring *r)
 
 unsigned ring_level_due(const struct ring *r)
 {
-	unsigned level = is_any_unknown(r) ? 0 : level_of_members(r);
+	unsigned level = has_unreported_node(r) ? 0 : lowest_member_level(r);
 
 	return level > machine_level(r->keys) ? level : machine_level(r->keys);
 }
@@ -84,14 +86,14 @@ void level_run(struct ring *r)
 
 	if (r->now_ms < level_next_ms(r))
 		return;
-	u->look_ms = r->now_ms + LOOK_MS;
+	u->look_ms = r->now_ms + CHECK_INTERVAL_MS;
 	unsigned level = ring_level_due(r);
 
 	if (level != u->level) {
 		u->level = level;
 		u->since_ms = r->now_ms;
 	}
-	/* A node that is coming up may be one of an older program. */
+	/* A node that is joining may run an older release. */
 	if (level > machine_level(r->keys) && r->lives.n_arrivals == 0 &&
 	    r->now_ms - u->since_ms >= STEADY_MS)
 		propose_level(r, level);

@@ -6,8 +6,9 @@
 
 #include "gossip/base/util.h"
 
-/* A disk that is as slow as the majority's may have to finish one flush before it
- * begins ours. One more allows for variation. */
+/* A server may take this many times the duration of a commit. Even a disk as
+ * fast as the majority's may need two flushes: one in progress, and one for the
+ * new entry. The third allows for variation. */
 #define N_FLUSHES 3
 
 const struct progress_server *progress_find(const struct progress *p,
@@ -29,9 +30,11 @@ void progress_inherit(struct progress *p, uint64_t server, uint64_t match)
 					 .is_stalled = true};
 }
 
-/* Get how long commits take at present, including one that is still pending. */
-static uint64_t time_commits(struct progress *p,
-			     const struct progress_view *view, uint64_t now_ms)
+/* Return the duration of the last measured commit, or the age of the pending
+ * one if that is longer. */
+static uint64_t measure_commit_ms(struct progress *p,
+				  const struct progress_view *view,
+				  uint64_t now_ms)
 {
 	if (p->timed_index != 0 && view->committed >= p->timed_index) {
 		p->commit_ms = now_ms - p->timed_ms;
@@ -45,13 +48,14 @@ static uint64_t time_commits(struct progress *p,
 }
 
 /* Record ack. Returns whether the server has stored anything since the last one. */
-static bool take_ack(struct progress_server *s, const struct progress_ack *ack,
-		     uint64_t now_ms)
+static bool record_ack(struct progress_server *s,
+		       const struct progress_ack *ack, uint64_t now_ms)
 {
 	bool has_entries = ack->match > s->ack.match;
 	bool has_chunks = ack->n_chunks > s->ack.n_chunks;
 
-	/* The server may have stored older entries long ago, as a reader. */
+	/* Older entries prove nothing: the server may have stored them long
+	 * before it joined the Raft group. */
 	if (has_entries && ack->match > s->first_index)
 		s->stored_ms = now_ms;
 	if (has_entries)
@@ -60,8 +64,8 @@ static bool take_ack(struct progress_server *s, const struct progress_ack *ack,
 	return has_entries || has_chunks;
 }
 
-static void judge(struct progress_server *s, bool is_keeping_up,
-		  uint64_t wait_ms, uint64_t now_ms)
+static void update_stall_state(struct progress_server *s, bool is_keeping_up,
+			       uint64_t wait_ms, uint64_t now_ms)
 {
 	if (is_keeping_up) {
 		s->since_ms = now_ms;
@@ -80,7 +84,7 @@ void progress_update(struct progress *p, const struct progress_view *view,
 	struct progress_server servers[PROGRESS_SERVERS_MAX];
 	/* A leader that was paused has not read the acknowledgements yet. */
 	uint64_t pause_ms = p->updated_ms != 0 ? now_ms - p->updated_ms : 0;
-	uint64_t wait_ms = most(time_commits(p, view, now_ms), pause_ms);
+	uint64_t wait_ms = most(measure_commit_ms(p, view, now_ms), pause_ms);
 
 	assert(view->n <= PROGRESS_SERVERS_MAX);
 	for (size_t i = 0; i < view->n; i++) {
@@ -93,10 +97,11 @@ void progress_update(struct progress *p, const struct progress_view *view,
 			.since_ms = now_ms};
 
 		servers[i] = known != NULL ? *known : unknown;
-		bool has_stored = take_ack(&servers[i], ack, now_ms);
+		bool has_stored = record_ack(&servers[i], ack, now_ms);
 
-		judge(&servers[i], has_stored || ack->match >= view->committed,
-		      wait_ms, now_ms);
+		update_stall_state(&servers[i],
+				   has_stored || ack->match >= view->committed,
+				   wait_ms, now_ms);
 	}
 	memcpy(p->servers, servers, view->n * sizeof(servers[0]));
 	p->n = view->n;

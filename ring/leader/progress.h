@@ -6,10 +6,10 @@
  * stores something. Its answers to heartbeats do not count, because a server whose
  * disk hangs still sends them.
  *
- * A server is blamed only for being slower than the majority. Its time limit
- * therefore grows with the longest time that a commit has taken meanwhile.
+ * A server counts as stalled only if it is slower than the majority. Its time
+ * limit therefore grows with the slowest commit since its last progress.
  *
- * A function of the leader's indexes and the time: no I/O. Private to ring/. */
+ * This module does no I/O, and is private to ring/. */
 #ifndef RING_LEADER_PROGRESS_H
 #define RING_LEADER_PROGRESS_H
 
@@ -18,17 +18,16 @@
 #include <stdint.h>
 
 #define PROGRESS_STALL_MS    10000
-#define PROGRESS_SERVERS_MAX 16 /* five vote, and few wait to replace them */
+#define PROGRESS_SERVERS_MAX 16 /* five voters, plus their standbys */
 
 /* What a server has acknowledged to the leader. */
 struct progress_ack {
-	uint64_t server; /* raft id */
-	uint64_t match;	 /* it has all entries up to this one; 0: unknown */
-	uint64_t
-		n_chunks; /* counts the parts of snapshots that it has stored */
+	uint64_t server;   /* raft id */
+	uint64_t match;	   /* it has all entries up to this one; 0: unknown */
+	uint64_t n_chunks; /* snapshot chunks that it has stored */
 };
 
-/* The leader's log, and the other servers. */
+/* The leader's log indexes, and the acknowledgements of the other servers. */
 struct progress_view {
 	uint64_t committed, last;
 	struct progress_ack acks[PROGRESS_SERVERS_MAX];
@@ -44,7 +43,7 @@ struct progress_server {
 	bool is_stalled;
 };
 
-/* Set it to zeros when a leadership begins. */
+/* Zero this struct when the node becomes the leader. */
 struct progress {
 	struct progress_server servers[PROGRESS_SERVERS_MAX];
 	size_t n;
@@ -57,12 +56,12 @@ struct progress {
  * this before the first progress_update(). */
 void progress_inherit(struct progress *p, uint64_t server, uint64_t match);
 
-/* Judge the servers of view, and forget all others. Call this several times a
- * second. */
+/* Update is_stalled for the servers in view, and drop all other servers. Call
+ * this several times a second. */
 void progress_update(struct progress *p, const struct progress_view *view,
 		     uint64_t now_ms);
 
-/* Get a server of the last view, or NULL. */
+/* Find a server from the last progress_update() by raft id, or return NULL. */
 const struct progress_server *progress_find(const struct progress *p,
 					    uint64_t server);
 

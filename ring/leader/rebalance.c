@@ -1,47 +1,53 @@
 /* SPDX-License-Identifier: MIT */
-/* The leader asks nodes for the shards that they have above their shares
- * (machine/queue/shards.c). Each move interrupts a consumer, so it is cautious:
+/* The leader asks nodes to release the shards that exceed their share
+ * (machine/queue/shards.c). Each move interrupts a consumer, so moves are
+ * limited:
  *
- * - it begins when the nodes of the queue have been the same for the calm time;
+ * - they begin when the queue's nodes have been unchanged for the calm time;
  *   a brief lack of idle workers does not restart that time;
- * - a node that keeps going and coming back has to stay twice as long each time
+ * - a node that keeps leaving and rejoining has to stay twice as long each time
  *   before keys are moved to it, as in route flap damping (RFC 2439);
- * - only a few keys of a queue are asked for at a time;
+ * - only a few keys of a queue are released at a time;
  * - of the queues with few shards, one moves at a time, since each move changes
  *   where the others belong.
  *
- * A new leader knows nothing of this, and begins with the calm time. */
+ * This state is not replicated, so a new leader first waits for the calm
+ * time. */
 #include <stdlib.h>
 
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
-#define LOOK_MS	     10	   /* between two looks, after an entry was applied */
-#define NODES_PER_MS 100   /* looked at: so many make that pause 1 ms longer */
-#define MOVING_PART  10	   /* one of so many shards may move at a time, */
-#define MOVING_MAX   64	   /* but no more than these */
-#define STUCK_MS     30000 /* keys that stay so long no longer hold up others */
-#define DAMPING_MAX  6	   /* doublings of the calm time */
-#define FLAP_MS	     120000 /* a node that returns again so soon flaps */
+/* Minimum pause between scans triggered by log entries. */
+#define SCAN_PAUSE_MS 10
+/* The pause grows by 1 ms for this many nodes and queues scanned. */
+#define NODES_PER_MS   100
+#define MOVING_DIVISOR 10 /* a tenth of a queue's shards may move at a time */
+#define MOVING_MAX     64 /* upper limit on a queue's concurrent moves */
+/* A key not released within this time no longer delays other moves. */
+#define STUCK_MS    30000
+#define DAMPING_MAX 6 /* doublings of the calm time */
+/* A node that returns twice within this time is flapping. */
+#define FLAP_MS 120000
 
 /* A node that has or had workers for a queue. */
-struct attendee {
+struct worker_node {
 	uint32_t node, weight;
 	bool is_present;
-	uint64_t look;	      /* the last one at which it was present */
-	unsigned n_flaps;     /* returns in a row, after the first */
+	uint64_t last_scan;   /* the last scan that found the node */
+	unsigned n_flaps;     /* consecutive returns within FLAP_MS */
 	uint64_t returned_ms; /* 0: it has not been away */
 	UT_hash_handle hh;
 };
 
 struct spread_queue {
 	uint32_t id;
-	uint64_t look; /* the last one at which it was spread */
-	struct attendee *attendees;
+	uint64_t last_scan; /* the last scan that found it with spread=even */
+	struct worker_node *worker_nodes;
 	struct calm calm;
 	bool is_moving; /* the calm time is over, and keys are left to move */
-	uint64_t
-		stalled_ms; /* since when only idle workers are lacking; or 0 */
+	/* Since when there has been no surplus and no moving key, or 0. */
+	uint64_t stalled_ms;
 	uint64_t asked_ms;
 	uint32_t n_stuck;
 	UT_hash_handle hh;
@@ -49,7 +55,7 @@ struct spread_queue {
 
 static void free_queue(struct spread_queue *q)
 {
-	HASH_FREE_ALL(q->attendees);
+	HASH_FREE_ALL(q->worker_nodes);
 	free(q);
 }
 
@@ -67,25 +73,26 @@ void rebalance_reset(struct ring *r)
 
 /* ---- When to move ---- */
 
-static struct attendee *attendee_of(const struct spread_queue *q, uint32_t node)
+static struct worker_node *find_worker_node(const struct spread_queue *q,
+					    uint32_t node)
 {
-	struct attendee *a;
+	struct worker_node *a;
 
-	HASH_FIND(hh, q->attendees, &node, sizeof(node), a);
+	HASH_FIND(hh, q->worker_nodes, &node, sizeof(node), a);
 	return a;
 }
 
 /* Record that n is present. Returns whether it is new or its weight has
  * changed. */
-static bool attend(const struct ring *r, struct spread_queue *q,
-		   const struct ring_shard_node *n)
+static bool mark_present(const struct ring *r, struct spread_queue *q,
+			 const struct ring_shard_node *n)
 {
-	struct attendee *a = attendee_of(q, n->node);
+	struct worker_node *a = find_worker_node(q, n->node);
 
 	if (a == NULL) {
 		a = xcalloc(1, sizeof(*a));
 		a->node = n->node;
-		HASH_ADD(hh, q->attendees, node, sizeof(a->node), a);
+		HASH_ADD(hh, q->worker_nodes, node, sizeof(a->node), a);
 	} else if (!a->is_present) {
 		bool flaps = a->returned_ms != 0 &&
 			     r->now_ms - a->returned_ms < FLAP_MS;
@@ -93,41 +100,42 @@ static bool attend(const struct ring *r, struct spread_queue *q,
 		a->n_flaps = flaps ? least(a->n_flaps + 1, DAMPING_MAX) : 0;
 		a->returned_ms = r->now_ms;
 	}
-	bool is_news = !a->is_present || a->weight != n->weight;
+	bool has_changed = !a->is_present || a->weight != n->weight;
 
 	a->is_present = true;
 	a->weight = n->weight;
-	a->look = r->rebalance.n_looks;
-	return is_news;
+	a->last_scan = r->rebalance.n_looks;
+	return has_changed;
 }
 
 /* Returns whether the set of nodes has changed since the last check. */
-static bool call_roll(const struct ring *r, struct spread_queue *q,
-		      const struct ring_shards *s)
+static bool update_worker_nodes(const struct ring *r, struct spread_queue *q,
+				const struct ring_shards *s)
 {
-	struct attendee *a, *next;
+	struct worker_node *a, *next;
 	bool has_changed = false;
 
 	for (size_t i = 0; i < s->n_nodes; i++)
 		if (!s->nodes[i].is_draining)
-			has_changed |= attend(r, q, &s->nodes[i]);
-	HASH_ITER (hh, q->attendees, a, next) {
-		if (a->look == r->rebalance.n_looks)
+			has_changed |= mark_present(r, q, &s->nodes[i]);
+	HASH_ITER (hh, q->worker_nodes, a, next) {
+		if (a->last_scan == r->rebalance.n_looks)
 			continue;
 		has_changed |= a->is_present;
 		a->is_present = false;
 		if (machine_node(r->keys, a->node) != NULL)
 			continue;
-		HASH_DEL(q->attendees, a);
+		HASH_DEL(q->worker_nodes, a);
 		free(a);
 	}
 	return has_changed;
 }
 
-/* Get the time at which moves may begin. A drain waits for no node that
- * flaps. */
-static uint64_t begin_ms(const struct ring *r, const struct spread_queue *q,
-			 const struct ring_shards *s)
+/* Return when moves may begin. A flapping node that would receive shards delays
+ * this, unless a draining node has shards to release. */
+static uint64_t moves_start_ms(const struct ring *r,
+			       const struct spread_queue *q,
+			       const struct ring_shards *s)
 {
 	uint64_t calm_ms = ring_settings(r)->calm_ms;
 	uint64_t calmed_ms = calm_due_ms(&q->calm, (uint32_t)calm_ms);
@@ -140,7 +148,7 @@ static uint64_t begin_ms(const struct ring *r, const struct spread_queue *q,
 			return calmed_ms;
 		if (n->share <= n->n_held)
 			continue;
-		const struct attendee *a = attendee_of(q, n->node);
+		const struct worker_node *a = find_worker_node(q, n->node);
 
 		if (a->returned_ms + (calm_ms << a->n_flaps) > at_ms)
 			at_ms = a->returned_ms + (calm_ms << a->n_flaps);
@@ -150,7 +158,7 @@ static uint64_t begin_ms(const struct ring *r, const struct spread_queue *q,
 
 /* Return whether at_ms has been reached. If not, schedule a check for that
  * time. */
-static bool has_come(struct ring *r, uint64_t at_ms)
+static bool is_due_or_schedule(struct ring *r, uint64_t at_ms)
 {
 	if (at_ms > r->now_ms)
 		r->rebalance.due_ms = least(r->rebalance.due_ms, at_ms);
@@ -175,9 +183,10 @@ static bool lacks_workers(const struct ring_shards *s)
 	return false;
 }
 
-/* Return whether the next surplus needs a new calm time. A service that starts a
- * worker whenever one gets a key has no idle worker for a moment after each move.
- * The surplus is 0 then, although the queue is not balanced. */
+/* Return whether rebalancing has ended, so that the next surplus must wait for
+ * the calm time again. A surplus of 0 does not prove this: a service that
+ * starts a new worker whenever one gets a key briefly has no idle worker after
+ * each move, and then the surplus is 0 although the queue is not balanced. */
 static bool has_settled(const struct ring *r, struct spread_queue *q,
 			const struct ring_shards *s)
 {
@@ -192,10 +201,10 @@ static bool has_settled(const struct ring *r, struct spread_queue *q,
 	return has_expired || (s->n_surplus == 0 && !lacks_workers(s));
 }
 
-static bool is_time(struct ring *r, struct spread_queue *q,
-		    const struct ring_shards *s)
+static bool should_move_now(struct ring *r, struct spread_queue *q,
+			    const struct ring_shards *s)
 {
-	bool has_changed = call_roll(r, q, s);
+	bool has_changed = update_worker_nodes(r, q, s);
 
 	if (has_settled(r, q, s) ||
 	    (has_changed && (q->is_moving || s->n_surplus == 0))) {
@@ -206,7 +215,7 @@ static bool is_time(struct ring *r, struct spread_queue *q,
 		return s->n_surplus > 0;
 	if (has_changed || !q->calm.is_waiting)
 		calm_note(&q->calm, r->now_ms);
-	q->is_moving = has_come(r, begin_ms(r, q, s));
+	q->is_moving = is_due_or_schedule(r, moves_start_ms(r, q, s));
 	return q->is_moving;
 }
 
@@ -214,14 +223,15 @@ static bool is_time(struct ring *r, struct spread_queue *q,
 
 /* Get how many more keys may be asked to move now. A key is stopped only if the
  * policy would let it restart at once. */
-static uint32_t allowance(struct ring *r, struct spread_queue *q,
-			  const struct ring_shards *s)
+static uint32_t n_moves_allowed(struct ring *r, struct spread_queue *q,
+				const struct ring_shards *s)
 {
 	const struct ring_queue *queue = machine_queue_id(r->keys, q->id);
 	const uint64_t *policy = queue->policy;
 	uint64_t limit = policy[RING_POLICY_LIMIT];
-	uint32_t most = (uint32_t)least(
-		(s->n_shards + MOVING_PART - 1) / MOVING_PART, MOVING_MAX);
+	uint32_t most = (uint32_t)least((s->n_shards + MOVING_DIVISOR - 1) /
+						MOVING_DIVISOR,
+					MOVING_MAX);
 
 	if (policy[RING_POLICY_PAUSED] || policy[RING_POLICY_CLOSED] ||
 	    (limit && queue->n_running > limit))
@@ -230,21 +240,22 @@ static uint32_t allowance(struct ring *r, struct spread_queue *q,
 		uint64_t rate = policy[RING_POLICY_RATE];
 
 		most = 1;
-		if (!has_come(r, q->asked_ms + ring_pair_second(rate) /
-						       ring_pair_first(rate)))
+		if (!is_due_or_schedule(
+			    r, q->asked_ms + ring_pair_second(rate) /
+						     ring_pair_first(rate)))
 			return 0;
 	}
 	q->n_stuck = (uint32_t)least(q->n_stuck, s->n_moving);
 	if (s->n_moving - q->n_stuck >= most &&
-	    has_come(r, q->asked_ms + STUCK_MS))
+	    is_due_or_schedule(r, q->asked_ms + STUCK_MS))
 		q->n_stuck = s->n_moving;
 	return most - (uint32_t)least(most, s->n_moving - q->n_stuck);
 }
 
-/* Add items that ask node for up to n keys of the queue. Returns their
- * number. */
-static uint32_t ask(const struct ring *r, struct buf *entry, uint32_t queue,
-		    uint32_t node, uint32_t n)
+/* Append to entry requests for node to release up to n keys of the queue.
+ * Returns the number of requests. */
+static uint32_t request_releases(const struct ring *r, struct buf *entry,
+				 uint32_t queue, uint32_t node, uint32_t n)
 {
 	size_t i;
 	const uint64_t *ids = machine_jobs(r->keys, node, &i);
@@ -263,10 +274,11 @@ static uint32_t ask(const struct ring *r, struct buf *entry, uint32_t queue,
 }
 
 /* Ask each node in proportion to its surplus. Returns whether any was asked. */
-static bool ask_all(struct ring *r, struct buf *entry, struct spread_queue *q,
-		    const struct ring_shards *s)
+static bool request_surplus_releases(struct ring *r, struct buf *entry,
+				     struct spread_queue *q,
+				     const struct ring_shards *s)
 {
-	uint64_t n_allowed = least(allowance(r, q, s), s->n_surplus);
+	uint64_t n_allowed = least(n_moves_allowed(r, q, s), s->n_surplus);
 	uint64_t n_seen = 0;
 	uint32_t n_asked = 0;
 
@@ -274,17 +286,17 @@ static bool ask_all(struct ring *r, struct buf *entry, struct spread_queue *q,
 		uint32_t surplus = ring_shard_surplus(&s->nodes[i]);
 
 		n_seen += surplus;
-		n_asked +=
-			ask(r, entry, q->id, s->nodes[i].node,
-			    least(surplus,
-				  n_allowed * n_seen / s->n_surplus - n_asked));
+		n_asked += request_releases(
+			r, entry, q->id, s->nodes[i].node,
+			least(surplus,
+			      n_allowed * n_seen / s->n_surplus - n_asked));
 	}
 	if (n_asked > 0)
 		q->asked_ms = r->now_ms;
 	return n_asked > 0;
 }
 
-/* ---- Looking ---- */
+/* ---- Scanning the queues ---- */
 
 static struct spread_queue *spread_queue_of(struct ring *r, uint32_t id)
 {
@@ -297,12 +309,13 @@ static struct spread_queue *spread_queue_of(struct ring *r, uint32_t id)
 		q->asked_ms = r->now_ms;
 		HASH_ADD(hh, r->rebalance.queues, id, sizeof(id), q);
 	}
-	q->look = r->rebalance.n_looks;
+	q->last_scan = r->rebalance.n_looks;
 	return q;
 }
 
-/* Does the queue have a surplus only because of other queues? */
-static bool makes_room(const struct ring_shards *s)
+/* Return whether every node with a surplus also runs shards of other queues,
+ * and is not draining. Only small queues take other queues into account. */
+static bool is_surplus_from_other_queues(const struct ring_shards *s)
 {
 	for (size_t i = 0; i < s->n_nodes; i++)
 		if (ring_shard_surplus(&s->nodes[i]) > 0 &&
@@ -311,8 +324,9 @@ static bool makes_room(const struct ring_shards *s)
 	return true;
 }
 
-/* Get the time until which such a queue waits for the one before it. */
-static uint64_t turn_ms(const struct ring *r)
+/* Small queues move one at a time. Return the time until which they wait for
+ * the queue that moved last, or 0 if its moves are complete. */
+static uint64_t small_queue_turn_ms(const struct ring *r)
 {
 	const struct spread_queue *q;
 	struct ring_shards s;
@@ -325,14 +339,15 @@ static uint64_t turn_ms(const struct ring *r)
 	return s.n_moving > 0 ? q->asked_ms + STUCK_MS : 0;
 }
 
-/* Returns whether entry asks for any key. */
-static bool look(struct ring *r, struct buf *entry)
+/* Append the release requests that are due to entry. Returns whether there are
+ * any. */
+static bool scan_queues(struct ring *r, struct buf *entry)
 {
 	struct rebalance *b = &r->rebalance;
 	struct spread_queue *q, *next;
 	struct ring_shards s;
 	size_t n_seen = 0;
-	uint64_t next_turn_ms = turn_ms(r);
+	uint64_t next_turn_ms = small_queue_turn_ms(r);
 	bool asks = false;
 
 	for (const struct ring_queue *queue = machine_next_queue(r->keys, NULL);
@@ -341,12 +356,12 @@ static bool look(struct ring *r, struct buf *entry)
 		if (!machine_shards(r->keys, queue->id, &s))
 			continue;
 		q = spread_queue_of(r, queue->id);
-		if (!is_time(r, q, &s)) {
+		if (!should_move_now(r, q, &s)) {
 			/* Nothing has to move. */
-		} else if (!makes_room(&s)) {
-			asks |= ask_all(r, entry, q, &s);
-		} else if (has_come(r, next_turn_ms) &&
-			   ask_all(r, entry, q, &s)) {
+		} else if (!is_surplus_from_other_queues(&s)) {
+			asks |= request_surplus_releases(r, entry, q, &s);
+		} else if (is_due_or_schedule(r, next_turn_ms) &&
+			   request_surplus_releases(r, entry, q, &s)) {
 			asks = true;
 			b->mover = q->id;
 			next_turn_ms = UINT64_MAX;
@@ -355,12 +370,12 @@ static bool look(struct ring *r, struct buf *entry)
 		free(s.nodes);
 	}
 	HASH_ITER (hh, b->queues, q, next) {
-		if (q->look == b->n_looks)
+		if (q->last_scan == b->n_looks)
 			continue;
 		HASH_DEL(b->queues, q);
 		free_queue(q);
 	}
-	b->pause_ms = r->now_ms + LOOK_MS + n_seen / NODES_PER_MS;
+	b->pause_ms = r->now_ms + SCAN_PAUSE_MS + n_seen / NODES_PER_MS;
 	return asks;
 }
 
@@ -386,7 +401,7 @@ void rebalance_run(struct ring *r)
 	b->index = machine_index(r->keys);
 	b->due_ms = UINT64_MAX;
 	ring_begin_entry(r, &entry);
-	if (look(r, &entry)) {
+	if (scan_queues(r, &entry)) {
 		b->due_ms = b->pause_ms; /* in case the entry is lost */
 		if (ring_propose(r, &entry) == 0)
 			b->proposed = r->log.n_proposed;

@@ -13,15 +13,15 @@
 
 #include "ring/ring_impl.h"
 
-#define REPORT_MS  1000
-#define EXPIRY_MS  5000 /* of a report; it outlasts an election */
-#define UNHEARD_MS 1000
+#define REPORT_MS	1000
+#define EXPIRY_MS	5000 /* lifetime of a report; longer than an election */
+#define SILENT_AFTER_MS 1000
 
 _Static_assert(PROGRESS_SERVERS_MAX == MESSAGE_STALLS_MAX,
 	       "a report and the progress table hold the same servers");
 
-static const struct message_stall *find(const struct message_stalls *report,
-					uint64_t server)
+static const struct message_stall *
+find_stall(const struct message_stalls *report, uint64_t server)
 {
 	for (size_t i = 0; i < report->n; i++)
 		if (report->items[i].server == server)
@@ -31,16 +31,18 @@ static const struct message_stall *find(const struct message_stalls *report,
 
 enum ring_stall stalls_of(const struct ring *r, uint64_t server)
 {
-	const struct message_stall *stall = find(&r->stalls.report, server);
+	const struct message_stall *stall =
+		find_stall(&r->stalls.report, server);
 
 	return stall != NULL ? stall->cause : RING_STALL_NONE;
 }
 
-static bool says_same(const struct message_stalls *a,
-		      const struct message_stalls *b)
+static bool reports_equal(const struct message_stalls *a,
+			  const struct message_stalls *b)
 {
 	for (size_t i = 0; i < a->n; i++) {
-		const struct message_stall *other = find(b, a->items[i].server);
+		const struct message_stall *other =
+			find_stall(b, a->items[i].server);
 
 		if (other == NULL || other->cause != a->items[i].cause)
 			return false;
@@ -50,7 +52,7 @@ static bool says_same(const struct message_stalls *a,
 
 static void set_report(struct ring *r, const struct message_stalls *report)
 {
-	if (!says_same(report, &r->stalls.report))
+	if (!reports_equal(report, &r->stalls.report))
 		out_status(r);
 	r->stalls.report = *report;
 	r->stalls.report_ms = r->now_ms;
@@ -85,9 +87,9 @@ static void send_report(struct ring *r)
 	free(b.base);
 }
 
-/* ---- Receiving it ---- */
+/* ---- Receiving the report ---- */
 
-static enum ring_stall own_cause(const struct ring *r)
+static enum ring_stall local_stall_cause(const struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
 
@@ -102,7 +104,7 @@ enum ring_stall ring_own_stall(const struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
 
-	return s->failed || s->is_stuck || s->stalled ? own_cause(r)
+	return s->failed || s->is_stuck || s->stalled ? local_stall_cause(r)
 						      : RING_STALL_NONE;
 }
 
@@ -110,13 +112,13 @@ static void send_cause(struct ring *r, const struct gossip_id *to)
 {
 	struct buf b = {0};
 
-	message_put_cause(&b, own_cause(r));
+	message_put_cause(&b, local_stall_cause(r));
 	ring_send(r, to, &b);
 	free(b.base);
 }
 
-static bool is_newer(const struct message_stalls *a,
-		     const struct message_stalls *b)
+static bool is_newer_report(const struct message_stalls *a,
+			    const struct message_stalls *b)
 {
 	return a->term != b->term ? a->term > b->term : a->number > b->number;
 }
@@ -128,17 +130,17 @@ void stalls_on_report(struct ring *r, const struct gossip_id *from,
 
 	if (r->log.status.is_leader || message_get_stalls(body, &report) != 0)
 		return;
-	if (find(&report, group_server_id(r->group)) != NULL)
+	if (find_stall(&report, group_server_id(r->group)) != NULL)
 		send_cause(r, from);
-	if (!is_newer(&report, &r->stalls.report))
+	if (!is_newer_report(&report, &r->stalls.report))
 		return;
 	set_report(r, &report);
 	send_report(r);
 }
 
-/* ---- Making it, as the leader ---- */
+/* ---- Building the report on the leader ---- */
 
-static void publish(struct ring *r, struct message_stalls *report)
+static void publish_report(struct ring *r, struct message_stalls *report)
 {
 	report->term = r->log.status.term;
 	report->number = r->stalls.report.number + 1;
@@ -147,7 +149,7 @@ static void publish(struct ring *r, struct message_stalls *report)
 }
 
 /* Only the server itself can know these causes. */
-static bool is_of_disk(enum ring_stall cause)
+static bool is_disk_cause(enum ring_stall cause)
 {
 	return cause == RING_STALL_FAILED || cause == RING_STALL_HUNG ||
 	       cause == RING_STALL_FULL;
@@ -167,11 +169,11 @@ void stalls_on_cause(struct ring *r, const struct gossip_id *from,
 		struct message_stall *stall = &report.items[i];
 
 		if (stall->server == s->server &&
-		    (is_of_disk(cause) || is_of_disk(stall->cause)))
+		    (is_disk_cause(cause) || is_disk_cause(stall->cause)))
 			stall->cause = cause;
 	}
-	if (!says_same(&report, &r->stalls.report))
-		publish(r, &report);
+	if (!reports_equal(&report, &r->stalls.report))
+		publish_report(r, &report);
 }
 
 void stalls_on_leader(struct ring *r)
@@ -200,13 +202,15 @@ static void update_progress(struct ring *r)
 	progress_update(&r->stalls.progress, &view, r->now_ms);
 }
 
-/* A server whose log has failed is silent too, so its own answer comes first. */
+/* A disk problem that the server has reported takes precedence, because a
+ * server with a failed log also stops answering Raft messages. */
 static enum ring_stall cause_of(const struct ring *r,
 				const struct group_server *s)
 {
-	if (is_of_disk(stalls_of(r, s->server)))
+	if (is_disk_cause(stalls_of(r, s->server)))
 		return stalls_of(r, s->server);
-	return s->heard_ms == UINT64_MAX || r->now_ms - s->heard_ms > UNHEARD_MS
+	return s->heard_ms == UINT64_MAX ||
+			       r->now_ms - s->heard_ms > SILENT_AFTER_MS
 		       ? RING_STALL_SILENT
 		       : RING_STALL_UNKNOWN;
 }
@@ -225,7 +229,7 @@ static void log_change(const struct ring *r, const struct group_server *s,
 			    : "stores the log again");
 }
 
-static void lead(struct ring *r)
+static void update_report(struct ring *r)
 {
 	struct message_stalls report = {0};
 
@@ -240,9 +244,9 @@ static void lead(struct ring *r)
 			report.items[report.n++] = (struct message_stall){
 				s->server, p->ack.match, cause_of(r, s)};
 	}
-	if (!says_same(&report, &r->stalls.report) ||
+	if (!reports_equal(&report, &r->stalls.report) ||
 	    (report.n > 0 && r->now_ms - r->stalls.report_ms >= REPORT_MS))
-		publish(r, &report);
+		publish_report(r, &report);
 }
 
 /* This needs no timer of its own: the group's ticks are frequent enough. */
@@ -251,7 +255,7 @@ void stalls_run(struct ring *r)
 	struct stalls *s = &r->stalls;
 
 	if (r->log.status.is_leader)
-		lead(r);
+		update_report(r);
 	else if (s->report.n > 0 && r->now_ms - s->report_ms >= EXPIRY_MS)
 		set_report(r, &(struct message_stalls){0});
 }

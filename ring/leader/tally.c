@@ -43,8 +43,8 @@ static const struct tally_answer *find_majority(const struct hash_tally *t)
 	return NULL;
 }
 
-static void add(struct message_verdict *v, const struct gossip_id *node,
-		uint8_t age)
+static void add_diverged(struct message_verdict *v,
+			 const struct gossip_id *node, uint8_t age)
 {
 	if (v->n < MESSAGE_DIVERGED_MAX)
 		v->nodes[v->n++] = (struct message_diverged){*node, age};
@@ -55,14 +55,14 @@ static void add_differing(struct message_verdict *v, const struct hash_tally *t,
 {
 	for (size_t i = 0; i < t->n; i++)
 		if (t->answers[i].hash != hash)
-			add(v, &t->answers[i].node, 0);
+			add_diverged(v, &t->answers[i].node, 0);
 }
 
 static void carry_over(struct message_verdict *v,
 		       const struct message_diverged *node)
 {
 	if (node->age < TALLY_AGE_MAX)
-		add(v, &node->id, node->age + 1);
+		add_diverged(v, &node->id, node->age + 1);
 }
 
 static struct message_verdict
@@ -71,11 +71,11 @@ judge_without_majority(const struct hash_tally *t,
 {
 	struct message_verdict v = {.is_tie = true};
 
-	add(&v, &t->answers[0].node, 0);
+	add_diverged(&v, &t->answers[0].node, 0);
 	add_differing(&v, t, t->answers[0].hash);
 	if (v.n > 1)
 		return v;
-	/* Too few nodes have answered to clear anyone. */
+	/* Too few nodes have replied, so keep the previous verdict. */
 	v = (struct message_verdict){.is_tie = previous->is_tie};
 	for (size_t i = 0; i < previous->n; i++)
 		carry_over(&v, &previous->nodes[i]);
@@ -85,12 +85,12 @@ judge_without_majority(const struct hash_tally *t,
 struct message_verdict tally_judge(const struct hash_tally *t,
 				   const struct message_verdict *previous)
 {
-	const struct tally_answer *right = find_majority(t);
+	const struct tally_answer *majority = find_majority(t);
 	struct message_verdict v = {0};
 
-	if (right == NULL)
+	if (majority == NULL)
 		return judge_without_majority(t, previous);
-	add_differing(&v, t, right->hash);
+	add_differing(&v, t, majority->hash);
 	for (size_t i = 0; !previous->is_tie && i < previous->n; i++)
 		if (!has_answered(t, &previous->nodes[i].id))
 			carry_over(&v, &previous->nodes[i]);

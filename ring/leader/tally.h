@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Decides from the state hashes at one log index which nodes have diverged.
  *
- * The hash of a majority of the voters is right, even if the leader has another.
- * Without such a majority, the verdict only says which nodes disagree. No I/O. */
+ * The hash that a majority of the voters reports counts as correct, even if the
+ * leader's differs. Without such a majority, the verdict only lists the nodes
+ * that disagree. This module does no I/O. */
 #ifndef RING_LEADER_TALLY_H
 #define RING_LEADER_TALLY_H
 
@@ -26,10 +27,11 @@ struct hash_tally {
 	size_t n;
 };
 
-/* A second answer of the same node is ignored. */
+/* Record a node's hash. A second reply from the same node is ignored. */
 void tally_add(struct hash_tally *t, const struct tally_answer *answer);
 struct message_verdict tally_judge(const struct hash_tally *t,
 				   const struct message_verdict *previous);
+/* Return whether v lists node as diverged. */
 bool tally_names(const struct message_verdict *v, const struct gossip_id *node);
 
 #endif

@@ -9,11 +9,11 @@
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
-#define RETRY_MS 100
-#define CLOCK_MS 1000 /* so soon a step of the wall clock is noticed */
+#define RETRY_MS       100
+#define CLOCK_CHECK_MS 1000 /* how often to check for a wall clock jump */
 
 /* Convert a machine time to this node's clock. */
-static uint64_t local_ms(const struct ring *r, uint64_t at)
+static uint64_t to_local_ms(const struct ring *r, uint64_t at)
 {
 	if (at == UINT64_MAX)
 		return at;
@@ -26,7 +26,7 @@ static uint64_t local_ms(const struct ring *r, uint64_t at)
 static uint64_t due_ms(const struct ring *r)
 {
 	struct machine_due due = machine_due(r->keys);
-	uint64_t at = local_ms(r, due.ms);
+	uint64_t at = to_local_ms(r, due.ms);
 
 	if (due.us == UINT64_MAX)
 		return at;
@@ -34,8 +34,8 @@ static uint64_t due_ms(const struct ring *r)
 
 	if (due.us <= now_us)
 		return r->now_ms;
-	return least(at,
-		     r->now_ms + least((due.us - now_us) / 1000 + 1, CLOCK_MS));
+	return least(at, r->now_ms + least((due.us - now_us) / 1000 + 1,
+					   CLOCK_CHECK_MS));
 }
 
 void timer_run(struct ring *r)
