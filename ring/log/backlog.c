@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT */
-/* Committed entries that a follower has stored, and not applied yet (rule 31).
+/* Applies a follower's backlog of committed entries in small steps (rule 31).
  *
- * The library applies all that is committed in one call. After a join or a pause
- * that can take seconds, in which the node would answer nobody and lose its lease.
- * So the library learns of commits a few at a time, by heartbeats that are made
- * here. The leader could have sent each of them: a committed entry is in the log
- * of every later leader. */
+ * libraft applies all committed entries in one call. After a join or a pause,
+ * that can take seconds, during which the node would be unresponsive and lose
+ * its lease. So this file advances libraft's commit index a few entries at a
+ * time, with synthetic heartbeats. This is safe, because the leader could have
+ * sent each of them: a committed entry is in the log of every later leader. */
 #include "ring/log/group_impl.h"
 
 #include <assert.h>
 
 #include "gossip/base/util.h"
 
-#define STRIDE 2 /* entries between two chances to pause */
+#define STRIDE 2 /* entries to apply between checks for a pause */
 
-/* The log is in memory. A follower that stays slower than its leader must not
- * store more and more, so it does not pause beyond this. */
+/* The backlog is kept in memory. Beyond these limits a follower applies entries
+ * without pausing, so that a slow follower's memory stays bounded. */
 #define BACKLOG_ENTRIES 8192
 #define BACKLOG_BYTES	(16u << 20)
 
@@ -38,7 +38,7 @@ bool group_has_backlog(const struct group *g)
 	       !libraft_is_installing(g) && get_leader(g, &leader);
 }
 
-static bool is_too_long(const struct group *g)
+static bool is_backlog_too_large(const struct group *g)
 {
 	uint64_t commit = raft_commit_index(&g->raft);
 
@@ -57,12 +57,13 @@ static void apply_stride(struct group *g)
 	get_leader(g, &leader);
 	libraft_commit(g, &leader, index);
 	if (raft_commit_index(&g->raft) < index)
-		g->backlog_end = 0; /* The next heartbeat will do it. */
+		g->backlog_end = 0; /* Leave it to the next heartbeat. */
 }
 
 void group_backlog_apply(struct group *g)
 {
-	while (group_has_backlog(g) && (!g->is_paused || is_too_long(g)))
+	while (group_has_backlog(g) &&
+	       (!g->is_paused || is_backlog_too_large(g)))
 		apply_stride(g);
 }
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Finds the configuration, which lists the servers and their roles, at a log index.
  *
- * It is the last one in the log up to that index, or else the store's (holes 45;
- * Ongaro, 4.1). What the library remembers can be wrong (libraft 3 and 12). */
+ * That is the last configuration entry up to the index or, if there is none,
+ * the configuration in the store (holes 45; Ongaro, 4.1). libraft's cached
+ * copies can be wrong (libraft 3 and 12). */
 #include "ring/log/group_impl.h"
 
 #include <errno.h>
@@ -11,8 +12,8 @@
 
 /* ---- At startup ---- */
 
-static const struct wal_entry *last_found(const struct wal_found *f,
-					  uint64_t index)
+static const struct wal_entry *
+find_last_change_in_wal(const struct wal_found *f, uint64_t index)
 {
 	for (size_t i = f->n_entries; i-- > 0;)
 		if (f->entry[i].type == RAFT_CHANGE &&
@@ -21,7 +22,8 @@ static const struct wal_entry *last_found(const struct wal_found *f,
 	return NULL;
 }
 
-static int decode(const void *bytes, size_t len, struct raft_configuration *out)
+static int decode_configuration(const void *bytes, size_t len,
+				struct raft_configuration *out)
 {
 	const struct raft_buffer b = {.base = (void *)bytes, .len = len};
 
@@ -31,12 +33,13 @@ static int decode(const void *bytes, size_t len, struct raft_configuration *out)
 int group_recover_configuration(const struct group *g,
 				struct raft_configuration *out)
 {
-	const struct wal_entry *e = last_found(&g->found, UINT64_MAX);
+	const struct wal_entry *e =
+		find_last_change_in_wal(&g->found, UINT64_MAX);
 	struct raft_snapshot s = {0};
 	bool replaced = false;
 
 	if (e != NULL)
-		return decode(e->data, e->len, out);
+		return decode_configuration(e->data, e->len, out);
 	if (g->meta.snapshot.len == 0)
 		return -ENODATA;
 	if (group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0)
@@ -48,7 +51,7 @@ int group_recover_configuration(const struct group *g,
 void configuration_correct_snapshot(struct group *g)
 {
 	const struct wal_entry *e =
-		last_found(&g->found, g->applied_at_snapshot);
+		find_last_change_in_wal(&g->found, g->applied_at_snapshot);
 	struct raft_snapshot s = {0};
 	bool replaced = false;
 
@@ -56,7 +59,7 @@ void configuration_correct_snapshot(struct group *g)
 	    group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0)
 		return;
 	raft_configuration_close(&s.configuration);
-	if (decode(e->data, e->len, &s.configuration) != 0)
+	if (decode_configuration(e->data, e->len, &s.configuration) != 0)
 		return;
 	s.configuration_index = e->index;
 	g->meta.snapshot.len = 0;
@@ -85,10 +88,11 @@ uint64_t configuration_at(const struct group *g, uint64_t index,
 	int rc = 0;
 
 	if (e != NULL)
-		rc = decode(e->data, e->len, &s.configuration);
+		rc = decode_configuration(e->data, e->len, &s.configuration);
 	else if (g->meta.snapshot.len > 0)
 		rc = group_io_snapshot(&g->meta.snapshot, &s, &replaced);
-	/* Both were validated when they arrived, so only memory can be lacking. */
+	/* The entry and the snapshot were validated on arrival, so decoding can
+	 * fail only for lack of memory. */
 	mem_check(rc == 0 ? c : NULL);
 	raft_configuration_close(c);
 	*c = s.configuration;

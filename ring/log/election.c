@@ -20,17 +20,20 @@
 
 #include "gossip/base/util.h"
 
-#define SILENCE_PART 12 /* of a lease, if the servers are distant */
-#define QUORUM_PART                                                            \
-	2 /* of a lease: how long a distant leader waits for answers */
-#define SILENCES     4	  /* after so many, the library decides alone */
-#define KEEPALIVE_MS 2000 /* between messages to the other followers */
+/* With distant servers, the leader may be silent for the lease time divided by
+ * this. */
+#define SILENCE_DIVISOR 12
+/* A distant leader waits for a quorum for the lease time divided by this. */
+#define QUORUM_DIVISOR 2
+/* After this many silence_ms() periods, only libraft's timeouts apply. */
+#define SILENCE_PERIODS_MAX 4
+#define KEEPALIVE_MS	    2000 /* between messages to the other followers */
 
-/* Get the time without a heartbeat after which the leader is replaced. A longer
- * lease leaves room for a network that holds messages up for longer. */
+/* Return how long the leader may send no heartbeat before it is replaced. A
+ * longer lease allows for longer network delays. */
 static uint64_t silence_ms(const struct group *g)
 {
-	return most(least(g->lease_ms / SILENCE_PART, group_election_ms(g)),
+	return most(least(g->lease_ms / SILENCE_DIVISOR, group_election_ms(g)),
 		    SILENT_MS);
 }
 
@@ -39,7 +42,7 @@ static uint64_t round_ms(const struct group *g)
 	return silence_ms(g) / 2;
 }
 
-static bool votes(const struct group *g)
+static bool is_self_voter(const struct group *g)
 {
 	const struct raft_server *self =
 		group_net_server(g, group_server_id(g));
@@ -47,32 +50,34 @@ static bool votes(const struct group *g)
 	return self != NULL && self->role == RAFT_VOTER;
 }
 
-/* Was the last leader heard so recently that this file acts at that time? */
-static bool is_recent(const struct group *g, uint64_t at_ms)
+/* Return whether the rules of this file apply at at_ms. This server must be a
+ * healthy voter, not the leader, and must have heard from a leader recently. */
+static bool is_fast_election_active(const struct group *g, uint64_t at_ms)
 {
 	return g->feed.direct_at_ms != 0 && libraft_state(g) != RAFT_LEADER &&
-	       at_ms < g->feed.direct_at_ms + SILENCES * silence_ms(g) &&
-	       !g->is_moved && !g->failed && !g->stalled && votes(g);
+	       at_ms < g->feed.direct_at_ms +
+			       SILENCE_PERIODS_MAX * silence_ms(g) &&
+	       !g->is_moved && !g->failed && !g->stalled && is_self_voter(g);
 }
 
-/* Get the time from which a leader is overdue: after its last message, or after
- * the last vote has begun. Only the leader's own messages count: if a majority
- * hears it only by way of others, it cannot commit. */
+/* Return when the leader times out: silence_ms() after its last message or the
+ * start of the term, whichever is later. Relayed messages do not count, because
+ * a leader that reaches a majority only through relays cannot commit. */
 static uint64_t overdue_ms(const struct group *g)
 {
 	return most(g->feed.direct_at_ms, g->election.term_ms) + silence_ms(g);
 }
 
 /* Make the library's election timer expire now. */
-static void stand(struct group *g)
+static void start_campaign(struct group *g)
 {
 	g->election.stood_ms = g->now_ms;
 	libraft_stand(g);
 }
 
 /* Is this server a better candidate than p, which has sent that request? */
-static bool is_better(struct group *g, const struct peer *p,
-		      const struct raft_request_vote *request)
+static bool is_better_candidate(struct group *g, const struct peer *p,
+				const struct raft_request_vote *request)
 {
 	uint64_t last = raft_last_index(&g->raft);
 	uint64_t term = libraft_term_at(g, last);
@@ -84,24 +89,27 @@ static bool is_better(struct group *g, const struct peer *p,
 	return group_server_id(g) < p->server && libraft_can_stand(g);
 }
 
-static bool takes_request(struct group *g, const struct peer *p,
-			  struct raft_request_vote *request)
+/* Apply the table at the top of this file. Returns whether to pass the request
+ * on to libraft. */
+static bool filter_vote_request(struct group *g, const struct peer *p,
+				struct raft_request_vote *request)
 {
 	if (libraft_is_in_vote(g) && !request->pre_vote &&
 	    request->term == raft_current_term(&g->raft) &&
-	    is_better(g, p, request))
+	    is_better_candidate(g, p, request))
 		g->election.split_ms = g->now_ms;
-	if (!is_recent(g, g->now_ms) || g->now_ms < overdue_ms(g) ||
-	    libraft_is_in_vote(g))
+	if (!is_fast_election_active(g, g->now_ms) ||
+	    g->now_ms < overdue_ms(g) || libraft_is_in_vote(g))
 		return true;
 	if (request->pre_vote && request->term > raft_current_term(&g->raft)) {
-		if (is_better(g, p, request)) {
-			stand(g);
+		if (is_better_candidate(g, p, request)) {
+			start_campaign(g);
 			return false;
 		}
 		g->election.yields_until_ms = g->now_ms + round_ms(g);
 	}
-	request->disrupt_leader = true; /* the library may still follow it */
+	/* Libraft may still be following the silent leader. */
+	request->disrupt_leader = true;
 	return true;
 }
 
@@ -109,7 +117,7 @@ bool group_election_takes(struct group *g, const struct peer *p,
 			  struct raft_message *m)
 {
 	if (m->type == RAFT_REQUEST_VOTE)
-		return takes_request(g, p, &m->request_vote);
+		return filter_vote_request(g, p, &m->request_vote);
 	return !m->request_vote_result.pre_vote ||
 	       g->now_ms >= g->election.yields_until_ms;
 }
@@ -128,7 +136,8 @@ uint64_t group_election_due_ms(const struct group *g)
 	at_ms = most(at_ms, e->stood_ms + round_ms(g));
 	if (g->leader_heard_ms != NEVER)
 		at_ms = most(at_ms, g->leader_heard_ms + round_ms(g));
-	return is_recent(g, most(at_ms, g->now_ms)) ? at_ms : NEVER;
+	return is_fast_election_active(g, most(at_ms, g->now_ms)) ? at_ms
+								  : NEVER;
 }
 
 void group_election_note_term(struct group *g)
@@ -140,7 +149,8 @@ void group_election_note_term(struct group *g)
 	g->election.split_ms = 0;
 }
 
-/* Could this server and s have to talk in an election? */
+/* Return whether an election may need a connection between this server and
+ * s. */
 static bool needs_stream(const struct group *g, const struct raft_server *s,
 			 bool is_voter)
 {
@@ -151,7 +161,7 @@ static bool needs_stream(const struct group *g, const struct raft_server *s,
 static unsigned count_streams(const struct group *g)
 {
 	const struct raft_configuration *c = libraft_servers(g);
-	bool is_voter = votes(g);
+	bool is_voter = is_self_voter(g);
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < c->n; i++)
@@ -159,13 +169,15 @@ static unsigned count_streams(const struct group *g)
 	return n;
 }
 
-/* Followers have nothing to say to each other, so their streams would be closed
- * when an election needs them; and lost packets delay a new stream by up to a
- * second. The message says that this server does not read from the other. */
-static void keep_streams(struct group *g)
+/* Keep the streams to the other followers open. Followers normally exchange no
+ * messages, so the streams would be closed when an election needs them, and
+ * packet loss can delay a new stream by up to a second. The keepalive is a
+ * harmless message: it says that this server does not read the log from the
+ * recipient. */
+static void send_keepalives(struct group *g)
 {
 	const struct raft_configuration *c = libraft_servers(g);
-	bool is_voter = votes(g);
+	bool is_voter = is_self_voter(g);
 
 	g->election.keepalive_ms = g->now_ms + KEEPALIVE_MS;
 	g->election.n_streams = count_streams(g);
@@ -177,8 +189,8 @@ static void keep_streams(struct group *g)
 					 .ask.is_over = true};
 		struct gossip_id node;
 
-		/* Compare nodes: one that has lost its log may find its former
-		 * server here. */
+		/* Skip this node by node id, not raft id: if it has lost its
+		 * log, its old raft id may still be listed. */
 		if (needs_stream(g, s, is_voter) &&
 		    group_net_node(g, s->id, s->address, &node) &&
 		    !gossip_id_equal(&node, &g->config.node))
@@ -198,8 +210,8 @@ struct raft_message group_timeout_now(struct group *g)
 				.last_log_term = libraft_term_at(g, last)}};
 }
 
-/* The library would choose the first voter that has all entries, even if that
- * one has died since. */
+/* Choose the voter that was heard from last. libraft would choose the first
+ * voter that has all entries, even if that voter has died since. */
 const struct peer *group_next_leader(const struct group *g)
 {
 	const struct raft_configuration *c = libraft_servers(g);
@@ -216,9 +228,9 @@ const struct peer *group_next_leader(const struct group *g)
 	return best;
 }
 
-/* A leader that loses its quorum steps down. The others may still receive its
- * heartbeats, and would only start their timeouts then. So it tells one of them
- * to campaign. */
+/* A leader that loses its quorum steps down. The followers may have received
+ * its heartbeats until then, and would wait for a full timeout. To avoid that
+ * delay, it tells one of them to campaign. */
 void group_election_tick_library(struct group *g)
 {
 	if (libraft_state(g) != RAFT_LEADER) {
@@ -229,8 +241,9 @@ void group_election_tick_library(struct group *g)
 	uint64_t quorum_ms = group_election_ms(g);
 
 	if (g->lease_ms != 0)
-		quorum_ms = least(most(g->lease_ms / QUORUM_PART, ELECTION_MS),
-				  quorum_ms);
+		quorum_ms =
+			least(most(g->lease_ms / QUORUM_DIVISOR, ELECTION_MS),
+			      quorum_ms);
 	libraft_tick_leader(g, quorum_ms);
 	if (libraft_state(g) == RAFT_LEADER || next == NULL)
 		return;
@@ -242,12 +255,12 @@ void group_election_tick_library(struct group *g)
 void group_election_tick(struct group *g)
 {
 	if (g->now_ms >= group_election_due_ms(g))
-		stand(g);
+		start_campaign(g);
 	if (libraft_state(g) == RAFT_FOLLOWER && !g->feed.has_feeder &&
 	    feed_is_direct(&g->feed, g->now_ms) &&
 	    (g->now_ms >= g->election.keepalive_ms ||
 	     count_streams(g) > g->election.n_streams))
-		keep_streams(g);
+		send_keepalives(g);
 }
 
 void group_set_lease(struct group *g, uint32_t lease_ms)

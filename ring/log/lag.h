@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /* Decides whether this node has stopped following the log (holes 37).
  *
- * Renewing a lease needs no disk, so a node whose disk hangs could keep keys for
- * ever that it cannot work on. A node is stalled after LAG_STALL_MS in which
+ * Renewing a lease needs no disk I/O, so a node whose disk hangs could hold its
+ * keys forever without being able to work on them. A node is stalled after
+ * LAG_STALL_MS in which
  *
  * - it lacked committed entries, and made no progress with its log or with a
  *   snapshot; or
  * - its log was full, so that it could not record the result of any job.
  *
- * A node can apply a few entries before it has stored them. While it does so
- * within LAG_APPLY_MS, the first case does not count. That does not end a stall,
- * though, because the node would be given keys and fall behind again.
+ * A node can apply a few entries before it has stored them. As long as it
+ * applies each within LAG_APPLY_MS, the first condition does not start a stall.
+ * Applying entries does not end a stall, though, because the node would receive
+ * keys and fall behind again.
  *
- * A function of indexes and the time: no I/O. Private to ring/log/. */
+ * This module does no I/O, and is private to ring/log/. */
 #ifndef RING_LOG_LAG_H
 #define RING_LOG_LAG_H
 
@@ -25,7 +27,8 @@
 struct lag_view {
 	uint64_t committed; /* according to the other nodes */
 	uint64_t applied, stored;
-	uint64_t n_snapshot_steps; /* grows while one is written or loaded */
+	/* Increases while a snapshot is written or loaded. */
+	uint64_t n_snapshot_steps;
 	bool is_full; /* this log has no room, but a majority of the voters has */
 };
 

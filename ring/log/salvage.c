@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Finds out which part of a damaged log the store makes unnecessary. */
+/* Salvages a damaged log if the store (the snapshot) covers the damaged
+ * entries. */
 #include "ring/log/group_impl.h"
 
 #include <errno.h>
@@ -13,7 +14,8 @@ static int ignore_key(void *data, const void *record, size_t len)
 	return 0;
 }
 
-/* Read the whole store, so that a damaged one does not count as a substitute. */
+/* Read the store's snapshot record. All keys are read too, so that a damaged
+ * store is never trusted to replace log entries. */
 static int read_snapshot_record(const char *dir, struct buf *out)
 {
 	char errmsg[RING_ERRMSG_SIZE];
@@ -46,7 +48,7 @@ static uint64_t only_voter(const struct raft_configuration *c)
 	return id;
 }
 
-static bool find_cover(const char *dir, struct wal_cover *out)
+static bool read_store_coverage(const char *dir, struct wal_cover *out)
 {
 	struct raft_snapshot s = {0};
 	struct buf record = {0};
@@ -75,7 +77,7 @@ int group_salvage(const struct group_config *config, bool is_dry_run)
 				       .has_witness = config->has_witness};
 	struct wal_cover cover;
 
-	if (!find_cover(config->dir, &cover))
+	if (!read_store_coverage(config->dir, &cover))
 		return -EUCLEAN;
 	return wal_salvage(&log, &cover, is_dry_run);
 }

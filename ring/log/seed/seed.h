@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A log that begins with a snapshot instead of a first entry: that of a cluster
- * which is restored from a backup, or converted from another format.
+/* Creates a log that starts with a snapshot instead of a first entry, for a
+ * cluster that is restored from a backup or converted from another format.
  *
- * Thread: any; blocks. */
+ * May be called on any thread, and blocks. */
 #ifndef RING_LOG_SEED_H
 #define RING_LOG_SEED_H
 
@@ -16,17 +16,18 @@ struct group_seed {
 	uint64_t server; /* raft id; 0: a new one */
 	uint32_t generation;
 	uint64_t term;	/* the current one; at least SEED_TERM */
-	uint64_t index; /* of the snapshot, and of its machine; above 1 */
+	uint64_t index; /* of the snapshot and its state machine; above 1 */
 	/* The servers, as the library encodes them. Empty: this server is the
 	 * only one. */
 	struct buf configuration;
 };
 
-/* Write the log and the store, durably. batch has the records and the meta of
- * the machine, and is given its snapshot here.
+/* Write and sync the log and the store. batch must contain the state machine's
+ * records and metadata; this function fills in batch->snapshot.
  *
- * 0; else errmsg is filled, and dir may have a part of both: -ENOSPC, -EIO, ...;
- * -EUCLEAN: the configuration is malformed. */
+ * Returns 0, -EUCLEAN if the configuration is malformed, or an I/O error such
+ * as -ENOSPC or -EIO. On error, errmsg is set, and dir may contain partial
+ * files. */
 int group_seed(const struct group_seed *seed, struct store_batch *batch,
 	       char errmsg[RING_ERRMSG_SIZE]);
 
