@@ -12,8 +12,9 @@
 
 #define REVIEW_MS 1000
 
-/* SWIM's time starts again when this node restarts, so prefer the log's. But a
- * member may also run without coming up, which only SWIM notices. */
+/* Return how long m has been absent. If this process has seen m alive, use
+ * SWIM's time, because a member can run without being up in the log. Otherwise
+ * use the log's time, which survives a restart of this node. */
 static uint64_t absent_ms(const struct ring *r, const struct member *m,
 			  const struct ring_node *node)
 {
@@ -36,10 +37,11 @@ static const char *name_of(const struct ring *r, const struct member *m,
 		       : NULL;
 }
 
-/* Only one node of a name is up at a time, so the one with the highest epoch has
- * replaced the others. That stays true when it stops. */
-static void compare_with_nodes(const struct ring *r, const char *name,
-			       uint64_t epoch, struct retirement_facts *f)
+/* Set f->n_up and f->has_lost_name. Only one node with a given name is up at a
+ * time, so the one with the highest epoch has replaced the others, even if it
+ * has stopped since. */
+static void add_facts_from_nodes(const struct ring *r, const char *name,
+				 uint64_t epoch, struct retirement_facts *f)
 {
 	const struct ring_node *other = NULL;
 
@@ -50,9 +52,11 @@ static void compare_with_nodes(const struct ring *r, const char *name,
 	}
 }
 
-/* The log does not know a member that never came up, or whose slot was reused
- * after a day. Assume that it had the options of this node. */
-static enum ring_retirement judge(const struct ring *r, const struct member *m)
+/* The log has no record of a member that never came up, or whose slot was
+ * reused after a day. Such a member is assumed to be elastic if this node
+ * is. */
+static enum ring_retirement evaluate_retirement(const struct ring *r,
+						const struct member *m)
 {
 	const struct ring_node *node =
 		machine_node(r->keys, machine_find_node(r->keys, &m->id));
@@ -71,8 +75,8 @@ static enum ring_retirement judge(const struct ring *r, const struct member *m)
 		.n_expected = r->config.expect,
 		.are_voters_working = status_are_voters_working(r)};
 
-	compare_with_nodes(r, name_of(r, m, node),
-			   node != NULL ? node->epoch : 0, &f);
+	add_facts_from_nodes(r, name_of(r, m, node),
+			     node != NULL ? node->epoch : 0, &f);
 	return retirement_judge(&f);
 }
 
@@ -86,7 +90,8 @@ enum ring_retirement ring_retirement(const struct ring *r,
 {
 	const struct member *m = member_find(r, id);
 
-	return m != NULL && is_absent(m) ? judge(r, m) : RING_NOT_RETIRED;
+	return m != NULL && is_absent(m) ? evaluate_retirement(r, m)
+					 : RING_NOT_RETIRED;
 }
 
 bool ring_is_keyring_exempt(const struct ring *r, const struct gossip_id *id)
@@ -106,7 +111,8 @@ size_t ring_voters(const struct ring *r, struct gossip_id *ids, size_t max)
 	return n;
 }
 
-/* A node that is catching up would remember verdicts on outdated facts. */
+/* This does nothing while the node is catching up, because a retirement that is
+ * based on outdated state would be remembered. */
 void absent_run(struct ring *r)
 {
 	if (r->now_ms < r->members.review_ms || !ring_is_shown(r))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Sets and clears the marks with which this node hides a key, and lists the keys
- * that view.c must look at when the run ends. */
+/* Sets and clears the flags that hide a key on this node, and lists the changed
+ * keys that view.c processes at the end of ring_run(). */
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 

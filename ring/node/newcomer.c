@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides whether a new node waits for a vote before it reports ready (holes 42).
+/* Decides whether a new node delays reporting ready until a missing voter has
+ * been replaced (holes 42).
  *
- * Tools that rebuild machines in turn stop the next one as soon as the last one is
- * ready. If a voter is still missing then, the ring loses its quorum for good. The
- * wait changes only what the node reports: it serves all requests meanwhile. */
+ * Tools that rebuild machines one by one stop the next machine as soon as the
+ * previous one is ready. If a voter is still missing then, the cluster loses
+ * its quorum permanently. The wait affects only the reported status: the node
+ * serves all requests meanwhile. */
 #include "ring/ring_impl.h"
 
 #define WAIT_MS 30000
@@ -14,20 +16,21 @@ static const struct ring_node *find_node(const struct ring *r,
 	return machine_node(r->keys, machine_find_node(r->keys, id));
 }
 
-/* A suspicion counts too, because a machine can be rebuilt faster than its death
- * is confirmed. */
+/* A voter that SWIM only suspects also counts as missing, because a machine can
+ * be rebuilt faster than its death is confirmed. */
 static bool is_missing(const struct ring *r, const struct lease_voter *voter)
 {
 	const struct ring_node *n = find_node(r, &voter->id);
 	const struct member *m = member_find(r, &voter->id);
 
-	/* This node may have voted with a log that is now lost. */
+	/* The voter may be this node's old Raft server, whose log was lost. */
 	if (ring_is_self(r, &voter->id))
 		return voter->server != group_server_id(r->group);
 	return n == NULL || !n->up || (m != NULL && m->state != MEMBER_ALIVE);
 }
 
-/* A replacement demotes the dead voter first, which leaves an even number. */
+/* The leader demotes a dead voter before it promotes the replacement. In
+ * between, the number of voters is even. */
 static bool has_vacancy(const struct ring *r)
 {
 	return r->log.n_voters % 2 == 0;
@@ -56,7 +59,7 @@ static bool is_restart(const struct ring *r)
 	       self->boot != r->config.boot;
 }
 
-static void decide(struct ring *r)
+static void decide_whether_to_wait(struct ring *r)
 {
 	struct newcomer *c = &r->newcomer;
 	bool is_upgrade = r->succession.index != 0;
@@ -71,7 +74,7 @@ static void decide(struct ring *r)
 	}
 }
 
-static void check_wait(struct ring *r)
+static void end_wait_if_due(struct ring *r)
 {
 	bool must_wait = is_vote_needed(r) || has_vacancy(r) ||
 			 r->log.status.is_changing;
@@ -90,9 +93,9 @@ static void check_wait(struct ring *r)
 void newcomer_run(struct ring *r)
 {
 	if (r->newcomer.state == NEWCOMER_UNDECIDED)
-		decide(r);
+		decide_whether_to_wait(r);
 	else if (newcomer_is_waiting(r))
-		check_wait(r);
+		end_wait_if_due(r);
 }
 
 bool newcomer_is_waiting(const struct ring *r)

@@ -28,9 +28,12 @@
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
-#define RETRY_MS  200
-#define STEADY_MS 500 /* a shorter change of the watchers is not reported */
+#define RETRY_MS 200
+/* A change in the number of watchers is replicated only if it lasts this
+ * long. */
+#define STEADY_MS 500
 
+/* A caller that waits for a key. */
 struct taker {
 	struct ring_request *req;
 	struct pool *pool;
@@ -45,13 +48,15 @@ struct pool {
 	} key;
 	struct taker *takers;
 	uint32_t n_takers;
-	uint32_t n_watchers; /* as they are reported */
-	uint32_t n_open; /* if this differs, it replaces them at steady_ms */
+	uint32_t n_watchers; /* the number of watchers to replicate */
+	/* The current number of watchers; copied to n_watchers at steady_ms. */
+	uint32_t n_open;
 	uint64_t steady_ms;
-	uint32_t n_asks;
-	/* Of those. Each begin has a caller that needs no other key. */
+	uint32_t n_requests;
+	/* The RING_BEGIN and RING_RETURN requests among the n_requests in
+	 * flight. Each RING_BEGIN is for a caller that needs no other key. */
 	uint32_t n_begins, n_returns;
-	int64_t asked; /* what the asks under way add to the demand */
+	int64_t pending_change; /* the net change of demand in the requests in flight */
 	bool is_dirty;
 	struct pool *next_dirty;
 	UT_hash_handle hh;
@@ -63,13 +68,13 @@ struct ask {
 	struct ring_op op;
 	struct pool *pool;
 	int64_t change;
-	uint64_t again_ms; /* when a return that has failed is repeated; or 0 */
+	uint64_t again_ms; /* when to retry a failed RING_RETURN, or 0 */
 	struct ask *prev, *next;
 };
 
 /* ---- Pools ---- */
 
-static void mark(struct ring *r, struct pool *p)
+static void mark_dirty(struct ring *r, struct pool *p)
 {
 	if (p->is_dirty)
 		return;
@@ -77,8 +82,8 @@ static void mark(struct ring *r, struct pool *p)
 	LL_PREPEND2(r->takers.dirty, p, next_dirty);
 }
 
-/* Find or make a pool, which is about to change. */
-static struct pool *pool_of(struct ring *r, struct pool_key key)
+/* Find or create a pool, and mark it for reconciliation. */
+static struct pool *get_dirty_pool(struct ring *r, struct pool_key key)
 {
 	struct pool *p;
 
@@ -88,12 +93,12 @@ static struct pool *pool_of(struct ring *r, struct pool_key key)
 		p->key = key;
 		HASH_ADD(hh, r->takers.pools, key, sizeof(key), p);
 	}
-	mark(r, p);
+	mark_dirty(r, p);
 	return p;
 }
 
 /* rc is the result of the whole request, op_rc that of its operation. */
-static void answer(struct ring *r, struct taker *t, int rc, int op_rc)
+static void reply_to_taker(struct ring *r, struct taker *t, int rc, int op_rc)
 {
 	DL_DELETE(t->pool->takers, t);
 	t->pool->n_takers--;
@@ -103,22 +108,23 @@ static void answer(struct ring *r, struct taker *t, int rc, int op_rc)
 	free(t);
 }
 
-static void answer_all(struct ring *r, struct pool *p, int rc, int op_rc)
+static void reply_to_all_takers(struct ring *r, struct pool *p, int rc,
+				int op_rc)
 {
 	struct taker *t, *next;
 
 	DL_FOREACH_SAFE(p->takers, t, next)
-	answer(r, t, rc, op_rc);
+	reply_to_taker(r, t, rc, op_rc);
 }
 
-/* Answer those that do not want to wait. */
-static void answer_hasty(struct ring *r, struct pool *p, int rc, int op_rc)
+static void reply_to_nowait_takers(struct ring *r, struct pool *p, int rc,
+				   int op_rc)
 {
 	struct taker *t, *next;
 
 	DL_FOREACH_SAFE(p->takers, t, next)
 	if (t->req->ops[0].args.is_nowait)
-		answer(r, t, rc, op_rc);
+		reply_to_taker(r, t, rc, op_rc);
 }
 
 /* ---- Callers ---- */
@@ -144,11 +150,12 @@ void next_submit(struct ring *r, struct ring_request *req)
 	struct taker *t = xcalloc(1, sizeof(*t));
 
 	t->req = req;
-	t->pool = pool_of(r, (struct pool_key){q->id, op->uid, op->gid,
-					       op->args.is_unsupervised &&
-						       machine_level(r->keys) >=
-							       RING_LEVEL_1_4,
-					       false});
+	t->pool = get_dirty_pool(
+		r, (struct pool_key){q->id, op->uid, op->gid,
+				     op->args.is_unsupervised &&
+					     machine_level(r->keys) >=
+						     RING_LEVEL_1_4,
+				     false});
 	DL_APPEND(t->pool->takers, t);
 	t->pool->n_takers++;
 	req->taker = t;
@@ -156,14 +163,15 @@ void next_submit(struct ring *r, struct ring_request *req)
 
 void next_abandon(struct ring *r, struct ring_request *req)
 {
-	mark(r, req->taker->pool);
-	answer(r, req->taker, -EINTR, 0);
+	mark_dirty(r, req->taker->pool);
+	reply_to_taker(r, req->taker, -EINTR, 0);
 }
 
-/* Neither `ls` nor a loop that reopens the directory may cause log entries. */
+/* Changes are delayed by STEADY_MS, so that neither `ls` nor a loop that
+ * reopens the directory causes log entries. */
 void next_count_watcher(struct ring *r, uint32_t queue, int n)
 {
-	struct pool *p = pool_of(
+	struct pool *p = get_dirty_pool(
 		r, (struct pool_key){.queue = queue, .is_by_name = true});
 
 	if (p->n_open == p->n_watchers)
@@ -171,15 +179,15 @@ void next_count_watcher(struct ring *r, uint32_t queue, int n)
 	p->n_open += (uint32_t)n;
 }
 
-static bool is_steady(const struct pool *p)
+static bool is_watcher_count_settled(const struct pool *p)
 {
 	return p->n_open == p->n_watchers;
 }
 
-/* ---- Asking ---- */
+/* ---- Requests to the leader ---- */
 
-static void submit(struct ring *r, struct pool *p, struct ring_op op,
-		   int64_t change)
+static void submit_pool_op(struct ring *r, struct pool *p, struct ring_op op,
+			   int64_t change)
 {
 	struct ask *a = xcalloc(1, sizeof(*a));
 
@@ -187,15 +195,16 @@ static void submit(struct ring *r, struct pool *p, struct ring_op op,
 	a->req = (struct ring_request){.ops = &a->op, .n_ops = 1};
 	a->pool = p;
 	a->change = change;
-	p->asked += change;
-	p->n_asks++;
+	p->pending_change += change;
+	p->n_requests++;
 	p->n_begins += op.type == RING_BEGIN;
 	p->n_returns += op.type == RING_RETURN;
 	DL_APPEND(r->takers.asks, a);
 	request_submit(r, &a->req);
 }
 
-static struct ring_op op_on(const struct ring_key *key, enum ring_op_type type)
+static struct ring_op make_key_op(const struct ring_key *key,
+				  enum ring_op_type type)
 {
 	return (struct ring_op){.type = type,
 				.name = key->name,
@@ -204,10 +213,10 @@ static struct ring_op op_on(const struct ring_key *key, enum ring_op_type type)
 				.as_owner = true};
 }
 
-static void give_back(struct ring *r, struct pool *p,
-		      const struct ring_key *key)
+static void return_key(struct ring *r, struct pool *p,
+		       const struct ring_key *key)
 {
-	submit(r, p, op_on(key, RING_RETURN), 0);
+	submit_pool_op(r, p, make_key_op(key, RING_RETURN), 0);
 }
 
 /* ---- Keys ---- */
@@ -228,7 +237,7 @@ static const struct heap_order by_token = {
 	.is_before = is_older,
 };
 
-static bool is_new_here(const struct ring *r, const struct ring_key *key)
+static bool awaits_delivery(const struct ring *r, const struct ring_key *key)
 {
 	return key != NULL && key->flags & RING_FLAG_DISPATCHED &&
 	       key->holder == r->life.self &&
@@ -239,13 +248,13 @@ void next_on_key(struct ring *r, const struct ring_key *key)
 {
 	const struct dispatch arrived = {key->token, key->id};
 
-	if (is_new_here(r, key))
+	if (awaits_delivery(r, key))
 		heap_push(&r->takers.arrived, &by_token, &arrived);
 }
 
-static void hand_on(struct ring *r, const struct ring_key *key)
+static void deliver_key(struct ring *r, const struct ring_key *key)
 {
-	struct pool *p = pool_of(
+	struct pool *p = get_dirty_pool(
 		r, (struct pool_key){key->queue, key->uid, key->gid,
 				     key->supervision == RING_UNSUPERVISED,
 				     false});
@@ -254,18 +263,19 @@ static void hand_on(struct ring *r, const struct ring_key *key)
 		r->takers.token = key->token;
 	if (p->takers == NULL || p->n_returns > 0 || key->state != RING_HELD ||
 	    !view_may_take(r)) {
-		give_back(r, p, key);
+		return_key(r, p, key);
 	} else if (key->flags & RING_FLAG_UNBEGUN) {
-		submit(r, p, op_on(key, RING_BEGIN), 0);
+		submit_pool_op(r, p, make_key_op(key, RING_BEGIN), 0);
 	} else {
 		p->takers->req->ops[0].got_id = key->id;
 		p->takers->req->ops[0].got_token = key->token;
-		answer(r, p->takers, 0, 0);
+		reply_to_taker(r, p->takers, 0, 0);
 	}
 }
 
-/* Until this incarnation is up, the keys belong to a previous one. */
-static void hand_on_all(struct ring *r)
+/* Keys are dropped from the list while this node is not up, because they were
+ * dispatched to its previous incarnation. */
+static void deliver_arrived_keys(struct ring *r)
 {
 	while (r->takers.arrived.n > 0) {
 		struct dispatch arrived;
@@ -274,32 +284,34 @@ static void hand_on_all(struct ring *r)
 		const struct ring_key *key =
 			machine_find_id(r->keys, arrived.id);
 
-		if (r->life.is_up && is_new_here(r, key) &&
+		if (r->life.is_up && awaits_delivery(r, key) &&
 		    key->token == arrived.token)
-			hand_on(r, key);
+			deliver_key(r, key);
 	}
 }
 
 /* ---- Demand ---- */
 
-static void ask(struct ring *r, struct pool *p, int64_t change)
+static void submit_demand_change(struct ring *r, struct pool *p, int64_t change)
 {
-	submit(r, p,
-	       (struct ring_op){.type = RING_DEMAND,
-				.name = "",
-				.token = change > 0 ? (uint64_t)change : 0,
-				.id = change < 0 ? (uint64_t)-change : 0,
-				.uid = p->key.uid,
-				.gid = p->key.gid,
-				.args.queue = p->key.queue,
-				.args.is_unsupervised =
-					(uint8_t)p->key.is_unsupervised,
-				.args.is_by_name = (uint8_t)p->key.is_by_name},
-	       change);
+	submit_pool_op(
+		r, p,
+		(struct ring_op){.type = RING_DEMAND,
+				 .name = "",
+				 .token = change > 0 ? (uint64_t)change : 0,
+				 .id = change < 0 ? (uint64_t)-change : 0,
+				 .uid = p->key.uid,
+				 .gid = p->key.gid,
+				 .args.queue = p->key.queue,
+				 .args.is_unsupervised =
+					 (uint8_t)p->key.is_unsupervised,
+				 .args.is_by_name = (uint8_t)p->key.is_by_name},
+		change);
 }
 
-/* A key whose begin or return has failed is still here, and is returned. If that
- * request is committed after all, the key has another token by then. */
+/* If RING_BEGIN or RING_RETURN has failed, this node still holds the key, so
+ * return it. This is safe even if the failed request is committed later,
+ * because that changes the key's token. */
 static void on_key_answered(struct ring *r, const struct ask *a)
 {
 	const struct ring_key *key = machine_find_id(r->keys, a->op.id);
@@ -309,18 +321,18 @@ static void on_key_answered(struct ring *r, const struct ask *a)
 	a->pool->n_returns -= !is_begin;
 	if (key != NULL && key->token == a->op.token &&
 	    (is_begin || a->req.rc != 0))
-		give_back(r, a->pool, key);
+		return_key(r, a->pool, key);
 }
 
 static void on_refused(struct ring *r, struct ask *a)
 {
-	answer_hasty(r, a->pool, a->req.rc, a->op.rc);
+	reply_to_nowait_takers(r, a->pool, a->req.rc, a->op.rc);
 	r->takers.retry_ms = r->now_ms + RETRY_MS;
 	if (a->op.type == RING_RETURN)
 		a->again_ms = r->takers.retry_ms;
 }
 
-static void take_answers(struct ring *r)
+static void process_replies(struct ring *r)
 {
 	struct ask *a, *next;
 
@@ -335,9 +347,9 @@ static void take_answers(struct ring *r)
 			continue;
 		if (a->op.type != RING_DEMAND)
 			on_key_answered(r, a);
-		a->pool->asked -= a->change;
-		a->pool->n_asks--;
-		mark(r, a->pool);
+		a->pool->pending_change -= a->change;
+		a->pool->n_requests--;
+		mark_dirty(r, a->pool);
 		DL_DELETE(r->takers.asks, a);
 		free(a);
 	}
@@ -355,7 +367,7 @@ static uint32_t n_wanted(const struct ring *r, const struct pool *p)
 
 /* Match the demand of p to its callers. Returns false if that must be done
  * later. */
-static bool adjust(struct ring *r, struct pool *p)
+static bool reconcile_demand(struct ring *r, struct pool *p)
 {
 	const struct machine_user user = {r->life.self, p->key.uid, p->key.gid,
 					  p->key.is_unsupervised,
@@ -364,25 +376,26 @@ static bool adjust(struct ring *r, struct pool *p)
 	int64_t demand = machine_demand(r->keys, p->key.queue, &user);
 
 	if (machine_queue_id(r->keys, p->key.queue) == NULL) {
-		answer_all(r, p, 0, -ENOENT);
+		reply_to_all_takers(r, p, 0, -ENOENT);
 		return true;
 	}
-	if (p->n_returns > 0 && wanted > demand + p->asked)
-		return true; /* the answer to the return marks p again */
-	if (wanted != demand + p->asked) {
+	if (p->n_returns > 0 && wanted > demand + p->pending_change)
+		return true; /* the reply to RING_RETURN marks p dirty again */
+	if (wanted != demand + p->pending_change) {
 		if (r->now_ms < r->takers.retry_ms)
 			return false;
 		if (r->life.is_up)
-			ask(r, p, wanted - demand - p->asked);
-	} else if (p->n_asks == 0 && p->takers != NULL) {
-		answer_hasty(r, p, 0, -EAGAIN);
+			submit_demand_change(
+				r, p, wanted - demand - p->pending_change);
+	} else if (p->n_requests == 0 && p->takers != NULL) {
+		reply_to_nowait_takers(r, p, 0, -EAGAIN);
 		if (wanted > p->n_takers)
-			ask(r, p, p->n_takers - wanted);
+			submit_demand_change(r, p, p->n_takers - wanted);
 	}
 	return true;
 }
 
-static void adjust_all(struct ring *r)
+static void reconcile_dirty_pools(struct ring *r)
 {
 	struct pool *p = r->takers.dirty, *next;
 
@@ -391,9 +404,9 @@ static void adjust_all(struct ring *r)
 		p->is_dirty = false;
 		if (r->now_ms >= p->steady_ms)
 			p->n_watchers = p->n_open;
-		if (!is_steady(p) || !adjust(r, p)) {
-			mark(r, p);
-		} else if (p->takers == NULL && p->n_asks == 0 &&
+		if (!is_watcher_count_settled(p) || !reconcile_demand(r, p)) {
+			mark_dirty(r, p);
+		} else if (p->takers == NULL && p->n_requests == 0 &&
 			   p->n_open == 0) {
 			assert(r->takers.pools != NULL);
 			HASH_DEL(r->takers.pools, p);
@@ -404,12 +417,14 @@ static void adjust_all(struct ring *r)
 
 static void on_demand(void *ring, uint32_t queue, const struct machine_user *u)
 {
-	pool_of(ring, (struct pool_key){queue, u->uid, u->gid,
-					u->is_unsupervised, u->is_by_name});
+	get_dirty_pool(ring,
+		       (struct pool_key){queue, u->uid, u->gid,
+					 u->is_unsupervised, u->is_by_name});
 }
 
-/* Look at everything that the machine has for this node. */
-static void review(struct ring *r)
+/* Recheck all pools, and all of this node's keys and demands in the state
+ * machine. */
+static void rescan_node_state(struct ring *r)
 {
 	size_t n;
 	const uint64_t *jobs = machine_jobs(r->keys, r->life.self, &n);
@@ -417,7 +432,7 @@ static void review(struct ring *r)
 	for (size_t i = 0; i < n; i++)
 		next_on_key(r, machine_find_id(r->keys, jobs[i]));
 	for (struct pool *p = r->takers.pools; p != NULL; p = p->hh.next)
-		mark(r, p);
+		mark_dirty(r, p);
 	machine_each_demand(r->keys, r->life.self, on_demand, r);
 }
 
@@ -434,14 +449,14 @@ void next_run(struct ring *r)
 		return;
 	if (!t->is_reviewed || t->may_take != view_may_take(r) ||
 	    t->epoch != r->life.epoch)
-		review(r);
+		rescan_node_state(r);
 	t->is_reviewed = true;
 	t->may_take = view_may_take(r);
 	t->epoch = r->life.epoch;
-	hand_on_all(r);
-	take_answers(r);
-	adjust_all(r);
-	take_answers(r); /* those that were refused at once */
+	deliver_arrived_keys(r);
+	process_replies(r);
+	reconcile_dirty_pools(r);
+	process_replies(r); /* for requests that were rejected immediately */
 }
 
 uint64_t next_due_ms(const struct ring *r)
@@ -452,8 +467,9 @@ uint64_t next_due_ms(const struct ring *r)
 	if (ring_is_behind(r))
 		return UINT64_MAX;
 	for (const struct pool *p = t->dirty; p != NULL; p = p->next_dirty)
-		due_ms = least(due_ms,
-			       is_steady(p) ? t->retry_ms : p->steady_ms);
+		due_ms = least(due_ms, is_watcher_count_settled(p)
+					       ? t->retry_ms
+					       : p->steady_ms);
 	for (const struct ask *a = t->asks; a != NULL; a = a->next)
 		if (a->req.is_answered)
 			due_ms = least(due_ms, a->again_ms);
@@ -471,7 +487,7 @@ bool ring_has_unsupervised_demand(const struct ring *r)
 void next_cancel(struct ring *r)
 {
 	for (struct pool *p = r->takers.pools; p != NULL; p = p->hh.next)
-		answer_all(r, p, -ECANCELED, 0);
+		reply_to_all_takers(r, p, -ECANCELED, 0);
 }
 
 void next_destroy(struct ring *r)

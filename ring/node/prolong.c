@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* Prolonged leases, for a node that is about to be silent for long (holes 34).
+/* Extends leases before a node pauses for a long time, as in an upgrade (holes
+ * 34).
  *
- *   a node asks:        RING_PROLONG, with the time
- *   it is applied:      each node counts that time; the leader grants leases
- *                       that last until its end (lease/)
- *   the time is over:   the leader takes it out of the machine, so that a node
- *                       that starts later does not count it again */
+ * The node submits RING_PROLONG with a duration. Each node starts a timer when
+ * it applies that entry, and the leader grants leases that last until the timer
+ * expires (lease/). The leader then removes the extension from the state
+ * machine, so that a node that starts later does not apply it again. */
 #include "ring/ring_impl.h"
 
-#define AGAIN_MS 1000 /* after the leader has asked for the end */
+#define RETRY_MS 1000 /* between the leader's attempts to remove an extension */
 
-static void submit(struct ring *r, uint64_t index, uint32_t ms)
+static void submit_prolong(struct ring *r, uint64_t index, uint32_t ms)
 {
 	struct prolong *p = &r->prolong;
 
@@ -27,7 +27,7 @@ static void submit(struct ring *r, uint64_t index, uint32_t ms)
 
 void prolong_ask(struct ring *r, uint32_t ms)
 {
-	submit(r, 0, ms);
+	submit_prolong(r, 0, ms);
 }
 
 uint64_t prolong_next_ms(const struct ring *r)
@@ -43,8 +43,8 @@ void prolong_run(struct ring *r)
 {
 	if (r->now_ms < prolong_next_ms(r))
 		return;
-	r->prolong.again_ms = r->now_ms + AGAIN_MS;
-	submit(r, lease_prolongation(r->life.lease), 0);
+	r->prolong.again_ms = r->now_ms + RETRY_MS;
+	submit_prolong(r, lease_prolongation(r->life.lease), 0);
 }
 
 uint32_t ring_lease_ms(const struct ring *r, uint64_t now_ms)

@@ -21,7 +21,8 @@ struct window {
 
 /* ---- Windows ---- */
 
-static void mark(struct ring *r, const struct window *w, bool on, bool is_quiet)
+static void mark_window_keys(struct ring *r, const struct window *w, bool on,
+			     bool is_quiet)
 {
 	for (size_t i = 0; i < w->n; i++) {
 		struct ring_key *key = machine_find_id(r->keys, w->ids[i]);
@@ -31,13 +32,13 @@ static void mark(struct ring *r, const struct window *w, bool on, bool is_quiet)
 	}
 }
 
-static void fill(struct ring *r, struct window *w, bool is_quiet)
+static void refresh_window(struct ring *r, struct window *w, bool is_quiet)
 {
-	mark(r, w, false, is_quiet);
+	mark_window_keys(r, w, false, is_quiet);
 	w->version = machine_queue_version(r->keys, w->queue);
 	w->may_start = view_may_start(r, w->queue);
 	w->n = w->may_start ? machine_window(r->keys, w->queue, w->ids) : 0;
-	mark(r, w, true, is_quiet);
+	mark_window_keys(r, w, true, is_quiet);
 }
 
 static struct window *add_window(struct ring *r, uint32_t queue)
@@ -46,7 +47,7 @@ static struct window *add_window(struct ring *r, uint32_t queue)
 
 	w->queue = queue;
 	LL_PREPEND(r->queues.windows, w);
-	fill(r, w, true);
+	refresh_window(r, w, true);
 	return w;
 }
 
@@ -68,7 +69,7 @@ void queues_drop_unwatched(struct ring *r)
 			at = &w->next;
 			continue;
 		}
-		mark(r, w, false, true);
+		mark_window_keys(r, w, false, true);
 		*at = w->next;
 		free(w);
 	}
@@ -87,7 +88,7 @@ void ring_watch_queue(struct ring *r, uint32_t queue, bool on)
 		queues_drop_unwatched(r);
 }
 
-/* ---- News ---- */
+/* ---- Reporting changes ---- */
 
 void queues_on_change(void *ring, const struct ring_queue *q,
 		      enum ring_queue_news news)
@@ -97,7 +98,8 @@ void queues_on_change(void *ring, const struct ring_queue *q,
 
 	if (news == RING_QUEUE_REMOVED)
 		r->takers.is_reviewed = false;
-	/* What this process reads from its own log is no news. */
+	/* Do not report changes that are replayed at startup or after an
+	 * upgrade. */
 	if (!r->is_open || machine_index(r->keys) <= r->succession.index)
 		return;
 	all->changes = xgrown(all->changes, all->n_changes, &all->cap_changes,
@@ -125,7 +127,7 @@ void queues_replace(struct ring *r, const struct machine *old)
 			queues_on_change(r, q, RING_QUEUE_CHANGED);
 	}
 	for (struct window *w = r->queues.windows; w != NULL; w = w->next)
-		fill(r, w, false);
+		refresh_window(r, w, false);
 }
 
 void queues_run(struct ring *r)
@@ -142,7 +144,7 @@ void queues_run(struct ring *r)
 	for (struct window *w = all->windows; w != NULL; w = w->next)
 		if (w->version != machine_queue_version(k, w->queue) ||
 		    w->may_start != view_may_start(r, w->queue))
-			fill(r, w, false);
+			refresh_window(r, w, false);
 }
 
 void queues_destroy(struct ring *r)
@@ -254,8 +256,10 @@ bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 	return machine_shards(r->keys, queue, out);
 }
 
-/* A back-off goes by the log's time. The key's own wall clock time is the same
- * on all nodes, but wrong if a clock was set since, or the cluster was down. */
+/* Return the wall clock time at which the back-off of key ends. Back-offs run
+ * on state machine time. The key's own timestamp is preferred, because it is
+ * the same on all nodes. But it is wrong if a clock was set or the cluster was
+ * down since, and then the remaining time is added to the local clock. */
 static uint64_t backoff_end_us(const struct ring *r, const struct ring_key *key)
 {
 	uint64_t stamped_us = key->since_us + key->backoff_ms * UINT64_C(1000);

@@ -3,8 +3,8 @@
  * space, and adds that fact to the operation that reports their failure. All kinds
  * of workers are covered, because all of their requests pass through here.
  *
- * The records are only in memory. If a restart or an upgrade comes between the
- * refusal and the failure, that one attempt counts. */
+ * The records are only in memory. If the daemon restarts or is upgraded between
+ * the refusal and the failure, that attempt counts as an ordinary failure. */
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
@@ -15,7 +15,7 @@ struct refusal {
 	UT_hash_handle hh;
 };
 
-static struct refusal *find(const struct ring *r, uint64_t id)
+static struct refusal *find_refusal(const struct ring *r, uint64_t id)
 {
 	struct refusal *f = NULL;
 
@@ -23,7 +23,7 @@ static struct refusal *find(const struct ring *r, uint64_t id)
 	return f;
 }
 
-static bool is_current(const struct ring *r, const struct refusal *f)
+static bool is_attempt_running(const struct ring *r, const struct refusal *f)
 {
 	const struct ring_key *key = machine_find_id(r->keys, f->id);
 
@@ -32,7 +32,7 @@ static bool is_current(const struct ring *r, const struct refusal *f)
 }
 
 /* Drop the records of ended attempts whenever the table has doubled. */
-static void prune(struct ring *r)
+static void prune_refusals(struct ring *r)
 {
 	struct requests *all = &r->requests;
 
@@ -41,7 +41,7 @@ static void prune(struct ring *r)
 	all->n_refusals_kept = HASH_COUNT(all->refusals);
 	for (struct refusal *f = all->refusals, *next = NULL; f; f = next) {
 		next = f->hh.next;
-		if (is_current(r, f))
+		if (is_attempt_running(r, f))
 			continue;
 		/* NOLINTNEXTLINE(clang-analyzer-*): only the last frees the table */
 		HASH_DEL(all->refusals, f);
@@ -50,9 +50,9 @@ static void prune(struct ring *r)
 	}
 }
 
-static void add(struct ring *r, const struct ring_key *key)
+static void add_refusal(struct ring *r, const struct ring_key *key)
 {
-	struct refusal *f = find(r, key->id);
+	struct refusal *f = find_refusal(r, key->id);
 
 	if (f == NULL) {
 		f = xcalloc(1, sizeof(*f));
@@ -60,7 +60,7 @@ static void add(struct ring *r, const struct ring_key *key)
 		HASH_ADD(hh, r->requests.refusals, id, sizeof(f->id), f);
 	}
 	f->token = key->token;
-	prune(r);
+	prune_refusals(r);
 }
 
 void refusals_record(struct ring *r, const struct ring_op *op,
@@ -70,7 +70,7 @@ void refusals_record(struct ring *r, const struct ring_op *op,
 	    key->holder == r->life.self &&
 	    (op->token == 0 || op->token == key->token) &&
 	    (op->as_owner || machine_is_users(r->keys, key, op->uid)))
-		add(r, key);
+		add_refusal(r, key);
 }
 
 void refusals_annotate(const struct ring *r, struct ring_op *op)
@@ -78,9 +78,9 @@ void refusals_annotate(const struct ring *r, struct ring_op *op)
 	if ((op->type != RING_GIVE && op->type != RING_PARK) ||
 	    machine_level(r->keys) < RING_LEVEL_1_5)
 		return;
-	const struct refusal *f = find(r, op->id);
+	const struct refusal *f = find_refusal(r, op->id);
 
-	if (f == NULL || !is_current(r, f))
+	if (f == NULL || !is_attempt_running(r, f))
 		return;
 	op->args.is_note_refused = 1;
 	op->args.disk = (uint8_t)ring_disk_state(r);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Decides how long an elastic node delays its shutdown (holes 39).
  *
- * The node records in the log that it is retiring (share.c). Standbys then offer
- * themselves, and the leader moves the vote (leader/role.h). The mark survives a
- * change of leader, and the node's next up clears it. */
+ * The node sets its is_retiring flag in the log (share.c). Other nodes then
+ * volunteer as standbys, and the leader transfers the vote (leader/role.h). The
+ * flag survives a change of leader, and is cleared when the node next comes
+ * up. */
 #include "ring/ring_impl.h"
 
 bool ring_is_retiring(const struct ring *r)
@@ -20,8 +21,9 @@ bool ring_is_retiring(const struct ring *r)
 		return true;
 	if (self->voting.is_retiring)
 		return false;
-	/* Without the mark, the leader may promote a server, and the others
-	 * report any node as missing. */
+	/* Wait until the flag is in the log. Without it, the leader could
+	 * promote this node if it is a Raft server, and the other nodes would
+	 * report it as missing. */
 	return s->role != RING_ROLE_NONE ||
 	       (r->life.is_up && !r->leave.is_given &&
 		!status_is_leaderless(r));

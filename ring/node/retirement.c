@@ -2,7 +2,7 @@
 /* The rules by which an absent member retires. */
 #include "ring/node/retirement.h"
 
-static bool is_ring_whole(const struct retirement_facts *f)
+static bool is_cluster_healthy(const struct retirement_facts *f)
 {
 	return f->are_voters_working && f->n_voters >= 3 &&
 	       f->n_up >= f->n_expected;
@@ -21,7 +21,7 @@ enum ring_retirement retirement_judge(const struct retirement_facts *f)
 	if (f->previous != RING_NOT_RETIRED)
 		return f->previous;
 	return f->is_elastic && f->absent_ms >= RETIREMENT_MS &&
-			       is_ring_whole(f)
+			       is_cluster_healthy(f)
 		       ? RING_RETIRED_TIMEOUT
 		       : RING_NOT_RETIRED;
 }

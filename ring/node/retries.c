@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A key that has failed on this node is left to the workers of other nodes
- * (claims=any). A broken machine fails faster than the others work: without
- * this, it would use up all attempts of good keys.
+/* Lets other nodes retry a top-level key that has failed on this node
+ * (claims=any). A broken machine fails keys faster than healthy ones finish
+ * them, so it would otherwise use up all attempts of good keys.
  *
  *   fails here -> back-off -> opened to all nodes, but held back here
  *                                  |-> another node takes it
@@ -15,9 +15,10 @@
  * tried here once more than necessary. */
 #include "ring/ring_impl.h"
 
-#define HOLD_MS	     1000  /* for a waiting worker to take an open offer */
-#define HOLD_MOST_MS 60000 /* for a busy one, as for the longest back-off */
-#define SWEEP_MS     250
+#define HOLD_MS 1000 /* time for an idle worker to take an open offer */
+/* Limit for busy workers; the longest default back-off. */
+#define HOLD_MAX_MS 60000
+#define SWEEP_MS    250
 
 static bool has_other_node(const struct ring *r)
 {
@@ -29,9 +30,9 @@ static bool has_other_node(const struct ring *r)
 	return false;
 }
 
-/* Are workers of other nodes busy? A node may hold a million claims, so only
- * the key that it got last is looked at. */
-static bool others_work(const struct ring *r)
+/* Return whether workers on other nodes are busy. A node may hold a million
+ * keys, so only its most recent key is checked. */
+static bool are_other_nodes_busy(const struct ring *r)
 {
 	const struct ring_node *node = NULL;
 
@@ -51,16 +52,18 @@ static bool others_work(const struct ring *r)
 
 /* ---- Holding back ---- */
 
-/* Should key, which has failed here and is about to be shown again, be held
- * back? Only if workers were here during its back-off, or if it is open
- * already. Callers of `once` do not count as workers, but may be here, too. A
- * key that the leader has moved here has left its back-off behind. */
-static bool is_for_others(const struct ring *r, const struct ring_key *key)
+/* Return whether to keep hiding key, which has failed here and is about to be
+ * listed again. That requires another node, and one of these: the key is
+ * offered to all nodes; it belongs to `once`, whose callers are not counted as
+ * workers; or local workers were active during its back-off. A key that the
+ * leader has moved here has no back-off any more, so HOLD_MS is used
+ * instead. */
+static bool should_hold_back(const struct ring *r, const struct ring_key *key)
 {
-	uint64_t lately_ms = key->backoff_ms > 0 ? key->backoff_ms : HOLD_MS;
+	uint64_t recent_ms = key->backoff_ms > 0 ? key->backoff_ms : HOLD_MS;
 
 	return (key->holder == RING_NONE || ring_key_is_once(key) ||
-		r->workers.active_ms + lately_ms > r->now_ms) &&
+		r->workers.active_ms + recent_ms > r->now_ms) &&
 	       has_other_node(r);
 }
 
@@ -74,7 +77,7 @@ static void hold_back(struct ring *r, struct ring_key *key, uint64_t since_ms)
 	view_hold_back(r, key, true);
 }
 
-static void on_change(struct ring *r, struct ring_key *key)
+static void on_key_change(struct ring *r, struct ring_key *key)
 {
 	bool has_failed = key->hidden & MARK_FAILED_HERE;
 
@@ -88,7 +91,7 @@ static void on_change(struct ring *r, struct ring_key *key)
 		if (key->reason == RING_GIVEN_BACK)
 			key->hidden |= MARK_FAILED_HERE;
 	} else if (has_failed && view_appears(r, key) &&
-		   is_for_others(r, key)) {
+		   should_hold_back(r, key)) {
 		hold_back(r, key, r->now_ms);
 	}
 }
@@ -96,7 +99,8 @@ static void on_change(struct ring *r, struct ring_key *key)
 /* ---- Showing again ---- */
 
 /* Get the key of h; NULL if it is not held back any more. */
-static struct ring_key *key_of(const struct ring *r, const struct retry *h)
+static struct ring_key *find_held_back_key(const struct ring *r,
+					   const struct retry *h)
 {
 	struct ring_key *key = machine_find_id(r->keys, h->id);
 
@@ -106,34 +110,35 @@ static struct ring_key *key_of(const struct ring *r, const struct retry *h)
 		       : NULL;
 }
 
-/* Get when key is shown here after all. Busy workers get four times its
- * back-off, counted anew whenever they take another key that has failed here.
- * There must be a limit, because they may never want this one. */
-static uint64_t until_ms(const struct ring *r, const struct retry *h,
-			 const struct ring_key *key, bool are_busy)
+/* Return when to stop hiding key. If the other nodes' workers are busy, they
+ * get four times the default back-off, and that time restarts whenever they
+ * take another key that has failed here. The wait is limited, because they may
+ * never want this key. */
+static uint64_t hold_end_ms(const struct ring *r, const struct retry *h,
+			    const struct ring_key *key, bool are_busy)
 {
 	uint64_t from = h->since_ms > r->retries.relieved_ms
 				? h->since_ms
 				: r->retries.relieved_ms;
 
-	if (!are_busy || ring_key_is_once(key)) /* its callers are never busy */
+	if (!are_busy || ring_key_is_once(key)) /* `once` is never busy */
 		return h->since_ms + HOLD_MS;
 	return from + (key->attempts < 5 ? (2ULL * HOLD_MS) << key->attempts
-					 : HOLD_MOST_MS);
+					 : HOLD_MAX_MS);
 }
 
-static void sweep(struct ring *r)
+static void end_expired_holds(struct ring *r)
 {
 	struct retries *all = &r->retries;
-	bool are_busy = others_work(r);
+	bool are_busy = are_other_nodes_busy(r);
 	size_t n = 0, n_opened = 0;
 
 	for (size_t i = 0; i < all->n; i++) {
-		struct ring_key *key = key_of(r, &all->held[i]);
+		struct ring_key *key = find_held_back_key(r, &all->held[i]);
 
 		if (key == NULL)
 			continue;
-		if (r->now_ms >= until_ms(r, &all->held[i], key, are_busy)) {
+		if (r->now_ms >= hold_end_ms(r, &all->held[i], key, are_busy)) {
 			view_hold_back(r, key, false);
 			continue;
 		}
@@ -154,10 +159,10 @@ void retries_run(struct ring *r)
 			machine_find_id(r->keys, r->views.changed[i].id);
 
 		if (key != NULL && key->queue == RING_TOP)
-			on_change(r, key);
+			on_key_change(r, key);
 	}
 	if (r->now_ms >= retries_next_ms(r))
-		sweep(r);
+		end_expired_holds(r);
 }
 
 const struct ring_key *retries_next_to_open(struct ring *r)
@@ -166,7 +171,7 @@ const struct ring_key *retries_next_to_open(struct ring *r)
 
 	while (all->n_opened < all->n) {
 		const struct ring_key *key =
-			key_of(r, &all->held[all->n_opened++]);
+			find_held_back_key(r, &all->held[all->n_opened++]);
 
 		if (key != NULL && key->holder != RING_NONE)
 			return key;
@@ -180,7 +185,7 @@ void retries_save(const struct ring *r, struct buf *out)
 	for (size_t i = 0; i < r->retries.n; i++) {
 		const struct retry *h = &r->retries.held[i];
 
-		if (key_of(r, h) == NULL)
+		if (find_held_back_key(r, h) == NULL)
 			continue;
 		buf_u64(out, h->id);
 		buf_u64(out, h->token);
