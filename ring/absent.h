@@ -10,18 +10,20 @@
 
 struct ring;
 
-/* Why a dead member is no longer missed. */
+/* Why a dead member is no longer reported as missing. */
 enum ring_retirement {
 	RING_NOT_RETIRED,
-	RING_RETIRED_TIMEOUT, /* it is elastic, and the ring is whole without it */
+	/* It is elastic, and the cluster is healthy without it. */
+	RING_RETIRED_TIMEOUT,
 	RING_RETIRED_STOPPED,  /* it is elastic, and has stopped cleanly */
 	RING_RETIRED_REPLACED, /* a later node has taken its name */
 };
 enum ring_retirement ring_retirement(const struct ring *r,
 				     const struct gossip_id *id);
 
-/* Return whether the secret key may change without this member. That locks it
- * out, so a timeout is not enough: the member may only be partitioned. */
+/* Return whether the cluster's secret key may be rotated without this member.
+ * Rotation locks the member out, so RING_RETIRED_TIMEOUT is not enough: the
+ * member may only be partitioned. */
 bool ring_is_keyring_exempt(const struct ring *r, const struct gossip_id *id);
 
 /* Get the ids of up to max voters, and return their number. They must stay

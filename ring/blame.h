@@ -3,14 +3,15 @@
  * A place is a node (machine/blame/) or a value of `work --slots`.
  *
  * A key's first failure is a strike against its place, and any success there
- * erases the place's record. Three strikes make the place a suspect. A run of bad
- * keys has the same effect, so a suspect is only paused briefly. It is barred on
- * proof: a key that failed there has succeeded elsewhere.
+ * erases the place's record. Three strikes make the place a suspect. A series
+ * of bad keys has the same effect, so a suspect is only paused briefly. It is
+ * barred once there is proof: a key that failed there has succeeded elsewhere.
  *
  *   PAUSED <--> OPEN --three strikes and proof--> BARRED <--> PROBED
  *
- * Proof can take as long as a job. Until then keys are protected by a second
- * rule: a last attempt is not counted while another place should try the key. */
+ * Getting that proof can take as long as a job runs. Until then, a second rule
+ * protects keys: a key's last attempt is not counted if another place should
+ * still try the key. */
 #ifndef RING_BLAME_H
 #define RING_BLAME_H
 
@@ -24,12 +25,12 @@
 /* Who is at fault. The numbers are in the log and in the ctl protocol. */
 enum blame {
 	BLAME_KEY,	 /* the attempt counts */
-	BLAME_UNDECIDED, /* it does not; retry after a backoff */
-	BLAME_PLACE,	 /* it does not; retry immediately */
+	BLAME_UNDECIDED, /* not counted; retry after a backoff */
+	BLAME_PLACE,	 /* not counted; retry immediately */
 	N_BLAMES
 };
 
-/* The numbers are stored. */
+/* Whether a place receives keys. These numbers are stored on disk. */
 enum blame_standing {
 	STANDING_OPEN,	 /* gets keys like any other place */
 	STANDING_BARRED, /* gets no keys until a probe is due */
@@ -42,10 +43,10 @@ enum blame_standing {
 struct blame_record {
 	uint8_t standing;
 	uint8_t n_strikes;    /* up to BLAME_STRIKES */
-	uint8_t n_doublings;  /* of the pause */
-	uint32_t longest_ms;  /* of the failed attempts */
+	uint8_t n_doublings;  /* how often the pause has been doubled */
+	uint32_t longest_ms;  /* duration of the longest failed attempt */
 	uint64_t n_succeeded; /* in all places, as of the last failure */
-	uint64_t failed_ms;   /* of the last failure */
+	uint64_t failed_ms;   /* time of the last failure */
 };
 
 /* A failed attempt. */
@@ -73,10 +74,10 @@ void blame_add_untried(struct blame_failure *f, const struct blame_record *r);
 enum blame blame_on_failure(struct blame_record *r,
 			    const struct blame_failure *f);
 
-/* A key whose failure is in r has succeeded elsewhere. */
+/* Call this when a key that failed in the place r has succeeded elsewhere. */
 void blame_on_proof(struct blame_record *r);
 
-/* A key starts in r, which is STANDING_PROBED. */
+/* Call this when a key starts in the place r, which is STANDING_PROBED. */
 void blame_on_probe(struct blame_record *r);
 
 /* Return when r gets keys again; UINT64_MAX if it gets them now. Call
@@ -85,7 +86,8 @@ uint64_t blame_resume_ms(const struct blame_record *r, bool has_shards);
 void blame_resume(struct blame_record *r);
 
 /* Return how long a new attempt must run in r to count as a success there.
- * Shards never end, and long jobs do not end soon enough. */
+ * Waiting for the attempt's end would take too long for long jobs, and shards
+ * never end. */
 uint64_t blame_trial_ms(const struct blame_record *r);
 
 #endif

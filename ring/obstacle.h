@@ -14,10 +14,11 @@ enum ring_obstacle_kind {
 	RING_OBSTACLE_DISK,
 	/* The only idle workers are on barred nodes. */
 	RING_OBSTACLE_BARRED,
-	/* `work` does not run it beside another key: both were in a crash, and one
-	 * of them is on its last attempt. */
+	/* `work` does not run it concurrently with the key `ahead`: both were
+	 * interrupted by a crash, and one of them is on its last attempt. */
 	RING_OBSTACLE_LAST_ATTEMPT,
-	/* With claims=owner, no worker runs any key on the node that has it. */
+	/* With claims=owner, the node to which it is offered has no active
+	 * worker. */
 	RING_OBSTACLE_OWNER,
 };
 
@@ -32,8 +33,9 @@ struct ring_obstacle {
 struct ring_obstacle ring_key_obstacle(const struct ring *r,
 				       const struct ring_key *key);
 
-/* Find a key of the queue that has been obstructed for longer than the queue's
- * patience. Only a bounded sample is examined. Backoffs and bars are ignored. */
+/* Find a key of the queue that has been unable to start for longer than the
+ * policy's `patience`. Only a bounded sample is examined. Backoffs and barred
+ * nodes are ignored. */
 struct ring_obstacle ring_queue_obstacle(const struct ring *r, uint32_t queue,
 					 uint64_t now_us);
 

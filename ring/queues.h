@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Reading queues, what keys wait for, and their history. The operations that
- * change them are in ring.h, whose rules hold here, too.
+/* Read access to queues, and to the dependencies and history of keys. The
+ * operations that change them are in ring.h, whose conventions also apply here.
  *
- * A queue is a name space of keys with an order and a policy. A key that waits
- * in it belongs to no node. Each node tells the log how many of its callers
- * wait for a key (RING_NEXT), and the entry in which a key may start also hands
- * it to one of these nodes, in turn. All of this needs RING_QUEUES_LEVEL. */
+ * A queue is a namespace of keys with an order and a policy. A waiting key
+ * belongs to no node. Each node records in the log how many of its workers wait
+ * for a key (RING_NEXT). The log entry that lets a key start also assigns it to
+ * one of these nodes, round-robin. Queues need RING_QUEUES_LEVEL. */
 #ifndef RING_QUEUES_H
 #define RING_QUEUES_H
 
@@ -24,15 +24,15 @@ enum ring_phase {
 	RING_N_PHASES
 };
 
-/* A queue. The counts are those of the whole cluster. A key that is still being
- * submitted is in none of them but n_keys. */
+/* A queue. The counts cover the whole cluster. A key that is still being
+ * submitted is counted only in n_keys. */
 struct ring_queue {
 	uint32_t id;	   /* never given to another queue */
 	uint32_t uid, gid; /* the creator's, unless changed */
 	uint16_t mode;	   /* of a private queue; enforced by the daemons */
 	uint64_t made_us;
 	uint64_t policy[RING_N_POLICIES];
-	uint64_t resumed_us; /* when it last ceased to be halted, or 0 */
+	uint64_t resumed_us; /* when it was last resumed or reopened, or 0 */
 
 	uint32_t n_keys;       /* unfinished ones, in whatever state */
 	uint32_t n_waiting;    /* ready, and waiting for a worker */
@@ -45,8 +45,8 @@ struct ring_queue {
 	uint32_t n_failing;  /* see ring_key_is_failing() */
 	uint32_t n_idle;     /* workers that wait for a dispatch */
 	uint32_t n_watching; /* workers that wait with recover/ open */
-	/* Since the queue was made: keys that have succeeded, and attempts that
-	 * have failed. */
+	/* Totals since the queue was created: successful keys and failed
+	 * attempts. */
 	uint64_t n_succeeded, n_failed;
 	/* Keys discarded since feature level 4. While this count is unchanged,
 	 * every key that disappears has succeeded. */
@@ -55,10 +55,11 @@ struct ring_queue {
 
 	/* From feature level 4 on, done keys are evicted when memory is short:
 	 * they lose note and history, and are then forgotten. */
-	uint64_t bytes;			  /* of memory that its keys take */
+	uint64_t bytes;			  /* memory used by its keys */
 	uint8_t has_default_keep;	  /* nobody has set `keep` */
 	uint8_t is_batch, is_undelivered; /* see enum ring_mark */
-	/* While it is undelivered: the queue has had other work, too. */
+	/* Only while is_undelivered: the queue has also had keys that are not
+	 * part of the batch. */
 	uint8_t is_mixed;
 	bool evicts; /* `keep`, the batch and dependents allow eviction */
 	/* The end times of the newest key that lost its note and history, and
@@ -86,7 +87,7 @@ static inline bool ring_queue_is_halted(const struct ring_queue *q)
 	       q->policy[RING_POLICY_CLOSED] != 0;
 }
 
-/* As the token of RING_MAKE_QUEUE: the queue is private from the start. Ignored
+/* Pass this as the token of RING_MAKE_QUEUE to create a private queue. Ignored
  * below feature level 4. */
 #define RING_MAKE_PRIVATE 1
 
@@ -127,7 +128,7 @@ enum ring_mark {
 	RING_N_MARKS
 };
 
-/* A queue was made, has another policy, or was removed. */
+/* Reports that a queue was created, reconfigured or removed. */
 struct ring_queue_change {
 	enum ring_queue_news {
 		RING_QUEUE_MADE,
@@ -146,15 +147,16 @@ struct ring_queue_change {
 const struct ring_queue *ring_queue(const struct ring *r, const char *name);
 const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id);
 
-/* Walk through all queues but RING_TOP, the oldest first: pass NULL to get the
- * first; NULL is the end. */
+/* Iterate over all queues except RING_TOP, oldest first. Pass NULL to get the
+ * first queue. Returns NULL after the last. */
 const struct ring_queue *ring_next_queue(const struct ring *r,
 					 const struct ring_queue *q);
 
 /* Return the wall clock time at which the oldest ready key started waiting for
  * a worker, or 0 if no key is waiting. */
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue);
-/* The same, but if its group holds that key back, for the key that starts next. */
+/* Like ring_oldest_us(), but if the oldest key is held back by its group,
+ * return the time for the key that starts next. */
 uint64_t ring_startable_us(const struct ring *r, uint32_t queue);
 
 /* Return the wall clock time since which waiting keys have had no worker. 0:
@@ -174,12 +176,13 @@ uint64_t ring_ended_us(const struct ring *r, uint32_t queue);
  * listed count as reported. */
 void ring_watch_queue(struct ring *r, uint32_t queue, bool on);
 
-/* A worker begins (n = 1) or ends (n = -1) a wait with the queue's recover/ open.
- * From feature level 7 on, a lasting change reaches n_watching on all nodes. */
+/* Record that a worker starts (n = 1) or stops (n = -1) waiting with the
+ * queue's recover/ open. From feature level 7 on, the count is replicated as
+ * n_watching, except for brief changes. */
 void ring_count_watcher(struct ring *r, uint64_t now_ms, uint32_t queue, int n);
 
-/* A node on which the keys of a queue fail, while they succeed elsewhere. It
- * gets only probes (machine/blame/suspects.c). */
+/* A barred node: the keys of a queue fail on it, but succeed elsewhere. It
+ * receives only occasional keys as probes (machine/blame/suspects.c). */
 struct ring_bar {
 	uint32_t node;
 	const char *error; /* of the last failure there; borrowed like a key */
@@ -199,10 +202,10 @@ size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 
 /* ---- Keys of a queue ---- */
 
-/* These work as ring_find(), ring_list() and ring_count(). In a queue,
- * RING_VIEW_RECOVER lists the first RING_WINDOW keys in the order in which they
- * will start, and is empty while the policy lets none start; ring_shows() is
- * true for the keys behind them, too. Of a group it lists only the next key. */
+/* Like ring_find(), ring_list() and ring_count(), but for a queue.
+ * RING_VIEW_RECOVER lists the first RING_WINDOW keys in starting order, with
+ * only the next key of each group. It is empty while the policy allows no key
+ * to start. ring_shows() is also true for the keys beyond that window. */
 const struct ring_key *ring_find_in(const struct ring *r, uint32_t queue,
 				    const char *name);
 uint64_t *ring_list_in(const struct ring *r, uint32_t queue,
@@ -233,8 +236,8 @@ static inline bool ring_key_is_discarded(const struct ring_key *key)
 		key->submitting);
 }
 
-/* Does a forced finish discard key, although its holder's finish would be a
- * success? */
+/* Return whether a forced finish discards key, in a state where a normal finish
+ * by its holder would count as a success. */
 static inline bool ring_force_aborts(const struct ring_key *key)
 {
 	if (key->state == RING_DONE || ring_key_is_discarded(key))
@@ -243,16 +246,19 @@ static inline bool ring_force_aborts(const struct ring_key *key)
 	       (key->queue != RING_TOP && key->reason != RING_CLAIMED);
 }
 
-/* Is key reserved for a command that may have survived a restart of the daemon of
- * the node key->from? The log has such a key as delayed, or at the top level as
- * offered, until its worker takes it back or a few seconds have passed. */
+/* Return whether key is reserved for a command that may have survived a daemon
+ * restart on the node key->from. Such a key is stored as delayed, or at the top
+ * level as offered, until its worker takes it back or a few seconds have
+ * passed. */
 bool ring_is_restarting(const struct ring *r, const struct ring_key *key);
 
-/* Count such keys of a node, in all queues except the top level. */
+/* Count the keys of node for which ring_is_restarting() is true, in all queues
+ * except the top level. */
 uint32_t ring_n_restarting(const struct ring *r, uint32_t node);
 
-/* May a command be running for key? Reports ask this. ring_key_is_running() tells
- * only whether a node holds the key, and so may change it. */
+/* Return whether a command may be running for key. Use this in status reports.
+ * In contrast, ring_key_is_running() is true only if a node holds the key, and
+ * so may change it. */
 static inline bool ring_counts_as_running(const struct ring *r,
 					  const struct ring_key *key)
 {
@@ -293,8 +299,8 @@ bool ring_search_step(const struct ring *r, struct ring_search *s, size_t n);
 const uint64_t *ring_search_found(const struct ring_search *s, size_t *n);
 size_t ring_search_bytes(const struct ring_search *s); /* of memory, roughly */
 
-/* List the keys of a queue that may be stuck, in no order. The *n ids are borrowed
- * until the next run. */
+/* List the keys of a queue for which ring_is_stuck() may be true, unordered.
+ * The *n ids are borrowed until the next ring_run(). */
 const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
 				  size_t *n);
 
@@ -303,12 +309,13 @@ const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
  * after those end. The result may date from the last list of blocked keys. */
 bool ring_is_stuck(const struct ring *r, uint64_t id);
 
-/* Is key parked only because the retry of a dependency has yet to reach it? */
+/* Return whether key is parked but about to resume, because its cancelled
+ * dependencies have been retried. */
 bool ring_is_resuming(const struct ring *r, const struct ring_key *key);
 
 /* ---- Groups ---- */
 
-/* Why the group of a key that is ready does not let it start. */
+/* The reason why a ready key is held back by its group. */
 enum ring_hold {
 	RING_HOLD_NONE,
 	RING_HOLD_ORDER, /* *ahead is the first key of its group and priority */
@@ -334,16 +341,16 @@ size_t ring_groups(const struct ring *r, uint32_t queue,
 
 /* ---- History ---- */
 
-/* Nodes from this index on are from before a restore: ring_node() has nothing but
- * their names. */
+/* Node indexes from this value on refer to nodes from before a backup was
+ * restored. ring_node() knows only their names. */
 #define RING_FORMER 0xffffc000U
 
-/* Get the events of key, the oldest first; the attempt that runs is not among
- * them. Returns their number. The texts are borrowed like the key. */
+/* Copy the history of key to out, oldest first, without the running attempt.
+ * Returns the number of events. Their strings are valid as long as key is. */
 size_t ring_key_history(const struct ring_key *key,
 			struct ring_attempt out[RING_HISTORY_MAX]);
 
-/* Get the wall clock time at which the attempt that runs has begun. */
+/* Return the wall clock time at which the running attempt started. */
 uint64_t ring_began_us(const struct ring *r, const struct ring_key *key);
 
 /* Return the number of the current or next attempt. Together with the key's id,

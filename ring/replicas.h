@@ -9,7 +9,8 @@ struct ring;
 
 struct ring_replicas {
 	uint32_t n_diverged;
-	char reason[RING_ERRMSG_SIZE]; /* their names and the remedy, or "" */
+	/* The diverged nodes and the remedy, or "". */
+	char reason[RING_ERRMSG_SIZE];
 };
 void ring_replicas(const struct ring *r, struct ring_replicas *out);
 

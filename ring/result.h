@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The result of a key, and its cause. Whatever reports or depends on the success
- * of a key asks here, and does not interpret its state, history or error text.
- * ring/ring.h includes this header. All functions are pure. */
+/* The result of a key, and its cause. Code that needs to know whether a key has
+ * succeeded must use these functions, instead of interpreting its state,
+ * history or error text. ring/ring.h includes this header. All functions are
+ * pure. */
 #ifndef RING_RESULT_H
 #define RING_RESULT_H
 
@@ -28,7 +29,7 @@ enum ring_cause {
 	RING_CAUSE_CANNOT_RUN,	/* the program is missing or not executable */
 	RING_CAUSE_LEASE_LOST,	/* a network partition, or a hung daemon */
 	RING_CAUSE_STOPPED,	/* interrupted through no fault of the key */
-	RING_CAUSE_WORKER_DIED, /* the last one that a worker can report */
+	RING_CAUSE_WORKER_DIED, /* the highest cause that a worker can report */
 	RING_CAUSE_NODE_DIED,
 	RING_CAUSE_CANCELLED,
 	RING_CAUSE_PARKED,     /* by a user, without a failure */
@@ -55,7 +56,7 @@ struct ring_verdict {
 #define RING_ERROR_DEPENDENCY "a dependency was "
 #define RING_ERROR_INCOMPLETE "its note may be incomplete"
 
-/* The facts from which a verdict follows. All pointers are borrowed. */
+/* The input of ring_judge(). All pointers are borrowed. */
 struct ring_evidence {
 	bool is_done, is_parked;
 	enum ring_cause cause; /* as recorded from feature level 5 on */
@@ -64,20 +65,24 @@ struct ring_evidence {
 	size_t n_history;
 };
 
-/* Get the verdict on key. For one that is removed, see ring_key_is_discarded(). */
+/* Return the result of key and its cause. For a removed key, see
+ * ring_key_is_discarded(). */
 struct ring_verdict ring_key_verdict(const struct ring_key *key);
 
-/* The same, for a client whose daemon is too old to report verdicts. */
+/* Like ring_key_verdict(), but from separate fields. A client uses this if its
+ * daemon is too old to report results. */
 struct ring_verdict ring_judge(const struct ring_evidence *e);
 
 /* Was key closed, that is, made done without a success? */
 bool ring_key_is_closed(const struct ring_key *key);
 
-/* Has key used up its attempts since its last success, and is pending only because
- * it was submitted again? Known from feature level 5 on. */
+/* Return whether key has used up its attempts since its last success, and is
+ * pending only because it was resubmitted. Always false below feature level
+ * 5. */
 bool ring_key_is_failing(const struct ring_key *key);
 
-/* May the key have brought down its worker or node, and other keys with it? */
+/* Return whether a key with this cause may have crashed its worker or node, and
+ * so interrupted other keys. */
 bool ring_cause_is_crash(enum ring_cause cause);
 
 /* Name a result or a cause as in ringfs-attributes(5).

@@ -9,13 +9,15 @@
 #include "ring/machine/dump.h"
 #include "ring/ring_impl.h"
 
-/* Tokens stay below 2^53 for two centuries, which JSON's numbers hold exactly.
- * The tree has 56 bits for the id of a key. */
+/* The highest token accepted in a dump; the filesystem has 56 bits for a key
+ * id. Real tokens stay below 2^53, the exact range of JSON numbers, for two
+ * centuries. */
 #define TOKEN_MAX (UINT64_C(1) << 55)
 
-/* Added if the clock is behind the dump, whose age is then unknown. It covers a
- * year at a million tokens per second. */
-#define BLIND_MARGIN (UINT64_C(1) << 45)
+/* Added to the first token if the clock is earlier than the dump's timestamp,
+ * so that the dump's age is unknown. It covers a year at a million tokens per
+ * second. */
+#define UNKNOWN_AGE_MARGIN (UINT64_C(1) << 45)
 
 struct ring_image {
 	struct machine *machine;
@@ -94,7 +96,8 @@ uint64_t ring_first_token(uint64_t last, uint64_t taken_us, uint64_t now_us)
 {
 	uint64_t at_dump = last > taken_us ? last : taken_us;
 
-	return at_dump + (now_us > taken_us ? now_us - taken_us : BLIND_MARGIN);
+	return at_dump +
+	       (now_us > taken_us ? now_us - taken_us : UNKNOWN_AGE_MARGIN);
 }
 
 int ring_image_check(const struct ring_image *image,

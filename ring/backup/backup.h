@@ -7,23 +7,24 @@
 
 #include "ring/ring.h"
 
-/* bytes are borrowed for the call. */
+/* bytes is valid only during the call. */
 typedef void (*ring_dump_cb)(void *data, const void *bytes, size_t len);
 
 /* Emit the metadata, then each key's record. This leaves r unusable, so call it
- * in a forked child. 0; -EBADMSG: the state in memory is damaged. */
+ * in a forked child. Returns 0, or -EBADMSG if the state in memory is
+ * damaged. */
 int ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
 	      void *data);
 
-/* What a dump contained, in memory. */
+/* A dump that has been loaded into memory. */
 struct ring_image;
 
 struct ring_image *ring_image_create(void);
 void ring_image_destroy(struct ring_image *image); /* accepts NULL */
 
-/* Add what ring_dump() gave; the bytes are copied. ring_image_end() checks that
- * it is complete and consistent. 0; -EBADMSG: the image may only be
- * destroyed. */
+/* Load the output of ring_dump(); the bytes are copied. ring_image_end() checks
+ * that the image is complete and consistent. Each returns 0 or -EBADMSG. After
+ * an error, the image may only be destroyed. */
 int ring_image_meta(struct ring_image *image, const void *bytes, size_t len);
 int ring_image_record(struct ring_image *image, const void *bytes, size_t len);
 int ring_image_end(struct ring_image *image);
@@ -37,7 +38,8 @@ struct ring_census {
 /* Count what a complete image contains. */
 void ring_image_count(const struct ring_image *image, struct ring_census *out);
 
-/* Check that the image has the settings asked for. 0, or -EINVAL with errmsg. */
+/* Check that the requested settings agree with the image's. Returns 0, or
+ * -EINVAL with errmsg set. */
 int ring_image_check(const struct ring_image *image,
 		     const struct ring_settings *asked,
 		     char errmsg[RING_ERRMSG_SIZE]);
@@ -49,8 +51,9 @@ struct ring_founding {
 	uint64_t taken_us, now_us; /* wall clock: of the dump, and now */
 };
 
-/* Write the log and the store of a new cluster, whose only voter is f->node.
- * Blocks. 0; else errmsg is filled: -EINVAL (other settings), -ENOSPC, -EIO, ... */
+/* Bootstrap a new cluster from image: write its log and store, with f->node as
+ * the only voter. Blocks. Returns 0, or sets errmsg and returns -EINVAL for
+ * conflicting settings, or an I/O error such as -ENOSPC or -EIO. */
 int ring_image_found(struct ring_image *image, const struct ring_founding *f,
 		     char errmsg[RING_ERRMSG_SIZE]);
 

@@ -25,7 +25,8 @@ void out_status(struct ring *r); /* ring_status() may have changed */
 /* Send a Raft message. The caller decides whether it is bulk traffic. */
 void out_group(struct ring *r, const struct gossip_id *to, bool bulk,
 	       const void *bytes, size_t len);
-/* Send the message that was added last at once, if the daemon can do that. */
+/* Send the most recently queued message immediately, if the daemon supports
+ * that. */
 void out_now(struct ring *r);
 void out_clear(struct ring *r);
 void out_destroy(struct ring *r);
@@ -36,7 +37,7 @@ ring_say(const struct ring *r, int level, const char *format, ...);
 
 /* ---- propose.c ---- */
 
-/* The state of the log after the last call into the group. */
+/* Cached Raft status, as of the last call into ring/log/. */
 struct log {
 	struct group_status status;
 	struct group_server *servers;
@@ -50,7 +51,7 @@ struct log {
 	struct gossip_id last_leader; /* not this node; zeros: none yet */
 	uint64_t base_ms;	      /* machine time when leadership began */
 	uint64_t leader_since_ms;     /* our clock at that moment (holes 23) */
-	uint64_t n_proposed;	      /* entries, by this node */
+	uint64_t n_proposed;	      /* entries proposed by this node */
 	uint64_t move_proposed;	      /* the last proposal that may move keys */
 	bool is_relayed; /* requests go through the node that relays our log */
 	uint64_t turned_ms; /* when is_relayed was last changed */
@@ -64,18 +65,19 @@ void log_destroy(struct ring *r);
 /* Get the server of a node, or NULL. */
 const struct group_server *log_server_of(const struct ring *r,
 					 const struct gossip_id *node);
-/* Send items to the leader, which is another node: directly or, after that has
- * failed, by way of the node that feeds this one. */
+/* Send items to the leader, which must be another node. If sending directly has
+ * failed, they go through the node that relays the log to this one. */
 void ring_send_items(struct ring *r, const struct buf *items);
-void log_on_silence(struct ring *r); /* the items were not answered */
+void log_on_silence(struct ring *r); /* sent items got no reply */
 void log_on_calm(struct ring *r);    /* our up or share change was applied */
 void log_on_relay(struct ring *r, struct bytes_in *body,
 		  const struct message_relay *relay);
 void log_on_applied(struct ring *r); /* an entry was applied */
-/* Propose an entry as the leader. Takes b's bytes if it succeeds, else leaves
- * them to the caller. */
+/* Propose an entry as the leader. Takes ownership of b's bytes only on
+ * success. */
 int ring_propose(struct ring *r, struct buf *b);
-/* The same for an entry with ups, downs or shares. */
+/* Like ring_propose(), for an entry that may move keys: one in which nodes come
+ * up, go down or change their share. */
 int ring_propose_move(struct ring *r, struct buf *b);
 /* Return whether the leader must delay proposals because many keys are moving
  * or about to move. Another entry would force all nodes to finish the move at
@@ -97,7 +99,7 @@ struct member {
 	uint64_t since_ms;
 	unsigned level; /* the highest feature level that it understands */
 	bool was_alive; /* at some time since this node started */
-	enum ring_retirement retirement; /* as node/absent.c last judged it */
+	enum ring_retirement retirement; /* cached by node/absent.c */
 	UT_hash_handle hh;
 };
 
@@ -105,17 +107,18 @@ struct members {
 	struct member **items, *by_id;
 	size_t n, cap, next; /* next: the round-robin position */
 	uint64_t n_changes;
-	uint64_t review_ms; /* when node/absent.c judges them again */
+	uint64_t review_ms; /* when node/absent.c next updates `retirement` */
 };
 
-/* Record the state of a node. False: nothing changed. */
+/* Record the state of a node. Returns whether it has changed. */
 bool member_set(struct ring *r, const struct gossip_id *id,
 		enum member_state state);
 void member_set_level(struct ring *r, const struct gossip_id *id,
 		      unsigned level);
 const struct member *member_find(const struct ring *r,
 				 const struct gossip_id *id);
-/* Drop a member that SWIM has forgotten. False: it is still needed. */
+/* Drop a member that SWIM has forgotten. Returns false if it is still
+ * needed. */
 bool member_forget(struct ring *r, const struct gossip_id *id);
 /* Get another member that is alive, in rotation; NULL if there is none. */
 const struct member *member_next_alive(struct ring *r);

@@ -6,7 +6,7 @@
 #include "gossip/base/util.h"
 
 /* Returns n_zones if the zone is unknown. */
-static size_t find(const struct zones *z, const char *name)
+static size_t find_zone_index(const struct zones *z, const char *name)
 {
 	size_t i = 0;
 
@@ -17,7 +17,7 @@ static size_t find(const struct zones *z, const char *name)
 
 void zones_add(struct zones *z, const char *name)
 {
-	size_t i = find(z, name);
+	size_t i = find_zone_index(z, name);
 
 	z->n_nodes++;
 	if (i == ZONES_MAX)
@@ -29,7 +29,7 @@ void zones_add(struct zones *z, const char *name)
 
 size_t zones_count(const struct zones *z, const char *name)
 {
-	size_t i = find(z, name);
+	size_t i = find_zone_index(z, name);
 
 	return i < z->n_zones ? z->items[i].n_nodes : 0;
 }

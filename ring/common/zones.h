@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Nodes in further zones count only in n_nodes. There are far fewer voters, so
- * this changes no decision. */
+/* Nodes in zones beyond this limit count only in n_nodes. There are far fewer
+ * voters than this, so the limit affects no decision. */
 #define ZONES_MAX 16
 
 /* Initialize it with zeros. */
@@ -32,8 +32,8 @@ size_t zones_count(const struct zones *z, const char *name);
  * largest zone? */
 bool zones_is_underused(const struct zones *z, const char *name);
 
-/* Could three of these nodes survive the loss of any zone as voters, while no five
- * of them could? */
+/* Return whether three voters chosen from these nodes could keep a quorum after
+ * the loss of any one zone, but five voters could not. */
 bool zones_prefer_three(const struct zones *z);
 
 #endif

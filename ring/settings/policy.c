@@ -23,7 +23,7 @@ const char *const ring_policy_names[] = {RING_POLICIES(NAME)};
 static const enum ring_policy_kind kinds[] = {RING_POLICIES(KIND)};
 static const unsigned levels[] = {RING_POLICIES(LEVEL)};
 
-static const char *const allowed[] = {
+static const char *const syntax_help[] = {
 	[RING_KIND_FLAG] = "0 or 1",
 	[RING_KIND_LIMIT] = "a number from 1 to 1000000, or none",
 	/* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one sentence */
@@ -144,7 +144,8 @@ static bool parse_seconds(const char *text, uint64_t *s)
 	return true;
 }
 
-/* End text at the separator. Returns what follows it, or NULL. */
+/* Truncate text at the first separator. Returns the rest after the separator,
+ * or NULL if there is none. */
 static const char *split(char *text, const char *separator)
 {
 	char *at = strstr(text, separator);
@@ -183,7 +184,7 @@ static bool parse_backoff(char *text, uint64_t *value)
 	return true;
 }
 
-static bool parse(enum ring_policy p, char *text, uint64_t *value)
+static bool parse_value(enum ring_policy p, char *text, uint64_t *value)
 {
 	bool is_none = strcmp(text, "none") == 0;
 
@@ -216,10 +217,10 @@ int ring_policy_parse(enum ring_policy p, const char *text, uint64_t *value,
 	char copy[RING_POLICY_SIZE];
 	int len = snprintf(copy, sizeof(copy), "%s", text);
 
-	if (len < (int)sizeof(copy) && parse(p, copy, value) &&
+	if (len < (int)sizeof(copy) && parse_value(p, copy, value) &&
 	    ring_policy_is_valid(p, *value))
 		return 0;
-	return gossip_refuse(why, -EINVAL, "must be %s", allowed[kinds[p]]);
+	return gossip_refuse(why, -EINVAL, "must be %s", syntax_help[kinds[p]]);
 }
 
 /* ---- To text ---- */

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* The policy of a queue: the names of its values, their limits, and how users
- * write them. Pure. */
+/* Queue policies: the names, limits and text syntax of their fields. No I/O. */
 #ifndef RING_SETTINGS_POLICY_H
 #define RING_SETTINGS_POLICY_H
 
 #include "ring/settings/settings.h"
 
-/* How a value is written. Each is one uint64_t; a pair is made by ring_pair(). */
+/* The type of a policy field. Every value is a uint64_t; ring_pair() packs two
+ * numbers into one. */
 enum ring_policy_kind {
 	RING_KIND_FLAG,	    /* 0 or 1 */
 	RING_KIND_LIMIT,    /* 0: none */
@@ -19,10 +19,10 @@ enum ring_policy_kind {
 	RING_KIND_PATIENCE, /* see ring_patience_s() */
 };
 
-/* The fields of a policy: X(ID, name, kind, feature level, help). A row makes
- * RING_POLICY_ID, its place in the store, the attribute user.ring.NAME, the JSON
- * member, and the setting of `ringfs queue` with its line of help. The numbers
- * are stored, so a new row goes to the end. */
+/* The fields of a policy: X(ID, name, kind, feature level, help). Each row
+ * defines RING_POLICY_ID, a field in the store, the attribute user.ring.NAME, a
+ * JSON member, and a setting of `ringfs queue` with its help text. Row numbers
+ * are stored on disk, so new rows must be appended. */
 /* clang-format off */
 #define RING_POLICIES(X) \
 	X(LIMIT, "limit", LIMIT, 3, \
@@ -101,10 +101,11 @@ static inline uint64_t ring_patience_s(uint64_t value)
 	return value != 0 ? value : 60;
 }
 
-/* Get the feature level that it takes to set p. */
+/* Return the feature level that is required to set p. */
 unsigned ring_policy_level(enum ring_policy p);
 
-/* Return whether the top level has the field p. */
+/* Return whether p can also be set for top-level keys, which are in no
+ * queue. */
 bool ring_policy_is_at_top(enum ring_policy p);
 
 /* "limit", "rate" ...: the attribute is user.ring.NAME. */
@@ -119,7 +120,8 @@ uint64_t ring_policy_default(enum ring_policy p,
 
 bool ring_policy_is_valid(enum ring_policy p, uint64_t value);
 
-/* Parse what a user wrote. 0; -EINVAL: why is "must be ...". */
+/* Parse a value for the field p. Returns 0, or -EINVAL with a message of the
+ * form "must be ..." in why. */
 int ring_policy_parse(enum ring_policy p, const char *text, uint64_t *value,
 		      char why[RING_ERRMSG_SIZE]);
 
