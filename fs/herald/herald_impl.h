@@ -31,7 +31,7 @@ struct herald {
 	union {
 		uv_process_t process;
 		/* Polls the pidfd of a child that was started before an
-			 * upgrade. */
+		 * upgrade. */
 		uv_poll_t adopted;
 	} life;
 	int pidfd; /* of an adopted child; else -1 */

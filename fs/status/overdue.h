@@ -21,8 +21,7 @@ struct overdue_key {
 };
 
 struct overdue_keys {
-	struct overdue_key
-		at[OVERDUE_NAMED]; /* n may exceed the array's size */
+	struct overdue_key at[OVERDUE_NAMED]; /* n may be larger */
 	size_t n;
 };
 
@@ -39,7 +38,7 @@ struct overdue {
 		uint32_t queue;
 		size_t n_left; /* keys left in that queue; 0: not begun */
 		/* Time from which the age of `oldest` counts; 0: no key
-			 * yet. */
+		 * yet. */
 		uint64_t oldest_us;
 		struct overdue_key oldest;
 	} scan;
