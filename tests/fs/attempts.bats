@@ -33,7 +33,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	run ! mkdir -p "${1%/*}"
 }
 
-@test "the path saves the note and finishes the key, and leaves a newer job alone" {
+@test "an attempt's path saves the note and finishes the key, but cannot change a newer job" {
 	offer k
 	run ! attribute path recover/k
 	take k
@@ -55,7 +55,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	[ "$(<owned/k)" = 'note of k' ]
 }
 
-@test "mv moves the key as from owned/, and to submit/ without a failure" {
+@test "mv of an attempt's path works as in owned/, and mv to submit/ counts no failure" {
 	mkdir queues/q
 	for dir in . queues/q; do
 		cd "$M/$dir"
@@ -80,7 +80,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	done
 }
 
-@test "> keeps the old note until its first write, and other ways to write work" {
+@test "opening an attempt with > keeps the old note until the first write, and other writes work" {
 	offer k
 	take k
 	run -137 sh -c 'exec >"$0"; kill -KILL $$' "$P"
@@ -116,7 +116,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	[ ! -e keys/k ]
 }
 
-@test "the path is not listed, and no other attempt can be created" {
+@test "attempts are not listed, and cannot be created by hand" {
 	touch keys/k
 	P=$(attribute path owned/k)
 	run -0 find . -name '*attempts*'
@@ -134,7 +134,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	[ -e "$P" ]
 }
 
-@test "a file beside the path replaces the note, survives an upgrade, and ends with the attempt" {
+@test "a scratch file in an attempt's directory can replace the note, survives an upgrade, and ends with the attempt" {
 	mkdir queues/q
 	for dir in . queues/q; do
 		cd "$M/$dir"
@@ -215,7 +215,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	done
 }
 
-@test "1,000 attempts can each have a scratch file, and one cannot use up the room" {
+@test "1,000 attempts can each have a scratch file, and no single one can exhaust the quota" {
 	ringfs claim k{1..1000}
 	for P in $(getfattr -n user.ring.path owned/* | cut -sd'"' -f2); do echo "$P.tmp"; done >"$T/names"
 	[ "$(wc -l <"$T/names")" = 1000 ]

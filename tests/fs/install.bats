@@ -68,7 +68,7 @@ hide_libraries() { # NAME...
 	export PKG_CONFIG=$T/pkg-config
 }
 
-@test "deps needs neither root nor apt if all is there" {
+@test "deps needs neither root nor apt if all dependencies are installed" {
 	need root setpriv
 	only_programs fusermount3 getfattr inotifywait ps as
 	cp "$ROOT/fs/packaging/deps" .
@@ -169,7 +169,7 @@ pin_small_library() {
 	[[ -s notices/libfuse3 && -s notices/LGPL-2.1 ]]
 }
 
-@test "test dependencies start no service, and the machine's own policy comes back" {
+@test "installing test dependencies starts no service, and restores the machine's service policy" {
 	need root dpkg unshare
 	only_programs dpkg grep mv cat env
 	mkdir sbin

@@ -39,7 +39,7 @@ as_stranger() { # ARG...
 	setpriv --reuid 12345 --regid 12345 --clear-groups ./ringfs "$@"
 }
 
-@test "on a member whose daemon is down, the advice starts that node, not a second ring" {
+@test "on a member whose daemon is down, the error suggests starting that node, not a second ring" {
 	local words
 	stopped_member
 	ringfs once --every 366d nightly -- true
@@ -56,7 +56,7 @@ as_stranger() { # ARG...
 	[ ! -e twice ]
 }
 
-@test "the advice is also given for the node's mount point, but not for another directory" {
+@test "starting the node is suggested for its mountpoint, but not for another directory" {
 	stopped_member
 	run -2 machine ringfs status --check -m d
 	[[ $output == *"'d': no ringfs is mounted here; "*"start it with: ringfs mount "*"$PWD/d"* ]]
@@ -71,14 +71,14 @@ as_stranger() { # ARG...
 	[[ $output == *"start it with: mount $PWD/bin" ]]
 }
 
-@test "the advice keeps --new with --join, which guard against a second cluster" {
+@test "the suggested command keeps --new with --join, which guard against a second cluster" {
 	stopped_member --new --expect 2
 	run -69 machine ringfs status
 	[[ $output == *' --join='*' -o new=yes '* ]]
 	machine sh -ec "$(sed -n 's/.*start it with: //p' <<<"$output"); ringfs umount d"
 }
 
-@test "up warns that its ring is a separate one, and is mentioned once the user has it" {
+@test "on a member, the first up warns that it starts a separate ring, and later errors mention both rings" {
 	stopped_member
 	run -0 --separate-stderr machine sh -c 'ringfs up && ringfs down'
 	[[ $stderr == *'warning: starting a separate ring'*'start it with: ringfs mount'* ]]
@@ -88,7 +88,7 @@ as_stranger() { # ARG...
 	[[ $stderr != *'separate ring'* ]]
 }
 
-@test "the advice knows a lost state, root's node and fstab, but ignores an unused state" {
+@test "the no-ring error considers a lost state, root's node and fstab, but ignores an unused state" {
 	need fuse root unshare setpriv
 	mkdir d
 	run -78 machine ringfs mount --join '[::1]:1' --bind 127.0.0.1:0 --insecure d
@@ -138,7 +138,7 @@ as_stranger() { # ARG...
 	done
 }
 
-@test "another user is told of --allow-other, unless the mount has it" {
+@test "another user's error suggests --allow-other, unless the mount has that option" {
 	need fuse root setpriv
 	one_node
 	run -77 as_stranger claim k
@@ -174,7 +174,7 @@ as_stranger() { # ARG...
 	[ "$(grep -c Ctrl-C screen)" = 1 ]
 }
 
-@test "on a terminal, bare keys says that it lists secret keys" {
+@test "on a terminal, 'ringfs keys' without arguments explains that it lists secret keys" {
 	need fuse script
 	one_node
 	run -0 script -qec "'$RINGFS_BIN' keys" /dev/null

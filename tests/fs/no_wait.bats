@@ -70,7 +70,7 @@ status_says() { # TEXT
 	ringfs umount b/mnt
 }
 
-@test "a mount that waits goes away with umount, SIGTERM and SIGKILL" {
+@test "umount, SIGTERM and SIGKILL each remove a mount that is waiting for its cluster" {
 	stopped_pair
 	ringfs mount --no-wait --name a --state a/state --bind "$A" "$M"
 	run -78 ringfs mount --state other --bind 127.0.0.1:0 "$M"
@@ -112,7 +112,7 @@ status_says() { # TEXT
 	rm c.pid
 }
 
-@test "a rejected node says why at a persistent mount, and umount stops it" {
+@test "a rejected node reports the reason through its persistent mount, and umount stops it" {
 	one_node
 	join_node b a --client --persistent
 	A=$(address a)
@@ -139,7 +139,7 @@ status_says() { # TEXT
 	says 'tolerates 0'
 }
 
-@test "without --no-wait, status tells a waiting daemon from a dead one" {
+@test "without --no-wait, status distinguishes a waiting daemon from a dead one" {
 	stopped_pair --persistent
 	status_says 'the daemon is dead'
 	launch_node a --persistent

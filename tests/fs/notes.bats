@@ -22,7 +22,7 @@ is_refused() { # MESSAGE COMMAND: and the checkpoint is still there
 }
 
 # shellcheck disable=SC2016 # for the inner shell
-@test "a note that is too long leaves the old one, however it is written" {
+@test "the old note is kept if the new one is too long, however it is written" {
 	is_refused 'too large' 'cp big "$1"'
 	is_refused 'too large' 'cat big >"$1"'
 	is_refused 'too large' 'dd if=big of="$1" bs=4096'
@@ -36,7 +36,7 @@ is_refused() { # MESSAGE COMMAND: and the checkpoint is still there
 }
 
 # shellcheck disable=SC2016
-@test "a note for which there is no memory leaves the old one" {
+@test "the old note is kept if the new one exceeds the memory limit" {
 	echo memory 1 >"$M/ctl"
 	for i in {1..20}; do head -c 65536 big >"$M/owned/fill-$i" || break; done
 	is_refused 'No space' 'head -c 65536 big >"$1"'
@@ -52,7 +52,7 @@ is_refused() { # MESSAGE COMMAND: and the checkpoint is still there
 	[ "$(wc -c <"$M/keys/log")" = 65536 ]
 }
 
-@test "a refusal takes back neither what was synced or appended, nor another file's note" {
+@test "a rejected write does not undo synced or appended data, or a write through another open file" {
 	run ! perl -MIO::Handle -e 'open F, ">", shift; syswrite F, "synced";
 		F->sync; syswrite F, "x" x 65537 or die $!' "$M/owned/k"
 	[ "$(<"$M/keys/k")" = synced ]

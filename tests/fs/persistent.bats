@@ -63,7 +63,7 @@ one_node_elsewhere() {
 	wait_for 10 has_no_holder
 }
 
-@test "watchers hear what has changed during a restart, and what happens afterwards" {
+@test "watchers get events for changes during a restart, and for later ones" {
 	one_node --persistent
 	mkdir "$M/queues/q"
 	touch "$M"/keys/{held,finished} "$M/queues/q/keys/held"
@@ -86,7 +86,7 @@ one_node_elsewhere() {
 	run ! grep finished seen
 }
 
-@test "watchers hear of the keys that workers gave back as the daemon stopped" {
+@test "watchers get events for keys that workers gave back as the daemon stopped" {
 	one_node --persistent
 	watch_dirs owned
 	offer k{1..8}
@@ -97,7 +97,7 @@ one_node_elsewhere() {
 	for k in k{1..8}; do wait_for 10 has_seen "owned/ DELETE $k"; done
 }
 
-@test "watchers hear at once that keys and locks have ended with the daemon, but rm fails" {
+@test "watchers get DELETE for keys and locks as soon as the daemon exits, but rm fails" {
 	one_node --persistent
 	mkdir "$M/queues/q"
 	watch_dirs owned leading queues/q/owned
@@ -119,7 +119,7 @@ one_node_elsewhere() {
 	E
 }
 
-@test "a watcher can list a directory after its DELETE, but finish nothing there" {
+@test "without a daemon, a watcher can list a directory after a DELETE event, but cannot finish a key" {
 	need python3
 	one_node --persistent
 	touch "$M/keys/k"
@@ -159,7 +159,7 @@ one_node_elsewhere() {
 	E
 }
 
-@test "a DELETE that the herald still owes outlives a new journal, and the daemon" {
+@test "a pending DELETE event survives a journal rewrite and the daemon's exit" {
 	one_node --persistent
 	watch_dirs owned
 	touch "$M"/keys/{early,late}
@@ -264,7 +264,7 @@ one_node_elsewhere() {
 	E
 }
 
-@test "bind mounts and working directories go on working" {
+@test "bind mounts and working directories survive a restart" {
 	need root
 	one_node --persistent
 	mkdir whole part
@@ -279,7 +279,7 @@ one_node_elsewhere() {
 	[ "$(cat "$BATS_TEST_TMPDIR/whole/keys/job")" = note ]
 }
 
-@test "files from before a restart fail, and closing them does not touch a running key" {
+@test "files opened before a restart fail, and closing them does not affect a running key" {
 	one_node --persistent
 	offer k
 	echo 1 >"$M/model/old"
@@ -305,7 +305,7 @@ one_node_elsewhere() {
 	exec 8<&-
 }
 
-@test "no kind of file from before a restart harms the next daemon" {
+@test "no file that was opened before a restart harms the next daemon" {
 	one_node --persistent
 	mkdir "$M/queues/q"
 	touch "$M/keys/k" "$M/leaders/l" "$M/submit/.scratch"
@@ -391,7 +391,7 @@ one_node_elsewhere() {
 	ringfs upgrade
 }
 
-@test "an upgrade keeps the holder, and the files of this daemon but no older ones" {
+@test "an upgrade keeps the holder and open files, and files of earlier daemons still fail" {
 	one_node --persistent
 	holder=$(holder_pid)
 	offer old
@@ -426,7 +426,7 @@ one_node_elsewhere() {
 	wait_for 20 has_seen 'recover/ CREATE k'
 }
 
-@test "a mount that cannot be adopted is made anew, with a warning" {
+@test "a mount that cannot be adopted is replaced, with a warning" {
 	one_node --persistent
 	restart
 	run ! grep anew "$(log_of a)"
@@ -448,14 +448,14 @@ one_node_elsewhere() {
 	run ! is_mounted "$M"
 }
 
-@test "so is one whose --allow-other has changed" {
+@test "a mount is replaced instead of adopted if --allow-other has changed" {
 	need root
 	one_node --persistent --allow-other
 	restart
 	run ! grep "$M .*allow_other" /proc/self/mounts
 }
 
-@test "so is one from before recover-quorum, after which ids may be used again" {
+@test "a mount from before recover-quorum is replaced, because ids may be reused" {
 	one_node --persistent
 	join_node b a
 	wait_for 20 grep -qx 'voters 2' b/mnt/status/quorum
@@ -478,7 +478,7 @@ one_node_elsewhere() {
 	wait_for 10 has_no_holder
 }
 
-@test "watchers of values and events are told to read again after a restart" {
+@test "watchers of model/ and events/ are notified after a restart" {
 	one_node --persistent
 	echo 1 | tee "$M/model/m" "$M/events/e"
 	wait_for 10 has_announced "$M"
@@ -523,7 +523,7 @@ one_node_elsewhere() {
 	[ "$(setpriv --reuid 12345 "${ask[@]}")" = 0 ]
 }
 
-@test "a user other than root can keep a mount" {
+@test "a user other than root can use a persistent mount" {
 	need root setpriv unshare nsenter
 	as_other_user
 	one_node_elsewhere

@@ -35,7 +35,7 @@ stop_tracing() {
 	wait "$TRACER" || true
 }
 
-@test "only helper threads read the files of a caller that can block" {
+@test "only helper threads read the /proc files that can block" {
 	trace_daemon -f -e trace=%file,kcmp
 	echo note >"$Q/submit/shell"
 	perl -e 'open F, ">$ARGV[0]"; close F; select undef, undef, undef, 0.1;
@@ -50,7 +50,7 @@ stop_tracing() {
 	done
 }
 
-@test "a caller that closes files in execve is not inspected beyond its memory size" {
+@test "for a caller that closes files in execve, the daemon reads /proc/PID/statm but not stat" {
 	spawn perl -e 'my $q = shift;
 		rename "$q/parked/K", "$q/submit/K"; unlink "$q/parked/K";
 		open E, ">$q/parked/K" or die; syswrite E, "edited";

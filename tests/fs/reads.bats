@@ -33,7 +33,7 @@ make_output() { # KEY COMMAND...
 	ringfs work -Q out --once -- sh -c "${*:2}" >/dev/null
 }
 
-@test "each readable file gives its bytes or an error to each system call" {
+@test "every way of reading a file returns its exact contents or an error" {
 	make_output short seq 1
 	make_output cut seq 400000
 	touch "$M/keys/empty"
@@ -87,6 +87,6 @@ make_output() { # KEY COMMAND...
 	kill "$(pgrep -P "$(pid_of a)")" # unshare does not pass the signal on
 }
 
-@test "files that were open during an upgrade are not cut off" {
+@test "reads of files that were open during an upgrade are not truncated" {
 	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" upgrade
 }

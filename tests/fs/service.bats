@@ -16,7 +16,7 @@ with_service() { # ACTIVE_STATE UNIT_FILE_STATE ARG...
 		"$RINGFS_BIN" "${@:3}"
 }
 
-@test "a verb that finds no ring says how the service is, if that is set up" {
+@test "a subcommand that finds no ring reports the state of the service, if that is in use" {
 	need root unshare
 	unset RINGFS
 	run -69 with_service activating enabled claim k
@@ -57,7 +57,7 @@ with_service() { # ACTIVE_STATE UNIT_FILE_STATE ARG...
 	wait_for 10 grep 'warning: changed options' "$(log_of a)"
 }
 
-@test "the service's group may work, unless the configuration names another" {
+@test "the service's group has write access, unless the configuration names another group" {
 	need fuse root
 	RINGFS_MOUNT_GROUP=daemon one_node --allow-other
 	[ "$(stat -c '%G %a' "$M/keys")" = 'daemon 775' ]
@@ -70,7 +70,7 @@ with_service() { # ACTIVE_STATE UNIT_FILE_STATE ARG...
 }
 
 # That is what a shutdown does, by the order of the units.
-@test "if worker and daemon get SIGTERM together, a long job gets it, too, and has not failed" {
+@test "if worker and daemon get SIGTERM together, a long job is terminated without counting a failure" {
 	local worker
 	need fuse
 	cd "$BATS_TEST_TMPDIR"

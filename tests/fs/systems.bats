@@ -49,7 +49,7 @@ setting() { # UNIT NAME
 	wait_for 10 gone "$herald" # it waits for b's answer
 }
 
-@test "on Linux 5.3 the daemon keeps no descriptor of its caller, and its log's thread no mount" {
+@test "on Linux 5.3 the daemon closes inherited descriptors, and its log thread closes /dev/fuse" {
 	need root
 	IN_BACKGROUND=yes
 	marked $OLD_KERNEL "$RINGFS_BIN" mount --state "$S" --bind 127.0.0.1:0 "$M" \
@@ -74,7 +74,7 @@ setting() { # UNIT NAME
 	[[ $output == *"ringfs needs a 64-bit system"* ]]
 }
 
-@test "an address that the machine gets later is a failure after which the unit tries again" {
+@test "binding to an address that is not assigned yet fails so that systemd tries again" {
 	need root unshare ip
 	# shellcheck disable=SC2016 # the inner shell's
 	run -0 marked unshare -n bash -c '
@@ -126,7 +126,7 @@ start_confined() { # ID CAP...
 	ON="setpriv --bounding-set=-all${capabilities,,}" start_node "$1" --allow-other
 }
 
-@test "with the capabilities of compose.yml a killed producer is seen, and with fewer the log warns" {
+@test "a killed producer is detected with the capabilities of compose.yml, and fewer cause a warning" {
 	need root setpriv perl
 	# shellcheck disable=SC2046 # a list of words
 	start_confined a DAC_OVERRIDE $(sed -n 's/^ *cap_add://p' "$ROOT/man/examples/compose.yml" |
@@ -138,7 +138,7 @@ start_confined() { # ID CAP...
 	grep 'warning: .*CAP_SYS_PTRACE' "$(log_of b)"
 }
 
-@test "the name of a unit's instance is never an option" {
+@test "the instance name of a systemd unit is never parsed as an option" {
 	one_node
 	mkdir bin
 	printf '#!/bin/sh\ntouch "$UNIT.ran"\n' >bin/-x
@@ -156,7 +156,7 @@ start_confined() { # ID CAP...
 	done
 }
 
-@test "status --check is 3, unknown, for a wrong call and without permission" {
+@test "status --check exits with 3 (unknown) after a usage or permission error" {
 	need root setpriv
 	one_node
 	for words in '--check --nonsense' '--nonsense --ch' '--check --json' \
@@ -174,7 +174,7 @@ start_confined() { # ID CAP...
 	run -0 ringfs status --check
 }
 
-@test "the examples have an alert for no daemon at all, a local image, and whole commands" {
+@test "the examples alert on absent metrics, use a locally built image, and pass -f to docker compose" {
 	cd "$ROOT/man/examples"
 	grep 'expr: absent(ringfs_writable)' alerts.yml
 	image=$(sed -n 's/^ *image: //p' daemonset.yml)

@@ -234,7 +234,7 @@ assert os.pread(take, 1000, 0) == path'
 	done
 }
 
-@test "after EAGAIN or EINTR the request stays" {
+@test "after EAGAIN or EINTR the request for a key stays active" {
 	need python3
 	start
 	for root in "${ROOTS[@]}"; do
@@ -271,7 +271,7 @@ except KeyboardInterrupt: os._exit(1)'
 	done
 }
 
-@test "the top level's dispatcher works beside mv and flock, and leaves once alone" {
+@test "take at the top level works alongside mv and flock, and skips the keys of once" {
 	start
 	cd "$M"
 	run -1 ringfs once only-once -- false

@@ -33,7 +33,7 @@ has_failed_with() { # KEY CAUSE ERROR
 	rm "keys/$1"
 }
 
-@test "the text is the error after a close or a rename, and does not decide the cause" {
+@test "text written to take becomes the key's error after a close or rename, but does not set the cause" {
 	for root in "${ROOTS[@]}"; do
 		cd "$root"
 		begin closed
@@ -54,7 +54,7 @@ has_failed_with() { # KEY CAUSE ERROR
 	done
 }
 
-@test "a success and a shutdown ignore the text, and so does the next attempt" {
+@test "a success, a shutdown and the next attempt ignore the error text" {
 	begin good
 	echo warning >&7
 	mv "$JOB" done/
@@ -98,7 +98,7 @@ assert os.pread(7, 1000, 0) == path'
 	[[ $output == *'Operation not permitted'* ]]
 }
 
-@test "an upgrade keeps the text" {
+@test "an upgrade keeps the error text written to take" {
 	begin k
 	echo before >&7
 	wait_for 20 ringfs upgrade -m "$M"

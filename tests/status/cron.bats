@@ -83,7 +83,7 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	ringfs status --check
 }
 
-@test "a gap of up to --patience is not missed, and a longer one is" {
+@test "a gap between runs counts as missed only if it exceeds --patience" {
 	batch_node
 	days_ago 6 ringfs once --every 1d --patience 2d weekdays -- true
 	days_ago 3 ringfs once --every 1d --patience 2d weekdays -- true
@@ -119,7 +119,7 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	[ "$(job_state job)" = retired ]
 }
 
-@test "a job that has stopped stays a warning beyond keep, until it is retired" {
+@test "the warning about a stopped cron job outlasts the keep time, until the job is retired" {
 	batch_node
 	ringfs queue cron keep=6s
 	ringfs once -Q cron --every 1s stopped -- true
@@ -139,7 +139,7 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	ringfs status --check
 }
 
-@test "a failed run that was retired is no success for the next caller" {
+@test "retiring a failed run does not make the next caller of once succeed" {
 	batch_node
 	run -3 ringfs once --every 366d job -- sh -c 'exit 3'
 	grep -x 'ringfs_once_failed 1' "$M/status/metrics.prom"
@@ -168,7 +168,7 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	[ "$(ringfs history job | grep -c ' failed .* status 3$')" = 7 ]
 }
 
-@test "runs that are skipped behind one that hangs are a warning, until that ends" {
+@test "runs skipped because of a hung run cause a warning until that run ends" {
 	batch_node
 	mkfifo go
 	days_ago 3 spawn "$RINGFS_BIN" once --every 1d sync -- sh -c 'touch begun; read -r _ <go'
@@ -202,7 +202,7 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	ringfs status --check
 }
 
-@test "what a run leaves behind can still write to its standard error" {
+@test "background processes of a finished run can still write to its standard error" {
 	batch_node
 	mkfifo go
 	ringfs once --every 366d job -- \

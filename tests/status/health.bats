@@ -150,7 +150,7 @@ crash_and_restart() { # ID
 	wait_for 30 is_healed a b c d
 }
 
-@test "a clock that differs is a warning until it is set" {
+@test "clock skew causes a warning until the clock is corrected" {
 	start_node a
 	ON="env LD_PRELOAD=$TOOLS/../shim/clock.so
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0" join_node b a
@@ -160,7 +160,7 @@ crash_and_restart() { # ID
 	wait_for 20 is_healed a b
 }
 
-@test "another cluster is reported until it has stopped calling" {
+@test "a foreign cluster is reported until it stops contacting this node" {
 	start_node a
 	join_node b a --client
 	address=$(fact b self address)

@@ -73,7 +73,7 @@ check_status() { # MOUNT
 	wait_for 10 json_is "$B" '.queues[0] | .state == "paused" and .paused == true'
 }
 
-@test "ring --plan divides the shards anew" {
+@test "ring --plan shows how shards would be redistributed" {
 	two_nodes
 	queue parts {1..6}
 	put "$Q" spread even
@@ -100,7 +100,7 @@ check_status() { # MOUNT
 	wait_for 10 grep -q 'Waiting at the top level <small>10 of 12000<' "$A/status/index.html"
 }
 
-@test "status says when clocks differ, and top when a member is missing or the node is cut off" {
+@test "status reports clock skew, and top reports a missing member or a network partition" {
 	two_nodes
 	wait_for 20 json_is "$A" 'all(.nodes[]; has("clock_ahead_ms")) and .clock_skew_ms < 2000'
 	json_is "$A" 'has("clock_reason") | not'

@@ -16,7 +16,7 @@ browse() { # FILE
 		--allow-file-access-from-files --dump-dom "file://$1" </dev/null 3>&-
 }
 
-@test "the page fits a phone and a desk, is legible in the dark, and shows text as text" {
+@test "the page fits phone and desktop screens, is legible in dark mode, and escapes HTML" {
 	need chromium
 	busy_cluster "<img src=x>/$(printf 'long%.0s' {1..100}).tif"
 	join_node c a

@@ -295,7 +295,7 @@ static void test_new_conditions(void)
 	check_documents("too_few_voters");
 	for (f.expect = 0; f.expect < 3; f.expect++)
 		check_documents("");
-	ok("too few vote unless --expect is low, or clients make it up");
+	ok("too_few_voters is raised unless --expect is low or met by clients");
 }
 
 static void test_older_daemons(void)

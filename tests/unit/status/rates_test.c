@@ -27,7 +27,7 @@ int main(void)
 	check_rate(0, 0);
 	rates_note(&all, 7, total, now_ms);
 	check_rate(0, 0);
-	ok("what succeeded before the daemon started does not count");
+	ok("successes from before the daemon started do not count");
 
 	now_ms += 30000;
 	work(3, 100);
@@ -46,7 +46,7 @@ int main(void)
 	now_ms += 3600000;
 	work(10, 2);
 	check_rate(1.9, 2.2);
-	ok("after a minute, the rate knows nothing of what was before");
+	ok("the rate ignores successes that are older than a minute");
 
 	rates_forget(&all, 7);
 	check_rate(0, 0);

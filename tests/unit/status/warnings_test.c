@@ -74,14 +74,14 @@ static void test_forecast(void)
 	foresees(NULL);
 	f.memory.expiry_ms = now_ms + 3 * DAY_MS;
 	foresees("46 h");
-	ok("done keys that begin to expire in time are none");
+	ok("done keys that will expire in time cause no warning");
 
 	begin();
 	grow(40 * MIB, DAY_MS, 6);
 	foresees("4 d");
 	grow(-200 * (int64_t)MIB, 1, 1);
 	foresees(NULL);
-	ok("growth once a day is foreseen, too, until room is made");
+	ok("daily growth also causes a warning, until there is room again");
 
 	begin();
 	grow(0, DAY_MS, 7);
@@ -100,7 +100,7 @@ static void test_full(void)
 	f.memory.is_full = true;
 	says(facts_put_memory_reason,
 	     "the memory is full: the queue mail has most of it");
-	ok("a full memory is a warning, but keys that give way are none");
+	ok("full memory causes a warning, but evictable keys do not");
 }
 
 static void test_workers(void)
@@ -128,7 +128,7 @@ static void test_workers(void)
 	     "intended: echo patience none >ctl)");
 	f.top_patience = RING_PATIENCE_NONE;
 	says(facts_put_worker_reason, "");
-	ok("so it is at the top level");
+	ok("a minute without a worker is also a warning at the top level");
 }
 
 int main(void)
