@@ -67,7 +67,7 @@ load bootstrap
 	grep 'this node creates the cluster' "$(log_of n2)"
 }
 
-@test "a node listens for an existing cluster for three seconds" {
+@test "a node waits three seconds for an existing cluster before it creates one" {
 	configure 1
 	begin=${EPOCHREALTIME/./}
 	boot 1 --expect 1
@@ -83,7 +83,7 @@ load bootstrap
 	run -1 grep 'belong to one node' "$(log_of n1)"
 }
 
-@test "a waiting node says if the list lacks its port" {
+@test "a waiting node reports that the join list lacks its port" {
 	configure 1 2 3
 	BIND=$NET.1:7412 launch_node n1 --config conf --no-wait
 	boot 2 --no-wait
@@ -131,7 +131,7 @@ waits_for_quorum() { # N
 	rebuild_majority leader
 }
 
-@test "contact from an existing cluster forbids another one" {
+@test "a node that an existing cluster has contacted prevents a new cluster" {
 	configure 1 2 3
 	start_node old --new --key-file key
 	stop_node old
@@ -141,7 +141,7 @@ waits_for_quorum() { # N
 	waits 1 "$NET.2:7411 was contacted by an existing cluster"
 }
 
-@test "holes 22: a former member forbids a new cluster, but not a restore" {
+@test "holes 22: a former member prevents a new cluster, but not a restore" {
 	one_node
 	touch "$M/keys/saved"
 	ringfs backup file
@@ -206,7 +206,7 @@ waits_for_quorum() { # N
 	[ -e n1/mnt/keys/saved ]
 }
 
-@test "a pending repair forbids a new cluster" {
+@test "a pending repair prevents a new cluster" {
 	configure 1 2 3
 	for i in 1 2 3; do boot $i; done
 	one_cluster 1 2 3
@@ -220,7 +220,7 @@ waits_for_quorum() { # N
 	reason_has 1 "$NET.2:7411 was a member"
 }
 
-@test "a node that voted for a lost creator prints a remedy, and does not take its vote for a restore" {
+@test "a node that voted for a lost creator prints a remedy, and does not mistake its vote for a restore" {
 	lose_creator
 	reason_has 1 'new --state path'
 	stop_node n1

@@ -32,7 +32,7 @@ misses() { # ID NAME: and no other member
 	cut_power n4 n5 # they would wait for standbys
 }
 
-@test "a standby is not missed if it is elastic and has stopped cleanly" {
+@test "an elastic standby that has stopped cleanly is not reported as missing" {
 	need fuse
 	hosts 4
 	cluster 3

@@ -120,24 +120,24 @@ slow_link() {
 	wire loss 20
 }
 
-@test "holes 33: a leader that is stopped or cut off costs the others no command" {
+@test "holes 33: a stopped or partitioned leader interrupts no command on the other nodes" {
 	begin_cluster --lease 1500
 	rounds "silence_leader stop" "silence_leader cut"
 }
 
-@test "the same with the preset wan and a lease of 1500, on a slow link" {
+@test "a failover interrupts no command with the preset wan and a 1500 ms lease, on a slow link" {
 	begin_cluster --preset wan --lease 1500
 	slow_link
 	rounds "silence_leader stop"
 }
 
-@test "upgrades and restarts on a slow link cost no command" {
+@test "upgrades and restarts on a slow link interrupt no command" {
 	begin_cluster
 	slow_link
 	rounds upgrade_leader restart_leader
 }
 
-@test "nor does a new program that comes later than a lease lasts" {
+@test "an upgrade that takes longer than a lease interrupts no command" {
 	begin_cluster
 	wait_for 20 can_prolong n2
 	begin_commands n2
@@ -152,7 +152,7 @@ slow_link() {
 	end_commands
 }
 
-@test "nor do upgrades of all nodes at once, beside which the log goes on" {
+@test "upgrading all nodes at once interrupts no command" {
 	local id verbs=()
 	begin_cluster
 	wait_for 20 can_prolong n1
@@ -170,7 +170,7 @@ slow_link() {
 	end_commands
 }
 
-@test "a leader that is terminated or unmounted hands over first" {
+@test "a leader that is terminated or unmounted transfers leadership first" {
 	local id how
 	begin_cluster
 	for how in TERM umount; do

@@ -51,7 +51,7 @@ mount_without_vote() {
 	wait_for 20 grep -q '^STATUS=.*waiting for a vote' told
 }
 
-@test "holes 42: all voters are rebuilt in turn, as soon as the last one is ready" {
+@test "holes 42: all voters are rebuilt in turn, each as soon as the previous one is ready" {
 	three_voters
 	ringfs submit -m n1/mnt job
 	stop_node n1

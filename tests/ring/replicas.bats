@@ -44,7 +44,7 @@ are_equal() { # ID...
 	wait_for 20 agree "$@"
 }
 
-@test "holes 41: all nodes name a diverged replica, which keeps serving until it is repaired" {
+@test "holes 41: all nodes report a diverged replica, which keeps serving until it is repaired" {
 	local id
 	diverged_cluster 3
 	for id in n1 n2 n3; do

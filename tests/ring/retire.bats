@@ -35,7 +35,7 @@ lack_is() { # ID KEY N
 	[ "$(keys "$1" | awk -v id="$2" '$1 == id { print $3 }')" = "$3" ]
 }
 
-@test "holes 43: a rebuilt machine ends the alarm, and the secret key can change" {
+@test "holes 43: rebuilding a dead machine clears the warning, and allows a key rotation" {
 	local old new
 	cluster 3
 	old=$(used_key n1)

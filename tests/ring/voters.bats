@@ -103,7 +103,7 @@ is_replaced() { # ID: by n4, as this node knows
 	wait_for 30 shows "$VICTIM" keys key
 }
 
-@test "when five nodes have become three, status names ringfs forget, which helps" {
+@test "when five nodes have become three, status suggests ringfs forget, and that works" {
 	need fuse
 	cluster 5
 	wait_for 20 says n1 ok 'tolerates 2'
@@ -137,7 +137,7 @@ simulate() { # SCENARIO...: see sim/node_stall.c
 	simulate report-{eio,hang} recover-{full,tcp} standby-{eio,hang} shrink
 }
 
-@test "simulated: a standby whose disk hangs does not keep the log from others" {
+@test "simulated: a standby whose disk hangs does not block log relaying" {
 	simulate feeder-hang
 }
 

@@ -9,7 +9,7 @@ finds() { # BUG MESSAGE
 	[[ $output == *"$2"* ]] || fail "$1: $output"
 }
 
-@test "through the loss of hosts, readers and callers, each result is printed once, and only lost work is repeated" {
+@test "despite lost hosts, readers and callers, each result is printed once, and only lost work is repeated" {
 	run -0 "$SIM" batch "1-$((${SEEDS:-6} * 100))"
 	# Every case that the simulator counts has occurred.
 	[[ $output == '# '* && $output != *' 0 '* ]]

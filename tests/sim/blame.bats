@@ -241,7 +241,7 @@ told() {
 	EOF
 }
 
-@test "a broken node, a bad job, a hog and the usual faults: only the job and the hog are parked" {
+@test "with a broken node and random faults, only a bad job and a memory hog are parked" {
 	told <<-'EOF'
 		nodes 5
 		set attempts=4

@@ -31,11 +31,11 @@ queues() { # ARG...
 	grep -qE '^# pools: .* [1-9][0-9]+ finishes, [1-9][0-9]* told' <<<"$output"
 }
 
-@test "queues go through upgrades and wrong wall clocks, and a seed repeats its run" {
+@test "queues survive upgrades and wrong wall clocks, and a seed reproduces its run" {
 	run -0 queues --twice --only upgrade,clock,kill 1-2
 }
 
-@test "a submission during a run has its place in an ordered group" {
+@test "a resubmission during a run reserves its position in an ordered group" {
 	run -0 "$SIM" queue <<-EOF
 		nodes 3
 		set group_limit=1
@@ -66,7 +66,7 @@ fleet() { # NODES [OPTION]...
 	EOF
 }
 
-@test "in a fleet a key wakes one worker, each in turn, and waiting costs nothing" {
+@test "in a large cluster each key wakes one worker, round-robin, and waiting costs nothing" {
 	run -0 fleet "${NODES:-100}"
 	# For each key, its worker reports and asks again.
 	output_is <<-EOF
@@ -116,7 +116,7 @@ caught() { # NAME SENTENCE
 	caught rerun 'before its dependency'
 }
 
-@test "planted: a submission that no run with its note follows" {
+@test "planted: a submission that is not followed by a run with its note" {
 	caught missed 'no run has had the note|starts with the note'
 	caught stale 'starts with the note'
 }
@@ -143,7 +143,7 @@ caught() { # NAME SENTENCE
 	caught hasty 'have one slot|has two commands'
 }
 
-@test "planted: a pool that takes a stop for a success, or a refusal for an answer" {
+@test "planted: a pool that reports a stopped command as a success, or leaves a key held without a worker" {
 	caught told 'its command has not succeeded'
 	caught unsure 'held without a worker'
 }

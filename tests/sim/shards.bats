@@ -79,7 +79,7 @@ told() { # [OPTION...]
 	EOF
 }
 
-@test "a join, a drain, a kill, a cut and a rolling upgrade: even again, with the fewest moves" {
+@test "shards are rebalanced with the fewest moves after a join, drain, kill, partition and rolling upgrade" {
 	story <<-'EOF'
 		work 4 64
 		run 10000
@@ -194,7 +194,7 @@ told() { # [OPTION...]
 	EOF
 }
 
-@test "a node that flaps gets no more keys, until it stays" {
+@test "a flapping node gets no more keys until it is stable" {
 	local flap=$'work 4 64\nrun 3000\nslay 4\nrun 3000'
 	story <<-EOF
 		$(for _ in {1..4}; do echo "$flap"; done)
@@ -210,7 +210,7 @@ told() { # [OPTION...]
 	EOF
 }
 
-@test "a node dies in the middle of a handover, as heir and as giver" {
+@test "shards recover if the receiving or the releasing node dies during a handover" {
 	story <<-'EOF'
 		stop-ms 1000
 		work 4 64
@@ -228,7 +228,7 @@ told() { # [OPTION...]
 	EOF
 }
 
-@test "keys that are not let go of hold up the others for 30 s" {
+@test "shards that are not released delay further moves for 30 s" {
 	story <<-'EOF'
 		stop-ms 100000
 		work 4 64
@@ -241,7 +241,7 @@ told() { # [OPTION...]
 	EOF
 }
 
-@test "all workers go, and come back" {
+@test "shards restart after all workers have left and returned" {
 	story <<-'EOF'
 		term 0
 		run 5000

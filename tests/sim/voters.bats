@@ -54,7 +54,7 @@ simulate() { # SCENARIO...: see sim/node_voters.c
 
 # With seed 3, the log remembers dead nodes. With seed 4, it forgets them, as it does
 # after a day.
-@test "holes 42: machines can be rebuilt in turn, as soon as the last one is ready" {
+@test "holes 42: machines can be rebuilt in turn, each as soon as the previous one is ready" {
 	SEED=${SEED:-3} simulate rebuild rebuild-pairs lose-logs rename start-twice
 }
 

@@ -72,7 +72,8 @@ static void test_malformed(void)
 
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		check(parse(bad[i], &in_s) == -EINVAL, "'%s'", bad[i]);
-	ok("anything else is refused, and a huge number does not wrap around");
+	ok("a malformed duration is refused, and a huge number does not wrap "
+	   "around");
 }
 
 static void test_range(void)
@@ -87,7 +88,7 @@ static void test_range(void)
 	check(strcmp(why, "must be 3s to 1h, in whole seconds (units: ms, s, "
 			  "m, h, d; a bare number is in s)") == 0,
 	      "%s", why);
-	ok("a refusal names the range and the units");
+	ok("the error message states the valid range and units");
 }
 
 /* Return the microseconds, or -EINVAL. */

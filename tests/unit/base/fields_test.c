@@ -61,7 +61,8 @@ static void test_members(void)
 	check(field_member_set(a, &pair, 65535), "it fits");
 	check_int(field_member_get(a, &pair), 65535);
 	check_int(pair.b, 2);
-	ok("a member takes what fits, and its neighbour stays");
+	ok("setting a struct member rejects overflow, and leaves the next "
+	   "member unchanged");
 }
 
 int main(void)

@@ -72,7 +72,7 @@ int main(int argc, char **argv)
 		change_one(&h, &seed);
 		check_heap(&h);
 	}
-	ok("items are added, changed and removed, and know their places");
+	ok("items track their heap indexes when added, changed and removed");
 
 	for (uint32_t id = 0; id < N_ITEMS; id++)
 		items[id].key = check_random(&seed);

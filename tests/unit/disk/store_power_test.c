@@ -121,18 +121,19 @@ static void body(uint64_t seed)
 	store_close(store);
 	store = open_store(dir);
 	take_snapshot();
-	ok("so does a store that is closed and opened again");
+	ok("a store that is closed and reopened survives a power loss");
 
 	receive_snapshot();
 	take_snapshot();
-	ok("so does a received snapshot, and the next one after it");
+	ok("a received snapshot, and the one after it, survive a power loss");
 
 	can_exchange = false;
 	receive_snapshot();
 	take_snapshot();
 	store_close(store);
 	power_cut();
-	ok("the same where directories cannot be exchanged (%u cuts in all)",
+	ok("snapshots survive even if directories cannot be exchanged (%u "
+	   "power losses in all)",
 	   power.n_cuts);
 }
 

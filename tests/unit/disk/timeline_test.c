@@ -100,7 +100,7 @@ static void test_bytes(void)
 			      0,
 	      "it differs");
 	free(b.base);
-	ok("the newest terms are kept, and only whole bytes are read back");
+	ok("the newest terms are kept, and a truncated timeline is rejected");
 }
 
 int main(int argc, char **argv)

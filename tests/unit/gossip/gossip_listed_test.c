@@ -82,11 +82,13 @@ static void test_watchers(void)
 	restart(&nodes[2], 0);
 	wait_until_last_pings(true);
 	check(last_pings(), "only during the restart");
-	ok("I15: it replaces a member that has restarted without a list");
+	ok("I15: the fourth member pings in place of one that has restarted "
+	   "without a list");
 	restart(&nodes[2], 1);
 	wait_until_last_pings(true);
 	check(last_pings(), "only during the restart");
-	ok("I15: it replaces a member that has another list");
+	ok("I15: the fourth member pings in place of one that has another "
+	   "list");
 	rig_end();
 	close(vacant_fd);
 }

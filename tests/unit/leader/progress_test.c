@@ -59,7 +59,7 @@ static void test_limit(void)
 	ack->match++;
 	check(!is_stalled_after(9900), "it has stored one");
 	check(is_stalled_after(100), "but not the other");
-	ok("any stored entry restarts the time");
+	ok("any stored entry restarts the stall timer");
 
 	begin();
 	view.last++;
@@ -118,8 +118,8 @@ static void test_stored(void)
 	ack->match++;
 	update();
 	check_int(server()->stored_ms, now_ms);
-	ok("only an entry that is newer than the server's row proves a working "
-	   "disk");
+	ok("only an entry appended after the server was first seen proves a "
+	   "working disk");
 
 	view.n = 0;
 	update();
@@ -138,7 +138,7 @@ static void test_inherit(void)
 	check(is_stalled_after(100), "it has what it had");
 	ack->match = 41;
 	check(!is_stalled_after(0), "it has more");
-	ok("a new leader keeps a verdict until the server stores something");
+	ok("a new leader treats a server as stalled until it stores something");
 }
 
 int main(void)

@@ -32,7 +32,7 @@ static unsigned make_follower(void)
 static void test_voter(void)
 {
 	check(!needs_copy(make_follower(), 16), "the log was cut");
-	ok("the log stays for a voter that is behind, but answers");
+	ok("log entries are retained for a lagging but responsive voter");
 	rig_end();
 }
 
@@ -42,14 +42,14 @@ static void test_reader(void)
 	rig_make(3);
 	rig_add(false);
 	check(!needs_copy(3, 16), "the log was cut");
-	ok("and for a node that reads it");
+	ok("log entries are retained for a lagging reader");
 	rig_end();
 }
 
 static void test_bound(void)
 {
 	check(needs_copy(make_follower(), 80), "the log grows without a bound");
-	ok("but not more than 64 MiB of it");
+	ok("at most 64 MiB of log are retained for a lagging node");
 	rig_end();
 }
 

@@ -73,7 +73,8 @@ static void test_waiting(void)
 	check_int(key(q, "k")->place, place);
 	succeed(q, "k");
 	is(q, RING_DONE, "2");
-	world_end("a key that waits gets the note, and keeps its place");
+	world_end("resubmitting a waiting key replaces its note, and keeps its "
+		  "position");
 }
 
 static void test_running(uint32_t q, enum ring_op_type end)
@@ -140,7 +141,8 @@ static void test_over(void)
 	check_int(events[0].outcome, RING_OUTCOME_SUCCEEDED);
 	check_int(events[1].outcome, RING_OUTCOME_RESUBMITTED);
 	check_int(events[2].outcome, RING_OUTCOME_FAILED);
-	world_end("a key that is over waits again, and its history goes on");
+	world_end("a resubmitted done or parked key is requeued, and keeps its "
+		  "history");
 }
 
 static void test_debounce(void)
@@ -171,7 +173,8 @@ static void test_debounce(void)
 	again_in(q, 5);
 	step(q, RING_KEEP);
 	is(q, RING_DELAYED, "");
-	world_end("a new time puts a key off, for ten delays at most");
+	world_end(
+		"resubmission postpones a key by at most ten times the delay");
 }
 
 static void test_attributes(void)
@@ -215,7 +218,7 @@ static void test_cancel(void)
 	again(q, "3");
 	step(q, RING_LET);
 	is(q, RING_OFFERED, "3");
-	world_end("cancel ends the promise of earlier submissions only");
+	world_end("a cancellation affects only earlier submissions");
 }
 
 static void test_restart(void)
@@ -235,7 +238,8 @@ static void test_restart(void)
 		step(q, RING_KEEP);
 		is(q, RING_OFFERED, "3");
 	}
-	world_end("a command that outlives its daemon is no new run");
+	world_end("a command that outlives its daemon does not count as a new "
+		  "run");
 }
 
 static void again_in_group(uint32_t q, const char *name)
@@ -280,7 +284,8 @@ static void test_group_order(void)
 
 	world_begin(RING_LEVEL_1_2, RING_KEEP_S, 1);
 	check_order(make_queue("q"), "akb", RING_KEEP, "abk");
-	world_end("at feature level 4 it goes last, as in 1.2.0");
+	world_end(
+		"at feature level 4 a resubmitted key goes last, as in 1.2.0");
 }
 
 static void test_open_file(void)
@@ -327,12 +332,12 @@ static void test_refusals(void)
 	check_int(submit(q, "cron", 0), -EEXIST);
 	check_int(set_policy(q, RING_POLICY_CLOSED, 1), 0);
 	check_int(submit(q, "k", 0), -EROFS);
-	world_end("who may submit again, and who still gets EEXIST");
+	world_end("a forbidden resubmission gets EEXIST, EPERM or EROFS");
 
 	world_begin(RING_QUEUES_LEVEL, RING_KEEP_S, 1);
 	check_int(again_with(make_queue("q"), "k", "", (struct ring_args){0}),
 		  -EPROTONOSUPPORT);
-	world_end("it needs feature level 4");
+	world_end("resubmission needs feature level 4");
 }
 
 static void test_memory(void)
@@ -359,7 +364,7 @@ static void test_memory(void)
 			check_int(act(q, RING_FINISH, named("%u", i)), 0);
 	}
 	check_int(memory_of(w.k).used, 0);
-	world_end("notes that are kept apart are counted, limited and freed");
+	world_end("pending notes are counted, limited and freed");
 }
 
 static void run(uint64_t seed)

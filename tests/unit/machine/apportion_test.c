@@ -265,7 +265,8 @@ static void test_walks(uint32_t n_walks)
 		for (int step = 0; step < 20; step++)
 			change(&c, i % 2 == 0);
 	}
-	ok("%u walks: fair, with the fewest moves, the same while they move",
+	ok("%u random walks: shares are fair, need the fewest moves, and are "
+	   "stable during moves",
 	   n_walks);
 	printf("# unequal weights: %u of %u joins and deaths had to move a "
 	       "remainder between old nodes\n",

@@ -96,7 +96,8 @@ static void test_asked_for(void)
 	mark(q, RING_MARK_DEFAULT_KEEP);
 	check(!memory_of(w.k).is_full, "it has room again");
 	check_int(flood(q, "more", 500), 500);
-	world_end("a queue whose keep was set is refused, before the others");
+	world_end("when memory is short, a queue with an explicit keep refuses "
+		  "keys first");
 
 	q = begin();
 	check_int(submit(q, "early", 0), 0);
@@ -118,7 +119,7 @@ static void test_asked_for(void)
 	is_refused_alone(q);
 	mark(q, RING_MARK_DELIVERED);
 	check_int(flood(q, "more", 500), 500);
-	world_end("so is a batch, until it is delivered");
+	world_end("a batch is exempt from eviction until it is delivered");
 
 	q = begin();
 	check_int(submit(q, "first", 0), 0);
@@ -127,7 +128,8 @@ static void test_asked_for(void)
 	is_refused_alone(q);
 	succeed(RING_TOP, "sum");
 	check_int(flood(q, "more", 500), 500);
-	world_end("so is a queue on which an unfinished key depends");
+	world_end("a queue on which an unfinished key depends is exempt from "
+		  "eviction");
 
 	world_begin(RING_LEVEL, RING_KEEP_S + 1, 1);
 	check(flood(make_queue("app"), "k", N) < N, "it is refused");
@@ -161,7 +163,7 @@ static void test_pins(void)
 	succeed(later, "user");
 	check_int(flood(q, "b", 50), 50);
 	check(key(q, "input") == NULL, "it is needed no more");
-	world_end("keys of once and dependencies stay");
+	world_end("keys of once and dependencies are not evicted");
 }
 
 static void test_backlog(void)
@@ -208,8 +210,8 @@ static void test_users(void)
 	check_int(set_policy(q, RING_POLICY_KEEP, RING_KEEP_S), -ENOSPC);
 	w.uid = 1001;
 	check_int(submit(RING_TOP, "hers", NOTE), 0);
-	world_end("what can be evicted counts for no user, and cannot be "
-		  "pinned beyond his share");
+	world_end("evictable keys are charged to no user, and cannot be pinned "
+		  "beyond a user's quota");
 }
 
 static void test_slices(void)
@@ -262,7 +264,7 @@ static void test_batches_expire(void)
 	check(queue(served) != NULL, "keep counts from the last worker");
 	pass(1);
 	check(queue(served) == NULL, "it is removed");
-	world_end("the queue of a batch goes when its keep is over");
+	world_end("the queue of a batch is removed when its keep expires");
 }
 
 static void test_batch_unpinned(void)

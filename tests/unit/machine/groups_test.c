@@ -77,7 +77,8 @@ static void test_turns(void)
 	add("a1 a2 a3 a4 -1 -2 -3 b1 b2 c1");
 	check_int(submit_with(q, "a9", 0, in("a", 1)), 0);
 	starts("a9 -1 b1 c1 a1 -2 b2 a2 -3 a3 a4");
-	world_end("groups take turns within a priority; no group is one, too");
+	world_end("groups take turns within a priority, and ungrouped keys "
+		  "count as one group");
 }
 
 static void test_limit(void)
@@ -178,7 +179,8 @@ static void test_rate(void)
 	ends("c1", RING_KEEP);
 	check_int(act(q, RING_REMOVE_QUEUE, ""), 0);
 	check_int(memory_of(w.k).used, empty);
-	world_end("a rate outlasts its group's keys, and then nothing is left");
+	world_end("a group's rate limit outlasts its keys, and then the group "
+		  "is freed");
 }
 
 static void test_again(void)

@@ -76,7 +76,7 @@ static void test_unsupervised(unsigned level)
 	check_int(is_unsupervised_after(q, 1, RING_RETURN), false);
 	check_int(is_unsupervised_after(q, 1, RING_GIVE), is_recorded);
 	world_end(is_recorded ? "a key records an unsupervised attempt"
-			      : "but not below its feature level");
+			      : "older levels do not record supervision");
 }
 
 static void test_fingerprint(void)
@@ -125,7 +125,8 @@ static void test_room(void)
 		check_int(succeed_with(pinned, named("%u", i), printed(LEN)),
 			  0);
 	check(kept(pinned, "0") == LEN && kept(pinned, "799") == 0, "half");
-	world_end("outputs give way to keys, and no success is refused");
+	world_end("outputs are dropped to make room for keys, and no success "
+		  "is refused");
 }
 
 static void test_level(void)
@@ -138,7 +139,7 @@ static void test_level(void)
 		      RING_LEVEL_1_2,
 	      "silence");
 	check_int(succeed_with(q, "b", printed(LEN)), -EPROTONOSUPPORT);
-	world_end("they need feature level 4");
+	world_end("outputs need feature level 4");
 }
 
 static void run(uint64_t seed)

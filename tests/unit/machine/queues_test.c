@@ -170,7 +170,8 @@ static void test_order(void)
 	down(g, 1, RING_DEAD);
 	follow();
 	order_is("dbeac");
-	end("priority, then readiness; a dead node's keys keep their places");
+	end("keys start by priority, then ready time; a dead node's keys keep "
+	    "their positions");
 
 	begin();
 	want(1, 2);
@@ -426,13 +427,14 @@ static void test_undo(bool is_barrier)
 		     "a dependency was discarded: q/b") == 0,
 	      "%s", ring_key_error(key("m")));
 	act_then(RING_RETRY, "a", RING_PARKED);
-	end("it stays parked if another dependency was discarded meanwhile");
+	end("a dependent stays parked if another dependency was discarded "
+	    "meanwhile");
 
 	cancel_both(is_barrier);
 	act_then(RING_CANCEL, "m", RING_PARKED);
 	act_then(RING_RETRY, "a", RING_PARKED);
 	act_then(RING_RETRY, "b", RING_PARKED);
-	end("or if it was cancelled itself");
+	end("a dependent stays parked if it was cancelled itself");
 
 	cancel_both(is_barrier);
 	add_after("n", is_barrier ? "q/" : "a");
@@ -651,8 +653,8 @@ static void test_lives(void)
 	check_int(act(2, RING_TAKE, "c"), -ENOENT);
 	check_int(act(2, RING_SET, "c"), -EBUSY);
 	check_int(act(1, RING_TAKE, "c"), 0);
-	end("a restart offers no half note, and keeps supervised keys for the "
-	    "node");
+	end("a restart offers no key with a partial note, and reserves "
+	    "supervised keys");
 
 	begin();
 	policy("limit", "1");
@@ -679,7 +681,7 @@ static void test_lives(void)
 	want(2, 1);
 	pass(60000);
 	check_int(key("b")->holder, 2);
-	end("it does not use up the rate when its node takes it again");
+	end("retaking a reserved key does not count against the rate");
 
 	begin();
 	q = RING_TOP;

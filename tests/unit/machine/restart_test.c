@@ -91,7 +91,8 @@ static void test_deadline(const char *queue)
 	q = begin(RING_LEVEL, queue);
 	restart_with_grace(MINUTE_MS);
 	check_reserved_for(q, RING_RESERVE_MIN_MS);
-	world_end("or, without one, for the time that a command needs to stop");
+	world_end("without a grace, a key is reserved for the time that a "
+		  "command needs to stop");
 }
 
 static void test_unsupervised(const char *queue)
@@ -131,7 +132,7 @@ static void test_dispatch(void)
 		snapshot();
 		restart();
 		check_int(is_restarting(q), !is_plain);
-		world_end(is_plain ? "but not if its worker is unsupervised"
+		world_end(is_plain ? "an unsupervised key is not reserved"
 				   : "a dispatched key is reserved");
 	}
 }
@@ -155,7 +156,8 @@ static void test_given_back(const char *queue)
 	step(q, RING_TAKE, RING_HELD);
 	check_int(act_with(q, RING_GIVE, implicit), 0);
 	check_reserved_for(q, RING_RESERVE_MIN_MS);
-	world_end("so does the death of the worker, while its command stops");
+	world_end("after a worker's death, a retaken key is reserved while its "
+		  "command stops");
 
 	q = begin_with_grace(queue);
 	restart_with_grace(MINUTE_MS);
@@ -164,7 +166,8 @@ static void test_given_back(const char *queue)
 	step(q, RING_TAKE, RING_HELD);
 	check_int(act_with(q, RING_RETURN, implicit), 0);
 	check_int(key(q, "k")->state, RING_OFFERED);
-	world_end("a verdict releases it, and the next attempt is ordinary");
+	world_end("a reported result releases a retaken key, and the next "
+		  "attempt is ordinary");
 }
 
 static void test_unrecorded(void)
@@ -201,12 +204,13 @@ static void test_cancel(const char *queue)
 	pass(2 * SECOND_MS);
 	check_int(key(q, "k")->state, RING_PARKED);
 	step(q, RING_RETRY, RING_OFFERED);
-	world_end("or when no worker has taken it back");
+	world_end("a cancelled key is parked when no worker has taken it back");
 
 	q = begin(RING_LEVEL_1_2, queue);
 	restart_with_grace(MINUTE_MS);
 	step(q, RING_CANCEL, RING_PARKED);
-	world_end("at feature level 4 it is parked at once, as in 1.2.0");
+	world_end("at feature level 4 a cancelled key is parked at once, as in "
+		  "1.2.0");
 }
 
 static void test_next_run(void)

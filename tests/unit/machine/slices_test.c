@@ -74,7 +74,7 @@ static void test_changes(void)
 	snapshot();
 	pass(0);
 	check_int(queue(q)->n_blocked, --n_blocked);
-	ok("no key is freed by news that is out of date");
+	ok("an outdated notification unblocks no key");
 
 	check_int(act(q, RING_CANCEL, "a"), 0);
 	snapshot();

@@ -156,7 +156,8 @@ static void test_order(void)
 	check_int(queue(q)->n_running, 0);
 	set_disk(RING_DISK_OK);
 	check_int(key(q, "first")->state, RING_HELD);
-	world_end("but not in an ordered group");
+	world_end("in an ordered group, no key overtakes one that waits for "
+		  "space");
 }
 
 static void test_watchers(void)

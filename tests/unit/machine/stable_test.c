@@ -118,7 +118,7 @@ static void test_long_run(struct rig *g)
 	die_with_key(g, 3600);
 	check_int(is_flapping(g, 1), false);
 	rig_free(g);
-	ok("but not if an hour of work has reset its failures");
+	ok("a key is not moved if an hour of work has reset its failures");
 }
 
 static void test_own_failures(struct rig *g)
@@ -143,10 +143,11 @@ int main(void)
 	ok("holes 38: a key leaves its node at the fifth crash in a row");
 	check_int(after_restarts(begin(RING_CLAIMS_ANY, RING_LEVEL), 100), 1);
 	check_int(after_restarts(begin(RING_CLAIMS_ANY, RING_LEVEL_1_4), 5), 1);
-	ok("it stays after a long run, and at level 6");
+	ok("a key stays on its crashing node after a long run, and at level 6");
 	check_int(after_return(begin(RING_CLAIMS_OWNER, RING_LEVEL)), 1);
 	check_int(after_return(begin(RING_CLAIMS_OWNER, RING_LEVEL_1_4)), 0);
-	ok("from level 7, a returned key that is asked for goes to its owner");
+	ok("from level 7, a key that is returned during a handover goes to its "
+	   "owner");
 	test_rare_deaths(begin(RING_CLAIMS_OWNER, RING_LEVEL));
 	test_long_run(begin(RING_CLAIMS_OWNER, RING_LEVEL));
 	test_own_failures(begin(RING_CLAIMS_OWNER, RING_LEVEL));

@@ -65,14 +65,14 @@ static void test_timeout(void)
 	check_with(f, n_voters, 2, RING_NOT_RETIRED);
 	check_with(f, n_expected, 4, RING_NOT_RETIRED);
 	check_needed(&f);
-	ok("a dead elastic member retires after a minute, if the ring is "
-	   "whole");
+	ok("a dead elastic member retires after a minute, if the cluster is "
+	   "healthy");
 
 	f.previous = RING_RETIRED_TIMEOUT;
 	check_with(f, are_voters_working, false, RING_RETIRED_TIMEOUT);
 	check_with(f, n_expected, 4, RING_RETIRED_TIMEOUT);
 	check_needed(&f);
-	ok("it stays retired when others fail, but not when it returns");
+	ok("a member stays retired when others fail, but not when it returns");
 }
 
 int main(void)

@@ -163,7 +163,8 @@ static void test_still_missed(void)
 	test_missed(false, 0);
 	ok("without --elastic, time does not retire a member");
 	test_missed(true, 4);
-	ok("nor does it while fewer nodes than expected are up");
+	ok("time does not retire a member while fewer nodes than expected are "
+	   "up");
 
 	start_cluster(4, true, 0);
 	int old = kill_one(false);
@@ -171,7 +172,7 @@ static void test_still_missed(void)
 	kill_one(true);
 	clock_ms += 2 * MINUTE_MS;
 	hold_verdict(old, RING_NOT_RETIRED, 10000);
-	ok("nor while a voter is dead");
+	ok("time does not retire a member while a voter is dead");
 	end_cluster();
 }
 

@@ -61,7 +61,7 @@ static void test_zone(void)
 {
 	start_host(2);
 	check_int(is_sent(ZONE, strlen(ZONE)), has_level_7());
-	ok("level %u: a node's zone", known_level);
+	ok("level %u: a node's zone is sent only from level 7 on", known_level);
 }
 
 static void test_clean_stop(void)
@@ -83,7 +83,8 @@ static void test_clean_stop(void)
 	check_int(is_sent(up.base, up.len), has_level_7());
 	check(is_ready(h->index), "the node is up again");
 	free(up.base);
-	ok("level %u: the mark of a clean stop", known_level);
+	ok("level %u: recording a clean stop depends on the level",
+	   known_level);
 }
 
 static void test_watcher(void)
@@ -103,7 +104,8 @@ static void test_watcher(void)
 	run_for(1000);
 	check_int(q->n_watching, has_level_7());
 	check_int(status_of(0).index, index + has_level_7());
-	ok("level %u: a worker that watches recover/", known_level);
+	ok("level %u: counting the watchers of recover/ depends on the level",
+	   known_level);
 }
 
 static void test_unsupervised(void)
@@ -122,7 +124,8 @@ static void test_unsupervised(void)
 	check_int(status_of(0).index, index + 1);
 	ring_abandon(hosts[0].ring, &a.req);
 	wait_until(5, a.done, "an answer");
-	ok("level %u: an unsupervised worker asks once", known_level);
+	ok("level %u: an unsupervised worker's demand takes one log entry",
+	   known_level);
 }
 
 static void set_free(unsigned mib)
@@ -156,7 +159,9 @@ static void test_refusal(void)
 	set_free(10);
 	refuse_note((struct ring_op){.name = "own"});
 	check_int(attempts_after_failure("own"), !has_level_7());
-	ok("level %u: a refused checkpoint", known_level);
+	ok("level %u: a refused checkpoint excuses a failure only from level 7 "
+	   "on",
+	   known_level);
 
 	refuse_note((struct ring_op){.name = "other"});
 	check_int(ask(0, RING_RETURN, "other"), 0);
@@ -165,7 +170,8 @@ static void test_refusal(void)
 	refuse_note((struct ring_op){.name = "other", .token = 1});
 	check_int(attempts_after_failure("other"), 1);
 	set_free(1000);
-	ok("level %u: that of another attempt or user excuses nothing",
+	ok("level %u: a refused checkpoint of another attempt or user excuses "
+	   "no failure",
 	   known_level);
 }
 

@@ -89,7 +89,8 @@ static void test_rolling(void)
 
 	check_int(claim_flagged(0), -EPROTONOSUPPORT);
 	check_int(status_of(0).index, index);
-	ok("holes 32: what needs the level is refused, and reaches no log");
+	ok("holes 32: a request that needs a higher level is refused, and is "
+	   "not logged");
 
 	restart_at(2, 2);
 	wait_until(5, all_at(2), "the level rises");
@@ -129,7 +130,8 @@ static void test_way_back(void)
 	publish(back, 1);
 	run_for(LONG_MS);
 	check(all_at(1), "a member has gone back");
-	ok("holes 32: late news of a member that went back stops the rise");
+	ok("holes 32: a late report of a downgraded member keeps the level "
+	   "from rising");
 	end_cluster();
 }
 

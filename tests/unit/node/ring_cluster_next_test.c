@@ -101,7 +101,8 @@ static void test_return_fails(void)
 	wait_until(20, a.done, "a key");
 	check_int(a.rc, 0);
 	check_int(key_of(host, &a), 0);
-	ok("a return that fails is repeated, and no key passes it");
+	ok("a failed return of a key is retried, and no other key overtakes "
+	   "it");
 	delay_least_ms = 0;
 	end_cluster();
 }
@@ -161,7 +162,8 @@ static void test_cork(void)
 		run_for(50);
 		check(first.done && first.rc == 0, "it waits for ever");
 	}
-	ok("a request that expects more shares its commit, or soon goes alone");
+	ok("a corked request shares a commit with the next one, or is soon "
+	   "sent alone");
 	end_cluster();
 }
 

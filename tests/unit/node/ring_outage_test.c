@@ -100,7 +100,8 @@ static void silent_node(void)
 	check(who_shows(hosts[one].name, RING_VIEW_RECOVER) < 0, "too early");
 	run_for(7000);
 	check(who_shows(hosts[one].name, RING_VIEW_RECOVER) >= 0, "an heir");
-	ok("holes 7: a node is down 30 s after a long lease, alive or not");
+	ok("holes 7: a live node is declared down 30 s after its long lease "
+	   "expires");
 	end_cluster();
 }
 

@@ -148,14 +148,15 @@ static void test_spreads(void)
 	pin(3, true);
 	run_for(10);
 	check_int(seen_by(3), MEMBER_DEAD);
-	ok("a new member learns of it, but only when it has pinned it too");
+	ok("a new member learns of a long-dead member only after pinning it "
+	   "too");
 
 	struct gossip_id id = id_of(DEAD);
 
 	check_int(swim_forget(members[3], now_us, &id, &outs[3]), 0);
 	run_for(10);
 	check_int(seen_by(1), MEMBER_FORGOTTEN);
-	ok("it can be forgotten there");
+	ok("the new member can forget the pinned member");
 }
 
 static void test_unpinned(void)
@@ -172,7 +173,7 @@ static void test_unpinned(void)
 	pin(2, false);
 	run_for(1);
 	check_int(seen_by(1), SWIM_UNKNOWN);
-	ok("it expires when it is no longer pinned");
+	ok("a long-dead member expires when it is no longer pinned");
 
 	start(3);
 	pin(3, true);
@@ -180,12 +181,13 @@ static void test_unpinned(void)
 	facts_drop(&pool, kept);
 	join(3);
 	check_int(seen_by(1), SWIM_UNKNOWN);
-	ok("a member with an outdated pin does not bring it back");
+	ok("an outdated pin does not bring an expired member back");
 
 	pin(1, true);
 	run_for(10);
 	check_int(seen_by(1), MEMBER_DEAD);
-	ok("a member that has it only from its disk tells those who pin it");
+	ok("a dead member that was loaded from disk is announced to those who "
+	   "pin it");
 }
 
 int main(void)
