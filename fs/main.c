@@ -27,7 +27,7 @@ enum section {
 	MOUNTING,
 	KEYS,
 	COMMANDS,
-	LOOKING,
+	INSPECTION,
 	CLUSTER,
 	N_SECTIONS
 };
@@ -52,19 +52,19 @@ enum section {
 	V(COMMANDS, lead)                                                      \
 	V(COMMANDS, call)                                                      \
 	V(COMMANDS, serve)                                                     \
-	V(LOOKING, status)                                                     \
-	V(LOOKING, list)                                                       \
-	V(LOOKING, show)                                                       \
-	V(LOOKING, output)                                                     \
-	V(LOOKING, history)                                                    \
-	V(LOOKING, route)                                                      \
-	V(LOOKING, track)                                                      \
-	V(LOOKING, tail)                                                       \
-	V(LOOKING, members)                                                    \
-	V(LOOKING, ring)                                                       \
-	V(LOOKING, top)                                                        \
-	V(LOOKING, help)                                                       \
-	V(LOOKING, version)                                                    \
+	V(INSPECTION, status)                                                  \
+	V(INSPECTION, list)                                                    \
+	V(INSPECTION, show)                                                    \
+	V(INSPECTION, output)                                                  \
+	V(INSPECTION, history)                                                 \
+	V(INSPECTION, route)                                                   \
+	V(INSPECTION, track)                                                   \
+	V(INSPECTION, tail)                                                    \
+	V(INSPECTION, members)                                                 \
+	V(INSPECTION, ring)                                                    \
+	V(INSPECTION, top)                                                     \
+	V(INSPECTION, help)                                                    \
+	V(INSPECTION, version)                                                 \
 	V(CLUSTER, join)                                                       \
 	V(CLUSTER, drain)                                                      \
 	V(CLUSTER, resume)                                                     \
