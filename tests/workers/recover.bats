@@ -145,12 +145,12 @@ stops_and_resumes() { # SHELL...
 	[ -z "$(ls tmp)" ]
 }
 
-@test "dash: a stop of recover.sh is no failure and leaves nothing, and it ends with its queue" {
+@test "dash: stopping recover.sh counts no failure and leaves nothing behind, and it exits with its queue" {
 	need dash
 	stops_and_resumes dash
 }
 
-@test "BusyBox: a stop of recover.sh is no failure and leaves nothing, and it ends with its queue" {
+@test "BusyBox: stopping recover.sh counts no failure and leaves nothing behind, and it exits with its queue" {
 	need busybox
 	mkdir applets
 	busybox --install -s applets

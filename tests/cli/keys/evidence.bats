@@ -53,7 +53,7 @@ go_on() { # NAME...
 	ends all 0
 }
 
-@test "wait does not take a recreated key or queue for the success of the original" {
+@test "wait does not mistake a recreated key or queue for the success of the original" {
 	batch_node
 	ringfs submit -Q q --note old k
 	ringfs submit -Q anew k
@@ -92,7 +92,7 @@ go_on() { # NAME...
 
 # The listing of a stopped verb gets old: meanwhile another has retried the keys,
 # and they are done.
-@test "retry without keys leaves keys alone that are done since it has listed them" {
+@test "retry without arguments skips keys that were finished after it listed them" {
 	batch_node
 	seq 5000 >keys
 	ringfs submit -Q q - <keys
@@ -111,7 +111,7 @@ go_on() { # NAME...
 	counts q "done" 4999
 }
 
-@test "retry without keys that is cut off gives the reason once, and counts the keys" {
+@test "retry without arguments reports a lost quorum once, and counts the refused keys" {
 	batch_node
 	join_node b a
 	wait_for 20 grep -qx 'voters 2' "$M/status/quorum"
@@ -130,7 +130,7 @@ go_on() { # NAME...
 	grep -q '40 more keys were refused' late.err
 }
 
-@test "output says that a key has not ended" {
+@test "output warns that a key is unfinished" {
 	batch_node
 	ringfs submit -Q q k
 	ringfs queue q backoff=1h..1h
@@ -150,7 +150,7 @@ go_on() { # NAME...
 	ends worker 0
 }
 
-@test "finish --force refuses a path of the tree, unless that is a key's item" {
+@test "finish --force refuses a path in the mount, unless it is a key's item" {
 	batch_node
 	ringfs claim k other keys/item
 	for path in owned/k keys/k "$M/owned/k" a/mnt/keys/k; do
@@ -164,7 +164,7 @@ go_on() { # NAME...
 	[ "$(ls "$M/keys")" = k ]
 }
 
-@test "after restores, a history has its nodes, and output says what is lost" {
+@test "after two restores, the history still names its nodes, and output reports the loss" {
 	batch_node
 	ringfs submit -Q q good bad
 	run -1 ringfs work -Q q --once --attempts 1 -- sh -c 'seq 9999; [ $0 = good ]'
@@ -180,7 +180,7 @@ go_on() { # NAME...
 	done
 }
 
-@test "a run of once --every that has failed is no success when it is in done/" {
+@test "a failed run of once --every does not count as a success when it is in done/" {
 	batch_node
 	run -1 ringfs once --every 1s --attempts 1 job -- false
 	local failed
@@ -196,7 +196,7 @@ go_on() { # NAME...
 	[[ $output == *'or was skipped'* && ! -e $M/keys/late ]]
 }
 
-@test "work --once that a signal ends before its keys do says so with its status" {
+@test "the exit status of work --once shows that a signal ended it with keys left" {
 	batch_node
 	local queue
 	for queue in q ''; do
@@ -212,7 +212,7 @@ go_on() { # NAME...
 	done
 }
 
-@test "retry without keys leaves half a job parked" {
+@test "retry without arguments leaves a key with an incomplete note parked" {
 	batch_node
 	ringfs submit -Q q whole
 	ringfs cancel -Q q whole
@@ -237,7 +237,7 @@ go_on() { # NAME...
 	counts q parked 0
 }
 
-@test "output that passes through a filter is whole, and one that never closes gets a warning" {
+@test "output through a filter is complete, and a filter that never closes causes a warning" {
 	batch_node
 	seq 8 >items
 	run -0 --separate-stderr ringfs map -k -j8 -a items -- \
@@ -249,7 +249,7 @@ go_on() { # NAME...
 	[[ $stderr == *"'early': the command has left a process behind"* ]]
 }
 
-@test "the output of a command whose key is moved to done/ is incomplete, and map makes it anew" {
+@test "moving a running key to done/ leaves its output incomplete, and map runs it again" {
 	batch_node
 	local job='echo begin; mkdir "$0.ran" 2>&- && read -r _ <never; echo end'
 	has_begun() { [ "$(ringfs output -Q "$1" "$1" 2>/dev/null)" = begin ]; }
@@ -270,7 +270,7 @@ go_on() { # NAME...
 }
 
 # Nothing else writes to the log meanwhile. The mark is what restarts `keep`.
-@test "a map that waits for workers keeps telling the ring of its batch" {
+@test "map keeps renewing its batch while it waits for workers" {
 	batch_node
 	ringfs queue q keep=1s
 	echo k >m.in
@@ -284,7 +284,7 @@ go_on() { # NAME...
 	ends m 143
 }
 
-@test "results that a closed stdout cannot take are a failure" {
+@test "printing results to a closed stdout is an error" {
 	batch_node
 	run -71 bash -c '"$RINGFS_BIN" map -Q q echo <<<k >&-'
 	[[ $output == *'Bad file descriptor'* ]]

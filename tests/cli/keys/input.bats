@@ -27,7 +27,7 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	{ printf %s "$BOM" && cat; } | iconv -f UTF-8 -t "UTF-16$1"
 }
 
-@test "a list gives the same keys however it was saved" {
+@test "a list gives the same keys in UTF-8 or UTF-16, and with any line ending" {
 	one_node
 	local b=$'b \xc3\xa4\xe2\x82\xac\xf0\x9f\x90\x98' list
 	printf 'a\r\n%s\r\n' "$b" >crlf
@@ -54,13 +54,13 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	[ -z "$(ls "$M/keys")" ]
 }
 
-@test "NUL-separated names are exact" {
+@test "NUL-separated names are used verbatim" {
 	one_node
 	printf '%s\0' $'\xff\xfe' $'a\r' "${BOM}b" ' ' | ringfs claim -
 	keys_are $'\xff\xfe' $'a\r' "${BOM}b" ' '
 }
 
-@test "a line with the very bytes of an existing key names that key" {
+@test "a raw line that exactly matches an existing key names that key" {
 	one_node
 	ringfs claim "${BOM}a"$'\r' $'b\r' $'c\r' $'d\r' d
 	ringfs finish --keep $'b\r'
@@ -71,7 +71,7 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	[ -z "$(ls "$M/keys")" ]
 }
 
-@test "a faulty list is refused with its line, and nothing is done" {
+@test "an invalid list is refused with the line number, and nothing is changed" {
 	one_node
 	run -64 ringfs submit - < <(printf 'a\n\n%04097d\n' 0)
 	[[ $output == *'line 3 is longer than 4096 bytes'* ]]
@@ -87,7 +87,7 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	[ -z "$(ls "$M/keys")" ]
 }
 
-@test "a name with an outer blank, or not in UTF-8, is kept with a warning" {
+@test "a name with surrounding blanks or invalid UTF-8 is kept, with a warning" {
 	one_node
 	run -0 ringfs claim - <<<$'a\nb '
 	[[ $output == *'warning: standard input, line 2 begins or ends with a blank'* ]]
@@ -96,7 +96,7 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	keys_are a 'b ' $'caf\xe9'
 }
 
-@test "input without an end is refused at a stated limit" {
+@test "endless input is refused with a message that states the limit" {
 	one_node
 	run -64 ringfs submit - < <(tr '\0' x </dev/zero)
 	[[ $output == *'line 1 is longer than 4096 bytes'* ]]
@@ -124,14 +124,14 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	[[ $output == *'line 2 is not a line of a key file'* ]]
 }
 
-@test "the ninth secret key is refused with the limit" {
+@test "a ninth secret key is refused with a message that states the limit" {
 	one_node
 	for _ in {2..8}; do ringfs keys add; done
 	run -71 ringfs keys add
 	[[ $output == *'at most 8 secret keys'* ]]
 }
 
-@test "a state in a folder that 1.0.0 named literally is found, and can be moved" {
+@test "a state directory that 1.0.0 named with literal quotes is detected, and can be moved" {
 	mkdir mnt
 	ringfs mount --name '"n1"' --state './"st" # big disk' --bind 127.0.0.1:0 mnt 3>&-
 	ringfs claim -m mnt k
@@ -147,7 +147,7 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	ringfs umount mnt
 }
 
-@test "a topic may have 255 bytes, and shows its former log if that name fits" {
+@test "a topic name may have 255 bytes, and its rotated log is shown if NAME.1 fits" {
 	one_node
 	local topic
 	topic=$(printf 't%.0s' {1..253})
@@ -216,7 +216,7 @@ answers_all() { # TEXT
 	wait "$server"
 }
 
-@test "the durations of a verb take units" {
+@test "duration options of subcommands accept units" {
 	one_node
 	ringfs claim k
 	run -124 ringfs drain --wait --timeout 50ms
@@ -225,7 +225,7 @@ answers_all() { # TEXT
 	[[ $output == *'must be 1ms to 7d (units: ms, s, m, h, d; a bare number is in s)'* ]]
 }
 
-@test "a list of lines with a stray NUL is not taken in silence" {
+@test "a stray NUL in a list of lines is reported" {
 	one_node
 	for list in 'a\nb\n\0' 'c\0d\0\n\n' '\xef\xbb\xbfe\0' 'f\r\ng\0'; do
 		# shellcheck disable=SC2059 # escapes
@@ -249,7 +249,7 @@ answers_all() { # TEXT
 	[[ $tags == *zones?a,b ]]
 }
 
-@test "a key file that does not exist is not taken for a key" {
+@test "mount reports that a --key-file does not exist" {
 	mkdir m
 	run -78 ringfs mount --bind 127.0.0.1:0 --state s --key-file nosuch m
 	[[ $output == *"nosuch' does not exist"* ]]

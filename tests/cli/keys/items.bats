@@ -6,7 +6,7 @@
 load ../../helper
 load ../../lib/batch
 
-@test "a path is a key in every verb, and is shown as itself" {
+@test "every subcommand accepts a path as an item, and prints it unchanged" {
 	batch_node
 	local item='./scans/a b.tif' name
 	name=scans_a_b.tif~$(printf %s "$item" | b2sum -l 128 | cut -c-32)
@@ -80,7 +80,7 @@ load ../../lib/batch
 	counts p blocked 13
 }
 
-@test "any bytes reach the command as one argument, and stay text in messages" {
+@test "an item with arbitrary bytes reaches the command as one argument, and is escaped in messages" {
 	batch_node
 	printf '%s\0' $'two\nlines/' -n '--/x' .profile .. $'caf\xe9/\e[2J' '$(touch x)/ *' \
 		"$(printf 'x%.0s' {1..4096})" >items

@@ -8,7 +8,7 @@ load ../../lib/batch
 
 LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 
-@test "the keys that have run out of time are found, and retried, in one line" {
+@test "one pipeline lists and retries the keys that have timed out" {
 	batch_node
 	ringfs submit -Q mail "${LONG}slow" 'two words' bounced sent
 	run -1 ringfs work -Q mail --once --attempts 1 -- sh -c 'case $0 in
@@ -22,7 +22,7 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 	output_is <<<"${LONG}slow"
 }
 
-@test "list has the order in which keys start, over many slices" {
+@test "a long list is in the order in which the keys will start" {
 	batch_node
 	seq 5000 | ringfs submit -Q q -
 	ringfs submit -Q q --at +2h later
@@ -37,7 +37,7 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 	printf '%s\n' running high 1 {4..5000} 2 low soon later blocked 3 | output_is
 }
 
-@test "list chooses by state, node and age, and has details for people and programs" {
+@test "list filters by state, node and age, and prints details as text and JSON" {
 	batch_node
 	ringfs submit -Q q waits a/bad
 	ringfs claim -Q q held good
@@ -78,7 +78,7 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 	run -1 ringfs list -Q typo
 }
 
-@test "a listing whose reader stalls holds up nobody, and says that an upgrade has cut it" {
+@test "a stalled reader of list blocks nobody, and list reports that an upgrade interrupted it" {
 	batch_node
 	seq -f '%0250g' 4000 | ringfs submit -Q q -
 	mkfifo slow.out

@@ -70,7 +70,7 @@ worker_process() { # the third of the supervisor's processes
 	cd /
 }
 
-@test "verbs that do not make a queue say that there is none" {
+@test "subcommands that do not create queues report a missing queue" {
 	local verb
 	for verb in claim finish retry show route track; do
 		run -1 ringfs "$verb" -Q nope k
@@ -83,7 +83,7 @@ worker_process() { # the third of the supervisor's processes
 	[ "$(ls "$M/queues")" = q ]
 }
 
-@test "in a queue that was removed, a verb does not fall back to the top level" {
+@test "in a removed queue, a subcommand does not fall back to the top level" {
 	cd "$Q"
 	rmdir "$Q"
 	run -1 ringfs submit k
@@ -121,7 +121,7 @@ worker_process() { # the third of the supervisor's processes
 	[[ $output == *$'\nmail '*' 2 '* ]]
 }
 
-@test "queue --remove refuses unfinished keys; --force stops them, and what waits for them does not start" {
+@test "queue --remove refuses unfinished keys; --force stops them, and their dependents do not start" {
 	ringfs submit -Q q runs waits
 	ringfs submit -Q q --at +1h later
 	ringfs submit -Q other --after q/runs heir
@@ -176,7 +176,7 @@ worker_process() { # the third of the supervisor's processes
 	counts 'done' 303
 }
 
-@test "keys that were taken ahead keep their order behind a slow command" {
+@test "prefetched keys keep their order behind a slow command" {
 	seq 200 | ringfs submit -Q q -
 	run -0 ringfs work -Q q --once -- sh -c \
 		'echo "$1"; [ $(($1 % 50)) != 0 ] || sleep 0.2' work
@@ -195,7 +195,7 @@ worker_process() { # the third of the supervisor's processes
 	[ "$(fact b state) $(fact c state) $(fact c priority)" = "delayed blocked -7" ]
 }
 
-@test "submit --jsonl takes a whole priority in any form, and its new queue's name" {
+@test "submit --jsonl accepts an integer priority in any notation, and dependencies on its new queue" {
 	ringfs submit -Q new --jsonl - <<-'EOF'
 		{"key": "a", "priority": 1.0}
 		{"key": "b", "priority": -1e2, "after": ["new/", "new/a"]}
@@ -218,14 +218,14 @@ worker_process() { # the third of the supervisor's processes
 	counts blocked 599
 }
 
-@test "the queue that is one too many is refused with the limit" {
+@test "a queue beyond the limit is refused with a message that states the limit" {
 	grep -qx 'queues 4096' "$M/status/limits"
 	(cd "$M/queues" && seq 4095 | xargs mkdir)
 	run ! ringfs submit -Q more k
 	[[ $output == *"'more': No space left on device (there can be 4096 queues"* ]]
 }
 
-@test "submit --jsonl keeps a note that is no string as it is written" {
+@test "submit --jsonl stores a non-string note verbatim" {
 	local note i=0
 	for note in '{"p":19.99, "n":12345678901234567890}' 1e999 -0.10 \
 		'{"a": 1, "a": 2, "\u0000": "\ud800"}' \
@@ -271,7 +271,7 @@ worker_process() { # the third of the supervisor's processes
 	ringfs submit -Q -x -Q -x k
 }
 
-@test "a wrong line or option of submit is named, and nothing is made" {
+@test "submit reports an invalid line or option, and creates nothing" {
 	local line
 	for line in '{"key": "b"' '[]' '{}' '{"key": 1.5}' '{"key": ""}' \
 		'{"key": "b", "at": 20261227}' '{"key": "b", "at": "2036-12-27-09:00"}' \
@@ -330,7 +330,7 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 			printf "%s%d%s%s%s", part[1], i, part[2], blanks, part[3] }'
 }
 
-@test "submit --jsonl reads more than fits its memory, and a wrong line adds nothing" {
+@test "submit --jsonl reads input larger than its buffer, and adds nothing if a line is invalid" {
 	local kib=170000 noted='{"key": "k%s", "note": "%s"}'
 	if sanitized; then kib=unlimited; fi
 	export TMPDIR=$BATS_TEST_TMPDIR
@@ -394,7 +394,7 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 	[ "$(<"$Q/keys/999") $(<"$Q/keys/1000")" = "new old" ]
 }
 
-@test "show says for what a key waits" {
+@test "show explains what a key is waiting for" {
 	ringfs submit -Q q ready
 	ringfs submit -Q q --at 2999-01-05T03:00Z later
 	ringfs submit -Q q --after later blocked
@@ -416,7 +416,7 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 	[[ $output == *"is paused, so its keys were not run; their number is 2" ]]
 }
 
-@test "work --once waits for a back-off, and not for a later key or one of once" {
+@test "work --once waits for a back-off, but not for a scheduled key or a key of 'ringfs once'" {
 	ringfs queue q attempts=3 backoff=200ms..200ms
 	ringfs submit -Q q flaky bad
 	ringfs submit -Q q --at +1h later
@@ -438,7 +438,7 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 	ringfs work -Q q --once --timeout 1m -- sh -c 'sleep 0.3'
 }
 
-@test "a waiting pool counts as its workers, and has no inotify and no thread per key" {
+@test "an idle pool counts as one worker per slot, and needs no inotify and no thread per key" {
 	work -Q q -j 8 -- sh -c "$HOLD" work
 	wait_for 10 counts workers 8
 	ringfs submit -Q q a b
@@ -471,7 +471,7 @@ run_the_rest() { # N: returns whether so many commands have run in all
 	ran "$1"
 }
 
-@test "a worker that was stopped does not begin the keys that it had taken ahead" {
+@test "a worker that was suspended does not start the keys that it had prefetched" {
 	seq 100 | ringfs submit -Q q -
 	work -Q q -- sh -c 'echo "$1" >>"$RAN"; [ "$1" != 30 ] || kill -STOP "$PPID"' work
 	wait_for 10 ran 30
@@ -541,7 +541,7 @@ run_the_rest() { # N: returns whether so many commands have run in all
 	done
 }
 
-@test "a command postpones its key, which is no failure" {
+@test "a command can postpone its key without a failure being counted" {
 	ringfs submit -Q q k
 	work -Q q -- sh -c \
 		'setfattr -n user.ring.at -v +1h "$RINGFS_MOUNT/queues/q/owned/$1"; exit 1' work
@@ -562,7 +562,7 @@ run_the_rest() { # N: returns whether so many commands have run in all
 	[ "$(fact k attempts)" = 0 ]
 }
 
-@test "a command outlasts an upgrade, and a restart within the grace" {
+@test "a command survives an upgrade, and a restart within the restart grace" {
 	stop_node a
 	start_node a --restart-grace 1m
 	ringfs submit -Q q k

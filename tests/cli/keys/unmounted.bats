@@ -34,7 +34,7 @@ at_each_step() { # STATUS SUBCOMMAND...
 	((status == right && step > 2)) || fail "$*: status $status after $step steps: $output"
 }
 
-@test "no subcommand takes a mount that is gone for a missing queue or key" {
+@test "no subcommand mistakes an unmounted filesystem for a missing queue or key" {
 	one_node
 	ringfs submit -Q q k
 	ringfs work -Q q --once --output -- echo text

@@ -7,7 +7,7 @@
 load ../../helper
 load ../../lib/verbs
 
-@test "USR1 and USR2 reach the command alone, and end no verb" {
+@test "USR1 and USR2 reach only the command, and do not end the subcommand" {
 	one_node
 	for verb in "${VERBS[@]}"; do
 		start_verb "$verb" "$LISTENER"
@@ -86,23 +86,23 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	done
 }
 
-@test "kill -9 of a verb leaves no descendant of its command, and no caller waiting" {
+@test "kill -9 of a subcommand leaves no descendant of its command, and no caller waiting" {
 	kill_each_verb 'kill -KILL "$VERB"'
 }
 
-@test "nor does kill -9 of its process group" {
+@test "kill -9 of a subcommand's process group leaves no descendant of its command" {
 	kill_each_verb 'kill -KILL -- "-$VERB"'
 }
 
-@test "nor does kill -9 of its watchdog" {
+@test "kill -9 of the watchdog leaves no descendant of the command" {
 	kill_each_verb 'kill -KILL "$(child_of "$VERB")"'
 }
 
-@test "nor does kill -9 of its worker" {
+@test "kill -9 of the worker process leaves no descendant of the command" {
 	kill_each_verb 'kill -KILL "$(child_of "$(child_of "$VERB")")"'
 }
 
-@test "nor does kill -9 of a verb that is stopped" {
+@test "kill -9 of a suspended subcommand leaves no descendant of its command" {
 	kill_each_verb 'kill -STOP -- "-$VERB"; kill -KILL "$VERB"'
 }
 
@@ -120,7 +120,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	done
 }
 
-@test "a verb that is killed spares the children of the shell that has become it" {
+@test "cleanup after a killed watchdog spares the children inherited from the shell" {
 	one_node
 	spawn bash -c 'sleep 600 & echo $! >"$RAN.logger"
 		exec "$RINGFS_BIN" lead k -- bash -c "$0"' "$FAMILY"
@@ -150,7 +150,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	done
 }
 
-@test "--timeout stops a command and the groups below it, while the verb is stopped" {
+@test "--timeout stops a command and its descendants' groups while the subcommand is suspended" {
 	one_node
 	for verb in work serve; do
 		start_verb "$verb" "$FAMILY" --timeout 3
@@ -163,7 +163,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 }
 
 # Each look at these shells finds one that has ended, and none of its children.
-@test "a command is not gone while its last process runs, although those above it vanish" {
+@test "a command counts as running until its last descendant exits, even if the parents exit first" {
 	one_node
 	export RINGFS_VANISH=$BATS_TEST_TMPDIR/vanish
 	export CHAIN='if (($1 > 0)); then
@@ -215,7 +215,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	end_command
 }
 
-@test "work that is stopped finishes its keys, and takes no others until it continues" {
+@test "a suspended work finishes its keys, and takes no others until it is resumed" {
 	one_node
 	wait_for 20 mkdir "$M/queues/q"
 	for dir in "$M" "$M/queues/q"; do
@@ -238,7 +238,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	cd /
 }
 
-@test "work and once give a key back when its time is up, while they are stopped" {
+@test "work and once give back a key that times out while they are suspended" {
 	one_node
 	for verb in work once; do
 		start_verb "$verb" "$FAMILY" --timeout 3 --attempts 1
@@ -274,7 +274,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	[ "$(<"$RAN")" = 150000 ]
 }
 
-@test "with a full stderr, each verb still ends with its status, and serve answers" {
+@test "with a full stderr pipe, each subcommand still exits with its status, and serve answers" {
 	one_node
 	stuff_stderr
 	start_verb once "$FAMILY; exit 3"
@@ -286,7 +286,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	ends 69
 }
 
-@test "in a terminal, a command of work only writes to it, one of serve cannot open it, and those of once and lead read it" {
+@test "commands of work can only write to the terminal, those of serve cannot open it, and those of once and lead can read it" {
 	need script
 	one_node
 	export ASK='read -r answer </dev/tty && echo "$answer" >>"$RAN"'
@@ -307,7 +307,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	[ "$(<"$RAN")" = $'first\nsecond' ]
 }
 
-@test "^C reaches the commands of once and lead once" {
+@test "^C is delivered exactly one time to the commands of once and lead" {
 	need script
 	one_node
 	export COUNT='trap "echo INT >>\"\$RAN\"" INT; echo ready >>"$RAN"
@@ -346,7 +346,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	ends 69
 }
 
-@test "a verb whose daemon hangs ends at a signal all the same" {
+@test "a subcommand exits on a signal even if its daemon hangs" {
 	one_node
 	start_verb once "$FAMILY"
 	kill -STOP "$(pid_of a)"
@@ -357,7 +357,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	wait_for 10 test -e "$M/recover/k"
 }
 
-@test "a daemon that stops has the commands of a stopped verb stopped, while they can write their notes" {
+@test "daemon shutdown stops the commands of a suspended subcommand while they can still write notes" {
 	one_node
 	start_verb work 'trap "echo saved >\"\$RINGFS_MOUNT/owned/k\"; exit" TERM; '"$FAMILY"
 	stop_worker

@@ -41,39 +41,39 @@ hand_over() { # VERB FAULT STATUS
 	ends "$3"
 }
 
-@test "work: its daemon is killed" {
+@test "work: the command ends before failover when its daemon is killed" {
 	hand_over work 'crash_node n1' 69
 }
 
-@test "once: its daemon is killed" {
+@test "once: the command ends before failover when its daemon is killed" {
 	hand_over once 'crash_node n1' 69
 }
 
-@test "lead: its daemon is killed" {
+@test "lead: the command ends before failover when its daemon is killed" {
 	hand_over lead 'crash_node n1' 79
 }
 
-@test "work: its node is cut off" {
+@test "work: the command ends before failover when its node is partitioned" {
 	hand_over work 'split 1 "2 3"' 0
 }
 
-@test "once: its daemon hangs" {
+@test "once: the command ends before failover when its daemon hangs" {
 	hand_over once 'kill -STOP "$(pid_of n1)"' 0
 }
 
-@test "lead: its node is cut off" {
+@test "lead: the command ends before failover when its node is partitioned" {
 	hand_over lead 'split 1 "2 3"' 79
 }
 
-@test "work: its daemon is stopped" {
+@test "work: the command ends before failover when its daemon is stopped" {
 	hand_over work 'stop_node n1' 69
 }
 
-@test "lead: its daemon is stopped" {
+@test "lead: the command ends before failover when its daemon is stopped" {
 	hand_over lead 'stop_node n1' 79
 }
 
-@test "work: its daemon is killed, and another one starts at once" {
+@test "work: the command ends before failover when its daemon is killed and restarted immediately" {
 	hand_over work 'kill_node n1; back 1' 69
 }
 

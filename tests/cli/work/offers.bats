@@ -31,7 +31,7 @@ at() { # ID VERB ARG...
 	done
 }
 
-@test "once runs again at once when another node has forgotten that it was done" {
+@test "once runs again immediately after another node has removed its key from done/" {
 	cluster 3
 	first=$(leader n1)
 	second=$(others 3 "$first" | head -n 1)
@@ -97,7 +97,7 @@ NOTE='echo "$RINGFS_KEY $RINGFS_NODE" >>"$RAN"'
 	echo >"$GO"
 }
 
-@test "a key of one kind does not wait behind the backlog of another" {
+@test "with --only, a key does not wait behind the backlog of another pattern" {
 	cluster 3
 	mail=$(key_of_node n1 mail-)
 	work_at n1 --only 'video-*' -- sh -c "$NOTE; sleep 0.5"
@@ -112,7 +112,7 @@ NOTE='echo "$RINGFS_KEY $RINGFS_NODE" >>"$RAN"'
 	hides n2 keys "$mail"
 }
 
-@test "nor does it if its workers are idle only for moments" {
+@test "with --only, a key bypasses another backlog even if its workers are only briefly idle" {
 	cluster 3
 	mail=$(key_of_node n1 mail-)
 	quick=$(key_of_node n2 mail-)
@@ -127,7 +127,7 @@ NOTE='echo "$RINGFS_KEY $RINGFS_NODE" >>"$RAN"'
 
 # ---- Keys of once ----
 
-@test "workers on all nodes leave the keys of once alone" {
+@test "no worker on any node takes a key of 'ringfs once'" {
 	cluster 3
 	for k in 1 2 3; do work_at n$k --keep -- sh -c 'echo work >>"$RAN"'; done
 	for day in {1..10}; do
@@ -149,7 +149,7 @@ waits_at() { # ID KEY: and it still does when workers would have moved it
 	[ "$(xattr "$1" "$2" holder) $(xattr "$1" "$2" state)" = "$1 offered" ]
 }
 
-@test "a key of once that has failed, lost its node or was retried waits for once, and is a warning" {
+@test "a key of 'ringfs once' that failed, lost its node or was retried waits for the next call, with a warning" {
 	cluster 3
 	job=$(key_of_node n2 job-)
 	for k in 1 2; do work_at n$k -- sh -c 'echo work >>"$RAN"'; done

@@ -61,7 +61,7 @@ keeps_each_byte() {
 	wait_for 10 cmp said <(printf 'a\0b')
 }
 
-@test "in a queue both streams are kept byte for byte, and passed on" {
+@test "in a queue, stdout and stderr are stored byte for byte, and forwarded" {
 	in_queue
 	keeps_each_byte
 	run -0 ls "$D/output"
@@ -74,12 +74,12 @@ keeps_each_byte() {
 	cmp data copy
 }
 
-@test "at the top level the same happens with --output" {
+@test "at the top level, --output stores and forwards stdout and stderr" {
 	at_top
 	keeps_each_byte
 }
 
-@test "empty output is whole, and output that was not kept is an error" {
+@test "empty output counts as complete, and reading output that was not stored is an error" {
 	at_top
 	run_script quiet true
 	run -0 cat "$M/output/quiet"
@@ -131,13 +131,13 @@ tail_is_in_the_log() {
 	tail_is_in_the_log
 }
 
-@test "they are so at the top level, even without --output" {
+@test "at the top level, the tail of a failed attempt's stderr is in the log even without --output" {
 	at_top
 	WORK=(work)
 	tail_is_in_the_log
 }
 
-@test "a running command is read, and followed from before it begins" {
+@test "output reads a running command, and -f can follow it from before its start" {
 	in_queue
 	ringfs submit k
 	spawn "$RINGFS_BIN" output -f k >followed
@@ -156,7 +156,7 @@ tail_is_in_the_log() {
 	cmp followed tailed
 }
 
-@test "a flood loses its middle, and says so" {
+@test "the middle of oversized output is dropped, and the gap is reported" {
 	in_queue --output-mib 16
 	run_script k 'echo first; head -c 300M /dev/zero; echo last'
 	run -65 --separate-stderr bash -c '"$RINGFS_BIN" output k >got'
@@ -184,7 +184,7 @@ is_small() {
 	(($(cat a/state/output.db* | wc -c) < 100000))
 }
 
-@test "the output goes when keep forgets the key" {
+@test "output is deleted when its key expires from done/" {
 	in_queue --keep 3s
 	run_script k 'head -c 2M /dev/zero'
 	wait_for 20 test ! -e "$D/done/k"
@@ -203,7 +203,7 @@ is_small() {
 	exec 7>&-
 }
 
-@test "the output of a worker that was killed does not count as whole" {
+@test "the output of a killed worker does not count as complete" {
 	in_queue --max-attempts 1
 	start_script k 'echo begun; echo $PPID >pid; exec sleep 60' >/dev/null 2>&1
 	wait_for 10 prints begun k
@@ -248,12 +248,12 @@ outlasts_daemons() {
 	prints kept before
 }
 
-@test "output outlasts daemons, also that of a command that goes on" {
+@test "in a queue, output survives daemon restarts, even while its command runs" {
 	in_queue --restart-grace 1m
 	outlasts_daemons
 }
 
-@test "it does so at the top level, too" {
+@test "at the top level, output survives daemon restarts, even while its command runs" {
 	at_top --restart-grace 1m
 	outlasts_daemons
 }
@@ -289,7 +289,7 @@ outlasts_daemons() {
 	cat data data | cmp got
 }
 
-@test "whoever may read the note reads the output" {
+@test "a user who may read the note may also read the output" {
 	need root setpriv
 	chmod a+x "$BATS_RUN_TMPDIR"
 	in_queue --allow-other
@@ -300,7 +300,7 @@ outlasts_daemons() {
 	output_is <<<$'public\npublic'
 }
 
-@test "other nodes read it, until the node that ran the command is gone" {
+@test "other nodes can read output until the node that ran the command is gone" {
 	need root
 	cluster 3
 	export RINGFS=$BATS_TEST_TMPDIR/n3/mnt RINGFS_QUEUE=q

@@ -42,7 +42,7 @@ work_until_settled() {
 	[ "$(grep -c bad "$RAN")" = 3 ]
 }
 
-@test "nor are they if one failure is enough to park a key" {
+@test "if a key kills its worker, the other keys are not parked even with a limit of one attempt" {
 	one_node --max-attempts 1
 	offer a bad c d
 	work_until_settled
@@ -58,7 +58,7 @@ work_until_settled() {
 	output_is <<<"ringfs: work: --attempts 20 has no effect: this ring parks a key after 5 (--max-attempts)"
 }
 
-@test "no worker takes a key of once, also after its once or its daemon was killed" {
+@test "no worker takes a key of 'ringfs once', even after that process or its daemon was killed" {
 	one_node
 	spawn "$RINGFS_BIN" once job -- sleep 100
 	wait_for 10 test -e "$M/owned/job"
@@ -82,7 +82,7 @@ work_until_settled() {
 	run -0 ringfs status --check
 }
 
-@test "a once whose command cannot be run is a warning, and show says why" {
+@test "a command that once cannot run causes a warning, and show says why" {
 	one_node
 	run -127 ringfs once job -- sh -c no-such-command
 	run -1 ringfs status --check
@@ -92,7 +92,7 @@ work_until_settled() {
 	run -0 ringfs status --check
 }
 
-@test "a key that was offered for the first time was not given back" {
+@test "a key that is offered for the first time has the reason 'submitted'" {
 	one_node
 	ringfs once job -- sh -c 'echo "$RINGFS_REASON" >"$RAN"'
 	[ "$(<"$RAN") $(fact job reason)" = "submitted submitted" ]

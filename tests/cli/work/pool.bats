@@ -37,7 +37,7 @@ ran() { # N: returns whether N commands were started
 	output_is <<<1
 }
 
-@test "a slot is not free before all that its command has left is stopped" {
+@test "a slot is not reused until all descendants of its command are stopped" {
 	# What the command leaves behind holds a lock, and outlives SIGTERM.
 	cat >job <<-'EOF'
 		exec 9>"lock$GPU"
@@ -83,7 +83,7 @@ ran() { # N: returns whether N commands were started
 	done
 }
 
-@test "--slots refuses what is no list of values" {
+@test "--slots refuses an invalid list of values" {
 	local bad
 	for bad in GPU= GPU=a,,b 'GPU=a,' =a 1A=b 'A B=c' RINGFS_KEY=a NOT_SET_HERE \
 		"GPU=$(seq -s, 1025)"; do
@@ -109,7 +109,7 @@ work_on() { # ARG...
 	COMMAND=$(child_of "$WORKER")
 }
 
-@test "a command that ends with 0 after a signal for all processes has not succeeded" {
+@test "exit status 0 after a signal to all processes does not count as a success" {
 	local queue
 	ringfs queue shards spread=even
 	for queue in shards plain ''; do
@@ -126,7 +126,7 @@ work_on() { # ARG...
 	done
 }
 
-@test "a signal for the processes of ringfs alone lets the command succeed" {
+@test "a signal sent only to the ringfs processes lets the command succeed" {
 	ringfs submit -Q q k
 	work_on work -Q q -- sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done'
 	deliver TERM "$VERB" "$GUARD" "$WORKER"
@@ -136,7 +136,7 @@ work_on() { # ARG...
 	[ -e "$M/queues/q/done/k" ]
 }
 
-@test "workers whose wishes exceed their user's quota go on with fewer" {
+@test "workers whose requests exceed their user's quota continue with fewer requests" {
 	need root setpriv
 	local pids=() i
 	stop_nodes

@@ -34,7 +34,7 @@ restart_with_slow_worker() { # DIR
 	[ "$(fact c/mnt/queues/q/done/k history | cut -f5 | xargs)" = 'submitted succeeded' ]
 }
 
-@test "until then the key is reported as running, and cancel waits for its command" {
+@test "until a key is retaken, it is reported as running, and cancel waits for its command" {
 	batch_node --restart-grace 5m
 	start w once -Q q k -- sh -c "$HOLD"
 	restart_with_slow_worker "$M/queues/q"
@@ -52,7 +52,7 @@ restart_with_slow_worker() { # DIR
 	ran 1
 }
 
-@test "until then another slot of a cron job is skipped, also at the top level" {
+@test "until a cron job's key is retaken, another slot is skipped, also at the top level" {
 	batch_node --restart-grace 5m
 	start w once --every 1d job -- sh -c "$HOLD"
 	restart_with_slow_worker "$M"
@@ -63,7 +63,7 @@ restart_with_slow_worker() { # DIR
 	ends w 0
 }
 
-@test "until then cancel waits at the top level, too" {
+@test "until a top-level key is retaken, cancel waits for its command" {
 	batch_node --restart-grace 5m
 	start w once k -- sh -c "$HOLD"
 	restart_with_slow_worker "$M"
@@ -75,7 +75,7 @@ restart_with_slow_worker() { # DIR
 	ran 1
 }
 
-@test "until then output reports a running command, and drain --wait waits" {
+@test "until a key is retaken, output reports a running command, and drain --wait waits" {
 	batch_node --restart-grace 5m
 	ringfs submit -Q q k
 	start w work -Q q --once -- sh -c "$HOLD"
@@ -123,7 +123,7 @@ second_run_is_alone() {
 	[ "$(<other)" = run ]
 }
 
-@test "so does a command whose daemon is killed again before its key is taken back" {
+@test "a command ends before its key runs elsewhere if a second daemon is killed before the retake" {
 	three_nodes --restart-grace 10s
 	stall_on_c
 	crash_node c

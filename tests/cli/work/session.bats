@@ -224,7 +224,7 @@ submit_as_nobody() { # ITEM...
 	done
 }
 
-@test "a session hears whether its attempt was ended through its path" {
+@test "a session is notified whether its attempt was ended through its path" {
 	need getfattr
 	one_node
 	wait_for 10 test -e "$M/take"

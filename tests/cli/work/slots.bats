@@ -30,14 +30,14 @@ survives_dead_gpu() { # DIR
 	ends w 0
 }
 
-@test "one dead GPU of two parks no good job of a queue, and is named" {
+@test "in a queue, one broken GPU of two is reported, and no good job is parked" {
 	batch_node
 	export RINGFS_QUEUE=q
 	ringfs queue q backoff=100ms
 	survives_dead_gpu "$M/queues/q"
 }
 
-@test "one dead GPU of two parks no good job of the top level, and is named" {
+@test "at the top level, one broken GPU of two is reported, and no good job is parked" {
 	batch_node
 	survives_dead_gpu "$M"
 }

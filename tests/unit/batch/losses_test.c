@@ -53,7 +53,7 @@ static void test_evidence(void)
 		      "case %zu", i);
 		losses_finish(&l);
 	}
-	ok("output is lost only on evidence");
+	ok("output is declared lost only when there is evidence of the loss");
 }
 
 static void test_separate_outages(void)

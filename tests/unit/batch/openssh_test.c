@@ -35,7 +35,7 @@ int main(void)
 	       "authentication failures\r\nDisconnected from ::1 port 22\r\n",
 	       OPENSSH_REFUSED, "Received");
 	expect("sh: 1: exec: ssh: not found\n", OPENSSH_REFUSED, "sh: 1");
-	ok("a refusal is recognized in any line");
+	ok("a permanent ssh failure is recognized in any line");
 
 	expect(KEX "Connection closed by ::1 port 22\r\n" PROXY_ENDED,
 	       OPENSSH_DROPPED, "Connection closed by ::1");
@@ -46,7 +46,7 @@ int main(void)
 	       OPENSSH_UNREACHABLE, "Broken pipe");
 	expect(PROXY_ENDED, OPENSSH_UNREACHABLE, "Connection closed");
 	expect("\n.\n", OPENSSH_UNREACHABLE, "");
-	ok("other failures are temporary");
+	ok("other ssh failures count as temporary");
 
 	expect_option(NULL, "ClearAllForwardings", true);
 	expect_option("/usr/bin/ssh -l ann -J gate", "ClearAllForwardings",

@@ -164,7 +164,8 @@ static void test_shared(void)
 							   1, 1, 1});
 	check_int(rule_check_shared_file(&full, file('1'), 0, false),
 		  REUSE_UNCHECKED);
-	ok("a shared file repeats all items, unless it is data that the batch "
+	ok("a changed shared file reruns all items, unless it is data that the "
+	   "batch "
 	   "wrote");
 }
 

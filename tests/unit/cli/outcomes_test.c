@@ -94,7 +94,8 @@ static void test_keys(void)
 			      (cases[i].outcome == OUTCOME_SUCCEEDED),
 		      "case %zu", i);
 	}
-	ok("a key has succeeded only if that is proved for its life");
+	ok("a key counts as succeeded only with proof for the same "
+	   "incarnation");
 }
 
 static bool is_queue_done(const char *first, bool has_gap, const char *last)

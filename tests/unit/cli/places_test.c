@@ -58,7 +58,8 @@ static void test_dead_value(void)
 	places_step(p, now_ms += BLAME_TRIAL_MS);
 	check_int(places_n_blocked_slots(p), 0);
 	places_destroy(p);
-	ok("a value is barred on proof, until a probe keeps running");
+	ok("a slot value that is proven faulty is barred until a probe keeps "
+	   "running");
 }
 
 static void test_bad_keys(void)
@@ -76,7 +77,7 @@ static void test_bad_keys(void)
 	for (int key = 1; key <= 20; key++)
 		check_int(fail_in(1, key, last), BLAME_KEY);
 	places_destroy(p);
-	ok("keys that fail everywhere close no slot, and get no extra attempt");
+	ok("keys that fail everywhere block no slot, and get no extra attempt");
 }
 
 static void test_share(void)

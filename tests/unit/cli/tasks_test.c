@@ -27,7 +27,7 @@ static void test_stages(void)
 	check(tasks_take(&all, TASK_ENDED) == a, "it is back");
 	check(tasks_take(&all, TASK_ENDED) == NULL, "but only once");
 	tasks_finish(&all);
-	ok("a task is taken once from the stage in which it is");
+	ok("a task is dequeued only once, and only from its current stage");
 }
 
 static void test_many(void)

@@ -61,7 +61,8 @@ static void test_exits(void)
 	check_int(job.state, JOB_OVER);
 	check_int(core.n_failed + n_messages, 0);
 	pool_core_finish(&core);
-	ok("a command that exits in time has not failed");
+	ok("a command that ends its own attempt and exits in time has not "
+	   "failed");
 }
 
 static void test_stays(void)
@@ -74,7 +75,8 @@ static void test_stays(void)
 	start_and_lose(POOL_ON_LOST);
 	check_int(job.state, JOB_STOPS);
 	pool_core_finish(&core);
-	ok("it is stopped after a second, and at once after any other loss");
+	ok("a command is stopped 1 s after ending its own attempt, but "
+	   "immediately after any other loss of its key");
 }
 
 static void test_restart(void)
@@ -84,7 +86,7 @@ static void test_restart(void)
 	tell((struct pool_event){.kind = POOL_ON_GONE});
 	check(job.state == JOB_RUNS && !job.is_adrift, "it would be retaken");
 	pool_core_finish(&core);
-	ok("its key is not retaken from a new daemon");
+	ok("a key is not retaken after its command has ended the attempt");
 }
 
 int main(void)

@@ -24,7 +24,7 @@ static void test_known_names(void)
 
 		check(strcmp(name, known[i][1]) == 0, "%s", name);
 	}
-	ok("the names of items stay what they are");
+	ok("the mapping from items to key names is unchanged");
 }
 
 static void test_random_items(uint64_t seed)

@@ -69,7 +69,7 @@ static void test_zones(void)
 	}
 	check_int(slot_of_caller(SOME_S, 300).begin_s,
 		  slot_at(SOME_S, 300).begin_s);
-	ok("a line that cron starts once a day has each slot once, all year");
+	ok("a daily cron job uses each slot exactly once, all year");
 }
 
 static void test_parsing(uint64_t seed)
@@ -114,7 +114,7 @@ static void test_other_names(void)
 
 	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
 		check(!slot_parse("sync", others[i], &got), "%s", others[i]);
-	ok("other names are no slots");
+	ok("malformed names are not parsed as slots");
 }
 
 int main(int argc, char **argv)
