@@ -112,10 +112,20 @@ static bool shown_in(const struct ring *r, const struct ring_key *key,
 	return views == 0;
 }
 
-/* To retry a delayed key is to start it now. */
-static bool hastens(const struct batch_item *item, const struct ring_key *key)
+/* At the top level, a key is already offered during its backoff. */
+static bool is_backing_off(const struct ring *r, const struct ring_key *key)
 {
-	return item->verb == BATCH_RETRY && key->state == RING_DELAYED;
+	return key->state == RING_OFFERED && key->backoff_ms > 0 &&
+	       !ring_key_is_once(key) && ring_level(r) >= RING_QUEUES_LEVEL &&
+	       ring_ready_us(r, key) > wall_us();
+}
+
+/* To retry a delayed key is to start it now. */
+static bool hastens(const struct ring *r, const struct batch_item *item,
+		    const struct ring_key *key)
+{
+	return item->verb == BATCH_RETRY &&
+	       (key->state == RING_DELAYED || is_backing_off(r, key));
 }
 
 /* If item marks a periodic job as retired, it needs the right to the last run. */
@@ -160,7 +170,7 @@ static int check_item(const struct call *c, const struct batch_item *item,
 
 	if (key == NULL)
 		return makes ? 0 : -ENOENT;
-	if (hastens(item, key))
+	if (hastens(c->tree->ring, item, key))
 		return 0;
 	if (!shown_in(c->tree->ring, key, acts[item->verb].views))
 		return -ENOENT;
@@ -281,7 +291,7 @@ static void fill_ops(const struct call *c, const struct batch_item *item,
 	op[0].id = key->id;
 	if (item->verb == BATCH_KEEP)
 		brief_lend(key, &op[0].args);
-	if (hastens(item, key)) {
+	if (hastens(c->tree->ring, item, key)) {
 		op[0].type = RING_SET;
 		op[0].note_len = 0;
 		op[0].args.sets = RING_SETS_AT;

@@ -96,3 +96,15 @@ follows_policy() { # [OPTION...]: of work
 	ringfs once job -- sleep 0.5
 	[ -e "$M/done/job" ]
 }
+
+@test "retry ends a top-level backoff, and refuses a key that is already waiting" {
+	one_node
+	ringfs queue / backoff=1h..1h
+	touch "$M/keys/k"
+	mv "$M/owned/k" "$M/recover/"
+	[ -z "$(ls "$M/recover")" ]
+	ringfs retry k
+	wait_for 10 eval '[ "$(ls "$M/recover")" = k ]'
+	has_failures "$M" k 1
+	run -1 ringfs retry k
+}
