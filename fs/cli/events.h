@@ -10,7 +10,7 @@
 #include "gossip/base/text.h"
 #include "ring/ring.h"
 
-#define EVENTS_MAX 18 /* the submission, 16 stored, and 1 running */
+#define EVENTS_MAX 18 /* submission + 16 past events + running attempt */
 
 /* The strings are empty where nothing is known. */
 struct event {

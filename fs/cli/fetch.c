@@ -141,7 +141,7 @@ void fetch_skip(struct fetch *f, uint64_t n)
 	f->cursor.is_at_end = f->cursor.query.at >= f->size;
 }
 
-char *fetch_why(const struct fetch *f)
+char *fetch_error_message(const struct fetch *f)
 {
 	const struct output_query *q = &f->cursor.query;
 	const char *node = f->node[0] != '\0' ? f->node : "a forgotten node";

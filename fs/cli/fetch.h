@@ -45,6 +45,6 @@ bool fetch_locate(int fd, const struct fetch *f, struct bytes_in *location);
 void fetch_skip(struct fetch *f, uint64_t n);
 
 /* Return a sentence that explains why f is incomplete. free() releases it. */
-char *fetch_why(const struct fetch *f);
+char *fetch_error_message(const struct fetch *f);
 
 #endif

@@ -60,7 +60,7 @@ struct listing {
 	struct listing *prev, *next;
 };
 
-static struct listing *listings; /* a process has one tree */
+static struct listing *listings; /* global: a daemon has only one mount */
 static struct throttle throttle;
 
 /* ---- The order ---- */

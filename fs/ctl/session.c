@@ -354,7 +354,7 @@ static void add_want(struct session *s)
 	s->n_wants++;
 }
 
-static void drop_want(struct session *s)
+static void cancel_first_want(struct session *s)
 {
 	set_taker(s->wants, false);
 	want_free(s, s->wants);
@@ -389,7 +389,7 @@ static int add_wants(struct session *s, uint64_t n)
 static void cancel_wants(struct session *s)
 {
 	while (s->wants != NULL)
-		drop_want(s);
+		cancel_first_want(s);
 }
 
 /* This fails while wants are pending, because their takers have copied the old
@@ -419,7 +419,7 @@ static void on_take_result(struct session *s, const struct ring_op *op, int rc)
 		worker_end(worker_make(s->tree, op->id, op->got_token));
 	} else if (rc == 0 && key != NULL && key->token == op->got_token) {
 		if (is_for_want)
-			drop_want(s);
+			cancel_first_want(s);
 		deliver_key(s, key, is_for_want);
 	} else if (s->stream != NULL && !is_for_want) {
 		session_send_missed(s, op->name, strlen(op->name));
@@ -568,7 +568,7 @@ static int parse_update(struct session *s, const struct call *c,
 	struct attributes a = {0};
 	int rc = attributes_parse(&a, &key, "at", value.at, value.len);
 
-	attributes_lend(&a, &op->args); /* a time borrows nothing */
+	attributes_lend(&a, &op->args); /* the time is copied by value */
 	op->args.sets = a.sets;
 	attributes_finish(&a);
 	return rc;

@@ -11,7 +11,7 @@
 
 /* All zeros means that no search is running. */
 struct stuck_search {
-	uint64_t *ids; /* first the blocked keys, then the result */
+	uint64_t *ids; /* blocked keys; overwritten with the stuck ones */
 	size_t n_blocked, n_examined, n_found;
 	struct heap heap;
 };

@@ -15,7 +15,7 @@
 #define COUNTS_MS    250
 #define RESUME_MS    1000 /* see recheck_resuming() */
 #define STUCK_MS     100  /* minimum pause between searches for stuck keys */
-#define STUCK_PER_MS 100  /* blocked keys that add 1 ms to STUCK_MS */
+#define STUCK_PER_MS 100  /* plus 1 ms per this many blocked keys */
 
 struct watch {
 	struct watch_reader reader;

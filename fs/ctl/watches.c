@@ -12,7 +12,7 @@ struct open_watch {
 	struct open_watch *prev, *next;
 };
 
-static struct open_watch *all; /* a process has one tree */
+static struct open_watch *all; /* global: a daemon has only one mount */
 
 static struct text *output(void *stream)
 {

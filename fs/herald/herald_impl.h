@@ -38,14 +38,14 @@ struct herald {
 	uv_poll_t poll;
 	int fd;		     /* our end of the socket, or -1 */
 	int place;	     /* the mountpoint's lock, or -1 */
-	unsigned n_child;    /* how many of life and poll are open */
+	unsigned n_child;    /* open libuv handles among `life` and `poll` */
 	bool wants_write;    /* poll also waits for room in the socket */
 	unsigned n_silent;   /* ticks since the child's last packet */
 	uint64_t backoff_ms; /* delay before the next restart */
 	uint64_t restarts;
 	pid_t tids[HERALD_DIRS];
 	size_t n_tids;
-	struct herald_packet out;      /* len 0: empty; else not sent yet */
+	struct herald_packet out;      /* unsent packet, if len > 0 */
 	struct herald_packet obituary; /* len 0: none */
 	bool owes_obituary;	       /* the latest one was not sent yet */
 	struct herald_cpu cpu;

@@ -51,7 +51,7 @@
  * so that several share a commit. The delay grows with the number of producers. */
 #define BUSY_REQUESTS	 4  /* with more in flight, expect further requests */
 #define CORK_MS		 2  /* the delay if further requests are expected */
-#define PRODUCERS_PER_MS 10 /* producers that add 1 ms of delay */
+#define PRODUCERS_PER_MS 10 /* 1 ms of delay per this many producers */
 #define CORK_MAX_MS	 5
 #define INSPECT_MS	 2 /* how long flush() collects closes */
 #define BUSY_MS		 100 /* a busy producer sends its next file within this time */

@@ -258,7 +258,7 @@ static void commit_mark(struct call *c, enum ring_mark which)
 	commit_queue_op(c, RING_MARK_QUEUE, c->queue, NULL);
 }
 
-/* user.ring.batch can only be written. */
+/* Handle a setxattr of user.ring.batch, which is write-only. */
 static void mark_batch(struct call *c, const char *text)
 {
 	if (strcmp(text, "own") == 0)

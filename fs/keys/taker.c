@@ -22,7 +22,7 @@ struct taker {
 	struct taker_config config; /* on_taken is NULL once it is cancelled */
 	struct taker **list;	    /* the list that it is on, or NULL */
 	struct taker *prev, *next;
-	uint64_t key_id; /* of its last take by name */
+	uint64_t key_id; /* the top-level key that it last tried to take */
 
 	/* Only in a queue. */
 	struct ring_op op;
@@ -38,7 +38,7 @@ struct takes {
 
 struct takers {
 	struct taker *asking;  /* waiting for the ring's reply */
-	struct taker *refused; /* by a queue; they retry at retry_ms */
+	struct taker *refused; /* refused by a queue; retry at retry_ms */
 	uint64_t retry_ms;     /* 0: nothing was refused */
 	struct taker *stopped; /* see takers_stop_files() */
 	bool are_files_stopped;
@@ -79,8 +79,8 @@ static void move_to_list(struct taker *k, struct taker **list)
 		DL_APPEND(*list, k);
 }
 
-/* Move k to the stopped list if takers_stop_files() applies to it. Returns true if
- * so. */
+/* After takers_stop_files(), move an unsupervised taker to the stopped list.
+ * Returns whether k was moved. */
 static bool stop_if_files_stopped(struct taker *k)
 {
 	struct takers *takers = takers_of(k->tree);

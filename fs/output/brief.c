@@ -27,10 +27,10 @@ struct brief {
 	UT_hash_handle hh;
 };
 
-static struct brief *briefs; /* by id; a process has one tree */
+static struct brief *briefs; /* hash table by key id */
 static size_t n_after_sweep; /* entries left by the last sweep */
 
-static struct brief *find_brief(uint64_t id)
+static struct brief *find_short_output(uint64_t id)
 {
 	struct brief *b = NULL;
 
@@ -38,7 +38,7 @@ static struct brief *find_brief(uint64_t id)
 	return b;
 }
 
-static void destroy_brief(struct brief *b)
+static void destroy_short_output(struct brief *b)
 {
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last frees it */
 	HASH_DEL(briefs, b);
@@ -62,14 +62,14 @@ static void sweep(const struct ring *ring)
 		next = b->hh.next;
 		if (ring == NULL ||
 		    !is_running(ring_find_id(ring, b->id), b->attempt))
-			destroy_brief(b);
+			destroy_short_output(b);
 	}
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): see destroy_brief() */
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): see above */
 	n_after_sweep = HASH_COUNT(briefs);
 }
 
-static struct brief *create_brief(const struct ring *ring,
-				  struct output_name name)
+static struct brief *create_short_output(const struct ring *ring,
+					 struct output_name name)
 {
 	struct brief *b = xcalloc(1, sizeof(*b));
 
@@ -103,17 +103,17 @@ static void encode_record(struct brief *b,
 
 void brief_append(const struct ring *ring, const struct output_append *a)
 {
-	struct brief *b = find_brief(a->name.id);
+	struct brief *b = find_short_output(a->name.id);
 
 	if (!is_running(ring_find_id(ring, a->name.id), a->name.attempt))
 		return;
 	if (b != NULL &&
 	    (a->flags & OUTPUT_FIRST || b->attempt != a->name.attempt)) {
-		destroy_brief(b);
+		destroy_short_output(b);
 		b = NULL;
 	}
 	if (b == NULL)
-		b = create_brief(ring, a->name);
+		b = create_short_output(ring, a->name);
 	struct buf *stream = &b->streams[a->stream];
 	uint64_t size = a->sizes[a->stream];
 
@@ -130,7 +130,7 @@ void brief_finish(void)
 
 void brief_lend(const struct ring_key *key, struct ring_args *args)
 {
-	const struct brief *b = find_brief(key->id);
+	const struct brief *b = find_short_output(key->id);
 
 	if (b == NULL || !is_running(key, b->attempt))
 		return;

@@ -277,7 +277,7 @@ static void on_pages(struct call *c, struct bytes_in answers)
 	struct output_answer a;
 
 	output_get_answer(&answers, &a);
-	if (errors[a.state] != 0 || !pages_fit(c->handle, a.size) ||
+	if (errors[a.state] != 0 || !pages_can_serve_size(c->handle, a.size) ||
 	    a.at != at || (a.len == 0 && at < a.size)) {
 		call_reply(c, -EINVAL);
 		return;

@@ -20,7 +20,7 @@
 #define SWEEP_MS      2000  /* between sweeps */
 #define SPACE_MS      100   /* between disk space checks while workers wait */
 #define REVIEW_MS     1000  /* between reviews of the pins, at least */
-#define PINS_PER_MS   20    /* pins that add 1 ms to REVIEW_MS */
+#define PINS_PER_MS   20    /* plus 1 ms per this many pins */
 #define NOTICE_MS     60000 /* between notices of dropped output */
 
 /* One round of work for the thread, done in the order of the members. The

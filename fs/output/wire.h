@@ -129,7 +129,8 @@ struct output_query {
 	uint64_t at;
 	uint32_t max_len; /* set by the daemon */
 	uint8_t receipt;  /* enum output_receipt */
-	/* The daemons set these two, and the store copies them into its answer. */
+	/* The daemons set pressure (enum output_pressure) and node. The store
+	 * copies both into its answer. */
 	uint8_t pressure;
 	char node[RING_NAME_MAX + 1];
 	/* If the data is in a plain file, answer with its location (bulk.h)

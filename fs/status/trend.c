@@ -37,8 +37,9 @@ void trend_note(struct trend *t, uint64_t value, uint64_t now_ms)
 	t->value = value;
 }
 
-/* Get the least growth in an interval; 0 if the quantity has since fallen by
- * more than that. */
+/* Return the smallest increase between consecutive samples. Returns 0 if
+ * samples are missing, or if value is further than that below the newest
+ * one. */
 static uint64_t min_growth(const struct trend_scale *s, uint64_t value)
 {
 	uint64_t growth = s->n == TREND_SAMPLES ? UINT64_MAX : 0;

@@ -61,7 +61,7 @@ static size_t put_obstacles(const struct facts *f, bool is_first,
 	enum ring_obstacle_kind top = f->top_obstacle.kind;
 	size_t n = 0;
 
-	/* If no node has a worker, another sentence says so. */
+	/* A top level without any workers is reported separately. */
 	if (top != RING_OBSTACLE_NONE &&
 	    (top != RING_OBSTACLE_OWNER || !facts_top_lacks_workers(f))) {
 		text_puts(out, is_first ? "" : "; ");

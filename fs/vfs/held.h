@@ -104,7 +104,8 @@ void held_drain(void);
 
 bool held_is_empty(void);
 
-/* Return whether a wait must end before an upgrade. */
+/* Return whether any waiting request blocks an upgrade, because it cannot be
+ * repeated or was interrupted. */
 bool held_is_busy(void);
 
 /* Append the number of messages as a u32, and each as a chunk, oldest first. */

@@ -20,7 +20,7 @@
 enum contents {
 	CONTENTS_LIVE,	   /* each read returns the current contents */
 	CONTENTS_SNAPSHOT, /* each open file has a copy in its text */
-	CONTENTS_FETCHED,  /* only a getattr has the size */
+	CONTENTS_FETCHED,  /* the size is unknown until getattr fetches it */
 	CONTENTS_STREAM,   /* there is no size, and a read consumes the bytes */
 };
 
@@ -388,7 +388,7 @@ static bool admit_splice(const struct call *c)
 	if (inode->refuses_splice || inode->certainty != SIZE_CERTAIN ||
 	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
 		return false;
-	/* A file that fetches its size calls pages_fit() itself. */
+	/* A file that fetches its size calls pages_can_serve_size() itself. */
 	if (measure_contents(c->tree, c->handle, &version) != inode->size &&
 	    inode->contents != CONTENTS_FETCHED)
 		return false;
@@ -420,7 +420,7 @@ bool pages_admit(const struct call *c, enum pages_use use)
 	return true;
 }
 
-bool pages_fit(const struct handle *h, uint64_t size)
+bool pages_can_serve_size(const struct handle *h, uint64_t size)
 {
 	return h->reader->is_mapped || size == (uint64_t)h->reader->inode->size;
 }

@@ -68,7 +68,7 @@ bool pages_is_stream(const struct handle *h);
 bool pages_admit(const struct call *c, enum pages_use use);
 /* Return whether contents of size bytes may be served as pages of h: the size
  * equals the cached one, or h is mapped. */
-bool pages_fit(const struct handle *h, uint64_t size);
+bool pages_can_serve_size(const struct handle *h, uint64_t size);
 
 /* For files whose reads render the handle's text again. A reader may take pages
  * from the cache without a request, and then continue with read(2) at any offset.

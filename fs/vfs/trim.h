@@ -10,7 +10,7 @@
 
 /* Start from {0}. */
 struct trim {
-	uint64_t n_trimmed;	    /* events when memory was last returned */
+	uint64_t n_trimmed; /* event count when memory was last released */
 	uint64_t log_bytes_trimmed; /* log_bytes at that time */
 	uint64_t n_seen;	    /* n_events + log_bytes at the last tick */
 	uint64_t calm_ms;	    /* when the current burst counts as over */

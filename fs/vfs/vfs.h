@@ -78,7 +78,7 @@ struct tree {
 	struct near *nears;		      /* private to rpc/server.c */
 	struct talks *builtin_talks;	      /* see rpc/lines.h; may be NULL */
 	bool is_held;			      /* see tree_hold() */
-	uint64_t groups_rest_ms;	      /* private to permit.c */
+	uint64_t groups_rest_ms;	      /* permit.c: /proc read backoff */
 	const struct dir *const *dirs;	      /* by enum tree_dir */
 	enum tree_dir views[RING_N_VIEWS];    /* directory of each view */
 	void *data[TREE_N_DIRS];	      /* see tree_data() */

@@ -145,7 +145,7 @@ static void fail_for_output(struct results *r, struct task *task,
 			    const struct fetch *f)
 {
 	struct tasks *all = &r->tracker->tasks;
-	char *item = tasks_item(all, task), *why = fetch_why(f);
+	char *item = tasks_item(all, task), *why = fetch_error_message(f);
 	char *message = xasprintf("'%s': %s", item, why);
 
 	if (!task->has_failed)
@@ -225,7 +225,7 @@ check_output(struct results *r, struct task *task,
 		fail_for_output(r, task, f);
 		return stage;
 	}
-	char *why = fetch_why(f);
+	char *why = fetch_error_message(f);
 
 	r->on_lost(r->data, task, why);
 	free(why);

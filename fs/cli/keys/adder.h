@@ -30,7 +30,7 @@ struct adder {
 	struct text records; /* the batch that is being built */
 	size_t n_records;
 	bool has_sent;	 /* at least one batch was sent */
-	bool is_refused; /* the daemon does not support such batches */
+	bool is_refused; /* the daemon is too old for batches of records */
 };
 
 /* Return an error message if the n dependencies are too long for one record, or

@@ -114,7 +114,8 @@ static void query_existence(struct after_names *n, struct after_name *name)
 {
 	const struct cli_mount *m = &n->c->m;
 	struct text state = {0};
-	/* Catch up once, because another node may just have added the key. */
+	/* Another node may just have added the key, so wait once until this
+	 * node has applied all committed log entries. */
 	int rc = n->has_caught_up ? 0 : cli_catch_up(m->dir);
 
 	n->has_caught_up = true;

@@ -185,7 +185,7 @@ static int run_output(struct cli *c)
 			f.cursor.state == OUTPUT_NOT_STORED && is_once_key(c)
 				? xstrdup("'ringfs once' keeps no output: the "
 					  "output went to its caller's stdout")
-				: fetch_why(&f);
+				: fetch_error_message(&f);
 
 		cli_say(c->verb, "'%s': %s", c->args[0], why);
 		free(why);

@@ -51,7 +51,7 @@ bool lease_daemon_has_ended(int fd);
 struct lease_terms {
 	int mount;	    /* id of the mount whose lease is tracked */
 	uint64_t look_ms;   /* polling interval */
-	uint64_t notice_ms; /* from SIGTERM until expiry */
+	uint64_t notice_ms; /* time from SIGTERM to the lease's expiry */
 	uint64_t kill_ms;   /* from SIGTERM until SIGKILL */
 	/* Other nodes take over as soon as the daemon is gone. */
 	bool ends_with_daemon;

@@ -17,7 +17,7 @@
 struct proc_entry {
 	pid_t pid, group;
 	size_t parent;	/* its index in the tree */
-	bool is_marked; /* for the caller */
+	bool is_marked; /* set by the caller to select processes */
 	/* Set only for this process, its children and its grandchildren. */
 	pid_t session;
 	uint32_t tag;

@@ -208,7 +208,8 @@ int supervise(const struct supervisor_config *config,
 	random_fill(&n_tags, sizeof(n_tags));
 	supervisor.board->n_tags = n_tags;
 	front_block_signals(&set);
-	/* Needed if the caller is a forked child of the subcommand. */
+	/* Watch for a hung daemon. A forked child does not inherit the
+	 * watch. */
 	silence_watch(NULL, config->dir);
 	if (config->deadline_ms != 0)
 		silence_ends_at(config->deadline_ms, 0);
@@ -276,7 +277,7 @@ int supervisor_read_lease(struct left *out)
 	int rc = left_read(supervisor.config->lease_path, out);
 
 	if (rc == 0 && lease_daemon_has_ended(supervisor.daemon))
-		rc = -ENOTCONN; /* a new daemon has answered */
+		rc = -ENOTCONN; /* the lease is from a different daemon */
 	if (rc == 0)
 		supervisor.left = *out;
 	return rc;

@@ -530,7 +530,7 @@ static void on_exit_request(struct pool_core *c, enum pool_urge to)
 	if (to == POOL_END || to == POOL_HURRY)
 		for (struct pool_job *job = c->jobs; job; job = job->next)
 			revoke_lingering_success(c, job);
-	/* The commands of shards would never end by themselves. */
+	/* A shard's command runs forever, so POOL_END must stop it too. */
 	if (to >= POOL_HURRY || (to == POOL_END && c->terms.is_spread))
 		stop_all_jobs(c, JOB_TOLD);
 }

@@ -182,7 +182,7 @@ static uint64_t request_share_counts(void)
 	if (share_limit(&session.share, boot_ms()) == SHARE_ALL)
 		return POOL_NEVER;
 	if (boot_ms() >= session.count_ms) {
-		session.count_ms = POOL_NEVER; /* until the answer */
+		session.count_ms = POOL_NEVER; /* reset by the reply */
 		add_record(&session.out, "count", NULL, 0);
 	}
 	return least(session.count_ms, session.share.until_ms);
@@ -228,7 +228,7 @@ static uint64_t request_once_counts(const struct loop *l)
 	    boot_ms() >= session.count_ms)
 		delay_count_for_remote_keys(l);
 	if (boot_ms() >= session.count_ms) {
-		session.count_ms = POOL_NEVER; /* until the answer */
+		session.count_ms = POOL_NEVER; /* reset by the reply */
 		session.awaited_restart = l->queue == NULL &&
 					  session.was_empty &&
 					  work_awaits_restart(l->dir);

@@ -24,7 +24,7 @@
 struct pass {
 	const struct standin *standin;
 	int root;
-	bool is_urgent; /* it handles only urgent entries, or only the others */
+	bool is_urgent; /* true: only JOURNAL_URGENT entries; false: the rest */
 	uint64_t dir_id;
 	int dir; /* descriptor of the directory dir_id, or -1 */
 };
