@@ -19,7 +19,7 @@
 #define RING_WINDOW	  256 /* keys that RING_VIEW_RECOVER of a queue lists */
 
 enum ring_phase {
-	RING_PHASE_WAIT, /* for a worker */
+	RING_PHASE_WAIT, /* waiting for a worker */
 	RING_PHASE_RUN,
 	RING_N_PHASES
 };
@@ -61,7 +61,7 @@ struct ring_queue {
 	/* Only while is_undelivered: the queue has also had keys that are not
 	 * part of the batch. */
 	uint8_t is_mixed;
-	bool evicts; /* `keep`, the batch and dependents allow eviction */
+	bool evicts; /* its done keys may be evicted to free memory */
 	/* The end times of the newest key that lost its note and history, and
 	 * of the newest key that was evicted. 0: none. */
 	uint64_t stripped_us, evicted_us;
@@ -329,7 +329,7 @@ enum ring_hold ring_key_hold(const struct ring *r, const struct ring_key *key,
 #define RING_GROUPS_LISTED 5
 
 struct ring_group {
-	const char *name; /* borrowed like a key */
+	const char *name; /* borrowed; same lifetime as a ring_key */
 	uint32_t n_keys;  /* unfinished ones */
 	uint32_t n_running;
 };

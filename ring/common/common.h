@@ -48,7 +48,7 @@ struct log {
 	uint64_t receiving_ms; /* last time a snapshot was arriving; 0: never */
 	uint64_t leaderless_ms; /* since when there is no leader; UINT64_MAX:
 				 * there is one */
-	struct gossip_id last_leader; /* not this node; zeros: none yet */
+	struct gossip_id last_leader; /* last other leader, or zeros */
 	uint64_t base_ms;	      /* machine time when leadership began */
 	uint64_t leader_since_ms;     /* our clock at that moment (holes 23) */
 	uint64_t n_proposed;	      /* entries proposed by this node */

@@ -176,7 +176,8 @@ void audit_on_round(struct ring *r, const struct gossip_id *from,
 		return;
 	set_round(r, &round);
 	r->audit.parent = *from;
-	/* A copied or forked log is reported as such, with its own remedy. */
+	/* Do not compare the hash of a copied or forked log. Those have their
+	 * own error messages. */
 	r->audit.is_pending = !r->log.status.is_moved &&
 			      !r->log.status.is_forked && !r->life.is_refused;
 	send_round(r);

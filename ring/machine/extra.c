@@ -454,7 +454,8 @@ void extra_abridge(struct ring_key *key)
 	if (strlen_or_zero(x->error) > SHORT_ERROR_MAX) {
 		size_t len = SHORT_ERROR_MAX;
 
-		while (len > 1 && (x->error[len] & 0xc0) == 0x80) /* UTF-8 */
+		while (len > 1 &&
+		       (x->error[len] & 0xc0) == 0x80) /* mid-character */
 			len--;
 		x->error[len] = '\0';
 		x->error = xrealloc(x->error, len + 1);
@@ -610,7 +611,7 @@ static bool get_text(struct bytes_in in, size_t most, char **out)
 	return true;
 }
 
-static bool get_after(struct bytes_in in, struct ring_key *key)
+static bool get_dependencies(struct bytes_in in, struct ring_key *key)
 {
 	size_t n = bytes_left(&in) / TARGET_BYTES;
 
@@ -682,7 +683,7 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 	case TAG_ITEM:
 		return get_text(f.value, RING_ITEM_MAX, &x->item);
 	case TAG_AFTER:
-		return get_after(f.value, key);
+		return get_dependencies(f.value, key);
 	case TAG_ATTEMPTS:
 		x->n_attempts = (uint32_t)field_number(in, f, UINT32_MAX);
 		return true;

@@ -90,7 +90,8 @@ struct ring_key *order_first(const struct machine *k, const struct ids *list)
 	return list->n > 0 ? machine_find_id(k, list->at[0]) : NULL;
 }
 
-/* If a key is not due at now_ms, neither is any key below it in the heap. */
+/* Count up to `most` keys that are due at now_ms in the subtree at heap index
+ * i. If a key is not due, neither is any key below it. */
 size_t order_count(const struct machine *k, const struct ids *list,
 		   uint64_t now_ms, uint32_t i, size_t most)
 {

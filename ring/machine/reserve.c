@@ -86,7 +86,8 @@ void reserve_on_take(const struct machine *k, struct ring_key *key,
 
 	key->supervision =
 		key_is_restarting(key) ? RING_RETAKEN : RING_SUPERVISED;
-	/* Until the watchdog hears of a retake, its former deadline applies. */
+	/* Never shorten the reservation: the watchdog uses its old deadline
+	 * until it is notified that the key was retaken. */
 	if (reserve_s > key->reserve_s)
 		key->reserve_s = reserve_s;
 }

@@ -312,7 +312,7 @@ static void submit_demand_change(struct ring *r, struct pool *p, int64_t change)
 /* If RING_BEGIN or RING_RETURN has failed, this node still holds the key, so
  * return it. This is safe even if the failed request is committed later,
  * because that changes the key's token. */
-static void on_key_answered(struct ring *r, const struct ask *a)
+static void on_begin_or_return_reply(struct ring *r, const struct ask *a)
 {
 	const struct ring_key *key = machine_find_id(r->keys, a->op.id);
 	bool is_begin = a->op.type == RING_BEGIN;
@@ -346,7 +346,7 @@ static void process_replies(struct ring *r)
 		if (r->now_ms < a->again_ms)
 			continue;
 		if (a->op.type != RING_DEMAND)
-			on_key_answered(r, a);
+			on_begin_or_return_reply(r, a);
 		a->pool->pending_change -= a->change;
 		a->pool->n_requests--;
 		mark_dirty(r, a->pool);

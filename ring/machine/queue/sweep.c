@@ -129,8 +129,8 @@ uint64_t sweep_frontier(const struct machine *k, uint32_t queue, enum wait wait)
 	return s != NULL ? s->at : true_frontier(k, queue, wait);
 }
 
-/* Advance s by up to `most` barriers. Returns whether it reached the true
- * frontier. */
+/* Move s towards the queue's current frontier (depend_frontiers()), and update
+ * up to `most` barriers on the way. Returns whether s has arrived. */
 static bool move_frontier(struct machine *k, struct sweep *s, size_t most)
 {
 	const enum wait wait = (enum wait)(s->kind - KIND_FRONTIER);
