@@ -15,7 +15,7 @@ setup_file() {
 	check_unseen_mount "$OLD"
 }
 
-@test "short: a worker of the release retakes its key, and a second one leaves it alone" {
+@test "short: a worker of the old release retakes its key, and a second worker does not take it" {
 	check_second_worker "$OLD"
 }
 

@@ -33,7 +33,7 @@ load bootstrap
 	waits 3 "$NET.1:7411 has other addresses for --join: it also lists the node at $NET.2:7411"
 }
 
-@test "a node waits for another one whose longer list has not answered" {
+@test "a node waits while a peer waits for an extra address in its own --join list" {
 	configure 1 2 3
 	for i in 1 2; do boot $i; done
 	boot 3 --join "$(printf "$NET.%d:7411," 1 2 3)$NET.4:7411"

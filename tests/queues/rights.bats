@@ -464,7 +464,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	[ "$(as root ringfs work -Q open --once -- echo | sort | xargs)" = "a b" ]
 }
 
-@test "map has a private queue, and never another user's" {
+@test "map creates a private queue, and never uses another user's queue" {
 	local line=(ringfs map -- sh -c 'id -u') queue
 	rmdir "$M/queues/open"
 	[ "$(as ann "${line[@]}" <<<x)" = "${UIDS[ann]}" ]

@@ -407,7 +407,7 @@ check_undo() { # [outside]
 	[ "$(ls "$Q/keys")" = fixed ]
 }
 
-@test "a finished submission does not exist, and can be created with O_EXCL" {
+@test "the name of a finished key can be submitted again with O_EXCL" {
 	need python3
 	start_with_queue
 	check_exclusive "$Q"

@@ -28,7 +28,7 @@ load jobs
 	output_is <<<$'new\nnew'
 }
 
-@test "separate copies of the files repeat nothing when another host takes over as the reader" {
+@test "no job runs again when a host with its own copy of the files takes over as the reader" {
 	logins 3
 	make_job 4
 	sed -i 's|starts|/mnt/work/&|; s|hold|/mnt/work/&|' job

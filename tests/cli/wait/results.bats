@@ -212,7 +212,7 @@ expect() { # WHAT WANTED GOT
 	ringfs status --check
 }
 
-@test "a key that fails while it is submitted again ends wait, and is a warning until it succeeds" {
+@test "if a key is resubmitted while running and then fails, wait exits and status warns until it succeeds" {
 	batch_node
 	ringfs queue q again=1 attempts=2 backoff=50ms..50ms
 	ringfs submit -Q q k
