@@ -429,16 +429,25 @@ int cli_read_policy(const char *keys_dir, enum ring_policy p, uint64_t *value)
 	return rc;
 }
 
-uint64_t cli_keep_s(const struct cli_mount *m)
+/* Return the cluster's --keep, or UINT64_MAX if it cannot be read. */
+static uint64_t read_default_keep_s(const struct cli_mount *m)
 {
 	uint64_t keep_s = UINT64_MAX;
 	struct text text = {0};
 
-	if (cli_read_policy(m->keys_dir, RING_POLICY_KEEP, &keep_s) != 0 &&
-	    m->queue == NULL &&
-	    cli_read_file(m->fd, "status/limits", &text) == 0)
+	if (cli_read_file(m->fd, "status/limits", &text) == 0)
 		keep_s = cli_number_in(text.base, "keep_s");
 	text_finish(&text);
+	return keep_s;
+}
+
+uint64_t cli_keep_s(const struct cli_mount *m)
+{
+	uint64_t keep_s = UINT64_MAX;
+
+	if (cli_read_policy(m->keys_dir, RING_POLICY_KEEP, &keep_s) != 0 &&
+	    m->queue == NULL)
+		return read_default_keep_s(m);
 	return keep_s;
 }
 
@@ -447,8 +456,12 @@ int cli_check_keep(const char *verb, const struct cli_mount *m)
 	if (cli_keep_s(m) != 0)
 		return EX_OK;
 	if (m->queue == NULL)
-		cli_say(verb, "this cluster does not keep finished keys; "
-			      "try: ringfs queue / keep=1d");
+		cli_say(verb,
+			"this cluster does not keep finished keys%s; "
+			"try: ringfs queue / keep=1d",
+			read_default_keep_s(m) == 0
+				? ": it was started with --keep 0"
+				: "");
 	else
 		cli_say(verb,
 			"the queue does not keep finished keys; try: ringfs "

@@ -9,6 +9,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "gossip/base/text.h"
+#include "ring/ring.h"
 
 /* Treat any other code, even an unknown one from a newer daemon, as a refusal,
  * so that its message is shown. */
@@ -42,6 +43,12 @@ static bool read_reason_code(int dir_fd, struct text *text, struct reason *out)
 	if (json_object_get(document, "level_reason") != NULL)
 		snprintf(out->level, sizeof(out->level), "%s",
 			 nodes_word(document, "level_reason"));
+	/* No other node holds the level down, so this daemon does. */
+	if (document != NULL && out->level[0] == '\0' &&
+	    nodes_number(document, "level") < RING_LEVEL)
+		snprintf(out->level, sizeof(out->level),
+			 "the daemon is older than this command; run 'ringfs "
+			 "upgrade' on every node");
 	json_decref(document);
 	return has_code;
 }

@@ -33,7 +33,8 @@ static const char *const syntax_help[] = {
 	[RING_KIND_BACKOFF] =
 		"a time, or a range from the first to the longest delay, such "
 		"as 30s..6h, of at most 30d; a bare number is seconds",
-	[RING_KIND_TIMEOUT] = "a time such as 90s or 2h, or none",
+	[RING_KIND_TIMEOUT] =
+		"a time such as 90s or 2h, of at most 3650d, or none",
 	[RING_KIND_KEEP] =
 		"a time in whole seconds, such as 7d, or 0; at most 3650d",
 	[RING_KIND_SPREAD] = "none or even",

@@ -43,6 +43,12 @@ has_policy() { # ROOT NAME VALUE
 	one_node
 	run -64 ringfs queue / attempts=2 limit=1
 	[[ $output == *"'limit=1' needs a queue"* ]]
+	run -64 ringfs queue / bogus=1
+	[[ $output == *heartbeat* && $output != *paused* ]]
+	run -64 ringfs queue q bogus=1
+	[[ $output == *paused* ]]
+	run -64 ringfs queue / heartbeat=9999d
+	[[ $output == *'at most 3650d'* ]]
 	has_policy "$M" attempts 5
 	run -64 ringfs queue --remove --force /
 	[[ $output == *'the top level cannot be removed'* ]]
@@ -91,10 +97,17 @@ follows_policy() { # [OPTION...]: of work
 @test "once follows keep, and ignores timeout" {
 	one_node --keep 0
 	run -78 ringfs once job -- true
-	[[ $output == *'ringfs queue / keep=1d' ]]
+	[[ $output == *'it was started with --keep 0; try: ringfs queue / keep=1d' ]]
 	ringfs queue / keep=1d timeout=1ms
 	ringfs once job -- sleep 0.5
 	[ -e "$M/done/job" ]
+}
+
+@test "once does not blame --keep for the policy keep=0" {
+	one_node
+	ringfs queue / keep=0
+	run -78 ringfs once job -- true
+	[[ $output == *'finished keys; try: ringfs queue / keep=1d' ]]
 }
 
 @test "retry ends a top-level backoff, and refuses a key that is already waiting" {

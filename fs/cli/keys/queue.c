@@ -119,6 +119,11 @@ static bool is_top_level(const struct cli *c)
 	return strcmp(c->args[0], "/") == 0;
 }
 
+static bool has_field(const struct cli *c, enum ring_policy p)
+{
+	return !is_top_level(c) || ring_policy_is_at_top(p);
+}
+
 static int show_policy(const struct cli *c)
 {
 	json_t *object = json_object();
@@ -129,7 +134,7 @@ static int show_policy(const struct cli *c)
 		const char *name = ring_policy_names[i];
 		struct text value = {0};
 
-		if (is_top_level(c) && !ring_policy_is_at_top(i))
+		if (!has_field(c, i))
 			continue;
 		rc = cli_read_xattr(-1, c->m.keys_dir, name, &value);
 		if (rc == -ENODATA &&
@@ -151,9 +156,20 @@ static int show_policy(const struct cli *c)
 	return rc == 0 ? EX_OK : cli_refused(c->verb, c->args[0], rc, "");
 }
 
+static const char *list_fields(const struct cli *c)
+{
+	const char *names[RING_N_POLICIES];
+	size_t n = 0;
+
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		if (has_field(c, p))
+			names[n++] = ring_policy_names[p];
+	return xlist((char *const *)names, n);
+}
+
 /* Validate NAME=VALUE, and return the policy field that it sets. Exits with
  * status 64 if it is invalid. */
-static enum ring_policy check_setting(const char *verb, const char *setting)
+static enum ring_policy check_setting(const struct cli *c, const char *setting)
 {
 	size_t len = strcspn(setting, "=");
 	char *name = span_copy((struct span){setting, len});
@@ -163,13 +179,17 @@ static enum ring_policy check_setting(const char *verb, const char *setting)
 
 	free(name);
 	if (setting[len] == '\0')
-		cli_usage(verb, "'%s': must be NAME=VALUE", setting);
+		cli_usage(c->verb, "'%s': must be NAME=VALUE", setting);
 	if (p == RING_N_POLICIES)
-		cli_usage(verb, "'%s': the name must be %s", setting,
-			  xlist((char *const *)ring_policy_names,
-				RING_N_POLICIES));
+		cli_usage(c->verb, "'%s': the name must be %s", setting,
+			  list_fields(c));
+	if (!has_field(c, p))
+		cli_usage(c->verb,
+			  "'%s' needs a queue; at the top level, the "
+			  "name must be %s",
+			  setting, list_fields(c));
 	if (ring_policy_parse(p, setting + len + 1, &value, why) < 0)
-		cli_usage(verb, "'%s': %s", setting, why);
+		cli_usage(c->verb, "'%s': %s", setting, why);
 	return p;
 }
 
@@ -179,7 +199,7 @@ static int set_policy(const struct cli *c)
 		const char *value = strchr(c->args[i], '=') + 1;
 		char *name = xasprintf(
 			"user.ring.%s",
-			ring_policy_names[check_setting(c->verb, c->args[i])]);
+			ring_policy_names[check_setting(c, c->args[i])]);
 		int rc = setxattr(c->m.keys_dir, name, value, strlen(value),
 				  0) < 0
 				 ? cli_mount_error(c->m.keys_dir, -errno)
@@ -315,36 +335,18 @@ static int remove_queue(const struct cli *c)
 	return 1;
 }
 
-static void check_top_level_args(const struct cli *c)
-{
-	const char *names[RING_N_POLICIES];
-	size_t n = 0;
-
-	if (removes)
-		cli_usage(c->verb, "the top level cannot be removed");
-	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
-		if (ring_policy_is_at_top(p))
-			names[n++] = ring_policy_names[p];
-	for (size_t i = 1; i < c->n; i++)
-		if (!ring_policy_is_at_top(check_setting(c->verb, c->args[i])))
-			cli_usage(c->verb,
-				  "'%s' needs a queue; at the top level, the "
-				  "name must be %s",
-				  c->args[i], xlist((char *const *)names, n));
-}
-
 static void check_queue(const struct cli *c)
 {
-	if (is_top_level(c))
-		check_top_level_args(c);
-	else
+	if (is_top_level(c) && removes)
+		cli_usage(c->verb, "the top level cannot be removed");
+	if (!is_top_level(c))
 		cli_check_key(c->verb, c->args[0]);
 	if (force && !removes)
 		cli_usage(c->verb, "--force can only be used with --remove");
 	if (removes && c->n > 1)
 		cli_usage(c->verb, "--remove and a policy cannot be combined");
 	for (size_t i = 1; i < c->n; i++)
-		check_setting(c->verb, c->args[i]);
+		check_setting(c, c->args[i]);
 }
 
 static int run_queue(struct cli *c)
