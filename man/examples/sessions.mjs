@@ -1,19 +1,22 @@
 #!/usr/bin/env node
 // Usage: sessions.mjs DIR, where DIR is a queue with spread=even. Each session
 // counts, and saves its count as a checkpoint. See ringfs-programming(7).
-import { once } from 'node:events';
 import fs from 'node:fs';
-import { open, readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile, rename, writeFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const queue = process.argv[2];
 const report = (error) => console.error(error.message);
+const close = (take) => fs.close(take, (error) => error && report(error));
+const waiting = new Set(); // open takes without a key, oldest first
+let stopping = false;
 
 async function serve(path) {
 	const key = basename(path), tmp = `${dirname(path)}/.tmp`;
 	let count = Number(await readFile(path, 'utf8'));
 	while (fs.existsSync(path) && !fs.existsSync(`${queue}/release/${key}`)) {
+		if (stopping) return rename(path, `${queue}/submit/${key}`);
 		await sleep(500); // your work
 		await writeFile(tmp, `${++count}\n`);
 		await rename(tmp, path);
@@ -21,34 +24,36 @@ async function serve(path) {
 	}
 }
 
-// A blocking read would occupy a thread of the pool, and keep the process from
-// exiting. No event reports that the daemon has died, so the wait has a timeout.
-async function waitForKey(take, watcher) {
-	for (;;) {
-		try {
-			return `${queue}/${fs.readFileSync(take.fd, 'utf8').slice(0, -1)}`;
-		} catch (error) {
-			if (error.code !== 'EAGAIN') throw error;
-		}
-		await once(watcher, 'change', { signal: AbortSignal.timeout(1000) }).catch(() => {});
+// Start a session if `take` has a key. A blocking read would occupy a thread of
+// the pool, and keep the process from exiting.
+function accept(take) {
+	try {
+		const path = `${queue}/${fs.readFileSync(take, 'utf8').slice(0, -1)}`;
+		serve(path).catch(report).finally(() => close(take));
+	} catch (error) {
+		if (error.code === 'EAGAIN') return false;
+		waiting.forEach(close);
+		waiting.clear();
+		throw error;
 	}
+	waiting.delete(take);
+	return true;
 }
 
-async function accept() {
-	for (;;) {
-		let take, watcher;
-		try {
-			watcher = fs.watch(`${queue}/status`);
-			take = await open(`${queue}/take`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
-			serve(await waitForKey(take, watcher)).finally(() => take.close()).catch(report);
-		} catch (error) {
-			report(error);
-			await take?.close().catch(report);
-			await sleep(1000);
+process.on('SIGTERM', () => { stopping = true; });
+for (let round = 0; !stopping; round++) {
+	try {
+		// Keys normally go to the oldest takes, so only every tenth round reads all.
+		for (const take of waiting) if (!accept(take) && round % 10) break;
+		while (waiting.size < 32) { // This many sessions can move here at a time.
+			const take = fs.openSync(`${queue}/take`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
+			waiting.add(take);
+			accept(take); // The first read asks for a key.
 		}
-		watcher?.close();
+		await sleep(100);
+	} catch (error) {
+		report(error);
+		await sleep(1000);
 	}
 }
-
-process.on('SIGTERM', () => process.exit());
-for (let i = 0; i < 32; i++) accept(); // This many sessions can move here at a time.
+waiting.forEach(close); // Node.js exits when the last session has ended.

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # Usage: sessions.py DIR, where DIR is a queue with spread=even. Each session
 # counts, and saves its count as a checkpoint. See ringfs-programming(7).
-import os, signal, sys, threading, time
+import os, select, signal, sys, threading, time
 
-queue = sys.argv[1]
+queue, stopping = sys.argv[1], threading.Event()
 
 def serve(take, path):
     directory, key = os.path.split(path)
@@ -11,6 +11,8 @@ def serve(take, path):
         with open(path) as note:
             count = int(note.read() or 0)
         while os.path.exists(path) and not os.path.exists(f"{queue}/release/{key}"):
+            if stopping.is_set():
+                return os.rename(path, f"{queue}/submit/{key}")
             time.sleep(0.5)  # your work
             count += 1
             with open(f"{directory}/.tmp", "w") as note:
@@ -20,18 +22,26 @@ def serve(take, path):
 
 def start_session():
     take = open(f"{queue}/take", "r+b")
+    poller = select.poll()
+    poller.register(take, select.POLLIN)
+    poller.poll()  # Unlike a read, this only reserves a key.
+    if stopping.is_set():
+        return take.close()
     path = f"{queue}/{os.fsdecode(take.read()[:-1])}"
-    threading.Thread(target=serve, args=(take, path), daemon=True).start()
+    threading.Thread(target=serve, args=(take, path), daemon=False).start()
 
 def accept():
-    while True:
+    while not stopping.is_set():
         try:
             start_session()
         except OSError as error:
             print(error, file=sys.stderr)
             time.sleep(1)
 
-signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 for _ in range(64):  # This many sessions can move here at a time.
     threading.Thread(target=accept, daemon=True).start()
-signal.pause()
+try:
+    signal.pause()
+finally:
+    stopping.set()  # Python exits when the last session has ended.

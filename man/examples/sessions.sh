@@ -3,11 +3,17 @@
 # counts, and saves its count as a checkpoint. See ringfs-programming(7).
 queue=$1 pids=
 
+give_back() {
+	mv "$queue/$path" "$queue/submit/"
+	exit
+}
+
 serve() { # PATH
+	trap give_back TERM
 	key=${1##*/} tmp=${1%/*}/.tmp
 	count=$(cat "$1") || exit
-	# $$ is the main process, so the session ends with the service.
-	while [ -e "$1" ] && [ ! -e "$queue/release/$key" ] && kill -0 $$ 2>/dev/null; do
+	while [ -e "$1" ] && [ ! -e "$queue/release/$key" ]; do
+		kill -0 $$ 2>/dev/null || give_back # $$ is the main process.
 		sleep 0.5 # your work
 		count=$((count + 1))
 		echo "$count" >"$tmp" && mv "$tmp" "$1" || exit

@@ -150,6 +150,38 @@ run_unit() { # UNIT COMMAND
 	done
 }
 
+@test "the submit lines of the manual can run concurrently in one shell" {
+	mount_ring
+	q=$HOME/ring/queues/q
+	wait_for 10 mkdir "$q"
+	cd "$q"
+	produce() { echo "$key"; }
+	for page in programming.7 tree.5; do
+		line=$(sed -nE '/mv .*submit.*rm -f/{s/^[$ ]+//; s/echo .two books./produce/; s/(order-1|K) /$key /p}' \
+			"$MAN/ringfs-$page.md")
+		(
+			for key in "$page"-{1..10}; do eval "$line" & done
+			wait
+		)
+		for key in "$page"-{1..10}; do [ "$(<"keys/$key")" = "$key" ]; done
+	done
+}
+
+@test "the line of ringfs-programming(7) that records standard error lets a command open /dev/stderr" {
+	mount_ring
+	line=$(grep '^    if ship' "$MAN/ringfs-programming.7.md")
+	ship() { echo "no stamps" >/dev/stderr && [[ $1 == */good ]]; }
+	log=$HOME/log
+	cd ring
+	wait_for 10 test -e take
+	for key in good bad; do
+		touch "submit/$key"
+		(read -r job <&3 && eval "$line") 3<>take
+	done
+	[ -e done/good ]
+	"$RINGFS_BIN" show -m . bad | grep '^error.*no stamps'
+}
+
 @test "the monthly line of ringfs-recipes(7) runs its job once in each calendar month" {
 	mount_ring
 	# cron takes the command after five fields, and ends it at an unescaped "%".

@@ -102,12 +102,18 @@ check_worker() { # ERROR COMMAND...
 	check_worker 'Error: Command failed' node worker.mjs
 }
 
-@test "the session services keep several takes waiting, and leave none after SIGTERM" {
+@test "the session services keep several takes waiting, and give their sessions back on SIGTERM" {
 	need python3 node
+	ringfs queue q spread=even attempts=0
 	for program in sh:sh python3:py node:mjs; do
-		echo 0 >"$Q/submit/$program"
-		deploy 'grep -q "^$program " counts && (($(<"$Q/status/workers") > 4))' process \
-			"${program%:*}" "$EXAMPLES/sessions.${program#*:}" >counts
-		wait_for 10 test ! -e "$Q/owned/$program"
+		for target in process group; do
+			echo 0 >"$Q/submit/$program"
+			deploy 'grep -q "^$program " counts && (($(<"$Q/status/workers") > 4))' $target \
+				"${program%:*}" "$EXAMPLES/sessions.${program#*:}" >counts
+			wait_for 10 test -e "$Q/recover/$program"
+			run -0 ringfs show -Q q "$program"
+			[[ $output != *worker-died* ]]
+			rm "$Q/keys/$program"
+		done
 	done
 }

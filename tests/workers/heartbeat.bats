@@ -109,5 +109,19 @@ let_time_pass() {
 	ringfs upgrade
 	for root in "${ROOTS[@]}"; do expires "$root" newer; done
 	wait_for 20 test -e "$M/queues/q/parked/cancelled"
+	[ "$(attribute "$M/queues/q" cancelled cause)" = cancelled ]
 	[ -e "$M/owned/older" ]
+}
+
+@test "a key with a start time is postponed by a missed heartbeat, as by the timeout of work" {
+	local q=$M/queues/q
+	set_policy heartbeat=3s timeout=3s
+	touch "$q/keys/silent"
+	setfattr -n user.ring.at -v +1h "$q/owned/silent"
+	submit "$q" slow
+	spawn "$RINGFS_BIN" work -Q q -- sh -c 'setfattr -n user.ring.at -v +1h "$RINGFS_NOTE"; exec sleep 600'
+	for key in silent slow; do
+		wait_for 20 eval 'attribute "$q" $key history | grep -q postponed'
+		has_failures "$q" $key 0
+	done
 }
