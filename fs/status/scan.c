@@ -170,8 +170,8 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 	out->is_spread = ring_shards(r, q->id, &out->shards);
 }
 
-/* Add q to "map/*", the row that sums up batch queues without workers. No real
- * queue can have that name. */
+/* Add q to the row that sums up batch queues without workers. No real
+ * queue can have its name. */
 static void add_to_batch_row(struct facts *f, const struct facts_queue *q)
 {
 	struct ring_queue *sum = &f->batches_queue;
