@@ -63,6 +63,15 @@ one_node_elsewhere() {
 	wait_for 10 has_no_holder
 }
 
+@test "after a restart, listing the root does not change its times, which would fail tar" {
+	one_node --persistent
+	stat "$M"
+	restart
+	before=$(stat -c '%y %z' "$M")
+	ls "$M"
+	[ "$(stat -c '%x|%y %z' "$M" | cut -d '|' -f 2)" = "$before" ]
+}
+
 @test "watchers get events for changes during a restart, and for later ones" {
 	one_node --persistent
 	mkdir "$M/queues/q"
