@@ -7,6 +7,10 @@
  * other. So a key seldom moves more than once, and nodes whose workers are
  * quicker get their turn more often.
  *
+ * A node whose keys keep coming back is never idle. So when a requeued key is
+ * next on a node with workers, that node gets the offers that the key would
+ * overtake on nodes without workers.
+ *
  * Workers may want only some keys. What those of a node do not take, the node
  * opens to all nodes (node/workers.c), so that it does not count here any more,
  * and is not moved to and fro. */
@@ -14,8 +18,9 @@
 
 #include "ring/ring_impl.h"
 
-#define LEAST_MS 2   /* between two looks, after an entry was applied */
-#define MOST_MS	 200 /* between looks otherwise: a back-off may be over */
+#define LEAST_MS      2	  /* between two looks, after an entry was applied */
+#define MOST_MS	      200 /* between looks otherwise: a back-off may be over */
+#define HELD_SCAN_MAX 256 /* a node may hold a million claimed keys */
 
 static bool can_work(const struct ring *r, const struct ring_node *n)
 {
@@ -130,6 +135,79 @@ static void move(struct ring *r, uint32_t from, uint32_t to, size_t n)
 	free(entry.base);
 }
 
+/* Return the offer that has waited longest on node, which must have offers. */
+static const struct ring_key *first_offer(const struct ring *r, uint32_t node)
+{
+	size_t n = 0;
+
+	return machine_find_id(
+		r->keys, *machine_list(r->keys, RING_VIEW_RECOVER, node, &n));
+}
+
+static bool is_requeued(const struct ring_key *key)
+{
+	return key->reason == RING_GIVEN_BACK || key->reason == RING_RETRIED ||
+	       ring_key_again(key) != NULL;
+}
+
+/* Return the latest requeued key that is next on a node with workers, or NULL. */
+static const struct ring_key *find_requeued(const struct ring *r)
+{
+	const struct ring_key *latest = NULL;
+	const struct ring_node *n = NULL;
+
+	while ((n = machine_next_node(r->keys, n)) != NULL) {
+		if (!has_workers(r, n) || !has_offers(r, n->index))
+			continue;
+		const struct ring_key *key = first_offer(r, n->index);
+
+		if (is_requeued(key) &&
+		    (latest == NULL || key->token > latest->token))
+			latest = key;
+	}
+	return latest;
+}
+
+/* Return whether a worker holds a key on node. has_workers() is false during a long
+ * job. */
+static bool is_busy(const struct ring *r, uint32_t node)
+{
+	size_t n = 0;
+	const uint64_t *ids = machine_list(r->keys, RING_VIEW_OWNED, node, &n);
+
+	for (size_t i = 1; i <= n && i <= HELD_SCAN_MAX; i++)
+		if (ring_key_is_taken(machine_find_id(r->keys, ids[n - i])))
+			return true;
+	return false;
+}
+
+/* Move a share of the offers that a requeued key would overtake to that key's node.
+ * A move raises an offer's token, so only a key with a later token can move
+ * the offer again. */
+static void move_overtaken(struct ring *r, uint32_t n_working)
+{
+	const struct ring_key *key = find_requeued(r);
+	const struct ring_node *from = NULL;
+
+	if (key == NULL || n_working == 0)
+		return;
+	while ((from = machine_next_node(r->keys, from)) != NULL) {
+		if (has_workers(r, from) || !is_source(r, from->index) ||
+		    first_offer(r, from->index)->token >= key->token ||
+		    is_busy(r, from->index))
+			continue;
+		size_t n = machine_n_waiting(r->keys, from->index,
+					     key->since_ms + key->backoff_ms,
+					     MACHINE_BALANCE_MAX);
+
+		if (n > 0) {
+			move(r, from->index, key->holder,
+			     (n + n_working - 1) / n_working);
+			return;
+		}
+	}
+}
+
 static bool is_under_way(const struct ring *r)
 {
 	return r->log.n_proposed - r->log.in_flight < r->balance.proposed;
@@ -154,8 +232,10 @@ void balance_run(struct ring *r)
 	b->look_ms = r->now_ms;
 	b->index = machine_index(r->keys);
 	to = find_idle(r, &n_working);
-	if (to == RING_NONE)
+	if (to == RING_NONE) {
+		move_overtaken(r, n_working);
 		return;
+	}
 	from = find_source(r, n_working, &n);
 	if (from != RING_NONE)
 		move(r, from, to, n);

@@ -288,7 +288,7 @@ uint32_t machine_vnode_owner(const struct machine *k, uint32_t vnode);
 
 /* List lives of the top level, in no order, until the next apply. node
  * matters only for views that belong to one node; RING_VIEW_RECOVER of
- * RING_NONE has the offers without a holder. */
+ * RING_NONE has the offers without a holder. A node's oldest offer is first. */
 const uint64_t *machine_list(const struct machine *k, enum ring_view view,
 			     uint32_t node, size_t *n);
 
