@@ -17,12 +17,12 @@ struct hold {
 	struct handle *handle;
 	uint64_t token;		  /* of its attempt; 0 if it is unbound */
 	struct worker *worker;	  /* NULL while the session has it */
-	struct hold *prev, *next; /* in the list `unbound` */
+	struct hold *prev, *next; /* in the list all_holds */
 	UT_hash_handle hh;	  /* in by_token, once it is bound */
 };
 
 /* A process has only one tree. */
-static struct hold *unbound; /* newest first */
+static struct hold *all_holds; /* newest first */
 static struct hold *by_token;
 
 static struct hold *find_hold(uint64_t token)
@@ -35,7 +35,6 @@ static struct hold *find_hold(uint64_t token)
 
 static void bind_token(struct hold *hold, uint64_t token)
 {
-	DL_DELETE(unbound, hold);
 	hold->token = token;
 	HASH_ADD(hh, by_token, token, sizeof(token), hold);
 }
@@ -44,7 +43,6 @@ static void unbind(struct hold *hold)
 {
 	HASH_DEL(by_token, hold);
 	hold->token = 0;
-	DL_APPEND(unbound, hold);
 }
 
 static struct hold *add_hold(struct tree *t, struct handle *h)
@@ -52,7 +50,7 @@ static struct hold *add_hold(struct tree *t, struct handle *h)
 	struct hold *hold = xcalloc(1, sizeof(*hold));
 
 	hold->handle = h;
-	DL_PREPEND(unbound, hold);
+	DL_PREPEND(all_holds, hold);
 	if (h->n_bytes > 0)
 		quota_give(t, h->uid, 1, 0);
 	return hold;
@@ -78,21 +76,25 @@ void hold_destroy(struct tree *t, struct hold *hold)
 		quota_keep(t, hold->handle->uid, 1, 0);
 	if (hold->token != 0)
 		HASH_DEL(by_token, hold);
-	else
-		DL_DELETE(unbound, hold);
+	DL_DELETE(all_holds, hold);
 	free(hold);
 }
 
-void hold_bind(const struct handle *session, uint64_t token)
+static struct hold *nth_newest(const struct handle *session, uint64_t nth)
+{
+	for (struct hold *hold = all_holds; hold != NULL; hold = hold->next)
+		if (hold->handle->id == session->id &&
+		    hold->handle->uid == session->uid && --nth == 0)
+			return hold;
+	return NULL;
+}
+
+void hold_bind(const struct handle *session, uint64_t nth, uint64_t token)
 {
 	struct hold *former = find_hold(token);
-	struct hold *hold = unbound;
+	struct hold *hold = nth > 0 ? nth_newest(session, nth) : NULL;
 
-	while (hold != NULL && (hold->handle->id != session->id ||
-				hold->handle->uid != session->uid))
-		hold = hold->next;
-	if (hold == NULL ||
-	    (former != NULL && former->handle->number > hold->handle->number))
+	if (hold == NULL || hold->token != 0)
 		return;
 	if (former != NULL)
 		unbind(former);

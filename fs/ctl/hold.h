@@ -28,9 +28,10 @@ struct hold *hold_create(struct tree *t, struct handle *h);
 /* Call this at the last close. Accepts NULL. */
 void hold_destroy(struct tree *t, struct hold *hold);
 
-/* Bind the newest hold of the session's file and user, if any, to the attempt with this
- * token. It replaces an older hold of that attempt. */
-void hold_bind(const struct handle *session, uint64_t token);
+/* Bind the nth newest hold of the session's file and user to the attempt with this
+ * token, in place of its former hold. nth counts from 1. Does nothing if there is no such
+ * hold, or if it is already bound. */
+void hold_bind(const struct handle *session, uint64_t nth, uint64_t token);
 /* Take ownership of w, whose session has ended. w ends when the hold of its attempt
  * is closed, or at once if there is no hold. */
 void hold_take_worker(struct worker *w);

@@ -642,8 +642,7 @@ static int begin_work(struct session *s, const struct call *c,
 	struct assignment *a = find_assignment(s, token);
 
 	if (a != NULL && !a->is_ending && worker_begin(a->worker, c->pid)) {
-		if (record_number(r, "hold") != 0)
-			hold_bind(c->handle, token);
+		hold_bind(c->handle, record_number(r, "hold"), token);
 		return 0;
 	}
 	if (a != NULL && a->is_ending)

@@ -46,6 +46,9 @@
 #define REJOIN_MS      3000 /* timeout for retaking a key */
 #define WANTS_MAX      (POOL_JOBS_MAX + AHEAD_MAX)
 
+/* Limits the holds that are open at a time, because descriptors may be scarce. */
+#define LAUNCHES_MAX 8
+
 static struct session {
 	struct channel ctl;
 	struct text out;  /* records that are not sent yet */
@@ -89,19 +92,20 @@ static int send_records(struct loop *l, struct text *records)
 	return rc;
 }
 
-static void add_begin(struct text *out, const struct job *job)
+/* The job gets the nth newest hold, or none if nth is 0. */
+static void add_begin(struct text *out, const struct job *job, unsigned nth)
 {
 	text_puts(out, "begin");
 	record_add_number(out, "token", job->core.token);
-	add_record(out, "", job->lock >= 0 ? "hold" : NULL, 1);
+	add_record(out, "", nth > 0 ? "hold" : NULL, nth);
 }
 
 /* `begin` is idempotent, so it is safe to send again. */
-static int send_begin(struct loop *l, const struct job *job)
+static int send_begin(struct loop *l, const struct job *job, unsigned nth)
 {
 	struct text record = {0};
 
-	add_begin(&record, job);
+	add_begin(&record, job, nth);
 	int rc = send_records(l, &record);
 
 	text_finish(&record);
@@ -257,71 +261,93 @@ static void on_write_failed(struct loop *l, int rc)
  * still runs under supervision. But if all ringfs processes of the worker are
  * then killed, the key is given back even if descendants of the command are
  * running. */
-static void open_hold(const struct loop *l, struct job *job)
+static int open_hold(const struct loop *l, const struct job *job)
 {
 	char *path = xasprintf("/proc/self/fd/%d", session.ctl.fd);
-
-	job->lock = open(path, O_RDONLY | O_SYNC | O_CLOEXEC);
-	int rc = job->lock < 0 ? -errno : 0;
+	int fd = open(path, O_RDONLY | O_SYNC | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : 0;
 
 	free(path);
 	if (rc == 0 || rc == -ESTALE || work_is_gone(rc) || session.has_warned)
-		return;
+		return fd;
 	session.has_warned = true;
 	cli_say(l->verb,
 		"warning: '%s': its command inherits no descriptor that holds "
 		"the key: %s",
 		job_item(job), strerror(-rc));
+	return -1;
 }
 
-/* Return the next job in JOB_STARTS, or NULL, and open its hold. Send its
- * `begin` before calling this again, because `begin` binds the most recently
- * opened hold. */
-static struct job *prepare_next_start(const struct loop *l)
-{
-	struct pool_job *j = l->core.jobs;
+/* A job whose command is about to start. */
+struct launch {
+	struct job *job;
+	int hold;     /* or -1 */
+	unsigned nth; /* see add_begin() */
+};
 
-	while (j != NULL && j->state != JOB_STARTS)
-		j = j->next;
-	if (j != NULL && session.has_holds)
-		open_hold(l, job_from(j));
-	return job_from(j);
+/* Open the holds of the next jobs in JOB_STARTS. Returns the number of jobs. */
+static size_t prepare_launches(const struct loop *l,
+			       struct launch out[LAUNCHES_MAX])
+{
+	size_t n = 0;
+	unsigned n_holds = 0;
+
+	for (struct pool_job *j = l->core.jobs; j != NULL && n < LAUNCHES_MAX;
+	     j = j->next) {
+		if (j->state != JOB_STARTS)
+			continue;
+		out[n].job = job_from(j);
+		out[n++].hold =
+			session.has_holds ? open_hold(l, job_from(j)) : -1;
+	}
+	for (size_t i = n; i-- > 0;)
+		out[i].nth = out[i].hold >= 0 ? ++n_holds : 0;
+	return n;
 }
 
-/* rc is the result of the job's `begin`. */
-static void start_if_begun(struct loop *l, struct job *job, int rc)
+/* rc is the result of the write that contained the job's `begin`. After an error,
+ * that record is sent alone to get its own result. */
+static void start_if_begun(struct loop *l, const struct launch *launch, int rc)
 {
+	struct job *job = launch->job;
+
+	if (rc != 0)
+		rc = send_begin(l, job, launch->nth);
 	/* The daemon may have hung for so long that other nodes have the key. */
 	if (rc == 0 && supervisor_has_time())
 		job_start(l, job,
-			  session.has_holds ? job->lock : session.ctl.fd);
+			  session.has_holds ? launch->hold : session.ctl.fd);
 	else
 		TELL(l, job, rc == -ESTALE ? POOL_ON_LOST : POOL_ON_DEFERRED);
-	fd_close(&job->lock);
 }
 
-/* Send the buffered records, together with the `begin` of the next job to
- * start. If the write fails, resend `begin` alone to get its own result. */
-static void flush_records(struct loop *l)
+/* Begin the next jobs in one write, and start their commands. If must_flush is set,
+ * the buffered records share that write. The holds are closed oldest first, so that
+ * the others keep their numbers. */
+static void start_jobs(struct loop *l, bool must_flush)
 {
-	struct job *job = prepare_next_start(l);
+	struct launch launches[LAUNCHES_MAX];
+	size_t n = prepare_launches(l, launches);
+	struct text begins = {0};
+	struct text *records = must_flush ? &session.out : &begins;
 
-	session.send_ms =
-		boot_ms() + (l->queue != NULL ? BATCH_MS : TOP_BATCH_MS);
-	if (job != NULL)
-		add_begin(&session.out, job);
-	int rc = send_records(l, &session.out);
+	for (size_t i = 0; i < n; i++)
+		add_begin(records, launches[i].job, launches[i].nth);
+	int rc = send_records(l, records);
 
-	if (rc < 0 && rc != -ESTALE && !work_is_gone(rc))
+	text_finish(&begins);
+	if (must_flush && rc < 0 && rc != -ESTALE && !work_is_gone(rc))
 		on_write_failed(l, rc);
-	if (job != NULL)
-		start_if_begun(l, job, rc == 0 ? 0 : send_begin(l, job));
+	for (size_t i = 0; i < n; i++) {
+		if (launches[i].job->core.state == JOB_STARTS)
+			start_if_begun(l, &launches[i], rc);
+		fd_close(&launches[i].hold);
+	}
 }
 
 static uint64_t send_requests_and_start_jobs(struct loop *l)
 {
 	const struct pool_core *c = &l->core;
-	struct job *job = NULL;
 	uint64_t due_ms =
 		l->pool.once ? request_once_counts(l) : request_share_counts();
 
@@ -333,10 +359,13 @@ static uint64_t send_requests_and_start_jobs(struct loop *l)
 		      c->n_in[JOB_RESERVED] == 0 ||
 		      boot_ms() >= session.send_ms;
 
-	if (is_due && session.out.len > 0)
-		flush_records(l);
-	while ((job = prepare_next_start(l)) != NULL)
-		start_if_begun(l, job, send_begin(l, job));
+	if (is_due && session.out.len > 0) {
+		session.send_ms = boot_ms() +
+				  (l->queue != NULL ? BATCH_MS : TOP_BATCH_MS);
+		start_jobs(l, true);
+	}
+	while (c->n_in[JOB_STARTS] > 0)
+		start_jobs(l, false);
 	if (is_prefetch_in_flight(l))
 		due_ms = least(due_ms, session.expected_ms);
 	return session.out.len > 0 ? session.send_ms : due_ms;
@@ -365,7 +394,7 @@ static void on_key(struct loop *l, const struct record *r)
 	if (adrift != NULL) {
 		if (record_number(r, "wanted") != 0)
 			session.n_wanted -= session.n_wanted > 0;
-		if (send_begin(l, job) == 0)
+		if (send_begin(l, job, 0) == 0)
 			job_adopt(l, job_from(adrift), job);
 		else
 			job_destroy(job);
