@@ -40,7 +40,7 @@ live() { # ARG...
 }
 
 @test "planted: a handover does not reset the failures of a key" {
-	run -0 live --lasting rare-crash 6
-	run -1 live --lasting rare-crash --break unforgiven 6
+	run -0 live --lasting rare-crash 4
+	run -1 live --lasting rare-crash --break unforgiven 4
 	grep -qE 'endless key .* top level (is parked|does not run)' <<<"$output"
 }

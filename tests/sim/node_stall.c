@@ -423,7 +423,7 @@ static void send_snapshot(enum fault fault)
 	watch(blames_no_healthy_node, 3, false, "all is well");
 	for (unsigned i = 0; i < N_LARGE_KEYS; i++)
 		claim_large_key(find_leader(), i);
-	victim->disk_us[1] = 3 * SECOND;
+	victim->disk_us[1] = 4 * SECOND;
 	node_start(victim);
 	await(is_victim_receiving, LATEST_S, "it receives a snapshot");
 	watch(is_victim_receiving, 25, true, "it receives a snapshot");
