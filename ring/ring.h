@@ -109,6 +109,10 @@ enum ring_supervision {
 	RING_RETAKEN, /* a watchdog; the command has survived a daemon */
 };
 
+/* A bit of ring_key.supervision, only in queues: the last attempt that has ended was
+ * unsupervised. A byte of its own would put many keys into a larger allocation. */
+#define RING_WAS_UNSUPERVISED 0x80
+
 #define RING_RESERVE_MIN_MS 6000
 
 /* Get for how long a supervised command may survive a daemon with this restart
@@ -228,9 +232,8 @@ struct ring_key {
 	uint16_t attempts;   /* failed ones since the claim or the last retry */
 	uint16_t vnode;
 	int16_t priority;
-	uint16_t reserve_s;  /* ring_reserve_ms() at a supervised take; or 0 */
-	uint8_t supervision; /* enum ring_supervision, unless it was claimed */
-	uint8_t was_unsupervised; /* its last ended attempt; only in queues */
+	uint16_t reserve_s; /* ring_reserve_ms() at a supervised take; or 0 */
+	uint8_t supervision; /* enum ring_supervision, and RING_WAS_UNSUPERVISED */
 
 	/* These share a byte, to keep a key small. */
 	uint8_t state : 3;	/* enum ring_state */
@@ -330,13 +333,20 @@ static inline bool ring_key_is_running(const struct ring_key *key)
 	return key->state == RING_HELD || key->state == RING_RELEASING;
 }
 
+/* The result has no meaning for a key that was claimed. */
+static inline enum ring_supervision
+ring_key_supervision(const struct ring_key *key)
+{
+	return key->supervision & ~RING_WAS_UNSUPERVISED;
+}
+
 /* Return whether the latest attempt of key, which is in a queue, is known to be
  * unsupervised. */
 static inline bool ring_key_is_unsupervised(const struct ring_key *key)
 {
 	if (!ring_key_is_running(key))
-		return key->was_unsupervised != 0;
-	return key->supervision == RING_UNSUPERVISED ||
+		return key->supervision & RING_WAS_UNSUPERVISED;
+	return ring_key_supervision(key) == RING_UNSUPERVISED ||
 	       (key->reason == RING_CLAIMED && !ring_key_is_once(key));
 }
 

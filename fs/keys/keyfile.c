@@ -166,7 +166,7 @@ static bool is_interruption(const struct call *c)
 
 	return c->dir->view == RING_VIEW_KEYS && key != NULL &&
 	       ring_key_is_running(key) && key->reserve_s > 0 &&
-	       key->supervision != RING_UNSUPERVISED;
+	       ring_key_supervision(key) != RING_UNSUPERVISED;
 }
 
 static void on_finished(struct call *c, int rc)

@@ -235,7 +235,7 @@ static void give_back(struct worker *w, struct call *c)
 	 * is no longer asked for by then, the second errand gives it back. But
 	 * the command of a retaken key may outlive its worker. */
 	if ((key->state == RING_RELEASING || ring_is_let_go(key)) &&
-	    key->supervision != RING_RETAKEN) {
+	    ring_key_supervision(key) != RING_RETAKEN) {
 		op = (struct ring_op){.type = RING_LET,
 				      .name = key->name,
 				      .id = key->id,

@@ -375,8 +375,12 @@ void history_keep_begin(const struct machine *k, struct ring_key *key)
 /* Record whether the attempt that is ending was unsupervised. */
 static void record_supervision(const struct machine *k, struct ring_key *key)
 {
-	if (k->level >= RING_WAS_UNSUPERVISED_LEVEL && key->queue != RING_TOP)
-		key->was_unsupervised = ring_key_is_unsupervised(key);
+	if (k->level < RING_WAS_UNSUPERVISED_LEVEL || key->queue == RING_TOP)
+		return;
+	if (ring_key_is_unsupervised(key))
+		key->supervision |= RING_WAS_UNSUPERVISED;
+	else
+		key->supervision &= (uint8_t)~RING_WAS_UNSUPERVISED;
 }
 
 void history_add(const struct machine *k, struct ring_key *key,

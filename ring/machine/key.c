@@ -139,8 +139,10 @@ void key_end(struct machine *k, struct ring_key *key,
 	assert(!key->submitting || key->state == RING_OFFERED);
 	if (!ring_key_is_running(key))
 		key->flags &= (uint8_t)~RING_FLAG_UNBEGUN;
-	if (!ring_key_is_running(key) && !key_is_restarting(key))
-		key->reserve_s = key->supervision = 0;
+	if (!ring_key_is_running(key) && !key_is_restarting(key)) {
+		key->reserve_s = 0;
+		key->supervision &= RING_WAS_UNSUPERVISED;
+	}
 	/* The keys of a move come in no order, so memory must not decide. */
 	if (was->existed && !note && k->move == NULL)
 		memory_fit_history(k, key, was);

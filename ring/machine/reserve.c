@@ -78,13 +78,14 @@ void reserve_on_take(const struct machine *k, struct ring_key *key,
 {
 	if (!records_supervision(k))
 		return;
+	key->supervision &= RING_WAS_UNSUPERVISED;
 	if (user->is_unsupervised) {
-		key->supervision = RING_UNSUPERVISED;
+		key->supervision |= RING_UNSUPERVISED;
 		return;
 	}
 	uint16_t reserve_s = reserve_s_of(k, user->node);
 
-	key->supervision =
+	key->supervision |=
 		key_is_restarting(key) ? RING_RETAKEN : RING_SUPERVISED;
 	/* Never shorten the reservation: the watchdog uses its old deadline
 	 * until it is notified that the key was retaken. */
@@ -113,7 +114,7 @@ uint32_t reserve_ms_of(const struct machine *k, const struct ring_key *key)
 		return is_reserved_below_level6(k, key) ? RING_RESERVE_MIN_MS
 							: 0;
 	if (key->reason == RING_CLAIMED ||
-	    key->supervision == RING_UNSUPERVISED)
+	    ring_key_supervision(key) == RING_UNSUPERVISED)
 		return 0;
 	/* reserve_s is 0 if the key was taken below feature level 6. */
 	uint32_t reserve_s = key->reserve_s != 0 ? key->reserve_s
@@ -127,7 +128,7 @@ uint32_t reserve_ms_of(const struct machine *k, const struct ring_key *key)
 bool reserve_again(struct machine *k, struct ring_key *key,
 		   const struct entry_op *op)
 {
-	if (!op->args.is_implicit || key->supervision != RING_RETAKEN)
+	if (!op->args.is_implicit || ring_key_supervision(key) != RING_RETAKEN)
 		return false;
 	history_add(k, key, &(struct ending){.outcome = RING_OUTCOME_STOPPED});
 	key->backoff_ms = op->type == RING_GIVE ? RING_RESERVE_MIN_MS

@@ -103,8 +103,6 @@ static const struct column key_columns[] = {
 	{12, 5, FIELD_MEMBER(struct ring_key, cause)},
 	{20, 6, FIELD_MEMBER(struct ring_key, supervision)},
 	{21, 6, FIELD_MEMBER(struct ring_key, reserve_s)},
-	{30, RING_WAS_UNSUPERVISED_LEVEL,
-	 FIELD_MEMBER(struct ring_key, was_unsupervised)},
 };
 
 #define TAG_POLICY 32 /* the tag of the first policy field */

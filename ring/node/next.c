@@ -256,7 +256,8 @@ static void deliver_key(struct ring *r, const struct ring_key *key)
 {
 	struct pool *p = get_dirty_pool(
 		r, (struct pool_key){key->queue, key->uid, key->gid,
-				     key->supervision == RING_UNSUPERVISED,
+				     ring_key_supervision(key) ==
+					     RING_UNSUPERVISED,
 				     false});
 
 	if (key->token > r->takers.token)

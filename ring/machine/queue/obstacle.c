@@ -55,7 +55,7 @@ static void record_obstacle(struct search *s, enum ring_obstacle_kind kind,
 static bool may_be_deferred(const struct search *s, const struct ring_key *key)
 {
 	return key->state == RING_HELD && key->flags & RING_FLAG_DISPATCHED &&
-	       key->supervision != RING_UNSUPERVISED &&
+	       ring_key_supervision(key) != RING_UNSUPERVISED &&
 	       key->reason == RING_GIVEN_BACK &&
 	       s->q->staffing.returned_us > last_ended_us(key) &&
 	       s->now_ms < key->since_ms + RESERVED_MS;
@@ -67,7 +67,7 @@ static bool must_wait_for_running(const struct search *s,
 				  const struct ring_key *key)
 {
 	return running->queue == key->queue && !ring_key_is_once(running) &&
-	       running->supervision != RING_UNSUPERVISED &&
+	       ring_key_supervision(running) != RING_UNSUPERVISED &&
 	       ring_cause_is_crash(running->cause) &&
 	       !may_be_deferred(s, running) &&
 	       (!fail_has_spare(s->k, running) || !fail_has_spare(s->k, key));
