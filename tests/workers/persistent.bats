@@ -32,9 +32,11 @@ start_orders() { # K
 	WORKER=$!
 }
 
+# Write the heir's name to the file "heir". If the dead worker still counted as waiting, the
+# key is offered on all nodes, and any of them will do.
 heir_has_heard() { # KEY ID...
 	local heir
-	heir=$(heir_of "$@")
+	heir=$(heir_of "$@" | sed -n 1p | tee heir)
 	[ -n "$heir" ] && tail -n "+$(($(<"$heir.before") + 1))" "$heir.seen" | grep -qx "$1"
 }
 
@@ -81,7 +83,7 @@ write_order_script() {
 		for k in 1 2 3; do wc -l <"n$k.seen" >"n$k.before"; done
 		"lose_$lost"
 		wait_for 20 heir_has_heard "$lost" n1 n2 n3
-		heir=$(heir_of "$lost" n1 n2 n3)
+		heir=$(<heir)
 		touch "$lost.go"
 		start_orders "${heir#n}"
 		wait_for 20 hides n1 keys "$lost"
