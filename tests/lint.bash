@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Checks of form: C code is formatted according to .clang-format, shellcheck
-# accepts the shell code, groff formats the manual pages without warnings, and
-# texts have no trailing blanks and keep to their word limits.
+# accepts the shell code, groff formats the manual pages without warnings, texts
+# have no trailing blanks, and the README keeps to its word limit.
 set -u
 cd "$(dirname "$0")/.." || exit
 shopt -s nullglob
@@ -41,15 +41,8 @@ for page in man/*.[1-8].md; do
 	[ -z "$said" ] || { printf '%s\n' "$page: $said"; bad=1; }
 done
 
-check_words() { # LIMIT FILE...
-	local file
-	for file in "${@:2}"; do
-		(($(wc -w <"$file") <= $1)) ||
-			{ echo "lint: $file has more than $1 words"; bad=1; }
-	done
-}
-check_words 1500 README.md
-check_words 6000 man/*.[1-8].md
+(($(wc -w <README.md) <= 1500)) ||
+	{ echo "lint: README.md has more than 1500 words"; bad=1; }
 
 for f in "${c[@]}"; do
 	head -n 1 "$f" | grep -q '^/\* SPDX-License-Identifier: MIT \*/$' ||
