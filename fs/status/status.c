@@ -175,9 +175,9 @@ static void status_on_status(struct tree *t)
 static uint64_t *status_list(struct tree *t, const struct node *at, size_t *n)
 {
 	(void)at;
-	(void)t;
 	*n = 0;
-	while (facts_files[*n].name)
+	while (facts_files[*n].name &&
+	       facts_files[*n].level <= ring_level(t->ring))
 		++*n;
 	uint64_t *ids = xcalloc(*n, sizeof(*ids));
 	for (size_t i = 0; i < *n; i++)

@@ -188,7 +188,8 @@ int status_text_lookup(struct tree *t, const struct node *at, const char *name,
 	unsigned file;
 
 	(void)at;
-	if (find_file(name, &file) != 0)
+	if (find_file(name, &file) != 0 ||
+	    facts_files[file].level > ring_level(t->ring))
 		return -ENOENT;
 	const struct shown *s = refresh(t, file);
 

@@ -24,6 +24,7 @@ all_report() { # ID CONDITION...
 	wait_for 20 has_exactly "$@"
 	run -1 ringfs status --check -m "$dir"
 	[[ $output == "RINGFS WARNING: "*" [${names// /, }]"* ]]
+	[ "$(cut -d ' ' -f 1 "$dir/status/health" | xargs)" = "$names" ]
 	run -0 ringfs top -m "$dir"
 	[ "${lines[0]}" = "ATTENTION: ${names// /, }" ]
 	[ "$(ringfs status -m "$dir" | awk '$1 == "condition" { print $2 }' | xargs)" = "$names" ]
@@ -185,8 +186,10 @@ crash_and_restart() { # ID
 	run -3 ringfs status --check --ignore keys-parked
 	[[ $output == *"did you mean 'keys_parked'?"* ]]
 	run -64 ringfs status --ignore keys_parked
+	grep -x 'keys_parked warning Keys .* Details: 1 parked' "$M/status/health"
 	ringfs retry k
 	run -0 ringfs status --check
+	wait_for 20 cmp /dev/null "$M/status/health"
 	last_logged a keys_parked ended
 	stop_node a
 	run -2 ringfs status --check --ignore isolated

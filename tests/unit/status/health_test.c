@@ -205,12 +205,26 @@ static void check_documents(const char *wanted)
 	json_decref(old);
 }
 
+static void check_file(const char *wanted)
+{
+	char *text = render(&f, "health");
+
+	if (wanted[0] != '\0') {
+		check(strcspn(text, "\n") + 1 == strlen(text),
+		      "not one line: %s", text);
+		text[strcspn(text, " ")] = '\0';
+	}
+	check(strcmp(text, wanted) == 0, "'%s', want '%s'", text, wanted);
+	free(text);
+}
+
 static void check_reports(const char *wanted)
 {
 	char *metrics = render(&f, "metrics.prom");
 	char *page = render(&f, "index.html");
 
 	check_documents(wanted);
+	check_file(wanted);
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++) {
 		const struct health_row *row = &health_rows[i];
 		bool is_wanted = strcmp(row->name, wanted) == 0;
