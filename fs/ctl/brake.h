@@ -42,6 +42,7 @@ void brake_prune(struct brake *b, const struct ring *ring, uint64_t now_ms);
 void brake_save(const struct brake *b, struct buf *out);
 void brake_load(struct brake *b, struct bytes_in *in);
 
+/* Return whether so many keys are failing that the session must take no others. */
 static inline bool brake_is_on(const struct brake *b)
 {
 	return b->limit > 0 && b->n >= b->limit;

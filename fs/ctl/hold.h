@@ -13,7 +13,8 @@
 
 #include "fs/keys/worker.h"
 
-/* After a downgrade, an earlier release would never give back the key of a hold. */
+/* The feature level that holds require. Below it, the daemon could be downgraded to
+ * a release that would never give back their keys. */
 #define HOLD_LEVEL 9
 
 struct hold;
@@ -23,20 +24,22 @@ static inline bool hold_is_supported(const struct tree *t)
 	return ring_level(t->ring) >= HOLD_LEVEL;
 }
 
-/* Return a hold for h, a ctl that is being opened, or NULL if h does not ask for one. */
+/* Create a hold for h, a ctl file that is being opened. Returns NULL unless h has
+ * O_RDONLY | O_SYNC and the feature level supports holds. */
 struct hold *hold_create(struct tree *t, struct handle *h);
-/* Call this at the last close. Accepts NULL. */
+/* Free hold at the last close of its file, and end its worker if it owns one. hold
+ * may be NULL. */
 void hold_destroy(struct tree *t, struct hold *hold);
 
-/* Bind the nth newest hold of the session's file and user to the attempt with this
- * token, in place of its former hold. nth counts from 1. Does nothing if there is no such
- * hold, or if it is already bound. */
+/* Bind a hold to the attempt with this token, replacing any previous hold. nth
+ * selects among the holds with the same inode and user as session; 1 is the newest.
+ * Does nothing if that hold is missing or already bound. */
 void hold_bind(const struct handle *session, uint64_t nth, uint64_t token);
 /* Take ownership of w, whose session has ended. w ends when the hold of its attempt
  * is closed, or at once if there is no hold. */
 void hold_take_worker(struct worker *w);
 
-/* For upgrades. */
+/* Save and restore a hold across an upgrade. */
 void hold_save(const struct hold *hold, struct buf *out);
 struct hold *hold_load(struct tree *t, struct handle *h, struct bytes_in *in);
 

@@ -15,7 +15,8 @@
 
 extern const struct stream_form listing_form;
 
-/* Call this in each turn of the loop. Returns when the next call is due. */
+/* Advance one listing by a bounded amount of work. Call this in each loop
+ * iteration. Returns the deadline for the next call. */
 uint64_t listings_tick(uint64_t now_ms);
 
 #endif

@@ -17,7 +17,7 @@
 
 #define RECORD_BYTES_MAX (256 << 10)
 
-/* Both are borrowed from the stream. */
+/* A parsed record. Its spans point into the input buffer. */
 struct record {
 	struct span word;
 	struct span fields;
@@ -33,10 +33,10 @@ bool record_is(const struct record *r, const char *word);
  * of record.fields. Returns false if there are no more. */
 bool record_next(struct span *fields, const char *name, struct span *value);
 
-/* Get the first field of this name. If there is none, its `at` is NULL. */
+/* Return the value of the first field with this name, or {NULL, 0}. */
 struct span record_get(const struct record *r, const char *name);
 
-/* Like record_get(); 0 if it is missing or not a number. */
+/* Return the named field as a number, or 0 if it is missing or not a number. */
 uint64_t record_number(const struct record *r, const char *name);
 
 /* To write a record, add its word to out, then its fields, then a newline. */

@@ -544,7 +544,7 @@ static void end_attempt(struct session *s, const struct record *r,
 	}
 	a->is_ending = true;
 	if (session_is_at_top(s) && is_suspect(key))
-		takers_reconsider(s->tree);
+		takers_retry_skipped(s->tree);
 	add_op(s, results, op);
 }
 
@@ -771,8 +771,8 @@ static void on_change(struct tree *t, const struct ring_change *change)
 	notify_worker(a);
 }
 
-static void on_news(struct stream *stream,
-		    const struct ring_queue_change *change)
+static void on_state_change(struct stream *stream,
+			    const struct ring_queue_change *change)
 {
 	struct session *s = stream->data;
 	struct ring_status status;
@@ -819,7 +819,7 @@ static int begin_session(struct stream *stream)
 			return -ENOENT;
 		session_send_policy(create_session(stream));
 	}
-	on_news(stream, NULL);
+	on_state_change(stream, NULL);
 	return 0;
 }
 
@@ -900,7 +900,7 @@ const struct stream_form session_form = {
 	.write = write_records,
 	.end = end_session,
 	.on_change = on_change,
-	.on_news = on_news,
+	.on_state_change = on_state_change,
 	.save = save,
 	.load = load,
 	.is_busy = is_busy,

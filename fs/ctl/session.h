@@ -14,9 +14,10 @@ extern const struct stream_form session_form;
  * top level. Returns the deadline for the next call. */
 uint64_t sessions_tick(uint64_t now_ms);
 
-/* Call this when a ctl command submits a ring request, and again when the request
- * completes. If it finishes a session's key, the record `lost` gets the flag
- * `finished`. Do not call it for forced finishes. */
+/* Track whether a ctl command is finishing a key that a session holds, so that the
+ * session's `lost` record can have the flag `finished`. Call this with is_pending
+ * set when the command submits request, and with it clear on completion. Do not
+ * call it for forced finishes. */
 void sessions_on_request(struct tree *t, const struct ring_request *request,
 			 bool is_pending);
 

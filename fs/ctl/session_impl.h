@@ -12,15 +12,16 @@ struct session {
 	struct stream *stream; /* NULL once the file is closed */
 	struct want *wants;
 	size_t n_wants;
-	/* The number of keys requested by the current write. It includes those
-	 * cancelled by `rest`, whose memory is freed only in the ring's next
-	 * iteration. */
+	/* The number of keys requested by the current write(2), which is limited to
+	 * bound memory. Requests cancelled by a `rest` record still count, because
+	 * the ring frees them only in its next iteration. */
 	size_t n_new;
 	/* Pending ring operations, which keep the session allocated. */
 	size_t n_ops;
 	struct assignment *by_token;
 	bool is_stopping;
-	/* The worker lost a key before `begin`, and still has unread records. */
+	/* The worker seems frozen: it lost a key before sending `begin`, and has
+	 * not read all of its records since. */
 	bool is_stalled;
 	struct brake brake;
 	struct session *prev, *next; /* in polled_sessions */

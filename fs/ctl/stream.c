@@ -212,15 +212,15 @@ struct stream *stream_load(struct tree *t, struct handle *h,
 void streams_on_status(struct tree *t)
 {
 	for (struct stream *s = first_stream(t); s != NULL; s = s->next)
-		if (s->form->on_news != NULL)
-			s->form->on_news(s, NULL);
+		if (s->form->on_state_change != NULL)
+			s->form->on_state_change(s, NULL);
 }
 
 void streams_on_queue(struct tree *t, const struct ring_queue_change *change)
 {
 	for (struct stream *s = first_stream(t); s != NULL; s = s->next)
-		if (s->queue == change->id && s->form->on_news != NULL)
-			s->form->on_news(s, change);
+		if (s->queue == change->id && s->form->on_state_change != NULL)
+			s->form->on_state_change(s, change);
 }
 
 void streams_flush(struct tree *t)

@@ -15,14 +15,14 @@
 
 struct stream;
 
+/* The callbacks of one protocol on ctl: `worker`, `watch` or `list`. */
 struct stream_form {
 	const char *line; /* selects this form; includes the newline */
 	/* Allocate s->data. Returns 0 or a negative errno. After an error, end() is
 	 * not called. */
 	int (*begin)(struct stream *s);
-	/* Carry out the complete records of a write, up to the first that is
-	 * malformed; record_take() removes them from input. Returns the result
-	 * of the write. */
+	/* Consume and handle the complete records in input, stopping at a malformed
+	 * one. Returns 0 or a negative errno for the write(2). */
 	int (*write)(struct stream *s, const struct call *c,
 		     struct span *input);
 	/* Alternative to write(): handle one record. On error, the write fails
@@ -34,13 +34,13 @@ struct stream_form {
 	/* Called once for each change of a key, while any stream exists. May
 	 * be NULL. */
 	void (*on_change)(struct tree *t, const struct ring_change *change);
-	/* Called for each stream when the node's state has changed (change is
-	 * NULL), or its queue has. May be NULL. */
-	void (*on_news)(struct stream *s,
-			const struct ring_queue_change *change);
+	/* Called when the stream's queue has changed, or with change == NULL when
+	 * the node's status has changed. May be NULL. */
+	void (*on_state_change)(struct stream *s,
+				const struct ring_queue_change *change);
 
-	/* As in struct files, for s->data. save may be NULL. Without load, an
-	 * upgrade ends the stream with ECANCELED. */
+	/* Save and restore s->data across an upgrade. save may be NULL. If load is
+	 * NULL, an upgrade ends the stream with ECANCELED. */
 	void (*save)(const struct stream *s, struct buf *out);
 	void (*load)(struct stream *s, struct bytes_in *in);
 	bool (*is_busy)(const struct stream *s); /* NULL: never */
@@ -64,7 +64,8 @@ struct stream {
 	struct stream *prev, *next, *prev_due, *next_due;
 };
 
-/* Return the text to which the form adds records for the reader. */
+/* Return the output buffer of s for appending records, and schedule a wakeup of its
+ * reader. */
 struct text *stream_output(struct stream *s);
 /* Return the number of unread output bytes. */
 size_t stream_unread(const struct stream *s);
@@ -79,7 +80,9 @@ int stream_begin(const struct call *c, const struct stream_form *form,
  * rest of the input; or -ENOSPC, without handling any record, if too much output is
  * unread or the quota is exceeded. */
 int stream_write(struct stream *s, const struct call *c, struct span bytes);
-/* Valid replies: buf; err EAGAIN, EINTR, EROFS; EBUSY: another read waits. */
+/* Reply to the read c with buffered output, waiting for some unless O_NONBLOCK is
+ * set. The read may fail with EAGAIN, EINTR, EROFS or EACCES, or with EBUSY if
+ * another read is blocked. */
 void stream_read(struct stream *s, struct call *c);
 /* End and free s, which may be NULL. */
 void stream_end(struct stream *s);

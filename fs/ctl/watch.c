@@ -397,7 +397,7 @@ void watch_on_gap(struct watch *w)
 
 /* An answer can be 300 times as long as its query, so check the limit for each
  * query. */
-int watch_ask(struct watch *w, const struct record *r)
+int watch_answer_query(struct watch *w, const struct record *r)
 {
 	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
 	struct span given = record_get(r, "key");

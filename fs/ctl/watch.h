@@ -17,10 +17,10 @@
 
 struct watch;
 
-/* Where the records go. */
+/* Callbacks that give a watch access to its client's output buffer. */
 struct watch_reader {
-	struct text *(*output)(void *data); /* the text to add them to */
-	size_t (*n_unread)(void *data);	    /* unread bytes in that text */
+	struct text *(*output)(void *data); /* returns the buffer */
+	size_t (*n_unread)(void *data);	    /* counts its unread bytes */
 	void *data;
 };
 
@@ -32,15 +32,18 @@ void watch_destroy(struct watch *w);
 /* Tell the reader that it has missed reports. */
 void watch_on_gap(struct watch *w);
 
-/* Answer a query from the reader. 0; -EINVAL: the record is not a query;
- * -ENOENT: the queue was removed; -ENOSPC: too many replies are unread. */
-int watch_ask(struct watch *w, const struct record *r);
+/* Reply to the client's `ask` record r with the state of the key that it names.
+ * Returns 0, -EINVAL if r is not a valid query, -ENOENT if the queue was removed,
+ * or -ENOSPC if too many replies are unread. */
+int watch_answer_query(struct watch *w, const struct record *r);
 
-/* Call this for each change of a key, of whichever queue. */
+/* Report a change of a key to the client, if it is relevant. Keys of other queues
+ * are ignored. */
 void watch_on_change(struct watch *w, const struct ring_change *change);
 
-/* Call this in each turn of the loop, after the changes. Returns when the next
- * call is due. */
+/* Report new counts, stuck keys, dropped reports and the queue's removal. Call this
+ * in each loop iteration, after watch_on_change(). Returns the deadline for the
+ * next call. */
 uint64_t watch_tick(struct watch *w, uint64_t now_ms);
 
 #endif

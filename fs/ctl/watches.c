@@ -50,7 +50,7 @@ static void end_watch(struct stream *s)
 
 static int handle_query(struct stream *s, const struct record *r)
 {
-	return watch_ask(watch_of(s), r);
+	return watch_answer_query(watch_of(s), r);
 }
 
 static void on_change(struct tree *t, const struct ring_change *change)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The form `watch` of ctl: each such stream has a watch (watch.h). Thread: the
- * loop. */
+/* Connects each ctl stream that uses the `watch` protocol to a struct watch
+ * (watch.h). Thread: the loop. */
 #ifndef FS_CTL_WATCHES_H
 #define FS_CTL_WATCHES_H
 
@@ -8,7 +8,8 @@
 
 extern const struct stream_form watch_form;
 
-/* Call this in each turn of the loop. Returns when the next call is due. */
+/* Run watch_tick() for all watches. Call this in each loop iteration. Returns the
+ * deadline for the next call. */
 uint64_t watches_tick(uint64_t now_ms);
 
 #endif

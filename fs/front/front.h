@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The "front" is a wrapper process that lets a subcommand ("verb") exit while the
+/* The "front" is a wrapper process that lets a subcommand exit while the
  * daemon hangs.
  *
- *   caller ----> front ----> the verb
+ *   caller ----> front ----> subcommand
  *
  * Once the daemon has read a FUSE request, the requesting process cannot exit
  * or close its files until the reply, even after SIGKILL. The subcommand

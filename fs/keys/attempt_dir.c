@@ -57,7 +57,7 @@ static int lookup_attempt(struct tree *t, const struct node *at,
 	    (!is_attempt_name(name, key->id, key->token) &&
 	     !is_attempt_name(name, key->id, attempts_first_token_of(t, key))))
 		return -ENOENT;
-	*token = attempts_remember(t, key->id, key->token)->token;
+	*token = attempts_find_or_add(t, key->id, key->token)->token;
 	return 0;
 }
 

@@ -44,7 +44,8 @@ static void remove_attempt(struct tree *t, struct attempt *a)
 	free(a);
 }
 
-struct attempt *attempts_remember(struct tree *t, uint64_t id, uint64_t token)
+struct attempt *attempts_find_or_add(struct tree *t, uint64_t id,
+				     uint64_t token)
 {
 	struct attempts *all = attempts_of(t);
 	struct attempt *a = find_id(t, id);
@@ -134,7 +135,7 @@ void attempts_load(struct tree *t, struct bytes_in *in)
 {
 	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
 		uint64_t id = bytes_u64(in);
-		struct attempt *a = attempts_remember(t, id, bytes_u64(in));
+		struct attempt *a = attempts_find_or_add(t, id, bytes_u64(in));
 
 		a->first_token = bytes_u64(in);
 	}

@@ -24,7 +24,8 @@ static inline void attempts_require_running(struct ring_op *op)
 
 /* Find or add the entry for an attempt, replacing any entry for an earlier attempt of
  * the same key. The pointer is valid until the next loop iteration. */
-struct attempt *attempts_remember(struct tree *t, uint64_t id, uint64_t token);
+struct attempt *attempts_find_or_add(struct tree *t, uint64_t id,
+				     uint64_t token);
 /* Return the entry with this token, or NULL. */
 struct attempt *attempts_find_token(const struct tree *t, uint64_t token);
 

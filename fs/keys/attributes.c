@@ -20,7 +20,7 @@
 
 const char *const attributes_names[] = {ATTRIBUTES(XATTR, XATTR) NULL};
 
-const char *attributes_word(const char *name)
+const char *attributes_strip_prefix(const char *name)
 {
 	size_t n = strlen(ATTRIBUTE_PREFIX);
 
@@ -318,7 +318,8 @@ int attributes_get(struct tree *t, uint64_t id, const char *name,
 		   struct text *out)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
-	const struct attribute *which = attribute_find(attributes_word(name));
+	const struct attribute *which =
+		attribute_find(attributes_strip_prefix(name));
 	bool is_all = strcmp(name, "user.ring") == 0;
 
 	if (!is_all && which == NULL)
@@ -531,8 +532,8 @@ void attributes_set(struct call *c, const char *value, size_t len)
 	struct attributes a = {0};
 	const struct attributes_key of = {c,
 					  key != NULL ? key->queue : RING_TOP};
-	int rc =
-		attributes_parse(&a, &of, attributes_word(c->name), value, len);
+	int rc = attributes_parse(&a, &of, attributes_strip_prefix(c->name),
+				  value, len);
 
 	if (key == NULL || rc != 0) {
 		call_reply(c, rc != 0 ? rc : -ENOENT);
@@ -550,7 +551,8 @@ void attributes_set(struct call *c, const char *value, size_t len)
 
 void attributes_remove(struct call *c)
 {
-	const struct attribute *a = attribute_find(attributes_word(c->name));
+	const struct attribute *a =
+		attribute_find(attributes_strip_prefix(c->name));
 
 	if (a != NULL && (a->kind == KIND_TIME || a->kind == KIND_NAME))
 		c->files->set_xattr(c, "", 0);

@@ -9,10 +9,10 @@
 
 #define ATTRIBUTE_PREFIX "user.ring."
 
-/* Return the part of name after ATTRIBUTE_PREFIX, or "" without that prefix. */
-const char *attributes_word(const char *name);
+/* Return name without its "user.ring." prefix, or "" if it lacks the prefix. */
+const char *attributes_strip_prefix(const char *name);
 
-/* Return whether word, a result of attributes_word(), had ATTRIBUTE_PREFIX but is not
+/* Return whether word, a result of attributes_strip_prefix(), had ATTRIBUTE_PREFIX but is not
  * a known attribute. */
 bool attributes_is_typo(const char *word);
 
@@ -22,7 +22,8 @@ extern const char *const attributes_names[];
 int attributes_get(struct tree *t, uint64_t id, const char *name,
 		   struct text *out);
 void attributes_set(struct call *c, const char *value, size_t len);
-/* Only attributes of KIND_TIME or KIND_NAME can be removed. */
+/* Handle removexattr(2). It fails with EOPNOTSUPP unless the attribute is of
+ * KIND_TIME or KIND_NAME. */
 void attributes_remove(struct call *c);
 
 /* Attributes that a user has set, but that are not committed yet. Initialize with
@@ -51,14 +52,17 @@ struct attributes_key {
 int attributes_parse(struct attributes *a, const struct attributes_key *key,
 		     const char *word, const char *value, size_t len);
 
-/* Fill in args with values borrowed from a. */
+/* Copy the attributes in a to args. The copy is shallow: its strings still belong
+ * to a. */
 void attributes_lend(const struct attributes *a, struct ring_args *args);
-/* Return args.sets for a RING_SUBMIT, so that an explicit priority of 0
- * replaces the priority of a resubmitted key. */
+/* Return the value of args.sets for a RING_SUBMIT: RING_SETS_PRIORITY if the user
+ * explicitly set priority 0 and the feature level is at least 4, otherwise 0.
+ * Without that bit, a resubmitted key would keep its old priority. */
 uint8_t attributes_resets(const struct tree *t, const struct attributes *a);
 void attributes_finish(struct attributes *a);
 
-/* For upgrades. The attributes must come last in a file's saved data. */
+/* Save and restore a across an upgrade. The attributes must come last in a file's
+ * saved data. */
 void attributes_save(const struct tree *t, const struct attributes *a,
 		     struct buf *out);
 void attributes_load(const struct tree *t, struct attributes *a,

@@ -10,8 +10,8 @@ extern const struct dir dir_keys, dir_owned, dir_recover, dir_release,
 	dir_queue_status, dir_next, dir_draft, dir_attempts, dir_attempt,
 	dir_take, dir_queue_route;
 
-/* Return whether a process works on a key that this node holds, as far as the
- * locks on its files tell. */
+/* Return whether file locks show that a process is working on any key that this
+ * node holds. */
 bool tree_has_workers(const struct tree *t);
 /* Like tree_has_workers(), but for one key. */
 bool tree_has_worker(struct tree *t, const struct ring_key *key);

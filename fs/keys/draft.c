@@ -316,7 +316,7 @@ static void on_committed(struct ring_request *request)
 	if (is_needed && d->error == 0)
 		d->error = rc;
 	if (d->error == 0)
-		rc = call_in_doubt(rc);
+		rc = call_result_after_partial_commit(rc);
 	d->is_dirty |= rc != 0; /* the next close retries */
 	d->is_in_flight = false;
 	drafts_of(d->tree)->n_in_flight--;
@@ -645,7 +645,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		call_reply(c, -ESTALE);
 		return;
 	}
-	const char *word = attributes_word(c->name);
+	const char *word = attributes_strip_prefix(c->name);
 
 	/* Setting `after` replaces the dependencies instead of appending. */
 	if (strcmp(word, "after") == 0)
@@ -672,7 +672,7 @@ static void resubmit_at_release(struct draft *d)
 	if (d->key_id != 0 || !d->attributes.args.is_again || !d->is_partial ||
 	    d->is_dirty || d->is_in_flight || !is_intact(d))
 		return;
-	if (d->producers.is_doubtful || d->tree->draining) {
+	if (d->producers.may_be_incomplete || d->tree->draining) {
 		warn_if_resubmit_failed(d, -ECANCELED);
 		return;
 	}

@@ -11,8 +11,9 @@ void draft_create(struct call *c);
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid);
 
-/* Return whether the policy of queue lets a name be submitted again. Then its submit/
- * hides the names, so that each open for writing makes a draft of its own. */
+/* Return whether queue has the policy `again`, which allows resubmitting an
+ * existing key. Lookups in its submit/ then hide existing names, so that each
+ * writer creates a separate file. */
 bool draft_may_repeat(const struct tree *t, uint32_t queue);
 
 #endif

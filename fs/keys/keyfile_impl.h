@@ -24,12 +24,14 @@ struct keyfile {
 	bool truncates_later;
 };
 
-/* Reply to a setattr that stores nothing. A new mtime still counts as a heartbeat,
- * because many languages can only pass an explicit time. */
+/* Acknowledge a SETATTR without storing the attributes. Setting an explicit mtime
+ * still counts as a heartbeat for key, because many languages cannot pass
+ * UTIME_NOW. */
 void keyfile_accept_setattr(struct call *c, const struct ring_key *key,
 			    int to_set);
 
-/* Return the key of h, or NULL if h may not change it any more. */
+/* Return the key of the open file h, or NULL if h is stale because the key was
+ * removed or has a new token. */
 const struct ring_key *keyfile_key_of(const struct tree *t,
 				      const struct handle *h);
 
@@ -48,7 +50,8 @@ void keyfile_resize_key(struct call *c, const struct ring_key *key, off_t size);
  * if there is none. */
 enum ring_op_type keyfile_move_op(enum ring_view from, const struct dir *to);
 
-/* Return the flags for a note that may still be incomplete. */
+/* Return the key flags for a note that is still being written: RING_FLAG_PARTIAL if
+ * the feature level supports it, otherwise 0. */
 static inline uint8_t submission_flags(const struct tree *t)
 {
 	return ring_level(t->ring) >= RING_LEVEL_1_2 ? RING_FLAG_PARTIAL : 0;

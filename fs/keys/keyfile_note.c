@@ -306,7 +306,7 @@ void keyfile_read(struct call *c)
 		return;
 	}
 	refresh_read_buffer(seen, key,
-			    pages_resume(c, off != 0 && off == f->next));
+			    pages_continue_read(c, off != 0 && off == f->next));
 	if (handle_charge(c->tree, c->handle, seen->len + f->old.len) != 0) {
 		text_finish(seen);
 		call_reply(c, -ENOSPC);
@@ -315,7 +315,7 @@ void keyfile_read(struct call *c)
 	f->next = (off_t)seen->len;
 	if (off < f->next && c->size < (size_t)(f->next - off))
 		f->next = off + (off_t)c->size;
-	pages_record(c);
+	pages_save_served(c);
 	call_reply_slice(c, seen);
 }
 

@@ -116,7 +116,7 @@ static void open_next(struct call *c)
 		call_reply(c, -ESTALE);
 		return;
 	}
-	if (c->fi.flags & O_NONBLOCK && !takers_serve_files(t)) {
+	if (c->fi.flags & O_NONBLOCK && !takers_are_files_enabled(t)) {
 		call_reply(c, -EAGAIN);
 		return;
 	}

@@ -44,6 +44,8 @@ static inline bool offers_are_exhausted(const struct offers *o)
 	       o->risky == NULL;
 }
 
+/* Return whether a worker with this trust may take key: either it trusts the
+ * submitter, or the key's item is harmless (fs/text/item_risk.h). */
 bool offers_is_trusted(const struct ring_key *key, struct offers_trust trust);
 
 /* Return whether recover/ lists a key that a worker with this trust may take. */
@@ -53,8 +55,9 @@ void offers_finish(struct offers *o);
 void offers_on_change(struct offers *o, const struct ring *r,
 		      const struct ring_change *change);
 
-/* Call this before returning a key on which no work has begun. The ring reports the
- * key as given back, but it keeps its position while it stays on this node. */
+/* Let key keep its position in the order, although it is about to be given back.
+ * Call this for a key on which no work has begun. It applies only while the key
+ * stays on this node. */
 void offers_keep_place(struct offers *o, const struct ring_key *key);
 
 /* Remove and return the next key that a worker may take, or NULL. The key is borrowed
@@ -62,14 +65,16 @@ void offers_keep_place(struct offers *o, const struct ring_key *key);
 const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
 				  struct offers_trust trust);
 
-/* Get up to max keys that offers_pop() has skipped and that trust excludes. Returns
- * their number. The keys are valid until the next loop iteration. */
+/* Fill keys with up to max keys that offers_pop() has skipped as risky, and that a
+ * worker with this trust may not take. Returns their number. The pointers are valid
+ * until the next loop iteration. */
 size_t offers_list_skipped(const struct offers *o, const struct ring *r,
 			   struct offers_trust trust,
 			   const struct ring_key **keys, size_t max);
 
-/* Defer a key that could not be taken, if it is still offered here. It cannot be
- * dropped, because the ring may never report it again. */
+/* Keep a popped key that could not be taken until offers_restore(), if it is still
+ * offered to this node. Dropping it could lose it, because the ring may report no
+ * further change for it. */
 void offers_defer(struct offers *o, const struct ring *r, uint64_t id);
 /* Put all deferred keys back in their places. */
 void offers_restore(struct offers *o);

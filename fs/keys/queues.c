@@ -138,7 +138,8 @@ static bool has_policy(uint64_t queue, enum ring_policy p)
 /* Return the field that an attribute of queue stands for, or RING_N_POLICIES. */
 static enum ring_policy find_policy(uint64_t queue, const char *attribute)
 {
-	enum ring_policy p = ring_policy_find(attributes_word(attribute));
+	enum ring_policy p =
+		ring_policy_find(attributes_strip_prefix(attribute));
 
 	return has_policy(queue, p) ? p : RING_N_POLICIES;
 }
@@ -149,7 +150,7 @@ static bool is_batch_attribute(uint64_t queue, const char *attribute,
 			       const char *word)
 {
 	return queue != RING_TOP &&
-	       strcmp(attributes_word(attribute), word) == 0;
+	       strcmp(attributes_strip_prefix(attribute), word) == 0;
 }
 
 /* Append one "NAME VALUE" line for each policy field. */
@@ -214,7 +215,7 @@ static int get_with_fingerprint(struct tree *t, uint64_t id, const char *name,
 	int rc = get_policy(t, id, name, out);
 
 	if (q != NULL && q->fingerprint != NULL &&
-	    strcmp(attributes_word(name), "activity") == 0)
+	    strcmp(attributes_strip_prefix(name), "activity") == 0)
 		text_printf(out, "changed %" PRIu64 "\nfingerprint %s\n",
 			    q->changed_files, q->fingerprint);
 	return rc;
@@ -301,7 +302,8 @@ static void set_policy(struct call *c, const char *value, size_t len)
 
 static void reset_policy(struct call *c)
 {
-	if (ring_policy_find(attributes_word(c->name)) == RING_POLICY_KEEP &&
+	if (ring_policy_find(attributes_strip_prefix(c->name)) ==
+		    RING_POLICY_KEEP &&
 	    c->queue != RING_TOP && ring_level(c->tree->ring) >= RING_LEVEL_1_2)
 		commit_mark(c, RING_MARK_DEFAULT_KEEP);
 	else

@@ -9,10 +9,12 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Report the result of a take of the key id: 0 or a negative errno. */
+/* Schedule another inotify event for the key id if taking it failed with a
+ * temporary error. rc is the result of the take. */
 void remind_on_take(struct tree *t, uint64_t id, int rc);
 
-/* Start the reminders of a queue whose recover/ may have watchers from now on. */
+/* With --remind, schedule reminders for the keys in the recover/ of queue. Call
+ * this when the kernel first looks up that directory. */
 void remind_add_queue(struct tree *t, uint32_t queue);
 
 /* Callbacks for the struct dir of recover/. */

@@ -19,7 +19,7 @@ enum {
 	SCHEDULE_TICK_MS = 50,
 };
 
-/* Set period_ms, and zero the rest. */
+/* To initialize, set period_ms and zero the other members. */
 struct schedule {
 	uint32_t period_ms; /* 0: a key is removed at its first reminder */
 	struct heap by_due;
@@ -37,8 +37,8 @@ void schedule_remove(struct schedule *s, uint64_t id);
 /* Return the earliest time at which schedule_next() succeeds, or UINT64_MAX. */
 uint64_t schedule_due_ms(const struct schedule *s);
 
-/* Get a key to announce now, and schedule its next reminder. Returns false if no
- * key is due, or the rate is used up. */
+/* Set *id to a key whose reminder is due, and schedule its next one. Returns false
+ * if no key is due, or the rate limit is reached. */
 bool schedule_next(struct schedule *s, uint64_t now_ms, uint64_t *id);
 
 /* Get the i-th key, in no particular order. Returns false after the last one. */

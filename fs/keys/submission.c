@@ -34,7 +34,8 @@ void keyfile_submit(struct call *c)
 /* The key is offered even after an error: bash has already reported success. */
 static void on_confirmed(struct call *c, int rc)
 {
-	call_reply(c, rc == -ENOENT ? -ESTALE : call_in_doubt(rc));
+	call_reply(c, rc == -ENOENT ? -ESTALE
+				    : call_result_after_partial_commit(rc));
 }
 
 void keyfile_confirm(struct call *c)

@@ -152,7 +152,7 @@ static void read_take(struct call *c)
 	struct take *f = c->handle->take;
 
 	/* All open files would share what is read into the page cache (fuse 13). */
-	if (pages_are_wanted(&c->fi)) {
+	if (pages_is_cache_fill(&c->fi)) {
 		call_reply(c, -EINVAL);
 		return;
 	}
@@ -262,7 +262,7 @@ bool take_has_keys(const struct tree *t)
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
 		if (worker_with_key(h) != NULL)
 			return true;
-	return takers_ask_for_files(t) || t->errands != NULL;
+	return takers_have_file_requests(t) || t->errands != NULL;
 }
 
 size_t take_hand_back(struct tree *t)

@@ -33,7 +33,7 @@ enum take_event {
 	TAKE_ON_WITHDRAW, /* a close, or the reserved key cannot be delivered */
 };
 
-/* What the caller must do, in this order. */
+/* The actions that the caller of take_core_step() must perform, in this order. */
 enum take_action {
 	TAKE_CANCEL = 1 << 0,  /* end the request */
 	TAKE_RETURN = 1 << 1,  /* offer the key again, without a failure */
@@ -41,7 +41,7 @@ enum take_action {
 	TAKE_DELIVER = 1 << 3, /* begin the attempt */
 };
 
-/* All zeros is a file that was just opened. */
+/* Initialize with {0} when the file is opened. */
 struct take_core {
 	enum take_state state;
 	uint64_t until_ms; /* the end of the reservation */

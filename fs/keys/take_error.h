@@ -5,7 +5,7 @@
 
 #include "ring/ring.h"
 
-/* The last bytes that were written. All zeros is empty. */
+/* The last RING_ERROR_MAX bytes that were written. Initialize with {0}. */
 struct take_error {
 	char bytes[RING_ERROR_MAX];
 	size_t len;

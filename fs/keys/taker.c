@@ -301,7 +301,7 @@ void takers_dispatch(struct tree *t)
 		schedule_retry(takers);
 }
 
-void takers_reconsider(struct tree *t)
+void takers_retry_skipped(struct tree *t)
 {
 	offers_restore(takers_of(t)->offers);
 }
@@ -409,12 +409,12 @@ void takers_stop_files(struct tree *t)
 			ring_abandon(t->ring, &k->request);
 }
 
-bool takers_serve_files(const struct tree *t)
+bool takers_are_files_enabled(const struct tree *t)
 {
 	return !takers_of(t)->are_files_stopped;
 }
 
-bool takers_ask_for_files(const struct tree *t)
+bool takers_have_file_requests(const struct tree *t)
 {
 	for (const struct taker *k = takers_of(t)->asking; k; k = k->next)
 		if (k->config.is_unsupervised)

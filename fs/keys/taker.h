@@ -34,25 +34,31 @@ struct taker_config {
 	void *data;
 };
 
+/* Start waiting for one key. config is copied. The taker is freed just before
+ * on_taken() is called. */
 struct taker *taker_start(struct tree *t, const struct taker_config *config);
 /* Cancel k without taking a key. on_taken() is not called. */
 void taker_cancel(struct taker *k);
 /* Return the id of the top-level key that is being taken for k, or 0. */
 uint64_t taker_pending_id(const struct taker *k);
 
-/* Serve the takers of the top level now, instead of at the end of the loop's turn. Their
- * takes then share a commit with the requests that were just submitted. */
+/* Assign offered top-level keys to idle takers now, instead of at the end of the
+ * loop iteration. Taking those keys then shares a commit with the requests that
+ * were just submitted. */
 void takers_dispatch(struct tree *t);
 /* Offer the skipped keys again now, because must_skip() may have changed. */
-void takers_reconsider(struct tree *t);
+void takers_retry_skipped(struct tree *t);
 
 /* Stop requesting keys for unsupervised takers (`take` and `next`), which stay
  * blocked. A take that is already being committed is still delivered. Do not start a
  * taker with is_nowait after this call. */
 void takers_stop_files(struct tree *t);
-bool takers_serve_files(const struct tree *t);
-/* Return whether an unsupervised taker waits for the ring's answer. */
-bool takers_ask_for_files(const struct tree *t);
+/* Return whether `take` and `next` may get keys, which is so until
+ * takers_stop_files(). */
+bool takers_are_files_enabled(const struct tree *t);
+/* Return whether a ring request for a key is pending for any open `take` or
+ * `next`. */
+bool takers_have_file_requests(const struct tree *t);
 
 /* Callbacks for the struct dir of `take`. They run at every feature level. */
 void takers_on_change(struct tree *t, const struct ring_change *change);

@@ -187,7 +187,7 @@ static void owned_receive(struct call *c)
 
 static void on_source_finished(struct call *c, int rc)
 {
-	call_reply(c, call_in_doubt(rc));
+	call_reply(c, call_result_after_partial_commit(rc));
 }
 
 /* Finish the source key, now that its note has been copied. This is a separate

@@ -224,7 +224,7 @@ static bool is_being_read(struct call *c)
 	const struct call *other = call_waiting(c->tree, c->name);
 
 	while (other != NULL &&
-	       (other->handle != c->handle || pages_are_wanted(&other->fi)))
+	       (other->handle != c->handle || pages_is_cache_fill(&other->fi)))
 		other = other->next;
 	return other != NULL;
 }
@@ -352,7 +352,7 @@ static void read_output(struct call *c)
 {
 	if (c->id == CTL_ID)
 		read_ctl(c);
-	else if (pages_are_wanted(&c->fi))
+	else if (pages_is_cache_fill(&c->fi))
 		fill_pages(c);
 	else
 		read_key(c, (uint64_t)c->offset);

@@ -203,9 +203,9 @@ static void inspect_one(struct closer *c, struct open_files *shared,
 		       has_child_since(c->tid, c->newest_pid, newest_pid);
 }
 
-static void inspect_all(void *facts, size_t size)
+static void inspect_all(void *payload, size_t size)
 {
-	struct closer *all = facts;
+	struct closer *all = payload;
 	struct open_files shared = {0};
 	/* Read this only once: the closing threads are blocked, and so cannot
 	 * fork. */
@@ -223,10 +223,10 @@ struct closer_batch {
 	struct closer all[];
 };
 
-static void on_inspected(void *data, const void *facts)
+static void on_inspected(void *data, const void *payload)
 {
 	struct closer_batch *batch = data;
-	const struct closer *all = facts != NULL ? facts : batch->all;
+	const struct closer *all = payload != NULL ? payload : batch->all;
 
 	for (size_t i = 0; i < batch->n; i++)
 		all[i].done(all[i].call, &all[i]);
@@ -248,7 +248,7 @@ void closer_inspect(const struct closer *all, size_t n)
 	}
 	inspector_start(all->call->tree->inspector,
 			&(struct inspection){.uid = all->call->uid,
-					     .facts = batch->all,
+					     .payload = batch->all,
 					     .size = n * sizeof(*all),
 					     .run = inspect_all,
 					     .done = on_inspected,

@@ -48,8 +48,9 @@ struct closer {
 	pid_t tid; /* private */
 };
 
-/* Inspect n closers, which are copied, and then call the done() of each. Threads of
- * one process share a scan of its descriptors. */
+/* Inspect the n closing threads in `all` on a helper thread, and then call the
+ * done() of each with its result. The array is copied. Threads of one process share
+ * a scan of its descriptors. */
 void closer_inspect(const struct closer *all, size_t n);
 
 #endif

@@ -105,9 +105,9 @@ static enum pages_use find_use(const struct query *q)
 }
 
 /* Read the caller's mappings, and run the probe if it is needed. Thread: a helper. */
-static void inspect(void *facts, size_t size)
+static void inspect(void *payload, size_t size)
 {
-	struct query *q = facts;
+	struct query *q = payload;
 
 	(void)size;
 	q->use = find_use(q);
@@ -124,9 +124,9 @@ static void serve_or_refuse(struct call *c, enum pages_use use,
 		call_reply(c, -EINVAL);
 }
 
-static void on_inspected(void *data, const void *facts)
+static void on_inspected(void *data, const void *payload)
 {
-	const struct query *q = facts != NULL ? facts : data;
+	const struct query *q = payload != NULL ? payload : data;
 
 	probe.n_running -= q->probed_path[0] != '\0';
 	/* Trust the device number only if the probe's READ reached this daemon.
@@ -157,7 +157,7 @@ static void start_inspection(struct call *c, void (*serve)(struct call *c))
 	}
 	inspector_start(c->tree->inspector,
 			&(struct inspection){.uid = c->uid,
-					     .facts = q,
+					     .payload = q,
 					     .size = sizeof(*q),
 					     .run = inspect,
 					     .done = on_inspected,
@@ -166,7 +166,7 @@ static void start_inspection(struct call *c, void (*serve)(struct call *c))
 
 void mapping_admit(struct call *c, void (*serve)(struct call *c))
 {
-	bool wants_pages = pages_are_wanted(&c->fi);
+	bool wants_pages = pages_is_cache_fill(&c->fi);
 
 	if (probe.n_running > 0 && proc_process_of(c->pid) == getpid())
 		probe.path = wants_pages ? SPLICE_CACHED : SPLICE_DIRECT;

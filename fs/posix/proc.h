@@ -39,7 +39,8 @@ ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size);
 /* Get the command name of the thread tid. Returns false if it is not known. */
 bool proc_name(pid_t tid, char name[PROC_NAME_SIZE]);
 
-/* Return whether tid is known to be a thread of a program, not of the kernel. */
+/* Return true if tid is a user-space thread, and false if it is a kernel thread or
+ * cannot be inspected. */
 bool proc_is_user_thread(pid_t tid);
 
 /* Return the state of the thread tid as ps(1) shows it; 'X' if there is no such thread,
@@ -51,11 +52,12 @@ char proc_state(pid_t tid);
  * -ETIMEDOUT if the thread is still running after wait_ms. */
 long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size);
 
-/* Return whether tid is known to wait in a renameat(2) whose target is relative to an
- * open directory with the name dir. */
+/* Return true if /proc shows that the thread tid is blocked in renameat(2), and
+ * that its newdirfd is a directory with the base name dir. */
 bool proc_renames_into(pid_t tid, const char *dir);
 
-/* Return whether tid is known to wait in a renameat2(2) with RENAME_NOREPLACE. */
+/* Return true if /proc shows that the thread tid is blocked in renameat2(2) with
+ * RENAME_NOREPLACE. */
 bool proc_renames_no_replace(pid_t tid);
 
 /* Return a field of /proc/TID/stat, or 0 if it is not known. */

@@ -57,7 +57,7 @@ void producers_init(struct producers *p, pid_t tid)
 void producers_write(struct producers *p, pid_t tid)
 {
 	p->is_written = true;
-	p->lacks_note = p->is_doubtful = false;
+	p->lacks_note = p->may_be_incomplete = false;
 	add_producer(p, tid);
 }
 
@@ -78,7 +78,7 @@ struct closer producers_ask(const struct producers *p, struct call *c,
 enum closing producers_close(struct producers *p, const struct closer *closer)
 {
 	if (closer->stage == CLOSER_ABANDONED) {
-		p->is_doubtful = true;
+		p->may_be_incomplete = true;
 		return CLOSING_UNKNOWN;
 	}
 	/* A killed child that only inherited the file may have had the note in its
@@ -87,7 +87,8 @@ enum closing producers_close(struct producers *p, const struct closer *closer)
 	 * that the child wrote to something else. */
 	if (closer->signo != 0) {
 		p->lacks_note = !p->is_written;
-		p->is_doubtful |= p->is_stdout && closer->signo != SIGPIPE;
+		p->may_be_incomplete |=
+			p->is_stdout && closer->signo != SIGPIPE;
 		return is_producer(p, closer->pid) ? CLOSING_KILLED
 						   : CLOSING_BYSTANDER;
 	}
@@ -104,15 +105,15 @@ enum closing producers_close(struct producers *p, const struct closer *closer)
 	if (copy != CLOSER_NO_COPY || closer->has_child)
 		return CLOSING_UNFINISHED;
 	p->all[at] = p->all[--p->n];
-	return p->n == 0 && !p->lacks_note && !p->is_doubtful
+	return p->n == 0 && !p->lacks_note && !p->may_be_incomplete
 		       ? CLOSING_WHOLE
 		       : CLOSING_UNFINISHED;
 }
 
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level)
 {
-	return p->is_doubtful && level >= RING_LEVEL_1_2 ? RING_PARK
-							 : RING_OFFER;
+	return p->may_be_incomplete && level >= RING_LEVEL_1_2 ? RING_PARK
+							       : RING_OFFER;
 }
 
 void producers_save(const struct producers *p, struct buf *out)
@@ -131,9 +132,9 @@ void producers_load(struct producers *p, struct bytes_in *in)
 
 uint8_t producers_get_flags(const struct producers *p)
 {
-	return p->is_written
-		       ? (uint8_t)(1 | p->is_stdout << 1 | p->is_doubtful << 2)
-		       : 0;
+	return p->is_written ? (uint8_t)(1 | p->is_stdout << 1 |
+					 p->may_be_incomplete << 2)
+			     : 0;
 }
 
 void producers_set_flags(struct producers *p, uint8_t flags)
@@ -142,5 +143,5 @@ void producers_set_flags(struct producers *p, uint8_t flags)
 	/* If flags is 0, is_stdout was not saved. Assume true, so that a note that
 	 * may be incomplete is parked. */
 	p->is_stdout = flags == 0 || (flags & 2) != 0;
-	p->is_doubtful = (flags & 4) != 0;
+	p->may_be_incomplete = (flags & 4) != 0;
 }

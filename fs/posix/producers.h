@@ -19,7 +19,8 @@
 #include "gossip/base/buf.h"
 #include "ring/ring.h"
 
-/* If a file has this many producers, every process counts as one. */
+/* The most producers tracked per file. Once the list is full, every process is
+ * treated as a producer. */
 #define PRODUCERS_MAX 64
 
 struct producers {
@@ -34,7 +35,7 @@ struct producers {
 	bool is_stdout;
 	/* A process was killed while is_stdout was set, or an inspection was
 	 * abandoned, and nothing was written since. The note may be incomplete. */
-	bool is_doubtful;
+	bool may_be_incomplete;
 };
 
 /* Initialize p for a file that the thread tid has created. */
@@ -56,8 +57,8 @@ enum closing {
 	CLOSING_UNKNOWN, /* the inspection was abandoned: the close must fail */
 };
 
-/* Return the input of closer_inspect() for c, a FLUSH of the file submit/name. The
- * caller must set done(). ino is the file's st_ino. */
+/* Build the argument of closer_inspect() for the FLUSH request c of the file
+ * submit/name, whose st_ino is ino. The caller must still set done(). */
 struct closer producers_ask(const struct producers *p, struct call *c,
 			    const char *name, uint64_t ino);
 
@@ -65,16 +66,16 @@ struct closer producers_ask(const struct producers *p, struct call *c,
  * submission. */
 enum closing producers_close(struct producers *p, const struct closer *closer);
 
-/* Return the operation that ends a submission: RING_PARK if is_doubtful is set and
- * level is at least 4, and RING_OFFER otherwise. Do not call this if the data is
- * known to be incomplete. */
+/* Choose the operation to commit after the file's last close: RING_PARK if the note
+ * may be incomplete and the feature level is at least 4, otherwise RING_OFFER. Do
+ * not call this if the note is known to be incomplete. */
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level);
 
 /* Save and load the list of producers in an upgrade. */
 void producers_save(const struct producers *p, struct buf *out);
 void producers_load(struct producers *p, struct bytes_in *in);
 
-/* Encode and decode is_written, is_stdout and is_doubtful as one byte, for an upgrade.
+/* Encode and decode is_written, is_stdout and may_be_incomplete as one byte, for an upgrade.
  * The byte is 0 for an unwritten file, as release 1.1.0 expects. */
 uint8_t producers_get_flags(const struct producers *p);
 void producers_set_flags(struct producers *p, uint8_t flags);

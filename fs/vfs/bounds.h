@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Limits that the tree enforces and status/limits shows. */
+/* Limits that the filesystem enforces and status/limits shows. */
 #ifndef FS_VFS_BOUNDS_H
 #define FS_VFS_BOUNDS_H
 
@@ -10,7 +10,8 @@ enum {
 	SCRATCH_BYTES = 64 << 20,
 	SCRATCH_USER_FILES = 2048,
 	SCRATCH_USER_BYTES = 8 << 20,
-	/* For each user who is neither root nor the mount's owner. */
+	/* Limits on the open files and memory of each user, except root and the
+	 * mount's owner. */
 	QUOTA_FILES = 1024,
 	QUOTA_BYTES = 64 << 20,
 };

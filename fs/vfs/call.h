@@ -20,13 +20,12 @@ enum call_what {
 	CALL_LOOKUP, /* see call_look_again() */
 };
 
-/* A request from the kernel, until it is answered. call_make() makes it and
- * call_reply() releases it. If an interrupted call has no result within 50 ms,
- * it is answered with EINTR, and lives on without req until the result
- * arrives. */
+/* A FUSE request in progress. call_make() allocates it, and call_reply() frees it.
+ * If the caller is interrupted and no result arrives within 50 ms, the kernel gets
+ * EINTR. The struct then remains, with req == NULL, until the result arrives. */
 struct call {
 	struct tree *tree;
-	struct held *held; /* NULL: answered, but the ring is not done yet */
+	struct held *held; /* NULL once the kernel has a reply */
 	fuse_req_t req;	   /* held->req, or NULL */
 	enum call_what what;
 	const struct dir *dir; /* directory of the name or file */
@@ -53,12 +52,13 @@ struct call {
 	int expired;	   /* errno to reply at the deadline */
 	int drained;	   /* errno if the mount ends; 0: ETIMEDOUT */
 
-	/* The views (bit sets of 1 << enum ring_view) in which the kernel
-	 * itself raises an event if this call succeeds. Set them before
-	 * call_commit(). */
+	/* The key directories (bits 1 << enum ring_view) in which the kernel itself
+	 * raises a CREATE, DELETE or MODIFY inotify event if this call succeeds.
+	 * Set them before call_commit(). */
 	unsigned creates, deletes, modifies;
 
-	/* Set by sharing.c. During a retry, req is a lookup or NULL. */
+	/* Set while the kernel retries the system call (sharing.c). req is then a
+	 * LOOKUP request or NULL. */
 	struct retry *retry;
 	void (*reply_error)(struct call *c, int error); /* may be NULL */
 
@@ -85,8 +85,8 @@ struct call *call_make(fuse_req_t req, enum call_what what);
 struct call *call_in(fuse_req_t req, enum call_what what, const struct node *at,
 		     const char *name);
 
-/* Answer c and release it. rc: 0, or a negative errno. If a call fails to open
- * a file, its handle is released as by a last close. */
+/* Reply to c with rc, which is 0 or a negative errno, and free c. If c is a failed
+ * open, also release its handle. */
 void call_reply(struct call *c, int rc);
 
 /* Answer a CALL_READ. bytes are borrowed during the call. */
@@ -105,10 +105,11 @@ void call_reply_text(struct call *c);
  * be released when this function returns. */
 void call_commit(struct call *c, void (*done)(struct call *c, int rc));
 
-/* Return the result for a call whose last step had the result rc, but whose earlier
- * steps may still take effect. Errors that promise that nothing was done become
- * -ETIMEDOUT: the outcome is unknown. */
-static inline int call_in_doubt(int rc)
+/* Map the result rc of the last step of a multi-step operation to the result for
+ * the caller. -EROFS, -EAGAIN and -ENOSPC promise that nothing has changed, but
+ * earlier steps may take effect. They therefore become -ETIMEDOUT, which means that
+ * the outcome is unknown. */
+static inline int call_result_after_partial_commit(int rc)
 {
 	return rc == -EROFS || rc == -EAGAIN || rc == -ENOSPC ? -ETIMEDOUT : rc;
 }
@@ -129,23 +130,25 @@ void call_look_again(fuse_req_t req, const struct node *at, const char *name,
 		     void (*look)(fuse_req_t req, const struct node *at,
 				  const char *name));
 
-/* Block c until call_go_on(). This is for code that submits its own ring
- * requests. If c is still blocked shortly after an interrupt, at its limit, or when
- * the mount ends, c is answered, c->req becomes NULL, and left(data) is called once to
- * abandon the requests. left() may end c immediately. If the mount is already
- * ending, this happens inside call_wait(). */
+/* Leave c unanswered until call_go_on(), for handlers that submit their own ring
+ * requests. A signal, c->limit_ms or an unmount cancels the wait: the kernel gets
+ * an error, c->req becomes NULL, and left(data) is called once to abandon those
+ * requests. left() may free c. During an unmount, this happens before call_wait()
+ * returns. */
 void call_wait(struct call *c, void (*left)(void *data), void *data);
 
-/* Like call_wait(), for a caller that waits for others and has changed nothing.
- * A signal ends it at once, and an upgrade repeats it. If the kernel limits the
- * time of requests, it gets EAGAIN before that (fuse 9). */
+/* Like call_wait(), for an unbounded wait that has no side effects yet, such as a
+ * blocking read. A signal cancels it at once, and after an upgrade the request is
+ * dispatched again. If the kernel has a request timeout, the caller gets EAGAIN
+ * before it expires (fuse 9). */
 void call_wait_long(struct call *c, void (*left)(void *data), void *data);
 
 /* Fail the blocked call c now, without waiting for the ring. When the ring's
  * result arrives, c is freed without a second reply. */
 void call_leave(struct call *c, int error);
 
-/* Call this after replying to c->req directly. It sets c->req to NULL. */
+/* Mark c as answered, after the handler has called fuse_reply_*() itself. Sets
+ * c->req to NULL. */
 void call_note_reply(struct call *c);
 
 /* call_attach() makes h the request of c, which must have none. call_detach()
@@ -158,31 +161,31 @@ static inline bool call_is_interrupted(const struct call *c)
 	return c->held != NULL && held_is_interrupted(c->held);
 }
 
-/* Block c, which has no request, until call_go_on(). Its inotify events are
- * deferred. */
+/* Keep c, whose FUSE request was already answered, in the list of waiting calls
+ * until call_go_on(). This defers the inotify events for its change. */
 void call_suspend(struct call *c);
 
-/* Unblock c once none of its requests is pending. The caller must then use
- * call_reply(), which just frees c if c->req is NULL. */
+/* Resume c after a wait, once none of its ring requests is pending. Follow this
+ * with call_reply(), which only frees c if c->req is NULL. */
 void call_go_on(struct call *c);
 
-/* Return the first of the calls that wait for the ring and concern name, linked
- * by next, newest first. The list may contain a few calls about other names. */
+/* Return the hash bucket of waiting calls for the key name: a list linked by
+ * `next`, newest first. It may also contain calls for other names. */
 struct call *call_waiting(struct tree *t, const char *name);
 
-/* A key has changed: announce this to the watchers that get no event from the
- * kernel. */
+/* Raise the inotify events for a change of a key, except for those that the kernel
+ * raises itself because a local system call made the change. */
 void call_hear(struct tree *t, const struct ring_change *change);
 
-/* Check that the caller may touch what belongs to uid: it must be uid, the
- * mount's owner, or root. 0 or -EPERM. */
+/* Check permission to modify an object owned by uid. Returns 0 if the caller is
+ * uid, the mount's owner or root, and otherwise -EPERM. */
 int call_may(const struct call *c, uid_t uid);
 
 /* Check that the caller may administer the node: it must be the mount's owner
  * or root. 0 or -EPERM. */
 int call_may_administer(const struct call *c);
 
-/* Make c->op an operation of this type, with the rights of the caller. */
+/* Set the type of c->op, and fill in the caller's credentials. */
 void call_set_op(struct call *c, enum ring_op_type type);
 
 /* Continue a rename: pass text, which is copied, to c->to as the contents of

@@ -29,7 +29,8 @@ struct caller {
 		bool was_refused; /* got ESTALE in another directory */
 	} found;
 
-	/* For keys/views.c: an open in keys/ before this time counts as a retry. */
+	/* For keys/views.c: until this time, the thread's next open in keys/ is
+	 * assumed to be the kernel's retry after ESTALE. */
 	uint64_t reopen_until_ms;
 
 	/* For keys/worker.c: until this time, the thread's lookups of late_name
@@ -37,8 +38,8 @@ struct caller {
 	uint64_t late_until_ms;
 	char *late_name; /* freed with the record */
 
-	/* For keys/draft.c: the draft that the thread submitted last, and whether
-	 * the thread is retrying an open. */
+	/* For keys/draft.c: the sequence number and time of the thread's latest
+	 * submission, and whether the kernel is retrying its open after ESTALE. */
 	uint64_t draft_number, draft_ms;
 	bool reopens_draft;
 
@@ -49,13 +50,15 @@ struct caller {
 	UT_hash_handle hh; /* in tree->callers */
 };
 
-/* A record is borrowed until the next tree_flush(). caller_find() may return NULL, while
- * caller_of() adds a missing one. */
+/* Look up the record of the thread tid. If there is none, caller_find() returns
+ * NULL and caller_of() creates it. The pointer is valid until the next
+ * tree_flush(). */
 struct caller *caller_find(const struct tree *t, pid_t tid);
 struct caller *caller_of(struct tree *t, pid_t tid);
 
-/* Like fuse_reply_err(). Every ESTALE that open(2), unlink(2) or rename(2) can receive
- * must be sent with this function. */
+/* Like fuse_reply_err(), but record that an ESTALE uses up the kernel's single
+ * retry. Use this for every ESTALE that open(2), unlink(2) or rename(2) can
+ * receive. */
 void caller_reply_error(fuse_req_t req, int error);
 
 /* Free the records of threads that have exited. Does nothing until the table has

@@ -36,7 +36,8 @@ struct handle;
 struct node;
 struct tree;
 
-/* The directories. The herald uses the same numbers. */
+/* Identifies a directory, also in messages to the process that raises inotify
+ * events (fs/herald). */
 enum tree_dir {
 	TREE_KEYS,
 	TREE_OWNED,
@@ -56,8 +57,9 @@ enum tree_dir {
 	TREE_CALL,
 	TREE_SERVE,
 
-	/* Not in the root: scratch files exist in every writable directory, and
-	 * all directories in call/ are of the same kind. */
+	/* The root lists neither of these two. TREE_SCRATCH stands for the
+	 * temporary files of all writable directories, and TREE_CALL_CMD for every
+	 * subdirectory of call/. */
 	TREE_SCRATCH,
 	TREE_CALL_CMD,
 
@@ -77,7 +79,8 @@ enum tree_dir {
 	TREE_N_DIRS
 };
 
-/* The files in a directory. Each function may be NULL. */
+/* The operations on the files of a directory. Each may be NULL, which selects the
+ * default given after "NULL:". */
 struct files {
 	/* Fill in the attributes that differ from the default (regular file,
 	 * 0644, nlink 1, the mount's owner, times of the daemon's start, size
@@ -85,8 +88,9 @@ struct files {
 	 * there, with the default. */
 	int (*attr)(struct tree *t, uint64_t id, struct stat *st);
 
-	/* Answer a getattr, for a file whose size has to be fetched: set
-	 * c->size, then call call_reply(c, 0). NULL: attr or render has it. */
+	/* Handle GETATTR for a file whose size is fetched asynchronously: set
+	 * c->size, then call call_reply(c, 0). NULL: attr() or render() provides
+	 * the size. */
 	void (*get_size)(struct call *c);
 
 	/* Append the file's contents to out. Called at each open, and to find the
@@ -107,8 +111,8 @@ struct files {
 	 * NULL: read the handle's text. */
 	void (*read)(struct call *c);
 
-	/* A reply of 0 tells the caller that all n bytes were written. bytes
-	 * are borrowed during the call. NULL: EPERM. */
+	/* Handle write(2). call_reply(c, 0) reports that all n bytes were written.
+	 * bytes is valid only until this function returns. NULL: EPERM. */
 	void (*write)(struct call *c, const char *bytes, size_t n, off_t off);
 
 	/* Change attributes. c->handle is NULL if the caller used a path.
@@ -122,8 +126,8 @@ struct files {
 	/* Called for each poll(2), before is_readable(). It must not answer req. */
 	void (*poll)(fuse_req_t req, struct handle *h);
 
-	/* For poll(2). Call handle_wake() when this becomes true. NULL: the file
-	 * is always readable. */
+	/* Return whether poll(2) reports h as readable. Call handle_wake() when
+	 * this becomes true. NULL: always readable. */
 	bool (*is_readable)(const struct handle *h);
 
 	/* Called for each close(2) of a descriptor of c->handle, if that is open
@@ -142,11 +146,12 @@ struct files {
 	int (*lock)(struct tree *t, const struct handle *h, uint64_t *ino,
 		    uint64_t *version);
 
-	/* The last close. The tree frees the handle afterwards. */
+	/* Handle the last close of h. The caller frees h afterwards. */
 	void (*release)(struct tree *t, struct handle *h);
 
-	/* Save h->data for the process that takes over, and restore it there
-	 * (passed.c). Malformed bytes set in->bad. NULL: there is no data. */
+	/* Serialize h->data before an upgrade, and restore it in the new program
+	 * (passed.c). load() sets in->bad on malformed input. NULL: there is no
+	 * data. */
 	void (*save)(struct tree *t, const struct handle *h, struct buf *out);
 	void (*load)(struct tree *t, struct handle *h, struct bytes_in *in);
 
@@ -168,21 +173,23 @@ struct files {
 };
 
 enum {
-	/* Mode 0775 if there is a group, else 0755. Names with a leading dot
-	 * are scratch files. (Other directories always have 0755.) */
+	/* Users may modify the directory, and names with a leading dot are
+	 * temporary files. Its mode is 0775 if the mount has a group, and otherwise
+	 * 0755, like that of all other directories. */
 	DIR_WRITABLE = 1,
 	DIR_HERALDED = 2,    /* the herald raises inotify events in it */
 	DIR_BEST_EFFORT = 4, /* events are dropped if too many are queued */
-	/* Not a directory, but a file in the root. Each lookup gives it another
-	 * id, so that each open has a node of its own, because the kernel locks
-	 * the node during a write. With DIR_CONSTANT, each queue has only one id.
-	 * Below its feature level, the file does not exist. */
+	/* The struct dir describes a single file in the root, such as ctl. The
+	 * kernel locks an inode during a write, so each lookup returns a new inode,
+	 * unless DIR_CONSTANT is also set. The file exists only once the cluster
+	 * has reached its feature level. */
 	DIR_IS_FILE = 8,
 	DIR_SERIALS = 16,   /* ids have a serial number above DIR_ID_BITS */
 	DIR_REWRITTEN = 32, /* a MODIFY includes a CLOSE_WRITE */
 	DIR_DELAYED = 64,   /* events wait some ms; outdated ones are dropped */
-	/* Files in it have mode 0664 if there is a group, else 0644. Whoever may
-	 * write one may call its setattr, which must store no attributes. */
+	/* The directory's files have mode 0664 if the mount has a group, and
+	 * otherwise 0644. Write permission is enough for SETATTR, so setattr() must
+	 * not store attributes. */
 	DIR_SHARED = 128,
 	DIR_CONSTANT = 256, /* the attributes of its files never change */
 	DIR_VIEW = 1 << 9,  /* it lists the keys of a view of the ring */
@@ -194,20 +201,20 @@ enum {
 	DIR_TAKES_TURNS = 1 << 13, /* lookups are throttled: see turns.h */
 	DIR_QUEUES =
 		1 << 14, /* its entries are the roots of the queues, by id */
-	/* No listing shows it. Its entries can end at any time, so the kernel
-	 * does not cache them. */
+	/* readdir(3) never shows the directory. Its entries can vanish at any time,
+	 * so the kernel must not cache them. */
 	DIR_UNLISTED = 1 << 15,
 	DIR_REMINDED = 1 << 16, /* DIR_REWRITTEN, but only with --remind */
 };
 
-#define CACHED_S 86400.0 /* the kernel may cache for a day what never changes */
-/* Attributes that may change are valid for the system call that looked up the
- * name. Otherwise open(2) and stat(2) ask for them once more. The kernel rounds
- * this up to one or two ticks of its clock. */
+#define CACHED_S 86400.0 /* cache timeout for immutable data: one day */
+/* The cache timeout for mutable attributes, in seconds. It lasts just long enough
+ * to save open(2) and stat(2) a GETATTR after their LOOKUP. The kernel rounds it up
+ * to one or two clock ticks. */
 #define ONE_CALL_S 0.001
-/* The kernel answers stat(2) from its cache even after the daemon has exited.
- * Directory attributes are not cached, so `while [ -d recover ]` ends then.
- * Resolving a path does not need them. */
+/* The cache timeout for directory attributes. It is 0 so that `while [ -d recover
+ * ]` ends when the daemon exits; stat(2) would otherwise succeed from the cache.
+ * Path resolution does not need these attributes. */
 #define DIR_ATTR_S 0.0
 
 /* With DIR_SERIALS, the lowest bits of an id identify the file. The bits above
@@ -216,7 +223,7 @@ enum {
 	DIR_ID_BITS = 8
 };
 
-/* A directory. Each function may be NULL. */
+/* The properties and operations of a directory. Each function may be NULL. */
 struct dir {
 	enum tree_dir which;
 	/* A unique name. If it contains a slash, users see only the part after
@@ -235,10 +242,10 @@ struct dir {
 	 * the entries are files. */
 	const struct dir *below;
 
-	/* Replaces lookup() in directories where every name exists, and is
-	 * stored only while the kernel references it. Adds a reference to name
-	 * in `at`, and charges it to the user uid (quota.h). 0; -ENOENT,
-	 * -ENOSPC. */
+	/* Replaces lookup() in directories where any name can be looked up, and
+	 * entries are created on demand. Find or create name in `at`, increment its
+	 * lookup count, and charge it to the user uid (quota.h). Returns 0, -ENOENT
+	 * or -ENOSPC. */
 	int (*refer)(struct tree *t, const struct node *at, const char *name,
 		     uid_t uid, uint64_t *id);
 	/* The kernel drops n references to id, an entry of this directory.
@@ -249,8 +256,8 @@ struct dir {
 	int (*lookup)(struct tree *t, const struct node *at, const char *name,
 		      uint64_t *id);
 
-	/* Return the node id that the thread tid gets for a name that lookup()
-	 * has not found; 0: none. */
+	/* Fallback for a name that lookup() has not found. Return the node id to
+	 * show to the thread tid, or 0 if there is none. */
 	fuse_ino_t (*lookup_unlisted)(struct tree *t, const struct node *at,
 				      const char *name, pid_t tid);
 
@@ -258,10 +265,10 @@ struct dir {
 	 * applies to stat(2), and to what lookup() has found. */
 	bool (*hides)(struct tree *t, fuse_ino_t ino, pid_t tid);
 
-	/* Return the ids of all entries, as a new array of *n that free()
-	 * releases (or NULL and 0). Called once per opendir. Each entry is
-	 * asked for its name later, so the array may contain entries that are
-	 * gone by then. NULL: the directory is empty. */
+	/* Return a malloc'd array of the ids of all entries, and set *n to its
+	 * length. An empty array may be NULL. Called once per opendir; entries that
+	 * vanish before name_of() is called are skipped. NULL: the directory is
+	 * empty. */
 	uint64_t *(*list)(struct tree *t, const struct node *at, size_t *n);
 
 	/* Return the name of id, borrowed until the next turn of the loop; NULL
@@ -287,10 +294,10 @@ struct dir {
 	 * that key. Ends with tree_received(). */
 	void (*receive)(struct call *c);
 
-	/* These are called after each change of a key, and after changes of
-	 * nodes, placement, health or leader. They announce CREATE, DELETE and
-	 * MODIFY. The tree itself announces changes of the directories that
-	 * show keys. */
+	/* on_change() is called after each change of a key, and on_status() after a
+	 * change of members, placement, health or leader. Use them to raise inotify
+	 * events. Changes of keys raise their events in DIR_VIEW directories
+	 * automatically. */
 	void (*on_change)(struct tree *t, const struct ring_change *change);
 	void (*on_status)(struct tree *t);
 	/* Called after each change of an election. */
@@ -299,8 +306,9 @@ struct dir {
 	/* Called after each change of a queue itself. */
 	void (*on_queue)(struct tree *t,
 			 const struct ring_queue_change *change);
-	/* Called when this directory of a queue starts or stops being able to
-	 * have inotify watchers (notify.h). */
+	/* Called when the kernel takes its first reference to this directory of a
+	 * queue (on is true) or drops the last one. inotify watches can exist only
+	 * in between (notify.h). */
 	void (*on_watch)(struct tree *t, uint32_t queue, bool on);
 	/* Called when the file h releases the local lock ino (flock.h). */
 	void (*on_unlock)(struct tree *t, const struct handle *h, uint64_t ino);
@@ -308,10 +316,11 @@ struct dir {
 	void (*on_activity)(struct tree *t, uint64_t id);
 	/* Called when members have arrived, changed or gone. */
 	void (*on_peers)(struct tree *t);
-	/* Called once per turn of the loop. Returns when the next call is due
-	 * at the latest; UINT64_MAX: never. */
+	/* Called once per loop iteration. Returns the deadline for the next call,
+	 * or UINT64_MAX if there is none. */
 	uint64_t (*on_flush)(struct tree *t, uint64_t now_ms);
-	/* Called when tree->is_held has changed. */
+	/* Called when new work is paused for an upgrade, or resumed
+	 * (tree->is_held). */
 	void (*on_hold)(struct tree *t);
 	/* On unmount, answer blocked callers that did not use call_wait(). */
 	void (*drain)(struct tree *t);
@@ -319,8 +328,8 @@ struct dir {
 	void (*init)(struct tree *t);
 	void (*finish)(struct tree *t);
 
-	/* Save the data of the directory for the process that takes over, and
-	 * restore it there, before any open file (passed.c). */
+	/* Serialize the directory's private data before an upgrade. The new program
+	 * restores it before it restores any open file (passed.c). */
 	void (*save)(struct tree *t, struct buf *out);
 	void (*load)(struct tree *t, struct bytes_in *in);
 	/* Return whether an operation is in progress that an upgrade cannot save.

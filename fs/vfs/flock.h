@@ -8,8 +8,9 @@
 void tree_lock_init(struct tree *t);
 void tree_lock_finish(struct tree *t);
 
-/* Handle flock(2) of h, whose node is ino, as a local lock. Replies: err 0,
- * EWOULDBLOCK, EINTR, ENOLCK, ESTALE. Unlocking never fails. */
+/* Handle flock(2) on h with a lock that is local to this machine. ino is the file's
+ * node id. Replies with success, EWOULDBLOCK, EINTR, ENOLCK or ESTALE. Unlocking
+ * never fails. */
 void tree_lock_ask(fuse_req_t req, fuse_ino_t ino, struct handle *h, int op);
 /* Give h an exclusive lock, if the lock is free. */
 void tree_lock_take(struct tree *t, struct handle *h);
@@ -24,11 +25,13 @@ void tree_lock_renew(struct tree *t, uint64_t ino, uint64_t version);
 /* Grant free locks to waiters, and drop the queue positions of interrupted
  * callers that have not retried. Returns the time at which to call this again. */
 uint64_t tree_lock_tick(struct tree *t, uint64_t now_ms);
+/* Drop the wait queue positions reserved for interrupted callers, before an
+ * unmount. */
 void tree_lock_drain(struct tree *t);
 
-/* Count a call of user uid that waits for another caller, as for a lock.
- * Returns false if the user has too many of them; call tree_wait_end() in any
- * case. */
+/* Increment the number of requests of the user uid that are blocked by other
+ * callers, for example on a lock. Returns false if that exceeds the user's limit.
+ * Call tree_wait_end() even then. */
 bool tree_wait_begin(struct tree *t, uid_t uid);
 void tree_wait_end(struct tree *t, uid_t uid);
 /* Return the deadline for a call that starts waiting now, given the kernel's

@@ -31,10 +31,12 @@ struct generation {
 	struct renewed *renewed;
 };
 
-/* Record a lookup of ino, which shows the key with this id. */
+/* Record that this daemon has answered a lookup with ino, so that the inode is no
+ * longer stale. key is the id of the file's key. */
 void generation_renew(struct generation *g, uint64_t key, uint64_t ino);
 
-/* Return whether only an earlier daemon can have given out ino. */
+/* Return whether ino is stale: its key existed before this daemon adopted the
+ * mount, and ino has not been looked up since. */
 bool generation_is_old(const struct generation *g, uint64_t key, uint64_t ino);
 
 /* Save and restore g across an upgrade. g->number is not saved, because it is

@@ -54,12 +54,12 @@ struct handle *handle_find(const struct tree *t, uint64_t number);
  * -ENOSPC if that would exceed the quota. */
 int handle_charge(struct tree *t, struct handle *h, size_t n_bytes);
 
-/* Truncate the text of h, which is a note, or extend it with zeros. 0; -EFBIG;
- * -ENOSPC as above. */
+/* Truncate or zero-extend the note in h->text to len bytes. Returns 0, -EFBIG if
+ * len is too large for a note, or -ENOSPC if the user's quota is exceeded. */
 int handle_resize_note(struct tree *t, struct handle *h, uint64_t len);
 
-/* Replace the text of h by what its file contains now. 0; -ENOENT; -ENOSPC as
- * above. */
+/* Fill h->text with the file's current contents. Returns 0, -ENOENT, or -ENOSPC if
+ * the user's quota is exceeded. */
 int handle_render(struct tree *t, struct handle *h);
 
 /* Return the poll(2) events for which h is ready. Takes ownership of poller,

@@ -18,8 +18,9 @@
 #include <fuse_lowlevel.h>
 #include <stdbool.h>
 
-/* A signal ends a call within 50 ms (ringfs-tree.5). Most waits end sooner, and then the
- * caller gets the result, as on any file system. */
+/* How long a request may keep waiting after its caller gets a signal.
+ * ringfs-tree(5) promises a reply within 50 ms. Most requests complete sooner, and
+ * return their result instead of EINTR. */
 #define HELD_GRACE_MS 45
 
 struct buf;
@@ -32,7 +33,8 @@ enum held_cause {
 };
 
 struct held_wait {
-	/* Called if the wait is cut short. It must end h, or make it wait anew. */
+	/* Called if a signal, the deadline or a shutdown cancels the wait. It must
+	 * release, fail or redispatch h, or call held_wait() again. */
 	void (*on_end)(struct held *h, enum held_cause cause);
 	void *data;
 	uint64_t until_ms; /* the deadline; 0: none */
@@ -63,7 +65,8 @@ struct held {
 
 /* ---- One request ---- */
 
-/* Hold the request that is being dispatched. This can be done once. */
+/* Keep req, the request being dispatched, for a later reply. Call this at most once
+ * per dispatch. */
 struct held *held_create(fuse_req_t req);
 
 /* Make h wait. *wait is copied. During a shutdown, on_end() is called before this
@@ -86,16 +89,18 @@ static inline bool held_is_interrupted(const struct held *h)
 	return h->signal_ms != 0;
 }
 
-/* Return whether the request that is being dispatched has used up HELD_GRACE_MS. */
+/* Return whether the request being dispatched was interrupted at least
+ * HELD_GRACE_MS ago, and so must not wait again. */
 bool held_is_overdue(void);
 
 /* ---- All requests ---- */
 
-/* Let session handle a message of the kernel. */
+/* Pass a message from /dev/fuse to libfuse, which calls its handler. */
 void held_dispatch(struct fuse_session *session,
 		   const struct fuse_buf *message);
 
-/* End the waits that are due. Call this once per turn, and at held_due_ms(). */
+/* Cancel the waits whose deadline or grace period has expired. Call this in each
+ * loop iteration, and at held_due_ms(). */
 void held_tick(uint64_t now_ms);
 uint64_t held_due_ms(void);
 
@@ -108,7 +113,8 @@ bool held_is_empty(void);
  * repeated or was interrupted. */
 bool held_is_busy(void);
 
-/* Append the number of messages as a u32, and each as a chunk, oldest first. */
+/* Serialize the kernel's messages of all held requests for an upgrade: a u32 count,
+ * then each message with its length, oldest first. */
 void held_save(struct buf *out);
 
 #endif

@@ -29,7 +29,7 @@ enum {
 
 struct job {
 	struct inspection inspection;
-	void *facts;
+	void *payload;
 	unsigned n_checks;
 	bool is_reported;  /* done() was called */
 	bool is_abandoned; /* timed out, or the daemon is stopping */
@@ -64,7 +64,7 @@ static _Thread_local bool is_running;
 static void run_job(struct job *job)
 {
 	is_running = true;
-	job->inspection.run(job->facts, job->inspection.size);
+	job->inspection.run(job->payload, job->inspection.size);
 	is_running = false;
 }
 
@@ -148,18 +148,18 @@ static struct helper *add_helper(struct inspector *in)
 
 static void free_job(struct job *job)
 {
-	free(job->facts);
+	free(job->payload);
 	free(job);
 }
 
 static void report_result(struct inspector *in, struct job *job,
-			  const void *facts)
+			  const void *payload)
 {
 	if (job->is_reported)
 		return;
 	job->is_reported = true;
 	in->n_pending--;
-	job->inspection.done(job->inspection.data, facts);
+	job->inspection.done(job->inspection.data, payload);
 }
 
 static void abandon_job(struct inspector *in, struct job *job)
@@ -234,7 +234,7 @@ static bool poll_helper(struct inspector *in, struct helper *h, bool is_check)
 		return false;
 	if (atomic_exchange(&h->is_done, false)) {
 		h->job = NULL;
-		report_result(in, job, job->facts);
+		report_result(in, job, job->payload);
 		free_job(job);
 		return true;
 	}
@@ -282,8 +282,8 @@ static struct job *add_job(struct inspector *in,
 	struct job *job = xcalloc(1, sizeof(*job));
 
 	job->inspection = *inspection;
-	job->facts = memcpy(xmalloc(inspection->size), inspection->facts,
-			    inspection->size);
+	job->payload = memcpy(xmalloc(inspection->size), inspection->payload,
+			      inspection->size);
 	in->n_pending++;
 	return job;
 }
@@ -295,7 +295,7 @@ static void start_job(struct inspector *in, struct job *job)
 		return;
 	}
 	run_job(job);
-	report_result(in, job, job->facts);
+	report_result(in, job, job->payload);
 	free_job(job);
 }
 
@@ -307,16 +307,16 @@ void inspector_start(struct inspector *in, const struct inspection *inspection)
 /* The state of inspector_ask(). */
 struct held_inspection {
 	struct held *held;
-	void (*done)(struct held *h, const void *facts);
-	max_align_t facts[];
+	void (*done)(struct held *h, const void *payload);
+	max_align_t payload[];
 };
 
-static void on_held_inspected(void *held_inspection, const void *facts)
+static void on_held_inspected(void *held_inspection, const void *payload)
 {
 	struct held_inspection *q = held_inspection;
 
 	held_resume(q->held);
-	q->done(q->held, facts != NULL ? facts : q->facts);
+	q->done(q->held, payload != NULL ? payload : q->payload);
 	free(q);
 }
 
@@ -328,20 +328,20 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 	report_result(t->inspector, h->wait.data, NULL);
 }
 
-void inspector_ask(struct held *h, const void *facts, size_t size,
-		   void (*run)(void *facts, size_t size),
-		   void (*done)(struct held *h, const void *facts))
+void inspector_ask(struct held *h, const void *payload, size_t size,
+		   void (*run)(void *payload, size_t size),
+		   void (*done)(struct held *h, const void *payload))
 {
 	const struct tree *t = fuse_req_userdata(h->req);
 	struct held_inspection *q = xmalloc(sizeof(*q) + size);
 	const struct inspection inspection = {
-		fuse_req_ctx(h->req)->uid, facts, size, run,
+		fuse_req_ctx(h->req)->uid, payload, size, run,
 		on_held_inspected,	   q};
 	struct job *job = add_job(t->inspector, &inspection);
 
 	q->held = h;
 	q->done = done;
-	memcpy(q->facts, facts, size);
+	memcpy(q->payload, payload, size);
 	held_wait(h, &(struct held_wait){.on_end = on_wait_end,
 					 .data = job,
 					 .grace_ms = HELD_GRACE_MS});

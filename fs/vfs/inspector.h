@@ -20,15 +20,15 @@ struct inspector;
 struct uv_loop_s;
 
 struct inspection {
-	uid_t uid;	   /* of the caller */
-	const void *facts; /* input and output of run(); copied */
+	uid_t uid;	     /* of the caller */
+	const void *payload; /* input and output of run(); copied */
 	size_t size;
-	/* Store the results in the copy of facts. Must access no other state of
+	/* Store the results in the copy of payload. Must access no other state of
 	 * the daemon. Thread: a helper. */
-	void (*run)(void *facts, size_t size);
-	/* facts is borrowed during the call. It is NULL if the inspection was
+	void (*run)(void *payload, size_t size);
+	/* payload is borrowed during the call. It is NULL if the inspection was
 	 * abandoned. */
-	void (*done)(void *data, const void *facts);
+	void (*done)(void *data, const void *payload);
 	void *data;
 };
 
@@ -41,14 +41,16 @@ void inspector_destroy(struct inspector *in);
  * inspector_tick() or inspector_drain(), or here if it cannot begin. */
 void inspector_start(struct inspector *in, const struct inspection *inspection);
 
-/* Make the request h wait while run() inspects its caller. done() must end h. If
- * the inspection is abandoned, done() gets the original facts. A signal to the
- * caller abandons it after HELD_GRACE_MS. */
-void inspector_ask(struct held *h, const void *facts, size_t size,
-		   void (*run)(void *facts, size_t size),
-		   void (*done)(struct held *h, const void *facts));
+/* Suspend the request h while run() inspects its caller on a helper thread, using a
+ * copy of payload. done() then gets that copy, and takes ownership of h. If the
+ * inspection is abandoned, which also happens HELD_GRACE_MS after a signal, done()
+ * gets the unmodified payload. */
+void inspector_ask(struct held *h, const void *payload, size_t size,
+		   void (*run)(void *payload, size_t size),
+		   void (*done)(struct held *h, const void *payload));
 
-/* Deliver results. Call this once per turn, and at inspector_due_ms(). */
+/* Call done() for the inspections that have finished or timed out. Call this in
+ * each loop iteration, and at inspector_due_ms(). */
 void inspector_tick(struct inspector *in, uint64_t now_ms);
 uint64_t inspector_due_ms(const struct inspector *in);
 

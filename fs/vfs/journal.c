@@ -69,7 +69,7 @@ void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
 		write_buffered(j);
 }
 
-bool journal_is_long(const struct journal *j)
+bool journal_needs_compaction(const struct journal *j)
 {
 	return j->len > j->limit;
 }

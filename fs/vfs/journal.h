@@ -40,7 +40,7 @@ enum journal_kind {
 	JOURNAL_RETRY,
 };
 
-#define JOURNAL_URGENT 2 /* this entry is announced before the others */
+#define JOURNAL_URGENT 2 /* raise this DELETE event before the others */
 
 struct journal_record {
 	enum journal_kind kind;
@@ -66,8 +66,9 @@ void journal_finish(struct journal *j);
 void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
 		 const char *name, uint64_t value);
 
-/* Return whether most records may be obsolete, so that j should be rewritten. */
-bool journal_is_long(const struct journal *j);
+/* Return whether j has grown so much that it should be rewritten without its
+ * obsolete records. */
+bool journal_needs_compaction(const struct journal *j);
 
 /* Read the file fd into bytes, and split it into head and records. Both parts are
  * borrowed from bytes, and are empty if the file cannot be read. */

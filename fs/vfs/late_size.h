@@ -17,11 +17,12 @@
 void late_size_init(struct tree *t);
 void late_size_finish(struct tree *t);
 
-/* Call this when the herald's SETATTR of the file n is answered with size. */
+/* Record the size sent in reply to a SETATTR of the file n by the herald, the
+ * process that raises inotify events. */
 void late_size_record(struct tree *t, const struct node *n, off_t size);
 
-/* Return whether req is an open that must wait. If so, it is held and dispatched
- * again later. */
+/* Delay req if it opens a file for reading while a SETATTR reply with an outdated
+ * size is in flight. Returns true if so; req is then dispatched again later. */
 bool late_size_defers(fuse_req_t req, const struct request *r);
 
 /* Resume the opens that need not wait any longer. */

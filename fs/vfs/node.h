@@ -25,33 +25,37 @@ struct known_dir {
 	UT_hash_handle hh;
 };
 
+/* Decode the FUSE node id ino. */
 struct node tree_node(const struct tree *t, fuse_ino_t ino);
 /* Return the directory that contains ino, or NULL if ino is part of the tree's
  * fixed structure or belongs to no directory. */
 const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino);
-/* Count the directories that have reached their feature level. */
+/* Count the directories that are enabled at the cluster's feature level. */
 unsigned tree_n_live_dirs(const struct tree *t);
 /* Return the name under which d is listed in the root of the mount or of a queue. */
 const char *tree_dir_name(const struct dir *d);
-/* Return the name of a queue, borrowed until the next turn of the loop; NULL if
- * it is gone, or the top level. */
+/* Return the name of a queue, or NULL for a removed queue or the top level. The
+ * string is valid until the next loop iteration. */
 const char *tree_queue_name(const struct tree *t, uint32_t queue);
-/* Return NULL if the names in a queue are public. Otherwise return the queue's
- * name, borrowed until the next turn of the loop. A removed queue may have been
- * private, and is "(removed)". */
+/* Return the name of queue if it is private, or NULL if it is public. A removed
+ * queue may have been private, so it yields "(removed)". The string is valid until
+ * the next loop iteration. */
 const char *tree_private_queue(const struct tree *t, uint32_t queue);
 /* Return whether the root of queue has an entry for d. */
 bool tree_is_shown(const struct tree *t, const struct dir *d, uint32_t queue);
 fuse_ino_t tree_ino_of_dir(const struct dir *d, uint32_t queue);
 /* Return the node id of the parent of the directory n. */
 fuse_ino_t tree_parent_of(const struct tree *t, const struct node *n);
-/* Find directory d of queue, if the kernel knows it; NULL for the top level. */
+/* Return the lookup count and mtime of the directory d in queue. Returns NULL if
+ * the kernel holds no reference to it, and always for the top level. */
 struct known_dir *tree_known(const struct tree *t, uint32_t queue,
 			     enum tree_dir d);
-/* Return a new id for a DIR_IS_FILE of queue. */
+/* Allocate a unique id for one lookup of a DIR_IS_FILE file, such as ctl, in
+ * queue. */
 uint64_t tree_serial(struct tree *t, uint32_t queue);
 /* Return the fixed id of a file in queue that has DIR_IS_FILE and DIR_CONSTANT. */
 uint64_t tree_constant_id(uint32_t queue);
+/* Return the FUSE node id of the entry id in the directory d. */
 fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id);
 /* Return the inode number for stat(2), which is the same for each lookup of a
  * name. */
@@ -81,9 +85,9 @@ int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
  * errno. */
 int tree_find(struct tree *t, const struct node *at, const char *name,
 	      struct fuse_entry_param *e);
-/* Create a placeholder entry for a name in d that is already gone, or that only
- * the herald has looked up. All such names share one node, because each node
- * costs the kernel about 1 KiB. The kernel replaces the node when another
+/* Fill in e with a placeholder inode, for a name in d that is already gone or is
+ * looked up only to raise an inotify event. All such names share one inode, because
+ * each inode costs the kernel about 1 KiB. The kernel replaces it when another
  * process looks up the name. */
 void tree_ghost(const struct tree *t, const struct dir *d,
 		struct fuse_entry_param *e);

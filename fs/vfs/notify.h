@@ -13,28 +13,30 @@
 
 /* Update the mtime of directory d, because its listing has changed. */
 void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d);
-/* Make the herald raise the inotify event `what` for name in d. */
+/* Queue the inotify event `what` for name in the directory d of queue. The herald
+ * process raises it asynchronously. */
 void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		  const char *name, enum herald_what what);
-/* Announce a MODIFY of status/json in queue, to wake the readers of ctl or take that
- * cannot poll. The herald cannot announce those files themselves. */
+/* Raise an inotify MODIFY event for status/json in queue. Readers of ctl or `take`
+ * that cannot use poll(2) wait for it, because no event can be raised for those two
+ * files. */
 void tree_post_status(struct tree *t, uint32_t queue);
-/* Announce the CREATE of a name that watchers may already know. */
+/* Raise an inotify CREATE event for name in d, even if one was raised before. */
 void tree_repeat_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name);
-/* Return whether a CREATE or MODIFY in d is followed by a CLOSE_WRITE. */
+/* Return whether each inotify CREATE or MODIFY event in d is followed by a
+ * CLOSE_WRITE. remind_ms is the value of --remind. */
 bool tree_is_rewritten(const struct dir *d, uint32_t remind_ms);
-/* Drop the pending announcements for name in d, because the kernel itself is
- * just raising an event for it. */
+/* Cancel the queued inotify events for name in d. Call this when the kernel raises
+ * an event for name itself. */
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name);
 /* Drop the pending events for all names in a removed queue. */
 void tree_forget_queue(struct tree *t, uint32_t queue, const char *name);
 
-/* Journal whether name exists in d, a directory whose entries vanish when the
- * daemon exits. ringfs-holder then raises their DELETE events. Call this after
- * posting the change, because a name stays in the journal while its DELETE is
- * pending in the herald. */
+/* Record in the journal whether name exists in d, so that ringfs-holder can raise
+ * its DELETE event if the daemon exits. Call this after tree_post_in(), because a
+ * removed name must stay in the journal while its DELETE event is still queued. */
 void tree_journal_entry(struct tree *t, uint32_t queue, enum tree_dir d,
 			const char *name, bool exists);
 
@@ -50,8 +52,8 @@ void tree_known_save(const struct tree *t, struct buf *out);
 void tree_known_load(struct tree *t, struct bytes_in *in);
 void tree_known_finish(struct tree *t);
 
-/* Write the herald's path for name to out: NAME at the top level, else
- * QUEUE/NAME. Returns false if the queue was removed. */
+/* Write the path that identifies name in a queued inotify event to out: NAME at the
+ * top level, otherwise QUEUE/NAME. Returns false if the queue was removed. */
 bool tree_herald_name(const struct tree *t, uint32_t queue, const char *name,
 		      char out[HERALD_PATH_SIZE]);
 

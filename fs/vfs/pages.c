@@ -68,7 +68,7 @@ struct cached_inode {
 	enum certainty certainty;
 	bool refuses_splice; /* stays set until the last close */
 	bool is_filled;	     /* the cache may have pages */
-	struct text served;  /* see pages_record() */
+	struct text served;  /* see pages_save_served() */
 	UT_hash_handle hh;
 };
 
@@ -425,9 +425,9 @@ bool pages_can_serve_size(const struct handle *h, uint64_t size)
 	return h->reader->is_mapped || size == (uint64_t)h->reader->inode->size;
 }
 
-void pages_record(const struct call *c)
+void pages_save_served(const struct call *c)
 {
-	if (!pages_are_wanted(&c->fi) || !pages_need_admission(c->handle))
+	if (!pages_is_cache_fill(&c->fi) || !pages_need_admission(c->handle))
 		return;
 	struct text *served = &c->handle->reader->inode->served;
 
@@ -435,12 +435,12 @@ void pages_record(const struct call *c)
 	text_add(served, c->handle->text.base, c->handle->text.len);
 }
 
-bool pages_resume(const struct call *c, bool is_sequential)
+bool pages_continue_read(const struct call *c, bool is_sequential)
 {
 	struct handle *h = c->handle;
 
 	if (h->reader == NULL || !h->reader->may_resume ||
-	    pages_are_wanted(&c->fi))
+	    pages_is_cache_fill(&c->fi))
 		return is_sequential;
 	const struct text *served = &h->reader->inode->served;
 

@@ -38,16 +38,17 @@
 
 #include "fs/vfs/handle.h"
 
-/* Call this before the successful reply to c, which opens or creates a file. */
+/* Start tracking the file that c opens or creates, and correct the size in the
+ * kernel's cache. Call this just before the successful reply. */
 void pages_open(const struct call *c);
 /* Register h, which was opened before an upgrade. The state of its page cache is
  * unknown, so splices from it fail. */
 void pages_inherit(struct tree *t, struct handle *h);
 void pages_close(struct tree *t, struct handle *h);
 
-/* Return whether a READ fills the page cache. The kernel names a lock owner in
- * all other reads. */
-static inline bool pages_are_wanted(const struct fuse_file_info *fi)
+/* Return whether a READ request fills the page cache, as for mmap(2) or splice(2).
+ * Only those requests have no lock owner. */
+static inline bool pages_is_cache_fill(const struct fuse_file_info *fi)
 {
 	return fi->lock_owner == 0;
 }
@@ -58,36 +59,39 @@ enum pages_use {
 	PAGES_MAPPED
 };
 
-/* Return whether a request for pages of h must pass pages_admit(). */
+/* Return whether reads of h into the page cache must be checked with pages_admit().
+ * Untracked and memory-mapped files need no check. */
 bool pages_need_admission(const struct handle *h);
 /* Return whether h is a stream, which can be neither spliced nor mapped. h must
  * satisfy pages_need_admission(). */
 bool pages_is_stream(const struct handle *h);
 
-/* Return whether the request for pages c may be served. */
+/* Return whether c, a read into the page cache, may be served. If so, record that
+ * the inode has cached pages. use says whether c comes from mmap(2) or
+ * splice(2). */
 bool pages_admit(const struct call *c, enum pages_use use);
 /* Return whether contents of size bytes may be served as pages of h: the size
  * equals the cached one, or h is mapped. */
 bool pages_can_serve_size(const struct handle *h, uint64_t size);
 
-/* For files whose reads render the handle's text again. A reader may take pages
- * from the cache without a request, and then continue with read(2) at any offset.
- * It must get the same contents both ways.
- *
- * Call pages_record() before replying from the handle's text. pages_resume()
- * returns whether the read c must use the existing text. That is so if c begins
- * where the last reply ended (is_sequential), or if it may follow cached pages.
- * In the second case, the text is set to the contents of those pages. */
-void pages_record(const struct call *c);
-bool pages_resume(const struct call *c, bool is_sequential);
+/* Keep a copy of the handle's text if c is a splice through the page cache. Files
+ * that regenerate their text on each read call this before they reply. */
+void pages_save_served(const struct call *c);
+/* Return whether the read c continues an earlier one, so that the handle's text
+ * must not be regenerated. That is so if c starts where the last reply ended
+ * (is_sequential). It is also so if the reader may have got the preceding bytes
+ * from the page cache; the text is then restored from the copy that pages_save_served()
+ * made. */
+bool pages_continue_read(const struct call *c, bool is_sequential);
 
 /* Call this when the kernel changes the cached size of ino by itself: for a write
  * that ends at the offset end, and with an end of 0 for an open with O_TRUNC. */
 void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end);
 
-/* Use these instead of fuse_reply_entry() and fuse_reply_attr() for a file that
- * may be open; they return the same. is_seek: the request names an open file,
- * as that of lseek(2) does, which takes its result from the cache. */
+/* Wrappers for fuse_reply_entry() and fuse_reply_attr() that keep the kernel's
+ * cached size safe for current readers. Use them for any file that may be open. Set
+ * is_seek if the GETATTR has a file handle, as for lseek(2), which uses the cached
+ * size and not the reply. */
 int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e);
 int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st);
 int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,

@@ -20,12 +20,12 @@ uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t log_bytes,
 	uint64_t freed = log_bytes - t->log_bytes_trimmed;
 
 	if (n_events + log_bytes != t->n_seen)
-		t->calm_ms = now_ms + IDLE_MS;
+		t->burst_end_ms = now_ms + IDLE_MS;
 	t->n_seen = n_events + log_bytes;
 	if (n + freed / LOG_BYTES_PER_EVENT < TRIM_AT_END)
 		return UINT64_MAX;
-	if (n < TRIM_AFTER && now_ms < t->calm_ms)
-		return t->calm_ms;
+	if (n < TRIM_AFTER && now_ms < t->burst_end_ms)
+		return t->burst_end_ms;
 	t->n_trimmed = n_events;
 	t->log_bytes_trimmed = log_bytes;
 	malloc_trim(0);

@@ -8,17 +8,17 @@
 
 #include <stdint.h>
 
-/* Start from {0}. */
+/* Initialize with {0}. */
 struct trim {
 	uint64_t n_trimmed; /* event count when memory was last released */
 	uint64_t log_bytes_trimmed; /* log_bytes at that time */
 	uint64_t n_seen;	    /* n_events + log_bytes at the last tick */
-	uint64_t calm_ms;	    /* when the current burst counts as over */
+	uint64_t burst_end_ms;	    /* when the current burst counts as over */
 };
 
-/* Return memory if that is due. n_events counts all changes and announcements so
- * far, and log_bytes the log entries that snapshots have freed.
- * Returns when the next call is due. */
+/* Call malloc_trim() if there was enough activity since the last time. n_events is
+ * the running total of key changes and inotify events, and log_bytes that of the
+ * Raft log bytes freed by snapshots. Returns the deadline for the next call. */
 uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t log_bytes,
 		   uint64_t now_ms);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The state of the tree, and all headers that a directory needs. Read dir.h
- * first. Thread: the loop. */
+/* The state of the mounted filesystem (struct tree), and all headers that a
+ * directory needs. Read dir.h first. Thread: the loop. */
 #ifndef FS_VFS_VFS_H
 #define FS_VFS_VFS_H
 
@@ -25,7 +25,7 @@ enum {
 struct tree {
 	struct ring *ring;
 	struct fuse_session *session; /* NULL: the kernel is not notified */
-	struct herald *herald; /* may be NULL: then nothing is announced */
+	struct herald *herald;	      /* raises inotify events; may be NULL */
 	char *mountpoint;
 	uid_t uid;
 	gid_t gid;
@@ -57,13 +57,13 @@ struct tree {
 	struct inspector *inspector;
 	struct quota *quotas;
 	size_t n_quota_files, n_quota_bytes; /* sum over all users */
-	uint64_t turn;			     /* counts the turns of the loop */
+	uint64_t turn;			     /* number of loop iterations */
 	uint64_t last_serial;
 	uint64_t first_id; /* see struct tree_config */
 	struct generation generation;
 	struct journal *journal; /* NULL unless the mount is persistent */
 	struct errand *errands;
-	uint64_t errands_ms; /* when to retry rejected errands */
+	uint64_t errands_ms; /* when to retry background operations */
 	struct kept_waiter *kept_waiters;
 	const struct dir *queues;     /* the directory with DIR_QUEUES */
 	struct known_dir *known_dirs; /* by node id */
@@ -77,7 +77,7 @@ struct tree {
 	struct fars *fars;		      /* private to rpc/client.c */
 	struct near *nears;		      /* private to rpc/server.c */
 	struct talks *builtin_talks;	      /* see rpc/lines.h; may be NULL */
-	bool is_held;			      /* see tree_hold() */
+	bool is_held;			      /* paused for an upgrade */
 	uint64_t groups_rest_ms;	      /* permit.c: /proc read backoff */
 	const struct dir *const *dirs;	      /* by enum tree_dir */
 	enum tree_dir views[RING_N_VIEWS];    /* directory of each view */
@@ -89,8 +89,8 @@ struct tree {
 	bool warned_pid;
 };
 
-/* Return whether uid is root or the mount's owner. No quota limits them: they
- * could just as well end the daemon. */
+/* Return whether uid is root or the mount's owner. These users are exempt from
+ * quotas, since they could kill the daemon anyway. */
 static inline bool tree_is_owner(const struct tree *t, uid_t uid)
 {
 	return uid == 0 || uid == t->uid;
@@ -102,8 +102,8 @@ static inline bool tree_is_live(const struct tree *t, const struct dir *d)
 	return d->level == 0 || d->level <= ring_level(t->ring);
 }
 
-/* Report that the worker that holds the key id is active, for activity that
- * causes no ring operation. */
+/* Restart the heartbeat and --recover-after timers of the key id. Call this for
+ * worker activity that commits nothing. */
 static inline void tree_on_activity(struct tree *t, uint64_t id)
 {
 	t->dirs[TREE_OWNED]->on_activity(t, id);

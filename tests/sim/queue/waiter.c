@@ -278,7 +278,7 @@ static void write_questions(struct waiter *w)
 	outcomes_ask(&w->outcomes, &questions);
 	for (struct span rest = {questions.base, questions.len};
 	     record_take(&rest, &r) == 1;)
-		if (watch_ask(w->watch, &r) != 0)
+		if (watch_answer_query(w->watch, &r) != 0)
 			w->phase = PHASE_OVER; /* the queue is removed */
 	text_finish(&questions);
 }
