@@ -89,6 +89,19 @@ let_time_pass() {
 	for pid in "${pids[@]}"; do wait "$pid"; done
 }
 
+@test "a key that is taken with a shared and then an exclusive lock does not expire" {
+	need python3
+	set_policy heartbeat=300ms backoff=1h
+	submit "$M" k
+	wait_for 10 test -e "$M/recover/k"
+	exec 8<"$M/recover/k"
+	python3 -c 'from fcntl import *; flock(8, LOCK_SH); flock(8, LOCK_EX)'
+	let_time_pass
+	[ -e "$M/owned/k" ]
+	has_failures "$M" k 0
+	exec 8<&-
+}
+
 @test "a key that is only reserved by a poll does not fail" {
 	set_policy heartbeat=300ms backoff=1h
 	submit "$M" k
