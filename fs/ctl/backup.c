@@ -108,7 +108,7 @@ int tree_backup_begin(const struct call *c, struct tree_backup **out)
 }
 
 /* Return whether the child has ended. flags are those of waitpid(2). */
-static bool reap(struct tree_backup *b, int flags)
+static bool reap_child(struct tree_backup *b, int flags)
 {
 	int status = 0;
 	pid_t ended;
@@ -132,7 +132,7 @@ void tree_backup_read(struct call *c, struct tree_backup *b)
 
 	if (n < 0)
 		call_reply(c, -errno);
-	else if (n == 0 && !reap(b, WNOHANG))
+	else if (n == 0 && !reap_child(b, WNOHANG))
 		call_reply(c, -EAGAIN);
 	else if (n == 0 && b->rc != 0)
 		call_reply(c, b->rc);
@@ -156,7 +156,7 @@ uint64_t tree_backups_reap(struct tree *t, uint64_t now_ms)
 	uint64_t due_ms = UINT64_MAX;
 
 	for (struct tree_backup **at = &t->backups, *b; (b = *at) != NULL;) {
-		if (b->fd < 0 && reap(b, WNOHANG)) {
+		if (b->fd < 0 && reap_child(b, WNOHANG)) {
 			*at = b->next;
 			free(b);
 			continue;
@@ -173,7 +173,7 @@ void tree_backups_cancel(struct tree *t)
 	for (struct tree_backup *b = t->backups; b != NULL; b = b->next) {
 		if (b->pid != 0)
 			kill(b->pid, SIGKILL);
-		reap(b, 0);
+		reap_child(b, 0);
 	}
 	tree_backups_reap(t, 0);
 }

@@ -6,9 +6,9 @@
 #include "gossip/base/mem.h"
 #include "ring/queues.h"
 
-/* How long parked keys still count as failing once there are N of them. Their batch
- * halts within this time. If the session continues, they belong to another batch, and
- * must not block this one forever. */
+/* Once `limit` keys are parked, they count as failing for only this much longer.
+ * That is enough for their batch to halt. If the session is still running then, the
+ * keys belong to another batch, and must not block it forever. */
 #define PARKED_MS 5000
 
 void brake_finish(struct brake *b)
@@ -33,7 +33,8 @@ void brake_add(struct brake *b, uint64_t id)
 	b->keys[b->n++] = (struct failing){.id = id};
 }
 
-/* A running key still counts, because its failure may not be committed yet. */
+/* Return whether key, which has failed before, still counts towards the limit. A
+ * running key does, because its failure may not be committed yet. */
 static bool is_failing(const struct ring *ring, const struct ring_key *key,
 		       bool counts_parked)
 {

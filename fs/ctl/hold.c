@@ -9,8 +9,9 @@
 
 #include <utlist.h>
 
-/* A hold counts for this much memory in its user's quota, and not as an open file.
- * Otherwise a large pool would leave no files for its commands. */
+/* The bytes charged to the user's memory quota for each hold, instead of one open
+ * file. Otherwise a large worker pool would use up the quota of open files that its
+ * commands need. */
 #define HOLD_BYTES 4096
 
 struct hold {
@@ -21,7 +22,7 @@ struct hold {
 	UT_hash_handle hh;	  /* in by_token, once it is bound */
 };
 
-/* A process has only one tree. */
+/* These are global, because a daemon has only one mount. */
 static struct hold *all_holds; /* newest first */
 static struct hold *by_token;
 
@@ -39,7 +40,7 @@ static void bind_token(struct hold *hold, uint64_t token)
 	HASH_ADD(hh, by_token, token, sizeof(token), hold);
 }
 
-static void unbind(struct hold *hold)
+static void unbind_token(struct hold *hold)
 {
 	HASH_DEL(by_token, hold);
 	hold->token = 0;
@@ -80,7 +81,8 @@ void hold_destroy(struct tree *t, struct hold *hold)
 	free(hold);
 }
 
-static struct hold *nth_newest(const struct handle *session, uint64_t nth)
+static struct hold *find_nth_newest_hold(const struct handle *session,
+					 uint64_t nth)
 {
 	for (struct hold *hold = all_holds; hold != NULL; hold = hold->next)
 		if (hold->handle->id == session->id &&
@@ -92,12 +94,12 @@ static struct hold *nth_newest(const struct handle *session, uint64_t nth)
 void hold_bind(const struct handle *session, uint64_t nth, uint64_t token)
 {
 	struct hold *former = find_hold(token);
-	struct hold *hold = nth > 0 ? nth_newest(session, nth) : NULL;
+	struct hold *hold = nth > 0 ? find_nth_newest_hold(session, nth) : NULL;
 
 	if (hold == NULL || hold->token != 0)
 		return;
 	if (former != NULL)
-		unbind(former);
+		unbind_token(former);
 	bind_token(hold, token);
 }
 

@@ -16,11 +16,11 @@
 
 #define SLICE		 2048 /* keys per loop iteration: about 1 ms */
 #define UNREAD_BYTES_MAX (256 << 10)
-/* From its high bits down, a rank has 3 bits of state, 11 of priority, and the
- * time. */
+/* A rank is a 64-bit sort key. From the most significant bit, it has 3 bits of
+ * state, 11 bits of priority, and TIME_BITS of time. */
 #define TIME_BITS 50
 
-/* In the order in which they are listed. */
+/* The states of keys, in the order in which a listing shows them. */
 enum state {
 	STATE_RUNNING,
 	STATE_WAITING,
@@ -119,8 +119,8 @@ static uint64_t rank_in_group(const struct ring *r, const struct ring_key *key)
 	return rank_of(r, key);
 }
 
-static bool is_before(const void *entry_a, const void *entry_b,
-		      const void *data)
+static bool has_lower_rank(const void *entry_a, const void *entry_b,
+			   const void *data)
 {
 	const struct entry *a = entry_a;
 	const struct entry *b = entry_b;
@@ -130,7 +130,7 @@ static bool is_before(const void *entry_a, const void *entry_b,
 }
 
 static const struct heap_order by_rank = {.size = sizeof(struct entry),
-					  .is_before = is_before};
+					  .is_before = has_lower_rank};
 
 /* ---- Slices ---- */
 
@@ -169,7 +169,7 @@ static void end_search(struct listing *l)
 	l->search = NULL;
 }
 
-static void search_slice(struct listing *l)
+static void search_step(struct listing *l)
 {
 	size_t n = 0;
 
@@ -182,7 +182,7 @@ static void search_slice(struct listing *l)
 	l->phase = PHASE_SORTING;
 }
 
-static void sort_slice(struct listing *l)
+static void sort_step(struct listing *l)
 {
 	size_t end = least(l->n_sorted + SLICE, l->n_ids);
 
@@ -230,15 +230,15 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 static const char *item_or_key_name(const struct ring_key *key)
 {
 	const char *item = ring_key_item(key);
-	char room[ITEM_NAME_SIZE];
+	char buffer[ITEM_NAME_SIZE];
 
 	return item != key->name &&
-			       strcmp(item_name(item, room), key->name) == 0
+			       strcmp(item_name(item, buffer), key->name) == 0
 		       ? item
 		       : key->name;
 }
 
-static void send_slice(struct listing *l)
+static void send_step(struct listing *l)
 {
 	struct text *out = stream_output(l->stream);
 
@@ -282,7 +282,8 @@ static bool has_work(const struct listing *l)
 
 /* ---- The request ---- */
 
-/* Returns 0 if a state name is unknown. */
+/* Return the `state` fields of r as a bit set of enum state, or 0 if a name is
+ * unknown. The default is every state except `done`. */
 static unsigned parse_states(const struct record *r)
 {
 	unsigned states = 0;
@@ -352,7 +353,8 @@ static int select_dependents(struct listing *l, const struct record *r)
 		ring_search_step(ring, l->search, 0); /* lists the candidates */
 		l->phase = PHASE_SEARCHING;
 	}
-	/* Each id of the search may become a listed key. */
+	/* Charge the quota for the worst case, in which every candidate is
+	 * listed. */
 	return stream_charge(l->stream,
 			     (ring_search_bytes(l->search) - before) /
 				     sizeof(uint64_t) * KEY_BYTES);
@@ -409,7 +411,8 @@ const struct stream_form listing_form = {
 	.end = end_listing,
 };
 
-/* A short listing never waits. */
+/* Return whether l may use the processor now. Listings of up to SLICE keys are
+ * never throttled. */
 static bool passes_throttle(const struct listing *l)
 {
 	return l->n_ids <= SLICE || throttle_admit(&throttle, load_measure());
@@ -431,11 +434,11 @@ uint64_t listings_tick(uint64_t now_ms)
 	if (l == NULL)
 		return due_ms;
 	if (l->phase == PHASE_SEARCHING)
-		search_slice(l);
+		search_step(l);
 	if (l->phase == PHASE_SORTING)
-		sort_slice(l);
+		sort_step(l);
 	if (l->phase == PHASE_SENDING)
-		send_slice(l);
+		send_step(l);
 	DL_DELETE(listings, l);
 	DL_APPEND(listings, l);
 	return now_ms;

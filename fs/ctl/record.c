@@ -8,8 +8,9 @@
 
 #define DIGITS_MAX 20 /* of a uint64_t */
 
-/* Like span_take(), but cheaper: each record_get() parses the fields again. */
-static bool take_char(struct span *s, char c)
+/* If s starts with c, skip it and return true. This is faster than span_take(),
+ * which matters because each record_get() parses all fields again. */
+static bool consume_char(struct span *s, char c)
 {
 	if (s->len == 0 || s->at[0] != c)
 		return false;
@@ -17,7 +18,7 @@ static bool take_char(struct span *s, char c)
 	return true;
 }
 
-static struct span take_name(struct span *s)
+static struct span consume_name(struct span *s)
 {
 	struct span name = {s->at, 0};
 
@@ -31,8 +32,9 @@ static struct span take_name(struct span *s)
 	return name;
 }
 
-/* Returns false if there is no digit, or the number is too large. */
-static bool take_number(struct span *s, uint64_t *out)
+/* Parse a decimal number at the start of s, and advance s. Returns false if there
+ * is no digit, or on overflow. */
+static bool consume_number(struct span *s, uint64_t *out)
 {
 	size_t n = 0;
 
@@ -44,16 +46,17 @@ static bool take_number(struct span *s, uint64_t *out)
 	return n > 0;
 }
 
-/* Returns the same values as record_take(). */
-static int take_field(struct span *s, struct span *name, struct span *value)
+/* Parse one " NAME=LENGTH:BYTES" field, and advance s. Returns 1 on success, 0 if
+ * it is incomplete, or -EINVAL if it is malformed. */
+static int consume_field(struct span *s, struct span *name, struct span *value)
 {
 	uint64_t len = 0;
 
-	if (!take_char(s, ' '))
+	if (!consume_char(s, ' '))
 		return s->len == 0 ? 0 : -EINVAL;
-	*name = take_name(s);
-	if (name->len == 0 || !take_char(s, '=') || !take_number(s, &len) ||
-	    !take_char(s, ':'))
+	*name = consume_name(s);
+	if (name->len == 0 || !consume_char(s, '=') ||
+	    !consume_number(s, &len) || !consume_char(s, ':'))
 		return s->len == 0 ? 0 : -EINVAL;
 	if (len > s->len)
 		return len > RECORD_BYTES_MAX ? -EINVAL : 0;
@@ -71,12 +74,12 @@ int record_take(struct span *stream, struct record *out)
 
 	if (s.len == 0)
 		return 0;
-	out->word = take_name(&s);
+	out->word = consume_name(&s);
 	out->fields = s;
 	if (out->word.len == 0)
 		return -EINVAL;
-	while (rc == 1 && !take_char(&s, '\n'))
-		rc = take_field(&s, &name, &value);
+	while (rc == 1 && !consume_char(&s, '\n'))
+		rc = consume_field(&s, &name, &value);
 	if (rc != 1)
 		return stream->len >= RECORD_BYTES_MAX ? -EINVAL : rc;
 	out->fields.len = (size_t)(s.at - 1 - out->fields.at);
@@ -84,14 +87,14 @@ int record_take(struct span *stream, struct record *out)
 	return 1;
 }
 
-static bool equals(struct span s, const char *word)
+static bool span_equals_word(struct span s, const char *word)
 {
 	return span_take(&s, word) && s.len == 0;
 }
 
 bool record_is(const struct record *r, const char *word)
 {
-	return equals(r->word, word);
+	return span_equals_word(r->word, word);
 }
 
 bool record_next(struct span *fields, const char *name, struct span *value)
@@ -99,7 +102,7 @@ bool record_next(struct span *fields, const char *name, struct span *value)
 	size_t len = strlen(name);
 	struct span found;
 
-	while (take_field(fields, &found, value) == 1)
+	while (consume_field(fields, &found, value) == 1)
 		if (found.len == len && memcmp(found.at, name, len) == 0)
 			return true;
 	*value = (struct span){NULL, 0};
@@ -120,14 +123,14 @@ uint64_t record_number(const struct record *r, const char *name)
 	struct span value = record_get(r, name);
 	uint64_t number = 0;
 
-	if (value.len == 0 || !take_number(&value, &number) || value.len > 0)
+	if (value.len == 0 || !consume_number(&value, &number) || value.len > 0)
 		return 0;
 	return number;
 }
 
-/* Write number so that it ends at end, and return where it begins. With many
- * small records, printf() would take most of the time. */
-static char *put_digits(char *end, uint64_t number)
+/* Write number in decimal just before `end`, and return a pointer to its first
+ * digit. printf() would dominate the cost of small records. */
+static char *format_decimal_backwards(char *end, uint64_t number)
 {
 	do {
 		*--end = (char)('0' + number % 10);
@@ -138,13 +141,13 @@ static char *put_digits(char *end, uint64_t number)
 
 void record_add(struct text *out, const char *name, const void *bytes, size_t n)
 {
-	char room[DIGITS_MAX + 2] = {[DIGITS_MAX + 1] = ':'};
-	char *head = put_digits(room + DIGITS_MAX + 1, n) - 1;
+	char buffer[DIGITS_MAX + 2] = {[DIGITS_MAX + 1] = ':'};
+	char *head = format_decimal_backwards(buffer + DIGITS_MAX + 1, n) - 1;
 
 	*head = '=';
 	text_add(out, " ", 1);
 	text_puts(out, name);
-	text_add(out, head, (size_t)(room + sizeof(room) - head));
+	text_add(out, head, (size_t)(buffer + sizeof(buffer) - head));
 	if (n > 0)
 		text_add(out, bytes, n);
 }
@@ -156,8 +159,9 @@ void record_add_string(struct text *out, const char *name, const char *s)
 
 void record_add_number(struct text *out, const char *name, uint64_t number)
 {
-	char room[DIGITS_MAX];
-	const char *digits = put_digits(room + DIGITS_MAX, number);
+	char buffer[DIGITS_MAX];
+	const char *digits =
+		format_decimal_backwards(buffer + DIGITS_MAX, number);
 
-	record_add(out, name, digits, (size_t)(room + DIGITS_MAX - digits));
+	record_add(out, name, digits, (size_t)(buffer + DIGITS_MAX - digits));
 }

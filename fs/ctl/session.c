@@ -38,11 +38,13 @@ enum {
 	OP_BYTES = 1024, /* quota charged for a pending operation */
 };
 
-/* The sessions that have failing keys or are stalled; a process has one tree. */
+/* The sessions that have failing keys or are stalled. The list is global, because a
+ * daemon has only one mount. */
 static struct session *polled_sessions;
 /* The open sessions of the top level. */
 static struct session *top_sessions;
 
+/* A worker's pending request for one key, from a `want` record. */
 struct want {
 	struct session *session;
 	struct taker *taker; /* NULL while the brake is on */
@@ -70,7 +72,7 @@ struct assignment {
 	bool is_latest;
 };
 
-/* The operations of one write. */
+/* A ring request that batches the operations from one write(2) to the session. */
 struct results {
 	struct session *session;
 	struct ring_request request;
@@ -106,7 +108,7 @@ static struct assignment *latest_assignment(const struct tree *t, uint64_t id)
 	return a;
 }
 
-static void clear_latest(struct tree *t, struct assignment *a)
+static void unindex_assignment(struct tree *t, struct assignment *a)
 {
 	if (a == NULL || !a->is_latest)
 		return;
@@ -124,7 +126,7 @@ static struct assignment *add_assignment(struct session *s, uint64_t id,
 	a->worker = worker_make(s->tree, id, token);
 	if (session_is_at_top(s))
 		worker_lock(a->worker);
-	clear_latest(s->tree, latest_assignment(s->tree, id));
+	unindex_assignment(s->tree, latest_assignment(s->tree, id));
 	HASH_ADD(hh, s->by_token, token, sizeof(token), a);
 	HASH_ADD(by_id, s->tree->assignments, id, sizeof(id), a);
 	return a;
@@ -134,7 +136,7 @@ static struct assignment *add_assignment(struct session *s, uint64_t id,
  * and a hold keeps the attempt alive. */
 static void drop_assignment(struct session *s, struct assignment *a)
 {
-	clear_latest(s->tree, a);
+	unindex_assignment(s->tree, a);
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last frees it */
 	HASH_DEL(s->by_token, a);
 	if (s->stream == NULL && !s->tree->draining)
@@ -144,8 +146,9 @@ static void drop_assignment(struct session *s, struct assignment *a)
 	free(a);
 }
 
-/* Send `release` when the key is asked for. A top-level worker may ignore that, so it
- * gets a second record when the release becomes mandatory. */
+/* Send the worker a `release` record if this node was asked to give up key. A
+ * top-level worker may ignore it, and so gets a second one when the release becomes
+ * mandatory. */
 static void notify_release(struct assignment *a, const struct ring_key *key)
 {
 	struct session *s = a->session;
@@ -246,7 +249,8 @@ static void deliver_key(struct session *s, const struct ring_key *key,
 {
 	struct assignment *former = latest_assignment(s->tree, key->id);
 
-	/* A key that is given back and taken in one turn reports no change. */
+	/* If the key was given back and taken again in one loop iteration, the ring
+	 * reports no change. Tell its previous worker here. */
 	if (former != NULL)
 		notify_worker(former);
 	s->is_refused = false;
@@ -264,7 +268,7 @@ static void want_free(struct session *s, struct want *w)
 	free(w);
 }
 
-static bool on_taken(void *data, const struct ring_key *key, int rc)
+static bool on_key_taken(void *data, const struct ring_key *key, int rc)
 {
 	struct want *w = data;
 	struct session *s = w->session;
@@ -275,7 +279,7 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	return true;
 }
 
-static void on_refused(void *data, const struct ring_key *key, int rc)
+static void on_take_refused(void *data, const struct ring_key *key, int rc)
 {
 	struct session *s = ((struct want *)data)->session;
 
@@ -285,45 +289,47 @@ static void on_refused(void *data, const struct ring_key *key, int rc)
 	session_send_refused(s, key, rc);
 }
 
-static bool is_suspect(const struct ring_key *key)
+static bool is_crash_suspect(const struct ring_key *key)
 {
 	return key != NULL && ring_cause_is_crash(key->cause);
 }
 
-/* key is suspected of a crash. Return whether the key other_id is too, and one of the
- * two is on its last attempt, so that they must not run together. */
-static bool conflicts(const struct ring *r, const struct ring_key *key,
-		      uint64_t other_id)
+/* Return whether key, which is suspected of causing a crash, must not run beside
+ * the key other_id. That is so if the other is also a suspect, and either is on its
+ * last attempt. */
+static bool must_run_separately(const struct ring *r,
+				const struct ring_key *key, uint64_t other_id)
 {
 	const struct ring_key *other = ring_find_id(r, other_id);
 	uint64_t limit =
 		ring_queue_id(r, RING_TOP)->policy[RING_POLICY_ATTEMPTS];
 
-	return is_suspect(other) && limit != 0 &&
+	return is_crash_suspect(other) && limit != 0 &&
 	       most(key->attempts, other->attempts) + 1 >= limit;
 }
 
-/* After a crash, a worker runs last attempts one at a time (fs/cli/work/core.h). A key
- * that would have to wait stays offered, so that another worker can take it. */
-static bool must_skip(void *data, const struct ring_key *key)
+/* Return whether the session should leave key to other workers, because it could
+ * not start it now. After a crash, a worker runs the last attempts of suspect keys
+ * one at a time (fs/cli/work/core.h). */
+static bool must_skip_key(void *data, const struct ring_key *key)
 {
 	const struct session *s = ((struct want *)data)->session;
 	const struct ring *r = s->tree->ring;
 
-	if (!is_suspect(key))
+	if (!is_crash_suspect(key))
 		return false;
 	for (const struct assignment *a = s->by_token; a; a = a->hh.next)
-		if (!a->is_ending && conflicts(r, key, a->id))
+		if (!a->is_ending && must_run_separately(r, key, a->id))
 			return true;
 	for (const struct want *w = s->wants; w != NULL; w = w->next)
 		if (w->taker != NULL &&
-		    conflicts(r, key, taker_pending_id(w->taker)))
+		    must_run_separately(r, key, taker_pending_id(w->taker)))
 			return true;
 	return false;
 }
 
 /* Start or cancel the taker with which w waits for a key. */
-static void set_taker(struct want *w, bool on)
+static void set_taker_active(struct want *w, bool on)
 {
 	const struct stream *stream = w->session->stream;
 
@@ -334,9 +340,9 @@ static void set_taker(struct want *w, bool on)
 					       .uid = stream->uid,
 					       .gid = stream->gid,
 					       .trust = w->session->trust,
-					       .on_taken = on_taken,
-					       .on_refused = on_refused,
-					       .must_skip = must_skip,
+					       .on_taken = on_key_taken,
+					       .on_refused = on_take_refused,
+					       .must_skip = must_skip_key,
 					       .data = w});
 	} else if (!on && w->taker != NULL) {
 		taker_cancel(w->taker);
@@ -349,19 +355,21 @@ static void add_want(struct session *s)
 	struct want *w = xcalloc(1, sizeof(*w));
 
 	w->session = s;
-	set_taker(w, !brake_is_on(&s->brake));
+	set_taker_active(w, !brake_is_on(&s->brake));
 	DL_APPEND(s->wants, w);
 	s->n_wants++;
 }
 
 static void cancel_first_want(struct session *s)
 {
-	set_taker(s->wants, false);
+	set_taker_active(s->wants, false);
 	want_free(s, s->wants);
 }
 
-/* Call it after each change of s->brake or s->is_stalled. */
-static void apply_brake(struct session *s)
+/* Pause the session's requests for keys while it is stalled or too many keys are
+ * failing, and resume them otherwise. Call this after changing s->brake or
+ * s->is_stalled. */
+static void pause_or_resume_wants(struct session *s)
 {
 	bool needs_ticks = s->brake.n > 0 || s->is_stalled;
 
@@ -372,7 +380,7 @@ static void apply_brake(struct session *s)
 		s->prev = NULL;
 	}
 	for (struct want *w = s->wants; w != NULL; w = w->next)
-		set_taker(w, !brake_is_on(&s->brake) && !s->is_stalled);
+		set_taker_active(w, !brake_is_on(&s->brake) && !s->is_stalled);
 }
 
 static int add_wants(struct session *s, uint64_t n)
@@ -392,8 +400,8 @@ static void cancel_wants(struct session *s)
 		cancel_first_want(s);
 }
 
-/* This fails while wants are pending, because their takers have copied the old
- * trust. */
+/* Handle a `trust` record: accept risky items only from root and uid. This fails
+ * while requests for keys are pending, because they have copied the old setting. */
 static int set_trust(struct session *s, uint64_t uid)
 {
 	if (!session_is_at_top(s) || s->wants != NULL || uid > UINT32_MAX)
@@ -447,7 +455,7 @@ static bool is_update(const struct ring_op *op)
 	return op->type == RING_NOTE || op->type == RING_SET;
 }
 
-static void on_results(struct ring_request *request)
+static void on_ops_committed(struct ring_request *request)
 {
 	struct results *results = request->data;
 	struct session *s = results->session;
@@ -477,7 +485,7 @@ static void on_results(struct ring_request *request)
 		free(s);
 }
 
-static void submit_results(struct session *s, struct results **results)
+static void submit_ops(struct session *s, struct results **results)
 {
 	if (*results == NULL)
 		return;
@@ -495,7 +503,8 @@ static void add_op(struct session *s, struct results **results,
 	if (r == NULL) {
 		r = *results = xcalloc(1, sizeof(*r));
 		r->session = s;
-		r->request = (struct ring_request){.cb = on_results, .data = r};
+		r->request = (struct ring_request){.cb = on_ops_committed,
+						   .data = r};
 	}
 	if (r->request.n_ops == r->cap) {
 		r->cap = 2 * r->cap + 1;
@@ -507,7 +516,7 @@ static void add_op(struct session *s, struct results **results,
 	r->request.ops[r->request.n_ops++] = op;
 	r->n_bytes += op.type == RING_NOTE ? op.note_len : 0;
 	if (r->request.n_ops == RING_OPS_MAX)
-		submit_results(s, results);
+		submit_ops(s, results);
 }
 
 static void end_attempt(struct session *s, const struct record *r,
@@ -540,10 +549,10 @@ static void end_attempt(struct session *s, const struct record *r,
 		brief_lend(key, &op.args);
 	if (s->brake.limit > 0 && op.note_len > 0 && !op.args.is_excused) {
 		brake_add(&s->brake, key->id);
-		apply_brake(s);
+		pause_or_resume_wants(s);
 	}
 	a->is_ending = true;
-	if (session_is_at_top(s) && is_suspect(key))
+	if (session_is_at_top(s) && is_crash_suspect(key))
 		takers_retry_skipped(s->tree);
 	add_op(s, results, op);
 }
@@ -597,8 +606,8 @@ static void update_key(struct session *s, const struct call *c,
 		session_send_saved(s, op.token, rc);
 }
 
-static void add_take(struct session *s, const struct ring_key *key,
-		     struct results **results)
+static void add_take_op(struct session *s, const struct ring_key *key,
+			struct results **results)
 {
 	add_op(s, results,
 	       (struct ring_op){.type = RING_TAKE,
@@ -607,7 +616,8 @@ static void add_take(struct session *s, const struct ring_key *key,
 				.token = key->token});
 }
 
-/* At the top level, only this node knows whether a key is in its backoff. */
+/* Return whether s may try to take key by name. A top-level key must be listed in
+ * recover/, because only this node knows whether its backoff has expired. */
 static bool may_take(const struct session *s, const struct ring_key *key)
 {
 	if (key == NULL || ring_key_is_once(key))
@@ -629,14 +639,14 @@ static void take_by_name(struct session *s, const struct record *r,
 			: NULL;
 
 	if (may_take(s, key))
-		add_take(s, key, results);
+		add_take_op(s, key, results);
 	else
 		session_send_missed(s, wanted.at, wanted.len);
 	free(name);
 }
 
-static int begin_work(struct session *s, const struct call *c,
-		      const struct record *r)
+static int handle_begin_record(struct session *s, const struct call *c,
+			       const struct record *r)
 {
 	uint64_t token = record_number(r, "token");
 	struct assignment *a = find_assignment(s, token);
@@ -666,7 +676,7 @@ static int handle_record(struct session *s, const struct call *c,
 		return add_wants(s, record_number(r, "n"));
 	}
 	if (record_is(r, "begin"))
-		return begin_work(s, c, r);
+		return handle_begin_record(s, c, r);
 	if (record_is(r, "trust"))
 		return set_trust(s, record_number(r, "uid"));
 	if (record_is(r, "rest"))
@@ -682,8 +692,9 @@ static int handle_record(struct session *s, const struct call *c,
 	return 0;
 }
 
-/* Serve the pending wants with failing keys whose backoff has expired. */
-static void take_failing(struct session *s)
+/* Answer the worker's pending requests with keys that have failed in this session,
+ * and whose backoff has expired. */
+static void retry_failing_keys(struct session *s)
 {
 	const struct ring *ring = s->tree->ring;
 	struct results *results = NULL;
@@ -700,9 +711,9 @@ static void take_failing(struct session *s)
 			continue;
 		f->is_being_taken = true;
 		n_asked++;
-		add_take(s, key, &results);
+		add_take_op(s, key, &results);
 	}
-	submit_results(s, &results);
+	submit_ops(s, &results);
 }
 
 /* Poll the top-level sessions, because the ring reports no change when a key in
@@ -727,9 +738,9 @@ uint64_t sessions_tick(uint64_t now_ms)
 		next = s->next;
 		s->is_stalled &= stream_unread(s->stream) > 0;
 		brake_prune(&s->brake, s->tree->ring, now_ms);
-		apply_brake(s);
+		pause_or_resume_wants(s);
 		if (brake_is_on(&s->brake) && !s->tree->is_held)
-			take_failing(s);
+			retry_failing_keys(s);
 	}
 	tick_top_level();
 	return polled_sessions != NULL ? now_ms + POLL_MS : UINT64_MAX;
@@ -739,8 +750,8 @@ uint64_t sessions_tick(uint64_t now_ms)
 
 /* Handle records until OPS_MAX operations are pending. An error does not stop later
  * records. Returns the first error, or -ENOSPC if input is left at that limit. */
-static int write_records(struct stream *stream, const struct call *c,
-			 struct span *input)
+static int handle_records(struct stream *stream, const struct call *c,
+			  struct span *input)
 {
 	struct session *s = stream->data;
 	struct results *results = NULL;
@@ -755,13 +766,13 @@ static int write_records(struct stream *stream, const struct call *c,
 	}
 	if (s->n_ops >= OPS_MAX && input->len > 0)
 		first = -ENOSPC;
-	submit_results(s, &results);
+	submit_ops(s, &results);
 	if (session_is_at_top(s))
 		takers_dispatch(s->tree);
 	return first;
 }
 
-static void on_change(struct tree *t, const struct ring_change *change)
+static void on_key_change(struct tree *t, const struct ring_change *change)
 {
 	struct assignment *a = latest_assignment(t, change->key->id);
 
@@ -806,8 +817,9 @@ static struct session *create_session(struct stream *stream)
 	return s;
 }
 
-/* Below its feature level, a top-level session could be handed over to a release that
- * has no dispatcher. */
+/* Start a session, and send the queue's policy. A top-level session requires
+ * RING_TAKE_FILE_LEVEL; below that, the daemon could be downgraded to a release
+ * that cannot serve it. */
 static int begin_session(struct stream *stream)
 {
 	if (stream->queue == RING_TOP) {
@@ -830,7 +842,7 @@ static void end_session(struct stream *stream)
 	cancel_wants(s);
 	brake_finish(&s->brake);
 	s->is_stalled = false;
-	apply_brake(s);
+	pause_or_resume_wants(s);
 	if (session_is_at_top(s))
 		DL_DELETE2(top_sessions, s, prev_top, next_top);
 	s->stream = NULL;
@@ -843,7 +855,7 @@ static void end_session(struct stream *stream)
 		free(s);
 }
 
-static void save(const struct stream *stream, struct buf *out)
+static void save_session(const struct stream *stream, struct buf *out)
 {
 	const struct session *s = stream->data;
 
@@ -862,7 +874,7 @@ static void save(const struct stream *stream, struct buf *out)
 	brake_save(&s->brake, out);
 }
 
-static void load(struct stream *stream, struct bytes_in *in)
+static void load_session(struct stream *stream, struct bytes_in *in)
 {
 	struct session *s = create_session(stream);
 	uint64_t n_wants = least(bytes_u32(in), WANTS_MAX);
@@ -881,13 +893,13 @@ static void load(struct stream *stream, struct bytes_in *in)
 		s->trust.uid = bytes_u32(in);
 	}
 	brake_load(&s->brake, in);
-	apply_brake(s);
+	pause_or_resume_wants(s);
 	while (n_wants-- > 0)
 		add_want(s);
 	stream->n_bytes = s->n_wants * WANT_BYTES;
 }
 
-static bool is_busy(const struct stream *stream)
+static bool has_pending_ops(const struct stream *stream)
 {
 	const struct session *s = stream->data;
 
@@ -897,11 +909,11 @@ static bool is_busy(const struct stream *stream)
 const struct stream_form session_form = {
 	.line = "worker\n",
 	.begin = begin_session,
-	.write = write_records,
+	.write = handle_records,
 	.end = end_session,
-	.on_change = on_change,
+	.on_change = on_key_change,
 	.on_state_change = on_state_change,
-	.save = save,
-	.load = load,
-	.is_busy = is_busy,
+	.save = save_session,
+	.load = load_session,
+	.is_busy = has_pending_ops,
 };

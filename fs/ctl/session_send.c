@@ -70,9 +70,9 @@ static const struct ring_queue *queue_of(const struct session *s)
 void session_send_key(struct session *s, const struct ring_key *key,
 		      bool is_wanted)
 {
-	struct text *out = begin_record(s, "key"), facts = {0};
+	struct text *out = begin_record(s, "key"), attributes = {0};
 
-	attributes_get(s->tree, key->id, "user.ring", &facts);
+	attributes_get(s->tree, key->id, "user.ring", &attributes);
 	record_add_string(out, "key", key->name);
 	record_add_number(out, "token", key->token);
 	record_add_number(out, "id", key->id);
@@ -80,7 +80,7 @@ void session_send_key(struct session *s, const struct ring_key *key,
 	if (ring_key_item(key) != key->name)
 		record_add_string(out, "item", ring_key_item(key));
 	record_add(out, "note", key->note, key->note_len);
-	record_add(out, "facts", facts.base, facts.len);
+	record_add(out, "facts", attributes.base, attributes.len);
 	record_add_number(out, "waiting",
 			  session_is_at_top(s)
 				  ? ring_count(s->tree->ring, RING_VIEW_RECOVER)
@@ -90,10 +90,10 @@ void session_send_key(struct session *s, const struct ring_key *key,
 	if (is_wanted)
 		record_add_number(out, "wanted", 1);
 	end_record(out);
-	text_finish(&facts);
+	text_finish(&attributes);
 }
 
-/* Workers are told only the values that concern them. */
+/* Send the `policy` record, with only the queue's settings that workers need. */
 void session_send_policy(struct session *s)
 {
 	static const char *const names[] = {
@@ -126,7 +126,7 @@ void session_send_top_policy(struct session *s)
 
 /* Count the keys that were dispatched to this node but not yet begun. A worker
  * that exits when the queue is empty must not miss them. */
-static uint32_t count_unbegun(const struct session *s)
+static uint32_t count_unstarted_keys(const struct session *s)
 {
 	const struct ring *r = s->tree->ring;
 	size_t n_jobs = 0;
@@ -145,7 +145,7 @@ static uint32_t count_unbegun(const struct session *s)
 static void add_queue_counts(const struct session *s, struct text *out)
 {
 	const struct ring_queue *q = queue_of(s);
-	uint32_t n_unbegun = count_unbegun(s);
+	uint32_t n_unbegun = count_unstarted_keys(s);
 
 	record_add_number(out, "waiting", q->n_waiting - q->n_once + n_unbegun);
 	record_add_number(out, "delayed", q->n_delayed);
@@ -188,8 +188,9 @@ void session_send_refused(struct session *s, const struct ring_key *key, int rc)
 	end_record(out);
 }
 
-/* Report the keys that were skipped because s does not trust them. Reports stop after
- * one has reached SKIPPED_MAX keys. */
+/* Send a `skipped` record for each key that was withheld because s does not trust
+ * its submitter. Once a call has sent SKIPPED_MAX records, later calls send
+ * none. */
 void session_send_skipped(struct session *s)
 {
 	const struct offers *offers = worker_offers(s->tree);

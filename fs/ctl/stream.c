@@ -159,7 +159,7 @@ static struct call *unblock_reader(struct stream *s)
 	return c;
 }
 
-static void on_interrupted(void *stream)
+static void cancel_read(void *stream)
 {
 	call_reply(unblock_reader(stream), 0);
 }
@@ -174,7 +174,7 @@ void stream_read(struct stream *s, struct call *c)
 		call_reply(c, -EAGAIN);
 	} else {
 		s->reader = c;
-		call_wait_long(c, on_interrupted, s);
+		call_wait_long(c, cancel_read, s);
 	}
 }
 

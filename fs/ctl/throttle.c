@@ -5,7 +5,9 @@
 
 #define SHARE_PERCENT 40 /* of one processor */
 
-static void update_debt(struct throttle *t, struct load_sample now)
+/* Update the idle time that the event loop owes to keep its processor use at
+ * SHARE_PERCENT. */
+static void update_idle_debt(struct throttle *t, struct load_sample now)
 {
 	uint64_t used_us = now.cpu_us - t->last.cpu_us;
 	uint64_t owed_us = t->debt_us + used_us * 100 / SHARE_PERCENT;
@@ -17,7 +19,7 @@ static void update_debt(struct throttle *t, struct load_sample now)
 
 bool throttle_admit(struct throttle *t, struct load_sample now)
 {
-	update_debt(t, now);
+	update_idle_debt(t, now);
 	if (t->resume_us == 0)
 		t->resume_us = now.now_us + THROTTLE_MAX_US;
 	if (now.is_overloaded && t->debt_us > 0 && now.now_us < t->resume_us)

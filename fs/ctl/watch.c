@@ -21,7 +21,7 @@ struct watch {
 	struct watch_reader reader;
 	const struct ring *ring;
 	uint32_t queue;
-	uint64_t series;       /* see add_discards() */
+	uint64_t series;       /* see add_discard_count() */
 	bool has_missed;       /* reports were dropped */
 	bool is_queue_removed; /* the record `removed` was sent */
 	bool has_resuming;     /* a parked key was reported as pending */
@@ -36,12 +36,12 @@ struct watch {
 	uint64_t counts_ms;   /* earliest time of the next `counts` */
 };
 
-static struct text *output(const struct watch *w)
+static struct text *output_buffer(const struct watch *w)
 {
 	return w->reader.output(w->reader.data);
 }
 
-static size_t n_unread(const struct watch *w)
+static size_t unread_bytes(const struct watch *w)
 {
 	return w->reader.n_unread(w->reader.data);
 }
@@ -54,8 +54,8 @@ static bool contains_id(uint64_t id, const uint64_t *ids, size_t n)
 /* Add the queue's discard counter. With it, a reader that has missed reports can rule
  * out that a vanished key was discarded. Counters are comparable only within one
  * series: the same queue and the same Raft log. */
-static void add_discards(const struct watch *w, const struct ring_queue *q,
-			 struct text *out)
+static void add_discard_count(const struct watch *w, const struct ring_queue *q,
+			      struct text *out)
 {
 	record_add_number(out, "series", w->series);
 	if (ring_level(w->ring) >= RING_LEVEL_1_2)
@@ -64,8 +64,9 @@ static void add_discards(const struct watch *w, const struct ring_queue *q,
 
 /* ---- Keys ---- */
 
-/* An id can be reused after a recovery, so combine it with the key's claim
- * time. */
+/* Add the field `life`, which distinguishes keys that have had the same name. It
+ * combines the id with the claim time, because ids can be reused after a
+ * recovery. */
 static void add_incarnation(const struct ring_key *key, struct text *out)
 {
 	uint64_t hash = XXH3_64bits_withSeed(NULL, 0, key->claimed_us);
@@ -73,8 +74,9 @@ static void add_incarnation(const struct ring_key *key, struct text *out)
 	record_add_number(out, "life", (hash ^ key->id) >> 1);
 }
 
-static void add_dependency(const struct watch *w, const struct ring_key *key,
-			   struct text *out)
+static void add_blocking_dependency(const struct watch *w,
+				    const struct ring_key *key,
+				    struct text *out)
 {
 	static struct ring_after after[RING_AFTER_MAX];
 	size_t n = ring_key_after(w->ring, key, after), cause = 0;
@@ -116,7 +118,7 @@ static uint32_t count_runs(const struct ring_attempt *events, size_t n)
 	return last; /* including any retries that the history has dropped */
 }
 
-static void add_failure(const struct ring_key *key, struct text *out)
+static void add_failure_details(const struct ring_key *key, struct text *out)
 {
 	struct ring_attempt events[RING_HISTORY_MAX];
 	size_t n = ring_key_history(key, events);
@@ -132,13 +134,13 @@ static void add_failure(const struct ring_key *key, struct text *out)
 				  ring_outcome_name(events[n - 1].outcome));
 }
 
-static void add_verdict(struct ring_verdict v, struct text *out)
+static void add_result_and_cause(struct ring_verdict v, struct text *out)
 {
 	record_add_string(out, "result", ring_result_name(v.result));
 	record_add_string(out, "cause", ring_cause_name(v.cause));
 }
 
-static void add_submissions(const struct ring_key *key, struct text *out)
+static void add_submission_counts(const struct ring_key *key, struct text *out)
 {
 	const struct ring_again *a = ring_key_again(key);
 
@@ -155,9 +157,9 @@ static void add_submissions(const struct ring_key *key, struct text *out)
 
 /* Return the cause if the attempt e of key ended through no fault of its command,
  * and else RING_CAUSE_NONE. */
-static enum ring_cause interruption_of(const struct ring_key *key,
-				       const struct ring_attempt *e,
-				       bool is_last)
+static enum ring_cause interruption_cause(const struct ring_key *key,
+					  const struct ring_attempt *e,
+					  bool is_last)
 {
 	enum ring_cause cause =
 		ring_judge(
@@ -180,7 +182,7 @@ static bool was_just_interrupted(const struct ring_key *key)
 	size_t n = key->queue != RING_TOP ? ring_key_history(key, events) : 0;
 
 	return n > 0 &&
-	       interruption_of(key, &events[n - 1], true) != RING_CAUSE_NONE;
+	       interruption_cause(key, &events[n - 1], true) != RING_CAUSE_NONE;
 }
 
 /* Add the latest interrupted attempt since key was submitted or retried. */
@@ -192,7 +194,7 @@ static void add_interruption(const struct watch *w, const struct ring_key *key,
 
 	for (size_t i = n; i-- > 0 && events[i].number != 0;) {
 		const struct ring_attempt *e = &events[i];
-		enum ring_cause cause = interruption_of(key, e, i == n - 1);
+		enum ring_cause cause = interruption_cause(key, e, i == n - 1);
 
 		if (cause == RING_CAUSE_NONE)
 			continue;
@@ -220,7 +222,7 @@ static void add_state(struct watch *w, const struct ring_key *key,
 		if (v.result == RING_RESULT_SUCCEEDED)
 			return;
 		record_add_string(out, "outcome", "skipped");
-		add_verdict(v, out);
+		add_result_and_cause(v, out);
 		return;
 	}
 	bool is_resuming = ring_is_resuming(w->ring, key);
@@ -228,29 +230,30 @@ static void add_state(struct watch *w, const struct ring_key *key,
 	w->has_resuming |= is_resuming;
 	if (v.result == RING_RESULT_FAILED && !is_resuming) {
 		record_add_string(out, "state", "parked");
-		add_failure(key, out);
-		add_verdict(v, out);
+		add_failure_details(key, out);
+		add_result_and_cause(v, out);
 	} else if (key->state == RING_BLOCKED &&
 		   contains_id(key->id, w->stuck, w->n_stuck)) {
 		record_add_string(out, "state", "stuck");
-		add_dependency(w, key, out);
+		add_blocking_dependency(w, key, out);
 	} else {
 		record_add_string(out, "state", "pending");
-		add_submissions(key, out);
+		add_submission_counts(key, out);
 		return;
 	}
 	if (ring_key_item(key) != key->name)
 		record_add_string(out, "item", ring_key_item(key));
 }
 
-/* end is the final state of a key that no longer exists, or NULL. */
+/* Send a `changed` record for key, or drop it if the client is too far behind. end
+ * is the final state of a removed key, and NULL for an existing one. */
 static void report_change(struct watch *w, const struct ring_key *key,
 			  const char *end)
 {
-	w->has_missed |= n_unread(w) > UNREAD_BYTES_MAX;
+	w->has_missed |= unread_bytes(w) > UNREAD_BYTES_MAX;
 	if (w->has_missed)
 		return;
-	struct text *out = output(w);
+	struct text *out = output_buffer(w);
 
 	text_puts(out, "changed");
 	record_add_string(out, "key", key->name);
@@ -280,7 +283,7 @@ static void report_difference(struct watch *w, const uint64_t *ids, size_t n,
 	}
 }
 
-static void set_stuck(struct watch *w, uint64_t *ids, size_t n)
+static void replace_stuck_keys(struct watch *w, uint64_t *ids, size_t n)
 {
 	uint64_t *former = w->stuck;
 	size_t n_former = w->n_stuck;
@@ -292,12 +295,12 @@ static void set_stuck(struct watch *w, uint64_t *ids, size_t n)
 	free(former);
 }
 
-/* A key can become stuck through a change to another key, even in another
- * queue, so any log entry invalidates the list. Rebuilding it takes time for
- * each blocked key, so the interval grows with their number. Returns whether
- * the list is up to date or has just been rebuilt. */
-static bool refresh_stuck(struct watch *w, const struct ring_queue *q,
-			  uint64_t now_ms, uint64_t *due_ms)
+/* Continue rebuilding the list of keys that are blocked behind a parked key, and
+ * set *due_ms to the time for the next call. Returns whether the list is current or
+ * has just been rebuilt. Any log entry invalidates it, because dependencies cross
+ * queues. The pause between rebuilds grows with the number of blocked keys. */
+static bool refresh_stuck_keys(struct watch *w, const struct ring_queue *q,
+			       uint64_t now_ms, uint64_t *due_ms)
 {
 	struct ring_status status;
 	size_t n = 0;
@@ -322,7 +325,7 @@ static bool refresh_stuck(struct watch *w, const struct ring_queue *q,
 	*due_ms = now_ms;
 	if (ids == NULL)
 		return false;
-	set_stuck(w, ids, n);
+	replace_stuck_keys(w, ids, n);
 	w->stuck_ms = now_ms + STUCK_MS + q->n_blocked / STUCK_PER_MS;
 	*due_ms = status.index == w->stuck_index ? UINT64_MAX : w->stuck_ms;
 	return true;
@@ -347,7 +350,7 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 		record_add_number(&counts, "paused",
 				  q->policy[RING_POLICY_PAUSED]);
 	}
-	add_discards(w, q, &counts);
+	add_discard_count(w, q, &counts);
 	text_puts(&counts, "\n");
 	bool is_new = counts.len != w->counts.len ||
 		      memcmp(counts.base, w->counts.base, counts.len) != 0;
@@ -357,7 +360,7 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 		text_finish(&counts);
 		return is_new ? w->counts_ms : UINT64_MAX;
 	}
-	text_add(output(w), counts.base, counts.len);
+	text_add(output_buffer(w), counts.base, counts.len);
 	text_finish(&w->counts);
 	w->counts = counts;
 	w->counts_ms = now_ms + COUNTS_MS;
@@ -395,8 +398,8 @@ void watch_on_gap(struct watch *w)
 	w->has_missed = true;
 }
 
-/* An answer can be 300 times as long as its query, so check the limit for each
- * query. */
+/* An answer can be 300 times as long as its query, so the limit on unread output is
+ * checked for each query, and not only for each write. */
 int watch_answer_query(struct watch *w, const struct record *r)
 {
 	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
@@ -404,13 +407,13 @@ int watch_answer_query(struct watch *w, const struct record *r)
 
 	if (q == NULL)
 		return -ENOENT;
-	if (n_unread(w) > ANSWERS_BYTES_MAX)
+	if (unread_bytes(w) > ANSWERS_BYTES_MAX)
 		return -ENOSPC;
 	if (!record_is(r, "ask") || !name_is_good(given.at, given.len))
 		return -EINVAL;
 	char *name = span_copy(given);
 	const struct ring_key *key = ring_find_in(w->ring, w->queue, name);
-	struct text *out = output(w);
+	struct text *out = output_buffer(w);
 
 	text_puts(out, "answer");
 	record_add_string(out, "key", name);
@@ -421,7 +424,7 @@ int watch_answer_query(struct watch *w, const struct record *r)
 	} else {
 		record_add_string(out, "state", "none");
 	}
-	add_discards(w, q, out);
+	add_discard_count(w, q, out);
 	text_puts(out, "\n");
 	free(name);
 	return 0;
@@ -461,7 +464,7 @@ static uint64_t recheck_resuming(struct watch *w, uint64_t now_ms)
 		return w->recheck_ms;
 	w->has_resuming = false;
 	w->recheck_ms = 0;
-	text_puts(output(w), "missed\n");
+	text_puts(output_buffer(w), "missed\n");
 	return UINT64_MAX;
 }
 
@@ -470,17 +473,18 @@ uint64_t watch_tick(struct watch *w, uint64_t now_ms)
 	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
 
 	if (q == NULL && !w->is_queue_removed)
-		text_puts(output(w), "removed\n");
+		text_puts(output_buffer(w), "removed\n");
 	w->is_queue_removed = q == NULL;
-	if (q == NULL || n_unread(w) > (w->has_missed ? 0 : UNREAD_BYTES_MAX))
+	if (q == NULL ||
+	    unread_bytes(w) > (w->has_missed ? 0 : UNREAD_BYTES_MAX))
 		return UINT64_MAX;
 	if (w->has_missed)
-		text_puts(output(w), "missed\n");
+		text_puts(output_buffer(w), "missed\n");
 	w->has_missed = false;
 	uint64_t recheck_ms = recheck_resuming(w, now_ms), stuck_ms = 0;
 	/* Ignore a stale list, because its keys may no longer be stuck. */
 	size_t n_stuck =
-		refresh_stuck(w, q, now_ms, &stuck_ms) ? w->n_stuck : 0;
+		refresh_stuck_keys(w, q, now_ms, &stuck_ms) ? w->n_stuck : 0;
 
 	return least(least(stuck_ms, recheck_ms),
 		     report_counts(w, q, n_stuck, now_ms));

@@ -14,12 +14,12 @@ struct open_watch {
 
 static struct open_watch *all; /* global: a daemon has only one mount */
 
-static struct text *output(void *stream)
+static struct text *output_buffer(void *stream)
 {
 	return stream_output(stream);
 }
 
-static size_t n_unread(void *stream)
+static size_t unread_bytes(void *stream)
 {
 	return stream_unread(stream);
 }
@@ -33,8 +33,9 @@ static int begin_watch(struct stream *s)
 {
 	struct open_watch *o = s->data = xcalloc(1, sizeof(*o));
 
-	o->watch = watch_create(s->tree->ring, s->queue,
-				(struct watch_reader){output, n_unread, s});
+	o->watch = watch_create(
+		s->tree->ring, s->queue,
+		(struct watch_reader){output_buffer, unread_bytes, s});
 	DL_APPEND(all, o);
 	return 0;
 }
@@ -53,14 +54,14 @@ static int handle_query(struct stream *s, const struct record *r)
 	return watch_answer_query(watch_of(s), r);
 }
 
-static void on_change(struct tree *t, const struct ring_change *change)
+static void on_key_change(struct tree *t, const struct ring_change *change)
 {
 	(void)t;
 	for (const struct open_watch *o = all; o != NULL; o = o->next)
 		watch_on_change(o->watch, change);
 }
 
-static void load(struct stream *s, struct bytes_in *in)
+static void restart_after_upgrade(struct stream *s, struct bytes_in *in)
 {
 	(void)in;
 	begin_watch(s);
@@ -72,8 +73,8 @@ const struct stream_form watch_form = {
 	.begin = begin_watch,
 	.take = handle_query,
 	.end = end_watch,
-	.on_change = on_change,
-	.load = load,
+	.on_change = on_key_change,
+	.load = restart_after_upgrade,
 };
 
 uint64_t watches_tick(uint64_t now_ms)

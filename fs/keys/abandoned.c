@@ -19,7 +19,8 @@
 
 enum {
 	TICK_MS = 250,
-	/* The most that one gap between ticks adds to clock_ms(). */
+	/* A longer gap between ticks is a stall of the daemon, and counts as only
+	 * this long. */
 	STALL_MS = 2 * TICK_MS,
 	SLICE = 1024, /* keys examined in one turn of the loop */
 };
@@ -35,7 +36,7 @@ struct timer {
 	enum rule rule;
 	uint32_t at; /* its index in the heap */
 	uint64_t period_ms;
-	uint64_t due_ms; /* on the clock of clock_ms() */
+	uint64_t due_ms; /* on the clock of active_time_ms() */
 	UT_hash_handle hh;
 };
 
@@ -44,8 +45,8 @@ struct abandoned {
 	struct heap timers; /* of pointers, earliest first */
 
 	uint64_t ticked_ms;  /* boot time of the last tick */
-	uint64_t elapsed_ms; /* clock_ms() at that tick */
-	/* clock_ms() at the last tick at which the node refused writes. */
+	uint64_t elapsed_ms; /* active_time_ms() at that tick */
+	/* active_time_ms() at the last tick at which the node refused writes. */
 	uint64_t outage_ms;
 
 	/* Keys that were already held when this program began, as after an
@@ -61,7 +62,7 @@ struct abandoned {
 /* ---- Timers ---- */
 
 /* Return the time for which this program has been running, without stalls. */
-static uint64_t clock_ms(const struct abandoned *a, uint64_t now_ms)
+static uint64_t active_time_ms(const struct abandoned *a, uint64_t now_ms)
 {
 	uint64_t gap_ms = now_ms > a->ticked_ms ? now_ms - a->ticked_ms : 0;
 
@@ -75,7 +76,7 @@ static bool is_earlier(const void *a, const void *b, const void *data)
 	       (*(struct timer *const *)b)->due_ms;
 }
 
-static void on_move(const void *timer, uint32_t at, const void *data)
+static void set_heap_index(const void *timer, uint32_t at, const void *data)
 {
 	(void)data;
 	(*(struct timer *const *)timer)->at = at;
@@ -84,7 +85,7 @@ static void on_move(const void *timer, uint32_t at, const void *data)
 static const struct heap_order earliest_first = {
 	.size = sizeof(struct timer *),
 	.is_before = is_earlier,
-	.on_move = on_move,
+	.on_move = set_heap_index,
 };
 
 static void remove_timer(struct abandoned *a, enum rule rule, uint64_t id)
@@ -126,7 +127,8 @@ static void restart_timer(struct tree *t, enum rule rule, uint64_t id)
 				.token = key->token,
 				.rule = rule,
 				.period_ms = period_ms,
-				.due_ms = clock_ms(a, boot_ms()) + period_ms};
+				.due_ms = active_time_ms(a, boot_ms()) +
+					  period_ms};
 	HASH_ADD(hh, a->by_id[rule], id, sizeof(timer->id), timer);
 	heap_push(&a->timers, &earliest_first, (const void *)&timer);
 }
@@ -137,7 +139,7 @@ void abandoned_on_activity(struct tree *t, uint64_t id)
 		restart_timer(t, rule, id);
 }
 
-static void list_inherited(struct abandoned *a, const struct ring *r)
+static void list_inherited_keys(struct abandoned *a, const struct ring *r)
 {
 	size_t n_top = 0, n_jobs = 0;
 	uint64_t *ids = ring_list_in(r, RING_TOP, RING_VIEW_OWNED, &n_top);
@@ -152,13 +154,13 @@ static void list_inherited(struct abandoned *a, const struct ring *r)
 	a->n_inherited = n_top + n_jobs;
 }
 
-/* Start the timers of up to SLICE inherited keys. */
+/* Start the timers of up to SLICE keys that this node already held at startup. */
 static void start_inherited_timers(struct tree *t)
 {
 	struct abandoned *a = t->abandoned;
 
 	if (!a->has_listed)
-		list_inherited(a, t->ring);
+		list_inherited_keys(a, t->ring);
 	for (size_t i = 0; i < SLICE && a->n_inherited > 0; i++)
 		abandoned_on_activity(t, a->inherited[--a->n_inherited]);
 	if (a->n_inherited == 0) {
@@ -203,11 +205,13 @@ static bool is_abandoned(struct tree *t, const struct timer *timer,
 
 	if (timer->rule == RULE_RECOVER_AFTER)
 		return !is_for_worker && !is_locked(t, key);
-	/* A key that is only reserved for a worker has no attempt yet. */
+	/* A key that is reserved for a worker cannot miss a heartbeat before the
+	 * worker has started on it. */
 	return !is_for_worker || tree_has_worker(t, key);
 }
 
-static struct ring_op make_give_op(enum rule rule, const struct ring_key *key)
+static struct ring_op make_give_back_op(enum rule rule,
+					const struct ring_key *key)
 {
 	bool is_timeout = rule == RULE_HEARTBEAT;
 	const char *why =
@@ -258,7 +262,7 @@ static void on_given_back(struct ring_request *request)
 	request->n_ops = 0;
 }
 
-static struct timer *due_timer(const struct abandoned *a)
+static struct timer *first_due_timer(const struct abandoned *a)
 {
 	struct timer **first = (struct timer **)heap_first(&a->timers);
 
@@ -282,7 +286,7 @@ static void handle_due_timer(struct tree *t, struct timer *timer)
 	}
 	if (is_abandoned(t, timer, key)) {
 		r->ops = xgrown(r->ops, r->n_ops, &a->cap_ops, sizeof(*r->ops));
-		r->ops[r->n_ops++] = make_give_op(timer->rule, key);
+		r->ops[r->n_ops++] = make_give_back_op(timer->rule, key);
 	}
 	restart_timer(t, timer->rule, timer->id);
 }
@@ -294,26 +298,26 @@ static void expire_timers(struct tree *t, uint64_t now_ms)
 
 	a->request = (struct ring_request){.ops = a->request.ops,
 					   .cb = on_given_back};
-	for (size_t i = 0; i < SLICE && due_timer(a) != NULL; i++)
-		handle_due_timer(t, due_timer(a));
+	for (size_t i = 0; i < SLICE && first_due_timer(a) != NULL; i++)
+		handle_due_timer(t, first_due_timer(a));
 	if (a->request.n_ops > 0)
 		ring_submit(t->ring, now_ms, &a->request);
 }
 
-static bool has_work(const struct tree *t)
+static bool has_due_work(const struct tree *t)
 {
 	const struct abandoned *a = t->abandoned;
 
 	return !abandoned_is_busy(t) && !t->is_held &&
-	       (a->n_inherited > 0 || due_timer(a) != NULL);
+	       (a->n_inherited > 0 || first_due_timer(a) != NULL);
 }
 
-static void tick(struct tree *t, uint64_t now_ms)
+static void advance_timers(struct tree *t, uint64_t now_ms)
 {
 	struct abandoned *a = t->abandoned;
 	struct ring_status status;
 
-	a->elapsed_ms = clock_ms(a, now_ms);
+	a->elapsed_ms = active_time_ms(a, now_ms);
 	a->ticked_ms = now_ms;
 	ring_status(t->ring, &status);
 	if (status.is_shown || a->has_listed)
@@ -322,7 +326,7 @@ static void tick(struct tree *t, uint64_t now_ms)
 	if (!status.is_shown || !status.has_quorum ||
 	    status.health == RING_FULL)
 		a->outage_ms = a->elapsed_ms;
-	if (has_work(t))
+	if (has_due_work(t))
 		expire_timers(t, now_ms);
 }
 
@@ -367,9 +371,10 @@ uint64_t abandoned_tick(struct tree *t, uint64_t now_ms)
 
 	if (t->draining)
 		return UINT64_MAX;
-	if (now_ms >= a->ticked_ms + TICK_MS || !a->has_listed || has_work(t))
-		tick(t, now_ms);
-	if (has_work(t))
+	if (now_ms >= a->ticked_ms + TICK_MS || !a->has_listed ||
+	    has_due_work(t))
+		advance_timers(t, now_ms);
+	if (has_due_work(t))
 		return now_ms;
 	return a->timers.n > 0 ? a->ticked_ms + TICK_MS : UINT64_MAX;
 }

@@ -81,7 +81,7 @@ static uint32_t queue_of(struct tree *t, uint64_t token)
 
 /* Return the key that c names in an attempt's directory. If there is none, reply
  * with an error and return NULL. */
-static const struct ring_key *named_key_or_reply(struct call *c)
+static const struct ring_key *find_named_key_or_fail(struct call *c)
 {
 	const struct ring_key *key = attempts_key_of(c->tree, c->dir_id);
 
@@ -93,7 +93,7 @@ static const struct ring_key *named_key_or_reply(struct call *c)
 
 /* Return the key of the attempt file on which c operates. If the attempt has ended,
  * reply with an error and return NULL. */
-static const struct ring_key *file_key_or_reply(struct call *c)
+static const struct ring_key *find_file_key_or_fail(struct call *c)
 {
 	const struct ring_key *key = attempts_key_of(c->tree, c->id);
 	bool is_open = c->handle != NULL && c->what != CALL_OPEN;
@@ -125,8 +125,8 @@ static void end_attempt(struct call *c, const struct ring_key *key,
 		call_commit(c, NULL);
 }
 
-/* Give the key back without counting a failure. If this node has been asked to
- * give up the key, that is a handover. */
+/* End the attempt without counting a failure. If this node was asked to release the
+ * key, release it; otherwise give it back as stopped. */
 static void stop_attempt(struct call *c, const struct ring_key *key)
 {
 	static const char why[] = "it was stopped";
@@ -142,17 +142,17 @@ static void stop_attempt(struct call *c, const struct ring_key *key)
 	end_attempt(c, key, RING_GIVE);
 }
 
-static void finish_key(struct call *c)
+static void finish_on_unlink(struct call *c)
 {
-	const struct ring_key *key = named_key_or_reply(c);
+	const struct ring_key *key = find_named_key_or_fail(c);
 
 	if (key != NULL && !workarounds_unlink(c))
 		end_attempt(c, key, RING_FINISH);
 }
 
-static void move_key(struct call *c)
+static void end_attempt_on_rename(struct call *c)
 {
-	const struct ring_key *key = named_key_or_reply(c);
+	const struct ring_key *key = find_named_key_or_fail(c);
 	enum ring_op_type type = keyfile_move_op(RING_VIEW_OWNED, c->to);
 
 	if (key == NULL)
@@ -169,9 +169,9 @@ static void move_key(struct call *c)
 
 /* ---- Replacing the file ---- */
 
-static void receive_note(struct call *c)
+static void replace_note_by_rename(struct call *c)
 {
-	const struct ring_key *key = named_key_or_reply(c);
+	const struct ring_key *key = find_named_key_or_fail(c);
 
 	if (key != NULL)
 		keyfile_replace(c, key);
@@ -181,11 +181,11 @@ static void receive_note(struct call *c)
  * if a workaround has ignored the unlink. */
 static void create_file(struct call *c)
 {
-	if (named_key_or_reply(c) != NULL && !workarounds_create(c))
+	if (find_named_key_or_fail(c) != NULL && !workarounds_create(c))
 		call_reply(c, -EPERM);
 }
 
-static bool hides_file(struct tree *t, fuse_ino_t ino, pid_t tid)
+static bool is_file_hidden(struct tree *t, fuse_ino_t ino, pid_t tid)
 {
 	const struct attempt *a = attempts_find_token(t, tree_node(t, ino).id);
 
@@ -204,7 +204,7 @@ static int get_attr(struct tree *t, uint64_t token, struct stat *st)
 
 static void open_file(struct call *c)
 {
-	const struct ring_key *key = file_key_or_reply(c);
+	const struct ring_key *key = find_file_key_or_fail(c);
 
 	if (key == NULL)
 		return;
@@ -222,7 +222,7 @@ static void read_file(struct call *c)
 {
 	const struct keyfile *f = c->handle->data;
 
-	if (file_key_or_reply(c) == NULL)
+	if (find_file_key_or_fail(c) == NULL)
 		return;
 	if (f->truncates_later)
 		call_reply_bytes(c, NULL, 0);
@@ -232,14 +232,14 @@ static void read_file(struct call *c)
 
 static void write_file(struct call *c, const char *bytes, size_t n, off_t off)
 {
-	if (file_key_or_reply(c) != NULL)
+	if (find_file_key_or_fail(c) != NULL)
 		keyfile_write(c, bytes, n, off);
 }
 
 /* As in owned/, modes and owners are accepted but not stored. */
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
-	const struct ring_key *key = file_key_or_reply(c);
+	const struct ring_key *key = find_file_key_or_fail(c);
 
 	if (key == NULL)
 		return;
@@ -274,7 +274,7 @@ static int set_first_token(struct attempt *a, struct span value)
 
 static void set_xattr(struct call *c, const char *value, size_t len)
 {
-	const struct ring_key *key = file_key_or_reply(c);
+	const struct ring_key *key = find_file_key_or_fail(c);
 
 	if (key == NULL)
 		return;
@@ -313,7 +313,7 @@ static void load_file(struct tree *t, struct handle *h, struct bytes_in *in)
 /* Delay an upgrade while an attempt file is open and the cluster is below the
  * directory's feature level. The file is not saved then, because the next daemon may
  * be an older release that cannot restore it. */
-static bool is_busy(const struct tree *t)
+static bool blocks_upgrade(const struct tree *t)
 {
 	if (tree_is_live(t, &dir_attempt))
 		return false;
@@ -348,12 +348,12 @@ const struct dir dir_attempt = {
 	.view = RING_VIEW_OWNED,
 	.files = &attempt_files,
 	.lookup = lookup_file,
-	.hides = hides_file,
+	.hides = is_file_hidden,
 	.queue_of = queue_of,
 	.create = create_file,
-	.unlink = finish_key,
-	.rename = move_key,
-	.receive = receive_note,
+	.unlink = finish_on_unlink,
+	.rename = end_attempt_on_rename,
+	.receive = replace_note_by_rename,
 };
 
 const struct dir dir_attempts = {
@@ -369,5 +369,5 @@ const struct dir dir_attempts = {
 	.finish = attempts_finish,
 	.save = attempts_save,
 	.load = attempts_load,
-	.is_busy = is_busy,
+	.is_busy = blocks_upgrade,
 };

@@ -17,7 +17,7 @@ static struct attempts *attempts_of(const struct tree *t)
 	return t->data[TREE_ATTEMPTS];
 }
 
-static struct attempt *find_id(const struct tree *t, uint64_t id)
+static struct attempt *find_by_key_id(const struct tree *t, uint64_t id)
 {
 	struct attempt *a = NULL;
 
@@ -48,7 +48,7 @@ struct attempt *attempts_find_or_add(struct tree *t, uint64_t id,
 				     uint64_t token)
 {
 	struct attempts *all = attempts_of(t);
-	struct attempt *a = find_id(t, id);
+	struct attempt *a = find_by_key_id(t, id);
 
 	if (a != NULL && a->token == token)
 		return a;
@@ -65,7 +65,7 @@ struct attempt *attempts_find_or_add(struct tree *t, uint64_t id,
 void attempts_on_change(struct tree *t, const struct ring_change *change)
 {
 	const struct ring_key *key = change->key;
-	struct attempt *a = find_id(t, key->id);
+	struct attempt *a = find_by_key_id(t, key->id);
 
 	if (a != NULL && (change->removed || key->token != a->token ||
 			  !ring_key_is_running(key)))
@@ -89,7 +89,7 @@ const struct ring_key *attempts_key_of(const struct tree *t, uint64_t token)
 uint64_t attempts_first_token_of(const struct tree *t,
 				 const struct ring_key *key)
 {
-	const struct attempt *a = find_id(t, key->id);
+	const struct attempt *a = find_by_key_id(t, key->id);
 
 	return a != NULL && a->token == key->token ? a->first_token
 						   : key->token;

@@ -82,8 +82,9 @@ static bool put_dependencies(const struct tree *t, const struct ring_key *key,
 	return n > 0;
 }
 
-static bool put_group_hold(const struct tree *t, const struct ring_key *key,
-			   struct text *out)
+/* Append why the key's group keeps it from starting, if it does. */
+static bool put_group_wait_reason(const struct tree *t,
+				  const struct ring_key *key, struct text *out)
 {
 	const struct ring_key *ahead = NULL;
 	enum ring_hold hold = ring_key_hold(t->ring, key, &ahead);
@@ -96,6 +97,8 @@ static bool put_group_hold(const struct tree *t, const struct ring_key *key,
 	return hold != RING_HOLD_NONE;
 }
 
+/* Append the value of user.ring.obstacle, which says what keeps key from
+ * starting. */
 static bool put_obstacle(const struct tree *t, const struct ring_key *key,
 			 struct text *out)
 {
@@ -114,7 +117,7 @@ static bool put_obstacle(const struct tree *t, const struct ring_key *key,
 	return o.kind != RING_OBSTACLE_NONE;
 }
 
-static void put_field(struct text *out, const char *s, char end)
+static void put_tsv_field(struct text *out, const char *s, char end)
 {
 	for (; s != NULL && *s != '\0'; s++)
 		text_add(out, (unsigned char)*s < ' ' ? " " : s, 1);
@@ -125,26 +128,27 @@ static void put_history_line(const struct tree *t, const struct ring_attempt *a,
 			     const char *outcome, struct text *out)
 {
 	text_printf(out, "%u\t", a->number);
-	put_field(out, tree_node_name(t, a->node), '\t');
+	put_tsv_field(out, tree_node_name(t, a->node), '\t');
 	put_time(out, "", a->began_us);
 	text_puts(out, "\t");
 	if (a->ended_us != 0)
 		put_time(out, "", a->ended_us);
 	text_printf(out, "\t%s\t%d\t", outcome, a->status);
-	put_field(out, a->why, '\n');
+	put_tsv_field(out, a->why, '\n');
 }
 
 /* While the holder's daemon restarts, a queue's key is shown as still held, because
  * only its previous worker can take it. */
-static enum ring_state shown_state(const struct tree *t,
-				   const struct ring_key *key)
+static enum ring_state reported_state(const struct tree *t,
+				      const struct ring_key *key)
 {
 	if (key->state != RING_DELAYED || !ring_is_restarting(t->ring, key))
 		return key->state;
 	return key->flags & RING_FLAG_CANCELLED ? RING_RELEASING : RING_HELD;
 }
 
-static uint32_t shown_holder(const struct tree *t, const struct ring_key *key)
+static uint32_t reported_holder(const struct tree *t,
+				const struct ring_key *key)
 {
 	return ring_is_restarting(t->ring, key) ? key->from : key->holder;
 }
@@ -179,8 +183,9 @@ static bool put_history(const struct tree *t, const struct ring_key *key,
 	return true;
 }
 
-/* This attribute exists only on the holder, because other nodes cannot see its
- * processes. A dispatched key counts as attended even before its worker starts. */
+/* Append 1 if this node holds key but no process works on it, and 0 if one does.
+ * Other nodes cannot know that, and have no value. A key dispatched to a worker
+ * yields 0 even before the worker starts. */
 static bool put_unattended(struct tree *t, const struct ring_key *key,
 			   struct text *out)
 {
@@ -203,7 +208,8 @@ static bool put_attribute(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_TOKEN:
 		return put_number(out, key->token);
 	case ATTRIBUTE_HOLDER:
-		return put_string(out, tree_node_name(t, shown_holder(t, key)));
+		return put_string(out,
+				  tree_node_name(t, reported_holder(t, key)));
 	case ATTRIBUTE_HEIR:
 		return put_string(
 			out, tree_node_name(
@@ -214,7 +220,7 @@ static bool put_attribute(struct tree *t, const struct ring_key *key,
 		return put_string(
 			out, ring_is_let_go(key)
 				     ? "leaving"
-				     : ring_state_name(shown_state(t, key)));
+				     : ring_state_name(reported_state(t, key)));
 	case ATTRIBUTE_REASON:
 		return put_string(out, ring_reason_name(key->reason));
 	case ATTRIBUTE_FROM:
@@ -238,7 +244,7 @@ static bool put_attribute(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_GROUP:
 		return put_string(out, key->group);
 	case ATTRIBUTE_HOLD:
-		return put_group_hold(t, key, out);
+		return put_group_wait_reason(t, key, out);
 	case ATTRIBUTE_OBSTACLE:
 		return put_obstacle(t, key, out);
 	case ATTRIBUTE_AGAIN:
@@ -292,8 +298,8 @@ static bool put_attribute(struct tree *t, const struct ring_key *key,
 	return false;
 }
 
-static void put_line(struct tree *t, const struct ring_key *key,
-		     enum attribute_id which, struct text *out)
+static void put_attribute_line(struct tree *t, const struct ring_key *key,
+			       enum attribute_id which, struct text *out)
 {
 	size_t len = out->len;
 
@@ -304,14 +310,15 @@ static void put_line(struct tree *t, const struct ring_key *key,
 		out->len = len;
 }
 
-/* The error comes last, because it may contain newlines. */
-static void put_all(struct tree *t, const struct ring_key *key,
-		    struct text *out)
+/* Append the value of `user.ring`: the main attributes, as "NAME VALUE" lines. The
+ * error comes last, because it may contain newlines. */
+static void put_summary(struct tree *t, const struct ring_key *key,
+			struct text *out)
 {
 	for (enum attribute_id i = 0; i < N_ATTRIBUTES; i++)
 		if (attribute_table[i].traits & IS_SUMMED)
-			put_line(t, key, i, out);
-	put_line(t, key, ATTRIBUTE_ERROR, out);
+			put_attribute_line(t, key, i, out);
+	put_attribute_line(t, key, ATTRIBUTE_ERROR, out);
 }
 
 int attributes_get(struct tree *t, uint64_t id, const char *name,
@@ -328,14 +335,14 @@ int attributes_get(struct tree *t, uint64_t id, const char *name,
 		return !is_all && which->traits & IS_OPTIONAL ? -ENODATA
 							      : -ENOENT;
 	if (is_all)
-		put_all(t, key, out);
+		put_summary(t, key, out);
 	return is_all || put_attribute(t, key, which->id, out) ? 0 : -ENODATA;
 }
 
 /* ---- Setting ---- */
 
-/* Return whether s is K, Q/K or Q/, where Q may be empty. */
-static bool is_dependency(struct span s)
+/* Return whether s has the form KEY, QUEUE/KEY or QUEUE/. QUEUE may be empty. */
+static bool is_valid_dependency(struct span s)
 {
 	const char *slash = memchr(s.at, '/', s.len);
 
@@ -381,7 +388,7 @@ static int parse_dependencies(struct attributes *a, const struct call *c,
 						     ? (size_t)(end - value.at)
 						     : value.len};
 
-		rc = is_dependency(one) ? 0 : -EINVAL;
+		rc = is_valid_dependency(one) ? 0 : -EINVAL;
 		if (rc == 0 && !may_depend_on(c, one))
 			rc = -EPERM;
 		text_add(&a->after, one.at, one.len);

@@ -53,7 +53,7 @@
 #define CORK_MS		 2  /* the delay if further requests are expected */
 #define PRODUCERS_PER_MS 10 /* 1 ms of delay per this many producers */
 #define CORK_MAX_MS	 5
-#define INSPECT_MS	 2 /* how long flush() collects closes */
+#define INSPECT_MS	 2 /* how long flush_draft() collects closes */
 #define BUSY_MS		 100 /* a busy producer sends its next file within this time */
 
 /* A FUSE request that waits for a commit. */
@@ -82,11 +82,12 @@ struct draft {
 	struct attributes attributes; /* not sent to the ring yet */
 
 	uint64_t key_id;      /* 0: the ring has no key yet */
-	uint64_t n_producers; /* see count_producers() */
-	bool is_scanned;      /* see find_scanned() */
+	uint64_t n_producers; /* see estimate_producers() */
+	bool is_scanned;      /* see find_scanned_draft() */
 	bool is_partial;
-	/* The file was first sent while a background operation, typically the offer
-	 * of the previous file's key, was pending. */
+	/* The file is probably one of a series: when it was first sent, a
+	 * background operation was pending, typically the offer of the previous
+	 * file's key. */
 	bool is_in_series;
 	bool is_dirty; /* the note or is_partial was not sent yet */
 	/* The last request that carried data was interrupted. */
@@ -116,7 +117,7 @@ static struct drafts *drafts_of(const struct tree *t)
 }
 
 /* Return how long a request may wait to share its commit. */
-static uint8_t cork_ms(const struct draft *d, bool expects_more)
+static uint8_t batch_delay_ms(const struct draft *d, bool expects_more)
 {
 	uint64_t ms = least(d->n_producers / PRODUCERS_PER_MS, CORK_MAX_MS);
 
@@ -128,7 +129,7 @@ static uint8_t cork_ms(const struct draft *d, bool expects_more)
 /* Record a new file of the thread tid, and estimate the number of busy producers.
  * Producers alternate, so the estimate is the number of files sent since this
  * thread's previous one. */
-static uint64_t count_producers(struct tree *t, pid_t tid)
+static uint64_t estimate_producers(struct tree *t, pid_t tid)
 {
 	struct caller *caller = caller_of(t, tid);
 	uint64_t number = ++drafts_of(t)->n_files, now_ms = boot_ms();
@@ -178,7 +179,8 @@ static bool is_intact(const struct draft *d)
 	return d->error == 0 && !d->is_torn && !d->producers.lacks_note;
 }
 
-/* Offer or withdraw the key, and release d. */
+/* After the last close, offer the key to workers. Park it instead if its note may
+ * be incomplete, and remove it if the submission failed. Frees d. */
 static void end_draft(struct draft *d)
 {
 	struct tree *t = d->tree;
@@ -193,7 +195,7 @@ static void end_draft(struct draft *d)
 	};
 
 	if (d->key_id != 0 && !t->draining) {
-		errand_run_corked(t, &op, cork_ms(d, d->is_in_series));
+		errand_run_corked(t, &op, batch_delay_ms(d, d->is_in_series));
 		if (is_intact(d))
 			maker_close(t, maker_add(t, d->key_id, d->tid));
 	}
@@ -243,7 +245,7 @@ static void send_changes(struct draft *d)
 		op->args.flags = d->is_partial ? RING_FLAG_PARTIAL : 0;
 	}
 	if (d->key_id == 0) {
-		d->n_producers = count_producers(d->tree, d->tid);
+		d->n_producers = estimate_producers(d->tree, d->tid);
 		d->is_in_series = d->tree->errands != NULL;
 		op->args.queue = d->path.queue;
 		attributes_lend(&d->attributes, &op->args);
@@ -260,8 +262,8 @@ static void send_changes(struct draft *d)
 					   .n_ops = (size_t)(op - d->ops) + 1,
 					   .cb = on_committed,
 					   .data = d};
-	d->request.cork_ms =
-		cork_ms(d, ++drafts_of(d->tree)->n_in_flight > BUSY_REQUESTS);
+	d->request.cork_ms = batch_delay_ms(
+		d, ++drafts_of(d->tree)->n_in_flight > BUSY_REQUESTS);
 	ring_submit(d->tree->ring, boot_ms(), &d->request);
 	/* A resubmission keeps its attributes, to send them again at the close. */
 	if (d->key_id != 0 || !op->args.is_again)
@@ -272,8 +274,10 @@ static void send_changes(struct draft *d)
 	d->waiting = NULL;
 }
 
-/* Keep the attributes if calls are waiting: they may have set new ones. */
-static void set_key(struct draft *d, uint64_t id)
+/* Record the id of the newly created key, and free the attributes that were sent
+ * with it. Keep them if other calls are waiting, since those may have added
+ * more. */
+static void set_key_id(struct draft *d, uint64_t id)
 {
 	d->key_id = id;
 	if (d->waiting == NULL)
@@ -306,11 +310,12 @@ static void on_committed(struct ring_request *request)
 	else if (d->ops[0].args.is_complete)
 		warn_if_resubmit_failed(d, rc);
 	else if (d->key_id == 0 && rc == 0)
-		set_key(d, d->ops[0].got_id);
+		set_key_id(d, d->ops[0].got_id);
 	else if (d->key_id != 0 && rc == -ENOENT)
 		rc = -ESTALE;
-	/* A close that only confirms the note must not withdraw the key if it
-	 * fails: bash has reported success by then. So the key may still run. */
+	/* A failure withdraws the key only if the request created it or carried
+	 * data. If the request merely marked the note as complete, bash has already
+	 * reported success, so the key must still be able to run. */
 	for (const struct waiter *w = sent; w != NULL; w = w->next)
 		is_needed |= w->carries_data;
 	if (is_needed && d->error == 0)
@@ -333,7 +338,7 @@ static void on_committed(struct ring_request *request)
 		end_draft(d);
 }
 
-/* The ring request continues even though its caller was interrupted. */
+/* There is nothing to cancel: the ring request continues without its caller. */
 static void on_interrupted(void *data)
 {
 	(void)data;
@@ -362,7 +367,7 @@ static void commit_and_reply(struct draft *d, struct call *c, bool carries_data)
 	call_wait(c, on_interrupted, d);
 }
 
-static bool is_busy(const struct tree *t)
+static bool blocks_upgrade(const struct tree *t)
 {
 	const struct draft *d = drafts_of(t)->by_id;
 
@@ -437,8 +442,8 @@ void draft_create(struct call *c)
  * keep the directory locked meanwhile. After ENOENT they would repeat the lookup
  * under that lock, and deadlock. So lookups must find such a draft even with the
  * policy `again`, which normally hides drafts. */
-static const struct draft *find_scanned(const struct tree *t,
-					const struct draft_name *path)
+static const struct draft *find_scanned_draft(const struct tree *t,
+					      const struct draft_name *path)
 {
 	const struct draft *newest = NULL;
 
@@ -460,13 +465,13 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 	if (d != NULL && draft_may_repeat(t, at->queue))
 		d = tid == 0 || caller_of(t, tid)->reopens_draft
 			    ? NULL
-			    : find_scanned(t, &path);
+			    : find_scanned_draft(t, &path);
 	return d != NULL ? tree_ino_of(TREE_DRAFT, d->id) : 0;
 }
 
 /* ---- The file ---- */
 
-static int attr(struct tree *t, uint64_t id, struct stat *st)
+static int get_attr(struct tree *t, uint64_t id, struct stat *st)
 {
 	const struct draft *d = find_draft(t, id);
 
@@ -480,7 +485,7 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 /* Open a copy of the note for a virus scanner, as submit.c does. The reader is not a
  * producer, so it is closed and saved as a file of submit/ that has no key. */
-static int open_copy(struct call *c, const struct draft *d)
+static int open_read_only_copy(struct call *c, const struct draft *d)
 {
 	c->handle->files = c->tree->dirs[TREE_SUBMIT]->files;
 	if (d != NULL && d->handle != NULL)
@@ -489,9 +494,10 @@ static int open_copy(struct call *c, const struct draft *d)
 	return handle_charge(c->tree, c->handle, c->handle->text.len);
 }
 
-/* A writer can get here through the cached name of an earlier draft. ESTALE makes the
- * kernel repeat the lookup, but only once, so reopens_draft hides scanned drafts from
- * that lookup. */
+/* Handle a second open of a file that is being submitted. A reader gets a copy of
+ * the note. A writer gets EEXIST, or ESTALE if the draft is gone or the queue
+ * allows resubmission. The kernel then repeats the lookup, but only once, so
+ * reopens_draft makes that lookup miss, and a new file is created. */
 static void open_existing(struct call *c)
 {
 	struct draft *d = find_draft(c->tree, c->id);
@@ -502,8 +508,9 @@ static void open_existing(struct call *c)
 	else if (d != NULL)
 		d->is_scanned = true;
 	if (is_reader)
-		call_reply(c,
-			   c->fi.flags & O_TRUNC ? -ENOENT : open_copy(c, d));
+		call_reply(c, c->fi.flags & O_TRUNC
+				      ? -ENOENT
+				      : open_read_only_copy(c, d));
 	else if (d == NULL || draft_may_repeat(c->tree, d->path.queue))
 		call_reply(c, -ESTALE);
 	else
@@ -555,7 +562,7 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	}
 }
 
-static void on_closed(struct call *c, const struct closer *closer)
+static void on_close_inspected(struct call *c, const struct closer *closer)
 {
 	struct draft *d = c->handle->data;
 	enum closing how = producers_close(&d->producers, closer);
@@ -592,7 +599,7 @@ static void inspect_closes(struct tree *t)
 
 /* Each close scans the descriptors of its process, which is slow if many of its
  * threads are producers. Their closes are collected, and share one scan. */
-static void flush(struct call *c)
+static void flush_draft(struct call *c)
 {
 	const struct draft *d = c->handle->data;
 	struct drafts *all = drafts_of(c->tree);
@@ -600,8 +607,8 @@ static void flush(struct call *c)
 	struct closer closer = producers_ask(&d->producers, c, d->path.name,
 					     tree_number_of(&dir_draft, d->id));
 
-	closer.done = on_closed;
-	if (!is_thread || cork_ms(d, false) == 0 || c->tree->draining) {
+	closer.done = on_close_inspected;
+	if (!is_thread || batch_delay_ms(d, false) == 0 || c->tree->draining) {
 		closer_inspect(&closer, 1);
 		return;
 	}
@@ -610,7 +617,7 @@ static void flush(struct call *c)
 	buf_put(&all->closing, &closer, sizeof(closer));
 }
 
-static uint64_t on_flush(struct tree *t, uint64_t now_ms)
+static uint64_t inspect_closes_if_due(struct tree *t, uint64_t now_ms)
 {
 	const struct drafts *all = drafts_of(t);
 
@@ -619,7 +626,7 @@ static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 	return all->closing.len > 0 ? all->inspect_ms : UINT64_MAX;
 }
 
-static int sync_note(struct tree *t, struct handle *h)
+static int fsync_draft(struct tree *t, struct handle *h)
 {
 	const struct draft *d = h->data;
 
@@ -664,9 +671,9 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		call_reply(c, rc != 0 ? rc : d->error);
 }
 
-/* Send a resubmission whose writes were all validated, but whose producers'
- * last close was not identified. If the note may be incomplete, withdraw it
- * instead: parking would change the existing key. */
+/* Commit a resubmission of an existing key at FUSE RELEASE, if no earlier close
+ * could be identified as the last one. If the note may be incomplete, drop the
+ * resubmission, because parking it would change the existing key. */
 static void resubmit_at_release(struct draft *d)
 {
 	if (d->key_id != 0 || !d->attributes.args.is_again || !d->is_partial ||
@@ -681,7 +688,7 @@ static void resubmit_at_release(struct draft *d)
 	send_changes(d);
 }
 
-static void release(struct tree *t, struct handle *h)
+static void release_draft(struct tree *t, struct handle *h)
 {
 	struct draft *d = h->data;
 
@@ -694,8 +701,9 @@ static void release(struct tree *t, struct handle *h)
 		end_draft(d);
 }
 
-/* No request is pending, because is_busy() delays the upgrade until then. */
-static void save(struct tree *t, const struct handle *h, struct buf *out)
+/* Serialize an open draft for an upgrade. It has no pending ring request, because
+ * blocks_upgrade() waits for those. */
+static void save_draft(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct draft *d = h->data;
 
@@ -714,7 +722,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	attributes_save(t, &d->attributes, out);
 }
 
-static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+static void load_draft(struct tree *t, struct handle *h, struct bytes_in *in)
 {
 	uint32_t queue = bytes_u32(in);
 	char *name = buf_string_of(in);
@@ -734,12 +742,12 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	attributes_load(t, &d->attributes, in);
 }
 
-static void init(struct tree *t)
+static void init_drafts(struct tree *t)
 {
 	*tree_data(t, TREE_DRAFT) = xcalloc(1, sizeof(struct drafts));
 }
 
-static void finish(struct tree *t)
+static void free_drafts(struct tree *t)
 {
 	free(drafts_of(t));
 }
@@ -752,15 +760,15 @@ static uint32_t queue_of(struct tree *t, uint64_t id)
 }
 
 static const struct files draft_files = {
-	.attr = attr,
+	.attr = get_attr,
 	.open = open_existing,
 	.write = write_note,
 	.setattr = set_attr,
-	.fsync = sync_note,
-	.flush = flush,
-	.release = release,
-	.save = save,
-	.load = load,
+	.fsync = fsync_draft,
+	.flush = flush_draft,
+	.release = release_draft,
+	.save = save_draft,
+	.load = load_draft,
 	.xattr = get_xattr,
 	.set_xattr = set_xattr,
 	.remove_xattr = attributes_remove,
@@ -774,9 +782,9 @@ const struct dir dir_draft = {
 	.flags = DIR_NOT_AT_TOP,
 	.files = &draft_files,
 	.queue_of = queue_of,
-	.on_flush = on_flush,
+	.on_flush = inspect_closes_if_due,
 	.drain = inspect_closes,
-	.init = init,
-	.finish = finish,
-	.is_busy = is_busy,
+	.init = init_drafts,
+	.finish = free_drafts,
+	.is_busy = blocks_upgrade,
 };

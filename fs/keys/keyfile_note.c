@@ -50,7 +50,7 @@ struct submission *keyfile_submission(const struct handle *h)
 
 /* Reply to a write or truncation. A submission remembers its first error, because
  * later writes would leave a hole in the note. */
-static void reply_change(struct call *c, int rc)
+static void reply_to_write(struct call *c, int rc)
 {
 	struct submission *s =
 		c->handle != NULL ? keyfile_submission(c->handle) : NULL;
@@ -60,7 +60,7 @@ static void reply_change(struct call *c, int rc)
 	call_reply(c, rc);
 }
 
-static void set_torn(const struct call *c, bool is_torn)
+static void set_write_incomplete(const struct call *c, bool is_torn)
 {
 	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
 
@@ -89,7 +89,7 @@ static struct text latest_note(struct tree *t, const struct ring_key *key)
 	return (struct text){.base = key->note, .len = key->note_len};
 }
 
-/* Make c->note from old, truncated or extended to len. */
+/* Set c->note to a copy of old, truncated or zero-extended to len bytes. */
 static void copy_note(struct call *c, const struct text *old, size_t len)
 {
 	assert(len <= RING_NOTE_MAX);
@@ -119,14 +119,14 @@ static void send_note(struct call *c, const struct ring_key *key, uid_t uid,
 	call_commit(c, done);
 }
 
-static uint64_t hash_of(const struct text *note)
+static uint64_t hash_note(const struct text *note)
 {
 	return note->len > 0 ? hash_bytes(note->base, note->len) : 0;
 }
 
-/* Save a copy of the note before c empties it, so that refuse_note() can restore it.
- * Returns 0 or -ENOSPC. */
-static int begin_replacing(struct call *c, const struct text *note)
+/* Save a copy of the note before c empties it, for fail_and_restore_note(). Returns
+ * 0 or -ENOSPC. */
+static int back_up_note(struct call *c, const struct text *note)
 {
 	struct keyfile *f = c->handle->data;
 
@@ -138,11 +138,11 @@ static int begin_replacing(struct call *c, const struct text *note)
 	f->replaces = true;
 	f->old.len = 0;
 	text_add(&f->old, note->base, note->len);
-	f->hash = hash_of(note);
+	f->hash = hash_note(note);
 	return 0;
 }
 
-static void end_replacing(struct tree *t, struct handle *h)
+static void drop_note_backup(struct tree *t, struct handle *h)
 {
 	struct keyfile *f = h->data;
 
@@ -162,7 +162,7 @@ static void on_restored(struct call *c, int rc)
 
 /* Fail a change with rc. If this file was replacing the note, first restore the old
  * note, unless another file has written one in the meantime. */
-static void refuse_note(struct call *c, int rc)
+static void fail_and_restore_note(struct call *c, int rc)
 {
 	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
 	const struct ring_key *key =
@@ -171,15 +171,15 @@ static void refuse_note(struct call *c, int rc)
 	struct text now =
 		key != NULL ? latest_note(c->tree, key) : (struct text){0};
 
-	if (key == NULL || c->what == CALL_OPEN || hash_of(&now) != f->hash ||
+	if (key == NULL || c->what == CALL_OPEN || hash_note(&now) != f->hash ||
 	    f->submission != NULL) {
-		reply_change(c, rc);
+		reply_to_write(c, rc);
 		return;
 	}
 	f->refusal = rc;
 	text_finish(&c->note);
 	copy_note(c, &f->old, f->old.len);
-	end_replacing(c->tree, c->handle);
+	drop_note_backup(c->tree, c->handle);
 	keyfile_concern(c, key);
 	send_note(c, key, c->handle->uid, on_restored);
 }
@@ -189,20 +189,20 @@ static void on_note_committed(struct call *c, int rc)
 	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
 
 	if (rc == -ENOSPC) {
-		refuse_note(c, rc);
+		fail_and_restore_note(c, rc);
 		return;
 	}
 	if (rc == 0 && f != NULL) {
 		f->is_torn = false;
 		f->truncates_later = false;
-		f->hash = hash_of(&c->note);
+		f->hash = hash_note(&c->note);
 		text_finish(&c->handle->text); /* invalidate the read buffer */
 	}
 	/* If the key is gone or has a new token, an open file gets ESTALE, and a path
 	 * gets ENOENT. */
 	if (rc == -ENOENT && c->handle != NULL && c->what != CALL_OPEN)
 		rc = -ESTALE;
-	reply_change(c, rc);
+	reply_to_write(c, rc);
 }
 
 /* Commit as the user who opened the file. The descriptor may since have been passed
@@ -239,7 +239,8 @@ void keyfile_touch(struct call *c, const struct ring_key *key)
 	commit_note(c, key);
 }
 
-/* Call this during the request, because the caller's groups cannot be read later. */
+/* Return whether the caller of c may neither change nor take key. Call this before
+ * the reply, because the caller's groups cannot be read afterwards. */
 static bool may_only_read(const struct call *c, const struct ring_key *key)
 {
 	return !permit_key(c->tree, key, c->uid) &&
@@ -268,11 +269,12 @@ void keyfile_open(struct call *c)
 		c->handle->is_reader = may_only_read(c, key);
 	struct text now = latest_note(c->tree, key);
 	bool truncates = c->fi.flags & O_TRUNC;
-	int rc = truncates ? begin_replacing(c, &now) : 0;
+	int rc = truncates ? back_up_note(c, &now) : 0;
 
-	/* Truncate now, and not with the first write. The shell closes a copy
-	 * of the descriptor before it writes, so a close cannot tell `: > f`
-	 * from `echo > f`; and the former must be durable when it returns. */
+	/* Commit O_TRUNC now, because `: > f` must be durable when it returns. It
+	 * cannot be left to the close: for `echo > f`, the shell also closes a
+	 * duplicate descriptor before it writes, and the two cases look the
+	 * same. */
 	if (rc == 0 && truncates && (key->note_len > 0 || now.len > 0))
 		commit_note(c, key);
 	else
@@ -324,20 +326,20 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 	const struct ring_key *key = keyfile_key_of(c->tree, c->handle);
 
 	if (key == NULL) {
-		reply_change(c, -ESTALE);
+		reply_to_write(c, -ESTALE);
 		return;
 	}
 	const struct keyfile *f = c->handle->data;
 	struct text old = latest_note(c->tree, key);
 
-	set_torn(c, true);
+	set_write_incomplete(c, true);
 	/* Further writes would corrupt the old note, which was restored. */
 	if (f->refusal != 0) {
 		call_reply(c, f->refusal);
 		return;
 	}
 	if (f->truncates_later) {
-		if (begin_replacing(c, &old) != 0) {
+		if (back_up_note(c, &old) != 0) {
 			call_reply(c, -ENOSPC);
 			return;
 		}
@@ -346,7 +348,7 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 	if (c->fi.flags & O_APPEND) /* current flags: fcntl() may change them */
 		off = (off_t)old.len;
 	if ((uint64_t)off > RING_NOTE_MAX || n > RING_NOTE_MAX - (size_t)off) {
-		refuse_note(c, -EFBIG);
+		fail_and_restore_note(c, -EFBIG);
 		return;
 	}
 	size_t end = (size_t)off + n;
@@ -362,7 +364,7 @@ void keyfile_resize(struct call *c, off_t size)
 		c->handle != NULL ? keyfile_key_of(c->tree, c->handle)
 				  : ring_find_id(c->tree->ring, c->id);
 
-	set_torn(c, true);
+	set_write_incomplete(c, true);
 	if (key == NULL)
 		call_reply(c, c->handle != NULL ? -ESTALE : -ENOENT);
 	else
@@ -376,15 +378,15 @@ void keyfile_resize_key(struct call *c, const struct ring_key *key, off_t size)
 	int rc = (uint64_t)size > RING_NOTE_MAX ? -EFBIG : 0;
 
 	if (rc == 0 && f != NULL)
-		rc = size == 0 ? begin_replacing(c, &old) : f->refusal;
+		rc = size == 0 ? back_up_note(c, &old) : f->refusal;
 	if (rc != 0) {
-		refuse_note(c, rc);
+		fail_and_restore_note(c, rc);
 		return;
 	}
 	if (f != NULL && f->truncates_later && old.len > 0)
 		old = (struct text){0};
 	if ((size_t)size == old.len && old.base == key->note) {
-		set_torn(c, false);
+		set_write_incomplete(c, false);
 		call_reply(c, 0); /* no change */
 		return;
 	}
@@ -397,6 +399,6 @@ int keyfile_fsync(struct tree *t, struct handle *h)
 	if (keyfile_key_of(t, h) == NULL)
 		return -ESTALE;
 	/* The note is already durable. From now on, the old one is not restored. */
-	end_replacing(t, h);
+	drop_note_backup(t, h);
 	return 0;
 }

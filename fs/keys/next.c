@@ -62,7 +62,7 @@ static uint64_t key_id_of(const struct tree *t, uint64_t id)
 	return s != NULL ? s->key_id : 0;
 }
 
-static bool on_taken(void *data, const struct ring_key *key, int rc)
+static bool on_key_taken(void *data, const struct ring_key *key, int rc)
 {
 	struct slot *s = data;
 	struct call *c = s->open;
@@ -89,7 +89,7 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	return true;
 }
 
-static void on_interrupted(void *data)
+static void cancel_open(void *data)
 {
 	struct slot *s = data;
 
@@ -99,8 +99,9 @@ static void on_interrupted(void *data)
 	call_reply(s->open, 0);
 }
 
-/* Valid replies: open; err EAGAIN, EINTR, ENOENT, EPERM, EROFS; ESTALE, after
- * which the kernel looks up another inode. */
+/* Open `next`. With O_RDWR, wait for a key. May fail with EAGAIN, EINTR, ENOENT,
+ * EPERM, EACCES or EROFS. If the inode is already in use, ESTALE makes the kernel
+ * look up a new one. */
 static void open_next(struct call *c)
 {
 	struct tree *t = c->tree;
@@ -127,17 +128,17 @@ static void open_next(struct call *c)
 		.gid = c->gid,
 		.is_nowait = (c->fi.flags & O_NONBLOCK) != 0,
 		.is_unsupervised = true,
-		.on_taken = on_taken,
+		.on_taken = on_key_taken,
 		.data = s,
 	};
 
 	c->handle->node_id = c->id;
 	s->open = c;
 	s->taker = taker_start(t, &config);
-	call_wait_long(c, on_interrupted, s);
+	call_wait_long(c, cancel_open, s);
 }
 
-static int render(struct tree *t, uint64_t id, struct text *out)
+static int render_note(struct tree *t, uint64_t id, struct text *out)
 {
 	const struct ring_key *key = ring_find_id(t->ring, key_id_of(t, id));
 
@@ -172,7 +173,7 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 		call_reply(c, -EPERM);
 }
 
-static int sync_note(struct tree *t, struct handle *h)
+static int fsync_note(struct tree *t, struct handle *h)
 {
 	return h->node_id != 0 ? keyfile_fsync(t, h) : 0;
 }
@@ -194,7 +195,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		call_reply(c, -EOPNOTSUPP);
 }
 
-static void release(struct tree *t, struct handle *h)
+static void release_next(struct tree *t, struct handle *h)
 {
 	struct slot *s = find_slot(t, h->node_id);
 
@@ -205,13 +206,13 @@ static void release(struct tree *t, struct handle *h)
 	worker_release(t, h);
 }
 
-static void save(struct tree *t, const struct handle *h, struct buf *out)
+static void save_next(struct tree *t, const struct handle *h, struct buf *out)
 {
 	worker_save(t, h, out);
 	buf_u64(out, h->node_id);
 }
 
-static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+static void load_next(struct tree *t, struct handle *h, struct bytes_in *in)
 {
 	worker_load(t, h, in);
 	h->node_id = bytes_u64(in);
@@ -219,29 +220,29 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 		add_slot(t, h->node_id)->key_id = h->id;
 }
 
-static void init(struct tree *t)
+static void init_slots(struct tree *t)
 {
 	*tree_data(t, TREE_NEXT) = xcalloc(1, sizeof(struct nexts));
 }
 
-static void finish(struct tree *t)
+static void free_slots(struct tree *t)
 {
 	assert(nexts_of(t)->slots == NULL);
 	free(nexts_of(t));
 }
 
 static const struct files next_files = {
-	.render = render,
+	.render = render_note,
 	.open = open_next,
 	.read = read_note,
 	.write = write_note,
 	.setattr = set_attr,
-	.fsync = sync_note,
+	.fsync = fsync_note,
 	.flock = worker_flock,
 	.lock = keyfile_lock,
-	.release = release,
-	.save = save,
-	.load = load,
+	.release = release_next,
+	.save = save_next,
+	.load = load_next,
 	.xattr_names = attributes_names,
 	.xattr = get_xattr,
 	.set_xattr = set_xattr,
@@ -255,6 +256,6 @@ const struct dir dir_next = {
 	.flags = DIR_IS_FILE | DIR_SHARED | DIR_TAKES_TURNS | DIR_NOT_AT_TOP |
 		 DIR_IN_QUEUES,
 	.files = &next_files,
-	.init = init,
-	.finish = finish,
+	.init = init_slots,
+	.finish = free_slots,
 };

@@ -79,7 +79,7 @@ static uint64_t pop_ranked_id(struct heap *h)
 
 /* ---- Which keys a worker may take ---- */
 
-static bool is_for_workers(const struct ring_key *key)
+static bool is_offered_to_workers(const struct ring_key *key)
 {
 	return key != NULL && key->state == RING_OFFERED &&
 	       !ring_key_is_once(key);
@@ -87,7 +87,7 @@ static bool is_for_workers(const struct ring_key *key)
 
 static bool is_available(const struct ring *r, const struct ring_key *key)
 {
-	return is_for_workers(key) && !ring_is_restarting(r, key) &&
+	return is_offered_to_workers(key) && !ring_is_restarting(r, key) &&
 	       ring_shows(r, key, RING_VIEW_RECOVER);
 }
 
@@ -126,7 +126,7 @@ bool offers_exist(const struct ring *r, struct offers_trust trust)
 
 /* ---- Keys with risky items ---- */
 
-static void add_risky(struct offers *o, const struct ring_key *key)
+static void add_risky_key(struct offers *o, const struct ring_key *key)
 {
 	struct risky_offers *risky = NULL;
 
@@ -140,7 +140,7 @@ static void add_risky(struct offers *o, const struct ring_key *key)
 		  &(struct ranked_id){++o->risky_version, key->id});
 }
 
-static void remove_risky(struct offers *o, struct risky_offers *risky)
+static void free_risky_heap(struct offers *o, struct risky_offers *risky)
 {
 	LL_DELETE(o->risky, risky);
 	heap_finish(&risky->ids);
@@ -148,7 +148,7 @@ static void remove_risky(struct offers *o, struct risky_offers *risky)
 }
 
 /* Pop the earliest skipped key whose submitter is trusted. Returns its id, or 0. */
-static uint64_t pop_risky(struct offers *o, struct offers_trust trust)
+static uint64_t pop_risky_key(struct offers *o, struct offers_trust trust)
 {
 	struct risky_offers *first = NULL;
 
@@ -163,7 +163,7 @@ static uint64_t pop_risky(struct offers *o, struct offers_trust trust)
 	uint64_t id = pop_ranked_id(&first->ids);
 
 	if (first->ids.n == 0)
-		remove_risky(o, first);
+		free_risky_heap(o, first);
 	return id;
 }
 
@@ -241,19 +241,19 @@ static bool is_requeued(const struct offers *o, const struct ring_key *key)
 
 /* Return the log's time at which key became available. It stays the same if the offer
  * moves to another node. */
-static uint64_t available_ms(const struct ring_key *key)
+static uint64_t available_since_ms(const struct ring_key *key)
 {
 	return key->since_ms + key->backoff_ms;
 }
 
-/* Return whether key was already waiting when the other key was requeued. Ids and
- * tokens come from one counter, so the first comparison is also true for an older key
- * that was recovered later. */
-static bool was_waiting(const struct ring_key *key,
-			const struct ring_key *requeued)
+/* Return whether key was already waiting when `requeued` was offered again, and so
+ * goes first. Ids and tokens come from one counter, so id < token means that key
+ * was created earlier, even if it was recovered later. */
+static bool precedes_requeued(const struct ring_key *key,
+			      const struct ring_key *requeued)
 {
 	return key->id < requeued->token ||
-	       key->since_ms <= available_ms(requeued);
+	       key->since_ms <= available_since_ms(requeued);
 }
 
 /* ---- The order ---- */
@@ -261,7 +261,7 @@ static bool was_waiting(const struct ring_key *key,
 static void clear_heaps(struct offers *o)
 {
 	while (o->risky != NULL)
-		remove_risky(o, o->risky);
+		free_risky_heap(o, o->risky);
 	heap_finish(&o->ready);
 	heap_finish(&o->requeued);
 	heap_finish(&o->deferred);
@@ -285,7 +285,8 @@ static void build_ready_heap(struct offers *o, const struct ring *r)
 	o->is_built = true;
 }
 
-/* Count what build_ready_heap() would list. Unlike ring_count(), this includes hidden keys. */
+/* Count the top-level keys offered to this node or to all nodes. Unlike
+ * ring_count(), this includes keys that recover/ currently hides. */
 static size_t count_offers(const struct ring *r)
 {
 	size_t n_own = 0;
@@ -334,7 +335,8 @@ static const struct ring_key *first_ready(struct offers *o,
 			offers_defer(o, r, *id);
 		else if (is_requeued(o, key))
 			heap_push(&o->requeued, &by_rank,
-				  &(struct ranked_id){available_ms(key), *id});
+				  &(struct ranked_id){available_since_ms(key),
+						      *id});
 		else
 			return key;
 		pop_id(&o->ready);
@@ -352,7 +354,8 @@ static const struct ring_key *first_requeued(struct offers *o,
 	while ((first = heap_first(&o->requeued)) != NULL) {
 		const struct ring_key *key = ring_find_id(r, first->id);
 
-		if (is_available(r, key) && available_ms(key) == first->rank)
+		if (is_available(r, key) &&
+		    available_since_ms(key) == first->rank)
 			return key;
 		offers_defer(o, r, pop_ranked_id(&o->requeued));
 	}
@@ -361,17 +364,18 @@ static const struct ring_key *first_requeued(struct offers *o,
 
 /* Pop the id of the next candidate for a worker with this trust, or return 0. Skipped
  * keys come first, because they have already reached the front once. */
-static uint64_t pop_next(struct offers *o, const struct ring *r,
-			 struct offers_trust trust)
+static uint64_t pop_candidate(struct offers *o, const struct ring *r,
+			      struct offers_trust trust)
 {
-	uint64_t id = pop_risky(o, trust);
+	uint64_t id = pop_risky_key(o, trust);
 
 	if (id != 0)
 		return id;
 	const struct ring_key *ready = first_ready(o, r);
 	const struct ring_key *requeued = first_requeued(o, r);
 
-	if (ready != NULL && (requeued == NULL || was_waiting(ready, requeued)))
+	if (ready != NULL &&
+	    (requeued == NULL || precedes_requeued(ready, requeued)))
 		return pop_id(&o->ready);
 	return requeued != NULL ? pop_ranked_id(&o->requeued) : 0;
 }
@@ -383,13 +387,13 @@ const struct ring_key *offers_pop(struct offers *o, const struct ring *r,
 
 	if (!o->is_built)
 		build_ready_heap(o, r);
-	while ((id = pop_next(o, r, trust)) != 0) {
+	while ((id = pop_candidate(o, r, trust)) != 0) {
 		const struct ring_key *key = ring_find_id(r, id);
 
 		if (!is_available(r, key))
 			offers_defer(o, r, id);
 		else if (!offers_is_trusted(key, trust))
-			add_risky(o, key);
+			add_risky_key(o, key);
 		else
 			return key;
 	}
@@ -402,7 +406,7 @@ void offers_defer(struct offers *o, const struct ring *r, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(r, id);
 
-	if (o->is_built && is_for_workers(key) &&
+	if (o->is_built && is_offered_to_workers(key) &&
 	    ring_key_is_reported(key, RING_VIEW_RECOVER))
 		heap_push(&o->deferred, &by_age, &id);
 }

@@ -13,8 +13,9 @@
 #include "fs/posix/scratch.h"
 #include "fs/workarounds/workarounds.h"
 
-/* Returns false if the name is too long to have a scratch file. */
-static bool scratch_name_for(const char *name, char out[RING_NAME_MAX + 1])
+/* Write the name of the hidden temporary file that backs name to out. Returns false
+ * if it would be too long. */
+static bool make_scratch_name(const char *name, char out[RING_NAME_MAX + 1])
 {
 	return snprintf(out, RING_NAME_MAX + 1, ".mkstemp-%s", name) <=
 	       RING_NAME_MAX;
@@ -24,7 +25,7 @@ static bool redirect_to_scratch(struct call *c)
 {
 	char name[RING_NAME_MAX + 1] = "";
 
-	if (!scratch_name_for(c->name, name))
+	if (!make_scratch_name(c->name, name))
 		return false;
 	memcpy(c->name, name, sizeof(name));
 	return true;
@@ -57,7 +58,7 @@ fuse_ino_t parked_lookup_temporary(struct tree *t, const struct node *at,
 	uint64_t id = 0;
 
 	(void)tid;
-	if (!scratch_name_for(name, scratch) ||
+	if (!make_scratch_name(name, scratch) ||
 	    scratch_lookup(t, at, scratch, &id) != 0)
 		return 0;
 	return tree_ino_of(TREE_SCRATCH, id);

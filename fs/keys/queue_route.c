@@ -9,7 +9,8 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Earlier releases refuse a handover that names this directory. */
+/* The feature level that enables this directory. Earlier releases do not know it,
+ * and would refuse a downgrade whose saved state names it. */
 #define QUEUE_ROUTE_LEVEL 9
 
 static bool has_route(const struct ring_key *key)
@@ -17,8 +18,8 @@ static bool has_route(const struct ring_key *key)
 	return key != NULL && ring_key_is_running(key);
 }
 
-static int lookup(struct tree *t, const struct node *at, const char *name,
-		  uint64_t *id)
+static int lookup_link(struct tree *t, const struct node *at, const char *name,
+		       uint64_t *id)
 {
 	const struct ring_key *key = ring_find_in(t->ring, at->queue, name);
 
@@ -55,5 +56,5 @@ const struct dir dir_queue_route = {
 	.level = QUEUE_ROUTE_LEVEL,
 	.flags = DIR_NOT_AT_TOP | DIR_IN_QUEUES,
 	.files = &link_files,
-	.lookup = lookup,
+	.lookup = lookup_link,
 };

@@ -15,8 +15,8 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-static int lookup(struct tree *t, const struct node *at, const char *name,
-		  uint64_t *id)
+static int lookup_queue(struct tree *t, const struct node *at, const char *name,
+			uint64_t *id)
 {
 	const struct ring_queue *q = ring_queue(t->ring, name);
 
@@ -27,7 +27,7 @@ static int lookup(struct tree *t, const struct node *at, const char *name,
 	return 0;
 }
 
-static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
+static uint64_t *list_queues(struct tree *t, const struct node *at, size_t *n)
 {
 	uint64_t *ids = xcalloc(RING_QUEUES_MAX, sizeof(*ids));
 	const struct ring_queue *q = ring_next_queue(t->ring, NULL);
@@ -39,7 +39,8 @@ static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 	return xrealloc(ids, (*n + 1) * sizeof(*ids));
 }
 
-static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
+static const char *queue_name_of(struct tree *t, const struct node *at,
+				 uint64_t id)
 {
 	(void)at;
 	return tree_queue_name(t, (uint32_t)id);
@@ -77,14 +78,15 @@ static void make_queue(struct call *c)
 
 static void remove_queue(struct call *c)
 {
-	if (lookup(c->tree, NULL, c->name, &c->id) == 0)
+	if (lookup_queue(c->tree, NULL, c->name, &c->id) == 0)
 		commit_queue_op(c, RING_REMOVE_QUEUE, (uint32_t)c->id,
 				on_made_or_removed);
 	else
 		call_reply(c, -ENOENT);
 }
 
-static void on_queue(struct tree *t, const struct ring_queue_change *change)
+static void post_queue_events(struct tree *t,
+			      const struct ring_queue_change *change)
 {
 	if (change->news == RING_QUEUE_CHANGED) {
 		tree_post_status(t, change->id);
@@ -100,7 +102,7 @@ static void on_queue(struct tree *t, const struct ring_queue_change *change)
 
 /* stat(2) still succeeds on a removed queue, as on any removed directory that is a
  * process's working directory. */
-static int attr(struct tree *t, uint64_t id, struct stat *st)
+static int get_queue_attr(struct tree *t, uint64_t id, struct stat *st)
 {
 	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
 
@@ -130,7 +132,7 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 static const char *const policy_attributes[] = {RING_POLICIES(POLICY_ATTRIBUTE)
 							NULL};
 
-static bool has_policy(uint64_t queue, enum ring_policy p)
+static bool supports_policy(uint64_t queue, enum ring_policy p)
 {
 	return queue != RING_TOP || ring_policy_is_at_top(p);
 }
@@ -141,11 +143,11 @@ static enum ring_policy find_policy(uint64_t queue, const char *attribute)
 	enum ring_policy p =
 		ring_policy_find(attributes_strip_prefix(attribute));
 
-	return has_policy(queue, p) ? p : RING_N_POLICIES;
+	return supports_policy(queue, p) ? p : RING_N_POLICIES;
 }
 
-/* Return whether attribute is user.ring.WORD. The top level has no batch
- * attributes. */
+/* Return whether attribute is "user.ring." followed by word. Always false at the
+ * top level, which has no batch attributes. */
 static bool is_batch_attribute(uint64_t queue, const char *attribute,
 			       const char *word)
 {
@@ -159,7 +161,7 @@ static void put_policy(const struct ring_queue *q, struct text *out)
 	char value[RING_POLICY_SIZE];
 
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++) {
-		if (!has_policy(q->id, p))
+		if (!supports_policy(q->id, p))
 			continue;
 		ring_policy_text(p, q->policy[p], value);
 		text_printf(out, "%s %s\n", ring_policy_names[p], value);
@@ -185,9 +187,10 @@ static int get_activity(const struct ring *ring, const struct ring_queue *q,
 	return 0;
 }
 
-/* Every user may read the policy and the counts of a queue, as in status/. */
-static int get_policy(struct tree *t, uint64_t id, const char *name,
-		      struct text *out)
+/* Get an attribute that every user may read, even on a private queue: its policy or
+ * its activity. */
+static int get_public_xattr(struct tree *t, uint64_t id, const char *name,
+			    struct text *out)
 {
 	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
 	enum ring_policy p = find_policy(id, name);
@@ -208,11 +211,11 @@ static int get_policy(struct tree *t, uint64_t id, const char *name,
 	return 0;
 }
 
-static int get_with_fingerprint(struct tree *t, uint64_t id, const char *name,
-				struct text *out)
+static int get_queue_xattr(struct tree *t, uint64_t id, const char *name,
+			   struct text *out)
 {
 	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
-	int rc = get_policy(t, id, name, out);
+	int rc = get_public_xattr(t, id, name, out);
 
 	if (q != NULL && q->fingerprint != NULL &&
 	    strcmp(attributes_strip_prefix(name), "activity") == 0)
@@ -221,7 +224,9 @@ static int get_with_fingerprint(struct tree *t, uint64_t id, const char *name,
 	return rc;
 }
 
-/* Below its feature level, a policy field accepts only its current value. */
+/* Return the result of setting a policy that the cluster's feature level does not
+ * support yet. Setting its current value is a no-op that only needs permission; any
+ * other value fails with EPROTONOSUPPORT. */
 static int check_policy_unchanged(const struct call *c, enum ring_policy p,
 				  uint64_t value)
 {
@@ -253,21 +258,21 @@ static void change_policy(struct call *c, const char *text)
 		commit_queue_op(c, RING_SET_POLICY, c->queue, NULL);
 }
 
-static void commit_mark(struct call *c, enum ring_mark which)
+static void commit_queue_property(struct call *c, enum ring_mark which)
 {
 	c->op.token = which;
 	commit_queue_op(c, RING_MARK_QUEUE, c->queue, NULL);
 }
 
 /* Handle a setxattr of user.ring.batch, which is write-only. */
-static void mark_batch(struct call *c, const char *text)
+static void set_batch_state(struct call *c, const char *text)
 {
 	if (strcmp(text, "own") == 0)
-		commit_mark(c, RING_MARK_OWN);
+		commit_queue_property(c, RING_MARK_OWN);
 	else if (strcmp(text, "open") == 0)
-		commit_mark(c, RING_MARK_OPEN);
+		commit_queue_property(c, RING_MARK_OPEN);
 	else if (strcmp(text, "delivered") == 0)
-		commit_mark(c, RING_MARK_DELIVERED);
+		commit_queue_property(c, RING_MARK_DELIVERED);
 	else
 		call_reply(c, -EINVAL);
 }
@@ -280,10 +285,10 @@ static void set_fingerprint(struct call *c, const char *text)
 	else if (strlen(text) > RING_FILES_MAX || strchr(text, '\n') != NULL)
 		call_reply(c, -EINVAL);
 	else
-		commit_mark(c, RING_MARK_FINGERPRINT);
+		commit_queue_property(c, RING_MARK_FINGERPRINT);
 }
 
-static void set_policy(struct call *c, const char *value, size_t len)
+static void set_queue_xattr(struct call *c, const char *value, size_t len)
 {
 	if (len > 0 && value[len - 1] == '\n')
 		len--;
@@ -292,7 +297,7 @@ static void set_policy(struct call *c, const char *value, size_t len)
 	if (strlen(text) != len)
 		call_reply(c, -EINVAL);
 	else if (is_batch_attribute(c->queue, c->name, "batch"))
-		mark_batch(c, text);
+		set_batch_state(c, text);
 	else if (is_batch_attribute(c->queue, c->name, "fingerprint"))
 		set_fingerprint(c, text);
 	else
@@ -305,14 +310,14 @@ static void reset_policy(struct call *c)
 	if (ring_policy_find(attributes_strip_prefix(c->name)) ==
 		    RING_POLICY_KEEP &&
 	    c->queue != RING_TOP && ring_level(c->tree->ring) >= RING_LEVEL_1_2)
-		commit_mark(c, RING_MARK_DEFAULT_KEEP);
+		commit_queue_property(c, RING_MARK_DEFAULT_KEEP);
 	else
 		change_policy(c, NULL);
 }
 
-/* The state machine checks whether the queue is private, because this node's
- * copy may be out of date. */
-static void set_access(struct call *c, const struct stat *st, int to_set)
+/* Handle chown(2) and chmod(2) of a queue. The check whether the queue is private
+ * is left to the state machine, because this node's copy may be out of date. */
+static void set_owner_or_mode(struct call *c, const struct stat *st, int to_set)
 {
 	if (ring_level(c->tree->ring) < RING_LEVEL_1_2 ||
 	    !(to_set &
@@ -322,20 +327,20 @@ static void set_access(struct call *c, const struct stat *st, int to_set)
 		c->op.id = ring_pair(
 			to_set & FUSE_SET_ATTR_UID ? st->st_uid : RING_NONE,
 			to_set & FUSE_SET_ATTR_GID ? st->st_gid : RING_NONE);
-		commit_mark(c, RING_MARK_OWNER);
+		commit_queue_property(c, RING_MARK_OWNER);
 	} else {
 		c->op.id = st->st_mode & 0777;
-		commit_mark(c, RING_MARK_MODE);
+		commit_queue_property(c, RING_MARK_MODE);
 	}
 }
 
 static const struct files queue_files = {
-	.attr = attr,
-	.setattr = set_access,
+	.attr = get_queue_attr,
+	.setattr = set_owner_or_mode,
 	.xattr_names = policy_attributes,
-	.xattr = get_with_fingerprint,
-	.public_xattr = get_policy,
-	.set_xattr = set_policy,
+	.xattr = get_queue_xattr,
+	.public_xattr = get_public_xattr,
+	.set_xattr = set_queue_xattr,
 	.remove_xattr = reset_policy,
 };
 
@@ -345,12 +350,12 @@ const struct dir dir_queues = {
 	.level = RING_QUEUES_LEVEL,
 	.flags = DIR_QUEUES | DIR_WRITABLE | DIR_HERALDED,
 	.files = &queue_files,
-	.lookup = lookup,
-	.list = list,
-	.name_of = name_of,
+	.lookup = lookup_queue,
+	.list = list_queues,
+	.name_of = queue_name_of,
 	.mkdir = make_queue,
 	.rmdir = remove_queue,
-	.on_queue = on_queue,
+	.on_queue = post_queue_events,
 };
 
 /* ---- status/ ----
@@ -416,7 +421,7 @@ struct status_times {
 	struct status_times *next;
 };
 
-static struct status_times **status_times_link(struct tree *t, uint32_t queue)
+static struct status_times **find_status_times(struct tree *t, uint32_t queue)
 {
 	struct status_times **link =
 		(struct status_times **)tree_data(t, TREE_QUEUE_STATUS);
@@ -426,10 +431,10 @@ static struct status_times **status_times_link(struct tree *t, uint32_t queue)
 	return link;
 }
 
-static uint64_t status_changed_us(struct tree *t, uint64_t id, uint64_t hash)
+static uint64_t update_status_mtime(struct tree *t, uint64_t id, uint64_t hash)
 {
 	uint32_t queue = status_queue_of(t, id);
-	struct status_times **link = status_times_link(t, queue);
+	struct status_times **link = find_status_times(t, queue);
 	uint8_t file = (uint8_t)id;
 
 	if (*link == NULL) {
@@ -454,7 +459,7 @@ static int status_attr(struct tree *t, uint64_t id, struct stat *st)
 	st->st_size = (off_t)text.len;
 	if (rc == 0)
 		st->st_mtim = st->st_ctim =
-			tree_time_of(status_changed_us(t, id, hash));
+			tree_time_of(update_status_mtime(t, id, hash));
 	text_finish(&text);
 	return rc;
 }
@@ -472,7 +477,7 @@ static void status_on_queue(struct tree *t,
 			    const struct ring_queue_change *change)
 {
 	if (change->news == RING_QUEUE_REMOVED)
-		status_times_remove(status_times_link(t, change->id));
+		status_times_remove(find_status_times(t, change->id));
 }
 
 static void status_times_finish(struct tree *t)

@@ -88,7 +88,7 @@ void remind_add_queue(struct tree *t, uint32_t queue)
 
 /* Schedule a slice of the keys that were offered before this daemon started. The ring
  * reports no change for them. */
-static void schedule_inherited(struct tree *t)
+static void schedule_inherited_keys(struct tree *t)
 {
 	struct reminders *r = t->reminders;
 	const struct ring_queue *q = NULL;
@@ -110,7 +110,8 @@ static void schedule_inherited(struct tree *t)
 
 /* ---- Sending ---- */
 
-/* A node that is draining or low on disk space still accepts takes. */
+/* Return whether workers can take keys on this node now. They still can while it is
+ * draining or low on disk space. */
 static bool accepts_takes(const struct tree *t)
 {
 	struct ring_status s;
@@ -153,7 +154,7 @@ uint64_t remind_tick(struct tree *t, uint64_t now_ms)
 		r->paused_until_ms = now_ms + PAUSE_MS;
 		return r->paused_until_ms;
 	}
-	schedule_inherited(t);
+	schedule_inherited_keys(t);
 	while (schedule_next(&r->schedule, now_ms, &id))
 		send_reminder(t, id);
 	return next_tick_ms(r);
@@ -161,7 +162,8 @@ uint64_t remind_tick(struct tree *t, uint64_t now_ms)
 
 /* ---- Upgrades ---- */
 
-/* Save the ids only without --remind. With it, the next daemon schedules all keys. */
+/* Save the ids of the scheduled keys for an upgrade. With --remind that is
+ * unnecessary, because the new program schedules all keys. */
 void remind_save(struct tree *t, struct buf *out)
 {
 	const struct schedule *s = &t->reminders->schedule;

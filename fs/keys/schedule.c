@@ -16,7 +16,7 @@ static struct entry *entry_of(const void *item)
 	return *(struct entry *const *)item;
 }
 
-static bool is_before(const void *a, const void *b, const void *data)
+static bool is_due_before(const void *a, const void *b, const void *data)
 {
 	const struct entry *x = entry_of(a);
 	const struct entry *y = entry_of(b);
@@ -25,14 +25,14 @@ static bool is_before(const void *a, const void *b, const void *data)
 	return x->due_ms != y->due_ms ? x->due_ms < y->due_ms : x->id < y->id;
 }
 
-static void on_move(const void *item, uint32_t at, const void *data)
+static void set_heap_index(const void *item, uint32_t at, const void *data)
 {
 	(void)data;
 	entry_of(item)->at = at;
 }
 
-static const struct heap_order order = {sizeof(struct entry *), is_before,
-					on_move, NULL};
+static const struct heap_order order = {sizeof(struct entry *), is_due_before,
+					set_heap_index, NULL};
 
 static struct entry *entry_at(const struct schedule *s, size_t i)
 {
@@ -50,7 +50,7 @@ static struct entry *find_entry(const struct schedule *s, uint64_t id)
 	return e;
 }
 
-static void set_due(struct schedule *s, struct entry *e, uint64_t due_ms)
+static void reschedule(struct schedule *s, struct entry *e, uint64_t due_ms)
 {
 	e->due_ms = due_ms;
 	heap_replace(&s->by_due, &order, e->at, (const void *)&e);
@@ -69,7 +69,7 @@ void schedule_add(struct schedule *s, uint64_t id, uint64_t due_ms)
 	struct entry *e = find_entry(s, id);
 
 	if (e != NULL) {
-		set_due(s, e, least(e->due_ms, due_ms));
+		reschedule(s, e, least(e->due_ms, due_ms));
 		return;
 	}
 	e = xmalloc(sizeof(*e));
@@ -119,7 +119,8 @@ bool schedule_next(struct schedule *s, uint64_t now_ms, uint64_t *id)
 	if (s->period_ms == 0)
 		schedule_remove(s, e->id);
 	else
-		set_due(s, e, now_ms + (uint64_t)e->n_periods * s->period_ms);
+		reschedule(s, e,
+			   now_ms + (uint64_t)e->n_periods * s->period_ms);
 	return true;
 }
 

@@ -31,7 +31,8 @@ void keyfile_submit(struct call *c)
 	keyfile_receive(c, RING_SUBMIT, on_submitted);
 }
 
-/* The key is offered even after an error: bash has already reported success. */
+/* Reply to the close that marked the note as complete. The key is offered even if
+ * that commit failed, because bash ignores errors from close(2). */
 static void on_confirmed(struct call *c, int rc)
 {
 	call_reply(c, rc == -ENOENT ? -ESTALE

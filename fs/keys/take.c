@@ -17,7 +17,8 @@
 #include "fs/posix/permit.h"
 #include "gossip/base/util.h"
 
-/* A file that is open for reading and writing. The text of its handle is the path. */
+/* The state of a `take` file that was opened with O_RDWR. Once it has a key,
+ * handle->text contains the path of the attempt. */
 struct take {
 	struct take_core core;
 	struct tree *tree;
@@ -36,9 +37,10 @@ static bool has_path(const struct take *f)
 	       f->core.state == TAKE_DELIVERED;
 }
 
-static bool on_taken(void *data, const struct ring_key *key, int rc);
+static bool on_key_taken(void *data, const struct ring_key *key, int rc);
 
-/* Apply an event. c is the read, or NULL. */
+/* Pass event to the state machine, and perform the resulting actions. c is the read
+ * that caused the event, or NULL. */
 static void apply_event(struct take *f, enum take_event event, struct call *c)
 {
 	unsigned actions = take_core_step(&f->core, event, boot_ms());
@@ -49,12 +51,13 @@ static void apply_event(struct take *f, enum take_event event, struct call *c)
 		worker_end(f->reservation);
 	if (actions & TAKE_ASK)
 		f->taker = taker_start(
-			f->tree, &(struct taker_config){.queue = f->queue,
-							.uid = f->handle->uid,
-							.gid = f->gid,
-							.is_unsupervised = true,
-							.on_taken = on_taken,
-							.data = f});
+			f->tree,
+			&(struct taker_config){.queue = f->queue,
+					       .uid = f->handle->uid,
+					       .gid = f->gid,
+					       .is_unsupervised = true,
+					       .on_taken = on_key_taken,
+					       .data = f});
 	if (actions & TAKE_DELIVER)
 		worker_adopt(c, f->reservation);
 }
@@ -111,7 +114,7 @@ static void reply_with_path(struct call *c, int rc)
 		call_reply(c, rc);
 }
 
-static void end_read(struct take *f, int rc)
+static void complete_blocked_read(struct take *f, int rc)
 {
 	struct call *c = f->reader;
 
@@ -123,10 +126,10 @@ static void end_read(struct take *f, int rc)
 /* The blocked read has failed, but the file keeps waiting for a key. */
 static void on_interrupted(void *take)
 {
-	end_read(take, -EINTR);
+	complete_blocked_read(take, -EINTR);
 }
 
-static bool on_taken(void *data, const struct ring_key *key, int rc)
+static bool on_key_taken(void *data, const struct ring_key *key, int rc)
 {
 	struct take *f = data;
 	struct call *c = f->reader;
@@ -142,16 +145,18 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 		return true;
 	rc = request_key(f, c->req, c);
 	if (rc != -EAGAIN)
-		end_read(f, rc);
+		complete_blocked_read(f, rc);
 	return true;
 }
 
-/* Valid replies: buf; err EAGAIN, EINTR, ENOENT, EACCES, EROFS, EBUSY, EINVAL. */
+/* Reply with the path of an attempt, waiting for a key if necessary. May fail with
+ * EAGAIN, EINTR, ENOENT, EACCES, EROFS, EBUSY or EINVAL. */
 static void read_take(struct call *c)
 {
 	struct take *f = c->handle->take;
 
-	/* All open files would share what is read into the page cache (fuse 13). */
+	/* Refuse mmap(2) and cached splices: all open files share one page cache,
+	 * but each has its own contents (fuse 13). */
 	if (pages_is_cache_fill(&c->fi)) {
 		call_reply(c, -EINVAL);
 		return;
@@ -170,15 +175,17 @@ static void read_take(struct call *c)
 	call_wait_long(c, on_interrupted, f);
 }
 
-/* After an upgrade, a file whose key was given back has no worker. */
-static void add_error(struct take *f, const char *bytes, size_t n)
+/* Append bytes to the error message of the attempt. The worker is NULL if the key
+ * was given back before an upgrade. */
+static void append_error_text(struct take *f, const char *bytes, size_t n)
 {
 	take_error_add(&f->error, bytes, n);
 	if (f->handle->worker != NULL)
 		worker_set_error(f->handle->worker, &f->error);
 }
 
-/* Valid replies: write; err EPERM. */
+/* Store the written bytes as the attempt's error message. Fails with EPERM until a
+ * key's path has been read. */
 static void write_take(struct call *c, const char *bytes, size_t n, off_t off)
 {
 	struct take *f = c->handle->take;
@@ -186,7 +193,7 @@ static void write_take(struct call *c, const char *bytes, size_t n, off_t off)
 
 	(void)off;
 	if (is_delivered)
-		add_error(f, bytes, n);
+		append_error_text(f, bytes, n);
 	call_reply(c, is_delivered ? 0 : -EPERM);
 }
 
@@ -202,32 +209,34 @@ static bool is_readable(const struct handle *h)
 	return h->take == NULL || h->take->core.state != TAKE_ASKING;
 }
 
-static void add_take(struct tree *t, struct handle *h, uint32_t queue,
-		     gid_t gid)
+static void create_take(struct tree *t, struct handle *h, uint32_t queue,
+			gid_t gid)
 {
 	h->take = xmalloc(sizeof(*h->take));
 	*h->take = (struct take){
 		.tree = t, .handle = h, .queue = queue, .gid = gid};
 }
 
-/* Valid replies: open; err EPERM. */
+/* Only a file opened with O_RDWR can take a key. With O_RDONLY it is empty, and
+ * other modes fail with EPERM. */
 static void open_take(struct call *c)
 {
 	int access = c->fi.flags & O_ACCMODE;
 
 	if (access == O_RDWR)
-		add_take(c->tree, c->handle, c->queue, c->gid);
+		create_take(c->tree, c->handle, c->queue, c->gid);
 	call_reply(c, access == O_RDWR || access == O_RDONLY ? 0 : -EPERM);
 }
 
-/* The file holds the lock of its key, and only the last close releases it. */
+/* flock(2) is refused because an open `take` already holds its key's lock, which
+ * only the last close may release. */
 static void refuse_flock(struct call *c, int op)
 {
 	(void)op;
 	call_reply(c, -ENOLCK);
 }
 
-static void release(struct tree *t, struct handle *h)
+static void release_take(struct tree *t, struct handle *h)
 {
 	if (h->take != NULL)
 		apply_event(h->take, TAKE_ON_WITHDRAW, NULL);
@@ -282,7 +291,7 @@ size_t take_hand_back(struct tree *t)
 
 /* ---- Upgrades ---- */
 
-static void save(struct tree *t, const struct handle *h, struct buf *out)
+static void save_take(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct take *f = h->take;
 
@@ -301,15 +310,16 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_chunk(out, f->error.bytes, f->error.len);
 }
 
-/* A reservation's timeout restarts, because nobody could read during the upgrade. */
-static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+/* Restore an open `take` after an upgrade. The timeout of a reserved key restarts,
+ * because the worker could not read during the upgrade. */
+static void load_take(struct tree *t, struct handle *h, struct bytes_in *in)
 {
 	if ((h->flags & O_ACCMODE) != O_RDWR)
 		return;
 	worker_load(t, h, in);
 	uint32_t queue = bytes_u32(in);
 
-	add_take(t, h, queue, bytes_u32(in));
+	create_take(t, h, queue, bytes_u32(in));
 	struct take *f = h->take;
 	unsigned state = bytes_u8(in);
 	uint64_t id = bytes_u64(in);
@@ -318,7 +328,8 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	if (bytes_left(in) > 0) { /* 1.6.0 saves no error */
 		const struct bytes_in error = bytes_chunk(in);
 
-		add_error(f, (const char *)error.at, bytes_left(&error));
+		append_error_text(f, (const char *)error.at,
+				  bytes_left(&error));
 	}
 	if (state == TAKE_ASKING) {
 		apply_event(f, TAKE_ON_POLL, NULL);
@@ -339,9 +350,9 @@ static const struct files take_files = {
 	.is_readable = is_readable,
 	.flock = refuse_flock,
 	.lock = keyfile_lock,
-	.release = release,
-	.save = save,
-	.load = load,
+	.release = release_take,
+	.save = save_take,
+	.load = load_take,
 };
 
 const struct dir dir_take = {

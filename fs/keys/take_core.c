@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <stdbool.h>
 
-static unsigned withdraw(struct take_core *core)
+static unsigned cancel_or_return_key(struct take_core *core)
 {
 	enum take_state state = core->state;
 
@@ -20,7 +20,7 @@ static unsigned on_poll_or_read(struct take_core *core, bool is_read,
 	unsigned actions = 0;
 
 	if (core->state == TAKE_RESERVED && now_ms >= core->until_ms)
-		actions = withdraw(core);
+		actions = cancel_or_return_key(core);
 	if (core->state == TAKE_IDLE) {
 		core->state = TAKE_ASKING;
 		actions |= TAKE_ASK;
@@ -37,7 +37,7 @@ unsigned take_core_step(struct take_core *core, enum take_event event,
 	if (event == TAKE_ON_POLL || event == TAKE_ON_READ)
 		return on_poll_or_read(core, event == TAKE_ON_READ, now_ms);
 	if (event == TAKE_ON_WITHDRAW)
-		return withdraw(core);
+		return cancel_or_return_key(core);
 	assert(core->state == TAKE_ASKING);
 	core->state = event == TAKE_ON_KEY ? TAKE_RESERVED : TAKE_IDLE;
 	core->until_ms = now_ms + TAKE_RESERVED_MS;

@@ -29,7 +29,8 @@ struct taker {
 	struct ring_request request;
 };
 
-/* Takes by name that are being committed. */
+/* A batch of RING_TAKE operations for top-level keys. takers[i] waits for operation
+ * i. */
 struct takes {
 	struct ring_request request;
 	struct taker *takers[BATCH_MAX];
@@ -48,7 +49,7 @@ struct takers {
 	struct offers *offers; /* borrowed from worker.c */
 	bool is_paused;	       /* until retry_ms */
 	bool is_counted;       /* reported to the ring as an idle worker */
-	/* See awaits_event(). */
+	/* See must_wait_for_inotify(). */
 	uint64_t event_until_ms;
 	size_t n_events;
 };
@@ -107,7 +108,7 @@ static struct ring_op with_credentials(const struct taker *k, struct ring_op op)
 	return op;
 }
 
-/* Return the key that op has taken, unless it is lost again. */
+/* Return the key that op has taken, or NULL if that attempt has already ended. */
 static const struct ring_key *key_taken_by(const struct tree *t,
 					   const struct ring_op *op)
 {
@@ -121,7 +122,7 @@ static const struct ring_key *key_taken_by(const struct tree *t,
 
 /* Free k, and pass key or the error rc to its callback. If k was cancelled or the
  * callback declines, the key is returned to the ring. */
-static void deliver(struct taker *k, const struct ring_key *key, int rc)
+static void complete_taker(struct taker *k, const struct ring_key *key, int rc)
 {
 	struct tree *t = k->tree;
 	struct taker_config config = k->config;
@@ -170,7 +171,7 @@ static void on_takes_committed(struct ring_request *request)
 			rc == 0 ? key_taken_by(k->tree, op) : NULL;
 
 		if (key != NULL)
-			deliver(k, key, 0);
+			complete_taker(k, key, 0);
 		else
 			on_take_failed(k, op->id, rc != 0 ? rc : -ENOENT);
 	}
@@ -185,8 +186,8 @@ static void submit_takes(struct tree *t, struct takes **takes)
 	*takes = NULL;
 }
 
-static void add_take(struct takes **takes, struct taker *k,
-		     const struct ring_key *key)
+static void add_take_op(struct takes **takes, struct taker *k,
+			const struct ring_key *key)
 {
 	if (*takes == NULL) {
 		*takes = xcalloc(1, sizeof(**takes));
@@ -212,7 +213,7 @@ static void add_take(struct takes **takes, struct taker *k,
  * herald drops the CREATE event of a key that was already taken, so watchers would
  * miss a key that an idle session took at once. There are no events, and so no wait,
  * unless somebody has looked up recover/. */
-static bool awaits_event(const struct tree *t)
+static bool must_wait_for_inotify(const struct tree *t)
 {
 	struct takers *takers = takers_of(t);
 	size_t n =
@@ -238,7 +239,7 @@ struct served {
 	bool files, sessions;
 };
 
-static bool is_served(const struct taker *k, struct served served)
+static bool is_eligible(const struct taker *k, struct served served)
 {
 	return k->config.is_unsupervised ? served.files : served.sessions;
 }
@@ -248,7 +249,7 @@ static struct taker *find_taker(struct taker *k, struct served served,
 				const struct ring_key *key)
 {
 	for (; k != NULL; k = k->next)
-		if (is_served(k, served) &&
+		if (is_eligible(k, served) &&
 		    offers_is_trusted(key, k->config.trust) &&
 		    (k->config.must_skip == NULL ||
 		     !k->config.must_skip(k->config.data, key)))
@@ -256,10 +257,10 @@ static struct taker *find_taker(struct taker *k, struct served served,
 	return k;
 }
 
-static void serve_idle(struct tree *t, enum ring_health health)
+static void assign_keys_to_idle(struct tree *t, enum ring_health health)
 {
 	const struct served served = {.files = may_start_keys(t->ring, health),
-				      .sessions = !awaits_event(t)};
+				      .sessions = !must_wait_for_inotify(t)};
 	struct takers *takers = takers_of(t);
 	struct takes *takes = NULL;
 	struct taker *k = takers->idle;
@@ -267,7 +268,7 @@ static void serve_idle(struct tree *t, enum ring_health health)
 	while (k != NULL && !offers_are_exhausted(takers->offers)) {
 		const struct ring_key *key = NULL;
 
-		if (is_served(k, served))
+		if (is_eligible(k, served))
 			key = offers_pop(takers->offers, t->ring,
 					 k->config.trust);
 		else
@@ -278,7 +279,7 @@ static void serve_idle(struct tree *t, enum ring_health health)
 		if (key == NULL || found == k)
 			k = k->next;
 		if (found != NULL)
-			add_take(&takes, found, key);
+			add_take_op(&takes, found, key);
 		else if (key != NULL)
 			offers_defer(takers->offers, t->ring, key->id);
 	}
@@ -296,7 +297,7 @@ void takers_dispatch(struct tree *t)
 	ring_status(t->ring, &s);
 	takers->is_paused = !s.is_shown || s.health == RING_STOPPING;
 	if (!takers->is_paused)
-		serve_idle(t, s.health);
+		assign_keys_to_idle(t, s.health);
 	if (takers->is_paused || takers->offers->deferred.n > 0)
 		schedule_retry(takers);
 }
@@ -306,10 +307,10 @@ void takers_retry_skipped(struct tree *t)
 	offers_restore(takers_of(t)->offers);
 }
 
-/* Tell the ring whether a taker is still idle after dispatching. If takers counted as
- * idle before that, the ring would conclude that they ignore the backlog, and offer
- * all of it on all nodes. */
-static void report_idle(struct tree *t)
+/* Tell the ring whether this node has an idle top-level worker. Call this only
+ * after dispatching. If a worker seemed idle while keys wait, the ring would
+ * conclude that it ignores them, and offer them all to every node. */
+static void report_idle_worker(struct tree *t)
 {
 	struct takers *takers = takers_of(t);
 	bool is_idle = takers->idle != NULL;
@@ -332,7 +333,7 @@ static void on_next_result(struct ring_request *request)
 		rc = -EAGAIN;
 	if (rc == 0 || rc == -ENOENT || k->config.is_nowait ||
 	    k->config.on_taken == NULL) {
-		deliver(k, key, rc);
+		complete_taker(k, key, rc);
 		return;
 	}
 	move_to_list(k, &takers_of(k->tree)->refused);
@@ -378,8 +379,8 @@ struct taker *taker_start(struct tree *t, const struct taker_config *config)
 	return k;
 }
 
-/* A pending top-level take is left to complete, and deliver() then returns its
- * key. */
+/* A RING_TAKE that was already submitted is left to complete. complete_taker() then
+ * gives its key back. */
 void taker_cancel(struct taker *k)
 {
 	k->config.on_taken = NULL;
@@ -442,7 +443,7 @@ uint64_t takers_tick(struct tree *t, uint64_t now_ms)
 	if (takers->retry_ms != 0 && takers->retry_ms <= now_ms)
 		retry_refused(takers);
 	takers_dispatch(t);
-	report_idle(t);
+	report_idle_worker(t);
 	return takers->retry_ms != 0 ? takers->retry_ms : UINT64_MAX;
 }
 
@@ -458,7 +459,8 @@ void takers_on_change(struct tree *t, const struct ring_change *change)
 	}
 }
 
-/* A request that is pending in the ring cannot be handed over in an upgrade. */
+/* Cancel the blocking RING_NEXT requests when an upgrade begins, because they
+ * cannot be saved. Submit them again when work resumes. */
 void takers_on_hold(struct tree *t)
 {
 	for (struct taker *k = takers_of(t)->asking; k != NULL; k = k->next)

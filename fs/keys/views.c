@@ -28,8 +28,9 @@
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 
-/* How long to expect the kernel's retry of an open. Without O_CREAT, it may never
- * come. */
+/* For this long after an open failed with ESTALE, the thread's next open counts as
+ * the kernel's retry. The limit is needed because without O_CREAT, the retry may
+ * end at the lookup. */
 #define RETRY_MS 1000
 
 /* Return whether c is an open that the kernel repeats after refuse_if_exists(). */
@@ -63,7 +64,7 @@ static void keys_create(struct call *c)
 	keyfile_receive(c, RING_CLAIM, on_claimed);
 }
 
-static void keys_receive(struct call *c)
+static void keys_rename_into(struct call *c)
 {
 	c->creates = 1u << RING_VIEW_KEYS;
 	keyfile_receive(c, RING_CLAIM, tree_received);
@@ -94,9 +95,9 @@ static void refuse_if_exists(struct call *c, int rc)
 	call_reply(c, rc);
 }
 
-/* Open a key. A plain touch of an existing key is an open for writing, and must
- * not look like a claim (fuse 6). But it must not be refused because of a key
- * that was finished on another node before the call began. */
+/* Open an existing file in keys/. Opening for writing fails with EEXIST, so that
+ * `touch` does not seem to have claimed the key (fuse 6). Another node may already
+ * have finished the key, so catch up with the Raft log before refusing. */
 static void open_key(struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
@@ -107,8 +108,9 @@ static void open_key(struct call *c)
 		keyfile_open(c);
 		return;
 	}
-	/* The kernel retries only once. This node had caught up by then, so the
-	 * key that the retry has found did exist during the call. */
+	/* Do not send a second ESTALE, because the kernel retries only once. This
+	 * node caught up before the retry, so the key did exist during the system
+	 * call. */
 	if (consume_retry_flag(c) || is_owned_here(c->tree, key))
 		call_reply(c, -EEXIST);
 	else
@@ -153,7 +155,7 @@ const struct dir dir_keys = {
 	.create = keys_create,
 	.unlink = keyfile_finish,
 	.rename = keyfile_move,
-	.receive = keys_receive,
+	.receive = keys_rename_into,
 	.on_change = keyfile_on_change,
 	.finish = maker_finish,
 	.save = maker_save,
@@ -172,7 +174,7 @@ static void owned_create(struct call *c)
 	keyfile_create(c, RING_CLAIM);
 }
 
-static void owned_receive(struct call *c)
+static void owned_rename_into(struct call *c)
 {
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, c->name);
@@ -192,7 +194,7 @@ static void on_source_finished(struct call *c, int rc)
 
 /* Finish the source key, now that its note has been copied. This is a separate
  * commit, so that the source survives if the copy is refused. */
-static void finish_source(struct call *c, int rc)
+static void finish_source_key(struct call *c, int rc)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
@@ -215,16 +217,18 @@ static void finish_source(struct call *c, int rc)
 	call_commit(c, on_source_finished);
 }
 
-/* The source was probably meant as a temporary file. */
+/* A key was renamed over another key. Log a warning, because the source was
+ * probably meant as a temporary file, and then finish the source. */
 static void on_note_replaced(struct call *c, int rc)
 {
 	if (rc == 0)
 		discards_add(c, DISCARDS_RENAMED);
-	finish_source(c, rc);
+	finish_source_key(c, rc);
 }
 
-/* The note of c->name becomes that of new_name; then c->name is finished. */
-static void owned_move(struct call *c, const char *new_name)
+/* Handle a rename within owned/: copy the note of the key c->name to the key
+ * new_name, and then finish c->name. */
+static void owned_rename_within(struct call *c, const char *new_name)
 {
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, c->name);
@@ -248,7 +252,7 @@ static void owned_move(struct call *c, const char *new_name)
 	c->id = key->id;
 	call_hand_over(c, new_name,
 		       &(struct text){.base = key->note, .len = key->note_len},
-		       replaces ? on_note_replaced : finish_source);
+		       replaces ? on_note_replaced : finish_source_key);
 }
 
 /* The file operations of owned/, parked/ and done/. */
@@ -269,7 +273,7 @@ static const struct files held_files = {
 	.remove_xattr = attributes_remove,
 };
 
-static void owned_rename(struct call *c)
+static void owned_rename_out(struct call *c)
 {
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, c->name);
@@ -287,9 +291,9 @@ const struct dir dir_owned = {
 	SHOWS(RING_VIEW_OWNED),
 	.create = owned_create,
 	.unlink = keyfile_finish,
-	.receive = owned_receive,
-	.move = owned_move,
-	.rename = owned_rename,
+	.receive = owned_rename_into,
+	.move = owned_rename_within,
+	.rename = owned_rename_out,
 	.on_change = abandoned_on_change,
 	.on_activity = abandoned_on_activity,
 	.on_unlock = abandoned_on_unlock,

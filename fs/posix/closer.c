@@ -31,7 +31,7 @@ struct open_files {
  * during an execve(2), which may itself be waiting for this inspection. `statm` never
  * blocks, so it is read first. It shows a total size of 0 for an exiting process, and a
  * text size of 0 for one that closes files in execve(2). */
-static enum closer_stage stage_of(pid_t tid)
+static enum closer_stage read_thread_stage(pid_t tid)
 {
 	char text[256];
 	char *at = text;
@@ -111,8 +111,8 @@ static bool writes_to_name(int files, const char *number, const char *name,
  * exceeds FILES_MAX, check only the standard streams: callers treat a copy in any other
  * descriptor like an unknown result. Use getdents64(2) with a small buffer, because
  * readdir(3) would fetch a thousand entries at once. */
-static int scan_directory(int dir, pid_t tid, const struct closer *c,
-			  struct open_files *seen)
+static int scan_fd_directory(int dir, pid_t tid, const struct closer *c,
+			     struct open_files *seen)
 {
 	_Alignas(struct dirent64) char entries[1024];
 	struct stat st;
@@ -140,10 +140,11 @@ static int scan_directory(int dir, pid_t tid, const struct closer *c,
 	return size == 0 ? CLOSER_NO_COPY : -1;
 }
 
-/* Return the value for closer.copy of a running thread. The descriptor being closed is
- * no longer listed. Root may be able to list /proc/TID/fd without being allowed to read
- * its links, so test that permission on `exe` first. */
-static int scan_files(const struct closer *c, struct open_files *seen)
+/* Return the lowest other descriptor through which the running thread of c can
+ * write to the file, CLOSER_NO_COPY if there is none, or -1 if that is unknown. The
+ * descriptor being closed is no longer listed. Root may be able to list
+ * /proc/TID/fd but not read its links, so test that permission on `exe` first. */
+static int find_duplicate_fd(const struct closer *c, struct open_files *seen)
 {
 	/* The kernel caches /proc/TID/fd separately for each thread. Use that of the
 	 * main thread if it has the same descriptors. */
@@ -158,7 +159,7 @@ static int scan_files(const struct closer *c, struct open_files *seen)
 	if (dir < 0)
 		return -1;
 	seen->names.len = 0;
-	int copy = scan_directory(dir, tid, c, seen);
+	int copy = scan_fd_directory(dir, tid, c, seen);
 
 	close(dir);
 	seen->pid = c->pid;
@@ -185,12 +186,12 @@ static bool is_covered_by_scan(const struct closer *c,
 	       proc_shares_files(seen->tid, c->tid);
 }
 
-static void inspect_one(struct closer *c, struct open_files *shared,
-			pid_t newest_pid)
+static void inspect_closer(struct closer *c, struct open_files *shared,
+			   pid_t newest_pid)
 {
 	bool has_no_copy = is_covered_by_scan(c, shared);
 
-	c->stage = has_no_copy ? CLOSER_RUNS : stage_of(c->tid);
+	c->stage = has_no_copy ? CLOSER_RUNS : read_thread_stage(c->tid);
 	if (c->stage == CLOSER_EXITS)
 		c->signo =
 			(int)(proc_stat(c->tid, PROC_EXIT_CODE) & SIGNAL_MASK);
@@ -198,12 +199,12 @@ static void inspect_one(struct closer *c, struct open_files *shared,
 		return;
 	c->copy = has_no_copy || c->stage == CLOSER_EXITS
 			  ? CLOSER_NO_COPY
-			  : scan_files(c, shared);
+			  : find_duplicate_fd(c, shared);
 	c->has_child = c->copy == CLOSER_NO_COPY &&
 		       has_child_since(c->tid, c->newest_pid, newest_pid);
 }
 
-static void inspect_all(void *payload, size_t size)
+static void inspect_closers(void *payload, size_t size)
 {
 	struct closer *all = payload;
 	struct open_files shared = {0};
@@ -212,7 +213,7 @@ static void inspect_all(void *payload, size_t size)
 	pid_t newest_pid = proc_newest_pid();
 
 	for (size_t i = 0; i < size / sizeof(*all); i++)
-		inspect_one(&all[i], &shared, newest_pid);
+		inspect_closer(&all[i], &shared, newest_pid);
 	free(shared.names.base);
 }
 
@@ -250,7 +251,7 @@ void closer_inspect(const struct closer *all, size_t n)
 			&(struct inspection){.uid = all->call->uid,
 					     .payload = batch->all,
 					     .size = n * sizeof(*all),
-					     .run = inspect_all,
+					     .run = inspect_closers,
 					     .done = on_inspected,
 					     .data = batch});
 }

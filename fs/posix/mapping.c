@@ -45,7 +45,7 @@ struct query {
 /* Splice one byte from the file at path. Returns the file's st_dev, or 0 on failure.
  * Thread: a helper, which may wait for the mount because it has no descriptor of
  * /dev/fuse (fuse 1, 8). */
-static dev_t run_probe(const char *path)
+static dev_t probe_splice(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
 	int ends[2] = {-1, -1};
@@ -82,7 +82,7 @@ static bool is_mapping_of(const char *line, const struct query *q)
 
 /* Return PAGES_MAPPED if the caller has mapped the file, PAGES_SPLICED if not, and
  * PAGES_USE_UNKNOWN if its mappings cannot be read. Thread: a helper. */
-static enum pages_use find_use(const struct query *q)
+static enum pages_use classify_by_mappings(const struct query *q)
 {
 	int fd = proc_open(q->tid, "maps");
 	FILE *maps = fd < 0 ? NULL : fdopen(fd, "r");
@@ -105,14 +105,14 @@ static enum pages_use find_use(const struct query *q)
 }
 
 /* Read the caller's mappings, and run the probe if it is needed. Thread: a helper. */
-static void inspect(void *payload, size_t size)
+static void inspect_reader(void *payload, size_t size)
 {
 	struct query *q = payload;
 
 	(void)size;
-	q->use = find_use(q);
+	q->use = classify_by_mappings(q);
 	if (q->probed_path[0] != '\0')
-		q->device = run_probe(q->probed_path);
+		q->device = probe_splice(q->probed_path);
 }
 
 static void serve_or_refuse(struct call *c, enum pages_use use,
@@ -159,7 +159,7 @@ static void start_inspection(struct call *c, void (*serve)(struct call *c))
 			&(struct inspection){.uid = c->uid,
 					     .payload = q,
 					     .size = sizeof(*q),
-					     .run = inspect,
+					     .run = inspect_reader,
 					     .done = on_inspected,
 					     .data = q});
 }

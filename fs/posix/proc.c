@@ -17,7 +17,7 @@
 
 #define PATH_SIZE 64
 
-static bool never_blocks(const char *name)
+static bool is_nonblocking_file(const char *name)
 {
 	static const char *const names[] = {"comm", "statm", "status",
 					    "gid_map", NULL};
@@ -28,14 +28,14 @@ static bool never_blocks(const char *name)
 	return *at != NULL;
 }
 
-static void get_path(pid_t tid, const char *name, char path[PATH_SIZE])
+static void format_proc_path(pid_t tid, const char *name, char path[PATH_SIZE])
 {
-	if (!never_blocks(name))
+	if (!is_nonblocking_file(name))
 		assert(inspector_is_running());
 	(void)snprintf(path, PATH_SIZE, "/proc/%d/%s", (int)tid, name);
 }
 
-static ssize_t read_start(int fd, char *text, size_t size)
+static ssize_t read_as_string(int fd, char *text, size_t size)
 {
 	ssize_t n = fd < 0 ? -1 : pread(fd, text, size - 1, 0);
 
@@ -54,14 +54,14 @@ int proc_open(pid_t tid, const char *name)
 {
 	char path[PATH_SIZE];
 
-	get_path(tid, name, path);
+	format_proc_path(tid, name, path);
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
 ssize_t proc_read(pid_t tid, const char *name, char *text, size_t size)
 {
 	int fd = proc_open(tid, name);
-	ssize_t n = read_start(fd, text, size);
+	ssize_t n = read_as_string(fd, text, size);
 
 	if (fd >= 0)
 		close(fd);
@@ -72,7 +72,7 @@ ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size)
 {
 	char path[PATH_SIZE];
 
-	get_path(tid, name, path);
+	format_proc_path(tid, name, path);
 	ssize_t n = readlink(path, text, size - 1);
 
 	text[n > 0 ? n : 0] = '\0';
@@ -111,8 +111,8 @@ char proc_state(pid_t tid)
 	return kill(tid, 0) != 0 && errno == ESRCH ? 'X' : '?';
 }
 
-/* The kernel only shows the system call once the thread sleeps, and we may have
- * preempted it just before that. */
+/* /proc/TID/syscall reads "running" until the thread sleeps. The daemon may have
+ * preempted the thread just after it sent its request, so poll the file. */
 long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size)
 {
 	const unsigned pause_us = 50, tries_max = wait_ms * 1000 / pause_us;
@@ -209,7 +209,8 @@ pid_t proc_process_of(pid_t tid)
 	return last;
 }
 
-/* Opening the file costs more than reading it, so each thread keeps it open. */
+/* The pid is the last field of /proc/loadavg. Opening that file costs more than
+ * reading it, so each thread keeps it open. */
 pid_t proc_newest_pid(void)
 {
 	static _Thread_local int fd = -1;
@@ -217,7 +218,7 @@ pid_t proc_newest_pid(void)
 
 	if (fd < 0)
 		fd = open("/proc/loadavg", O_RDONLY | O_CLOEXEC);
-	read_start(fd, text, sizeof(text));
+	read_as_string(fd, text, sizeof(text));
 	const char *last = strrchr(text, ' ');
 
 	return last != NULL ? (pid_t)strtol(last, NULL, 10) : 0;

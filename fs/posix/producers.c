@@ -81,10 +81,10 @@ enum closing producers_close(struct producers *p, const struct closer *closer)
 		p->may_be_incomplete = true;
 		return CLOSING_UNKNOWN;
 	}
-	/* A killed child that only inherited the file may have had the note in its
-	 * output buffer. That matters if nothing is ever written, or if the file is the
-	 * producer's stdout. In the second case SIGPIPE is harmless, because it shows
-	 * that the child wrote to something else. */
+	/* A killed process may have lost part of the note in its output buffer,
+	 * even if it only inherited the file. Assume so if nothing has been written
+	 * yet, or if the file is the producer's stdout. The stdout case ignores
+	 * SIGPIPE, which shows that the process was writing to a pipe instead. */
 	if (closer->signo != 0) {
 		p->lacks_note = !p->is_written;
 		p->may_be_incomplete |=

@@ -4,6 +4,7 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
 
+/* An inode from an earlier daemon that has since been looked up again. */
 struct renewed {
 	uint64_t ino;
 	UT_hash_handle hh;

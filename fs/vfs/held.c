@@ -10,11 +10,12 @@
 #include "gossip/base/heap.h"
 #include "gossip/base/util.h"
 
-/* Most waits to end in one loop iteration. Thousands of callers may be killed at
- * once. */
+/* The maximum number of waits cancelled per loop iteration. This bounds the latency
+ * when thousands of callers are killed at once. */
 #define ENDS_PER_TURN 1024
 
-/* A message that is being handled. Most are answered at once, and need no copy. */
+/* A FUSE message whose handler is running. The message is copied only if the
+ * request is still unanswered when the handler returns. */
 struct dispatch {
 	const struct fuse_buf *message;
 	uint64_t signal_ms; /* carried over by held_redispatch() */
@@ -61,7 +62,7 @@ static uint64_t wait_end_ms(const struct held *h)
 		       : deadline_of(h);
 }
 
-static void enqueue(struct held *h)
+static void add_waiter(struct held *h)
 {
 	h->due_ms = wait_end_ms(h);
 	heap_push(&requests.waiting, &by_due, &h);
@@ -69,7 +70,7 @@ static void enqueue(struct held *h)
 		DL_APPEND(*h->wait.queue, h);
 }
 
-static void dequeue(struct held *h)
+static void remove_waiter(struct held *h)
 {
 	heap_remove(&requests.waiting, &by_due, h->heap_index);
 	if (h->wait.queue != NULL)
@@ -82,12 +83,12 @@ static void set_state(struct held *h, enum held_state state)
 	assert(state != HELD_WAITING || h->state != HELD_WAITING);
 	assert(state != HELD_ENDING || h->state == HELD_WAITING);
 	if (h->state == HELD_WAITING)
-		dequeue(h);
+		remove_waiter(h);
 	requests.n_ending -= h->state == HELD_ENDING;
 	h->state = state;
 	requests.n_ending += h->state == HELD_ENDING;
 	if (h->state == HELD_WAITING)
-		enqueue(h);
+		add_waiter(h);
 }
 
 /* ---- Holding and answering ---- */
@@ -181,7 +182,7 @@ static void on_interrupt(fuse_req_t req, void *held)
 	}
 }
 
-static void end_wait(struct held *h, enum held_cause cause)
+static void cancel_wait(struct held *h, enum held_cause cause)
 {
 	unsigned n_ending = requests.n_ending;
 
@@ -198,7 +199,7 @@ void held_wait(struct held *h, const struct held_wait *wait)
 	h->wait = *wait;
 	set_state(h, HELD_WAITING);
 	if (t->draining)
-		end_wait(h, HELD_SHUTDOWN);
+		cancel_wait(h, HELD_SHUTDOWN);
 	else /* calls on_interrupt() at once if already interrupted */
 		fuse_req_interrupt_func(h->req, on_interrupt, h);
 }
@@ -216,7 +217,7 @@ bool held_is_overdue(void)
 	return signal_ms != 0 && boot_ms() >= signal_ms + HELD_GRACE_MS;
 }
 
-static struct held *first_due(void)
+static struct held *earliest_waiter(void)
 {
 	struct held **first = heap_first(&requests.waiting);
 
@@ -225,25 +226,25 @@ static struct held *first_due(void)
 
 uint64_t held_due_ms(void)
 {
-	return requests.waiting.n > 0 ? first_due()->due_ms : UINT64_MAX;
+	return requests.waiting.n > 0 ? earliest_waiter()->due_ms : UINT64_MAX;
 }
 
 void held_tick(uint64_t now_ms)
 {
 	for (int i = 0; i < ENDS_PER_TURN; i++) {
-		struct held *h = first_due();
+		struct held *h = earliest_waiter();
 
 		if (h == NULL || h->due_ms > now_ms)
 			return;
-		end_wait(h, h->due_ms < deadline_of(h) ? HELD_SIGNAL
-						       : HELD_DEADLINE);
+		cancel_wait(h, h->due_ms < deadline_of(h) ? HELD_SIGNAL
+							  : HELD_DEADLINE);
 	}
 }
 
 void held_drain(void)
 {
 	while (requests.waiting.n > 0)
-		end_wait(first_due(), HELD_SHUTDOWN);
+		cancel_wait(earliest_waiter(), HELD_SHUTDOWN);
 }
 
 /* ---- Upgrades ---- */
@@ -253,7 +254,8 @@ bool held_is_empty(void)
 	return requests.oldest == NULL;
 }
 
-/* The kernel reports a signal only once, so the next program would miss it. */
+/* An interrupted request cannot be handed over in an upgrade: the kernel sends
+ * FUSE_INTERRUPT only once, so the new program would miss it. */
 bool held_is_busy(void)
 {
 	for (const struct held *h = requests.oldest; h != NULL; h = h->newer)

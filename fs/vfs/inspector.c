@@ -21,8 +21,9 @@
 enum {
 	HELPERS_MAX = 64,
 	HELPERS_PER_USER = 8,
-	/* The age of a job is counted in checks and not read from the clock, so
-	 * that a stall of the whole daemon abandons nothing. */
+	/* A job times out after CHECKS_MAX checks, CHECK_MS apart. Counting checks
+	 * instead of elapsed time keeps a stall of the whole daemon from causing
+	 * timeouts. */
 	CHECK_MS = 100,
 	CHECKS_MAX = 30,
 };
@@ -36,7 +37,8 @@ struct job {
 	struct job *prev, *next;
 };
 
-/* The loop sets job and posts go. The helper sets is_done and writes to the pipe. */
+/* A helper thread. To start work, the event loop sets `job` and posts the semaphore
+ * `go`. When finished, the helper sets is_done and writes to the pipe. */
 struct helper {
 	pthread_t thread;
 	int pipe; /* a descriptor in the loop's table */
@@ -68,8 +70,9 @@ static void run_job(struct job *job)
 	is_running = false;
 }
 
-/* A helper has its own descriptors (apart.h), so it opens the pipe again. If that
- * fails, the loop finds the results at its next check. */
+/* A helper thread has its own descriptor table (apart.h), so it reopens the wakeup
+ * pipe through /proc. If that fails, the event loop still finds the results within
+ * CHECK_MS. */
 static void *helper_main(void *arg)
 {
 	struct helper *h = arg;
@@ -93,8 +96,9 @@ static void *helper_main(void *arg)
 	return NULL;
 }
 
-/* Waking is enough, because inspector_tick() runs before the loop sleeps again. */
-static void on_woken(uv_poll_t *handle, int status, int events)
+/* Only empty the pipe. inspector_tick() collects the results before the event loop
+ * sleeps again. */
+static void drain_wakeup_pipe(uv_poll_t *handle, int status, int events)
 {
 	const struct inspector *in = handle->data;
 	char bytes[HELPERS_MAX];
@@ -122,7 +126,7 @@ static int open_pipe(struct inspector *in)
 		return rc;
 	}
 	in->poll.data = in;
-	return uv_poll_start(&in->poll, UV_READABLE, on_woken);
+	return uv_poll_start(&in->poll, UV_READABLE, drain_wakeup_pipe);
 }
 
 static struct helper *add_helper(struct inspector *in)
@@ -320,7 +324,7 @@ static void on_held_inspected(void *held_inspection, const void *payload)
 	free(q);
 }
 
-static void on_wait_end(struct held *h, enum held_cause cause)
+static void on_wait_cancelled(struct held *h, enum held_cause cause)
 {
 	const struct tree *t = fuse_req_userdata(h->req);
 
@@ -342,7 +346,7 @@ void inspector_ask(struct held *h, const void *payload, size_t size,
 	q->held = h;
 	q->done = done;
 	memcpy(q->payload, payload, size);
-	held_wait(h, &(struct held_wait){.on_end = on_wait_end,
+	held_wait(h, &(struct held_wait){.on_end = on_wait_cancelled,
 					 .data = job,
 					 .grace_ms = HELD_GRACE_MS});
 	start_job(t->inspector, job);

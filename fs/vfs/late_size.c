@@ -51,7 +51,7 @@ static bool is_setattr_pending(const struct tree *t, enum tree_dir dir)
 	       t->herald != NULL && herald_is_modifying(t->herald, dir);
 }
 
-static void on_wait_end(struct held *h, enum held_cause cause)
+static void on_wait_cancelled(struct held *h, enum held_cause cause)
 {
 	if (cause == HELD_DEADLINE)
 		resume_opens(h->wait.data);
@@ -74,7 +74,7 @@ bool late_size_defers(fuse_req_t req, const struct request *r)
 	    held_is_overdue())
 		return false;
 	held_wait(held_create(req),
-		  &(struct held_wait){.on_end = on_wait_end,
+		  &(struct held_wait){.on_end = on_wait_cancelled,
 				      .data = late,
 				      .until_ms = boot_ms() + WAIT_MAX_MS,
 				      .grace_ms = HELD_GRACE_MS,

@@ -10,7 +10,7 @@
 #include "gossip/base/util.h"
 
 #define UNKNOWN_SIZE ((off_t)-1)
-/* The size that the kernel caches if the real one is unknown. It is so large that
+/* The size reported to the kernel if the real one is unknown. It is so large that
  * no reader reaches it. */
 #define ENDLESS_SIZE ((off_t)1 << 50)
 /* The size that the kernel caches for `take`. It exceeds the length of any
@@ -24,16 +24,16 @@ enum contents {
 	CONTENTS_STREAM,   /* there is no size, and a read consumes the bytes */
 };
 
-/* An inode is identified by its directory and its id. The directory of an
- * inherited file is not known, so its struct files stands in for it. */
+/* The hash key of an inode. `table` is its struct dir. For a file opened before an
+ * upgrade, the directory is unknown, and `table` is its struct files. */
 struct inode_key {
 	const void *table;
 	uint64_t id;
 };
 
-/* Whether the kernel has cached the size that the daemon sent last. The kernel
- * ignores a reply that another one overtakes, and pads a file with zeros if the
- * cached size is too large. */
+/* How sure the daemon is that the kernel has cached the size sent last. The kernel
+ * ignores a reply if it has processed a concurrent one first. A cached size that is
+ * too large would pad the file with zeros. */
 enum certainty {
 	SIZE_CERTAIN,
 	SIZE_WRITTEN, /* certain once the kernel has finished a write */
@@ -134,7 +134,7 @@ static struct cached_inode *find_inode(const struct tree *t, fuse_ino_t ino)
 	return inode != NULL ? inode : find_inode_by_key(t, n.files, n.id);
 }
 
-static enum contents contents_of(const struct handle *h, bool is_stream)
+static enum contents classify_contents(const struct handle *h, bool is_stream)
 {
 	if (is_stream)
 		return CONTENTS_STREAM;
@@ -149,7 +149,7 @@ static struct cached_inode *add_inode(struct tree *t, struct inode_key key,
 	struct cached_inode *inode = xcalloc(1, sizeof(*inode));
 
 	inode->key = key;
-	inode->contents = contents_of(h, is_stream);
+	inode->contents = classify_contents(h, is_stream);
 	inode->size = UNKNOWN_SIZE;
 	/* An append begins at the cached size, which RLIMIT_FSIZE limits. */
 	if (is_stream)
@@ -199,9 +199,10 @@ static off_t measure_contents(struct tree *t, const struct handle *h,
 	return st.st_size;
 }
 
-/* Make the kernel ask for the attributes of ino again, and cache no reply that it
- * has not processed yet. With a negative offset, it locks no page. */
-static void drop_attributes(const struct tree *t, fuse_ino_t ino)
+/* Invalidate the kernel's cached attributes of ino, including those in replies that
+ * it has not processed yet. The negative offset leaves the pages alone, so the
+ * kernel takes no page lock. */
+static void invalidate_attributes(const struct tree *t, fuse_ino_t ino)
 {
 	if (t->session != NULL)
 		fuse_lowlevel_notify_inval_inode(t->session, ino, -1, 0);
@@ -210,7 +211,7 @@ static void drop_attributes(const struct tree *t, fuse_ino_t ino)
 /* Remove the pages of ino from the cache, and make the kernel drop the replies that
  * it has not processed yet. The kernel locks each page, so nobody may have the file
  * open for reading: a request would hold a lock and wait for the loop (fuse 1). */
-static void drop_pages(const struct tree *t, fuse_ino_t ino)
+static void invalidate_pages(const struct tree *t, fuse_ino_t ino)
 {
 	if (t->session != NULL)
 		fuse_lowlevel_notify_inval_inode(t->session, ino, 0, 0);
@@ -218,7 +219,7 @@ static void drop_pages(const struct tree *t, fuse_ino_t ino)
 
 /* Make the cached size at least size, by storing a last byte. Nobody reads that
  * byte, because the kernel drops all pages when the open succeeds. This locks a
- * page, so the restriction of drop_pages() applies. */
+ * page, so the restriction of invalidate_pages() applies. */
 static void raise_cached_size(const struct tree *t, fuse_ino_t ino, off_t size)
 {
 	char byte = 0;
@@ -229,7 +230,7 @@ static void raise_cached_size(const struct tree *t, fuse_ino_t ino, off_t size)
 		fuse_lowlevel_notify_store(t->session, ino, size - 1, &last, 0);
 }
 
-static void on_first_open(const struct call *c, off_t size)
+static void init_cached_size(const struct call *c, off_t size)
 {
 	const struct handle *h = c->handle;
 	struct cached_inode *inode = h->reader->inode;
@@ -248,23 +249,24 @@ static void on_first_open(const struct call *c, off_t size)
 	if (range.min == range.max)
 		return;
 	if (inode->size != ENDLESS_SIZE)
-		drop_pages(c->tree, h->ino);
+		invalidate_pages(c->tree, h->ino);
 	raise_cached_size(c->tree, h->ino, inode->size);
 	/* Linux 5.10 would otherwise answer fstat(2) with that size. */
 	if (inode->size == ENDLESS_SIZE)
-		drop_attributes(c->tree, h->ino);
+		invalidate_attributes(c->tree, h->ino);
 }
 
-/* Let the next fstat(2) correct the size, if the file has changed since an earlier
- * reader opened it. */
-static void on_further_open(const struct call *c, off_t size)
+/* Handle an open of an inode that already has readers. If the size may have
+ * changed, invalidate the cached attributes, so that the next fstat(2) corrects
+ * it. */
+static void invalidate_size_if_changed(const struct call *c, off_t size)
 {
 	struct cached_inode *inode = c->handle->reader->inode;
 
 	if (inode->certainty != SIZE_CHANGED &&
 	    (size == inode->size || size == UNKNOWN_SIZE))
 		return;
-	drop_attributes(c->tree, c->handle->ino);
+	invalidate_attributes(c->tree, c->handle->ino);
 	inode->certainty = SIZE_SETTLED;
 	for (struct page_reader *r = inode->readers; r != NULL; r = r->next)
 		r->may_have_old_size = r != c->handle->reader;
@@ -294,9 +296,9 @@ void pages_open(const struct call *c)
 	off_t size = measure_contents(c->tree, h, &h->reader->version);
 
 	if (inode->readers == h->reader)
-		on_first_open(c, size);
+		init_cached_size(c, size);
 	else
-		on_further_open(c, size);
+		invalidate_size_if_changed(c, size);
 }
 
 void pages_inherit(struct tree *t, struct handle *h)
@@ -335,7 +337,7 @@ void pages_close(struct tree *t, struct handle *h)
 	/* A pipe may still hold the pages. If they stayed in the cache, a new size
 	 * would overwrite their ends with zeros. */
 	if (inode->is_filled)
-		drop_pages(t, h->ino);
+		invalidate_pages(t, h->ino);
 	HASH_DEL(t->cached_inodes, inode);
 	text_finish(&inode->served);
 	free(inode);
@@ -353,7 +355,7 @@ bool pages_is_stream(const struct handle *h)
 	return h->reader->inode->contents == CONTENTS_STREAM;
 }
 
-static bool has_requested_size(const struct call *c)
+static bool has_sent_getattr(const struct call *c)
 {
 	const struct page_reader *r = c->handle->reader;
 
@@ -382,7 +384,7 @@ static bool admit_splice(const struct call *c)
 	struct cached_inode *inode = c->handle->reader->inode;
 	uint64_t version = 0;
 
-	if (inode->certainty == SIZE_SETTLED && has_requested_size(c) &&
+	if (inode->certainty == SIZE_SETTLED && has_sent_getattr(c) &&
 	    !c->handle->reader->may_have_old_size)
 		inode->certainty = SIZE_CERTAIN;
 	if (inode->refuses_splice || inode->certainty != SIZE_CERTAIN ||
@@ -411,7 +413,7 @@ bool pages_admit(const struct call *c, enum pages_use use)
 	 * fetched and the caller has not requested it, this is a splice. */
 	if (use == PAGES_USE_UNKNOWN &&
 	    r->inode->contents == CONTENTS_FETCHED &&
-	    !r->inode->refuses_splice && !has_requested_size(c))
+	    !r->inode->refuses_splice && !has_sent_getattr(c))
 		use = PAGES_SPLICED;
 	if (use == PAGES_SPLICED && !admit_splice(c))
 		return false;
@@ -522,8 +524,9 @@ static void set_size(struct cached_inode *inode, off_t size)
 	inode->size = size;
 }
 
-/* Return the size to put in a reply that only the cache sees. size is that of
- * the file's attributes. */
+/* Choose and record the size for a LOOKUP or SETATTR reply, which the kernel caches
+ * but does not return to the caller. This is the file's real size, unless that must
+ * be fetched or would disturb a current reader. */
 static off_t size_to_cache(struct cached_inode *inode, off_t size)
 {
 	if (inode == NULL)
@@ -535,7 +538,7 @@ static off_t size_to_cache(struct cached_inode *inode, off_t size)
 	return inode->size;
 }
 
-static bool is_take(const struct tree *t, fuse_ino_t ino)
+static bool is_take_file(const struct tree *t, fuse_ino_t ino)
 {
 	return tree_dir_of(t, ino) == t->dirs[TREE_TAKE];
 }
@@ -551,7 +554,7 @@ int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 	struct cached_inode *inode = find_inode(fuse_req_userdata(req), e->ino);
 	struct fuse_entry_param cached = *e;
 
-	cached.attr.st_size = is_take(fuse_req_userdata(req), e->ino)
+	cached.attr.st_size = is_take_file(fuse_req_userdata(req), e->ino)
 				      ? TAKE_SIZE
 				      : size_to_cache(inode, e->attr.st_size);
 	if (cached.attr.st_size != e->attr.st_size || needs_getattr(inode))
@@ -583,7 +586,8 @@ static bool accept_getattr_size(struct cached_inode *inode, off_t size,
 			r->getattr_tid = tid;
 	if (must_keep_size(inode, size) &&
 	    (!is_seek || inode->contents == CONTENTS_STREAM)) {
-		/* The kernel then also drops the other pending replies. */
+		/* The caller invalidates the attributes, which makes the kernel
+		 * ignore all other pending replies too. */
 		inode->certainty = SIZE_CHANGED;
 		return false;
 	}
@@ -597,17 +601,17 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 	const struct tree *t = fuse_req_userdata(req);
 	struct cached_inode *inode = find_inode(t, ino);
 
-	/* stat(2) returns the attributes in the reply even if drop_attributes()
+	/* stat(2) returns the attributes in the reply even if invalidate_attributes()
 	 * keeps them out of the cache. */
-	if (is_take(t, ino)) {
+	if (is_take_file(t, ino)) {
 		if (!is_seek)
-			drop_attributes(t, ino);
+			invalidate_attributes(t, ino);
 		return fuse_reply_attr(req, st, 0);
 	}
 	if (inode != NULL &&
 	    !accept_getattr_size(inode, st->st_size, fuse_req_ctx(req)->pid,
 				 is_seek))
-		drop_attributes(t, ino);
+		invalidate_attributes(t, ino);
 	record_sent_size(ino, st->st_size);
 	return fuse_reply_attr(req, st, needs_getattr(inode) ? 0 : timeout_s);
 }

@@ -9,8 +9,9 @@
 #define TRIM_AFTER  65536
 #define TRIM_AT_END 8192
 #define IDLE_MS	    200 /* a burst is over after this long without events */
-/* Freed log entries count only at the end of a burst. Until then, new entries reuse
- * their memory, which the kernel would otherwise have to clear again. */
+/* This many bytes of freed Raft log count as one event, but only at the end of a
+ * burst. During a burst, new entries reuse that memory, and trimming would make the
+ * kernel zero it again. */
 #define LOG_BYTES_PER_EVENT 256
 
 uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t log_bytes,
