@@ -118,8 +118,7 @@ pid_t instance_pid(const char *dir)
 static bool has_log(const char *dir)
 {
 	glob_t segments = {0};
-	bool has = glob(workdir_path(dir, "state/wal/*.seg"), 0, NULL,
-			&segments) == 0;
+	bool has = workdir_glob(dir, "/state/wal/*.seg", 0, &segments) == 0;
 
 	globfree(&segments);
 	return has;

@@ -135,7 +135,7 @@ static void list_dirs(glob_t *out)
 	*out = (glob_t){0};
 	glob(workdirs, GLOB_BRACE, NULL, out);
 	if (base != NULL)
-		glob(workdir_path(base, "*"), GLOB_APPEND, NULL, out);
+		workdir_glob(base, "/*", GLOB_APPEND, out);
 	free(workdirs);
 	free(base);
 }
@@ -330,7 +330,7 @@ void standing_forget(const char *dir)
 
 	if (base == NULL)
 		return;
-	glob(workdir_path(base, "*" LINK), 0, NULL, &links);
+	workdir_glob(base, "/*" LINK, 0, &links);
 	for (size_t i = 0; i < links.gl_pathc; i++) {
 		read_link(links.gl_pathv[i], target);
 		if (strcmp(target, dir) == 0)

@@ -35,6 +35,23 @@ const char *workdir_path(const char *dir, const char *name)
 	return path;
 }
 
+int workdir_glob(const char *prefix, const char *pattern, int flags,
+		 glob_t *out)
+{
+	struct text whole = {0};
+
+	for (const char *c = prefix; *c != '\0'; c++) {
+		if (strchr("*?[\\", *c) != NULL)
+			text_puts(&whole, "\\");
+		text_add(&whole, c, 1);
+	}
+	text_add(&whole, pattern, strlen(pattern) + 1);
+	int rc = glob(whole.base, flags, NULL, out);
+
+	text_finish(&whole);
+	return rc;
+}
+
 char *workdir_in_home(const char *name)
 {
 	const char *base = getenv("XDG_STATE_HOME");
@@ -121,12 +138,11 @@ void workdir_get(const char *dir, const char *name,
 
 void workdir_list_others(const char *workdir, struct strings *out)
 {
-	char *pattern =
-		xasprintf("%.*s-????????????",
-			  (int)(strrchr(workdir, '-') - workdir), workdir);
+	char *prefix = xasprintf("%.*s", (int)(strrchr(workdir, '-') - workdir),
+				 workdir);
 	glob_t found = {0};
 
-	glob(pattern, GLOB_NOSORT, NULL, &found);
+	workdir_glob(prefix, "-????????????", GLOB_NOSORT, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *other = found.gl_pathv[i];
 
@@ -134,7 +150,7 @@ void workdir_list_others(const char *workdir, struct strings *out)
 			strings_add(out, other, strlen(other));
 	}
 	globfree(&found);
-	free(pattern);
+	free(prefix);
 }
 
 static void restore_program(const char *dir)

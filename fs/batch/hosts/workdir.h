@@ -15,6 +15,7 @@
 #ifndef FS_BATCH_HOSTS_WORKDIR_H
 #define FS_BATCH_HOSTS_WORKDIR_H
 
+#include <glob.h>
 #include <sys/types.h>
 
 #include "fs/batch/hosts/message.h"
@@ -26,6 +27,9 @@ const char *workdir_path(const char *dir, const char *name);
  * releases it. */
 char *workdir_in_home(const char *name);
 
+/* Call glob(3) for prefix, which is taken literally, followed by pattern. */
+int workdir_glob(const char *prefix, const char *pattern, int flags,
+		 glob_t *out);
 bool workdir_has(const char *dir, const char *name);
 /* Make a directory and its parents, with mode 0700. */
 void workdir_make_dirs(const char *path);

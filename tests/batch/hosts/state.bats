@@ -89,6 +89,16 @@ has_key() {
 	ann_on 1 test ! -e /home/ann/.local
 }
 
+@test "up finds a renamed host's state in a directory whose name looks like a pattern" {
+	local state='XDG_STATE_HOME=/home/ann/disk[1]'
+	logins 1
+	set_machine_id 1
+	ann_on 1 env "$state" sh -ec 'ringfs up; ringfs submit k; ringfs down'
+	root_on 1 hostname renamed
+	ann_on 1 env "$state" ringfs up
+	has_key
+}
+
 @test "up ignores the state of another machine ID, and prints a command that adopts it" {
 	logins 1
 	set_machine_id 1
