@@ -28,8 +28,10 @@ static const char *check_command(struct admission *a, struct text *stderr_text)
 				    : NULL;
 	int ends[2];
 
-	if (error != NULL || pipe2(ends, O_CLOEXEC) < 0)
+	if (error != NULL)
 		return error;
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return "cannot check the command";
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 	int limits = memfd_create("limits", MFD_CLOEXEC);
 	pid_t pid =
