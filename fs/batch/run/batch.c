@@ -111,7 +111,9 @@ static void retry_lost(struct map *m)
 	for (size_t i = 0; i < m->n_group; i++) {
 		bool is_refused = rcs[i] < 0 && rcs[i] != -ENOENT;
 
-		m->group[i]->n_losses -= is_refused;
+		/* A rerun for --retry-failed was not counted as a loss. */
+		if (is_refused && m->group[i]->n_losses > 0)
+			m->group[i]->n_losses--;
 		tasks_move(&t->tasks, m->group[i], TASK_UNKNOWN);
 		if (is_refused && tracker_may_use_mount(t))
 			tracker_fail(t, rcs[i]);
