@@ -94,6 +94,17 @@ follows_policy() { # [OPTION...]: of work
 	follows_policy --only '*'
 }
 
+@test "work --only starts no job while it cannot read the policy" {
+	need strace
+	one_node
+	submit "$M" k
+	run -75 strace -f -o trace -P "$M" -e inject=lgetxattr:error=ETIMEDOUT \
+		"$RINGFS_BIN" work --once --only k -- touch
+	[ ! -e k ]
+	ringfs work --once --only k -- touch
+	[ -e k ]
+}
+
 @test "once follows keep, and ignores timeout" {
 	one_node --keep 0
 	run -78 ringfs once job -- true

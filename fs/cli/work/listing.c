@@ -174,16 +174,18 @@ static void set_max_attempts(struct loop *l, uint64_t attempts)
 }
 
 /* No event reports a change of the policy, so it is read before keys are taken. */
-static void read_policy(struct loop *l)
+static int read_policy(struct loop *l)
 {
 	uint64_t attempts = 0;
+	int rc = cli_read_policy(l->keys_dir, RING_POLICY_ATTEMPTS, &attempts);
 
-	if (cli_read_policy(l->keys_dir, RING_POLICY_ATTEMPTS, &attempts) != 0)
-		return;
-	set_max_attempts(l, attempts);
-	if (!l->is_once)
-		cli_read_policy(l->keys_dir, RING_POLICY_TIMEOUT,
-				&l->timeout_ms);
+	if (rc == 0)
+		set_max_attempts(l, attempts);
+	if (rc == 0 && !l->is_once)
+		rc = cli_read_policy(l->keys_dir, RING_POLICY_TIMEOUT,
+				     &l->timeout_ms);
+	/* Other errors mean that this daemon has no policy for the top level. */
+	return work_is_gone(rc) || pool_is_transient_error(rc) ? rc : 0;
 }
 
 static void list_offers(struct loop *l)
@@ -290,8 +292,12 @@ static void add_takes_to_round(struct loop *l)
 {
 	if (offers.n == 0)
 		list_offers(l);
-	if (offers.n > 0)
-		read_policy(l);
+	int rc = offers.n > 0 ? read_policy(l) : 0;
+
+	if (rc != 0) {
+		take_refused(l, l->what, rc);
+		free_listing();
+	}
 	size_t most = n_keys_to_take(l);
 
 	for (int i = 0; i < PICKS_MAX && offers.round.n_takes < most &&
