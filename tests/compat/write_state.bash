@@ -88,7 +88,15 @@ fill_taken() { # QUEUE
 		{ IFS= read -r job && echo result >"$job" && mv "$job" done/; } <>take)
 }
 
+fill_policies() { # QUEUE
+	ringfs queue / attempts=25 backoff=1s..10m heartbeat=3650d max_age=3650d
+	ringfs queue "$1" heartbeat=1h max_age=1s paused=1
+	ringfs submit -Q "$1" k
+	ringfs queue "$1" paused=0
+}
+
 fill() { # NAME
+	fill_policies "$1-overdue"
 	fill_queue "$1"
 	fill_batch "$1"
 	fill_private "$1"

@@ -336,6 +336,8 @@ static uint64_t pick_value(struct trace *t, enum ring_policy policy)
 	case RING_POLICY_TIMEOUT:
 	case RING_POLICY_KEEP:
 	case RING_POLICY_PATIENCE:
+	case RING_POLICY_HEARTBEAT:
+	case RING_POLICY_MAX_AGE:
 		return ONE_OF(t, 0, 3, 5000);
 	case RING_POLICY_PAUSED:
 	case RING_POLICY_CLOSED:
@@ -383,9 +385,10 @@ static void make_queue_op(struct trace *t, struct request *r)
 		op->token = one_in(t, 3) ? RING_MAKE_PRIVATE : 0;
 		return;
 	}
-	op->args.queue = one_in(t, 20) ? RING_TOP : q->id;
+	op->args.queue =
+		one_in(t, t->last_level >= 9 ? 6 : 20) ? RING_TOP : q->id;
 	if (uses(t, TRACE_POLICIES, 4))
-		make_policy(t, op, below(t, 16));
+		make_policy(t, op, below(t, t->last_level >= 9 ? 18 : 16));
 	else if (uses(t, TRACE_POLICIES, 8))
 		make_mark(t, op);
 	else if (uses(t, TRACE_SHARDS, 16))
