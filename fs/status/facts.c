@@ -270,7 +270,8 @@ void facts_put_foreign_reason(const struct facts *f, struct text *out)
 			"as a member of that cluster: there may be two rings "
 			"instead of one (if this node was bootstrapped by "
 			"mistake: stop it, copy that member's key file, and "
-			"run 'ringfs repair --join %s')",
+			"run 'ringfs repair --join %s --state DIR --force', "
+			"which sets this node's keys aside)",
 			f->gossip.foreign, f->gossip.foreign);
 }
 
@@ -372,9 +373,10 @@ void facts_put_once_reason(const struct facts *f, struct text *out)
 		text_puts(out, i == 0 ? "once has failed for " : ", ");
 		put_name_in(out, f->failures[i].name, f->failures[i].queue);
 	}
-	text_puts(
-		out,
-		" ('ringfs show' says why; run it again, or give it up with ");
+	text_printf(out,
+		    " ('ringfs show%s KEY' says why; run it again, or give it "
+		    "up with ",
+		    option);
 	if (n_slots < f->n_failures)
 		text_printf(out, "'ringfs finish%s --force KEY'%s", option,
 			    n_slots > 0 ? ", or a cron job with " : "");

@@ -209,10 +209,11 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 				 "This node refuses changes, because a disk is "
 				 "full or has failed. Free some space, or "
 				 "repair the disk and restart the node."},
-	[HEALTH_MEMBER_DOWN] = {"member_down", HEALTH_DEGRADED,
-				HEALTH_OF_CLUSTER, NULL, has_member_down,
-				"A member is suspect or dead. Start it, "
-				"replace it, or run 'ringfs forget'."},
+	[HEALTH_MEMBER_DOWN] =
+		{"member_down", HEALTH_DEGRADED, HEALTH_OF_CLUSTER, NULL,
+		 has_member_down,
+		 "A member is suspect or dead. Start it, replace it, or run "
+		 "'ringfs forget NAME'."},
 	[HEALTH_MEMBER_UNREACHABLE] =
 		{"member_unreachable", HEALTH_DEGRADED, HEALTH_OF_CLUSTER, NULL,
 		 has_member_unreachable,
@@ -232,7 +233,7 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		{"replicas_diverged", HEALTH_DEGRADED, HEALTH_OF_CLUSTER,
 		 "replica_reason", NULL,
 		 "The states of some nodes differ. Stop the named nodes, run "
-		 "'ringfs repair' there, and start them again."},
+		 "'ringfs repair --state DIR' there, and start them again."},
 	[HEALTH_NO_FAILOVER] =
 		{"no_failover", HEALTH_DEGRADED, HEALTH_OF_CLUSTER,
 		 "voter_reason", has_no_failover,
@@ -264,7 +265,7 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		{"foreign_cluster", HEALTH_WARNING, HEALTH_OF_NODE,
 		 "foreign_reason", NULL,
 		 "Another cluster treats this node as its member. Run 'ringfs "
-		 "forget' there, or make this node join it."},
+		 "forget NAME' there, or make this node join it."},
 	[HEALTH_JOIN_OUTDATED] =
 		{"join_outdated", HEALTH_WARNING, HEALTH_OF_NODE,
 		 "bootstrap_reason", NULL,
@@ -279,11 +280,14 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 "memory_reason", NULL,
 		 "Keys have reached the memory limit, or will within a week. "
 		 "Finish or remove keys, or raise the limit."},
-	[HEALTH_KEYS_STUCK] = {"keys_stuck", HEALTH_WARNING, HEALTH_OF_WORK,
-			       "worker_reason", NULL,
-			       "Keys lack workers, cannot start, or keep "
-			       "failing. Start or repair the workers; 'ringfs "
-			       "show KEY' says what a key waits for."},
+	[HEALTH_KEYS_STUCK] =
+		{"keys_stuck", HEALTH_WARNING, HEALTH_OF_WORK, "worker_reason",
+		 NULL,
+		 "Keys lack workers, cannot start, or keep failing. Start or "
+		 "repair the workers. After repairing a node on which keys "
+		 "fail, run 'ringfs drain && ringfs resume' there. 'ringfs "
+		 "show -Q QUEUE KEY' says what a key waits for. At the top "
+		 "level, omit '-Q QUEUE'."},
 	[HEALTH_KEYS_OVERDUE] =
 		{"keys_overdue", HEALTH_WARNING, HEALTH_OF_WORK, "age_reason",
 		 NULL,
@@ -292,14 +296,17 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_CRON_OVERDUE] =
 		{"cron_overdue", HEALTH_WARNING, HEALTH_OF_WORK, "cron_reason",
 		 NULL,
-		 "A periodic job has missed a run, or hangs. Check its "
-		 "crontab, allow for its pauses with 'once --patience', or "
-		 "retire it with 'ringfs history --retire'."},
-	[HEALTH_KEYS_PARKED] = {"keys_parked", HEALTH_WARNING, HEALTH_OF_WORK,
-				NULL, has_parked_keys,
-				"Keys have failed or were cancelled; 'ringfs "
-				"show KEY' says why. Run 'ringfs retry KEY', "
-				"or give up with 'ringfs finish --force KEY'."},
+		 "A periodic job hangs, or has missed a run. End a run that "
+		 "hangs. Otherwise check the crontab, allow for its pauses "
+		 "with 'once --patience TIME', or run 'ringfs history -Q "
+		 "QUEUE --retire NAME'. At the top level, omit '-Q QUEUE'."},
+	[HEALTH_KEYS_PARKED] =
+		{"keys_parked", HEALTH_WARNING, HEALTH_OF_WORK, NULL,
+		 has_parked_keys,
+		 "Keys in 'parked/' have failed; 'ringfs show -Q QUEUE KEY' "
+		 "says why. Run 'ringfs retry -Q QUEUE KEY', or give up with "
+		 "'ringfs finish -Q QUEUE --force KEY'. At the top level, "
+		 "omit '-Q QUEUE'."},
 	[HEALTH_ONCE_FAILED] =
 		{"once_failed", HEALTH_WARNING, HEALTH_OF_WORK, "cron_reason",
 		 has_failed_once,

@@ -3,6 +3,7 @@
  * workers, keep failing or are overdue. */
 #include "fs/status/facts.h"
 
+#include "fs/text/quote.h"
 #include "gossip/base/duration.h"
 
 static void put_key(const char *item, bool is_private, struct text *out)
@@ -116,7 +117,21 @@ static void put_resubmitted(const struct facts *f, bool is_first,
 		text_puts(out, ", in ");
 		facts_put_name(out, f->queues[i].queue->name);
 	}
-	text_puts(out, " ('ringfs list -l' shows the errors)");
+	text_printf(out, " ('ringfs list%s -l' shows the errors)",
+		    n_keys > f->top_failing ? " -Q QUEUE" : "");
+}
+
+/* The path is absolute, because outside the mount `>ctl` would create a file. */
+static void put_patience_advice(const struct facts *f, struct text *out)
+{
+	struct text dir = {0};
+
+	quote_for_shell(&dir, f->mountpoint);
+	text_add(&dir, "", 1);
+	text_puts(out, " (if that is intended: echo patience none >");
+	facts_put_sentence(out, dir.base);
+	text_puts(out, "/ctl)");
+	text_finish(&dir);
 }
 
 /* Name the nodes that have keys in recover/. Unlike the keys of a queue, a
@@ -158,10 +173,10 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 			" (if that is intended: ringfs queue Q patience=none)");
 	if (facts_top_lacks_workers(f)) {
 		text_printf(out,
-			    "%skeys have had no worker at the top level for %s "
-			    "(if that is intended: echo patience none >ctl)",
+			    "%skeys have had no worker at the top level for %s",
 			    n++ > 0 ? "; " : "",
 			    duration_round((double)f->top_unstaffed_s, time));
+		put_patience_advice(f, out);
 		put_offering_nodes(f, out);
 	}
 	if (f->top_bars.n > 0) {

@@ -61,8 +61,8 @@ void ring_replicas(const struct ring *r, struct ring_replicas *out)
 		(void)snprintf(out->reason, sizeof(out->reason),
 			       "the states of %s differ, and no majority of "
 			       "the voters confirms either; start or upgrade "
-			       "the other voters, or else keep one state with "
-			       "'ringfs recover-quorum'",
+			       "the other voters, or else stop all nodes, and "
+			       "follow 'ringfs recover-quorum --state DIR'",
 			       names);
 	else
 		(void)snprintf(out->reason, sizeof(out->reason),

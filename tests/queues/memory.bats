@@ -4,6 +4,7 @@
 
 load ../helper
 load ../lib/batch
+load ../lib/remedy
 
 small_node() {
 	batch_node
@@ -173,7 +174,9 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	says 'worker_reason keys have had no worker in mail for [0-9]* s (.*'
 	grep -x 'ringfs_queue_patient{queue="mail"} 0' "$M/status/metrics.prom"
 	grep -x 'ringfs_queue_unstaffed{queue="mail"} 1' "$M/status/metrics.prom"
-	ringfs queue mail patience=none
+	run -0 follow_remedy a keys_stuck 'ringfs show' QUEUE=mail KEY=k
+	[[ $output == *worker* ]]
+	follow_remedy a keys_stuck 'ringfs queue' Q=mail
 	checks 0
 	grep -x 'ringfs_queue_unstaffed{queue="mail"} 0' "$M/status/metrics.prom"
 	grep -x 'ringfs_queue_patient{queue="mail"} 1' "$M/status/metrics.prom"
@@ -214,7 +217,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	wait_for 20 checks 1
 	says 'worker_reason keys have had no worker at the top level for [0-9]* s (.*'
 	grep -x 'ringfs_keys_unstaffed 1' "$M/status/metrics.prom"
-	echo patience none >"$M/ctl"
+	follow_remedy a keys_stuck 'echo patience'
 	checks 0
 	grep -x 'ringfs_keys_unstaffed 0' "$M/status/metrics.prom"
 	run -1 bash -c 'echo patience soon >"$0"' "$M/ctl"

@@ -5,6 +5,7 @@ load ../helper
 load ../hosts
 load ../cluster
 load advice
+load ../lib/remedy
 
 # Only n1 and n3 have the key `precious`, and all nodes are stopped. The folder
 # `saved` has n3's state from before, and `newest` the one from after.
@@ -226,11 +227,12 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[[ $output == *"run 'ringfs repair --join 10.77.0."* ]]
 	run -0 ringfs status -m "$(mnt n1)"
 	[[ $output == *$'\nforeign_reason '* ]]
+	repair=$(remedy n1 foreign_cluster 'ringfs repair' DIR="$(state_dir n1)")
 	stop_node n1
 	cp "$BATS_TEST_TMPDIR/key" "$(key_of n1)"
 	follow 1 1 "repair --state $(state_dir n1) --join $(addr 2)"
 	[[ $output == *'belongs to another cluster'*'use --force'* ]]
-	follow 0 1 "repair --state $(state_dir n1) --join $(addr 2) --force"
+	ON='on 1' run_as_admin n1 "$repair"
 	start_plain 1
 	has_note n1 precious
 	run ! grep -q foreign_reason "$(mnt n1)/status/json"

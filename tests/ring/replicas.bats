@@ -6,6 +6,7 @@ load ../helper
 load ../hosts
 load ../cluster
 load ../lib/rollback
+load ../lib/remedy
 
 DIVERGES=1
 
@@ -59,9 +60,10 @@ are_equal() { # ID...
 	grep -q degraded "$(mnt n2)/status/index.html"
 	can_claim n1 more
 
+	repair=$(remedy n2 replicas_diverged 'ringfs repair' DIR=n1/state)
 	stop_node n1
 	can_claim n2 meanwhile
-	on 1 "$RINGFS_BIN" repair --state "$PWD/n1/state"
+	ON='on 1' run_as_admin n1 "$repair"
 	: >"$(log_of n1)"
 	back 1
 	are_equal n1 n2 n3
@@ -70,10 +72,13 @@ are_equal() { # ID...
 
 @test "holes 41: of two nodes that differ, recover-quorum keeps the chosen state" {
 	diverged_cluster 2
-	wait_for 20 reports n2 "the states of n., n. differ.*'ringfs recover-quorum'"
+	wait_for 20 reports n2 "the states of n., n. differ"
+	recover=$(remedy n2 replicas_diverged 'ringfs recover-quorum' DIR=n2/state)
 	stop_node n1
 	stop_node n2
-	ringfs recover-quorum --state n2/state --yes-lose-what-only-they-had
+	run -1 run_as_admin n2 "$recover"
+	[[ $output =~ 'run it with '(--[a-z-]*) ]]
+	run_as_admin n2 "$recover ${BASH_REMATCH[1]}"
 	back 2
 	on 1 "$RINGFS_BIN" repair --state "$PWD/n1/state"
 	back 1

@@ -5,6 +5,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/remedy
 
 SIM=$(dirname "$RINGFS_BIN")/tests/sim/sim
 
@@ -84,7 +85,9 @@ is_replaced() { # ID: by n4, as this node knows
 	done
 	jq -e '.quorum.tolerates == 0 and any(.nodes[]; .stalled == "disk-failed")' \
 		"$(mnt "$OTHER")/status/json"
-	has_condition "$OTHER" member_stalled
+	look=$(remedy "$OTHER" member_stalled 'ringfs status')
+	run ! run_as_admin "$LEADER" "$look"
+	[[ $output == *'Input/output error'* ]]
 	crash_node "$LEADER"
 	back "${LEADER#n}"
 	wait_for 30 is_healed n1 n2 n3
@@ -115,7 +118,7 @@ is_replaced() { # ID: by n4, as this node knows
 	for id in n1 n2 n3; do
 		wait_for 20 says $id 'tolerates 0' "voter_reason .*'ringfs forget n[45] n[45]'.*"
 	done
-	ringfs forget -m "$(mnt n1)" n4 n5
+	follow_remedy n1 no_failover 'ringfs forget'
 	for id in n1 n2 n3; do wait_for 30 says $id ok 'tolerates 1'; done
 	run ! says n1 'voter_reason.*'
 	stop_node n3

@@ -5,6 +5,7 @@
 
 load ../helper
 load ../lib/batch
+load ../lib/remedy
 
 # Run COMMAND on a machine whose clock is so many days behind.
 days_ago() { # DAYS COMMAND...
@@ -96,7 +97,8 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	run -1 ringfs status --check
 	[[ $output == *'late in cron has missed 1 run '* && $output != *weekdays* ]]
 	[ "$(ringfs history -Q cron late | awk 'NR > 1 { print $2 }' | xargs)" = 'done missed' ]
-	days_ago 0 ringfs once -Q cron --every 1d --patience 2d late -- true
+	once=$(remedy a cron_overdue 'once --patience' TIME=2d)
+	days_ago 0 run_as_admin a "ringfs $once -Q cron --every 1d late -- true"
 	ringfs status --check
 
 	# The latest run sets the patience, and only for its own job.
@@ -133,7 +135,7 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	start_node a
 	run -1 ringfs status --check
 	[[ $output == *'stopped in cron has missed '*'history -Q QUEUE --retire NAME'* ]]
-	ringfs history -Q cron --retire stopped
+	follow_remedy a cron_overdue 'ringfs history' QUEUE=cron NAME=stopped
 	ringfs status --check
 	wait_for 30 counts cron "done" 0
 	ringfs status --check
@@ -143,7 +145,7 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	batch_node
 	run -3 ringfs once --every 366d job -- sh -c 'exit 3'
 	grep -x 'ringfs_once_failed 1' "$M/status/metrics.prom"
-	ringfs history --retire job
+	follow_remedy a once_failed 'ringfs history' NAME=job
 	grep -x 'ringfs_once_failed 0' "$M/status/metrics.prom"
 	run -1 ringfs once --every 366d job -- touch ran
 	[[ $output == *'has failed, and was retired'* ]]
@@ -151,6 +153,15 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	ringfs once --every 366d job -- touch ran
 	[ -e ran ]
 	ringfs once --every 366d job -- false
+}
+
+@test "the remedy for a failed command of once works in a queue" {
+	batch_node
+	run -3 ringfs once -Q cron job -- sh -c 'exit 3'
+	run -0 follow_remedy a once_failed 'ringfs show' QUEUE=cron KEY=job
+	[[ $output == *'status 3'* ]]
+	follow_remedy a once_failed 'ringfs finish' QUEUE=cron KEY=job
+	wait_for 20 ringfs status --check
 }
 
 @test "a job that never succeeds leaves two keys, a warning, and its whole history" {

@@ -5,6 +5,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/remedy
 
 local_setup() {
 	need fuse jq
@@ -72,7 +73,7 @@ allow_leap() {
 @test "with --expect 3, two nodes warn after the third is forgotten, until another joins" {
 	three_nodes
 	crash_node c
-	wait_for 20 ringfs forget -m a/mnt c
+	wait_for 20 follow_remedy a member_down 'ringfs forget' NAME=c
 	all_report a too_few_voters
 	is_ok a
 	join_node d a --expect 3
@@ -133,7 +134,7 @@ crash_and_restart() { # ID
 	ringfs drain -m b/mnt
 	all_report b draining
 	has_exactly a
-	ringfs resume -m b/mnt
+	follow_remedy b draining 'ringfs resume'
 	wait_for 20 is_healed a b
 	kill -STOP "$(pid_of a)"
 	wait_for 20 has_condition b isolated
@@ -169,7 +170,10 @@ crash_and_restart() { # ID
 	allow_leap
 	BIND=$address start_node other
 	wait_for 60 has_condition other foreign_cluster
-	crash_node a
+	forget=$(remedy other foreign_cluster 'ringfs forget' NAME=b)
+	wait_for 20 run_as_admin a "$forget"
+	wait_for 20 test ! -e a/mnt/peers/b
+	crash_node a # no message that it has already queued may follow the leap
 	touch leap
 	wait_for 20 is_healed other
 }
@@ -195,14 +199,19 @@ crash_and_restart() { # ID
 	run -2 ringfs status --check --ignore isolated
 }
 
-@test "the remedy for parked keys also ends the alarm for a cancelled key" {
-	one_node
-	ringfs submit k
-	ringfs cancel k
-	run -0 ringfs status
-	[[ $output == *'condition keys_parked '*cancelled*"'ringfs finish --force KEY'"* ]]
-	ringfs finish --force k
-	run -0 ringfs status --check
+@test "the remedies for a parked key work in a queue and at the top level" {
+	one_node --max-attempts 1
+	ringfs queue mail attempts=1
+	for queue in mail ''; do
+		ringfs submit -Q "$queue" k
+		for verb in retry finish; do
+			run ringfs work -Q "$queue" --once -- sh -c 'exit 3'
+			run -0 follow_remedy a keys_parked 'ringfs show' QUEUE="$queue" KEY=k
+			[[ $output == *'status 3'* ]]
+			follow_remedy a keys_parked "ringfs $verb" QUEUE="$queue" KEY=k
+			wait_for 20 cmp /dev/null "$M/status/health"
+		done
+	done
 }
 
 @test "the manual lists the conditions as the code has them" {

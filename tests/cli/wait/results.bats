@@ -7,6 +7,7 @@
 
 load ../../helper
 load ../../lib/batch
+load ../../lib/remedy
 
 # result and cause are what the attributes, `show` and `list` say. slot and job are
 # from `history`. wait, check, cancel and once are exit statuses. after is the state
@@ -222,6 +223,8 @@ expect() { # WHAT WANTED GOT
 	grep 'it has failed, and was submitted again: .*status 3' waiter.err
 	run -1 ringfs status --check
 	[[ $output == *'1 resubmitted after failing all attempts, in q '* ]]
+	lists_error() { follow_remedy a keys_stuck 'ringfs list' QUEUE=q | grep 'status 3'; }
+	wait_for 20 lists_error
 	touch fixed
 	wait_for 10 counts q "done" 1
 	ringfs wait -Q q k

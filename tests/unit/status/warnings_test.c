@@ -120,12 +120,13 @@ static void test_workers(void)
 	says(facts_put_worker_reason, "");
 	ok("a minute without a worker is a warning, unless that is intended");
 
+	f.mountpoint = "/my ring";
 	f.top_unstaffed_s = 60;
 	says(facts_put_worker_reason, "");
 	f.top_unstaffed_s++;
 	says(facts_put_worker_reason,
 	     "keys have had no worker at the top level for 61 s (if that is "
-	     "intended: echo patience none >ctl)");
+	     "intended: echo patience none >'/my ring'/ctl)");
 	f.top_patience = RING_PATIENCE_NONE;
 	says(facts_put_worker_reason, "");
 	ok("a minute without a worker is also a warning at the top level");
