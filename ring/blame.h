@@ -32,9 +32,10 @@ enum blame {
 
 /* Whether a place receives keys. These numbers are stored on disk. */
 enum blame_standing {
-	STANDING_OPEN,	 /* gets keys like any other place */
-	STANDING_BARRED, /* gets no keys until a probe is due */
-	STANDING_PROBED, /* barred, but may have one key */
+	STANDING_OPEN, /* gets keys like any other place */
+	/* Gets no keys until it is time for a test key (a probe). */
+	STANDING_BARRED,
+	STANDING_PROBED, /* barred, but may get one test key */
 	STANDING_PAUSED, /* gets no keys for less than a second */
 	N_STANDINGS
 };
@@ -42,32 +43,37 @@ enum blame_standing {
 /* What has happened in a place since its last success. Starts as all zero. */
 struct blame_record {
 	uint8_t standing;
-	uint8_t n_strikes;    /* up to BLAME_STRIKES */
-	uint8_t n_doublings;  /* how often the pause has been doubled */
-	uint32_t longest_ms;  /* duration of the longest failed attempt */
-	uint64_t n_succeeded; /* in all places, as of the last failure */
-	uint64_t failed_ms;   /* time of the last failure */
+	/* Keys that failed their first attempt here, up to BLAME_STRIKES. */
+	uint8_t n_strikes;
+	uint8_t n_doublings; /* how often the pause has been doubled */
+	uint32_t longest_ms; /* duration of the longest failed attempt */
+	/* Total successes in all places at the time of the last failure. */
+	uint64_t n_succeeded;
+	uint64_t failed_ms; /* time of the last failure */
 };
 
 /* A failed attempt. */
 struct blame_failure {
 	uint64_t now_ms, ran_ms;
-	uint64_t n_succeeded;	/* in all places so far */
-	bool is_first, is_last; /* of the key's attempts */
+	uint64_t n_succeeded;	/* total successes in all places */
+	bool is_first, is_last; /* the key's first or last attempt */
 	bool is_final;		/* the key must not run again */
 	bool is_shard;
-	/* Set by blame_add_tried() and blame_add_untried(). */
+	/* The number of places where the key has failed ("tried"), and which
+	 * kinds of tried and untried places exist. Set by blame_add_tried() and
+	 * blame_add_untried(). */
 	unsigned n_tried;
-	bool has_sound_tried, has_untried, has_sound_untried;
+	bool has_unsuspected_tried, has_untried, has_unsuspected_untried;
 };
 
 /* For these four functions, r is NULL if the place has no record. */
 bool blame_is_suspect(const struct blame_record *r);
 bool blame_is_barred(const struct blame_record *r);
-/* Add a place where the key has failed, including this time. Call it once for
- * each such place. */
+/* Record in f that the key has failed in the place r. Call this once for each
+ * such place, including that of the current failure. */
 void blame_add_tried(struct blame_failure *f, const struct blame_record *r);
-/* Add any other place that has workers, whether idle or busy. */
+/* Record in f that the place r has workers, idle or busy, and that the key has
+ * not failed there. */
 void blame_add_untried(struct blame_failure *f, const struct blame_record *r);
 
 /* Record a failure in the place r, and decide who is at fault. */
@@ -75,13 +81,14 @@ enum blame blame_on_failure(struct blame_record *r,
 			    const struct blame_failure *f);
 
 /* Call this when a key that failed in the place r has succeeded elsewhere. */
-void blame_on_proof(struct blame_record *r);
+void blame_on_success_elsewhere(struct blame_record *r);
 
 /* Call this when a key starts in the place r, which is STANDING_PROBED. */
 void blame_on_probe(struct blame_record *r);
 
-/* Return when r gets keys again; UINT64_MAX if it gets them now. Call
- * blame_resume() at that time, unless a probe is still running. */
+/* Return the time at which the paused or barred place r may receive a key
+ * again, or UINT64_MAX if it already may. Call blame_resume() at that time,
+ * unless a test key is still running there. */
 uint64_t blame_resume_ms(const struct blame_record *r, bool has_shards);
 void blame_resume(struct blame_record *r);
 

@@ -113,7 +113,7 @@ int ring_image_found(struct ring_image *image, const struct ring_founding *f,
 		     char errmsg[RING_ERRMSG_SIZE])
 {
 	struct machine *k = image->machine;
-	struct machine_founding founding = {
+	struct machine_new_cluster founding = {
 		.cluster = f->cluster,
 		.token = ring_first_token(machine_last_token(k), f->taken_us,
 					  f->now_us),
@@ -127,7 +127,7 @@ int ring_image_found(struct ring_image *image, const struct ring_founding *f,
 
 	if (ring_image_check(image, f->asked, errmsg) != 0)
 		return -EINVAL;
-	machine_refound(k, &founding);
+	machine_reset_for_new_cluster(k, &founding);
 	machine_collect(k, &batch);
 	int rc = group_seed(&seed, &batch, errmsg);
 

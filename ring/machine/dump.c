@@ -31,7 +31,8 @@ static uint64_t dump_keys(struct machine *k, machine_dump_cb on_record,
 }
 
 /* Return whether meta can be loaded, and then has the same checksums as k. */
-static bool is_meta_intact(const struct machine *k, const struct buf *meta)
+static bool metadata_round_trips(const struct machine *k,
+				 const struct buf *meta)
 {
 	struct machine *copy = machine_create(&(struct machine_events){0});
 	bool is_intact = machine_load_meta(copy, meta->base, meta->len) == 0 &&
@@ -54,7 +55,7 @@ int machine_dump(struct machine *k, machine_dump_cb on_meta,
 	ids_finish(&k->ended);
 	machine_collect(k, &batch);
 	on_meta(data, batch.meta.base, batch.meta.len);
-	bool is_intact = is_meta_intact(k, &batch.meta) &&
+	bool is_intact = metadata_round_trips(k, &batch.meta) &&
 			 dump_keys(k, on_record, data) == k->key_sum;
 
 	store_batch_finish(&batch);
@@ -92,10 +93,10 @@ static void detach_key_from_nodes(struct machine *k, struct ring_key *key)
 		key->token = k->token;
 	key_end(k, key, &was, false);
 
-	/* New nodes will reuse the old node indexes, so convert the key's
-	 * references to RING_FORMER indexes. This is a separate change, because
-	 * the one above needs key->claimer to find that node's list of
-	 * submissions. */
+	/* New nodes will reuse the old node indexes, so move the key's node
+	 * references to the range from RING_FORMER up. This needs a second
+	 * key_begin(), because the key_end() above looks up a node by the old
+	 * key->claimer. */
 	key_begin(k, key, &was);
 	key->from = former_add(k, key->from);
 	key->claimer = former_add(k, key->claimer);
@@ -106,7 +107,7 @@ static void detach_key_from_nodes(struct machine *k, struct ring_key *key)
 	key_end(k, key, &was, false);
 }
 
-static void remove_candidates(struct machine *k)
+static void remove_election_candidates(struct machine *k)
 {
 	const struct ring_election *e = NULL;
 
@@ -135,7 +136,8 @@ static void remove_all_nodes(struct machine *k)
 	machine_place_alloc(k);
 }
 
-void machine_refound(struct machine *k, const struct machine_founding *f)
+void machine_reset_for_new_cluster(struct machine *k,
+				   const struct machine_new_cluster *f)
 {
 	assert(k->started && !k->loading && f->token > k->token);
 	k->cluster = f->cluster;
@@ -149,7 +151,7 @@ void machine_refound(struct machine *k, const struct machine_founding *f)
 		detach_key_from_nodes(k, machine_find_id(k, ids[i]));
 	free(ids);
 	queues_on_life(k, RING_NONE);
-	remove_candidates(k);
+	remove_election_candidates(k);
 	remove_all_nodes(k);
 	k->level = RING_LEVEL; /* as in any new cluster */
 }

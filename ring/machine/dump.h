@@ -19,7 +19,7 @@ int machine_dump(struct machine *k, machine_dump_cb on_meta,
 /* Return the highest fencing token or election term issued so far. */
 uint64_t machine_last_token(const struct machine *k);
 
-struct machine_founding {
+struct machine_new_cluster {
 	struct gossip_id cluster;
 	uint64_t token; /* above machine_last_token() */
 	uint64_t wall_us;
@@ -28,6 +28,7 @@ struct machine_founding {
 /* Turn a loaded state machine into that of a new cluster without nodes. Held
  * and offered keys wait for the first node. Elections are kept, without
  * candidates. The next machine_collect() returns every key. */
-void machine_refound(struct machine *k, const struct machine_founding *f);
+void machine_reset_for_new_cluster(struct machine *k,
+				   const struct machine_new_cluster *f);
 
 #endif

@@ -117,7 +117,7 @@ struct ring_rare *extra_rare_of(struct ring_key *key)
 	return x->rare;
 }
 
-static void free_rare(struct ring_rare *rare)
+static void free_rare_fields(struct ring_rare *rare)
 {
 	if (rare == NULL)
 		return;
@@ -139,7 +139,7 @@ void extra_free(struct ring_extra *x)
 	free(x->item);
 	free(x->output);
 	free(x->after);
-	free_rare(x->rare);
+	free_rare_fields(x->rare);
 	free(x);
 }
 
@@ -174,13 +174,13 @@ static void set_stderr_tail(struct ring_key *key, const void *text, size_t len)
 
 /* These times do not count towards the memory limit, because the operations
  * that set them cannot be rejected. */
-static bool has_rare_times(const struct ring_rare *rare)
+static bool has_uncharged_times(const struct ring_rare *rare)
 {
 	return rare->began_us != 0 || rare->heartbeat_ms != 0 ||
 	       rare->ready_us != 0;
 }
 
-static bool has_rare_fields(const struct ring_rare *rare)
+static bool has_charged_rare_fields(const struct ring_rare *rare)
 {
 	return rare->stderr_tail != NULL || rare->retain_s != 0 ||
 	       rare->again != NULL || rare->fingerprint != NULL;
@@ -190,7 +190,7 @@ static bool has_tagged_fields(const struct ring_extra *x)
 {
 	return x->at_us != 0 || x->item != NULL || x->after != NULL ||
 	       x->n_history > 0 || x->output != NULL ||
-	       has_rare_fields(ring_rare(x));
+	       has_charged_rare_fields(ring_rare(x));
 }
 
 void extra_trim(struct ring_key *key)
@@ -201,8 +201,8 @@ void extra_trim(struct ring_key *key)
 		return;
 	if (x->rare != NULL && !ring_key_is_running(key))
 		x->rare->began_us = x->rare->heartbeat_ms = 0;
-	if (x->rare != NULL && !has_rare_times(x->rare) &&
-	    !has_rare_fields(x->rare)) {
+	if (x->rare != NULL && !has_uncharged_times(x->rare) &&
+	    !has_charged_rare_fields(x->rare)) {
 		free(x->rare);
 		x->rare = NULL;
 	}
@@ -256,6 +256,7 @@ bool key_group_name_fits(const void *name, size_t len)
 			    memchr(name, '\n', len) == NULL);
 }
 
+/* Allocate a group with this name that belongs to no queue yet. */
 struct key_group *key_group_draft(const void *name, size_t len)
 {
 	size_t size = offsetof(struct key_group, name) + len + 1;
@@ -303,6 +304,8 @@ static struct ring_attempt event_at(const struct ring_key *key, size_t i)
 	return event;
 }
 
+/* To save memory, replace key->extra with shared_restart_extra if it holds
+ * nothing but one attempt that a daemon restart stopped. */
 void extra_share(struct ring_key *key)
 {
 	struct ring_extra *x = key->extra;
@@ -350,9 +353,10 @@ size_t ring_key_history(const struct ring_key *key,
 	return 1;
 }
 
-/* A release request overwrites since_us. Below feature level 5 the start time
- * is not saved first, so it is estimated from state machine time, which does
- * not advance while the cluster is down. */
+/* Return the wall clock time at which the running attempt started. That is
+ * since_us, until a release request overwrites it. From feature level 5 on, the
+ * start time is saved first. Below that it is estimated from state machine
+ * time, which does not advance while the cluster is down. */
 uint64_t machine_began_us(const struct machine *k, const struct ring_key *key)
 {
 	if (ring_rare(key->extra)->began_us != 0)
@@ -364,6 +368,7 @@ uint64_t machine_began_us(const struct machine *k, const struct ring_key *key)
 		       : k->wall_us - ran_us;
 }
 
+/* Save the running attempt's start time, before since_us is overwritten. */
 void history_keep_begin(const struct machine *k, struct ring_key *key)
 {
 	uint64_t began_us = machine_began_us(k, key);
@@ -471,6 +476,8 @@ void extra_abridge(struct ring_key *key)
 	key->extra = xrealloc(x, sizeof(*x) + sizeof(*x->history));
 }
 
+/* Return the bytes charged for stderr, output and history that extra_abridge()
+ * would free. */
 uint32_t extra_details(const struct ring_extra *x)
 {
 	size_t n = x != NULL ? strlen_or_zero(ring_rare(x)->stderr_tail) +
@@ -483,6 +490,7 @@ uint32_t extra_details(const struct ring_extra *x)
 	return (uint32_t)n;
 }
 
+/* Return the additional bytes needed to store one event and a short error. */
 uint32_t extra_reserve(const struct ring_extra *x)
 {
 	if (x == NULL)
@@ -512,15 +520,15 @@ const char *ring_outcome_name(enum ring_outcome outcome)
 	return names[outcome];
 }
 
-/* ---- The store ---- */
+/* ---- Snapshot encoding ---- */
 
-static void put_text(struct buf *b, uint32_t tag, const char *text)
+static void encode_text(struct buf *b, uint32_t tag, const char *text)
 {
 	if (text != NULL)
 		field_put(b, tag, text, strlen(text));
 }
 
-static void put_event(struct buf *b, struct ring_attempt e)
+static void encode_event(struct buf *b, struct ring_attempt e)
 {
 	buf_u64(b, e.began_us);
 	buf_u64(b, e.ended_us);
@@ -531,7 +539,7 @@ static void put_event(struct buf *b, struct ring_attempt e)
 	buf_chunk(b, e.why, strlen_or_zero(e.why));
 }
 
-static void put_again(struct buf *b, const struct ring_again *a)
+static void encode_resubmission(struct buf *b, const struct ring_again *a)
 {
 	buf_u64(b, a->n_submitted);
 	buf_u64(b, a->n_noted);
@@ -553,7 +561,7 @@ void extra_put(struct buf *b, const struct ring_key *key)
 		return;
 	if (x->at_us != 0)
 		field_put_number(b, TAG_AT, x->at_us);
-	put_text(b, TAG_ITEM, x->item);
+	encode_text(b, TAG_ITEM, x->item);
 	for (uint32_t i = 0; x->after != NULL && i < x->after->n; i++) {
 		buf_u32(&list, x->after->edges[i].target.queue);
 		buf_u64(&list, x->after->edges[i].target.id);
@@ -563,10 +571,10 @@ void extra_put(struct buf *b, const struct ring_key *key)
 	if (x->n_attempts != 0)
 		field_put_number(b, TAG_ATTEMPTS, x->n_attempts);
 	for (uint32_t i = 0; i < x->n_history; i++)
-		put_event(&list, event_at(key, i));
+		encode_event(&list, event_at(key, i));
 	if (list.len > 0)
 		field_put_nested(b, TAG_HISTORY, &list);
-	put_text(b, TAG_STDERR, rare->stderr_tail);
+	encode_text(b, TAG_STDERR, rare->stderr_tail);
 	if (rare->retain_s != 0)
 		field_put_number(b, TAG_RETAIN, rare->retain_s);
 	if (x->output != NULL)
@@ -578,7 +586,7 @@ void extra_put(struct buf *b, const struct ring_key *key)
 	if (rare->ready_us != 0)
 		field_put_number(b, TAG_READY, rare->ready_us);
 	if (rare->again != NULL) {
-		put_again(&list, rare->again);
+		encode_resubmission(&list, rare->again);
 		field_put_nested(b, TAG_AGAIN, &list);
 		if (rare->again->n_failed != 0)
 			field_put_number(b, TAG_AGAIN_FAILED,
@@ -587,16 +595,16 @@ void extra_put(struct buf *b, const struct ring_key *key)
 			field_put_number(b, TAG_AGAIN_PLACE,
 					 rare->again->place);
 	}
-	put_text(b, TAG_FINGERPRINT, rare->fingerprint);
+	encode_text(b, TAG_FINGERPRINT, rare->fingerprint);
 	free(list.base);
 }
 
 void key_group_put_name(struct buf *b, const struct ring_key *key)
 {
-	put_text(b, TAG_GROUP, key->group);
+	encode_text(b, TAG_GROUP, key->group);
 }
 
-static bool get_group(struct bytes_in in, struct ring_key *key)
+static bool decode_group(struct bytes_in in, struct ring_key *key)
 {
 	size_t len = bytes_left(&in);
 
@@ -607,7 +615,7 @@ static bool get_group(struct bytes_in in, struct ring_key *key)
 	return true;
 }
 
-static bool get_text(struct bytes_in in, size_t most, char **out)
+static bool decode_text(struct bytes_in in, size_t most, char **out)
 {
 	if (in.bad || !text_fits(in.at, bytes_left(&in), most))
 		return false;
@@ -615,7 +623,7 @@ static bool get_text(struct bytes_in in, size_t most, char **out)
 	return true;
 }
 
-static bool get_dependencies(struct bytes_in in, struct ring_key *key)
+static bool decode_dependencies(struct bytes_in in, struct ring_key *key)
 {
 	size_t n = bytes_left(&in) / TARGET_BYTES;
 
@@ -633,7 +641,7 @@ static bool get_dependencies(struct bytes_in in, struct ring_key *key)
 	return bytes_left(&in) == 0;
 }
 
-static bool get_history(struct bytes_in in, struct ring_key *key)
+static bool decode_history(struct bytes_in in, struct ring_key *key)
 {
 	uint32_t n_attempts = key->extra->n_attempts;
 
@@ -647,7 +655,7 @@ static bool get_history(struct bytes_in in, struct ring_key *key)
 		e.outcome = bytes_u8(&in);
 		if (e.outcome >= RING_N_OUTCOMES ||
 		    key->extra->n_history == RING_HISTORY_MAX ||
-		    !get_text(bytes_chunk(&in), RING_ERROR_MAX, &e.why))
+		    !decode_text(bytes_chunk(&in), RING_ERROR_MAX, &e.why))
 			return false;
 		append_event(key, &e);
 	}
@@ -655,7 +663,7 @@ static bool get_history(struct bytes_in in, struct ring_key *key)
 	return !in.bad;
 }
 
-static bool get_again(struct bytes_in in, struct ring_rare *rare)
+static bool decode_resubmission(struct bytes_in in, struct ring_rare *rare)
 {
 	struct ring_again *a = rare->again = xcalloc(1, sizeof(*a));
 
@@ -675,7 +683,8 @@ static bool get_again(struct bytes_in in, struct ring_rare *rare)
 	return a->n_served <= a->n_noted && a->n_noted <= a->n_submitted;
 }
 
-static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
+static bool decode_field(struct bytes_in *in, struct field f,
+			 struct ring_key *key)
 {
 	struct ring_extra *x = extra_of(key);
 	const struct ring_rare *rare = ring_rare(x);
@@ -685,26 +694,26 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 		x->at_us = field_number(in, f, UINT64_MAX);
 		return true;
 	case TAG_ITEM:
-		return get_text(f.value, RING_ITEM_MAX, &x->item);
+		return decode_text(f.value, RING_ITEM_MAX, &x->item);
 	case TAG_AFTER:
-		return get_dependencies(f.value, key);
+		return decode_dependencies(f.value, key);
 	case TAG_ATTEMPTS:
 		x->n_attempts = (uint32_t)field_number(in, f, UINT32_MAX);
 		return true;
 	case TAG_HISTORY:
-		return get_history(f.value, key);
+		return decode_history(f.value, key);
 	case TAG_STDERR:
-		return get_text(f.value, RING_STDERR_MAX,
-				&extra_rare_of(key)->stderr_tail);
+		return decode_text(f.value, RING_STDERR_MAX,
+				   &extra_rare_of(key)->stderr_tail);
 	case TAG_FINGERPRINT:
-		return get_text(f.value, RING_FILES_MAX,
-				&extra_rare_of(key)->fingerprint);
+		return decode_text(f.value, RING_FILES_MAX,
+				   &extra_rare_of(key)->fingerprint);
 	case TAG_OUTPUT:
 		extra_set_output(key, f.value.at, bytes_left(&f.value));
 		return x->output != NULL &&
 		       bytes_left(&f.value) <= RING_OUTPUT_MAX;
 	case TAG_AGAIN:
-		return get_again(f.value, extra_rare_of(key));
+		return decode_resubmission(f.value, extra_rare_of(key));
 	case TAG_AGAIN_FAILED:
 		if (rare->again != NULL)
 			rare->again->n_failed =
@@ -739,8 +748,8 @@ bool extra_get(struct bytes_in in, struct ring_key *key)
 
 	for (uint32_t last = 0; field_next(&in, &f); last = f.tag)
 		if (f.tag <= last ||
-		    !(f.tag == TAG_GROUP ? get_group(f.value, key)
-					 : get_field(&in, f, key)))
+		    !(f.tag == TAG_GROUP ? decode_group(f.value, key)
+					 : decode_field(&in, f, key)))
 			return false;
 	return !in.bad;
 }

@@ -17,8 +17,8 @@ static inline bool fence_admits(const struct ring_args *args,
 		return false;
 	if (args->is_forced)
 		return ring_key_submission(key) <= args->n_submissions;
-	/* In these two states, a newer submission is stored separately, and
-	 * survives the operation. */
+	/* While the key runs or is being submitted, a resubmission is stored
+	 * separately as pending, so the operation cannot affect it. */
 	if (ring_key_is_running(key) || key->submitting)
 		return true;
 	return args->n_submissions == 0 ||

@@ -10,13 +10,13 @@
 #define CRASHES_MAX 5
 #define STABLE_MS   60000
 
-static bool has_streak(const struct node *n, uint64_t now_ms)
+static bool has_crash_streak(const struct node *n, uint64_t now_ms)
 {
 	return n->streak.n_crashes > 0 &&
 	       (!n->pub.up || now_ms < n->streak.since_ms + STABLE_MS);
 }
 
-static void set_crashes(struct node *n, unsigned n_crashes)
+static void set_crash_count(struct node *n, unsigned n_crashes)
 {
 	n->streak.n_crashes = (uint8_t)least(n_crashes, CRASHES_MAX);
 	n->pub.is_flapping = n->streak.is_loop && n_crashes >= CRASHES_MAX;
@@ -28,8 +28,8 @@ static void clear_streak(struct node *n)
 	n->pub.is_flapping = false;
 }
 
-static bool is_other_up_since(const struct machine *k, const struct node *n,
-			      uint64_t us)
+static bool is_other_node_up_since(const struct machine *k,
+				   const struct node *n, uint64_t us)
 {
 	for (uint32_t i = 0; i < k->n_nodes; i++) {
 		const struct node *other = k->nodes[i];
@@ -42,24 +42,24 @@ static bool is_other_up_since(const struct machine *k, const struct node *n,
 
 static void count_crash(const struct machine *k, struct node *n)
 {
-	if (!has_streak(n, k->now_ms))
+	if (!has_crash_streak(n, k->now_ms))
 		clear_streak(n);
-	else if (is_other_up_since(k, n, n->streak.began_us))
+	else if (is_other_node_up_since(k, n, n->streak.began_us))
 		n->streak.is_loop = true;
 	n->streak.began_us = n->pub.up_us;
-	set_crashes(n, n->streak.n_crashes + 1U);
+	set_crash_count(n, n->streak.n_crashes + 1U);
 }
 
 static void mark_flapping(const struct machine *k, struct node *n)
 {
 	n->streak.is_loop = true;
 	n->streak.since_ms = k->now_ms;
-	set_crashes(n, CRASHES_MAX);
+	set_crash_count(n, CRASHES_MAX);
 }
 
 /* If the last two or more failures of key were deaths of its nodes, get the time of
  * the first of them. Otherwise return UINT64_MAX. */
-static uint64_t first_death_us(const struct ring_key *key)
+static uint64_t first_node_death_us(const struct ring_key *key)
 {
 	uint32_t i = key->extra != NULL ? key->extra->n_history : 0;
 	uint64_t first_us = UINT64_MAX;
@@ -82,7 +82,7 @@ static uint64_t first_death_us(const struct ring_key *key)
  * running. */
 struct past_failures {
 	bool has_failed;
-	uint64_t first_death_us;
+	uint64_t first_node_death_us;
 };
 
 static void add_past_failures(struct past_failures *v, const struct machine *k,
@@ -94,8 +94,8 @@ static void add_past_failures(struct past_failures *v, const struct machine *k,
 		if (key->attempts == 0 || fail_has_run_long(k, key))
 			continue;
 		v->has_failed = true;
-		v->first_death_us =
-			least(v->first_death_us, first_death_us(key));
+		v->first_node_death_us =
+			least(v->first_node_death_us, first_node_death_us(key));
 	}
 }
 
@@ -104,24 +104,27 @@ static bool has_crashed_since(const struct node *n, uint64_t us)
 	return n->streak.n_crashes > 0 && (!n->pub.up || n->pub.up_us >= us);
 }
 
-/* Apply the two rules in flapping.h for keys that have failed before. */
+/* If the crashed node was running keys that had failed before, mark nodes as
+ * flapping before they reach CRASHES_MAX, so that those keys do not run out of
+ * attempts. flapping.h has the two rules. */
 static void apply_early_damping(struct machine *k, const struct node *crashed)
 {
-	struct past_failures v = {.first_death_us = UINT64_MAX};
+	struct past_failures v = {.first_node_death_us = UINT64_MAX};
 
 	add_past_failures(&v, k, &crashed->held);
 	add_past_failures(&v, k, &crashed->jobs);
-	bool is_urgent = v.first_death_us != UINT64_MAX &&
-			 is_other_up_since(k, crashed, v.first_death_us);
+	bool is_urgent =
+		v.first_node_death_us != UINT64_MAX &&
+		is_other_node_up_since(k, crashed, v.first_node_death_us);
 
 	for (uint32_t i = 0; v.has_failed && i < k->n_nodes; i++) {
 		struct node *n = k->nodes[i];
 
-		if (is_urgent &&
-		    (n == crashed || has_crashed_since(n, v.first_death_us)))
+		if (is_urgent && (n == crashed ||
+				  has_crashed_since(n, v.first_node_death_us)))
 			mark_flapping(k, n);
-		else if (n->streak.is_loop && has_streak(n, k->now_ms))
-			set_crashes(n, CRASHES_MAX);
+		else if (n->streak.is_loop && has_crash_streak(n, k->now_ms))
+			set_crash_count(n, CRASHES_MAX);
 	}
 }
 
@@ -142,7 +145,7 @@ bool flapping_has_recovered(const struct machine *k, uint32_t node,
 {
 	const struct node *n = node_at(k, node);
 
-	return n->pub.is_flapping && !has_streak(n, now_ms);
+	return n->pub.is_flapping && !has_crash_streak(n, now_ms);
 }
 
 void flapping_recover(struct node *n)
@@ -165,7 +168,7 @@ bool flapping_get(struct bytes_in *r, struct node *n)
 	unsigned is_loop = bytes_u8(r);
 
 	n->streak.is_loop = is_loop;
-	set_crashes(n, n_crashes);
+	set_crash_count(n, n_crashes);
 	n->streak.began_us = bytes_u64(r);
 	n->streak.since_ms = bytes_u64(r);
 	return !r->bad && is_loop <= 1 && n_crashes > 0 &&

@@ -54,7 +54,7 @@ static bool records_supervision(const struct machine *k)
 	return k->level >= RING_LEVEL_1_4;
 }
 
-static uint16_t reserve_s_of(const struct machine *k, uint32_t node)
+static uint16_t node_reservation_s(const struct machine *k, uint32_t node)
 {
 	uint32_t ms = ring_reserve_ms(node_at(k, node)->grace_ms);
 
@@ -63,6 +63,7 @@ static uint16_t reserve_s_of(const struct machine *k, uint32_t node)
 
 /* ---- Taking ---- */
 
+/* Return whether op, sent by node, may take back the reserved key. */
 bool reserve_admits(const struct machine *k, const struct ring_key *key,
 		    uint32_t node, const struct entry_op *op)
 {
@@ -83,7 +84,7 @@ void reserve_on_take(const struct machine *k, struct ring_key *key,
 		key->supervision |= RING_UNSUPERVISED;
 		return;
 	}
-	uint16_t reserve_s = reserve_s_of(k, user->node);
+	uint16_t reserve_s = node_reservation_s(k, user->node);
 
 	key->supervision |=
 		key_is_restarting(key) ? RING_RETAKEN : RING_SUPERVISED;
@@ -95,8 +96,9 @@ void reserve_on_take(const struct machine *k, struct ring_key *key,
 
 /* ---- Reserving ---- */
 
-/* A cancelled key is not parked while its command may be stopping, because a retry
- * would start a second command. */
+/* Return whether a daemon restart reserves key below feature level 6. A
+ * cancelled key is reserved rather than parked while its command may be
+ * stopping, because a retry would start a second command. */
 static bool is_reserved_below_level6(const struct machine *k,
 				     const struct ring_key *key)
 {
@@ -117,13 +119,17 @@ uint32_t reserve_ms_of(const struct machine *k, const struct ring_key *key)
 	    ring_key_supervision(key) == RING_UNSUPERVISED)
 		return 0;
 	/* reserve_s is 0 if the key was taken below feature level 6. */
-	uint32_t reserve_s = key->reserve_s != 0 ? key->reserve_s
-						 : reserve_s_of(k, key->holder);
+	uint32_t reserve_s = key->reserve_s != 0
+				     ? key->reserve_s
+				     : node_reservation_s(k, key->holder);
 
 	return reserve_s * SLOW_SECOND_MS;
 }
 
-/* An implicit RING_GIVE means that the worker has died. The watchdog then stops
+/* Reserve key again if it was retaken after a daemon restart and op releases it
+ * implicitly, because its command may still run. Returns whether it did.
+ *
+ * An implicit RING_GIVE means that the worker has died. The watchdog then stops
  * its commands at once, so the shortest reservation is enough. */
 bool reserve_again(struct machine *k, struct ring_key *key,
 		   const struct entry_op *op)

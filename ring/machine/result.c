@@ -39,7 +39,7 @@ static const struct {
 
 /* ---- Causes that were not recorded ---- */
 
-static enum ring_cause legacy_cause(const char *error)
+static enum ring_cause cause_from_error_text(const char *error)
 {
 	for (enum ring_cause c = 0; error != NULL && c < RING_N_CAUSES; c++) {
 		const char *text = causes[c].legacy_error;
@@ -59,7 +59,7 @@ static enum ring_cause event_cause(const struct ring_attempt *event)
 		[RING_OUTCOME_NODE_DIED] = RING_CAUSE_NODE_DIED,
 		[RING_OUTCOME_CANCELLED] = RING_CAUSE_CANCELLED,
 	};
-	enum ring_cause cause = legacy_cause(event->why);
+	enum ring_cause cause = cause_from_error_text(event->why);
 
 	if (cause != RING_CAUSE_NONE)
 		return cause;
@@ -72,7 +72,7 @@ static enum ring_cause event_cause(const struct ring_attempt *event)
 
 /* Infer why a key was closed without success. `once` cancels a run before
  * closing it, unless it skips the run because of an overlap. */
-static enum ring_cause closed_cause(const struct ring_evidence *e)
+static enum ring_cause infer_closed_key_cause(const struct ring_evidence *e)
 {
 	enum ring_cause cause = RING_CAUSE_OVERLAP;
 
@@ -89,10 +89,10 @@ static enum ring_cause closed_cause(const struct ring_evidence *e)
 	return cause;
 }
 
-static enum ring_cause unfinished_cause(const struct ring_evidence *e)
+static enum ring_cause infer_unfinished_key_cause(const struct ring_evidence *e)
 {
 	bool has_error = e->error != NULL && e->error[0] != '\0';
-	enum ring_cause cause = legacy_cause(e->error);
+	enum ring_cause cause = cause_from_error_text(e->error);
 
 	for (size_t i = e->n_history; cause == RING_CAUSE_NONE && i-- > 0;) {
 		if (e->history[i].outcome == RING_OUTCOME_SUCCEEDED)
@@ -107,7 +107,7 @@ static enum ring_cause unfinished_cause(const struct ring_evidence *e)
 	return cause;
 }
 
-/* ---- Verdicts ---- */
+/* ---- Results ---- */
 
 static bool is_closed(const struct ring_evidence *e)
 {
@@ -142,7 +142,8 @@ struct ring_verdict ring_judge(const struct ring_evidence *e)
 	if (e->is_done && !is_closed(e))
 		return (struct ring_verdict){.result = RING_RESULT_SUCCEEDED};
 	if (v.cause == RING_CAUSE_NONE)
-		v.cause = e->is_done ? closed_cause(e) : unfinished_cause(e);
+		v.cause = e->is_done ? infer_closed_key_cause(e)
+				     : infer_unfinished_key_cause(e);
 	if (!e->is_done && !e->is_parked)
 		v.result = RING_RESULT_PENDING;
 	else if (v.cause == RING_CAUSE_OVERLAP || v.cause == RING_CAUSE_MISSED)

@@ -191,8 +191,8 @@ void schema_put(const struct schema *s, struct buf *b, const void *base)
 	}
 }
 
-static bool get_column(const struct column *c, struct bytes_in *in,
-		       struct field f, void *base)
+static bool decode_column(const struct column *c, struct bytes_in *in,
+			  struct field f, void *base)
 {
 	if (is_bytes(c))
 		*bytes_of(c, base) = (struct ring_bytes){
@@ -213,7 +213,7 @@ bool schema_get(const struct schema *s, struct bytes_in *in, void *base)
 	for (; field_next(&rest, &f) && f.tag < SCHEMA_TAGS; c++) {
 		while (c < end && c->tag != f.tag)
 			c++;
-		if (c == end || !get_column(c, &rest, f, base))
+		if (c == end || !decode_column(c, &rest, f, base))
 			return false;
 		*in = rest;
 	}

@@ -33,8 +33,9 @@ static inline uint64_t treap_weight(const struct treap *node)
 }
 
 /* Get the first node that does not come before sought; or NULL. */
-static inline struct treap *treap_from(struct treap *root, const void *sought,
-				       treap_compare_cb compare)
+static inline struct treap *treap_lower_bound(struct treap *root,
+					      const void *sought,
+					      treap_compare_cb compare)
 {
 	struct treap *found = NULL;
 

@@ -250,7 +250,7 @@ void places_on_success(struct places *p, unsigned slot, uint64_t key)
 		const struct failure *f = find_failure(p, key, &p->at[i]);
 
 		if (f != NULL && f->n_erased == p->at[i].n_erased)
-			blame_on_proof(&p->at[i].record);
+			blame_on_success_elsewhere(&p->at[i].record);
 	}
 	places_forget(p, key);
 }

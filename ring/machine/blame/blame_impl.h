@@ -33,8 +33,9 @@ struct suspect {
 	uint32_t node;
 	struct blame_record record;
 	uint64_t since_ms; /* machine time of the first failure */
-	/* The id and start time of the trial key, or 0. That key started on the node
-	 * after a failure. If it runs for blame_trial_ms(), this record is erased. */
+	/* The id and start time of a key that started on the node after a
+	 * failure, or 0. If this trial key runs for blame_trial_ms(), the node
+	 * counts as healthy and the record is erased. */
 	uint64_t trial_id, trial_start_ms;
 	char *error;	 /* the message of the last failure, or NULL */
 	uint8_t others;	 /* enum others; only for level4.c */
@@ -55,9 +56,10 @@ void suspect_set_standing(struct queue *q, struct suspect *s,
 			  enum blame_standing to);
 
 /* level4.c */
-/* Record a failure of key. Returns true if its holder is at fault, and so is barred. */
-bool level4_blame(struct machine *k, const struct ring_key *key,
-		  const struct ending *e);
+/* Record a failure of key. Returns true if the node that ran it is at fault.
+ * That node is then barred from receiving keys. */
+bool level4_record_failure(struct machine *k, const struct ring_key *key,
+			   const struct ending *e);
 void level4_on_take(struct machine *k, const struct ring_key *key,
 		    const struct machine_was *was);
 

@@ -17,7 +17,7 @@ struct failures {
 	unsigned n;
 };
 
-static struct failures failures_of(const struct ring_key *key)
+static struct failures list_recent_failures(const struct ring_key *key)
 {
 	struct failures all = {.n = 0};
 
@@ -53,28 +53,30 @@ static uint64_t age_ms(const struct machine *k, uint64_t wall_us)
 bool evidence_has_failed_on(const struct machine *k, const struct ring_key *key,
 			    uint32_t node)
 {
-	const struct failures all = failures_of(key);
+	const struct failures all = list_recent_failures(key);
 
 	return k->level >= RING_LEVEL_1_3 &&
 	       last_failure_on(&all, node) != NULL;
 }
 
+/* Return the retry delay after a failure that did not use up an attempt. */
 uint32_t evidence_backoff_ms(const struct machine *k,
 			     const struct ring_key *key)
 {
-	uint32_t ms = fail_backoff_ms(k, key, failures_of(key).n);
+	uint32_t ms = fail_backoff_ms(k, key, list_recent_failures(key).n);
 
 	return ms > RETRY_MS ? ms : RETRY_MS;
 }
 
 /* ---- Other nodes ---- */
 
-/* Return whether the workers of node are likely to accept the top-level key that has
- * these failures. Top-level workers may accept only some kinds of keys, so this needs
- * evidence. Either node has been running one key since about the first failure, or it
- * runs a key that also failed on the node of the latest failure. */
-static bool may_accept_key(const struct machine *k, uint32_t node,
-			   const struct failures *all)
+/* Return whether the workers of node are likely to accept the top-level key
+ * whose failures are in `all`. Such workers may filter keys, so require one of
+ * two signs. Either node has been busy with one key since about the first
+ * failure, and so had no chance to take this one. Or it has accepted another
+ * key that failed on the node where this one last failed. */
+static bool is_likely_to_accept_key(const struct machine *k, uint32_t node,
+				    const struct failures *all)
 {
 	const struct ids *held = &node_at(k, node)->held;
 	uint64_t first_us = all->at[all->n - 1]->ended_us;
@@ -93,8 +95,9 @@ static bool may_accept_key(const struct machine *k, uint32_t node,
 /* Add node to f as a place that could still try key, unless key has failed there. Skip
  * a node that would not be given the key: one that is down, is draining, or has a worse
  * disk state than the holder. */
-static void add_untried(const struct machine *k, const struct ring_key *key,
-			uint32_t node, struct blame_failure *f)
+static void add_untried_node(const struct machine *k,
+			     const struct ring_key *key, uint32_t node,
+			     struct blame_failure *f)
 {
 	const struct ring_node *n = machine_node(k, node);
 
@@ -104,13 +107,15 @@ static void add_untried(const struct machine *k, const struct ring_key *key,
 		blame_add_untried(f, suspect_record(queue_of(k, key), node));
 }
 
-/* Add to f the nodes whose workers ended a key within WORKER_GAP_MS, and may be about
- * to ask for the next. The queue does not record the node of its last success. But a
- * success after the holder's first failure must have been on another node, because it
- * would otherwise have erased the holder's record. */
-static void add_recently_active(const struct machine *k,
-				const struct ring_key *key,
-				struct blame_failure *f)
+/* Add to f, as untried, the nodes that ended an attempt within the last
+ * WORKER_GAP_MS. Their workers may be about to ask for another key.
+ *
+ * The queue records when a key last succeeded, but not where. If that was after
+ * the first failure on key->holder, it was on another node, because a success
+ * erases a node's failure record. */
+static void add_recently_active_nodes(const struct machine *k,
+				      const struct ring_key *key,
+				      struct blame_failure *f)
 {
 	const struct queue *q = queue_of(k, key);
 	uint64_t since_ms = suspect_find(q, key->holder)->since_ms;
@@ -121,15 +126,16 @@ static void add_recently_active(const struct machine *k,
 	for (size_t i = 0; i < q->suspects.n; i++)
 		if (k->now_ms <
 		    q->suspects.at[i].record.failed_ms + WORKER_GAP_MS)
-			add_untried(k, key, q->suspects.at[i].node, f);
+			add_untried_node(k, key, q->suspects.at[i].node, f);
 }
 
 /* Add to f the nodes on which key has failed, and those that could still try it. */
-static void add_places(const struct machine *k, const struct ring_key *key,
-		       struct blame_failure *f)
+static void add_tried_and_untried_nodes(const struct machine *k,
+					const struct ring_key *key,
+					struct blame_failure *f)
 {
 	const struct queue *q = queue_of(k, key);
-	const struct failures all = failures_of(key);
+	const struct failures all = list_recent_failures(key);
 
 	if (all.n == 0)
 		return;
@@ -137,13 +143,13 @@ static void add_places(const struct machine *k, const struct ring_key *key,
 		if (last_failure_on(&all, all.at[i]->node) == all.at[i])
 			blame_add_tried(f, suspect_record(q, all.at[i]->node));
 	for (const struct demand *d = q->demands; d != NULL; d = d->next)
-		add_untried(k, key, d->user.node, f);
+		add_untried_node(k, key, d->user.node, f);
 	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
 		if (l->n_held + l->n_releasing > 0 &&
-		    (q != &k->top || may_accept_key(k, l->node, &all)))
-			add_untried(k, key, l->node, f);
+		    (q != &k->top || is_likely_to_accept_key(k, l->node, &all)))
+			add_untried_node(k, key, l->node, f);
 	if (q != &k->top)
-		add_recently_active(k, key, f);
+		add_recently_active_nodes(k, key, f);
 }
 
 /* ---- Failures ---- */
@@ -151,7 +157,8 @@ static void add_places(const struct machine *k, const struct ring_key *key,
 /* Return whether a retry of key could run on another node. A key that was taken from a
  * queue by name would return to the same worker. With claims=owner, a top-level key can
  * run only on its ring owner. */
-static bool is_movable(const struct machine *k, const struct ring_key *key)
+static bool can_retry_elsewhere(const struct machine *k,
+				const struct ring_key *key)
 {
 	return key->queue != RING_TOP
 		       ? (key->flags & RING_FLAG_DISPATCHED) != 0
@@ -159,9 +166,9 @@ static bool is_movable(const struct machine *k, const struct ring_key *key)
 				 k->settings.claims == RING_CLAIMS_ANY;
 }
 
-/* Return whether the shard key was moved to s from another node, where it had run more
- * than twice as long as any failed attempt on s. Shards never finish, so this counts as
- * a success on another node. */
+/* Return whether the shard's previous attempt ran on another node until it was
+ * moved, and lasted over twice as long as any failed attempt on s->node. Shards
+ * never finish, so such a run counts as a success. */
 static bool ran_well_elsewhere(const struct ring_key *key,
 			       const struct suspect *s)
 {
@@ -185,11 +192,11 @@ static enum blame record_failure(const struct machine *k,
 	f.n_succeeded = q->pub.n_succeeded;
 	f.is_shard = queue_is_spread(q);
 	if (f.is_last && !f.is_final)
-		add_places(k, key, &f);
+		add_tried_and_untried_nodes(k, key, &f);
 	enum blame blame = blame_on_failure(&s->record, &f);
 
 	if (f.is_shard && ran_well_elsewhere(key, s))
-		blame_on_proof(&s->record);
+		blame_on_success_elsewhere(&s->record);
 	if (s->trial_id == key->id)
 		s->trial_id = s->trial_start_ms = 0;
 	suspect_update_barred_count(q, s);
@@ -205,6 +212,7 @@ static bool is_command_failure(const struct entry_op *op,
 	       op->args.cause != RING_CAUSE_STOPPED;
 }
 
+/* Record a failed attempt, and decide whether key or its node is at fault. */
 enum blame evidence_on_failure(struct machine *k, const struct ring_key *key,
 			       const struct entry_op *op,
 			       const struct ending *e)
@@ -213,22 +221,23 @@ enum blame evidence_on_failure(struct machine *k, const struct ring_key *key,
 	bool parks = op->type == RING_PARK;
 	const struct blame_failure f = {
 		.is_first = key->attempts == 0,
-		/* A request to park the key makes this its last attempt. That does
-		 * not apply to a shard (a key of a queue with spread=even), for
-		 * which only the number of attempts decides. */
+		/* Treat a request to park the key as its last attempt, except
+		 * for a shard (a key of a queue with spread=even). */
 		.is_last = (parks && !queue_is_spread(q)) ||
 			   !fail_has_spare(k, key),
 		.is_final = fail_is_final(k, key, op)};
 
-	/* The worker has already applied the rule to its --slots. */
+	/* A worker with --slots may have found that one of its slots, rather
+	 * than the key, could be at fault. Accept its decision. */
 	if (op->args.blame != BLAME_KEY && !f.is_final)
 		return op->args.blame;
-	if (k->level < RING_LEVEL_1_2 || !is_movable(k, key) ||
+	if (k->level < RING_LEVEL_1_2 || !can_retry_elsewhere(k, key) ||
 	    fail_has_run_long(k, key))
 		return BLAME_KEY;
 	if (k->level < RING_LEVEL_1_3)
-		return level4_blame(k, key, e) && !f.is_final ? BLAME_PLACE
-							      : BLAME_KEY;
+		return level4_record_failure(k, key, e) && !f.is_final
+			       ? BLAME_PLACE
+			       : BLAME_KEY;
 	if (!is_command_failure(op, e) && !suspect_is_barred(q, key->holder))
 		return BLAME_KEY;
 	struct suspect *s = suspect_find(q, key->holder);
@@ -241,6 +250,7 @@ enum blame evidence_on_failure(struct machine *k, const struct ring_key *key,
 
 /* ---- Starts and successes ---- */
 
+/* Update the nodes' failure records after a worker took a top-level key. */
 void evidence_on_take(struct machine *k, const struct ring_key *key,
 		      const struct machine_was *was)
 {
@@ -249,15 +259,16 @@ void evidence_on_take(struct machine *k, const struct ring_key *key,
 	suspect_on_dispatch(k, &k->top, key);
 }
 
-/* Bar the suspects on which key failed before this success. Ignore a failure that is
- * older than the node's record, because the node has been cleared since. */
+/* key has succeeded, so its earlier failures point to faulty nodes: bar those
+ * that are already suspects. Skip a failure that predates the node's current
+ * failure record, because the node has been cleared since. */
 void evidence_on_success(struct machine *k, const struct ring_key *key)
 {
 	struct queue *q = queue_of(k, key);
 
 	if (k->level < RING_LEVEL_1_3 || q->suspects.n == 0)
 		return;
-	const struct failures all = failures_of(key);
+	const struct failures all = list_recent_failures(key);
 
 	for (unsigned i = 0; i < all.n; i++) {
 		struct suspect *s = suspect_find(q, all.at[i]->node);
@@ -265,7 +276,7 @@ void evidence_on_success(struct machine *k, const struct ring_key *key)
 		if (s == NULL || age_ms(k, all.at[i]->ended_us) >
 					 k->now_ms - s->since_ms + SKEW_MS)
 			continue;
-		blame_on_proof(&s->record);
+		blame_on_success_elsewhere(&s->record);
 		suspect_update_barred_count(q, s);
 	}
 }

@@ -36,8 +36,9 @@ static bool has_key_running_for(const struct machine *k, const struct queue *q,
 
 /* Return whether a key of q has succeeded, or has run for long enough, on another node.
  * A success on the node of s would have erased s, so every new success was elsewhere. */
-static bool works_elsewhere(const struct machine *k, const struct queue *q,
-			    const struct suspect *s)
+static bool queue_works_elsewhere(const struct machine *k,
+				  const struct queue *q,
+				  const struct suspect *s)
 {
 	if (q->pub.n_succeeded > s->record.n_succeeded)
 		return true;
@@ -50,8 +51,8 @@ static bool works_elsewhere(const struct machine *k, const struct queue *q,
 	return false;
 }
 
-static void add_strike(const struct machine *k, struct suspect *s,
-		       const struct ring_key *key)
+static void count_node_failure(const struct machine *k, struct suspect *s,
+			       const struct ring_key *key)
 {
 	uint64_t ran_ms = least(k->now_ms - key->since_ms, UINT32_MAX);
 
@@ -62,10 +63,11 @@ static void add_strike(const struct machine *k, struct suspect *s,
 	s->record.failed_ms = k->now_ms;
 }
 
-/* The death of a worker is not a strike, unless the node is already barred. It ends all
- * keys of that worker, and does not show that commands fail on the node. */
-bool level4_blame(struct machine *k, const struct ring_key *key,
-		  const struct ending *e)
+/* A worker's death does not count against its node, unless the node is already
+ * barred. It ends all keys of that worker at once, and does not show that
+ * commands fail on the node. */
+bool level4_record_failure(struct machine *k, const struct ring_key *key,
+			   const struct ending *e)
 {
 	struct queue *q = queue_of(k, key);
 	struct suspect *s = suspect_find(q, key->holder);
@@ -77,7 +79,7 @@ bool level4_blame(struct machine *k, const struct ring_key *key,
 	if (s == NULL)
 		return false;
 	if (is_strike)
-		add_strike(k, s, key);
+		count_node_failure(k, s, key);
 	if (s->trial_id == key->id)
 		s->trial_id = s->trial_start_ms = 0;
 	if (s->others == OTHERS_TOOK_NEWER &&
@@ -86,7 +88,8 @@ bool level4_blame(struct machine *k, const struct ring_key *key,
 		return false;
 	}
 	if (!blame_is_barred(&s->record) &&
-	    (s->record.n_strikes < BLAME_STRIKES || !works_elsewhere(k, q, s)))
+	    (s->record.n_strikes < BLAME_STRIKES ||
+	     !queue_works_elsewhere(k, q, s)))
 		return false;
 	suspect_set_standing(q, s, STANDING_BARRED);
 	s->record.failed_ms = k->now_ms;
@@ -106,6 +109,8 @@ static struct suspect *suspect_of_last_attempt(const struct queue *q,
 		       : NULL;
 }
 
+/* A node has taken a top-level key. Record for the other suspect nodes whether
+ * that key last ran on them, or was offered after their first failure. */
 void level4_on_take(struct machine *k, const struct ring_key *key,
 		    const struct machine_was *was)
 {

@@ -11,8 +11,9 @@
 #define PAUSE_MS	25
 #define PAUSE_DOUBLINGS 5
 
-/* The first and the longest interval between probes of a barred place. They are longer
- * for shards, because each probe stops a shard that runs well elsewhere. */
+/* The initial and maximum interval between the test keys (probes) that a barred
+ * node or slot receives. They are longer for shards, because each probe stops a
+ * shard that runs well elsewhere. */
 #define PROBE_MS	   100
 #define PROBE_MAX_MS	   30000
 #define SHARD_PROBE_MS	   10000
@@ -32,30 +33,31 @@ bool blame_is_barred(const struct blame_record *r)
 void blame_add_tried(struct blame_failure *f, const struct blame_record *r)
 {
 	f->n_tried++;
-	f->has_sound_tried |= !blame_is_suspect(r);
+	f->has_unsuspected_tried |= !blame_is_suspect(r);
 }
 
 void blame_add_untried(struct blame_failure *f, const struct blame_record *r)
 {
 	f->has_untried |= !blame_is_barred(r);
-	f->has_sound_untried |= !blame_is_suspect(r);
+	f->has_unsuspected_untried |= !blame_is_suspect(r);
 }
 
 /* Return whether another place should try the key before it is parked. That is so if:
  * - the key has failed in only one place, and an untried place is not barred; or
  * - the key has failed only on suspects, and an untried place is not a suspect.
  * The first case does not apply to shards, since their workers may never become free. */
-static bool needs_other_place(const struct blame_failure *f)
+static bool should_retry_elsewhere(const struct blame_failure *f)
 {
 	if (f->n_tried == 1 && !f->is_shard)
 		return f->has_untried;
-	return !f->has_sound_tried && f->has_sound_untried;
+	return !f->has_unsuspected_tried && f->has_unsuspected_untried;
 }
 
-/* Pause a suspect on which another key has failed while keys succeeded elsewhere, and
- * double the pause. If the pause is already at its maximum, and the key has only one
- * attempt, bar the suspect. Such keys are never retried elsewhere, so a series of these
- * failures is the best evidence available. */
+/* Pause a node or slot where keys keep failing while they succeed elsewhere.
+ * Each pause is twice as long as the last, up to a maximum.
+ *
+ * At the maximum, bar it if the failed key allows only one attempt. Such a key
+ * is never retried elsewhere, so no better evidence will come. */
 static void pause_or_bar(struct blame_record *r, const struct blame_failure *f)
 {
 	r->standing = STANDING_PAUSED;
@@ -82,7 +84,7 @@ enum blame blame_on_failure(struct blame_record *r,
 	}
 	if (may_pause && others_succeed && f->is_first)
 		pause_or_bar(r, f);
-	if (f->is_final || !f->is_last || !needs_other_place(f))
+	if (f->is_final || !f->is_last || !should_retry_elsewhere(f))
 		return BLAME_KEY;
 	/* This failure does not use up an attempt. Pause the place, because nothing
 	 * else slows down such failures. */
@@ -91,9 +93,9 @@ enum blame blame_on_failure(struct blame_record *r,
 	return BLAME_UNDECIDED;
 }
 
-/* Only a suspect is barred. If the place has fewer strikes, a flaky key is the more
- * likely cause. */
-void blame_on_proof(struct blame_record *r)
+/* Bar the place only if at least BLAME_STRIKES keys have failed there. With
+ * fewer, a flaky key is the more likely cause. */
+void blame_on_success_elsewhere(struct blame_record *r)
 {
 	if (!blame_is_suspect(r) || blame_is_barred(r))
 		return;

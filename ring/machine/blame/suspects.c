@@ -141,6 +141,7 @@ bool suspect_awaits_probe(const struct queue *q, uint32_t node)
 	return s != NULL && s->record.standing == STANDING_PROBED;
 }
 
+/* Return whether node must get no key of q now, because of its failures. */
 bool suspect_is_shut(const struct machine *k, const struct queue *q,
 		     uint32_t node)
 {
@@ -150,7 +151,8 @@ bool suspect_is_shut(const struct machine *k, const struct queue *q,
 		return r != NULL && r->standing != STANDING_OPEN;
 	if (k->level >= RING_LEVEL_1_3)
 		return false;
-	/* At level 4, a retry that is the last attempt is not used as a probe. */
+	/* At feature level 4, do not test a barred node with a key that has
+	 * failed before and has only one attempt left. */
 	const struct ring_key *key = groups_next(k, q);
 
 	return key == NULL || (key->attempts > 0 && !fail_has_spare(k, key));
@@ -166,6 +168,8 @@ bool machine_has_pauses(const struct machine *k, uint32_t queue)
 	return false;
 }
 
+/* Return whether node must get no top-level key now, because of its
+ * failures. */
 bool machine_is_shut(const struct machine *k, uint32_t node)
 {
 	return suspect_is_paused(&k->top, node) ||
@@ -203,11 +207,14 @@ static bool has_unsuspected_workers(const struct queue *q)
 	return false;
 }
 
+/* Return whether key has run too briefly to show that its node is healthy. */
 bool suspect_is_early(const struct machine *k, const struct ring_key *key)
 {
 	return k->now_ms - key->since_ms < BLAME_TRIAL_MS;
 }
 
+/* If key starts on a node with a failure record, use it as the trial that can
+ * clear that node. */
 void suspect_on_dispatch(const struct machine *k, struct queue *q,
 			 const struct ring_key *key)
 {
@@ -231,14 +238,15 @@ static bool is_trial_running(const struct machine *k, const struct suspect *s)
 	       key->holder == s->node && key->since_ms == s->trial_start_ms;
 }
 
-static uint64_t resume_ms(const struct queue *q, const struct suspect *s)
+static uint64_t node_resume_ms(const struct queue *q, const struct suspect *s)
 {
 	return blame_is_barred(&s->record) && s->trial_id != 0
 		       ? UINT64_MAX
 		       : blame_resume_ms(&s->record, queue_is_spread(q));
 }
 
-static uint64_t expiry_ms(const struct machine *k, const struct suspect *s)
+static uint64_t record_expiry_ms(const struct machine *k,
+				 const struct suspect *s)
 {
 	if (s->trial_id != 0)
 		return is_trial_running(k, s)
@@ -249,7 +257,7 @@ static uint64_t expiry_ms(const struct machine *k, const struct suspect *s)
 
 /* Return the earliest machine time at which an offered top-level key can be taken, or
  * UINT64_MAX if no key is offered. */
-static uint64_t first_offer_ms(const struct machine *k)
+static uint64_t earliest_offer_ms(const struct machine *k)
 {
 	uint64_t ms = k->top.stages[STAGE_OPEN].n > 0 ? 0 : UINT64_MAX;
 
@@ -263,14 +271,15 @@ static uint64_t first_offer_ms(const struct machine *k)
 	return ms;
 }
 
-/* Return the machine time from which only suspects seem to have workers for q. Returns
- * UINT64_MAX if no node is barred, or if other nodes may have workers. */
+/* Return the state machine time from which all workers of q appear to be on
+ * suspect nodes. Returns UINT64_MAX if no node is barred, or if a healthy node
+ * may have workers. */
 static uint64_t only_suspects_since_ms(const struct machine *k,
 				       const struct queue *q)
 {
 	if (q->suspects.n_barred == 0 || has_unsuspected_workers(q))
 		return UINT64_MAX;
-	return q == &k->top ? first_offer_ms(k) : 0;
+	return q == &k->top ? earliest_offer_ms(k) : 0;
 }
 
 uint64_t suspects_due_ms(const struct machine *k, const struct queue *q)
@@ -281,13 +290,13 @@ uint64_t suspects_due_ms(const struct machine *k, const struct queue *q)
 	if (all->lift_ms != 0)
 		ms = ms <= k->now_ms ? all->lift_ms : 0;
 	for (size_t i = 0; i < all->n; i++)
-		ms = least(ms, least(resume_ms(q, &all->at[i]),
-				     expiry_ms(k, &all->at[i])));
+		ms = least(ms, least(node_resume_ms(q, &all->at[i]),
+				     record_expiry_ms(k, &all->at[i])));
 	return ms;
 }
 
 /* End all bars and pauses in q. To be barred again, a node needs new evidence. */
-static void lift_bars(struct queue *q)
+static void unbar_all_nodes(struct queue *q)
 {
 	for (size_t i = 0; i < q->suspects.n; i++) {
 		suspect_set_standing(q, &q->suspects.at[i], STANDING_OPEN);
@@ -306,9 +315,9 @@ void suspects_review(struct machine *k, struct queue *q)
 
 		if (s->trial_id != 0 && !is_trial_running(k, s))
 			s->trial_id = s->trial_start_ms = 0;
-		if (resume_ms(q, s) <= k->now_ms)
+		if (node_resume_ms(q, s) <= k->now_ms)
 			blame_resume(&s->record);
-		else if (expiry_ms(k, s) <= k->now_ms)
+		else if (record_expiry_ms(k, s) <= k->now_ms)
 			drop_suspect(k, q, i);
 	}
 	if (only_suspects_since_ms(k, q) > k->now_ms)
@@ -316,10 +325,10 @@ void suspects_review(struct machine *k, struct queue *q)
 	else if (all->lift_ms == 0)
 		all->lift_ms = k->now_ms + WORKER_GAP_MS;
 	else if (all->lift_ms <= k->now_ms)
-		lift_bars(q);
+		unbar_all_nodes(q);
 }
 
-/* ---- The store ---- */
+/* ---- Snapshot encoding ---- */
 
 void suspects_put(struct buf *b, const struct queue *q)
 {

@@ -31,7 +31,7 @@ static bool is_done_or_parked(const struct ring_key *key)
 	return key->state == RING_DONE || key->state == RING_PARKED;
 }
 
-static struct ring_again *get_or_create_again(struct ring_key *key)
+static struct ring_again *get_or_create_resubmission(struct ring_key *key)
 {
 	if (ring_key_again(key) != NULL)
 		return key->extra->rare->again;
@@ -48,8 +48,9 @@ static struct ring_again *get_or_create_again(struct ring_key *key)
 /* Return the new start time of a key that was due at old_us, and is resubmitted
  * for at_us. The upper bound stops repeated submissions from postponing the key
  * forever. That bound is never earlier than old_us. */
-static uint64_t debounce(const struct machine *k, const struct ring_again *a,
-			 uint64_t old_us, uint64_t at_us)
+static uint64_t debounced_start_us(const struct machine *k,
+				   const struct ring_again *a, uint64_t old_us,
+				   uint64_t at_us)
 {
 	if (at_us & INSTANT_RELATIVE)
 		at_us = k->wall_us + (at_us - INSTANT_RELATIVE);
@@ -62,18 +63,19 @@ static uint64_t debounce(const struct machine *k, const struct ring_again *a,
 	return least(at_us, old_us > bound_us ? old_us : bound_us);
 }
 
+/* Store a resubmission of key as pending. again_settle() applies it. */
 void again_submit(struct machine *k, struct ring_key *key,
 		  const struct entry_op *op)
 {
 	bool was_pending = ring_key_runs_again(key);
-	struct ring_again *a = get_or_create_again(key);
+	struct ring_again *a = get_or_create_resubmission(key);
 	uint64_t old_us = was_pending ? a->at_us : key_at_us(key);
 
 	assert(k->level >= RING_LEVEL_1_2 && !ring_key_is_once(key));
 	if (a->since_us == 0 || is_done_or_parked(key))
 		a->since_us = k->wall_us;
 	if (op->args.at_us != 0)
-		a->at_us = debounce(k, a, old_us, op->args.at_us);
+		a->at_us = debounced_start_us(k, a, old_us, op->args.at_us);
 	if (op->args.priority != 0)
 		a->priority = op->args.priority;
 	if (k->level >= RING_LEVEL_1_3 && key_is_busy(key))
@@ -84,6 +86,7 @@ void again_submit(struct machine *k, struct ring_key *key,
 	a->n_submitted++;
 }
 
+/* Mark the pending resubmission of key, if any, as cancelled. */
 void again_cancel(struct ring_key *key)
 {
 	if (ring_key_runs_again(key))
@@ -130,6 +133,8 @@ static void reset_for_new_run(const struct machine *k, struct ring_key *key)
 	key->reason = RING_SUBMITTED;
 }
 
+/* Update the submission counters of key, and apply its pending resubmission
+ * unless the key is busy. Returns what the scheduler must do next. */
 enum again_step again_settle(struct machine *k, struct ring_key *key)
 {
 	struct ring_again *a = ring_rare(key->extra)->again;

@@ -22,7 +22,8 @@ enum tier {
 struct recipient {
 	struct ring_shard_node *of;
 	uint64_t weight, capacity;
-	uint64_t remainder; /* of its quota, in units of 1 / total weight */
+	/* Fractional part of the quota, times the total weight. */
+	uint64_t remainder;
 };
 
 static enum tier tier_of(const struct ring_shard_node *n)

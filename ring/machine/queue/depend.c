@@ -32,7 +32,8 @@
  * one, even beyond this limit. */
 #define NOTIFY_MAX 4096
 
-/* Return the oldest unfinished key that t covers, or NULL. */
+/* Return the unfinished key that the dependency t waits for, or NULL. If t is
+ * on a whole queue, return the oldest such key. */
 static struct ring_key *blocker_of(const struct machine *k, struct target t)
 {
 	if (!is_barrier(t)) {
@@ -47,8 +48,8 @@ static struct ring_key *blocker_of(const struct machine *k, struct target t)
 		       : NULL;
 }
 
-static bool is_target_open(const struct machine *k, struct target t,
-			   enum wait wait)
+static bool is_target_unsatisfied(const struct machine *k, struct target t,
+				  enum wait wait)
 {
 	if (is_barrier(t))
 		return depend_frontiers(queue_at(k, t.queue)).at[wait] <= t.id;
@@ -154,6 +155,7 @@ bool depend_must_wait(const struct machine *k, const struct ring_key *key)
 	return has_failed_dependency(k, key) || first_blocker(k, key) != NULL;
 }
 
+/* Return whether all dependencies of key are satisfied, or one has failed. */
 bool depend_is_decided(const struct machine *k, const struct ring_key *key)
 {
 	const struct after *a = key_after(key);
@@ -161,7 +163,7 @@ bool depend_is_decided(const struct machine *k, const struct ring_key *key)
 	for (uint32_t i = 0; a != NULL && i < a->n; i++)
 		if (a->edges[i].on->is_open[a->wait] ||
 		    (k->sweeps != NULL &&
-		     is_target_open(k, a->edges[i].target, a->wait)))
+		     is_target_unsatisfied(k, a->edges[i].target, a->wait)))
 			return has_failed_dependency(k, key);
 	return true;
 }
@@ -189,7 +191,7 @@ static struct dependency *find_or_create_dependency(struct machine *k,
 	for (enum wait wait = 0; wait < N_WAITS; wait++)
 		d->is_open[wait] =
 			is_barrier(t) ? sweep_frontier(k, t.queue, wait) <= t.id
-				      : is_target_open(k, t, wait);
+				      : is_target_unsatisfied(k, t, wait);
 	return d;
 }
 
@@ -233,9 +235,11 @@ void depend_on_met(struct machine *k, struct ring_key *key)
 
 /* ---- Parsing dependencies ---- */
 
-/* Resolve "K", "Q/K" or "Q/" for waiter, a key in the queue own. waiter is NULL
- * if the key is about to be created. A barrier excludes newer keys of the
- * waiter's own queue, and keys that arrived during its submission. */
+/* Parse the dependency "KEY", "QUEUE/KEY" or "QUEUE/" into *out. waiter is the
+ * dependent key, or NULL if it is about to be created, and `own` is its queue.
+ *
+ * "QUEUE/" covers the keys that are older than waiter. It also covers the newer
+ * ones if it names another queue and waiter is fully submitted. */
 static int resolve_target(const struct machine *k, const struct queue *own,
 			  const struct ring_key *waiter, const char *text,
 			  struct target *out)
@@ -312,7 +316,7 @@ void depend_on_change(struct machine *k, const struct ring_key *key,
 
 	if (d != NULL)
 		dependency_set_open(k, d, wait,
-				    is_target_open(k, d->target, wait));
+				    is_target_unsatisfied(k, d->target, wait));
 	if (key->queue != RING_TOP)
 		sweep_on_frontier(k, key->queue, wait, before.at[wait]);
 }
@@ -373,13 +377,13 @@ bool machine_is_resuming(const struct machine *k, const struct ring_key *key)
 	const struct after *a = key_after(key);
 
 	for (uint32_t i = 0; i < a->n; i++)
-		if (is_target_open(k, a->edges[i].target, WAIT_RETRY))
+		if (is_target_unsatisfied(k, a->edges[i].target, WAIT_RETRY))
 			return false;
 	return true;
 }
 
-/* A key whose dependency has failed does not count: it is about to be
- * parked. */
+/* Return whether key is blocked, and is not about to be parked because of a
+ * failed dependency. */
 static bool stays_blocked(const struct machine *k, const struct ring_key *key)
 {
 	return slot_of(key)->stage == STAGE_BLOCKED &&
@@ -460,6 +464,7 @@ bool machine_is_stuck(struct machine *k, uint64_t id)
 
 /* ---- All dependencies ---- */
 
+/* Propagate changes of dependencies to the waiting keys, once per log entry. */
 void depend_tell(struct machine *k)
 {
 	graph_clear_cache(k);

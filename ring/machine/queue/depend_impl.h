@@ -38,8 +38,9 @@ static inline unsigned failure_get_kind(struct bytes_in *in, uint8_t *n_public)
 	return kind & ~(unsigned)HAS_N_PUBLIC;
 }
 
-/* The keys that wait for the same event. A round notifies all of them of the
- * same state. If the state changes during a round, another round follows. */
+/* The keys that wait for the same event of one dependency. They are notified of
+ * its new state in one pass (a round), which may span several log entries. If
+ * the state changes meanwhile, another round follows. */
 struct waiters {
 	struct dependency *of;
 	/* Heaps of struct waiter, with the oldest key first. */
@@ -63,6 +64,8 @@ struct dependency {
 	UT_hash_handle hh;
 };
 
+/* Return whether t is a barrier: a dependency on all keys of t.queue with ids
+ * up to t.id. */
 static inline bool is_barrier(struct target t)
 {
 	return t.queue != RING_TOP;
@@ -112,7 +115,8 @@ void graph_clear_cache(struct machine *k); /* call at the end of each entry */
 
 /* ---- sweep.c ---- */
 
-/* Update the barriers of queue if its frontier has moved away from `before`. */
+/* Update the dependencies on the whole queue if the id of its oldest unfinished
+ * key (for WAIT_RETRY, oldest cancelled key) is no longer `before`. */
 void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
 		       uint64_t before);
 /* Fail the barriers of queue that include the key f->cause. */
@@ -122,8 +126,8 @@ void sweep_on_failure(struct machine *k, uint32_t queue,
  * unsatisfied. */
 uint64_t sweep_frontier(const struct machine *k, uint32_t queue,
 			enum wait wait);
-/* Return the failure of a discarded key that a sweep has yet to apply to the
- * barrier t. Its `why` is NULL if there is none. */
+/* If the whole-queue dependency t covers a discarded key, but has not been
+ * marked as failed yet, return that failure. Otherwise `why` is NULL. */
 struct failure sweep_pending_discard(const struct machine *k, struct target t);
 void sweep_run(struct machine *k); /* call at the end of each entry */
 void sweep_finish(struct machine *k);

@@ -15,8 +15,9 @@
 struct bucket {
 	uint64_t id; /* a queue id, or a key id divided by IDS_PER_BUCKET */
 	union {
-		uint64_t bound; /* for a queue: the id of a key */
-		uint64_t bits;	/* for keys: which of them are in the set */
+		/* For a queue: its highest or lowest key id in the set. */
+		uint64_t bound;
+		uint64_t bits; /* for keys: which of them are in the set */
 	};
 	UT_hash_handle hh;
 };
@@ -185,7 +186,7 @@ struct ring_search {
 	/* Here, a queue's `bound` is the id of its oldest key in the set. */
 	struct key_set set;
 	bool has_begun;
-	bool has_grown; /* during this pass */
+	bool has_grown; /* this pass has found a dependent */
 	struct ids unsorted;
 	struct heap pass, next_pass; /* of ids */
 	struct ids found;
@@ -328,7 +329,7 @@ size_t ring_search_bytes(const struct ring_search *s)
 
 /* ---- A key that waits for its own queue ---- */
 
-static bool has_barrier(const struct after *a, uint32_t queue)
+static bool depends_on_whole_queue(const struct after *a, uint32_t queue)
 {
 	for (uint32_t i = 0; a != NULL && i < a->n; i++)
 		if (is_barrier(a->edges[i].target) &&
@@ -338,8 +339,8 @@ static bool has_barrier(const struct after *a, uint32_t queue)
 }
 
 /* List the newer unfinished keys in the queue of key that do not depend on it. */
-static struct ids list_new_inputs(const struct machine *k,
-				  const struct ring_key *key)
+static struct ids list_newer_independent_keys(const struct machine *k,
+					      const struct ring_key *key)
 {
 	const struct ids *all = &queue_of(k, key)->all;
 	struct ids inputs = {0};
@@ -349,7 +350,8 @@ static struct ids list_new_inputs(const struct machine *k,
 		uint64_t id = all->at[i];
 
 		if (id <= key->id ||
-		    has_barrier(key_after(machine_find_id(k, id)), key->queue))
+		    depends_on_whole_queue(key_after(machine_find_id(k, id)),
+					   key->queue))
 			continue;
 		if (dependents == NULL) {
 			dependents = ring_search_create();
@@ -364,14 +366,18 @@ static struct ids list_new_inputs(const struct machine *k,
 	return inputs;
 }
 
+/* If *after names the key's own queue, add the newer unfinished keys of that
+ * queue that do not depend on key. Returns 0, or frees *after and returns
+ * -E2BIG. */
 int depend_add_new_inputs(struct machine *k, const struct ring_key *key,
 			  struct after **after)
 {
 	struct after *given = *after;
 
-	if (k->level < RING_LEVEL_1_3 || !has_barrier(given, key->queue))
+	if (k->level < RING_LEVEL_1_3 ||
+	    !depends_on_whole_queue(given, key->queue))
 		return 0;
-	struct ids inputs = list_new_inputs(k, key);
+	struct ids inputs = list_newer_independent_keys(k, key);
 	size_t n = (size_t)given->n + inputs.n;
 
 	*after = n <= RING_AFTER_MAX ? after_create(n) : NULL;

@@ -31,7 +31,7 @@
 #define STATE_BYTES (4 + 8 + 8 + 1 + 1)
 
 /* An element of a group's sorted set of waiting keys. */
-struct line_entry {
+struct waiting_entry {
 	struct treap node;
 	struct ring_key *key;
 };
@@ -62,7 +62,7 @@ static int compare_numbers(uint64_t a, uint64_t b)
 
 /* ---- The waiting keys of a group ---- */
 
-static bool belongs_in_line(const struct ring_key *key)
+static bool belongs_in_waiting_set(const struct ring_key *key)
 {
 	if (key->state == RING_OFFERED)
 		return !key->submitting;
@@ -80,7 +80,7 @@ static int compare_positions(const void *sought, const struct treap *node)
 {
 	const struct position *a = sought;
 	const struct position b =
-		position_of(((const struct line_entry *)node)->key);
+		position_of(((const struct waiting_entry *)node)->key);
 
 	if (a->is_backing_off != b.is_backing_off)
 		return a->is_backing_off ? 1 : -1;
@@ -92,12 +92,14 @@ static int compare_positions(const void *sought, const struct treap *node)
 
 /* Return the first key of g with at most this priority, or NULL. is_backing_off
  * selects the keys in a back-off instead of the ready keys. */
-static struct ring_key *first_at_or_below(const struct key_group *g,
-					  bool is_backing_off, int priority)
+static struct ring_key *first_key_up_to_priority(const struct key_group *g,
+						 bool is_backing_off,
+						 int priority)
 {
 	const struct position from = {is_backing_off, priority, 0, 0};
-	const struct line_entry *s = (struct line_entry *)treap_from(
-		g->line, &from, compare_positions);
+	const struct waiting_entry *s =
+		(struct waiting_entry *)treap_lower_bound(g->line, &from,
+							  compare_positions);
 
 	return s != NULL && position_of(s->key).is_backing_off == is_backing_off
 		       ? s->key
@@ -109,7 +111,8 @@ static struct ring_key *first_at_or_below(const struct key_group *g,
 static struct ring_key *backoff_key_ahead(const struct key_group *g,
 					  const struct ring_key *key)
 {
-	struct ring_key *other = first_at_or_below(g, true, key->priority);
+	struct ring_key *other =
+		first_key_up_to_priority(g, true, key->priority);
 
 	if (other == NULL || other->priority != key->priority)
 		return NULL;
@@ -119,7 +122,7 @@ static struct ring_key *backoff_key_ahead(const struct key_group *g,
 		       : NULL;
 }
 
-static bool is_ordered(const struct queue *q)
+static bool has_ordered_groups(const struct queue *q)
 {
 	return q->pub.policy[RING_POLICY_GROUP_LIMIT] == 1;
 }
@@ -138,11 +141,12 @@ static struct ring_key *next_startable_key(const struct queue *q,
 {
 	if (g->is_pausing || is_at_group_limit(q, g))
 		return NULL;
-	struct ring_key *key = first_at_or_below(g, false, RING_PRIORITY_MAX);
+	struct ring_key *key =
+		first_key_up_to_priority(g, false, RING_PRIORITY_MAX);
 
-	while (key != NULL && is_ordered(q) &&
+	while (key != NULL && has_ordered_groups(q) &&
 	       backoff_key_ahead(g, key) != NULL)
-		key = first_at_or_below(g, false, key->priority - 1);
+		key = first_key_up_to_priority(g, false, key->priority - 1);
 	return key;
 }
 
@@ -153,14 +157,15 @@ struct sort_context {
 	struct pace pace; /* only for GROUPS_KEPT */
 };
 
-static bool has_state(const struct key_group *g)
+static bool has_persistent_state(const struct key_group *g)
 {
 	return g->turn != 0 || g->busy_us != 0;
 }
 
-/* Get the machine time at which the rate limit of g allows the next start or,
- * if g is not pausing, has fully recovered. */
-static uint64_t due_ms(struct pace pace, const struct key_group *g)
+/* Return the state machine time of the next change in g's rate limiter: when it
+ * allows a start again if it is blocking, or else when it has fully recovered.
+ * Returns UINT64_MAX if it is idle. */
+static uint64_t rate_limit_due_ms(struct pace pace, const struct key_group *g)
 {
 	if (g->is_pausing)
 		return pace_opens_ms(pace, g->busy_us);
@@ -183,11 +188,12 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 	else if (a->busy_us == 0 && b->busy_us == 0)
 		return false; /* Neither is ever due. */
 	else
-		side = compare_numbers(due_ms(s->pace, a), due_ms(s->pace, b));
+		side = compare_numbers(rate_limit_due_ms(s->pace, a),
+				       rate_limit_due_ms(s->pace, b));
 	return (side != 0 ? side : strcmp(a->name, b->name)) < 0;
 }
 
-static void on_move(const void *item, uint32_t at, const void *data)
+static void store_heap_index(const void *item, uint32_t at, const void *data)
 {
 	const struct sort_context *s = data;
 
@@ -212,7 +218,7 @@ static void update_heap(struct queue *q, enum group_heap heap,
 	const struct sort_context s = {heap,
 				       pace_of(q, RING_POLICY_GROUP_RATE)};
 	const struct heap_order order = {sizeof(struct key_group *), is_before,
-					 on_move, &s};
+					 store_heap_index, &s};
 	struct heap *h = &q->groups.heaps[heap];
 
 	if (!belongs) {
@@ -263,8 +269,8 @@ static int compare_names(const void *name, const struct treap *node)
 	return strcmp(name, ((const struct key_group *)node)->name);
 }
 
-static void put_state(struct buf *b, const struct queue *q,
-		      const struct key_group *g)
+static void encode_group_state(struct buf *b, const struct queue *q,
+			       const struct key_group *g)
 {
 	size_t len = strlen(g->name);
 
@@ -279,10 +285,10 @@ static void put_state(struct buf *b, const struct queue *q,
 static uint64_t hash_state(struct machine *k, const struct queue *q,
 			   const struct key_group *g)
 {
-	if (!has_state(g))
+	if (!has_persistent_state(g))
 		return 0;
 	k->scratch.len = 0;
-	put_state(&k->scratch, q, g);
+	encode_group_state(&k->scratch, q, g);
 	return XXH3_64bits(k->scratch.base, k->scratch.len);
 }
 
@@ -295,12 +301,12 @@ static void set_state(struct machine *k, struct queue *q, struct key_group *g,
 	g->busy_us = s.busy_us;
 	g->is_pausing = s.is_pausing;
 	k->group_sum += hash_state(k, q, g);
-	update_heap(q, GROUPS_KEPT, g, has_state(g));
+	update_heap(q, GROUPS_KEPT, g, has_persistent_state(g));
 }
 
-static void set_turn_and_rate(struct machine *k, struct queue *q,
-			      struct key_group *g, uint64_t turn,
-			      uint64_t busy_us)
+static void set_last_start_and_rate(struct machine *k, struct queue *q,
+				    struct key_group *g, uint64_t turn,
+				    uint64_t busy_us)
 {
 	struct pace pace = pace_of(q, RING_POLICY_GROUP_RATE);
 
@@ -329,8 +335,8 @@ static void charge_empty_group(struct machine *k, struct queue *q,
 static struct key_group *intern_group(struct machine *k, struct queue *q,
 				      struct key_group *draft)
 {
-	struct treap *found =
-		treap_from(q->groups.by_name, draft->name, compare_names);
+	struct treap *found = treap_lower_bound(q->groups.by_name, draft->name,
+						compare_names);
 
 	if (found != NULL && compare_names(draft->name, found) == 0) {
 		free(draft);
@@ -360,7 +366,7 @@ static void refresh_group(struct machine *k, struct queue *q,
 	}
 	update_heap(q, GROUPS_OPEN, g, next != NULL);
 	update_heap(q, GROUPS_LARGE, g, g->n_unfinished > 1);
-	if (g->n_keys > 0 || has_state(g))
+	if (g->n_keys > 0 || has_persistent_state(g))
 		return;
 	assert(g->line == NULL && g->n_running == 0);
 	charge_empty_group(k, q, g, -1);
@@ -448,7 +454,7 @@ void key_group_leave(const struct ring_key *key)
 	const struct position at = position_of(key);
 
 	adjust_key_counts(group_of(key), key, -1);
-	if (belongs_in_line(key))
+	if (belongs_in_waiting_set(key))
 		free(treap_remove(&group_of(key)->line, &at,
 				  compare_positions));
 }
@@ -460,9 +466,9 @@ void key_group_join(struct machine *k, struct ring_key *key)
 	struct key_group *g = group_of(key);
 
 	adjust_key_counts(g, key, 1);
-	if (belongs_in_line(key)) {
+	if (belongs_in_waiting_set(key)) {
 		const struct position at = position_of(key);
-		struct line_entry *s = xmalloc(sizeof(*s));
+		struct waiting_entry *s = xmalloc(sizeof(*s));
 
 		s->key = key;
 		treap_insert(&g->line, &s->node, &at, compare_positions);
@@ -475,18 +481,20 @@ void key_group_count_start(struct machine *k, const struct ring_key *key)
 	struct queue *q = queue_of(k, key);
 
 	if (key->group != NULL)
-		set_turn_and_rate(k, q, group_of(key), key->token,
-				  pace_take(pace_of(q, RING_POLICY_GROUP_RATE),
-					    group_of(key)->busy_us, k->now_ms));
+		set_last_start_and_rate(
+			k, q, group_of(key), key->token,
+			pace_take(pace_of(q, RING_POLICY_GROUP_RATE),
+				  group_of(key)->busy_us, k->now_ms));
 	else if (q->groups.by_name != NULL)
 		q->groups.turn = key->token;
 }
 
 bool key_group_keeps_order(const struct machine *k, const struct ring_key *key)
 {
-	return key->group != NULL && is_ordered(queue_of(k, key));
+	return key->group != NULL && has_ordered_groups(queue_of(k, key));
 }
 
+/* Return why the group of a ready key keeps it from starting, if it does. */
 enum ring_hold machine_hold(const struct machine *k, const struct ring_key *key,
 			    const struct ring_key **ahead)
 {
@@ -495,9 +503,9 @@ enum ring_hold machine_hold(const struct machine *k, const struct ring_key *key,
 	const struct queue *q = queue_of(k, key);
 	const struct key_group *g = group_of(key);
 
-	if (is_ordered(q)) {
+	if (has_ordered_groups(q)) {
 		const struct ring_key *first =
-			first_at_or_below(g, false, key->priority);
+			first_key_up_to_priority(g, false, key->priority);
 
 		*ahead = backoff_key_ahead(g, first);
 		if (*ahead == NULL)
@@ -533,6 +541,7 @@ struct ring_key *groups_next(const struct machine *k, const struct queue *q)
 		       : next_startable_key(q, g);
 }
 
+/* List the ids of the keys that start next, at most one of each group. */
 size_t groups_window(const struct machine *k, const struct queue *q,
 		     uint64_t out[RING_WINDOW])
 {
@@ -566,7 +575,8 @@ uint64_t groups_due_ms(const struct queue *q)
 {
 	const struct key_group *g = group_at(q, GROUPS_KEPT, 0);
 
-	return g != NULL ? due_ms(pace_of(q, RING_POLICY_GROUP_RATE), g)
+	return g != NULL ? rate_limit_due_ms(pace_of(q, RING_POLICY_GROUP_RATE),
+					     g)
 			 : UINT64_MAX;
 }
 
@@ -575,7 +585,7 @@ void groups_wake(struct machine *k, struct queue *q, size_t most)
 	for (; most > 0 && groups_due_ms(q) <= k->now_ms; most--) {
 		struct key_group *g = group_at(q, GROUPS_KEPT, 0);
 
-		set_turn_and_rate(k, q, g, g->turn, g->busy_us);
+		set_last_start_and_rate(k, q, g, g->turn, g->busy_us);
 		refresh_group(k, q, g);
 	}
 }
@@ -594,8 +604,9 @@ void groups_on_policy(struct machine *k, struct queue *q)
 		struct key_group *g = ((struct key_group **)kept.items)[i];
 
 		g->at[GROUPS_KEPT] = NOT_IN_HEAP;
-		set_turn_and_rate(k, q, g, g->turn,
-				  pace_clamp(pace, g->busy_us, k->now_ms));
+		set_last_start_and_rate(
+			k, q, g, g->turn,
+			pace_clamp(pace, g->busy_us, k->now_ms));
 		refresh_group(k, q, g);
 	}
 	heap_finish(&kept);
@@ -617,7 +628,7 @@ size_t machine_groups(const struct machine *k, uint32_t queue,
 	return n;
 }
 
-/* ---- The store ---- */
+/* ---- Snapshot encoding ---- */
 
 void groups_put(struct buf *b, const struct machine *k)
 {
@@ -625,7 +636,7 @@ void groups_put(struct buf *b, const struct machine *k)
 		const struct queue *q = k->queues[i];
 
 		for (uint32_t j = 0; j < q->groups.heaps[GROUPS_KEPT].n; j++)
-			put_state(b, q, group_at(q, GROUPS_KEPT, j));
+			encode_group_state(b, q, group_at(q, GROUPS_KEPT, j));
 	}
 }
 

@@ -123,7 +123,7 @@ static void count_other_shards(const struct machine *k, const struct queue *q,
 
 /* Count the waiting keys that the queue's limit allows to start, given that
  * n_placed keys are already assigned to nodes. */
-static uint32_t n_admitted(const struct queue *q, uint32_t n_placed)
+static uint32_t count_startable_keys(const struct queue *q, uint32_t n_placed)
 {
 	uint64_t limit = q->pub.policy[RING_POLICY_LIMIT];
 	uint32_t n = q->by_age.n;
@@ -142,7 +142,7 @@ bool machine_shards(const struct machine *k, uint32_t queue,
 		return false;
 	list_worker_nodes(q, out);
 	fill_node_details(k, q, out);
-	out->n_shards += n_admitted(q, out->n_shards);
+	out->n_shards += count_startable_keys(q, out->n_shards);
 	count_other_shards(k, q, out);
 	ring_apportion(out->nodes, out->n_nodes, out->n_shards);
 	out->n_unplaced = out->n_shards;
@@ -214,8 +214,8 @@ enum fit {
 	FIT_LAST_NODE,
 };
 
-static enum fit fit_of(const struct ring_shard_node *n,
-		       const struct ring_key *key, bool must_leave)
+static enum fit rate_node_for_key(const struct ring_shard_node *n,
+				  const struct ring_key *key, bool must_leave)
 {
 	if (n->node == key->from && prefers_last_node(key))
 		return must_leave ? FIT_FAILED : FIT_LAST_NODE;
@@ -234,7 +234,8 @@ struct demand *shards_choose(const struct machine *k, const struct queue *q,
 
 	for (struct demand *d = demand_next(k, q, NULL);
 	     d != NULL && best_fit != ideal; d = demand_next(k, q, d)) {
-		enum fit fit = fit_of(node_of(s, d), key, must_leave);
+		enum fit fit =
+			rate_node_for_key(node_of(s, d), key, must_leave);
 
 		if (must_leave && d->user.node != key->from &&
 		    evidence_has_failed_on(k, key, d->user.node))

@@ -22,9 +22,10 @@ bool machine_refuses_notes(const struct machine *k, uint32_t node)
 	return n != NULL && n->pub.disk > RING_DISK_LOW;
 }
 
-/* With claims=any, a key that is offered to one node is exempt, because no
- * other node could take it. The key runs there, and is offered to all nodes if
- * its checkpoint is refused again. */
+/* Return whether key must not start on node, because the node has no space for
+ * its checkpoint. With claims=any, a key that is offered to one node may start
+ * anyway, because no other node could take it. If its checkpoint is refused
+ * again, it is offered to all nodes. */
 bool machine_lacks_space_for(const struct machine *k,
 			     const struct ring_key *key, uint32_t node)
 {
@@ -33,8 +34,8 @@ bool machine_lacks_space_for(const struct machine *k,
 		k->settings.claims == RING_CLAIMS_OWNER);
 }
 
-/* Return whether machine_refuses_notes() equals refuses_notes for any node that
- * is up and not draining. */
+/* Return whether some node that is up and not draining refuses notes for lack
+ * of space or, if refuses_notes is false, accepts them. */
 static bool has_active_node(const struct machine *k, bool refuses_notes)
 {
 	for (uint32_t i = 0; i < k->n_nodes; i++) {

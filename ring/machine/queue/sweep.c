@@ -24,12 +24,12 @@
 
 #include "gossip/base/util.h"
 
-#define SLICE 4096 /* barriers to update per log entry */
+#define BARRIERS_PER_ENTRY 4096 /* barriers to update per log entry */
 /* A failure is stored until schedule.c has parked its waiters. To limit that
  * backlog, sweeps slow down once FAILURES_AHEAD failures are stored. */
-#define FAILURE_SLICE	   1024
-#define FAILURES_AHEAD	   4096
-#define SLOW_FAILURE_SLICE 64
+#define FAILURES_PER_ENTRY	1024
+#define FAILURES_AHEAD		4096
+#define SLOW_FAILURES_PER_ENTRY 64
 
 enum {
 	KIND_FRONTIER = 0,	/* plus an enum wait */
@@ -91,9 +91,9 @@ static size_t barrier_index(const struct machine *k, uint32_t queue,
 	return barrier_rank(k, (struct target){queue, id});
 }
 
-/* Charge n barriers to this entry's budget, and return whether they fit. A move
- * gets no budget: it visits keys in no fixed order, so the result would not be
- * deterministic. */
+/* Return whether the current log entry may update n more barriers, and count
+ * them if so. A bulk reassignment (k->move) may update none: it visits keys in
+ * no fixed order, so replicas would disagree. */
 static bool take_budget(struct machine *k, size_t n)
 {
 	if (k->level < RING_LEVEL_1_2)
@@ -101,7 +101,7 @@ static bool take_budget(struct machine *k, size_t n)
 	if (k->swept_index != k->index)
 		k->n_swept = 0;
 	k->swept_index = k->index;
-	if (k->move != NULL || k->n_swept + n > SLICE)
+	if (k->move != NULL || k->n_swept + n > BARRIERS_PER_ENTRY)
 		return false;
 	k->n_swept += n;
 	return true;
@@ -116,8 +116,8 @@ static const struct sweep *find_frontier_sweep(const struct machine *k,
 			  UINT64_MAX);
 }
 
-static uint64_t true_frontier(const struct machine *k, uint32_t queue,
-			      enum wait wait)
+static uint64_t oldest_blocking_id(const struct machine *k, uint32_t queue,
+				   enum wait wait)
 {
 	return depend_frontiers(queue_at(k, queue)).at[wait];
 }
@@ -126,16 +126,17 @@ uint64_t sweep_frontier(const struct machine *k, uint32_t queue, enum wait wait)
 {
 	const struct sweep *s = find_frontier_sweep(k, queue, wait);
 
-	return s != NULL ? s->at : true_frontier(k, queue, wait);
+	return s != NULL ? s->at : oldest_blocking_id(k, queue, wait);
 }
 
 /* Move s towards the queue's current frontier (depend_frontiers()), and update
  * up to `most` barriers on the way. Returns whether s has arrived. */
-static bool move_frontier(struct machine *k, struct sweep *s, size_t most)
+static bool advance_frontier_sweep(struct machine *k, struct sweep *s,
+				   size_t most)
 {
 	const enum wait wait = (enum wait)(s->kind - KIND_FRONTIER);
-	const size_t to =
-		barrier_index(k, s->queue, true_frontier(k, s->queue, wait));
+	const size_t to = barrier_index(k, s->queue,
+					oldest_blocking_id(k, s->queue, wait));
 	size_t at = barrier_index(k, s->queue, s->at);
 
 	assert(most > 0);
@@ -154,7 +155,7 @@ static bool move_frontier(struct machine *k, struct sweep *s, size_t most)
 void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
 		       uint64_t before)
 {
-	const uint64_t now = true_frontier(k, queue, wait);
+	const uint64_t now = oldest_blocking_id(k, queue, wait);
 
 	if (now == before || find_frontier_sweep(k, queue, wait) != NULL)
 		return;
@@ -164,24 +165,25 @@ void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
 		.queue = queue, .kind = KIND_FRONTIER + wait, .at = before};
 
 	if (take_budget(k, from < to ? to - from : from - to))
-		move_frontier(k, &s, SIZE_MAX);
+		advance_frontier_sweep(k, &s, SIZE_MAX);
 	else
 		insert_sweep(k, s);
 }
 
 /* ---- Failures ---- */
 
-/* Return whether a failure must wait for a frontier sweep. A sweep of the
- * frontier of cancelled keys clears cancellations as it passes, so a new
- * cancellation is applied only after that sweep has ended. */
-static bool awaits_frontier(const struct machine *k, uint32_t queue,
-			    enum loss loss)
+/* Return whether loss is a cancellation that cannot be applied yet. An
+ * unfinished WAIT_RETRY sweep clears the cancellations of the barriers that it
+ * passes, and would clear this one too. */
+static bool must_defer_cancellation(const struct machine *k, uint32_t queue,
+				    enum loss loss)
 {
 	return loss == LOSS_CANCELLED &&
 	       find_frontier_sweep(k, queue, WAIT_RETRY) != NULL;
 }
 
-/* Overlapping failures are merged, and keep the oldest cause. */
+/* Schedule f to be applied to the barriers of queue from f->cause to `last`.
+ * Overlapping sweeps are merged, and report the failure of the oldest key. */
 static void add_failure_sweep(struct machine *k, uint32_t queue,
 			      const struct failure *f, uint64_t last)
 {
@@ -214,10 +216,11 @@ void sweep_on_failure(struct machine *k, uint32_t queue,
 	const size_t end = barrier_index(k, queue, UINT64_MAX);
 	size_t at = barrier_index(k, queue, f->cause);
 
-	if (awaits_frontier(k, queue, f->loss) || !take_budget(k, end - at)) {
-		/* During a move, the set of barriers depends on the order in
-		 * which keys are visited. Cover the whole rest of the queue, to
-		 * stay deterministic. */
+	if (must_defer_cancellation(k, queue, f->loss) ||
+	    !take_budget(k, end - at)) {
+		/* During a bulk reassignment, which barriers exist depends on
+		 * the order in which keys are visited. Cover the whole rest of
+		 * the queue, so that replicas agree. */
 		if (k->move != NULL)
 			add_failure_sweep(k, queue, f,
 					  queue_at(k, queue)->newest);
@@ -244,11 +247,11 @@ static bool propagate_failure(struct machine *k, struct sweep *s, size_t most)
 {
 	const struct failure f = failure_of(s);
 
-	if (awaits_frontier(k, s->queue, f.loss))
+	if (must_defer_cancellation(k, s->queue, f.loss))
 		return false;
 	if (f.loss == LOSS_CANCELLED &&
-	    s->at < true_frontier(k, s->queue, WAIT_RETRY))
-		s->at = true_frontier(k, s->queue, WAIT_RETRY);
+	    s->at < oldest_blocking_id(k, s->queue, WAIT_RETRY))
+		s->at = oldest_blocking_id(k, s->queue, WAIT_RETRY);
 	const size_t end = barrier_index(k, s->queue, s->last + 1);
 	size_t at = barrier_index(k, s->queue, s->at);
 
@@ -273,8 +276,8 @@ struct failure sweep_pending_discard(const struct machine *k, struct target t)
 void sweep_run(struct machine *k)
 {
 	const size_t n_failures = k->n_failures < FAILURES_AHEAD
-					  ? FAILURE_SLICE
-					  : SLOW_FAILURE_SLICE;
+					  ? FAILURES_PER_ENTRY
+					  : SLOW_FAILURES_PER_ENTRY;
 	struct sweep *s, *next;
 	size_t n;
 
@@ -282,7 +285,8 @@ void sweep_run(struct machine *k)
 	DL_FOREACH_SAFE(k->sweeps, s, next)
 	{
 		if (s->kind < KIND_FAILURE
-			    ? move_frontier(k, s, (SLICE + n - 1) / n)
+			    ? advance_frontier_sweep(
+				      k, s, (BARRIERS_PER_ENTRY + n - 1) / n)
 			    : propagate_failure(k, s, (n_failures + n - 1) / n))
 			remove_sweep(k, s);
 	}

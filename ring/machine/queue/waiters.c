@@ -63,24 +63,24 @@ static bool is_older(const void *a, const void *b, const void *data)
 	return ((const struct waiter *)a)->id < ((const struct waiter *)b)->id;
 }
 
-static void on_move(const void *waiter, uint32_t at, const void *data)
+static void store_heap_index(const void *waiter, uint32_t at, const void *data)
 {
 	(void)data;
 	((const struct waiter *)waiter)->edge->at = at;
 }
 
 static const struct heap_order oldest_first = {sizeof(struct waiter), is_older,
-					       on_move, NULL};
+					       store_heap_index, NULL};
 
-static enum wait wait_of(const struct waiters *w)
+static enum wait wait_kind_of(const struct waiters *w)
 {
 	return (enum wait)(w - w->of->waiters);
 }
 
 static uint8_t actual_state(const struct waiters *w)
 {
-	return (w->of->is_open[wait_of(w)] ? SEEN_OPEN : 0) |
-	       (has_failed(w->of, wait_of(w)) ? SEEN_FAILED : 0);
+	return (w->of->is_open[wait_kind_of(w)] ? SEEN_OPEN : 0) |
+	       (has_failed(w->of, wait_kind_of(w)) ? SEEN_FAILED : 0);
 }
 
 static bool needs_notification(const struct waiters *w)
@@ -114,7 +114,7 @@ static void update_round_list(struct machine *k, struct dependency *d)
 	}
 }
 
-static void begin_round(struct waiters *w, uint8_t new_state)
+static void begin_notification_round(struct waiters *w, uint8_t new_state)
 {
 	assert(w->pending.n == 0);
 	heap_finish(&w->pending);
@@ -158,13 +158,14 @@ static void notify_some(struct machine *k, struct waiters *w, size_t most)
 {
 	for (; most > 0 && needs_notification(w); most--) {
 		if (w->pending.n == 0)
-			begin_round(w, actual_state(w));
+			begin_notification_round(w, actual_state(w));
 		notify_up_to(k, w, first_pending_id(w));
 	}
 }
 
-/* The rounds share the limit `most` equally, so their order does not matter,
- * and a long round does not delay the others. */
+/* Notify about `most` waiting keys. Each changed dependency gets an equal part
+ * of that limit, so their order does not matter, and one with many waiters does
+ * not delay the others. */
 void waiters_notify(struct machine *k, size_t most)
 {
 	struct waiters *w, *next;
@@ -318,9 +319,9 @@ void dependency_set_open(struct machine *k, struct dependency *d,
 	update_round_list(k, d);
 }
 
-/* The more severe failure wins, and among equals, that of the oldest key. This
- * keeps the result deterministic, although a move visits keys in no fixed
- * order. */
+/* Record the failure f in d. If d has already failed, keep the more severe
+ * failure or, in a tie, that of the older key. So the result does not depend on
+ * the order of calls, which may differ between replicas. */
 void dependency_fail(struct machine *k, struct dependency *d,
 		     const struct failure *f)
 {
@@ -369,7 +370,7 @@ void waiters_remove(struct machine *k, struct edge *e, enum wait wait)
 		destroy_dependency(k, e->on);
 }
 
-/* ---- The store ---- */
+/* ---- Snapshot encoding ---- */
 
 static int by_target(const void *a, const void *b)
 {
@@ -400,14 +401,14 @@ void depend_put(struct buf *b, const struct machine *k)
 	free((void *)failed);
 }
 
-static int by_round(const void *a, const void *b)
+static int by_target_and_wait_kind(const void *a, const void *b)
 {
 	const struct waiters *x = *(const struct waiters *const *)a;
 	const struct waiters *y = *(const struct waiters *const *)b;
 
 	if (x->of != y->of)
 		return by_target((const void *)&x->of, (const void *)&y->of);
-	return (int)wait_of(x) - (int)wait_of(y);
+	return (int)wait_kind_of(x) - (int)wait_kind_of(y);
 }
 
 void depend_put_rounds(struct buf *b, const struct machine *k)
@@ -423,12 +424,12 @@ void depend_put_rounds(struct buf *b, const struct machine *k)
 	n = 0;
 	DL_FOREACH(k->rounds, w)
 	all[n++] = w;
-	qsort((void *)all, n, size, by_round);
+	qsort((void *)all, n, size, by_target_and_wait_kind);
 	for (size_t i = 0; i < n; i++) {
 		w = all[i];
 		buf_u32(b, w->of->target.queue);
 		buf_u64(b, w->of->target.id);
-		buf_u8(b, (uint8_t)wait_of(w));
+		buf_u8(b, (uint8_t)wait_kind_of(w));
 		buf_u8(b, w->pending.n > 0 ? w->old_state : w->new_state);
 		buf_u8(b, w->new_state);
 		buf_u64(b, w->pending.n > 0 ? w->last : UINT64_MAX);
@@ -460,9 +461,9 @@ static bool load_rounds(struct machine *k)
 			return false;
 		struct waiters *w = &d->waiters[wait];
 
-		begin_round(w, old_state);
+		begin_notification_round(w, old_state);
 		notify_up_to(k, w, UINT64_MAX);
-		begin_round(w, new_state);
+		begin_notification_round(w, new_state);
 		notify_up_to(k, w, last);
 		w->last = last;
 		update_round_list(k, d);
