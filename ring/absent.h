@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which absent members the ring still needs, and which have retired (holes 43). */
+/* Which absent members the ring still needs, and which have retired (rule 43). */
 #ifndef RING_ABSENT_H
 #define RING_ABSENT_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Whether all nodes have the same state, as far as their hashes show (holes 41). */
+/* Whether all nodes have the same state, as far as their hashes show (rule 41). */
 #ifndef RING_REPLICAS_H
 #define RING_REPLICAS_H
 

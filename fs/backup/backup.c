@@ -92,9 +92,9 @@ static int on_item(void *data, unsigned type, const void *bytes, size_t len)
 	case BACKUP_HEAD:
 		return parse_head_item(b, bytes, len);
 	case BACKUP_META:
-		return ring_image_meta(b->ring, bytes, len);
+		return ring_image_load_meta(b->ring, bytes, len);
 	case BACKUP_KEY:
-		return ring_image_record(b->ring, bytes, len);
+		return ring_image_load_record(b->ring, bytes, len);
 	case BACKUP_GOSSIP:
 		return gossip_image_row(b->gossip, bytes, len);
 	default:
@@ -209,13 +209,13 @@ int backup_check(const struct backup *b, const struct ring_settings *asked,
 	return ring_image_check(b->ring, asked, errmsg);
 }
 
-int backup_restore(struct backup *b, const struct ring_founding *where,
+int backup_restore(struct backup *b, const struct ring_image_target *where,
 		   char errmsg[RING_ERRMSG_SIZE])
 {
-	struct ring_founding founding = *where;
+	struct ring_image_target founding = *where;
 	int rc = gossip_image_write(b->gossip, where->dir, errmsg);
 
 	founding.taken_us = b->taken_us;
 	founding.now_us = wall_us();
-	return rc != 0 ? rc : ring_image_found(b->ring, &founding, errmsg);
+	return rc != 0 ? rc : ring_image_bootstrap(b->ring, &founding, errmsg);
 }

@@ -27,7 +27,7 @@ struct backup_contents {
 	uint64_t taken_us; /* wall clock */
 	/* The ringfs version that wrote the backup; borrowed from it. */
 	const char *version;
-	struct ring_census ring;
+	struct ring_image_counts ring;
 };
 
 void backup_describe(const struct backup *b, struct backup_contents *out);
@@ -43,7 +43,7 @@ int backup_check(const struct backup *b, const struct ring_settings *asked,
  * new cluster. The times in `where` are ignored. Call this only once. Returns
  * 0, or a negative errno with errmsg set; some files may then have been
  * written. */
-int backup_restore(struct backup *b, const struct ring_founding *where,
+int backup_restore(struct backup *b, const struct ring_image_target *where,
 		   char errmsg[RING_ERRMSG_SIZE]);
 
 #endif

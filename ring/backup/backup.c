@@ -45,12 +45,14 @@ void ring_image_destroy(struct ring_image *image)
 	free(image);
 }
 
-int ring_image_meta(struct ring_image *image, const void *bytes, size_t len)
+int ring_image_load_meta(struct ring_image *image, const void *bytes,
+			 size_t len)
 {
 	return machine_load_meta(image->machine, bytes, len);
 }
 
-int ring_image_record(struct ring_image *image, const void *bytes, size_t len)
+int ring_image_load_record(struct ring_image *image, const void *bytes,
+			   size_t len)
 {
 	return machine_load_key(image->machine, bytes, len);
 }
@@ -65,15 +67,17 @@ int ring_image_end(struct ring_image *image)
 	return machine_load_end(k);
 }
 
-void ring_image_count(const struct ring_image *image, struct ring_census *out)
+void ring_image_count(const struct ring_image *image,
+		      struct ring_image_counts *out)
 {
 	const struct machine *k = image->machine;
 	const struct ring_election *e = NULL;
 	size_t n_keys;
 	uint64_t *ids = machine_list_all(k, &n_keys);
 
-	*out = (struct ring_census){.n_unfinished = machine_n_unfinished(k),
-				    .level = machine_level(k)};
+	*out = (struct ring_image_counts){.n_unfinished =
+						  machine_n_unfinished(k),
+					  .level = machine_level(k)};
 	for (size_t i = 0; i < n_keys; i++) {
 		const struct ring_key *key = machine_find_id(k, ids[i]);
 
@@ -109,8 +113,9 @@ int ring_image_check(const struct ring_image *image,
 	return ring_settings_agree(asked, own, errmsg) != 0 ? -EINVAL : 0;
 }
 
-int ring_image_found(struct ring_image *image, const struct ring_founding *f,
-		     char errmsg[RING_ERRMSG_SIZE])
+int ring_image_bootstrap(struct ring_image *image,
+			 const struct ring_image_target *f,
+			 char errmsg[RING_ERRMSG_SIZE])
 {
 	struct machine *k = image->machine;
 	struct machine_new_cluster founding = {

@@ -25,18 +25,21 @@ void ring_image_destroy(struct ring_image *image); /* accepts NULL */
 /* Load the output of ring_dump(); the bytes are copied. ring_image_end() checks
  * that the image is complete and consistent. Each returns 0 or -EBADMSG. After
  * an error, the image may only be destroyed. */
-int ring_image_meta(struct ring_image *image, const void *bytes, size_t len);
-int ring_image_record(struct ring_image *image, const void *bytes, size_t len);
+int ring_image_load_meta(struct ring_image *image, const void *bytes,
+			 size_t len);
+int ring_image_load_record(struct ring_image *image, const void *bytes,
+			   size_t len);
 int ring_image_end(struct ring_image *image);
 
-struct ring_census {
+struct ring_image_counts {
 	uint64_t n_unfinished, n_parked, n_done; /* keys, in all queues */
 	uint64_t n_queues, n_elections;
 	unsigned level;
 };
 
 /* Count what a complete image contains. */
-void ring_image_count(const struct ring_image *image, struct ring_census *out);
+void ring_image_count(const struct ring_image *image,
+		      struct ring_image_counts *out);
 
 /* Check that the requested settings agree with the image's. Returns 0, or
  * -EINVAL with errmsg set. */
@@ -44,7 +47,7 @@ int ring_image_check(const struct ring_image *image,
 		     const struct ring_settings *asked,
 		     char errmsg[RING_ERRMSG_SIZE]);
 
-struct ring_founding {
+struct ring_image_target {
 	const char *dir; /* has neither a log nor a store */
 	struct gossip_id cluster, node;
 	const struct ring_settings *asked; /* must agree with the image's */
@@ -54,8 +57,9 @@ struct ring_founding {
 /* Bootstrap a new cluster from image: write its log and store, with f->node as
  * the only voter. Blocks. Returns 0, or sets errmsg and returns -EINVAL for
  * conflicting settings, or an I/O error such as -ENOSPC or -EIO. */
-int ring_image_found(struct ring_image *image, const struct ring_founding *f,
-		     char errmsg[RING_ERRMSG_SIZE]);
+int ring_image_bootstrap(struct ring_image *image,
+			 const struct ring_image_target *f,
+			 char errmsg[RING_ERRMSG_SIZE]);
 
 /* Return the first token of a cluster restored at now_us. `last` is the highest
  * token in the dump, which was made at taken_us. */

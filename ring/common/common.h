@@ -20,6 +20,7 @@ struct output {
 	bool status;
 };
 
+/* Set the death notice that is sent to other nodes if this daemon dies. */
 void out_obituary(struct ring *r, const void *bytes, size_t len);
 void out_status(struct ring *r); /* ring_status() may have changed */
 /* Send a Raft message. The caller decides whether it is bulk traffic. */
@@ -32,6 +33,7 @@ void out_clear(struct ring *r);
 void out_destroy(struct ring *r);
 /* Send b to another node; do nothing if to is this node. */
 void ring_send(struct ring *r, const struct gossip_id *to, const struct buf *b);
+/* Log a message. level is a syslog(3) priority. */
 __attribute__((format(printf, 3, 4))) void
 ring_say(const struct ring *r, int level, const char *format, ...);
 
@@ -50,7 +52,7 @@ struct log {
 				 * there is one */
 	struct gossip_id last_leader; /* last other leader, or zeros */
 	uint64_t base_ms;	      /* machine time when leadership began */
-	uint64_t leader_since_ms;     /* our clock at that moment (holes 23) */
+	uint64_t leader_since_ms;     /* our clock at that moment (rule 23) */
 	uint64_t n_proposed;	      /* entries proposed by this node */
 	uint64_t move_proposed;	      /* the last proposal that may move keys */
 	bool is_relayed; /* requests go through the node that relays our log */
@@ -62,14 +64,16 @@ struct log {
  * which case all pending requests must be resent. */
 bool log_refresh(struct ring *r);
 void log_destroy(struct ring *r);
-/* Get the server of a node, or NULL. */
+/* Return the node's entry in the Raft configuration, or NULL. */
 const struct group_server *log_server_of(const struct ring *r,
 					 const struct gossip_id *node);
 /* Send items to the leader, which must be another node. If sending directly has
  * failed, they go through the node that relays the log to this one. */
 void ring_send_items(struct ring *r, const struct buf *items);
-void log_on_silence(struct ring *r); /* sent items got no reply */
-void log_on_calm(struct ring *r);    /* our up or share change was applied */
+void log_on_silence(struct ring *r); /* a request to the leader timed out */
+/* Call this when an entry that admits this node, or changes its share of the
+ * keys, has been applied. */
+void log_on_calm(struct ring *r);
 void log_on_relay(struct ring *r, struct bytes_in *body,
 		  const struct message_relay *relay);
 void log_on_applied(struct ring *r); /* an entry was applied */
@@ -81,7 +85,7 @@ int ring_propose(struct ring *r, struct buf *b);
 int ring_propose_move(struct ring *r, struct buf *b);
 /* Return whether the leader must delay proposals because many keys are moving
  * or about to move. Another entry would force all nodes to finish the move at
- * once (holes 31). */
+ * once (rule 31). */
 bool log_waits_for_move(const struct ring *r);
 void ring_begin_entry(struct ring *r, struct buf *b);
 /* Return whether the disk has space for req. Requests that add no key or note

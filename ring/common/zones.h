@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Counts nodes by zone, to spread the voters over failure domains (holes 40).
+/* Counts nodes by zone, to spread the voters over failure domains (rule 40).
  *
  * Nodes without a zone form one zone with an empty name. A cluster without zones
  * is therefore always evenly spread. No I/O. Private to ring/. */

@@ -40,8 +40,8 @@ bool timeline_excludes(const struct timeline_terms *h, uint64_t index,
 	return false;
 }
 
-static bool has_other_sum(const struct timeline_terms *h,
-			  const struct timeline_term *t)
+static bool has_conflicting_checksum(const struct timeline_terms *h,
+				     const struct timeline_term *t)
 {
 	for (unsigned i = 0; i < h->n; i++)
 		if (h->at[i].term == t->term)
@@ -58,7 +58,7 @@ bool timeline_is_fork(const struct timeline_terms *a,
 
 		if (timeline_excludes(a, t->first, t->term) ||
 		    timeline_excludes(a, t->last, t->term) ||
-		    has_other_sum(a, t))
+		    has_conflicting_checksum(a, t))
 			return true;
 	}
 	return false;

@@ -26,9 +26,9 @@
  * term may have more entries, which this server received only as part of a snapshot. */
 struct timeline_term {
 	uint64_t term, first, last;
-	/* Checksum of the term's first command, or 0 if unknown. It is needed
-	 * because a voter that lost its vote can elect a second leader for the
-	 * same term. */
+	/* Checksum of the term's first command, or 0 if unknown. The term
+	 * number is not enough: a voter whose disk was rolled back can vote
+	 * twice, and so elect a second leader for the same term. */
 	uint64_t sum;
 };
 

@@ -118,7 +118,7 @@ void witness_open(struct witness *w, const char *dir, uint64_t server,
 }
 
 /* Put the batch number seq into the file's name. Returns whether the name has changed. */
-static bool rename_to(struct witness *w, uint64_t seq)
+static bool rename_with_seq(struct witness *w, uint64_t seq)
 {
 	char name[WITNESS_NAME_SIZE];
 
@@ -141,7 +141,7 @@ void witness_note(struct witness *w, uint64_t seq)
 	/* If this fails, the witness is behind the log, which is allowed. */
 	(void)!pwrite(w->fd, words, sizeof(words), 0);
 	if (boot_ms() - w->named_ms >= RENAME_MS)
-		rename_to(w, seq);
+		rename_with_seq(w, seq);
 }
 
 void witness_read_timeline(const struct witness *w, struct timeline *out)
@@ -178,7 +178,7 @@ void witness_note_timeline(const struct witness *w, const struct timeline *h)
 void witness_close(struct witness *w, uint64_t seq)
 {
 	if (w->fd >= 0) {
-		rename_to(w, seq);
+		rename_with_seq(w, seq);
 		fdatasync(w->fd);
 		fsync(w->dir_fd);
 	}

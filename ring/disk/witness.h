@@ -2,7 +2,7 @@
 /* A witness is a file next to the log that records how far the log was synced.
  * A log that ends earlier was restored from a copy, or its disk lost synced
  * writes. Its server may have forgotten votes and acknowledgements, and must
- * not vote (holes 21).
+ * not vote (rule 21).
  *
  *   name      DIR/flushed-SERVER-SEQ: the raft id, and a batch that was flushed;
  *             16 hex digits each

@@ -12,8 +12,9 @@ struct audit {
 	bool is_pending;	    /* this node has yet to compare its hash */
 	struct hash_tally tally;    /* empty unless this node began the round */
 
-	bool has_answered; /* in any round since this node started */
-	/* The verdict that this node shows in its status. */
+	/* This node has compared its hash since it started. */
+	bool has_answered;
+	/* The diverged nodes that this node shows in its status. */
 	struct message_verdict reported;
 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The leader raises the cluster's feature level when all members, except
- * forgotten ones, support a higher level (holes 32).
+ * forgotten ones, support a higher level (rule 32).
  *
  * The supported levels come from gossip, which lags: a node may just have been
  * downgraded. So the condition must hold for a while. If such a node is missed
@@ -49,6 +49,8 @@ static bool has_unreported_node(const struct ring *r)
 	return false;
 }
 
+/* Return the highest feature level that all members are known to support, but
+ * at least the current one. */
 unsigned ring_level_due(const struct ring *r)
 {
 	unsigned level = has_unreported_node(r) ? 0 : lowest_member_level(r);

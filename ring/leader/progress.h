@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides which servers have stopped storing the log (holes 36).
+/* Decides which servers have stopped storing the log (rule 36).
  *
  * A server is stalled if it lacks committed entries, and has stored neither an
  * entry nor a part of a snapshot for PROGRESS_STALL_MS. It stays stalled until it

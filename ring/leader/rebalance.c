@@ -26,7 +26,7 @@
 #define MOVING_MAX     64 /* upper limit on a queue's concurrent moves */
 /* A key not released within this time no longer delays other moves. */
 #define STUCK_MS    30000
-#define DAMPING_MAX 6 /* doublings of the calm time */
+#define DAMPING_MAX 6 /* how often the delay calm_ms may double */
 /* A node that returns twice within this time is flapping. */
 #define FLAP_MS 120000
 
@@ -45,7 +45,8 @@ struct spread_queue {
 	uint64_t last_scan; /* the last scan that found it with spread=even */
 	struct worker_node *worker_nodes;
 	struct calm calm;
-	bool is_moving; /* the calm time is over, and keys are left to move */
+	/* The delay calm_ms is over, and keys are left to move. */
+	bool is_moving;
 	/* Since when there has been no surplus and no moving key, or 0. */
 	uint64_t stalled_ms;
 	uint64_t asked_ms;
@@ -183,12 +184,12 @@ static bool lacks_workers(const struct ring_shards *s)
 	return false;
 }
 
-/* Return whether rebalancing has ended, so that the next surplus must wait for
- * the calm time again. A surplus of 0 does not prove this: a service that
- * starts a new worker whenever one gets a key briefly has no idle worker after
- * each move, and then the surplus is 0 although the queue is not balanced. */
-static bool has_settled(const struct ring *r, struct spread_queue *q,
-			const struct ring_shards *s)
+/* Return whether rebalancing has ended, so that the next imbalance must wait
+ * for calm_ms again. It is not enough that no node exceeds its share, because
+ * shares are capped by the number of workers. A service that starts workers on
+ * demand briefly has no idle one after each move, and then looks balanced. */
+static bool is_rebalancing_over(const struct ring *r, struct spread_queue *q,
+				const struct ring_shards *s)
 {
 	bool has_expired =
 		q->stalled_ms != 0 &&
@@ -206,7 +207,7 @@ static bool should_move_now(struct ring *r, struct spread_queue *q,
 {
 	bool has_changed = update_worker_nodes(r, q, s);
 
-	if (has_settled(r, q, s) ||
+	if (is_rebalancing_over(r, q, s) ||
 	    (has_changed && (q->is_moving || s->n_surplus == 0))) {
 		q->is_moving = false;
 		calm_clear(&q->calm);
@@ -298,7 +299,8 @@ static bool request_surplus_releases(struct ring *r, struct buf *entry,
 
 /* ---- Scanning the queues ---- */
 
-static struct spread_queue *spread_queue_of(struct ring *r, uint32_t id)
+static struct spread_queue *find_or_add_spread_queue(struct ring *r,
+						     uint32_t id)
 {
 	struct spread_queue *q;
 
@@ -355,7 +357,7 @@ static bool scan_queues(struct ring *r, struct buf *entry)
 	     queue = machine_next_queue(r->keys, queue), n_seen++) {
 		if (!machine_shards(r->keys, queue->id, &s))
 			continue;
-		q = spread_queue_of(r, queue->id);
+		q = find_or_add_spread_queue(r, queue->id);
 		if (!should_move_now(r, q, &s)) {
 			/* Nothing has to move. */
 		} else if (!is_surplus_from_other_queues(&s)) {

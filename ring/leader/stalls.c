@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tells all nodes which servers are stalled, and why (holes 36).
+/* Tells all nodes which servers are stalled, and why (rule 36).
  *
  * Only the leader knows what the servers have stored, and progress.c judges that.
  * While any is stalled, the leader sends a report to the servers every second.
@@ -108,7 +108,7 @@ enum ring_stall ring_own_stall(const struct ring *r)
 						      : RING_STALL_NONE;
 }
 
-static void send_cause(struct ring *r, const struct gossip_id *to)
+static void send_stall_cause(struct ring *r, const struct gossip_id *to)
 {
 	struct buf b = {0};
 
@@ -131,7 +131,7 @@ void stalls_on_report(struct ring *r, const struct gossip_id *from,
 	if (r->log.status.is_leader || message_get_stalls(body, &report) != 0)
 		return;
 	if (find_stall(&report, group_server_id(r->group)) != NULL)
-		send_cause(r, from);
+		send_stall_cause(r, from);
 	if (!is_newer_report(&report, &r->stalls.report))
 		return;
 	set_report(r, &report);
@@ -204,8 +204,8 @@ static void update_progress(struct ring *r)
 
 /* A disk problem that the server has reported takes precedence, because a
  * server with a failed log also stops answering Raft messages. */
-static enum ring_stall cause_of(const struct ring *r,
-				const struct group_server *s)
+static enum ring_stall stall_cause_of(const struct ring *r,
+				      const struct group_server *s)
 {
 	if (is_disk_cause(stalls_of(r, s->server)))
 		return stalls_of(r, s->server);
@@ -215,8 +215,8 @@ static enum ring_stall cause_of(const struct ring *r,
 		       : RING_STALL_UNKNOWN;
 }
 
-static void log_change(const struct ring *r, const struct group_server *s,
-		       bool is_stalled)
+static void log_stall_change(const struct ring *r, const struct group_server *s,
+			     bool is_stalled)
 {
 	const struct ring_node *n =
 		machine_node(r->keys, machine_find_node(r->keys, &s->node));
@@ -239,10 +239,10 @@ static void update_report(struct ring *r)
 		const struct progress_server *p =
 			progress_find(&r->stalls.progress, s->server);
 
-		log_change(r, s, p != NULL && p->is_stalled);
+		log_stall_change(r, s, p != NULL && p->is_stalled);
 		if (p != NULL && p->is_stalled)
 			report.items[report.n++] = (struct message_stall){
-				s->server, p->ack.match, cause_of(r, s)};
+				s->server, p->ack.match, stall_cause_of(r, s)};
 	}
 	if (!reports_equal(&report, &r->stalls.report) ||
 	    (report.n > 0 && r->now_ms - r->stalls.report_ms >= REPORT_MS))

@@ -50,35 +50,35 @@ static void add_diverged(struct message_verdict *v,
 		v->nodes[v->n++] = (struct message_diverged){*node, age};
 }
 
-static void add_differing(struct message_verdict *v, const struct hash_tally *t,
-			  uint64_t hash)
+static void add_nodes_with_other_hash(struct message_verdict *v,
+				      const struct hash_tally *t, uint64_t hash)
 {
 	for (size_t i = 0; i < t->n; i++)
 		if (t->answers[i].hash != hash)
 			add_diverged(v, &t->answers[i].node, 0);
 }
 
-static void carry_over(struct message_verdict *v,
-		       const struct message_diverged *node)
+static void keep_until_expired(struct message_verdict *v,
+			       const struct message_diverged *node)
 {
 	if (node->age < TALLY_AGE_MAX)
 		add_diverged(v, &node->id, node->age + 1);
 }
 
 static struct message_verdict
-judge_without_majority(const struct hash_tally *t,
-		       const struct message_verdict *previous)
+diverged_without_majority(const struct hash_tally *t,
+			  const struct message_verdict *previous)
 {
 	struct message_verdict v = {.is_tie = true};
 
 	add_diverged(&v, &t->answers[0].node, 0);
-	add_differing(&v, t, t->answers[0].hash);
+	add_nodes_with_other_hash(&v, t, t->answers[0].hash);
 	if (v.n > 1)
 		return v;
 	/* Too few nodes have replied, so keep the previous verdict. */
 	v = (struct message_verdict){.is_tie = previous->is_tie};
 	for (size_t i = 0; i < previous->n; i++)
-		carry_over(&v, &previous->nodes[i]);
+		keep_until_expired(&v, &previous->nodes[i]);
 	return v;
 }
 
@@ -89,10 +89,10 @@ struct message_verdict tally_judge(const struct hash_tally *t,
 	struct message_verdict v = {0};
 
 	if (majority == NULL)
-		return judge_without_majority(t, previous);
-	add_differing(&v, t, majority->hash);
+		return diverged_without_majority(t, previous);
+	add_nodes_with_other_hash(&v, t, majority->hash);
 	for (size_t i = 0; !previous->is_tie && i < previous->n; i++)
 		if (!has_answered(t, &previous->nodes[i].id))
-			carry_over(&v, &previous->nodes[i]);
+			keep_until_expired(&v, &previous->nodes[i]);
 	return v;
 }

@@ -12,7 +12,8 @@
 /* There is room for all voters, however many other nodes answer. */
 #define TALLY_OTHERS_MAX ((size_t)2 * MESSAGE_DIVERGED_MAX)
 #define TALLY_MAX	 (TALLY_OTHERS_MAX + 16)
-/* A diverged node stays in the verdict for this many rounds without evidence. */
+/* A node stays listed as diverged for this many rounds of comparison that
+ * neither confirm nor clear it. */
 #define TALLY_AGE_MAX 4
 
 struct tally_answer {

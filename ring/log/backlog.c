@@ -47,7 +47,7 @@ static bool is_backlog_too_large(const struct group *g)
 		tail_bytes(&g->tail, commit, g->backlog_end) > BACKLOG_BYTES);
 }
 
-static void apply_stride(struct group *g)
+static void apply_next_entries(struct group *g)
 {
 	uint64_t index =
 		least(raft_commit_index(&g->raft) + STRIDE, g->backlog_end);
@@ -64,7 +64,7 @@ void group_backlog_apply(struct group *g)
 {
 	while (group_has_backlog(g) &&
 	       (!g->is_paused || is_backlog_too_large(g)))
-		apply_stride(g);
+		apply_next_entries(g);
 }
 
 void group_backlog_recv(struct group *g, struct peer *p, struct wire_message *m)

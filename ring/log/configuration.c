@@ -2,7 +2,7 @@
 /* Finds the configuration, which lists the servers and their roles, at a log index.
  *
  * That is the last configuration entry up to the index or, if there is none,
- * the configuration in the store (holes 45; Ongaro, 4.1). libraft's cached
+ * the configuration in the store (rule 45; Ongaro, 4.1). libraft's cached
  * copies can be wrong (libraft 3 and 12). */
 #include "ring/log/group_impl.h"
 

@@ -20,26 +20,27 @@
 
 #include "gossip/base/util.h"
 
-/* With distant servers, the leader may be silent for the lease time divided by
+/* On a slow network, the leader's timeout grows up to the lease time divided by
  * this. */
 #define SILENCE_DIVISOR 12
-/* A distant leader waits for a quorum for the lease time divided by this. */
+/* On a slow network, a leader without a quorum steps down after up to the lease
+ * time divided by this. */
 #define QUORUM_DIVISOR 2
-/* After this many silence_ms() periods, only libraft's timeouts apply. */
+/* After this many leader timeouts, only libraft's own timers apply. */
 #define SILENCE_PERIODS_MAX 4
 #define KEEPALIVE_MS	    2000 /* between messages to the other followers */
 
 /* Return how long the leader may send no heartbeat before it is replaced. A
  * longer lease allows for longer network delays. */
-static uint64_t silence_ms(const struct group *g)
+static uint64_t leader_timeout_ms(const struct group *g)
 {
 	return most(least(g->lease_ms / SILENCE_DIVISOR, group_election_ms(g)),
 		    SILENT_MS);
 }
 
-static uint64_t round_ms(const struct group *g)
+static uint64_t campaign_interval_ms(const struct group *g)
 {
-	return silence_ms(g) / 2;
+	return leader_timeout_ms(g) / 2;
 }
 
 static bool is_self_voter(const struct group *g)
@@ -56,16 +57,17 @@ static bool is_fast_election_active(const struct group *g, uint64_t at_ms)
 {
 	return g->feed.direct_at_ms != 0 && libraft_state(g) != RAFT_LEADER &&
 	       at_ms < g->feed.direct_at_ms +
-			       SILENCE_PERIODS_MAX * silence_ms(g) &&
+			       SILENCE_PERIODS_MAX * leader_timeout_ms(g) &&
 	       !g->is_moved && !g->failed && !g->stalled && is_self_voter(g);
 }
 
-/* Return when the leader times out: silence_ms() after its last message or the
- * start of the term, whichever is later. Relayed messages do not count, because
- * a leader that reaches a majority only through relays cannot commit. */
-static uint64_t overdue_ms(const struct group *g)
+/* Return when the leader times out, counted from its last message or the start
+ * of the term, whichever is later. Relayed messages do not count, because a
+ * leader that reaches a majority only through relays cannot commit. */
+static uint64_t leader_deadline_ms(const struct group *g)
 {
-	return most(g->feed.direct_at_ms, g->election.term_ms) + silence_ms(g);
+	return most(g->feed.direct_at_ms, g->election.term_ms) +
+	       leader_timeout_ms(g);
 }
 
 /* Make the library's election timer expire now. */
@@ -99,20 +101,22 @@ static bool filter_vote_request(struct group *g, const struct peer *p,
 	    is_better_candidate(g, p, request))
 		g->election.split_ms = g->now_ms;
 	if (!is_fast_election_active(g, g->now_ms) ||
-	    g->now_ms < overdue_ms(g) || libraft_is_in_vote(g))
+	    g->now_ms < leader_deadline_ms(g) || libraft_is_in_vote(g))
 		return true;
 	if (request->pre_vote && request->term > raft_current_term(&g->raft)) {
 		if (is_better_candidate(g, p, request)) {
 			start_campaign(g);
 			return false;
 		}
-		g->election.yields_until_ms = g->now_ms + round_ms(g);
+		g->election.yields_until_ms =
+			g->now_ms + campaign_interval_ms(g);
 	}
 	/* Libraft may still be following the silent leader. */
 	request->disrupt_leader = true;
 	return true;
 }
 
+/* Return whether to pass a RequestVote, or its result, on to libraft. */
 bool group_election_takes(struct group *g, const struct peer *p,
 			  struct raft_message *m)
 {
@@ -122,20 +126,22 @@ bool group_election_takes(struct group *g, const struct peer *p,
 	       g->now_ms >= g->election.yields_until_ms;
 }
 
-/* A voter that hears from the leader through other nodes does not campaign. */
+/* Return when this server should next campaign, or NEVER. Even a relayed
+ * message from the leader postpones that. */
 uint64_t group_election_due_ms(const struct group *g)
 {
 	const struct election *e = &g->election;
-	uint64_t at_ms = overdue_ms(g);
+	uint64_t at_ms = leader_deadline_ms(g);
 
 	if (libraft_is_in_vote(g)) {
 		if (e->split_ms == 0)
 			return NEVER;
-		at_ms = e->split_ms + round_ms(g);
+		at_ms = e->split_ms + campaign_interval_ms(g);
 	}
-	at_ms = most(at_ms, e->stood_ms + round_ms(g));
+	at_ms = most(at_ms, e->stood_ms + campaign_interval_ms(g));
 	if (g->leader_heard_ms != NEVER)
-		at_ms = most(at_ms, g->leader_heard_ms + round_ms(g));
+		at_ms = most(at_ms,
+			     g->leader_heard_ms + campaign_interval_ms(g));
 	return is_fast_election_active(g, most(at_ms, g->now_ms)) ? at_ms
 								  : NEVER;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides whether this node has stopped following the log (holes 37).
+/* Decides whether this node has stopped following the log (rule 37).
  *
  * Renewing a lease needs no disk I/O, so a node whose disk hangs could hold its
  * keys forever without being able to work on them. A node is stalled after

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Flap damping: keeps work away from a node in a crash loop (holes 38). Private to
+/* Flap damping: keeps work away from a node in a crash loop (rule 38). Private to
  * ring/.
  *
  * A node gets its share of the keys each time that it comes up. In a crash loop,

@@ -61,8 +61,9 @@ static uint32_t vnode_of(const struct old_machine *m, const struct old_key *key)
 	return placement_vnode(key->name, key->name_len, m->vnodes);
 }
 
-/* Return the heir of key: the node that owns its vnode in the hash ring. */
-static uint32_t heir_of(const struct old_machine *m, const struct old_key *key)
+/* Return the node that owns the key's vnode in the hash ring. */
+static uint32_t ring_owner_of(const struct old_machine *m,
+			      const struct old_key *key)
 {
 	return m->owners[vnode_of(m, key)];
 }
@@ -86,11 +87,11 @@ static void park(struct old_machine *m, struct old_key *key)
 	key->backoff_ms = 0;
 }
 
-static void offer_to_heir(struct old_machine *m, struct old_key *key,
-			  enum ring_reason reason)
+static void offer_to_ring_owner(struct old_machine *m, struct old_key *key,
+				enum ring_reason reason)
 {
 	m->token++;
-	set_holder(m, key, RING_OFFERED, heir_of(m, key));
+	set_holder(m, key, RING_OFFERED, ring_owner_of(m, key));
 	key->reason = (uint8_t)reason;
 }
 
@@ -124,7 +125,7 @@ static bool create_key(struct old_machine *m, uint32_t node,
 static void take_key(struct old_machine *m, struct old_key *key,
 		     const struct old_op *op)
 {
-	uint32_t heir = heir_of(m, key);
+	uint32_t heir = ring_owner_of(m, key);
 	bool has_moved = m->claims == RING_CLAIMS_OWNER && heir != RING_NONE &&
 			 heir != key->holder;
 
@@ -137,7 +138,7 @@ static void take_key(struct old_machine *m, struct old_key *key,
 	key->takes += key->takes < UINT16_MAX;
 }
 
-static void give_back(struct old_machine *m, struct old_key *key)
+static void fail_attempt(struct old_machine *m, struct old_key *key)
 {
 	unsigned doublings = key->takes > 1 ? key->takes - 1u : 0;
 
@@ -196,17 +197,17 @@ static void apply_to_key(struct old_machine *m, struct old_key *key,
 		take_key(m, key, op);
 		break;
 	case RING_GIVE:
-		give_back(m, key);
+		fail_attempt(m, key);
 		break;
 	case RING_PARK:
 		park(m, key);
 		break;
 	case RING_RETRY:
-		offer_to_heir(m, key, RING_RETRIED);
+		offer_to_ring_owner(m, key, RING_RETRIED);
 		key->takes = 0;
 		break;
 	case RING_LET:
-		offer_to_heir(m, key, RING_MOVED);
+		offer_to_ring_owner(m, key, RING_MOVED);
 		break;
 	default: /* RING_FINISH */
 		HASH_DEL(m->keys, key);
@@ -244,7 +245,7 @@ static void offer_again(const struct old_machine *m,
 	if (is_back && key->state == RING_OFFERED)
 		return;
 	set_holder(m, key, RING_OFFERED,
-		   is_back ? move->node : heir_of(m, key));
+		   is_back ? move->node : ring_owner_of(m, key));
 	if (!key->is_submitting) {
 		key->reason = (uint8_t)move->reason;
 		key->backoff_ms = 0;
@@ -256,7 +257,7 @@ static void offer_again(const struct old_machine *m,
 static void update_release_request(const struct old_machine *m,
 				   struct old_key *key)
 {
-	uint32_t heir = heir_of(m, key);
+	uint32_t heir = ring_owner_of(m, key);
 	bool is_elsewhere = heir != RING_NONE && heir != key->holder;
 
 	if (key->state != (is_elsewhere ? RING_HELD : RING_RELEASING))

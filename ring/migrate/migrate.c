@@ -69,7 +69,7 @@ int ring_migration_load_snapshot(struct ring_migration *m, const void *bytes,
 	return in.bad ? -EBADMSG : 0;
 }
 
-static int apply(struct ring_migration *m, const struct wal_entry *e)
+static int apply_entry(struct ring_migration *m, const struct wal_entry *e)
 {
 	struct bytes_in in = bytes_in_of(e->data, e->len);
 	uint32_t len = bytes_u32(&in);
@@ -88,8 +88,8 @@ static int apply(struct ring_migration *m, const struct wal_entry *e)
 	return bytes == NULL ? -EBADMSG : old_apply(&m->machine, bytes, len);
 }
 
-static int replay(struct ring_migration *m, const struct wal_found *log,
-		  char *errmsg)
+static int replay_log(struct ring_migration *m, const struct wal_found *log,
+		      char *errmsg)
 {
 	/* The node received this store as a snapshot, and crashed before it could reset
 	 * its log. The entries in the log are obsolete. */
@@ -104,7 +104,7 @@ static int replay(struct ring_migration *m, const struct wal_found *log,
 				     m->index);
 	for (size_t i = 0; i < log->n_entries; i++)
 		if (log->entry[i].index > m->index &&
-		    apply(m, &log->entry[i]) != 0)
+		    apply_entry(m, &log->entry[i]) != 0)
 			return gossip_refuse(errmsg, -EUCLEAN,
 					     "entry %" PRIu64
 					     " of the log is not understood",
@@ -120,9 +120,10 @@ static uint64_t seed_snapshot_index(const struct ring_migration *m)
 	return m->term * INDEXES_PER_TERM + m->index;
 }
 
-static int write_seed(struct ring_migration *m, const struct wal_found *log,
-		      const char *dir, const struct ring_migration_ids *ids,
-		      char *errmsg)
+static int write_initial_snapshot(struct ring_migration *m,
+				  const struct wal_found *log, const char *dir,
+				  const struct ring_migration_ids *ids,
+				  char *errmsg)
 {
 	struct group_seed seed = {.dir = dir,
 				  .cluster = ids->new_cluster,
@@ -167,9 +168,9 @@ int ring_migration_run(struct ring_migration *m, const char *from,
 	if (rc != 0)
 		return rc;
 	wal_close(wal);
-	rc = replay(m, &log, errmsg);
+	rc = replay_log(m, &log, errmsg);
 	if (rc == 0 && m->machine.vnodes != 0)
-		rc = write_seed(m, &log, to, ids, errmsg);
+		rc = write_initial_snapshot(m, &log, to, ids, errmsg);
 	wal_found_finish(&log);
 	return rc;
 }

@@ -81,7 +81,7 @@ static void load_node(struct old_node *n, struct bytes_in *in)
 	bytes_copy(in, n->name, bytes_u8(in));
 }
 
-static void load_answers(struct old_node *n, struct bytes_in *in)
+static void load_reply_cache(struct old_node *n, struct bytes_in *in)
 {
 	for (uint32_t left = bytes_u32(in); left > 0 && !in->bad; left--) {
 		uint64_t seq = bytes_u64(in);
@@ -115,7 +115,7 @@ int old_load_meta(struct old_machine *m, const void *meta, size_t len)
 	for (uint32_t v = 0; v < m->vnodes; v++)
 		m->owners[v] = bytes_u32(&in);
 	for (uint32_t i = 0; i < m->n_nodes; i++)
-		load_answers(&m->nodes[i], &in);
+		load_reply_cache(&m->nodes[i], &in);
 	return in.bad || bytes_left(&in) != 0 ? -EBADMSG : 0;
 }
 
@@ -132,8 +132,8 @@ static uint16_t failures_of(const struct old_key *key)
 }
 
 /* Encode the record of key, except for the bytes of its note. */
-static void put_fields(struct buf *b, const struct old_key *key,
-		       uint64_t now_ms)
+static void encode_key_fields(struct buf *b, const struct old_key *key,
+			      uint64_t now_ms)
 {
 	const uint64_t wide[] = {key->id,	key->token, key->claimed_us,
 				 key->since_us, now_ms,	    key->note_us};
@@ -163,7 +163,7 @@ static uint64_t put_keys(const struct old_machine *m, struct store_batch *out)
 
 	for (struct old_key *key = m->keys; key != NULL; key = key->hh.next) {
 		fields.len = 0;
-		put_fields(&fields, key, m->now_ms);
+		encode_key_fields(&fields, key, m->now_ms);
 		sum += XXH3_64bits(fields.base, fields.len);
 		if (key->note.len > 0)
 			sum += XXH3_64bits_withSeed(key->note.base,
@@ -200,7 +200,7 @@ static void put_node(struct buf *b, const struct old_machine *m, uint32_t index)
 	buf_put(b, n->name, strlen(n->name));
 }
 
-static void put_head(struct buf *b, const struct old_machine *m)
+static void encode_meta_header(struct buf *b, const struct old_machine *m)
 {
 	buf_u64(b, m->index);
 	buf_u64(b, m->now_ms);
@@ -229,7 +229,7 @@ void old_convert(const struct old_machine *m, struct store_batch *out)
 	uint64_t key_sum = put_keys(m, out);
 	struct buf hashed = {0};
 
-	put_head(&hashed, m);
+	encode_meta_header(&hashed, m);
 	size_t head_len = hashed.len;
 
 	buf_u64(&hashed, out->n_records);

@@ -77,7 +77,7 @@ static enum ring_retirement evaluate_retirement(const struct ring *r,
 
 	add_facts_from_nodes(r, name_of(r, m, node),
 			     node != NULL ? node->epoch : 0, &f);
-	return retirement_judge(&f);
+	return retirement_decide(&f);
 }
 
 static bool is_absent(const struct member *m)

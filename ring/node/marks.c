@@ -13,6 +13,7 @@ void view_list_change(struct ring *r, struct changed change)
 	v->changed[v->n_changed++] = change;
 }
 
+/* Queue a change report for key. `note` means that its note has changed. */
 void view_touch(struct ring *r, struct ring_key *key, bool note)
 {
 	if (!(key->told & TOLD_CHANGED))
@@ -29,6 +30,7 @@ void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark)
 	view_touch(r, key, false);
 }
 
+/* Forget that key was reported to the daemon as listed in view. */
 void view_untell(struct ring_key *key, enum ring_view view)
 {
 	key->told &= (uint8_t) ~(1U << view);
@@ -42,6 +44,8 @@ void view_mark(struct ring *r, struct ring_key *key, uint8_t mark)
 	view_touch(r, key, false);
 }
 
+/* Hide or show a key that failed here, and that other nodes should try
+ * first. */
 void view_hold_back(struct ring *r, struct ring_key *key, bool on)
 {
 	if (on == ((key->hidden & HIDDEN_HELD_BACK) != 0))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Decides whether a new node delays reporting ready until a missing voter has
- * been replaced (holes 42).
+ * been replaced (rule 42).
  *
  * Tools that rebuild machines one by one stop the next machine as soon as the
  * previous one is ready. If a voter is still missing then, the cluster loses
@@ -31,7 +31,7 @@ static bool is_missing(const struct ring *r, const struct lease_voter *voter)
 
 /* The leader demotes a dead voter before it promotes the replacement. In
  * between, the number of voters is even. */
-static bool has_vacancy(const struct ring *r)
+static bool has_voter_vacancy(const struct ring *r)
 {
 	return r->log.n_voters % 2 == 0;
 }
@@ -47,10 +47,10 @@ static bool is_voter_missing(const struct ring *r)
 static bool is_vote_needed(const struct ring *r)
 {
 	return r->log.status.role != RING_ROLE_VOTER &&
-	       (is_voter_missing(r) || has_vacancy(r));
+	       (is_voter_missing(r) || has_voter_vacancy(r));
 }
 
-/* A start that failed before the node had joined does not count. */
+/* Return whether this node had joined the cluster before this start. */
 static bool is_restart(const struct ring *r)
 {
 	const struct ring_node *self = find_node(r, &r->config.id);
@@ -76,7 +76,7 @@ static void decide_whether_to_wait(struct ring *r)
 
 static void end_wait_if_due(struct ring *r)
 {
-	bool must_wait = is_vote_needed(r) || has_vacancy(r) ||
+	bool must_wait = is_vote_needed(r) || has_voter_vacancy(r) ||
 			 r->log.status.is_changing;
 
 	if (must_wait && r->now_ms < r->newcomer.until_ms)

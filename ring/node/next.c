@@ -356,7 +356,7 @@ static void process_replies(struct ring *r)
 	}
 }
 
-static uint32_t n_wanted(const struct ring *r, const struct pool *p)
+static uint32_t n_keys_wanted(const struct ring *r, const struct pool *p)
 {
 	if (!view_may_take(r))
 		return 0;
@@ -373,7 +373,7 @@ static bool reconcile_demand(struct ring *r, struct pool *p)
 	const struct machine_user user = {r->life.self, p->key.uid, p->key.gid,
 					  p->key.is_unsupervised,
 					  p->key.is_by_name};
-	int64_t wanted = n_wanted(r, p);
+	int64_t wanted = n_keys_wanted(r, p);
 	int64_t demand = machine_demand(r->keys, p->key.queue, &user);
 
 	if (machine_queue_id(r->keys, p->key.queue) == NULL) {
@@ -437,6 +437,7 @@ static void rescan_node_state(struct ring *r)
 	machine_each_demand(r->keys, r->life.self, on_demand, r);
 }
 
+/* Make next_run() recheck all of this node's jobs and waiting callers. */
 void next_review(struct ring *r)
 {
 	r->takers.is_reviewed = false;

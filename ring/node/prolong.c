@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Extends leases before a node pauses for a long time, as in an upgrade (holes
+/* Extends leases before a node pauses for a long time, as in an upgrade (rule
  * 34).
  *
  * The node submits RING_PROLONG with a duration. Each node starts a timer when
@@ -10,7 +10,7 @@
 
 #define RETRY_MS 1000 /* between the leader's attempts to remove an extension */
 
-static void submit_prolong(struct ring *r, uint64_t index, uint32_t ms)
+static void submit_lease_extension(struct ring *r, uint64_t index, uint32_t ms)
 {
 	struct prolong *p = &r->prolong;
 
@@ -25,9 +25,10 @@ static void submit_prolong(struct ring *r, uint64_t index, uint32_t ms)
 	request_submit(r, &p->req);
 }
 
+/* Request that leases be extended to cover a pause of ms milliseconds. */
 void prolong_ask(struct ring *r, uint32_t ms)
 {
-	submit_prolong(r, 0, ms);
+	submit_lease_extension(r, 0, ms);
 }
 
 uint64_t prolong_next_ms(const struct ring *r)
@@ -44,7 +45,7 @@ void prolong_run(struct ring *r)
 	if (r->now_ms < prolong_next_ms(r))
 		return;
 	r->prolong.again_ms = r->now_ms + RETRY_MS;
-	submit_prolong(r, lease_prolongation(r->life.lease), 0);
+	submit_lease_extension(r, lease_prolongation(r->life.lease), 0);
 }
 
 uint32_t ring_lease_ms(const struct ring *r, uint64_t now_ms)

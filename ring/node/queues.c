@@ -51,6 +51,8 @@ static struct window *add_window(struct ring *r, uint32_t queue)
 	return w;
 }
 
+/* Track the keys in recover/ of every queue, even an unwatched one, until
+ * queues_drop_unwatched() is called. */
 void queues_follow_all(struct ring *r)
 {
 	const struct ring_queue *q = NULL;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides how long an elastic node delays its shutdown (holes 39).
+/* Decides how long an elastic node delays its shutdown (rule 39).
  *
  * The node sets its is_retiring flag in the log (share.c). Other nodes then
  * volunteer as standbys, and the leader transfers the vote (leader/role.h). The

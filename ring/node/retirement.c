@@ -8,7 +8,7 @@ static bool is_cluster_healthy(const struct retirement_facts *f)
 	       f->n_up >= f->n_expected;
 }
 
-enum ring_retirement retirement_judge(const struct retirement_facts *f)
+enum ring_retirement retirement_decide(const struct retirement_facts *f)
 {
 	if (f->state == MEMBER_ALIVE || f->is_up || f->is_voter)
 		return RING_NOT_RETIRED;

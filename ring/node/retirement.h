@@ -32,6 +32,6 @@ struct retirement_facts {
 	bool are_voters_working;
 };
 
-enum ring_retirement retirement_judge(const struct retirement_facts *f);
+enum ring_retirement retirement_decide(const struct retirement_facts *f);
 
 #endif

@@ -15,8 +15,11 @@
  * tried here once more than necessary. */
 #include "ring/ring_impl.h"
 
-#define HOLD_MS 1000 /* time for an idle worker to take an open offer */
-/* Limit for busy workers; the longest default back-off. */
+/* How long a failed key is hidden here, so that an idle worker of another node
+ * can take it. */
+#define HOLD_MS 1000
+/* The limit if the other nodes' workers are busy. It equals the longest default
+ * back-off. */
 #define HOLD_MAX_MS 60000
 #define SWEEP_MS    250
 
@@ -58,7 +61,8 @@ static bool are_other_nodes_busy(const struct ring *r)
  * workers; or local workers were active during its back-off. A key that the
  * leader has moved here has no back-off any more, so HOLD_MS is used
  * instead. */
-static bool should_hold_back(const struct ring *r, const struct ring_key *key)
+static bool should_hide_failed_key(const struct ring *r,
+				   const struct ring_key *key)
 {
 	uint64_t recent_ms = key->backoff_ms > 0 ? key->backoff_ms : HOLD_MS;
 
@@ -67,7 +71,8 @@ static bool should_hold_back(const struct ring *r, const struct ring_key *key)
 	       has_other_node(r);
 }
 
-static void hold_back(struct ring *r, struct ring_key *key, uint64_t since_ms)
+static void hide_failed_key(struct ring *r, struct ring_key *key,
+			    uint64_t since_ms)
 {
 	struct retries *all = &r->retries;
 
@@ -91,8 +96,8 @@ static void on_key_change(struct ring *r, struct ring_key *key)
 		if (key->reason == RING_GIVEN_BACK)
 			key->hidden |= MARK_FAILED_HERE;
 	} else if (has_failed && view_appears(r, key) &&
-		   should_hold_back(r, key)) {
-		hold_back(r, key, r->now_ms);
+		   should_hide_failed_key(r, key)) {
+		hide_failed_key(r, key, r->now_ms);
 	}
 }
 
@@ -114,8 +119,8 @@ static struct ring_key *find_held_back_key(const struct ring *r,
  * get four times the default back-off, and that time restarts whenever they
  * take another key that has failed here. The wait is limited, because they may
  * never want this key. */
-static uint64_t hold_end_ms(const struct ring *r, const struct retry *h,
-			    const struct ring_key *key, bool are_busy)
+static uint64_t hidden_until_ms(const struct ring *r, const struct retry *h,
+				const struct ring_key *key, bool are_busy)
 {
 	uint64_t from = h->since_ms > r->retries.relieved_ms
 				? h->since_ms
@@ -127,7 +132,7 @@ static uint64_t hold_end_ms(const struct ring *r, const struct retry *h,
 					 : HOLD_MAX_MS);
 }
 
-static void end_expired_holds(struct ring *r)
+static void unhide_expired_keys(struct ring *r)
 {
 	struct retries *all = &r->retries;
 	bool are_busy = are_other_nodes_busy(r);
@@ -138,7 +143,8 @@ static void end_expired_holds(struct ring *r)
 
 		if (key == NULL)
 			continue;
-		if (r->now_ms >= hold_end_ms(r, &all->held[i], key, are_busy)) {
+		if (r->now_ms >=
+		    hidden_until_ms(r, &all->held[i], key, are_busy)) {
 			view_hold_back(r, key, false);
 			continue;
 		}
@@ -162,7 +168,7 @@ void retries_run(struct ring *r)
 			on_key_change(r, key);
 	}
 	if (r->now_ms >= retries_next_ms(r))
-		end_expired_holds(r);
+		unhide_expired_keys(r);
 }
 
 const struct ring_key *retries_next_to_open(struct ring *r)
@@ -204,7 +210,7 @@ void retries_load(struct ring *r, struct bytes_in *in)
 		if (key == NULL || key->token != token)
 			continue;
 		key->hidden |= MARK_FAILED_HERE;
-		hold_back(r, key, since_ms);
+		hide_failed_key(r, key, since_ms);
 	}
 }
 

@@ -94,8 +94,9 @@ static inline uint32_t ring_pair_second(uint64_t pair)
 
 #define RING_PATIENCE_NONE UINT64_MAX
 
-/* Return how long keys may wait without a worker before a warning is shown. 0
- * means the default, because queues from earlier releases have that value. */
+/* Convert a stored `patience` value to the seconds that keys may wait without a
+ * worker before a warning is shown. The value 0 selects the default, because
+ * queues from earlier releases have it. */
 static inline uint64_t ring_patience_s(uint64_t value)
 {
 	return value != 0 ? value : 60;

@@ -28,7 +28,7 @@ bool expansion_take_parameter(struct span *rest, struct parameter *out)
 	return true;
 }
 
-static bool matches(const char *pattern, struct span part)
+static bool matches_glob(const char *pattern, struct span part)
 {
 	char *text = span_copy(part);
 	bool is_match = fnmatch(pattern, text, 0) == 0;
@@ -37,7 +37,7 @@ static bool matches(const char *pattern, struct span part)
 	return is_match;
 }
 
-struct span expansion_remove(struct span value, struct span removal)
+struct span expansion_trim_pattern(struct span value, struct span removal)
 {
 	if (removal.len == 0)
 		return value;
@@ -50,7 +50,7 @@ struct span expansion_remove(struct span value, struct span removal)
 		struct span head = {value.at, split},
 			    tail = span_after(value, split);
 
-		if (matches(pattern, is_suffix ? tail : head)) {
+		if (matches_glob(pattern, is_suffix ? tail : head)) {
 			value = is_suffix ? head : tail;
 			break;
 		}
@@ -73,7 +73,7 @@ static const char *end_of_element(const char *at)
 }
 
 /* Return the first brace list in word, such as "{a,b}", or an empty span. */
-static struct span find_list(const char *word)
+static struct span find_brace_list(const char *word)
 {
 	for (const char *at = word; (at = strchr(at, '{')) != NULL; at++) {
 		const char *end = end_of_element(at + 1);
@@ -88,9 +88,9 @@ static struct span find_list(const char *word)
 	return (struct span){word, 0};
 }
 
-static void expand_first_list(const char *word, struct text *out)
+static void expand_first_brace_list(const char *word, struct text *out)
 {
-	struct span list = find_list(word);
+	struct span list = find_brace_list(word);
 
 	for (const char *at = list.at;
 	     list.len > 0 && *at != '}' && out->len < EXPANSION_BYTES;) {
@@ -103,7 +103,7 @@ static void expand_first_list(const char *word, struct text *out)
 	}
 }
 
-void expansion_put_braces(const char *word, struct text *out)
+void expansion_expand_braces(const char *word, struct text *out)
 {
 	text_add(out, word, strlen(word) + 1);
 	/* A word with a space or newline is probably a quoted program, as for awk. */
@@ -114,7 +114,7 @@ void expansion_put_braces(const char *word, struct text *out)
 		/* Copy the word, because appending may reallocate `out`. */
 		char *next = xstrdup(out->base + i);
 
-		expand_first_list(next, out);
+		expand_first_brace_list(next, out);
 		free(next);
 	}
 }

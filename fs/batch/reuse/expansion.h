@@ -24,11 +24,11 @@ bool expansion_take_parameter(struct span *rest, struct parameter *out);
 
 /* Return value without the prefix or suffix that `removal` selects, as the
  * shell does for ${1#pattern} and ${1%pattern}. */
-struct span expansion_remove(struct span value, struct span removal);
+struct span expansion_trim_pattern(struct span value, struct span removal);
 
 /* Write word, and the words that its brace lists such as {a,b} expand to, into
  * `out`, which must be empty. Each word ends with a NUL. Partly expanded words
  * are included, because some of the braces may have been quoted. */
-void expansion_put_braces(const char *word, struct text *out);
+void expansion_expand_braces(const char *word, struct text *out);
 
 #endif

@@ -20,7 +20,7 @@ _Static_assert(FINGERPRINT_FILES <= RING_FILES_MAX / FILE_BYTES, "it must fit");
 static const char digits[] =
 	"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_";
 
-static uint64_t hash_of(const void *bytes, size_t n, unsigned n_digits)
+static uint64_t truncated_hash(const void *bytes, size_t n, unsigned n_digits)
 {
 	char hex[ITEM_DIGEST_SIZE];
 
@@ -31,13 +31,14 @@ static uint64_t hash_of(const void *bytes, size_t n, unsigned n_digits)
 	return hash != 0 ? hash : 1;
 }
 
-static void put_number(struct text *out, uint64_t number, unsigned n_digits)
+static void encode_base64_number(struct text *out, uint64_t number,
+				 unsigned n_digits)
 {
 	for (unsigned i = 0; i < n_digits; i++, number >>= DIGIT_BITS)
 		text_add(out, &digits[number % (1U << DIGIT_BITS)], 1);
 }
 
-static uint64_t take_number(const char **at, unsigned n_digits)
+static uint64_t decode_base64_number(const char **at, unsigned n_digits)
 {
 	uint64_t number = 0;
 
@@ -47,7 +48,7 @@ static uint64_t take_number(const char **at, unsigned n_digits)
 	return number;
 }
 
-static bool is_valid(struct span text)
+static bool is_valid_encoding(struct span text)
 {
 	for (size_t i = 0; i < text.len; i++)
 		if (text.at[i] == '\0' ||
@@ -59,12 +60,12 @@ static bool is_valid(struct span text)
 
 uint64_t fingerprint_hash(const void *bytes, size_t n)
 {
-	return hash_of(bytes, n, VERSION_DIGITS);
+	return truncated_hash(bytes, n, VERSION_DIGITS);
 }
 
 uint32_t fingerprint_id(const char *name)
 {
-	return (uint32_t)hash_of(name, strlen(name), ID_DIGITS);
+	return (uint32_t)truncated_hash(name, strlen(name), ID_DIGITS);
 }
 
 void fingerprint_add(struct fingerprint *f, struct file_state file)
@@ -77,26 +78,26 @@ void fingerprint_format(const struct fingerprint *f, struct text *out)
 {
 	for (size_t i = 0; i < f->n; i++) {
 		text_add(out, &(char){(char)f->files[i].role}, 1);
-		put_number(out, f->files[i].path, ID_DIGITS);
-		put_number(out, f->files[i].node, ID_DIGITS);
-		put_number(out, f->files[i].disk, ID_DIGITS);
-		put_number(out, f->files[i].version, VERSION_DIGITS);
+		encode_base64_number(out, f->files[i].path, ID_DIGITS);
+		encode_base64_number(out, f->files[i].node, ID_DIGITS);
+		encode_base64_number(out, f->files[i].disk, ID_DIGITS);
+		encode_base64_number(out, f->files[i].version, VERSION_DIGITS);
 	}
 	text_add(out, "", 1);
 }
 
 void fingerprint_parse(struct fingerprint *f, struct span text)
 {
-	size_t n = is_valid(text) ? text.len / FILE_BYTES : 0;
+	size_t n = is_valid_encoding(text) ? text.len / FILE_BYTES : 0;
 
 	f->n = 0;
 	for (const char *at = text.at; n > 0; n--) {
 		struct file_state file = {.role = (unsigned char)*at++};
 
-		file.path = (uint32_t)take_number(&at, ID_DIGITS);
-		file.node = (uint32_t)take_number(&at, ID_DIGITS);
-		file.disk = (uint32_t)take_number(&at, ID_DIGITS);
-		file.version = take_number(&at, VERSION_DIGITS);
+		file.path = (uint32_t)decode_base64_number(&at, ID_DIGITS);
+		file.node = (uint32_t)decode_base64_number(&at, ID_DIGITS);
+		file.disk = (uint32_t)decode_base64_number(&at, ID_DIGITS);
+		file.version = decode_base64_number(&at, VERSION_DIGITS);
 		fingerprint_add(f, file);
 	}
 }

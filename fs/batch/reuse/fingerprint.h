@@ -9,8 +9,8 @@
 #include "gossip/base/textfile.h"
 
 #define FINGERPRINT_FILES 96
-/* A node ID that makes a file comparable with the records of all nodes. It is
- * never stored. */
+/* A wildcard for file_state.node, which matches a record made by any node. It
+ * is never stored. */
 #define FINGERPRINT_ANY_NODE UINT32_MAX
 
 /* How a command uses a file. The values are stored, so they must not change. */

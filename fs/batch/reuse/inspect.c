@@ -17,7 +17,7 @@
 #include "fs/daemon/mount/mounts.h"
 #include "gossip/base/util.h"
 
-#define HEAD_BYTES  (1 << 20) /* hash only this much of a shared file */
+#define HEAD_BYTES  (1 << 20) /* bytes to hash of a file that all items name */
 #define DISKS_MAX   16	      /* entries in the cache of disk_of() */
 #define TICK_MAX_MS 20
 
@@ -111,7 +111,7 @@ static struct disk disk_of_ancestor(const char *path)
 
 /* Return whether path is in /dev (except /dev/shm), /proc or /sys. Such files
  * cannot be compared: /dev/stdout, for example, differs for each process. */
-static bool is_virtual(const char *path)
+static bool is_kernel_path(const char *path)
 {
 	struct span s = {path, strlen(path)};
 
@@ -122,25 +122,27 @@ static bool is_virtual(const char *path)
 
 static enum file_role stat_file(const char *path, int flags, struct statx *st)
 {
-	if (is_virtual(path) || statx(AT_FDCWD, path, flags,
-				      STATX_BASIC_STATS | STATX_MNT_ID, st) < 0)
+	if (is_kernel_path(path) ||
+	    statx(AT_FDCWD, path, flags, STATX_BASIC_STATS | STATX_MNT_ID, st) <
+		    0)
 		return FILE_ABSENT;
 	if (S_ISDIR(st->stx_mode))
 		return FILE_DIRECTORY;
 	return S_ISREG(st->stx_mode) ? FILE_INPUT : FILE_ABSENT;
 }
 
-static uint64_t us_of(struct statx_timestamp t)
+static uint64_t timestamp_us(struct statx_timestamp t)
 {
 	return t.tv_sec < 0 ? 0
 			    : (uint64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
-static uint64_t version_of(const struct statx *st, uint64_t a, uint64_t b)
+static uint64_t hash_file_version(const struct statx *st, uint64_t a,
+				  uint64_t b)
 {
 	const uint64_t facts[] = {htole64(st->stx_size),
-				  htole64(us_of(st->stx_mtime)), htole64(a),
-				  htole64(b)};
+				  htole64(timestamp_us(st->stx_mtime)),
+				  htole64(a), htole64(b)};
 
 	return fingerprint_hash(facts, sizeof(facts));
 }
@@ -158,7 +160,7 @@ stat_without_version(const char *name, const char *path, struct statx *st)
 				   0};
 }
 
-static uint64_t hash_head(const char *path, bool *is_program)
+static uint64_t hash_file_start(const char *path, bool *is_program)
 {
 	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	char *head = xmalloc(HEAD_BYTES);
@@ -205,13 +207,14 @@ const char *inspect_node_name(void)
 	return node_name;
 }
 
-struct file_state inspect_quickly(const char *path)
+struct file_state inspect_role_and_version(const char *path)
 {
 	struct statx st;
 	struct file_state file = {.role = stat_file(path, 0, &st)};
 
 	if (file.role != FILE_ABSENT)
-		file.version = version_of(&st, us_of(st.stx_ctime), st.stx_ino);
+		file.version = hash_file_version(
+			&st, timestamp_us(st.stx_ctime), st.stx_ino);
 	return file;
 }
 
@@ -222,8 +225,8 @@ struct inspection inspect_item_file(const char *path)
 
 	if (p.state.role != FILE_INPUT)
 		return p;
-	p.changed_us = us_of(st.stx_ctime);
-	p.state.version = version_of(
+	p.changed_us = timestamp_us(st.stx_ctime);
+	p.state.version = hash_file_version(
 		&st, p.changed_us, disk_of(&st).keeps_inodes ? st.stx_ino : 0);
 	return p;
 }
@@ -243,20 +246,23 @@ struct inspection inspect_shared_file(const struct path *path)
 			     ? is_empty_directory(file)
 			     : p.state.role == FILE_INPUT && st.stx_size == 0;
 	if (p.state.role == FILE_INPUT && !(path->traits & PATH_WRITTEN)) {
-		p.changed_us = least(us_of(st.stx_mtime), us_of(st.stx_ctime));
+		p.changed_us = least(timestamp_us(st.stx_mtime),
+				     timestamp_us(st.stx_ctime));
 		/* Do not read a file in a ringfs mount, where open(2) can send
 		 * a request or take a key. */
-		uint64_t head =
-			disk_of(&st).is_ring ? 0 : hash_head(file, &is_program);
+		uint64_t head = disk_of(&st).is_ring
+					? 0
+					: hash_file_start(file, &is_program);
 
-		p.state.version = version_of(&st, head, st.stx_mode & S_IXUSR);
+		p.state.version =
+			hash_file_version(&st, head, st.stx_mode & S_IXUSR);
 		p.state.role = is_program ? FILE_PROGRAM : FILE_INPUT;
 	}
 	free(found);
 	return p;
 }
 
-void inspect_await_tick(void)
+void inspect_wait_for_clock_tick(void)
 {
 	uint64_t now_us = wall_us();
 	struct timespec t;

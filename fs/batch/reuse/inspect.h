@@ -10,8 +10,9 @@
 
 struct inspection {
 	struct file_state state;
-	/* Time of the last change, in microseconds since 1970; 0 if this is not
-	 * a regular file, or is a shared file after > or >>. */
+	/* Time of the last change, in microseconds since 1970. It is 0 unless
+	 * this is a regular file, and for a file to which all items redirect
+	 * their output. */
 	uint64_t changed_us;
 	/* The file or directory is empty. Set only for shared files. */
 	bool is_empty;
@@ -23,7 +24,7 @@ const char *inspect_node_name(void);
 
 /* Return only the file's role and version, with a single system call. Comparing
  * two such versions shows whether a command has written to the file. */
-struct file_state inspect_quickly(const char *path);
+struct file_state inspect_role_and_version(const char *path);
 
 /* Inspect a per-item file (paths.h), without reading its contents. */
 struct inspection inspect_item_file(const char *path);
@@ -35,6 +36,6 @@ struct inspection inspect_shared_file(const struct path *path);
 
 /* Wait for the next tick of the coarse clock that the kernel uses for file
  * timestamps, so that any later write changes the file's version. */
-void inspect_await_tick(void);
+void inspect_wait_for_clock_tick(void);
 
 #endif

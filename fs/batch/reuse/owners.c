@@ -18,24 +18,25 @@ static uint64_t hash_of(const char *text)
 	return XXH3_64bits(text, strlen(text));
 }
 
-static int compare(const void *left, const void *right)
+static int compare_path_hashes(const void *left, const void *right)
 {
 	const struct owner *a = left, *b = right;
 
 	return (a->path > b->path) - (a->path < b->path);
 }
 
-static struct owner *find(const struct owners *o, const char *path)
+static struct owner *find_path(const struct owners *o, const char *path)
 {
 	const struct owner key = {.path = hash_of(path)};
-	struct owner **found = (struct owner **)tfind(&key, &o->tree, compare);
+	struct owner **found =
+		(struct owner **)tfind(&key, &o->tree, compare_path_hashes);
 
 	return found != NULL ? *found : NULL;
 }
 
-static void add(struct owners *o, const char *path)
+static void count_path_use(struct owners *o, const char *path)
 {
-	struct owner *owner = find(o, path);
+	struct owner *owner = find_path(o, path);
 
 	if (owner != NULL)
 		owner->is_shared = true;
@@ -44,7 +45,7 @@ static void add(struct owners *o, const char *path)
 	owner = xmalloc(sizeof(*owner));
 	*owner = (struct owner){.path = hash_of(path)};
 	o->n++;
-	if (tsearch(owner, &o->tree, compare) == NULL) {
+	if (tsearch(owner, &o->tree, compare_path_hashes) == NULL) {
 		free(owner);
 		o->n = OWNERS_MAX;
 	}
@@ -55,13 +56,13 @@ void owners_add(struct owners *o, const struct paths *p, const char *item)
 	struct path_list own = paths_of_item(p, item);
 
 	for (size_t i = 0; i < own.n; i++)
-		add(o, own.at[i].name);
+		count_path_use(o, own.at[i].name);
 	path_list_finish(&own);
 }
 
-bool owners_has_one(const struct owners *o, const char *path)
+bool owners_is_named_once(const struct owners *o, const char *path)
 {
-	const struct owner *owner = find(o, path);
+	const struct owner *owner = find_path(o, path);
 
 	return owner != NULL && !owner->is_shared;
 }

@@ -20,7 +20,7 @@ struct owners {
 void owners_add(struct owners *o, const struct paths *p, const char *item);
 
 /* Return whether exactly one of the added items names path. */
-bool owners_has_one(const struct owners *o, const char *path);
+bool owners_is_named_once(const struct owners *o, const char *path);
 
 void owners_finish(struct owners *o);
 

@@ -24,7 +24,8 @@
 #define QUOTES	   "\"'"
 #define DELIMITERS " \t\n\"'`()[]<>|&;,:=@"
 
-/* Parts of words are added only while there are fewer shared paths than this. */
+/* Stop adding file names found inside longer words, as in open("config"), once
+ * there are this many shared paths. */
 #define SHARED_PARTS_LIMIT 48
 
 /* Parser state: the kind of word that is expected next in a command. */
@@ -72,8 +73,8 @@ struct reference {
 	struct span removal; /* the "%.txt" of ${1%.txt}; may be empty */
 };
 
-static bool take_reference(const struct paths *p, unsigned traits,
-			   struct span *rest, struct reference *out)
+static bool parse_item_reference(const struct paths *p, unsigned traits,
+				 struct span *rest, struct reference *out)
 {
 	struct span s = *rest;
 	struct parameter parameter;
@@ -90,7 +91,8 @@ static bool take_reference(const struct paths *p, unsigned traits,
 
 /* ---- The command line ---- */
 
-static void add_name(struct paths *p, const char *word, unsigned traits)
+static void add_candidate_path(struct paths *p, const char *word,
+			       unsigned traits)
 {
 	struct span rest = {word, strlen(word)};
 	bool is_at_home = p->home != NULL && (span_take(&rest, "~/") ||
@@ -103,7 +105,8 @@ static void add_name(struct paths *p, const char *word, unsigned traits)
 	bool has_placeholder = false;
 
 	for (struct reference ref; rest.len > 0 && !has_placeholder;)
-		if (!(has_placeholder = take_reference(p, traits, &rest, &ref)))
+		if (!(has_placeholder =
+			      parse_item_reference(p, traits, &rest, &ref)))
 			rest = span_after(rest, 1);
 	if (has_placeholder)
 		add_path(traits & PATH_PART ? &p->parts : &p->patterns,
@@ -149,8 +152,8 @@ static bool looks_like_file_name(const char *word, const char *start,
 /* Split word at the delimiters, and add the parts that have a placeholder, as
  * in open("in/{}.txt"), or look like a file name. The other parts are mostly
  * code or prose. */
-static void add_parts(struct paths *p, const char *word, unsigned traits,
-		      const char *delimiters)
+static void add_embedded_paths(struct paths *p, const char *word,
+			       unsigned traits, const char *delimiters)
 {
 	struct span rest = {word, strlen(word)};
 
@@ -159,7 +162,7 @@ static void add_parts(struct paths *p, const char *word, unsigned traits,
 		bool has_placeholder = false;
 
 		for (struct reference ref; rest.len > 0;)
-			if (take_reference(p, traits, &rest, &ref))
+			if (parse_item_reference(p, traits, &rest, &ref))
 				has_placeholder = true;
 			else if (strchr(delimiters, rest.at[0]) == NULL)
 				rest = span_after(rest, 1);
@@ -170,7 +173,7 @@ static void add_parts(struct paths *p, const char *word, unsigned traits,
 
 		if (has_placeholder && part[0] != '-' &&
 		    strcmp(part, word) != 0)
-			add_name(p, part, traits | PATH_PART);
+			add_candidate_path(p, part, traits | PATH_PART);
 		else if (looks_like_file_name(word, start, rest.at) &&
 			 part[strspn(part, "./")] != '\0')
 			add_path(&p->shared_parts, PATHS_PER_ITEM_MAX, part,
@@ -188,35 +191,36 @@ static void add_word(struct paths *p, const char *word, unsigned traits)
 	const char *equals = strchr(word, '=');
 
 	if (word[0] != '-')
-		add_name(p, word, traits);
+		add_candidate_path(p, word, traits);
 	else if (isalpha((unsigned char)word[1]) &&
 		 (strlen(word) > 4 || strpbrk(word, "{$/") != NULL))
-		add_name(p, word + 2, traits);
+		add_candidate_path(p, word + 2, traits);
 	if (equals != NULL)
-		add_name(p, equals + 1, traits);
-	add_parts(p, word, traits, DELIMITERS);
-	add_parts(p, word, traits, QUOTES); /* for names with spaces */
+		add_candidate_path(p, equals + 1, traits);
+	add_embedded_paths(p, word, traits, DELIMITERS);
+	add_embedded_paths(p, word, traits, QUOTES); /* for names with spaces */
 }
 
 static void add_shell_word(struct paths *p, const char *word, unsigned traits)
 {
 	struct text words = {0};
 
-	expansion_put_braces(word, &words);
+	expansion_expand_braces(word, &words);
 	for (size_t i = 0; i < words.len; i += strlen(words.base + i) + 1)
 		add_word(p, words.base + i, traits);
 	text_finish(&words);
 }
 
-/* Add the parts of words to the shared paths. They are seldom files, so they
- * come last, and use only the bits of the `changed` mask that whole words left
- * free. */
-static void add_shared_parts(struct paths *p)
+/* Append the file names that were found inside longer words to p->shared. They
+ * are seldom real files, so they come last: each shared path needs one of the
+ * few bits of the queue's `changed` mask. */
+static void add_embedded_shared_paths(struct paths *p)
 {
 	for (size_t i = 0;
 	     i < p->shared_parts.n && p->shared.n < SHARED_PARTS_LIMIT; i++)
 		if (find_path(&p->shared, p->shared_parts.at[i].name) == NULL)
-			add_name(p, p->shared_parts.at[i].name, PATH_PART);
+			add_candidate_path(p, p->shared_parts.at[i].name,
+					   PATH_PART);
 }
 
 static void add_script_words(struct paths *p, const struct text *names)
@@ -230,12 +234,13 @@ static void add_script_words(struct paths *p, const struct text *names)
 		if (kind == SCRIPT_FIRST)
 			at = (struct position){PATH_COMMAND, false};
 		if (kind == SCRIPT_APPENDED)
-			add_name(p, word,
-				 PATH_SHELL | PATH_WRITTEN | PATH_APPENDED);
+			add_candidate_path(p, word,
+					   PATH_SHELL | PATH_WRITTEN |
+						   PATH_APPENDED);
 		else if (kind == SCRIPT_WRITTEN)
-			add_name(p, word, PATH_SHELL | PATH_WRITTEN);
+			add_candidate_path(p, word, PATH_SHELL | PATH_WRITTEN);
 		else if (kind == SCRIPT_READ)
-			add_name(p, word, PATH_SHELL | PATH_READ);
+			add_candidate_path(p, word, PATH_SHELL | PATH_READ);
 		else
 			add_shell_word(p, word,
 				       PATH_SHELL | classify_word(&at, word));
@@ -249,7 +254,7 @@ static size_t column_of(const struct paths *p, const char *word)
 	struct span rest = {word, strlen(word)};
 	struct reference ref;
 
-	if (!take_reference(p, PATH_SHELL, &rest, &ref) || rest.len > 0 ||
+	if (!parse_item_reference(p, PATH_SHELL, &rest, &ref) || rest.len > 0 ||
 	    ref.placeholder.part != PLACEHOLDER_ALL || ref.removal.len > 0)
 		return 0;
 	return ref.placeholder.column > 0 ? ref.placeholder.column : 1;
@@ -257,8 +262,9 @@ static size_t column_of(const struct paths *p, const char *word)
 
 /* Append the value of a positional parameter of `sh -c SCRIPT ARG...` to out.
  * That is one of the n ARGs, a reference to a column, or "${unknown}". */
-static void put_argument(const struct paths *p, char *const *args, size_t n,
-			 struct parameter parameter, struct text *out)
+static void substitute_parameter(const struct paths *p, char *const *args,
+				 size_t n, struct parameter parameter,
+				 struct text *out)
 {
 	size_t i = parameter.number;
 	size_t column = i < n	     ? column_of(p, args[i])
@@ -276,8 +282,8 @@ static void put_argument(const struct paths *p, char *const *args, size_t n,
 
 /* Add the paths in the SCRIPT of `sh -c SCRIPT ARG...`, after substituting the
  * ARGs for its positional parameters. */
-static void add_inner_script(struct paths *p, const char *source,
-			     char *const *args, size_t n)
+static void add_sh_c_script(struct paths *p, const char *source,
+			    char *const *args, size_t n)
 {
 	struct script inner;
 	struct text names = {0};
@@ -289,7 +295,7 @@ static void add_inner_script(struct paths *p, const char *source,
 		struct parameter parameter;
 
 		if (expansion_take_parameter(&rest, &parameter)) {
-			put_argument(p, args, n, parameter, &names);
+			substitute_parameter(p, args, n, parameter, &names);
 		} else {
 			text_add(&names, rest.at, 1);
 			rest = span_after(rest, 1);
@@ -301,7 +307,7 @@ static void add_inner_script(struct paths *p, const char *source,
 }
 
 /* Return whether words[i] is the SCRIPT of `sh [OPTION]... -c SCRIPT`. */
-static bool is_inner_script(char *const *words, size_t i)
+static bool is_sh_c_script(char *const *words, size_t i)
 {
 	if (i < 2 || !basename_matches("-*([a-z])c", words[--i]))
 		return false;
@@ -318,12 +324,12 @@ void paths_add_words(struct paths *p, char *const *words, size_t n)
 	for (size_t i = 0; i < n; i++) {
 		unsigned traits = classify_word(&at, words[i]);
 
-		if (is_inner_script(words, i))
-			add_inner_script(p, words[i], words + i + 1, n - i - 1);
+		if (is_sh_c_script(words, i))
+			add_sh_c_script(p, words[i], words + i + 1, n - i - 1);
 		else
 			add_word(p, words[i], traits);
 	}
-	add_shared_parts(p);
+	add_embedded_shared_paths(p);
 }
 
 /* Add the paths of each `sh -c SCRIPT` in the command that begins at offset
@@ -343,8 +349,8 @@ static size_t add_nested_scripts(struct paths *p, const struct text *names,
 		at += strlen(name) + 1;
 	} while (at < names->len && names->base[at] != SCRIPT_FIRST);
 	for (size_t i = 0; i < n; i++)
-		if (is_inner_script(words, i))
-			add_inner_script(p, words[i], words + i + 1, n - i - 1);
+		if (is_sh_c_script(words, i))
+			add_sh_c_script(p, words[i], words + i + 1, n - i - 1);
 	return at;
 }
 
@@ -353,7 +359,7 @@ void paths_add_script(struct paths *p, const struct script *s)
 	add_script_words(p, &s->names);
 	for (size_t at = 0; at < s->names.len;)
 		at = add_nested_scripts(p, &s->names, at);
-	add_shared_parts(p);
+	add_embedded_shared_paths(p);
 }
 
 void paths_add_input(struct paths *p, const char *name)
@@ -384,9 +390,10 @@ static void add_item_path(const struct paths *p, struct path_list *own,
 		own->at[n].origin = UINT64_C(1) << origin;
 }
 
-/* Return a bit mask of the columns that ref uses. A directory name or a trimmed
- * value counts as none, because it is often equal for different items. */
-static uint64_t columns_in(struct reference ref)
+/* Return a bit mask of the input columns that ref inserts into a path. Returns
+ * 0 if it inserts only a directory name or a trimmed value, because those are
+ * often equal for different items. */
+static uint64_t distinguishing_columns(struct reference ref)
 {
 	if (ref.placeholder.part == PLACEHOLDER_DIR || ref.removal.len > 0 ||
 	    ref.placeholder.column >= 64)
@@ -396,8 +403,9 @@ static uint64_t columns_in(struct reference ref)
 		       : UINT64_C(1) << (ref.placeholder.column - 1);
 }
 
-/* Expand pattern for row r, and add the path to `own`. A pattern with {%} is
- * skipped, because the next run may use another slot. */
+/* Substitute the columns of row r into pattern, and add the resulting path to
+ * `own`. Skip a pattern with the job slot number {%}, which may differ in the
+ * next run. */
 static void expand_pattern(const struct paths *p, const struct path *pattern,
 			   size_t origin, const struct row *r,
 			   struct path_list *own)
@@ -410,17 +418,17 @@ static void expand_pattern(const struct paths *p, const struct path *pattern,
 	while (rest.len > 0) {
 		struct span part = {rest.at, 1};
 
-		if (!take_reference(p, pattern->traits, &rest, &ref)) {
+		if (!parse_item_reference(p, pattern->traits, &rest, &ref)) {
 			rest = span_after(rest, 1);
 		} else if (ref.placeholder.part == PLACEHOLDER_SLOT ||
 			   ref.placeholder.column > r->n) {
 			name.len = 0;
 			break;
 		} else {
-			part = expansion_remove(
+			part = expansion_trim_pattern(
 				placeholder_value(ref.placeholder, r, ""),
 				ref.removal);
-			unused &= ~columns_in(ref);
+			unused &= ~distinguishing_columns(ref);
 		}
 		text_add(&name, part.at, part.len);
 	}

@@ -29,17 +29,18 @@ enum path_trait {
 	PATH_SHELL = 64,
 	PATH_READ = 128, /* a --basefile, or a path used only after < */
 	PATH_PART = 256, /* the path was found inside a longer word */
-	/* The same word or column has named a file that a command created, for
-	 * another item or in an earlier run. So this path is probably an
-	 * output. */
+	/* Probably an output: for another item or in an earlier run, the same
+	 * command-line word or input column named a file that the command
+	 * created. */
 	PATH_CREATED = 512,
 };
 
 struct path {
 	char *name;
 	unsigned traits;
-	/* For a per-item path, one bit that identifies the word or column that
-	 * it came from. 0 for shared paths, and beyond PATHS_ORIGINS_MAX. */
+	/* A mask with one bit set, which identifies the command-line word or
+	 * input column that produced this path. It is 0 for shared paths, and
+	 * after the first PATHS_ORIGINS_MAX words and columns. */
 	uint64_t origin;
 };
 
@@ -80,9 +81,10 @@ static inline uint64_t paths_shared_bit(size_t i)
 	return UINT64_C(1) << i % PATHS_SHARED_BITS;
 }
 
-/* Convert a set of origins (see struct path) to bits of the queue's `changed`
- * mask, and back. The bits above those of the shared paths record which origins
- * have named a newly created file. Origins that do not fit are dropped. */
+/* Convert a mask of path.origin bits to its position in the queue's `changed`
+ * mask, and back. The low bits of `changed` stand for the shared paths. The
+ * bits above them record which words or columns named a file that a command
+ * created. Bits that do not fit are dropped. */
 uint64_t paths_bits_of_origins(const struct paths *p, uint64_t origins);
 uint64_t paths_origins_in(const struct paths *p, uint64_t bits);
 

@@ -21,9 +21,9 @@ static struct {
 /* Return the version of a shared file, including its SQLite write-ahead log
  * NAME-wal. While a database has an open reader, writes may change only that
  * log. An empty log is ignored, because readers create one too. */
-static uint64_t shared_version(const char *name)
+static uint64_t shared_file_version(const char *name)
 {
-	struct file_state file = inspect_quickly(name);
+	struct file_state file = inspect_role_and_version(name);
 	struct stat st;
 
 	if (file.role != FILE_INPUT)
@@ -46,7 +46,7 @@ static void detect_shared_changes(void)
 		if (shared->at[i].traits & (PATH_COMMAND | PATH_SCRIPT) ||
 		    recorder.changed & paths_shared_bit(i))
 			continue;
-		uint64_t version = shared_version(shared->at[i].name);
+		uint64_t version = shared_file_version(shared->at[i].name);
 
 		if (recorder.has_begun && version != recorder.versions[i])
 			recorder.changed |= paths_shared_bit(i);
@@ -65,7 +65,8 @@ static void before_command(const char *item, struct text *state)
 		detect_shared_changes();
 	state->len = 0;
 	for (size_t i = 0; i < own.n; i++) {
-		struct file_state file = inspect_quickly(own.at[i].name);
+		struct file_state file =
+			inspect_role_and_version(own.at[i].name);
 
 		text_add(state, &file, sizeof(file));
 	}
@@ -75,11 +76,12 @@ static void before_command(const char *item, struct text *state)
 /* Record one of the item's files in f after the command has ended. A path that
  * existed neither before nor after the command is recorded only if the command
  * failed, because the missing file may be the cause. */
-static void add_file(struct fingerprint *f, const struct fingerprint *submitted,
-		     const struct path *path, struct file_state before,
-		     bool has_failed)
+static void record_item_file(struct fingerprint *f,
+			     const struct fingerprint *submitted,
+			     const struct path *path, struct file_state before,
+			     bool has_failed)
 {
-	struct file_state after = inspect_quickly(path->name);
+	struct file_state after = inspect_role_and_version(path->name);
 	enum file_role role = rule_classify_file(path->traits, before, after);
 	bool was_removed = before.role != FILE_ABSENT &&
 			   after.role == FILE_ABSENT &&
@@ -114,12 +116,13 @@ static void after_command(const char *item, const char *facts,
 	struct file_state before;
 	struct text text = {0};
 
-	recorder_parse(facts, &submitted);
+	recorder_parse_fingerprint(facts, &submitted);
 	for (size_t i = 0; i < state->len / sizeof(before); i++) {
 		assert(i < own.n);
 		memcpy(&before, state->base + i * sizeof(before),
 		       sizeof(before));
-		add_file(&f, &submitted, &own.at[i], before, has_failed);
+		record_item_file(&f, &submitted, &own.at[i], before,
+				 has_failed);
 	}
 	if (f.n > 0) {
 		fingerprint_format(&f, &text);
@@ -149,7 +152,7 @@ char *recorder_submit_fingerprint(const struct paths *paths, const char *item,
 	struct text text = {0};
 
 	for (size_t i = 0; i < own.n; i++) {
-		if (inspect_quickly(own.at[i].name).role != FILE_INPUT)
+		if (inspect_role_and_version(own.at[i].name).role != FILE_INPUT)
 			continue;
 		struct file_state copy =
 			inspect_item_file(own.at[i].name).state;
@@ -166,7 +169,7 @@ char *recorder_submit_fingerprint(const struct paths *paths, const char *item,
 	return text.base;
 }
 
-void recorder_parse(const char *facts, struct fingerprint *out)
+void recorder_parse_fingerprint(const char *facts, struct fingerprint *out)
 {
 	int len = 0;
 	const char *value = cli_fact_in(facts, "fingerprint", &len);

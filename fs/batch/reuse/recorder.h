@@ -20,6 +20,6 @@ char *recorder_submit_fingerprint(const struct paths *paths, const char *item,
 				  const struct fingerprint *earlier);
 
 /* Decode the line `fingerprint` in facts, the attributes of a key or a queue. */
-void recorder_parse(const char *facts, struct fingerprint *out);
+void recorder_parse_fingerprint(const char *facts, struct fingerprint *out);
 
 #endif

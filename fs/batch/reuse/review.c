@@ -51,22 +51,24 @@ struct queue_record {
 	bool is_busy;
 };
 
-static int read_record(const struct review *r, struct queue_record *out)
+static int read_queue_fingerprint(const struct review *r,
+				  struct queue_record *out)
 {
 	struct text facts = {0};
 	int rc = cli_read_xattr(-1, r->tracker->c->m.keys_dir, "activity",
 				&facts);
 
-	recorder_parse(facts.base, &out->files);
+	recorder_parse_fingerprint(facts.base, &out->files);
 	out->changed = cli_number_in(facts.base, "changed");
 	out->is_busy = cli_number_in(facts.base, "busy") != 0;
 	text_finish(&facts);
 	return rc == -ENODATA ? 0 : rc;
 }
 
-/* Store f as the queue's fingerprint. An older ring or another user's queue
- * always refuses that, so those errors are ignored. */
-static int write_record(const struct review *r, const struct fingerprint *f)
+/* Store f as the queue's fingerprint. Ignore the errors which mean that the
+ * cluster is too old for that, or that the queue belongs to another user. */
+static int write_queue_fingerprint(const struct review *r,
+				   const struct fingerprint *f)
 {
 	struct text text = {0};
 
@@ -83,12 +85,12 @@ static int write_record(const struct review *r, const struct fingerprint *f)
 		       : rc;
 }
 
-/* Compare shared file i with the fingerprint f. With -S, the host that recorded
- * the file may be gone. So if this host has no record, compare with that of any
- * host, so that no change goes unnoticed. */
-static enum reuse compare_shared(const struct review *r,
-				 const struct fingerprint *f, size_t i,
-				 bool was_written)
+/* Compare shared file i with the fingerprint f. With `map -S` (ssh hosts), the
+ * host that recorded the file may be gone. So if f has no record from this
+ * host, use that of any host, so that no change goes unnoticed. */
+static enum reuse compare_shared_file(const struct review *r,
+				      const struct fingerprint *f, size_t i,
+				      bool was_written)
 {
 	struct file_state now = r->shared[i].state;
 	unsigned traits = r->paths->shared.at[i].traits;
@@ -102,10 +104,11 @@ static enum reuse compare_shared(const struct review *r,
 	return verdict == REUSE_CHANGED ? REUSE_UNVERIFIED : verdict;
 }
 
-/* Extend the queue's fingerprint f with the shared regular files that have no
- * comparable record yet, and with r->created. Store it if anything was
- * added. */
-static int complete_record(const struct review *r, const struct fingerprint *f)
+/* Store the queue's fingerprint f again if it lacks something: a shared regular
+ * file not yet recorded on this node or disk, or a word of the command line now
+ * known to name an output (r->created). */
+static int extend_queue_fingerprint(const struct review *r,
+				    const struct fingerprint *f)
 {
 	struct fingerprint all = *f;
 
@@ -115,10 +118,10 @@ static int complete_record(const struct review *r, const struct fingerprint *f)
 		fingerprint_add(&all, inspect_item_file(".").state);
 	for (size_t i = 0; i < r->paths->shared.n; i++)
 		if (r->shared[i].state.version != 0 &&
-		    compare_shared(r, f, i, false) == REUSE_UNCHECKED)
+		    compare_shared_file(r, f, i, false) == REUSE_UNCHECKED)
 			fingerprint_add(&all, r->shared[i].state);
 	rule_record_created_origins(&all, r->created);
-	return all.n > f->n ? write_record(r, &all) : 0;
+	return all.n > f->n ? write_queue_fingerprint(r, &all) : 0;
 }
 
 static struct finding check_shared_files(struct review *r,
@@ -139,14 +142,16 @@ static struct finding check_shared_files(struct review *r,
 		bool was_written = (q->changed & paths_shared_bit(i)) != 0;
 		enum reuse verdict =
 			q->files.n > 0
-				? compare_shared(r, &q->files, i, was_written)
+				? compare_shared_file(r, &q->files, i,
+						      was_written)
 				: rule_check_by_time(&r->view, now.changed_us,
 						     r->view.ended_us,
 						     now.state.role !=
 							     FILE_PROGRAM);
 
-		/* With -S, the reader that we replace has already checked the
-		 * files that have not changed since this run began. */
+		/* This process resumes a run of `map -S`. Its predecessor has
+		 * already checked every file that is unchanged since the run
+		 * began. */
 		if (verdict == REUSE_UNVERIFIED && r->is_resumed &&
 		    now.changed_us < r->view.began_us)
 			verdict = REUSE_OK;
@@ -188,7 +193,7 @@ static int remove_results(struct review *r, bool keeps_outputs)
 
 /* ---- The review ---- */
 
-static bool needs_review(const struct review *r)
+static bool must_check_old_results(const struct review *r)
 {
 	return r->paths != NULL || r->view.is_fresh || r->view.retries_failed;
 }
@@ -205,7 +210,7 @@ static int read_legacy_activity(struct review *r)
 	return done_s < 0 && done_s != -ENOENT ? (int)done_s : 0;
 }
 
-static int read_activity(struct review *r)
+static int read_queue_activity(struct review *r)
 {
 	const struct cli_mount *m = &r->tracker->c->m;
 	uint64_t before_us = wall_us();
@@ -229,15 +234,15 @@ static int read_activity(struct review *r)
 
 /* Return whether this run may have to start the batch over. It must then wait
  * until no results of the earlier run can arrive any more. */
-static bool must_wait(struct review *r)
+static bool may_rerun_whole_batch(struct review *r)
 {
 	struct queue_record q;
 
-	return r->view.is_fresh || read_record(r, &q) < 0 ||
+	return r->view.is_fresh || read_queue_fingerprint(r, &q) < 0 ||
 	       check_shared_files(r, &q).verdict >= REUSE_OUTDATED;
 }
 
-static void on_straggler(void *data, const struct record *key)
+static void add_straggler(void *data, const struct record *key)
 {
 	char *item = span_copy(record_get(key, "item"));
 
@@ -251,7 +256,7 @@ static int list_stragglers(struct review *r)
 	r->stragglers = json_object();
 	int rc = channel_list(r->tracker->c->m.keys_dir,
 			      "keys state=7:running details=1:1\n",
-			      on_straggler, r->stragglers);
+			      add_straggler, r->stragglers);
 
 	/* An older daemon rejects this listing with EINVAL. */
 	return rc == -EINVAL ? 0 : rc;
@@ -259,7 +264,7 @@ static int list_stragglers(struct review *r)
 
 int review_read_initial_state(struct review *r)
 {
-	int rc = needs_review(r) ? read_activity(r) : 0;
+	int rc = must_check_old_results(r) ? read_queue_activity(r) : 0;
 
 	if (rc < 0)
 		return rc;
@@ -269,7 +274,7 @@ int review_read_initial_state(struct review *r)
 	 * until its lease expires. */
 	bool has_stragglers =
 		r->was_stopped && r->view.is_running && r->paths != NULL;
-	bool waits = has_stragglers && must_wait(r);
+	bool waits = has_stragglers && may_rerun_whole_batch(r);
 
 	if (waits && !r->is_waiting)
 		cli_say(tracker_begin_message(r->tracker),
@@ -290,7 +295,7 @@ int review_read_initial_state(struct review *r)
 int review_batch(struct review *r)
 {
 	struct queue_record q;
-	int rc = r->paths != NULL ? read_record(r, &q) : 0;
+	int rc = r->paths != NULL ? read_queue_fingerprint(r, &q) : 0;
 
 	if (r->paths == NULL || rc < 0)
 		return rc;
@@ -310,14 +315,14 @@ int review_batch(struct review *r)
 		rc = remove_results(r, !starts_over);
 	if (rc == 0 && starts_over && is_idle && q.files.n > 0) {
 		q.files.n = 0;
-		rc = write_record(r, &q.files);
+		rc = write_queue_fingerprint(r, &q.files);
 	}
-	return rc == 0 ? complete_record(r, &q.files) : rc;
+	return rc == 0 ? extend_queue_fingerprint(r, &q.files) : rc;
 }
 
-/* Return the verdict for a changed output that other items may name too. The
- * item runs again only if no other item names the file. That is known only at
- * the end of the input, and never while another `map` runs the batch. */
+/* Decide what to do about a changed output file that several items might share.
+ * Rerun the item only if no other item names the file. That is unknown until
+ * all input is read, and while another `map` runs the batch. */
 static enum reuse check_common_output(struct review *r, const struct path *path)
 {
 	const struct tasks *tasks = &r->tracker->tasks;
@@ -330,7 +335,7 @@ static enum reuse check_common_output(struct review *r, const struct path *path)
 		owners_add(&r->owners, r->paths, item);
 		free(item);
 	}
-	if (!owners_has_one(&r->owners, path->name))
+	if (!owners_is_named_once(&r->owners, path->name))
 		return REUSE_DOUBTFUL;
 	if (r->is_input_over)
 		return REUSE_CHANGED;
@@ -461,15 +466,16 @@ static int review_task(struct review *r, struct task *task,
 	/* The key is about to be retried, or its result is gone, so query its state
 	 * again. Leave task->is_old set: if the retry cannot be sent, the old result
 	 * must be reviewed again. */
-	if (runs_again || (rc == -ENOENT && needs_review(r)))
+	if (runs_again || (rc == -ENOENT && must_check_old_results(r)))
 		tasks_move(&r->tracker->tasks, task, TASK_UNKNOWN);
 	free(item);
 	return rc == -ENOENT ? 0 : rc;
 }
 
-/* Return whether task is in r->stragglers. If runs_again, also remove it. */
-static bool check_straggler(struct review *r, const struct task *task,
-			    bool runs_again)
+/* Return whether the task's command was left running by the previous `map -S`.
+ * If runs_again, also remove it from that set. */
+static bool lookup_straggler(struct review *r, const struct task *task,
+			     bool runs_again)
 {
 	if (json_object_size(r->stragglers) == 0)
 		return false;
@@ -488,14 +494,15 @@ int review_tasks(struct review *r, struct task *const *tasks, size_t n)
 	int rc = 0;
 
 	for (size_t i = 0; i < n && rc == 0; i++)
-		if ((tasks[i]->is_old || check_straggler(r, tasks[i], false)) &&
+		if ((tasks[i]->is_old ||
+		     lookup_straggler(r, tasks[i], false)) &&
 		    (tasks[i]->is_parked || !tasks[i]->has_failed))
 			rc = review_task(r, tasks[i], &retries);
 	int sent = stored_send(&r->tracker->c->m, &retries);
 
 	for (size_t i = 0; i < n && sent == 0; i++) {
 		tasks[i]->is_old &= tasks[i]->stage != TASK_UNKNOWN;
-		check_straggler(r, tasks[i], tasks[i]->stage == TASK_UNKNOWN);
+		lookup_straggler(r, tasks[i], tasks[i]->stage == TASK_UNKNOWN);
 	}
 	return rc != 0 ? rc : sent;
 }
@@ -569,7 +576,7 @@ void review_end_batch(struct review *r)
 	if (r->shared_finding.verdict >= REUSE_OUTDATED)
 		warn_of_finding(r, &r->shared_finding);
 	struct queue_record q;
-	bool has_record = read_record(r, &q) == 0 && q.files.n > 0;
+	bool has_record = read_queue_fingerprint(r, &q) == 0 && q.files.n > 0;
 	bool has_updates = false;
 
 	for (size_t i = 0; i < r->paths->shared.n; i++) {
@@ -594,11 +601,11 @@ void review_end_batch(struct review *r)
 	/* Ignore write errors. Without these records, the next run warns about
 	 * the files instead of running items again. */
 	if (has_record && has_updates)
-		(void)write_record(r, &q.files);
+		(void)write_queue_fingerprint(r, &q.files);
 	/* Add this node's records again: a node that started at the same time
 	 * may have overwritten them. */
 	if (has_record)
-		(void)complete_record(r, &q.files);
+		(void)extend_queue_fingerprint(r, &q.files);
 }
 
 void review_finish(struct review *r)
@@ -607,5 +614,5 @@ void review_finish(struct review *r)
 	json_decref(r->stragglers);
 	owners_finish(&r->owners);
 	if (r->paths != NULL)
-		inspect_await_tick();
+		inspect_wait_for_clock_tick();
 }

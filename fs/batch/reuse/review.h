@@ -30,9 +30,12 @@ struct review {
 	const struct paths *paths; /* NULL: files are not compared */
 	/* Set only is_fresh, retries_failed and began_us in this view. */
 	struct reuse_view view;
-	/* The callback of struct batch_caller (run/batch.h), or NULL without -S. */
+	/* With `map -S`, saves the view in the invoking process or, after a
+	 * takeover, restores it from there; see run/batch.h. Otherwise NULL. */
 	void (*share_view)(struct reuse_view *view);
-	bool is_resumed;  /* this process replaces a lost reader of `map -S` */
+	/* This process takes over collecting the results of a `map -S` from one
+	 * that was lost. */
+	bool is_resumed;
 	bool was_stopped; /* the previous `map -S` was stopped, as by ^C */
 
 	/* Update the next two members before each review_tasks(). */
@@ -56,7 +59,8 @@ struct review {
 	/* Mask of the shared files that changed during earlier runs; see
 	 * paths_shared_bit(). */
 	uint64_t was_written;
-	/* Words and columns known to name outputs; see rule_created_origins(). */
+	/* The command-line words and input columns that are known to name
+	 * output files, as a mask of path.origin bits. */
 	uint64_t created;
 	/* The paths of all items. Filled only once a FILE_COMMON_OUTPUT has
 	 * changed. */

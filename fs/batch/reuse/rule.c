@@ -8,7 +8,7 @@ static bool is_regular(struct file_state file)
 	return file.role != FILE_ABSENT && file.role != FILE_DIRECTORY;
 }
 
-static bool is_comparable(struct file_state a, struct file_state b)
+static bool is_same_node_or_disk(struct file_state a, struct file_state b)
 {
 	return b.node == FINGERPRINT_ANY_NODE ||
 	       (a.node != 0 && a.node == b.node) ||
@@ -26,20 +26,23 @@ static bool has_role(const struct fingerprint *f, uint32_t path,
 
 /* Return the index of the file's FILE_PRESENT entry for this node or disk, or
  * f->n if there is none. */
-static size_t find_presence(const struct fingerprint *f, struct file_state now)
+static size_t find_presence_record(const struct fingerprint *f,
+				   struct file_state now)
 {
 	for (size_t i = 0; i < f->n; i++)
 		if (f->files[i].role == FILE_PRESENT &&
 		    f->files[i].path == now.path &&
-		    is_comparable(f->files[i], now))
+		    is_same_node_or_disk(f->files[i], now))
 			return i;
 	return f->n;
 }
 
-/* Set *was to the record of the file `now` from the same node or disk. Returns
- * false if its earlier state is unknown. A file that f does not list counts as
- * having been absent if f has other records from here and is not full, or if it
- * is not a regular file now. */
+/* Look up the earlier state of the file `now`, as recorded on the same node or
+ * disk, and store it in *was. Returns false if that state is unknown.
+ *
+ * A file that f does not list at all counts as formerly absent in two cases: it
+ * is not a regular file now; or it would have been listed, because f is not
+ * full and lists other files of this node or disk. */
 static bool find_record(const struct fingerprint *f, struct file_state now,
 			struct file_state *was)
 {
@@ -49,10 +52,10 @@ static bool find_record(const struct fingerprint *f, struct file_state now,
 		*was = f->files[i];
 		if (was->role == FILE_MODIFIED || was->role == FILE_PRESENT)
 			continue;
-		if (was->path == now.path && is_comparable(*was, now))
+		if (was->path == now.path && is_same_node_or_disk(*was, now))
 			return true;
 		is_listed |= was->path == now.path;
-		was_here |= is_comparable(*was, now);
+		was_here |= is_same_node_or_disk(*was, now);
 	}
 	*was = (struct file_state){.role = FILE_ABSENT};
 	return !is_listed &&
@@ -108,7 +111,7 @@ void rule_keep_submitter_copy(struct fingerprint *f,
 		struct file_state copy = submitted->files[i];
 
 		if (copy.role == FILE_COPY && copy.path == file.path &&
-		    !is_comparable(copy, file))
+		    !is_same_node_or_disk(copy, file))
 			fingerprint_add(f, copy);
 	}
 }
@@ -154,7 +157,8 @@ enum reuse rule_check_item_file(const struct fingerprint *f,
 				     ? compare_with_record(was, now)
 				     : REUSE_UNCHECKED;
 
-	/* An output that `cp -u` left alone was recorded as an input. */
+	/* The missing file was recorded as an input, but may be an output that
+	 * the command did not need to rewrite, as with `cp -u`. */
 	if (verdict == REUSE_OK && now.role == FILE_ABSENT &&
 	    was.role == FILE_INPUT && !(traits & (PATH_ITEM | PATH_READ))) {
 		if (traits & PATH_CREATED)
@@ -196,7 +200,7 @@ enum reuse rule_check_shared_file(const struct fingerprint *f,
 	bool is_input = was.role == FILE_PROGRAM ||
 			(was.role == FILE_INPUT && traits & PATH_READ);
 
-	if (now.role == FILE_ABSENT && find_presence(f, now) < f->n)
+	if (now.role == FILE_ABSENT && find_presence_record(f, now) < f->n)
 		return was_written && !is_input ? REUSE_MISSING : REUSE_GONE;
 	if (now.role == FILE_ABSENT && (was_written || is_regular(was)))
 		return REUSE_GONE;
@@ -214,7 +218,7 @@ enum reuse rule_check_shared_file(const struct fingerprint *f,
 enum reuse rule_check_empty_file(const struct fingerprint *f,
 				 struct file_state now, bool holds_results)
 {
-	size_t i = find_presence(f, now);
+	size_t i = find_presence_record(f, now);
 
 	if (i == f->n || f->files[i].version == 0)
 		return REUSE_OK;
@@ -224,7 +228,7 @@ enum reuse rule_check_empty_file(const struct fingerprint *f,
 bool rule_record_presence(struct fingerprint *f, struct file_state now,
 			  bool is_empty, bool was_written)
 {
-	size_t i = find_presence(f, now), n = f->n;
+	size_t i = find_presence_record(f, now), n = f->n;
 
 	now.version = is_empty ? 0 : 1;
 	if (now.role == FILE_ABSENT) {
@@ -241,7 +245,8 @@ bool rule_record_presence(struct fingerprint *f, struct file_state now,
 	return f->n != n;
 }
 
-/* The set is stored as the version of a FILE_OUTPUT entry whose path is 0. */
+/* The mask `origins` is stored in the version field of a dummy entry, which has
+ * the role FILE_OUTPUT and the path 0. */
 void rule_record_created_origins(struct fingerprint *f, uint64_t origins)
 {
 	if ((origins & ~rule_created_origins(f)) != 0)

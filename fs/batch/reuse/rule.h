@@ -51,8 +51,9 @@ enum reuse {
 	REUSE_EMPTIED,
 	REUSE_MISSING,
 	REUSE_CHANGED,
-	/* With -S: the file matches no record, but may just be this host's copy
-	 * of an unchanged file. */
+	/* With `map -S`: only other hosts have recorded the file, and this
+	 * host's version differs. It may be just a copy of the unchanged
+	 * file. */
 	REUSE_UNVERIFIED,
 	REUSE_OUTDATED = REUSE_EMPTIED,
 };
@@ -83,9 +84,10 @@ void rule_keep_submitter_copy(struct fingerprint *f,
 /* Return whether f shows that the command itself writes to path. */
 bool rule_is_output(const struct fingerprint *f, uint32_t path);
 
-/* Return whether an item's fingerprint lists any output. Such an item does not
- * run again when a shared output, often just a log, is lost. The item's input
- * may be gone by then, and a second run would overwrite its output. */
+/* Return whether an item's fingerprint lists an output file or directory. Such
+ * an item is not rerun just because an output of the whole batch, often a log,
+ * is lost: its input may be gone, and a rerun would overwrite its good
+ * output. */
 bool rule_has_output(const struct fingerprint *f);
 
 /* Return whether the command removed the file whose path has this hash, or any
@@ -125,9 +127,9 @@ enum reuse rule_check_empty_file(const struct fingerprint *f,
 bool rule_record_presence(struct fingerprint *f, struct file_state now,
 			  bool is_empty, bool was_written);
 
-/* Add to the queue's fingerprint, or read from it, the set of words and columns
- * that have named a newly created file (see `origin` in struct path). The set
- * is kept when a changed script discards the results. */
+/* Store in the queue's fingerprint, or read from it, which command-line words
+ * and input columns name output files, as a mask of path.origin bits. The mask
+ * is kept when the results are discarded because a script has changed. */
 void rule_record_created_origins(struct fingerprint *f, uint64_t origins);
 uint64_t rule_created_origins(const struct fingerprint *f);
 

@@ -50,7 +50,7 @@ int stored_read(const struct cli_mount *m, const char *folder, const char *key,
 	out->is_local =
 		attribute_equals(facts.base, "from", inspect_node_name());
 	out->has_failed = strcmp(folder, "parked") == 0;
-	recorder_parse(facts.base, &out->files);
+	recorder_parse_fingerprint(facts.base, &out->files);
 	if (rc == -ESTALE ||
 	    (rc == 0 && !attribute_equals(facts.base, "state", folder)))
 		rc = -ENOENT;
@@ -88,7 +88,7 @@ int stored_send(const struct cli_mount *m, struct stored_changes *c)
 
 /* ---- Removing results ---- */
 
-struct sweep {
+struct removal {
 	const struct cli_mount *m;
 	/* If set, remove the keys that are not in this input. If NULL, remove
 	 * the results of earlier runs. */
@@ -104,7 +104,7 @@ struct sweep {
 	int rc;
 };
 
-static int unlink_key(const struct sweep *s, const char *name)
+static int unlink_key(const struct removal *s, const char *name)
 {
 	char *path = cli_path_in(s->folder, name);
 	int rc = unlinkat(s->m->keys_fd, path, 0) < 0 ? -errno : 0;
@@ -113,14 +113,14 @@ static int unlink_key(const struct sweep *s, const char *name)
 	return rc;
 }
 
-static int add_change(struct sweep *s, const char *word, const char *name,
-		      uint64_t token)
+static int queue_ctl_command(struct removal *s, const char *word,
+			     const char *name, uint64_t token)
 {
 	stored_add_change(&s->changes, word, name, token, NULL);
 	return s->changes.n == BATCH_MAX ? stored_send(s->m, &s->changes) : 0;
 }
 
-static int remove_if_obsolete(struct sweep *s, const char *name,
+static int remove_if_obsolete(struct removal *s, const char *name,
 			      uint64_t ended_us, uint64_t token)
 {
 	if (s->input != NULL ? tasks_find(s->input, name) != NULL
@@ -128,11 +128,11 @@ static int remove_if_obsolete(struct sweep *s, const char *name,
 		return 0;
 	s->counts.n_removed++;
 	return s->unlinks ? unlink_key(s, name)
-			  : add_change(s, "remove", name, token);
+			  : queue_ctl_command(s, "remove", name, token);
 }
 
 /* Send the last changes, and return the first error. */
-static int end_sweep(struct sweep *s, int listed)
+static int finish_removal(struct removal *s, int listed)
 {
 	int sent = stored_send(s->m, &s->changes);
 
@@ -143,7 +143,7 @@ static int end_sweep(struct sweep *s, int listed)
 
 static void on_listed_result(void *data, const struct record *r)
 {
-	struct sweep *s = data;
+	struct removal *s = data;
 	char *item = span_copy(record_get(r, "item"));
 	char room[ITEM_NAME_SIZE];
 
@@ -161,19 +161,19 @@ static void on_listed_result(void *data, const struct record *r)
  * done/ would take several requests for each key. It would also make the daemon
  * assume that done/ is watched, and raise inotify events for all later
  * results. */
-static int remove_by_ctl_listing(struct sweep *s)
+static int remove_by_ctl_listing(struct removal *s)
 {
 	int listed =
 		channel_list(s->m->keys_dir,
 			     "keys state=4:done state=6:parked details=1:1\n",
 			     on_listed_result, s);
 
-	return end_sweep(s, listed);
+	return finish_removal(s, listed);
 }
 
-static void on_result(void *data, const char *name)
+static void remove_entry_if_obsolete(void *data, const char *name)
 {
-	struct sweep *s = data;
+	struct removal *s = data;
 	struct stored_result result = {0};
 	int rc = s->rc != 0 ? s->rc
 			    : stored_read(s->m, s->folder, name, &result);
@@ -187,23 +187,24 @@ static void on_result(void *data, const char *name)
 	s->rc = rc == -ENOENT ? 0 : rc;
 }
 
-static int remove_in_folder(struct sweep *s, const char *folder)
+static int remove_in_folder(struct removal *s, const char *folder)
 {
 	s->folder = folder;
 	s->rc = 0;
-	int listed = cli_visit(s->m->keys_dir, folder, on_result, s);
+	int listed =
+		cli_visit(s->m->keys_dir, folder, remove_entry_if_obsolete, s);
 
-	return end_sweep(s, listed);
+	return finish_removal(s, listed);
 }
 
-static int remove_by_readdir(struct sweep *s)
+static int remove_by_readdir(struct removal *s)
 {
 	int rc = remove_in_folder(s, "done");
 
 	return rc == 0 ? remove_in_folder(s, "parked") : rc;
 }
 
-static int remove_obsolete(struct sweep *s)
+static int remove_obsolete(struct removal *s)
 {
 	int rc = !s->keeps_outputs && remove_by_ctl_listing(s) == 0
 			 ? 0
@@ -217,27 +218,28 @@ int stored_remove_results(const struct cli_mount *m,
 			  const struct reuse_view *view, bool keeps_outputs,
 			  struct stored_counts *out)
 {
-	struct sweep s = {.m = m, .view = view, .keeps_outputs = keeps_outputs};
+	struct removal s = {
+		.m = m, .view = view, .keeps_outputs = keeps_outputs};
 	int rc = remove_obsolete(&s);
 
 	*out = s.counts;
 	return rc;
 }
 
-static void on_unfinished(void *data, const char *name)
+static void cancel_if_not_in_input(void *data, const char *name)
 {
-	struct sweep *s = data;
+	struct removal *s = data;
 
 	if (s->rc == 0 && tasks_find(s->input, name) == NULL)
-		s->rc = add_change(s, "cancel", name, 0);
+		s->rc = queue_ctl_command(s, "cancel", name, 0);
 }
 
 int stored_remove_foreign_keys(const struct cli_mount *m,
 			       const struct tasks *input)
 {
-	struct sweep s = {.m = m, .input = input};
-	int rc = end_sweep(&s,
-			   cli_visit(m->keys_dir, "keys", on_unfinished, &s));
+	struct removal s = {.m = m, .input = input};
+	int rc = finish_removal(
+		&s, cli_visit(m->keys_dir, "keys", cancel_if_not_in_input, &s));
 
 	return rc == 0 ? remove_obsolete(&s) : rc;
 }

@@ -194,7 +194,7 @@ static int handle_io(const struct pollfd p[2])
 			  caller.messages.len);
 		caller.messages.len = 0;
 	}
-	tracker_show(&caller.tracker, boot_ms());
+	tracker_draw_progress(&caller.tracker, boot_ms());
 	if (caller.tracker.status == 0 && has_printed_all())
 		delivery_flushed(&caller.delivery);
 	return caller.tracker.status;

@@ -26,7 +26,7 @@ static const struct cli_option options[] = {
 		"wait at most TIME for the commands to stop (default: 30s)"),
 	{0}};
 
-static void check(const struct cli *c)
+static void check_arguments(const struct cli *c)
 {
 	if (all && c->n_given > 0)
 		cli_usage(c->verb, "--all and a key cannot be combined");
@@ -136,8 +136,8 @@ static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
 	}
 }
 
-/* Poll, because a user who may only submit to a private queue cannot watch
- * it. */
+/* Wait for the named keys to be parked, by polling. This is for a user who may
+ * submit to a private queue but not read it, and so cannot open a watch. */
 static int poll_all_parked(const struct cli *c)
 {
 	uint64_t until_ms = boot_ms() + timeout_ms;
@@ -193,7 +193,7 @@ const struct cli_verb verb_cancel = {
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.may_lack = true,
-	.check_early = check,
+	.check_early = check_arguments,
 	.timeout_ms = &timeout_ms,
 	.run = run,
 };

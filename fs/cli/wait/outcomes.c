@@ -7,20 +7,20 @@
 #include "gossip/base/util.h"
 
 /* The limit on resubmissions of a key that disappears before the watch reports it. */
-#define LOSSES_MAX 3
+#define RESUBMISSIONS_MAX 3
 
 /* ---- Messages ---- */
 
-static bool has_value(const struct record *r, const char *name,
-		      const char *value)
+static bool field_equals(const struct record *r, const char *name,
+			 const char *value)
 {
 	struct span rest = record_get(r, name);
 
 	return rest.at != NULL && span_take(&rest, value) && rest.len == 0;
 }
 
-static void add_field(struct text *out, const struct record *r,
-		      const char *name)
+static void append_field_value(struct text *out, const struct record *r,
+			       const char *name)
 {
 	struct span value = record_get(r, name);
 
@@ -38,7 +38,7 @@ static void explain_parked(const struct record *r, struct text *why)
 		return;
 	}
 	if (record_get(r, "error").len > 0)
-		add_field(why, r, "error");
+		append_field_value(why, r, "error");
 	else
 		text_puts(why, "it was parked");
 	if (n_attempts > 1)
@@ -49,23 +49,23 @@ static void explain_stuck(const struct record *r, struct text *why)
 {
 	text_puts(why, "it waits for '");
 	if (record_get(r, "queue").at != NULL) {
-		add_field(why, r, "queue");
+		append_field_value(why, r, "queue");
 		text_puts(why, "/");
 	}
-	add_field(why, r, "after");
+	append_field_value(why, r, "after");
 	text_puts(why, "', which cannot succeed");
 }
 
 static void explain_skipped(const struct record *r, struct text *why)
 {
 	text_puts(why,
-		  has_value(r, "result", "failed")
+		  field_equals(r, "result", "failed")
 			  ? "it was marked as done, but has no successful run"
 			  : "it was skipped, and has no successful run");
 	if (record_get(r, "cause").len == 0)
 		return;
 	text_puts(why, " (");
-	add_field(why, r, "cause");
+	append_field_value(why, r, "cause");
 	text_puts(why, ")");
 }
 
@@ -75,11 +75,11 @@ static void explain_resubmitted(const struct record *r, struct text *why)
 	if (record_get(r, "error").len == 0)
 		return;
 	text_puts(why, ": ");
-	add_field(why, r, "error");
+	append_field_value(why, r, "error");
 }
 
-static void explain(const struct outcomes *o, const struct task *task,
-		    const struct record *r, struct text *why)
+static void explain_failure(const struct outcomes *o, const struct task *task,
+			    const struct record *r, struct text *why)
 {
 	if (task->outcome == OUTCOME_MISSING)
 		text_puts(why, "there is no such key, or it was finished "
@@ -93,11 +93,11 @@ static void explain(const struct outcomes *o, const struct task *task,
 				    : "the cluster runs an older release");
 	else if (task->is_parked)
 		explain_parked(r, why);
-	else if (has_value(r, "state", "stuck"))
+	else if (field_equals(r, "state", "stuck"))
 		explain_stuck(r, why);
-	else if (has_value(r, "outcome", "skipped"))
+	else if (field_equals(r, "outcome", "skipped"))
 		explain_skipped(r, why);
-	else if (has_value(r, "state", "pending"))
+	else if (field_equals(r, "state", "pending"))
 		explain_resubmitted(r, why);
 	else
 		text_puts(why, "it was discarded");
@@ -112,14 +112,14 @@ static void set_failure(struct outcomes *o, struct task *task,
 	struct text why = {0};
 
 	text_printf(&why, "'%s': ", item);
-	explain(o, task, r, &why);
+	explain_failure(o, task, r, &why);
 	text_add(&why, "", 1);
 	tasks_set_failure(o->tasks, task, why.base);
 	text_finish(&why);
 	free(item);
 }
 
-/* ---- Gaps and spans ---- */
+/* ---- Lost reports and discarded keys ---- */
 
 static void requery_stage(struct outcomes *o, enum task_stage stage)
 {
@@ -129,13 +129,13 @@ static void requery_stage(struct outcomes *o, enum task_stage stage)
 				   TASK_UNKNOWN);
 }
 
-static void handle_gap(struct outcomes *o)
+static void handle_lost_reports(struct outcomes *o)
 {
 	o->has_uncounted_discards |= o->span != 0 && !o->last.is_counted;
 	requery_stage(o, TASK_PENDING);
 }
 
-static void update_discards(struct outcomes *o, const struct record *r)
+static void update_discard_count(struct outcomes *o, const struct record *r)
 {
 	const struct discards now = {
 		.is_counted = record_get(r, "discards").at != NULL,
@@ -163,10 +163,10 @@ static void end_task(struct outcomes *o, struct task *task,
 	assert(outcome != OUTCOME_PENDING);
 	tasks_move(o->tasks, task, TASK_ENDED);
 	task->outcome = (uint8_t)outcome;
-	task->is_parked = has_failed && has_value(r, "state", "parked");
+	task->is_parked = has_failed && field_equals(r, "state", "parked");
 	task->has_run = has_succeeded ||
-			(has_failed && (has_value(r, "outcome", "failed") ||
-					has_value(r, "outcome", "timeout")));
+			(has_failed && (field_equals(r, "outcome", "failed") ||
+					field_equals(r, "outcome", "timeout")));
 	task->has_begun = has_succeeded ||
 			  (has_failed && record_get(r, "outcome").len > 0);
 	if (has_succeeded)
@@ -177,7 +177,7 @@ static void end_task(struct outcomes *o, struct task *task,
 
 /* Return the low 32 bits of the key's incarnation, or 0 if r has none. The field is a
  * hash, so these bits are enough to distinguish two incarnations. */
-static uint32_t life_of(const struct record *r)
+static uint32_t reported_incarnation(const struct record *r)
 {
 	return (uint32_t)record_number(r, "life");
 }
@@ -200,17 +200,17 @@ static enum outcome outcome_of_submission(const struct outcomes *o,
 							      : OUTCOME_PENDING;
 }
 
-/* Return the outcome that r reports. Only fields that every release sends decide
- * whether an ended key has succeeded. */
+/* Return the outcome that r reports. For an ended key, use only the fields
+ * `state` and `outcome`, which daemons of every release send. */
 static enum outcome outcome_of(const struct outcomes *o, struct task *task,
 			       const struct record *r)
 {
-	if (has_value(r, "state", "pending"))
+	if (field_equals(r, "state", "pending"))
 		return outcome_of_submission(o, task, r);
-	if (has_value(r, "outcome", "skipped"))
+	if (field_equals(r, "outcome", "skipped"))
 		return OUTCOME_FAILED;
-	return has_value(r, "state", "done") ||
-			       has_value(r, "state", "finished")
+	return field_equals(r, "state", "done") ||
+			       field_equals(r, "state", "finished")
 		       ? OUTCOME_SUCCEEDED
 		       : OUTCOME_FAILED;
 }
@@ -243,7 +243,7 @@ static void update_task(struct outcomes *o, struct task *task,
 {
 	report_interruption(o, task, r);
 	task->was_seen = true;
-	task->life = life_of(r);
+	task->incarnation = reported_incarnation(r);
 	task->span = o->span;
 	enum outcome outcome = outcome_of(o, task, r);
 
@@ -268,25 +268,28 @@ static enum outcome outcome_of_absent_key(const struct outcomes *o,
 
 /* Return whether r is known to describe another incarnation than the one task tracks. A
  * 1.1.0 daemon does not report incarnations. */
-static bool is_other_life(const struct task *task, const struct record *r)
+static bool is_other_incarnation(const struct task *task,
+				 const struct record *r)
 {
-	uint32_t life = life_of(r);
+	uint32_t incarnation = reported_incarnation(r);
 
-	return task->life != 0 && life != 0 && life != task->life;
+	return task->incarnation != 0 && incarnation != 0 &&
+	       incarnation != task->incarnation;
 }
 
-static void handle_answer(struct outcomes *o, const char *name,
-			  const struct record *r)
+static void handle_query_reply(struct outcomes *o, const char *name,
+			       const struct record *r)
 {
 	struct task *task = tasks_find(o->tasks, name);
 
-	update_discards(o, r);
+	update_discard_count(o, r);
 	if (task == NULL || task->stage != TASK_ASKED)
 		return;
-	if (!has_value(r, "state", "none") && !is_other_life(task, r)) {
+	if (!field_equals(r, "state", "none") &&
+	    !is_other_incarnation(task, r)) {
 		update_task(o, task, r);
 	} else if (task->was_seen && task->span == 0 &&
-		   task->n_losses < LOSSES_MAX) {
+		   task->n_losses < RESUBMISSIONS_MAX) {
 		/* This process submitted the key, but it disappeared before the watch
 		 * reported it. Submit it again. */
 		task->n_losses++;
@@ -296,16 +299,18 @@ static void handle_answer(struct outcomes *o, const char *name,
 	}
 }
 
-/* Return whether the change r applies to task. A change that arrives before the answer
- * to a query is older than that answer, and is ignored. The exception is a finished or
- * discarded key, because the answer will not include its outcome. */
+/* Return whether the change notification r applies to task. While a query is
+ * outstanding, notifications are ignored, because the reply will be newer. The
+ * exception is one for a finished or discarded key: the reply will only say
+ * that the key no longer exists. */
 static bool change_applies(const struct task *task, const struct record *r)
 {
-	if (is_other_life(task, r))
+	if (is_other_incarnation(task, r))
 		return false;
 	if (task->stage == TASK_UNKNOWN || task->stage == TASK_ASKED)
-		return task->life != 0 && (has_value(r, "state", "finished") ||
-					   has_value(r, "state", "discarded"));
+		return task->incarnation != 0 &&
+		       (field_equals(r, "state", "finished") ||
+			field_equals(r, "state", "discarded"));
 	return task->stage == TASK_PENDING || task->stage == TASK_ENDED;
 }
 
@@ -313,14 +318,14 @@ static void handle_change(struct outcomes *o, const char *name,
 			  const struct record *r)
 {
 	/* A discarded key will not be listed in keys/, so add its task now. */
-	if (o->is_for_all && has_value(r, "state", "discarded")) {
+	if (o->is_for_all && field_equals(r, "state", "discarded")) {
 		o->n_named++;
 		tasks_add(o->tasks, name, TASK_PENDING);
 	}
 	struct task *task = tasks_find(o->tasks, name);
 
 	if (task != NULL || o->is_for_all)
-		o->n_ends += !has_value(r, "state", "pending");
+		o->n_ends += !field_equals(r, "state", "pending");
 	if (task != NULL && change_applies(task, r))
 		update_task(o, task, r);
 }
@@ -329,13 +334,13 @@ static void handle_counts(struct outcomes *o, const struct record *r)
 {
 	*o->counts = (struct queue_counts){
 		.are_known = true,
-		.lacks_workers = has_value(r, "workers", "0"),
+		.lacks_workers = field_equals(r, "workers", "0"),
 		.is_paused = record_number(r, "paused") != 0,
 		.n_left = record_number(r, "left"),
 		.n_failed = record_number(r, "failed"),
 		.n_retrying = record_number(r, "retrying"),
 		.n_done = record_number(r, "done")};
-	update_discards(o, r);
+	update_discard_count(o, r);
 	/* A node that is catching up may skip intermediate states of a key, and so not
 	 * report its end. If no key is left, query the tasks that still seem pending. */
 	if (o->counts->n_left == 0)
@@ -344,7 +349,7 @@ static void handle_counts(struct outcomes *o, const struct record *r)
 
 /* ---- The interface ---- */
 
-void outcomes_ask(struct outcomes *o, struct text *out)
+void outcomes_build_queries(struct outcomes *o, struct text *out)
 {
 	struct task *task = NULL;
 
@@ -369,13 +374,13 @@ void outcomes_on_record(struct outcomes *o, const struct record *r)
 	if (record_is(r, "answer") || record_is(r, "changed")) {
 		char *name = span_copy(record_get(r, "key"));
 
-		(record_is(r, "answer") ? handle_answer
+		(record_is(r, "answer") ? handle_query_reply
 					: handle_change)(o, name, r);
 		free(name);
 	} else if (record_is(r, "counts")) {
 		handle_counts(o, r);
 	} else if (record_is(r, "missed")) {
-		handle_gap(o);
+		handle_lost_reports(o);
 	} else if (record_is(r, "removed")) {
 		o->is_removed = true;
 	}
@@ -385,7 +390,7 @@ void outcomes_on_close(struct outcomes *o)
 {
 	o->counts->are_known = false;
 	requery_stage(o, TASK_ASKED);
-	handle_gap(o);
+	handle_lost_reports(o);
 }
 
 void outcomes_requery_pending(struct outcomes *o)
@@ -430,7 +435,7 @@ char *outcomes_discard_warning(const struct outcomes *o)
 		       : NULL;
 }
 
-bool outcomes_are_successes(const struct outcomes *o)
+bool outcomes_all_succeeded(const struct outcomes *o)
 {
 	for (size_t i = 0; i < o->tasks->n; i++)
 		if (tasks_at(o->tasks, i)->outcome != OUTCOME_SUCCEEDED)

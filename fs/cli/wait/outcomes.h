@@ -3,7 +3,7 @@
  * does no I/O and reads no clock: tracker.c connects it to a daemon, and the simulator
  * to a node.
  *
- * A task tracks one incarnation ("life") of a key: the first one seen under its name.
+ * A task tracks one incarnation of a key: the first one seen under its name.
  *
  *             query            pending
  *   UNKNOWN --------> ASKED -------------> PENDING <--------.
@@ -55,13 +55,13 @@ struct outcomes {
 	struct tasks *tasks;	     /* borrowed */
 	struct queue_counts *counts; /* borrowed */
 	bool is_for_all; /* the subcommand waits for the whole queue */
-	/* If set, a task ends as soon as one submission of its key has run: the one
-	 * that was current at the first reply. A key that keeps being resubmitted might
-	 * otherwise never end. */
+	/* Wait only for the submission that was the key's latest when the
+	 * daemon first reported it. Otherwise the wait for a key that keeps
+	 * being resubmitted might never end. */
 	bool is_by_submission;
 	bool is_removed; /* the queue was removed */
-	/* How many ends of keys the watch has reported, not counting replies to
-	 * queries. The progress line computes its rate from this. */
+	/* How many notifications said that a key has ended. Replies to queries
+	 * do not count. The progress line computes its rate from this. */
 	uint64_t n_ends;
 	/* Called for an attempt that ended through no fault of its command. May
 	 * be NULL. */
@@ -72,9 +72,9 @@ struct outcomes {
 
 	/* Private to outcomes.c. */
 	struct discards last;
-	/* The number of the current span: a period in which the discard count is
-	 * known and constant. It is 0 until the daemon first reports the queue's
-	 * counts. */
+	/* A generation number that increases whenever `last` changes, so
+	 * whenever keys may have been discarded. It is 0 until the daemon's
+	 * first report. */
 	uint32_t span;
 	/* Keys may have been discarded that n_discarded does not include. */
 	bool has_uncounted_discards;
@@ -86,7 +86,7 @@ struct outcomes {
 
 /* Append `ask` records for tasks in TASK_UNKNOWN to out, and move those tasks to
  * TASK_ASKED. */
-void outcomes_ask(struct outcomes *o, struct text *out);
+void outcomes_build_queries(struct outcomes *o, struct text *out);
 
 /* Process a record from the watch. */
 void outcomes_on_record(struct outcomes *o, const struct record *r);
@@ -119,7 +119,7 @@ enum queue_stage outcomes_queue_stage(const struct outcomes *o);
 char *outcomes_discard_warning(const struct outcomes *o);
 
 /* Return whether every key that the subcommand waits for is known to have succeeded. */
-bool outcomes_are_successes(const struct outcomes *o);
+bool outcomes_all_succeeded(const struct outcomes *o);
 
 /* Return whether the key of task is known to be parked, which confirms a cancellation. */
 static inline bool outcomes_is_parked(const struct task *task)

@@ -15,7 +15,8 @@
 #include "gossip/base/util.h"
 
 #define TAIL_BYTES (1 << 20)
-/* An append of at least this size may bypass the tail, and go straight to the file. */
+/* An append of at least this size may bypass the memory buffer, and go straight
+ * to the file. */
 #define DIRECT_BYTES (128 << 10)
 
 static const char *temporary_dir(void)
@@ -35,7 +36,7 @@ static _Noreturn void exit_on_error(const struct spill *s, int err)
 }
 
 /* Create the unlinked temporary file. Returns 0 or a negative errno. */
-static int make_file(struct spill *s)
+static int create_temporary_file(struct spill *s)
 {
 	char *path = xasprintf("%s/ringfs.XXXXXX", temporary_dir());
 
@@ -57,9 +58,9 @@ static bool undo_partial_write(const struct spill *s)
 			     lseek(s->fd, end, SEEK_SET) == end);
 }
 
-static void write_tail(struct spill *s)
+static void flush_tail(struct spill *s)
 {
-	int rc = s->fd < 0 ? make_file(s) : 0;
+	int rc = s->fd < 0 ? create_temporary_file(s) : 0;
 
 	if (rc == 0)
 		rc = write_all(s->fd, s->tail.base, s->tail.len);
@@ -75,7 +76,7 @@ static void write_tail(struct spill *s)
 
 static void write_directly(struct spill *s, const void *bytes, size_t n)
 {
-	write_tail(s);
+	flush_tail(s);
 	int rc = write_all(s->fd, bytes, n);
 
 	if (rc < 0)
@@ -159,7 +160,7 @@ uint64_t spill_add(struct spill *s, const void *bytes, size_t n)
 	uint64_t at = spill_size(s);
 
 	if (s->tail.len >= s->tail_bytes)
-		write_tail(s);
+		flush_tail(s);
 	if (n >= DIRECT_BYTES && s->fd >= 0 && s->fallback_bytes == 0)
 		write_directly(s, bytes, n);
 	else
@@ -174,7 +175,7 @@ bool spill_attach(struct spill *s, int fd, uint64_t offset, uint64_t n)
 		close(fd);
 		return false;
 	}
-	write_tail(s);
+	flush_tail(s);
 	if (lseek(s->fd, (off_t)n, SEEK_CUR) < 0)
 		exit_on_error(s, errno);
 	s->attached[s->n_attached++] =

@@ -106,7 +106,7 @@ void tasks_move(struct tasks *all, struct task *t, enum task_stage stage)
 {
 	if (stage != TASK_ENDED && stage != TASK_COLLECTED) {
 		if (t->outcome != OUTCOME_PENDING && stage != TASK_PENDING)
-			t->life = t->span = 0;
+			t->incarnation = t->span = 0;
 		t->outcome = OUTCOME_PENDING;
 		tasks_set_failure(all, t, NULL);
 	}
@@ -152,7 +152,7 @@ char *tasks_name(const struct tasks *all, const struct task *t)
 	return name;
 }
 
-char *tasks_why(const struct tasks *all, const struct task *t)
+char *tasks_failure_message(const struct tasks *all, const struct task *t)
 {
 	assert(t->has_failed);
 	return read_text(all, t->why_at);

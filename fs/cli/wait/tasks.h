@@ -37,7 +37,8 @@ enum task_stage {
 enum outcome {
 	OUTCOME_PENDING,   /* the task is neither ENDED nor COLLECTED */
 	OUTCOME_SUCCEEDED, /* this incarnation of the key has succeeded */
-	OUTCOME_FAILED,	 /* parked, behind a parked key, skipped or discarded */
+	/* Parked, skipped, discarded, or dependent on a parked key. */
+	OUTCOME_FAILED,
 	OUTCOME_MISSING, /* the key did not exist at the first query */
 	/* The key disappeared while reports were lost. This never gives exit status 0. */
 	OUTCOME_UNKNOWN,
@@ -47,14 +48,16 @@ struct task {
 	uint64_t item_at; /* position of the item in tasks.texts */
 	uint64_t why_at;  /* position of the message, if has_failed */
 	union {
-		/* For `map`: where the printer's spill buffer describes the output. */
+		/* For `map`: the position of the output's description in the
+		 * printer's spill buffer. */
 		uint64_t output_at;
 		/* For `wait`: the number of the awaited submission, or 0. */
 		uint64_t submission;
 	};
-	uint32_t number; /* index in input order, from 0 */
-	uint32_t life;	 /* hash of its key's incarnation; 0: not seen */
-	/* The span (outcomes.h) in which the watch last reported the key; 0: never. */
+	uint32_t number;      /* index in input order, from 0 */
+	uint32_t incarnation; /* hash of its key's incarnation; 0: not seen */
+	/* The value of outcomes.span when the daemon last reported the key, or
+	 * 0. If the two are still equal, no key was discarded since. */
 	uint32_t span;
 	uint8_t outcome : 4;  /* enum outcome */
 	uint8_t stage : 4;    /* enum task_stage */
@@ -103,9 +106,10 @@ static inline struct task *tasks_at(const struct tasks *all, size_t number)
 /* Find the task of the key with this name; NULL if there is none. */
 struct task *tasks_find(const struct tasks *all, const char *name);
 
-/* Move t to stage. Any stage but TASK_ENDED and TASK_COLLECTED clears its outcome and
- * failure message. If an ended task moves to such a stage, other than TASK_PENDING, it
- * forgets its incarnation, and tracks the next key that is seen under its name. */
+/* Move t to stage. Any stage but TASK_ENDED and TASK_COLLECTED clears its
+ * outcome and failure message. If t had an outcome, that also detaches it from
+ * its key, so that it tracks the next key seen under the same name. A move to
+ * TASK_PENDING keeps the key. */
 void tasks_move(struct tasks *all, struct task *t, enum task_stage stage);
 
 /* Dequeue the oldest task in stage, or return NULL. The caller must then call
@@ -120,6 +124,6 @@ void tasks_set_failure(struct tasks *all, struct task *t, const char *why);
  * it. */
 char *tasks_item(const struct tasks *all, const struct task *t);
 char *tasks_name(const struct tasks *all, const struct task *t);
-char *tasks_why(const struct tasks *all, const struct task *t);
+char *tasks_failure_message(const struct tasks *all, const struct task *t);
 
 #endif

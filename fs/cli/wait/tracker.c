@@ -65,7 +65,7 @@ static void send_queries(struct tracker *t)
 {
 	struct text queries = {0};
 
-	outcomes_ask(&t->outcomes, &queries);
+	outcomes_build_queries(&t->outcomes, &queries);
 	int rc = channel_send(&t->channel, &queries);
 
 	text_finish(&queries);
@@ -86,7 +86,7 @@ static void on_record(void *data, const struct record *r)
 
 /* ---- Progress ---- */
 
-static void put_bar(const struct progress *p, struct text *out)
+static void append_progress_bar(const struct progress *p, struct text *out)
 {
 	long long n_ended = p->done + p->failed;
 	long long n_full = BAR_COLUMNS * n_ended / (n_ended + p->left);
@@ -111,7 +111,7 @@ static void count_progress(struct tracker *t, uint64_t now_ms)
 			  : all->n - tracker_left(t) - all->n_failed;
 }
 
-void tracker_show(struct tracker *t, uint64_t now_ms)
+void tracker_draw_progress(struct tracker *t, uint64_t now_ms)
 {
 	struct winsize size = {0};
 	struct text line = {0};
@@ -122,7 +122,7 @@ void tracker_show(struct tracker *t, uint64_t now_ms)
 	count_progress(t, now_ms);
 	if (t->progress.left == 0 || t->is_mid_line)
 		return;
-	put_bar(&t->progress, &line);
+	append_progress_bar(&t->progress, &line);
 	progress_put(&t->progress, &line);
 	if (t->counts.is_paused)
 		text_puts(&line, "; paused");
@@ -191,7 +191,7 @@ void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
 		send_queries(t);
 	if (t->status != 0)
 		return;
-	tracker_show(t, now_ms);
+	tracker_draw_progress(t, now_ms);
 	if (t->has_terminal)
 		due_ms = least(due_ms, t->draw_ms);
 	if (t->again_ms != 0)
@@ -241,7 +241,7 @@ bool tracker_may_use_mount(const struct tracker *t)
 	return t->is_connected && t->status == 0 && t->again_ms == 0;
 }
 
-static struct reason read_reason(const struct tracker *t)
+static struct reason read_refusal_reason(const struct tracker *t)
 {
 	int root = open(t->c->m.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct reason reason = {0};
@@ -253,14 +253,14 @@ static struct reason read_reason(const struct tracker *t)
 	return reason;
 }
 
-/* Return whether the error rc may be temporary. A full disk blocks only this
- * node, while work continues elsewhere. The memory limit applies to the whole
- * cluster, and the caller's own keys may have exhausted it. */
+/* Return whether to retry after the error rc. ENOSPC is retried if this node's
+ * disk is full, because work continues elsewhere. It is fatal at the cluster's
+ * memory limit, which the caller's own keys may have exhausted. */
 static bool is_temporary_error(struct tracker *t, int rc)
 {
 	if (rc != -ENOSPC)
 		return cli_status_of(rc) == EX_TEMPFAIL;
-	const struct reason reason = read_reason(t);
+	const struct reason reason = read_refusal_reason(t);
 
 	if (reason_for(&reason, rc) != NULL) {
 		t->was_full = reason.is_disk;
@@ -276,7 +276,7 @@ static bool is_temporary_error(struct tracker *t, int rc)
 
 static void report_error(const struct tracker *t, int rc, const char *then)
 {
-	const struct reason reason = read_reason(t);
+	const struct reason reason = read_refusal_reason(t);
 	const char *sentence = reason_for(&reason, rc);
 
 	cli_say(t->c->verb, "%s%s", sentence != NULL ? sentence : strerror(-rc),
@@ -353,7 +353,7 @@ int tracker_report_failures(struct tracker *t)
 	bool has_parked = false;
 
 	tracker_hide(t);
-	if (outcomes_are_successes(&t->outcomes))
+	if (outcomes_all_succeeded(&t->outcomes))
 		return EX_OK;
 	char *warning = outcomes_discard_warning(&t->outcomes);
 
@@ -364,7 +364,8 @@ int tracker_report_failures(struct tracker *t)
 	free(warning);
 	for (size_t i = 0; i < all->n; i++) {
 		const struct task *task = tasks_at(all, i);
-		char *why = task->has_failed ? tasks_why(all, task) : NULL;
+		char *why = task->has_failed ? tasks_failure_message(all, task)
+					     : NULL;
 
 		if (why != NULL)
 			cli_say(t->c->verb, "%s", why);

@@ -78,7 +78,7 @@ void tracker_fail(struct tracker *t, int rc);
 size_t tracker_left(const struct tracker *t);
 
 /* Draw the progress, if that is due. tracker_wait() does so, too. */
-void tracker_show(struct tracker *t, uint64_t now_ms);
+void tracker_draw_progress(struct tracker *t, uint64_t now_ms);
 
 /* Erase the progress, before something else is printed. */
 void tracker_hide(struct tracker *t);

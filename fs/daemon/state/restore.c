@@ -78,10 +78,10 @@ static int set_values_aside(const struct opening *o)
 int state_restore(const struct opening *o, const struct state *s)
 {
 	struct backup *b = o->backup != NULL ? o->backup : o->wish->backup;
-	const struct ring_founding where = {.dir = o->dir,
-					    .cluster = s->cluster,
-					    .node = s->node,
-					    .asked = o->wish->settings};
+	const struct ring_image_target where = {.dir = o->dir,
+						.cluster = s->cluster,
+						.node = s->node,
+						.asked = o->wish->settings};
 	int rc = set_values_aside(o);
 
 	if (rc == 0)

@@ -74,7 +74,7 @@ static void answer(void)
 {
 	struct text questions = {0};
 
-	outcomes_ask(&reader.outcomes, &questions);
+	outcomes_build_queries(&reader.outcomes, &questions);
 	text_finish(&questions);
 	for (uint32_t i = 0; i < reader.tasks.n; i++)
 		if (tasks_at(&reader.tasks, i)->stage == TASK_ASKED)

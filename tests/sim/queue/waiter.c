@@ -101,7 +101,7 @@ static void promise(struct waiter *w, struct job *job)
 static bool is_zero(const struct waiter *w)
 {
 	if (w->verb != VERB_CANCEL)
-		return outcomes_are_successes(&w->outcomes);
+		return outcomes_all_succeeded(&w->outcomes);
 	for (size_t i = 0; i < w->tasks.n; i++)
 		if (!outcomes_is_parked(tasks_at(&w->tasks, i)))
 			return false;
@@ -275,7 +275,7 @@ static void write_questions(struct waiter *w)
 	struct text questions = {0};
 	struct record r;
 
-	outcomes_ask(&w->outcomes, &questions);
+	outcomes_build_queries(&w->outcomes, &questions);
 	for (struct span rest = {questions.base, questions.len};
 	     record_take(&rest, &r) == 1;)
 		if (watch_answer_query(w->watch, &r) != 0)

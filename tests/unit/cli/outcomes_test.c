@@ -27,7 +27,7 @@ static void hear(const char *line)
 	struct text text = {0};
 	struct record r;
 
-	outcomes_ask(&o, &text);
+	outcomes_build_queries(&o, &text);
 	text.len = 0;
 	text_puts(&text, strsep(&rest, " "));
 	while (rest != NULL) {
@@ -90,7 +90,7 @@ static void test_keys(void)
 			hear(cases[i].records[j]);
 		check(tasks_at(&tasks, 0)->outcome == cases[i].outcome,
 		      "case %zu", i);
-		check(outcomes_are_successes(&o) ==
+		check(outcomes_all_succeeded(&o) ==
 			      (cases[i].outcome == OUTCOME_SUCCEEDED),
 		      "case %zu", i);
 	}
@@ -108,9 +108,9 @@ static bool is_queue_done(const char *first, bool has_gap, const char *last)
 	check_int(outcomes_queue_stage(&o), QUEUE_EMPTY);
 	char *doubt = outcomes_discard_warning(&o);
 
-	check(outcomes_are_successes(&o) == (doubt == NULL), "it says why");
+	check(outcomes_all_succeeded(&o) == (doubt == NULL), "it says why");
 	free(doubt);
-	return outcomes_are_successes(&o);
+	return outcomes_all_succeeded(&o);
 }
 
 static void test_queue(void)

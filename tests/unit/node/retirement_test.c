@@ -15,7 +15,7 @@ static const struct retirement_facts dead = {.state = MEMBER_DEAD,
 	do {                                                                   \
 		struct retirement_facts f_ = (base);                           \
 		f_.fact = (value);                                             \
-		check_int(retirement_judge(&f_), want);                        \
+		check_int(retirement_decide(&f_), want);                       \
 	} while (0)
 
 static void check_needed(const struct retirement_facts *f)
@@ -57,7 +57,7 @@ static void test_timeout(void)
 
 	f.is_elastic = true;
 	f.absent_ms = 60000;
-	check_int(retirement_judge(&f), RING_RETIRED_TIMEOUT);
+	check_int(retirement_decide(&f), RING_RETIRED_TIMEOUT);
 	check_with(f, absent_ms, 59999, RING_NOT_RETIRED);
 	check_with(f, is_elastic, false, RING_NOT_RETIRED);
 	check_with(f, has_keys, true, RING_NOT_RETIRED);
