@@ -532,6 +532,57 @@ one_node_elsewhere() {
 	[ "$(setpriv --reuid 12345 "${ask[@]}")" = 0 ]
 }
 
+HOLDER=(bash -c 'exec -a ringfs-holder "$0"' "$RINGFS_BIN")
+
+start_holder() { # SOCKET
+	spawn env RINGFS_HOLDER="$1" "${HOLDER[@]}"
+	holder=$!
+	wait_for 10 grep -qx ringfs-holder "/proc/$holder/comm"
+}
+
+@test "a holder that opens its own socket keeps one mount after another" {
+	export RINGFS_HOLDER=$PWD/holder
+	start_holder holder
+	[ "$(stat -c %a holder)" = 700 ]
+	one_node --persistent
+	ringfs umount "$M"
+	start_node a --persistent
+	watch_dirs recover
+	restart
+	touch "$M/submit/k"
+	wait_for 20 has_seen 'recover/ CREATE k'
+	[ "$(holder_pid)" = "$holder" ]
+	stop_node a
+	kill "$holder"
+}
+
+@test "a holder replaces neither a socket that is in use nor another file" {
+	start_holder holder
+	echo text >file
+	for path in holder file missing/holder; do
+		RINGFS_HOLDER=$path run -73 "${HOLDER[@]}"
+	done
+	[ "$(<file)" = text ]
+	RINGFS_HOLDER='' run -64 "${HOLDER[@]}"
+	kill "$holder"
+}
+
+@test "a daemon that cannot create the socket gives its mount to each holder that starts later" {
+	need root
+	mkdir rw ro
+	mount --bind -o ro rw ro
+	RINGFS_HOLDER=$PWD/ro/holder one_node --persistent
+	grep 'has no holder.*Connection refused' "$(log_of a)"
+	for _ in first second; do
+		wait_for 10 has_no_holder
+		start_holder rw/holder
+		wait_for 30 has_holder_but 0
+		kill -KILL "$holder"
+	done
+	stop_node a
+	umount ro
+}
+
 @test "a user other than root can use a persistent mount" {
 	need root setpriv unshare nsenter
 	as_other_user
