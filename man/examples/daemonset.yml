@@ -1,5 +1,5 @@
 # A node of the ring on each of at least three machines, at /srv/ring for the machine
-# and its pods. Tested with `podman kube play`, but not with a kubelet.
+# and its pods. See ringfs-containers(7), and worker.yml for a pod that uses it.
 #   kubectl create secret generic ringfs --from-literal=key="$(ringfs keygen)" &&
 #     kubectl apply -f daemonset.yml
 # After correcting a wrong Secret, delete the pods that are not ready.
@@ -45,25 +45,115 @@ spec:
           # Built by Dockerfile. Load it on each machine, or name your registry.
           image: ringfs:local
           imagePullPolicy: IfNotPresent
+          # The file "paused" keeps the daemon stopped, for repairs of its state.
           # Once the node has joined, it keeps its own key file up to date.
+          # All pods that have the mount may read it. Those in the group may write.
           command:
             - sh
             - -c
-            - mkdir -p /srv/ring;
+            - while [ -e /var/lib/ringfs/paused ]; do echo paused; sleep 5; done;
+              grep -q ' /srv/ring ' /proc/mounts || mkdir -p /srv/ring;
               grep -qs '^cluster 0*[1-9a-f]' /var/lib/ringfs/identity ||
               install -m 600 /key/key /var/lib/ringfs/key;
-              exec ringfs mount -f --allow-other --elastic
+              exec ringfs mount -f --group 7400 --persistent --elastic
               --new --expect 3 --join ringfs:7400 /srv/ring
+          env: [{name: RINGFS_HOLDER, value: /run/ringfs/holder}]
           # All keys are in memory: see memory_used_mib in status/limits. There is no
           # limit, as a daemon that is throttled or killed loses its lease.
           resources: {requests: {cpu: 100m, memory: 256Mi}}
           securityContext: {privileged: true}
-          readinessProbe: {exec: {command: [grep, ready, /srv/ring/status/state]}}
+          readinessProbe:
+            exec: {command: [grep, ready, /srv/ring/status/state]}
+            timeoutSeconds: 5
+          # Only a read that hangs fails this probe. While the daemon loads its state
+          # or waits for a quorum, the read returns at once, possibly with an error.
+          livenessProbe:
+            exec: {command: [sh, -c, "cat /srv/ring/status/state >/dev/null 2>&1; true"]}
+            timeoutSeconds: 10
+            terminationGracePeriodSeconds: 10
           volumeMounts:
             - {name: srv, mountPath: /srv, mountPropagation: Bidirectional}
             - {name: state, mountPath: /var/lib/ringfs}
             - {name: key, mountPath: /key}
+            # Read-only, or the daemon would start a holder that dies with this pod.
+            - {name: holder, mountPath: /run/ringfs, readOnly: true}
       volumes:
         - {name: srv, hostPath: {path: /srv, type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: /var/lib/ringfs, type: DirectoryOrCreate}}
         - {name: key, secret: {secretName: ringfs, defaultMode: 0400}}
+        - {name: holder, hostPath: {path: /run/ringfs, type: DirectoryOrCreate}}
+---
+# Keeps the mount, and so all inotify watches, while the daemon's pod is replaced.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: ringfs-holder}
+spec:
+  selector: {matchLabels: {app: ringfs-holder}}
+  # The mount ends if both pods of a machine are replaced at the same time.
+  updateStrategy: {type: OnDelete}
+  template:
+    metadata:
+      labels: {app: ringfs-holder}
+    spec:
+      priorityClassName: system-node-critical
+      automountServiceAccountToken: false
+      hostPID: true # the same PID namespace as the daemon
+      containers:
+        - name: holder
+          image: ringfs:local
+          imagePullPolicy: IfNotPresent
+          command: [sh, -c, exec -a ringfs-holder /bin/ringfs]
+          env: [{name: RINGFS_HOLDER, value: /run/ringfs/holder}]
+          resources: {requests: {cpu: 10m, memory: 16Mi}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: srv, mountPath: /srv, mountPropagation: HostToContainer}
+            - {name: holder, mountPath: /run/ringfs}
+      volumes:
+        - {name: srv, hostPath: {path: /srv, type: DirectoryOrCreate}}
+        - {name: holder, hostPath: {path: /run/ringfs, type: DirectoryOrCreate}}
+---
+# The rest serves the metrics to Prometheus, and is optional.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: ringfs-metrics}
+data:
+  metrics: |
+    #!/bin/sh
+    if text=$(ringfs status --prometheus -m /srv/ring); then
+      printf 'Content-Type: text/plain; version=0.0.4\r\n\r\n%s\n' "$text"
+    else
+      printf 'Status: 503 Service Unavailable\r\n\r\n'
+    fi
+---
+# A pod of its own keeps the HTTP server off the machine's network.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: ringfs-metrics}
+spec:
+  selector: {matchLabels: {app: ringfs-metrics}}
+  template:
+    metadata:
+      labels: {app: ringfs-metrics}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "7480"
+        prometheus.io/path: /cgi-bin/metrics
+    spec:
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 1 # as process 1, httpd ignores SIGTERM
+      securityContext: {runAsUser: 65534, runAsGroup: 65534, seccompProfile: {type: RuntimeDefault}}
+      containers:
+        - name: metrics
+          image: ringfs:local
+          imagePullPolicy: IfNotPresent
+          command: [httpd, -f, -p, "7480", -h, /www]
+          ports: [{name: metrics, containerPort: 7480}]
+          resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {memory: 128Mi}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: srv, mountPath: /srv, mountPropagation: HostToContainer}
+            - {name: script, mountPath: /www/cgi-bin}
+      volumes:
+        - {name: srv, hostPath: {path: /srv, type: DirectoryOrCreate}}
+        - {name: script, configMap: {name: ringfs-metrics, defaultMode: 0555}}

@@ -177,7 +177,8 @@ start_confined() { # ID CAP...
 @test "the examples alert on absent metrics, use a locally built image, and pass -f to docker compose" {
 	cd "$ROOT/man/examples"
 	grep 'expr: absent(ringfs_writable)' alerts.yml
-	image=$(sed -n 's/^ *image: //p' daemonset.yml)
+	image=$(sed -n 's/^ *image: //p' daemonset.yml worker.yml | sort -u)
+	[ "$(wc -l <<<"$image")" = 1 ]
 	[[ $image == *:* && $image != *:latest ]]
 	grep -F "docker build -t $image " Dockerfile
 	[ "$(grep -c 'docker compose' compose.yml)" = \

@@ -136,6 +136,13 @@ check-containers:
 	@fs/packaging/deps bare
 	@$(MAKE) -s -j$$(nproc) static
 	@tests/system/containers.bash
+# daemonset.yml and worker.yml on a throw-away cluster. Only the command line can name it,
+# because a variable in the environment may have been meant for another program.
+.PHONY: check-kubernetes
+argument = $(if $(findstring command line,$(origin $1)),$($1))
+check-kubernetes: $O/ringfs
+	@RINGFS_BIN=$< tests/system/kubernetes.bash \
+		$(foreach name,KUBE_CONTEXT IMAGE OLD_IMAGE,'$(call argument,$(name))')
 # The committed HEAD on each Debian in RELEASE, with nothing but git and make.
 check-bare:
 	@fs/packaging/deps bare

@@ -3,10 +3,10 @@
 # Usage: tests/system/containers.bash [compose | daemonset | manual]...
 #
 # Runs compose.yml and daemonset.yml of man/examples, and the advice on containers in
-# ringfs-operating(7), under podman, as root, after `make static`.
+# ringfs-containers(7), under podman, as root, after `make static`.
 # Machines are namespaces on a bridge without an uplink, so no image
 # registry is used: the Dockerfile gets Debian's BusyBox and build/ringfs-static.
-# dnsmasq stands in for the headless Service. Docker and a kubelet are not tested.
+# dnsmasq stands in for the headless Service. kubernetes.bash tests with a kubelet.
 set -u
 cd "$(dirname "$0")/../.." || exit
 . tests/lib/debian.bash
@@ -147,15 +147,14 @@ test_compose() {
 
 # ---- daemonset.yml ----
 
-# Resource requests would need cgroup controllers.
+# Play the daemon and its holder. Resource requests would need cgroup controllers.
 play() { # MACHINE KEY_FILE
 	on "$1" sh -c 'podman pod rm -af && podman secret rm -a && podman volume rm -a'
 	{
 		echo "{apiVersion: v1, kind: Secret, metadata: {name: ringfs}," \
 			"data: {key: $(base64 -w0 "$2")}}"
-		echo ---
-		sed -n '/resources:/d; /^apiVersion: apps/,$p' \
-			src/man/examples/daemonset.yml
+		awk -v RS='---\n' '/kind: DaemonSet/ && !/metrics/ { print "---\n" $0 }' \
+			src/man/examples/daemonset.yml | sed /resources:/d
 	} | on "$1" podman kube play --build=false -
 }
 
@@ -212,7 +211,7 @@ test_daemonset() {
 # ---- The manual ----
 
 advice() { # PATTERN: prints the options in the manual that start with it
-	grep -om1 -e "${1}[^\`]*" /opt/man/ringfs-operating.7.md
+	grep -om1 -e "${1}[^\`]*" /opt/man/ringfs-containers.7.md
 }
 
 inside() { on 8 podman exec "$1" sh -ec "$2"; }
