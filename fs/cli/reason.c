@@ -43,7 +43,8 @@ static bool read_reason_code(int dir_fd, struct text *text, struct reason *out)
 	if (json_object_get(document, "level_reason") != NULL)
 		snprintf(out->level, sizeof(out->level), "%s",
 			 nodes_word(document, "level_reason"));
-	/* No other node holds the level down, so this daemon does. */
+	/* If the feature level is low and the daemon gives no reason, the
+	 * daemon itself is outdated. */
 	if (document != NULL && out->level[0] == '\0' &&
 	    nodes_number(document, "level") < RING_LEVEL)
 		snprintf(out->level, sizeof(out->level),

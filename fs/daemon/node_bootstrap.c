@@ -17,7 +17,7 @@
 
 /* Timeouts after an upgrade, counted from when the stored keys are loaded. */
 #define LEASE_WAIT_MS  2000 /* longest time that callers wait for the lease */
-#define LEADER_WAIT_MS 400  /* then reach the leader through other nodes */
+#define LEADER_WAIT_MS 400  /* delay before contacting the leader indirectly */
 
 static bool on_vote(void *data, const struct bootstrap_vote *vote)
 {

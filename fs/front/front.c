@@ -34,7 +34,7 @@ void front_block_signals(sigset_t *set)
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		sigaddset(set, all[i]);
 	if (sigaction(SIGHUP, NULL, &hup) == 0 && hup.sa_handler != SIG_IGN)
-		sigaddset(set, SIGHUP); /* nohup ignores it */
+		sigaddset(set, SIGHUP); /* stays ignored under nohup(1) */
 	pthread_sigmask(SIG_BLOCK, set, NULL);
 }
 

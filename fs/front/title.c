@@ -52,7 +52,8 @@ static int set_cmdline(const struct text *words)
 		.exe_fd = UINT32_MAX};
 
 	text_finish(&stat);
-	map.brk = (uintptr_t)sbrk(0); /* last: free() may move the break */
+	/* Read the program break last, because free() may move it. */
+	map.brk = (uintptr_t)sbrk(0);
 	return prctl(PR_SET_MM, PR_SET_MM_MAP, &map, sizeof(map), 0);
 }
 

@@ -46,8 +46,8 @@ struct herald {
 	pid_t tids[HERALD_DIRS];
 	size_t n_tids;
 	struct herald_packet out;      /* unsent packet, if len > 0 */
-	struct herald_packet obituary; /* len 0: none */
-	bool owes_obituary;	       /* the latest one was not sent yet */
+	struct herald_packet obituary; /* death notice, if len > 0 */
+	bool owes_obituary;	       /* `obituary` was not sent yet */
 	struct herald_cpu cpu;
 
 	bool begun;	   /* the mount is serving requests */

@@ -10,7 +10,8 @@
 
 #include "fs/output/wire.h"
 
-#define BULK_LOCATION_BYTES (48 + PATH_MAX) /* at most */
+/* The maximum size of an encoded file location. */
+#define BULK_LOCATION_BYTES (48 + PATH_MAX)
 
 /* Write a's bytes at offset. Offset 0 starts a new file, and creates dir if
  * necessary. 0 or a negative errno. */

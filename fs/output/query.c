@@ -33,7 +33,7 @@ struct part {
 	uint32_t node;
 	struct buf queries, answers;
 	struct bytes_in rest;	   /* the answers that are not merged yet */
-	enum output_state failure; /* for the queries that have no answer */
+	enum output_state failure; /* reported for unanswered queries */
 	struct part *next;
 };
 
@@ -42,7 +42,7 @@ struct slot {
 	struct output_name name;
 	uint64_t at;
 	bool is_running;
-	struct buf answer;	   /* if the log has the output */
+	struct buf answer;	   /* set if the Raft log has the output */
 	struct part *part;	   /* NULL: no node is asked */
 	enum output_state failure; /* the result if part is NULL */
 };

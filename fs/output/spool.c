@@ -15,13 +15,14 @@
 #include "ring/queues.h"
 
 #define BACKLOG_BYTES (2u << 20)
-#define COMMIT_MS     10    /* between commits, unless somebody waits */
-#define STEP_MS	      50    /* between the steps of a sweep */
-#define SWEEP_MS      2000  /* between sweeps */
-#define SPACE_MS      100   /* between disk space checks while workers wait */
-#define REVIEW_MS     1000  /* between reviews of the pins, at least */
-#define PINS_PER_MS   20    /* plus 1 ms per this many pins */
-#define NOTICE_MS     60000 /* between notices of dropped output */
+/* Intervals: */
+#define COMMIT_MS   10	  /* between commits, unless somebody waits */
+#define STEP_MS	    50	  /* between the steps of a sweep */
+#define SWEEP_MS    2000  /* between sweeps */
+#define SPACE_MS    100	  /* between disk space checks while workers wait */
+#define REVIEW_MS   1000  /* between reviews of the pins, at least */
+#define PINS_PER_MS 20	  /* plus 1 ms per this many pins */
+#define NOTICE_MS   60000 /* between notices of dropped output */
 
 /* One round of work for the thread, done in the order of the members. The
  * thread owns this struct while is_busy is set. */
@@ -50,14 +51,14 @@ struct output_spool {
 	struct pins pins;
 	bool has_restored_pins; /* the pins of earlier daemons are loaded */
 	bool wants_space;	/* a worker depends on a new measurement */
-	uint64_t space_ms, review_ms; /* not before these times */
+	uint64_t space_ms, review_ms; /* earliest time for each */
 	struct task task;
 	bool is_busy;
 	struct buf appends;
 	struct output_read *reads;
 	bool has_garbage; /* a key was removed since the last sweep began */
-	uint64_t commit_ms, sweep_ms, notice_ms; /* not before these times */
-	int write_rc;				 /* of the last write */
+	uint64_t commit_ms, sweep_ms, notice_ms; /* earliest time for each */
+	int write_rc;				 /* result of the last write */
 	void (*on_closed)(void *data);
 	void *data;
 };

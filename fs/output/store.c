@@ -147,7 +147,7 @@ static const char *const sql[N_STATEMENTS] = {
 struct output_store {
 	char *dir, *path, *bulk_dir;
 	uint64_t limit_bytes, head_bytes;
-	uint64_t db_bytes, bulk_bytes; /* on the disk */
+	uint64_t db_bytes, bulk_bytes; /* disk usage: database, plain files */
 	uint64_t evict_from; /* all outputs with a lower rowid are pinned */
 	bool is_counted;     /* the three members above are valid */
 	sqlite3 *db;	     /* NULL: not open */

@@ -65,7 +65,7 @@ static bool runs_other_binary(pid_t tid, const struct known_program *k)
 		return false;
 	const char *name = basename(path);
 
-	/* An alias: "view". */
+	/* The command line may name an alias, such as "view" for vim. */
 	if (!has_executable && strcmp(name, k->name) == 0)
 		return false;
 	return strstr(name, k->binary) == NULL &&

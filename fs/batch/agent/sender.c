@@ -8,7 +8,7 @@
 
 #define PIECE_BYTES (256 << 10)
 
-static void stop(struct sender *s)
+static void end_transfer(struct sender *s)
 {
 	if (s->is_active && s->fd >= 0)
 		close(s->fd);
@@ -17,7 +17,7 @@ static void stop(struct sender *s)
 
 void sender_start(struct sender *s, struct bytes_in request)
 {
-	stop(s);
+	end_transfer(s);
 	s->is_active = true;
 	s->serial = bytes_u32(&request);
 	s->fd = bulk_open(request, &s->offset, &s->size);
@@ -37,5 +37,5 @@ void sender_put(struct sender *s, struct frames *wire)
 	frames_commit(wire, FRAME_PULLED, 4 + n);
 	s->offset += n;
 	if (n == 0)
-		stop(s);
+		end_transfer(s);
 }

@@ -21,7 +21,7 @@
 #define LOGIN_MS 30000 /* silence allowed before the first report */
 /* Silence allowed later, when a host reports every second. */
 #define SILENCE_MS 8000
-/* Silence allowed during cleanup, when an agent sends no reports. */
+/* How long a host may be silent during cleanup, when it sends no reports. */
 #define ENDING_MS  20000
 #define LEAVING_MS 60000
 /* How long to wait for hosts after a second ^C or SIGTERM. */

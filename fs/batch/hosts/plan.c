@@ -55,8 +55,8 @@ static void set_host_state(struct plan *p, size_t i, enum host_state to)
 	p->hosts[i].state = to;
 }
 
-static void move_and_act(struct plan *p, size_t i, enum host_state state,
-			 enum plan_action action)
+static void set_state_and_act(struct plan *p, size_t i, enum host_state state,
+			      enum plan_action action)
 {
 	set_host_state(p, i, state);
 	p->act(p->data, action, i);
@@ -101,7 +101,7 @@ static void disconnect_host(struct plan *p, size_t i, uint64_t retry_ms)
 	p->hosts[i].works = false;
 	if (p->reader == i)
 		p->reader = PLAN_NOBODY;
-	move_and_act(p, i, HOST_AWAY, ACT_DISCONNECT);
+	set_state_and_act(p, i, HOST_AWAY, ACT_DISCONNECT);
 }
 
 static void print_message(struct plan *p, const char *why)
@@ -280,7 +280,7 @@ static void start_node(struct plan *p, size_t i)
 	if (!host_has_ring(p, i, p->ring) && p->ring[0] == '\0')
 		h->via = PLAN_NOBODY;
 	assert(h->start.replaces[0] == '\0' || p->goal == GOAL_BATCH);
-	move_and_act(p, i, HOST_STARTING, ACT_START);
+	set_state_and_act(p, i, HOST_STARTING, ACT_START);
 }
 
 static void start_existing_nodes(struct plan *p)
@@ -338,7 +338,7 @@ static void probe_new_hosts(struct plan *p)
 		if (p->hosts[i].n_targets == 0)
 			set_host_state(p, i, HOST_PROBED);
 		else
-			move_and_act(p, i, HOST_PROBING, ACT_PROBE);
+			set_state_and_act(p, i, HOST_PROBING, ACT_PROBE);
 	}
 }
 
@@ -702,7 +702,7 @@ static void step_ending(struct plan *p)
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (is_in(p, i, HAS_AGENT))
-			move_and_act(p, i, HOST_ENDING, ACT_END);
+			set_state_and_act(p, i, HOST_ENDING, ACT_END);
 		if (!is_in(p, i, IN(CONNECTING)))
 			continue;
 		uint64_t patience_ms = p->hosts[i].may_have_files
@@ -738,7 +738,7 @@ static void step_ring(struct plan *p)
 	choose_ring(p);
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, IN(AWAY)) && p->now_ms >= p->hosts[i].retry_ms)
-			move_and_act(p, i, HOST_CONNECTING, ACT_CONNECT);
+			set_state_and_act(p, i, HOST_CONNECTING, ACT_CONNECT);
 	start_existing_nodes(p);
 	start_accepted(p);
 	probe_new_hosts(p);
@@ -850,7 +850,7 @@ void plan_ended(struct plan *p, size_t host)
 {
 	plan_stopped(p, host);
 	if (is_in(p, host, IN(ENDING)))
-		move_and_act(p, host, HOST_ENDED, ACT_DISCONNECT);
+		set_state_and_act(p, host, HOST_ENDED, ACT_DISCONNECT);
 }
 
 void plan_declined(struct plan *p, size_t host)
@@ -902,6 +902,6 @@ void plan_end(struct plan *p, enum ending ending, int status)
 		/* Try a lost host once more: it may be back, and running commands. */
 		if (ending != END_DETACH && is_in(p, i, IN(AWAY)) &&
 		    h->may_have_files && may_log_in)
-			move_and_act(p, i, HOST_CONNECTING, ACT_CONNECT);
+			set_state_and_act(p, i, HOST_CONNECTING, ACT_CONNECT);
 	}
 }

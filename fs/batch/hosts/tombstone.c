@@ -72,8 +72,8 @@ static void warn_once(const struct fleet *f, const char *why)
 		why);
 }
 
-static void store(const struct fleet *f, enum kind kind, const char *id,
-		  const char *target)
+static void store_record(const struct fleet *f, enum kind kind, const char *id,
+			 const char *target)
 {
 	char *dir = workdir_in_home(DIRECTORY), name[NAME_SIZE];
 
@@ -100,7 +100,7 @@ static void store_ring(const struct fleet *f, const char *ring, bool is_guest,
 	if (is_guest && f->job.keeps_queue)
 		warn_once(f, "its queue belongs to the ring of 'ringfs up'");
 	else
-		store(f, OF_RING, ring, targets[tombstone]);
+		store_record(f, OF_RING, ring, targets[tombstone]);
 }
 
 void tombstone_write(const struct fleet *f)
@@ -108,13 +108,13 @@ void tombstone_write(const struct fleet *f)
 	const struct plan_record *r = &f->plan.record;
 
 	if (r->absent != NULL)
-		store(f, OF_HOST, r->absent, r->ring);
+		store_record(f, OF_HOST, r->absent, r->ring);
 	else
 		store_ring(f, r->ring, f->plan.is_guest, r->tombstone);
 }
 
-static enum tombstone find(const struct fleet *f, const char *dir,
-			   const char *ring)
+static enum tombstone read_ring_record(const struct fleet *f, const char *dir,
+				       const char *ring)
 {
 	char name[NAME_SIZE], target[WORKDIR_VALUE_SIZE];
 
@@ -156,7 +156,7 @@ void tombstone_read(const struct fleet *f, const char *host, struct report *r)
 	/* Also try the node's name, because an earlier -S may have named the
 	 * host differently. */
 	resolve_host_record(f, dir, r->own.name, r);
-	r->own.tombstone = find(f, dir, r->own.ring);
-	r->standing.tombstone = find(f, dir, r->standing.ring);
+	r->own.tombstone = read_ring_record(f, dir, r->own.ring);
+	r->standing.tombstone = read_ring_record(f, dir, r->standing.ring);
 	free(dir);
 }

@@ -65,7 +65,8 @@ void operand_add_expression(struct script *s, struct span text, size_t level)
 				   strchr("$_", text.at[i]) != NULL;
 }
 
-static bool is_computed(const struct script *s, struct span text)
+static bool has_placeholder_or_variable(const struct script *s,
+					struct span text)
 {
 	for (size_t i = 0; i < s->n_placeholders; i++)
 		if (is_inside(&s->placeholders[i], text))
@@ -90,7 +91,7 @@ static bool evaluates_name(const struct script *s,
 		return contains(word, "i") || contains(word, "n");
 	if (equals != NULL)
 		word.len = (size_t)(equals - word.at);
-	return is_name && is_computed(s, word);
+	return is_name && has_placeholder_or_variable(s, word);
 }
 
 /* Return whether word names one of the INTEGERS, as in NAME=VALUE or as an
@@ -149,7 +150,7 @@ void operand_add_descriptor(struct script *s, struct span word)
 {
 	if (!s->is_bash)
 		return;
-	s->expands_twice |= is_computed(s, word);
+	s->expands_twice |= has_placeholder_or_variable(s, word);
 	for (size_t i = 0; i < s->n_placeholders; i++)
 		s->placeholders[i].is_expanded_twice |=
 			is_inside(&s->placeholders[i], word);

@@ -19,22 +19,23 @@ struct parser {
 	char error[256]; /* the shell's message about the last script */
 };
 
-static bool is_named(const char *path, const char *name)
+static bool has_basename(const char *path, const char *name)
 {
 	return path != NULL && strcmp(basename(path), name) == 0;
 }
 
 bool shell_is_supported(const char *shell)
 {
-	return is_named(shell, "sh") || is_named(shell, "bash") ||
-	       is_named(shell, "dash");
+	return has_basename(shell, "sh") || has_basename(shell, "bash") ||
+	       has_basename(shell, "dash");
 }
 
 bool shell_is_bash(const char *shell)
 {
 	char *path = proc_find_command(shell);
 	char *target = path != NULL ? realpath(path, NULL) : NULL;
-	bool is_bash = is_named(shell, "bash") || is_named(target, "bash");
+	bool is_bash =
+		has_basename(shell, "bash") || has_basename(target, "bash");
 
 	free(target);
 	free(path);
@@ -127,7 +128,7 @@ static char *find_syntax_error(struct parser *p, const struct script *s,
 				       "{} where the item belongs");
 		return xasprintf(
 			"%s%s", p->error,
-			is_named(p->shell, "bash")
+			has_basename(p->shell, "bash")
 				? ""
 				: "; for bash syntax, add --shell bash");
 	}

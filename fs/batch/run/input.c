@@ -168,7 +168,7 @@ static void add_bytes(struct input *in, struct span rest, struct tasks *all)
 	}
 }
 
-static void decode_held(struct input *in, struct tasks *all)
+static void decode_buffered_file(struct input *in, struct tasks *all)
 {
 	static const struct textfile_limits limits = {
 		.max_bytes = NAMES_LIST_BYTES_MAX};
@@ -193,7 +193,8 @@ static void decode_held(struct input *in, struct tasks *all)
 	in->is_over = true;
 }
 
-static void hold_bytes(struct input *in, struct span bytes, struct tasks *all)
+static void buffer_until_format_known(struct input *in, struct span bytes,
+				      struct tasks *all)
 {
 	text_add(&in->held, bytes.at, bytes.len);
 	struct span held = {in->held.base, in->held.len};
@@ -250,11 +251,12 @@ static void read_items(struct input *in, struct tasks *all)
 	ssize_t n = read(in->fd, bytes, sizeof(bytes));
 
 	if (n > 0 && in->is_arg_file && !in->is_plain) {
-		hold_bytes(in, (struct span){bytes, (size_t)n}, all);
+		buffer_until_format_known(in, (struct span){bytes, (size_t)n},
+					  all);
 	} else if (n > 0) {
 		add_bytes(in, (struct span){bytes, (size_t)n}, all);
 	} else if (n == 0 && in->held.len > 0) {
-		decode_held(in, all);
+		decode_buffered_file(in, all);
 	} else if (n == 0) {
 		if (in->is_arg_file && in->len > 0 &&
 		    in->line[in->len - 1] == '\x1a')

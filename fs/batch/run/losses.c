@@ -31,7 +31,7 @@ static struct absence *absence_of(struct losses *l, const char *node)
 	return a;
 }
 
-static bool may_return(struct losses *l, const char *node)
+static bool node_may_return(struct losses *l, const char *node)
 {
 	const struct absence_facts f = l->look_up(l->data, node);
 	struct absence *a = absence_of(l, node);
@@ -47,13 +47,14 @@ static bool may_return(struct losses *l, const char *node)
 	       a->began_ms + wait_ms + (f.is_evicted ? 0 : UNREADABLE_MS);
 }
 
-static bool may_come_later(struct losses *l, const struct fetch *f)
+static bool output_may_arrive_later(struct losses *l, const struct fetch *f)
 {
 	bool is_unreachable =
 		f->cursor.state == OUTPUT_NODE_DOWN ||
 		(f->cursor.state == OUTPUT_UNREADABLE && !f->has_read_error);
 
-	return is_unreachable && f->node[0] != '\0' && may_return(l, f->node);
+	return is_unreachable && f->node[0] != '\0' &&
+	       node_may_return(l, f->node);
 }
 
 void losses_finish(struct losses *l)
@@ -72,8 +73,8 @@ enum task_stage losses_next_stage(struct losses *l, struct task *task,
 	 * yet applied the log entry that ended it. */
 	if (state == OUTPUT_RUNNING)
 		return TASK_DEFERRED;
-	if (may_come_later(l, &f[OUTPUT_STDOUT]) ||
-	    may_come_later(l, &f[OUTPUT_STDERR]))
+	if (output_may_arrive_later(l, &f[OUTPUT_STDOUT]) ||
+	    output_may_arrive_later(l, &f[OUTPUT_STDERR]))
 		return TASK_DEFERRED;
 	if (state == OUTPUT_WHOLE || state == OUTPUT_CUT ||
 	    task->n_losses == LOSSES_MAX)

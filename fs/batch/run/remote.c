@@ -254,7 +254,7 @@ struct ring_search {
 	bool is_of_batch;
 };
 
-static bool on_mount(void *data, const struct mounted *m)
+static bool match_batch_mount(void *data, const struct mounted *m)
 {
 	struct ring_search *search = data;
 
@@ -277,7 +277,7 @@ void remote_prepare_hints(const struct cli *c, const struct remote *r,
 	logins_put_options(&r->logins, &options);
 	text_add(&options, "", 1);
 	b->host_options = options.base;
-	mounts_each(on_mount, &search);
+	mounts_each(match_batch_mount, &search);
 	b->has_temporary_ring = search.is_of_batch;
 }
 

@@ -141,8 +141,8 @@ static int fetch_rest(struct results *r, struct fetch *f,
 	return rc;
 }
 
-static void fail_for_output(struct results *r, struct task *task,
-			    const struct fetch *f)
+static void fail_with_fetch_error(struct results *r, struct task *task,
+				  const struct fetch *f)
 {
 	struct tasks *all = &r->tracker->tasks;
 	char *item = tasks_item(all, task), *why = fetch_error_message(f);
@@ -222,7 +222,7 @@ check_output(struct results *r, struct task *task,
 		return TASK_LOST;
 	}
 	if (stage == TASK_COLLECTED) {
-		fail_for_output(r, task, f);
+		fail_with_fetch_error(r, task, f);
 		return stage;
 	}
 	char *why = fetch_error_message(f);

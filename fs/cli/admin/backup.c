@@ -311,7 +311,7 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "the file name is empty");
 	if (verifies && allows_stale)
 		cli_usage(c->verb, "--verify and --stale cannot be combined");
-	if (verifies) /* run it here, since it needs no mount */
+	if (verifies) /* --verify needs no mount, so handle it here */
 		exit(verify(c));
 	if (strcmp(c->args[0], "-") == 0 && isatty(STDOUT_FILENO))
 		cli_usage(c->verb, "a backup is not written to a terminal; "

@@ -145,7 +145,8 @@ static void advise_start(const struct state_exam *e, const char *result)
 	launch_print(e->state.dir, NULL);
 }
 
-static void advise_empty(const struct state_exam *e, const char *result)
+static void advise_on_empty_state(const struct state_exam *e,
+				  const char *result)
 {
 	printf("%s: start the node with --restore FILE, --join ADDR:PORT or "
 	       "--new\n",
@@ -245,7 +246,7 @@ static void advise_from_inquiry(const struct state_exam *e,
 	free(all);
 }
 
-static void advise_bare_log(const struct ring_bare_log *log)
+static void advise_on_intact_log(const struct ring_bare_log *log)
 {
 	printf("This node's log is sound, with term and index %" PRIu64
 	       " %" PRIu64 ". If 'ringfs recover-quorum' shows lower values on "
@@ -256,7 +257,7 @@ static void advise_bare_log(const struct ring_bare_log *log)
 
 /* Print how to read the keys in the directory aside. That directory has no member
  * addresses, so mounting it starts a separate cluster. */
-static void advise_fork(const char *aside)
+static void advise_on_lost_keys(const char *aside)
 {
 	printf("To see the lost keys, and submit them again, mount the old "
 	       "state as a separate ring, using an empty directory DIR:\n"
@@ -356,7 +357,7 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 	}
 	print_field("set aside", aside);
 	if (e->peers.n == 0)
-		advise_empty(e, "emptied");
+		advise_on_empty_state(e, "emptied");
 	else
 		printf("repaired: start the node; it joins %s%s, and fetches "
 		       "all keys. %s\n",
@@ -367,7 +368,7 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 			       : "Once the node is ready, the files that were "
 				 "set aside can be removed");
 	if (e->damage == DAMAGE_FORKED) {
-		advise_fork(aside);
+		advise_on_lost_keys(aside);
 		advise_start(e, "to rejoin the cluster");
 	} else if (e->peers.n > 0) {
 		launch_print(e->state.dir, NULL);
@@ -422,7 +423,7 @@ static int repair_from_members(const struct cli *c, const struct options *o,
 	else
 		advise_from_inquiry(e, &r);
 	if (!is_safe && e->bare.index > 0 && e->peers.n > 0)
-		advise_bare_log(&e->bare);
+		advise_on_intact_log(&e->bare);
 	fflush(stdout);
 	if (!is_dry_run && (is_safe || is_forced))
 		return set_aside(c, e, &r);
@@ -464,7 +465,7 @@ static int repair(const struct cli *c, const struct options *o,
 	if (e->damage == DAMAGE_REPAIRED ||
 	    (e->damage == DAMAGE_NONE && is_single && !is_forced)) {
 		if (e->damage == DAMAGE_REPAIRED && is_single)
-			advise_empty(e, "nothing to repair");
+			advise_on_empty_state(e, "nothing to repair");
 		else
 			advise_start(e, "nothing to repair");
 		if (e->damage == DAMAGE_NONE)

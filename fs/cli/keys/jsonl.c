@@ -56,7 +56,7 @@ struct line {
 	/* Used only while parsing. */
 	json_t *object;	      /* the parsed line */
 	struct span raw_note; /* the note, if it needs no decoding */
-	json_t *numbers;      /* an array: see get_name() */
+	json_t *numbers;      /* owns the strings that get_name() makes */
 	struct text text;     /* scratch buffer for an attribute's value */
 	struct buf block;     /* the block to which values are appended */
 };

@@ -245,7 +245,7 @@ static int discard_all_keys(const struct cli *c)
 	uint64_t end_ms = boot_ms() + STOP_MS;
 	struct cli keys = *c;
 
-	keys.n_given = 0; /* the user has named none of them */
+	keys.n_given = 0; /* no key comes from the command line */
 	int rc = ctl_list(&keys, "keys/");
 	int status = rc < 0 ? cli_refused(c->verb, c->m.queue, rc, "")
 			    : run_ctl_on_keys(&keys, "cancel");

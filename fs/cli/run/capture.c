@@ -92,7 +92,7 @@ struct captures {
 	/* Quick commands in a row, up to QUICK_SERIES. */
 	unsigned n_quick;
 	unsigned n_wide;	  /* open pipes with is_wide */
-	bool needs_short_appends; /* the daemon or the kernel is old */
+	bool needs_short_appends; /* an old daemon or kernel gave EINVAL */
 	/* The answer to OUTPUT_MAY_START, and when to ask again. */
 	bool is_batch;
 	enum captures_pause pause;

@@ -42,7 +42,7 @@ static struct {
 	pid_t worker;
 	bool has_hung; /* gave up waiting because the daemon hangs */
 	struct lease_terms terms;
-	dev_t device;	  /* of the mount */
+	dev_t device;	  /* the mount's device number */
 	struct left left; /* the latest lease that the worker has read */
 	int daemon;	  /* see supervisor_set_lease() */
 } supervisor = {.daemon = -1};
@@ -129,7 +129,7 @@ static bool reap_children(pid_t watchdog, int *status)
 			continue;
 		if (!WIFSTOPPED(*status))
 			return true;
-		kill(watchdog, SIGCONT); /* it must enforce the deadlines */
+		kill(watchdog, SIGCONT); /* it has deadlines to enforce */
 	}
 	return false;
 }

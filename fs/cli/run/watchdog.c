@@ -317,7 +317,7 @@ static uint64_t enforce_deadlines(struct watchdog *w)
 		stop_unless_retaken(w, c);
 		if (boot_ms() >= c->timeout_ms)
 			stop_command(w, c, STOP_TIMEOUT, SIGTERM);
-		if (c->cause == STOP_LEASE) /* even if the lease comes back */
+		if (c->cause == STOP_LEASE) /* kill even after a late renewal */
 			c->kill_ms = least(c->kill_ms, d.kill_ms);
 	}
 	kill_overdue_commands(w, d.kill_ms);

@@ -281,7 +281,7 @@ static int open_hold(const struct loop *l, const struct job *job)
 /* A job whose command is about to start. */
 struct launch {
 	struct job *job;
-	int hold;     /* or -1 */
+	int hold;     /* descriptor from open_hold(), or -1 */
 	unsigned nth; /* see add_begin() */
 };
 

@@ -15,7 +15,7 @@ static const struct textfile_limits limits = {.max_bytes = 1 << 20,
 
 const char *config_take_quote(struct span *s)
 {
-	/* Word processors and blogs turn plain quotes into the last two. */
+	/* Also accept typographic quotes, which word processors and blogs insert. */
 	static const char *const marks[][2] = {
 		{"\"", "\""},
 		{"'", "'"},

@@ -84,7 +84,8 @@ static void run_child(const struct standin *s, int daemon)
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (daemon >= 0)
 		dup2(daemon, STDIN_FILENO);
-	fd_close_range(STDERR_FILENO + 1, ~0U); /* fuse 8 */
+	/* This child must not keep /dev/fuse open (fuse 8 in fs/README.md). */
+	fd_close_range(STDERR_FILENO + 1, ~0U);
 	/* Wait until the daemon has exited. If it has only lost its socket, it
 	 * would treat our unlinks as real ones. */
 	if (daemon >= 0 && poll(&exited, 1, -1) != 1)

@@ -9,7 +9,7 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define DEPTH_MAX 3 /* queues/Q/owned */
+#define DEPTH_MAX 3 /* the deepest directories are like queues/Q/owned */
 
 struct held_dir {
 	uint64_t id;
