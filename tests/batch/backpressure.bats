@@ -87,7 +87,7 @@ abandon() {
 	ran 23
 }
 
-@test "running commands whose outputs do not fit together take turns" {
+@test "a batch completes without reruns although its parallel outputs exceed the store's size" {
 	small_node
 	seq -f '%g-7M' 5 >m.in
 	start m map -j5 -k -- sh -c "$JOB"
@@ -113,7 +113,7 @@ abandon() {
 	ran 13
 }
 
-@test "unread results of other items do not pause a batch for ever" {
+@test "uncollected results of an abandoned batch do not block a new batch in the same queue" {
 	small_node
 	echo old-9M >m.in
 	abandon

@@ -178,7 +178,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ends m 0
 }
 
-@test "another working directory has results of its own" {
+@test "map does not reuse results from another working directory" {
 	batch_node
 	mkdir one two
 	echo 1 >one/f
@@ -330,7 +330,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[[ $output == *'2 done, 1 failed'*'ringfs show -Q '*'ringfs retry -Q '* ]]
 }
 
-@test "many items take little memory" {
+@test "map uses little memory for a large number of items" {
 	batch_node
 	local n=${ITEMS:-5000} peak
 	seq -f 'some/folder/with/a/long/name/%.0f.tif' "$n" >m.in

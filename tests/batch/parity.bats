@@ -102,7 +102,7 @@ compare() { # TOOL
 	EOT
 }
 
-@test "scripts and options do what they do in GNU parallel" {
+@test "map's scripts and options behave as in GNU parallel" {
 	compare 'parallel -k' <<-'EOT'
 		a b\n@'show {} | tr a-z A-Z'@-c 'show {} | tr a-z A-Z'
 		a\n@'show x; show'@-c 'show x; show'
@@ -127,7 +127,7 @@ compare() { # TOOL
 	EOT
 }
 
-@test "options do what they do in xargs" {
+@test "map's options behave as in xargs" {
 	compare xargs <<-'EOT'
 		a\nb\n@-n1 show
 		a\nb\n@-r -n 1 -P1 show first

@@ -11,7 +11,7 @@ make_job() { # LINE...
 	chmod +x job
 }
 
-@test "an item runs again when its file has changed, and not for what its command wrote" {
+@test "an item runs again if its file has changed, unless its own command made the change" {
 	batch_node
 	echo monday | tee app.log >db.log
 	ringfs map gzip <<<$'app.log\ndb.log'
@@ -55,7 +55,7 @@ make_job() { # LINE...
 	done
 }
 
-@test "a failure stays until its file is repaired, or --retry-failed is given" {
+@test "a failed item runs again only if its input file changes, or with --retry-failed" {
 	batch_node
 	make_job 'grep good "$1" && [ -e mended -o "$1" != z ]'
 	echo good | tee x >z

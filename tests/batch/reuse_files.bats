@@ -69,7 +69,7 @@ map_on() { # ID DISK ARG...
 	[ "$(sort ran | xargs)" = '1 1 1 2 2 2 2' ]
 }
 
-@test "another node compares the files of a shared disk, and repeats nothing for its own disk" {
+@test "map on another node detects changed files on a shared disk, but reruns nothing on a separate disk" {
 	need root
 	three_nodes
 	mkdir work one two
@@ -93,7 +93,7 @@ map_on() { # ID DISK ARG...
 	ran 3
 }
 
-@test "a file that changes during the batch repeats its items if it is only read, and otherwise warns" {
+@test "editing a file during a batch reruns its items if they redirect input from it, and otherwise causes a warning" {
 	batch_node
 	mkdir work && cd work
 	echo '[ ! -e edit ] || { echo new >"$(cat edit)"; rm edit; }' >editor
@@ -115,7 +115,7 @@ map_on() { # ID DISK ARG...
 	done
 }
 
-@test "a missing shared output runs all items again, and another missing file warns" {
+@test "deleting an output that all items share reruns them, but deleting a shared input only causes a warning" {
 	batch_node
 	mkdir lib
 	touch x y cfg
@@ -138,7 +138,7 @@ map_on() { # ID DISK ARG...
 	ran 8
 }
 
-@test "one warning counts the items that were edited in place, unless all were" {
+@test "map warns once if some items, but not all, have edited their input files in place" {
 	batch_node
 	echo 1 | tee x y
 	echo 2 >z
@@ -165,7 +165,7 @@ map_on() { # ID DISK ARG...
 	ran 3
 }
 
-@test "an item whose command removed its input reruns for a new input or program, but not for its output" {
+@test "an item that deleted its input reruns if the input is recreated or the program changes, but not if its output changes" {
 	batch_node
 	mkdir out
 	local how
@@ -244,7 +244,7 @@ map_on() { # ID DISK ARG...
 	ran 7
 }
 
-@test "a lost log does not repeat the items that have outputs of their own" {
+@test "deleting a shared log file does not rerun items that have their own output files" {
 	batch_node
 	echo text | tee x y config
 	local line=(ringfs map -c 'echo >>ran; cat {} config >{}.out; echo {} >>job.log' ::: x y)
@@ -267,7 +267,7 @@ map_on() { # ID DISK ARG...
 	ran 5
 }
 
-@test "the arguments of sh -c name files through its parameters" {
+@test "map tracks the files that an sh -c script names through its positional parameters" {
 	batch_node
 	mkdir in out
 	local item n=0
@@ -283,7 +283,7 @@ map_on() { # ID DISK ARG...
 	done
 }
 
-@test "a removed output that the command had left alone gets a warning" {
+@test "map warns of a deleted output file that the command had not needed to write" {
 	batch_node
 	touch x x.out
 	local line=(ringfs map cp -u '{}' '{}.out' ::: x)
@@ -296,7 +296,7 @@ map_on() { # ID DISK ARG...
 	[[ $output == *warning*"'x.out' is missing"* ]]
 }
 
-@test "a skipped output is recognized by what another item or an earlier run has created" {
+@test "deleting an output that its command skipped reruns the item, if another item or run created such an output" {
 	batch_node
 	mkdir in out
 	local make n=0
@@ -318,7 +318,7 @@ map_on() { # ID DISK ARG...
 	done
 }
 
-@test "a changed output that is named after one column repeats its item, unless others name it" {
+@test "a changed output file that is named after a column reruns its item, unless other items share the file" {
 	batch_node
 	local line=(ringfs map -j1 --csv --header -c 'echo >>ran; echo {dose} >{id}.out')
 	printf '%s\n' id,dose x,1 y,2 y,3 >table
@@ -335,7 +335,7 @@ map_on() { # ID DISK ARG...
 	ran 5
 }
 
-@test "an item with a changed output waits for later items that may name it" {
+@test "map reruns an item for a changed output file only after checking that no later item shares the file" {
 	batch_node
 	local line=(ringfs map -j1 --colsep : -c 'echo >>ran; echo {2} | tee {1}.out')
 	printf '%s\n' y:1 x:2 z:3 y:4 | "${line[@]}"

@@ -14,7 +14,7 @@ at() { # ID VERB ARG...
 	RINGFS=$(mnt "$1") ringfs "${@:2}"
 }
 
-@test "again is refused, and changes nothing, until the last node is upgraded" {
+@test "submit --again is refused, and changes nothing, until the last node is upgraded" {
 	cluster_of "$OLD" "$NEW"
 	insist at n2 submit -Q q --note old k
 	wait_for 10 test -e "$(mnt n1)/queues/q/keys/k"
@@ -34,7 +34,7 @@ at() { # ID VERB ARG...
 	wait_for 10 agree n1 n2
 }
 
-@test "with a daemon of 1.1.0, map sees a changed file, and knows --fresh" {
+@test "with a daemon of 1.1.0, map detects a changed file, and supports --fresh" {
 	alone "$OLD"
 	local RINGFS_BIN=$NEW
 	echo 1 >file
@@ -44,7 +44,7 @@ at() { # ID VERB ARG...
 	[ "$(ringfs map --fresh cat <<<file 2>&1)" = 2 ]
 }
 
-@test "beside a node of 1.1.0 a group is refused, and never dropped" {
+@test "while a node runs 1.1.0, a key's group is refused instead of silently dropped" {
 	local id RINGFS_BIN
 	cluster_of "$OLD" "$NEW"
 	RINGFS_BIN=$NEW
@@ -61,7 +61,7 @@ at() { # ID VERB ARG...
 	ringfs submit -m "$(mnt n1)" -Q q --group a k
 }
 
-@test "beside 1.1.0, what a member of the group writes is in a form that this reads" {
+@test "a node of 1.1.0 can read the values and events that a user in the mount's group writes on a newer node" {
 	need root setpriv
 	chmod a+x "$BATS_RUN_TMPDIR"
 	hosts 2

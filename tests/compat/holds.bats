@@ -17,7 +17,7 @@ inherits() { # PROGRAM MODE [ARG...]
 	[ ! -e "$M/keys/k" ]
 }
 
-@test "commands inherit the session until both work and the feature level have holds" {
+@test "commands inherit the whole session until work and the feature level support a descriptor per key" {
 	OLD=$("$ROOT/tests/compat/release.bash" 1.6.0)
 	MEMBER_ARGS=(--weight 0)
 	cluster_of "$OLD" "$OLD"

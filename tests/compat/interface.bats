@@ -10,7 +10,7 @@ load ../hosts
 load ../cluster
 load compat
 
-@test "no verb, option, abbreviation, path, attribute, field or metric is gone" {
+@test "no subcommand, option, abbreviation, path, attribute, field or metric was removed" {
 	local kind
 	need getfattr
 	inventory_of "$OLD" >old
@@ -50,11 +50,11 @@ commands_work() { # COMMAND DAEMON
 	[[ $output == *"keys take "*" of 1 MiB"* ]]
 }
 
-@test "the command of 1.0.0 works with this daemon, and gives its reasons" {
+@test "the client of 1.0.0 works with the current daemon, and reports the reasons for refusals" {
 	commands_work "$OLD" "$NEW"
 }
 
-@test "this command works with the daemon of 1.0.0, and gives its reasons" {
+@test "the current client works with the daemon of 1.0.0, and reports the reasons for refusals" {
 	commands_work "$NEW" "$OLD"
 }
 
@@ -94,10 +94,10 @@ state_opens_whole() { # PROGRAM: that writes it
 	contents | diff before -
 }
 
-@test "a state of 1.0.0 opens whole, with a store and a log" {
+@test "a state of 1.0.0 with a store and a log opens with all its contents" {
 	state_opens_whole "$OLD"
 }
 
-@test "a state of feature level 2 opens whole, with a store and a log" {
+@test "a state of feature level 2 with a store and a log opens with all its contents" {
 	state_opens_whole "$("$ROOT/tests/compat/release.bash" level-2)"
 }

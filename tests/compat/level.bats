@@ -17,7 +17,7 @@ fails_to_start() { # ID
 	if wait "$pid"; then fail "$1 has ended with status 0"; fi
 }
 
-@test "restarted one by one, the nodes keep their keys, and the level rises" {
+@test "a rolling restart keeps all keys, and raises the feature level" {
 	cluster_of "$OLD" "$OLD" "$NEW"
 	claim_some n1 2
 	claim_some n3 2
@@ -41,7 +41,7 @@ fails_to_start() { # ID
 	[ "$(cat "$(mnt n2)"/keys/n{1,3}-2)" = $'note of n1-2\nnote of n3-2' ]
 }
 
-@test "a new cluster has the highest level, and refuses 1.0.0 at the door" {
+@test "a new cluster has the highest feature level, and does not let 1.0.0 join" {
 	hosts 2
 	cluster_of "$NEW"
 	has_level n1 "$NEW_LEVEL"
@@ -52,7 +52,7 @@ fails_to_start() { # ID
 	[ "$(names n1 peers | xargs)" = "n1 self" ]
 }
 
-@test "a dead old member holds the level back; forgotten, it cannot return" {
+@test "a dead old member keeps the feature level from rising, and cannot return once it is forgotten" {
 	hosts 4
 	cluster_of "$OLD" "$NEW" "$NEW"
 	install_on n4 "$NEW"
@@ -76,7 +76,7 @@ fails_to_start() { # ID
 	[ "$(<"$(mnt n1)/keys/n3-2")" = "note of n3-2" ]
 }
 
-@test "1.0.0 refuses a state of the highest level, and leaves it whole" {
+@test "1.0.0 refuses a state of the highest feature level, and leaves it intact" {
 	local stop
 	cluster_of "$NEW"
 	claim_some n1 1
@@ -92,7 +92,7 @@ fails_to_start() { # ID
 	done
 }
 
-@test "beside 1.0.0 an item is refused, and history does not call a run missed" {
+@test "while a node runs 1.0.0, a path is refused as an item, and history shows a run's result as unknown" {
 	local id
 	cluster_of "$OLD" "$NEW"
 	for id in n1 n2; do
@@ -106,7 +106,7 @@ fails_to_start() { # ID
 	[ "$(jq -r '.slots[0].result' <<<"$output")" = unknown ]
 }
 
-@test "beside 1.0.0, once refuses an item and does not wait" {
+@test "while a node runs 1.0.0, once refuses an item instead of waiting" {
 	cluster_of "$OLD" "$NEW"
 	run -78 ringfs once -m "$(mnt n1)" a/b -- touch ran
 	run -78 ringfs once -m "$(mnt n2)" a/b -- touch ran

@@ -152,7 +152,7 @@ uneven_cluster() {
 	can_claim n3 new
 }
 
-@test "a node that is migrated too early and the old ones do each other no harm" {
+@test "a node that is migrated before the others does not harm them, and is not harmed by them" {
 	MEMBER_ARGS=(--claims any)
 	old cluster 3
 	claim_some n3 2

@@ -41,27 +41,27 @@ led_by() { # PROGRAM
 	fail "it never leads: $1"
 }
 
-@test "short: the release leads, and a node of this program is lost" {
+@test "short: a mixed cluster with an old leader survives the loss of a current node" {
 	cluster_of "$OLD" "$OLD" "$NEW"
 	led_by "$OLD"
 	survive_loss_of 3
 	has_level n3 "$OLD_LEVEL"
 }
 
-@test "short: this program leads, and a node of the release is lost" {
+@test "short: a mixed cluster with a current leader survives the loss of an old node" {
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$NEW"
 	survive_loss_of 1
 	has_level n2 "$OLD_LEVEL"
 }
 
-@test "a leader of the release is lost among nodes of this program" {
+@test "current nodes survive the loss of a leader that runs the old release" {
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$OLD"
 	survive_loss_of 1
 }
 
-@test "a leader of this program is lost among nodes of the release" {
+@test "nodes of the old release survive the loss of a leader that runs the current one" {
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$NEW"
 	local id
@@ -71,7 +71,7 @@ led_by() { # PROGRAM
 	survive_loss_of "${id#n}"
 }
 
-@test "the release reads the store of this program, its own and one that is sent" {
+@test "the old release reads a current store, both after a downgrade and as a snapshot from the leader" {
 	hosts 4
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$NEW"

@@ -116,7 +116,7 @@ sharing_is() { # 0 | 1
 	kill_node a
 }
 
-@test "if 1.4.0 has adopted it there, the herald refuses to work after an upgrade" {
+@test "if 1.4.0 has adopted a mount in another PID namespace, the herald refuses to work after an upgrade" {
 	need root unshare
 	mount_with 1.4.0
 	stop_node a

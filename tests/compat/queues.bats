@@ -8,7 +8,7 @@ load ../hosts
 load ../cluster
 load compat
 
-@test "short: nothing is gone of what programs for the release can name" {
+@test "short: no option, attribute or other public name of the old release was removed" {
 	need getfattr
 	inventory_of "$OLD" >old
 	inventory_of "$NEW" >new
@@ -61,7 +61,7 @@ contents() {
 	)
 }
 
-@test "short: a state of the release opens whole, and so does its backup" {
+@test "short: a state and a backup of the old release open with all their contents" {
 	need getfattr
 	alone "$OLD"
 	use_queues "$OLD" stored
@@ -88,7 +88,7 @@ contents() {
 	diff <(grep -v history before) <(contents | grep -v history)
 }
 
-@test "short: the command of the release works with this daemon, and this one with that daemon" {
+@test "short: the old client works with the current daemon, and the current client with the old daemon" {
 	alone "$NEW"
 	use_queues "$OLD" old
 	stop_node n1
@@ -97,7 +97,7 @@ contents() {
 	use_queues "$NEW" new
 }
 
-@test "short: node by node from the release under a running batch, with equal replicas" {
+@test "short: a rolling upgrade keeps a batch running, and the replicas equal" {
 	local id batch
 	cluster_of "$OLD" "$OLD" "$OLD"
 	mkfifo gate
@@ -124,7 +124,7 @@ contents() {
 	[ "$(xargs <result), $(xargs <ran)" = "1 2 3, 1 2 3" ]
 }
 
-@test "short: beside the release, edits, resubmissions and discards leave equal replicas" {
+@test "short: in a mixed cluster, edits, resubmissions and discards leave the replicas equal" {
 	local q
 	cluster_of "$OLD" "$NEW"
 	export RINGFS=$BATS_TEST_TMPDIR/n2/mnt

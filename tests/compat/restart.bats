@@ -11,7 +11,7 @@ setup_file() {
 	export OLD
 }
 
-@test "short: a worker of the release that cannot see the new mount does not overlap" {
+@test "short: a key does not run twice at once if a worker of the old release cannot see the new mount" {
 	check_unseen_mount "$OLD"
 }
 

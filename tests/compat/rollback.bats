@@ -9,7 +9,7 @@ load ../cluster
 load ../lib/rollback
 load compat
 
-@test "holes 45: a rollback under a leader of the release keeps the committed voters" {
+@test "holes 45: a rollback under a leader of the old release keeps the committed voters" {
 	local id
 	roll_back_demotion "$NEW" "$OLD"
 	for id in n1 n2 n3 n4; do wait_for 10 voters $id 5; done

@@ -78,7 +78,7 @@ downgrade_is_refused_if_level_rises() {
 	fi
 }
 
-@test "short: node by node from the release, and back until the level has risen" {
+@test "short: a rolling upgrade works, and can be reverted until the feature level rises" {
 	MEMBER_ARGS=(--tag rack=7 --tag role=web --weight 50 --group 1234
 		--restart-grace 20000 --lease 5000)
 	cluster_of "$OLD" "$OLD" "$OLD"
@@ -122,7 +122,7 @@ downgrade_is_refused_if_level_rises() {
 	kill "$WATCHER"
 }
 
-@test "a program refuses a higher level, and an option that it lacks" {
+@test "an upgrade is refused if the new binary lacks the cluster's feature level or an option in use" {
 	local head='rrfs pas\7\0\0\0'
 	# shellcheck disable=SC2059 # escapes
 	printf "$head"'\10\1\143' >message
@@ -134,7 +134,7 @@ downgrade_is_refused_if_level_rises() {
 	[[ $output == *"has no option --later"* ]]
 }
 
-@test "a downgrade names the option that the release lacks" {
+@test "a downgrade names the option that the old release lacks" {
 	((OLD_LEVEL < 7)) || OLD=$("$ROOT/tests/compat/release.bash" 1.4.0) # the last without it
 	hosts 2
 	cluster_of "$OLD"
@@ -145,7 +145,7 @@ downgrade_is_refused_if_level_rises() {
 	[[ $output == *"has no option --remind"* ]]
 }
 
-@test "recover.sh works on the release, and attempts have paths before the level has risen" {
+@test "recover.sh works with the old release, and attempt paths work before the feature level rises" {
 	need inotifywait getfattr
 	cluster_of "$OLD" "$OLD"
 	M=$(mnt n1)
@@ -177,11 +177,11 @@ downgrade_is_refused_if_level_rises() {
 }
 
 # Every node has edited this file. If the package's copy differs, dpkg stops at a question.
-@test "short: the package's configuration file is that of the release" {
+@test "short: the package's configuration file is unchanged since the old release" {
 	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
 }
 
-@test "RINGFS_NOTE works on the release, and protect=0 before the level has risen" {
+@test "RINGFS_NOTE works with an old daemon, and protect=0 is accepted before the feature level rises" {
 	((OLD_LEVEL >= 3)) || skip "the release has no queues"
 	cluster_of "$OLD" "$OLD"
 	M=$(mnt n1)

@@ -35,7 +35,7 @@ is_replaced() {
 	[ "$(fact n2 n4 role)" = voter ] && [ "$(fact n2 n1 role)" != voter ]
 }
 
-@test "a voter of the release whose fsync hangs is reported, and replaced" {
+@test "a voter of the old release whose fsync hangs is reported, and replaced" {
 	mixed_voters
 	echo stuck >disk
 	can_claim n2 first
@@ -47,7 +47,7 @@ is_replaced() {
 	wait_for 30 agree n1 n2 n3 n4
 }
 
-@test "a standby of the release replaces a voter whose disk has failed" {
+@test "a standby of the old release replaces a voter whose disk has failed" {
 	mixed_voters
 	install_on n4 "$OLD"
 	as n4 member 4
@@ -59,7 +59,7 @@ is_replaced() {
 	can_claim n4 second
 }
 
-@test "this program derives the conditions of a daemon of the release" {
+@test "status reports health conditions for a daemon of the old release" {
 	cluster_of "$OLD" "$OLD" "$OLD"
 	wait_for 20 is_healed n1 n2 n3
 	crash_node n3

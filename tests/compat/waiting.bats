@@ -10,7 +10,7 @@ setup_file() {
 	export OLD
 }
 
-@test "with a daemon of 1.1.0, retry and wait work, and wait guesses no success" {
+@test "with a daemon of 1.1.0, retry and wait work, and wait reports no success without proof" {
 	RINGFS_BIN=$OLD batch_node
 	ringfs submit -Q q a/1 a/2
 	ringfs cancel -Q q --all

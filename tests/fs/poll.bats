@@ -54,7 +54,7 @@ all_notice_the_dead_mount() {
 	all_notice_the_dead_mount
 }
 
-@test "other files, and a ctl without a session, are always ready" {
+@test "poll always reports ordinary files, and a ctl without a session, as ready" {
 	touch "$M/keys/k"
 	python3 - "$M/ctl" "$M/owned/k" <<-'EOF'
 		import os, select, sys

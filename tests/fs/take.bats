@@ -121,7 +121,7 @@ work();'
 	done
 }
 
-@test "the path is served by offset, and only a read of its bytes delivers it" {
+@test "the path is served by offset: take supports pread and lseek, and a read past the end delivers no key" {
 	need python3
 	start
 	for root in "${ROOTS[@]}"; do
@@ -342,7 +342,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 	grep 'Read-only file system' blocked.err
 }
 
-@test "only users who may take keys get one, and it is theirs" {
+@test "take gives keys only to authorized users, who then own the attempt's file" {
 	need root setpriv
 	as() { setpriv --reuid 12345 --regid 12345 --groups "$1" bash -c "$2"; }
 	start --group 23456
@@ -376,7 +376,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 	has_failures . k 0
 }
 
-@test "an upgrade keeps idle, asking, blocked, reserved and delivered files" {
+@test "an upgrade keeps open take files in every state: idle, asking, blocked, reserved and delivered" {
 	start
 	for root in "${ROOTS[@]}"; do
 		submit "$root" delivered reserved

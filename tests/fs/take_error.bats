@@ -72,7 +72,7 @@ has_failed_with() { # KEY CAUSE ERROR
 	has_failed_with k worker-died 'its worker has ended'
 }
 
-@test "the last 256 bytes are kept as one line, and the file keeps its size and its path" {
+@test "the last 256 bytes written to take are kept as one line, and the file keeps its size and its path" {
 	need python3
 	begin k
 	python3 -c '
@@ -87,7 +87,7 @@ assert os.pread(7, 1000, 0) == path'
 	has_failed_with k worker-died "$(printf '\303\251%.0s' {1..124})a b cd"
 }
 
-@test "a write before the path was read fails with EPERM" {
+@test "a write to take before its path was read fails with EPERM" {
 	exec 7<>take
 	run -1 bash -c 'echo idle >&7'
 	[[ $output == *'Operation not permitted'* ]]

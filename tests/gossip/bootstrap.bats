@@ -123,7 +123,7 @@ waits_for_quorum() { # N
 	reason_has "$1" 'ringfs recover-quorum'
 }
 
-@test "rebuilt machines that were the majority advise recover-quorum" {
+@test "if a majority of the machines is rebuilt, their messages advise recover-quorum" {
 	rebuild_majority follower
 }
 
@@ -229,7 +229,7 @@ waits_for_quorum() { # N
 	says 'the backup was not restored'
 }
 
-@test "a vote survives restarts of the voters, with another list" {
+@test "a bootstrap vote survives a restart with a different join list" {
 	lose_creator
 	for i in 1 2; do stop_node n$i; done
 	id=$(node_id 1)
@@ -240,7 +240,7 @@ waits_for_quorum() { # N
 	[ "$(node_id 1)" = "$id" ]
 }
 
-@test "a creator that has failed keeps its id, so that the others can vote again" {
+@test "a node that failed to create the cluster keeps its id, so that the others can vote again" {
 	lose_creator
 	id=$(node_id 3)
 	rmdir n3/state/restored

@@ -168,7 +168,7 @@ note_is() { # TEXT
 	[ "$(cat "$Q/status/delayed")" = 1 ]
 }
 
-@test "again=1: a close commits, though its process has other files of that name" {
+@test "again=1: closing a file resubmits the key, even if the process has other open files of that name" {
 	need python3
 	alone again=1
 	ringfs submit -Q q --note old k

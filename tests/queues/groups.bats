@@ -28,7 +28,7 @@ waits_for() { # KEY
 	wait_for 10 grep '^ringfs_queue_startable_seconds{queue="q"} [1-9]' "$M/status/metrics.prom"
 }
 
-@test "a group comes from the option, the member or the attribute, and groups take turns" {
+@test "--group, a JSON member or an attribute sets a key's group, and groups take turns" {
 	groups_node
 	ringfs submit -Q q --group 'big one' a1 a2 a3
 	ringfs submit -Q q --group x --jsonl - <<-'EOT'

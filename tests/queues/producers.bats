@@ -39,7 +39,7 @@ lists() { # DIR NAME...
 	done
 }
 
-@test "a killed producer withdraws the key, whoever else has the file" {
+@test "a submission is withdrawn if its producer is killed, even if another process has the file open" {
 	for dir in "${PLACES[@]}"; do
 		cd "$dir"
 		# The survivor closes last.
@@ -94,7 +94,7 @@ after_crash() { # WANTED NAME SCRIPT
 	after_crash parked heir '{ echo DELETE; read -r _ <>"$NEVER" & } >$K; eval "$CRASH"; kill $!'
 }
 
-@test "a duplicate descriptor of the file counts however many descriptors come before it" {
+@test "a crash parks a submission that is still open, even in a process with over 1,000 descriptors" {
 	local n
 	for n in 1000 1100; do
 		after_crash parked "copy$n" "n=$n"'; ulimit -n 2000
@@ -104,7 +104,7 @@ after_crash() { # WANTED NAME SCRIPT
 }
 
 # The closes of many busy threads are inspected together.
-@test "of many threads, exactly those that keep a copy of their file have it parked" {
+@test "with many producer threads, a crash parks exactly the submissions that still have an open descriptor" {
 	need python3
 	local q=$M/queues/q pid
 	pid=$(pid_of a)
@@ -140,7 +140,7 @@ after_crash() { # WANTED NAME SCRIPT
 	for dir in "${PLACES[@]}"; do [ "$(<"$dir/recover/exit")" = $'a\nb' ]; done
 }
 
-@test "a producer that executes another program keeps its file, and the daemon goes on" {
+@test "a submission stays open across its producer's exec, which does not block the daemon" {
 	for dir in "${PLACES[@]}"; do
 		cd "$dir"
 		perl -e 'open STDOUT, ">submit/k"; syswrite STDOUT, "a\n";

@@ -221,7 +221,7 @@ upgrade() {
 	[ "$(try_next)" = "note of k" ]
 }
 
-@test "reading the whole tree takes nothing" {
+@test "reading the whole tree takes no key" {
 	one_queue
 	submit k
 	tar -cf "$T/tar" -C "$M" queues
@@ -234,7 +234,7 @@ upgrade() {
 
 # ---- Attributes of keys ----
 
-@test "recover lists keys in their order, which attributes change" {
+@test "recover/ lists keys in start order, which the attributes priority, at and after change" {
 	one_queue
 	submit c a b
 	[ "$(in_order)" = "c a b" ]
@@ -369,7 +369,7 @@ upgrade() {
 	end $WORKER
 }
 
-@test "a batch carries notes and attributes, and answers for each key" {
+@test "a ctl batch submits keys with notes and attributes, and returns a result for each key" {
 	one_queue
 	run -0 batch ctl < <(
 		record submit key=a $'note=two\nlines' item=a
@@ -553,7 +553,7 @@ upgrade() {
 	end $WATCHER
 }
 
-@test "a directory that the kernel has never looked up is not announced" {
+@test "no inotify events are raised for a directory that the kernel has never looked up" {
 	one_queue
 	local herald before
 	herald=$(herald_of a)

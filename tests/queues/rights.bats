@@ -38,7 +38,7 @@ is_in_state() { # PATH STATE
 	[ "$(attribute "$1" state)" = "$2" ]
 }
 
-@test "another user's item that leads out of a folder reaches no command" {
+@test "another user's item is not run if its path could escape a directory" {
 	as ann ringfs submit ../private /etc/x .profile a/../../b docs/a
 	as root ringfs submit ../mine
 	[ "$(as root ringfs work --once -- echo | sort | xargs)" = "../mine docs/a" ]
@@ -62,7 +62,7 @@ submit_mismatched() { # USER DIR NAME ITEM
 		grep -qz ^ok <&7' "${@:2}"
 }
 
-@test "an item that does not match its key runs only for its own user" {
+@test "an item that does not match its key's name runs only for a worker that trusts its submitter" {
 	local name
 	name=docs_a~$(printf docs/a | b2sum -l 128 | cut -d ' ' -f 1)
 	submit_mismatched ann "$M" "$name" other
@@ -264,7 +264,7 @@ is_full_for() { # USER FILE
 	run -65 as ann ringfs output -Q open 1
 }
 
-@test "with group_by_user, one member cannot fill the limit by naming several groups" {
+@test "with group_by_user, one user cannot take up a queue's whole limit by naming several groups" {
 	as root ringfs queue open limit=2 group_limit=1 group_by_user=1
 	as ann ringfs submit -Q open --priority 9 a1 a2
 	as ann ringfs submit -Q open --priority 9 --group other a3

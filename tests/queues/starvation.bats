@@ -164,7 +164,7 @@ quit_workers() {
 	stop_workers
 }
 
-@test "with claims owner, a backlog with refused checkpoints waits for its ring owner" {
+@test "with --claims owner, keys whose checkpoints were refused wait for disk space on their ring owner" {
 	need root
 	small_state a 300m
 	three_nodes --claims owner

@@ -105,7 +105,7 @@ follows_policy() { # [OPTION...]: of work
 	[ -e k ]
 }
 
-@test "once follows keep, and ignores timeout" {
+@test "once obeys the policy field keep, and ignores the field timeout" {
 	one_node --keep 0
 	run -78 ringfs once job -- true
 	[[ $output == *'it was started with --keep 0; try: ringfs queue / keep=1d' ]]

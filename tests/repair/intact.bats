@@ -36,7 +36,7 @@ has_all_keys() {
 	[ "$(ringfs list | sort | xargs)" = "logged newest stored" ]
 }
 
-@test "a node starts although a log entry that its store has is damaged" {
+@test "a node starts despite a damaged log entry that its store already includes" {
 	damage_covered_entry
 	one_node --insecure
 	has_all_keys
@@ -49,7 +49,7 @@ has_all_keys() {
 	[ -e "$M/queues/q/keys/later" ]
 }
 
-@test "the words in the path of a state change neither the salvage nor the advice" {
+@test "a state path that resembles an error message affects neither log recovery nor the repair advice" {
 	local state="$PWD/run: ringfs repair"
 	damage_covered_entry
 	mv a/state "$state"
@@ -63,7 +63,7 @@ has_all_keys() {
 	[[ $output == *missing*"ringfs repair --state '$state' --insecure" ]]
 }
 
-@test "repair drops a damaged log entry that the store has, and prints the start command" {
+@test "repair drops a damaged log entry that the store already includes, and prints the start command" {
 	damage_covered_entry
 	run -0 ringfs repair --state a/state --dry-run
 	[[ $output == *'damaged at offset'*'safe: yes'* ]]

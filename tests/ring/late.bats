@@ -100,7 +100,7 @@ is_offered_elsewhere() { # NODE KEY...: none of them is offered to NODE
 }
 
 # A leader would commit the finish when the others are back, so the node must not lead.
-@test "a CREATE is not lost while a finish that times out hides its key" {
+@test "a watcher gets CREATE for a key that reappears after its rm has timed out" {
 	need inotifywait
 	local id=n3 other=n2
 	MEMBER_ARGS=(--lease 30s)

@@ -104,7 +104,7 @@ both_read() { # NAME KEY
 	end_process "${READERS[@]:2}"
 }
 
-@test "with a restart grace, a stop lets jobs finish and hands back the rest, but not those of work" {
+@test "with a restart grace, a stopping node gives back unfinished keys from take, but keeps those of work" {
 	export RAN=$BATS_TEST_TMPDIR/ran
 	MEMBER_ARGS=(--restart-grace 10m)
 	start

@@ -106,7 +106,7 @@ is_replaced() { # ID: by n4, as this node knows
 	wait_for 30 shows "$VICTIM" keys key
 }
 
-@test "when five nodes have become three, status suggests ringfs forget, and that works" {
+@test "after two of five nodes stop, status suggests ringfs forget, which restores failover" {
 	need fuse
 	cluster 5
 	wait_for 20 says n1 ok 'tolerates 2'

@@ -15,19 +15,19 @@ finds() { # BUG MESSAGE
 	[[ $output == '# '* && $output != *' 0 '* ]]
 }
 
-@test "planted: a caller that prints too much or too little" {
+@test "planted: the simulator detects a result that is printed twice, wrongly or never" {
 	finds forgetful 'is printed twice'
 	finds splice 'with the wrong output'
 	finds early 'was not printed'
 }
 
-@test "planted: a batch that throws away healthy work, or waits for a dead node" {
+@test "planted: the simulator detects a batch that discards healthy work, or waits for a dead node" {
 	finds hasty 'was not lost'
 	finds usurper 'is replaced by a new one'
 	finds patient 'does not finish'
 }
 
-@test "planted: a batch that starts without a slow third host, or goes on after ^C" {
+@test "planted: the simulator detects a batch that starts without a slow third host, or goes on after ^C" {
 	finds rash 'but no host has failed'
 	finds runaway 'after the batch was stopped'
 }

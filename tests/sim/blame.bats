@@ -83,7 +83,7 @@ told() {
 	done
 }
 
-@test "with one attempt, a broken node parks its probes only, and no key runs twice" {
+@test "with attempts=1, a broken node causes only a few keys to be parked, and no key runs twice" {
 	told <<-'EOF'
 		nodes 3
 		set attempts=1
@@ -192,7 +192,7 @@ told() {
 	EOF
 }
 
-@test "a last attempt that never began parks no key, and one that began does" {
+@test "losing a node parks a key on its last attempt only if that attempt had started" {
 	told <<-'EOF'
 		nodes 3
 		set attempts=1

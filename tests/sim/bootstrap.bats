@@ -13,18 +13,18 @@ finds() { # FAULT N_CLUSTERS
 	"$SIM" bootstrap 10000
 }
 
-@test "planted: a vote is lost in a crash" {
+@test "planted: the simulator detects a bootstrap vote that is lost in a crash" {
 	finds forget-votes 2
 }
 
-@test "planted: lists that are compared by node ids" {
+@test "planted: the simulator detects a second cluster if join lists are compared by node id" {
 	finds compare-ids 2
 }
 
-@test "planted: a candidate does not store its own vote" {
+@test "planted: the simulator detects a candidate that does not store its own vote" {
 	finds forget-campaigns 0
 }
 
-@test "planted: machines that keep the id of their image" {
+@test "planted: the simulator detects cloned machines that keep the node id of their disk image" {
 	finds keep-ids 0
 }

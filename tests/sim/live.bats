@@ -34,12 +34,12 @@ live() { # ARG...
 	run -0 live --lasting rare-crash 21
 }
 
-@test "planted: a node whose disk hangs keeps its lease" {
+@test "planted: the simulator detects a node that keeps its lease while its disk hangs" {
 	run -1 live --lasting hang --break lagging 1-10
 	grep -qE 'does not (finish|run)' <<<"$output"
 }
 
-@test "planted: a handover does not reset the failures of a key" {
+@test "planted: the simulator detects a handover that does not reset a key's failures" {
 	run -0 live --lasting rare-crash 4
 	run -1 live --lasting rare-crash --break unforgiven 4
 	grep -qE 'endless key .* top level (is parked|does not run)' <<<"$output"

@@ -82,68 +82,68 @@ caught() { # NAME SENTENCE
 	grep -qE "$2" <<<"$output" || fail "$1: $output"
 }
 
-@test "planted: keys out of order" {
+@test "planted: the simulator detects keys that start out of order" {
 	caught priority 'out of order'
 	caught order 'out of order'
 	caught place 'loses its place'
 }
 
-@test "planted: a policy that is ignored" {
+@test "planted: the simulator detects an ignored limit, rate or pause" {
 	caught limit 'above the limit'
 	caught rate 'above the rate'
 	caught pause 'is paused'
 }
 
-@test "planted: groups that are ignored, or held back" {
+@test "planted: the simulator detects groups that run out of turn, exceed their limits or stall" {
 	caught turns 'out of turn'
 	caught crowd "above its group's limit|overtakes"
 	caught burst "above its group's rate"
 	caught stall 'waits in the log while|out of turn|out of order'
 }
 
-@test "planted: keys that do not wait" {
+@test "planted: the simulator detects keys that start before their time or their dependencies" {
 	caught early 'before its time'
 	caught after 'before its dependency'
 }
 
-@test "planted: keys that wait beside idle workers" {
+@test "planted: the simulator detects keys that wait while workers are idle" {
 	caught idle 'waits in the log while'
 	caught deaf 'waits while a worker is idle'
 }
 
-@test "planted: status 0 for work that is not done, or not after its dependencies" {
+@test "planted: the simulator detects exit status 0 for unfinished work, and a rerun before its dependency" {
 	caught absent 'ends with 0'
 	caught rerun 'before its dependency'
 }
 
-@test "planted: a submission that is not followed by a run with its note" {
+@test "planted: the simulator detects a submission whose note never reaches a run" {
 	caught missed 'no run has had the note|starts with the note'
 	caught stale 'starts with the note'
 }
 
-@test "planted: two workers for a key" {
+@test "planted: the simulator detects two workers on one key" {
 	caught twice 'two workers'
 }
 
-@test "planted: keys and checkpoints that are lost" {
+@test "planted: the simulator detects lost keys and checkpoints" {
 	caught lost 'is lost: nobody has finished it|no finish'
 	caught dropped 'held without a worker'
 	caught note 'begins at checkpoint'
 }
 
-@test "planted: a key that wakes all workers" {
+@test "planted: the simulator detects a key that wakes all workers" {
 	run -0 fleet 20 --break herd
 	[[ ${lines[2]} =~ requests=([0-9]+) ]]
 	((BASH_REMATCH[1] > 200))
 }
 
-@test "planted: a pool whose commands overlap" {
+@test "planted: the simulator detects two commands with the same key or slot" {
 	run -1 queues --break unwatched --only stop 1-10
 	grep -q 'has two commands' <<<"$output"
 	caught hasty 'have one slot|has two commands'
 }
 
-@test "planted: a pool that reports a stopped command as a success, or leaves a key held without a worker" {
+@test "planted: the simulator detects a stopped command reported as a success, and a key held without a worker" {
 	caught told 'its command has not succeeded'
 	caught unsure 'held without a worker'
 }
@@ -184,7 +184,7 @@ restart_story() { # WHERE STORY [OPTION]...
 	grep -qE ' [1-9][0-9]* keys taken again' <<<"$output"
 }
 
-@test "planted: a restart that runs a key twice, or stops healthy commands" {
+@test "planted: the simulator detects a restart that runs a key twice, or stops healthy commands" {
 	# The worker does not see the new daemon, and another node has a worker.
 	run -1 restart_story '' $'stall 3 60000\npool 1 1' --break unreserved
 	grep -q 'has two commands, on n3 and on n1' <<<"$output"

@@ -21,7 +21,7 @@ reuse() { # ARG...
 	grep -qE '^# level [5-9]: .* [1-9][0-9]* withdrawn, [1-9][0-9]* late' <<<"$output"
 }
 
-@test "planted: a producer whose operations name only the key" {
+@test "planted: the simulator detects a late operation that changes a newer job of the same name" {
 	run -1 reuse --break unfenced 1-10
 	grep -qE 'is removed before it has run|an earlier submission' <<<"$output"
 }

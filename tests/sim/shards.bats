@@ -55,7 +55,7 @@ told() { # [OPTION...]
 	EOF
 }
 
-@test "a node that adds one worker after each move needs one calm time, until it pauses" {
+@test "rebalancing waits for --calm only once while a node keeps adding workers, and again after a pause" {
 	story <<-'EOF'
 		work 4 1
 		run 450
@@ -299,7 +299,7 @@ told() { # [OPTION...]
 	EOF
 }
 
-@test "planted: a queue that is not spread" {
+@test "planted: the simulator detects unevenly spread shards" {
 	run -1 "$SIM" nodes --queues --break uneven --only kill 1-10
 	[[ $output == *'the shards are not even'* ]]
 }

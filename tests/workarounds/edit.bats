@@ -252,7 +252,7 @@ check_times() {
 	check_times
 }
 
-@test "a copy can set an old time on an empty submission, unlike a producer that tried that first" {
+@test "a copy may set an old mtime on an empty submission, but a producer that tried to before creating it may not" {
 	need root python3 rsync
 	start_with_queue
 	touch -d yesterday synced{1..3}

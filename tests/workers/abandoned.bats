@@ -64,7 +64,7 @@ lock() { # FILE [OPTION]: the pid of its holder is in $!
 	[ "$(names a recover | wc -l)" = 3001 ]
 }
 
-@test "a key outlasts the isolation of its node, and other nodes' keys never expire" {
+@test "--recover-after expires no key while its node is isolated, and none of another node" {
 	cluster 2
 	stop_node n1
 	back 1 --recover-after 4s

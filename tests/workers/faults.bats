@@ -120,21 +120,21 @@ all_continue_or_fail() { # KEY
 	all_continue second "${!PID[@]}"
 }
 
-@test "workers continue or fail when their daemon is killed" {
+@test "when their daemon is killed, workers either continue or exit with an error" {
 	crash_node n3
 	back 3
 	submit_jobs second
 	all_continue_or_fail second
 }
 
-@test "workers continue or fail when their daemon is stopped" {
+@test "when their daemon is stopped, workers either continue or exit with an error" {
 	stop_node n3
 	back 3
 	submit_jobs second
 	all_continue_or_fail second
 }
 
-@test "workers continue or fail after a network partition" {
+@test "after a network partition, workers either continue or exit with an error" {
 	split 3 "1 2"
 	wait_for 20 is n3 isolated
 	wait_for 20 grep -q 'n3 is declared down' "$(log_of n1)" "$(log_of n2)"

@@ -135,7 +135,7 @@ offers() { # ID N
 	[ "$(names "$1" recover | wc -l)" = "$2" ]
 }
 
-@test "an open recover/ attracts keys after a restart, unless it was closed meanwhile" {
+@test "after a restart, keys are offered to a node on which recover/ is still open" {
 	cluster 3
 	spawn sh -c 'exec sleep 600 <n3/mnt/recover'
 	waiter=$!

@@ -120,7 +120,7 @@ hang_up() { # JOB
 	are_bare 1 2
 }
 
-@test "map -S names a barred slot, and its hints allow for --fresh and deleted output" {
+@test "map -S reports a barred slot, and explains how to resume after --fresh and what a retry repeats" {
 	logins 1
 	seq 6 >items
 	# shellcheck disable=SC2016 # the command's own variable

@@ -239,7 +239,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	[ "$(cut -d ' ' -f 1 starts)" = 3 ]
 }
 
-@test "a run that has ended in the ring of up is repeated, although its only host logs in slowly" {
+@test "a failed batch in the ring of up starts over, even if the only host that ran it logs in slowly" {
 	logins 3
 	as_ann ringfs up n1 n2 n3
 	make_job 9

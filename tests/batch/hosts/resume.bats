@@ -53,7 +53,7 @@ miss_stop() { # COMMAND...
 	root_on 3 sh -c 'kill -KILL $(grep -lsz "^sshd[a-z-]*: ann" /proc/[0-9]*/cmdline | cut -d / -f 3)'
 }
 
-@test "a host that misses ^C starts no item when it is back, and its late result is checked against the files" {
+@test "a host that missed ^C starts no item on its return, and its result is not reused if the input has changed" {
 	logins 3
 	make_via
 	seq 9 >items

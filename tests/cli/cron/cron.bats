@@ -21,7 +21,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	on_day "$1" ringfs history "${@:2}" | awk 'NR > 1 { print $1, $2 }'
 }
 
-@test "a slot runs once, in whatever time zone" {
+@test "a job runs once per time slot, whatever the callers' time zones are" {
 	batch_node
 	TZ=NZST-12 on_day 1 ringfs once --every 1d /bin/job -- sh -c "$NOTE"
 	TZ=HST10 on_day 1 ringfs once --every 1d /bin/job -- sh -c "$NOTE"
@@ -47,7 +47,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	diff ran <(printf 'job@2094-03-%d_1d\n' 27 28 29 30)
 }
 
-@test "callers with and without summer time run a job once, whoever is first" {
+@test "callers with and without daylight saving time run a job once, in either order" {
 	local zone sydney=AEST-10AEDT,M10.1.0,M4.1.0/3
 	batch_node
 	for zone in "a UTC" "a $sydney" "b $sydney" "b UTC" "b $sydney"; do
@@ -59,7 +59,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	diff ran <(printf '%s@2026-01-15T02:00Z_2h\n' a b)
 }
 
-@test "a run is remembered while its slot lasts, however short keep is" {
+@test "a job does not run twice in one time slot, even if --keep is shorter than the slot" {
 	local queue
 	batch_node --keep 1s
 	for queue in '' q; do
@@ -107,7 +107,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	for day in 1 2 3 4; do ends $day 0; done
 }
 
-@test "a caller exits quietly if a later run is closing its slot" {
+@test "once exits with status 0 and runs nothing if its cancelled time slot is moved to done/" {
 	local key=job@2027-01-01_1d
 	batch_node
 	run -3 on_day 1 ringfs once --every 1d job -- sh -c 'exit 3'
@@ -145,7 +145,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	[[ $output == *parked* ]]
 }
 
-@test "a caller whose deadline is over does not take over" {
+@test "once does not retry another caller's failed key after its own --deadline has passed" {
 	batch_node
 	start first once k -- sh -c "$HOLD; exit 3"
 	wait_for 10 ran 1

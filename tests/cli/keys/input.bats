@@ -60,7 +60,7 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	keys_are $'\xff\xfe' $'a\r' "${BOM}b" ' '
 }
 
-@test "a raw line that exactly matches an existing key names that key" {
+@test "a line keeps its CR or byte order mark if a key with exactly that name exists" {
 	one_node
 	ringfs claim "${BOM}a"$'\r' $'b\r' $'c\r' $'d\r' d
 	ringfs finish --keep $'b\r'

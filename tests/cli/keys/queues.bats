@@ -91,7 +91,7 @@ worker_process() { # the third of the supervisor's processes
 	[ -z "$(ls "$M/keys")$(ls "$M/queues")" ]
 }
 
-@test "claim, route, finish and retry work in a queue, and old abbreviations stay" {
+@test "claim, route, finish and retry work in a queue, and old option abbreviations still work" {
 	ringfs claim -Q q k
 	run -1 ringfs claim -Q q --q k
 	[ -z "$output" ]

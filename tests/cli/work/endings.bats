@@ -68,7 +68,7 @@ succeed_and_await_verdict() { # KEY
 }
 
 # Load can only make the command live longer.
-@test "a command that finishes its key by name is stopped, but not at once" {
+@test "a command that finishes its key by name is stopped after a grace period" {
 	start_ring
 	ringfs submit k
 	run -1 ringfs work --once -- sh -c 'date +%s%3N >"$RAN.ms"; rm "$RINGFS/owned/k"; exec sleep 1000'

@@ -84,7 +84,7 @@ child_holds_only_its_key() { # ROOT [ARG...]
 	has_no_keys "$M"
 }
 
-@test "the daemon stops cleanly while a hold has a key" {
+@test "the daemon stops cleanly while a command's inherited descriptor holds a key" {
 	need getfattr
 	one_node
 	make_roots
@@ -97,7 +97,7 @@ child_holds_only_its_key() { # ROOT [ARG...]
 	wait_for 10 gone "$(sed -n 's/^k //p' "$RAN")"
 }
 
-@test "holds read like ctl, and do not count as open files of their user" {
+@test "a command's inherited descriptor reads like ctl, and does not count as an open file of its user" {
 	need root setpriv perl prlimit
 	chmod a+x "$BATS_RUN_TMPDIR"
 	one_node --group 65534 --allow-other

@@ -112,7 +112,7 @@ NOTE='echo "$RINGFS_KEY $RINGFS_NODE" >>"$RAN"'
 	hides n2 keys "$mail"
 }
 
-@test "with --only, a key bypasses another backlog even if its workers are only briefly idle" {
+@test "with --only, a key bypasses another pattern's backlog even if its own workers are only briefly idle" {
 	cluster 3
 	mail=$(key_of_node n1 mail-)
 	quick=$(key_of_node n2 mail-)

@@ -75,7 +75,7 @@ load ../../lib/session
 	stop_work
 }
 
-@test "work gets the last offers of a draining node" {
+@test "work still runs a key that was offered to its node before the drain began" {
 	one_node
 	submit "$M" k
 	wait_for 10 shows a recover k
@@ -171,7 +171,7 @@ submit_as_nobody() { # ITEM...
 	stop_work
 }
 
-@test "a partition moves the key of a session, which attracts keys again afterwards" {
+@test "a partitioned worker loses its key to another node, and gets new keys after the partition heals" {
 	cluster 3
 	start_work n3 -j 2 -- sh -c 'exec 9>"$RAN.$0.lock"; flock 9; '"$HOLD"
 	submit "$(mnt n1)" k
@@ -212,7 +212,7 @@ submit_as_nobody() { # ITEM...
 }
 
 # Load can only make the command live longer. unit/cli/work_core_test.c has the exact time.
-@test "a command that ends its own attempt is stopped, but not at once" {
+@test "a command that removes or moves RINGFS_NOTE is stopped after a grace period" {
 	one_node --shared-commits
 	wait_for 10 test -e "$M/take"
 	local call
@@ -224,7 +224,7 @@ submit_as_nobody() { # ITEM...
 	done
 }
 
-@test "a session is notified whether its attempt was ended through its path" {
+@test "a worker session is told whether its key was finished by name or through the attempt's path" {
 	need getfattr
 	one_node
 	wait_for 10 test -e "$M/take"
@@ -241,7 +241,7 @@ submit_as_nobody() { # ITEM...
 	kill $!
 }
 
-@test "a session that does not read holds up a key only once, and gets keys when it reads again" {
+@test "a worker session that stops reading loses its key, and gets no others until it reads again" {
 	one_node
 	wait_for 10 test -e "$M/take"
 	exec 8<>"$M/ctl"

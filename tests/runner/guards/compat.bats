@@ -64,7 +64,7 @@ chosen() {
 	[ "$(chosen)" = 'plain one two script' ]
 }
 
-@test "an old helper runs in one test that can pass, and an old script in those that name it" {
+@test "a changed helper selects one old test that can pass, and a changed script selects all tests that name it" {
 	two_trees
 	sed -i 's/first/second/' new/tests/lib.bash
 	[ "$(chosen)" = one ]

@@ -14,7 +14,7 @@ layers_tree() {
 	run -0 tests/layers.bash
 }
 
-@test "layers: a forbidden include, a library in the wrong room, an unknown room" {
+@test "the layer check rejects a forbidden include, a library in the wrong folder, and an unknown folder" {
 	layers_tree
 	echo '#include "fs/vfs/tree.h"' >ring/lease/planted.h
 	run -1 tests/layers.bash
@@ -29,7 +29,7 @@ layers_tree() {
 	says 'these folders have no line here'
 }
 
-@test "layers: files that call each other, and files that were not built" {
+@test "the layer check rejects files that call each other, and files that were not built" {
 	layers_tree
 	echo 'void egg(void); void hen(void) { egg(); }' >ring/hen.c
 	echo 'void hen(void); void egg(void) { hen(); }' >ring/egg.c
@@ -41,7 +41,7 @@ layers_tree() {
 	says ring/hen.o
 }
 
-@test "layers: a call of a room above, and a line that names one" {
+@test "the layer check rejects a call into a higher layer, and a rule that would allow one" {
 	layers_tree
 	echo 'void send_run(void *); void hen(void) { send_run(0); }' >ring/leader/hen.c
 	cc -c -o build/ring/leader/hen.o ring/leader/hen.c
@@ -53,7 +53,7 @@ layers_tree() {
 	says 'ring/lease may not use what is not below it'
 }
 
-@test "layers: a private field of libraft in another file" {
+@test "the layer check rejects a private field of libraft outside the file that may use it" {
 	layers_tree
 	echo '#define STORED g->raft.last_stored' >ring/log/planted.h
 	run -1 tests/layers.bash
@@ -86,7 +86,7 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 	cp "$BATS_TEST_TMPDIR/before" "$1"
 }
 
-@test "lint: faults in C, in shell scripts and in texts" {
+@test "lint finds faults in C, in shell scripts and in documents" {
 	lint_tree
 	refused gossip/base/hash.c 'int  x ;' clang-format
 	refused .ci/run 'cd /nowhere' SC2164
@@ -99,7 +99,7 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 	says 'no licence line'
 }
 
-@test "lint: faults in tests" {
+@test "lint finds faults in tests" {
 	lint_tree
 	refused tests/fs/names.bats '@test "a" {\n\t[ -e a ] && [ -e b ]\n\ttrue\n}' \
 		'cannot fail'

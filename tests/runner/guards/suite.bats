@@ -40,7 +40,7 @@ suite() { # [OPTION...]
 	says '1 passed'
 }
 
-@test "a row accepts a failure only at its assertion" {
+@test "an expected failure is accepted only at the listed assertion" {
 	printf '%s\n' 'check() {' "[ ! -e $T/early ]" "[ ! -e $T/late ]" '}' >"$OLD_TESTS"
 	add_test listed true check
 	expect listed "+2 check > [ ! -e $T/late ]"
@@ -54,7 +54,7 @@ suite() { # [OPTION...]
 	says $'row: fs/a.bats\tlisted\t'"+2 check > [ ! -e $T/early ]"
 }
 
-@test "a row without a test, and a test without a result, are errors" {
+@test "an expected failure without a test, and a test without a result, are errors" {
 	add_test broken 'if'
 	run -1 suite
 	says 'broken: it has no result'

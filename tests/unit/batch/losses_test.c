@@ -72,7 +72,8 @@ static void test_separate_outages(void)
 	check(wait_s(&l, OUTPUT_NODE_DOWN, NEVER_S) == 10, "we had no quorum");
 	check(wait_s(&l, OUTPUT_NODE_DOWN, NEVER_S) == 0, "the next item");
 	losses_finish(&l);
-	ok("outages do not add up, and a node's items wait together");
+	ok("each outage restarts the wait for output, and all items of a node "
+	   "share that wait");
 }
 
 int main(void)

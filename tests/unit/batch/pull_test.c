@@ -82,7 +82,7 @@ int main(void)
 	hear(serial, "three");
 	hear(serial, "");
 	expect_receipt(1, 5);
-	ok("pieces for an earlier reader are ignored");
+	ok("output that was pulled for an earlier reader is ignored");
 	serial = pull("b", 1);
 	hear(serial, "ha");
 	hosts[1].state = HOST_AWAY;

@@ -97,8 +97,8 @@ static void test_own(void)
 				      now.disk);
 			}
 	}
-	ok("an item's files are compared on their node or disk, and only "
-	   "there");
+	ok("an item's files are checked for changes only on the same node or "
+	   "disk");
 }
 
 static void test_copy(void)

@@ -30,6 +30,7 @@ int main(void)
 	ok("one lost answer does not make a node disagree with the others");
 
 	check_int(hash_after_round(&b, 8, BOOTSTRAP_SILENT), 0);
-	ok("a node with new addresses agrees with nobody until all answer");
+	ok("after its join list changes, a node agrees with no other until all "
+	   "addresses answer");
 	return 0;
 }

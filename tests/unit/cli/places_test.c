@@ -97,7 +97,8 @@ static void test_share(void)
 	check(share_limit(&s, 0) == SHARE_ALL, "there is enough for all");
 	s = share_begin(1, 16, 0);
 	check(share_limit(&s, 0) == SHARE_ALL, "there is only one host");
-	ok("a new pool leaves keys only for hosts that are about to start");
+	ok("a new pool limits its share of keys only while other hosts are "
+	   "about to start");
 }
 
 int main(void)

@@ -52,7 +52,7 @@ static void test_many(void)
 		      "%d", i);
 	}
 	tasks_finish(&all);
-	ok("long items take no memory, and are found again");
+	ok("long items are not kept in memory, but can still be looked up");
 }
 
 int main(void)

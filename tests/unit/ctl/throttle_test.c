@@ -62,7 +62,7 @@ static void test_slow_disk(void)
 	check_int(pause_us(), 0);
 	compute(2000);
 	check_int(pause_us(), 3000);
-	ok("waiting for a commit counts as a pause, but is not saved up");
+	ok("waiting for a commit replaces the current pause, but no later one");
 }
 
 static void test_long_turn(void)
@@ -71,7 +71,7 @@ static void test_long_turn(void)
 	compute(10000000);
 	check_int(pause_us(), THROTTLE_MAX_US);
 	check_int(pause_us(), 0);
-	ok("a long turn of the loop costs only one pause");
+	ok("a long event loop iteration causes only one bounded pause");
 }
 
 static void test_busy_loop(void)

@@ -23,10 +23,11 @@ int main(void)
 	check_int(count_requests(1, 0), LIMIT);
 	check_int(count_requests(3, 0), LIMIT + 2);
 	check_int(count_requests(MANY, 0), BUDGET_REQUESTS_MAX);
-	ok("each further thread adds one request to a turn, up to a maximum");
+	ok("each additional thread allows one more request per loop iteration, "
+	   "up to a maximum");
 
 	check_int(count_requests(MANY, BUDGET_US / (2 * LIMIT)), 2 * LIMIT);
 	check_int(count_requests(MANY, BUDGET_US), LIMIT);
-	ok("slow requests do not extend a turn");
+	ok("slow requests do not prolong a loop iteration");
 	return 0;
 }

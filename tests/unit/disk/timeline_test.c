@@ -60,8 +60,8 @@ static void test_forks(void)
 		check(has_gaps || timeline_is_fork(&x, &y) == differs,
 		      "round %u", round);
 	}
-	ok("holes 21: logs that differ in a term have forked, and parts of one "
-	   "log never");
+	ok("holes 21: logs with different terms at one index count as forked, "
+	   "but prefixes of one log do not");
 }
 
 static void test_same_term(void)

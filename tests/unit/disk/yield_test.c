@@ -82,7 +82,8 @@ static void test_at(int wanted_nice)
 	check_int(nice_after, nice);
 	check_int(n_samples, 0);
 	sem_destroy(&finished);
-	ok("at nice %d, a worker yields for one job, unless it is closing",
+	ok("at nice %d, a disk thread yields only during the current job, and "
+	   "not while closing",
 	   nice);
 }
 

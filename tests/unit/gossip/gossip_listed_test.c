@@ -78,17 +78,18 @@ static void test_watchers(void)
 	for (unsigned i = 0; i < N_MEMBERS; i++)
 		restart(&nodes[i], 2);
 	wait_until_last_pings(false);
-	ok("I15: a fourth member with the same list does not ping");
+	ok("I15: a fourth member with the same join list does not ping a "
+	   "vacant address");
 	restart(&nodes[2], 0);
 	wait_until_last_pings(true);
 	check(last_pings(), "only during the restart");
-	ok("I15: the fourth member pings in place of one that has restarted "
-	   "without a list");
+	ok("I15: a fourth member takes over the pings of one that restarts "
+	   "without a join list");
 	restart(&nodes[2], 1);
 	wait_until_last_pings(true);
 	check(last_pings(), "only during the restart");
-	ok("I15: the fourth member pings in place of one that has another "
-	   "list");
+	ok("I15: a fourth member takes over the pings of one with a different "
+	   "join list");
 	rig_end();
 	close(vacant_fd);
 }

@@ -23,7 +23,7 @@ static void test_intervals(void)
 	schedule_add(&s, 7, 1000);
 	for (size_t i = 0; i < sizeof(times_s) / sizeof(*times_s); i++)
 		check_next(&s, times_s[i] * 1000, 7);
-	ok("the intervals double up to 16 periods");
+	ok("reminder intervals double, up to 16 periods");
 
 	schedule_remove(&s, 7);
 	check(schedule_due_ms(&s) == UINT64_MAX, "it was removed");
@@ -31,7 +31,8 @@ static void test_intervals(void)
 	check_next(&s, 70000, 7);
 	check_next(&s, 72000, 7);
 	schedule_finish(&s);
-	ok("a key that returns begins with short intervals");
+	ok("a key that is added again restarts at the shortest reminder "
+	   "interval");
 }
 
 static void test_single_reminder(void)
@@ -72,7 +73,7 @@ static void test_rate_limit(void)
 		n++;
 	check_int(n, SCHEDULE_BURST);
 	schedule_finish(&s);
-	ok("a pause is not made up for by a larger burst");
+	ok("a long pause does not enlarge the next burst of reminders");
 }
 
 int main(void)

@@ -30,7 +30,8 @@ static void test_asking(void)
 	check_int(take_core_step(&core, TAKE_ON_POLL, LIMIT_MS), TAKE_ASK);
 	check_int(take_core_step(&core, TAKE_ON_WITHDRAW, LIMIT_MS),
 		  TAKE_CANCEL);
-	ok("a file has one request, from its first read or poll to its close");
+	ok("an open take file requests only one key, however often it is read "
+	   "or polled");
 }
 
 static void test_reservation(void)

@@ -164,7 +164,7 @@ static void test_stale_offers(void)
 	commit(r);
 	check_path(r, &f, "/new\n");
 	rig_destroy(r);
-	ok("no offer is lost when the stale ones are dropped");
+	ok("dropping stale offers loses no valid offer");
 }
 
 static void test_idle_worker_count(void)

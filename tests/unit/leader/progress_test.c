@@ -88,7 +88,8 @@ static void test_slow_majority(void)
 	commit(0);
 	check(!is_stalled_after(35900), "it may be as slow as the others");
 	check(is_stalled_after(100), "it is much slower");
-	ok("the limit is three times the duration of a slow commit");
+	ok("after a slow commit, the stall timeout is three times that "
+	   "commit's duration");
 
 	begin();
 	commit(1);

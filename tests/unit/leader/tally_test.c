@@ -44,7 +44,7 @@ int main(void)
 	add(&t, 4, GOOD, true);
 	check_int(tally_judge(&t, &v).n, 1);
 	check_int(tally_judge(&t, &tie).n, 0);
-	ok("a silent node stays listed as diverged, unless it was only part of "
-	   "a tie");
+	ok("a node that stops answering stays listed as diverged, unless the "
+	   "vote was a tie");
 	return 0;
 }

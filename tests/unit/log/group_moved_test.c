@@ -132,7 +132,8 @@ static void test_distant(void)
 {
 	rig.is_distant = true;
 	outlast_pre_vote(3);
-	ok("that consent outlasts the election timeout of distant servers");
+	ok("consent to a candidate outlasts the election timeout of distant "
+	   "servers");
 }
 
 static void test_leader_of_lower_term(void)
@@ -172,8 +173,7 @@ static void test_chosen_one_dies(void)
 	rig_wait_equal(WAIT_MS);
 	rig_kill(0);
 	recover_and_end();
-	ok("restored servers elect none of themselves until they have caught "
-	   "up");
+	ok("no restored server is elected until it has caught up");
 }
 
 static uint64_t forgotten_term;
@@ -219,7 +219,8 @@ static void forget_vote(unsigned candidate)
 static void test_second_vote_for_self(void)
 {
 	forget_vote(1);
-	ok("a restored server does not stand in a term in which it has voted");
+	ok("a restored server does not become a candidate in a term in which "
+	   "it has voted");
 }
 
 static void test_second_vote(void)

@@ -74,7 +74,7 @@ static void test_examples(void)
 	expect(&c, 32, "32/32");
 	join(&c, 100, 64);
 	expect(&c, 21, "22/21/21");
-	ok("64 shards on one, two and three nodes");
+	ok("64 shards are spread evenly over one, two and three nodes");
 	c.nodes[2].weight = 200;
 	expect(&c, 11, "16/16/32");
 	join(&c, 100, 4);
@@ -85,13 +85,15 @@ static void test_examples(void)
 	c.nodes[1].capacity = 20;
 	c.nodes[2].is_draining = true;
 	expect(&c, 40, "40/20/0/4");
-	ok("weight 0 gets only what the others cannot run");
+	ok("a node of weight 0 gets only the shards that the others cannot "
+	   "run");
 	c.nodes[0].is_draining = true;
 	c.nodes[3].capacity = 10;
 	expect(&c, 6, "34/20/0/10");
 	c.n_shards = 70;
 	expect(&c, 0, "34/20/0/10");
-	ok("a node that drains keeps what nobody can run, and gains nothing");
+	ok("a draining node keeps the shards that no other can run, and gets "
+	   "no new ones");
 }
 
 static void test_many(void)
@@ -107,7 +109,8 @@ static void test_many(void)
 	check_int(settle(&c), 0);
 	for (uint32_t i = 0; i < c.n; i++)
 		check_int(c.nodes[i].share, 200);
-	ok("10,000 shards on 50 nodes: a join moves 196, a death only its own");
+	ok("of 10,000 shards on 50 nodes, a join moves 196, and a crash only "
+	   "those of the dead node");
 }
 
 /* ---- Properties ---- */

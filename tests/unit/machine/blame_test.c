@@ -116,7 +116,8 @@ static void test_proof(void)
 	check_int(key("e")->attempts, 0);
 	succeed_on(2, "e");
 	check_int(n_barred(), 0);
-	end("only the success of a key that failed on a node bars it");
+	end("a node is barred only when a key that failed there succeeds "
+	    "elsewhere");
 }
 
 static void test_no_proof(void)
@@ -133,7 +134,7 @@ static void test_no_proof(void)
 	succeed_on(1, "c");	  /* its input may have been corrected */
 	act(0, RING_FINISH, "d"); /* it did not run */
 	check_int(n_barred(), 0);
-	end("flaky, old, retried and discarded keys prove nothing");
+	end("flaky, old, retried and discarded keys do not get a node barred");
 }
 
 static void test_last_attempt(void)
@@ -150,7 +151,8 @@ static void test_last_attempt(void)
 	share(g, 0, 1, true);
 	fail_on(2, "cc");
 	check_int(key("c")->state, RING_PARKED);
-	end("one node parks a key only if no other could run it");
+	end("failures on a single node park a key only if no other node could "
+	    "run it");
 
 	begin(RING_LEVEL, 1);
 	start(0, "long");

@@ -29,7 +29,8 @@ static void test_refusals(void)
 	raise_level(g);
 	check_int(ask(g, 0, &flagged), 0);
 	check_int(find(g, "k")->flags, RING_FLAG_ONCE);
-	ok("holes 32: a field is refused until the level has risen");
+	ok("holes 32: a new field is refused until the feature level has "
+	   "risen");
 
 	g->me[1].boot = 1;
 	struct machine_up u = up_of(g, 1);
@@ -37,7 +38,8 @@ static void test_refusals(void)
 	check_int(up(g, 1, &u), -EPROTONOSUPPORT);
 	u.level = RING_LEVEL + 1;
 	check_int(up(g, 1, &u), 0);
-	ok("holes 32: a node below the level does not come up, one above does");
+	ok("holes 32: a node below the cluster's feature level is refused, and "
+	   "one above it is accepted");
 	rig_free(g);
 }
 
@@ -120,7 +122,8 @@ static void test_queries(unsigned level)
 	check_int(machine_steps_needed(g->k) > 1, level >= RING_LEVEL_1_2);
 	machine_memory(g->k, &memory);
 	check_int(memory.shared < memory.limit, level >= RING_LEVEL_1_2);
-	ok("level %u: moves in steps and the owner's memory need level 4",
+	ok("level %u: incremental key moves and the memory reserve apply only "
+	   "from level 4 on",
 	   level);
 	rig_free(g);
 }

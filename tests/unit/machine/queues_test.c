@@ -268,7 +268,8 @@ static void test_policy(void)
 	check(key("a") == NULL && queue() == NULL, "gone");
 	check_int(submit("a", (struct ring_args){0}), -ENOENT);
 	check_int(make("q"), 2);
-	end("a queue is removed with its done keys, but not with others");
+	end("a queue can be removed with done keys, but not with unfinished "
+	    "ones");
 }
 
 static void test_texts(void)
@@ -296,7 +297,8 @@ static void test_texts(void)
 		check(ring_policy_parse(ring_policy_find(bad[i][0]), bad[i][1],
 					&value, why) == -EINVAL,
 		      "%s", bad[i][1]);
-	ok("a policy reads back as it was written, and nonsense is refused");
+	ok("a policy reads back as it was written, and invalid values are "
+	   "refused");
 }
 
 static size_t count_stuck(uint32_t id)

@@ -117,7 +117,8 @@ static void test_chain_cancels(void)
 	check_int(queue(q)->n_parked, DEPENDENTS + 1);
 	check_int(key(q, "late")->state, RING_BLOCKED);
 	check_int(act(q, RING_FINISH, "late"), 0);
-	ok("a cancellation goes through a chain in slices");
+	ok("a cancellation propagates incrementally through a dependency "
+	   "chain");
 
 	static const char *const names[] = {"a", "k3000", "k9000"};
 

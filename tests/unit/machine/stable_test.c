@@ -143,7 +143,8 @@ int main(void)
 	ok("holes 38: a key leaves its node at the fifth crash in a row");
 	check_int(after_restarts(begin(RING_CLAIMS_ANY, RING_LEVEL), 100), 1);
 	check_int(after_restarts(begin(RING_CLAIMS_ANY, RING_LEVEL_1_4), 5), 1);
-	ok("a key stays on its crashing node after a long run, and at level 6");
+	ok("a key stays on a crashing node if it ran long between crashes, or "
+	   "at feature level 6");
 	check_int(after_return(begin(RING_CLAIMS_OWNER, RING_LEVEL)), 1);
 	check_int(after_return(begin(RING_CLAIMS_OWNER, RING_LEVEL_1_4)), 0);
 	ok("from level 7, a key that is returned during a handover goes to its "

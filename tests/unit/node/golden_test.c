@@ -61,7 +61,8 @@ static void test_request(void)
 	check_int(item.n_ops, n_ops);
 	check_int(machine_op_level(RING_SUBMIT, &every_argument), 4);
 	free(b.base);
-	ok("a request with the operations and arguments of 1.2.0");
+	ok("a request with the operations and arguments of 1.2.0 matches its "
+	   "golden bytes");
 }
 
 static void test_entry(void)
@@ -84,7 +85,7 @@ static void test_entry(void)
 	check_golden("entry", b.base, b.len);
 	check_int(machine_check(b.base, b.len), 0);
 	free(b.base);
-	ok("a log entry with the items of 1.2.0");
+	ok("a log entry with the items of 1.2.0 matches its golden bytes");
 }
 
 static void check_log_message(const char *name, const struct wire_message *m)
@@ -120,7 +121,7 @@ static void test_log_messages(void)
 					    .len = b.len};
 	check_log_message("timeline", &m);
 	free(b.base);
-	ok("the replication messages of 1.2.0");
+	ok("the replication messages of 1.2.0 match their golden bytes");
 }
 
 int main(void)

@@ -101,8 +101,8 @@ static void test_tie(void)
 	run_for(5000);
 	check(all_name(bad), "the next leader keeps the verdict");
 	wait_until(10, all_say(0, ""), "it expires");
-	ok("holes 41: a verdict outlasts an election, but expires if its node "
-	   "is gone");
+	ok("holes 41: a report of a diverged node survives an election, but "
+	   "expires if that node is gone");
 	end_cluster();
 }
 

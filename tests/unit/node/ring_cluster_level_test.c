@@ -67,14 +67,15 @@ static void test_new(void)
 	new_cluster(3, RING_CLAIMS_ANY);
 	check(all_at(RING_LEVEL), "the highest level");
 	check_int(claim_flagged(follower()), 0);
-	ok("holes 32: a new cluster begins at the highest level");
+	ok("holes 32: a new cluster begins at the highest feature level");
 
 	levels[4] = 1;
 	start_host(3);
 	run_for(LONG_MS);
 	check_int(status_of(3).health, RING_JOINING);
 	check(all_ready(3), "the others serve");
-	ok("holes 32: a node below the level does not come up");
+	ok("holes 32: a node below the cluster's feature level does not come "
+	   "up");
 	end_cluster();
 }
 
@@ -97,7 +98,7 @@ static void test_rolling(void)
 	check_int(claim_flagged(follower()), 0);
 	restart_at(leader(), 2);
 	wait_until(5, all_even() && all_at(2), "the level stays");
-	ok("holes 32: the level rises when the last member has it");
+	ok("holes 32: the feature level rises once every member supports it");
 	end_cluster();
 }
 

@@ -121,7 +121,8 @@ static void slow_disks(void)
 		check(a.done && all_ready(N), "disks %u", set);
 		end_cluster();
 	}
-	ok("holes 16: a flush of 5 s costs no lease, whichever nodes it hits");
+	ok("holes 16: no lease expires during a 5 s disk flush on any set of "
+	   "nodes");
 }
 
 static void hung_disk(void)

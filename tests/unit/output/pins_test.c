@@ -60,16 +60,17 @@ static void test_unread_results_pause(void)
 	check_int(pins_is_paused(&pins, 0), true);
 	now_ms += 1000000;
 	check_int(put(2, 65, true), 0);
-	ok("unread results pause a batch, for as long as it takes");
+	ok("uncollected results pause a batch without a time limit");
 	check_int(pins_is_paused(&pins, 1), false);
 	check_int(put(101, 25, true), 25);
-	ok("a quarter is left for other queues");
+	ok("a paused batch leaves a quarter of the output store for other "
+	   "queues");
 	receive(1);
 	receive(101);
 	check_int(put(2, 65, true), 65);
 	receive(2);
 	check_int(pins.n_bytes, 0);
-	ok("receipts free the space");
+	ok("a result is unpinned when map has received it");
 }
 
 static void test_concurrent_commands(void)

@@ -134,7 +134,7 @@ static void test_complete_output(void)
 	use_store("whole");
 	check_int(read_all(1, 1).state, OUTPUT_NOT_STORED);
 	check_int(file_size(), 0);
-	ok("reading makes no file");
+	ok("reading from an empty store creates no database file");
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		check_int(write_whole(1 + i, 1, sizes[i]), 0);
 		use_store(NULL);
@@ -143,7 +143,8 @@ static void test_complete_output(void)
 		check_int(seen.state, OUTPUT_WHOLE);
 		check_int(seen.n_bytes, sizes[i]);
 	}
-	ok("all sizes up to the limit are whole, also in the next process");
+	ok("output of any size up to the limit is complete after the store is "
+	   "reopened");
 	check_int(read_named((struct output_name){1, 8, 1}).state,
 		  OUTPUT_NOT_STORED);
 	ok("another key with the same id does not get the output");
@@ -161,7 +162,7 @@ static void test_gaps(void)
 	check(seen.n_bytes >= HEAD + OUTPUT_TAIL_BYTES &&
 		      seen.n_bytes < HEAD + OUTPUT_TAIL_BYTES + MIB / 4,
 	      "%zu bytes", (size_t)seen.n_bytes);
-	ok("over the limit, the middle is dropped");
+	ok("output over the size limit loses its middle");
 	write_range(named(2, 1, OUTPUT_FIRST), 0, 10);
 	check_int(read_all(2, 1).state, OUTPUT_RUNNING);
 	write_range(named(2, 1, OUTPUT_LAST), 20, 30);
@@ -183,19 +184,20 @@ static void test_attempts(void)
 	write_whole(1, 1, 200000);
 	write_whole(1, 1, 5);
 	check_int(read_all(1, 1).n_bytes, 5);
-	ok("an attempt whose number is used again begins anew");
+	ok("reusing an attempt number discards that attempt's old output");
 	write_range(named(2, 1, OUTPUT_FIRST), 0, 10);
 	goes_on.former = 1;
 	write_range(goes_on, 10, 20);
 	check_int(read_all(2, 2).state, OUTPUT_WHOLE);
 	check_int(read_all(2, 2).n_bytes, 20);
-	ok("a command that goes on in the next attempt takes its output along");
+	ok("output moves to the next attempt if its command keeps running");
 	for (uint32_t i = 1; i <= 40; i++)
 		write_whole(3, i, 1);
 	check_int(read_all(3, 1).state, OUTPUT_WHOLE);
 	check_int(read_all(3, 24).state, OUTPUT_NOT_STORED);
 	check_int(read_all(3, 25).state, OUTPUT_WHOLE);
-	ok("the first attempt of a key is kept, and the last ones");
+	ok("the output of a key's first attempt and of its latest ones is "
+	   "kept");
 }
 
 static void test_eviction(void)
@@ -377,17 +379,19 @@ static void test_location(void)
 
 	check(a.is_location && fd >= 0, "it has ended");
 	check_int(size - offset, 2 * MIB);
-	ok("a finished output has a location");
+	ok("a large output can be read directly from its file once the command "
+	   "has ended");
 	write_range(named(1, 1, OUTPUT_FIRST | OUTPUT_LAST | OUTPUT_PIN), 0,
 		    3 * MIB);
 	check_int(bulk_open(bytes_in_of(a.bytes, a.len), &offset, &size),
 		  -ESTALE);
-	ok("a location opens no other file of the same name and size");
+	ok("a direct read fails with ESTALE if the output file was replaced by "
+	   "one of the same size");
 	char *path = xasprintf("%s/" OUTPUT_BULK_DIR "/1.1", dir);
 
 	check_int(truncate(path, 2 * MIB), 0);
 	check(!locate(&answer).is_location, "it is truncated");
-	ok("a truncated plain file has no location");
+	ok("a truncated output file is not offered for a direct read");
 	free(path);
 	close(fd);
 	free(answer.base);

@@ -279,7 +279,9 @@ static void test_condition(enum health_condition c)
 	      "%s ends", name);
 	set_case(c, false);
 	check_reports("");
-	ok("%s begins, ends, and ignores the nearest ordinary case", name);
+	ok("%s is reported when it begins and ends, but not in a similar "
+	   "healthy state",
+	   name);
 }
 
 static void test_start(void)
@@ -299,7 +301,7 @@ static void test_new_conditions(void)
 	check(strcmp(word_of(&f), "ok") == 0, "%s", word_of(&f));
 	set_case(HEALTH_MEMBER_FLAPPING, true);
 	check(strcmp(word_of(&f), "ok") == 0, "%s", word_of(&f));
-	ok("the new conditions do not change the word of status");
+	ok("status still says ok with too_few_voters or member_flapping");
 
 	set_case(HEALTH_TOO_FEW_VOTERS, false);
 	f.expect = 4;
@@ -331,7 +333,8 @@ static void test_older_daemons(void)
 	conditions_derive(old);
 	check_names(old, "cron_overdue, once_failed");
 	json_decref(old);
-	ok("both conditions of cron_reason are derived");
+	ok("cron_overdue and once_failed are derived from an older daemon's "
+	   "status");
 }
 
 int main(void)

@@ -184,7 +184,8 @@ static void test_last_survivor(void)
 	run(10);
 	check_watchers("-------w");
 	stop();
-	ok("I15: a lone survivor pings, although it accuses nobody");
+	ok("I15: the last live member pings the listed addresses, although it "
+	   "suspects no other member");
 }
 
 static void test_silent(void)
@@ -201,7 +202,8 @@ static void test_silent(void)
 	run(15);
 	check_int(count_silent(), 0);
 	stop();
-	ok("I15: the list is silent while all listed members are down");
+	ok("I15: the join list is reported as silent only while all listed "
+	   "members are down");
 }
 
 static void test_alias(void)
@@ -220,7 +222,8 @@ static void test_alias(void)
 	run(15);
 	check_int(count_silent(), N_NODES - 1);
 	stop();
-	ok("I15: a member counts while it answers, whatever it advertises");
+	ok("I15: a member that answers at a listed address counts, even if it "
+	   "advertises another");
 }
 
 static void test_unresolved(void)
@@ -230,7 +233,8 @@ static void test_unresolved(void)
 	check(!run(60), "silent although a name is not resolved");
 	check_watchers("www-----");
 	stop();
-	ok("I15: an incomplete list is watched, but is never silent");
+	ok("I15: a join list with an unresolved name is pinged, but never "
+	   "reported as silent");
 }
 
 int main(void)

@@ -47,7 +47,8 @@ static void test_random_items(uint64_t seed)
 		item[0] = item[0] == 'a' ? 'b' : 'a';
 		check(strcmp(item_name(item, other), name) != 0, "%s", name);
 	}
-	ok("any item has a valid name, which depends on its first byte, too");
+	ok("any item maps to a valid key name, which changes if the item's "
+	   "first byte does");
 }
 
 static void test_limits(void)

@@ -94,7 +94,8 @@ static void test_inspections(void)
 	rig_turn(r);
 	check_int(rig_error(r, unique), 0);
 	rig_destroy(r);
-	ok("without a signal, the request is handled after the inspection");
+	ok("without a signal, a request is handled once its caller has been "
+	   "identified");
 }
 
 /* ---- An open that waits for the herald ---- */

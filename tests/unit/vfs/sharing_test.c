@@ -64,7 +64,7 @@ static void finishes_at_once(struct rig *r, const char *when)
 {
 	check_int(finish(r), 0);
 	rig_destroy(r);
-	ok("there is no retry %s", when);
+	ok("a finish needs no retry by the kernel %s", when);
 }
 
 static void test_no_retry(void)
@@ -171,7 +171,7 @@ static void test_restarted_rename(void)
 		      rig_has(r, RECOVER, "other") && rig_has(r, KEYS, "other"),
 	      "a key is missing");
 	rig_destroy(r);
-	ok("other lookups are answered at once");
+	ok("ordinary lookups do not make the kernel retry");
 }
 
 int main(void)
