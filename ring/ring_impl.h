@@ -481,6 +481,7 @@ struct life {
 	bool is_up;
 	uint32_t weight; /* wanted */
 	bool is_draining;
+	bool owes_drain;    /* see life_drain() */
 	bool is_stopping;   /* this process ends soon */
 	bool is_retiring;   /* it hands over its vote first */
 	bool is_refused;    /* permanently: refusal says why */

@@ -323,6 +323,8 @@ bool machine_is_restarting(const struct machine *k, const struct ring_key *key,
 uint32_t machine_n_restarting(const struct machine *k, uint32_t node);
 size_t machine_bars(const struct machine *k, uint32_t queue,
 		    struct ring_bar *out, size_t most);
+/* Is node barred in any queue, or at the top level? */
+bool machine_is_barred(const struct machine *k, uint32_t node);
 /* Is any node paused or barred in queue, which must exist? */
 bool machine_has_pauses(const struct machine *k, uint32_t queue);
 /* See ring_n_worker_nodes(). */

@@ -434,8 +434,11 @@ int life_set_weight(struct ring *r, uint32_t weight)
 	return 0;
 }
 
+/* A drain ends this node's bars only when it reaches the log, after the calm period.
+ * So a barred node does not withdraw its request if it resumes before that. */
 void life_drain(struct ring *r, bool on)
 {
+	r->life.owes_drain |= on && machine_is_barred(r->keys, r->life.self);
 	r->life.is_draining = on;
 }
 

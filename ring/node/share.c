@@ -10,7 +10,7 @@
  * stay. */
 static bool wants_drain(const struct ring *r)
 {
-	return r->life.is_draining || r->leave.is_leaving;
+	return r->life.is_draining || r->life.owes_drain || r->leave.is_leaving;
 }
 
 /* An upgrade has dropped --client, without starting a new incarnation. */
@@ -91,6 +91,8 @@ void share_run(struct ring *r)
 {
 	struct buf b = {0};
 
+	if (!r->life.is_up || machine_node(r->keys, r->life.self)->is_draining)
+		r->life.owes_drain = false;
 	if (!must_share(r) || r->now_ms < due_ms(r))
 		return;
 	if (due_ms(r) != 0)

@@ -6,6 +6,7 @@
 
 load ../helper
 load ../lib/batch
+load ../lib/remedy
 
 holds() { # ID N: so many keys of the queue q
 	(($(ls "$1/mnt/queues/q/owned" | wc -l) == $2))
@@ -88,7 +89,7 @@ has_failed() { # FILE
 	ends a 0
 }
 
-@test "a barred node uses up none of the attempts of work --attempts" {
+@test "a barred node uses up none of the attempts of work --attempts, and the remedy ends the bar" {
 	three_nodes
 	ringfs queue q backoff=100ms
 	export RINGFS_QUEUE=q
@@ -98,6 +99,13 @@ has_failed() { # FILE
 	[ "$(attempts_of "$M/queues/q/keys/last")" = 0 ]
 	counts q parked 0
 	ringfs queue q paused=1
+	wait_for 20 counts q running 1
+	rm broken.c
+	wait_for 20 names_c
+	follow_remedy c keys_stuck 'ringfs drain'
+	wait_for 20 ringfs status --check
+	ringfs queue q paused=0
+	wait_for 60 test -e "$M/queues/q/done/last"
 	echo >never
 	end_workers
 }

@@ -177,6 +177,14 @@ bool machine_is_shut(const struct machine *k, uint32_t node)
 		!suspect_awaits_probe(&k->top, node));
 }
 
+bool machine_is_barred(const struct machine *k, uint32_t node)
+{
+	for (size_t i = 0; i < k->n_queues; i++)
+		if (suspect_is_barred(k->queues[i], node))
+			return true;
+	return suspect_is_barred(&k->top, node);
+}
+
 size_t machine_bars(const struct machine *k, uint32_t queue,
 		    struct ring_bar *out, size_t most)
 {
