@@ -15,6 +15,7 @@
 #include <limits.h>
 
 #include "fs/daemon/config/cmdline.h"
+#include "fs/daemon/mount/mounts.h"
 #include "fs/daemon/mount/starting.h"
 #include "fs/text/item.h"
 #include "fs/text/quote.h"
@@ -97,10 +98,13 @@ const char *cli_why_disconnected(void)
 {
 	const char *why = found_dir[0] != '\0' ? starting_ask(found_dir) : NULL;
 
+	if (why == NULL)
+		why = service_why_no_daemon(found_dir);
 	return why != NULL ? why
 			   : "the daemon is dead, or still starting in another "
-			     "network namespace; if it is dead, mount again "
-			     "with the same options";
+			     "network namespace; if it is dead, start its "
+			     "service, or if it has none, mount again with "
+			     "the same options";
 }
 
 int cli_refused(const char *verb, const char *key, int rc, const char *hint)

@@ -29,6 +29,39 @@ with_service() { # ACTIVE_STATE UNIT_FILE_STATE ARG...
 	[[ $output == *'start one with: ringfs up' ]]
 }
 
+# Run status with the mount $M also at the service's path, while the service is stopped.
+with_holder() { # ACTIVE_STATE DIR
+	mkdir -p "$BATS_TEST_TMPDIR/bin"
+	cat >"$BATS_TEST_TMPDIR/bin/systemctl" <<-EOF
+		#!/bin/sh
+		[ "\$3" = ringfs-holder.service ] && state=$1 || state=inactive
+		printf '%s\\n' LoadState=loaded ActiveState=\$state UnitFileState=disabled
+	EOF
+	chmod +x "$BATS_TEST_TMPDIR/bin/systemctl"
+	# shellcheck disable=SC2016 # the inner shell's
+	PATH=$BATS_TEST_TMPDIR/bin:$PATH unshare --mount sh -ec \
+		'mount -t tmpfs none /srv; mkdir /srv/ring; mount -c --bind "$0" /srv/ring; exec "$@"' \
+		"$M" "$RINGFS_BIN" status -m "$2"
+}
+
+@test "a persistent mount without a daemon points to the service, if the service holds it" {
+	local other=$BATS_TEST_TMPDIR/b/mnt
+	need fuse root unshare
+	one_node --persistent
+	start_node b --persistent
+	stop_nodes
+	for dir in /srv/ring "$M"; do
+		run -69 with_holder active "$dir"
+		[[ $output == *'start it with: systemctl start ringfs'* ]]
+	done
+	run -69 with_holder inactive /srv/ring
+	[[ $output == *'the daemon is dead'* ]]
+	run -69 with_holder active "$other"
+	[[ $output == *'the daemon is dead'* ]]
+	ringfs umount "$M"
+	ringfs umount "$other"
+}
+
 @test "in the journal, a worker's fatal error has the priority of an error" {
 	local journal=$BATS_TEST_TMPDIR/journal status=0
 	need fuse

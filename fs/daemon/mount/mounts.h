@@ -41,5 +41,8 @@ dev_t mounts_device_at(const char *dir);
 /* Ask systemd, and return a sentence that says why the package's service has no
  * ring, and what to do. NULL: it is not set up on this machine, or it runs. */
 const char *service_why_no_ring(void);
+/* Likewise for the mount at dir, which has no daemon. NULL unless that is the
+ * service's persistent mount, or a bind mount of it. */
+const char *service_why_no_daemon(const char *dir);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Asks systemd for the state of ringfs.service, so that a subcommand can explain
- * why it finds no mount. */
+ * why it finds no mount, or no daemon. */
 #include "fs/daemon/mount/mounts.h"
 
 #include <fcntl.h>
@@ -15,12 +15,11 @@
 #define ANSWER_MS   3000
 #define ANSWER_SIZE 256
 
-static pid_t start_systemctl(int out)
+static pid_t start_systemctl(char *unit, int out)
 {
 	char name[] = "systemctl";
 	char verb[] = "show";
 	char what[] = "--property=LoadState,ActiveState,UnitFileState";
-	char unit[] = "ringfs.service";
 	char *args[] = {name, verb, what, unit, NULL};
 	posix_spawn_file_actions_t actions;
 	pid_t pid;
@@ -37,7 +36,7 @@ static pid_t start_systemctl(int out)
 
 /* Read the output of `systemctl show` into answer, which must be zeroed. It stays
  * empty if systemd is missing or hangs. */
-static void ask_systemd(char answer[ANSWER_SIZE])
+static void ask_systemd(char *unit, char answer[ANSWER_SIZE])
 {
 	size_t len = 0;
 	ssize_t n = 0;
@@ -45,7 +44,7 @@ static void ask_systemd(char answer[ANSWER_SIZE])
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return;
-	pid_t pid = start_systemctl(ends[1]);
+	pid_t pid = start_systemctl(unit, ends[1]);
 	struct pollfd p = {.fd = ends[0], .events = POLLIN};
 
 	close(ends[1]);
@@ -59,11 +58,12 @@ static void ask_systemd(char answer[ANSWER_SIZE])
 	}
 }
 
-const char *service_why_no_ring(void)
+static const char *why_not_running(bool has_mount)
 {
+	char unit[] = "ringfs.service";
 	char answer[ANSWER_SIZE] = "";
 
-	ask_systemd(answer);
+	ask_systemd(unit, answer);
 	if (strstr(answer, "LoadState=loaded\n") == NULL ||
 	    strstr(answer, "ActiveState=active\n") != NULL)
 		return NULL;
@@ -74,9 +74,29 @@ const char *service_why_no_ring(void)
 		return "the service ringfs has failed; see why with: "
 		       "journalctl -eu ringfs";
 	/* The service makes its mountpoint at its first start. */
-	if (strstr(answer, "UnitFileState=enabled") != NULL ||
+	if (has_mount || strstr(answer, "UnitFileState=enabled") != NULL ||
 	    access(SERVICE_MOUNT, F_OK) == 0)
 		return "the service ringfs is stopped; start it with: "
 		       "systemctl start ringfs";
 	return NULL;
+}
+
+const char *service_why_no_ring(void)
+{
+	return why_not_running(false);
+}
+
+/* A daemon that was started by hand at the same path has a holder of its own. */
+const char *service_why_no_daemon(const char *dir)
+{
+	char unit[] = "ringfs-holder.service";
+	char answer[ANSWER_SIZE] = "";
+	dev_t device = mounts_device_at(SERVICE_MOUNT);
+
+	if (device == 0 || device != mounts_device_at(dir))
+		return NULL;
+	ask_systemd(unit, answer);
+	return strstr(answer, "ActiveState=active\n") != NULL
+		       ? why_not_running(true)
+		       : NULL;
 }
