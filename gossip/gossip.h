@@ -118,6 +118,8 @@ struct gossip_member {
 	 * worked since. Its streams to us prove nothing: a firewall may block
 	 * one direction. */
 	bool is_streamless;
+	/* It has refuted a suspicion, but has not answered a ping since. */
+	bool owes_ack;
 	bool is_accused; /* not alive; accuser says who reported it */
 	struct gossip_id accuser;
 };

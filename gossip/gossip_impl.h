@@ -191,6 +191,7 @@ struct gossip {
 	struct former former[FORMER_MAX];
 	bool is_copied, has_told_left, is_isolated, was_isolated;
 	bool has_streamless;
+	bool awaits_acks; /* false: no member has owes_ack */
 
 	/* ---- join.c ---- */
 	struct join joins[JOINS_MAX];

@@ -113,6 +113,7 @@ static void fill_member(struct gossip *g, const struct swim_view *view,
 		.boot = incarnation_boot(view->incarnation),
 		.since_us = wall_of(view->since_us),
 		.rtt_us = view->rtt_us,
+		.owes_ack = view->owes_ack && view->status == MEMBER_ALIVE,
 		.is_self = gossip_id_equal(&view->facts->id, &g->config.self),
 		.is_accused = !gossip_id_is_zero(&view->accuser),
 		.accuser = view->accuser};
@@ -173,18 +174,28 @@ void gossip_members_heard(struct gossip *g, const struct gossip_id *id)
 		net_try(g->net, &m.addr, &m.id);
 }
 
+static void request_ack(struct gossip *g, const struct gossip_member *m)
+{
+	if (!m->owes_ack || g->phase != PHASE_MEMBER)
+		return;
+	g->awaits_acks = true;
+	swim_ping(g->swim, boot_us(), &m->id, &g->swim_out);
+	gossip_swim_done(g);
+}
+
 /* Open streams to members whose last stream broke. Two members may have nothing
  * to send to each other for days, and one whose streams work again should not
- * be shown as broken until then. */
+ * be shown as broken until then. Likewise, ping those that owe an ack. */
 void gossip_members_retry(struct gossip *g)
 {
 	struct gossip_member m;
 	uint32_t cursor = 0;
 
-	if (!g->has_streamless)
+	if (!g->has_streamless && !g->awaits_acks)
 		return;
-	g->has_streamless = false;
+	g->has_streamless = g->awaits_acks = false;
 	while (gossip_next(g, &cursor, &m)) {
+		request_ack(g, &m);
 		if (!m.is_streamless)
 			continue;
 		g->has_streamless = true;
@@ -227,7 +238,7 @@ static bool shows_same(const struct gossip_member *a,
 		       const struct gossip_member *b)
 {
 	return a->state == b->state && a->incarnation == b->incarnation &&
-	       strcmp(a->name, b->name) == 0 &&
+	       a->owes_ack == b->owes_ack && strcmp(a->name, b->name) == 0 &&
 	       strcmp(a->address, b->address) == 0 &&
 	       gossip_id_equal(&a->accuser, &b->accuser);
 }
@@ -248,6 +259,8 @@ static void tell_change(struct gossip *g, struct peer *p)
 		return;
 	if (was_shown && is_there && !is_changed && shows_same(&was, &is))
 		return;
+	if (is_there)
+		request_ack(g, &is);
 	if (g->config.on_member != NULL)
 		g->config.on_member(g->config.data, was_shown ? &was : NULL,
 				    is_there ? &is : NULL);
@@ -404,6 +417,7 @@ void gossip_members_event(struct gossip *g, const struct swim_event *e)
 			sb_forget(g->channels[i].sb, &e->id);
 		break;
 	case SWIM_REFUTED:
+	case SWIM_ACKED:
 		gossip_members_touch(g, &e->id, false);
 		break;
 	case SWIM_ISOLATED:

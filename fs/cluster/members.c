@@ -185,6 +185,7 @@ static void fill_peer(const struct cluster *c, const struct gossip_member *m,
 		.stall = read_stall(g, m),
 		.node = RING_NONE,
 		.is_self = m->is_self,
+		.owes_ack = m->owes_ack,
 	};
 	snprintf(out->address, sizeof(out->address), "%s", m->address);
 	read_text_trait(g, &m->id, "version", out->version,

@@ -77,6 +77,7 @@ struct peer {
 		level; /* the highest feature level it understands; 0: unknown */
 	uint32_t node; /* its node index, or RING_NONE */
 	bool is_self;
+	bool owes_ack; /* see struct gossip_member */
 	bool is_draining;
 	bool is_flapping;
 	bool is_retired; /* it is dead, but not missed; see ring/absent.h */

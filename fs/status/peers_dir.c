@@ -63,8 +63,8 @@ static bool is_silent(const struct tree *t, const struct ring_node *node,
 {
 	struct ring_status status;
 
-	if (!node->up ||
-	    (p->state != MEMBER_SUSPECT && p->state != MEMBER_DEAD))
+	if (!node->up || (p->state != MEMBER_SUSPECT &&
+			  p->state != MEMBER_DEAD && !p->owes_ack))
 		return false;
 	ring_status(t->ring, &status);
 	return status.has_quorum;

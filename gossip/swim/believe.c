@@ -107,6 +107,11 @@ void swim_believe(struct swim *s, uint32_t slot, const struct wire_record *r,
 	if (was != r->status || incarnation_boot(was_incarnation) !=
 					incarnation_boot(r->incarnation))
 		m->since_us = s->now_us - (age_us < half_us ? age_us : half_us);
+	if (r->status != MEMBER_ALIVE)
+		m->owes_ack = true;
+	else if (incarnation_boot(was_incarnation) !=
+		 incarnation_boot(r->incarnation))
+		m->owes_ack = false;
 	if (r->status == MEMBER_SUSPECT)
 		begin_suspicion(s, slot, r);
 	else if (member_is_gone(m))

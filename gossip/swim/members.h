@@ -65,6 +65,7 @@ struct member {
 	uint8_t in_set[2]; /* enum member_set */
 	bool is_verified;  /* was heard directly, or is gone (I12) */
 	bool is_news;
+	bool owes_ack;	  /* it was suspected after its last ack (F12) */
 	bool is_heard;	  /* by other means than probes, since its last turn */
 	uint8_t n_spared; /* turns in a row that passed without a probe */
 };

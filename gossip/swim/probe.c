@@ -245,11 +245,23 @@ static void relays_tick(struct swim *s)
 	}
 }
 
+/* F12: any ack proves that datagrams reach the member, however late it is. */
+static void record_ack(struct swim *s, const struct gossip_id *id)
+{
+	uint32_t slot = members_find(&s->members, id);
+
+	if (slot == MEMBER_NONE || !member_at(&s->members, slot)->owes_ack)
+		return;
+	member_at(&s->members, slot)->owes_ack = false;
+	swim_event(s, &(struct swim_event){.kind = SWIM_ACKED, .id = *id});
+}
+
 void swim_probe_ack(struct swim *s, const struct wire_header *h)
 {
 	struct probe *p = round_of(s, h);
 	struct relay *r = relay_of(s, h);
 
+	record_ack(s, &h->subject);
 	if (p != NULL)
 		succeed(s, p, h);
 	if (r == NULL)

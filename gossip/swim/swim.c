@@ -367,6 +367,18 @@ void swim_tell(struct swim *s, uint64_t now_us, const struct gossip_addr *addr,
 	end_call(s);
 }
 
+void swim_ping(struct swim *s, uint64_t now_us, const struct gossip_id *id,
+	       struct swim_out *out)
+{
+	uint32_t slot = members_find(&s->members, id);
+
+	begin_call(s, now_us, out);
+	if (slot != MEMBER_NONE && !swim_has_left(s))
+		swim_say_to(s, slot, WIRE_PING, ++s->seq);
+	do_what_is_due(s);
+	end_call(s);
+}
+
 void swim_heard(struct swim *s, const struct gossip_id *id)
 {
 	uint32_t slot = members_find(&s->members, id);
@@ -418,6 +430,7 @@ static void view_of(const struct swim *s, uint32_t slot, struct swim_view *view)
 				   .since_us = m->since_us,
 				   .rtt_us = m->rtt_us,
 				   .status = m->status,
+				   .owes_ack = m->owes_ack,
 				   .is_verified = m->is_verified};
 	if (m->verdict != NULL && m->verdict->n_accusers > 0)
 		view->accuser = m->verdict->accusers[0];

@@ -109,6 +109,7 @@ enum swim_event_kind {
 	SWIM_ISOLATED, /* value: whether most of our probes fail */
 	SWIM_COPIED,   /* another process runs as a newer life of our id */
 	SWIM_LEFT,     /* the others know that we leave: the process may end */
+	SWIM_ACKED,    /* a member no longer owes an ack; only id is set */
 };
 
 #define SWIM_UNKNOWN 255 /* for swim_event.was: the member was not known */
@@ -239,6 +240,9 @@ void swim_miss(struct swim *s, uint64_t now_us, const struct facts *facts,
  * SWIM_TELL_BYTES; does nothing if the member is unknown. */
 void swim_tell(struct swim *s, uint64_t now_us, const struct gossip_addr *addr,
 	       const struct gossip_id *id, struct swim_out *out);
+/* Ask another member for an ack (F12). Unlike a probe, this never accuses it. */
+void swim_ping(struct swim *s, uint64_t now_us, const struct gossip_id *id,
+	       struct swim_out *out);
 /* Report that a message of this member came by other means (F10). */
 void swim_heard(struct swim *s, const struct gossip_id *id);
 /* Probe this member next, as there is a hint that it has failed. */
@@ -256,7 +260,8 @@ struct swim_view {
 	uint64_t since_us;
 	uint32_t rtt_us;
 	uint8_t status;
-	bool is_verified;	  /* others are not shown to users */
+	bool is_verified; /* others are not shown to users */
+	bool owes_ack;	  /* it was suspected after its last ack (F12) */
 	struct gossip_id accuser; /* of a member that is not alive (F6) */
 };
 /* Get the next member, ourselves first: from cursor 0 until false. */

@@ -73,7 +73,7 @@ is_at() { # ID NAME ADDR
 	[ -e "$(mnt n3)/owned/$k" ]
 	wire udp 3 1
 	all_see 3
-	[ "$(fact n1 n3 reach)" = both ]
+	wait_for 20 eval '[ "$(fact n1 n3 reach)" = both ]'
 	wait_for 20 ringfs status --check -m "$(mnt n1)"
 }
 

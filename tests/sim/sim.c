@@ -281,6 +281,8 @@ static void tell_event(struct sim *sim, uint32_t node,
 		[SWIM_REFUTED] = "refuted", [SWIM_ISOLATED] = "isolated",
 		[SWIM_COPIED] = "copied",   [SWIM_LEFT] = "told"};
 
+	if (e->kind == SWIM_ACKED) /* only for the status of a daemon */
+		return;
 	if (sim->on_event != NULL)
 		sim->on_event(sim->hook_data, node, e);
 	if ((sim_node(sim, node)->topics & SIM_TRACE_EVENTS) == 0)

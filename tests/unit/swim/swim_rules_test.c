@@ -552,6 +552,42 @@ static void test_spared(void)
 	   "turn; one that is silent, or has probably failed, at once");
 }
 
+static bool owes_ack(const struct swim *s)
+{
+	struct swim_view view;
+
+	check(swim_find(s, &other, &view), "it is not known");
+	return view.owes_ack;
+}
+
+static void test_owed_ack(void)
+{
+	struct swim *s = member();
+	struct writer w;
+
+	tell(s, &other, incarnation_of(1, 0), MEMBER_ALIVE);
+	check(!owes_ack(s), "without a suspicion");
+	tell(s, &other, incarnation_of(1, 0), MEMBER_SUSPECT);
+	tell(s, &other, incarnation_of(1, 1), MEMBER_ALIVE);
+	check(owes_ack(s), "a refutation counts as an ack");
+	w.out = bytes_out_of(w.bytes, sizeof(w.bytes));
+	wire_put_header(&w.out, &(struct wire_header){
+					.version = 1,
+					.kind = WIRE_ACK,
+					.from = other,
+					.incarnation = incarnation_of(1, 1),
+					.subject = other});
+	w.begin = wire_begin_records(&w.out);
+	hear(s, &w);
+	check(!owes_ack(s), "after an ack");
+	tell(s, &other, incarnation_of(1, 1), MEMBER_DEAD);
+	tell(s, &other, incarnation_of(2, 0), MEMBER_ALIVE);
+	check(!owes_ack(s), "after a restart");
+	swim_destroy(s);
+	ok("F12: a suspected member owes an ack until it sends one, or "
+	   "restarts");
+}
+
 static void test_one_timer(void)
 {
 	struct swim *s = member();
@@ -678,6 +714,7 @@ int main(void)
 	test_long_gone();
 	test_both_ways();
 	test_spared();
+	test_owed_ack();
 	test_one_timer();
 	test_namesakes();
 	test_spoofed();
