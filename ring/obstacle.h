@@ -20,6 +20,12 @@ enum ring_obstacle_kind {
 	/* With claims=owner, the node to which it is offered has no active
 	 * worker. */
 	RING_OBSTACLE_OWNER,
+
+	/* Only ring_queue_obstacle() returns the following. */
+	/* It is a shard, and no worker is idle. */
+	RING_OBSTACLE_NO_WORKER,
+	/* It is cancelled or a moving shard, and its holder has not released it. */
+	RING_OBSTACLE_RELEASE,
 };
 
 /* The keys are borrowed until the next turn of the loop. */
@@ -33,9 +39,9 @@ struct ring_obstacle {
 struct ring_obstacle ring_key_obstacle(const struct ring *r,
 				       const struct ring_key *key);
 
-/* Find a key of the queue that has been unable to start for longer than the
- * policy's `patience`. Only a bounded sample is examined. Backoffs and barred
- * nodes are ignored. */
+/* Find a key of the queue that has been unable to start, or has not been released,
+ * for longer than the policy's `patience`. Only a bounded sample of the waiting keys
+ * is examined. Backoffs and barred nodes are ignored. */
 struct ring_obstacle ring_queue_obstacle(const struct ring *r, uint32_t queue,
 					 uint64_t now_us);
 

@@ -42,9 +42,10 @@ struct ring_queue {
 	uint32_t n_blocked;    /* waiting for other keys */
 	uint32_t n_restarting; /* of n_delayed; see ring_is_restarting() */
 	uint32_t n_running, n_parked, n_done;
-	uint32_t n_failing;  /* see ring_key_is_failing() */
-	uint32_t n_idle;     /* workers that wait for a dispatch */
-	uint32_t n_watching; /* workers that wait with recover/ open */
+	uint32_t n_cancelled; /* of n_parked */
+	uint32_t n_failing;   /* see ring_key_is_failing() */
+	uint32_t n_idle;      /* workers that wait for a dispatch */
+	uint32_t n_watching;  /* workers that wait with recover/ open */
 	/* Totals since the queue was created: successful keys and failed
 	 * attempts. */
 	uint64_t n_succeeded, n_failed;

@@ -44,6 +44,12 @@ static struct health_member member_of(const struct peer *p)
 		.is_disk_full = p->disk == RING_DISK_FULL};
 }
 
+/* A cancelled key is parked, too, but needs no attention. */
+static uint64_t n_failed(const struct facts_counts *c)
+{
+	return c->parked - c->cancelled;
+}
+
 void facts_health(const struct facts *f, struct health *out)
 {
 	struct text buffer = {0};
@@ -54,13 +60,13 @@ void facts_health(const struct facts *f, struct health *out)
 			       .n_voters = f->status.n_voters,
 			       .expect = f->expect,
 			       .n_tolerated = f->status.n_tolerated,
-			       .n_parked = f->totals.parked,
+			       .n_parked = n_failed(&f->totals),
 			       .n_once_failed = f->status.n_once_failed};
 	for (size_t i = 0; i < f->n_peers; i++)
 		health_add_member(out, printable(&buffer, f->peers[i].shown),
 				  member_of(&f->peers[i]));
 	for (size_t i = 0; i < f->n_queues; i++)
-		if (f->queues[i].counts.parked > 0)
+		if (n_failed(&f->queues[i].counts) > 0)
 			health_add_parked_queue(
 				out,
 				printable(&buffer, f->queues[i].queue->name));

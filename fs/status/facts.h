@@ -61,6 +61,7 @@ struct facts_rows {
 struct facts_counts {
 	uint64_t keys; /* all that are unfinished */
 	uint64_t waiting, delayed, blocked, running, parked, done;
+	uint64_t cancelled; /* of the parked ones */
 };
 
 struct facts_bars {

@@ -31,6 +31,7 @@ static struct facts_counts counts_of(const struct ring_queue *q)
 				     .blocked = q->n_blocked,
 				     .running = running_in(q),
 				     .parked = q->n_parked,
+				     .cancelled = q->n_cancelled,
 				     .done = q->n_done};
 }
 
@@ -42,6 +43,7 @@ static void add_counts(struct facts_counts *sum, const struct facts_counts *c)
 	sum->blocked += c->blocked;
 	sum->running += c->running;
 	sum->parked += c->parked;
+	sum->cancelled += c->cancelled;
 	sum->done += c->done;
 }
 

@@ -31,6 +31,10 @@ static void put_obstacle_cause(const struct facts *f,
 	} else if (o->kind == RING_OBSTACLE_OWNER) {
 		text_puts(out, "a worker on ");
 		facts_put_name(out, facts_node_name(f, o->key->holder));
+	} else if (o->kind == RING_OBSTACLE_NO_WORKER) {
+		text_puts(
+			out,
+			"a worker, because there are more shards than workers");
 	} else if (o->key->holder != RING_NONE) {
 		text_puts(out, "disk space on its ring owner, ");
 		facts_put_name(out, facts_node_name(f, o->key->holder));
@@ -50,19 +54,27 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 		text_puts(out, " in ");
 		facts_put_name(out, q->name);
 	}
+	if (o->kind == RING_OBSTACLE_RELEASE) {
+		text_printf(out, " %s, but has not been released on ",
+			    o->key->flags & RING_FLAG_CANCELLED
+				    ? "is cancelled"
+				    : "should move");
+		facts_put_name(out, facts_node_name(f, o->key->holder));
+		return;
+	}
 	text_puts(out, " cannot start: it waits for ");
 	put_obstacle_cause(f, o, is_private, out);
 }
 
-/* Describe the keys that cannot start, at most one per queue. Returns their
- * number. */
+/* Describe the keys that cannot start or are not released, at most one per queue.
+ * Returns their number. */
 static size_t put_obstacles(const struct facts *f, bool is_first,
 			    struct text *out)
 {
 	enum ring_obstacle_kind top = f->top_obstacle.kind;
 	size_t n = 0;
 
-	/* A top level without any workers is reported separately. */
+	/* A top level or queue without any workers is reported separately. */
 	if (top != RING_OBSTACLE_NONE &&
 	    (top != RING_OBSTACLE_OWNER || !facts_top_lacks_workers(f))) {
 		text_puts(out, is_first ? "" : "; ");
@@ -72,7 +84,9 @@ static size_t put_obstacles(const struct facts *f, bool is_first,
 	for (size_t i = 0; i < f->n_queues && n < FACTS_ROWS; i++) {
 		const struct facts_queue *q = &f->queues[i];
 
-		if (q->obstacle.kind == RING_OBSTACLE_NONE)
+		if (q->obstacle.kind == RING_OBSTACLE_NONE ||
+		    (q->obstacle.kind == RING_OBSTACLE_NO_WORKER &&
+		     facts_lacks_workers(q)))
 			continue;
 		text_puts(out, n++ == 0 && is_first ? "" : "; ");
 		put_obstacle(f, q->queue, &q->obstacle, out);

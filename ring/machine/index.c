@@ -143,8 +143,10 @@ static struct list list_of(struct machine *k, enum list_kind kind,
 		   was->stage == STAGE_RESUMING) {
 		list.ids = &q->stages[was->stage];
 		list.order = ORDER_ID;
-	} else if (was->stage == STAGE_HELD && was->state == RING_RELEASING) {
-		list.ids = &node_at(k, was->holder)->releasing;
+	} else if (was->state == RING_RELEASING) {
+		list.ids = q == &k->top ? &node_at(k, was->holder)->releasing
+					: &q->releasing;
+		list.order = ORDER_ASKED;
 	}
 	return list;
 }
@@ -220,6 +222,7 @@ static void count(struct machine *k, const struct ring_key *key,
 	q->pub.n_delayed = s[STAGE_TIMED].n + q->pub.n_retrying;
 	q->pub.n_blocked = s[STAGE_BLOCKED].n + s[STAGE_UNBLOCKED].n;
 	q->pub.n_parked = s[STAGE_PARKED].n;
+	q->pub.n_cancelled = s[STAGE_CANCELLED].n;
 	q->pub.n_done = s[STAGE_DONE].n;
 	queue_count_load(k, q, was, n);
 	memory_count_in(k, q, was, n);

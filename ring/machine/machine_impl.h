@@ -150,8 +150,9 @@ enum list_kind {
 	LIST_ALL,   /* unless it is done */
 	LIST_STAGE, /* see enum stage */
 	LIST_ASIDE, /* its claimer's, while submitting; its queue's by age, while
-		     * ready; at the top level its holder's, while releasing; its
-		     * stage's, while parked; its account's, while done */
+		     * ready; its queue's, or at the top level its holder's,
+		     * while releasing; its stage's, while parked; its account's,
+		     * while done */
 	N_LISTS
 };
 
@@ -197,7 +198,8 @@ enum order {
 	ORDER_SINCE, /* by order_since_ms() */
 	ORDER_AT,
 	ORDER_PLACE,
-	ORDER_TURN, /* by priority, then by place */
+	ORDER_TURN,  /* by priority, then by place */
+	ORDER_ASKED, /* by order_asked_us(); ties are not broken */
 };
 
 /* The tables in which a key is found. */
@@ -386,6 +388,9 @@ struct staffing {
 	/* A streak of returned keys: the first and the last return, and how many
 	 * attempts had ended by then. */
 	uint64_t streak_us, returned_us, n_ended;
+	/* Whether the policy lets a waiting key start, and since when. */
+	bool is_startable;
+	uint64_t startable_us;
 };
 
 struct queue {
@@ -399,7 +404,7 @@ struct queue {
 	struct demand *demands;	 /* in turn */
 	struct demand *watchers; /* with is_by_name; they get no dispatch */
 
-	struct ids all, by_age, stages[N_QUEUE_STAGES];
+	struct ids all, by_age, releasing, stages[N_QUEUE_STAGES];
 	struct ids detailed, bare; /* the keys of these accounts, by age */
 	uint64_t bytes[N_ACCOUNTS];
 	struct user *users; /* private to memory.c */
@@ -730,6 +735,8 @@ void staffing_on_leave(const struct machine *k, struct queue *q,
 		       const struct ring_key *key);
 /* A worker has given a key back, without a failure. */
 void staffing_on_return(const struct machine *k, struct queue *q);
+/* The keys or the policy of q have changed. */
+void staffing_on_change(const struct machine *k, struct queue *q);
 /* Get ring_unstaffed_us(), if the oldest key has waited since oldest_us. */
 uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,
 				 uint64_t now_us);
@@ -958,6 +965,9 @@ void memory_finish(struct machine *k);
 
 /* order.c */
 uint64_t order_since_ms(const struct ring_key *key); /* since when it waits */
+/* Return when the holder of a releasing key was asked for it. Returns UINT64_MAX
+ * for a top-level key that is not cancelled, because its holder may keep it. */
+uint64_t order_asked_us(const struct ring_key *key);
 struct ring_key *order_first(const struct machine *k, const struct ids *list);
 /* Count the keys that wait at now_ms, from i on downwards in the heap, up to
  * most. */

@@ -38,6 +38,13 @@ uint64_t order_since_ms(const struct ring_key *key)
 	return key->since_ms + key->backoff_ms;
 }
 
+uint64_t order_asked_us(const struct ring_key *key)
+{
+	return key->queue != RING_TOP || key->flags & RING_FLAG_CANCELLED
+		       ? key->since_us
+		       : UINT64_MAX;
+}
+
 static uint64_t sort_value_of(enum order order, const struct ring_key *key)
 {
 	if (order == ORDER_SINCE)
@@ -55,6 +62,11 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 		return id_a < id_b;
 	const struct ring_key *a = find_key_cached(s, id_a);
 	const struct ring_key *b = find_key_cached(s, id_b);
+
+	/* Only reports use this order. Without a tie-break, the many keys that
+	 * a join moves cost O(1) each. */
+	if (s->list.order == ORDER_ASKED)
+		return order_asked_us(a) < order_asked_us(b);
 	uint64_t rank_a = sort_value_of(s->list.order, a);
 	uint64_t rank_b = sort_value_of(s->list.order, b);
 

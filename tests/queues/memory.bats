@@ -277,7 +277,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	small_node
 	echo memory 8 >"$M/ctl"
 	seq -f j%.0f 200 | ringfs submit -Q 'a|b' --note-file note -
-	ringfs cancel -Q 'a|b' --all
+	mv "$M/queues/a|b"/recover/j{1..200} "$M/queues/a|b/parked/"
 	echo memory 1 >"$M/ctl"
 	run -1 ringfs status --check
 	[[ $output == *"retry or finish its parked keys"*"parked in a%7Cb; 200 parked | "* ]]

@@ -209,8 +209,30 @@ static void check_list(struct search *s, const struct ids *ids, size_t most)
 	}
 }
 
+static void check_releasing(struct search *s, const struct ids *releasing)
+{
+	const struct ring_key *key = order_first(s->k, releasing);
+
+	if (key != NULL)
+		record_obstacle(s, RING_OBSTACLE_RELEASE, key,
+				order_asked_us(key));
+}
+
+/* Shards do not end, so a busy worker will not become free for key, which may be
+ * NULL. The time for which the policy held all keys back does not count. */
+static void check_shard(struct search *s, const struct ring_key *key)
+{
+	if (key != NULL && queue_is_spread(s->q) && s->q->pub.n_idle == 0 &&
+	    is_ready(s, key))
+		record_obstacle(
+			s, RING_OBSTACLE_NO_WORKER, key,
+			later_of(key->since_us, s->q->staffing.startable_us));
+}
+
 static void check_top_level(struct search *s)
 {
+	for (uint32_t i = 0; i < s->k->n_nodes; i++)
+		check_releasing(s, &s->k->nodes[i]->releasing);
 	check_list(s, &s->q->stages[STAGE_OPEN], SAMPLE_KEYS);
 	for (uint32_t i = 0; i < s->k->n_nodes; i++)
 		check_list(s, &s->k->nodes[i]->offered,
@@ -221,8 +243,11 @@ static void check_queue(struct search *s)
 {
 	const struct ring_key *next = groups_next(s->k, s->q);
 
+	check_releasing(s, &s->q->releasing);
 	if (next != NULL)
 		check_key(s, next);
+	check_shard(s, order_first(s->k, &s->q->by_age));
+	check_shard(s, next);
 	if (s->q->staffing.returned_us + RESERVED_MS * 1000ULL < s->k->wall_us)
 		return;
 	for (const struct load *l = s->q->loads; l != NULL; l = l->hh.next)

@@ -363,6 +363,7 @@ static void free_queue_contents(struct machine *k, struct queue *q)
 	groups_finish(k, q);
 	ids_finish(&q->all);
 	ids_finish(&q->by_age);
+	ids_finish(&q->releasing);
 	ids_finish(&q->detailed);
 	ids_finish(&q->bare);
 	memory_free_users(&q->users);

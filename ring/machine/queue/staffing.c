@@ -76,6 +76,15 @@ void staffing_on_return(const struct machine *k, struct queue *q)
 	s->n_ended = n_ended_attempts(q);
 }
 
+void staffing_on_change(const struct machine *k, struct queue *q)
+{
+	struct staffing *s = &q->staffing;
+
+	if (!s->is_startable)
+		s->startable_us = k->wall_us;
+	s->is_startable = groups_n_next(q) > 0 && queue_may_start(k, q);
+}
+
 /* Idle workers of the top level are not in the log. They can be ignored,
  * because they would already have taken any key that they want. */
 uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,

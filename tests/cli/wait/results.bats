@@ -23,8 +23,8 @@ table() {
 		signal      failed    failure     failed  failed  blocked 1    1     0      1
 		timeout     failed    timeout     failed  failed  blocked 1    1     0      1
 		dead_worker failed    worker-died failed  failed  blocked 1    1     0      1
-		cancelled   failed    cancelled   failed  failed  parked  1    1     0      1
-		interrupted failed    cancelled   failed  failed  parked  1    1     0      1
+		cancelled   failed    cancelled   failed  failed  parked  1    0     0      1
+		interrupted failed    cancelled   failed  failed  parked  1    0     0      1
 		parked      failed    parked      failed  failed  blocked 1    1     0      1
 		dependency  failed    dependency  failed  -       blocked 1    1     0      1
 		incomplete  failed    incomplete  failed  -       blocked 1    1     0      1

@@ -1,0 +1,54 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The conditions of shards and of cancelled keys. The patience is tested in virtual
+# time, in tests/unit/machine/obstacle_test.c.
+load ../helper
+
+local_setup() {
+	need fuse jq
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+reports() { # TEXT: all active conditions, with their details
+	jq -r '.conditions[] | "\(.name): \(.details)"' "$M/status/json" | tee conditions
+	[ "$(<conditions)" = "$1" ]
+}
+
+@test "a shard for which no worker is left is stuck until it runs" {
+	one_node
+	ringfs queue s spread=even patience=1s
+	ringfs submit -Q s first
+	ringfs submit -Q s second
+	mv "$M/queues/s/recover/first" "$M/queues/s/owned/"
+	wait_for 20 reports "keys_stuck: 'second' in s cannot start: it waits for a worker, because there are more shards than workers"
+	run -1 ringfs status --check
+	mv "$M/queues/s/recover/second" "$M/queues/s/owned/"
+	wait_for 20 ringfs status --check
+}
+
+@test "a cancelled key is stuck until its holder releases it" {
+	one_node
+	ringfs queue / patience=1s
+	ringfs queue q patience=1s
+	for dir in "$M" "$M/queues/q"; do
+		touch "$dir/keys/k"
+		echo cancel k >"$dir/ctl"
+	done
+	held='is cancelled, but has not been released on a'
+	wait_for 20 reports "keys_stuck: 'k' $held; 'k' in q $held"
+	rm "$M/release/k" "$M/queues/q/release/k"
+	wait_for 20 ringfs status --check
+}
+
+@test "a cancelled key raises no condition, but its parked dependent does" {
+	one_node
+	ringfs submit k
+	ringfs cancel k
+	for queue in p q; do ringfs submit -Q "$queue" k; done
+	ringfs submit -Q q --after k dependent
+	for queue in p q; do ringfs cancel -Q "$queue" k; done
+	wait_for 20 reports 'keys_parked: keys are parked in q; 1 parked'
+	ringfs finish -Q q --force dependent
+	run -0 ringfs status --check
+	[[ $output == *' parked=3' ]]
+}
