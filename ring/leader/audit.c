@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Compares the state hashes of all nodes (holes 41).
+/* Compares the state hashes of all nodes (rule 41).
  *
  * In each round, the leader sends its log index and its hash over the same
  * connections and relays as the log. The message precedes later commits, so
@@ -22,8 +22,9 @@
 
 #define AUDIT_VOTERS_LEVEL 9
 
-#define ROUND_MS  2000
-#define EXPIRY_MS 10000 /* lifetime of a verdict; longer than an election */
+#define ROUND_MS 2000
+/* How long a list of diverged nodes is valid; longer than an election. */
+#define EXPIRY_MS 10000
 
 #define NAMES_SIZE (RING_ERRMSG_SIZE - 256) /* leaves room for the remedy */
 
@@ -81,9 +82,9 @@ static bool verdicts_equal(const struct message_verdict *a,
 	return a->n == b->n;
 }
 
-/* Return the part of v that this node shows in its status. Until the node has
- * compared its hash once, it omits itself: the verdict refers to its state
- * before it started, which may have been repaired since. */
+/* Return the diverged nodes of v that this node shows in its status. It omits
+ * itself until it has compared its hash once, because its state may have been
+ * repaired before it started. */
 static struct message_verdict verdict_to_report(const struct ring *r,
 						const struct message_verdict *v)
 {
@@ -97,7 +98,7 @@ static struct message_verdict verdict_to_report(const struct ring *r,
 	return others;
 }
 
-static void set_round(struct ring *r, const struct message_audit *round)
+static void set_audit_round(struct ring *r, const struct message_audit *round)
 {
 	const struct message_verdict reported =
 		verdict_to_report(r, &round->verdict);
@@ -134,7 +135,7 @@ static uint64_t current_index(const struct ring *r)
 }
 
 /* Returns false if this node does not have the state at that index. */
-static bool hash_at(const struct ring *r, uint64_t index, uint64_t *out)
+static bool state_hash_at(const struct ring *r, uint64_t index, uint64_t *out)
 {
 	uint64_t voters = 0;
 
@@ -147,7 +148,7 @@ static bool hash_at(const struct ring *r, uint64_t index, uint64_t *out)
 	return true;
 }
 
-static void send_round(struct ring *r)
+static void send_audit_request(struct ring *r)
 {
 	const struct gossip_id *reader = NULL;
 	struct buf b = {0};
@@ -174,13 +175,13 @@ void audit_on_round(struct ring *r, const struct gossip_id *from,
 	if (r->log.status.is_leader || message_get_audit(body, &round) != 0 ||
 	    !is_newer_round(&round, &r->audit.round))
 		return;
-	set_round(r, &round);
+	set_audit_round(r, &round);
 	r->audit.parent = *from;
 	/* Do not compare the hash of a copied or forked log. Those have their
 	 * own error messages. */
 	r->audit.is_pending = !r->log.status.is_moved &&
 			      !r->log.status.is_forked && !r->life.is_refused;
-	send_round(r);
+	send_audit_request(r);
 }
 
 static void send_hash(struct ring *r, const struct message_hash *answer)
@@ -199,7 +200,8 @@ void audit_compare(struct ring *r)
 				      .number = round->number,
 				      .node = r->config.id};
 
-	if (!r->audit.is_pending || !hash_at(r, round->index, &answer.hash))
+	if (!r->audit.is_pending ||
+	    !state_hash_at(r, round->index, &answer.hash))
 		return;
 	r->audit.is_pending = false;
 	r->audit.has_answered = true;
@@ -233,13 +235,13 @@ void audit_on_hash(struct ring *r, struct bytes_in *body)
 		send_hash(r, &answer);
 }
 
-static void begin_round(struct ring *r)
+static void begin_audit_round(struct ring *r)
 {
 	struct audit *a = &r->audit;
 	uint64_t index = current_index(r);
 	uint64_t hash = 0;
 
-	if (!hash_at(r, index, &hash))
+	if (!state_hash_at(r, index, &hash))
 		return;
 	a->tally.n_voters = r->log.n_voters;
 	const struct message_audit round = {
@@ -250,10 +252,10 @@ static void begin_round(struct ring *r)
 		.hash = hash,
 		.verdict = tally_judge(&a->tally, &a->round.verdict)};
 
-	set_round(r, &round);
+	set_audit_round(r, &round);
 	count_hash(r, &r->config.id, round.hash);
 	a->has_answered = true;
-	send_round(r);
+	send_audit_request(r);
 }
 
 /* This has no timer, so that it never wakes an idle node. */
@@ -263,7 +265,7 @@ void audit_run(struct ring *r)
 
 	audit_compare(r);
 	if (!r->log.status.is_leader && age_ms >= EXPIRY_MS)
-		set_round(r, &(struct message_audit){0});
+		set_audit_round(r, &(struct message_audit){0});
 	else if (r->log.status.is_leader && age_ms >= ROUND_MS)
-		begin_round(r);
+		begin_audit_round(r);
 }

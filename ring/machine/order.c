@@ -75,7 +75,7 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 	return rank_a != rank_b ? rank_a < rank_b : id_a < id_b;
 }
 
-static void on_move(const void *id, uint32_t at, const void *data)
+static void store_heap_index(const void *id, uint32_t at, const void *data)
 {
 	const struct sort_context *s = data;
 	struct ring_key *key = find_key_cached(s, *(const uint64_t *)id);
@@ -83,13 +83,14 @@ static void on_move(const void *id, uint32_t at, const void *data)
 	slot_of(key)->pos[s->list.kind] = at;
 }
 
+/* Restore the heap order of list after key was added or changed. */
 void order_settle(const struct machine *k, struct list list,
 		  struct ring_key *key)
 {
 	struct ring_key *recent[2] = {NULL};
 	const struct sort_context s = {k, list, key, recent};
-	const struct heap_order order = {sizeof(key->id), is_before, on_move,
-					 &s};
+	const struct heap_order order = {sizeof(key->id), is_before,
+					 store_heap_index, &s};
 	struct heap heap = {list.ids->at, list.ids->n, list.ids->cap};
 
 	if (list.order != ORDER_NONE)
@@ -116,7 +117,8 @@ size_t order_count(const struct machine *k, const struct ids *list,
 	return n + order_count(k, list, now_ms, 2 * i + 2, most - n);
 }
 
-/* Reads the heap in order without modifying it. The next key is always a child
+/* Copy the ids of the first `most` ready keys to out, in starting order, and
+ * return their number. The heap is not modified: the next key is always a child
  * of one already copied, so a temporary heap tracks those children. */
 size_t order_turns(const struct machine *k, const struct ids *ready,
 		   uint64_t *out, size_t most)

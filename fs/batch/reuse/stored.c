@@ -234,8 +234,8 @@ static void cancel_if_not_in_input(void *data, const char *name)
 		s->rc = queue_ctl_command(s, "cancel", name, 0);
 }
 
-int stored_remove_foreign_keys(const struct cli_mount *m,
-			       const struct tasks *input)
+int stored_remove_keys_not_in_input(const struct cli_mount *m,
+				    const struct tasks *input)
 {
 	struct removal s = {.m = m, .input = input};
 	int rc = finish_removal(

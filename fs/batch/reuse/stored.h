@@ -53,7 +53,7 @@ int stored_remove_results(const struct cli_mount *m,
 
 /* Remove the keys that are not in input, whether they have ended or not. A key that
  * is running is only cancelled. */
-int stored_remove_foreign_keys(const struct cli_mount *m,
-			       const struct tasks *input);
+int stored_remove_keys_not_in_input(const struct cli_mount *m,
+				    const struct tasks *input);
 
 #endif

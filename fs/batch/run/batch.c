@@ -60,7 +60,7 @@ static void on_submitted(void *data, const char *name, int rc)
 	tasks_move(&m->tracker.tasks, task, is_there ? TASK_UNKNOWN : TASK_NEW);
 	if (is_there || !tracker_may_use_mount(&m->tracker))
 		return;
-	tracker_fail(&m->tracker, rc);
+	tracker_handle_error(&m->tracker, rc);
 	if (rc == -ENOSPC && m->tracker.status != 0)
 		cli_say(tracker_begin_message(&m->tracker),
 			"stopped, so the output is incomplete; all items of a "
@@ -116,7 +116,7 @@ static void retry_lost(struct map *m)
 			m->group[i]->n_losses--;
 		tasks_move(&t->tasks, m->group[i], TASK_UNKNOWN);
 		if (is_refused && tracker_may_use_mount(t))
-			tracker_fail(t, rcs[i]);
+			tracker_handle_error(t, rcs[i]);
 		free(names[i]);
 	}
 }
@@ -213,18 +213,18 @@ static void compare_queue_with_input(struct map *m)
 	if (rc == 0)
 		rc = count_foreign_keys(m, "parked", &n_parked);
 	if (rc < 0)
-		tracker_fail(&m->tracker, rc);
+		tracker_handle_error(&m->tracker, rc);
 	else
 		batch_core_compared(&m->core, n - least(n, n_parked));
 }
 
 static void drop_foreign_keys(struct map *m)
 {
-	int rc =
-		stored_remove_foreign_keys(&m->tracker.c->m, &m->tracker.tasks);
+	int rc = stored_remove_keys_not_in_input(&m->tracker.c->m,
+						 &m->tracker.tasks);
 
 	if (rc < 0) {
-		tracker_fail(&m->tracker, rc);
+		tracker_handle_error(&m->tracker, rc);
 		return;
 	}
 	batch_core_dropped(&m->core);
@@ -330,7 +330,7 @@ static void await_event(struct map *m)
 	if (p[1].revents != 0)
 		reap_workers(m);
 	if (p[0].revents != 0) {
-		tracker_hide(&m->tracker);
+		tracker_erase_progress(&m->tracker);
 		m->input_ms = boot_ms();
 		input_read(input, &m->tracker.tasks);
 	}
@@ -339,7 +339,7 @@ static void await_event(struct map *m)
 static void advance_phase(struct map *m, int rc)
 {
 	if (rc < 0)
-		tracker_fail(&m->tracker, rc);
+		tracker_handle_error(&m->tracker, rc);
 	else if (!m->results.review.is_waiting)
 		batch_core_advance(&m->core);
 }

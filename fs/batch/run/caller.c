@@ -46,7 +46,7 @@ static struct tasks *const tasks = &caller.tracker.tasks;
 
 static void hide_progress(void)
 {
-	tracker_hide(&caller.tracker);
+	tracker_erase_progress(&caller.tracker);
 }
 
 /* ---- Items and results ---- */

@@ -36,7 +36,7 @@ static void warn_of_backpressure(struct flow *f, const struct fetch *answer)
 			  "been read: its space for output is running low",
 			  answer->node);
 
-	tracker_hide(f->tracker);
+	tracker_erase_progress(f->tracker);
 	f->warn(text);
 	f->warn = NULL;
 	free(text);

@@ -133,7 +133,7 @@ static void handle_write_error(struct printer *p, int rc)
 	struct tracker *t = p->tracker;
 
 	p->has_failed = true;
-	tracker_hide(t);
+	tracker_erase_progress(t);
 	/* SIGPIPE is being ignored, so exit with the status that it would have
 	 * caused. */
 	if (rc == -EPIPE) {
@@ -161,7 +161,7 @@ static size_t write_piece(struct printer *p)
 		n = least(n, PIPE_BUF);
 	}
 	if (p->files[p->part].is_terminal)
-		tracker_hide(p->tracker);
+		tracker_erase_progress(p->tracker);
 	/* Another process may have made the file non-blocking. */
 	ssize_t n_written = write(file.fd, bytes, n);
 

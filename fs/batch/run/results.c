@@ -384,7 +384,7 @@ void results_collect(struct results *r)
 	if (rc == 0)
 		flow_run(&r->flow, r->fd);
 	else
-		tracker_fail(r->tracker, rc);
+		tracker_handle_error(r->tracker, rc);
 }
 
 void results_print(struct results *r)

@@ -52,7 +52,7 @@ static void connect_to_daemon(struct tracker *t)
 	if (rc == 0)
 		rc = channel_open(&t->channel, m->keys_dir, "watch\n");
 	if (rc < 0) {
-		tracker_fail(t, rc);
+		tracker_handle_error(t, rc);
 		return;
 	}
 	t->is_connected = true;
@@ -71,7 +71,7 @@ static void send_queries(struct tracker *t)
 	text_finish(&queries);
 	if (rc < 0) {
 		disconnect(t);
-		tracker_fail(t, rc);
+		tracker_handle_error(t, rc);
 	}
 }
 
@@ -81,7 +81,7 @@ static void on_record(void *data, const struct record *r)
 
 	outcomes_on_record(&t->outcomes, r);
 	if (t->outcomes.is_removed)
-		tracker_fail(t, -ENOENT);
+		tracker_handle_error(t, -ENOENT);
 }
 
 /* ---- Progress ---- */
@@ -148,7 +148,7 @@ void tracker_init(struct tracker *t, struct cli *c)
 
 void tracker_finish(struct tracker *t)
 {
-	tracker_hide(t);
+	tracker_erase_progress(t);
 	if (t->is_connected)
 		channel_close(&t->channel);
 	tasks_finish(&t->tasks);
@@ -209,7 +209,7 @@ void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
 
 	if (rc < 0) {
 		disconnect(t);
-		tracker_fail(t, rc);
+		tracker_handle_error(t, rc);
 	}
 }
 
@@ -217,7 +217,7 @@ bool tracker_await(struct tracker *t, uint64_t end_ms)
 {
 	while (tracker_left(t) > 0 && t->status == 0 && boot_ms() < end_ms)
 		tracker_wait(t, NULL, 0, end_ms);
-	tracker_hide(t);
+	tracker_erase_progress(t);
 	return tracker_left(t) == 0;
 }
 
@@ -228,7 +228,7 @@ void tracker_await_answers(struct tracker *t)
 	while (n_in[TASK_UNKNOWN] + n_in[TASK_ASKED] > 0 && t->status == 0 &&
 	       t->again_ms == 0)
 		tracker_wait(t, NULL, 0, UINT64_MAX);
-	tracker_hide(t);
+	tracker_erase_progress(t);
 }
 
 void tracker_requery_pending(struct tracker *t)
@@ -283,12 +283,12 @@ static void report_error(const struct tracker *t, int rc, const char *then)
 		then);
 }
 
-void tracker_fail(struct tracker *t, int rc)
+void tracker_handle_error(struct tracker *t, int rc)
 {
 	t->again_ms = boot_ms() + RETRY_MS;
 	if (t->status != 0 || rc == -EINTR)
 		return;
-	tracker_hide(t);
+	tracker_erase_progress(t);
 	if (cli_status_of(rc) == EX_UNAVAILABLE) {
 		handle_daemon_exit(t);
 	} else if (rc == -ENOENT) {
@@ -314,7 +314,7 @@ size_t tracker_left(const struct tracker *t)
 	return outcomes_left(&t->outcomes);
 }
 
-void tracker_hide(struct tracker *t)
+void tracker_erase_progress(struct tracker *t)
 {
 	if (!t->is_drawn)
 		return;
@@ -325,7 +325,7 @@ void tracker_hide(struct tracker *t)
 
 const char *tracker_begin_message(struct tracker *t)
 {
-	tracker_hide(t);
+	tracker_erase_progress(t);
 	if (t->is_mid_line && t->has_terminal)
 		fputs("\n", stderr);
 	t->is_mid_line = false;
@@ -352,7 +352,7 @@ int tracker_report_failures(struct tracker *t)
 	const struct tasks *all = &t->tasks;
 	bool has_parked = false;
 
-	tracker_hide(t);
+	tracker_erase_progress(t);
 	if (outcomes_all_succeeded(&t->outcomes))
 		return EX_OK;
 	char *warning = outcomes_discard_warning(&t->outcomes);

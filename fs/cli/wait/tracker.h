@@ -72,7 +72,7 @@ bool tracker_may_use_mount(const struct tracker *t);
 
 /* Handle the negative errno rc from the mount. A temporary error starts a short retry
  * delay, and any other sets t->status. -EINTR starts the delay without a message. */
-void tracker_fail(struct tracker *t, int rc);
+void tracker_handle_error(struct tracker *t, int rc);
 
 /* Return the number of tasks that have not ended. */
 size_t tracker_left(const struct tracker *t);
@@ -81,7 +81,7 @@ size_t tracker_left(const struct tracker *t);
 void tracker_draw_progress(struct tracker *t, uint64_t now_ms);
 
 /* Erase the progress, before something else is printed. */
-void tracker_hide(struct tracker *t);
+void tracker_erase_progress(struct tracker *t);
 
 /* Erase the progress line, and end any incomplete line on the terminal. Returns the
  * name of the subcommand, as the prefix for a message. */

@@ -31,7 +31,7 @@ static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 		/* If the failed keys were removed before they could be listed, keep
 		 * waiting: the watch will report how they ended. */
 		if (rc < 0)
-			tracker_fail(t, rc);
+			tracker_handle_error(t, rc);
 		else if (stage == QUEUE_EMPTY || t->tasks.n > 0)
 			return true;
 	}

@@ -61,7 +61,8 @@ static bool may_be_deferred(const struct search *s, const struct ring_key *key)
 	       s->now_ms < key->since_ms + RESERVED_MS;
 }
 
-/* This is the rule of must_wait() in fs/cli/work/core.c. */
+/* Return whether `work` delays key, whose last attempt crashed, until `running`
+ * ends. Keep this in step with has_conflicting_job() in fs/cli/work/core.c. */
 static bool must_wait_for_running(const struct search *s,
 				  const struct ring_key *running,
 				  const struct ring_key *key)

@@ -205,6 +205,8 @@ static void demand_set(struct machine *k, struct queue *q, struct demand *d,
 	free(d);
 }
 
+/* Use up one idle worker of d, and move d to the end of the round-robin
+ * list. */
 void demand_serve(struct machine *k, struct queue *q, struct demand *d)
 {
 	DL_DELETE(q->demands, d);
@@ -225,6 +227,8 @@ static void demands_drop(struct machine *k, struct queue *q, uint32_t node)
 		demand_set(k, q, d, 0);
 }
 
+/* Forget the idle workers and failure records of a node that came up or went
+ * down. RING_NONE stands for all nodes. */
 void queues_on_life(struct machine *k, uint32_t node)
 {
 	for (size_t i = 0; k->n_demands > 0 && i < k->n_queues; i++)
@@ -236,8 +240,8 @@ void queues_on_life(struct machine *k, uint32_t node)
 	queues_touch(k);
 }
 
-static int op_demand(struct machine *k, struct queue *q, uint32_t node,
-		     const struct entry_op *op)
+static int op_adjust_demand(struct machine *k, struct queue *q, uint32_t node,
+			    const struct entry_op *op)
 {
 	const struct machine_user user = {node, op->uid, op->gid,
 					  op->args.is_unsupervised != 0,
@@ -394,7 +398,7 @@ void queues_finish(struct machine *k)
 
 /* Inherit the ring's `keep`. If that is not the default, it counts as set
  * explicitly for the queue, too. */
-static void reset_keep(const struct machine *k, struct queue *q)
+static void reset_keep_policy(const struct machine *k, struct queue *q)
 {
 	q->pub.policy[RING_POLICY_KEEP] = k->settings.keep_s;
 	q->pub.has_default_keep =
@@ -446,7 +450,7 @@ int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 				     .made_us = k->wall_us};
 	memcpy(q->pub.name, op->name, op->name_len);
 	queue_init_policy(k, q);
-	reset_keep(k, q);
+	reset_keep_policy(k, q);
 	set_private(q, k->level >= RING_LEVEL_1_2 &&
 			       op->token == RING_MAKE_PRIVATE);
 	insert_queue(k, q);
@@ -477,8 +481,8 @@ static int op_remove(struct machine *k, struct queue *q)
 	return 0;
 }
 
-/* The proposing daemon has checked the new group, because only a daemon knows a
- * user's groups. */
+/* Apply chmod or chown to a private queue. The proposing daemon has checked the
+ * new group, because only a daemon knows a user's groups. */
 static int op_set_access(struct machine *k, struct queue *q,
 			 const struct entry_op *op)
 {
@@ -520,7 +524,7 @@ static int op_mark(struct machine *k, struct queue *q,
 	if (op->token == RING_MARK_FINGERPRINT)
 		return op_set_fingerprint(k, q, op->args.fingerprint);
 	if (op->token == RING_MARK_DEFAULT_KEEP) {
-		reset_keep(k, q);
+		reset_keep_policy(k, q);
 		emit_queue_event(k, q, RING_QUEUE_CHANGED);
 	} else if (op->token == RING_MARK_DELIVERED) {
 		q->pub.is_undelivered = q->pub.is_mixed = false;
@@ -588,7 +592,7 @@ static int op_set_policy(struct machine *k, struct queue *q,
 	return 0;
 }
 
-static bool may_set_at_top(const struct machine *k, uint64_t p)
+static bool is_top_level_policy(const struct machine *k, uint64_t p)
 {
 	if (p >= RING_N_POLICIES || ring_policy_level(p) > k->level)
 		return false;
@@ -598,7 +602,7 @@ static bool may_set_at_top(const struct machine *k, uint64_t p)
 
 static int op_set_top_policy(struct machine *k, const struct entry_op *op)
 {
-	if (op->type != RING_SET_POLICY || !may_set_at_top(k, op->id))
+	if (op->type != RING_SET_POLICY || !is_top_level_policy(k, op->id))
 		return -ENOENT;
 	if (!op->as_owner)
 		return -EPERM;
@@ -620,7 +624,7 @@ int queues_op(struct machine *k, uint32_t node, const struct entry_op *op)
 		return op_set_top_policy(k, op);
 	queue_touch(k, q);
 	if (op->type == RING_DEMAND)
-		return op_demand(k, q, node, op);
+		return op_adjust_demand(k, q, node, op);
 	if (!op->as_owner && op->uid != q->pub.uid)
 		return -EPERM;
 	queue_note_activity(k, q);
@@ -630,9 +634,9 @@ int queues_op(struct machine *k, uint32_t node, const struct entry_op *op)
 					     : op_set_policy(k, q, op);
 }
 
-/* ---- The store ---- */
+/* ---- Snapshot encoding ---- */
 
-static void put_demands(struct buf *b, const struct demand *first)
+static void encode_demands(struct buf *b, const struct demand *first)
 {
 	for (const struct demand *d = first; d != NULL; d = d->next) {
 		uint32_t flags =
@@ -652,8 +656,8 @@ void queue_put(struct buf *b, const struct queue *q)
 
 	schema_put(&schema_queue, b, q);
 	field_put(b, TAG_NAME, q->pub.name, strlen(q->pub.name));
-	put_demands(&demands, q->demands);
-	put_demands(&demands, q->watchers);
+	encode_demands(&demands, q->demands);
+	encode_demands(&demands, q->watchers);
 	field_put_nested(b, TAG_DEMANDS, &demands);
 	free(demands.base);
 	if (q->suspects.n > 0) {
@@ -668,7 +672,8 @@ void queue_put(struct buf *b, const struct queue *q)
 			  strlen(q->pub.fingerprint));
 }
 
-static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
+static bool decode_demands(struct bytes_in in, struct machine *k,
+			   struct queue *q)
 {
 	while (bytes_left(&in) > 0) {
 		struct machine_user user = {.node = bytes_u32(&in)};
@@ -689,8 +694,8 @@ static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
 	return !in.bad;
 }
 
-static bool get_optional_field(struct field f, struct machine *k,
-			       struct queue *q)
+static bool decode_optional_field(struct field f, struct machine *k,
+				  struct queue *q)
 {
 	size_t len = bytes_left(&f.value);
 
@@ -703,13 +708,13 @@ static bool get_optional_field(struct field f, struct machine *k,
 	return true;
 }
 
-static bool get_optional_fields(struct bytes_in in, struct machine *k,
-				struct queue *q)
+static bool decode_optional_fields(struct bytes_in in, struct machine *k,
+				   struct queue *q)
 {
 	struct field f;
 
 	for (uint32_t last = 0; field_next(&in, &f); last = f.tag)
-		if (f.tag <= last || !get_optional_field(f, k, q))
+		if (f.tag <= last || !decode_optional_field(f, k, q))
 			return false;
 	return !in.bad;
 }
@@ -742,6 +747,6 @@ bool queue_get(struct bytes_in in, struct machine *k)
 	}
 	insert_queue(k, q);
 	queue_touch(k, q);
-	return get_demands(demands.value, k, q) &&
-	       get_optional_fields(in, k, q);
+	return decode_demands(demands.value, k, q) &&
+	       decode_optional_fields(in, k, q);
 }

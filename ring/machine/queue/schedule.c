@@ -59,6 +59,7 @@ static uint32_t top_level_offer_node(const struct machine *k,
 		       : k->owners[key->vnode];
 }
 
+/* Make key blocked, delayed or ready, depending on what it must wait for. */
 void schedule_admit(struct machine *k, struct ring_key *key, uint64_t token)
 {
 	enum ring_state state = next_state(k, key);
@@ -113,6 +114,7 @@ void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
 			RING_ERROR_CANCELLED);
 }
 
+/* Park or schedule a key whose node went down while submitting it. */
 void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 {
 	if (key->flags & RING_FLAG_PARTIAL)
@@ -123,6 +125,7 @@ void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 		schedule_admit(k, key, token);
 }
 
+/* Apply the key's pending resubmission if possible. Returns whether it did. */
 bool schedule_settle(struct machine *k, struct ring_key *key)
 {
 	bool had_ended = key->state == RING_DONE || key->state == RING_PARKED;
@@ -130,8 +133,8 @@ bool schedule_settle(struct machine *k, struct ring_key *key)
 
 	if (step < AGAIN_ADMIT)
 		return step != AGAIN_NOTHING;
-	/* A move visits keys in no fixed order. To stay deterministic, they all
-	 * get the move's token. */
+	/* A bulk reassignment (k->move) visits keys in no fixed order. They all
+	 * get the same token, so that replicas agree. */
 	uint64_t token = k->move != NULL ? k->token : ++k->token;
 
 	if (step == AGAIN_ADMIT)
@@ -181,7 +184,8 @@ void schedule_start(struct machine *k, struct ring_key *key,
 	reserve_on_take(k, key, user);
 	if (user->is_unsupervised)
 		schedule_require_heartbeat(k, key);
-	/* A surviving command does not count as a new start. */
+	/* Retaking the key of a command that survived a daemon restart does not
+	 * count as a new start. */
 	if (!key_is_restarting(key)) {
 		queue_count_start(k, queue_of(k, key));
 		key_group_count_start(k, key);
@@ -356,9 +360,10 @@ static bool is_removed_and_empty(const struct queue *q)
 	return q->is_removed && q->all.n == 0 && q->stages[STAGE_DONE].n == 0;
 }
 
-/* With a million keys, a step takes up to 20 us, and a caller waits for about
- * five entries. To limit that latency, from level 4 on, waking and expiring
- * keys get only half of n_steps. */
+/* Wake, dispatch and expire up to n_steps keys of q each. From feature level 4
+ * on, waking and expiring get only half of that, to limit latency: with a
+ * million keys a step takes up to 20 us, and a caller waits for about five log
+ * entries. */
 static void run_queue(struct machine *k, struct queue *q, size_t n_steps)
 {
 	size_t n_timed =
@@ -441,6 +446,7 @@ static void scan_touched_queues(struct machine *k, struct ids *busy)
 	k->touched.n = 0;
 }
 
+/* Update k->due for the queues that have changed, without running them. */
 void schedule_look(struct machine *k)
 {
 	scan_touched_queues(k, NULL);

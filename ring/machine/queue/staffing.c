@@ -85,7 +85,8 @@ void staffing_on_change(const struct machine *k, struct queue *q)
 	s->is_startable = groups_n_next(q) > 0 && queue_may_start(k, q);
 }
 
-/* Idle workers of the top level are not in the log. They can be ignored,
+/* Return the wall clock time since which the waiting keys of q have had no
+ * worker, or 0. Idle top-level workers are not in the log. They can be ignored,
  * because they would already have taken any key that they want. */
 uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,
 				 uint64_t now_us)
