@@ -137,6 +137,46 @@ told() {
 	EOF
 }
 
+@test "a drain that is resumed at once ends a bar, and without a bar it changes nothing" {
+	local where
+	for where in top ''; do
+		told <<-EOF
+			nodes 3
+			$where
+			run-ms 1000
+			break 3
+			work 0 1
+			run 100
+			jobs 30
+			run 60000
+			mend 3
+			run 5000
+			show barred
+			> barred=n3
+			drain 3
+			resume 3
+			run 10000
+			show barred
+			> barred=none
+		EOF
+	done
+	told <<-'EOF'
+		nodes 3
+		set spread=even
+		work 0 12
+		run 100
+		shards 12
+		run 60000
+		show counts stops<99
+		> 4/4/4 stops<99
+		drain 3
+		resume 3
+		run 10000
+		show stops
+		> stops=0
+	EOF
+}
+
 @test "a bad shard is tried on another node, and parked alone" {
 	told <<-'EOF'
 		nodes 3
