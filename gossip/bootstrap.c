@@ -364,6 +364,7 @@ static void add_own_answers(struct gossip *g)
 				BOOTSTRAP_EMPTY, b->core.self};
 }
 
+/* Record which process answered at each address of b->list. */
 static void update_listing(struct bootstrapper *b)
 {
 	b->listing.n = b->list.n;

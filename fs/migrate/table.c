@@ -141,6 +141,9 @@ static bool is_after_last_key(const struct reader *r, const uint8_t *key,
 	return order > 0 || (order == 0 && len > r->last_len);
 }
 
+/* Read a row's key and value, and pass them to r->on_row(). head has the
+ * transaction id, the key's length and the value's length. Returns false if the
+ * row is damaged, out of order or refused. */
 static bool receive_row(struct reader *r, const uint64_t head[3])
 {
 	if (head[1] > ROW_MAX || head[2] > ROW_MAX || head[2] < 8)

@@ -30,6 +30,8 @@ static int decode_configuration(const void *bytes, size_t len,
 	return raft_configuration_decode(&b, out) == 0 ? 0 : -EUCLEAN;
 }
 
+/* Read the newest configuration in the log that was found on disk, or else that
+ * of the snapshot. Nothing is repaired. */
 int group_recover_configuration(const struct group *g,
 				struct raft_configuration *out)
 {

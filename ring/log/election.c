@@ -20,11 +20,11 @@
 
 #include "gossip/base/util.h"
 
-/* On a slow network, the leader's timeout grows up to the lease time divided by
- * this. */
+/* On a slow network, leader_timeout_ms() grows to at most lease_ms /
+ * SILENCE_DIVISOR. */
 #define SILENCE_DIVISOR 12
-/* On a slow network, a leader without a quorum steps down after up to the lease
- * time divided by this. */
+/* A leader without a quorum steps down after the election timeout. On a slow
+ * network, that wait grows to at most lease_ms / QUORUM_DIVISOR. */
 #define QUORUM_DIVISOR 2
 /* After this many leader timeouts, only libraft's own timers apply. */
 #define SILENCE_PERIODS_MAX 4

@@ -475,7 +475,7 @@ static bool has_enough_voters(const struct plan *p)
 	return n_voters >= least(n_needed, 3);
 }
 
-static void step_up_command(struct plan *p)
+static void step_ringfs_up(struct plan *p)
 {
 	bool is_settled = count_hosts(p, JOINING) == 0 && has_enough_voters(p);
 
@@ -501,7 +501,7 @@ static void step_up_command(struct plan *p)
 	plan_end(p, END_DETACH, is_settled ? p->status : 1);
 }
 
-static void step_down_command(struct plan *p)
+static void step_ringfs_down(struct plan *p)
 {
 	bool is_part = false, is_refused = false;
 
@@ -761,11 +761,11 @@ void plan_step(struct plan *p, uint64_t now_ms)
 		if (p->goal == GOAL_UP || p->goal == GOAL_BATCH)
 			step_ring(p);
 		if (p->goal == GOAL_UP)
-			step_up_command(p);
+			step_ringfs_up(p);
 		else if (p->goal == GOAL_BATCH)
 			step_batch(p);
 		else
-			step_down_command(p);
+			step_ringfs_down(p);
 	}
 	if (p->ending != END_NONE)
 		step_ending(p);

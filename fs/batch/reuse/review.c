@@ -250,6 +250,8 @@ static void add_straggler(void *data, const struct record *key)
 	free(item);
 }
 
+/* Set r->stragglers to the items that are still running from the stopped
+ * run. */
 static int list_stragglers(struct review *r)
 {
 	json_decref(r->stragglers);

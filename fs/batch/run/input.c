@@ -10,8 +10,8 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-#define READ_BYTES 16384
-#define MAKE_ITEMS 1024
+#define READ_BYTES	      16384
+#define SOURCE_ITEMS_PER_CALL 1024
 /* Skip at most this much of an overlong line, because it may never end. */
 #define SKIP_BYTES (1 << 20)
 
@@ -219,11 +219,12 @@ static void buffer_until_format_known(struct input *in, struct span bytes,
 	}
 }
 
-static void make_items(struct input *in, struct tasks *all)
+static void add_items_from_sources(struct input *in, struct tasks *all)
 {
 	struct text item = {0};
 
-	for (int i = 0; i < MAKE_ITEMS && in->sources->n_left > 0; i++) {
+	for (int i = 0; i < SOURCE_ITEMS_PER_CALL && in->sources->n_left > 0;
+	     i++) {
 		unsigned line = sources_next(in->sources, &item);
 
 		/* The delimiter only decides whether messages say "line" or
@@ -277,5 +278,5 @@ static void read_items(struct input *in, struct tasks *all)
 
 void input_read(struct input *in, struct tasks *all)
 {
-	(in->sources != NULL ? make_items : read_items)(in, all);
+	(in->sources != NULL ? add_items_from_sources : read_items)(in, all);
 }

@@ -222,7 +222,7 @@ bool suspect_is_early(const struct machine *k, const struct ring_key *key)
 }
 
 /* If key starts on a node with a failure record, use it as the trial that can
- * clear that node. */
+ * clear that node. It replaces a running trial only if the node is barred. */
 void suspect_on_dispatch(const struct machine *k, struct queue *q,
 			 const struct ring_key *key)
 {

@@ -34,8 +34,8 @@ bool schedule_decides(const struct ring_key *key)
 	       (key_after(key) != NULL && !ring_key_is_running(key));
 }
 
-/* Get the state in which key must wait, and clear the conditions that are
- * met. */
+/* Return the state in which key must wait: blocked, delayed or offered. If it
+ * is not blocked, end its suspension, and clear a start time that has passed. */
 static enum ring_state next_state(struct machine *k, struct ring_key *key)
 {
 	if (depend_must_wait(k, key))
