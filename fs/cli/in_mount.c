@@ -35,7 +35,8 @@ static bool is_in_ring(int fd)
 	return query.is_ring;
 }
 
-/* Check whether the nearest existing ancestor of path is on a ringfs mount. */
+/* ENOENT is genuine only if the nearest existing ancestor of path is on a
+ * ringfs mount. */
 int cli_mount_error(const char *path, int rc)
 {
 	if (rc != -ENOENT)

@@ -11,7 +11,9 @@
 
 #include "fs/log/log.h"
 
-#define STAGGER_MS 4000 /* allowed gap between the nodes' shutdowns */
+/* How long a stopping voter waits for other nodes that hold keys to begin their
+ * own shutdown. */
+#define STAGGER_MS 4000
 
 /* Return whether systemd runs the daemon as a service. Only a service is stopped
  * while the network still works. */

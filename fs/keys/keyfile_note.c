@@ -68,8 +68,9 @@ static void set_write_incomplete(const struct call *c, bool is_torn)
 		f->is_torn = is_torn;
 }
 
-/* Return the token to send with a change of the note. An open submission sends 0 and
- * sets is_producer, because its token may change before the commit. */
+/* Return the token to send with a change of the note. While the key is being
+ * submitted, its token may change before the commit, so return 0. The operation
+ * then has is_producer set instead. */
 static uint64_t token_for_note(const struct ring_key *key)
 {
 	return key->submitting ? 0 : key->token;

@@ -39,6 +39,8 @@ static const struct ring_key *find_parked(const struct call *c)
 	return key != NULL && key->state == RING_PARKED ? key : NULL;
 }
 
+/* Creating a file in parked/ fails with EPERM, unless a workaround handles it or
+ * it is a program's temporary file, which becomes a scratch file. */
 void parked_create(struct call *c)
 {
 	if (workarounds_create(c))

@@ -17,6 +17,8 @@
 
 #define PATH_SIZE 64
 
+/* Return whether reading /proc/TID/name never blocks, and so is safe in the
+ * event loop. */
 static bool is_nonblocking_file(const char *name)
 {
 	static const char *const names[] = {"comm", "statm", "status",

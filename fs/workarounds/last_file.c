@@ -36,7 +36,7 @@ struct last_file {
 	uid_t uid;
 	uint32_t queue;
 	char *name;
-	uint64_t handle; /* the number of the open file */
+	uint64_t handle; /* handle.number of the created file */
 	bool is_empty;	 /* the file was closed without a write */
 	bool is_submission;
 	bool is_exclusive; /* the file was created with O_EXCL */

@@ -22,7 +22,8 @@
 struct after_name {
 	UT_hash_handle hh;
 	char *meaning; /* the result of after_resolve(), or NULL */
-	/* The cached lookup, if text is Q/ or Q/K, where K is a key name. */
+	/* If text names a queue (Q/) or a key (Q/K): whether it has been looked
+	 * up, and whether it was found. */
 	bool is_known, exists;
 	/* For Q/: all keys of the queue are cached, so any other key does not
 	 * exist. */

@@ -156,7 +156,7 @@ static int show_policy(const struct cli *c)
 	return rc == 0 ? EX_OK : cli_refused(c->verb, c->args[0], rc, "");
 }
 
-static const char *list_fields(const struct cli *c)
+static const char *join_field_names(const struct cli *c)
 {
 	const char *names[RING_N_POLICIES];
 	size_t n = 0;
@@ -182,12 +182,12 @@ static enum ring_policy check_setting(const struct cli *c, const char *setting)
 		cli_usage(c->verb, "'%s': must be NAME=VALUE", setting);
 	if (p == RING_N_POLICIES)
 		cli_usage(c->verb, "'%s': the name must be %s", setting,
-			  list_fields(c));
+			  join_field_names(c));
 	if (!has_field(c, p))
 		cli_usage(c->verb,
 			  "'%s' needs a queue; at the top level, the "
 			  "name must be %s",
-			  setting, list_fields(c));
+			  setting, join_field_names(c));
 	if (ring_policy_parse(p, setting + len + 1, &value, why) < 0)
 		cli_usage(c->verb, "'%s': %s", setting, why);
 	return p;

@@ -478,8 +478,9 @@ static void on_verdict_accepted(struct pool_core *c, struct pool_job *job,
 	set_job_state(c, job, JOB_OVER);
 }
 
-/* Handle the reply to a verdict or a return. After POOL_ON_UNSURE, a late reply
- * may find the job back in JOB_ENDED. */
+/* Handle the daemon's reply to a job's verdict, or to the return of a key whose
+ * command has not run. After POOL_ON_UNSURE, a late reply may find the job back
+ * in JOB_ENDED. */
 static void on_settled(struct pool_core *c, struct pool_job *job, int rc,
 		       bool is_parked)
 {

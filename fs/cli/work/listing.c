@@ -418,8 +418,9 @@ static int give_back(const struct loop *l, const struct job *job)
 	return rc == -ENOENT ? -EAGAIN : rc;
 }
 
-/* A key that was given back can keep its token. Daemons before 1.7.0 ignore the field
- * `running`, and would still finish it. */
+/* Return whether the job's key was given back and now waits for a retry. Such a
+ * key can keep its token, so a daemon before 1.7.0 would still finish it: those
+ * daemons ignore the field `running` of the request. */
 static bool was_given_back(const struct job *job)
 {
 	char facts[WORK_FACTS_SIZE];

@@ -43,7 +43,7 @@ static void load_name(void *data, const struct journal_record *r)
 	HASH_ADD(name_hh, all->by_name, parent, sizeof(d->parent) + len, d);
 }
 
-static void load_property(void *all, const struct journal_record *r)
+static void load_owner_or_refs(void *all, const struct journal_record *r)
 {
 	struct held_dir *d = find_dir(all, r->id);
 
@@ -59,8 +59,8 @@ void held_dirs_init(struct held_dirs *all, struct bytes_in records)
 {
 	*all = (struct held_dirs){0};
 	journal_replay(records, JOURNAL_NAME, load_name, all);
-	journal_replay(records, JOURNAL_PRIVATE, load_property, all);
-	journal_replay(records, JOURNAL_DIRECTORY, load_property, all);
+	journal_replay(records, JOURNAL_PRIVATE, load_owner_or_refs, all);
+	journal_replay(records, JOURNAL_DIRECTORY, load_owner_or_refs, all);
 }
 
 void held_dirs_finish(struct held_dirs *all, struct journal *j)

@@ -86,7 +86,8 @@ const char *service_why_no_ring(void)
 	return why_not_running(false);
 }
 
-/* A daemon that was started by hand at the same path has a holder of its own. */
+/* The mount belongs to the service only if ringfs-holder.service is active. A
+ * daemon that was started by hand at the same path has a holder of its own. */
 const char *service_why_no_daemon(const char *dir)
 {
 	char unit[] = "ringfs-holder.service";
