@@ -249,8 +249,8 @@ is_full_for() { # USER FILE
 		printf "%s\n" once {1..4100}"$1" >&3
 		cat <&3 >/dev/null' _ "$run"
 	as bob ringfs once -Q open --every 366d his -- true
-	as bob ringfs history >listed
-	grep -q '^his ' listed
+	# A status/json of this size is cached for a while.
+	wait_for 20 eval 'as bob ringfs history >listed && grep -q "^his " listed'
 	[ "$(grep -c 'j  *open' listed)" = 1024 ]
 }
 
