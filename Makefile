@@ -98,6 +98,7 @@ Install (fs/packaging/install.mk):
   install        install below prefix=$(prefix); DESTDIR= is supported
   uninstall      remove what install has installed
   dist           make a source archive that builds without a network
+  dsc            make a Debian source package
   deb            build a Debian package
   rpm            build an rpm
 Test (tests/README.md has all targets):

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/package.bash 12|13 build/ringfs_VERSION_ARCH.deb
+# Usage: tests/package.bash 12|13 build/ringfs_VERSION-1_ARCH.deb
 #        tests/package.bash 12|13 build/ringfs-VERSION-1.ARCH.rpm
 #
 # Tests a package on two clean systems of that Debian release, in containers with

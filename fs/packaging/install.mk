@@ -74,18 +74,22 @@ uninstall:
 # The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture.
 # This needs crossbuild-essential-arm64, pkgconf:arm64, and the libraries in
 # fs/packaging/debian/control for arm64.
-deb:
-	@fs/packaging/deps deb
+deb: dsc
 	@echo "make: building the package, which takes a minute or two"
 	@fs/packaging/deb $(VERSION) $(ARCH)
+# The Debian source package: build/ringfs_*.dsc, and the two archives that it names.
+dsc:
+	@fs/packaging/deps deb
+	@$(MAKE) -s dist
+	@fs/packaging/dsc $(VERSION)
 # One rpm for Fedora, openSUSE and RHEL 9, build/ringfs-*.rpm, built on Debian, too.
 rpm:
 	@fs/packaging/deps rpm
+	@$(MAKE) -s dist
 	@echo "make: building the package, which takes a minute or two"
 	@fs/packaging/rpm $(VERSION)
-# The committed HEAD with the sources of libraft, build/ringfs-VERSION.tar.gz. It builds
+# The sources of ringfs and of libraft, build/ringfs-VERSION.tar.gz. It builds
 # without a network. Building the library has verified its sources.
 dist: $(RAFT)
-	git archive --prefix=ringfs-$(VERSION)/$(dir $(DIST_RAFT)) --add-file=$(RAFT_DIR)/source \
-		--prefix=ringfs-$(VERSION)/ -o build/ringfs-$(VERSION).tar.gz HEAD
-.PHONY: install uninstall dist deb rpm
+	@fs/packaging/dist $(VERSION) $(RAFT_DIR)/source
+.PHONY: install uninstall dist dsc deb rpm

@@ -1,5 +1,5 @@
 # A distribution builds this with its own libraries, except for raft: the program always
-# contains the release in Source1.
+# contains the release in Source0, which is the archive of `make dist`.
 #
 # `make rpm` builds one package for all distributions. It defines `bundled`: then the
 # program contains all libraries but the C library, of which 2.34 is enough. That one is
@@ -11,7 +11,6 @@ Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
 License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND OLDAP-2.8 AND Zlib}
 Source0:        %{name}-%{version}.tar.gz
-Source1:        https://github.com/cowsql/raft/archive/refs/tags/v0.22.1.tar.gz#/raft-0.22.1.tar.gz
 
 BuildRequires:  gcc
 BuildRequires:  libcsv-devel
@@ -49,7 +48,7 @@ or for each piece of work.
 %autosetup
 
 %build
-%make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" RAFT_ARCHIVE="%{SOURCE1}" \
+%make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
 	%{?bundled:LIBS="build/raft/libraft.a $(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson csv) -lm"}
 cp build/raft/LICENSE LICENSE.libraft
 # `ringfs up` sends this one to other machines.

@@ -47,9 +47,11 @@ if [ ! -d "$dir" ]; then
 fi
 [ "${2-}" != --sources ] || { echo "$dir" && exit; }
 if [ "${2-}" = --deb ]; then
-	package=$dir/build/ringfs_${name}_$(dpkg --print-architecture).deb
-	[ -e "$package" ] || env -u MAKEFLAGS -u MAKELEVEL "$dir/fs/packaging/deb" "$name" >&2
-	echo "$package" && exit
+	# From 1.7.0 on, a Debian revision follows the version.
+	pattern="$dir/build/ringfs_$name*_$(dpkg --print-architecture).deb"
+	compgen -G "$pattern" >/dev/null || env -u MAKEFLAGS -u MAKELEVEL make -s -C "$dir" deb >&2
+	compgen -G "$pattern"
+	exit
 fi
 if [ -e "$top/build/raft/raft.pc" ]; then
 	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft

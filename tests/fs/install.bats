@@ -289,17 +289,25 @@ pin_small_library() {
 	for target in $targets; do grep -qr "^$target:" --include=Makefile --include='*.mk' src; done
 }
 
-@test "the archive of make dist builds libraft without a network" {
+@test "the archive of make dist has the tracked files, and reproduces itself without git or a network" {
 	need root unshare git
 	make_source
-	cp "$ROOT"/fs/packaging/{deps,raft} src/fs/packaging/
+	cp "$ROOT"/fs/packaging/{deps,dist,raft} src/fs/packaging/
 	git -C src init -q
 	git -C src add Makefile fs tests
 	git -C src -c user.name=test -c user.email=test@ringfs.example commit -qm test
 	cp -r "$ROOT/build/raft" src/build/
+	echo '# not committed' >>src/Makefile
+	touch src/fs/key
 	make -s -C src dist
 	tar -xf src/build/ringfs-*.tar.gz
 	cd ringfs-*
 	[ ! -e build ]
-	unshare --net make -s CFLAGS=-O0 build/raft/libraft.a
+	[ ! -e fs/key ]
+	cmp Makefile ../src/Makefile
+	touch key
+	umask 077
+	unshare --net make -s CFLAGS=-O0 dist
+	[ -s build/raft/libraft.a ]
+	cmp build/ringfs-*.tar.gz ../src/build/ringfs-*.tar.gz
 }

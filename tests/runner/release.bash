@@ -119,19 +119,21 @@ start_stage() { # NAME
 	RUNNING[$!]=$1 BEGAN[$1]=$SECONDS
 }
 
-# Of the packages that stages build, only those of deb and rpm have the manual.
+# Other stages build packages and source archives too, but from a part of the files.
+declare -A PACKAGES=([dsc]='dsc|tar\.[gx]z' [deb]=deb [rpm]=rpm) # suffixes, by stage
+
 keep_packages() { # NAME
-	[[ $1 == deb || $1 == rpm ]] || return 0
+	[ -n "${PACKAGES[$1]-}" ] || return 0
 	mkdir -p "${RECORD[$1]}.packages" &&
-		find "$RECORDS/$1/build" -maxdepth 1 -name "*.$1" \
+		find "$RECORDS/$1/build" -maxdepth 1 -regextype egrep -regex ".*\.(${PACKAGES[$1]})" \
 			-exec cp -t "${RECORD[$1]}.packages" {} +
 }
 
 # A result can be reused after build/ has received the packages of another commit.
 copy_packages() {
 	local name
-	for name in deb rpm; do
-		! has_passed $name || cp -r "${RECORD[$name]}.packages/." build/ || return
+	for name in "${!PACKAGES[@]}"; do
+		! has_passed "$name" || cp -r "${RECORD[$name]}.packages/." build/ || return
 	done
 }
 

@@ -66,9 +66,11 @@ stage compat-chaos 2 'make check-compat PARTS=chaos' "${compat_scripts[@]}" \
 	tests/{compat/run,chaos}.bash
 stage deb 1 'make check-deb' tests/package.bash "${packaged_docs[@]}"
 stage rpm 1 'make check-rpm' tests/package.bash "${packaged_docs[@]}"
+stage dsc 1 'make check-dsc' '*'
 stage ssh 2 'make check-ssh' tests/batch/hosts/slow man/ringfs-hosts.7.md
 stage containers 1 'make check-containers' tests/system/containers.bash man/ringfs-containers.7.md
-stage systemd 1 'make check-systemd' tests/system/systemd.bash man/ringfs-{operating,recipes}.7.md
+stage systemd 1 'make check-systemd' tests/system/systemd.bash \
+	man/ringfs-{operating,recipes,upgrade}.7.md
 stage simulation 1 'tests/run.bash other_simulation' $(listed check virtual)
 stage fleet 2 'make check-fleet' tests/system/fleet.bats
 stage manual 2 'tests/run.bash manual guards' '*'

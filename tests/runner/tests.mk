@@ -107,14 +107,23 @@ bench-quick: all benches tools
 .PHONY: unit tools plain benches fuzzers check check-all coverage \
 	lint tidy layers fuzz soak bench bench-quick
 
-.PHONY: check-deb check-rpm check-bare
-# The packages are installed, upgraded and removed in a clean Debian, under systemd.
-check-deb: deb
+.PHONY: check-dsc check-deb check-rpm check-bare
+check-dsc: dsc
+	@lintian --allow-root --fail-on error build/ringfs_$(VERSION)-1.dsc
+# The packages are built without a network. Then they are installed, upgraded and removed
+# in a clean Debian, under systemd.
+check-deb:
+	@fs/packaging/deps deb
 	@fs/packaging/deps package
+	@$(MAKE) -s $(RAFT)
+	@unshare --net $(MAKE) -s deb
 	@for release in $(or $(RELEASE),12 13); do tests/package.bash $$release \
-		build/ringfs_$(VERSION)_$$(dpkg --print-architecture).deb || exit; done
-check-rpm: rpm
+		build/ringfs_$(VERSION)-1_$$(dpkg --print-architecture).deb || exit; done
+check-rpm:
+	@fs/packaging/deps rpm
 	@fs/packaging/deps package
+	@$(MAKE) -s $(RAFT)
+	@unshare --net $(MAKE) -s rpm
 	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
 # The package on three booted machines, beside the former release's. TRIALS: see
 # tests/system/machines/trials.bash.
@@ -122,7 +131,7 @@ check-rpm: rpm
 check-machines: deb
 	@fs/packaging/deps machines
 	@former=$$(tests/compat/release.bash latest --deb) && \
-		tests/system/machines/run.bash build/ringfs_$(VERSION)_amd64.deb "$$former" $(TRIALS)
+		tests/system/machines/run.bash build/ringfs_$(VERSION)-1_amd64.deb "$$former" $(TRIALS)
 # The tests that depend on the kernel, on Debian's kernels. KERNELS: see
 # tests/system/kernels/packages.bash.
 .PHONY: check-kernels

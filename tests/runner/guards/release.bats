@@ -96,20 +96,20 @@ has_row() { # STAGE RESULT
 	[ "$(ran)" = '' ]
 	change man/ringfs-status.5.md
 	run -0 release
-	[ "$(ran)" = 'deb manual rpm' ]
+	[ "$(ran)" = 'deb dsc manual rpm' ]
 	change man/ringfs-guide.7.md
 	run -0 release
-	[ "$(ran)" = 'bare-12 bare-13 bare-unstable deb manual rpm' ]
+	[ "$(ran)" = 'bare-12 bare-13 bare-unstable deb dsc manual rpm' ]
 	change tests/fs/a.bats
 	run -0 release
-	[ "$(ran)" = 'ci-bats manual sanitized-bats suite-1.0.0 suite-1.1.0 suites-timed' ]
+	[ "$(ran)" = 'ci-bats dsc manual sanitized-bats suite-1.0.0 suite-1.1.0 suites-timed' ]
 	change tests/compat/suite-1.1.0.tsv
 	run -0 release
-	[ "$(ran)" = 'manual suite-1.1.0 suites-timed' ]
+	[ "$(ran)" = 'dsc manual suite-1.1.0 suites-timed' ]
 	sed -i 's/make check-fleet/& -s/' tests/runner/stages.bash
 	commit
 	run -0 release
-	[ "$(ran)" = 'fleet manual' ]
+	[ "$(ran)" = 'dsc fleet manual' ]
 	change fs/main.c
 	run -0 release
 	[ "$(ran)" = "$all" ]
@@ -154,6 +154,13 @@ has_row() { # STAGE RESULT
 	echo 'touch build/new.deb' >"$T/deb"
 	run -1 release deb
 	[ -e build/new.deb ]
+}
+
+@test "the source archives come from the stage that has all files" {
+	echo 'find tests -name a.bats | tee build/a.dsc build/a.tar.gz build/a.tar.xz' |
+		tee "$T"/{dsc,deb,rpm}
+	run -1 release dsc deb rpm
+	for file in build/a.{dsc,tar.gz,tar.xz}; do [ "$(<"$file")" = tests/fs/a.bats ]; done
 }
 
 @test "a reused result brings back the package that it tested" {
