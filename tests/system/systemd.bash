@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # `make check-systemd`: the recommended setup of ringfs-operating(7) and the path unit of
-# ringfs-recipes(7), exactly as they are printed, through crashes, deploys, a reboot and
-# the loss of a disk.
+# ringfs-recipes(7), exactly as they are printed, through crashes, deploys, a reboot, the
+# loss of a disk, and the manual's procedure for restoring a backup.
 # Three containers boot systemd from this machine's /usr, overlaid by `make install`.
 # Needs root and systemd-container.
 # shellcheck disable=SC2016 # the containers expand their commands
@@ -50,6 +50,7 @@ make_usr() {
 		#!/bin/sh
 		[ "$1" != hung ] || sleep infinity
 		[ "$1" != long ] || exec long-job
+		[ "$1" != outage ] || [ -e /jobs/repaired ] || exit 1
 		cat >"/srv/ring/model/shipped-$1"
 	E
 	# All machines share /jobs, so the lock there shows whether two runs overlap.
@@ -67,7 +68,7 @@ make_usr() {
 
 make_root() { # NODE
 	local root=$D/$1 name
-	mkdir -p "$root"/{usr,mnt,srv,root,var/lib/ringfs,"${DROP_IN%/*}"}
+	mkdir -p "$root"/{usr,mnt,srv,root,var/{backups,lib/ringfs},"${DROP_IN%/*}"}
 	for name in bin sbin lib lib64; do ln -s "usr/$name" "$root/$name"; done
 	cp /etc/os-release "$root/etc"
 	printf '%s\n' root:x:0:0::/root:/bin/sh ringfs:x:900:900::/:/bin/false >"$root/etc/passwd"
@@ -165,6 +166,36 @@ add_late_disk() {
 		'ExecStart=sh -c "until [ -e /run/plugged ]; do sleep 0.2; done"' >"$D/n1/$UNITS/disk.service"
 }
 
+# The workers stay active. The job that was running at the backup starts again, and the queue
+# that was created after it is gone.
+check_restore() { # NAME COMMANDS: these run on each machine when its state is gone
+	local node policy restore status=0 start='started after 0 failures'
+	policy=$(on n1 'cd /srv/ring; getfattr -n user.ring .')
+	on n1 'touch /srv/ring/submit/long'
+	trace_is 1 "$start"
+	on n1 "$(block ringfs-operating.7 'Make a [backup]'); mkdir /srv/ring/queues/later"
+	end_long_job
+	for node in "${NODES[@]}"; do
+		on "$node" "$(block ringfs-upgrade.7 'Stop the old cluster'); $2"
+	done
+	: >"$D/jobs/trace"
+	restore=$(block ringfs-upgrade.7 'On the chosen machine')
+	# Without the other machines it fails, and can be run again.
+	on n1 "$restore" || status=$?
+	[ $status = 75 ]
+	for node in n2 n3; do on "$node" "$(block ringfs-upgrade.7 'Start all other')"; done
+	on n1 "$restore"
+	for node in "${NODES[@]}"; do
+		await "$node" "$MONITOR; cd /srv/ring; grep -x 'voters 3' status/quorum
+			grep -x hello model/shipped-first-job; systemctl is-active $WORKER"
+	done
+	on n1 '[ ! -e /srv/ring/queues/later ]'
+	[ "$(on n3 'cd /srv/ring; getfattr -n user.ring .')" = "$policy" ]
+	trace_is 1 "$start"
+	end_long_job
+	check "$1"
+}
+
 trap 'echo "not ok: line $LINENO"' ERR
 mount -t tmpfs none /run
 mount -t tmpfs none "$D"
@@ -185,6 +216,8 @@ on n3 "cd /root; ${INSTALL/ --now --no-block/}; ! systemctl is-active ringfs"
 halt n3
 boot n3
 for node in "${NODES[@]}"; do await "$node" "$MONITOR; systemctl is-active $WORKER"; done
+POLICY=$(block ringfs-operating.7 'set the retry')
+on n1 "$POLICY"
 on n1 "$(block ringfs-operating.7 'first job')"
 await n1 'grep -x hello /srv/ring/model/shipped-first-job; [ ! -e /srv/ring/keys/first-job ]'
 echo 'ok first job'
@@ -199,11 +232,20 @@ await n1 'grep note /srv/ring/model/shipped-dynamic'
 echo 'ok DynamicUser'
 
 set_time_limit 1h 1s
-on n1 'touch /srv/ring/submit/hung'
+on n1 'ringfs queue / attempts=2; touch /srv/ring/submit/hung'
 await n1 "getfattr -n user.ring.cause /srv/ring/parked/hung | grep timeout; ! $MONITOR"
-on n1 'rm /srv/ring/parked/hung'
+on n1 "rm /srv/ring/parked/hung; $POLICY"
 set_time_limit 1s 1h
 check time-limit
+
+# With shorter times, a job becomes overdue, and survives more failures than by default.
+on n1 'ringfs queue / backoff=1s..1s max_age=1s; touch /srv/ring/submit/outage'
+await n1 '[ "$(getfattr --only-values -n user.ring.attempts /srv/ring/keys/outage)" -gt 5 ]'
+await n1 "$MONITOR --ignore keys_stuck --ignore keys_overdue; ! $MONITOR --ignore keys_stuck"
+on n1 'touch /jobs/repaired'
+await n1 'ls /srv/ring/model/shipped-outage'
+on n1 "$POLICY"
+check outage
 
 check_deploy "$WORKER"
 on n1 'mkdir /etc/ringfs.d; echo COMMAND=ship >/etc/ringfs.d/q.conf'
@@ -250,6 +292,10 @@ mkdir -p "$D/n2/var/lib/ringfs/lost+found"
 boot n2
 await n2 "$MONITOR; grep -x 'voters 3' /srv/ring/status/quorum; grep reboot /srv/ring/model/shipped-reboot"
 check new-disk
+
+on n3 "systemctl start $WORKER"
+check_restore restore true
+check_restore restore-on-new-machines 'rm /var/lib/ringfs.member'
 
 on n1 'cd /srv/ring/keys; sh -s remove' <fs/packaging/debian/ringfs.prerm
 await n1 '! grep /srv/ring /proc/mounts && ! pgrep ringfs'
