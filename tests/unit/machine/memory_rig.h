@@ -28,6 +28,7 @@ static struct {
 } w;
 
 static char filler[RING_NOTE_MAX];
+static enum ring_claims world_claims = RING_CLAIMS_ANY; /* for world_begin() */
 
 static inline void on_answer(void *data, const struct machine_origin *origin,
 			     int rc, const struct machine_answer *answers,
@@ -273,7 +274,7 @@ static inline int run_once(uint32_t q, const char *name)
 static inline void world_begin(unsigned level, uint32_t keep_s, uint64_t mib)
 {
 	const struct ring_settings settings = {.vnodes = 16,
-					       .claims = RING_CLAIMS_ANY,
+					       .claims = world_claims,
 					       .max_attempts = 5,
 					       .keep_s = keep_s};
 	char why[RING_ERRMSG_SIZE];

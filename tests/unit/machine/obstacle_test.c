@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: MIT */
+/* When shards without a worker, and keys in release/, are reported as stuck. */
+#include "tests/unit/machine/memory_rig.h"
+
+static struct ring_obstacle obstacle(const struct machine *k, uint32_t q)
+{
+	return machine_queue_obstacle(k, q, w.now_ms, w.now_ms * 1000);
+}
+
+static void check_never_stuck(uint32_t q)
+{
+	pass(10 * MINUTE_MS);
+	check_int(obstacle(w.k, q).kind, RING_OBSTACLE_NONE);
+}
+
+/* The key is reported after the patience, also by a node that has restarted. */
+static void check_gets_stuck(uint32_t q, const char *name,
+			     enum ring_obstacle_kind kind)
+{
+	pass(MINUTE_MS - SECOND_MS);
+	check_int(obstacle(w.k, q).kind, RING_OBSTACLE_NONE);
+	pass(2 * SECOND_MS);
+	check_int(obstacle(w.k, q).kind, kind);
+	check(obstacle(w.k, q).key == key(q, name), "another key is named");
+	snapshot();
+	check_int(obstacle(w.twin, q).kind, kind);
+}
+
+static void add_worker(uint32_t q)
+{
+	check_int(ask(q, (struct ring_op){.type = RING_DEMAND, .token = 1}), 0);
+}
+
+/* Make a queue with one worker, which runs the shard "a", while "b" waits. */
+static uint32_t begin_shards(void)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 16);
+	uint32_t q = make_queue("q");
+
+	pass(HOUR_MS);
+	check_int(set_policy(q, RING_POLICY_SPREAD, RING_SPREAD_EVEN), 0);
+	check_int(submit(q, "a", 0), 0);
+	check_int(submit(q, "b", 0), 0);
+	add_worker(q);
+	return q;
+}
+
+static void test_held_back(enum ring_policy policy)
+{
+	uint32_t q = begin_shards();
+
+	check_int(set_policy(q, policy, 1), 0);
+	check_never_stuck(q);
+	check_int(set_policy(q, policy, 0), 0);
+	check_gets_stuck(q, "b", RING_OBSTACLE_NO_WORKER);
+	check_int(act(q, RING_NOTE, "a"), 0);
+	check_int(obstacle(w.k, q).kind, RING_OBSTACLE_NO_WORKER);
+	add_worker(q);
+	check_never_stuck(q);
+	world_end("a shard's patience begins when the policy lets it start");
+}
+
+static void test_rate(void)
+{
+	uint32_t q = begin_shards();
+
+	check_int(set_policy(q, RING_POLICY_RATE, ring_pair(1, HOUR_MS)), 0);
+	check_int(submit(q, "c", 0), 0);
+	add_worker(q);
+	check_never_stuck(q);
+	pass(HOUR_MS);
+	check_gets_stuck(q, "c", RING_OBSTACLE_NO_WORKER);
+	world_end("a shard that waits for the rate is not stuck");
+}
+
+static void test_exempt(enum ring_policy policy, uint64_t value)
+{
+	uint32_t q = begin_shards();
+
+	check_int(set_policy(q, policy, value), 0);
+	check_never_stuck(q);
+	world_end("ordinary jobs, and shards with patience=none, may wait");
+}
+
+static void test_moving_shard(void)
+{
+	uint32_t q = begin_shards();
+
+	add_worker(q);
+	check_never_stuck(q);
+	begin_entry(1);
+	machine_put_release(&w.entry, key(q, "b")->id, key(q, "b")->token);
+	commit();
+	check_gets_stuck(q, "b", RING_OBSTACLE_RELEASE);
+	check_int(act(q, RING_CANCEL, "a"), 0);
+	check(obstacle(w.k, q).key == key(q, "b"), "the oldest is named");
+	check_int(act(q, RING_LET, "b"), 0);
+	check_gets_stuck(q, "a", RING_OBSTACLE_RELEASE);
+	world_end("a shard that is not released is stuck");
+}
+
+static void test_top_level(void)
+{
+	world_claims = RING_CLAIMS_OWNER;
+	world_begin(RING_LEVEL, RING_KEEP_S, 16);
+	for (int i = 0; i < 100; i++)
+		check_int(act(RING_TOP, RING_CLAIM, named("%d", i)), 0);
+	uint64_t epoch = w.me.epoch;
+	size_t n = 0;
+
+	begin_entry(1);
+	machine_put_up(&w.entry, &(struct machine_up){.id = {{2}},
+						      .boot = 1,
+						      .weight = 100,
+						      .name = "n2",
+						      .level = RING_LEVEL});
+	commit();
+	w.me.epoch = epoch;
+	const uint64_t *ids = machine_list(w.k, RING_VIEW_RELEASE,
+					   key(RING_TOP, "0")->holder, &n);
+
+	check(n > 2, "too few keys move");
+	const struct ring_key *middle = machine_find_id(w.k, ids[n / 2]);
+
+	check_never_stuck(RING_TOP);
+	check_int(act(RING_TOP, RING_CANCEL, middle->name), 0);
+	check(obstacle(w.k, RING_TOP).key == middle, "it is not found");
+	check_int(act(RING_TOP, RING_LET, middle->name), 0);
+	check_never_stuck(RING_TOP);
+	world_end("at the top level, only cancelled keys must leave release/");
+}
+
+static void run(uint64_t seed)
+{
+	(void)seed;
+	test_held_back(RING_POLICY_LIMIT);
+	test_held_back(RING_POLICY_PAUSED);
+	test_rate();
+	test_exempt(RING_POLICY_SPREAD, RING_SPREAD_NONE);
+	test_exempt(RING_POLICY_PATIENCE, RING_PATIENCE_NONE);
+	test_moving_shard();
+	test_top_level();
+}
+
+int main(void)
+{
+	return scratch_run(run, 0);
+}
