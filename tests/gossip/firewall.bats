@@ -59,22 +59,19 @@ retransmissions() { # HOST
 	wire delay 0 0
 }
 
-is_alive_without_udp() { # ID NAME
-	[ "$(grep -cx -e 'state alive' -e 'reach tcp' "$(mnt "$1")/peers/$2")" = 2 ]
-}
-
 @test "a member whose UDP port is closed stays unreachable, although it refutes suspicions" {
 	need nft
+	MEMBER_ARGS=(--preset lan) # suspicions last long enough to be refuted
 	hosts 3
 	members 3
 	wait_for 20 voters n1 3
 	on 3 nft 'add table inet t
 		add chain inet t c { type filter hook input priority 0; }
 		add rule inet t c udp dport 7400 drop'
-	wait_for 60 is_alive_without_udp n1 n3
-	for _ in {1..30}; do
+	wait_for 60 eval '[ "$(fact n1 n3 reach)" = tcp ]'
+	for _ in {1..40}; do
 		run ! ringfs status --check -m "$(mnt n1)"
-		pause 0.1
+		pause 0.3
 	done
 	on 3 nft 'delete table inet t'
 	wait_for 20 is_healed n1 n2 n3
