@@ -283,11 +283,11 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_KEYS_STUCK] =
 		{"keys_stuck", HEALTH_WARNING, HEALTH_OF_WORK, "worker_reason",
 		 NULL,
-		 "Keys lack workers, cannot start, or keep failing. Start or "
-		 "repair the workers. After repairing a node on which keys "
-		 "fail, run 'ringfs drain && ringfs resume' there. 'ringfs "
-		 "show -Q QUEUE KEY' says what a key waits for. At the top "
-		 "level, omit '-Q QUEUE'."},
+		 "Keys lack workers, cannot start, stay in 'release/', or keep "
+		 "failing. Start or repair the workers. After repairing a node "
+		 "on which keys fail, run 'ringfs drain && ringfs resume' "
+		 "there. 'ringfs show -Q QUEUE KEY' says what a key waits for. "
+		 "At the top level, omit '-Q QUEUE'."},
 	[HEALTH_KEYS_OVERDUE] =
 		{"keys_overdue", HEALTH_WARNING, HEALTH_OF_WORK, "age_reason",
 		 NULL,
