@@ -86,8 +86,10 @@ struct health_row {
 	const char *name; /* never changes */
 	enum health_severity severity;
 	enum health_scope scope;
-	/* The member of status/json that has the row's reason, or NULL. Of the
-	 * rows that share a field, exactly one has no test. */
+	/* The field of status/json that shows this condition's entry in
+	 * health.reasons, or NULL. Conditions may share a field. Exactly one
+	 * row per field must have a NULL test, because those rows are used to
+	 * list the fields. */
 	const char *field;
 	/* Return whether the condition is active, and add its details. NULL if
 	 * only a reason activates it. */
