@@ -47,6 +47,7 @@ bool front_is_from_terminal(const siginfo_t *info)
 	       !(info->si_signo == SIGHUP && getsid(0) == getpid());
 }
 
+/* Return whether signo, a forwarded signal, asks the subcommand to terminate. */
 static bool is_fatal(int signo)
 {
 	struct sigaction action;
@@ -149,6 +150,7 @@ static void *relay(void *data)
 	return NULL;
 }
 
+/* Close the read ends (end is 0) or the write ends (1) of the relay pipes. */
 static void close_pipe_ends(int end)
 {
 	for (size_t i = 0; i < N_STREAMS; i++)
@@ -158,6 +160,8 @@ static void close_pipe_ends(int end)
 
 /* ---- The two processes ---- */
 
+/* Return whether fd is a standard stream or a pipe, lacks FD_CLOEXEC, and refers
+ * to the same file as other. */
 static bool is_same_stream(int fd, const struct stat *other)
 {
 	struct stat st;

@@ -19,7 +19,8 @@
 /* The time without a reply is measured by counting checks rather than by the clock,
  * because this process may itself have been suspended. */
 #define CHECK_MS 250
-/* After this many checks without a reply, warn; or give up if the timeout has expired. */
+/* After this many checks without a reply, print a warning. If the subcommand's
+ * timeout has expired, give up instead. */
 #define CHECKS_UNTIL_HUNG 20
 /* After a termination signal, this many checks are enough to give up. */
 #define CHECKS_AFTER_SIGNAL 4
@@ -236,7 +237,7 @@ void silence_drop_streams(void)
 		close(null);
 }
 
-static void guard_streams(void)
+static void drop_streams_on_give_up(void)
 {
 	while (sem_wait(&silence.shared->drop) < 0)
 		continue;
@@ -247,5 +248,5 @@ static void guard_streams(void)
 void silence_guard_streams(void)
 {
 	assert(silence.shared != NULL);
-	start_thread(guard_streams);
+	start_thread(drop_streams_on_give_up);
 }
