@@ -63,6 +63,8 @@ void placeholder_retire(struct placeholder *p)
 
 /* ---- Contents ---- */
 
+/* Fetch the current reason. A changed text gets a new file handle, so that files
+ * that are already open keep their text. */
 static void update_reason(struct placeholder *p)
 {
 	const char *latest = p->reasons[p->handle % N_REASONS];

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Lets an on-access virus scanner open a file that is gone.
  *
- * fanotify(7) opens the inode of an event when the scanner reads that event, which can
- * be at any later time. If the open fails, so does the read, and ClamAV exits. An
- * open(2) that loses a race with a removal must still fail. The two requests look the
- * same, so the caller is inspected. */
+ * fanotify(7) opens the inode of an event when the scanner reads that event,
+ * which can be at any later time. If the open fails, so does the read, and ClamAV
+ * exits. An open(2) that loses a race with a removal must still fail. Its OPEN
+ * request looks the same as the scanner's, so the caller is inspected. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
