@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* A held key has one timer for each rule that applies to it. Locks and workers are
- * checked when a timer is due.
+/* A held key has one timer for each rule that applies to it. Whether the key is
+ * locked or has a worker is checked only when a timer is due.
  *
  * An application cannot show that it is alive while the daemon is stalled or has
  * no quorum. So stalls are not counted, and nothing expires for a whole period
- * after the quorum has returned. A request that fails is not repeated, since the
- * key may be in use again by then; its timers start anew. */
+ * after the quorum has returned. If giving a key back fails, the request is not
+ * repeated, since the key may be in use again by then. The key's timers start
+ * anew. */
 #include "fs/keys/abandoned.h"
 
 #include <stdlib.h>

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /* .attempts/ID-TOKEN/K is owned/K for as long as the key has that id and token.
  *
- * Every change through it carries the id and token, so the state machine rejects a
- * change that arrives after the attempt has ended. The file is not listed. It has
- * the name of its key, so that `mv PATH done/` works and raises the right event.
- * All other names are scratch files (scratch.h).
+ * Every change through that path carries the id and token, so the state machine
+ * rejects a change that arrives after the attempt has ended. The file is not
+ * listed. It has the name of its key, so that `mv PATH done/` works and raises
+ * the right event. All other names are scratch files (scratch.h).
  *
- * The node ids of the directory and the file contain the token, which no other
- * running key has. A node that the kernel has looked up therefore never refers to
- * a later attempt. A node id has no room for the key's id as well, so a lookup
- * adds the attempt to a table (attempts.h), where it stays until it ends.
+ * The FUSE node ids of the directory and the file contain the token, which no
+ * other running key has. An inode that the kernel has looked up therefore never
+ * refers to a later attempt. A node id has no room for the key's id as well, so a
+ * lookup adds the attempt to a table (attempts.h), where it stays until it ends.
  *
- * A retake after a restart raises the token, but the command still has the old
- * path. Only its worker knows that the attempt continues, and reports this with
- * ATTEMPT_RESUMES. */
+ * When a worker takes its key again after a daemon restart, the token rises, but
+ * the running command still has the old path. Only the worker knows that the
+ * attempt continues, and reports this with ATTEMPT_RESUMES. */
 #include "fs/keys/attempts.h"
 
 #include <errno.h>
@@ -259,6 +259,8 @@ static int get_xattr(struct tree *t, uint64_t token, const char *name,
 	return attributes_get(t, key != NULL ? key->id : 0, name, out);
 }
 
+/* Handle ATTEMPT_RESUMES. value is the token with which the attempt began, so
+ * that its original path works again. Returns 0 or -EINVAL. */
 static int set_first_token(struct attempt *a, struct span value)
 {
 	char *text = span_copy(value), *end = NULL;

@@ -137,8 +137,9 @@ static void put_history_line(const struct tree *t, const struct ring_attempt *a,
 	put_tsv_field(out, a->why, '\n');
 }
 
-/* While the holder's daemon restarts, a queue's key is shown as still held, because
- * only its previous worker can take it. */
+/* Return the state that user.ring.state shows. While the holder's daemon
+ * restarts, a queue's key is shown as still held, because only its previous
+ * worker can take it. */
 static enum ring_state reported_state(const struct tree *t,
 				      const struct ring_key *key)
 {
@@ -354,8 +355,8 @@ static bool is_valid_dependency(struct span s)
 	       (n + 1 == s.len || name_is_good(slash + 1, s.len - n - 1));
 }
 
-/* A dependency reveals the outcome of the other key, so one in a private queue
- * requires read permission for that queue. */
+/* A dependency reveals the outcome of the other key, so depending on a key in a
+ * private queue requires read permission for that queue. */
 static bool may_depend_on(const struct call *c, struct span dependency)
 {
 	const char *slash = memchr(dependency.at, '/', dependency.len);

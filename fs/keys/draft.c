@@ -14,11 +14,12 @@
  *   new attribute          the attribute if the key exists; otherwise it is sent
  *                          later, with the key
  *
- * The final close, for which no caller can wait, lets the key join its queue.
- * It withdraws the key instead if part of the submission was refused, or a
- * signal killed a producer. If the node dies before then, the key is offered if
- * its note is complete, and parked if it is still RING_FLAG_PARTIAL. In a
- * series of files, the final close shares the commit of the next write.
+ * The final close is the FUSE RELEASE, for which no caller can wait. It lets the
+ * key join its queue. It withdraws the key instead if part of the submission was
+ * refused, or a signal killed a producer. If the node dies before then, the key
+ * is offered if its note is complete, and parked if it is still
+ * RING_FLAG_PARTIAL. If a producer submits a series of files, the final close of
+ * one shares a commit with the write of the next.
  *
  * A write cannot defer its commit to the close, because bash ignores errors
  * from close(2).
@@ -84,6 +85,7 @@ struct draft {
 	uint64_t key_id;      /* 0: the ring has no key yet */
 	uint64_t n_producers; /* see estimate_producers() */
 	bool is_scanned;      /* see find_scanned_draft() */
+	/* The note is not yet known to be complete (RING_FLAG_PARTIAL). */
 	bool is_partial;
 	/* The file is probably one of a series: when it was first sent, a
 	 * background operation was pending, typically the offer of the previous
@@ -174,13 +176,15 @@ static struct draft *add_draft(struct tree *t, struct handle *h, uint32_t queue,
 	return d;
 }
 
+/* Return false if the submission has failed or lost data, and so must be
+ * withdrawn. */
 static bool is_intact(const struct draft *d)
 {
 	return d->error == 0 && !d->is_torn && !d->producers.lacks_note;
 }
 
-/* After the last close, offer the key to workers. Park it instead if its note may
- * be incomplete, and remove it if the submission failed. Frees d. */
+/* After the final close, offer the key to workers. Park it instead if its note
+ * may be incomplete, and remove it if the submission failed. Frees d. */
 static void end_draft(struct draft *d)
 {
 	struct tree *t = d->tree;
@@ -275,8 +279,8 @@ static void send_changes(struct draft *d)
 }
 
 /* Record the id of the newly created key, and free the attributes that were sent
- * with it. Keep them if other calls are waiting, since those may have added
- * more. */
+ * with it. Keep the attributes if other calls are waiting, since those calls may
+ * have added more. */
 static void set_key_id(struct draft *d, uint64_t id)
 {
 	d->key_id = id;
@@ -483,8 +487,9 @@ static int get_attr(struct tree *t, uint64_t id, struct stat *st)
 	return 0;
 }
 
-/* Open a copy of the note for a virus scanner, as submit.c does. The reader is not a
- * producer, so it is closed and saved as a file of submit/ that has no key. */
+/* Open a copy of the note for a virus scanner, as submit.c does. The scanner is
+ * not a producer, so its open file uses the operations of submit.c, as a file
+ * that has no key. */
 static int open_read_only_copy(struct call *c, const struct draft *d)
 {
 	c->handle->files = c->tree->dirs[TREE_SUBMIT]->files;

@@ -101,6 +101,7 @@ static void copy_note(struct call *c, const struct text *old, size_t len)
 		       old->len < len ? old->len : len);
 }
 
+/* Commit c->note as the new note of key, on behalf of the user uid. */
 static void send_note(struct call *c, const struct ring_key *key, uid_t uid,
 		      void (*done)(struct call *c, int rc))
 {
@@ -161,8 +162,8 @@ static void on_restored(struct call *c, int rc)
 	call_reply(c, f->refusal != 0 ? f->refusal : -ENOSPC);
 }
 
-/* Fail a change with rc. If this file was replacing the note, first restore the old
- * note, unless another file has written one in the meantime. */
+/* Fail a change with rc. If this file was replacing the note, first restore the
+ * old note, unless the note has since been changed through another open file. */
 static void fail_and_restore_note(struct call *c, int rc)
 {
 	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;

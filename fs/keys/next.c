@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* next: an open for reading and writing waits for the next key of the queue, and
- * the open file is its worker.
+/* The file `next`. Opening it for reading and writing waits for the next key of
+ * the queue. The open file then counts as that key's worker.
  *
  * Each lookup gives the file another id. So each open has an inode of its own,
  * which shows the attributes of its key. */

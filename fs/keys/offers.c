@@ -214,6 +214,7 @@ void offers_keep_place(struct offers *o, const struct ring_key *key)
 	kept->token = key->token;
 }
 
+/* Undo offers_keep_place() if the key was removed or has a new token. */
 static void expire_kept_place(struct offers *o,
 			      const struct ring_change *change)
 {

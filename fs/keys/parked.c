@@ -21,6 +21,8 @@ static bool make_scratch_name(const char *name, char out[RING_NAME_MAX + 1])
 	       RING_NAME_MAX;
 }
 
+/* Replace c->name with the name of its scratch file. Returns false if that name
+ * would be too long. */
 static bool redirect_to_scratch(struct call *c)
 {
 	char name[RING_NAME_MAX + 1] = "";

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /* route/K in a queue: a link to the member in peers/ that runs the key K.
  *
- * The id of a link is that of its key. Nothing is listed, as in the top level's route/,
- * so that a program that walks the tree does not meet each key once more. */
+ * The id of a link is that of its key. Nothing is listed, as in the top level's
+ * route/, so that a program that walks the tree does not visit each key a second
+ * time. */
 #include "fs/keys/dirs.h"
 
 #include <errno.h>
 
 #include "fs/vfs/vfs.h"
 
-/* The feature level that enables this directory. Earlier releases do not know it,
- * and would refuse a downgrade whose saved state names it. */
+/* The feature level that enables this directory. Earlier releases do not know the
+ * directory, and would refuse a downgrade whose saved state names it. */
 #define QUEUE_ROUTE_LEVEL 9
 
 static bool has_route(const struct ring_key *key)

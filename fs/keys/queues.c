@@ -137,7 +137,8 @@ static bool supports_policy(uint64_t queue, enum ring_policy p)
 	return queue != RING_TOP || ring_policy_is_at_top(p);
 }
 
-/* Return the field that an attribute of queue stands for, or RING_N_POLICIES. */
+/* Return the policy field that an extended attribute of queue stands for, or
+ * RING_N_POLICIES. */
 static enum ring_policy find_policy(uint64_t queue, const char *attribute)
 {
 	enum ring_policy p =
@@ -174,6 +175,7 @@ static void put_time(struct text *out, const char *name, uint64_t us)
 		    us % 1000000);
 }
 
+/* Append the value of user.ring.activity to out. Returns 0 or -ENOENT. */
 static int get_activity(const struct ring *ring, const struct ring_queue *q,
 			struct text *out)
 {
@@ -305,6 +307,7 @@ static void set_queue_xattr(struct call *c, const char *value, size_t len)
 	free(text);
 }
 
+/* Handle removexattr(2), which restores the default of a policy field. */
 static void reset_policy(struct call *c)
 {
 	if (ring_policy_find(attributes_strip_prefix(c->name)) ==

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* take: a read waits for a key and returns the path of its attempt, and the open file is
- * then its worker. take_core.h has the rules.
+/* The file `take`. A read waits for a key, and returns the path of its attempt.
+ * The open file then counts as that key's worker. take_core.h has the rules.
  *
  * The file has no attributes and size 0, so all open files of a queue share one inode. */
 #include "fs/keys/take.h"
@@ -39,8 +39,8 @@ static bool has_path(const struct take *f)
 
 static bool on_key_taken(void *data, const struct ring_key *key, int rc);
 
-/* Pass event to the state machine, and perform the resulting actions. c is the read
- * that caused the event, or NULL. */
+/* Pass event to take_core_step(), and perform the resulting actions. c is the
+ * read that caused the event, or NULL. */
 static void apply_event(struct take *f, enum take_event event, struct call *c)
 {
 	unsigned actions = take_core_step(&f->core, event, boot_ms());

@@ -33,7 +33,8 @@
  * end at the lookup. */
 #define RETRY_MS 1000
 
-/* Return whether c is an open that the kernel repeats after refuse_if_exists(). */
+/* Return whether c is an open that the kernel repeats after the ESTALE of
+ * refuse_if_exists(). The thread's next open no longer counts as such a retry. */
 static bool consume_retry_flag(const struct call *c)
 {
 	struct caller *caller = caller_find(c->tree, c->pid);
@@ -304,7 +305,8 @@ const struct dir dir_owned = {
 };
 
 /* recover/: keys that are offered to this node and not yet taken by a worker.
- * Moving one to owned/ takes it, and so does flock. If many try, one wins. */
+ * Moving a file to owned/ takes its key, and so does flock(2). If several workers
+ * try, only one succeeds. */
 
 /* getattr never fails in recover/. A key may be finished between a worker's lookup
  * and its open. The open still succeeds, and flock(2) reports that the key is gone;
@@ -458,8 +460,9 @@ static void release_unlink(struct call *c)
 	}
 }
 
-/* A new placement may change the next holders, so raise MODIFY for all files. A
- * spurious event is harmless, so only the placement's epoch is compared. */
+/* A new placement of the vnodes may change the next holders, so raise MODIFY for
+ * all files. A spurious event is harmless, so only the placement's epoch is
+ * compared. */
 static void release_on_status(struct tree *t)
 {
 	uint64_t **announced_epoch = (uint64_t **)tree_data(t, TREE_RELEASE);
@@ -538,10 +541,10 @@ const struct dir dir_parked = {
 	.save = parked_save,
 };
 
-/* done/: keys that are finished, and remembered for `keep`, so that nobody does
- * them again. All nodes show the same. The contents are the last note: the
- * result. Removing a file frees its name; moving it to recover/ offers the key
- * again. */
+/* done/: keys that are finished. They are remembered for the time in the policy
+ * `keep`, so that nobody runs them again. All nodes list the same keys. A file
+ * contains the key's last note, which is its result. Removing a file frees its
+ * name; moving it to recover/ offers the key again. */
 
 const struct dir dir_done = {
 	.which = TREE_DONE,
