@@ -3,7 +3,8 @@
  *
  *   has_stderr u8 | stdout_len u16 | stdout | stderr
  *
- * Two empty streams, the commonest case, are only a flag of the key. */
+ * If both streams are empty, which is the commonest case, the key only gets
+ * RING_FLAG_SILENT. */
 #include "fs/output/brief.h"
 
 #include <stdlib.h>

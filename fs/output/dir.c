@@ -26,7 +26,8 @@ struct reader {
 
 /* ---- The hidden file ---- */
 
-/* The attempt need not be running. It may have ended, as when a command is
+/* Return whether the caller may store output for this attempt of key on this
+ * node. The attempt need not be running. It may have ended, as when a command is
  * being stopped because its key was lost, or be about to resume after a restart
  * of the daemon. */
 static bool may_append(const struct call *c, const struct ring_key *key,
@@ -49,9 +50,9 @@ static bool is_joining(const struct ring *ring)
 	return status.health == RING_JOINING;
 }
 
-/* Get the next append, and fill in the daemon's fields. Appends for other
- * nodes' or users' attempts are skipped, since they share a write with those of
- * other keys. */
+/* Get the next append, and fill in the daemon's fields. Appends for other nodes'
+ * or users' attempts are skipped without an error, because the same write(2) may
+ * carry valid appends for other keys. */
 static bool next_append(const struct call *c, struct bytes_in *in,
 			struct output_append *a)
 {
@@ -93,6 +94,7 @@ static int store_appends(struct call *c, struct bytes_in appends)
 	return rc;
 }
 
+/* Handle OUTPUT_MAY_START (wire.h). `in` is the name of the queue. */
 static int check_may_start(const struct tree *t, struct bytes_in in)
 {
 	char name[RING_NAME_MAX + 1] = "";
@@ -109,7 +111,7 @@ static int check_may_start(const struct tree *t, struct bytes_in in)
 		       : -ENOENT;
 }
 
-/* The queries wait in the handle's text for the next read. */
+/* Store queries in the handle's text. The next read answers them. */
 static int set_queries(struct call *c, struct bytes_in queries)
 {
 	if (output_count_queries(queries) == 0)
@@ -183,7 +185,8 @@ static void send_query(struct call *c, const struct output_query *q,
 
 static void on_fetched(struct call *c, struct bytes_in answers);
 
-/* Fetch until the read can be filled: to tar(1), a short read means the end. */
+/* Answer the read c, or fetch more output if too little is buffered. A short read
+ * is avoided, because tar(1) takes it for the end of the file. */
 static void fill_read(struct call *c, bool is_at_end)
 {
 	const struct reader *r = c->handle->data;
@@ -218,7 +221,7 @@ static void on_fetched(struct call *c, struct bytes_in answers)
 	fill_read(c, r->cursor.is_at_end);
 }
 
-/* Return whether another pread(2) of the same open file waits. */
+/* Return whether another pread(2) of the same open file is waiting for output. */
 static bool is_being_read(struct call *c)
 {
 	const struct call *other = call_waiting(c->tree, c->name);
@@ -255,8 +258,9 @@ static void read_key(struct call *c, uint64_t off)
 
 static void on_pages(struct call *c, struct bytes_in answers);
 
-/* Fill a request for pages (pages.h), in c->note. Such requests overlap, so they
- * do not use the reader's position. */
+/* Fetch the next part of a read into the page cache (pages.h). The bytes are
+ * collected in c->note. Such requests overlap, so they do not use the reader's
+ * position. */
 static void fill_pages(struct call *c)
 {
 	const struct reader *r = c->handle->data;
@@ -438,7 +442,8 @@ static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 	return ids;
 }
 
-/* An unsupervised attempt stores no output, so reading its file would fail. */
+/* Do not list a key whose latest attempt is unsupervised, as with `take`. Such an
+ * attempt stores no output, so reading its file would fail. */
 static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);

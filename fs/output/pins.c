@@ -6,8 +6,8 @@
 #include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
-/* Below this capacity, output waits instead of being dropped under rule 4, because
- * the cause is a full disk. */
+/* Below this capacity, output waits instead of being dropped under rule 4 of
+ * pins.h, because the cause is a full disk. */
 #define CAPACITY_MIN_BYTES (1u << 20)
 
 struct pin {
@@ -101,7 +101,8 @@ static void destroy_pin(struct pins *all, struct pin *p)
 	free(q);
 }
 
-/* A key has one pin, so a new command replaces that of the previous one. */
+/* A key has only one pin, so the first append of a new command releases the pin
+ * of the previous command. */
 static struct pin *find_or_create_pin(struct pins *all, uint32_t queue,
 				      const struct output_append *a)
 {
@@ -115,7 +116,8 @@ static struct pin *find_or_create_pin(struct pins *all, uint32_t queue,
 	return p != NULL ? p : create_pin(all, queue, a);
 }
 
-/* Standard error is not part of the result, and keeps its size limit. */
+/* Return the size limit of a stored stderr. Unlike stdout, stderr is not part of
+ * a batch's result, so pinning does not lift the limit. */
 static uint64_t stderr_max(const struct pins *all)
 {
 	return all->limit_bytes / OUTPUT_HEAD_SHARE + OUTPUT_TAIL_BYTES;
@@ -161,13 +163,14 @@ static bool must_end_first(const struct pin *p)
 	return p->queue->n_ended_bytes == 0 && p == largest_running(p->queue);
 }
 
+/* Return whether p may grow by n bytes now (rules 2 and 3 of pins.h). */
 static bool fits_budget(const struct pins *all, const struct pin *p, uint64_t n)
 {
 	const struct pin_queue *q = p->queue;
 	uint64_t budget = budget_of(all, q), total = q->n_bytes + n;
 
-	/* A short output may exceed the budget, because rule 1 limits how many there
-	 * are. */
+	/* A short output may exceed the budget, because rule 1 limits the number
+	 * of such outputs. */
 	if (p->n_bytes + n <= OUTPUT_PIECE_BYTES)
 		return all->free_bytes >= 2 * RING_DISK_FULL_BYTES;
 	if (total <= budget / 2)
@@ -180,6 +183,8 @@ static bool fits_budget(const struct pins *all, const struct pin *p, uint64_t n)
 	       total - q->n_ended_bytes - largest->n_bytes <= budget / 2;
 }
 
+/* Return whether to drop n more bytes of p instead of waiting for space (rule 4
+ * of pins.h). */
 static bool can_never_fit(const struct pins *all, const struct pin *p,
 			  uint64_t n, uint64_t now_ms)
 {

@@ -104,6 +104,7 @@ size_t output_count_queries(struct bytes_in queries)
 
 /* ---- The node that has the output ---- */
 
+/* End the RPC session of h with the result rc, and wait for the next session. */
 static void reset_handler(struct handler *h, int rc)
 {
 	talk_leave(&h->end, rc, boot_ms());
@@ -239,7 +240,7 @@ static struct buf merge_answers(struct read *r)
 	return all;
 }
 
-static void read_end(struct read *r)
+static void complete_read(struct read *r)
 {
 	struct call *c = r->call;
 	struct tree *t = c->tree;
@@ -255,12 +256,12 @@ static void read_end(struct read *r)
 	free(answers.base);
 }
 
-static void read_end_if_answered(struct read *r)
+static void complete_read_if_answered(struct read *r)
 {
 	for (const struct part *p = r->parts; p != NULL; p = p->next)
 		if (p->end.talk != NULL)
 			return;
-	read_end(r);
+	complete_read(r);
 }
 
 static bool is_up(const struct tree *t, const struct ring_node *node)
@@ -282,7 +283,7 @@ static void on_part_event(struct talk_end *e)
 	else if (rc == -EHOSTUNREACH || !is_up(t, ring_node(t->ring, p->node)))
 		p->failure = OUTPUT_NODE_DOWN;
 	talk_leave(e, 0, boot_ms());
-	read_end_if_answered(p->read);
+	complete_read_if_answered(p->read);
 }
 
 /* ---- Starting a read ---- */
@@ -331,6 +332,8 @@ static void answer_from_log(struct slot *slot, const char *node,
 	output_put_answer(&slot->answer, &a);
 }
 
+/* Add the query q to r. Answer it from the Raft log if possible, and otherwise
+ * queue it for the node on which the attempt ran. */
 static void add_slot(struct read *r, const struct output_query *q,
 		     uint32_t max_len)
 {
@@ -432,7 +435,7 @@ void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
 	c->may_repeat = true;
 	c->drained = ESHUTDOWN;
 	call_wait(c, on_interrupted, r);
-	read_end_if_answered(r);
+	complete_read_if_answered(r);
 }
 
 /* ---- For the directory ---- */
@@ -489,7 +492,7 @@ uint64_t output_queries_run(struct tree *t, uint64_t now_ms)
 	struct talk_end *e;
 
 	if (all->reads != NULL && all->reads->until_ms <= now_ms) {
-		read_end(all->reads);
+		complete_read(all->reads);
 		return now_ms;
 	}
 	while ((e = talks_next(t->builtin_talks)) != NULL) {

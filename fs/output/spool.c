@@ -182,7 +182,8 @@ static void restore_pins(struct output_spool *s, const struct ring *ring)
 	s->has_restored_pins = true;
 }
 
-/* Returns when the next review is due. */
+/* Release the pins that no `map` needs, and mark those whose commands have ended.
+ * Returns when the next review is due. */
 static uint64_t review_pins(struct output_spool *s, const struct ring *ring,
 			    uint64_t now_ms)
 {
@@ -199,7 +200,7 @@ static uint64_t review_pins(struct output_spool *s, const struct ring *ring,
 	return s->review_ms;
 }
 
-/* Act on the receipt in q, and set q->pressure. */
+/* Release the attempt's pin if q->receipt asks for that, and set q->pressure. */
 static void apply_query(struct output_spool *s, const struct ring *ring,
 			struct output_query *q)
 {
@@ -333,9 +334,9 @@ uint64_t output_spool_limit(const struct output_spool *s)
 	return s->pins.limit_bytes;
 }
 
-/* Request a measurement of the disk space. Returns whether the last one is recent and
- * the pins are restored. An idle node does not measure, so the first caller after a
- * pause has to retry. */
+/* Request a measurement of the disk space. Returns whether the previous
+ * measurement is recent and the pins are restored. An idle node does not measure,
+ * so the first caller after a pause has to retry. */
 static bool poll_disk_space(struct output_spool *s)
 {
 	s->wants_space = true;

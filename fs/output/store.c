@@ -12,7 +12,7 @@
 #include "gossip/base/util.h"
 
 /* Disk space reserved for the Raft log and the keys. With less free space than
- * this, no output is written; with less than twice as much, the file does not
+ * this, no output is written; with less than twice as much, the database does not
  * grow. */
 #define RESERVE_BYTES RING_DISK_LOW_BYTES
 /* The output of a key's first attempt is kept, and that of this many latest ones. */
@@ -57,8 +57,8 @@ static const char payers_schema[] =
 	" DELETE FROM payers WHERE payer = old.payer AND bytes = 0;"
 	" END;";
 
-/* A row in files says that `len` bytes of stdout, from position `at`, are in a
- * plain file instead of in pieces. */
+/* A row in the table `files` says that `len` bytes of stdout, from position `at`,
+ * are in a plain file instead of the table `pieces`. */
 static const char batches_schema[] =
 	"CREATE TABLE IF NOT EXISTS pins (id INTEGER PRIMARY KEY,"
 	" attempt INTEGER);"
@@ -170,7 +170,8 @@ static bool next_row(struct output_store *s, sqlite3_stmt *st)
 	return rc == SQLITE_ROW;
 }
 
-/* The caller resets the statement. */
+/* Return the statement `which` with values bound to it. The caller must reset
+ * it. */
 static sqlite3_stmt *bind_statement(const struct output_store *s,
 				    enum statement which,
 				    const uint64_t values[6])
@@ -270,6 +271,8 @@ static struct range bulk_range(struct output_store *s, struct output_name name)
 	return (struct range){row[0], row[1]};
 }
 
+/* Tell bulk_prune() whether to keep a file. After a database error, all files are
+ * kept. */
 static bool has_file_row(void *data, struct output_name name)
 {
 	struct output_store *s = data;
@@ -287,7 +290,8 @@ static uint64_t used_bytes(struct output_store *s)
 	return sizes[1] + s->bulk_bytes;
 }
 
-/* A crash or a rollback can leave plain files that have no row. */
+/* Recompute the disk usage, and remove the plain files that have no row. A crash
+ * or a rollback can leave such files. */
 static void recount_and_prune(struct output_store *s)
 {
 	uint64_t sum[3] = {0};
@@ -418,7 +422,9 @@ static void drop_attempts(struct output_store *s, uint64_t id,
 	execute(s, DROP_CHARGES, WITH(id, first_attempt, last_attempt));
 }
 
-/* Returns false if all remaining output is pinned. */
+/* Evict the oldest unpinned output, preferably of the user who is furthest over
+ * quota. room is the eviction threshold. Returns false if all remaining output is
+ * pinned. */
 static bool evict_one(struct output_store *s, uint64_t room)
 {
 	uint64_t row[3] = {0}; /* id, attempt, rowid */
@@ -444,7 +450,9 @@ static void unpin(struct output_store *s, struct output_name name)
 		s->evict_from = least(s->evict_from, row[0]);
 }
 
-/* Store a in a plain file, if it belongs there. Such a file has no gaps. */
+/* Append the bytes of a to a plain file, if they are part of a large pinned
+ * stdout and leave no gap in the file. Returns false if they belong in the
+ * database. */
 static bool put_bulk(struct output_store *s, const struct output_append *a)
 {
 	uint64_t size = a->sizes[a->stream], at = size - a->len;
@@ -539,7 +547,8 @@ static bool changes_pins(struct bytes_in appends)
 	return false;
 }
 
-/* Returns false if an append was left out. */
+/* Store the appends, or only the pinned ones unless has_room is set. Returns
+ * false if an append was left out. */
 static bool append_all(struct output_store *s, struct bytes_in appends,
 		       bool has_room)
 {

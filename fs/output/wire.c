@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Each record is a chunk (buf.h), and a reader skips what is left at its end.
+/* Each record is a chunk (buf.h), and a reader ignores extra bytes at its end.
  * Sizes are in bytes; a text has its length in one byte.
  *
  *	name	id 8, claimed_us 8, attempt 4
- *	append	name, former 4, flags 1, stream 1, sizes 8 + 8, chunk of bytes
+ *	append	name, former 4, flags 1, stream 1, sizes 8 + 8, chunk of bytes,
+ *		optionally payer 4
  *	query	name, queue text, key text, stream 1, at 8, max_len 4,
  *		optionally receipt 1, pressure 1, node text, wants_location 1
  *	answer	name, state 1, flags 1, node text, size 8, at 8,
@@ -58,7 +59,8 @@ static void get_text(struct bytes_in *in, char text[RING_NAME_MAX + 1])
 	text[len] = '\0';
 }
 
-/* SQLite's integers are signed. */
+/* Read a position in a stream. Reject huge values, because SQLite's integers are
+ * signed. */
 static uint64_t get_position(struct bytes_in *in)
 {
 	uint64_t position = bytes_u64(in);
