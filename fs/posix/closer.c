@@ -108,9 +108,10 @@ static bool writes_to_name(int files, const char *number, const char *name,
 /* Scan dir, which is /proc/TID/fd, and return the value for closer.copy.
  *
  * Since Linux 6.2, the size of that directory is the number of descriptors. If it
- * exceeds FILES_MAX, check only the standard streams: callers treat a copy in any other
- * descriptor like an unknown result. Use getdents64(2) with a small buffer, because
- * readdir(3) would fetch a thousand entries at once. */
+ * exceeds FILES_MAX, check only the standard streams: producers.c treats a
+ * duplicate in any other descriptor like an unknown result. Use getdents64(2)
+ * with a small buffer, because readdir(3) would fetch a thousand entries at
+ * once. */
 static int scan_fd_directory(int dir, pid_t tid, const struct closer *c,
 			     struct open_files *seen)
 {

@@ -92,8 +92,9 @@ bool proc_is_user_thread(pid_t tid)
 {
 	char n_pages[2];
 
-	/* This is much cheaper than /proc. Kernel threads have no process group. A thread
-	 * that we may not signal can be hidden in /proc, and must then stay unknown. */
+	/* Try getpgid(2) first, which is much cheaper than /proc: kernel threads
+	 * have no process group. A thread that we may not signal can be hidden in
+	 * /proc, and must then count as one that cannot be inspected. */
 	if (tid > 0 && getpgid(tid) > 0 && kill(tid, 0) == 0)
 		return true;
 	return proc_read(tid, "statm", n_pages, sizeof(n_pages)) > 0 &&
@@ -176,8 +177,9 @@ uint64_t proc_stat(pid_t tid, enum proc_field field)
 	return proc_stat_number(text, field);
 }
 
-/* A 32-bit kernel shows the XOR of the two halves of a 64-bit inode number. Only a
- * 32-bit build can run on such a kernel, so only that accepts this form. */
+/* A 32-bit kernel shows the XOR of the two halves of a 64-bit inode number. Only
+ * a 32-bit build can run on such a kernel, so a 64-bit build does not accept this
+ * form. */
 bool proc_is_inode(const char *text, uint64_t ino)
 {
 	uint64_t shown = strtoull(text, NULL, 10);
