@@ -156,6 +156,8 @@ static void free_job(struct job *job)
 	free(job);
 }
 
+/* Call the done() of job, unless it was already called. payload is NULL if the
+ * inspection did not complete. */
 static void report_result(struct inspector *in, struct job *job,
 			  const void *payload)
 {

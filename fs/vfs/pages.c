@@ -87,7 +87,8 @@ static struct size_range *range_slot(fuse_ino_t ino)
 	return &ranges[ino % N_RANGES];
 }
 
-/* Widen the range of ino to include size, and return it. */
+/* Widen the range of ino to include size, and return the range. An inode that is
+ * not in the table may have any size. */
 static struct size_range record_sent_size(fuse_ino_t ino, off_t size)
 {
 	struct size_range *r = range_slot(ino);
@@ -217,9 +218,10 @@ static void invalidate_pages(const struct tree *t, fuse_ino_t ino)
 		fuse_lowlevel_notify_inval_inode(t->session, ino, 0, 0);
 }
 
-/* Make the cached size at least size, by storing a last byte. Nobody reads that
- * byte, because the kernel drops all pages when the open succeeds. This locks a
- * page, so the restriction of invalidate_pages() applies. */
+/* Make the cached size at least size, by storing a byte at the offset size - 1 in
+ * the page cache. Nobody reads that byte, because the kernel drops all pages when
+ * the open succeeds. This locks a page, so the restriction of invalidate_pages()
+ * applies. */
 static void raise_cached_size(const struct tree *t, fuse_ino_t ino, off_t size)
 {
 	char byte = 0;
@@ -230,6 +232,8 @@ static void raise_cached_size(const struct tree *t, fuse_ino_t ino, off_t size)
 		fuse_lowlevel_notify_store(t->session, ino, size - 1, &last, 0);
 }
 
+/* Handle the open of an inode's first reader (rule 1 in pages.h). size is that of
+ * the contents, or UNKNOWN_SIZE. */
 static void init_cached_size(const struct call *c, off_t size)
 {
 	const struct handle *h = c->handle;
@@ -251,7 +255,7 @@ static void init_cached_size(const struct call *c, off_t size)
 	if (inode->size != ENDLESS_SIZE)
 		invalidate_pages(c->tree, h->ino);
 	raise_cached_size(c->tree, h->ino, inode->size);
-	/* Linux 5.10 would otherwise answer fstat(2) with that size. */
+	/* Linux 5.10 would otherwise answer fstat(2) with ENDLESS_SIZE. */
 	if (inode->size == ENDLESS_SIZE)
 		invalidate_attributes(c->tree, h->ino);
 }
@@ -355,6 +359,8 @@ bool pages_is_stream(const struct handle *h)
 	return h->reader->inode->contents == CONTENTS_STREAM;
 }
 
+/* Return whether the thread that opened the file of c, or the one that reads it
+ * now, has sent a GETATTR since the open. */
 static bool has_sent_getattr(const struct call *c)
 {
 	const struct page_reader *r = c->handle->reader;
@@ -476,7 +482,7 @@ void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 		inode->certainty = SIZE_CHANGED;
 	if (end != 0)
 		return;
-	/* The kernel drops all pages and pending replies. */
+	/* After O_TRUNC, the kernel drops all pages and pending replies. */
 	inode->size = 0;
 	for (struct page_reader *r = inode->readers; r != NULL; r = r->next)
 		r->has_pages = false;
@@ -586,8 +592,8 @@ static bool accept_getattr_size(struct cached_inode *inode, off_t size,
 			r->getattr_tid = tid;
 	if (must_keep_size(inode, size) &&
 	    (!is_seek || inode->contents == CONTENTS_STREAM)) {
-		/* The caller invalidates the attributes, which makes the kernel
-		 * ignore all other pending replies too. */
+		/* pages_reply_getattr() invalidates the attributes, which makes
+		 * the kernel ignore all other pending replies too. */
 		inode->certainty = SIZE_CHANGED;
 		return false;
 	}
