@@ -65,6 +65,7 @@ static bool is_change(const struct request *r)
 	       r->type == REQUEST_UNLINK;
 }
 
+/* Return whether the reply to r depends on which program the thread tid runs. */
 static bool needs_program(struct tree *t, const struct request *r, pid_t tid)
 {
 	if (r->type == REQUEST_SETATTR || r->type == REQUEST_RENAME ||

@@ -127,9 +127,9 @@ void last_file_record(const struct call *c)
 	r->until_ms = boot_ms() + LIFETIME_MS;
 }
 
-/* Search from the newest record, which is the most likely match. Do not mark a record
- * that callers without a thread id share: one of them may be a touch(1) that still has
- * the file open, and has yet to set its times. */
+/* Search from the newest record, which is the most likely match. Do not set
+ * is_empty in a record that callers without a thread id share: one of them may be
+ * a touch(1) that still has the file open, and has yet to set its times. */
 void last_file_on_close(const struct call *c, bool is_written)
 {
 	struct last_file *r = *records_of(c->tree);
@@ -229,6 +229,8 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 	return true;
 }
 
+/* Return whether the thread tid is finishing a copy (see last_file.h), and id is
+ * the key or stub of that copy. */
 static bool is_finishing(struct tree *t, pid_t tid, uint64_t id)
 {
 	const struct last_file *r = find_record(t, tid);

@@ -26,6 +26,7 @@ enum {
 	N_TEXTS
 };
 
+/* The copy of a removed job, from which it can be submitted again. */
 struct job {
 	struct edit_target key;
 	bool is_removed; /* the unlink has succeeded */
@@ -197,8 +198,8 @@ void undo_confirm(const struct call *c)
 
 /* ---- Restoring a job ---- */
 
-/* Append an operation to the job's request. Its key id stays 0, so it can affect only a
- * key that the same request has created. */
+/* Append an operation to the job's request. Its key id stays 0, so the operation
+ * can affect only a key that the same request has created. */
 static struct ring_op *add_op(struct job *job, enum ring_op_type type)
 {
 	struct ring_op *op = &job->ops[job->request.n_ops++];
@@ -248,6 +249,8 @@ static void resubmit_job(struct job *job, ring_request_cb done)
 	ring_submit(job->tree->ring, boot_ms(), &job->request);
 }
 
+/* Complete the create that has caused the job to be restored: begin an edit of
+ * the new key, or fail. rc is the result of the resubmission. */
 static void answer_create(const struct job *job, int rc)
 {
 	struct call *c = job->call;

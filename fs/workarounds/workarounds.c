@@ -14,6 +14,8 @@
 
 /* ---- Requests ---- */
 
+/* Reply to c, and return true, as a hook does when it has taken over a
+ * request. */
 static bool answer(struct call *c, int rc)
 {
 	call_reply(c, rc);
