@@ -70,14 +70,15 @@ static uint64_t leader_deadline_ms(const struct group *g)
 	       leader_timeout_ms(g);
 }
 
-/* Make the library's election timer expire now. */
+/* Make libraft's election timer expire now. */
 static void start_campaign(struct group *g)
 {
 	g->election.stood_ms = g->now_ms;
 	libraft_stand(g);
 }
 
-/* Is this server a better candidate than p, which has sent that request? */
+/* Return whether this server is a better candidate than p, the sender of
+ * request. */
 static bool is_better_candidate(struct group *g, const struct peer *p,
 				const struct raft_request_vote *request)
 {
@@ -164,7 +165,7 @@ static bool needs_stream(const struct group *g, const struct raft_server *s,
 	       (is_voter ? s->role != RAFT_SPARE : s->role == RAFT_VOTER);
 }
 
-static unsigned count_streams(const struct group *g)
+static unsigned count_needed_streams(const struct group *g)
 {
 	const struct raft_configuration *c = libraft_servers(g);
 	bool is_voter = is_self_voter(g);
@@ -186,7 +187,7 @@ static void send_keepalives(struct group *g)
 	bool is_voter = is_self_voter(g);
 
 	g->election.keepalive_ms = g->now_ms + KEEPALIVE_MS;
-	g->election.n_streams = count_streams(g);
+	g->election.n_streams = count_needed_streams(g);
 	for (unsigned i = 0; i < c->n; i++) {
 		const struct raft_server *s = &c->servers[i];
 		struct wire_message m = {.from = group_server_id(g),
@@ -204,6 +205,7 @@ static void send_keepalives(struct group *g)
 	}
 }
 
+/* Build a TimeoutNow message, which tells its recipient to campaign at once. */
 struct raft_message group_timeout_now(struct group *g)
 {
 	raft_index last = libraft_last_index(g);
@@ -234,9 +236,9 @@ const struct peer *group_next_leader(const struct group *g)
 	return best;
 }
 
-/* A leader that loses its quorum steps down. The followers may have received
- * its heartbeats until then, and would wait for a full timeout. To avoid that
- * delay, it tells one of them to campaign. */
+/* A leader that loses its quorum steps down. The followers may have received its
+ * heartbeats until then, and would wait for a full timeout. To avoid that delay,
+ * the leader tells one follower to campaign. */
 void group_election_tick_library(struct group *g)
 {
 	if (libraft_state(g) != RAFT_LEADER) {
@@ -265,7 +267,7 @@ void group_election_tick(struct group *g)
 	if (libraft_state(g) == RAFT_FOLLOWER && !g->feed.has_feeder &&
 	    feed_is_direct(&g->feed, g->now_ms) &&
 	    (g->now_ms >= g->election.keepalive_ms ||
-	     count_streams(g) > g->election.n_streams))
+	     count_needed_streams(g) > g->election.n_streams))
 		send_keepalives(g);
 }
 

@@ -48,6 +48,8 @@ static uint64_t only_voter(const struct raft_configuration *c)
 	return id;
 }
 
+/* Find out up to which log index the store in dir can replace the log. Returns
+ * false if the store is missing, damaged, or came from the leader. */
 static bool read_store_coverage(const char *dir, struct wal_cover *out)
 {
 	struct raft_snapshot s = {0};
