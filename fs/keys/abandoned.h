@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Gives back the keys of this node whose holders show no sign of life: for the policy
- * `heartbeat`, and for --recover-after. Thread: the loop. */
+/* Gives back the keys of this node whose workers show no sign of life. This
+ * implements the policy `heartbeat` and --recover-after. Thread: the loop. */
 #ifndef FS_KEYS_ABANDONED_H
 #define FS_KEYS_ABANDONED_H
 

@@ -7,8 +7,9 @@
  * popped.
  *
  * A key that is requeued after an attempt must not starve younger keys. When it
- * reaches the top, it moves to a second heap, ordered by requeue time. The heaps are
- * merged so that it follows the keys that were waiting at that time.
+ * reaches the top of the heap, it moves to a second heap, ordered by requeue
+ * time. The heaps are merged so that the requeued key follows the keys that were
+ * waiting at that time.
  *
  * A key with a risky item (fs/text/item_risk.h) is only for workers that trust its
  * submitter. When a worker skips it, it moves to a heap for that submitter, so that
@@ -72,9 +73,9 @@ size_t offers_list_skipped(const struct offers *o, const struct ring *r,
 			   struct offers_trust trust,
 			   const struct ring_key **keys, size_t max);
 
-/* Keep a popped key that could not be taken until offers_restore(), if it is still
- * offered to this node. Dropping it could lose it, because the ring may report no
- * further change for it. */
+/* Set aside a popped key that could not be taken, if it is still offered to this
+ * node. offers_restore() puts it back. Dropping it could lose it, because the
+ * ring may report no further change for it. */
 void offers_defer(struct offers *o, const struct ring *r, uint64_t id);
 /* Put all deferred keys back in their places. */
 void offers_restore(struct offers *o);

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Stops the workers on `take` and `next`, while all others continue.
+/* Stops the workers that use the files `take` and `next`. Other workers continue.
  *
- * A daemon with a restart grace does not drain before it exits, and its keys stay with
- * the node. These workers cannot resume under the next daemon, so their keys must leave
- * first. Thread: the loop. */
+ * A daemon with --restart-grace does not drain before it exits, and its keys stay
+ * with the node. Workers on these two files cannot resume under the next daemon,
+ * so their keys must be given back first. Thread: the loop. */
 #ifndef FS_KEYS_TAKE_H
 #define FS_KEYS_TAKE_H
 
 #include "fs/vfs/tree.h"
 
-/* Stop giving keys to open `take` and `next` files, and return their reserved
+/* Stop giving keys to open `take` and `next` files, and give back their reserved
  * keys. */
 void take_stop(struct tree *t);
 

@@ -2,9 +2,9 @@
 /* Short output is committed to the log together with the key's success, so that
  * it survives the loss of the node that ran the command.
  *
- * The daemon receives all output before the worker's `keep`, and buffers short
- * output until then. If the daemon missed a part, as in an upgrade, the output
- * exists only in the node's store.
+ * The daemon receives all output before the worker reports success (RING_KEEP),
+ * and buffers short output until then. If the daemon missed a part, as in an
+ * upgrade, the output exists only in the node's store.
  *
  * Thread: the loop. */
 #ifndef FS_OUTPUT_BRIEF_H

@@ -27,7 +27,7 @@
 struct pins {
 	uint64_t limit_bytes; /* --output-mib */
 	/* What the store could hold if it evicted everything else, and the free
-	 * space on its disk. The driver keeps both up to date. */
+	 * space on its disk. spool.c keeps both up to date. */
 	uint64_t capacity_bytes, free_bytes;
 	void (*on_release)(void *data, struct output_name name);
 	void *data;

@@ -25,8 +25,9 @@ void output_store_destroy(struct output_store *s);
 
 /* Store appends atomically. To make room, evict the oldest outputs that are not
  * pinned, starting with users who are over their quota, and count them in
- * n_dropped. pinned_bytes is the total of pins.h. -ENOSPC: the remaining disk
- * space is reserved for the ring, so at most the pinned appends were stored. */
+ * n_dropped. pinned_bytes is the size of all pinned output (pins.h). -ENOSPC: the
+ * remaining disk space is reserved for the ring, so at most the pinned appends
+ * were stored. */
 int output_store_write(struct output_store *s, struct bytes_in appends,
 		       uint64_t pinned_bytes, uint64_t *n_dropped);
 
@@ -38,8 +39,9 @@ struct output_space output_store_space(const struct output_store *s);
 /* For each pinned output, add an append record to out, with its sizes but no data. */
 int output_store_list_pins(struct output_store *s, struct buf *out);
 
-/* Add an answer to out for each of queries. An output without an end is
- * OUTPUT_RUNNING; after an error the answers are OUTPUT_UNREADABLE. */
+/* Add an answer to out for each of queries. An output whose OUTPUT_LAST append is
+ * not stored is OUTPUT_RUNNING. After an error the answers are
+ * OUTPUT_UNREADABLE. */
 int output_store_read(struct output_store *s, struct bytes_in queries,
 		      struct buf *out);
 

@@ -12,9 +12,9 @@
  *
  * An entry is identified by a number of 56 bits, its id. The directory chooses
  * it, and never uses it for something else while the daemon runs. node.c makes
- * the node id by adding the class, which identifies the directory. So a key has
- * a different node id in each directory. If it had the same in two of them, the
- * kernel would consider a rename from one to the other as done, and not ask us.
+ * the node id by adding the class, which identifies the directory. So a key has a
+ * different node id in each directory. If two directories used the same node id,
+ * the kernel would treat a rename between them as a no-op, and send no request.
  *
  * Before calling a directory, fs/fuse/ has handled names over 255 bytes
  * (ENAMETOOLONG), scratch files, the herald's own operations, and
@@ -229,9 +229,9 @@ struct dir {
 	/* A unique name. If it contains a slash, users see only the part after
 	 * it. */
 	const char *name;
-	/* Below this feature level the directory is empty, and the daemon can
-	 * be downgraded to a release that lacks it. Such directories come
-	 * last. */
+	/* Below this feature level the directory is empty, and the daemon can be
+	 * downgraded to a release that lacks it. Directories with a level come
+	 * last in enum tree_dir. */
 	unsigned level;
 	unsigned flags;
 	const struct files *files;

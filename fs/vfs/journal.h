@@ -2,7 +2,7 @@
 /* The journal of a persistent mount: what the next daemon must know about the
  * kernel's view of the mount, even if this one is killed.
  *
- * It is an append-only memfd, which the holder keeps open
+ * It is an append-only memfd, which ringfs-holder keeps open
  * (fs/daemon/holder/holder.h). A record replaces earlier ones with the same kind,
  * id and name, and the value 0 deletes them. Holders and daemons of different
  * releases share a journal, so readers skip unknown kinds.

@@ -13,8 +13,8 @@ struct node {
 	const struct dir *in;	   /* for a file: its directory */
 	const struct files *files; /* for a file: in->files */
 	uint64_t id;
-	uint32_t queue; /* of a directory, a root, or a DIR_IS_FILE */
-	bool root, ghost;
+	uint32_t queue;	  /* of a directory, a root, or a DIR_IS_FILE */
+	bool root, ghost; /* ghost: the placeholder inode of tree_ghost() */
 };
 
 /* A queue's directory to which the kernel holds lookup references (notify.h). */

@@ -37,7 +37,7 @@ struct tree {
 	int (*write_backup)(void *data, int fd);      /* may be NULL */
 	bool (*is_displaced)(void *data);	      /* may be NULL */
 	struct tree_backup *backups;		      /* a list */
-	void *data_of_owner;
+	void *data_of_owner;	     /* argument of the callbacks above */
 	struct cluster *cluster;     /* may be NULL */
 	struct output_spool *output; /* may be NULL */
 	uint32_t expect, restart_grace_ms;
@@ -46,7 +46,7 @@ struct tree {
 	struct abandoned *abandoned; /* private to keys/abandoned.c */
 	struct reminders *reminders; /* private to keys/remind.c */
 	struct timespec started;
-	bool draining;
+	bool draining; /* the mount is ending; unrelated to draining a node */
 	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
 	struct caller *callers;		    /* by tid */
 	unsigned n_swept_callers; /* left by the last caller_sweep() */

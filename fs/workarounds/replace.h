@@ -43,10 +43,11 @@ bool replace_moves_to_backup(const struct call *c, const struct ring_key *key,
 /* Return whether c creates the file with which vim tests that a directory is writable. */
 bool replace_is_vim_probe(const struct call *c);
 
-/* After a refused rename, shutil.move() copies the file and removes the source. If both
- * are the same key, that would destroy it. The first function records the refused
- * rename c. The second returns whether c, which opens key for writing, is the copy that
- * follows. key may be NULL. */
+/* After a refused rename, shutil.move() copies the file and removes the source.
+ * If source and destination are the same key, that would destroy the key.
+ * replace_on_refused_move() records the refused rename c. replace_is_self_copy()
+ * returns whether c, which opens key for writing, is the copy that follows. key
+ * may be NULL. */
 void replace_on_refused_move(const struct call *c);
 bool replace_is_self_copy(const struct call *c, const struct ring_key *key);
 

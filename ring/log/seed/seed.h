@@ -17,8 +17,8 @@ struct group_seed {
 	uint32_t generation;
 	uint64_t term;	/* the current one; at least SEED_TERM */
 	uint64_t index; /* of the snapshot and its state machine; above 1 */
-	/* The servers, as the library encodes them. Empty: this server is the
-	 * only one. */
+	/* The servers, as libraft encodes them. Empty: this server is the only
+	 * one. */
 	struct buf configuration;
 };
 
