@@ -49,6 +49,8 @@ struct ring_queue {
 	/* Totals since the queue was created: successful keys and failed
 	 * attempts. */
 	uint64_t n_succeeded, n_failed;
+	/* Successful top-level keys that no worker had taken, such as claims. They are not in n_succeeded, which decides whether a node is barred. */
+	uint64_t n_succeeded_untaken;
 	/* Keys discarded since feature level 4. While this count is unchanged,
 	 * every key that disappears has succeeded. */
 	uint64_t n_discarded;
@@ -80,6 +82,11 @@ struct ring_queue {
 static inline uint32_t ring_queue_n_workers(const struct ring_queue *q)
 {
 	return q->n_running + q->n_idle + q->n_watching;
+}
+
+static inline uint64_t ring_queue_n_succeeded(const struct ring_queue *q)
+{
+	return q->n_succeeded + q->n_succeeded_untaken;
 }
 
 static inline bool ring_queue_is_halted(const struct ring_queue *q)
@@ -143,8 +150,7 @@ struct ring_queue_change {
 /* ---- Queues ---- */
 
 /* Find a queue by name or id, or return NULL. RING_TOP has an empty name, and
- * only these counts: n_keys, n_delayed, n_blocked, n_parked, n_done, n_failing
- * and n_discarded. */
+ * does not count its waiting and running keys, its workers or its phases. */
 const struct ring_queue *ring_queue(const struct ring *r, const char *name);
 const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id);
 

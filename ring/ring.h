@@ -382,6 +382,7 @@ struct ring_node {
 	uint32_t weight;   /* share of the ring; 0 owns nothing */
 	uint32_t n_vnodes; /* owned now */
 	uint32_t n_keys;   /* held, releasing or offered to it */
+	uint32_t n_busy;   /* top-level keys that its workers run */
 	uint8_t disk;	   /* enum ring_disk; known from feature level 3 on */
 	bool up;
 	bool is_client;	  /* owns nothing, and never votes */

@@ -17,7 +17,7 @@ static const enum order stage_orders[N_STAGES] = {
 	[STAGE_READY] = ORDER_TURN,	[STAGE_TIMED] = ORDER_AT,
 	[STAGE_BACKOFF] = ORDER_SINCE,	[STAGE_UNBLOCKED] = ORDER_ID,
 	[STAGE_DONE] = ORDER_SINCE,	[STAGE_OFFERED] = ORDER_SINCE,
-	[STAGE_NO_SPACE] = ORDER_SINCE,
+	[STAGE_NO_SPACE] = ORDER_SINCE, [STAGE_OPEN] = ORDER_SINCE,
 };
 
 static void list_add(struct machine *k, struct list list, struct ring_key *key)
@@ -157,6 +157,7 @@ static struct machine_was as_listed(const struct ring_key *key)
 	return (struct machine_was){.is_restarting = key_is_restarting(key),
 				    .is_grouped = key->group != NULL,
 				    .is_taken = ring_key_is_taken(key),
+				    .has_top_worker = key_has_top_worker(key),
 				    .is_failing = ring_key_is_failing(key),
 				    .has_failed = key->attempts > 0,
 				    .state = key->state,
@@ -206,6 +207,8 @@ static void count(struct machine *k, const struct ring_key *key,
 		staffing_on_leave(k, q, key);
 	if (was->is_taken && n < 0)
 		node->worked_us = k->wall_us;
+	if (was->has_top_worker)
+		node->pub.n_busy += (uint32_t)n;
 	if (was->has_failed && was->holder != RING_NONE)
 		node->n_failed += (uint32_t)n;
 	if (was->is_restarting)

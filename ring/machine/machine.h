@@ -172,7 +172,7 @@ void machine_put_expire(struct buf *b, uint64_t election, uint64_t term);
 /* What a key was like before a change. */
 struct machine_was {
 	bool existed, is_restarting, is_grouped, is_taken, is_failing;
-	bool has_failed;
+	bool has_failed, has_top_worker;
 	uint8_t state, submitting;
 	uint8_t stage; /* the list in which it stood: index.c */
 	uint32_t holder, from;
@@ -414,7 +414,7 @@ size_t machine_n_offered(const struct machine *k);
 size_t machine_n_once_failed(const struct machine *k); /* as in ring_status */
 /* Get the time since when the offer that has waited longest at node has waited,
  * after its back-off. UINT64_MAX: none waits at now_ms, which can be later than
- * the last entry. */
+ * the last entry. RING_NONE stands for the offers that are open to all nodes. */
 uint64_t machine_waits_ms(const struct machine *k, uint32_t node,
 			  uint64_t now_ms);
 /* Count the offers that wait at node, up to most. */

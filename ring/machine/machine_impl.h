@@ -310,6 +310,13 @@ static inline bool key_is_restarting(const struct ring_key *key)
 	       key->reason == RING_RESTART;
 }
 
+/* Like ring_key_is_taken(), but also true while the key is being released. */
+static inline bool key_has_top_worker(const struct ring_key *key)
+{
+	return key->queue == RING_TOP && ring_key_is_running(key) &&
+	       key->reason != RING_CLAIMED && !ring_key_is_once(key);
+}
+
 /* Must key run on a node that accepts notes (queue/space.c)? A key of `once` runs
  * wherever its next caller is. */
 static inline bool key_needs_space(const struct ring_key *key)

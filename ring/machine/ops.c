@@ -522,7 +522,7 @@ static void end_uncounted(struct act *a, const struct ending *e,
 			  enum ring_cause cause, uint32_t backoff_ms)
 {
 	extra_set_error(a->k, a->key, cause, e->why.base, e->why.len);
-	if (a->key->queue != RING_TOP)
+	if (a->key->queue != RING_TOP || a->k->level >= RING_TOP_TOTALS_LEVEL)
 		queue_of(a->k, a->key)->pub.n_failed++;
 	a->key->reason = RING_GIVEN_BACK;
 	offer_again(a, backoff_ms);
@@ -821,16 +821,20 @@ static bool is_remote(const struct act *a)
 static void count_success(struct act *a)
 {
 	struct ring_queue *q = &queue_of(a->k, a->key)->pub;
+	bool has_totals =
+		q->id != RING_TOP || a->k->level >= RING_TOP_TOTALS_LEVEL;
 
+	if (has_totals)
+		q->last_done_us = a->k->wall_us;
 	if (q->id == RING_TOP &&
-	    (a->k->level < RING_LEVEL_1_2 || !ring_key_is_taken(a->key)))
+	    (a->k->level < RING_LEVEL_1_2 || !ring_key_is_taken(a->key))) {
+		q->n_succeeded_untaken += has_totals;
 		return;
+	}
 	suspect_clear(a->k, queue_of(a->k, a->key), a->node);
 	if (works_on(a) && !a->op->args.is_forced)
 		evidence_on_success(a->k, a->key);
 	q->n_succeeded++;
-	if (q->id != RING_TOP)
-		q->last_done_us = a->k->wall_us;
 }
 
 /* Below level 4, a submission that is withdrawn at the top level counts as a

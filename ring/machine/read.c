@@ -172,18 +172,15 @@ static uint64_t earlier_offer_us(uint64_t us, const struct ring_key *key)
 	return least(us, key->since_us + key->backoff_ms * UINT64_C(1000));
 }
 
-/* The open offers have no order, so only some of them are looked at. */
 static uint64_t oldest_offer_us(const struct machine *k)
 {
 	const struct ids *open = &k->top.stages[STAGE_OPEN];
-	uint64_t us = UINT64_MAX;
+	uint64_t us = earlier_offer_us(UINT64_MAX, order_first(k, open));
 
 	for (uint32_t i = 0; i < k->n_nodes; i++)
 		if (k->nodes[i] != NULL)
 			us = earlier_offer_us(
 				us, order_first(k, &k->nodes[i]->offered));
-	for (size_t i = 0; i < least(open->n, RING_WINDOW); i++)
-		us = earlier_offer_us(us, machine_find_id(k, open->at[i]));
 	return us != UINT64_MAX ? us : 0;
 }
 
@@ -340,9 +337,11 @@ size_t machine_n_once_failed(const struct machine *k)
 uint64_t machine_waits_ms(const struct machine *k, uint32_t node,
 			  uint64_t now_ms)
 {
-	const struct node *n = node_at(k, node);
+	const struct ids *offers =
+		view_list(&k->top, RING_VIEW_RECOVER, node_at(k, node),
+			  node == RING_NONE);
 	const struct ring_key *first =
-		n != NULL ? order_first(k, &n->offered) : NULL;
+		offers != NULL ? order_first(k, offers) : NULL;
 
 	if (first == NULL || order_since_ms(first) > now_ms)
 		return UINT64_MAX;

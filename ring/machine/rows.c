@@ -66,9 +66,12 @@ enum meta_tag {
 	META_SUSPECTS = 15,  /* of the top level */
 	META_PROLONGATION = 16,
 	META_PROLONG_MS = 17,
-	META_PATIENCE = 18, /* of the top level */
-	META_GROUPS = 32,   /* see groups.c; the hash has their sum instead */
-	META_POLICY = 64,   /* plus an enum ring_policy; see policy_tag() */
+	META_PATIENCE = 18,  /* of the top level */
+	META_UNTAKEN = 19,   /* the top level's n_succeeded_untaken */
+	META_FAILED = 20,    /* attempts at the top level */
+	META_LAST_DONE = 21, /* at the top level */
+	META_GROUPS = 32,    /* see groups.c; the hash has their sum instead */
+	META_POLICY = 64,    /* plus an enum ring_policy; see policy_tag() */
 };
 
 /* Return the tag of a field of the top level's policy. */
@@ -171,6 +174,13 @@ static void put_queues(struct buf *b, const struct machine *k)
 	}
 	if (k->top.pub.n_succeeded > 0)
 		field_put_number(b, META_SUCCEEDED, k->top.pub.n_succeeded);
+	if (k->top.pub.n_succeeded_untaken > 0)
+		field_put_number(b, META_UNTAKEN,
+				 k->top.pub.n_succeeded_untaken);
+	if (k->top.pub.n_failed > 0)
+		field_put_number(b, META_FAILED, k->top.pub.n_failed);
+	if (k->top.pub.last_done_us > 0)
+		field_put_number(b, META_LAST_DONE, k->top.pub.last_done_us);
 	if (k->top.suspects.n > 0) {
 		suspects_put(&inner, &k->top);
 		field_put_nested(b, META_SUSPECTS, &inner);
@@ -558,6 +568,12 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 		k->top.pub.n_discarded = field_number(r, f, UINT64_MAX);
 	else if (f.tag == META_SUCCEEDED)
 		k->top.pub.n_succeeded = field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_UNTAKEN)
+		k->top.pub.n_succeeded_untaken = field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_FAILED)
+		k->top.pub.n_failed = field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_LAST_DONE)
+		k->top.pub.last_done_us = field_number(r, f, UINT64_MAX);
 	else if (f.tag == META_PATIENCE || f.tag >= META_POLICY)
 		return get_policy(r, f, k);
 	else if (f.tag == META_SUSPECTS)

@@ -176,14 +176,28 @@ const struct ring_queue *ring_next_queue(const struct ring *r,
 	return machine_next_queue(r->keys, q);
 }
 
+/* An offer's wall clock time is reset when it moves to another node, so the wait is measured in state machine time. */
+static uint64_t oldest_at_top_us(const struct ring *r)
+{
+	uint64_t now_ms = ring_log_ms(r);
+	uint64_t ms = machine_waits_ms(r->keys, RING_NONE, now_ms);
+	const struct ring_node *n = NULL;
+
+	while ((n = machine_next_node(r->keys, n)) != NULL)
+		ms = least(ms, machine_waits_ms(r->keys, n->index, now_ms));
+	return ms != UINT64_MAX ? wall_us() - (now_ms - ms) * 1000 : 0;
+}
+
 uint64_t ring_startable_us(const struct ring *r, uint32_t queue)
 {
-	return machine_startable_us(r->keys, queue);
+	return queue == RING_TOP ? oldest_at_top_us(r)
+				 : machine_startable_us(r->keys, queue);
 }
 
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 {
-	return machine_oldest_us(r->keys, queue);
+	return queue == RING_TOP ? oldest_at_top_us(r)
+				 : machine_oldest_us(r->keys, queue);
 }
 
 uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue,

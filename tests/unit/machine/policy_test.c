@@ -45,6 +45,26 @@ static void test_refusals(void)
 	world_end("at feature level 8, the top level has only a patience");
 }
 
+static void test_totals(unsigned level)
+{
+	bool has_totals = level >= RING_TOP_TOTALS_LEVEL;
+
+	world_begin(level, RING_KEEP_S, 1);
+	check_int(submit(RING_TOP, "job", 0), 0);
+	fail(RING_TOP, "job", RING_GIVE);
+	succeed(RING_TOP, "job");
+	check_int(act(RING_TOP, RING_CLAIM, "claim"), 0);
+	check_int(act(RING_TOP, RING_FINISH, "claim"), 0);
+	snapshot();
+	const struct ring_queue *top = machine_queue_id(w.twin, RING_TOP);
+
+	check_int(ring_queue_n_succeeded(top), 1 + has_totals);
+	check_int(top->n_failed, has_totals);
+	check_int(top->last_done_us != 0, has_totals);
+	world_end(has_totals ? "the top level stores the totals of a queue"
+			     : "at level 8, it counts only workers' successes");
+}
+
 static uint32_t begin(const char *name)
 {
 	world_begin(RING_LEVEL, RING_KEEP_S, 1);
@@ -162,6 +182,8 @@ static void run_all(uint64_t seed)
 {
 	(void)seed;
 	test_top_level();
+	test_totals(RING_TOP_TOTALS_LEVEL - 1);
+	test_totals(RING_TOP_TOTALS_LEVEL);
 	test_refusals();
 	for (int i = 0; i < 2; i++) {
 		const char *name = i == 0 ? NULL : "q";
