@@ -22,6 +22,7 @@
  *	clock                  "ORIGIN BOOT": see cluster_say_clock()
  *	role                   voter, standby or client
  *	stall                  "CAUSE BOOT": an enum ring_stall
+ *	workers                "NUMBER BOOT": see cluster_say_workers()
  *	tag-0, tag-1, ...      NAME=VALUE, up to the first that is empty
  *
  * Thread: the loop. */
@@ -132,6 +133,9 @@ struct cluster_self {
  * milliseconds until the next call is due, or UINT32_MAX. */
 uint32_t cluster_say(struct cluster *c, uint64_t now_ms,
 		     const struct cluster_self *self);
+
+/* Publish the number of this node's busy and idle top-level workers, because the log does not show the idle ones. Returns the same as cluster_say(). */
+uint32_t cluster_say_workers(struct cluster *c, uint64_t now_ms, uint32_t n);
 
 /* Publish this node's wall clock, as the time at which the log's time was 0 by
  * that clock. All nodes know the log's time, so their origins differ as their

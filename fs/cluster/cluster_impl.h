@@ -23,6 +23,8 @@ struct cluster {
 	struct cluster_self said;
 	bool has_said;
 	enum ring_stall stall;	/* as published */
+	uint32_t n_workers;	/* as published */
+	uint64_t workers_ms;	/* when a new number is published; 0: none */
 	uint64_t say_ms;	/* earliest time of the next cluster_say() */
 	int64_t origin_ms;	/* of the clock, as published; 0: none yet */
 	uint64_t clock_look_ms; /* when the clock is looked at again */

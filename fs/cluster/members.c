@@ -183,6 +183,7 @@ static void fill_peer(const struct cluster *c, const struct gossip_member *m,
 		.seals_with = read_primary_key_id(g, &m->id),
 		.level = cluster_level_of(g, m),
 		.stall = read_stall(g, m),
+		.n_workers = (uint32_t)read_boot_trait(g, m, "workers"),
 		.node = RING_NONE,
 		.is_self = m->is_self,
 		.owes_ack = m->owes_ack,
@@ -247,6 +248,21 @@ void cluster_say_stall(struct cluster *c, enum ring_stall stall)
 	if (stall != c->stall)
 		publish_boot_trait(c, "stall", stall);
 	c->stall = stall;
+}
+
+/* Only a lasting change is published, so that `ls recover/` is not a worker. */
+uint32_t cluster_say_workers(struct cluster *c, uint64_t now_ms, uint32_t n)
+{
+	if (n != c->n_workers) {
+		if (c->workers_ms == 0)
+			c->workers_ms = now_ms + PUBLISH_INTERVAL_MS;
+		if (now_ms < c->workers_ms)
+			return (uint32_t)(c->workers_ms - now_ms);
+		publish_boot_trait(c, "workers", n);
+	}
+	c->n_workers = n;
+	c->workers_ms = 0;
+	return UINT32_MAX;
 }
 
 void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)

@@ -86,6 +86,7 @@ struct peer {
 	enum ring_disk disk;
 	enum ring_stall stall;
 
+	uint32_t n_workers; /* at the top level, as it has published */
 	uint64_t n_running; /* keys that it works on, for status/ */
 	uint64_t n_offered; /* top-level keys that wait only on this node */
 	/* By how much its wall clock is ahead of this node's. Only known of

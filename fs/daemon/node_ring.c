@@ -150,10 +150,13 @@ uint32_t node_say(struct node *n, uint64_t now_ms)
 	const struct ring_node *node = ring_node(n->ring, self);
 	struct cluster_self words = {node->weight, node->n_vnodes, node->n_keys,
 				     "client"};
+	uint32_t n_idle = n->tree != NULL ? tree_n_idle_workers(n->tree) : 0;
 
 	if (!n->options->is_client)
 		words.role = peers_role_name(ring_node_role(n->ring, self));
-	return cluster_say(n->cluster, now_ms, &words);
+	return (uint32_t)least(
+		cluster_say(n->cluster, now_ms, &words),
+		cluster_say_workers(n->cluster, now_ms, node->n_busy + n_idle));
 }
 
 void node_leave_when_ready(struct node *n)

@@ -15,5 +15,8 @@ extern const struct dir dir_keys, dir_owned, dir_recover, dir_release,
 bool tree_has_workers(const struct tree *t);
 /* Like tree_has_workers(), but for one key. */
 bool tree_has_worker(struct tree *t, const struct ring_key *key);
+/* Count the workers that wait for a top-level key, as takers or with recover/
+ * open. */
+uint32_t tree_n_idle_workers(const struct tree *t);
 
 #endif

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fs/keys/dirs.h"
 #include "fs/keys/worker.h"
 #include "gossip/base/util.h"
 
@@ -47,6 +48,7 @@ struct takers {
 	/* The top level. */
 	struct taker *idle;    /* in the order in which they get keys */
 	struct offers *offers; /* borrowed from worker.c */
+	uint32_t n_at_top;     /* takers, on any list */
 	bool is_paused;	       /* until retry_ms */
 	bool is_counted;       /* reported to the ring as an idle worker */
 	/* See must_wait_for_inotify(). */
@@ -94,6 +96,7 @@ static bool stop_if_files_stopped(struct taker *k)
 
 static void taker_free(struct taker *k)
 {
+	takers_of(k->tree)->n_at_top -= is_at_top(k);
 	move_to_list(k, NULL);
 	free(k);
 }
@@ -368,6 +371,7 @@ struct taker *taker_start(struct tree *t, const struct taker_config *config)
 	assert(config->queue != RING_TOP || !config->is_nowait);
 	k->tree = t;
 	k->config = *config;
+	takers_of(t)->n_at_top += is_at_top(k);
 	if (stop_if_files_stopped(k))
 		return k;
 	if (is_at_top(k)) {
@@ -467,6 +471,12 @@ void takers_on_hold(struct tree *t)
 		if (t->is_held && !k->config.is_nowait && !is_at_top(k))
 			ring_abandon(t->ring, &k->request);
 	retry_refused(takers_of(t));
+}
+
+uint32_t tree_n_idle_workers(const struct tree *t)
+{
+	/* In n_waiting, all idle takers together count as one. */
+	return t->n_waiting - takers_of(t)->is_counted + takers_of(t)->n_at_top;
 }
 
 bool takers_are_busy(const struct tree *t)
