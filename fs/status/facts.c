@@ -82,6 +82,7 @@ void facts_gather(struct facts *f, const struct ring *r, const struct herald *h,
 	ring_memory(r, &f->memory);
 	ring_replicas(r, &f->replicas);
 	f->self = ring_self(r);
+	f->top.queue = ring_queue_id(r, RING_TOP);
 	for (int view = 0; view < RING_N_VIEWS; view++)
 		f->counts[view] = ring_count(r, (enum ring_view)view);
 	f->herald = (struct herald_stats){0};
@@ -326,11 +327,6 @@ bool facts_lacks_workers(const struct facts_queue *q)
 	return !has_only_batch(q->queue) &&
 	       q->unstaffed_s >
 		       ring_patience_s(q->queue->policy[RING_POLICY_PATIENCE]);
-}
-
-bool facts_top_lacks_workers(const struct facts *f)
-{
-	return f->top_unstaffed_s > ring_patience_s(f->top_patience);
 }
 
 static void put_name_in(struct text *out, const char *name, const char *queue)

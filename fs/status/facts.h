@@ -135,14 +135,10 @@ struct facts {
 	/* Only with FACTS_QUEUES. The totals include the top level. */
 	struct facts_queue *queues; /* n_queues, the oldest first. Ours. */
 	size_t n_queues, cap_queues;
-	struct facts_counts top, totals;
-	struct facts_bars top_bars;
-	struct ring_obstacle top_obstacle;
-	bool is_top_shut;	 /* see ring_is_shut() */
-	uint32_t n_restarting;	 /* ring_n_restarting() of this node */
-	uint32_t top_restarting; /* of all nodes, at the top level */
-	uint32_t top_failing;	 /* see ring_key_is_failing() */
-	uint64_t top_patience, top_unstaffed_s; /* as those of a queue */
+	struct facts_queue top; /* top.queue is always set */
+	struct facts_counts totals;
+	bool is_top_shut;      /* see ring_is_shut() */
+	uint32_t n_restarting; /* ring_n_restarting() of this node */
 	/* The sum of the n_batches queues that are folded into one row. */
 	struct facts_queue batches;
 	struct ring_queue batches_queue;
@@ -255,7 +251,6 @@ void facts_put_memory_reason(const struct facts *f, struct text *out);
  * than their patience; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_worker_reason(const struct facts *f, struct text *out);
 bool facts_lacks_workers(const struct facts_queue *q); /* is it named there? */
-bool facts_top_lacks_workers(const struct facts *f);
 /* Name the oldest key of each queue that exceeds its max_age. Needs FACTS_QUEUES. */
 void facts_put_age_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the jobs of `once --every` that have missed runs, or

@@ -527,12 +527,10 @@ static void set_groups(struct json *j, const struct facts_queue *q)
 	end(j, "]");
 }
 
-static void set_queue(struct json *j, const struct facts *f,
-		      const struct facts_queue *q)
+static void set_figures(struct json *j, const struct facts_queue *q)
 {
 	struct facts_number numbers[FACTS_MAX_NUMBERS];
 
-	set_node_name(j, "name", q->queue->name);
 	set_word(j, "state", q->state);
 	facts_list_queue(q, numbers);
 	for (const struct facts_number *n = numbers; n->word != NULL; n++)
@@ -542,6 +540,13 @@ static void set_queue(struct json *j, const struct facts *f,
 			set_count(j, n->word, n->value);
 	next(j, "rate");
 	text_printf(j->out, "%.3f", q->rate);
+}
+
+static void set_queue(struct json *j, const struct facts *f,
+		      const struct facts_queue *q)
+{
+	set_node_name(j, "name", q->queue->name);
+	set_figures(j, q);
 	if (q->queue->is_batch)
 		set_bool(j, "batch", true);
 	if (q == &f->batches)
@@ -609,6 +614,8 @@ static void set_crons(struct json *j, const struct facts *f)
 
 static void set_work(struct json *j, const struct facts *f)
 {
+	const struct ring_queue *top = f->top.queue;
+
 	set_crons(j, f);
 	begin(j, "totals", "{");
 	set_states(j, &f->totals);
@@ -616,14 +623,15 @@ static void set_work(struct json *j, const struct facts *f)
 	if (f->n_restarting > 0)
 		set_count(j, "restarting", f->n_restarting);
 	begin(j, "top_level", "{");
-	set_states(j, &f->top);
-	set_bars(j, f, &f->top_bars);
-	if (f->top_restarting > 0)
-		set_count(j, "restarting", f->top_restarting);
+	set_figures(j, &f->top);
+	set_bars(j, f, &f->top.bars);
+	if (top->n_restarting > 0)
+		set_count(j, "restarting", top->n_restarting);
 	if (f->is_top_shut)
 		set_bool(j, "withheld", true);
-	if (f->top_patience != 0)
-		set_policy_value(j, RING_POLICY_PATIENCE, f->top_patience);
+	if (top->policy[RING_POLICY_PATIENCE] != 0)
+		set_policy_value(j, RING_POLICY_PATIENCE,
+				 top->policy[RING_POLICY_PATIENCE]);
 	end(j, "}");
 	begin(j, "queues", "[");
 	for (size_t i = 0; i < f->n_queues; i++) {

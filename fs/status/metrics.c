@@ -8,7 +8,10 @@
 #include "fs/status/facts.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "gossip/base/util.h"
 
 static void head(struct text *out, const char *name, const char *type,
 		 const char *help)
@@ -282,6 +285,22 @@ static void put_queues(const struct facts *f, struct text *out)
 	}
 }
 
+/* The top level's metrics have their own names, so that sums over queues exclude it. */
+static void put_top_level(const struct facts *f, struct text *out)
+{
+	struct facts_number numbers[FACTS_MAX_NUMBERS];
+
+	facts_list_queue(&f->top, numbers);
+	for (const struct facts_number *n = numbers; n->word != NULL; n++) {
+		char *name =
+			xasprintf("top_level_%s", n->metric + strlen("queue_"));
+
+		head(out, name, is_counter(n) ? "counter" : "gauge", n->help);
+		text_printf(out, "ringfs_%s %" PRIu64 "\n", name, n->value);
+		free(name);
+	}
+}
+
 /* Add two counters for each queue, whose quotient is the mean. */
 static void put_durations(const struct facts *f, struct text *out,
 			  enum ring_phase phase)
@@ -359,7 +378,7 @@ static void put_warnings(const struct facts *f, struct text *out)
 
 	facts_health(f, &h);
 	put_conditions(&h, out);
-	gauge(out, "keys_unstaffed", facts_top_lacks_workers(f),
+	gauge(out, "keys_unstaffed", facts_lacks_workers(&f->top),
 	      "Whether keys of the top level have had no worker for longer "
 	      "than "
 	      "their patience.");
@@ -422,6 +441,7 @@ void facts_metrics(const struct facts *f, struct text *out)
 	put_list(f, out, facts_list_counts);
 	put_totals(f, out);
 	put_warnings(f, out);
+	put_top_level(f, out);
 	put_queues(f, out);
 	put_crons(f, out);
 	put_durations(f, out, RING_PHASE_WAIT);

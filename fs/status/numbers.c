@@ -193,8 +193,7 @@ void facts_list_states(const struct facts_counts *c,
 		       struct facts_number out[FACTS_MAX_NUMBERS])
 {
 	const struct facts_number all[FACTS_MAX_NUMBERS] = {
-		{"keys", c->keys, "queue_keys",
-		 "Unfinished keys of the queue."},
+		{"keys", c->keys, "queue_keys", "Keys that are unfinished."},
 		{"waiting", c->waiting, "queue_waiting",
 		 "Keys that wait only for a worker."},
 		{"delayed", c->delayed, "queue_delayed",
@@ -218,8 +217,8 @@ void facts_list_queue(const struct facts_queue *q,
 {
 	bool is_unserved = q->counts.waiting > 0 && q->n_workers == 0;
 	const struct facts_number more[] = {
-		{"succeeded", q->queue->n_succeeded, "queue_succeeded_total",
-		 "Keys that have succeeded."},
+		{"succeeded", ring_queue_n_succeeded(q->queue),
+		 "queue_succeeded_total", "Keys that have succeeded."},
 		{"failed", q->queue->n_failed, "queue_failures_total",
 		 "Attempts that have failed."},
 		{"retrying", q->queue->n_retrying - q->queue->n_restarting,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/status/overdue.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "gossip/base/util.h"
@@ -42,7 +43,8 @@ static void update_oldest(struct overdue_scan *s, const struct ring_queue *q,
 		return;
 	s->oldest_us = us;
 	s->oldest.id = key->id;
-	memcpy(s->oldest.name, key->name, key->name_len + 1U);
+	snprintf(s->oldest.item, sizeof(s->oldest.item), "%s",
+		 ring_key_item(key));
 }
 
 static void move_to_queue(struct overdue_scan *s, uint32_t id)

@@ -16,7 +16,7 @@
 struct overdue_key {
 	uint64_t id, age_s;
 	bool is_private;
-	char name[RING_NAME_MAX + 1];
+	char item[RING_ITEM_MAX + 1];  /* see ring_key_item() */
 	char queue[RING_NAME_MAX + 1]; /* empty for the top level */
 };
 

@@ -140,12 +140,23 @@ static void put_missing_members(const struct facts *f, struct text *out)
 		text_printf(out, "; and %zu more", n - FACTS_ROWS);
 }
 
-static void put_page_head(const struct facts *f, const struct health *h,
-			  struct text *out)
+/* health_word() ignores warnings, but `status --check` fails for them. */
+static const char *headline_word(const struct health *h)
 {
 	const char *word = health_word(h);
 
-	text_puts(out, "<header><h1>");
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
+		if (h->details[i] != NULL && strcmp(word, "ok") == 0)
+			return "warning";
+	return word;
+}
+
+static void put_page_head(const struct facts *f, const struct health *h,
+			  struct text *out)
+{
+	const char *word = headline_word(h);
+
+	text_printf(out, "<header class=%s><h1>", word);
 	facts_put_xml(out, facts_node_name(f, f->self), 0);
 	text_printf(out, " <b class=%s>%s</b></h1><p>",
 		    strcmp(word, "ok") == 0 ? "good" : "bad", word);
@@ -160,7 +171,8 @@ static void put_page_head(const struct facts *f, const struct health *h,
 /* Shards never finish, so their progress is how many of them run. */
 static void put_progress(const struct facts_queue *q, struct text *out)
 {
-	uint64_t n = q->is_spread ? q->counts.running : q->queue->n_succeeded;
+	uint64_t n = q->is_spread ? q->counts.running
+				  : ring_queue_n_succeeded(q->queue);
 	uint64_t all = q->counts.keys + (q->is_spread ? 0 : n);
 	uint64_t left = q->counts.waiting + q->counts.running;
 	char time[DURATION_TEXT_SIZE];
@@ -191,7 +203,10 @@ static void put_queue_row(const struct facts_queue *q, struct text *out)
 	bool is_stuck = strcmp(q->state, "no-worker") == 0;
 
 	text_puts(out, "<tr>");
-	put_text_cell(out, q->queue->name, 60);
+	put_text_cell(out,
+		      q->queue->id == RING_TOP ? "/ (top level)"
+					       : q->queue->name,
+		      60);
 	text_printf(out, "<td><b class=%s>%s</b>",
 		    is_stuck		    ? "bad"
 		    : q->counts.running > 0 ? "good"
@@ -220,9 +235,12 @@ static int by_keys(const void *x, const void *y)
  * out. */
 static void put_queue_table(const struct facts *f, struct text *out)
 {
-	if (f->n_queues == 0)
+	bool has_top =
+		f->top.counts.keys + f->top.n_workers > 0 || f->top.rate > 0;
+
+	if (f->n_queues == 0 && !has_top)
 		return;
-	struct facts_queue *rows = xcalloc(f->n_queues, sizeof(*rows));
+	struct facts_queue *rows = xcalloc(f->n_queues + 1, sizeof(*rows));
 	size_t n_rows = 0;
 
 	for (const struct facts_queue *q = facts_next_row(f, NULL); q != NULL;
@@ -240,11 +258,8 @@ static void put_queue_table(const struct facts *f, struct text *out)
 		    "<th>progress");
 	for (size_t i = 0; i < n; i++)
 		put_queue_row(&rows[i], out);
-	if (f->top.keys > 0) {
-		text_puts(out, "<tr><td class=soft>top level<td>");
-		put_counts(&f->top, out);
-		text_puts(out, "<td><td><td><td>\n");
-	}
+	if (has_top)
+		put_queue_row(&f->top, out);
 	end_table(out);
 	free(rows);
 }
@@ -324,16 +339,29 @@ static void put_node_row(const struct facts *f, struct text *out,
 	text_puts(out, "\n");
 }
 
+static int by_name(const void *x, const void *y)
+{
+	const struct peer *const *a = x, *const *b = y;
+
+	return strverscmp((*a)->shown, (*b)->shown);
+}
+
 static void put_node_table(const struct facts *f, struct text *out)
 {
+	const struct peer **rows = xcalloc(f->n_peers + 1, sizeof(rows[0]));
+
+	for (size_t i = 0; i < f->n_peers; i++)
+		rows[i] = &f->peers[i];
+	qsort(rows, f->n_peers, sizeof(rows[0]), by_name);
 	begin_section(out, "Nodes", f->n_peers, f->n_peers);
 	facts_donut(f, out);
 	begin_table(out, "nodes",
 		    "<th>name<th>state<th class=n>for<th class=n>running"
 		    "<th class=n>keys<th class=n>share<th>role<th>address");
 	for (size_t i = 0; i < f->n_peers; i++)
-		put_node_row(f, out, &f->peers[i]);
+		put_node_row(f, out, rows[i]);
 	end_table(out);
+	free(rows);
 }
 
 static void put_key_row(const struct facts *f, struct text *out,
@@ -439,16 +467,17 @@ static const char head[] =
 	"<meta name=color-scheme content=\"light dark\">\n"
 	"<style>\n"
 	":root{--line:#ddd;--dim:#666;--tile:#f4f4f4;\n"
-	"--good:#176b35;--bad:#b3261e}\n"
+	"--good:#176b35;--warn:#8f5f00;--bad:#b3261e}\n"
 	"@media(prefers-color-scheme:dark){\n"
 	":root{--line:#444;--dim:#aaa;--tile:#2a2a2a;\n"
-	"--good:#7bd694;--bad:#ff9d94}}\n"
+	"--good:#7bd694;--warn:#f5c451;--bad:#ff9d94}}\n"
 	"body{font:15px/1.45 system-ui,sans-serif;\n"
 	"max-width:74em;margin:0 auto;padding:1em}\n"
 	"h1{font-size:1.5em;margin:0}h2{font-size:1.1em;margin:1.6em 0 .4em}\n"
 	"p{margin:.2em 0 1em}\n"
 	"small,th,.soft{color:var(--dim);font-weight:normal}\n"
 	".good{color:var(--good)}.bad{color:var(--bad)}\n"
+	".warning .bad{color:var(--warn)}\n"
 	"ul{display:grid;grid-template-columns:repeat(6,1fr);gap:.6em;\n"
 	"list-style:none;margin:0;padding:0}\n"
 	"h1,h2,p,li{overflow-wrap:anywhere}\n"
@@ -491,7 +520,7 @@ static const char head[] =
 	":is(.queues,.nodes,.shards) td::before{display:block;font-size:.8em}\n"
 	":is(.queues,.nodes) td:nth-child(-n+2){grid-column:span 2}\n"
 	".nodes td:last-child{grid-column:span 3}\n"
-	".queues :is(.soft:first-child,td:last-child),\n"
+	".queues td:last-child,\n"
 	".shards :is(td:first-child,td:last-child){grid-column:1/-1}}\n"
 	"</style>\n";
 
@@ -503,7 +532,7 @@ void facts_page(const struct facts *f, struct text *out)
 	text_puts(out, head);
 	text_puts(out, "<title>");
 	facts_put_xml(out, facts_node_name(f, f->self), 0);
-	text_printf(out, ": %s</title>\n<body>\n", health_word(&h));
+	text_printf(out, ": %s</title>\n<body>\n", headline_word(&h));
 	put_page_head(f, &h, out);
 	health_finish(&h);
 	put_tiles(f, out);

@@ -13,23 +13,13 @@
 
 /* ---- Counts ---- */
 
-static uint32_t running_in(const struct ring_queue *q)
-{
-	return q->n_running + q->n_restarting;
-}
-
-static uint32_t workers_of(const struct ring_queue *q)
-{
-	return ring_queue_n_workers(q) + q->n_restarting;
-}
-
 static struct facts_counts counts_of(const struct ring_queue *q)
 {
 	return (struct facts_counts){.keys = q->n_keys,
 				     .waiting = q->n_waiting,
 				     .delayed = q->n_delayed - q->n_restarting,
 				     .blocked = q->n_blocked,
-				     .running = running_in(q),
+				     .running = q->n_running + q->n_restarting,
 				     .parked = q->n_parked,
 				     .cancelled = q->n_cancelled,
 				     .done = q->n_done};
@@ -69,26 +59,30 @@ static uint64_t seconds_without_worker(const struct ring *r, uint32_t queue)
 }
 
 /* The ring lists waiting and running top-level keys per node, so add them up. */
-static void count_top(struct facts *f, const struct ring *r)
+static void count_top(const struct facts *f, const struct ring *r,
+		      struct facts_counts *c)
 {
-	const struct ring_queue *top = ring_queue_id(r, RING_TOP);
-
-	f->top = counts_of(top);
-	f->top_failing = top->n_failing;
-	f->top_patience = top->policy[RING_POLICY_PATIENCE];
-	f->top_unstaffed_s = seconds_without_worker(r, RING_TOP);
-	f->top_bars.n = ring_bars(r, RING_TOP, f->top_bars.at, FACTS_BARS);
-	f->top_obstacle = ring_queue_obstacle(r, RING_TOP, wall_us());
-	f->is_top_shut = ring_is_shut(r);
-	f->n_restarting = ring_n_restarting(r, ring_self(r));
-	f->top.running = f->top_restarting = top->n_restarting;
-	f->top.waiting = count_top_view(r, RING_VIEW_RECOVER, RING_NONE);
+	c->waiting = count_top_view(r, RING_VIEW_RECOVER, RING_NONE);
 	for (uint32_t i = 0; i < f->n_nodes; i++) {
-		f->top.running +=
-			count_top_view(r, RING_VIEW_OWNED, f->nodes[i]->index);
-		f->top.waiting += count_top_view(r, RING_VIEW_RECOVER,
-						 f->nodes[i]->index);
+		uint32_t node = f->nodes[i]->index;
+
+		c->running += count_top_view(r, RING_VIEW_OWNED, node);
+		c->waiting += count_top_view(r, RING_VIEW_RECOVER, node);
 	}
+}
+
+/* A member publishes its number with a delay, and not at all before 1.7.0. The log always has its busy workers. */
+static uint64_t count_top_workers(const struct facts *f, const struct ring *r)
+{
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < f->n_peers; i++) {
+		const struct ring_node *node = ring_node(r, f->peers[i].node);
+
+		if (node != NULL && node->up)
+			n += most(node->n_busy, f->peers[i].n_workers);
+	}
+	return n;
 }
 
 static void count_by_peer(struct facts *f, const struct ring *r)
@@ -108,19 +102,21 @@ static void count_by_peer(struct facts *f, const struct ring *r)
 
 /* ---- Queues ---- */
 
-static const char *queue_state(const struct ring_queue *q)
+static const char *queue_state(const struct facts_queue *row)
 {
+	const struct ring_queue *q = row->queue;
+	const struct facts_counts *c = &row->counts;
 	uint64_t limit = q->policy[RING_POLICY_LIMIT];
 
 	if (q->policy[RING_POLICY_CLOSED] != 0)
 		return "closed";
 	if (q->policy[RING_POLICY_PAUSED] != 0)
 		return "paused";
-	if (q->n_waiting > 0 && workers_of(q) == 0)
+	if (c->waiting > 0 && row->n_workers == 0)
 		return "no-worker";
-	if (q->n_waiting > 0 && limit != 0 && running_in(q) >= limit)
+	if (c->waiting > 0 && limit != 0 && c->running >= limit)
 		return "at-limit";
-	if (q->n_waiting + running_in(q) > 0)
+	if (c->waiting + c->running > 0)
 		return "working";
 	if (q->n_delayed > 0)
 		return "delayed";
@@ -129,24 +125,24 @@ static const char *queue_state(const struct ring_queue *q)
 	return q->n_blocked > 0 ? "blocked" : "idle";
 }
 
-void facts_add_queue(struct facts *f, const struct ring *r,
-		     const struct ring_queue *q)
+static void gather_queue(const struct facts *f, const struct ring *r,
+			 const struct ring_queue *q, struct facts_queue *out)
 {
 	uint64_t oldest_us = ring_oldest_us(r, q->id), now_us = wall_us();
 	uint64_t startable_us = ring_startable_us(r, q->id);
 
-	f->queues = xgrown(f->queues, f->n_queues, &f->cap_queues,
-			   sizeof(*f->queues));
-	struct facts_queue *out = &f->queues[f->n_queues++];
-
 	*out = (struct facts_queue){
 		.queue = q,
-		.state = queue_state(q),
 		.counts = counts_of(q),
-		.n_workers = workers_of(q),
+		.n_workers = ring_queue_n_workers(q) + q->n_restarting,
 		.obstacle = ring_queue_obstacle(r, q->id, now_us),
 		.rate = rates_get(f->rates, q->id, boot_ms()),
 	};
+	if (q->id == RING_TOP) {
+		count_top(f, r, &out->counts);
+		out->n_workers += count_top_workers(f, r);
+	}
+	out->state = queue_state(out);
 	if (startable_us != 0)
 		out->startable_s = age_s(startable_us, now_us);
 	if (oldest_us != 0)
@@ -170,6 +166,14 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 	if (!f->is_shared || !ring_queue_is_private(q))
 		out->n_groups = ring_groups(r, q->id, out->groups);
 	out->is_spread = ring_shards(r, q->id, &out->shards);
+}
+
+void facts_add_queue(struct facts *f, const struct ring *r,
+		     const struct ring_queue *q)
+{
+	f->queues = xgrown(f->queues, f->n_queues, &f->cap_queues,
+			   sizeof(*f->queues));
+	gather_queue(f, r, q, &f->queues[f->n_queues++]);
 }
 
 /* Add q to the row that sums up batch queues without workers. No real
@@ -202,9 +206,11 @@ void facts_gather_queues(struct facts *f, const struct ring *r)
 {
 	const struct ring_queue *q = NULL;
 
-	count_top(f, r);
+	gather_queue(f, r, ring_queue_id(r, RING_TOP), &f->top);
+	f->is_top_shut = ring_is_shut(r);
+	f->n_restarting = ring_n_restarting(r, ring_self(r));
 	count_by_peer(f, r);
-	f->totals = f->top;
+	f->totals = f->top.counts;
 	while ((q = ring_next_queue(r, q)) != NULL) {
 		facts_add_queue(f, r, q);
 		add_counts(&f->totals, &f->queues[f->n_queues - 1].counts);
@@ -320,9 +326,12 @@ static void list_running(struct facts *f, const struct ring *r)
 
 static void list_waiting(struct facts *f, const struct ring *r)
 {
-	struct scan s = {
-		r,  &f->waiting, oldest_first, f->top.waiting, f->is_shared,
-		{0}};
+	struct scan s = {r,
+			 &f->waiting,
+			 oldest_first,
+			 f->top.counts.waiting,
+			 f->is_shared,
+			 {0}};
 
 	f->waiting.n_all = s.n_all;
 	sample_view(&s, RING_TOP, RING_VIEW_RECOVER, RING_NONE);
@@ -348,8 +357,12 @@ static void list_parked(struct facts *f, const struct ring *r)
  * and of the queues that have had a failure. */
 static void list_retrying(struct facts *f, const struct ring *r)
 {
-	struct scan s = {r,	      &f->retrying, last_failed_first,
-			 f->top.keys, f->is_shared, {0}};
+	struct scan s = {r,
+			 &f->retrying,
+			 last_failed_first,
+			 f->top.counts.keys,
+			 f->is_shared,
+			 {0}};
 
 	for (size_t i = 0; i < f->n_queues; i++)
 		if (f->queues[i].queue->n_failed > 0)

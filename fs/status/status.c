@@ -35,8 +35,9 @@ static void status_on_change(struct tree *t, const struct ring_change *change)
 	struct status *s = status_of(t);
 	const struct ring_queue *q = ring_queue_id(t->ring, change->key->queue);
 
-	if (q != NULL && q->id != RING_TOP)
-		rates_note(&s->rates, q->id, q->n_succeeded, boot_ms());
+	if (q != NULL)
+		rates_note(&s->rates, q->id, ring_queue_n_succeeded(q),
+			   boot_ms());
 	status_text_key_news(t);
 	facts_count(&s->events, change);
 	cron_on_change(&s->cron, change);

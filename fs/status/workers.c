@@ -71,14 +71,14 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 static size_t put_obstacles(const struct facts *f, bool is_first,
 			    struct text *out)
 {
-	enum ring_obstacle_kind top = f->top_obstacle.kind;
+	enum ring_obstacle_kind top = f->top.obstacle.kind;
 	size_t n = 0;
 
 	/* A top level or queue without any workers is reported separately. */
 	if (top != RING_OBSTACLE_NONE &&
-	    (top != RING_OBSTACLE_OWNER || !facts_top_lacks_workers(f))) {
+	    (top != RING_OBSTACLE_OWNER || !facts_lacks_workers(&f->top))) {
 		text_puts(out, is_first ? "" : "; ");
-		put_obstacle(f, NULL, &f->top_obstacle, out);
+		put_obstacle(f, NULL, &f->top.obstacle, out);
 		n++;
 	}
 	for (size_t i = 0; i < f->n_queues && n < FACTS_ROWS; i++) {
@@ -115,8 +115,8 @@ static void put_barred_nodes(const struct facts *f,
 static void put_resubmitted(const struct facts *f, bool is_first,
 			    struct text *out)
 {
-	uint64_t n_keys = f->top_failing;
-	size_t n = f->top_failing > 0;
+	uint64_t n_keys = f->top.queue->n_failing;
+	size_t n = f->top.queue->n_failing > 0;
 
 	for (size_t i = 0; i < f->n_queues; i++)
 		n_keys += f->queues[i].queue->n_failing;
@@ -132,7 +132,7 @@ static void put_resubmitted(const struct facts *f, bool is_first,
 		facts_put_name(out, f->queues[i].queue->name);
 	}
 	text_printf(out, " ('ringfs list%s -l' shows the errors)",
-		    n_keys > f->top_failing ? " -Q QUEUE" : "");
+		    n_keys > f->top.queue->n_failing ? " -Q QUEUE" : "");
 }
 
 /* The path is absolute, because outside the mount `>ctl` would create a file. */
@@ -185,18 +185,18 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 		text_puts(
 			out,
 			" (if that is intended: ringfs queue Q patience=none)");
-	if (facts_top_lacks_workers(f)) {
+	if (facts_lacks_workers(&f->top)) {
 		text_printf(out,
 			    "%skeys have had no worker at the top level for %s",
 			    n++ > 0 ? "; " : "",
-			    duration_round((double)f->top_unstaffed_s, time));
+			    duration_round((double)f->top.unstaffed_s, time));
 		put_patience_advice(f, out);
 		put_offering_nodes(f, out);
 	}
-	if (f->top_bars.n > 0) {
+	if (f->top.bars.n > 0) {
 		text_puts(out, n++ > 0 ? "; " : "");
 		text_puts(out, "keys of the top level");
-		put_barred_nodes(f, &f->top_bars, out);
+		put_barred_nodes(f, &f->top.bars, out);
 	}
 	for (size_t i = 0, n_named = 0; i < f->n_queues; i++) {
 		if (f->queues[i].bars.n == 0 || n_named++ >= FACTS_ROWS)
@@ -218,7 +218,7 @@ void facts_put_age_reason(const struct facts *f, struct text *out)
 		const struct overdue_key *key = &f->overdue->at[i];
 
 		text_puts(out, i > 0 ? "; " : "");
-		put_key(key->name, f->is_shared && key->is_private, out);
+		put_key(key->item, f->is_shared && key->is_private, out);
 		text_puts(out,
 			  key->queue[0] != '\0' ? " in " : " at the top level");
 		facts_put_name(out, key->queue);

@@ -100,10 +100,16 @@ groups:
             unless on (instance) ringfs_writable == 0) > 0
           unless max by (queue) (ringfs_queue_patient
             unless on (instance) ringfs_writable == 0) > 0
+          or min(ringfs_top_level_oldest_seconds
+            unless on (instance) ringfs_writable == 0) > 900
+          unless max(ringfs_top_level_patient
+            unless on (instance) ringfs_writable == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A key has waited in {{ $labels.queue }} for {{ $value | humanizeDuration }}"
+          summary: >-
+            A key has waited {{ with $labels.queue }}in {{ . }}{{ else }}at the top level{{ end }}
+            for {{ $value | humanizeDuration }}
       - alert: RingfsCronMissed
         expr: >-
           min by (queue, name) (ringfs_cron_missed

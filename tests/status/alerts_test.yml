@@ -117,6 +117,25 @@ tests:
       - {series: 'ringfs_queue_startable_seconds{instance="n1",queue="polite"}', values: 2x30}
     alert_rule_test:
       - {eval_time: 26m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
+  - name: the top level grows old beside a queue, and is then meant to wait; n2 is cut off
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_top_level_oldest_seconds{instance="n1"}', values: 0+60x30}
+      - {series: 'ringfs_top_level_patient{instance="n1"}', values: 0x22 1x7}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="mail"}', values: 0+60x22 0x7}
+      - {series: 'ringfs_writable{instance="n2"}', values: 0x30}
+      - {series: 'ringfs_top_level_oldest_seconds{instance="n2"}', values: 0x30}
+      - {series: 'ringfs_top_level_patient{instance="n2"}', values: 1x30}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
+      - eval_time: 22m
+        alertname: RingfsQueueGrowsOld
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: A key has waited at the top level for 22m 0s}
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations: {summary: A key has waited in mail for 22m 0s}
+      - {eval_time: 24m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
   - name: mail grows old; so does a paused queue, and one on a node that is cut off
     interval: 1m
     input_series:

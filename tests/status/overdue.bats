@@ -35,6 +35,13 @@ reports() { # TEXT: the details of the condition, without the ages
 	wait_for 20 ringfs status --check
 }
 
+@test "an overdue key that has an item is shown by its item" {
+	one_node
+	ringfs queue q max_age=1s
+	ringfs submit -Q q '/scans/March 1.tif'
+	wait_for 20 reports "'/scans/March 1.tif' in q"
+}
+
 @test "young, parked, paused, delayed and blocked keys and shards are not overdue" {
 	one_node
 	ringfs queue young max_age=1h

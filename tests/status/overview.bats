@@ -6,7 +6,8 @@ load ../helper
 load busy
 
 check_json() { # MOUNT
-	run -0 jq -c '.totals, .top_level, (.queues[] | [.name, .state, .waiting, .delayed,
+	run -0 jq -c '.totals, (.top_level | {keys, waiting, delayed, blocked, running, parked, done}),
+		(.queues[] | [.name, .state, .waiting, .delayed,
 		.blocked, .running, .parked, .succeeded, .failed, .workers]),
 		(.nodes | sort_by(.name) | map(.running)),
 		(.running_keys | map(.node + " " + .queue) | unique),

@@ -161,18 +161,32 @@ static void put_totals(const json_t *document, struct text *out)
 	text_puts(out, "\n");
 }
 
+/* Add the top level to rows if it is in use. It has no state before 1.7.0. */
+static void add_top_level(const json_t *document, json_t *rows)
+{
+	json_t *top = json_object_get(document, "top_level");
+
+	if (json_object_get(top, "state") != NULL &&
+	    (nodes_number(top, "keys") + nodes_number(top, "workers") > 0 ||
+	     json_number_value(json_object_get(top, "rate")) > 0)) {
+		top = json_copy(top);
+		json_object_set_new(top, "name", json_string("/"));
+		json_array_append_new(rows, top);
+	}
+}
+
 static void put_queues(const json_t *document, size_t most, struct text *out)
 {
 	const json_t *queues = json_object_get(document, "queues"), *queue;
 	size_t i, n_spread = 0;
-
-	if (json_array_size(queues) == 0)
-		return;
 	json_t *rows = overview_fold_batches(document);
 
-	overview_put_queues(rows, most, out);
+	add_top_level(document, rows);
+	if (json_array_size(rows) > 0) {
+		overview_put_queues(rows, most, out);
+		text_puts(out, "\n");
+	}
 	json_decref(rows);
-	text_puts(out, "\n");
 	json_array_foreach(queues, i, queue)
 	{
 		if (nodes_number(json_object_get(queue, "shards"), "count") ==

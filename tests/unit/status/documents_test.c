@@ -294,6 +294,11 @@ static void test_page_word(void)
 
 	make_peers(&f);
 	check_has(&f, "index.html", "<b class=good>ok</b></h1>");
+	f.totals.parked = 1;
+	check_has(&f, "index.html", "node0: warning</title>");
+	check_has(&f, "index.html",
+		  "<header class=warning><h1>node0 <b class=bad>warning</b>");
+	check_has(&f, "json", "\"word\": \"ok\"");
 	f.peers[1].state = MEMBER_DEAD;
 	check_has(&f, "index.html", "<b class=bad>degraded</b></h1>");
 	check_has(&f, "index.html", ": dead<p><b class=bad>member_down</b>");
@@ -306,7 +311,23 @@ static void test_page_word(void)
 	check_has(&f, "index.html", "<b class=bad>isolated</b></h1>");
 	free(key);
 	free_facts(&f);
-	ok("index.html has the word of status, and true totals");
+	ok("index.html has the word of the worst condition, and true totals");
+}
+
+static void test_page_order(void)
+{
+	struct facts f = make_facts(2);
+
+	rename_node(&f, 0, "n10");
+	rename_node(&f, 1, "n9");
+	make_peers(&f);
+	char *text = render(&f, "index.html");
+	const char *first = strstr(text, "</i>n9<");
+
+	check(first != NULL && strstr(first, "</i>n10<") != NULL, "%s", text);
+	free(text);
+	free_facts(&f);
+	ok("index.html sorts the nodes by name");
 }
 
 /* ---- Queues and clocks ---- */
@@ -392,6 +413,7 @@ int main(void)
 	test_svg();
 	test_page();
 	test_page_word();
+	test_page_order();
 	test_queue_metrics();
 	test_many_queues();
 	test_clocks();

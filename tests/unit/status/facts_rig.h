@@ -15,7 +15,9 @@
 /* A cluster of n nodes that share 64 vnodes; free_nodes() releases it. */
 static inline struct facts make_facts(uint32_t n)
 {
+	static const struct ring_queue top = {.id = RING_TOP};
 	struct facts f = {
+		.top = {.queue = &top, .state = "idle"},
 		.version = "1.2.3",
 		.mountpoint = "/srv/ring",
 		.address = "127.0.0.1:7400",

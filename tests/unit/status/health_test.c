@@ -65,7 +65,7 @@ static void set_once(bool is_fault)
 
 static void set_overdue(bool is_fault)
 {
-	static struct overdue_keys keys = {.at = {{.name = "k", .age_s = 60}}};
+	static struct overdue_keys keys = {.at = {{.item = "k", .age_s = 60}}};
 
 	keys.n = is_fault;
 	f.overdue = &keys;
@@ -147,7 +147,7 @@ static void set_case(enum health_condition c, bool is_fault)
 		set_memory(is_fault);
 		break;
 	case HEALTH_KEYS_STUCK:
-		f.top_unstaffed_s = ring_patience_s(f.top_patience) + is_fault;
+		f.top.unstaffed_s = ring_patience_s(0) + is_fault;
 		break;
 	case HEALTH_KEYS_OVERDUE:
 		set_overdue(is_fault);

@@ -105,9 +105,10 @@ static void test_full(void)
 
 static void test_workers(void)
 {
+	static const struct ring_queue top = {.id = RING_TOP};
 	struct facts_queue q = {.queue = &mail, .unstaffed_s = 60};
 
-	f = (struct facts){.queues = &q, .n_queues = 1};
+	f = (struct facts){.queues = &q, .n_queues = 1, .top.queue = &top};
 	says(facts_put_worker_reason, "");
 	q.unstaffed_s++;
 	says(facts_put_worker_reason,
@@ -121,13 +122,14 @@ static void test_workers(void)
 	ok("a minute without a worker is a warning, unless that is intended");
 
 	f.mountpoint = "/my ring";
-	f.top_unstaffed_s = 60;
+	f.top.unstaffed_s = 60;
 	says(facts_put_worker_reason, "");
-	f.top_unstaffed_s++;
+	f.top.unstaffed_s++;
 	says(facts_put_worker_reason,
 	     "keys have had no worker at the top level for 61 s (if that is "
 	     "intended: echo patience none >'/my ring'/ctl)");
-	f.top_patience = RING_PATIENCE_NONE;
+	f.top.queue = &(struct ring_queue){.policy[RING_POLICY_PATIENCE] =
+						   RING_PATIENCE_NONE};
 	says(facts_put_worker_reason, "");
 	ok("a minute without a worker is also a warning at the top level");
 }

@@ -405,17 +405,17 @@ enum ring_hold ring_key_hold(const struct ring *r, const struct ring_key *key,
 size_t ring_groups(const struct ring *r, uint32_t queue,
 		   struct ring_group out[RING_GROUPS_LISTED])
 {
-	abort();
+	return 0;
 }
 
 bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 {
-	abort();
+	return false;
 }
 
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 {
-	abort();
+	return 0;
 }
 
 uint64_t ring_startable_us(const struct ring *r, uint32_t queue)
