@@ -61,9 +61,15 @@ retransmissions() { # HOST
 
 @test "a member whose UDP port is closed stays unreachable, although it refutes suspicions" {
 	need nft
-	MEMBER_ARGS=(--preset lan) # suspicions last long enough to be refuted
 	hosts 3
-	members 3
+	ringfs keygen "$BATS_TEST_TMPDIR/key"
+	# With --new, n3 keeps pinging the listed members, which answer over TCP, too.
+	for k in 1 2 3; do
+		BIND=$(addr $k) ON="nsenter --net=/run/netns/$(host_ns $k)" launch_node n$k \
+			--new --expect 3 --key-file "$BATS_TEST_TMPDIR/key" \
+			--join "$(addr 1)" --join "$(addr 2)" --join "$(addr 3)"
+	done
+	wait_for 20 is_healed n1 n2 n3
 	wait_for 20 voters n1 3
 	on 3 nft 'add table inet t
 		add chain inet t c { type filter hook input priority 0; }
