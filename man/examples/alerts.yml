@@ -12,7 +12,7 @@ groups:
         annotations:
           summary: "No daemon of ringfs answers on any machine"
       - alert: RingfsReadOnly
-        expr: ringfs_writable == 0
+        expr: ringfs_writable == 0 unless on (instance) ringfs_condition{name="draining"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -39,7 +39,8 @@ groups:
             name!~"member_stalled|zone_critical|disk_full|disk_low|memory_full",
             name!~"foreign_cluster|join_outdated|no_events",
             name!~"cron_overdue|keys_parked|once_failed"}
-            unless on (instance) ringfs_writable == 0) > 0
+            unless on (instance) ringfs_writable == 0
+            or ringfs_condition{name="draining"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -49,11 +50,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Nodes have different states; see replica_reason in ringfs status"
+      # The counts include cancelled keys, but the condition does not.
       - alert: RingfsKeysParked
-        expr: max(ringfs_cluster_keys{state="parked"} or ringfs_keys_parked) > 0
+        expr: >-
+          max((ringfs_cluster_keys{state="parked"} or ringfs_keys_parked)
+            unless on (instance) ringfs_condition{name="keys_parked"} == 0) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} keys have failed too often; ringfs show says why"
+          summary: "{{ $value }} keys are parked, and at least one has failed; ringfs show says why"
       - alert: RingfsKeysFillMemory
         expr: max(ringfs_keys_pinned_bytes) > 0.4 * max(ringfs_keys_bytes_limit)
         labels: {severity: warning}

@@ -152,6 +152,39 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, queue: mail}
             exp_annotations: {summary: A key has waited in mail for 22m 0s}
+  - name: a key is cancelled; later, another one fails and is retried
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_keys_parked{instance="n1"}', values: 1 2 1}
+      - {series: 'ringfs_cluster_keys{instance="n1",state="parked"}', values: 1 2 1}
+      - {series: 'ringfs_condition{instance="n1",name="keys_parked"}', values: 0 1 0}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: RingfsKeysParked, exp_alerts: []}
+      - eval_time: 1m
+        alertname: RingfsKeysParked
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "2 keys are parked, and at least one has failed; ringfs show says why"}
+      - {eval_time: 2m, alertname: RingfsKeysParked, exp_alerts: []}
+  - name: a node drains, then loses its quorum, and at last resumes
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_writable{instance="n1"}', values: 0x14 1x5}
+      - {series: 'ringfs_condition{instance="n1",name="draining"}', values: 1x9 0x10}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RingfsReadOnly, exp_alerts: []}
+      - eval_time: 9m
+        alertname: RingfsCondition
+        exp_alerts:
+          - exp_labels: {severity: warning, name: draining}
+            exp_annotations: {summary: The condition draining is active; see ringfs status}
+      - eval_time: 12m
+        alertname: RingfsReadOnly
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: n1 can change nothing; its status/reason says why}
+      - {eval_time: 16m, alertname: RingfsReadOnly, exp_alerts: []}
+      - {eval_time: 16m, alertname: RingfsCondition, exp_alerts: []}
   - name: a key of a queue is parked, and a clock is set wrongly
     interval: 1m
     input_series:
@@ -165,7 +198,7 @@ tests:
         alertname: RingfsKeysParked
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: 2 keys have failed too often; ringfs show says why}
+            exp_annotations: {summary: "2 keys are parked, and at least one has failed; ringfs show says why"}
       - {eval_time: 14m, alertname: RingfsClocksDiffer, exp_alerts: []}
       - eval_time: 16m
         alertname: RingfsClocksDiffer
