@@ -30,7 +30,7 @@ void attributes_remove(struct call *c);
  * {0}, and free with attributes_finish(). */
 struct attributes {
 	uint8_t sets;		 /* enum ring_attribute */
-	struct ring_args args;	 /* GIVEN rows of fs/text/attribute.h */
+	struct ring_args args;	 /* settable attributes, such as priority */
 	struct text after, item; /* as in struct ring_args */
 	size_t n_after;
 };

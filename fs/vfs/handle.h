@@ -11,8 +11,8 @@
 struct handle {
 	const struct files *files;
 	uint64_t id;
-	/* The file's original id, if id was replaced by that of a key;
-	 * else 0. */
+	/* If id was changed to that of a key, as when `next` takes one: the
+	 * original id, by which the kernel still knows the file. Otherwise 0. */
 	uint64_t node_id;
 	int flags;	  /* flags of open(2) */
 	uid_t uid;	  /* user who opened it, for quota.h */

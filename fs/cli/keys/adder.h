@@ -13,7 +13,7 @@ struct cli_mount;
 struct new_key {
 	const char *item; /* see fs/text/item.h */
 	struct span note;
-	struct ring_args args; /* GIVEN rows of fs/text/attribute.h */
+	struct ring_args args; /* settable attributes, such as priority */
 	const char **after;    /* each K, Q/K or Q/, where K is an item */
 	size_t n_after;
 	const char *fingerprint; /* see ringfs-ctl.5; or NULL */

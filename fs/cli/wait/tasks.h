@@ -56,7 +56,7 @@ struct task {
 	};
 	uint32_t number;      /* index in input order, from 0 */
 	uint32_t incarnation; /* hash of its key's incarnation; 0: not seen */
-	/* The value of outcomes.span when the daemon last reported the key, or
+	/* The discard generation (outcomes.span) when the daemon last reported the key, or
 	 * 0. If the two are still equal, no key was discarded since. */
 	uint32_t span;
 	uint8_t outcome : 4;  /* enum outcome */

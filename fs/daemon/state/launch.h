@@ -12,7 +12,8 @@
 struct options;
 
 enum launch_field {
-	/* The path of the state directory. A copy elsewhere ignores the record. */
+	/* The path of the state directory. The record is ignored if it is found
+	 * at another path, as in a copy of the directory. */
 	LAUNCH_STATE,
 	LAUNCH_START,	 /* the shell command that starts the node */
 	LAUNCH_MOUNT,	 /* `ringfs mount`, with all options spelled out */
