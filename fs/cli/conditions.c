@@ -26,7 +26,7 @@ static struct health_member parse_member(const json_t *node)
 }
 
 /* Daemons before 1.4.0 do not report how many failures they tolerate. */
-static void read_numbers(const json_t *document, struct health *h)
+static void read_quorum_and_totals(const json_t *document, struct health *h)
 {
 	const json_t *quorum = json_object_get(document, "quorum");
 	const json_t *totals = json_object_get(document, "totals");
@@ -80,9 +80,9 @@ static bool condition_holds(const struct health *h,
 	return passes;
 }
 
-/* Several conditions share a status field such as voter_reason. Return the one
- * to which its text belongs: the first whose test is true, or else `untested`,
- * which has no test. */
+/* Several conditions share a status field such as voter_reason. Return the
+ * condition that the field's text describes: the first of them whose test is
+ * true, or else `untested`, which is the one without a test. */
 static size_t condition_for_field(const json_t *document,
 				  const struct health *h, const char *field,
 				  size_t untested)
@@ -143,7 +143,7 @@ void conditions_derive(json_t *document)
 			json_is_true(json_object_get(document, "writable")) &&
 			!json_is_true(json_object_get(document, "disk_low"))};
 
-	read_numbers(document, &h);
+	read_quorum_and_totals(document, &h);
 	read_nodes_and_queues(document, &h);
 	read_reasons(document, &h);
 	health_evaluate(&h);

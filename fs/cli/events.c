@@ -69,6 +69,8 @@ static size_t to_history(const struct events *events,
 	return n;
 }
 
+/* Compute a key's verdict from its state, error and history, for a daemon that
+ * does not report the attribute `result`. */
 static int derive_verdict(int dir_fd, const char *path,
 			  struct ring_verdict *out)
 {

@@ -76,7 +76,8 @@ static int apply_answer(struct fetch *f, struct bytes_in *answers)
 	return 0;
 }
 
-/* Add queries for the pieces of f after the next one, and return their number. */
+/* message already asks for the next piece of f. Add queries for the pieces that
+ * follow it, and return how many were added. */
 static size_t put_readahead_queries(const struct fetch *f, struct buf *message)
 {
 	struct output_query q = f->cursor.query;

@@ -84,6 +84,8 @@ const char *names_doubt(struct span name)
 	return json_is_utf8(name.at, name.len) ? NULL : "is not UTF-8";
 }
 
+/* Remember the last added name as it was written, with its carriage return or
+ * byte order mark. */
 static void save_raw_line(struct names *l, struct span raw)
 {
 	l->raws = xgrown(l->raws, l->n_raws, &l->raws_cap, sizeof(*l->raws));

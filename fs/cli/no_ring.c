@@ -9,8 +9,8 @@
 char *(*no_ring_standing_state)(void);
 
 /* If this machine already has a node, `ringfs up` would start a second cluster,
- * in which jobs run again. In that case, mention `up` only if the user already
- * has a node that it created. */
+ * in which jobs run again. In that case, mention `up` only if an earlier `up`
+ * has created a node for this user. */
 void no_ring_say(const char *verb)
 {
 	const char *why = service_why_no_ring();

@@ -52,7 +52,7 @@ struct output {
 	bool has_tmp_path; /* tmp_path exists */
 };
 
-static int open_directory(const char *path, int flags)
+static int open_parent_dir(const char *path, int flags)
 {
 	char *copy = xstrdup(path);
 	int fd = open(dirname(copy), flags | O_CLOEXEC, 0600);
@@ -74,7 +74,7 @@ static int open_temporary(struct output *o, const char *name)
 	random_fill(&unique, sizeof(unique));
 	o->path = real != NULL ? real : xstrdup(name);
 	o->tmp_path = xasprintf("%s.%08x", o->path, unique);
-	o->fd = open_directory(o->path, O_WRONLY | O_TMPFILE);
+	o->fd = open_parent_dir(o->path, O_WRONLY | O_TMPFILE);
 	if (o->fd != -EOPNOTSUPP && o->fd != -EISDIR)
 		return o->fd < 0 ? o->fd : 0;
 	/* This filesystem does not support O_TMPFILE. */
@@ -124,7 +124,7 @@ static int commit_output(struct output *o)
 	if (rc != 0)
 		return rc;
 	o->has_tmp_path = false;
-	int dir = open_directory(o->path, O_RDONLY | O_DIRECTORY);
+	int dir = open_parent_dir(o->path, O_RDONLY | O_DIRECTORY);
 
 	if (dir < 0) /* a write-only directory cannot be synced */
 		return dir == -EACCES ? 0 : dir;
@@ -220,7 +220,7 @@ static int write_paced(int out, const char *bytes, size_t n,
 
 /* Request a backup through ctl, and verify it while copying it to out. Returns the exit
  * status. */
-static int copy(const struct cli *c, int ctl, int out)
+static int copy_backup(const struct cli *c, int ctl, int out)
 {
 	struct backup_reader checker = {0};
 	char *bytes = xmalloc(READ_BYTES);
@@ -258,7 +258,7 @@ static int fetch_backup(const struct cli *c, int out)
 	int status = catch_up(c);
 
 	if (status == EX_OK)
-		status = copy(c, ctl, out);
+		status = copy_backup(c, ctl, out);
 	close(ctl);
 	return status;
 }

@@ -127,7 +127,8 @@ static void use_recorded_key(struct options *o)
 	launch_finish(&launch);
 }
 
-static void print_command(const char *verb, const char *state, const char *rest)
+static void print_command_with_state(const char *verb, const char *state,
+				     const char *rest)
 {
 	char *program = launch_program();
 	struct text dir = {0};
@@ -180,8 +181,8 @@ static void advise_single_node(const struct state_exam *e)
 	if (e->damage == DAMAGE_OUTDATED || e->damage == DAMAGE_LEFT) {
 		printf("To continue with the log as it is, without any later "
 		       "changes, run: ");
-		print_command("recover-quorum", e->state.dir,
-			      "--yes-lose-what-only-they-had");
+		print_command_with_state("recover-quorum", e->state.dir,
+					 "--yes-lose-what-only-they-had");
 	}
 	puts(from_backup);
 	launch_print(e->state.dir, "--restore FILE");
@@ -255,16 +256,18 @@ static void advise_on_intact_log(const struct ring_bare_log *log)
 	       log->term, log->index);
 }
 
-/* Print how to read the keys in the directory aside. That directory has no member
- * addresses, so mounting it starts a separate cluster. */
+/* Print how to read the keys that were moved to the directory `aside`. That
+ * directory has no member addresses, so mounting it starts a separate
+ * cluster. */
 static void advise_on_lost_keys(const char *aside)
 {
 	printf("To see the lost keys, and submit them again, mount the old "
 	       "state as a separate ring, using an empty directory DIR:\n"
 	       "  ");
-	print_command("recover-quorum", aside, "--yes-lose-what-only-they-had");
+	print_command_with_state("recover-quorum", aside,
+				 "--yes-lose-what-only-they-had");
 	printf("  ");
-	print_command("mount", aside, "--bind 127.0.0.1:0 DIR");
+	print_command_with_state("mount", aside, "--bind 127.0.0.1:0 DIR");
 }
 
 /* ---- Repairing ---- */
@@ -312,8 +315,9 @@ static int repair_store(const struct cli *c, const struct state_exam *e)
 	return EX_OK;
 }
 
-/* Keep the node's identity, unless another node may be running with its id, or
- * its start count is unknown. Returns whether the identity is kept. */
+/* Give the node a new id if its id is lost, another node may be running with
+ * that id, or its start count is unknown. Returns whether the old id is
+ * kept. */
 static bool choose_identity(struct state_exam *e,
 			    const struct inquiry_result *r)
 {
@@ -479,7 +483,7 @@ static int repair(const struct cli *c, const struct options *o,
 	return repair_from_members(c, o, e);
 }
 
-static int fix_log(const struct state_exam *e)
+static int correct_or_salvage_log(const struct state_exam *e)
 {
 	const struct state *s = &e->state;
 
@@ -505,7 +509,7 @@ static int salvage(const struct cli *c, const struct options *o,
 
 	print_field("state", o->state);
 	print_field("damage", e->what);
-	int rc = fix_log(e);
+	int rc = correct_or_salvage_log(e);
 
 	state_exam_finish(e);
 	if (is_dry_run)

@@ -69,8 +69,8 @@ static void add_json(struct report *r, const struct row *row, const char *slot)
 	json_array_append_new(r->slots, object);
 }
 
-static void add_time(struct report *r, const struct event *e,
-		     void (*put)(const struct event *e, struct text *out))
+static void add_time_cell(struct report *r, const struct event *e,
+			  void (*put)(const struct event *e, struct text *out))
 {
 	struct text cell = {0};
 
@@ -93,8 +93,8 @@ static void add_row(struct report *r, const struct row *row)
 	cli_table_add(&r->table, slot);
 	cli_table_add(&r->table, row->result);
 	cli_table_add(&r->table, e->node[0] != '\0' ? e->node : "-");
-	add_time(r, e, event_put_began);
-	add_time(r, e, event_put_took);
+	add_time_cell(r, e, event_put_began);
+	add_time_cell(r, e, event_put_took);
 	cli_table_printf(&r->table, "%u", row->n_attempts);
 	if (row->n_slots > 1)
 		cli_table_printf(&r->table, "and the next %llu",
@@ -201,7 +201,7 @@ static int add_runs(struct report *r, const struct runs *runs)
 	return rc;
 }
 
-static void print(const struct report *r)
+static void print_slots(const struct report *r)
 {
 	struct text out = {0};
 
@@ -406,7 +406,7 @@ static int run(struct cli *c)
 			runs.job);
 		status = 1;
 	} else if (!retires) {
-		print(&r);
+		print_slots(&r);
 	}
 	json_decref(r.slots);
 	cli_table_finish(&r.table);

@@ -210,8 +210,8 @@ static uint64_t idle_token(const struct runs *runs, const struct run *run)
 								    : 0;
 }
 
-/* Send the ctl command word for each inactive run whose slot begins in the range
- * [from_s, before_s). */
+/* Send the ctl command `word` for each inactive run whose slot begins in the
+ * range [from_s, before_s). */
 static void send_for_idle_runs(const struct runs *runs, const char *word,
 			       uint64_t from_s, uint64_t before_s)
 {
@@ -236,9 +236,9 @@ static void move_to_done_before(const struct runs *runs, uint64_t before_s)
 	send_for_idle_runs(runs, "keep", 0, before_s);
 }
 
-/* Return the Unix time from which a slot counts as being in the future. That time is
- * after the slot `done`, which this machine's clock chose, and after the leader's clock
- * at the moment when that run finished. */
+/* Return the Unix time from which a slot is in the future by two clocks. By
+ * this machine's clock, that is after the end of the slot `done`. By the
+ * leader's clock, it is after the run of that slot finished. */
 static uint64_t future_start_s(const struct runs *runs, struct slot done)
 {
 	char buffer[ITEM_NAME_SIZE], *item = slot_item(runs->job, done);

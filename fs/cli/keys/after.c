@@ -131,7 +131,8 @@ static void query_existence(struct after_names *n, struct after_name *name)
 	name->exists = rc != -ENOENT;
 }
 
-/* prefix is Q/, or / for the top level. free() releases the result. */
+/* Return prefix followed by the key name of item. prefix is Q/, or / for the
+ * top level. free() releases the result. */
 static char *qualified_name(const char *prefix, const char *item)
 {
 	char room[ITEM_NAME_SIZE];

@@ -400,6 +400,8 @@ static void each_line(struct jsonl *j,
 	free(bytes);
 }
 
+/* Return how many dependencies the line itself lists; 0 if it uses the
+ * defaults. */
 static size_t n_own_dependencies(const struct line *l)
 {
 	return l->key.after == l->after ? l->key.n_after : 0;

@@ -86,7 +86,8 @@ static bool equals_word(struct span s, const char *word)
 	return span_take(&s, word) && s.len == 0;
 }
 
-/* Add the fields for one state name. Returns false if the name is unknown. */
+/* Add a `state` field to request for each state that name selects. Returns
+ * false if the name is unknown. */
 static bool add_state(struct span name, struct text *request)
 {
 	static const char *const names[] = {"running", "waiting",    "delayed",
@@ -314,7 +315,8 @@ static void print_key_record(struct list *l, const struct record *r)
 	l->n_printed++;
 }
 
-/* Handle the complete records of in, and remove them. 0 or -EPROTO. */
+/* Print the matching keys from the complete records in the buffer `in`, and
+ * remove those records. Returns 0 or -EPROTO. */
 static int consume_records(struct list *l, struct text *in)
 {
 	struct span rest = {in->base, in->len};

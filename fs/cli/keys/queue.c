@@ -22,8 +22,8 @@
 
 #define STOP_MS 10000 /* how long cancelled commands get to exit */
 #define POLL_MS 50
-/* How often to empty a queue that cannot be closed, and keeps getting new
- * keys. */
+/* How many times --force empties a queue that cannot be closed, and keeps
+ * getting new keys. */
 #define MAX_PASSES 20
 
 static bool json, removes, force;
@@ -119,7 +119,7 @@ static bool is_top_level(const struct cli *c)
 	return strcmp(c->args[0], "/") == 0;
 }
 
-static bool has_field(const struct cli *c, enum ring_policy p)
+static bool policy_applies(const struct cli *c, enum ring_policy p)
 {
 	return !is_top_level(c) || ring_policy_is_at_top(p);
 }
@@ -134,7 +134,7 @@ static int show_policy(const struct cli *c)
 		const char *name = ring_policy_names[i];
 		struct text value = {0};
 
-		if (!has_field(c, i))
+		if (!policy_applies(c, i))
 			continue;
 		rc = cli_read_xattr(-1, c->m.keys_dir, name, &value);
 		if (rc == -ENODATA &&
@@ -162,7 +162,7 @@ static const char *join_field_names(const struct cli *c)
 	size_t n = 0;
 
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
-		if (has_field(c, p))
+		if (policy_applies(c, p))
 			names[n++] = ring_policy_names[p];
 	return xlist((char *const *)names, n);
 }
@@ -183,7 +183,7 @@ static enum ring_policy check_setting(const struct cli *c, const char *setting)
 	if (p == RING_N_POLICIES)
 		cli_usage(c->verb, "'%s': the name must be %s", setting,
 			  join_field_names(c));
-	if (!has_field(c, p))
+	if (!policy_applies(c, p))
 		cli_usage(c->verb,
 			  "'%s' needs a queue; at the top level, the "
 			  "name must be %s",
@@ -286,8 +286,9 @@ static int remove_dir(const struct cli *c)
 					: 0;
 }
 
-/* Remove the queue, clearing `protect` if necessary, and restore that on
- * failure. Only users who may remove the queue can clear it. */
+/* Remove the queue. If its policy `protect` prevents that, clear the policy,
+ * and set it again if the removal still fails. Only users who may remove the
+ * queue can clear the policy. */
 static int unprotect_and_remove(const struct cli *c)
 {
 	int rc = remove_dir(c);

@@ -8,7 +8,7 @@
 
 #include "gossip/base/text.h"
 
-#define NAMED_MAX 10
+#define NAMED_MAX 10 /* at most this many queues are named in a message */
 
 static int compare_names(const void *a, const void *b)
 {

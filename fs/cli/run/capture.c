@@ -56,7 +56,10 @@ struct capture {
 	struct captures *all;
 	struct stream streams[OUTPUT_N_STREAMS];
 	uint64_t id;
-	uint32_t attempt, former;
+	uint32_t attempt;
+	/* The attempt number before capture_resume(), until the daemon has been
+	 * told of the change; else 0. */
+	uint32_t former;
 	uint64_t send_ms; /* when to send to the daemon; 0: nothing to send */
 	/* Deadline for the pipes to close after a success, or 0. */
 	uint64_t linger_ms;
@@ -67,8 +70,8 @@ struct capture {
 	bool is_sending, has_sent, has_ended, is_incomplete, is_released;
 	bool has_succeeded;
 	bool is_bounded; /* only the head and the tail of stdout are needed */
-	/* A write was refused; retry without other captures to find the
-	 * cause. */
+	/* A write was refused for lack of space. Send this capture in a write
+	 * of its own, to learn whether it was the cause. */
 	bool sends_alone;
 	uint64_t blocked_ms; /* when the daemon first had no space, or 0 */
 	size_t tail_len;
@@ -418,12 +421,14 @@ static void on_no_space(struct capture *c, int rc, uint64_t now_ms)
 		return;
 	}
 	c->send_ms = now_ms + PAUSE_MS;
-	/* Extend the deadline, because a filter such as tee is blocked
-	 * meanwhile. */
+	/* Give the pipes more time to close, because a filter such as tee is
+	 * blocked while the output waits for space. */
 	if (c->linger_ms != 0)
 		c->linger_ms = now_ms + CAPTURE_LINGER_MS;
 }
 
+/* Track how long writes to the daemon have been failing, and schedule the retry
+ * after an error. */
 static void record_write_result(struct captures *all, int rc)
 {
 	uint64_t now_ms = boot_ms();
@@ -492,6 +497,8 @@ static bool send_due_output(struct captures *all, uint64_t now_ms)
 	return rc == 0 || is_refused;
 }
 
+/* Ask the daemon whether it has space for the output of another command, and
+ * set all->pause. The reply also shows whether the queue is a batch. */
 static void ask_may_start(struct captures *all, uint64_t now_ms)
 {
 	struct buf message = {0};

@@ -73,6 +73,9 @@ void descendants_signal(const struct descendants *d, const struct proc_tree *t,
 			kill(t->all[i].pid, signo);
 }
 
+/* A process counts as ended only if an earlier call has found that it has
+ * exited. The first such call returns DESCENDANTS_UNKNOWN, because the scan may
+ * have missed the children of the process. */
 static enum descendants_state process_state(struct descendants *d, pid_t pid)
 {
 	if (pid_set_has(&d->ended, pid))

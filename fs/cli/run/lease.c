@@ -16,8 +16,8 @@
 #include "gossip/base/util.h"
 
 /* Interval for checking whether the daemon is stopping. Only a suspended worker
- * needs this, because a running one notices at once. The daemon waits for
- * 8 s. */
+ * needs this, because a running one notices at once. A stopping daemon waits up
+ * to 8 s for the commands. */
 #define STATE_POLL_MS 1000
 
 /* Without a minimum pause, many readers could keep the daemon from renewing its
@@ -110,7 +110,8 @@ static void wait_until_polling_enabled(struct lease_watch *w,
 	fd_close(&former);
 }
 
-/* If the daemon has no lease to report, the previous report remains valid. Returns
+/* Read the lease and, if with_state is set, whether the daemon is stopping. If
+ * the daemon has no lease to report, the previous report remains valid. Returns
  * whether the daemon is gone. */
 static bool read_lease(struct lease_watch *w, const struct tracked_daemon *t,
 		       bool with_state)

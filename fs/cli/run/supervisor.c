@@ -312,10 +312,11 @@ static bool is_mount_detached(void)
 /* Runs in the child, so that the watchdog knows every command, even if the
  * worker is stopped right after the fork.
  *
- * The fence is passed with the message, so it stays held however late the
- * watchdog reads it. The herald detaches the mount and then checks the fence;
- * this function uses the opposite order. So either the herald waits for the
- * command, or the command does not start. */
+ * The descriptor from fence_hold() is passed with the message, so the fence
+ * stays held however late the watchdog reads it. The herald detaches the mount
+ * and then checks the fence. This function takes the fence and then checks the
+ * mount. So either the herald waits for the command, or the command does not
+ * start. */
 static int register_command(void *data)
 {
 	struct watchdog_message *m = data;

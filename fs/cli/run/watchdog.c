@@ -79,8 +79,8 @@ struct watchdog {
 	int stop_signal;	/* the signal that stops all commands, or 0 */
 	bool has_begun;		/* at least one command has started */
 	bool has_exit_deadline; /* exit if the daemon does not respond */
-	uint64_t check_ms;    /* when to call check_stopped_processes() next */
-	uint64_t released_ms; /* when a command last ended by itself */
+	uint64_t check_ms;	/* when to call check_suspension() next */
+	uint64_t released_ms;	/* when a command last ended by itself */
 	/* Until this time, messages do not wake this process. */
 	uint64_t batch_ms;
 };
@@ -116,6 +116,8 @@ static void signal_marked(const struct watchdog *w, const struct command *c,
 
 /* ---- Stopping ---- */
 
+/* Add bits to the command's verdict in shared memory, and wake the command's
+ * parent. */
 static void notify_owner(const struct watchdog *w, const struct command *c,
 			 unsigned bits)
 {
@@ -263,8 +265,8 @@ static uint64_t next_check_ms(const struct command *c,
 }
 
 /* A subcommand that was asked to exit, and has no commands left, does not wait
- * for a hung daemon. After only its first signal, a pool does wait if it may
- * have results to report. */
+ * for a hung daemon. The exception is a pool that has received only one signal,
+ * and may have results to report. */
 static void update_exit_deadline(struct watchdog *w, bool has_commands)
 {
 	bool has_results = w->has_begun && w->config.verb->holds_keys;
@@ -277,7 +279,8 @@ static void update_exit_deadline(struct watchdog *w, bool has_commands)
 	w->has_exit_deadline = is;
 }
 
-/* Hold the fence, and read the lease, as long as any command lives. */
+/* While any command has processes, poll the lease, and hold the fence, which
+ * makes the herald wait before it reports the daemon's death. */
 static void update_fence_and_polling(struct watchdog *w)
 {
 	bool is_any = false;
@@ -548,7 +551,7 @@ static void update_suspension(struct watchdog *w)
 		continue_vforked_children(w);
 }
 
-static void check_stopped_processes(struct watchdog *w)
+static void check_suspension(struct watchdog *w)
 {
 	struct watchdog_board *board = w->config.board;
 	bool is_orphaned = w->config.signals < 0;
@@ -651,7 +654,7 @@ int watchdog_run(const struct watchdog_config *config)
 	}
 	while (waitpid(config->worker, &status, WNOHANG) == 0) {
 		if (boot_ms() >= w.check_ms)
-			check_stopped_processes(&w);
+			check_suspension(&w);
 		wait_for_events(&w, children,
 				least(enforce_deadlines(&w), w.check_ms));
 	}

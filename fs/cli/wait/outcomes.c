@@ -135,6 +135,8 @@ static void handle_lost_reports(struct outcomes *o)
 	requery_stage(o, TASK_PENDING);
 }
 
+/* Store the daemon's count of discarded keys from r. If it has changed, begin a
+ * new span (outcomes.h). */
 static void update_discard_count(struct outcomes *o, const struct record *r)
 {
 	const struct discards now = {
@@ -215,6 +217,7 @@ static enum outcome outcome_of(const struct outcomes *o, struct task *task,
 		       : OUTCOME_FAILED;
 }
 
+/* Call on_interrupted if r names an interrupted attempt that is new to task. */
 static void report_interruption(struct outcomes *o, struct task *task,
 				const struct record *r)
 {

@@ -97,6 +97,8 @@ static void close_attached(struct spill *s, uint64_t at, uint64_t n)
 	}
 }
 
+/* Return whether n more bytes of fd may be attached. Its disk must have twice
+ * the size of all attached ranges free, plus SPILL_SPARE_BYTES. */
 static bool may_attach(const struct spill *s, int fd, uint64_t n)
 {
 	struct statvfs disk;

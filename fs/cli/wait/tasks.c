@@ -24,6 +24,8 @@ static char *read_text(const struct tasks *all, uint64_t at)
 	return text;
 }
 
+/* Set the stage of t. If that stage has a FIFO that does not contain t yet,
+ * append t. */
 static void enter_stage(struct tasks *all, struct task *t,
 			enum task_stage stage)
 {

@@ -15,7 +15,8 @@
 #define RETRY_INTERVAL_MS 100
 /* Limit for JOB_DEFERRED. The daemon keeps a reservation for only 5 s. */
 #define MAX_DEFERRAL_MS 4000
-/* How long the worker waits for the signal that has killed a command. */
+/* After a termination signal has killed a command, how long the worker waits to
+ * see whether it gets the signal too. */
 #define SIGNAL_WAIT_MS 1000
 /* How long a command may keep running after it has ended its own attempt. */
 #define EXIT_GRACE_MS 1000
@@ -166,9 +167,10 @@ static bool is_last_attempt(const struct pool_core *c,
 	return job->n_failed + 1 >= c->terms.max_attempts;
 }
 
-/* Return whether job must wait for another job: one that runs the same key, or
- * another suspect (invariant 4 in core.h). Only jobs in the states from `first`
- * to JOB_STOPS count. */
+/* Return whether job must wait for another job. Two jobs conflict if they have
+ * the same key, or if both may have caused a crash and one is on its last
+ * attempt (invariant 4 in core.h). Only jobs in the states from `first` to
+ * JOB_STOPS count. */
 static bool has_conflicting_job(const struct pool_core *c,
 				const struct pool_job *job,
 				enum job_state first)
@@ -272,6 +274,7 @@ static void stop_all_jobs(struct pool_core *c, enum job_end end)
 		stop_job(c, job, end);
 }
 
+/* Record the command's success or failure for its --slots value (places.h). */
 static void record_slot_result(struct pool_core *c, struct pool_job *job)
 {
 	uint64_t most = least(c->terms.max_attempts,
@@ -590,8 +593,9 @@ static void on_new_daemon(struct pool_core *c)
 		job->adrift_ms = c->now_ms + c->terms.rejoin_ms;
 }
 
-/* If the key's number of failures has changed, the ring has already dealt with this
- * attempt, usually by declaring the node dead. It must not be counted twice. */
+/* The new daemon has given the job its key again. If the key's number of
+ * failures has changed, the ring has already counted this attempt, usually by
+ * declaring the node dead. The attempt must not be counted twice. */
 static void on_retaken(struct pool_core *c, struct pool_job *job,
 		       uint64_t n_failed)
 {
@@ -617,7 +621,7 @@ static void retake_if_due(struct pool_core *c, struct pool_job *job)
 	request_action(c, POOL_WISH_RETAKE, job);
 }
 
-static void update_slot_bars(struct pool_core *c)
+static void update_barred_slots(struct pool_core *c)
 {
 	bool is_barred = false;
 	unsigned slot = 0;
@@ -755,7 +759,7 @@ void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake)
 		shut_down_pool(
 			c, POOL_GONE,
 			"its daemon exited, and was not restarted in time");
-	update_slot_bars(c);
+	update_barred_slots(c);
 	/* Decide verdicts before starting jobs, because a verdict may pause the
 	 * pool. */
 	for (struct pool_job *job = c->jobs, *next = NULL; job; job = next) {

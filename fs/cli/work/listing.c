@@ -47,7 +47,9 @@ static struct {
 	bool awaits_restart;
 	size_t n_picked;   /* listed keys that were added to a round */
 	size_t n_deferred; /* listed keys that must wait for a suspect */
-	/* The core's n_cleared when the first of those keys was deferred. */
+	/* pool_core.n_cleared when the first of those keys was deferred. A
+	 * change means that a suspect has ended, so recover/ must be listed
+	 * again. */
 	size_t n_cleared;
 	/* With --once: when to list again without an event. */
 	uint64_t linger_ms;
@@ -130,7 +132,8 @@ static void schedule_retake(struct loop *l, struct job *job)
 	job->wants_retake = true;
 }
 
-/* Add the retakes to the next round, so that they share a commit. */
+/* Add the keys that must be retaken from a new daemon to the next round, so
+ * that they share a commit. */
 static void add_retakes_to_round(struct loop *l)
 {
 	struct round *r = &offers.round;
@@ -445,8 +448,8 @@ static void send_verdict(struct loop *l, struct job *job)
 		rc == 0 && work_is_in(l->keys_dir, "parked", job->core.key));
 }
 
-/* Append the request that finishes the job's key to ask. Use the record format
- * if has_attempts shows that the daemon is new enough. */
+/* Append the request that finishes the job's key to the buffer `ask`. Use the
+ * record format if l->has_attempts shows that the daemon is new enough. */
 static void add_finish(const struct loop *l, const struct job *job,
 		       struct text *ask)
 {
@@ -612,8 +615,8 @@ static void handle_events(struct loop *l, const bool is_readable[2])
 		handle_round_results(l);
 }
 
-/* Keep recover/ open while workers wait. This tells the ring that they wait,
- * and it sends keys from nodes without workers (ringfs-tree.5). */
+/* Keep recover/ open while this pool waits for keys. The ring then sends keys
+ * here from nodes that have no workers (ringfs-tree.5). */
 static void advertise_idle(const struct loop *l, bool is_idle)
 {
 	if (!is_idle)

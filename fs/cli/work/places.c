@@ -76,7 +76,7 @@ static void add_failure(struct places *p, uint64_t key,
 
 /* ---- Places ---- */
 
-static void erase_record(struct place *place)
+static void erase_blame_record(struct place *place)
 {
 	place->record = (struct blame_record){0};
 	place->n_erased++;
@@ -90,8 +90,9 @@ static unsigned n_available_slots(const struct place *place)
 	return place->record.standing == STANDING_OPEN ? place->n_free : 0;
 }
 
-/* If all places are suspects, the keys or the machine are at fault, so reopen
- * them all. This ensures that a pool always has an open place. */
+/* If every place is suspected of causing failures, the keys or the machine are
+ * at fault instead, so reopen all places. This ensures that a pool always has
+ * an open place. */
 static void reopen_if_all_suspect(struct places *p)
 {
 	for (unsigned i = 0; i < p->n; i++)
@@ -101,6 +102,8 @@ static void reopen_if_all_suspect(struct places *p)
 		p->at[i].record.standing = STANDING_OPEN;
 }
 
+/* End the place's trial run or pause if that is due. Returns when to call this
+ * again. */
 static uint64_t run_place_timers(struct place *place, uint64_t now_ms)
 {
 	struct blame_record *r = &place->record;
@@ -109,7 +112,7 @@ static uint64_t run_place_timers(struct place *place, uint64_t now_ms)
 				    : UINT64_MAX;
 
 	if (erase_ms <= now_ms) {
-		erase_record(place);
+		erase_blame_record(place);
 		return UINT64_MAX;
 	}
 	if (place->trial_slot != 0 && blame_is_barred(r))
@@ -245,7 +248,7 @@ enum blame places_on_failure(struct places *p, unsigned slot, uint64_t key,
 void places_on_success(struct places *p, unsigned slot, uint64_t key)
 {
 	p->n_succeeded++;
-	erase_record(p->slots[slot].place);
+	erase_blame_record(p->slots[slot].place);
 	for (unsigned i = 0; i < p->n; i++) {
 		const struct failure *f = find_failure(p, key, &p->at[i]);
 

@@ -92,7 +92,8 @@ static int send_records(struct loop *l, struct text *records)
 	return rc;
 }
 
-/* The job gets the nth newest hold, or none if nth is 0. */
+/* Append the job's `begin` record. It assigns the nth most recently opened hold
+ * to the attempt, or no hold if nth is 0. */
 static void add_begin(struct text *out, const struct job *job, unsigned nth)
 {
 	text_puts(out, "begin");
@@ -171,8 +172,8 @@ static void queue_retake(struct loop *l, struct job *job)
 	text_puts(&session.out, "\n");
 }
 
-/* The command is started later, by send_requests_and_start_jobs(), so that `begin` can share a write
- * with other records. */
+/* If the command can start, send_requests_and_start_jobs() starts it later, so
+ * that `begin` can share a write with other records. */
 static void defer_unless_startable(struct loop *l, struct job *job)
 {
 	if (!supervisor_has_time() || job_is_left(l, job))
@@ -305,8 +306,9 @@ static size_t prepare_launches(const struct loop *l,
 	return n;
 }
 
-/* rc is the result of the write that contained the job's `begin`. After an error,
- * that record is sent alone to get its own result. */
+/* Start the command if the daemon has accepted the job's `begin`. rc is the
+ * result of the write that contained that record. After an error, the record is
+ * sent again alone, to get its own result. */
 static void start_if_begun(struct loop *l, const struct launch *launch, int rc)
 {
 	struct job *job = launch->job;
@@ -321,9 +323,9 @@ static void start_if_begun(struct loop *l, const struct launch *launch, int rc)
 		TELL(l, job, rc == -ESTALE ? POOL_ON_LOST : POOL_ON_DEFERRED);
 }
 
-/* Begin the next jobs in one write, and start their commands. If must_flush is set,
- * the buffered records share that write. The holds are closed oldest first, so that
- * the others keep their numbers. */
+/* Begin the next jobs in one write, and start their commands. If must_flush is
+ * set, the buffered records share that write. Holds are numbered from the
+ * newest, so closing the oldest first does not renumber the others. */
 static void start_jobs(struct loop *l, bool must_flush)
 {
 	struct launch launches[LAUNCHES_MAX];
@@ -500,9 +502,9 @@ static void on_policy(struct loop *l, const struct record *r)
 		t->n_ahead = 0;
 }
 
-/* A key that was just dispatched to this node no longer counts as waiting, but
- * may arrive after the counts. So the queue is only known to be empty after two
- * such answers in a row. */
+/* With --once, exit if the queue is empty. A key that was just dispatched to
+ * this node no longer counts as waiting, but may arrive after the counts. So
+ * two answers in a row must show an empty queue. */
 static void on_queue_counts(struct loop *l, const struct record *r)
 {
 	uint64_t n = record_number(r, "waiting") + record_number(r, "retrying");

@@ -23,8 +23,8 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-/* Number of socket addresses per user and slot name. Nobody waits for the
- * commands of further workers. */
+/* Number of socket addresses per user and slot name. A worker beyond this
+ * number gets no address, so a new worker does not wait for its commands. */
 #define WORKERS_MAX 16
 
 static bool is_variable_name(const char *text, size_t len)

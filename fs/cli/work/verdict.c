@@ -120,7 +120,8 @@ static void copy_stderr_tail(const struct job *job,
 	*out = '\0';
 }
 
-/* The reason is followed by the last line of stderr that is not empty. */
+/* Write why the key is given back, followed by the last nonempty line of the
+ * command's stderr. */
 void verdict_error(const struct loop *l, const struct job *job,
 		   char out[WORK_ERROR_SIZE])
 {
