@@ -46,8 +46,9 @@ int kernel_check(char errmsg[RING_ERRMSG_SIZE])
 	return EX_CONFIG;
 }
 
-/* A process may see the exit code of another that has the same user and no more
- * capabilities. That is enough for the private mount of an ordinary user. */
+/* Without CAP_SYS_PTRACE, the daemon sees the exit code only of processes with
+ * the same user and no additional capabilities. That is enough for the private
+ * mount of an ordinary user. */
 void kernel_warn_without_ptrace(bool allows_others)
 {
 	struct __user_cap_header_struct header = {

@@ -80,8 +80,9 @@ static char *why_no_quorum(const struct node *n,
 			stats.other_key, status->reason);
 	if (!options_join_or_create(n->options) || !n->state.has_joined)
 		return xstrdup(status->reason);
-	/* A leader may have sent any part of its log before it stepped down, so the
-	 * number of voters does not show whether the cluster is new. */
+	/* Mention recover-quorum even if there are few voters. That does not
+	 * prove that the cluster is new, because a leader may have sent only a
+	 * part of its log before it stepped down. */
 	return xasprintf("%s; " LOST_QUORUM_REMEDY "%s", status->reason,
 			 depends_on_creator(n, status->n_voters)
 				 ? "; " GOSSIP_BOOTSTRAP_REMEDY

@@ -60,9 +60,9 @@ static char *read_record(const char *state)
 	return record;
 }
 
-/* Add to names the name of each line that is in `these` but not in `those`.
- * Both begin with a newline. In names, each name has ", " before and after
- * it. */
+/* For each NAME=VALUE line that is in `these` but not in `those`, append NAME
+ * to names, unless it is there already. `these` and `those` begin with a
+ * newline. In names, each name has ", " before and after it. */
 static void add_missing_names(const char *these, const char *those,
 			      struct text *names)
 {

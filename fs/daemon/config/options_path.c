@@ -13,6 +13,8 @@
 
 #include "gossip/base/util.h"
 
+/* Return whether path is already in use for the option def: a file exists at
+ * path followed by def->data_suffix. */
 static bool has_data(const struct cli_option *def, const char *path)
 {
 	char *file = xasprintf("%s%s", path, def->data_suffix);

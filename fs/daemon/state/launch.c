@@ -87,8 +87,8 @@ static char *service_command(void)
 /* Append a `ringfs mount` command with the options in words. After an upgrade the
  * options are unknown, and words is NULL. Then append former, the command that was
  * recorded before, if there is one. */
-static void put_mount(struct text *out, const char *words, const char *dir,
-		      const char *former)
+static void put_mount_command(struct text *out, const char *words,
+			      const char *dir, const char *former)
 {
 	char *program = launch_program();
 
@@ -112,8 +112,9 @@ static void put_record(struct text *out, const struct options *o,
 	else if (service != NULL)
 		text_printf(out, "%s%c", service, 0);
 	else
-		put_mount(out, o->given_words, dir, old->field[LAUNCH_START]);
-	put_mount(out, o->all_words, dir, old->field[LAUNCH_MOUNT]);
+		put_mount_command(out, o->given_words, dir,
+				  old->field[LAUNCH_START]);
+	put_mount_command(out, o->all_words, dir, old->field[LAUNCH_MOUNT]);
 	text_printf(out, "%s umount %s%c", program, dir, 0);
 	text_printf(out, "%s%c", o->key_file != NULL ? o->key_file : "", 0);
 	text_printf(out, "%s%c", o->seal == OPTIONS_CLEAR ? "yes" : "", 0);

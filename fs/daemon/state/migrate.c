@@ -162,7 +162,7 @@ static int convert(const struct opening *o, struct state *s,
 	return rc;
 }
 
-static int prepare(struct opening *o, struct state_migration *out)
+static int write_new_files(struct opening *o, struct state_migration *out)
 {
 	struct state s = {0};
 
@@ -235,14 +235,14 @@ static int install_new_files(const struct opening *o)
 	return rc;
 }
 
-static int run_locked(struct opening *o, struct state_migration *out)
+static int migrate_locked(struct opening *o, struct state_migration *out)
 {
 	int rc = 0;
 
 	out->was_needed = state_is_old(o);
 	out->was_resumed = !state_has(o, "identity");
 	if (out->was_needed && !out->was_resumed)
-		rc = prepare(o, out);
+		rc = write_new_files(o, out);
 	if (out->was_needed && rc == 0)
 		rc = install_new_files(o);
 	if (rc == 0)
@@ -260,7 +260,7 @@ int state_migrate(const char *dir, struct state_migration *out,
 	int rc = state_open_existing(&o);
 	int lock_fd = rc == 0 ? state_take_lock(&o) : rc;
 
-	rc = lock_fd < 0 ? lock_fd : run_locked(&o, out);
+	rc = lock_fd < 0 ? lock_fd : migrate_locked(&o, out);
 	if (lock_fd >= 0)
 		close(lock_fd);
 	if (o.fd >= 0)

@@ -124,6 +124,8 @@ static int examine(struct opening *o, struct state_exam *e)
 	return examine_log(o, e);
 }
 
+/* Open the state directory, even if it is damaged. It must contain at least one
+ * of a node's files. */
 static int open_any_state(struct opening *o)
 {
 	static const char *const files[] = {
@@ -272,8 +274,8 @@ static int copy_identity_and_boot(const struct opening *o, int to)
 
 static int move_files(const struct opening *o, int to, bool with_values)
 {
-	/* Move the log first. Files such as `left` and `copied` prevent its use, so
-	 * they must stay for as long as it does. */
+	/* Move the log first. Files such as `left` and `copied` keep a daemon
+	 * from using the log, so they must stay until the log is gone. */
 	static const char *const names[] = {"wal",     "store", "store.old",
 					    "started", "place", "left",
 					    "copied",  NULL};

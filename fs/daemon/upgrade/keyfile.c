@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Both the old and the new program check the file, because either may be a
- * release that does not. The new one reads the daemon's keys from status/keyring. */
+/* Both the old and the new program check the key file, because the other one
+ * may be a release without this check. The new program reads the ids of the
+ * daemon's keys from status/keyring. */
 #include "fs/daemon/upgrade/keyfile.h"
 
 #include <errno.h>
@@ -72,6 +73,8 @@ static int refuse_mismatch(const char *path, uint64_t used, char *errmsg)
 		path, used);
 }
 
+/* The file must contain the key that the daemon uses, and the daemon must know
+ * the file's first key. */
 static int compare_key_file(const char *path, const struct key_ids *running,
 			    char *errmsg)
 {
