@@ -21,7 +21,7 @@ struct reason {
 	char level[RING_ERRMSG_SIZE]; /* why the feature level cannot rise */
 };
 
-/* Is rc a refusal that the node can explain? */
+/* Return whether reason_read() may explain the error rc. */
 bool reason_is_needed(int rc);
 
 /* Read the current reason from the mount at dir_fd. */

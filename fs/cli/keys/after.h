@@ -26,11 +26,13 @@ const char *after_flaw(const char *name);
 /* c is borrowed; its queue need not exist yet. */
 void after_init(struct after_names *n, const struct cli *c);
 
-/* Register a valid name. Call this before the first after_expect(). */
+/* Record that a valid name is used as a dependency. Do this for all such names
+ * before the first after_expect(). */
 void after_mention(struct after_names *n, const char *name);
 
-/* Treat item as an existing key of the queue. This uses memory only if a
- * registered name could refer to the item. */
+/* Treat item as an existing key of the queue, because it is about to be
+ * submitted. This uses memory only if a name given to after_mention() could
+ * refer to the item. */
 void after_expect(struct after_names *n, const char *item);
 
 /* Resolve a valid name. Exits if the ring cannot be queried. 0; -ESRCH: neither

@@ -23,8 +23,9 @@
 
 #include "fs/herald/fence.h"
 
-/* When a lease or a leadership expires at the earliest. It uses our own clock,
- * because the daemon may hang at any moment. */
+/* The earliest time at which a lease or a leadership can expire. The time is
+ * measured by this process's clock, because the daemon may hang at any
+ * moment. */
 struct left {
 	uint64_t asked_ms, until_ms; /* as boot_ms() counts */
 	uint64_t term;		     /* of the election; 0 for a lease */
@@ -110,8 +111,8 @@ int lease_watch_start(struct lease_watch *w, const char *dir, const char *path);
 /* Record that the daemon was replaced. The worker may notice that first. */
 void lease_watch_mark_replaced(struct lease_watch *w);
 
-/* Switch to a new daemon. The previous daemon's lease remains valid. Takes daemon,
- * which is from lease_open_daemon(). */
+/* Switch to a new daemon. The previous daemon's lease remains valid. Takes
+ * ownership of the descriptor `daemon`, which is from lease_open_daemon(). */
 void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms,
 		     int daemon);
 

@@ -58,8 +58,8 @@ void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
  * end_ms, or when t->status is set. */
 bool tracker_await(struct tracker *t, uint64_t end_ms);
 
-/* Wait until the daemon has answered for each task, which takes long if there are
- * many. It gives up at the first error. */
+/* Wait until the daemon has answered the query for each task, which takes long
+ * if there are many tasks. Gives up at the first error. */
 void tracker_await_answers(struct tracker *t);
 
 /* Query all pending tasks, so that their state is current once the replies

@@ -37,8 +37,8 @@ struct pool {
 	/* Number of hosts that start a pool for the same batch (share.h), or
 	 * 0. */
 	unsigned n_hosts;
-	/* Take no other keys while this many have failed here and not succeeded
-	 * since. 0: no limit. Applies only to queues. */
+	/* While this many keys have failed here and not succeeded since, take
+	 * only those keys. 0: no limit. Applies only to queues. */
 	unsigned halt_after;
 	bool takes_unsafe; /* run the items that trust.h objects to */
 	bool shows_progress;

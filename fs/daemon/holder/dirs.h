@@ -28,7 +28,9 @@ void held_dirs_allow_listing(struct held_dirs *all, uint64_t id,
 bool held_dirs_is_listable(const struct held_dirs *all, uint64_t id,
 			   uint64_t now_ms);
 
-/* Get the path of a directory, relative to the root. False: it cannot have watchers. */
+/* Write the path of the directory id, relative to the mount's root. Returns
+ * false if the directory is unknown, or the kernel has no reference to it, so
+ * that nobody can be watching it. */
 bool held_dirs_watched_path(const struct held_dirs *all, uint64_t id,
 			    char path[PATH_MAX]);
 

@@ -20,7 +20,7 @@ enum {
 struct budget {
 	uint64_t begin_us;
 	unsigned n_requests;
-	unsigned n_counted;
+	unsigned n_counted; /* requests that count before BUDGET_US is over */
 	uint32_t tids[BUDGET_REQUESTS_MAX]; /* the thread of each request */
 };
 
