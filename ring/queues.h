@@ -49,7 +49,9 @@ struct ring_queue {
 	/* Totals since the queue was created: successful keys and failed
 	 * attempts. */
 	uint64_t n_succeeded, n_failed;
-	/* Successful top-level keys that no worker had taken, such as claims. They are not in n_succeeded, which decides whether a node is barred. */
+	/* Successful top-level keys that no worker had taken, such as claims.
+	 * They are not in n_succeeded, which decides whether a node is
+	 * barred. */
 	uint64_t n_succeeded_untaken;
 	/* Keys discarded since feature level 4. While this count is unchanged,
 	 * every key that disappears has succeeded. */

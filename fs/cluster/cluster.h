@@ -134,7 +134,8 @@ struct cluster_self {
 uint32_t cluster_say(struct cluster *c, uint64_t now_ms,
 		     const struct cluster_self *self);
 
-/* Publish the number of this node's busy and idle top-level workers, because the log does not show the idle ones. Returns the same as cluster_say(). */
+/* Publish the number of this node's busy and idle top-level workers, because
+ * the log does not show the idle ones. Returns the same as cluster_say(). */
 uint32_t cluster_say_workers(struct cluster *c, uint64_t now_ms, uint32_t n);
 
 /* Publish this node's wall clock, as the time at which the log's time was 0 by

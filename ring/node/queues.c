@@ -176,7 +176,8 @@ const struct ring_queue *ring_next_queue(const struct ring *r,
 	return machine_next_queue(r->keys, q);
 }
 
-/* An offer's wall clock time is reset when it moves to another node, so the wait is measured in state machine time. */
+/* An offer's wall clock time is reset when it moves to another node, so the
+ * wait is measured in state machine time. */
 static uint64_t oldest_at_top_us(const struct ring *r)
 {
 	uint64_t now_ms = ring_log_ms(r);
