@@ -572,7 +572,7 @@ start_holder() { # SOCKET
 	mkdir rw ro
 	mount --bind -o ro rw ro
 	RINGFS_HOLDER=$PWD/ro/holder one_node --persistent
-	grep 'has no holder.*Connection refused' "$(log_of a)"
+	wait_for 10 grep 'has no holder.*Connection refused' "$(log_of a)"
 	for _ in first second; do
 		wait_for 10 has_no_holder
 		start_holder rw/holder
