@@ -15,7 +15,7 @@
 #include "ring/shards.h"
 
 #define RING_QUEUES_LEVEL 3
-#define RING_QUEUES_MAX	  4096 /* half as many without as_owner */
+#define RING_QUEUES_MAX	  4096 /* unprivileged users may create half */
 #define RING_WINDOW	  256 /* keys that RING_VIEW_RECOVER of a queue lists */
 
 enum ring_phase {

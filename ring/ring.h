@@ -296,6 +296,16 @@ ring_key_again(const struct ring_key *key)
 	return ring_rare(key->extra)->again;
 }
 
+/* Return whether key was given back, retried, or resubmitted after a run. */
+static inline bool ring_key_is_requeued(const struct ring_key *key)
+{
+	const struct ring_again *again = ring_key_again(key);
+
+	if (key->reason == RING_SUBMITTED)
+		return again != NULL && again->n_served + again->n_failed > 0;
+	return key->reason == RING_GIVEN_BACK || key->reason == RING_RETRIED;
+}
+
 /* Get the number of the submission whose note key has got last. */
 static inline uint64_t ring_key_submission(const struct ring_key *key)
 {

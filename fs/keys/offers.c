@@ -227,17 +227,15 @@ static void expire_kept_place(struct offers *o,
 	free(kept);
 }
 
-/* Return whether key was given back, retried, or resubmitted after a run. */
+/* Return whether key goes behind the keys that were already waiting. */
 static bool is_requeued(const struct offers *o, const struct ring_key *key)
 {
-	const struct ring_again *again = ring_key_again(key);
 	const struct kept_place *kept = find_kept_place(o, key->id);
 
-	if (key->reason == RING_GIVEN_BACK)
-		return kept == NULL || kept->token != key->token;
-	if (key->reason == RING_SUBMITTED)
-		return again != NULL && again->n_served + again->n_failed > 0;
-	return key->reason == RING_RETRIED;
+	if (key->reason == RING_GIVEN_BACK && kept != NULL &&
+	    kept->token == key->token)
+		return false;
+	return ring_key_is_requeued(key);
 }
 
 /* Return the log's time at which key became available. It stays the same if the offer

@@ -144,12 +144,6 @@ static const struct ring_key *first_offer(const struct ring *r, uint32_t node)
 		r->keys, *machine_list(r->keys, RING_VIEW_RECOVER, node, &n));
 }
 
-static bool is_requeued(const struct ring_key *key)
-{
-	return key->reason == RING_GIVEN_BACK || key->reason == RING_RETRIED ||
-	       ring_key_again(key) != NULL;
-}
-
 /* Return the latest requeued key that is next on a node with workers, or NULL. */
 static const struct ring_key *find_requeued(const struct ring *r)
 {
@@ -161,7 +155,7 @@ static const struct ring_key *find_requeued(const struct ring *r)
 			continue;
 		const struct ring_key *key = first_offer(r, n->index);
 
-		if (is_requeued(key) &&
+		if (ring_key_is_requeued(key) &&
 		    (latest == NULL || key->token > latest->token))
 			latest = key;
 	}
