@@ -53,7 +53,7 @@ reason_has() { # ID TEXT
 	[[ $output == *'bind = [::]:7400'* ]]
 }
 
-@test "a former member says that restore must be on the command line, and a new node does not" {
+@test "restore in the configuration file gets a hint on a former member, but not on a new node" {
 	one_node
 	ringfs backup file
 	printf '%s\n' "key-file = $PWD/key" "restore = $PWD/file" >conf

@@ -53,7 +53,7 @@ has_worker() { # NAME: below its watchdog
 	child=$(pgrep -P "$(<"$1.verb")") && pgrep -P "$child"
 }
 
-@test "subcommands with a timeout exit if the daemon stops while they wait" {
+@test "subcommands with a timeout exit if the daemon freezes while they wait" {
 	batch_node
 	ringfs submit -Q q k
 	ringfs claim held

@@ -183,7 +183,7 @@ expect() { # WHAT WANTED GOT
 	ringfs once k -- true
 }
 
-@test "closing old slots spares one that starts after it was found idle" {
+@test "history --retire does not end a run that starts just after it was found idle" {
 	need strace
 	batch_node
 	Q=q
