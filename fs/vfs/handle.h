@@ -16,11 +16,11 @@ struct handle {
 	uint64_t node_id;
 	int flags;	  /* flags of open(2) */
 	uid_t uid;	  /* user who opened it, for quota.h */
-	bool is_reader;	  /* that user may not take keys (--recover-after) */
+	bool is_reader;	  /* read-only user: --recover-after ignores its lock */
 	size_t n_bytes;	  /* memory in use; see handle_charge() */
 	struct text text; /* contents for read; fixed at open */
 	void *data;	  /* private to the struct files */
-	bool is_held;	  /* private to the struct files */
+	bool is_held;	  /* private to events.c; saved by passed.c */
 	bool is_opening;  /* private to passed.c */
 	struct file_lock *lock; /* private to flock.c */
 	struct worker *worker;	/* private to worker.c */

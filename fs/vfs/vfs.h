@@ -47,7 +47,7 @@ struct tree {
 	struct reminders *reminders; /* private to keys/remind.c */
 	struct timespec started;
 	bool draining; /* the mount is ending; unrelated to draining a node */
-	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
+	struct call *waiting[CALL_BUCKETS]; /* by name; maintained by call.c */
 	struct caller *callers;		    /* by tid */
 	unsigned n_swept_callers; /* left by the last caller_sweep() */
 	struct handle *handles;	  /* by number */

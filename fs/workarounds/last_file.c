@@ -26,7 +26,7 @@
  * numbers. */
 enum stage {
 	STAGE_MODE_IS_LAST, /* a chmod drops the record */
-	STAGE_PRIVATE,	    /* a chmod leads to STAGE_FINISHING */
+	STAGE_PRIVATE,	    /* created owner-only; a chmod is expected */
 	STAGE_FINISHING,    /* the mode is set, but not yet the times */
 	STAGE_HAS_TIMES,    /* both are set; xattrs may follow */
 };

@@ -624,7 +624,8 @@ static void wait_for_events(struct watchdog *w, int children, uint64_t due_ms)
 		refresh_lease_after_freeze(w);
 }
 
-/* Convert the worker's wait status to the subcommand's exit status. */
+/* Kill all descendants if commands remain, or if the worker or the user's process
+ * was killed. Returns the subcommand's exit status for the worker's wait status. */
 static int clean_up_after_worker(const struct watchdog *w, int status)
 {
 	if (WIFSIGNALED(status) || w->commands != NULL || w->config.signals < 0)

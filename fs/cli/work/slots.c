@@ -83,6 +83,8 @@ void pool_parse_slots(const char *verb, struct pool *p)
 		p->n_jobs = (unsigned)s->n;
 }
 
+/* Return the abstract socket address of one of this user's workers that use
+ * --slots with the variable `name`. */
 static struct sockaddr_un worker_address(const char *name, unsigned number)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNIX};

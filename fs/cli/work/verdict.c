@@ -153,6 +153,8 @@ static char *slot_error_buffer(const struct pool_slots *s, const char *value)
 	return errors[i];
 }
 
+/* Append the ctl record that ends the job's attempt. It includes details for the
+ * key's history, such as the cause of a failure. */
 void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 {
 	const struct pool_slots *s = &l->pool.slots;
