@@ -21,12 +21,13 @@ local_setup() {
 	cat >bin/ship <<-'EOT'
 		#!/bin/sh
 		[ "${1##*/}" != bad ] || { sleep 600 & echo $! >child; exit 7; }
+		read -r _ # Until Python closes this pipe, it would not kill its child on SIGTERM.
 		: >busy
 		exec sleep 600
 	EOT
 	chmod +x bin/ship
 	cp "$EXAMPLES/worker.sh" .
-	sed 's/print.*# your work/__import__("subprocess").run(["ship", job], stdout=take, check=True)/' \
+	sed 's/print.*# your work/__import__("subprocess").run(["ship", job], input=b"", stdout=take, check=True)/' \
 		"$EXAMPLES/worker.py" >worker.py
 	sed 's|console.*// your work|await ship(take);|' "$EXAMPLES/worker.mjs" - >worker.mjs <<-'EOT'
 		import { execFileSync } from 'node:child_process';

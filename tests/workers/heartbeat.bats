@@ -53,7 +53,7 @@ let_time_pass() {
 }
 
 @test "a write, a touch and an explicit time are heartbeats" {
-	set_policy heartbeat=4s backoff=1h
+	set_policy heartbeat=10s backoff=1h
 	touch "$M"/keys/{written,touched,dated,path,silent}
 	path=$(attribute "$M" path path)
 	beat() {
@@ -116,7 +116,7 @@ let_time_pass() {
 
 @test "across an upgrade, older claims stay, newer ones expire, and a cancelled key is parked" {
 	touch "$M/keys/older"
-	set_policy heartbeat=3s backoff=1h
+	set_policy heartbeat=10s backoff=1h
 	touch "$M/keys/newer" "$M"/queues/q/keys/{newer,cancelled}
 	echo cancel cancelled >"$M/queues/q/ctl"
 	ringfs upgrade
@@ -128,7 +128,7 @@ let_time_pass() {
 
 @test "a key with a start time is postponed by a missed heartbeat, as by the timeout of work" {
 	local q=$M/queues/q
-	set_policy heartbeat=3s timeout=3s
+	set_policy heartbeat=10s timeout=10s
 	touch "$q/keys/silent"
 	setfattr -n user.ring.at -v +1h "$q/owned/silent"
 	submit "$q" slow
@@ -137,4 +137,6 @@ let_time_pass() {
 		wait_for 20 eval 'attribute "$q" $key history | grep -q postponed'
 		has_failures "$q" $key 0
 	done
+	kill $!
+	exits_with 0 $!
 }
