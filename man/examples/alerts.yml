@@ -12,7 +12,9 @@ groups:
         annotations:
           summary: "No daemon of ringfs answers on any machine"
       - alert: RingfsReadOnly
-        expr: ringfs_writable == 0 unless on (instance) ringfs_condition{name="draining"} == 1
+        expr: >-
+          ringfs_writable == 0
+          unless on (instance) ringfs_condition{name=~"draining|stopping"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -40,7 +42,7 @@ groups:
             name!~"foreign_cluster|join_outdated|no_events",
             name!~"cron_overdue|keys_parked|once_failed"}
             unless on (instance) ringfs_writable == 0
-            or ringfs_condition{name="draining"}) > 0
+            or ringfs_condition{name=~"draining|stopping"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

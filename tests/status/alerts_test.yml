@@ -166,6 +166,18 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "2 keys are parked, and at least one has failed; ringfs show says why"}
       - {eval_time: 2m, alertname: RingfsKeysParked, exp_alerts: []}
+  - name: a node takes long to stop or leave
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_writable{instance="n1"}', values: 0x9}
+      - {series: 'ringfs_condition{instance="n1",name="stopping"}', values: 1x9}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RingfsReadOnly, exp_alerts: []}
+      - eval_time: 9m
+        alertname: RingfsCondition
+        exp_alerts:
+          - exp_labels: {severity: warning, name: stopping}
+            exp_annotations: {summary: The condition stopping is active; see ringfs status}
   - name: a node drains, then loses its quorum, and at last resumes
     interval: 1m
     input_series:
