@@ -69,7 +69,8 @@ void ring_replicas(const struct ring *r, struct ring_replicas *out)
 		(void)snprintf(out->reason, sizeof(out->reason),
 			       "the state of %s differs from that of most "
 			       "voters; stop ringfs there, run 'ringfs "
-			       "repair', and start it again",
+			       "repair' with its '--state DIR', and start it "
+			       "again",
 			       names);
 }
 

@@ -49,7 +49,7 @@ are_equal() { # ID...
 	local id
 	diverged_cluster 3
 	for id in n1 n2 n3; do
-		wait_for 20 reports $id "the state of n1 differs.*'ringfs repair'"
+		wait_for 20 reports $id "the state of n1 differs.*'ringfs repair'.*'--state DIR'"
 		run -1 ringfs status -m "$(mnt $id)"
 		[ "${lines[0]}" = degraded ]
 		wait_for 10 counts $id 1
