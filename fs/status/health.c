@@ -287,6 +287,9 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 "failing. Start or repair the workers. After repairing a node "
 		 "on which keys fail, run 'ringfs drain && ringfs resume' "
 		 "there. 'ringfs show -Q QUEUE KEY' says what a key waits for. "
+		 "If a key stays in 'release/', end the program that holds it. "
+		 "If a cancelled key still stays, run "
+		 "'ringfs finish -Q QUEUE --force KEY'. "
 		 "At the top level, omit '-Q QUEUE'."},
 	[HEALTH_KEYS_OVERDUE] =
 		{"keys_overdue", HEALTH_WARNING, HEALTH_OF_WORK, "age_reason",
@@ -303,8 +306,9 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_KEYS_PARKED] =
 		{"keys_parked", HEALTH_WARNING, HEALTH_OF_WORK, NULL,
 		 has_parked_keys,
-		 "Keys in 'parked/' have failed; 'ringfs show -Q QUEUE KEY' "
-		 "says why. Run 'ringfs retry -Q QUEUE KEY', or give up with "
+		 "Keys in 'parked/' have failed; 'ringfs top' names the "
+		 "latest, and 'ringfs show -Q QUEUE KEY' says why. "
+		 "Run 'ringfs retry -Q QUEUE KEY', or give up with "
 		 "'ringfs finish -Q QUEUE --force KEY'. At the top level, "
 		 "omit '-Q QUEUE'."},
 	[HEALTH_ONCE_FAILED] =

@@ -198,20 +198,31 @@ static void put_counts(const struct facts_counts *c, struct text *out)
 	put_number(out, "parked", c->parked);
 }
 
-static void put_queue_row(const struct facts_queue *q, struct text *out)
+static bool has_overdue_key(const struct overdue_keys *o, const char *queue)
 {
-	bool is_stuck = strcmp(q->state, "no-worker") == 0;
+	for (size_t i = 0; o != NULL && i < least(o->n, OVERDUE_NAMED); i++)
+		if (strcmp(o->at[i].queue, queue) == 0)
+			return true;
+	return false;
+}
+
+static void put_queue_row(const struct facts *f, const struct facts_queue *q,
+			  struct text *out)
+{
+	bool is_overdue = has_overdue_key(f->overdue, q->queue->name);
+	bool is_stuck = is_overdue || strcmp(q->state, "no-worker") == 0 ||
+			q->obstacle.kind != RING_OBSTACLE_NONE || q->bars.n > 0;
 
 	text_puts(out, "<tr>");
 	put_text_cell(out,
 		      q->queue->id == RING_TOP ? "/ (top level)"
 					       : q->queue->name,
 		      60);
-	text_printf(out, "<td><b class=%s>%s</b>",
+	text_printf(out, "<td><b class=%s>%s%s</b>",
 		    is_stuck		    ? "bad"
 		    : q->counts.running > 0 ? "good"
 					    : "soft",
-		    q->state);
+		    q->state, is_overdue ? ", overdue" : "");
 	put_counts(&q->counts, out);
 	put_time(out, "oldest", q->oldest_s);
 	text_printf(out, "<td class=n data-label=rate>%.*f/s",
@@ -257,9 +268,9 @@ static void put_queue_table(const struct facts *f, struct text *out)
 		    "<th class=n>oldest<th class=n>rate<th class=n>workers"
 		    "<th>progress");
 	for (size_t i = 0; i < n; i++)
-		put_queue_row(&rows[i], out);
+		put_queue_row(f, &rows[i], out);
 	if (has_top)
-		put_queue_row(&f->top, out);
+		put_queue_row(f, &f->top, out);
 	end_table(out);
 	free(rows);
 }

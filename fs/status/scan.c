@@ -144,7 +144,10 @@ static void gather_queue(const struct facts *f, const struct ring *r,
 		out->n_workers += count_top_workers(f, r);
 	}
 	out->state = queue_state(out);
-	if (startable_us != 0)
+	out->is_spread = ring_shards(r, q->id, &out->shards);
+	/* Shards do not end, so those above the limit are not meant to start. */
+	if (startable_us != 0 &&
+	    !(out->is_spread && strcmp(out->state, "at-limit") == 0))
 		out->startable_s = age_s(startable_us, now_us);
 	if (oldest_us != 0)
 		out->oldest_s = age_s(oldest_us, now_us);
@@ -166,7 +169,6 @@ static void gather_queue(const struct facts *f, const struct ring *r,
 			out->bars.at[i].error = "the queue is private";
 	if (!f->is_shared || !ring_queue_is_private(q))
 		out->n_groups = ring_groups(r, q->id, out->groups);
-	out->is_spread = ring_shards(r, q->id, &out->shards);
 }
 
 void facts_add_queue(struct facts *f, const struct ring *r,
@@ -285,6 +287,13 @@ static uint64_t newest_first(const struct ring *r, const struct ring_key *key)
 	return UINT64_MAX - 1 - key->since_us;
 }
 
+static uint64_t cancelled_last(const struct ring *r, const struct ring_key *key)
+{
+	bool has_failed = !(key->flags & RING_FLAG_CANCELLED);
+
+	return newest_first(r, key) - ((uint64_t)has_failed << 63);
+}
+
 /* Shards rank last. They never finish, so they would crowd out the keys that are
  * running too long. */
 static uint64_t oldest_first(const struct ring *r, const struct ring_key *key)
@@ -344,7 +353,7 @@ static void list_waiting(struct facts *f, const struct ring *r)
 static void list_parked(struct facts *f, const struct ring *r)
 {
 	struct scan s = {
-		r,  &f->failed, newest_first, f->totals.parked, f->is_shared,
+		r,  &f->failed, cancelled_last, f->totals.parked, f->is_shared,
 		{0}};
 
 	f->failed.n_all = s.n_all;

@@ -3,18 +3,40 @@
  * workers, keep failing or are overdue. */
 #include "fs/status/facts.h"
 
+#include <string.h>
+
 #include "fs/text/quote.h"
 #include "gossip/base/duration.h"
 
-static void put_key(const char *item, bool is_private, struct text *out)
+/* `status --check` cannot print a bar, which begins the numbers for Nagios. */
+static bool needs_escapes(const char *name)
 {
-	if (is_private) {
-		text_puts(out, "a key");
-		return;
+	return !facts_is_clean(name) || strpbrk(name, "|'") != NULL;
+}
+
+/* Add name as $'...', which a shell reads back as the original bytes. */
+static void put_escaped(const char *name, struct text *out)
+{
+	text_puts(out, "$'");
+	for (; *name != '\0'; name++) {
+		unsigned char c = (unsigned char)*name;
+
+		if (c < ' ' || c > '~' || strchr("|'\\", c) != NULL)
+			text_printf(out, "\\%03o", c);
+		else
+			text_add(out, name, 1);
 	}
 	text_puts(out, "'");
-	facts_put_sentence(out, item);
-	text_puts(out, "'");
+}
+
+static void put_key(const char *item, bool is_private, struct text *out)
+{
+	if (is_private)
+		text_puts(out, "a key");
+	else if (needs_escapes(item))
+		put_escaped(item, out);
+	else
+		text_printf(out, "'%s'", item);
 }
 
 static void put_obstacle_cause(const struct facts *f,
@@ -43,14 +65,13 @@ static void put_obstacle_cause(const struct facts *f,
 	}
 }
 
-/* q is NULL for the top level. */
 static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 			 const struct ring_obstacle *o, struct text *out)
 {
 	bool is_private = f->is_shared && ring_queue_is_private(q);
 
 	put_key(ring_key_item(o->key), is_private, out);
-	if (q != NULL) {
+	if (q->id != RING_TOP) {
 		text_puts(out, " in ");
 		facts_put_name(out, q->name);
 	}
@@ -78,7 +99,7 @@ static size_t put_obstacles(const struct facts *f, bool is_first,
 	if (top != RING_OBSTACLE_NONE &&
 	    (top != RING_OBSTACLE_OWNER || !facts_lacks_workers(&f->top))) {
 		text_puts(out, is_first ? "" : "; ");
-		put_obstacle(f, NULL, &f->top.obstacle, out);
+		put_obstacle(f, f->top.queue, &f->top.obstacle, out);
 		n++;
 	}
 	for (size_t i = 0; i < f->n_queues && n < FACTS_ROWS; i++) {
@@ -135,6 +156,18 @@ static void put_resubmitted(const struct facts *f, bool is_first,
 		    n_keys > f->top.queue->n_failing ? " -Q QUEUE" : "");
 }
 
+static void put_queue_advice(const char *name, bool has_more, struct text *out)
+{
+	text_printf(out, " (if that is intended: ringfs queue %s",
+		    name[0] == '-' ? "-- " : "");
+	if (needs_escapes(name))
+		put_escaped(name, out);
+	else
+		quote_for_shell(out, name);
+	text_printf(out, " patience=none%s)",
+		    has_more ? ", and likewise for each queue" : "");
+}
+
 /* The path is absolute, because outside the mount `>ctl` would create a file. */
 static void put_patience_advice(const struct facts *f, struct text *out)
 {
@@ -167,6 +200,7 @@ static void put_offering_nodes(const struct facts *f, struct text *out)
 void facts_put_worker_reason(const struct facts *f, struct text *out)
 {
 	char time[DURATION_TEXT_SIZE];
+	const char *last = NULL;
 	size_t n = 0;
 
 	for (size_t i = 0; i < f->n_queues; i++) {
@@ -175,16 +209,15 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 		if (!facts_lacks_workers(q) || n++ >= FACTS_ROWS)
 			continue;
 		text_puts(out, n == 1 ? "keys have had no worker in " : ", ");
-		facts_put_name(out, q->queue->name);
+		last = q->queue->name;
+		facts_put_name(out, last);
 		text_printf(out, " for %s",
 			    duration_round((double)q->unstaffed_s, time));
 	}
 	if (n > FACTS_ROWS)
 		text_printf(out, " and %zu more", n - FACTS_ROWS);
-	if (n > 0)
-		text_puts(
-			out,
-			" (if that is intended: ringfs queue Q patience=none)");
+	if (last != NULL)
+		put_queue_advice(last, n > 1, out);
 	if (facts_lacks_workers(&f->top)) {
 		text_printf(out,
 			    "%skeys have had no worker at the top level for %s",

@@ -176,7 +176,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	grep -x 'ringfs_queue_unstaffed{queue="mail"} 1' "$M/status/metrics.prom"
 	run -0 follow_remedy a keys_stuck 'ringfs show' QUEUE=mail KEY=k
 	[[ $output == *worker* ]]
-	follow_remedy a keys_stuck 'ringfs queue' Q=mail
+	follow_remedy a keys_stuck 'ringfs queue'
 	checks 0
 	grep -x 'ringfs_queue_unstaffed{queue="mail"} 0' "$M/status/metrics.prom"
 	grep -x 'ringfs_queue_patient{queue="mail"} 1' "$M/status/metrics.prom"

@@ -42,6 +42,31 @@ reports() { # TEXT: the details of the condition, without the ages
 	wait_for 20 reports "'/scans/March 1.tif' in q"
 }
 
+@test "a key that the check names can be pasted into a command" {
+	one_node
+	ringfs queue / max_age=1s
+	named() { grep -oP '\]; \K[^|]*(?= at the top level)' <(ringfs status --check) >named; }
+	for key in 'a|b' $'it\'s\t1\\n%7C\xff'; do
+		touch "$M/keys/$key"
+		wait_for 20 named
+		eval "ringfs finish --force $(<named)"
+		wait_for 20 ringfs status --check
+	done
+}
+
+@test "top and the queue's row on the page show that a key is overdue" {
+	one_node
+	mkdir "$M/queues/q"
+	touch "$M/keys/k" "$M/queues/q/keys/k"
+	run -0 ringfs top
+	[[ $output != *warnings* ]]
+	ringfs queue / max_age=1s
+	wait_for 20 grep 'top level.*<b class=bad>working, overdue<' "$M/status/index.html"
+	grep '<b class=good>working<' "$M/status/index.html"
+	run -0 ringfs top
+	[[ $output == *'the cluster is ok'*'but it has warnings'* ]]
+}
+
 @test "young, parked, paused, delayed and blocked keys and shards are not overdue" {
 	one_node
 	ringfs queue young max_age=1h

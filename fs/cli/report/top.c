@@ -159,6 +159,9 @@ static void put_totals(const json_t *document, struct text *out)
 		text_printf(out, "%s %lld %s", i == 0 ? ":" : ",",
 			    nodes_number(totals, states[i]), states[i]);
 	text_puts(out, "\n");
+	if (strcmp(nodes_word(document, "word"), "ok") == 0 &&
+	    json_array_size(json_object_get(document, "conditions")) > 0)
+		text_puts(out, "but it has warnings: see ATTENTION above\n");
 }
 
 /* Add the top level to rows if it is in use. It has no state before 1.7.0. */

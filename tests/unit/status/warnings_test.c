@@ -113,7 +113,7 @@ static void test_workers(void)
 	q.unstaffed_s++;
 	says(facts_put_worker_reason,
 	     "keys have had no worker in mail for 61 s (if that is intended: "
-	     "ringfs queue Q patience=none)");
+	     "ringfs queue mail patience=none)");
 	mail.is_batch = true;
 	says(facts_put_worker_reason, "");
 	mail.is_batch = false;
