@@ -160,6 +160,8 @@ long_job_has_not_failed() {
 	as_user 'ringfs show -Q ship long-1' | grep -x 'attempts  *0'
 }
 
+workers_have_not_restarted() { [ "$(pods user ship ..restartCount | sort -u)" = 0 ]; }
+
 workers_roll() {
 	submit long 1 3000
 	eventually long_job_runs
@@ -181,6 +183,7 @@ daemons_roll() {
 	watchers_see after-rollout
 	have_succeeded rollout 150
 	long_job_has_not_failed
+	workers_have_not_restarted
 	as_user 'ringfs cancel -Q ship long-1'
 }
 
@@ -227,6 +230,13 @@ waiting_daemon_stays() {
 	watchers_see after-outage
 }
 
+workers_resume() {
+	eventually as_user 'ringfs submit -Q ship --ignore-existing last-1'
+	have_succeeded last 1
+	rolled_out user deploy/ship
+	workers_have_not_restarted
+}
+
 step "the cluster has no ring yet" cluster_is_unused
 [ -z "$OLD_IMAGE" ] || step "the manifest of $(latest_release) starts a ring" old_ring_starts
 step "one apply gives a ring" ring_starts
@@ -237,3 +247,4 @@ step "a rollout of the workers fails no attempt of 101 jobs" workers_roll
 step "replacing the holders, then the daemons, keeps the watches and fails none of 151 jobs" daemons_roll
 step "a hung daemon is restarted" hung_daemon_restarts
 step "a daemon that waits for a quorum is not restarted" waiting_daemon_stays
+step "the workers resume, and their containers have never restarted" workers_resume
