@@ -26,6 +26,10 @@ enum ring_obstacle_kind {
 	RING_OBSTACLE_NO_WORKER,
 	/* It is cancelled or a moving shard, and its holder has not released it. */
 	RING_OBSTACLE_RELEASE,
+	/* It is blocked by a cancelled key. */
+	RING_OBSTACLE_CANCELLED,
+	/* It is a shard that keeps failing. */
+	RING_OBSTACLE_FAILING,
 };
 
 /* The keys are borrowed until the next turn of the loop. */
@@ -39,9 +43,9 @@ struct ring_obstacle {
 struct ring_obstacle ring_key_obstacle(const struct ring *r,
 				       const struct ring_key *key);
 
-/* Find a key of the queue that has been unable to start, or has not been released,
- * for longer than the policy's `patience`. Only a bounded sample of the waiting keys
- * is examined. Backoffs and barred nodes are ignored. */
+/* Find a key of the queue that has had an obstacle for longer than the policy's
+ * `patience`. Only a bounded sample of the keys is examined. Backoffs and barred
+ * nodes are ignored. */
 struct ring_obstacle ring_queue_obstacle(const struct ring *r, uint32_t queue,
 					 uint64_t now_us);
 

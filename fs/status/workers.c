@@ -50,6 +50,8 @@ static void put_obstacle_cause(const struct facts *f,
 		facts_put_name(out, facts_node_name(f, o->ahead->holder));
 		text_puts(out, ", because last attempts after a crash run one "
 			       "at a time");
+	} else if (o->kind == RING_OBSTACLE_CANCELLED) {
+		text_puts(out, "a cancelled key, which must be retried first");
 	} else if (o->kind == RING_OBSTACLE_OWNER) {
 		text_puts(out, "a worker on ");
 		facts_put_name(out, facts_node_name(f, o->key->holder));
@@ -75,6 +77,10 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 		text_puts(out, " in ");
 		facts_put_name(out, q->name);
 	}
+	if (o->kind == RING_OBSTACLE_FAILING) {
+		text_puts(out, " keeps failing");
+		return;
+	}
 	if (o->kind == RING_OBSTACLE_RELEASE) {
 		text_printf(out, " %s, but has not been released on ",
 			    o->key->flags & RING_FLAG_CANCELLED
@@ -87,7 +93,7 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 	put_obstacle_cause(f, o, is_private, out);
 }
 
-/* Describe the keys that cannot start or are not released, at most one per queue.
+/* Describe the keys that have an obstacle, at most one per queue.
  * Returns their number. */
 static size_t put_obstacles(const struct facts *f, bool is_first,
 			    struct text *out)

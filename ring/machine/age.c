@@ -36,6 +36,24 @@ void age_restart(const struct machine *k, struct ring_key *key)
 		extra_rare_of(key)->ready_us = k->wall_us;
 }
 
+/* Return whether key was waiting when q was last resumed, and has not changed since. */
+static bool has_waited_for_resume(const struct ring_queue *q,
+				  const struct ring_key *key)
+{
+	return q->resumed_us != 0 && key->since_us <= q->resumed_us &&
+	       is_key_aging(key) && !ring_key_is_running(key) &&
+	       !key_is_restarting(key);
+}
+
+/* Resuming a queue does not visit its keys, so each saves the time at its next change. */
+void age_before_change(const struct machine *k, struct ring_key *key)
+{
+	const struct ring_queue *q = &queue_of(k, key)->pub;
+
+	if (has_waited_for_resume(q, key))
+		extra_rare_of(key)->ready_us = q->resumed_us;
+}
+
 void age_on_change(const struct machine *k, struct ring_key *key,
 		   const struct machine_was *was)
 {
@@ -51,5 +69,7 @@ uint64_t ring_key_aging_since_us(const struct ring_queue *q,
 {
 	uint64_t us = most(key->claimed_us, ring_rare(key->extra)->ready_us);
 
-	return is_key_aging(key) ? most(us, q->resumed_us) : 0;
+	if (has_waited_for_resume(q, key))
+		return q->resumed_us;
+	return is_key_aging(key) ? us : 0;
 }

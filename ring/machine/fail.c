@@ -22,6 +22,32 @@ bool fail_has_run_long(const struct machine *k, const struct ring_key *key)
 	       (queue_is_spread(queue_of(k, key)) ? SHARD_LONG_MS : LONG_MS);
 }
 
+static bool is_failure(enum ring_outcome outcome)
+{
+	return outcome == RING_OUTCOME_FAILED ||
+	       outcome == RING_OUTCOME_TIMEOUT ||
+	       outcome == RING_OUTCOME_WORKER_DIED ||
+	       outcome == RING_OUTCOME_NODE_DIED;
+}
+
+unsigned fail_shard_streak(const struct ring_key *key, uint64_t now_ms,
+			   uint64_t *first_us)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	size_t i = ring_key_history(key, events);
+	unsigned n = 0;
+
+	if (ring_key_is_running(key) && now_ms >= key->since_ms + SHARD_LONG_MS)
+		return 0;
+	while (i-- > 0 && is_failure(events[i].outcome)) {
+		n++;
+		*first_us = events[i].ended_us;
+		if (*first_us >= events[i].began_us + SHARD_LONG_MS * 1000ULL)
+			break;
+	}
+	return n;
+}
+
 static uint64_t most_attempts(const struct machine *k,
 			      const struct ring_key *key)
 {

@@ -197,6 +197,8 @@ static void count(struct machine *k, const struct ring_key *key,
 
 	if (q == &k->top && was->state == RING_OFFERED)
 		k->n_offered += (size_t)n;
+	if (was->stage == STAGE_CANCELLED)
+		k->n_cancelled += (size_t)n;
 	if ((was->stage == STAGE_JOBS || was->is_taken) && n > 0)
 		staffing_on_arrival(k, q);
 	if (was->stage == STAGE_JOBS)

@@ -113,6 +113,7 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 	index_pin_after(k, key, -1);
 	k->key_sum -= slot_of(key)->sum;
 	k->n_once_failed -= ring_key_is_once_failed(key);
+	age_before_change(k, key);
 }
 
 /* Tell the keys that wait for key what has become of it. */

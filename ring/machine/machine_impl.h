@@ -508,6 +508,7 @@ struct machine {
 	uint32_t prolong_ms;
 
 	struct table by_name, by_id;
+	size_t n_cancelled;   /* parked by a cancellation, in all queues */
 	size_t n_offered;     /* at the top level, with and without a holder */
 	size_t n_once_failed; /* see struct ring_status */
 	struct move *move; /* of the last entry, while keys are left; or NULL */
@@ -741,6 +742,9 @@ void staffing_on_arrival(const struct machine *k, struct queue *q);
 void staffing_on_leave(const struct machine *k, struct queue *q,
 		       const struct ring_key *key);
 /* A worker has given a key back, without a failure. */
+/* Return since when the ready key has waited, ignoring workers that only returned it. */
+uint64_t staffing_waits_since_us(const struct queue *q,
+				 const struct ring_key *key, uint64_t now_us);
 void staffing_on_return(const struct machine *k, struct queue *q);
 /* The keys or the policy of q have changed. */
 void staffing_on_change(const struct machine *k, struct queue *q);
@@ -853,6 +857,10 @@ void fail_count(struct machine *k, struct ring_key *key, enum ring_cause cause,
 		const void *why, size_t len);
 /* Has key run for so long that its earlier failures are forgotten? */
 bool fail_has_run_long(const struct machine *k, const struct ring_key *key);
+/* Count the consecutive failures at the end of a shard's history, back to its last
+ * long run. If there are any, set *first_us to the time of the first. */
+unsigned fail_shard_streak(const struct ring_key *key, uint64_t now_ms,
+			   uint64_t *first_us);
 /* Could key run again, if its present or next attempt failed? */
 bool fail_has_spare(const struct machine *k, const struct ring_key *key);
 bool fail_is_last(const struct machine *k, const struct ring_key *key);
@@ -862,6 +870,7 @@ uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 
 /* age.c. Call these between key_begin() and key_end(). */
 void age_restart(const struct machine *k, struct ring_key *key);
+void age_before_change(const struct machine *k, struct ring_key *key);
 void age_on_change(const struct machine *k, struct ring_key *key,
 		   const struct machine_was *was);
 

@@ -26,6 +26,20 @@ reports() { # TEXT: all active conditions, with their details
 	wait_for 20 ringfs status --check
 }
 
+@test "a shard that keeps failing is stuck" {
+	one_node
+	ringfs queue s spread=even patience=1s backoff=1h
+	ringfs submit -Q s k
+	for attempt in 1 2; do
+		[ "$attempt" = 1 ] || ringfs retry -Q s k
+		wait_for 20 mv "$M/queues/s/recover/k" "$M/queues/s/owned/"
+		mv "$M/queues/s/owned/k" "$M/queues/s/recover/"
+	done
+	wait_for 20 reports "keys_stuck: 'k' in s keeps failing"
+	ringfs queue s paused=1
+	wait_for 20 ringfs status --check
+}
+
 @test "a cancelled key is stuck until its holder releases it" {
 	one_node
 	ringfs queue / patience=1s
@@ -40,7 +54,7 @@ reports() { # TEXT: all active conditions, with their details
 	wait_for 20 ringfs status --check
 }
 
-@test "a cancelled key raises no condition, but its parked dependent does" {
+@test "a cancelled key raises no condition, but its dependent does" {
 	one_node
 	ringfs submit k
 	ringfs cancel k
@@ -48,6 +62,9 @@ reports() { # TEXT: all active conditions, with their details
 	ringfs submit -Q q --after k dependent
 	for queue in p q; do ringfs cancel -Q "$queue" k; done
 	wait_for 20 reports 'keys_parked: keys are parked in q; 1 parked'
+	ringfs queue q patience=1s
+	ringfs retry -Q q dependent
+	wait_for 20 reports "keys_stuck: 'dependent' in q cannot start: it waits for a cancelled key, which must be retried first"
 	ringfs finish -Q q --force dependent
 	run -0 ringfs status --check
 	[[ $output == *' parked=3' ]]

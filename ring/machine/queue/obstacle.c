@@ -6,13 +6,13 @@
 #include "gossip/base/util.h"
 
 #define SAMPLE_KEYS 1024  /* waiting keys to examine, on all nodes together */
-#define LOOKUPS_MAX 32768 /* running keys to examine for one answer */
+#define LOOKUPS_MAX 32768 /* running keys and dependencies, for one answer */
 #define RESERVED_MS 5000 /* a worker starts or returns a key within this time */
 
 struct search {
 	const struct machine *k;
 	const struct queue *q;
-	uint64_t now_ms;
+	uint64_t now_ms, now_us;
 	uint64_t before_us; /* ignore obstacles that began later */
 	size_t n_lookups;
 	struct ring_obstacle found;
@@ -199,14 +199,15 @@ struct ring_obstacle machine_key_obstacle(const struct machine *k,
 }
 
 /* Examine keys from both ends of a list. */
-static void check_list(struct search *s, const struct ids *ids, size_t most)
+static void check_list(struct search *s, const struct ids *ids, size_t most,
+		       void (*check)(struct search *, const struct ring_key *))
 {
 	for (size_t i = 0; i < least(ids->n, most) && !is_found(s); i++) {
 		size_t at = i % 2 == 0 ? i / 2 : ids->n - 1 - i / 2;
 		const struct ring_key *key = machine_find_id(s->k, ids->at[at]);
 
 		if (key->queue == s->q->pub.id)
-			check_key(s, key);
+			check(s, key);
 	}
 }
 
@@ -225,19 +226,68 @@ static void check_shard(struct search *s, const struct ring_key *key)
 {
 	if (key != NULL && queue_is_spread(s->q) && s->q->pub.n_idle == 0 &&
 	    is_ready(s, key))
-		record_obstacle(
-			s, RING_OBSTACLE_NO_WORKER, key,
-			later_of(key->since_us, s->q->staffing.startable_us));
+		record_obstacle(s, RING_OBSTACLE_NO_WORKER, key,
+				staffing_waits_since_us(s->q, key, s->now_us));
+}
+
+/* While a shard runs, it may have recovered, so only the time up to its last failure
+ * counts. A streak that fills the history has no known start, and is always reported. */
+static void check_failures(struct search *s, const struct ring_key *key)
+{
+	uint64_t first_us = 0;
+	unsigned n = fail_shard_streak(key, s->now_ms, &first_us);
+	bool is_running = ring_key_is_running(key);
+
+	if (n < 2 ||
+	    (!is_running && key->backoff_ms == 0 && key->state != RING_OFFERED))
+		return;
+	if (is_running)
+		first_us += s->now_us - least(last_ended_us(key), s->now_us);
+	record_obstacle(s, RING_OBSTACLE_FAILING, key,
+			n < RING_HISTORY_MAX - 1 ? first_us : 0);
+}
+
+/* Return a cancelled key that the dependency t covers, or NULL. */
+static const struct ring_key *find_cancelled(const struct machine *k,
+					     struct target t)
+{
+	const struct queue *q = queue_at(k, t.queue);
+	const struct ring_key *key = NULL;
+
+	if (t.queue == RING_TOP)
+		key = machine_find_id(k, t.id);
+	else if (q != NULL)
+		key = order_first(k, &q->stages[STAGE_CANCELLED]);
+	return key != NULL && key->id <= t.id &&
+			       slot_of(key)->stage == STAGE_CANCELLED
+		       ? key
+		       : NULL;
+}
+
+/* A cancellation parks only the keys that are blocked at that moment. */
+static void check_dependencies(struct search *s, const struct ring_key *key)
+{
+	const struct after *a = key_after(key);
+
+	for (uint32_t i = 0; i < a->n && s->n_lookups++ < LOOKUPS_MAX; i++) {
+		const struct ring_key *other =
+			find_cancelled(s->k, a->edges[i].target);
+
+		if (other != NULL)
+			record_obstacle(
+				s, RING_OBSTACLE_CANCELLED, key,
+				later_of(key->since_us, other->since_us));
+	}
 }
 
 static void check_top_level(struct search *s)
 {
 	for (uint32_t i = 0; i < s->k->n_nodes; i++)
 		check_releasing(s, &s->k->nodes[i]->releasing);
-	check_list(s, &s->q->stages[STAGE_OPEN], SAMPLE_KEYS);
+	check_list(s, &s->q->stages[STAGE_OPEN], SAMPLE_KEYS, check_key);
 	for (uint32_t i = 0; i < s->k->n_nodes; i++)
 		check_list(s, &s->k->nodes[i]->offered,
-			   SAMPLE_KEYS / s->k->n_nodes + 1);
+			   SAMPLE_KEYS / s->k->n_nodes + 1, check_key);
 }
 
 static void check_queue(struct search *s)
@@ -247,6 +297,11 @@ static void check_queue(struct search *s)
 	check_releasing(s, &s->q->releasing);
 	if (next != NULL)
 		check_key(s, next);
+	if (queue_is_spread(s->q) && !ring_queue_is_halted(&s->q->pub)) {
+		check_list(s, &s->q->stages[STAGE_BACKOFF], SAMPLE_KEYS,
+			   check_failures);
+		check_list(s, &s->q->all, SAMPLE_KEYS, check_failures);
+	}
 	check_shard(s, order_first(s->k, &s->q->by_age));
 	check_shard(s, next);
 	if (s->q->staffing.returned_us + RESERVED_MS * 1000ULL < s->k->wall_us)
@@ -254,24 +309,31 @@ static void check_queue(struct search *s)
 	for (const struct load *l = s->q->loads; l != NULL; l = l->hh.next)
 		if (l->n_held > 1)
 			check_list(s, &node_at(s->k, l->node)->jobs,
-				   SAMPLE_KEYS / HASH_COUNT(s->q->loads) + 2);
+				   SAMPLE_KEYS / HASH_COUNT(s->q->loads) + 2,
+				   check_key);
 }
 
 struct ring_obstacle machine_queue_obstacle(const struct machine *k,
 					    uint32_t queue, uint64_t now_ms,
 					    uint64_t now_us)
 {
-	struct search s = {.k = k, .q = queue_at(k, queue), .now_ms = now_ms};
+	struct search s = {.k = k,
+			   .q = queue_at(k, queue),
+			   .now_ms = now_ms,
+			   .now_us = now_us};
 	uint64_t patience_s =
 		ring_patience_s(s.q->pub.policy[RING_POLICY_PATIENCE]);
 
 	if (patience_s >= now_us / 1000000)
 		return s.found;
 	s.before_us = now_us - patience_s * 1000000;
-	check_list(&s, &s.q->stages[STAGE_NO_SPACE], 1);
+	check_list(&s, &s.q->stages[STAGE_NO_SPACE], 1, check_key);
 	if (queue == RING_TOP)
 		check_top_level(&s);
 	else
 		check_queue(&s);
+	if (k->n_cancelled > 0)
+		check_list(&s, &s.q->stages[STAGE_BLOCKED], SAMPLE_KEYS,
+			   check_dependencies);
 	return s.found;
 }

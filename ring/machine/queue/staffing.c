@@ -85,6 +85,18 @@ void staffing_on_change(const struct machine *k, struct queue *q)
 	s->is_startable = groups_n_next(q) > 0 && queue_may_start(k, q);
 }
 
+uint64_t staffing_waits_since_us(const struct queue *q,
+				 const struct ring_key *key, uint64_t now_us)
+{
+	const struct staffing *s = &q->staffing;
+	uint64_t us = most(key->since_us, s->startable_us);
+
+	if (key->reason == RING_GIVEN_BACK && has_return_streak(q, now_us) &&
+	    key->since_us <= s->returned_us)
+		return least(us, most(s->streak_us, key->claimed_us));
+	return us;
+}
+
 /* Return the wall clock time since which the waiting keys of q have had no
  * worker, or 0. Idle top-level workers are not in the log. They can be ignored,
  * because they would already have taken any key that they want. */

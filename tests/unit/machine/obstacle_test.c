@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* When shards without a worker, and keys in release/, are reported as stuck. */
+/* When shards, blocked keys and keys in release/ are reported as stuck. */
 #include "tests/unit/machine/memory_rig.h"
 
 static struct ring_obstacle obstacle(const struct machine *k, uint32_t q)
@@ -130,6 +130,77 @@ static void test_top_level(void)
 	world_end("at the top level, only cancelled keys must leave release/");
 }
 
+static void test_cancelled_dependency(const char *dependency, bool is_top)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 16);
+	uint32_t p = make_queue("p"), q = is_top ? RING_TOP : p;
+
+	check_int(submit(p, "older", 0), 0);
+	check_int(submit(p, "parent", 0), 0);
+	check_int(submit_with(q, "k", 0, after(dependency)), 0);
+	check_int(submit(p, "newer", 0), 0);
+	check_int(act(p, RING_CANCEL, "newer"), 0);
+	check_never_stuck(q);
+	check_int(act(p, RING_CANCEL, "parent"), 0);
+	check_never_stuck(q);
+	check_int(act(q, RING_RETRY, "k"), 0);
+	check_gets_stuck(q, "k", RING_OBSTACLE_CANCELLED);
+	check_int(act(p, RING_RETRY, "parent"), 0);
+	check_never_stuck(q);
+	world_end("a key that is blocked by a cancelled key is stuck");
+}
+
+/* Fail the shard "b" n times, and restart it each time. */
+static void fail_repeatedly(uint32_t q, int n, uint64_t gap_ms)
+{
+	for (int i = 0; i < n; i++) {
+		check_int(act(q, RING_GIVE, "b"), 0);
+		pass(gap_ms);
+		add_worker(q);
+	}
+}
+
+/* The shard is reported once it has failed n times. */
+static void test_failing_shard(int n, uint32_t backoff_ms)
+{
+	uint32_t q = begin_shards();
+
+	check_int(set_policy(q, RING_POLICY_ATTEMPTS, 0), 0);
+	check_int(set_policy(q, RING_POLICY_BACKOFF,
+			     ring_pair(backoff_ms, backoff_ms)),
+		  0);
+	add_worker(q);
+	for (int round = 0; round < 2; round++) {
+		fail_repeatedly(q, n - 1, backoff_ms);
+		check_int(obstacle(w.k, q).kind, RING_OBSTACLE_NONE);
+		check_int(act(q, RING_GIVE, "b"), 0);
+		check_int(obstacle(w.k, q).kind, RING_OBSTACLE_FAILING);
+		pass(backoff_ms);
+		add_worker(q);
+		check_int(obstacle(w.k, q).kind, RING_OBSTACLE_FAILING);
+		check_never_stuck(q);
+	}
+	world_end("a shard that keeps failing is stuck until it has recovered");
+}
+
+static void test_returned_shard(void)
+{
+	uint32_t q = begin_shards();
+
+	add_worker(q);
+	check_never_stuck(q);
+	for (int s = 0; s < 80; s += 7) {
+		check_int(act(q, RING_RETURN, "b"), 0);
+		check_int(obstacle(w.k, q).kind,
+			  s < 60 ? RING_OBSTACLE_NONE
+				 : RING_OBSTACLE_NO_WORKER);
+		pass(7 * SECOND_MS);
+		add_worker(q);
+	}
+	check_never_stuck(q);
+	world_end("returning a shard does not restart its patience");
+}
+
 static void run(uint64_t seed)
 {
 	(void)seed;
@@ -139,6 +210,12 @@ static void run(uint64_t seed)
 	test_exempt(RING_POLICY_SPREAD, RING_SPREAD_NONE);
 	test_exempt(RING_POLICY_PATIENCE, RING_PATIENCE_NONE);
 	test_moving_shard();
+	test_cancelled_dependency("parent", false);
+	test_cancelled_dependency("p/", true);
+	test_failing_shard(2, HOUR_MS);
+	test_failing_shard(4, 25 * SECOND_MS);
+	test_failing_shard(RING_HISTORY_MAX - 1, SECOND_MS);
+	test_returned_shard();
 	test_top_level();
 }
 

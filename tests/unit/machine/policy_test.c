@@ -175,7 +175,13 @@ static void test_age_and_pause(void)
 		check_int(set_policy(q, RING_POLICY_PAUSED, 0), 0);
 		check_int(next_age(q), minutes);
 	}
-	world_end("the age begins when a pause ends");
+	check_int(act(q, RING_TAKE, "k"), 0);
+	check_int(set_policy(q, RING_POLICY_PAUSED, 1), 0);
+	check_int(set_policy(q, RING_POLICY_PAUSED, 0), 0);
+	check_int(next_age(q), 3);
+	check_int(act(q, RING_GIVE, "k"), 0);
+	check_int(next_age(q), 4);
+	world_end("the end of a pause resets the age only of waiting keys");
 }
 
 static void run_all(uint64_t seed)
