@@ -1,22 +1,21 @@
 #!/bin/sh
 # Usage: worker.sh DIR, where DIR is a queue or the mount. See ringfs-programming(7).
-queue=$1 job='' pid=''
+queue=$1 job='' reaped=''
 work() {
 	end=submit
 	IFS= read -r job <&3 || return
 	ship "$queue/$job" & # your work; in the background, so that the trap can run
-	pid=$!
-	if wait "$pid"; then
+	if wait $!; then
 		end='done'
 	else
 		echo "ship exited with status $?" >&3
 		end=recover
 	fi
-	pid=
+	reaped=$!
 	mv "$queue/$job" "$queue/$end/"
 }
 stop() {
-	[ -z "$pid" ] || kill "$pid" 2>/dev/null
+	[ "$!" = "$reaped" ] || kill $! 2>/dev/null
 	wait
 	[ ! -f "$queue/$job" ] || mv "$queue/$job" "$queue/$end/"
 	exit 0
