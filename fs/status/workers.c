@@ -222,7 +222,7 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	}
 	if (n > FACTS_ROWS)
 		text_printf(out, " and %zu more", n - FACTS_ROWS);
-	if (last != NULL)
+	if (n > 0)
 		put_queue_advice(last, n > 1, out);
 	if (facts_lacks_workers(&f->top)) {
 		text_printf(out,
