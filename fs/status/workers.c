@@ -70,10 +70,11 @@ static void put_obstacle_cause(const struct facts *f,
 static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 			 const struct ring_obstacle *o, struct text *out)
 {
+	bool is_top = q->id == RING_TOP;
 	bool is_private = f->is_shared && ring_queue_is_private(q);
 
 	put_key(ring_key_item(o->key), is_private, out);
-	if (q->id != RING_TOP) {
+	if (!is_top) {
 		text_puts(out, " in ");
 		facts_put_name(out, q->name);
 	}
