@@ -741,10 +741,10 @@ void staffing_on_arrival(const struct machine *k, struct queue *q);
 /* A worker of q has let go of key; NULL: one no longer waits for any. */
 void staffing_on_leave(const struct machine *k, struct queue *q,
 		       const struct ring_key *key);
-/* A worker has given a key back, without a failure. */
 /* Return since when the ready key has waited, ignoring workers that only returned it. */
 uint64_t staffing_waits_since_us(const struct queue *q,
 				 const struct ring_key *key, uint64_t now_us);
+/* A worker has given a key back, without a failure. */
 void staffing_on_return(const struct machine *k, struct queue *q);
 /* The keys or the policy of q have changed. */
 void staffing_on_change(const struct machine *k, struct queue *q);
