@@ -831,7 +831,7 @@ static void count_success(struct act *a)
 		q->n_succeeded_untaken += has_totals;
 		return;
 	}
-	suspect_clear(a->k, queue_of(a->k, a->key), a->node);
+	suspect_on_success(a->k, queue_of(a->k, a->key), a->node);
 	if (works_on(a) && !a->op->args.is_forced)
 		evidence_on_success(a->k, a->key);
 	q->n_succeeded++;

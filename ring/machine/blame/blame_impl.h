@@ -32,7 +32,8 @@ enum others {
 struct suspect {
 	uint32_t node;
 	struct blame_record record;
-	uint64_t since_ms; /* machine time of the first failure */
+	/* Machine time of the first failure, or of the end of a shared outage. */
+	uint64_t since_ms;
 	/* The id and start time of a key that started on the node after a
 	 * failure, or 0. If this trial key runs for blame_trial_ms(), the node
 	 * counts as healthy and the record is erased. */

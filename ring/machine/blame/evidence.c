@@ -260,8 +260,8 @@ void evidence_on_take(struct machine *k, const struct ring_key *key,
 }
 
 /* key has succeeded, so its earlier failures point to faulty nodes: bar those
- * that are already suspects. Skip a failure that predates the node's current
- * failure record, because the node has been cleared since. */
+ * that are already suspects. Skip a failure from before the node was last cleared,
+ * or before the end of a shared outage. */
 void evidence_on_success(struct machine *k, const struct ring_key *key)
 {
 	struct queue *q = queue_of(k, key);

@@ -27,6 +27,8 @@
  * probe interval. */
 #define FORGET_MS    900000
 #define SUSPECTS_MAX 16384 /* records in all queues together */
+/* The feature level from which a shared outage gets no node barred. */
+#define SHARED_OUTAGE_LEVEL 9
 
 /* ---- Suspects ---- */
 
@@ -119,6 +121,19 @@ void suspect_clear(struct machine *k, struct queue *q, uint32_t node)
 		drop_suspect(k, q, sorted_index_of(&q->suspects, node));
 	while (node == RING_NONE && q->suspects.n > 0)
 		drop_suspect(k, q, q->suspects.n - 1);
+}
+
+/* If node was a suspect but was never barred, the cause may have been common to all
+ * nodes, such as a database that was down. So only their later failures can bar them. */
+void suspect_on_success(struct machine *k, struct queue *q, uint32_t node)
+{
+	const struct blame_record *r = suspect_record(q, node);
+
+	if (k->level >= SHARED_OUTAGE_LEVEL && blame_is_suspect(r) &&
+	    !blame_is_barred(r))
+		for (size_t i = 0; i < q->suspects.n; i++)
+			q->suspects.at[i].since_ms = k->now_ms;
+	suspect_clear(k, q, node);
 }
 
 bool suspect_is_paused(const struct queue *q, uint32_t node)
@@ -325,7 +340,11 @@ void suspects_review(struct machine *k, struct queue *q)
 			s->trial_id = s->trial_start_ms = 0;
 		if (node_resume_ms(q, s) <= k->now_ms)
 			blame_resume(&s->record);
-		else if (record_expiry_ms(k, s) <= k->now_ms)
+		else if (record_expiry_ms(k, s) > k->now_ms)
+			continue;
+		else if (s->trial_id != 0)
+			suspect_on_success(k, q, s->node);
+		else
 			drop_suspect(k, q, i);
 	}
 	if (only_suspects_since_ms(k, q) > k->now_ms)

@@ -137,6 +137,25 @@ static void test_no_proof(void)
 	end("flaky, old, retried and discarded keys do not get a node barred");
 }
 
+static void test_shared_outage(unsigned level, uint64_t run_ms,
+			       size_t n_expected, const char *what)
+{
+	begin(level, 5);
+	fail_on(1, "abc");
+	fail_on(2, "def");
+	start(1, "d");
+	pass(run_ms);
+	act(1, RING_FINISH, "d");
+	check_int(n_barred(), n_expected);
+	start(0, "long");
+	succeed_on(1, "e");
+	check_int(n_barred(), n_expected);
+	fail_on(2, "f"); /* node 2 is still failing */
+	succeed_on(1, "f");
+	check_int(n_barred(), 1);
+	end(what);
+}
+
 static void test_last_attempt(void)
 {
 	begin(RING_LEVEL, 2);
@@ -242,6 +261,12 @@ int main(void)
 	end("a replica that is loaded from the store stays equal");
 	test_proof();
 	test_no_proof();
+	test_shared_outage(
+		RING_LEVEL, 1, 0,
+		"after a shared outage, only a new failure bars a node");
+	test_shared_outage(RING_LEVEL, 10000, 0,
+			   "a long run also ends a shared outage");
+	test_shared_outage(8, 1, 1, "at level 8, a shared outage bars a node");
 	test_last_attempt();
 	return 0;
 }
