@@ -174,6 +174,8 @@ check_restore() { # NAME COMMANDS: these run on each machine when its state is g
 	on n1 'touch /srv/ring/submit/long'
 	trace_is 1 "$start"
 	on n1 "$(block ringfs-operating.7 'Make a [backup]'); mkdir /srv/ring/queues/later"
+	on n1 "mv /var/backups/ringfs.?? /var/backups/ringfs.restore
+		$(block ringfs-upgrade.7 'Choose one of those')"
 	end_long_job
 	for node in "${NODES[@]}"; do
 		on "$node" "$(block ringfs-upgrade.7 'Stop the old cluster'); $2"
