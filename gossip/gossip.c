@@ -322,6 +322,15 @@ static void tell_former(struct gossip *g)
 	}
 }
 
+static void send_pings(struct gossip *g)
+{
+	for (size_t i = 0; i < g->n_to_ping && g->phase == PHASE_MEMBER; i++) {
+		swim_ping(g->swim, boot_us(), &g->to_ping[i], &g->swim_out);
+		gossip_swim_done(g);
+	}
+	g->n_to_ping = 0;
+}
+
 static void close_step(struct gossip *g);
 
 /* Callbacks may cause more news, which waits for the next turn. */
@@ -332,6 +341,7 @@ static void on_later(uv_async_t *later)
 	if (!g->is_closing) {
 		tell_failed(g);
 		tell_former(g);
+		send_pings(g);
 	}
 	if (!g->is_closing && gossip_lobby_tell(g) && gossip_members_tell(g) &&
 	    gossip_values_tell(g))

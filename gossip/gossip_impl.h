@@ -191,7 +191,9 @@ struct gossip {
 	struct former former[FORMER_MAX];
 	bool is_copied, has_told_left, is_isolated, was_isolated;
 	bool has_streamless;
-	bool awaits_acks; /* false: no member has owes_ack */
+	bool awaits_acks;	   /* false: no member has owes_ack */
+	struct gossip_id *to_ping; /* such members, for the next turn */
+	size_t n_to_ping, cap_to_ping;
 
 	/* ---- join.c ---- */
 	struct join joins[JOINS_MAX];

@@ -179,8 +179,10 @@ static void request_ack(struct gossip *g, const struct gossip_member *m)
 	if (!m->owes_ack || g->phase != PHASE_MEMBER)
 		return;
 	g->awaits_acks = true;
-	swim_ping(g->swim, boot_us(), &m->id, &g->swim_out);
-	gossip_swim_done(g);
+	g->to_ping = xgrown(g->to_ping, g->n_to_ping, &g->cap_to_ping,
+			    sizeof(*g->to_ping));
+	g->to_ping[g->n_to_ping++] = m->id;
+	gossip_later(g);
 }
 
 /* Open streams to members whose last stream broke. Two members may have nothing
@@ -494,6 +496,7 @@ void gossip_members_init(struct gossip *g)
 
 void gossip_members_finish(struct gossip *g)
 {
+	free(g->to_ping);
 	for (size_t i = 0; i < g->peers->cap; i++) {
 		struct peer *p = g->peers->slots[i].item;
 
