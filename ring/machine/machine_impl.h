@@ -746,8 +746,9 @@ uint64_t staffing_waits_since_us(const struct queue *q,
 				 const struct ring_key *key, uint64_t now_us);
 /* A worker has given a key back, without a failure. */
 void staffing_on_return(const struct machine *k, struct queue *q);
-/* The keys or the policy of q have changed. */
-void staffing_on_change(const struct machine *k, struct queue *q);
+/* Record whether the policy of q lets a waiting key start. */
+void staffing_set_startable(const struct machine *k, struct queue *q,
+			    bool is_startable);
 /* Get ring_unstaffed_us(), if the oldest key has waited since oldest_us. */
 uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,
 				 uint64_t now_us);

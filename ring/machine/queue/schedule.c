@@ -435,7 +435,8 @@ static void scan_touched_queues(struct machine *k, struct ids *busy)
 		struct machine_due due = queue_due_times(k, q);
 
 		q->is_touched = false;
-		staffing_on_change(k, q);
+		staffing_set_startable(
+			k, q, groups_n_next(q) > 0 && queue_may_start(k, q));
 		if (busy != NULL && is_due(k, due)) {
 			ids_push(busy, q->pub.id);
 			continue;

@@ -76,13 +76,14 @@ void staffing_on_return(const struct machine *k, struct queue *q)
 	s->n_ended = n_ended_attempts(q);
 }
 
-void staffing_on_change(const struct machine *k, struct queue *q)
+void staffing_set_startable(const struct machine *k, struct queue *q,
+			    bool is_startable)
 {
 	struct staffing *s = &q->staffing;
 
 	if (!s->is_startable)
 		s->startable_us = k->wall_us;
-	s->is_startable = groups_n_next(q) > 0 && queue_may_start(k, q);
+	s->is_startable = is_startable;
 }
 
 uint64_t staffing_waits_since_us(const struct queue *q,
