@@ -904,7 +904,7 @@ void suspect_on_dispatch(const struct machine *k, struct queue *q,
 			 const struct ring_key *key);
 /* Forget what has failed on node; RING_NONE: on all nodes. */
 void suspect_clear(struct machine *k, struct queue *q, uint32_t node);
-/* Erase the record of node, where a key has succeeded or has run for long enough. */
+/* Erase the record of node, where a key has succeeded. */
 void suspect_on_success(struct machine *k, struct queue *q, uint32_t node);
 /* Get the machine time at which suspects_review() has something to do. */
 uint64_t suspects_due_ms(const struct machine *k, const struct queue *q);

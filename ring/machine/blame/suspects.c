@@ -123,16 +123,21 @@ void suspect_clear(struct machine *k, struct queue *q, uint32_t node)
 		drop_suspect(k, q, q->suspects.n - 1);
 }
 
-/* If node was a suspect but was never barred, the cause may have been common to all
- * nodes, such as a database that was down. So only their later failures can bar them. */
-void suspect_on_success(struct machine *k, struct queue *q, uint32_t node)
+/* The node with the record r has recovered. If it was a suspect but was not barred, the
+ * cause may have been common to all nodes, such as a database that was down. So only their
+ * later failures can bar them. */
+static void end_shared_outage(const struct machine *k, struct queue *q,
+			      const struct blame_record *r)
 {
-	const struct blame_record *r = suspect_record(q, node);
-
 	if (k->level >= SHARED_OUTAGE_LEVEL && blame_is_suspect(r) &&
 	    !blame_is_barred(r))
 		for (size_t i = 0; i < q->suspects.n; i++)
 			q->suspects.at[i].since_ms = k->now_ms;
+}
+
+void suspect_on_success(struct machine *k, struct queue *q, uint32_t node)
+{
+	end_shared_outage(k, q, suspect_record(q, node));
 	suspect_clear(k, q, node);
 }
 
@@ -338,14 +343,13 @@ void suspects_review(struct machine *k, struct queue *q)
 
 		if (s->trial_id != 0 && !is_trial_running(k, s))
 			s->trial_id = s->trial_start_ms = 0;
-		if (node_resume_ms(q, s) <= k->now_ms)
+		if (node_resume_ms(q, s) <= k->now_ms) {
 			blame_resume(&s->record);
-		else if (record_expiry_ms(k, s) > k->now_ms)
-			continue;
-		else if (s->trial_id != 0)
-			suspect_on_success(k, q, s->node);
-		else
+		} else if (record_expiry_ms(k, s) <= k->now_ms) {
+			if (s->trial_id != 0)
+				end_shared_outage(k, q, &s->record);
 			drop_suspect(k, q, i);
+		}
 	}
 	if (only_suspects_since_ms(k, q) > k->now_ms)
 		all->lift_ms = 0;
