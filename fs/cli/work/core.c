@@ -211,6 +211,7 @@ static void start_or_return_job(struct pool_core *c, struct pool_job *job)
 		return;
 	} else if (!has_conflicting_job(c, job, JOB_STARTS)) {
 		set_job_state(c, job, JOB_STARTS);
+		job->admitted_ms = c->now_ms;
 		request_action(c, POOL_WISH_START, job);
 	} else if (!is_deferred) {
 		set_job_state(c, job, JOB_DEFERRED);
@@ -338,7 +339,7 @@ static void on_exited(struct pool_core *c, struct pool_job *job,
 {
 	assert(job->state == JOB_RUNS || job->state == JOB_STOPS);
 	c->ended_ms = c->now_ms;
-	c->took_ms = c->now_ms - job->since_ms;
+	c->took_ms = c->now_ms - job->admitted_ms;
 	if (job->is_told && end != JOB_SIGNALLED)
 		end = JOB_TOLD;
 	if (end != JOB_SUCCEEDED) {
@@ -346,10 +347,12 @@ static void on_exited(struct pool_core *c, struct pool_job *job,
 	} else if (job->state == JOB_RUNS && c->terms.is_spread) {
 		/* Wait in case a signal caused the exit. The slot is idle
 		 * meanwhile, so wait for at most a quarter of the run time. */
+		uint64_t ran_ms = c->now_ms - job->since_ms;
+
 		record_end_cause(c, job, end);
 		set_job_state(c, job, JOB_LINGERS);
 		job->due_ms =
-			c->now_ms + least(POOL_SIGNAL_DELAY_MS, c->took_ms / 4);
+			c->now_ms + least(POOL_SIGNAL_DELAY_MS, ran_ms / 4);
 	} else if (job->state == JOB_RUNS) {
 		record_end_cause(c, job, end);
 		begin_flush(c, job);

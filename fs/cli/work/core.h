@@ -119,8 +119,9 @@ struct pool_job {
 	bool is_counted;    /* the ring has already counted this failure */
 	/* See POOL_ON_SELF_ENDED; the command may run until due_ms. */
 	bool is_self_ended;
-	bool has_stayed;   /* JOB_LET failed: the key has left release/ */
-	uint64_t since_ms; /* when it was reserved, or its command began */
+	bool has_stayed;      /* JOB_LET failed: the key has left release/ */
+	uint64_t since_ms;    /* when it was reserved, or its command began */
+	uint64_t admitted_ms; /* when it entered JOB_STARTS */
 	uint64_t due_ms, wait_ms, retake_ms;
 	uint64_t adrift_ms; /* when to stop trying to retake the key */
 	unsigned n_tries;   /* verdicts that were not confirmed */
@@ -272,7 +273,8 @@ struct pool_core {
 	uint64_t rest_ms;  /* no command starts before this time */
 	uint64_t wait_ms;  /* current retry delay in POOL_REFUSED */
 	uint64_t until_ms; /* when POOL_WAITS times out */
-	/* Exit time and run time of the command that exited last. */
+	/* When the last command exited, and how long it had its slot. Commands are
+	 * started one at a time, so that can be much longer than its run time. */
 	uint64_t ended_ms, took_ms;
 
 	size_t n_done, n_given; /* keys finished, and given back or parked */

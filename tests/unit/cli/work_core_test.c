@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A command that ends its own attempt, in virtual time. The simulator runs the rest of the
- * worker pool's core. */
+/* The prefetch depth, and a command that ends its own attempt, in virtual time. The
+ * simulator runs the rest of the worker pool's core. */
 #include <errno.h>
 
 #include "fs/cli/work/core.h"
@@ -37,7 +37,7 @@ static void tell(struct pool_event e)
 	step(core.now_ms);
 }
 
-static void start_and_lose(enum pool_event_kind loss)
+static void take_key(void)
 {
 	static char key[] = "k";
 
@@ -47,6 +47,11 @@ static void start_and_lose(enum pool_event_kind loss)
 	job = (struct pool_job){.key = key};
 	n_messages = 0;
 	tell((struct pool_event){.kind = POOL_ON_TAKEN});
+}
+
+static void start_and_lose(enum pool_event_kind loss)
+{
+	take_key();
 	tell((struct pool_event){.kind = POOL_ON_STARTED});
 	tell((struct pool_event){.kind = loss});
 }
@@ -89,8 +94,34 @@ static void test_restart(void)
 	ok("a key is not retaken after its command has ended the attempt");
 }
 
+static size_t depth_after(uint64_t started_ms, uint64_t exited_ms)
+{
+	take_key();
+	core.terms.short_ms = 50;
+	core.terms.n_ahead = 8;
+	core.terms.n_waiting = 1000;
+	step(started_ms);
+	tell((struct pool_event){.kind = POOL_ON_STARTED});
+	step(exited_ms);
+	tell((struct pool_event){POOL_ON_EXITED, .end = JOB_SUCCEEDED});
+	size_t depth = pool_prefetch_depth(&core);
+
+	pool_core_finish(&core);
+	return depth;
+}
+
+static void test_prefetch_depth(void)
+{
+	check_int(depth_after(0, 1), 8);
+	check_int(depth_after(0, 20), 2);
+	check_int(depth_after(19, 20), 2);
+	check_int(depth_after(0, 50), 0);
+	ok("a slow start reduces the prefetch depth as a slow command does");
+}
+
 int main(void)
 {
+	test_prefetch_depth();
 	test_exits();
 	test_stays();
 	test_restart();
