@@ -15,7 +15,6 @@
 #include "fs/cli/work/trust.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,10 +23,10 @@
 
 #include "fs/cli/channel.h"
 #include "fs/cli/cli.h"
+#include "fs/cli/work/holds.h"
 #include "fs/cli/work/share.h"
 #include "fs/ctl/record.h"
 #include "fs/text/item_risk.h"
-#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 /* Prefetch only if commands finish within this time. */
@@ -46,8 +45,9 @@
 #define REJOIN_MS      3000 /* timeout for retaking a key */
 #define WANTS_MAX      (POOL_JOBS_MAX + AHEAD_MAX)
 
-/* Limits the holds that are open at a time, because descriptors may be scarce. */
-#define LAUNCHES_MAX 8
+/* A pool has at most this many more open holds than slots, because descriptors
+ * may be scarce. */
+#define EXTRA_HOLDS 8
 
 static struct session {
 	struct channel ctl;
@@ -68,9 +68,10 @@ static struct session {
 	bool was_empty;
 	bool is_paused;
 	bool has_holds;	      /* the daemon supports holds */
-	bool has_warned;      /* open_hold() has printed its warning */
+	bool has_warned;      /* about a command without a hold */
 	bool awaited_restart; /* work_awaits_restart() before the last `count` */
 	struct share share;
+	struct holds holds;
 } session = {.ctl = {.fd = -1, .news = -1}};
 
 /* ---- Writing ---- */
@@ -258,51 +259,55 @@ static void on_write_failed(struct loop *l, int rc)
 	TELL(l, NULL, POOL_ON_UNSURE, .rc = rc);
 }
 
-/* Open the hold that the job's command inherits. If that fails, the command
- * still runs under supervision. But if all ringfs processes of the worker are
- * then killed, the key is given back even if descendants of the command are
- * running. */
-static int open_hold(const struct loop *l, const struct job *job)
+/* Such a command still runs under supervision. But if all ringfs processes of the
+ * worker are then killed, the key is given back even if descendants of the command
+ * are running. */
+static void warn_of_missing_hold(const struct loop *l, const struct job *job,
+				 int rc)
 {
-	char *path = xasprintf("/proc/self/fd/%d", session.ctl.fd);
-	int fd = open(path, O_RDONLY | O_SYNC | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : 0;
-
-	free(path);
 	if (rc == 0 || rc == -ESTALE || work_is_gone(rc) || session.has_warned)
-		return fd;
+		return;
 	session.has_warned = true;
 	cli_say(l->verb,
 		"warning: '%s': its command inherits no descriptor that holds "
 		"the key: %s",
 		job_item(job), strerror(-rc));
-	return -1;
+}
+
+/* Open holds for the jobs that are about to start, and for the prefetched ones.
+ * Returns 0 or a negative errno. */
+static int refill_holds(const struct pool_core *c)
+{
+	size_t n = c->n_in[JOB_STARTS] + c->n_in[JOB_RESERVED];
+	size_t limit = least(c->n_jobs + EXTRA_HOLDS, HOLDS_MAX);
+
+	if (!session.has_holds)
+		return 0;
+	return holds_refill(&session.holds, session.ctl.fd, least(n, limit));
 }
 
 /* A job whose command is about to start. */
 struct launch {
 	struct job *job;
-	int hold;     /* descriptor from open_hold(), or -1 */
-	unsigned nth; /* see add_begin() */
+	struct taken_hold hold;
 };
 
-/* Open the holds of the next jobs in JOB_STARTS. Returns the number of jobs. */
+/* Assign holds to the next jobs in JOB_STARTS. Returns the number of jobs. */
 static size_t prepare_launches(const struct loop *l,
-			       struct launch out[LAUNCHES_MAX])
+			       struct launch out[HOLDS_MAX])
 {
-	size_t n = 0;
-	unsigned n_holds = 0;
+	const struct pool_core *c = &l->core;
+	bool has_enough = holds_n_unused(&session.holds) >= c->n_in[JOB_STARTS];
+	int rc = has_enough ? 0 : refill_holds(c);
+	size_t n_holds = holds_n_unused(&session.holds);
+	size_t n = 0, limit = n_holds > 0 ? n_holds : HOLDS_MAX;
 
-	for (struct pool_job *j = l->core.jobs; j != NULL && n < LAUNCHES_MAX;
-	     j = j->next) {
-		if (j->state != JOB_STARTS)
-			continue;
-		out[n].job = job_from(j);
-		out[n++].hold =
-			session.has_holds ? open_hold(l, job_from(j)) : -1;
-	}
-	for (size_t i = n; i-- > 0;)
-		out[i].nth = out[i].hold >= 0 ? ++n_holds : 0;
+	for (struct pool_job *j = c->jobs; j != NULL && n < limit; j = j->next)
+		if (j->state == JOB_STARTS)
+			out[n++] = (struct launch){job_from(j),
+						   holds_take(&session.holds)};
+	if (n > 0 && n_holds == 0)
+		warn_of_missing_hold(l, out[0].job, rc);
 	return n;
 }
 
@@ -314,37 +319,34 @@ static void start_if_begun(struct loop *l, const struct launch *launch, int rc)
 	struct job *job = launch->job;
 
 	if (rc != 0)
-		rc = send_begin(l, job, launch->nth);
+		rc = send_begin(l, job, launch->hold.nth);
 	/* The daemon may have hung for so long that other nodes have the key. */
 	if (rc == 0 && supervisor_has_time())
 		job_start(l, job,
-			  session.has_holds ? launch->hold : session.ctl.fd);
+			  session.has_holds ? launch->hold.fd : session.ctl.fd);
 	else
 		TELL(l, job, rc == -ESTALE ? POOL_ON_LOST : POOL_ON_DEFERRED);
 }
 
 /* Begin the next jobs in one write, and start their commands. If must_flush is
- * set, the buffered records share that write. Holds are numbered from the
- * newest, so closing the oldest first does not renumber the others. */
+ * set, the buffered records share that write. */
 static void start_jobs(struct loop *l, bool must_flush)
 {
-	struct launch launches[LAUNCHES_MAX];
+	struct launch launches[HOLDS_MAX];
 	size_t n = prepare_launches(l, launches);
 	struct text begins = {0};
 	struct text *records = must_flush ? &session.out : &begins;
 
 	for (size_t i = 0; i < n; i++)
-		add_begin(records, launches[i].job, launches[i].nth);
+		add_begin(records, launches[i].job, launches[i].hold.nth);
 	int rc = send_records(l, records);
 
 	text_finish(&begins);
 	if (must_flush && rc < 0 && rc != -ESTALE && !work_is_gone(rc))
 		on_write_failed(l, rc);
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < n; i++)
 		if (launches[i].job->core.state == JOB_STARTS)
 			start_if_begun(l, &launches[i], rc);
-		fd_close(&launches[i].hold);
-	}
 }
 
 static uint64_t send_requests_and_start_jobs(struct loop *l)
@@ -368,6 +370,8 @@ static uint64_t send_requests_and_start_jobs(struct loop *l)
 	}
 	while (c->n_in[JOB_STARTS] > 0)
 		start_jobs(l, false);
+	if (c->n_in[JOB_RESERVED] == 0)
+		holds_close(&session.holds);
 	if (is_prefetch_in_flight(l))
 		due_ms = least(due_ms, session.expected_ms);
 	return session.out.len > 0 ? session.send_ms : due_ms;
@@ -639,6 +643,7 @@ static int open_session(struct loop *l)
 static void close_session(struct loop *l)
 {
 	(void)l;
+	holds_close(&session.holds);
 	channel_close(&session.ctl);
 	text_finish(&session.out);
 }

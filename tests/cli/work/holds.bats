@@ -72,6 +72,29 @@ child_holds_only_its_key() { # ROOT [ARG...]
 	child_holds_only_its_key "$M/queues/q" -Q q
 }
 
+# The short commands make work prefetch keys, and open holds for them in advance.
+@test "among short commands, each surviving child holds its own key" {
+	need getfattr
+	one_node
+	make_roots
+	local q=$M/queues/q key
+	ringfs submit -Q q {1..40} s1 {41..47} killed s2 {48..100}
+	start_work a -Q q -j 6 -- sh -c 'case $1 in
+		s?) sh -c "$0" "$1" >/dev/null 2>&1 & exec sleep 600 ;;
+		killed) echo >>"$RAN"; exec sleep 600 ;;
+		esac' "$HOLD"
+	wait_for 20 ran 3
+	ringfs wait -Q q {1..100}
+	kill_all_of_work
+	wait_for 20 has_failures "$q" killed 1
+	for key in s1 s2; do
+		sync "$q"
+		[ -e "$q/owned/$key" ]
+		end_commands $key
+		wait_for 20 has_failures "$q" $key 1
+	done
+}
+
 @test "a command that closes its descriptor keeps its key" {
 	one_node
 	make_roots
