@@ -340,6 +340,9 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 	uint64_t n_left = q->n_keys - n_failed;
 	struct text counts = {0};
 
+	/* This runs in every turn, so do not format what cannot be sent yet. */
+	if (n_left > 0 && now_ms < w->counts_ms)
+		return w->counts_ms;
 	text_puts(&counts, "counts");
 	record_add_number(&counts, "left", n_left);
 	record_add_number(&counts, "failed", n_failed);
@@ -354,11 +357,10 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 	text_puts(&counts, "\n");
 	bool is_new = counts.len != w->counts.len ||
 		      memcmp(counts.base, w->counts.base, counts.len) != 0;
-	bool is_due = n_left == 0 || now_ms >= w->counts_ms;
 
-	if (!is_new || !is_due) {
+	if (!is_new) {
 		text_finish(&counts);
-		return is_new ? w->counts_ms : UINT64_MAX;
+		return UINT64_MAX;
 	}
 	text_add(output_buffer(w), counts.base, counts.len);
 	text_finish(&w->counts);
