@@ -314,6 +314,18 @@ one_node_elsewhere() {
 	exec 8<&-
 }
 
+@test "a file of a key that was in done/ during a restart cannot read the token of its retry" {
+	one_node --persistent
+	touch "$M/keys/k"
+	exec 6<"$M/keys/k"
+	mv "$M/owned/k" "$M/done/"
+	restart
+	echo 'retry k' >"$M/ctl"
+	run ! getfattr -n user.ring.token /dev/fd/6
+	exec 6<&-
+	getfattr -n user.ring.token "$M/keys/k"
+}
+
 @test "no file that was opened before a restart harms the next daemon" {
 	one_node --persistent
 	mkdir "$M/queues/q"
