@@ -62,7 +62,7 @@ void fail_count(struct machine *k, struct ring_key *key, enum ring_cause cause,
 	if (key->attempts < UINT16_MAX)
 		key->attempts++;
 	extra_set_error(k, key, cause, why, len);
-	if (key->queue != RING_TOP || k->level >= RING_TOP_TOTALS_LEVEL)
+	if (queue_has_totals(k, key))
 		queue_of(k, key)->pub.n_failed++;
 }
 

@@ -701,6 +701,12 @@ static inline struct queue *queue_of(const struct machine *k,
 {
 	return queue_at(k, key->queue);
 }
+/* Return whether the queue of key counts all its successes and failures. */
+static inline bool queue_has_totals(const struct machine *k,
+				    const struct ring_key *key)
+{
+	return key->queue != RING_TOP || k->level >= RING_TOP_TOTALS_LEVEL;
+}
 void queue_touch(struct machine *k, struct queue *q); /* it has changed */
 bool queue_may_start(const struct machine *k, const struct queue *q);
 /* Get the machine time from which its rate lets a key start. */

@@ -522,7 +522,7 @@ static void end_uncounted(struct act *a, const struct ending *e,
 			  enum ring_cause cause, uint32_t backoff_ms)
 {
 	extra_set_error(a->k, a->key, cause, e->why.base, e->why.len);
-	if (a->key->queue != RING_TOP || a->k->level >= RING_TOP_TOTALS_LEVEL)
+	if (queue_has_totals(a->k, a->key))
 		queue_of(a->k, a->key)->pub.n_failed++;
 	a->key->reason = RING_GIVEN_BACK;
 	offer_again(a, backoff_ms);
@@ -821,8 +821,7 @@ static bool is_remote(const struct act *a)
 static void count_success(struct act *a)
 {
 	struct ring_queue *q = &queue_of(a->k, a->key)->pub;
-	bool has_totals =
-		q->id != RING_TOP || a->k->level >= RING_TOP_TOTALS_LEVEL;
+	bool has_totals = queue_has_totals(a->k, a->key);
 
 	if (has_totals)
 		q->last_done_us = a->k->wall_us;

@@ -18,11 +18,6 @@ struct search {
 	struct ring_obstacle found;
 };
 
-static uint64_t later_of(uint64_t a_us, uint64_t b_us)
-{
-	return a_us > b_us ? a_us : b_us;
-}
-
 /* Return when the last attempt of key ended. The history is preferred to
  * key->since_us, which is also reset when the key is returned or delayed. */
 static uint64_t last_ended_us(const struct ring_key *key)
@@ -88,7 +83,7 @@ static void check_running_keys(struct search *s, const struct ring_key *key,
 		if (!must_wait_for_running(s, other, key))
 			continue;
 		record_obstacle(s, RING_OBSTACLE_LAST_ATTEMPT, key,
-				later_of(other->since_us, last_ended_us(key)));
+				most(other->since_us, last_ended_us(key)));
 		s->found.ahead = is_found(s) ? other : NULL;
 	}
 }
@@ -120,10 +115,10 @@ static void check_owner_has_worker(struct search *s, const struct ring_key *key)
 		return;
 	HASH_FIND(hh, s->q->loads, &key->holder, sizeof(key->holder), load);
 	if (load == NULL && n->releasing.n == 0)
-		record_obstacle(s, RING_OBSTACLE_OWNER, key,
-				later_of(key->since_us + key->backoff_ms *
-								 UINT64_C(1000),
-					 n->worked_us));
+		record_obstacle(
+			s, RING_OBSTACLE_OWNER, key,
+			most(key->since_us + key->backoff_ms * UINT64_C(1000),
+			     n->worked_us));
 }
 
 /* Check whether the queue has idle workers, but gives keys to none of them. */
@@ -274,9 +269,8 @@ static void check_dependencies(struct search *s, const struct ring_key *key)
 			find_cancelled(s->k, a->edges[i].target);
 
 		if (other != NULL)
-			record_obstacle(
-				s, RING_OBSTACLE_CANCELLED, key,
-				later_of(key->since_us, other->since_us));
+			record_obstacle(s, RING_OBSTACLE_CANCELLED, key,
+					most(key->since_us, other->since_us));
 	}
 }
 
