@@ -74,6 +74,15 @@ cron_jobs_keep_their_patience() {
 	[ "$(jq -c '[.cron[].patience_s]' "$M/status/json")" = '[259200,259200]' ]
 }
 
+policies_hold() {
+	local q
+	ringfs queue / | grep -E '^attempts.25$'
+	for q in stored logged; do
+		ringfs queue $q-overdue | grep -E '^heartbeat.1h$'
+	done
+	wait_for 20 grep keys_overdue "$M/status/health"
+}
+
 @test "a state of 1.2.0 opens with all its contents, and its queues work" {
 	state_opens 1.2.0
 }
@@ -128,4 +137,21 @@ cron_jobs_keep_their_patience() {
 	protection_holds
 	key_with_refused_checkpoint_runs
 	cron_jobs_keep_their_patience
+}
+
+@test "a state of 1.7.0 opens with all its contents, and its queues work" {
+	state_opens 1.7.0
+	protection_holds
+	only_supervised_keys_are_reserved
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+}
+
+@test "a backup of 1.7.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.7.0
+	protection_holds
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
 }
