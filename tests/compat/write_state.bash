@@ -20,8 +20,17 @@ dir=$(mktemp -d)
 M=$dir/mnt
 export PATH=${program%/*}:$PATH RINGFS=$M
 
+with_descendants() { # PID
+	local child
+	echo "$1"
+	for child in $(pgrep -P "$1"); do with_descendants "$child"; done
+}
+
+# The child processes of a killed `work` would wait for the daemon to restart.
 clean_up() {
-	jobs -p | xargs -r kill -KILL 2>/dev/null || :
+	local pid pids
+	pids=$(jobs -p)
+	for pid in $pids; do with_descendants "$pid"; done | xargs -r kill -KILL 2>/dev/null || :
 	umount -l "$M" "$dir/state" 2>/dev/null || :
 	rm -rf --one-file-system "$dir"
 }
