@@ -210,6 +210,24 @@ waits() { # PID: the grandchildren of this `ringfs serve` wait for requests
 	done
 }
 
+@test "serve does not run its program if the key, queue or caller of a request cannot be read" {
+	need strace
+	local n
+	for n in 1 2 3; do
+		spawn strace -D -f -o /dev/null -e inject=fgetxattr:error=ENOTCONN:when=$n \
+			"$RINGFS_BIN" serve -m "$M" "c$n" -- \
+			sh -c 'echo "$RINGFS_KEY from $RINGFS_FROM" >>ran' 2>said
+		SERVER=$!
+		wait_for 10 waits "$SERVER"
+		# The daemon delivers the request again, unless its key was read.
+		run "-$((n < 3 ? 0 : 75))" ringfs call -m "$M" "c$n" "k$n" </dev/null
+		kill "$SERVER"
+		wait "$SERVER"
+		grep "was not run" said
+	done
+	[ "$(xargs <ran)" = "k1 from a k2 from a" ]
+}
+
 @test "ringfs call and serve: data flows in both directions at once" {
 	serve_by_verb cat -- cat
 	wait_for 5 is_served cat

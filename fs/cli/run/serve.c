@@ -86,13 +86,28 @@ static void set_alarm(uint64_t ms)
 	setitimer(ITIMER_REAL, &timer, NULL);
 }
 
-static void export(int fd, const char *fact, const char *name)
+/* Set the variable name to an attribute of the request fd, or to "" if that cannot
+ * be read. Returns 0 or a negative errno. */
+static int export(int fd, const char *fact, const char *name)
 {
 	char value[RING_NAME_MAX + 1];
 	ssize_t n = fgetxattr(fd, fact, value, sizeof(value) - 1);
+	int rc = n < 0 ? -errno : 0;
 
 	value[n < 0 ? 0 : n] = '\0';
 	setenv(name, value, 1);
+	return rc;
+}
+
+/* Set the variables that describe the request fd. Fails if the daemon has just
+ * ended. PROG must not run then: it may use the key in a path to remove. */
+static int export_request(int fd)
+{
+	int rc = export(fd, "user.ring.queue", "RINGFS_QUEUE");
+
+	if (rc == 0 || rc == -ENODATA) /* a top-level key has no queue */
+		rc = export(fd, "user.ring.key", "RINGFS_KEY");
+	return rc == 0 ? export(fd, "user.ring.from", "RINGFS_FROM") : rc;
 }
 
 /* Return whether nobody waits for the answer any more. */
@@ -247,10 +262,13 @@ static void handle(const struct serve *s, int fd, int children)
 	fsetxattr(fd, "user.ring.status", "-", 1, 0);
 	if (is_repeatable)
 		fsetxattr(fd, "user.ring.repeatable", "1", 1, 0);
-	export(fd, "user.ring.key", "RINGFS_KEY");
-	export(fd, "user.ring.queue", "RINGFS_QUEUE");
-	export(fd, "user.ring.from", "RINGFS_FROM");
-	int rc = run_handler(s, fd, children);
+	int rc = export_request(fd);
+
+	if (rc == 0)
+		rc = run_handler(s, fd, children);
+	else
+		cli_say(s->verb, "'%s' was not run for a request: %s",
+			s->argv[0], strerror(-rc));
 	if (rc >= 0) {
 		snprintf(status, sizeof(status), "%d", rc);
 		fsetxattr(fd, "user.ring.status", status, strlen(status), 0);
