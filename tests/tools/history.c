@@ -54,6 +54,7 @@ struct op {
 struct worker {
 	unsigned id;
 	pthread_t thread;
+	bool has_unlinked[KEYS_MAX]; /* by the number of the key */
 	uint64_t random, n_notes;
 	pthread_mutex_t lock; /* for now and busy, which main() reads */
 	struct op now;
@@ -161,6 +162,13 @@ static int write_note(struct worker *w, int fd, const char *key)
 	return end(w, pwrite(fd, bytes, len, 0));
 }
 
+/* Return the flag that says whether this thread has unlinked keys/KEY since it last
+ * claimed that key. */
+static bool *unlinked_flag(struct worker *w, const char *key)
+{
+	return &w->has_unlinked[strtoul(key + 1, NULL, 10) % n_keys];
+}
+
 /* Claim or submit, depending on the directory. */
 static void create(struct worker *w, const char *dir, const char *what,
 		   const char *key)
@@ -198,6 +206,27 @@ static void note(struct worker *w, const char *key)
 		return;
 	write_note(w, fd, key);
 	close(fd);
+}
+
+/* A refused claim for writing would put back a job that the same thread has removed
+ * (ringfs-special.7). The history has no such operation, so claim read-only then. */
+static void claim(struct worker *w, const char *key)
+{
+	char path[PATH_MAX];
+
+	if (!*unlinked_flag(w, key)) {
+		create(w, "keys", "claim", key);
+		return;
+	}
+	path_of("keys", key, path);
+	begin(w, "claim", key);
+	int fd = open(path, O_CREAT | O_EXCL | O_RDONLY | O_CLOEXEC, 0644);
+
+	if (end(w, fd) != 0)
+		return;
+	close(fd);
+	*unlinked_flag(w, key) = false;
+	note(w, key);
 }
 
 static int move(struct worker *w, const char *what, const char *key,
@@ -462,6 +491,7 @@ static void work_on_owned(struct worker *w, const char *key)
 		move(w, "park", key, "owned", "parked");
 	else
 		remove_key(w, "finish", d < 14 ? "owned" : "keys", key);
+	*unlinked_flag(w, key) |= d >= 14;
 }
 
 static void work_on_offered(struct worker *w, const char *key)
@@ -493,7 +523,7 @@ static void step(struct worker *w)
 
 	snprintf(key, sizeof(key), "k%u", dice(w, n_keys));
 	if (d < 30) {
-		create(w, "keys", "claim", key);
+		claim(w, key);
 	} else if (d < 34) {
 		create(w, "submit", "submit", key);
 	} else if (d < 65) {
