@@ -145,9 +145,11 @@ sleeps() { # PID
 }
 
 @test "TR12: a signal ends every waiting call" {
-	spawn bash -c 'exec 3<>"$M/serve/slow"; cat <&3 >/dev/null; sleep 100'
+	# The first request stays open, and proves that the command is served.
+	spawn bash -c 'exec 4<>"$M/serve/slow"; cat <&4 >first; setfattr -n user.ring.status -v 0 /dev/fd/4
+		exec 3<>"$M/serve/slow"; cat <&3 >/dev/null; sleep 100'
 	local server=$!
-	wait_for 10 in_request "$server"
+	wait_for 10 is_served slow
 	for signal in TERM KILL; do
 		spawn cat "$M/call/slow/k" # waits for an answer
 		local reader=$!
@@ -210,6 +212,12 @@ waits() { # PID: the grandchildren of this `ringfs serve` wait for requests
 	done
 }
 
+call_finds_handler() { # CMD KEY
+	run ringfs call -m "$M" "$@" </dev/null
+	echo "$status" >call_status
+	[[ $output != *"Operation not supported"* ]]
+}
+
 @test "serve does not run its program if the key, queue or caller of a request cannot be read" {
 	need strace
 	local n
@@ -218,9 +226,9 @@ waits() { # PID: the grandchildren of this `ringfs serve` wait for requests
 			"$RINGFS_BIN" serve -m "$M" "c$n" -- \
 			sh -c 'echo "$RINGFS_KEY from $RINGFS_FROM" >>ran' 2>said
 		SERVER=$!
-		wait_for 10 waits "$SERVER"
+		wait_for 10 call_finds_handler "c$n" "k$n"
 		# The daemon delivers the request again, unless its key was read.
-		run "-$((n < 3 ? 0 : 75))" ringfs call -m "$M" "c$n" "k$n" </dev/null
+		[ "$(<call_status)" = $((n < 3 ? 0 : 75)) ]
 		kill "$SERVER"
 		wait "$SERVER"
 		grep "was not run" said
