@@ -259,9 +259,9 @@ static void on_write_failed(struct loop *l, int rc)
 	TELL(l, NULL, POOL_ON_UNSURE, .rc = rc);
 }
 
-/* Such a command still runs under supervision. But if all ringfs processes of the
- * worker are then killed, the key is given back even if descendants of the command
- * are running. */
+/* A command without a hold still runs under supervision. But if all ringfs
+ * processes of the worker are then killed, the key is given back even if
+ * descendants of the command are running. */
 static void warn_of_missing_hold(const struct loop *l, const struct job *job,
 				 int rc)
 {
