@@ -80,6 +80,7 @@ HISTORY=$D/history
 RUNS=()   # pids of the load
 BROKEN=() # reasons of failure
 declare -A UP=() STOPPED=() TARGET=() CUTS=() LEAVES=() BEGAN=() HERALDS=() NAMED=()
+declare -A DRAINS=() # pids of the processes that write `drain`, by fault number
 
 say() {
 	printf '# %s\n' "$*"
@@ -272,8 +273,12 @@ power_off() { # K
 	detach "$(mnt "n$1")"
 }
 
-tell() { # K VERB: creates no file if nothing is mounted there
-	dd of="$(mnt "n$1")/ctl" conv=nocreat,notrunc 2>/dev/null <<<"$2" &
+# Write VERB to ctl in the background, after the earlier writer PID has exited.
+tell() { # K VERB [PID]: creates no file if nothing is mounted there
+	{
+		[ -z "${3-}" ] || wait_for 60 gone "$3"
+		exec dd of="$(mnt "n$1")/ctl" conv=nocreat,notrunc 2>/dev/null <<<"$2"
+	} &
 }
 
 begin_all() { # NUMBER
@@ -356,7 +361,10 @@ begin_fault() { # NUMBER FAULT ARG...
 		LEAVES[$n]=$!
 		STOPPED[$k]=$n
 		;;
-	drain) tell "$k" drain ;;
+	drain)
+		tell "$k" drain
+		DRAINS[$n]=$!
+		;;
 	upgrade)
 		tell "$k" upgrade
 		unset "TARGET[$n]" # nobody shall notice
@@ -421,7 +429,7 @@ end_fault() { # NUMBER FAULT
 		end_leave "$n" "$k"
 		return
 		;;
-	drain) tell "$k" resume ;;
+	drain) tell "$k" resume "${DRAINS[$n]}" ;;
 	esac
 	[ "${STOPPED[$k]-}" != "$n" ] || unset "STOPPED[$k]"
 	was_away "$k" "${BEGAN[$n]}"
