@@ -10,9 +10,10 @@ load ../../lib/batch
 NOTE='echo "$RINGFS_ITEM" >>ran'
 HOLD="$NOTE; read -r _ <>never"
 
-# Run COMMAND on a machine whose clock shows 03:00 UTC on this day of January 2027.
+# Run COMMAND on a machine whose clock shows 03:00 UTC on this day of January 2094.
+# The day must be in the future, because the daemon and the kernel use the real clock.
 on_day() { # DAY COMMAND...
-	RINGFS_CLOCK_S=$((1798772400 + ($1 - 1) * 86400 - EPOCHSECONDS)) \
+	RINGFS_CLOCK_S=$((3913153200 + ($1 - 1) * 86400 - EPOCHSECONDS)) \
 		LD_PRELOAD=$TOOLS/../shim/clock.so:${MORE_SHIMS-} \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 "${@:2}"
 }
@@ -26,8 +27,8 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	TZ=NZST-12 on_day 1 ringfs once --every 1d /bin/job -- sh -c "$NOTE"
 	TZ=HST10 on_day 1 ringfs once --every 1d /bin/job -- sh -c "$NOTE"
 	on_day 2 ringfs once -Q cron --every 1h /bin/job -- sh -c "$NOTE"
-	[ "$(<ran)" = $'/bin/job@2027-01-01_1d\n/bin/job@2027-01-02T03:00Z_1h' ]
-	[ "$(results 1 /bin/job)" = '2027-01-01 done' ]
+	[ "$(<ran)" = $'/bin/job@2094-01-01_1d\n/bin/job@2094-01-02T03:00Z_1h' ]
+	[ "$(results 1 /bin/job)" = '2094-01-01 done' ]
 	run -0 on_day 9 ringfs history -Q cron --json /bin/job
 	[ "$(jq -c '[.slots[] | .result, .slots]' <<<"$output")" = '["done",1,"missed",167]' ]
 	run -1 ringfs history job
@@ -86,7 +87,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	on_day 3 ringfs once --every 1d --overlap job -- sh -c "$NOTE"
 	on_day 3 ringfs once --every 1d other -- true
 	run -0 results 3 job
-	output_is < <(printf '2027-01-0%s\n' '1 running' '2 skipped' '3 done')
+	output_is < <(printf '2094-01-0%s\n' '1 running' '2 skipped' '3 done')
 	run -0 on_day 4 script -qec "'$RINGFS_BIN' once --every 1d job -- false" /dev/null
 	[[ $output == *'skipped: the run of another slot is under way'* ]]
 	echo >never
@@ -108,7 +109,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 }
 
 @test "once exits with status 0 and runs nothing if its cancelled time slot is moved to done/" {
-	local key=job@2027-01-01_1d
+	local key=job@2094-01-01_1d
 	batch_node
 	run -3 on_day 1 ringfs once --every 1d job -- sh -c 'exit 3'
 	ringfs cancel $key
@@ -125,7 +126,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 @test "a success removes a failed run in a future slot, unless the successful caller's clock is behind" {
 	batch_node
 	off_by() { # DAYS COMMAND...
-		on_day $(($1 + (EPOCHSECONDS - 1798772400) / 86400 + 1)) "${@:2}"
+		on_day $(($1 + (EPOCHSECONDS - 3913153200) / 86400 + 1)) "${@:2}"
 	}
 	run -3 off_by 365 ringfs once --every 1d job -- sh -c 'exit 3'
 	ringfs once --every 1d job -- true
@@ -244,13 +245,13 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	for id in a b c; do started $id; done
 	ordinary {24..31}
 
-	diff ran <(printf 'job@2027-01-%02d_1d\n' {1..8} {8..13} 16 17 {24..31})
+	diff ran <(printf 'job@2094-01-%02d_1d\n' {1..8} {8..13} 16 17 {24..31})
 	run -0 results 31 -m c/mnt job
 	output_is < <(
-		printf '2027-01-%02d done\n' {1..13}
-		printf '2027-01-%s\n' 1{4,5}' skipped' '16 failed' '17 done' {18..23}' missed' {24..31}' done'
+		printf '2094-01-%02d done\n' {1..13}
+		printf '2094-01-%s\n' 1{4,5}' skipped' '16 failed' '17 done' {18..23}' missed' {24..31}' done'
 	)
 	run -0 on_day 31 ringfs history job
-	grep -E '^2027-01-08 +done +a .* 2 +-$' <<<"$output"
-	grep -E '^2027-01-16 +failed +a .* 1 +.*status 3$' <<<"$output"
+	grep -E '^2094-01-08 +done +a .* 2 +-$' <<<"$output"
+	grep -E '^2094-01-16 +failed +a .* 1 +.*status 3$' <<<"$output"
 }
