@@ -563,10 +563,11 @@ begin_work() {
 }
 
 end_work() {
-	local pid
+	local i
 	kill -TERM "${RUNS[@]}"
-	for pid in "${RUNS[@]}"; do
-		wait_for 40 gone "$pid" || broken "callers hang"
+	for i in "${!RUNS[@]}"; do
+		wait_for 40 gone "${RUNS[i]}" || broken "callers hang" || continue
+		unset "RUNS[i]" # finish must not kill a process that has reused the pid
 	done
 }
 
