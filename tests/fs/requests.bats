@@ -222,7 +222,9 @@ call_finds_handler() { # CMD KEY
 	need strace
 	local n
 	for n in 1 2 3; do
-		spawn strace -D -f -o /dev/null -e inject=fgetxattr:error=ENOTCONN:when=$n \
+		# LeakSanitizer does not work under ptrace.
+		ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 \
+			spawn strace -D -f -o /dev/null -e inject=fgetxattr:error=ENOTCONN:when=$n \
 			"$RINGFS_BIN" serve -m "$M" "c$n" -- \
 			sh -c 'echo "$RINGFS_KEY from $RINGFS_FROM" >>ran' 2>said
 		SERVER=$!
