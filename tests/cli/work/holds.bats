@@ -24,6 +24,16 @@ kill_all_of_work() {
 	wait "${WORKERS[0]}" || true
 }
 
+# For a command: print the numbers of its shell's descriptors in the mount. The shell closes
+# a pipe while $(...) runs, and find(1) would report that descriptor as an error.
+mount_fds() {
+	local link
+	for link in /proc/$$/fd/*; do
+		[[ $(readlink "$link") != "$RINGFS"/* ]] || echo "${link##*/}"
+	done
+}
+export -f mount_fds
+
 @test "a command inherits one descriptor of the mount, and cannot write to it" {
 	one_node
 	make_roots
@@ -31,7 +41,7 @@ kill_all_of_work() {
 	for queue in '' q; do
 		ringfs submit ${queue:+-Q "$queue"} a b c
 		run -0 ringfs work ${queue:+-Q "$queue"} --once -j 3 -- bash -c '
-			for fd in $(find /proc/$$/fd -lname "$RINGFS/*" -printf "%f\n"); do
+			for fd in $(mount_fds); do
 				echo rest 2>/dev/null >&"$fd" && echo writable || echo read-only
 			done'
 		printf '%s\n' read-only read-only read-only | output_is
@@ -100,7 +110,7 @@ child_holds_only_its_key() { # ROOT [ARG...]
 	make_roots
 	ringfs submit k
 	ringfs work --once -- bash -ec '
-		fd=$(find /proc/$$/fd -lname "$RINGFS/*" -printf %f)
+		fd=$(mount_fds)
 		exec {fd}<&-
 		sync "$RINGFS"
 		echo saved >"$RINGFS_NOTE"'
