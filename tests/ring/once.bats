@@ -288,5 +288,7 @@ hang() {
 	: >"$RAN.enough"
 	for k in 1 2 3; do ends $k 0; done
 	[ "$(awk '{ print $2 }' "$RAN" | sort -u)" = "$first" ]
-	[ ! -s "$BATS_TEST_TMPDIR/err${first#n}" ]
+	# once warns if its periodic ping was sent just as the daemon stopped.
+	run -1 grep -vxF 'ringfs: once: the daemon does not answer; waiting for it' \
+		"$BATS_TEST_TMPDIR/err${first#n}"
 }
