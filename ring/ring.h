@@ -179,7 +179,11 @@ struct ring_rare {
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
 	char *fingerprint; /* see struct ring_args; text, or NULL */
 	struct ring_again *again; /* or NULL */
+	uint64_t replaced_token;  /* see ring_key_first_token(); or 0 */
 	uint32_t retain_s;	  /* see struct ring_args */
+	/* A second submission has met the key while it was incomplete. That producer
+	 * relies on the key, so a withdrawal parks it instead of removing it. */
+	bool is_promised;
 };
 
 /* What most keys do not have. ring/queues.h has the functions that read it. */
@@ -329,6 +333,24 @@ static inline bool ring_key_is_incomplete(const struct ring_key *key)
 		key->attempts == 0 && ring_key_n_submissions(key) == 1);
 }
 
+/* Return whether key is parked as incomplete, and its note has not been edited. From
+ * RING_REPEATED_SUBMISSION_LEVEL on, a submission replaces such a key. */
+static inline bool ring_key_is_replaceable(const struct ring_key *key)
+{
+	return key->state == RING_PARKED &&
+	       key->cause == RING_CAUSE_INCOMPLETE &&
+	       ring_key_is_incomplete(key) && !ring_key_is_once(key);
+}
+
+/* Return the token with which key was created or last replaced. A replacement keeps the
+ * id, so that the key's dependents keep waiting for it. */
+static inline uint64_t ring_key_first_token(const struct ring_key *key)
+{
+	uint64_t token = ring_rare(key->extra)->replaced_token;
+
+	return token != 0 ? token : key->id;
+}
+
 /* Does a submission of key wait for the end of its present attempt? */
 static inline bool ring_key_runs_again(const struct ring_key *key)
 {
@@ -439,7 +461,8 @@ enum ring_op_type {
 			 * unless args.is_complete is set. EINVAL, ESRCH: as for
 			 * RING_SET. With args.is_again, no EEXIST but for a key
 			 * of `once`; EPERM; EALREADY: the key exists, and
-			 * only a submission that is complete changes it */
+			 * only a submission that is complete changes it. Also see
+			 * ring_key_is_replaceable() */
 	RING_OFFER,	/* the submission is complete. 0; ENOENT */
 	RING_NOTE,	/* 0; ENOENT if id or token do not match; ENOSPC */
 	RING_TAKE,	/* take a key that is offered here, or on all nodes. 0;
@@ -622,6 +645,9 @@ struct ring_args {
 	/* RING_FINISH, from feature level 5 on: end all submissions up to
 	 * n_submissions in one step, and keep any later one. See ring_force(). */
 	uint8_t is_forced;
+	/* With is_producer: ring_key_first_token() of that submission. It is dropped if
+	 * it equals the id, which it does unless the submission replaced the key. */
+	uint64_t first_token;
 
 	/* These two are dropped below feature level 6. RING_TAKE, RING_NEXT: no
 	 * watchdog stops the taker's work, so a restart does not reserve the key. */
@@ -710,6 +736,11 @@ void ring_force(struct ring *r, uint64_t now_ms, struct ring_request *req);
  * nevertheless, the key is finished again, unless the same name is claimed anew
  * first (holes 24). */
 void ring_abandon(struct ring *r, struct ring_request *req);
+
+/* Withdraw this node's incomplete submission of the key id, which got first_token. This is
+ * retried until it is committed. Meanwhile the key is hidden on this node, and requests
+ * that create its name wait. Does nothing if the submission has already ended. */
+void ring_withdraw(struct ring *r, uint64_t id, uint64_t first_token);
 
 /* ---- Reads ---- */
 

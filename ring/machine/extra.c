@@ -16,6 +16,8 @@
  *   72  began_us
  *   75  heartbeat_ms
  *   76  ready_us
+ *   77  is_promised
+ *   78  replaced_token
  *   80  if it was submitted again: n_submitted u64 | n_noted u64 | n_served u64
  *       | since_us u64 | at_us u64 | priority i16 | is_cancelled u8
  *       | note_len u32 | note
@@ -67,6 +69,8 @@ enum {
 	TAG_BEGAN,
 	TAG_HEARTBEAT = 75,
 	TAG_READY,
+	TAG_PROMISED,
+	TAG_REPLACED,
 	TAG_AGAIN = 80,
 	TAG_AGAIN_FAILED,
 	TAG_AGAIN_PLACE,
@@ -172,12 +176,13 @@ static void set_stderr_tail(struct ring_key *key, const void *text, size_t len)
 		text_replace(&extra_rare_of(key)->stderr_tail, text, len);
 }
 
-/* These times do not count towards the memory limit, because the operations
+/* These fields do not count towards the memory limit, because the operations
  * that set them cannot be rejected. */
-static bool has_uncharged_times(const struct ring_rare *rare)
+static bool has_uncharged_fields(const struct ring_rare *rare)
 {
 	return rare->began_us != 0 || rare->heartbeat_ms != 0 ||
-	       rare->ready_us != 0;
+	       rare->ready_us != 0 || rare->is_promised ||
+	       rare->replaced_token != 0;
 }
 
 static bool has_charged_rare_fields(const struct ring_rare *rare)
@@ -201,7 +206,7 @@ void extra_trim(struct ring_key *key)
 		return;
 	if (x->rare != NULL && !ring_key_is_running(key))
 		x->rare->began_us = x->rare->heartbeat_ms = 0;
-	if (x->rare != NULL && !has_uncharged_times(x->rare) &&
+	if (x->rare != NULL && !has_uncharged_fields(x->rare) &&
 	    !has_charged_rare_fields(x->rare)) {
 		free(x->rare);
 		x->rare = NULL;
@@ -585,6 +590,10 @@ void extra_put(struct buf *b, const struct ring_key *key)
 		field_put_number(b, TAG_HEARTBEAT, rare->heartbeat_ms);
 	if (rare->ready_us != 0)
 		field_put_number(b, TAG_READY, rare->ready_us);
+	if (rare->is_promised)
+		field_put_number(b, TAG_PROMISED, 1);
+	if (rare->replaced_token != 0)
+		field_put_number(b, TAG_REPLACED, rare->replaced_token);
 	if (rare->again != NULL) {
 		encode_resubmission(&list, rare->again);
 		field_put_nested(b, TAG_AGAIN, &list);
@@ -732,6 +741,13 @@ static bool decode_field(struct bytes_in *in, struct field f,
 		return true;
 	case TAG_READY:
 		extra_rare_of(key)->ready_us = field_number(in, f, UINT64_MAX);
+		return true;
+	case TAG_PROMISED:
+		extra_rare_of(key)->is_promised = field_number(in, f, 1) != 0;
+		return true;
+	case TAG_REPLACED:
+		extra_rare_of(key)->replaced_token =
+			field_number(in, f, key->token);
 		return true;
 	case TAG_RETAIN:
 		extra_rare_of(key)->retain_s =

@@ -80,6 +80,21 @@ static void count_phase(struct machine *k, const struct ring_key *key,
 	q->phases[phase].ms += k->now_ms - was->since_ms;
 }
 
+/* Record who claims or submits key with op, and the note. */
+void key_set_creator(struct machine *k, struct ring_key *key, uint32_t node,
+		     const struct entry_op *op)
+{
+	key_stamp(k, key);
+	key->holder = key->from = RING_NONE;
+	key->claimer = node;
+	key->uid = op->uid;
+	key->gid = op->gid;
+	key->submitter = key->payer = 0;
+	memory_charge(k, op, key);
+	key_set_note(k, key, op->note, op->note_len);
+	key->note_us = k->wall_us;
+}
+
 struct ring_key *key_create(struct machine *k, uint32_t node,
 			    const struct entry_op *op, struct machine_was *was)
 {
@@ -87,20 +102,14 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 
 	*was = (struct machine_was){.holder = RING_NONE};
 	key->id = key->token = ++k->token;
-	key->claimed_us = key->note_us = k->wall_us;
-	key_stamp(k, key);
-	key->holder = key->from = RING_NONE;
-	key->claimer = node;
-	key->uid = op->uid;
-	key->gid = op->gid;
-	memory_charge(k, op, key);
+	key->claimed_us = k->wall_us;
+	key_set_creator(k, key, node, op);
 	key->flags = op->args.flags;
 	if (k->level >= RING_QUEUES_LEVEL)
 		key->flags &= RING_FLAG_ONCE;
 	key->queue = op->args.queue;
 	if (key->queue != RING_TOP)
 		queue_of(k, key)->newest = key->id;
-	key_set_note(k, key, op->note, op->note_len);
 	return key;
 }
 

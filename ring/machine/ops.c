@@ -19,6 +19,12 @@
 #include "ring/machine/fence.h"
 #include "ring/machine/placement.h"
 
+#define ERROR_KILLED                                                           \
+	RING_ERROR_INCOMPLETE ": a process that had it as its output was "     \
+			      "killed"
+#define ERROR_WITHDRAWN                                                        \
+	RING_ERROR_INCOMPLETE ": its producer got an error or was killed"
+
 struct act {
 	struct machine *k;
 	uint32_t node; /* the node that asks */
@@ -226,7 +232,7 @@ static void begin_life(struct act *a, struct queue *q, uint32_t owner)
 	key->submitting = a->op->args.is_complete == 0;
 	mark_partial(a);
 	if (!key->submitting && schedule_decides(key))
-		schedule_admit(a->k, key, key->id);
+		schedule_admit(a->k, key, key->token);
 }
 
 static bool is_again(const struct act *a, const struct queue *q)
@@ -240,6 +246,12 @@ static bool is_again(const struct act *a, const struct queue *q)
 	       (args->is_complete && q->pub.policy[RING_POLICY_AGAIN] != 0);
 }
 
+static bool may_submit_again(const struct act *a)
+{
+	return a->op->as_owner || machine_is_users(a->k, a->key, a->op->uid) ||
+	       a->op->uid == ring_key_submitter(a->key);
+}
+
 /* One that is not complete is only checked, so that it can be withdrawn. */
 static int submit_again(struct act *a, const struct queue *q)
 {
@@ -247,8 +259,7 @@ static int submit_again(struct act *a, const struct queue *q)
 	struct after *after;
 	struct machine_was was;
 
-	if (!op->as_owner && !machine_is_users(a->k, a->key, op->uid) &&
-	    op->uid != ring_key_submitter(a->key))
+	if (!may_submit_again(a))
 		return -EPERM;
 	if (op->args.group.len > 0 && !key_group_is(a->key, op->args.group) &&
 	    (ring_key_is_running(a->key) || key_is_restarting(a->key)))
@@ -279,6 +290,52 @@ static int submit_again(struct act *a, const struct queue *q)
 	return 0;
 }
 
+static bool is_repeated_submission(const struct act *a)
+{
+	return a->k->level >= RING_REPEATED_SUBMISSION_LEVEL &&
+	       a->op->type == RING_SUBMIT && ring_key_is_incomplete(a->key);
+}
+
+static bool replaces(const struct act *a)
+{
+	const struct ring_args *args = &a->op->args;
+
+	return is_repeated_submission(a) && ring_key_is_replaceable(a->key) &&
+	       !args->is_exclusive && !(args->flags & RING_FLAG_ONCE) &&
+	       may_submit_again(a);
+}
+
+/* A producer concludes from EEXIST that its job exists, so the key must not be withdrawn
+ * afterwards. */
+static int refuse_duplicate(struct act *a)
+{
+	struct machine_was was;
+
+	if (is_repeated_submission(a) &&
+	    !ring_rare(a->key->extra)->is_promised) {
+		key_begin(a->k, a->key, &was);
+		extra_rare_of(a->key)->is_promised = true;
+		key_end(a->k, a->key, &was, false);
+	}
+	return -EEXIST;
+}
+
+/* Like key_create(), but reuse the incomplete key. The new token locks out its former
+ * producer. */
+static void begin_replacement(struct act *a, struct machine_was *was)
+{
+	struct ring_key *key = a->key;
+
+	key_begin(a->k, key, was);
+	struct ring_rare *rare = extra_rare_of(key);
+
+	rare->replaced_token = key->token = ++a->k->token;
+	rare->is_promised = true;
+	rare->retain_s = 0;
+	extra_set_error(a->k, key, RING_CAUSE_NONE, NULL, 0);
+	key_set_creator(a->k, key, a->node, a->op);
+}
+
 /* Claim or submit a key. These are the two operations that make a life. */
 static int op_create(struct act *a)
 {
@@ -301,8 +358,10 @@ static int op_create(struct act *a)
 		key_destroy(k, a->key);
 		a->key = NULL;
 	}
-	if (a->key != NULL)
-		return is_again(a, q) ? submit_again(a, q) : -EEXIST;
+	if (a->key != NULL && is_again(a, q))
+		return submit_again(a, q);
+	if (a->key != NULL && !replaces(a))
+		return refuse_duplicate(a);
 	uint32_t vnode =
 		placement_vnode(op->name, op->name_len, k->settings.vnodes);
 	int rc = op->type == RING_CLAIM ? check_claim(a, q, k->owners[vnode])
@@ -312,14 +371,17 @@ static int op_create(struct act *a)
 		rc = check_attributes(a, q, &after);
 	if (rc != 0)
 		return rc;
-	a->key = key_create(k, a->node, op, &was);
+	if (a->key != NULL)
+		begin_replacement(a, &was);
+	else
+		a->key = key_create(k, a->node, op, &was);
 	a->key->vnode = (uint16_t)vnode;
 	set_attributes(a, ~0U, after);
 	if (op->args.retain_s != 0)
 		extra_rare_of(a->key)->retain_s = op->args.retain_s;
 	begin_life(a, q, k->owners[vnode]);
 	keep_fingerprint(a);
-	schedule_end(k, a->key, &was, op->note_len > 0);
+	schedule_end(k, a->key, &was, op->note_len > 0 || was.existed);
 	return 0;
 }
 
@@ -643,10 +705,8 @@ static int op_return(struct act *a)
 }
 
 /* The node that submits the key has reason to doubt that its note is whole. */
-static int park_doubtful(struct act *a)
+static int park_doubtful(struct act *a, const char *why)
 {
-	static const char why[] = RING_ERROR_INCOMPLETE
-		": a process that had it as its output was killed";
 	struct machine_was was;
 
 	key_begin(a->k, a->key, &was);
@@ -679,7 +739,7 @@ static int op_park(struct act *a)
 	struct machine_was was;
 
 	if (submits(a) && a->k->level >= RING_LEVEL_1_2)
-		return park_doubtful(a);
+		return park_doubtful(a, ERROR_KILLED);
 	if (!works_on(a) && !is_offered_to(a) && !is_waiting(a->key))
 		return -ENOENT;
 	/* A retry would start a second command. */
@@ -946,6 +1006,8 @@ static int op_finish(struct act *a)
 		return finish_by_force(a);
 	if (ring_key_runs_again(a->key) && a->key->submitting)
 		return withdraw(a);
+	if (a->op->args.is_producer && ring_rare(a->key->extra)->is_promised)
+		return submits(a) ? park_doubtful(a, ERROR_WITHDRAWN) : -ENOENT;
 	if (ring_key_runs_again(a->key) && !discards(a))
 		return make_done(a);
 	return remove_key(a);
@@ -1007,7 +1069,8 @@ static bool is_meant(const struct act *a)
 	if (key == NULL || (op->token != 0 && op->token != key->token) ||
 	    queue_of(a->k, key)->is_removed || !fence_admits(&op->args, key))
 		return false;
-	return op->id != 0 ? op->id == key->id : key->id > a->k->before_request;
+	return op->id != 0 ? op->id == key->id
+			   : ring_key_first_token(key) > a->k->before_request;
 }
 
 bool machine_is_users(const struct machine *k, const struct ring_key *key,

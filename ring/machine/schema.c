@@ -87,6 +87,7 @@ static const struct column arg_columns[] = {
 	{51, 5, FIELD_MEMBER(struct ring_args, n_submissions)},
 	{52, 5, FIELD_MEMBER(struct ring_args, is_forced)},
 	{53, 6, FIELD_MEMBER(struct ring_args, is_unlink)},
+	{54, 10, FIELD_MEMBER(struct ring_args, first_token)},
 	{60, 5, FIELD_MEMBER(struct ring_args, fingerprint)},
 	{61, 5, FIELD_MEMBER(struct ring_args, changed_files)},
 	{62, 6, FIELD_MEMBER(struct ring_args, is_unsupervised)},

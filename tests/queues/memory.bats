@@ -8,7 +8,7 @@ load ../lib/remedy
 
 small_node() {
 	batch_node
-	wait_for 20 says 'level [4-9]'
+	wait_for 20 jq -e '.level >= 4' "$M/status/json"
 	echo memory 1 >"$M/ctl"
 	head -c 20000 /dev/zero | tr '\0' x >note
 }

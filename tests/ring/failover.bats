@@ -45,7 +45,7 @@ is_offered() { # ID KEY
 }
 
 can_prolong() { # ID
-	ringfs status -m "$(mnt "$1")" | grep -x 'level [4-9]'
+	ringfs status -m "$(mnt "$1")" | grep -Ex 'level ([4-9]|[1-9][0-9])'
 }
 
 at_peace() {

@@ -5,7 +5,8 @@
  *
  * Once a resubmission or a retry is acknowledged, the key must not disappear
  * before it is done. A producer must not overwrite the note of a resubmission, or
- * park a key whose submission has ended. */
+ * park a key whose submission has ended. From feature level 10 on, a submission that gets
+ * EEXIST or replaces a key counts as acknowledged too. */
 #include "tests/sim/queue/reuse.h"
 
 #include <errno.h>
@@ -25,13 +26,14 @@ struct name {
 	uint64_t acknowledged; /* were resubmitted or retried with success */
 	uint64_t discarded;    /* were removed before they were done */
 	uint64_t renoted;      /* have had NOTE_AGAIN */
-	bool is_open, is_running;
+	bool is_open, is_running, is_parked;
 };
 
 /* Each node has one producer, which ends with its daemon. */
 struct producer {
-	uint64_t boot;
+	uint64_t boot, first_token;
 	bool is_waiting;
+	bool is_promised;  /* the feature level lets it rely on EEXIST */
 	struct ring_op op; /* its id is 0 until the key exists */
 	struct ring_request req;
 };
@@ -69,6 +71,13 @@ static void check_not_lost(const struct name *name)
 		       name->text);
 }
 
+static void acknowledge(const struct ring_op *op)
+{
+	name_of(op->name)->acknowledged = op->got_id;
+	check_not_lost(name_of(op->name));
+	reuse.n_acknowledged++;
+}
+
 void reuse_on_key(const struct ring_key *key, bool is_removed)
 {
 	struct name *name = name_of(key->name);
@@ -82,8 +91,9 @@ void reuse_on_key(const struct ring_key *key, bool is_removed)
 		broken("%s has the note of an earlier submission", key->name);
 	/* A running key may be parked because its node has died too often. */
 	if (key->state == RING_PARKED && !is_removed && !name->is_open &&
-	    !name->is_running)
+	    !name->is_running && !name->is_parked)
 		broken("%s is parked by an earlier submission", key->name);
+	name->is_parked = key->state == RING_PARKED;
 	name->is_open = key->submitting;
 	name->is_running = ring_key_is_running(key);
 }
@@ -105,8 +115,13 @@ static void on_produced(struct ring_request *req)
 	int rc = req->rc != 0 ? req->rc : op->rc;
 
 	p->is_waiting = false;
-	if (op->type == RING_SUBMIT && rc == 0)
+	if (op->type == RING_SUBMIT && rc == 0) {
 		op->id = op->got_id;
+		p->first_token = op->got_token;
+	}
+	if (op->type == RING_SUBMIT && p->is_promised &&
+	    (rc == -EEXIST || (rc == 0 && op->got_token != op->got_id)))
+		acknowledge(op);
 	if (op->type == RING_SUBMIT || op->type == RING_NOTE) {
 		op->type = rc == 0 ? draw_next_step() : RING_FINISH;
 	} else if (req->rc == 0 && rc != -EAGAIN) {
@@ -134,10 +149,12 @@ static void produce(struct node *n, uint32_t queue)
 	op->args = (struct ring_args){
 		.queue = queue,
 		.flags = writes && !one_in(4) ? RING_FLAG_PARTIAL : 0,
+		.first_token = op->id != 0 ? p->first_token : 0,
 		.is_producer =
 			op->id != 0 && world.planted != PLANTED_UNFENCED};
 	p->boot = n->ring->config.boot;
 	p->is_waiting = true;
+	p->is_promised = ring_level(n->ring) >= RING_REPEATED_SUBMISSION_LEVEL;
 	p->req = (struct ring_request){
 		.ops = op, .n_ops = 1, .cb = on_produced, .data = p};
 	work_ask(n, &p->req);
@@ -150,11 +167,8 @@ static void on_answer(struct ring_request *req)
 	struct command *c = req->data;
 
 	if (req->rc == 0 && c->op.rc == 0 &&
-	    (c->op.type == RING_SUBMIT || c->op.type == RING_RETRY)) {
-		name_of(c->op.name)->acknowledged = c->op.got_id;
-		check_not_lost(name_of(c->op.name));
-		reuse.n_acknowledged++;
-	}
+	    (c->op.type == RING_SUBMIT || c->op.type == RING_RETRY))
+		acknowledge(&c->op);
 	free(c);
 }
 

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT */
+/* A submission that meets an incomplete key, at the top level and in a queue. */
+#include "tests/unit/machine/memory_rig.h"
+
+static bool is_at_top;
+static uint32_t place;
+
+static int ask_with(enum ring_op_type type, struct ring_args args)
+{
+	return ask(place,
+		   (struct ring_op){.type = type, .name = "k", .args = args});
+}
+
+static int open_submission(void)
+{
+	return ask_with(RING_SUBMIT,
+			(struct ring_args){.flags = RING_FLAG_PARTIAL});
+}
+
+static int as_producer(enum ring_op_type type, uint64_t first_token)
+{
+	return ask_with(type, (struct ring_args){.is_producer = 1,
+						 .first_token = first_token});
+}
+
+/* Begin with an open submission of the user uid. */
+static void begin_at(unsigned level, uint32_t uid)
+{
+	world_begin(level, RING_KEEP_S, 1);
+	place = is_at_top ? RING_TOP : make_queue("q");
+	w.uid = uid;
+	check_int(open_submission(), 0);
+}
+
+static void test_withdrawal(void)
+{
+	begin_at(RING_LEVEL, 0);
+	check_int(act(place, RING_CLAIM, "k"), -EEXIST);
+	check_int(as_producer(RING_FINISH, 0), 0);
+	check(key(place, "k") == NULL, "no submission has met it");
+
+	check_int(open_submission(), 0);
+	check_int(open_submission(), -EEXIST);
+	snapshot();
+	check_int(as_producer(RING_FINISH, 0), 0);
+	check_int(as_producer(RING_FINISH, 0), -ENOENT);
+	check(ring_key_is_replaceable(key(place, "k")), "it is parked");
+	snapshot();
+	check_int(act(place, RING_FINISH, "k"), 0);
+	world_end("a withdrawal parks a key only if a submission has met it");
+}
+
+static void test_replacement(void)
+{
+	const struct ring_op dependent = {
+		.type = RING_SUBMIT,
+		.name = "next",
+		.args = {.is_complete = 1, .after = {"k", 2}}};
+
+	begin_at(RING_LEVEL, 0);
+	check_int(ask(place, dependent), 0);
+	check_int(
+		ask_with(RING_SET, (struct ring_args){.sets = RING_SETS_AT,
+						      .at_us = INT64_MAX / 2}),
+		0);
+	restart();
+	check_int(open_submission(), 0);
+	uint64_t second = w.answer.token;
+
+	snapshot();
+	check_int(as_producer(RING_NOTE, 0), -ENOENT);
+	check_int(as_producer(RING_OFFER, 0), -ENOENT);
+	check_int(as_producer(RING_FINISH, 0), -ENOENT);
+	check_int(as_producer(RING_FINISH, second), 0);
+	check_int(key(place, "k")->state, RING_PARKED);
+
+	check_int(open_submission(), 0);
+	uint64_t third = w.answer.token;
+
+	check_int(as_producer(RING_OFFER, second), -ENOENT);
+	check_int(as_producer(RING_OFFER, third), 0);
+	check(ring_key_error(key(place, "k")) == NULL, "the error is cleared");
+	check_int(act(place, RING_TAKE, "k"), 0);
+	check_int(key(place, "next")->state, RING_BLOCKED);
+	check_int(act(place, RING_FINISH, "k"), 0);
+	check_int(key(place, "next")->state, RING_OFFERED);
+	world_end("a replacement keeps the dependents, and locks out earlier "
+		  "producers");
+}
+
+static void test_refusals(void)
+{
+	begin_at(RING_LEVEL, 1000);
+	restart();
+	w.uid = 1001;
+	check_int(open_submission(), -EEXIST);
+	w.uid = 1000;
+	check_int(as_producer(RING_FINISH, 0), -ENOENT);
+	check_int(act(place, RING_CLAIM, "k"), -EEXIST);
+	check_int(ask_with(RING_SUBMIT, (struct ring_args){.is_exclusive = 1}),
+		  -EEXIST);
+	check_int(ask_with(RING_SUBMIT, (struct ring_args){.after = {"x", 2}}),
+		  -ESRCH);
+	check(ring_key_is_replaceable(key(place, "k")), "it is unchanged");
+	check_int(act(place, RING_EDIT, "k"), 0);
+	check_int(open_submission(), -EEXIST);
+
+	check_int(act(place, RING_FINISH, "k"), 0);
+	check_int(submit(place, "k", 0), 0);
+	check_int(act(place, RING_PARK, "k"), 0);
+	check_int(open_submission(), -EEXIST);
+	world_end("another user's key, an edited key and a whole key are not "
+		  "replaced");
+}
+
+static void test_older_level(void)
+{
+	begin_at(RING_REPEATED_SUBMISSION_LEVEL - 1, 0);
+	check_int(open_submission(), -EEXIST);
+	restart();
+	check_int(open_submission(), -EEXIST);
+	check_int(as_producer(RING_FINISH, 0), 0);
+	check(key(place, "k") == NULL, "it is removed");
+	world_end("below level 10, a second submission changes nothing");
+}
+
+static void run(uint64_t seed)
+{
+	(void)seed;
+	for (int i = 0; i < 2; i++) {
+		is_at_top = i == 0;
+		test_withdrawal();
+		test_replacement();
+		test_refusals();
+		test_older_level();
+	}
+}
+
+int main(void)
+{
+	return scratch_run(run, 0);
+}
