@@ -177,6 +177,12 @@ void ring_abandon(struct ring *r, struct ring_request *req)
 		request_abandon(r, req);
 }
 
+void ring_withdraw(struct ring *r, uint64_t id, uint64_t first_token)
+{
+	note_input(r, 0);
+	orphan_withdraw(r, id, first_token);
+}
+
 void ring_wake(struct ring *r)
 {
 	note_input(r, 0);

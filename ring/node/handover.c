@@ -119,7 +119,7 @@ static void end_partings(struct ring *r)
 		if (key != NULL && key->state == RING_RELEASING) {
 			struct ring_op op = letting(key);
 
-			request_undo(r, &op);
+			orphan_add(r, &op, 1);
 			r->has_input = true;
 		} else if (key != NULL) {
 			view_unmark(r, key, HIDDEN_LET_GO);

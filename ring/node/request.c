@@ -20,7 +20,8 @@
  *   caller interrupted:  -EINTR; abandoned if it was sent, else dropped
  *   abandoned claims and submissions: adopted if the same user repeats them;
  *                        else hidden from the moment they are applied, and
- *                        finished (holes 24)
+ *                        finished before their names are created again
+ *                        (holes 24)
  *   abandoned takes:     given back
  *   closing:             -ECANCELED
  *
@@ -61,14 +62,6 @@ struct ring_request *request_take_done(struct ring *r)
 	r->requests.done = NULL;
 	r->requests.done_tail = &r->requests.done;
 	return done;
-}
-
-struct ring_pending *request_take_unwanted(struct ring *r)
-{
-	struct ring_pending *unwanted = r->requests.unwanted;
-
-	r->requests.unwanted = NULL;
-	return unwanted;
 }
 
 /* ---- Pending requests ---- */
@@ -116,6 +109,8 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 	}
 	if (machine_level(r->keys) < RING_LEVEL_1_4)
 		args.is_unsupervised = args.is_implicit = args.is_unlink = 0;
+	if (args.first_token == op->id)
+		args.first_token = 0;
 	return args;
 }
 
@@ -154,7 +149,8 @@ static bool must_repeat(const struct ring *r, const struct ring_op *op,
 		return false;
 	const struct ring_key *key = machine_find_id(r->keys, id);
 
-	return key != NULL && key->submitting && key->claimer == r->life.self;
+	return key != NULL && key->submitting && key->claimer == r->life.self &&
+	       fence_admits(&op->args, key);
 }
 
 /* Copy the bytes to *at, and move that on. */
@@ -240,16 +236,6 @@ static struct ring_pending *pending_of(const struct ring *r,
 	return p;
 }
 
-void request_undo(struct ring *r, struct ring_op *op)
-{
-	struct ring_request req = {.ops = op, .n_ops = 1};
-	struct ring_pending *p = pending_of(r, &req);
-
-	p->req = NULL;
-	p->next = r->requests.unwanted;
-	r->requests.unwanted = p;
-}
-
 /* May op take a key away from this node? */
 static bool is_taking(const struct ring_op *op)
 {
@@ -288,6 +274,19 @@ static void unlink_pending(struct ring *r, struct ring_pending *p)
 	else
 		r->requests.tail = p->at;
 	r->requests.n_abandoned -= p->req == NULL;
+}
+
+void request_expedite(struct ring *r, struct ring_pending *p)
+{
+	struct ring_pending *other = r->requests.first, *next;
+
+	for (; other != p; other = next) {
+		next = other->next;
+		if (other->tried)
+			continue;
+		unlink_pending(r, other);
+		link_pending(r, other);
+	}
 }
 
 struct ring_pending *request_find(const struct ring *r, uint64_t seq)
@@ -414,8 +413,11 @@ static void set_deadline(const struct ring *r, struct ring_pending *p)
 /* Is this a single claim or submission, as open(2) of a new name makes it? */
 static bool is_lone_claim(const struct ring_op *ops, size_t n)
 {
+	struct ring_args others = ops[0].args;
+
+	others.queue = others.flags = 0; /* adopt() compares these */
 	return n == 1 && ops[0].note_len == 0 &&
-	       machine_op_level(ops[0].type, &ops[0].args) == 1 &&
+	       machine_op_level(ops[0].type, &others) == 1 &&
 	       machine_op_is(ops[0].type, OP_CREATES);
 }
 
@@ -430,6 +432,8 @@ static bool adopt(struct ring *r, struct ring_request *req)
 	     p = p->next) {
 		if (p->req != NULL || !is_lone_claim(p->ops, p->n_ops) ||
 		    p->ops[0].type != req->ops[0].type ||
+		    p->ops[0].args.queue != req->ops[0].args.queue ||
+		    p->ops[0].args.flags != req->ops[0].args.flags ||
 		    strcmp(p->ops[0].name, req->ops[0].name) != 0 ||
 		    p->ops[0].uid != req->ops[0].uid)
 			continue;
@@ -484,8 +488,9 @@ static enum ring_op_type undo_of(const struct ring *r,
 	return request_is_unwanted(r, p, i, a) ? RING_FINISH : 0;
 }
 
-/* Keep p, for which no caller waits, to undo what it has claimed or taken. */
-static void keep_unwanted(struct ring *r, struct ring_pending *p,
+/* Undo what p, for which no caller waits, has claimed or taken. This overwrites its
+ * operations. */
+static void undo_unwanted(struct ring *r, struct ring_pending *p,
 			  const struct machine_answer *a)
 {
 	size_t n = 0;
@@ -501,18 +506,14 @@ static void keep_unwanted(struct ring *r, struct ring_pending *p,
 				.token = a[i].token,
 				.as_owner = true,
 				.args.is_producer = withdraws,
+				.args.first_token = withdraws ? a[i].token : 0,
 				.args.is_implicit = p->ops[i].type == RING_TAKE,
 				.args.n_submissions =
 					p->ops[i].type == RING_CLAIM,
 			};
 	}
-	p->n_ops = n;
-	if (n == 0) {
-		free(p);
-		return;
-	}
-	p->next = r->requests.unwanted;
-	r->requests.unwanted = p;
+	if (n > 0)
+		orphan_add(r, p->ops, n);
 }
 
 /* ---- Answers ---- */
@@ -542,6 +543,17 @@ static bool take_answer(struct ring *r, struct ring_pending *p, size_t i,
 	return set_leaving(r, &p->ops[i], false);
 }
 
+/* Return whether rc, the result of p's only operation, would mislead its caller. The key
+ * that caused a refusal may have been finished before the caller adopted p, or this node
+ * may have begun to withdraw it since p was sent. */
+static bool must_ask_again(const struct ring *r, const struct ring_pending *p,
+			   int rc)
+{
+	if (p->is_adopted)
+		return rc != 0;
+	return rc == -EEXIST && p->n_ops == 1 && orphan_blocks(r, p);
+}
+
 void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 		       const struct machine_answer *answers, size_t n)
 {
@@ -555,9 +567,7 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 	assert(rc != 0 || n == p->n_ops);
 	unlink_pending(r, p);
 	r->requests.stalled = false;
-	/* The key that caused this refusal may have been finished before the present
-	 * caller began, so ask again as a new request. */
-	if (p->is_adopted && p->req != NULL && rc == 0 && answers[0].rc != 0) {
+	if (p->req != NULL && rc == 0 && must_ask_again(r, p, answers[0].rc)) {
 		p->is_adopted = p->tried = p->in_doubt = false;
 		link_pending(r, p);
 		return;
@@ -572,9 +582,8 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 		request_answer(r, p->req,
 			       rc == 0 || rc == -ETIMEDOUT ? rc : -EROFS);
 	if (p->req == NULL && rc == 0)
-		keep_unwanted(r, p, answers);
-	else
-		free(p);
+		undo_unwanted(r, p, answers);
+	free(p);
 	if (shown)
 		request_hide_all(r);
 }
@@ -680,12 +689,6 @@ void request_destroy(struct ring *r)
 		if (p->req != NULL)
 			request_answer(r, p->req, -ECANCELED);
 		unlink_pending(r, p);
-		free(p);
-	}
-	while (r->requests.unwanted != NULL) {
-		struct ring_pending *p = r->requests.unwanted;
-
-		r->requests.unwanted = p->next;
 		free(p);
 	}
 }

@@ -36,9 +36,6 @@ struct requests {
 	struct ring_pending *first, **tail;	/* by seq */
 	struct ring_request *done, **done_tail; /* answered, but the callers
 						 * were not told yet */
-	/* Keys that were claimed for callers that no longer waited: operations
-	 * that finish them (orphan.c). */
-	struct ring_pending *unwanted;
 	struct refusal *refusals; /* by the id of the key; see refusals.c */
 	size_t n_refusals_kept;	  /* when they were last pruned */
 	uint64_t next_seq;
@@ -60,9 +57,8 @@ bool request_accept(struct ring *r, struct ring_request *req);
  * checks is_answered itself. */
 void request_answer(struct ring *r, struct ring_request *req, int rc);
 struct ring_request *request_take_done(struct ring *r);
-struct ring_pending *request_take_unwanted(struct ring *r);
-/* Have orphan.c carry out op, however many tries that takes. */
-void request_undo(struct ring *r, struct ring_op *op);
+/* Move the requests that precede p, and have never been sent, to the end. */
+void request_expedite(struct ring *r, struct ring_pending *p);
 /* Find the key with the name of op, in its queue. */
 struct ring_key *request_key(const struct ring *r, const struct ring_op *op);
 void request_run(struct ring *r);

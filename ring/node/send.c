@@ -28,6 +28,7 @@ static bool may_send(const struct ring *r, const struct ring_pending *p,
 		     size_t entry_bytes, size_t entry_ops)
 {
 	return p->seq < floor_of(r) + MACHINE_WINDOW &&
+	       (p->tried || !orphan_blocks(r, p)) &&
 	       (entry_bytes == 0 || (entry_bytes + p->bytes < ENTRY_BYTES &&
 				     entry_ops + p->n_ops <= RING_OPS_MAX));
 }

@@ -27,10 +27,9 @@ bool ring_is_at_rest(const struct ring *r)
 {
 	return r->life.is_up && !r->leave.is_leaving && r->log.in_flight == 0 &&
 	       is_leader_settled(r) && r->requests.first == NULL &&
-	       r->requests.done == NULL && r->requests.unwanted == NULL &&
-	       r->orphans == NULL && r->forces.first == NULL &&
-	       r->forces.wanted == NULL && !r->handover.is_busy &&
-	       r->applied.n == 0 && r->heards.n == 0 &&
+	       r->requests.done == NULL && r->orphans == NULL &&
+	       r->forces.first == NULL && r->forces.wanted == NULL &&
+	       !r->handover.is_busy && r->applied.n == 0 && r->heards.n == 0 &&
 	       r->views.n_changed == 0 && r->views.n_to_tell == 0 &&
 	       r->takers.arrived.n == 0 && r->takers.asks == NULL &&
 	       r->elections.n_events == 0 && !machine_is_moving(r->keys);

@@ -152,6 +152,8 @@ static unsigned views_to_tell(const struct ring *r, const struct ring_key *key)
 {
 	unsigned shown = shown_now(r, key);
 
+	if (key->hidden & HIDDEN_ABANDONED)
+		return key->told & TOLD_VIEWS;
 	return key->hidden & HIDDEN_LEAVING
 		       ? shown & (key->told | BIT(RING_VIEW_KEYS))
 		       : shown;
@@ -358,14 +360,24 @@ void view_open(struct ring *r)
 	set_told(r);
 }
 
+/* Return the marks that key loses with a new token. A pending withdrawal can still remove
+ * an incomplete key, so that stays hidden. */
+static uint8_t marks_of_token(const struct ring_key *key)
+{
+	if (ring_key_is_incomplete(key) && !ring_rare(key->extra)->is_promised)
+		return HIDDEN_BY_TOKEN & ~HIDDEN_ABANDONED;
+	return HIDDEN_BY_TOKEN;
+}
+
 /* Carry over this node's own marks of a key that exists both in the old machine
  * and in the newer one that replaces it. */
 static void carry_over(struct ring *r, struct ring_key *key,
 		       const struct ring_key *was)
 {
 	key->told = was->told & TOLD_VIEWS;
-	if (key->token == was->token)
-		key->hidden = was->hidden & HIDDEN_BY_TOKEN;
+	key->hidden = was->hidden & HIDDEN_BY_TOKEN;
+	if (key->token != was->token)
+		key->hidden &= (uint8_t)~marks_of_token(key);
 	key->hidden |= was->hidden & MARK_FAILED_HERE;
 	if (key->holder == r->life.self)
 		key->hidden |= was->hidden & HIDDEN_LEAVING;
@@ -565,7 +577,7 @@ void view_on_key(struct ring *r, struct ring_key *key,
 		key->hidden |= HIDDEN_ABANDONED;
 	/* Pending finishes mean the old token, so they do not hide it. */
 	if (was->existed && was->token != key->token)
-		key->hidden &= (uint8_t)~HIDDEN_BY_TOKEN;
+		key->hidden &= (uint8_t)~marks_of_token(key);
 	if (was->token != key->token || key->state != RING_OFFERED)
 		view_hold_back(r, key, false);
 	if (is_backing_off(r, key)) {

@@ -190,6 +190,49 @@ static void test_undo(void)
 	end_cluster();
 }
 
+/* A create is interrupted, and repeated with a note, so that it cannot be adopted. */
+static void repeat_interrupted(enum ring_op_type type, const char *name)
+{
+	struct asked first;
+	struct asked second = {
+		.op = {.type = type, .name = name, .note = "2", .note_len = 1}};
+	struct asked behind = second;
+
+	behind.op.type = RING_CLAIM;
+	begin(slow, &first, type, name);
+	run_ring(&hosts[slow]);
+	ring_abandon(hosts[slow].ring, &first.req);
+	submit(slow, &second);
+	submit(slow, &behind);
+	check_int(await(&second), 0);
+	check_int(await(&behind), -EEXIST);
+	settle();
+	check_int(key_on(head, name)->note_len, 1);
+	check(!ring_rare(key_on(head, name)->extra)->is_promised, "not marked");
+}
+
+static void test_repeat(void)
+{
+	struct asked a;
+
+	cluster();
+	repeat_interrupted(RING_CLAIM, "claimed");
+	repeat_interrupted(RING_SUBMIT, "k");
+
+	/* Now the withdrawal begins after the second submission was sent. */
+	uint64_t id = key_on(slow, "k")->id;
+
+	begin(slow, &a, RING_SUBMIT, "k");
+	run_ring(&hosts[slow]);
+	ring_withdraw(hosts[slow].ring, id, id);
+	check(ring_find(hosts[slow].ring, "k") == NULL, "it is hidden at once");
+	check_int(await(&a), 0);
+	settle();
+	check(key_on(slow, "k")->submitting, "the second submission stays");
+	ok("holes 24: a create that meets its node's withdrawal succeeds");
+	end_cluster();
+}
+
 /* ---- Forced finishes ---- */
 
 static void begin_force(struct asked *a, uint64_t token)
@@ -366,7 +409,7 @@ static void all(uint64_t seed)
 		test_force_behind,	test_force_expired,
 		test_force_new_attempt, test_edited,
 		test_force_resubmitted, test_force_running,
-		test_force_one_step};
+		test_force_one_step,	test_repeat};
 
 	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
 	     known_level++)
