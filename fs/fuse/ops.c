@@ -468,10 +468,14 @@ static void on_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct node n = tree_node(t, ino);
 
 	if (n.files == NULL || n.files->flush == NULL ||
-	    handle_find(t, fi->fh)->files != n.files)
+	    handle_find(t, fi->fh)->files != n.files) {
 		fuse_reply_err(req, 0);
-	else
-		n.files->flush(call_on(req, CALL_PLAIN, &n, fi));
+		return;
+	}
+	struct call *c = call_on(req, CALL_PLAIN, &n, fi);
+
+	c->is_close = true;
+	n.files->flush(c);
 }
 
 /* Valid replies: err 0, ESTALE and the files'. */

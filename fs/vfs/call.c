@@ -409,18 +409,24 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 		call_leave(c, cause == HELD_SIGNAL ? EINTR : c->expired);
 }
 
+static uint32_t signal_grace_ms(const struct call *c)
+{
+	if (c->is_close)
+		return UINT32_MAX;
+	return c->is_long ? 0 : HELD_GRACE_MS;
+}
+
 void call_wait(struct call *c, void (*left)(void *data), void *data)
 {
 	assert(c->held != NULL);
 	c->left = left;
 	c->left_data = data;
 	waiting_add(c);
-	held_wait(c->held, &(struct held_wait){
-				   .on_end = on_wait_end,
-				   .data = c,
-				   .until_ms = c->limit_ms,
-				   .grace_ms = c->is_long ? 0 : HELD_GRACE_MS,
-				   .may_repeat = c->may_repeat});
+	held_wait(c->held, &(struct held_wait){.on_end = on_wait_end,
+					       .data = c,
+					       .until_ms = c->limit_ms,
+					       .grace_ms = signal_grace_ms(c),
+					       .may_repeat = c->may_repeat});
 }
 
 void call_wait_long(struct call *c, void (*left)(void *data), void *data)

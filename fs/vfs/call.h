@@ -46,8 +46,11 @@ struct call {
 	bool is_stream; /* the file is read and written in parallel */
 
 	/* For call_wait(). */
-	bool may_repeat;   /* it is safe to repeat after an upgrade */
-	bool is_long;	   /* a signal ends the wait at once */
+	bool may_repeat; /* it is safe to repeat after an upgrade */
+	bool is_long;	 /* a signal ends the wait at once */
+	/* Signals do not end the wait, which must be bounded. Programs cannot repeat
+	 * close(2), and some take its EINTR for success. */
+	bool is_close;
 	uint64_t limit_ms; /* deadline of the wait, or 0 */
 	int expired;	   /* errno to reply at the deadline */
 	int drained;	   /* errno if the mount ends; 0: ETIMEDOUT */
