@@ -165,6 +165,9 @@ void undo_prepare(const struct call *c)
 	    ring_key_is_once(key) || !edit_is_available(t) ||
 	    !permit_key(t, key, c->uid))
 		return;
+	/* In keys/, it is normal to finish a key and claim its name again. */
+	if (c->dir->which == TREE_KEYS && !ring_key_is_discarded(key))
+		return;
 	struct job *job = find_job(t, c->queue, c->name);
 
 	if (job != NULL)
