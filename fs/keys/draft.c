@@ -15,7 +15,7 @@
  *                          later, with the key
  *
  * The final close is the FUSE RELEASE, for which no caller can wait. It lets the
- * key join its queue. It withdraws the key instead if part of the submission was
+ * key join its queue, unless the key was withdrawn because part of the submission was
  * refused, or a signal killed a producer. If the node dies before then, the key
  * is offered if its note is complete, and parked if it is still
  * RING_FLAG_PARTIAL. If a producer submits a series of files, the final close of
@@ -83,6 +83,7 @@ struct draft {
 	struct attributes attributes; /* not sent to the ring yet */
 
 	uint64_t key_id;      /* 0: the ring has no key yet */
+	uint64_t first_token; /* see ring_key_first_token() */
 	uint64_t n_producers; /* see estimate_producers() */
 	bool is_scanned;      /* see find_scanned_draft() */
 	/* The note is not yet known to be complete (RING_FLAG_PARTIAL). */
@@ -106,11 +107,12 @@ struct draft {
 };
 
 struct drafts {
-	struct draft *by_id, *by_name;
-	size_t n_in_flight;  /* drafts with a pending request */
-	uint64_t n_files;    /* sent so far */
-	struct buf closing;  /* a struct closer for each gathered close */
-	uint64_t inspect_ms; /* when to inspect those closes */
+	struct draft *by_id;
+	struct draft *by_name; /* only those that are open and have no error */
+	size_t n_in_flight;    /* drafts with a pending request */
+	uint64_t n_files;      /* sent so far */
+	struct buf closing;    /* a struct closer for each gathered close */
+	uint64_t inspect_ms;   /* when to inspect those closes */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
@@ -183,25 +185,45 @@ static bool is_intact(const struct draft *d)
 	return d->error == 0 && !d->is_torn && !d->producers.lacks_note;
 }
 
+static void withdraw(const struct draft *d)
+{
+	if (d->key_id != 0 && !d->tree->draining)
+		ring_withdraw(d->tree->ring, d->key_id, d->first_token);
+}
+
+/* Record the first error of d, unless rc is 0. The name is freed at once, because the
+ * producer may try again before the file's final close. */
+static void set_error(struct draft *d, int rc)
+{
+	if (rc == 0 || d->error != 0)
+		return;
+	if (d->handle != NULL)
+		HASH_DELETE(by_name, drafts_of(d->tree)->by_name, d);
+	d->error = rc;
+	if (d->key_id == 0 && d->is_in_flight)
+		ring_abandon(d->tree->ring, &d->request);
+	withdraw(d);
+}
+
 /* After the final close, offer the key to workers. Park it instead if its note
- * may be incomplete, and remove it if the submission failed. Frees d. */
+ * may be incomplete, and withdraw it if the submission failed. Frees d. */
 static void end_draft(struct draft *d)
 {
 	struct tree *t = d->tree;
 	const struct ring_op op = {
-		.type = is_intact(d) ? producers_verdict(&d->producers,
-							 ring_level(t->ring))
-				     : RING_FINISH,
+		.type = producers_verdict(&d->producers, ring_level(t->ring)),
 		.name = d->path.name,
 		.id = d->key_id,
 		.as_owner = true,
 		.args.is_producer = 1,
+		.args.first_token = d->first_token,
 	};
 
-	if (d->key_id != 0 && !t->draining) {
+	if (!is_intact(d)) {
+		withdraw(d);
+	} else if (d->key_id != 0 && !t->draining) {
 		errand_run_corked(t, &op, batch_delay_ms(d, d->is_in_series));
-		if (is_intact(d))
-			maker_close(t, maker_add(t, d->key_id, d->tid));
+		maker_close(t, maker_add(t, d->key_id, d->tid));
 	}
 	HASH_DELETE(hh, drafts_of(t)->by_id, d);
 	attributes_finish(&d->attributes);
@@ -238,6 +260,7 @@ static void send_changes(struct draft *d)
 		.gid = d->gid,
 		.as_owner = tree_is_owner(d->tree, d->uid),
 		.args.is_producer = d->key_id != 0,
+		.args.first_token = d->first_token,
 	};
 	struct ring_op *op = d->ops;
 
@@ -281,9 +304,10 @@ static void send_changes(struct draft *d)
 /* Record the id of the newly created key, and free the attributes that were sent
  * with it. Keep the attributes if other calls are waiting, since those calls may
  * have added more. */
-static void set_key_id(struct draft *d, uint64_t id)
+static void set_key_id(struct draft *d, const struct ring_op *submit)
 {
-	d->key_id = id;
+	d->key_id = submit->got_id;
+	d->first_token = submit->got_token;
 	if (d->waiting == NULL)
 		attributes_finish(&d->attributes);
 }
@@ -314,7 +338,7 @@ static void on_committed(struct ring_request *request)
 	else if (d->ops[0].args.is_complete)
 		warn_if_resubmit_failed(d, rc);
 	else if (d->key_id == 0 && rc == 0)
-		set_key_id(d, d->ops[0].got_id);
+		set_key_id(d, &d->ops[0]);
 	else if (d->key_id != 0 && rc == -ENOENT)
 		rc = -ESTALE;
 	/* A failure withdraws the key only if the request created it or carried
@@ -322,12 +346,12 @@ static void on_committed(struct ring_request *request)
 	 * reported success, so the key must still be able to run. */
 	for (const struct waiter *w = sent; w != NULL; w = w->next)
 		is_needed |= w->carries_data;
-	if (is_needed && d->error == 0)
-		d->error = rc;
+	d->is_in_flight = false;
+	if (is_needed)
+		set_error(d, rc);
 	if (d->error == 0)
 		rc = call_result_after_partial_commit(rc);
 	d->is_dirty |= rc != 0; /* the next close retries */
-	d->is_in_flight = false;
 	drafts_of(d->tree)->n_in_flight--;
 	d->sent = NULL;
 	reply_to_waiters(d, sent, rc);
@@ -394,17 +418,12 @@ static bool allows_resubmission(const struct call *c)
 	return draft_may_repeat(c->tree, c->queue) && !(c->fi.flags & O_EXCL);
 }
 
-/* Return the error with which the ring would refuse the new key, judging by this
- * node's state, or 0. */
-static int check_create(const struct call *c)
+/* Return the error with which the ring would refuse a new key, judging by this
+ * node's health, or 0. */
+static int check_health(const struct call *c)
 {
 	struct ring_status status;
 
-	if (tree_queue_name(c->tree, c->queue) == NULL)
-		return -ENOENT;
-	if (ring_find_in(c->tree->ring, c->queue, c->name) != NULL &&
-	    !allows_resubmission(c))
-		return -EEXIST;
 	ring_status(c->tree->ring, &status);
 	if (status.health == RING_READY ||
 	    (status.health == RING_DRAINING && !status.is_leaving))
@@ -414,11 +433,9 @@ static int check_create(const struct call *c)
 	return status.health == RING_FULL ? -ENOSPC : -EROFS;
 }
 
-void draft_create(struct call *c)
+/* Answer the create c with rc, and with a new draft if that is 0. */
+static void reply_to_create(struct call *c, int rc)
 {
-	int rc = check_create(c);
-
-	caller_of(c->tree, c->pid)->reopens_draft = false;
 	if (rc == 0) {
 		workarounds_notify(c, WORKAROUNDS_CREATED);
 		c->dir = &dir_draft;
@@ -435,8 +452,29 @@ void draft_create(struct call *c)
 					 "again", "1", 1);
 		producers_init(&d->producers, c->pid);
 		d->is_dirty = d->is_partial = true;
+		if (c->op.got_id != 0)
+			set_key_id(d, &c->op);
 	}
 	call_reply(c, rc);
+}
+
+void draft_create(struct call *c)
+{
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, c->name);
+
+	caller_of(c->tree, c->pid)->reopens_draft = false;
+	if (tree_queue_name(c->tree, c->queue) == NULL) {
+		call_reply(c, -ENOENT);
+	} else if (key == NULL || allows_resubmission(c)) {
+		reply_to_create(c, check_health(c));
+	} else if (ring_key_is_incomplete(key)) {
+		/* The key may yet be withdrawn or replaced, so the log must decide. */
+		c->op.args.flags = RING_FLAG_PARTIAL;
+		keyfile_receive(c, RING_SUBMIT, reply_to_create);
+	} else {
+		call_reply(c, -EEXIST);
+	}
 }
 
 /* Return the newest draft of this name that a virus scanner has opened and that is
@@ -516,7 +554,8 @@ static void open_existing(struct call *c)
 		call_reply(c, c->fi.flags & O_TRUNC
 				      ? -ENOENT
 				      : open_read_only_copy(c, d));
-	else if (d == NULL || draft_may_repeat(c->tree, d->path.queue))
+	else if (d == NULL || d->handle == NULL || d->error != 0 ||
+		 draft_may_repeat(c->tree, d->path.queue))
 		call_reply(c, -ESTALE);
 	else
 		call_reply(c, -EEXIST);
@@ -528,7 +567,7 @@ static void resize_note(struct draft *d, uint64_t len)
 	size_t old_len = d->handle->text.len;
 
 	if (d->error == 0)
-		d->error = handle_resize_note(d->tree, d->handle, len);
+		set_error(d, handle_resize_note(d->tree, d->handle, len));
 	if (d->error == 0 && len != old_len)
 		d->is_dirty = d->is_partial = true;
 }
@@ -573,8 +612,8 @@ static void on_close_inspected(struct call *c, const struct closer *closer)
 	enum closing how = producers_close(&d->producers, closer);
 
 	workarounds_close(c, how, d->producers.is_written);
-	if (how == CLOSING_KILLED && d->error == 0)
-		d->error = -ESTALE;
+	if (how == CLOSING_KILLED)
+		set_error(d, -ESTALE);
 	if (how == CLOSING_WHOLE && d->is_partial && !d->is_torn) {
 		d->is_partial = false;
 		d->is_dirty = true;
@@ -668,8 +707,8 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	/* A rejected attribute withdraws the key, which must not run without it.
 	 * Foreign and read-only attributes are exempt, because cp -a tries to copy
 	 * them. */
-	if (d->error == 0 && (rc != -EOPNOTSUPP || attributes_is_typo(word)))
-		d->error = rc;
+	if (rc != -EOPNOTSUPP || attributes_is_typo(word))
+		set_error(d, rc);
 	if (rc == 0 && (d->key_id != 0 || d->is_in_flight))
 		commit_and_reply(d, c, true);
 	else
@@ -701,16 +740,25 @@ static void release_draft(struct tree *t, struct handle *h)
 		return;
 	resubmit_at_release(d);
 	d->handle = NULL;
-	HASH_DELETE(by_name, drafts_of(t)->by_name, d);
+	if (d->error == 0)
+		HASH_DELETE(by_name, drafts_of(t)->by_name, d);
 	if (!d->is_in_flight)
 		end_draft(d);
 }
+
+enum {
+	SAVED_PARTIAL = 1 << 0,
+	/* The first token follows. Replacements need a feature level that excludes the
+	 * releases that cannot read this. */
+	SAVED_REPLACEMENT = 1 << 1,
+};
 
 /* Serialize an open draft for an upgrade. It has no pending ring request, because
  * blocks_upgrade() waits for those. */
 static void save_draft(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct draft *d = h->data;
+	bool is_replacement = d->first_token != d->key_id;
 
 	buf_u32(out, d->path.queue);
 	buf_string(out, d->path.name);
@@ -719,7 +767,10 @@ static void save_draft(struct tree *t, const struct handle *h, struct buf *out)
 	producers_save(&d->producers, out);
 	buf_u8(out, producers_get_flags(&d->producers));
 	buf_u64(out, d->key_id);
-	buf_u8(out, d->is_partial);
+	buf_u8(out, (d->is_partial ? SAVED_PARTIAL : 0) |
+			    (is_replacement ? SAVED_REPLACEMENT : 0));
+	if (is_replacement)
+		buf_u64(out, d->first_token);
 	buf_u8(out, d->is_dirty);
 	buf_u8(out, d->is_torn);
 	buf_u8(out, d->producers.lacks_note);
@@ -739,11 +790,16 @@ static void load_draft(struct tree *t, struct handle *h, struct bytes_in *in)
 	producers_load(&d->producers, in);
 	producers_set_flags(&d->producers, bytes_u8(in));
 	d->key_id = bytes_u64(in);
-	d->is_partial = bytes_u8(in) != 0;
+	uint8_t saved = bytes_u8(in);
+
+	d->is_partial = saved & SAVED_PARTIAL;
+	d->first_token = saved & SAVED_REPLACEMENT ? bytes_u64(in) : d->key_id;
 	d->is_dirty = bytes_u8(in) != 0;
 	d->is_torn = bytes_u8(in) != 0;
 	d->producers.lacks_note = bytes_u8(in) != 0;
 	d->error = -(int)bytes_u32(in);
+	if (d->error != 0)
+		HASH_DELETE(by_name, drafts_of(t)->by_name, d);
 	attributes_load(t, &d->attributes, in);
 }
 

@@ -5,8 +5,8 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Callbacks for the struct dir of submit/. draft_create() replies without a commit:
- * 0, EEXIST, ENOENT, EROFS, ENOSPC or EAGAIN. */
+/* Callbacks for the struct dir of submit/. draft_create() replies without a commit,
+ * unless the name belongs to an incomplete key. */
 void draft_create(struct call *c);
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid);

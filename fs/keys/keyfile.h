@@ -92,6 +92,11 @@ struct submission *keyfile_submission(const struct handle *h);
 struct submission *keyfile_add_submission(struct handle *h);
 /* Tell the ring that the note of c's submission is whole, and reply. */
 void keyfile_confirm(struct call *c);
+/* If h is a submission, withdraw it. Its later writes fail with the first error, because
+ * they would leave a hole in the note. */
+void keyfile_fail_submission(struct tree *t, struct handle *h, int error);
+/* Return the token that the key had when h was opened, or at keyfile_follow(). */
+uint64_t keyfile_token(const struct handle *h);
 
 /* Make h, an open file of another kind, one of key. */
 void keyfile_adopt(struct handle *h, const struct ring_key *key);

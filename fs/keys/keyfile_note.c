@@ -27,7 +27,7 @@ const struct ring_key *keyfile_key_of(const struct tree *t,
 	const struct keyfile *f = h->data;
 	const struct ring_key *key = ring_find_id(t->ring, h->id);
 
-	if (key == NULL || f == NULL)
+	if (key == NULL || f == NULL || f->token < ring_key_first_token(key))
 		return NULL;
 	return key->token == f->token ||
 			       (f->submission != NULL && key->submitting)
@@ -48,15 +48,11 @@ struct submission *keyfile_submission(const struct handle *h)
 				  : NULL;
 }
 
-/* Reply to a write or truncation. A submission remembers its first error, because
- * later writes would leave a hole in the note. */
+/* Reply to a write or truncation. */
 static void reply_to_write(struct call *c, int rc)
 {
-	struct submission *s =
-		c->handle != NULL ? keyfile_submission(c->handle) : NULL;
-
-	if (s != NULL && s->error == 0)
-		s->error = rc;
+	if (rc != 0 && c->handle != NULL)
+		keyfile_fail_submission(c->tree, c->handle, rc);
 	call_reply(c, rc);
 }
 
@@ -76,6 +72,11 @@ static uint64_t token_for_note(const struct ring_key *key)
 	return key->submitting ? 0 : key->token;
 }
 
+static uint64_t first_token_for_note(const struct ring_key *key)
+{
+	return key->submitting ? ring_key_first_token(key) : 0;
+}
+
 /* Return the note as it will be after all pending writes. Each write replaces
  * the whole note, and writes to the same key in two directories do not wait for
  * each other. */
@@ -85,7 +86,8 @@ static struct text latest_note(struct tree *t, const struct ring_key *key)
 
 	for (; c != NULL; c = c->next)
 		if ((c->op.type == RING_NOTE || c->op.type == RING_EDIT) &&
-		    c->op.id == key->id && c->op.token == token_for_note(key))
+		    c->op.id == key->id && c->op.token == token_for_note(key) &&
+		    c->op.args.first_token == first_token_for_note(key))
 			return c->note; /* the newest write comes first */
 	return (struct text){.base = key->note, .len = key->note_len};
 }
@@ -113,6 +115,7 @@ static void send_note(struct call *c, const struct ring_key *key, uid_t uid,
 	c->op.id = key->id;
 	c->op.token = token_for_note(key);
 	c->op.args.is_producer = key->submitting;
+	c->op.args.first_token = first_token_for_note(key);
 	c->op.uid = uid;
 	c->op.gid = c->gid;
 	c->op.as_owner = tree_is_owner(c->tree, uid);

@@ -14,6 +14,8 @@ struct maker {
 	uint64_t id;
 	pid_t tid;
 	bool is_open;
+	/* A failed producer may still have its file open when the key is replaced. */
+	unsigned n_files;
 	uint64_t until_ms;	   /* if not open */
 	struct maker *prev, *next; /* list of closed ones */
 	UT_hash_handle hh;
@@ -50,34 +52,41 @@ static void expire(struct makers *all)
 		forget(all, all->closed);
 }
 
+static struct maker *find(struct tree *t, uint64_t id)
+{
+	struct makers *all = makers_of(t);
+	struct maker *m;
+
+	expire(all);
+	HASH_FIND(hh, all->by_id, &id, sizeof(id), m);
+	return m;
+}
+
 struct maker *maker_add(struct tree *t, uint64_t id, pid_t tid)
 {
 	struct makers *all = makers_of(t);
-	struct maker *m = xcalloc(1, sizeof(*m));
+	struct maker *m = find(t, id);
 
-	expire(all);
-	m->id = id;
+	if (m == NULL) {
+		m = xcalloc(1, sizeof(*m));
+		m->id = id;
+		HASH_ADD(hh, all->by_id, id, sizeof(m->id), m);
+	} else if (!m->is_open) {
+		DL_DELETE(all->closed, m);
+	}
 	m->tid = tid;
 	m->is_open = true;
-	HASH_ADD(hh, all->by_id, id, sizeof(m->id), m);
+	m->n_files++;
 	return m;
 }
 
 void maker_close(struct tree *t, struct maker *m)
 {
+	if (--m->n_files > 0)
+		return;
 	m->is_open = false;
 	m->until_ms = boot_ms() + LINGERS_MS;
 	DL_APPEND(makers_of(t)->closed, m);
-}
-
-static const struct maker *find(struct tree *t, uint64_t id)
-{
-	struct makers *all = makers_of(t);
-	const struct maker *m;
-
-	expire(all);
-	HASH_FIND(hh, all->by_id, &id, sizeof(id), m);
-	return m;
 }
 
 static enum maker_state state_of(const struct maker *m)
@@ -135,6 +144,8 @@ struct maker *maker_loaded(struct tree *t, uint64_t id)
 	struct maker *m;
 
 	HASH_FIND(hh, makers_of(t)->by_id, &id, sizeof(id), m);
+	if (m != NULL)
+		m->n_files++;
 	return m;
 }
 

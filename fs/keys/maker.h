@@ -36,7 +36,7 @@ void maker_finish(struct tree *t);
 /* The save() and load() of keys/. */
 void maker_save(struct tree *t, struct buf *out);
 void maker_load(struct tree *t, struct bytes_in *in);
-/* Return the restored maker of key id, or NULL. */
+/* Return the restored maker of key id, or NULL. Call this once for each open file. */
 struct maker *maker_loaded(struct tree *t, uint64_t id);
 
 #endif

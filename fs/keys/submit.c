@@ -19,9 +19,10 @@
 
 #define TAG_SUBMISSION 1 /* in an upgrade */
 
-/* End a submission: offer the key, or finish it if its note is incomplete.
+/* End a submission: offer the key, or park it if its note may be incomplete.
  * Nobody waits for the result. */
-static void complete(struct tree *t, uint64_t id, enum ring_op_type type)
+static void complete(struct tree *t, uint64_t id, uint64_t first_token,
+		     enum ring_op_type type)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
@@ -31,7 +32,8 @@ static void complete(struct tree *t, uint64_t id, enum ring_op_type type)
 					     .name = key->name,
 					     .id = id,
 					     .as_owner = true,
-					     .args.is_producer = 1},
+					     .args.is_producer = 1,
+					     .args.first_token = first_token},
 			   NULL);
 }
 
@@ -40,7 +42,7 @@ static void on_made(struct call *c, int rc)
 {
 	if (rc == 0) {
 		c->id = c->op.got_id;
-		complete(c->tree, c->id, RING_OFFER);
+		complete(c->tree, c->id, c->op.got_token, RING_OFFER);
 	}
 	call_reply(c, rc);
 }
@@ -48,13 +50,14 @@ static void on_made(struct call *c, int rc)
 static void on_received(struct call *c, int rc)
 {
 	if (rc == 0 && !c->op.args.is_complete)
-		complete(c->tree, c->op.got_id, RING_OFFER);
+		complete(c->tree, c->op.got_id, c->op.got_token, RING_OFFER);
 	tree_received(c, rc);
 }
 
+/* A rename has the whole note, so one commit suffices, and nothing is ever withdrawn. */
 static void receive(struct call *c)
 {
-	c->op.args.is_complete = draft_may_repeat(c->tree, c->queue);
+	c->op.args.is_complete = ring_level(c->tree->ring) >= RING_QUEUES_LEVEL;
 	keyfile_receive(c, RING_SUBMIT, on_received);
 }
 
@@ -67,7 +70,7 @@ static int lookup(struct tree *t, const struct node *at, const char *name,
 
 	if (key == NULL || key->reason != RING_SUBMITTED ||
 	    maker_of(t, key->id) == MAKER_NONE ||
-	    draft_may_repeat(t, at->queue))
+	    ring_key_is_replaceable(key) || draft_may_repeat(t, at->queue))
 		return -ENOENT;
 	*id = key->id;
 	return 0;
@@ -170,10 +173,10 @@ static void on_closed(struct call *c, const struct closer *closer)
 	bool has_key = ring_find_id(c->tree->ring, c->handle->id) != NULL;
 
 	workarounds_close(c, how, s->producers.is_written);
-	if (how == CLOSING_KILLED && s->error == 0)
-		s->error = -ESTALE;
+	if (how == CLOSING_KILLED)
+		keyfile_fail_submission(c->tree, c->handle, -ESTALE);
 	if (!has_key)
-		call_reply(c, 0);
+		call_reply(c, s->error);
 	else if (how == CLOSING_UNKNOWN && !is_torn(c->handle))
 		call_reply(c, -ETIMEDOUT);
 	else if (how == CLOSING_WHOLE && !is_torn(c->handle))
@@ -188,7 +191,7 @@ static void flush(struct call *c)
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->handle->id);
 
 	if (s == NULL || key == NULL) {
-		call_reply(c, 0);
+		call_reply(c, s != NULL ? s->error : 0);
 		return;
 	}
 	struct closer closer =
@@ -209,8 +212,12 @@ static void release(struct tree *t, struct handle *h)
 
 	/* When draining, it is too late: the next start offers the remaining
 	 * keys, or parks them if they are partial. */
-	if (keyfile_created(h) && !t->draining)
-		complete(t, h->id, is_torn(h) ? RING_FINISH : type);
+	if (keyfile_created(h) && !t->draining) {
+		if (is_torn(h))
+			ring_withdraw(t->ring, h->id, keyfile_token(h));
+		else
+			complete(t, h->id, keyfile_token(h), type);
+	}
 	keyfile_release(t, h);
 }
 
@@ -231,6 +238,15 @@ static void open_submitted(struct call *c)
 		keyfile_open(c);
 }
 
+/* Return whether another submission of key has followed the one that is open here. */
+static bool is_superseded(const struct tree *t, const struct ring_key *key)
+{
+	if (key->submitting)
+		return key->claimer != ring_self(t->ring);
+	return ring_key_n_submissions(key) > 1 ||
+	       ring_key_first_token(key) != key->id;
+}
+
 /* The kernel passes no handle, but only the producer can write to this file. */
 static void set_xattr(struct call *c, const char *value, size_t len)
 {
@@ -239,7 +255,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	if (c->id & WORKAROUNDS_STUB) /* copying tools ignore this error */
 		call_reply(c, -EOPNOTSUPP);
 	else if (key != NULL && maker_of(c->tree, c->id) == MAKER_OPEN &&
-		 !key->submitting && ring_key_n_submissions(key) > 1)
+		 is_superseded(c->tree, key))
 		call_reply(c, -ESTALE);
 	else
 		attributes_set(c, value, len);

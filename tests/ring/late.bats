@@ -36,10 +36,13 @@ result_is() { # PLACE NAME ERRNO
 	cluster 3
 	wait_for 20 mkdir -p "$(mnt n3)/queues/q"
 	for place in "${PLACES[@]}"; do
-		for name in again retried alone; do
+		for name in again retried alone refused replaced; do
 			producer "$place" $name cut 'syswrite F, "more"'
 		done
 		producer "$place" closed cut 'close F'
+		insist sync "$(mnt n1)/status"
+		run -1 bash -c ': >"$0"' "$(mnt n1)/$place/submit/refused"
+		[[ $output == *'File exists' ]]
 	done
 	producer queues/q running healed 'syswrite F, "more"'
 	split 3 '1 2'
@@ -50,6 +53,7 @@ result_is() { # PLACE NAME ERRNO
 		result_is "$place" closed ETIMEDOUT
 		wait_for 30 shows n1 "$place/parked" retried
 		insist mv "$(mnt n1)/$place/parked/retried" "$(mnt n1)/$place/recover/"
+		(cd "$(mnt n1)/$place" && insist ringfs submit -m "$(mnt n1)" --ignore-existing --note new replaced)
 	done
 	insist ringfs submit -m "$(mnt n1)" --again --note new again
 	insist ringfs submit -m "$(mnt n1)" -Q q --again --note new again running
@@ -63,6 +67,8 @@ result_is() { # PLACE NAME ERRNO
 	for place in "${PLACES[@]}"; do
 		[ "$(<"$(mnt n3)/$place/keys/again")" = new ]
 		[ "$(<"$(mnt n3)/$place/keys/retried")" = old ]
+		[ "$(<"$(mnt n3)/$place/keys/replaced")" = new ]
+		wait_for 10 shows n3 "$place/parked" refused
 	done
 
 	local queue

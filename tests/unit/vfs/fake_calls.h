@@ -36,6 +36,35 @@ void ring_force(struct ring *r, uint64_t now_ms, struct ring_request *req)
 	req->pending->force = true;
 }
 
+struct fake_withdrawal {
+	struct ring_request req;
+	struct ring_op op;
+};
+
+static void fake_on_withdrawn(struct ring_request *req)
+{
+	free(req->data);
+}
+
+void ring_withdraw(struct ring *r, uint64_t id, uint64_t first_token)
+{
+	const struct ring_key *key = ring_find_id(r, id);
+
+	if (key == NULL)
+		return;
+	struct fake_withdrawal *w = xcalloc(1, sizeof(*w));
+
+	w->op = (struct ring_op){.type = RING_FINISH,
+				 .name = key->name,
+				 .id = id,
+				 .as_owner = true,
+				 .args.is_producer = 1,
+				 .args.first_token = first_token};
+	w->req = (struct ring_request){
+		.ops = &w->op, .n_ops = 1, .cb = fake_on_withdrawn, .data = w};
+	ring_submit(r, 0, &w->req);
+}
+
 void ring_abandon(struct ring *r, struct ring_request *req)
 {
 	(void)r;
