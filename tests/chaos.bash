@@ -9,6 +9,9 @@
 # finished, that no health condition is left, and that every process ends. With
 # SIEGE=1, an attacker is active all the time (siege.bash).
 #
+# Producers get signals, and repeat failed submissions on any node. None of their jobs
+# may be lost (chaos/producer.py).
+#
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks
 # are slow at random (shim/disk.c), or both.
@@ -547,11 +550,28 @@ one_led() { # at a time
 		END { exit bad }' >&2
 }
 
+begin_producers() {
+	local k
+	insist mkdir -p "$(mnt n1)/queues/produced" || broken "the queue cannot be created"
+	for k in 1 2 3; do
+		spawn "$HERE/chaos/producer.py" run $((SEED * 10 + k)) "$D"/n[1-9]/mnt \
+			{WIRE_IN}>&- {WIRE_OUT}>&- >>"$D/produced"
+		RUNS+=($!)
+	done
+}
+
+check_producers() {
+	"$HERE/chaos/producer.py" check "$(mnt n1)" <"$D/produced" || broken "a job is lost"
+	insist find "$(mnt n1)/queues/produced/keys" -type f -delete ||
+		broken "the jobs cannot be removed"
+}
+
 begin_work() {
 	local k
 	insist touch "$(mnt n1)/leaders/chaos" || broken "the lock cannot be created"
 	insist setfattr -n user.ring.ttl -v 3 "$(mnt n1)/leaders/chaos" ||
 		broken "the lock has no ttl"
+	[ -n "${OLD-}" ] || begin_producers # their guarantee needs feature level 10
 	for ((k = 1; k <= NODES; k++)); do
 		spawn "$TOOLS/history" run "n$k" "$(mnt "n$k")" "$HISTORY" \
 			$((SEED * 10 + k)) "$KEYS" "$THREADS" \
@@ -625,7 +645,8 @@ compare() {
 	cat "$D/last" >>"$HISTORY"
 	one_led || broken "two led at a time, or nobody ever"
 	"$TOOLS/history_check" --bound-ms "${BOUND_MS:-$((4000 * PATIENCE))}" \
-		--away "$D/away" "$HISTORY" || broken "the history is wrong"
+		--away "$D/away" --old "${OLD_NODES-}" "$HISTORY" || broken "the history is wrong"
+	[ -n "${OLD-}" ] || check_producers
 	tell_all
 	wait_for 60 timeout -s KILL 20 "$TOOLS/history" clean "${mounts[@]}" ||
 		broken "not every key can be finished"

@@ -69,6 +69,44 @@ cannot_be() { # RULE WHAT, and a history: that rule refuses it, once
 	EOT
 }
 
+@test "a refused claim may restore only a key that its thread has discarded" {
+	may_be "a parked key" <<-'EOT'
+		n1 claim k 1 2
+		n1 finish k 3 4 0 1 parked
+		n1 claim k 5 6 30 1
+		n2 finish k 7 8
+	EOT
+	cannot_be 1 "a finished key" <<-'EOT'
+		n1 claim k 1 2
+		n1 finish k 3 4 0 1 recover
+		n1 claim k 5 6 30 1
+		n2 finish k 7 8
+	EOT
+	cannot_be 1 "another thread" <<-'EOT'
+		n1 claim k 1 2
+		n1 finish k 3 4 0 1 parked
+		n1 claim k 5 6 30 2
+		n2 finish k 7 8
+	EOT
+}
+
+@test "only a submission may replace a key, and only an incomplete one" {
+	may_be "incomplete" <<-'EOT'
+		n1 submit k 1 2
+		n1 incomplete k 1 9 4
+		n2 submit k 5 6
+	EOT
+	cannot_be 1 "complete" <<-'EOT'
+		n1 submit k 1 2
+		n2 submit k 5 6
+	EOT
+	cannot_be 1 "a claim" <<-'EOT'
+		n1 submit k 1 2
+		n1 incomplete k 1 9 4
+		n2 claim k 5 6
+	EOT
+}
+
 @test "an operation with an unknown result may have happened once, at any later time" {
 	may_be "an unknown finish between" <<-'EOT'
 		n1 claim k 1 2

@@ -54,7 +54,6 @@ struct op {
 struct worker {
 	unsigned id;
 	pthread_t thread;
-	bool has_unlinked[KEYS_MAX]; /* by the number of the key */
 	uint64_t random, n_notes;
 	pthread_mutex_t lock; /* for now and busy, which main() reads */
 	struct op now;
@@ -162,11 +161,32 @@ static int write_note(struct worker *w, int fd, const char *key)
 	return end(w, pwrite(fd, bytes, len, 0));
 }
 
-/* Return the flag that says whether this thread has unlinked keys/KEY since it last
- * claimed that key. */
-static bool *unlinked_flag(struct worker *w, const char *key)
+static bool token_of(const char *path, uint64_t *token);
+
+/* Write and close the submission fd, which began at begin_ns. Unless the key was still
+ * the same after a successful close, it may have been parked as incomplete. If the note
+ * failed, it may also be withdrawn. */
+static void complete(struct worker *w, int fd, const char *key,
+		     uint64_t begin_ns)
 {
-	return &w->has_unlinked[strtoul(key + 1, NULL, 10) % n_keys];
+	char path[PATH_MAX];
+	uint64_t before = 0, after = 0;
+
+	path_of("keys", key, path);
+	bool is_whole = token_of(path, &before) && fsync(fd) == 0;
+	bool failed = dice(w, 4) != 0 && write_note(w, fd, key) != 0;
+
+	struct op *op = begin(w, "incomplete", key);
+
+	op->begin = begin_ns;
+	if (failed)
+		snprintf(op->text, sizeof(op->text), "withdrawn");
+	is_whole &= close(fd) == 0 && token_of(path, &after) && after == before;
+	errno = EINTR;
+	if (is_whole && !failed)
+		discard(w);
+	else
+		end(w, -1);
 }
 
 /* Claim or submit, depending on the directory. */
@@ -176,23 +196,18 @@ static void create(struct worker *w, const char *dir, const char *what,
 	char path[PATH_MAX];
 
 	path_of(dir, key, path);
-	begin(w, what, key);
+	begin(w, what, key)->token = w->id;
 	int fd = open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0644);
 
 	if (end(w, fd) != 0)
 		return;
-	bool failed = dice(w, 4) != 0 && write_note(w, fd, key) != 0;
-
-	if (!failed || strcmp(what, "submit") != 0) {
-		close(fd);
+	if (strcmp(what, "submit") == 0) {
+		complete(w, fd, key, w->now.begin);
 		return;
 	}
-	/* If the note failed, nothing is submitted: the key ends some time
-	 * after its handle is closed. */
-	begin(w, "finish", key);
+	if (dice(w, 4) != 0)
+		write_note(w, fd, key);
 	close(fd);
-	errno = EINTR;
-	end(w, -1);
 }
 
 static void note(struct worker *w, const char *key)
@@ -206,27 +221,6 @@ static void note(struct worker *w, const char *key)
 		return;
 	write_note(w, fd, key);
 	close(fd);
-}
-
-/* A refused claim for writing would put back a job that the same thread has removed
- * (ringfs-special.7). The history has no such operation, so claim read-only then. */
-static void claim(struct worker *w, const char *key)
-{
-	char path[PATH_MAX];
-
-	if (!*unlinked_flag(w, key)) {
-		create(w, "keys", "claim", key);
-		return;
-	}
-	path_of("keys", key, path);
-	begin(w, "claim", key);
-	int fd = open(path, O_CREAT | O_EXCL | O_RDONLY | O_CLOEXEC, 0644);
-
-	if (end(w, fd) != 0)
-		return;
-	close(fd);
-	*unlinked_flag(w, key) = false;
-	note(w, key);
 }
 
 static int move(struct worker *w, const char *what, const char *key,
@@ -248,6 +242,22 @@ static void remove_key(struct worker *w, const char *what, const char *dir,
 	path_of(dir, key, path);
 	begin(w, what, key);
 	end(w, unlink(path));
+}
+
+/* Remove keys/KEY, and record whether dir has just listed it. Sometimes claim the name
+ * again at once, as a program that replaces a file does. */
+static void remove_from_keys(struct worker *w, const char *dir, const char *key)
+{
+	char path[PATH_MAX];
+	struct op *op = begin(w, "finish", key);
+
+	op->token = w->id;
+	path_of(dir, key, path);
+	if (access(path, F_OK) == 0)
+		snprintf(op->text, sizeof(op->text), "%s", dir);
+	path_of("keys", key, path);
+	if (end(w, unlink(path)) == 0 && dice(w, 2) == 0)
+		create(w, "keys", "claim", key);
 }
 
 /* Translate a word in an answer of ctl. An unknown word means an unknown
@@ -489,9 +499,10 @@ static void work_on_owned(struct worker *w, const char *key)
 		move(w, "give", key, "owned", "recover");
 	else if (d < 9)
 		move(w, "park", key, "owned", "parked");
+	else if (d < 14)
+		remove_key(w, "finish", "owned", key);
 	else
-		remove_key(w, "finish", d < 14 ? "owned" : "keys", key);
-	*unlinked_flag(w, key) |= d >= 14;
+		remove_from_keys(w, "owned", key);
 }
 
 static void work_on_offered(struct worker *w, const char *key)
@@ -504,14 +515,18 @@ static void work_on_offered(struct worker *w, const char *key)
 		move(w, "take", key, "recover", "owned");
 	else if (d < 18)
 		move(w, "park", key, "recover", "parked");
-	else
+	else if (d < 19)
 		remove_key(w, "finish", "recover", key);
+	else
+		remove_from_keys(w, "recover", key);
 }
 
 static void work_on_parked(struct worker *w, const char *key)
 {
 	if (dice(w, 2) == 0)
 		move(w, "retry", key, "parked", "recover");
+	else if (dice(w, 8) == 0)
+		remove_from_keys(w, "parked", key);
 	else
 		remove_key(w, "finish", "parked", key);
 }
@@ -523,7 +538,7 @@ static void step(struct worker *w)
 
 	snprintf(key, sizeof(key), "k%u", dice(w, n_keys));
 	if (d < 30) {
-		claim(w, key);
+		create(w, "keys", "claim", key);
 	} else if (d < 34) {
 		create(w, "submit", "submit", key);
 	} else if (d < 65) {

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* history_check [--bound-ms MS] [--late-ms MS] [--away FILE] FILE: checks
- * whether callers could have got all these answers. The status is 0, or 1 with
+/* history_check [--bound-ms MS] [--late-ms MS] [--away FILE] [--old NODES] FILE:
+ * checks whether callers could have got all these answers. The status is 0, or 1 with
  * a line for each contradiction.
  *
  * FILE is written by history.c, in any order. WHAT is one of
  *
  *	claim submit     a life of the key begins
- *	finish           it ends
+ *	finish           it ends. In keys/, TOKEN is the thread, as for a claim, and
+ *	                 TEXT is another directory that had just listed the key
+ *	incomplete       the submission that began with it may have been parked; or
+ *	                 removed, if TEXT is "withdrawn"
  *	take let park retry   the key gets a new token; give keeps the old one
  *	note read        TEXT identifies the note
  *	see              shown in TEXT, owned or recover, with TOKEN; open: in
@@ -18,14 +21,17 @@
  *	stall            the machine was too busy to run the node's callers
  *
  * and --away has lines NODE BEGIN END: the times when n<NODE> had no daemon
- * that could answer.
+ * that could answer. --old has the numbers of the nodes that run an earlier release.
  *
  * Rules:
  *	1 lives        claims and finishes of a key alternate in some order that
  *	               agrees with time. Those with an unknown outcome may have
  *	               taken effect later, or never: a claim within --late-ms,
  *	               a finish only on a life that it can have seen. A life
- *	               that began by an unknown claim may end by itself.
+ *	               that began by an unknown claim may end by itself. A submission
+ *	               may replace an incomplete one. A refused claim may restore a
+ *	               key that its thread has discarded, but not one that it has
+ *	               finished.
  *	2 tokens       each belongs to one node, until the key is open. After a
  *	               token has been seen, no lower one is seen on any node,
  *	               except of offered keys.
@@ -69,12 +75,13 @@ enum what {
 	HASH,
 	HUNG,
 	STALL,
+	INCOMPLETE,
 	N_WHATS
 };
 static const char *const whats[N_WHATS] = {
-	"claim",   "submit", "finish", "take", "let",  "park",
-	"retry",   "give",   "note",   "read", "see",  "owned",
-	"recover", "last",   "shown",  "hash", "hung", "stall",
+	"claim", "submit", "finish", "take",  "let",	    "park",    "retry",
+	"give",	 "note",   "read",   "see",   "owned",	    "recover", "last",
+	"shown", "hash",   "hung",   "stall", "incomplete",
 };
 
 struct op {
@@ -82,6 +89,7 @@ struct op {
 	enum what what;
 	int err;
 	unsigned line;
+	bool may_restore; /* see find_restores() */
 	char node[TEXT_SIZE], key[TEXT_SIZE], text[TEXT_SIZE];
 };
 
@@ -97,6 +105,7 @@ static size_t n_aways;
 static unsigned n_bad;
 static uint64_t bound_ns = UINT64_C(4000000000);
 static uint64_t late_ns = UINT64_C(30000000000);
+static const char *old_nodes = "";
 static bool shares_commits; /* SHARED_COMMITS is not "no" */
 
 static void *grow(void *base, size_t n, size_t size)
@@ -152,6 +161,12 @@ static bool is_unknown(const struct op *op)
 static bool begins_life(const struct op *op)
 {
 	return op->what == CLAIM || op->what == SUBMIT;
+}
+
+/* Count the lives that op may have begun without its caller's knowledge. */
+static unsigned n_unknown_lives(const struct op *op)
+{
+	return (begins_life(op) && is_unknown(op)) + op->may_restore;
 }
 
 /* ---- Reading ---- */
@@ -286,7 +301,7 @@ static bool may_begin(const struct lives *l, uint64_t now)
 		if (l->is_open >> o & 1 && l->ops[l->open[o]].begin < since)
 			since = l->ops[l->open[o]].begin;
 	for (size_t i = 0; i < l->n && l->ops[i].begin <= now; i++)
-		if (begins_life(&l->ops[i]) && is_unknown(&l->ops[i]) &&
+		if (n_unknown_lives(&l->ops[i]) > 0 &&
 		    since <= l->ops[i].end + late_ns)
 			return true;
 	return false;
@@ -299,8 +314,21 @@ static bool may_end(const struct lives *l, size_t life, uint64_t now)
 	if (life == UNKNOWN)
 		return true;
 	for (size_t i = 0; i < l->n && l->ops[i].begin <= now; i++)
-		if (l->ops[i].what == FINISH && is_unknown(&l->ops[i]) &&
+		if ((l->ops[i].what == FINISH ||
+		     strcmp(l->ops[i].text, "withdrawn") == 0) &&
+		    is_unknown(&l->ops[i]) &&
 		    l->ops[i].end >= l->ops[life].begin)
+			return true;
+	return false;
+}
+
+static bool is_incomplete(const struct lives *l, size_t life)
+{
+	if (life >= UNKNOWN || l->ops[life].what != SUBMIT)
+		return false;
+	for (size_t i = 0; i < l->n; i++)
+		if (l->ops[i].what == INCOMPLETE &&
+		    l->ops[i].begin == l->ops[life].begin)
 			return true;
 	return false;
 }
@@ -320,13 +348,16 @@ static void follow(struct lives *l, uint64_t now)
 				continue;
 			bool begins = begins_life(&l->ops[l->open[o]]);
 
-			if (begins == (way.life == ABSENT))
+			if (begins == (way.life == ABSENT) ||
+			    (l->ops[l->open[o]].what == SUBMIT &&
+			     is_incomplete(l, way.life)))
 				add_way(l, (struct way){way.done | bit,
 							begins ? l->open[o]
 							       : ABSENT,
 							way.used});
 		}
-		if (way.life == ABSENT && way.used < l->n_unknown && begin)
+		if ((way.life == ABSENT || is_incomplete(l, way.life)) &&
+		    way.used < l->n_unknown && begin)
 			add_way(l,
 				(struct way){way.done, UNKNOWN, way.used + 1});
 		if (way.life != ABSENT && may_end(l, way.life, now))
@@ -407,6 +438,49 @@ static void check_end(struct lives *l, const struct op *last)
 	    last, NULL);
 }
 
+/* Return whether the key may have been parked when finish removed it. */
+static bool may_discard(const struct op *of, size_t n, const struct op *finish)
+{
+	if (strcmp(finish->text, "owned") != 0 &&
+	    strcmp(finish->text, "recover") != 0)
+		return true;
+	for (size_t i = 0; i < n && of[i].begin <= finish->end; i++)
+		if ((of[i].what == PARK || of[i].what == GIVE) &&
+		    of[i].end + (is_unknown(&of[i]) ? late_ns : 0) >=
+			    finish->begin)
+			return true;
+	return was_away(finish);
+}
+
+/* Return the thread's latest successful operation on the key before of[i], or NULL. */
+static const struct op *last_success(const struct op *of, size_t i)
+{
+	for (size_t j = i; j-- > 0;)
+		if (of[j].what <= FINISH && of[j].err == 0 &&
+		    of[j].token == of[i].token &&
+		    strcmp(of[j].node, of[i].node) == 0)
+			return &of[j];
+	return NULL;
+}
+
+/* Mark the refused claims that may have restored a key (ringfs-special.7). Releases up to
+ * 1.7.0 also restore finished keys. */
+static void find_restores(struct op *of, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		struct op *op = &of[i];
+
+		if (op->what != CLAIM || op->token == 0 || op->err == 0 ||
+		    op->err == EEXIST)
+			continue;
+		const struct op *last = last_success(of, i);
+
+		op->may_restore = last != NULL && last->what == FINISH &&
+				  (may_discard(of, n, last) ||
+				   strstr(old_nodes, op->node + 1) != NULL);
+	}
+}
+
 static void check_lives(const struct op *of, size_t n)
 {
 	struct lives l = {.ops = of, .n = n};
@@ -425,9 +499,9 @@ static void check_lives(const struct op *of, size_t n)
 		close_until(&l, op->begin);
 		if (op->err == 0)
 			open_op(&l, i);
-		if (!is_unknown(op))
+		if (!is_unknown(op) && !op->may_restore)
 			continue;
-		l.n_unknown += begins_life(op);
+		l.n_unknown += n_unknown_lives(op);
 		follow(&l, op->begin);
 	}
 	close_until(&l, UINT64_MAX);
@@ -552,6 +626,16 @@ static bool may_be_new(const struct op *of, size_t n, const struct op *y,
 	return false;
 }
 
+/* Return whether a key with an older note may have been restored between y and r. */
+static bool may_be_restored(const struct op *of, size_t n, const struct op *y,
+			    const struct op *r)
+{
+	for (size_t i = 0; i < n && of[i].begin <= r->end; i++)
+		if (of[i].may_restore && of[i].end + late_ns >= y->begin)
+			return true;
+	return false;
+}
+
 static void check_read(const struct op *of, size_t n, const struct op *r)
 {
 	bool is_empty = strcmp(r->text, "-") == 0;
@@ -568,7 +652,8 @@ static void check_read(const struct op *of, size_t n, const struct op *r)
 
 		if (y->what != NOTE || y->err != 0 || y->end >= r->begin)
 			continue;
-		if (is_empty ? !may_be_new(of, n, y, r) : y->begin > x->end) {
+		if ((is_empty ? !may_be_new(of, n, y, r) : y->begin > x->end) &&
+		    !may_be_restored(of, n, y, r)) {
 			bad("4: a note is lost", y, r);
 			return;
 		}
@@ -686,7 +771,8 @@ static void check_times(void)
 			continue;
 		else if (!may_be_told(op))
 			bad("7: nothing that the tree may say", op, NULL);
-		else if (op->end - op->begin > bound_ns &&
+		else if (op->what != INCOMPLETE &&
+			 op->end - op->begin > bound_ns &&
 			 op->end - op->begin > bound_ns + stalled_ns(op))
 			bad("7: it took too long", op, NULL);
 	}
@@ -728,12 +814,14 @@ int main(int argc, char **argv)
 			late_ns = strtoull(argv[i + 1], NULL, 10) * 1000000;
 		else if (strcmp(argv[i], "--away") == 0)
 			read_away(argv[i + 1]);
+		else if (strcmp(argv[i], "--old") == 0)
+			old_nodes = argv[i + 1];
 		else
 			break;
 	}
 	if (i != argc - 1) {
 		fputs("Usage: history_check [--bound-ms MS] [--late-ms MS] "
-		      "[--away FILE] FILE\n",
+		      "[--away FILE] [--old NODES] FILE\n",
 		      stderr);
 		return 64;
 	}
@@ -747,6 +835,7 @@ int main(int argc, char **argv)
 			n++;
 		if (strcmp(ops[first].key, "-") == 0)
 			continue;
+		find_restores(ops + first, n);
 		check_lives(ops + first, n);
 		check_tokens(ops + first, n);
 		check_notes(ops + first, n);
