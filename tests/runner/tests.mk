@@ -10,7 +10,7 @@ SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
 	  disk_post wal_open wal_room store_open store_write store_copy_open \
 	  store_copy_seal store_swap store_remove machine_create \
 	  machine_destroy machine_apply placement_plan lease_create \
-	  lease_is_held lease_over_ms
+	  lease_is_held lease_over_ms request_expedite
 HASTY  = $O/tests/chaos/ringfs
 # The program without the batch runner and the workarounds. It is linked from objects and
 # not from the archive, so that any other use of those two folders is an error.

@@ -450,6 +450,7 @@ struct effect {
 	int rc;		/* its result as a whole */
 	uint32_t n;
 	struct machine_answer *answers;
+	struct effect *original; /* if the request had another number before */
 	struct effect *next;
 };
 struct effect *check_effect(uint32_t node, uint64_t boot, uint64_t seq);

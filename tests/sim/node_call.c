@@ -98,12 +98,21 @@ static bool has_adopted_refusal(const struct call *c)
 	return e != NULL && e->is_adopted && e->n == 1 && e->answers[0].rc != 0;
 }
 
+/* A create is also sent again if its node is withdrawing the key that it has met. */
+static bool may_be_sent_again(const struct call *c)
+{
+	const struct effect *e = c->effect;
+
+	return has_adopted_refusal(c) ||
+	       (e != NULL && e->n == 1 && e->answers[0].rc == -EEXIST);
+}
+
 void calls_on_effect(struct effect *e)
 {
 	for (struct call *c = calls; c != NULL; c = c->next) {
-		if (!has_adopted_refusal(c) || c->node != e->node ||
+		if (!may_be_sent_again(c) || c->node != e->node ||
 		    c->effect->boot != e->boot || c->req.pending == NULL ||
-		    c->req.pending->seq != e->seq)
+		    check_effect(e->node, e->boot, c->req.pending->seq) != e)
 			continue;
 		e->is_asked = true;
 		e->after = c->effect->after;
@@ -167,7 +176,7 @@ static void on_answer(struct ring_request *req)
 	case -EROFS:
 	case -ENOSPC:
 	case -EAGAIN:
-		if (has_adopted_refusal(c))
+		if (may_be_sent_again(c))
 			break;
 		if (c->effect != NULL && c->effect->index != 0)
 			broken("request %u.%llu.%llu is refused (%d), and took "

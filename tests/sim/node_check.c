@@ -141,7 +141,7 @@ struct effect *check_effect(uint32_t node, uint64_t boot, uint64_t seq)
 	for (struct effect *e = *at; e != NULL; e = e->next)
 		if (e->node == node && e->boot == boot && e->seq == seq &&
 		    e->state == words[3])
-			return e;
+			return e->original != NULL ? e->original : e;
 	struct effect *e = calloc(1, sizeof(*e));
 
 	*e = (struct effect){.node = node,
@@ -151,6 +151,23 @@ struct effect *check_effect(uint32_t node, uint64_t boot, uint64_t seq)
 			     .next = *at};
 	*at = e;
 	return e;
+}
+
+void __real_request_expedite(struct ring *r, struct ring_pending *p);
+void __wrap_request_expedite(struct ring *r, struct ring_pending *p);
+
+/* The requests that p overtakes get new numbers. The checks keep using their old ones. */
+void __wrap_request_expedite(struct ring *r, struct ring_pending *p)
+{
+	uint32_t node = world.now->number;
+	uint64_t seq = r->requests.next_seq, boot = r->config.boot;
+
+	for (const struct ring_pending *o = r->requests.first; o != p;
+	     o = o->next)
+		if (!o->tried)
+			check_effect(node, boot, seq++)->original =
+				check_effect(node, boot, o->seq);
+	__real_request_expedite(r, p);
 }
 
 static struct key_life *find_life(uint64_t id)
@@ -297,8 +314,12 @@ static void on_request(void *data, const struct machine_origin *o)
 			       (unsigned long long)history.index);
 		e->index = history.index;
 	}
+	struct machine_origin asked = *o;
+
+	if (e != NULL)
+		asked.seq = e->seq;
 	if (history.is_first)
-		model_on_request(o);
+		model_on_request(&asked);
 	history.request = e;
 	history.by_request = true;
 	m->events.on_request(m->events.data, o);
