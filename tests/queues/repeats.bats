@@ -90,19 +90,6 @@ under_signals() { # PATH CODE
 	done
 }
 
-@test "a submission that is repeated after a timeout succeeds" {
-	node
-	for place in "${PLACES[@]}"; do
-		disk stuck
-		run -1 bash -c 'echo first >"$0"' "$place/submit/k"
-		disk ok
-		# Repeat without a pause, so that the call meets the withdrawal.
-		perl -e 'until (open F, ">", $ARGV[0] and syswrite F, "second") {
-			$!{EROFS} or $!{ETIMEDOUT} or $!{EAGAIN} or die $! }' "$place/submit/k"
-		is_offered "$place" k second
-	done
-}
-
 @test "a failed submission frees its name while its file is still open" {
 	node
 	for place in "${PLACES[@]}"; do

@@ -128,3 +128,21 @@ is_offered_elsewhere() { # NODE KEY...: none of them is offered to NODE
 	wait_for 10 sh -c 'tail -n 1 "$0" | grep -qx "CREATE k"' "$T/seen"
 	kill $watcher
 }
+
+@test "a create that is repeated after a timeout does not meet its own first try" {
+	local head id path pids
+	cluster 3
+	wait_for 20 mkdir -p "$(mnt n1)/queues/q"
+	for path in keys/a submit/b queues/q/submit/c; do
+		wait_for 30 sync "$T"/n?/mnt/status
+		head=$(leader n1) pids=()
+		for id in $(others 3 "$head"); do pids+=("$(pid_of "$id")"); done
+		kill -STOP "${pids[@]}"
+		run -1 bash -c 'echo first >"$0"' "$(mnt "$head")/$path"
+		wait_for 20 is "$head" isolated
+		kill -CONT "${pids[@]}"
+		perl -e 'until (open F, ">", $ARGV[0] and syswrite F, "second" or $!{EEXIST}) {
+			select undef, undef, undef, 0.01 }' "$(mnt "$head")/$path"
+		wait_for 10 test -e "$(mnt "$head")/${path/submit/keys}"
+	done
+}
