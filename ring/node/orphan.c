@@ -72,6 +72,15 @@ void orphan_withdraw(struct ring *r, uint64_t id, uint64_t first_token)
 	orphan_add(r, &op, 1);
 }
 
+bool orphan_is_withdrawing(const struct ring *r, uint64_t id)
+{
+	for (const struct orphan *o = r->orphans; o != NULL; o = o->next)
+		for (size_t i = 0; i < o->n_ops; i++)
+			if (o->ops[i].id == id && o->ops[i].type == RING_FINISH)
+				return true;
+	return false;
+}
+
 /* Return whether p may create a name that occurs in ops. A batch is assumed to contain every
  * name: a needless wait costs one commit, which is less than comparing two batches. */
 static bool may_create(const struct ring_pending *p, const struct ring_op *ops,

@@ -526,6 +526,14 @@ static void set_unsent(struct ring *r, struct ring_pending *p)
 	p->last_of_batch = p->sent = false;
 }
 
+/* Return whether a create was refused because of a key that this node has begun to withdraw
+ * since the request was sent. */
+static bool has_met_withdrawal(const struct ring *r,
+			       const struct machine_answer *a)
+{
+	return a->rc == -EEXIST && orphan_is_withdrawing(r, a->id);
+}
+
 /* Pass on the answer to operation i. Afterwards there may be a key of that name
  * even if it was taken away: a new one. Returns the same as set_leaving(). */
 static bool take_answer(struct ring *r, struct ring_pending *p, size_t i,
@@ -537,21 +545,26 @@ static bool take_answer(struct ring *r, struct ring_pending *p, size_t i,
 		op->rc = a->rc;
 		op->got_id = a->id;
 		op->got_token = a->token;
-		if (must_repeat(r, op, p->ops[i].id))
+		if (must_repeat(r, op, p->ops[i].id) ||
+		    has_met_withdrawal(r, a))
 			op->rc = -EAGAIN;
 	}
 	return set_leaving(r, &p->ops[i], false);
 }
 
-/* Return whether rc, the result of p's only operation, would mislead its caller. The key
- * that caused a refusal may have been finished before the caller adopted p, or this node
- * may have begun to withdraw it since p was sent. */
+/* Return whether p has done nothing, and its answers would mislead its caller. The key that
+ * caused a refusal may also have been finished before the caller adopted p. */
 static bool must_ask_again(const struct ring *r, const struct ring_pending *p,
-			   int rc)
+			   const struct machine_answer *answers)
 {
-	if (p->is_adopted)
-		return rc != 0;
-	return rc == -EEXIST && p->n_ops == 1 && orphan_blocks(r, p);
+	bool misleads = p->is_adopted;
+
+	for (size_t i = 0; i < p->n_ops; i++) {
+		if (answers[i].rc == 0)
+			return false;
+		misleads |= has_met_withdrawal(r, &answers[i]);
+	}
+	return misleads;
 }
 
 void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
@@ -567,7 +580,7 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 	assert(rc != 0 || n == p->n_ops);
 	unlink_pending(r, p);
 	r->requests.stalled = false;
-	if (p->req != NULL && rc == 0 && must_ask_again(r, p, answers[0].rc)) {
+	if (p->req != NULL && rc == 0 && must_ask_again(r, p, answers)) {
 		p->is_adopted = p->tried = p->in_doubt = false;
 		link_pending(r, p);
 		return;

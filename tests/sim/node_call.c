@@ -102,9 +102,14 @@ static bool has_adopted_refusal(const struct call *c)
 static bool may_be_sent_again(const struct call *c)
 {
 	const struct effect *e = c->effect;
+	bool has_met_key = false;
 
-	return has_adopted_refusal(c) ||
-	       (e != NULL && e->n == 1 && e->answers[0].rc == -EEXIST);
+	for (size_t i = 0; e != NULL && i < e->n; i++) {
+		if (e->answers[i].rc == 0)
+			return false;
+		has_met_key |= e->answers[i].rc == -EEXIST;
+	}
+	return has_met_key || has_adopted_refusal(c);
 }
 
 void calls_on_effect(struct effect *e)
@@ -116,6 +121,7 @@ void calls_on_effect(struct effect *e)
 			continue;
 		e->is_asked = true;
 		e->after = c->effect->after;
+		e->has_finish = c->effect->has_finish;
 		c->effect = e;
 	}
 }
@@ -137,8 +143,11 @@ static void compare(const struct call *c)
 	for (size_t i = 0; i < c->req.n_ops; i++) {
 		const struct ring_op *op = &c->ops[i];
 		const struct machine_answer *a = &e->answers[i];
+		/* A batch that has partly succeeded cannot be sent again. */
+		bool is_put_off =
+			op->rc == -EAGAIN && a->rc == -EEXIST && e->n > 1;
 
-		if (op->rc != a->rc || op->got_id != a->id ||
+		if ((op->rc != a->rc && !is_put_off) || op->got_id != a->id ||
 		    op->got_token != a->token)
 			broken("request %u.%llu.%llu: operation %zu is "
 			       "answered %d, and was %d",

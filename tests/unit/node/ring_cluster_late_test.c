@@ -211,6 +211,25 @@ static void repeat_interrupted(enum ring_op_type type, const char *name)
 	check(!ring_rare(key_on(head, name)->extra)->is_promised, "not marked");
 }
 
+/* Submit name and other in one batch, and then interrupt an earlier claim of name. */
+static int submit_behind_claim(const char *name, const char *other_name)
+{
+	struct ring_op ops[] = {{.type = RING_SUBMIT, .name = name},
+				{.type = RING_SUBMIT, .name = other_name}};
+	struct asked claim, a = {.req = {.ops = ops,
+					 .n_ops = 2,
+					 .cb = on_asked,
+					 .data = &a}};
+
+	begin(slow, &claim, RING_CLAIM, name);
+	ring_submit(hosts[slow].ring, now_ms(), &a.req);
+	run_ring(&hosts[slow]);
+	ring_abandon(hosts[slow].ring, &claim.req);
+	await(&a);
+	settle();
+	return ops[0].rc;
+}
+
 static void test_repeat(void)
 {
 	struct asked a;
@@ -229,6 +248,8 @@ static void test_repeat(void)
 	check_int(await(&a), 0);
 	settle();
 	check(key_on(slow, "k")->submitting, "the second submission stays");
+	check_int(submit_behind_claim("x", "claimed"), 0);
+	check_int(submit_behind_claim("y", "new"), -EAGAIN);
 	ok("holes 24: a create that meets its node's withdrawal succeeds");
 	end_cluster();
 }
