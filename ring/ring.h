@@ -333,13 +333,14 @@ static inline bool ring_key_is_incomplete(const struct ring_key *key)
 		key->attempts == 0 && ring_key_n_submissions(key) == 1);
 }
 
-/* Return whether key is parked as incomplete, and its note has not been edited. From
+/* Return whether key is parked as incomplete, and was neither edited nor cancelled. From
  * RING_REPEATED_SUBMISSION_LEVEL on, a submission replaces such a key. */
 static inline bool ring_key_is_replaceable(const struct ring_key *key)
 {
 	return key->state == RING_PARKED &&
 	       key->cause == RING_CAUSE_INCOMPLETE &&
-	       ring_key_is_incomplete(key) && !ring_key_is_once(key);
+	       ring_key_is_incomplete(key) &&
+	       !(key->flags & (RING_FLAG_ONCE | RING_FLAG_CANCELLED));
 }
 
 /* Return the token with which key was created or last replaced. A replacement keeps the
@@ -499,7 +500,8 @@ enum ring_op_type {
 		      * ELOOP: it depends on the key */
 	RING_CANCEL, /* park the key, whichever node has it. One that runs is
 		      * releasing first, and parked when it is let go or given
-		      * back. 0; ENOENT, also if it is parked or done */
+		      * back. 0; ENOENT, also if it is done, or parked and not
+		      * replaceable */
 	RING_N_OPS,
 
 	/* Elections. id is the election's, except for RING_ELECT. token

@@ -22,6 +22,7 @@
 #define ERROR_KILLED                                                           \
 	RING_ERROR_INCOMPLETE ": a process that had it as its output was "     \
 			      "killed"
+#define ERROR_CANCELLED RING_ERROR_INCOMPLETE ", and it was cancelled"
 #define ERROR_WITHDRAWN                                                        \
 	RING_ERROR_INCOMPLETE ": its producer got an error or was killed"
 
@@ -754,15 +755,30 @@ static int op_park(struct act *a)
 	return 0;
 }
 
+/* The key must stay, or a producer that repeats its call would undo the cancellation. Its
+ * cause keeps a retry of all parked keys from running half a note. */
+static void keep_cancelled_incomplete(struct act *a)
+{
+	extra_rare_of(a->key)->is_promised = true;
+	extra_set_error(a->k, a->key, RING_CAUSE_INCOMPLETE, ERROR_CANCELLED,
+			strlen(ERROR_CANCELLED));
+}
+
 /* No entry takes a key from a node that works on it (holes 4), so the holder is
  * asked for it. A restarting key is asked for when its worker takes it back, and is
  * parked if none does. */
 static int op_cancel(struct act *a)
 {
 	struct ring_key *key = a->key;
+	bool is_partial =
+		a->k->level >= RING_REPEATED_SUBMISSION_LEVEL &&
+		!ring_key_runs_again(key) &&
+		((key->submitting && key->flags & RING_FLAG_PARTIAL) ||
+		 ring_key_is_replaceable(key));
 	struct machine_was was;
 
-	if ((key->state == RING_PARKED && !key_is_suspended(key)) ||
+	if ((key->state == RING_PARKED && !key_is_suspended(key) &&
+	     !is_partial) ||
 	    key->state == RING_DONE)
 		return -ENOENT;
 	key_begin(a->k, key, &was);
@@ -776,6 +792,8 @@ static int op_cancel(struct act *a)
 		   !reserve_defer_cancel(a->k, key)) {
 		end_cancelled(a);
 	}
+	if (is_partial)
+		keep_cancelled_incomplete(a);
 	schedule_end(a->k, key, &was, false);
 	return 0;
 }
