@@ -223,7 +223,8 @@ static void end_draft(struct draft *d)
 		withdraw(d);
 	} else if (d->key_id != 0 && !t->draining) {
 		errand_run_corked(t, &op, batch_delay_ms(d, d->is_in_series));
-		maker_close(t, maker_add(t, d->key_id, d->tid));
+		if (op.type == RING_OFFER)
+			maker_close(t, maker_add(t, d->key_id, d->tid));
 	}
 	HASH_DELETE(hh, drafts_of(t)->by_id, d);
 	attributes_finish(&d->attributes);

@@ -502,10 +502,10 @@ void held_write(struct call *c, const char *bytes, size_t n, off_t off)
 /* Changes of times and modes are accepted for files that may be written, for cp
  * -p, install and rsync. But only the current time is stored: touch says that
  * the work goes on. If the same touch has just made the key, that is already
- * recorded. */
+ * recorded. For an incomplete key, storing it would count as an edit. */
 static void set_others(struct call *c, const struct ring_key *key, int to_set)
 {
-	if (to_set & FUSE_SET_ATTR_MTIME_NOW &&
+	if (to_set & FUSE_SET_ATTR_MTIME_NOW && !ring_key_is_replaceable(key) &&
 	    maker_is(c, c->id) != MAKER_OPEN)
 		keyfile_touch(c, key);
 	else

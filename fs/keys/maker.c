@@ -89,6 +89,14 @@ void maker_close(struct tree *t, struct maker *m)
 	DL_APPEND(makers_of(t)->closed, m);
 }
 
+void maker_forget(struct tree *t, uint64_t id)
+{
+	struct maker *m = find(t, id);
+
+	if (m != NULL && !m->is_open)
+		forget(makers_of(t), m);
+}
+
 static enum maker_state state_of(const struct maker *m)
 {
 	if (m == NULL)

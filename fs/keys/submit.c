@@ -219,6 +219,8 @@ static void release(struct tree *t, struct handle *h)
 			complete(t, h->id, keyfile_token(h), type);
 	}
 	keyfile_release(t, h);
+	if (type == RING_PARK) /* Free the name for a replacement. */
+		maker_forget(t, h->id);
 }
 
 /* fanotify(7) opens each file again for a virus scanner, even after the key has

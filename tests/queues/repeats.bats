@@ -118,6 +118,7 @@ under_signals() { # PATH CODE
 		for command in 'echo whole >submit/k' 'cp "$1" submit/k' \
 			'cp "$1" submit/.k && mv submit/.k submit/k' '"$0" submit --note whole k'; do
 			park_incomplete "$place"
+			touch "$place/parked/k" # not an edit
 			(cd "$place" && bash -c "$command" "$RINGFS_BIN" "$T/note")
 			is_offered "$place" k whole
 			rm "$place/recover/k"
@@ -127,6 +128,28 @@ under_signals() { # PATH CODE
 		run -1 bash -c ': >"$0"' "$place/submit/k"
 		[[ $output == *'File exists' ]]
 		[ "$(<"$place/parked/k")" = edited ]
+	done
+}
+
+@test "a submission replaces a key that is just being parked" {
+	node --op-timeout 30s
+	disk 'delay 100'
+	for place in "${PLACES[@]}"; do
+		bash -c '{ echo half; sh -c "kill \$\$"; } >"$0"; echo whole >"$0"' "$place/submit/k"
+		is_offered "$place" k whole
+	done
+}
+
+@test "an incomplete key that was cancelled is neither replaced nor retried with the others" {
+	node
+	for place in "${PLACES[@]}"; do
+		cd "$M/$place"
+		park_incomplete .
+		run -137 bash -c 'exec 7>submit/open; echo half >&7
+			"$0" cancel k open 7>&- && kill -9 $$' "$RINGFS_BIN"
+		ringfs submit --ignore-existing --note whole k open
+		run -1 ringfs retry
+		[ "$(echo parked/*)" = 'parked/k parked/open' ]
 	done
 }
 
