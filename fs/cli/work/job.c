@@ -14,6 +14,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/events.h"
 #include "fs/cli/run/oom.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define SIGNAL_BIT(signo) (UINT64_C(1) << ((signo)-1))
@@ -177,6 +178,7 @@ void job_adopt(struct loop *l, struct job *job, struct job *taken)
 {
 	if (job->core.slot != 0) /* else its pid may have been reused */
 		supervisor_retaken(&job->proc);
+	fd_close(&job->lock);
 	job->lock = taken->lock;
 	taken->lock = -1;
 	job->core.token = taken->core.token;

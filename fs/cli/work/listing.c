@@ -679,7 +679,8 @@ static void close_listing(struct loop *l)
 		handle_round_results(
 			l); /* returns quickly if the daemon is gone */
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
-		fd_close(&job_from(j)->lock);
+		if (j->slot == 0)
+			fd_close(&job_from(j)->lock);
 	fd_close(&offers.inotify);
 	fd_close(&offers.idle);
 	free_listing();

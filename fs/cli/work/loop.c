@@ -222,6 +222,8 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 			TELL(l, job, POOL_ON_STOPPED);
 		break;
 	case POOL_WISH_FLUSH:
+		if (job->core.is_adrift) /* see close() in struct source */
+			fd_close(&job->lock);
 		if (job->proc.pid != 0)
 			supervisor_release(&job->proc);
 		if (l->pool.after_command != NULL)

@@ -15,6 +15,7 @@
 #include "fs/cli/work/trust.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -640,10 +641,24 @@ static int open_session(struct loop *l)
 	return rc;
 }
 
+/* Let each job with a running command keep the session open. Its hold is not
+ * enough: the command may have closed it, and has none after a retake. Nobody
+ * reads the session any more, so also withdraw the requests for keys. */
+static void leave_session_to_jobs(const struct loop *l)
+{
+	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
+		if (j->slot != 0 && job_from(j)->lock < 0)
+			job_from(j)->lock =
+				fcntl(session.ctl.fd, F_DUPFD_CLOEXEC, 0);
+	add_record(&session.out, "rest", NULL, 0);
+	(void)channel_send(&session.ctl, &session.out);
+}
+
 static void close_session(struct loop *l)
 {
-	(void)l;
 	holds_close(&session.holds);
+	if (pool_n_busy(&l->core) > 0)
+		leave_session_to_jobs(l);
 	channel_close(&session.ctl);
 	text_finish(&session.out);
 }

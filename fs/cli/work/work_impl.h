@@ -207,8 +207,8 @@ struct job {
 	char *facts;	      /* of its key, when it was taken */
 	struct text note;
 	struct text state, fields; /* see before_command in struct pool */
-	int lock;	  /* the open file that holds only this key; -1: none */
-	bool is_in_round; /* with its verdict */
+	int lock;	       /* an open file that holds this key; -1: none */
+	bool is_in_round;      /* with its verdict */
 	bool wants_retake;     /* in the next round */
 	int error;	       /* why the command could not be started */
 	const char *objection; /* why it must not be started (trust.h) */
@@ -234,7 +234,10 @@ static inline const char *job_item(const struct job *job)
 struct source {
 	/* Begin with the daemon that serves now. 0 or a negative errno. */
 	int (*open)(struct loop *l);
-	/* Report the last answers, and give up all keys. */
+	/* Report the last answers, and give up the keys whose commands do not
+	 * run. The daemon of a detached or covered mount is still alive, and would
+	 * offer a key as soon as its file is closed. So each other job keeps that
+	 * file in job->lock until its last process has exited. */
 	void (*close)(struct loop *l);
 	/* Get up to two descriptors, for hear() when one is readable. */
 	void (*fds)(int fds[2]);
