@@ -58,6 +58,16 @@ static uint64_t row_out_ms(const struct lease *l, const struct row *row)
 	return right_out_ms(l, row->base_ms, lease_grant_ms(l));
 }
 
+/* Get the time by which the commands of a daemon with an obituary have ended.
+ * Without a restart grace, the obituary has waited for them. With one, their
+ * watchdog allows them ring_reserve_ms(), even if the grace is shorter. */
+static uint64_t commands_end_ms(const struct row *row)
+{
+	uint32_t grace_ms = row->life.grace_ms;
+
+	return row->proof_ms + (grace_ms > 0 ? ring_reserve_ms(grace_ms) : 0);
+}
+
 /* Get the time at which row is to be declared down as things stand, and the
  * cause. */
 static uint64_t due_ms(const struct lease *l, const struct row *row,
@@ -77,9 +87,9 @@ static uint64_t due_ms(const struct lease *l, const struct row *row,
 		*cause = LEASE_DEAD;
 		at = dead;
 	}
-	if (row->has_proof && row->proof_ms + grace < at) {
+	if (row->has_proof && commands_end_ms(row) < at) {
 		*cause = LEASE_PROOF;
-		at = row->proof_ms + grace;
+		at = commands_end_ms(row);
 	}
 	return at;
 }

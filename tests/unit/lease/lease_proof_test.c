@@ -294,6 +294,21 @@ static void grace(void)
 	ok("a down waits for the restart grace, with proof or without");
 }
 
+static void short_grace(void)
+{
+	world(3);
+	nodes[2].life.grace_ms = 100;
+	all_apply_up(2, 20);
+	play(LEASE);
+	isolate(2, true);
+	hear(0, NULL, nodes[2].obituary, nodes[2].obituary_len);
+	play(RING_RESERVE_MIN_MS - 1);
+	check_int(nodes[0].n_downs, 0);
+	play(1);
+	check_int(nodes[0].n_downs, 1);
+	ok("with a short grace, a proof leaves the time to stop commands");
+}
+
 static void log_time(void)
 {
 	world(3);
@@ -472,6 +487,7 @@ int main(void)
 	stops();
 	unknown_obituaries();
 	grace();
+	short_grace();
 	long_grace();
 	log_time();
 	wire();
