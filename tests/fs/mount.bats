@@ -548,3 +548,10 @@ inside() { # PID: returns whether the process has the mount in its own namespace
 	run -0 grep -z -c '^FUSE_\(URING_ENABLE\|OTHER\)=' "/proc/$(herald_of a)/environ"
 	output_is <<<1
 }
+
+@test "a SIGTERM during the exit after an unmount does not change the status" {
+	ON="env LD_PRELOAD=$TOOLS/../shim/slow_exit.so" \
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 one_node
+	ringfs umount "$M"
+	stop_node a # expects status 0
+}
