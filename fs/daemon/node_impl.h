@@ -105,8 +105,8 @@ struct node {
 	uint64_t stop_ms;    /* it stops by then, and waits for workers; or 0 */
 	bool awaits_retries; /* the stop waits for fs/vfs/sharing.h */
 	bool hands_over;     /* it waits for the log's next leader instead */
-	dev_t fence; /* the obituary waits for commands on this mount; or 0 */
-	uint64_t fence_ms; /* but only until then */
+	dev_t device;	   /* of the mount, even after it was detached; or 0 */
+	uint64_t fence_ms; /* the obituary waits for commands until then */
 	bool has_news;	   /* the ring's status has changed */
 	bool told_leave;   /* the ring has left, and so does the cluster */
 	struct {

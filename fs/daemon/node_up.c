@@ -88,10 +88,12 @@ static void on_mount_ready(void *data)
 
 	node_unlock_place(n);
 	node_waiting_end(n);
+	if (n->device == 0)
+		n->device = mounts_device_at(n->options->mountpoint);
 	if (n->tree != NULL) {
 		tree_set_session(n->tree, mount_session(n->mount));
 		if (n->herald != NULL)
-			herald_begin(n->herald);
+			herald_begin(n->herald, n->device);
 		node_persist_begin(n);
 	}
 	n->look.data = n;

@@ -187,6 +187,8 @@ static bool take_parts(struct node *n, const struct passed_message *m,
 	n->place = take_fd(&fds);
 	n->udp_fd = take_fd(&fds);
 	n->tcp_fd = take_fd(&fds);
+	if (bytes_left(&fds) > 0)
+		n->device = bytes_u64(&fds);
 	p->mount = m->parts[PASSED_MOUNT];
 	p->ring = m->parts[PASSED_RING];
 	p->herald = m->parts[PASSED_HERALD];

@@ -100,6 +100,7 @@ struct worker {
 static struct {
 	char mountpoint[PATH_MAX];
 	_Atomic uint64_t mount_id; /* set before the first record arrives */
+	_Atomic dev_t device;	   /* likewise; either is 0 if it is unknown */
 	struct worker workers[HERALD_DIRS];
 	const char *queues; /* the name of the directory of HERALD_QUEUES */
 	pthread_barrier_t started;
@@ -154,6 +155,18 @@ static int open_root(uint64_t *mount_id)
 	return fd;
 }
 
+static bool knows_mount(void)
+{
+	return child.mount_id != 0 || child.device != 0;
+}
+
+/* Return whether root, which has this mount id, is the mount that we work on. */
+static bool is_ours(int root, uint64_t id)
+{
+	return knows_mount() && (child.mount_id == 0 || child.mount_id == id) &&
+	       (child.device == 0 || child.device == fence_device(root, ""));
+}
+
 /* Open the root of the mount we work on. Returns a descriptor or -ENOTCONN. */
 static int open_our_root(void)
 {
@@ -162,7 +175,7 @@ static int open_our_root(void)
 
 	if (fd < 0)
 		return -ENOTCONN;
-	if (id != child.mount_id) {
+	if (!is_ours(fd, id)) {
 		close(fd);
 		return -ENOTCONN;
 	}
@@ -184,33 +197,43 @@ static bool is_recognized(struct worker *w, int root)
 	return w->is_recognized;
 }
 
+/* Open name in dir for its path only. Returns a descriptor; -EXDEV if another
+ * filesystem is mounted there, whose files must not be touched; or another
+ * negative errno. */
+static int open_entry(int dir, const char *name)
+{
+	int fd = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+
+	if (fd < 0)
+		return -errno;
+	if (fence_device(fd, "") == fence_device(dir, ""))
+		return fd;
+	close(fd);
+	return -EXDEV;
+}
+
+/* Like open_entry(), but takes dir, which may be a negative errno. */
+static int descend(int dir, const char *name)
+{
+	int fd = dir < 0 ? dir : open_entry(dir, name);
+
+	fd_close(&dir);
+	return fd;
+}
+
 /* Open the worker's directory of queue in our mount: a descriptor or a negative
  * errno. */
 static int open_dir(struct worker *w, const char *queue)
 {
-	char path[3 * (HERALD_NAME_MAX + 1)];
-	int root = open_our_root();
+	int dir = open_our_root();
 
-	if (root < 0)
-		return root;
-	if (!is_recognized(w, root)) {
-		close(root);
+	if (dir >= 0 && !is_recognized(w, dir)) {
+		close(dir);
 		return -ENOTCONN;
 	}
 	if (queue[0] != '\0')
-		snprintf(path, sizeof(path), "%s/%s/%s", child.queues, queue,
-			 w->dir);
-	int fd = openat(root, queue[0] != '\0' ? path : w->dir,
-			O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : fd;
-
-	/* Files of another filesystem that is mounted there must not be touched. */
-	if (fd >= 0 && fence_device(fd, "") != fence_device(root, "")) {
-		close(fd);
-		rc = -ENOENT;
-	}
-	close(root);
-	return rc;
+		dir = descend(descend(dir, child.queues), queue);
+	return descend(dir, w->dir);
 }
 
 /* Setting only the mtime raises IN_MODIFY; otherwise it would be IN_ATTRIB. */
@@ -218,9 +241,9 @@ static const struct timespec mtime[] = {{.tv_nsec = UTIME_OMIT},
 					{.tv_nsec = UTIME_NOW}};
 
 /* Modify the file with an IN_CLOSE_WRITE afterwards. */
-static int rewrite(int dir, const char *name)
+static int rewrite(const char *path)
 {
-	int fd = openat(dir, name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+	int fd = open(path, O_WRONLY | O_CLOEXEC);
 
 	if (fd < 0)
 		return -1;
@@ -229,6 +252,25 @@ static int rewrite(int dir, const char *name)
 	close(fd);
 	errno = error;
 	return rc;
+}
+
+/* Go through a descriptor, because even a single file can be covered by a mount.
+ * 0, or a positive errno. */
+static int modify(int dir, const struct worker *w, const char *name)
+{
+	char path[32];
+	int fd = open_entry(dir, name);
+
+	if (fd < 0)
+		return -fd;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	int rc = w->kind == HERALD_REWRITTEN_FILES
+			 ? rewrite(path)
+			 : utimensat(AT_FDCWD, path, mtime, 0);
+	int error = rc == 0 ? 0 : errno;
+
+	close(fd);
+	return error;
 }
 
 /* 0, or a positive errno. */
@@ -247,11 +289,7 @@ static int do_job(int dir, const struct worker *w, const struct job *job)
 			      w->kind == HERALD_QUEUES ? AT_REMOVEDIR : 0);
 		break;
 	case HERALD_MODIFY:
-		rc = w->kind == HERALD_REWRITTEN_FILES
-			     ? rewrite(dir, job->name)
-			     : utimensat(dir, job->name, mtime,
-					 AT_SYMLINK_NOFOLLOW);
-		break;
+		return modify(dir, w, job->name);
 	}
 	return rc == 0 ? 0 : errno;
 }
@@ -370,14 +408,18 @@ static void on_start(struct bytes_in *r)
 static void on_begin(struct bytes_in *r)
 {
 	struct herald_packet mounted = {0};
-	uint64_t want = bytes_u64(r), id;
+	uint64_t id;
 	int fd = open_root(&id);
 
-	if (fd >= 0)
-		close(fd);
-	if (fd < 0 || (want != 0 && want != id))
+	child.mount_id = bytes_u64(r);
+	child.device = bytes_u64(r);
+	if (fd >= 0 && is_ours(fd, id)) {
+		child.mount_id = id;
+		child.device = fence_device(fd, "");
+	} else {
 		id = 0;
-	child.mount_id = want != 0 ? want : id;
+	}
+	fd_close(&fd);
 	herald_put_uint(&mounted, HERALD_MOUNTED, 1);
 	herald_put_uint(&mounted, id, 8);
 	send_packet(&mounted);
@@ -510,7 +552,7 @@ static bool detach(int *root)
 {
 	char path[32];
 	uint64_t id;
-	bool is_known = child.mount_id != 0;
+	bool is_known = knows_mount();
 	int fd = is_known ? open_our_root() : open_root(&id);
 
 	*root = fd;
@@ -526,21 +568,26 @@ static bool detach(int *root)
 	return dead || !is_known;
 }
 
+/* Wait until the commands of `work` and `once` have ended. If they have not, no
+ * obituary may be sent, and the other nodes wait for the lease. */
+static bool await_commands(void)
+{
+	return fence_wait(child.device, boot_ms() + COMMANDS_MS);
+}
+
 /* Detach the mount under the lock of the mountpoint. If a new daemon has the
  * lock, it is mounting there: it removes the dead mount itself, and its own
- * mount must not be touched (holes 13). */
+ * mount must not be touched (holes 13). Returns whether the obituary may be sent. */
 static bool detach_alone(int *root)
 {
-	if (!herald_place_lock(HERALD_FD_PLACE))
-		return true;
-	bool is_detached = detach(root);
-
+	bool is_detached = !herald_place_lock(HERALD_FD_PLACE) || detach(root);
 	/* Wait for the commands, whose supervisors have now seen the mount go.
 	 * The lock keeps a new daemon from offering their keys meanwhile. */
-	if (is_detached && *root >= 0 && child.obituary.n_to > 0)
-		fence_wait(fence_device(*root, ""), boot_ms() + COMMANDS_MS);
+	bool may_tell =
+		is_detached && child.obituary.n_to > 0 && await_commands();
+
 	herald_place_unlock(HERALD_FD_PLACE);
-	return is_detached;
+	return may_tell;
 }
 
 /* When the last descriptor of the mount is closed, the kernel frees every name
@@ -561,15 +608,7 @@ static void bury(void)
  * it would carry out the operations of our workers. */
 static void leave_to_holder(void)
 {
-	int root = open_our_root();
-
-	if (root >= 0) {
-		dev_t device = fence_device(root, "");
-
-		close(root);
-		fence_wait(device, boot_ms() + COMMANDS_MS);
-	}
-	bool is_told = obituary_begin(&child.obituary);
+	bool is_told = await_commands() && obituary_begin(&child.obituary);
 
 	pthread_rwlock_wrlock(&child.inside);
 	herald_place_unlock(HERALD_FD_PLACE);

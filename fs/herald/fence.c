@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -48,13 +47,16 @@ dev_t fence_device(int fd, const char *path)
 	return makedev(st.stx_dev_major, st.stx_dev_minor);
 }
 
-void fence_wait(dev_t device, uint64_t end_ms)
+bool fence_wait(dev_t device, uint64_t end_ms)
 {
 	int file = device != 0 ? open(FENCE_FILE, O_RDONLY | O_CLOEXEC) : -1;
 
 	if (file < 0)
-		return;
+		return true;
 	while (is_held(file, minor(device)) && boot_ms() < end_ms)
 		poll(NULL, 0, 1);
+	bool is_free = !is_held(file, minor(device));
+
 	close(file);
+	return is_free;
 }

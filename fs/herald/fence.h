@@ -13,6 +13,7 @@
 #ifndef FS_HERALD_FENCE_H
 #define FS_HERALD_FENCE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -32,7 +33,8 @@ int fence_hold(dev_t device);
  * daemon. */
 dev_t fence_device(int fd, const char *path);
 
-/* Wait until nobody holds the fence of a mount, or until boot_ms() is end_ms. */
-void fence_wait(dev_t device, uint64_t end_ms);
+/* Wait until nobody holds the fence of a mount, or until boot_ms() is end_ms.
+ * Returns false if it is still held. */
+bool fence_wait(dev_t device, uint64_t end_ms);
 
 #endif

@@ -189,13 +189,20 @@ static void kill_child(struct herald *h, const char *why)
 static void on_tick(uv_timer_t *timer)
 {
 	struct herald *h = timer->data;
+	bool is_blocked = herald_queue_is_blocked(&h->queue);
 
+	if (is_blocked && ++h->n_ticks % GONE_TICKS == 0) {
+		herald_queue_resume(&h->queue);
+		pump(h);
+	}
 	if (h->gone) {
 		h->gone = ++h->n_gone % GONE_TICKS != 0;
 		if (!h->gone)
 			pump(h);
 	} else if (h->state == SERVING && h->queue.n_flight == 0) {
-		uv_timer_stop(&h->timer);
+		h->n_gone = 0;
+		if (!is_blocked)
+			uv_timer_stop(&h->timer);
 	} else if (++h->n_silent >= SILENT_TICKS) {
 		kill_child(h, "does not answer");
 	}
@@ -282,6 +289,7 @@ static void send_begin(struct herald *h)
 {
 	herald_put_uint(&h->out, HERALD_BEGIN, 1);
 	herald_put_uint(&h->out, h->mount_id, 8);
+	herald_put_uint(&h->out, h->device, 8);
 	pump(h);
 	watch_child(h);
 }
@@ -321,12 +329,15 @@ static int on_mounted(struct herald *h, struct bytes_in *r)
 	h->state = SERVING;
 	if (id == 0)
 		mount_gone(h);
-	h->mount_id = id;
+	else
+		h->mount_id = id;
 	return 0;
 }
 
 static int on_done(struct herald *h, struct bytes_in *r)
 {
+	bool is_blocked = herald_queue_is_blocked(&h->queue);
+
 	while (bytes_left(r) > 0) {
 		unsigned dir = (unsigned)bytes_u8(r);
 		uint64_t seq = bytes_u64(r);
@@ -339,6 +350,13 @@ static int on_done(struct herald *h, struct bytes_in *r)
 			h->n_gone = 0;
 		} else if (error == ENOTCONN || error == ECONNABORTED) {
 			mount_gone(h);
+		} else if (!is_blocked && herald_queue_is_blocked(&h->queue)) {
+			is_blocked = true;
+			log_warning("inotify events in %s/ are delayed: %s",
+				    h->dirs[dir],
+				    error == EXDEV ? "another filesystem is "
+						     "mounted inside the ring"
+						   : strerror(error));
 		} else {
 			log_debug("herald: %s: %s", h->dirs[dir],
 				  strerror(error));
@@ -520,8 +538,9 @@ int herald_create(const struct herald_config *config, struct herald **out)
 	return rc;
 }
 
-void herald_begin(struct herald *h)
+void herald_begin(struct herald *h, dev_t device)
 {
+	h->device = device;
 	if (h->begun)
 		return;
 	h->begun = true;
@@ -669,6 +688,8 @@ void herald_stats(const struct herald *h, struct herald_stats *out)
 		.pid = h->state == DOWN ? 0 : h->pid,
 		.is_failing =
 			h->state != SERVING && h->backoff_ms == BACKOFF_MAX_MS,
+		.is_blocked = h->n_gone > GONE_TICKS ||
+			      herald_queue_is_blocked(&h->queue),
 	};
 }
 

@@ -106,8 +106,8 @@ struct herald_config {
 int herald_create(const struct herald_config *config, struct herald **out);
 
 /* Start announcing. Call this when the mount serves, which is when its INIT was
- * answered. */
-void herald_begin(struct herald *h);
+ * answered. device is the mount's device number, or 0 if that is unknown. */
+void herald_begin(struct herald *h, dev_t device);
 
 /* Announce what happened to name in dir. Never blocks; operations of the child
  * begin only after this function has returned. name is copied: 1 to 255 bytes,
@@ -223,6 +223,7 @@ struct herald_stats {
 	size_t waiting;	    /* owed records, including those in flight */
 	pid_t pid;	    /* of the child; 0: there is none */
 	bool is_failing;    /* many attempts in a row to start it have failed */
+	bool is_blocked; /* events wait, because it cannot write to the mount */
 };
 void herald_stats(const struct herald *h, struct herald_stats *out);
 

@@ -54,6 +54,8 @@ struct herald {
 	bool gone;	   /* the mount is missing, or covered by another */
 	unsigned n_gone;   /* ticks since the mount was last seen */
 	uint64_t mount_id; /* 0 until the first child has reported it */
+	dev_t device;	   /* see herald_begin() */
+	unsigned n_ticks;  /* for retrying postponed records */
 
 	/* The restart delay in the state DOWN, the timeout while closing,
 	 * and otherwise a periodic tick. */

@@ -20,7 +20,7 @@ enum record_state {
 };
 
 struct herald_record {
-	struct herald_record *prev, *next; /* in waiting or flight */
+	struct herald_record *prev, *next; /* in a list of its directory */
 	struct herald_record *younger;	   /* next of the same name */
 	UT_hash_handle hh;		   /* only in the oldest of a name */
 	uint64_t seq;
@@ -29,6 +29,8 @@ struct herald_record {
 	uint8_t tries;
 	uint16_t len;
 	bool is_known; /* watchers take the name to exist before this event */
+	bool was_blocked;
+	bool is_postponed;
 	char name[];
 };
 
@@ -139,6 +141,10 @@ static void append(struct herald_queue *q, struct herald_queue_dir *d,
 static void leave_waiting(struct herald_queue *q, struct herald_queue_dir *d,
 			  struct herald_record *r)
 {
+	if (r->is_postponed) {
+		DL_DELETE(d->postponed, r);
+		return;
+	}
 	if (d->sweep == r)
 		d->sweep = r->next;
 	DL_DELETE(d->waiting, r);
@@ -174,6 +180,7 @@ static void forget(struct herald_queue_dir *d, struct herald_record *r)
 			older = older->younger;
 		older->younger = r->younger;
 	}
+	d->n_blocked -= r->was_blocked;
 	free(r);
 }
 
@@ -195,6 +202,32 @@ static void wait_again(struct herald_queue *q, struct herald_queue_dir *d,
 		d->sweep = d->waiting;
 	d->n_waiting++;
 	q->n_waiting++;
+}
+
+/* Postpone r, which is in no list. */
+static void postpone(struct herald_queue_dir *d, struct herald_record *r)
+{
+	r->state = WAITING;
+	if (is_void(d, r)) {
+		forget(d, r);
+		return;
+	}
+	d->n_blocked += !r->was_blocked;
+	r->was_blocked = r->is_postponed = true;
+	DL_APPEND(d->postponed, r);
+}
+
+/* The postponed records go first, because younger ones of their names may wait. */
+static void resume(struct herald_queue *q, struct herald_queue_dir *d)
+{
+	for (struct herald_record *r = d->postponed; r != NULL; r = r->next) {
+		r->is_postponed = false;
+		d->n_waiting++;
+		q->n_waiting++;
+	}
+	DL_CONCAT(d->postponed, d->waiting);
+	d->waiting = d->postponed;
+	d->postponed = NULL;
 }
 
 void herald_queue_init(struct herald_queue *q, size_t best_effort)
@@ -220,6 +253,7 @@ void herald_queue_finish(struct herald_queue *q)
 			HASH_CLEAR(hh, q->dirs[i].names[table]);
 		free_list(q->dirs[i].waiting);
 		free_list(q->dirs[i].flight);
+		free_list(q->dirs[i].postponed);
 		HASH_FREE_ALL(q->dirs[i].tombstones);
 	}
 }
@@ -247,7 +281,7 @@ void herald_queue_post(struct herald_queue *q, unsigned dir, const char *name,
 		}
 	}
 	if ((q->best_effort >> dir & 1) != 0 &&
-	    d->n_waiting >= HERALD_BEST_EFFORT_MAX) {
+	    d->n_waiting + d->n_blocked >= HERALD_BEST_EFFORT_MAX) {
 		q->dropped++;
 		return;
 	}
@@ -278,6 +312,7 @@ void herald_queue_forget_below(struct herald_queue *q, unsigned dir,
 		HASH_ADD_KEYPTR(hh, d->tombstones, t->queue, len, t);
 	}
 	t->seq = q->last_seq;
+	resume(q, d);
 	d->sweep = d->waiting;
 }
 
@@ -332,7 +367,8 @@ void herald_queue_each_delete(const struct herald_queue *q, unsigned dir,
 			      herald_name_cb cb, void *data)
 {
 	const struct herald_queue_dir *d = &q->dirs[dir];
-	const struct herald_record *lists[] = {d->flight, d->waiting};
+	const struct herald_record *lists[] = {d->flight, d->postponed,
+					       d->waiting};
 
 	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
 		for (const struct herald_record *r = lists[i]; r; r = r->next)
@@ -403,6 +439,12 @@ bool herald_queue_next(struct herald_queue *q, unsigned dir,
 	struct herald_queue_dir *d = &q->dirs[dir];
 	struct herald_record *r = d->waiting;
 
+	while (r != NULL && !is_oldest(r) &&
+	       oldest_of(d, r->name)->is_postponed) {
+		leave_waiting(q, d, r);
+		postpone(d, r);
+		r = d->waiting;
+	}
 	if (r == NULL || d->n_flight >= HERALD_WINDOW || !is_oldest(r) ||
 	    is_void(d, r) || ((q->delayed >> dir & 1) != 0 && r->seq > q->ripe))
 		return false;
@@ -475,6 +517,13 @@ bool herald_queue_fill(struct herald_queue *q, struct herald_packet *out)
 	return out->len > 0;
 }
 
+/* Return whether the error has a cause outside the tree, which may go away. */
+static bool is_blocking(int error)
+{
+	return error == EROFS || error == EXDEV || error == EACCES ||
+	       error == EMFILE || error == ENFILE;
+}
+
 int herald_queue_done(struct herald_queue *q, unsigned dir, uint64_t seq,
 		      int error)
 {
@@ -493,6 +542,8 @@ int herald_queue_done(struct herald_queue *q, unsigned dir, uint64_t seq,
 		   ((error == ENOENT || error == ENOMEM) &&
 		    strchr(r->name, '/') != NULL)) {
 		forget(d, r); /* it is out of date, or its queue is gone */
+	} else if (is_blocking(error)) {
+		postpone(d, r);
 	} else if (error == ENOTCONN || error == ECONNABORTED ||
 		   ++r->tries < HERALD_TRIES) {
 		wait_again(q, d, r);
@@ -501,6 +552,20 @@ int herald_queue_done(struct herald_queue *q, unsigned dir, uint64_t seq,
 		forget(d, r);
 	}
 	return 0;
+}
+
+bool herald_queue_is_blocked(const struct herald_queue *q)
+{
+	for (unsigned i = 0; i < HERALD_DIRS; i++)
+		if (q->dirs[i].n_blocked > 0)
+			return true;
+	return false;
+}
+
+void herald_queue_resume(struct herald_queue *q)
+{
+	for (unsigned i = 0; i < HERALD_DIRS; i++)
+		resume(q, &q->dirs[i]);
 }
 
 void herald_queue_settle(struct herald_queue *q)
@@ -546,6 +611,7 @@ void herald_queue_save(const struct herald_queue *q, struct buf *out)
 	buf_u64(out, q->last_seq);
 	for (unsigned i = 0; i < HERALD_DIRS; i++) {
 		save_list(q, q->dirs[i].flight, i, out);
+		save_list(q, q->dirs[i].postponed, i, out);
 		save_list(q, q->dirs[i].waiting, i, out);
 	}
 	buf_u8(out, 0);

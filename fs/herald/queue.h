@@ -14,6 +14,10 @@
  * the one that was in flight when a child died), so memory is bounded by the
  * number of names.
  *
+ * A record is blocked if its operation cannot reach the daemon, for example because
+ * its directory is mounted read-only. The records of that name are then postponed,
+ * so that they are not lost, and do not hold up those of other names.
+ *
  * The queue knows nothing of the child, sockets or clocks. Thread: the loop. */
 #ifndef FS_HERALD_QUEUE_H
 #define FS_HERALD_QUEUE_H
@@ -48,7 +52,9 @@ struct herald_queue {
 		/* The removed queues, and the next of waiting that may be theirs. */
 		struct herald_tombstone *tombstones;
 		struct herald_record *sweep;
-		size_t n_waiting, n_flight;
+		/* WAITING too, but not counted in n_waiting. */
+		struct herald_record *postponed;
+		size_t n_waiting, n_flight, n_blocked;
 	} dirs[HERALD_DIRS];
 	size_t best_effort; /* bit set of directories */
 	size_t delayed;	    /* bit set; see herald_queue_ripen() */
@@ -129,6 +135,12 @@ bool herald_queue_fill(struct herald_queue *q, struct herald_packet *out);
  * 0, or -EPROTO: this is not the record that has to be reported next. */
 int herald_queue_done(struct herald_queue *q, unsigned dir, uint64_t seq,
 		      int error);
+
+/* Return whether a record that was blocked is still owed. */
+bool herald_queue_is_blocked(const struct herald_queue *q);
+
+/* Let the postponed records be tried again. */
+void herald_queue_resume(struct herald_queue *q);
 
 /* Append all records to out, for the process that takes over; and read them
  * into an empty queue. Malformed bytes set in->bad. */

@@ -9,7 +9,7 @@
  *   daemon -> child
  *   START    type:1  path length:2  mountpoint
  *            then per directory   dir:1  enum herald_kind:1  length:1  name
- *   BEGIN    type:1  mount id:8 (0: find it out)
+ *   BEGIN    type:1  mount id:8 (0: find it out)  device number:8 (or 0)
  *   RECORDS  type:1  then per record   dir:1  what:1  seq:8  length:1  name
  *            with HERALD_IN_QUEUE in what, the name is that of a queue, and
  *            another length and name follow

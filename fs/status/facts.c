@@ -292,11 +292,16 @@ void facts_put_events_reason(const struct facts *f, struct text *out)
 {
 	if (f->is_displaced)
 		text_puts(out, "this node sends no inotify events, because its "
-			       "mount point was unmounted or covered; restart "
-			       "the daemon");
+			       "mount point was unmounted or covered; uncover "
+			       "it, or restart the daemon");
 	else if (f->herald.is_failing)
 		text_puts(out, "this node sends no inotify events, because its "
 			       "herald cannot be started; see status/log");
+	else if (f->herald.is_blocked)
+		text_puts(out,
+			  "inotify events are delayed until the herald can "
+			  "write to the mount again; check whether a part "
+			  "of it was moved, covered or made read-only");
 }
 
 void facts_put_memory_reason(const struct facts *f, struct text *out)

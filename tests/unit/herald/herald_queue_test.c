@@ -161,6 +161,40 @@ static void test_errors(void)
 	   "missing");
 }
 
+static void test_blocked(void)
+{
+	struct herald_queue q;
+
+	herald_queue_init(&q, 0);
+	herald_queue_post(&q, DIR_A, "q/a", HERALD_DELETE);
+	for (int i = 0; i < 2 * HERALD_TRIES; i++) {
+		herald_queue_resume(&q);
+		uint64_t seq = next_is(&q, DIR_A, "q/a", HERALD_DELETE);
+
+		check_int(herald_queue_done(&q, DIR_A, seq, EROFS), 0);
+		herald_queue_post(&q, DIR_A, "q/a", HERALD_CREATE);
+		herald_queue_post(&q, DIR_A, "b", HERALD_MODIFY);
+		seq = next_is(&q, DIR_A, "b", HERALD_MODIFY);
+		check_int(herald_queue_done(&q, DIR_A, seq, 0), 0);
+		next_is_none(&q, DIR_A);
+	}
+	ok("a blocked record is kept, and does not hold up other names");
+
+	herald_queue_resume(&q);
+	uint64_t seq = next_is(&q, DIR_A, "q/a", HERALD_DELETE);
+
+	check_int(herald_queue_done(&q, DIR_A, seq, 0), 0);
+	seq = next_is(&q, DIR_A, "q/a", HERALD_CREATE);
+	check(herald_queue_is_blocked(&q), "during a retry");
+	check_int(herald_queue_done(&q, DIR_A, seq, EXDEV), 0);
+	herald_queue_forget_below(&q, DIR_A, "q");
+	herald_queue_sweep(&q);
+	check(!herald_queue_is_blocked(&q), "after the queue's removal");
+	check_int(q.n_waiting + q.n_flight + q.failed, 0);
+	herald_queue_finish(&q);
+	ok("blocked records keep their order, and go with their queue");
+}
+
 static void test_outdated(void)
 {
 	struct herald_queue q;
@@ -515,6 +549,7 @@ int main(int argc, char **argv)
 	test_begun();
 	test_settle();
 	test_errors();
+	test_blocked();
 	test_outdated();
 	test_known();
 	test_skipped();
