@@ -271,10 +271,11 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 "bootstrap_reason", NULL,
 		 "With this '--join' list, '--new' could create a second "
 		 "cluster. Update the list, or remove '--new'."},
-	[HEALTH_NO_EVENTS] = {"no_events", HEALTH_WARNING, HEALTH_OF_NODE,
-			      "events_reason", NULL,
-			      "This node sends no inotify events. Look for the "
-			      "cause in 'status/log', and restart the daemon."},
+	[HEALTH_NO_EVENTS] =
+		{"no_events", HEALTH_WARNING, HEALTH_OF_NODE, "events_reason",
+		 NULL,
+		 "This node cannot send inotify events. Look for the cause in "
+		 "'status/log'. Remove it, or restart the daemon."},
 	[HEALTH_MEMORY_FULL] =
 		{"memory_full", HEALTH_WARNING, HEALTH_OF_CLUSTER,
 		 "memory_reason", NULL,
