@@ -96,6 +96,12 @@ check-fleet:
 	@$(MAKE) -s -j$$(nproc) all tools
 	@STRICT=1 PRIVATE_MOUNTS=1 BATS_TEST_TIMEOUT=1200 \
 		unshare --mount --net bats tests/system/fleet.bats
+# ROWS: a pattern for the names of the rows to run.
+.PHONY: check-overlap
+check-overlap:
+	@fs/packaging/deps test
+	@$(MAKE) -s -j$$(nproc) all
+	@tests/system/overlap.bash '$(ROWS)'
 bench:
 	@fs/packaging/deps bench
 	@$(MAKE) -s -j$$(nproc) all benches $(TOOL) $(SHIM)
