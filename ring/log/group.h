@@ -305,6 +305,13 @@ int group_look(const struct group_config *config, struct group_log *out,
 int group_recover(const struct group_config *config, struct group_log *out,
 		  char errmsg[RING_ERRMSG_SIZE]);
 
+/* Do what group_look() does. Then, if the log ends with the entry of
+ * group_recover(), store what config->collect gives as a snapshot that replaces the
+ * log. All other servers receive that snapshot, so collect may change the machine.
+ * After a crash, it was done completely or not at all. */
+int group_store_recovered(const struct group_config *config,
+			  struct group_log *out, char errmsg[RING_ERRMSG_SIZE]);
+
 /* ---- With inline_jobs ---- */
 
 /* Do the jobs that were posted to the log's disk, or to the store's. The batch

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "gossip/base/mem.h"
 
@@ -45,7 +46,7 @@ static uint64_t last_term(const struct group *g)
 
 /* Apply the rest of the log. An entry that cannot be applied was never
  * committed, or is reported at the next start. */
-static void apply_rest(struct group *g)
+static int apply_rest(struct group *g)
 {
 	const struct wal_found *f = &g->found;
 	int rc = 0;
@@ -64,6 +65,7 @@ static void apply_rest(struct group *g)
 				   : g->config.apply(g->config.data, e->index,
 						     bytes, len);
 	}
+	return rc;
 }
 
 static int look(struct group *g, struct group_log *out, char *errmsg)
@@ -88,7 +90,6 @@ static int look(struct group *g, struct group_log *out, char *errmsg)
 	}
 	put_servers(&c, out);
 	raft_configuration_close(&c);
-	apply_rest(g);
 	return 0;
 }
 
@@ -107,7 +108,47 @@ static int recover(struct group *g, char *errmsg)
 	return rc == RAFT_NOSPACE ? -ENOSPC : -EIO;
 }
 
-static int run(const struct group_config *config, bool recovers,
+static bool ends_with_recovery(const struct group *g,
+			       const struct group_log *log)
+{
+	const struct wal_found *f = &g->found;
+
+	return f->generation > 0 && f->n_entries > 0 &&
+	       f->entry[f->n_entries - 1].type == RAFT_CHANGE &&
+	       log->n_servers == 1 && log->servers[0].server == f->server;
+}
+
+/* The next load drops the log, as after the installation of a snapshot. */
+static int replace_log(struct group *g, const struct group_log *log,
+		       char *errmsg)
+{
+	struct raft_snapshot s = {.index = log->index,
+				  .term = log->term,
+				  .configuration_index = log->index};
+	struct store_batch batch = {0};
+
+	mem_check(group_sole_voter(g, &s.configuration) == 0 ? g : NULL);
+	while (!g->config.collect(g->config.data, &batch))
+		continue;
+	group_io_put_snapshot(&batch.snapshot, &s, true);
+	int rc = store_write(g->store, &batch);
+
+	store_batch_finish(&batch);
+	raft_configuration_close(&s.configuration);
+	if (rc != 0)
+		snprintf(errmsg, RING_ERRMSG_SIZE,
+			 "%s/store: cannot be written: %s", g->dir,
+			 strerror(-rc));
+	return rc;
+}
+
+enum action {
+	LOOK,
+	RECOVER,
+	STORE
+};
+
+static int run(const struct group_config *config, enum action action,
 	       struct group_log *out, char *errmsg)
 {
 	struct group *g;
@@ -117,8 +158,12 @@ static int run(const struct group_config *config, bool recovers,
 	if (rc != 0)
 		return rc;
 	rc = look(g, out, errmsg);
-	if (rc == 0 && recovers)
+	bool is_applied = rc == 0 && apply_rest(g) == 0;
+
+	if (rc == 0 && action == RECOVER)
 		rc = recover(g, errmsg);
+	if (is_applied && action == STORE && ends_with_recovery(g, out))
+		rc = replace_log(g, out, errmsg);
 	group_release(g);
 	if (rc != 0) {
 		free(out->servers);
@@ -130,11 +175,17 @@ static int run(const struct group_config *config, bool recovers,
 int group_look(const struct group_config *config, struct group_log *out,
 	       char errmsg[RING_ERRMSG_SIZE])
 {
-	return run(config, false, out, errmsg);
+	return run(config, LOOK, out, errmsg);
 }
 
 int group_recover(const struct group_config *config, struct group_log *out,
 		  char errmsg[RING_ERRMSG_SIZE])
 {
-	return run(config, true, out, errmsg);
+	return run(config, RECOVER, out, errmsg);
+}
+
+int group_store_recovered(const struct group_config *config,
+			  struct group_log *out, char errmsg[RING_ERRMSG_SIZE])
+{
+	return run(config, STORE, out, errmsg);
 }
