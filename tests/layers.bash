@@ -106,9 +106,9 @@ room ring/node ring/{ring,absent,queues,ring_impl}.h ring/{machine,common} ring/
 	ring/log/group.h
 room ring ring/{settings,machine,common,leader,node} ring/log/group.h \
 	ring/lease/lease.h
-room ring/recover ring/{ring,queues}.h ring/machine ring/disk/{store,wal,witness}.h \
-	ring/log/group.h
 room ring/backup ring/{ring,queues,ring_impl}.h ring/machine/dump.h ring/log/seed/seed.h
+room ring/recover ring/{ring,queues}.h ring/machine ring/disk/{store,wal,witness}.h \
+	ring/log/group.h ring/backup/backup.h
 room ring/migrate ring/{ring,queues}.h ring/machine/placement.h ring/disk ring/log/seed/seed.h
 
 room fs/text ring/ring.h
@@ -148,7 +148,7 @@ room fs/daemon/holder fs/log/log.h fs/vfs/journal.h fs/fuse/raw.h fs/daemon/moun
 room fs/daemon ring/{ring,absent,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/{gossip,bootstrap,family}.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
 	fs/vfs/{tree,dir,sharing}.h fs/fuse/{ops,adopt,placeholder}.h fs/{keys,rpc,values}/dirs.h \
-	fs/keys/take.h fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade}
+	ring/recover/recover.h fs/keys/take.h fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade}
 
 # The command. What a verb knows:
 verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)
