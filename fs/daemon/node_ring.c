@@ -15,6 +15,7 @@
 #include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
 #include "ring/absent.h"
+#include "ring/recover/recover.h"
 
 static void on_ring_log(void *data, int level, const char *line)
 {
@@ -214,8 +215,11 @@ int node_open_ring(struct node *n, struct ring_config config, char *errmsg)
 	port_place(&n->port, config.host);
 	/* With --no-wait, the mount may be older than the disk threads. */
 	int aside = n->mount != NULL ? mount_hide_device(n->mount) : -1;
-	int rc = ring_open(&config, boot_ms(), &n->ring, errmsg);
+	int rc = ring_complete_recovery(config.dir, &config.cluster, &config.id,
+					errmsg);
 
+	if (rc == 0)
+		rc = ring_open(&config, boot_ms(), &n->ring, errmsg);
 	if (aside >= 0)
 		mount_restore_device(n->mount, aside);
 	n->state.remedy = state_remedy_for_log(rc);

@@ -67,6 +67,12 @@ uint64_t machine_last_token(const struct machine *k)
 	return k->token;
 }
 
+void machine_skip_tokens(struct machine *k, uint64_t token)
+{
+	assert(token > k->token);
+	k->token = token;
+}
+
 /* Detach key from the nodes of the old cluster. The loss of the cluster is not
  * the key's fault, so no failure is counted. */
 static void detach_key_from_nodes(struct machine *k, struct ring_key *key)

@@ -19,6 +19,10 @@ int machine_dump(struct machine *k, machine_dump_cb on_meta,
 /* Return the highest fencing token or election term issued so far. */
 uint64_t machine_last_token(const struct machine *k);
 
+/* Issue only tokens and terms above token from now on. No log entry does this, so
+ * every other node must get its state from this one afterwards. */
+void machine_skip_tokens(struct machine *k, uint64_t token);
+
 struct machine_new_cluster {
 	struct gossip_id cluster;
 	uint64_t token; /* above machine_last_token() */

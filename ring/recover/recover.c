@@ -14,13 +14,20 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
+#include "ring/backup/backup.h"
 #include "ring/disk/store.h"
 #include "ring/disk/wal.h"
 #include "ring/disk/witness.h"
 #include "ring/log/group.h"
+#include "ring/machine/dump.h"
 #include "ring/machine/machine.h"
+
+/* This file exists from ring_recover() until ring_complete_recovery(). */
+#define MARKER "recovering"
 
 static int on_apply(void *data, uint64_t index, const void *bytes, size_t len)
 {
@@ -120,7 +127,7 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 	}
 }
 
-/* Run what, which is group_look or group_recover. */
+/* Run what, which is group_look or one of its variants. */
 static int run(const char *dir, struct group_config *config,
 	       int (*what)(const struct group_config *config,
 			   struct group_log *out, char *errmsg),
@@ -266,15 +273,75 @@ void ring_log_finish(struct ring_log *log)
 	*log = (struct ring_log){0};
 }
 
+/* Create or remove the marker, and flush that. */
+static int set_marker(const char *dir, bool is_set, char *errmsg)
+{
+	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int rc = fd < 0	  ? -1
+		 : is_set ? mknodat(fd, MARKER, S_IFREG | 0600, 0)
+			  : unlinkat(fd, MARKER, 0);
+
+	rc = (rc == 0 || errno == EEXIST) && fsync(fd) == 0 ? 0 : -errno;
+	if (fd >= 0)
+		close(fd);
+	if (rc != 0)
+		snprintf(errmsg, RING_ERRMSG_SIZE, "%s/" MARKER ": %s", dir,
+			 strerror(-rc));
+	return rc;
+}
+
+static bool has_marker(const char *dir)
+{
+	char *path = xasprintf("%s/" MARKER, dir);
+	bool has = access(path, F_OK) == 0;
+
+	free(path);
+	return has;
+}
+
 int ring_recover(const char *dir, const struct gossip_id *cluster,
 		 const struct gossip_id *id, char errmsg[RING_ERRMSG_SIZE])
 {
 	struct group_config config = {.cluster = *cluster, .node = *id};
-	struct ring_log was;
-	int rc = run(dir, &config, group_recover, &was, errmsg);
+	struct ring_log was = {0};
+	int rc = set_marker(dir, true, errmsg);
 
+	if (rc == 0)
+		rc = run(dir, &config, group_recover, &was, errmsg);
 	ring_log_finish(&was);
 	return rc;
+}
+
+/* The lost voters have issued an unknown number of tokens since this log's last
+ * entry, like a cluster since its last backup. */
+static bool collect_with_new_tokens(void *data, struct store_batch *out)
+{
+	struct machine *keys = *(struct machine **)data;
+
+	machine_move_all(keys);
+	machine_skip_tokens(keys,
+			    ring_first_token(machine_last_token(keys),
+					     machine_wall_us(keys), wall_us()));
+	machine_collect(keys, out);
+	return true;
+}
+
+int ring_complete_recovery(const char *dir, const struct gossip_id *cluster,
+			   const struct gossip_id *id,
+			   char errmsg[RING_ERRMSG_SIZE])
+{
+	struct group_config config = {.cluster = *cluster,
+				      .node = *id,
+				      .collect = collect_with_new_tokens};
+	struct ring_log log;
+
+	if (!has_marker(dir))
+		return 0;
+	int rc = run(dir, &config, group_store_recovered, &log, errmsg);
+	bool has_no_log = rc == -ENOENT || rc == -ENODATA; /* after a repair */
+
+	ring_log_finish(&log);
+	return rc == 0 || has_no_log ? set_marker(dir, false, errmsg) : rc;
 }
 
 /* Remove only the log. The store that belongs to it is removed when the next

@@ -75,6 +75,13 @@ bool ring_log_owner(const char *dir, struct gossip_id *cluster,
 int ring_recover(const char *dir, const struct gossip_id *cluster,
 		 const struct gossip_id *id, char errmsg[RING_ERRMSG_SIZE]);
 
+/* After ring_recover(), skip all tokens and election terms that the lost voters may
+ * have issued. Otherwise do nothing. The process may be killed between the two
+ * calls, so also call this before each ring_open(). Errors as in ring_open. */
+int ring_complete_recovery(const char *dir, const struct gossip_id *cluster,
+			   const struct gossip_id *id,
+			   char errmsg[RING_ERRMSG_SIZE]);
+
 /* Give up the log in dir, which no ring has open. With its next log, this node
  * is a new server, which the others fill. 0 or negative errno. */
 int ring_remove_log(const char *dir);

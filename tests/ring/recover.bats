@@ -86,6 +86,45 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	wait_for 10 shows n3 keys newer
 }
 
+# shellcheck disable=SC2016 # the commands' own variables
+@test "tokens and terms keep rising, even if the survivor had fallen behind" {
+	term() { ringfs lead -m "$(mnt "$1")" db -- sh -c 'echo $RINGFS_TERM'; }
+	token() { ringfs once -m "$(mnt "$1")" job -- sh -c 'echo $RINGFS_TOKEN'; }
+	local old_term old_token
+	three
+	cp "$(key_of n1)" "$BATS_TEST_TMPDIR/key"
+	stop_node n3
+	insist touch "$(mnt n1)"/keys/k{1..50}
+	old_term=$(term n1)
+	old_token=$(token n1)
+	cut_power n1 n2
+	recover n3 $YES
+	start_third
+	(($(term n3) > old_term))
+	wait_for 20 shows n3 recover a
+	take_offer a n3
+	(($(xattr n3 a token) > old_token))
+	rm -r "$(state_dir n1)"
+	newcomer 1
+	(($(token n1) > old_token))
+	wait_for 20 agree n1 n3
+}
+
+@test "a start raises the tokens if recover-quorum was interrupted before it could" {
+	need strace
+	three
+	lose_two
+	# It first looks for this file after it has written the log.
+	run -137 strace -o /dev/null -P "$(state_dir n3)/recovering" \
+		-e 'inject=?access,faccessat:signal=KILL' \
+		"$RINGFS_BIN" recover-quorum --state "$(state_dir n3)" $YES
+	start_third
+	can_claim n3 new
+	(($(xattr n3 new token) > 10 ** 15))
+	[ "$(<"$(mnt n3)/keys/a")" = "note of a" ]
+	[ ! -e "$(state_dir n3)/recovering" ]
+}
+
 @test "a survivor of the old cluster is told to begin anew, and may then join" {
 	three
 	cp "$(key_of n1)" "$BATS_TEST_TMPDIR/key"

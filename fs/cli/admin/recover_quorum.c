@@ -161,6 +161,9 @@ static int recover(const struct state *s, const struct ring_log *log,
 	int rc = ring_recover(s->dir, &s->cluster, &s->node, errmsg);
 	if (rc == 0)
 		rc = accept_state(s, errmsg);
+	if (rc == 0)
+		rc = ring_complete_recovery(s->dir, &s->cluster, &s->node,
+					    errmsg);
 	if (rc != 0)
 		return rc;
 	printf("recovered: generation %" PRIu32 "; start this node; on each "
