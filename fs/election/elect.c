@@ -560,6 +560,13 @@ void elect_open(struct tree *t, struct handle *h, uint64_t file,
 	s->as_owner = tree_is_owner(t, h->uid);
 }
 
+uint64_t elect_term_of(const struct handle *h)
+{
+	const struct seat *s = h->data;
+
+	return s->term;
+}
+
 bool elect_has_lost(const struct handle *h)
 {
 	const struct seat *s = h->data;

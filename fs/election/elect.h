@@ -43,6 +43,9 @@ void elect_load(struct tree *t, struct handle *h, struct bytes_in *in);
  * the ring's. */
 void elect_write(struct call *c, const char *bytes, size_t n);
 
+/* Return the term in which the file leads, or 0. */
+uint64_t elect_term_of(const struct handle *h);
+
 /* Return whether the file led and does so no more. */
 bool elect_has_lost(const struct handle *h);
 

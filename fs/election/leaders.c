@@ -148,12 +148,27 @@ static void open_election(struct call *c)
 	call_reply(c, 0);
 }
 
+/* Several leaders may run on one node, so tell each which term is its own. */
+static int render_for(struct tree *t, struct handle *h)
+{
+	uint64_t term = elect_term_of(h);
+	int rc = handle_render(t, h);
+
+	if (rc == 0 && term != 0)
+		text_printf(&h->text, "own_term %" PRIu64 "\n", term);
+	return rc;
+}
+
 static void read_election(struct call *c)
 {
-	if (elect_has_lost(c->handle))
-		call_reply(c, -ESTALE);
+	int rc = elect_has_lost(c->handle) ? -ESTALE : 0;
+
+	if (rc == 0 && c->offset == 0)
+		rc = render_for(c->tree, c->handle);
+	if (rc != 0)
+		call_reply(c, rc);
 	else
-		call_reply_text(c);
+		call_reply_slice(c, &c->handle->text);
 }
 
 static void write_value(struct call *c, const char *bytes, size_t n, off_t off)

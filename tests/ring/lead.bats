@@ -227,3 +227,42 @@ for i in range(4096):
 	run -1 flock -n "$M/leaders/open" true
 	exec 8<&-
 }
+
+# shellcheck disable=SC2016
+TERM_AND_WAIT='echo "$RINGFS_TERM" >>"$RAN"; read -r _ <>"$GO"'
+
+@test "leaders on one node have their own terms, and outlast each other" {
+	local seat pids=()
+	start_node n1
+	for seat in 1 2 3; do
+		lead 1 --seats 3 --ttl 6 --value "$seat" web -- sh -c "$TERM_AND_WAIT"
+		pids+=($!)
+		wait_for 10 ran $seat
+	done
+	sed -n 's/.*term //p' "$(mnt n1)/leaders/web" | diff - "$RAN"
+	kill "${pids[0]}"
+	ends "${pids[0]}" 143
+	pause 5 # negative control: without a renewal, they would be stopped by now
+	kill "${pids[@]:1}"
+	ends "${pids[1]}" 143
+	ends "${pids[2]}" 143
+}
+
+@test "a lead that has lost its term does not go on under its successor on the same node" {
+	start_node n1
+	# shellcheck disable=SC2016
+	lead 1 --ttl 3 web -- bash -c 'echo >>"$RAN"; read -r _ <>"$GO"
+		for fd in /proc/$$/fd/*; do
+			[[ $(readlink "$fd") != */leaders/web ]] || flock -u "${fd##*/}"
+		done
+		read -r _ <>"$GO"'
+	local first=$!
+	wait_for 10 ran 1
+	lead 1 web -- sh -c "$WAIT"
+	wait_for 10 grep -q ^waiting "$(mnt n1)/leaders/web"
+	echo >"$GO"
+	wait_for 10 ran 2
+	ends $first 79
+	echo >"$GO"
+	ends "${LEAD[1]}" 0
+}

@@ -203,14 +203,37 @@ static int stand(struct lead *l)
 
 /* ---- Leading ---- */
 
+/* Read the term of our lock. It is 0 with a daemon before 1.8.0, which does not tell
+ * it. 0, or the exit status. */
+static int read_own_term(const struct lead *l, uint64_t *term)
+{
+	struct text text = {0};
+
+	lseek(l->fd, 0, SEEK_SET);
+	int rc = cli_read_fd(l->fd, &text);
+
+	*term = cli_number_in(text.base, "own_term");
+	text_finish(&text);
+	if (rc != -ESTALE)
+		return rc < 0 ? refuse(l, rc) : 0;
+	cli_say(l->verb,
+		"'%s': the leadership was lost before the command could start",
+		l->name);
+	return LOST;
+}
+
 /* Wait until leading/N says for how long this node leads, and in which term. 0,
  * or the exit status. */
 static int read_term(struct lead *l, uint64_t *term)
 {
 	uint64_t end = boot_ms() + l->ttl_ms;
 	struct left left;
+	int rc = read_own_term(l, term);
 
+	if (rc != 0)
+		return rc;
 	supervisor_set_lease(&(struct lease_terms){.mount = l->mount_id,
+						   .term = *term,
 						   .look_ms = l->ttl_ms / 10,
 						   .kill_ms = l->ttl_ms / 6},
 			     l->daemon);

@@ -31,19 +31,35 @@
 #define SHORT_TERM_MS 3500
 #define SHORT_KILL_MS 4000
 
-int left_read(const char *path, struct left *out)
+/* leading/N has a line "term" for each leader on this node. */
+static bool lists_term(const char *text, uint64_t term)
+{
+	const char *line = text;
+
+	while (line != NULL && cli_number_in(line, "term") != term) {
+		line = strstr(line, "\nterm ");
+		line = line != NULL ? line + 1 : NULL;
+	}
+	return line != NULL;
+}
+
+int left_read(const char *path, uint64_t term, struct left *out)
 {
 	struct text text = {0};
 	uint64_t now_ms = boot_ms();
 	int len, rc = cli_read_file(-1, path, &text);
 
 	cli_fact_in(text.base, "left_ms", &len);
+	if (term == 0)
+		term = cli_number_in(text.base, "term");
+	if (rc == 0 && (len == 0 || !lists_term(text.base, term)))
+		rc = -ENODATA;
 	*out = (struct left){.asked_ms = now_ms,
 			     .until_ms = now_ms +
 					 cli_number_in(text.base, "left_ms"),
-			     .term = cli_number_in(text.base, "term")};
+			     .term = term};
 	text_finish(&text);
-	return rc == 0 && len == 0 ? -ENODATA : rc;
+	return rc;
 }
 
 int lease_open_daemon(const char *dir, int *fd, struct text *limits)
@@ -117,7 +133,7 @@ static bool read_lease(struct lease_watch *w, const struct tracked_daemon *t,
 		       bool with_state)
 {
 	struct left left;
-	int rc = left_read(w->path, &left);
+	int rc = left_read(w->path, t->terms.term, &left);
 	bool has_ended = lease_daemon_has_ended(t->daemon);
 	bool is_dead = has_ended || rc == -ENOTCONN || rc == -ECONNABORTED;
 

@@ -33,8 +33,9 @@ struct left {
 
 /* Read left_ms from the file at path and count it from before the file was
  * read, so that a delay cannot prolong it. Blocks for as long as the daemon
- * hangs. 0; -ENODATA: the file has no left_ms; or the error of reading it. */
-int left_read(const char *path, struct left *out);
+ * hangs. 0; -ENODATA: the file has no left_ms, or term is not 0 and the file does
+ * not list it; or the error of reading it. */
+int left_read(const char *path, uint64_t term, struct left *out);
 
 /* A persistent mount keeps its id when its daemon is replaced. A file that is open
  * there identifies the daemon instead: poll(2) reports POLLERR as soon as that daemon
@@ -51,6 +52,7 @@ bool lease_daemon_has_ended(int fd);
 
 struct lease_terms {
 	int mount;	    /* id of the mount whose lease is tracked */
+	uint64_t term;	    /* of the leadership that is tracked; 0: any */
 	uint64_t look_ms;   /* polling interval */
 	uint64_t notice_ms; /* time from SIGTERM to the lease's expiry */
 	uint64_t kill_ms;   /* from SIGTERM until SIGKILL */

@@ -274,7 +274,8 @@ void supervisor_set_lease(const struct lease_terms *terms, int daemon)
 
 int supervisor_read_lease(struct left *out)
 {
-	int rc = left_read(supervisor.config->lease_path, out);
+	int rc = left_read(supervisor.config->lease_path, supervisor.terms.term,
+			   out);
 
 	if (rc == 0 && lease_daemon_has_ended(supervisor.daemon))
 		rc = -ENOTCONN; /* the lease is from a different daemon */
