@@ -370,6 +370,19 @@ static int peers_readlink(struct tree *t, uint64_t id, struct text *out)
 	return 0;
 }
 
+/* Return whether the log still counts on a daemon of p that may have died. A member
+ * that answers with a higher boot count was either upgraded, or restarted. It
+ * publishes its clock only once it has a lease, and by then the log knows which. */
+static bool is_unconfirmed(const struct tree *t, const struct peer *p)
+{
+	const struct ring_node *node = ring_node(t->ring, p->node);
+
+	if (node == NULL || !node->up || p->is_self)
+		return false;
+	return p->state != MEMBER_ALIVE ||
+	       (p->boot != node->boot && !p->has_clock);
+}
+
 static int peers_render(struct tree *t, uint64_t id, struct text *out)
 {
 	struct peers_line line;
@@ -378,6 +391,8 @@ static int peers_render(struct tree *t, uint64_t id, struct text *out)
 	if (id == SELF || !line_of(t, id, &line) || !find_peer(t, &line, &peer))
 		return -ENOENT;
 	facts_peer(&peer, out);
+	if (is_unconfirmed(t, &peer))
+		text_puts(out, "unconfirmed 1\n");
 	return 0;
 }
 

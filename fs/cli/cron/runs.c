@@ -2,6 +2,7 @@
 #include "fs/cli/cron/runs.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -104,6 +105,8 @@ struct activity {
 	/* The key was taken back after a daemon restart, and got a new token. Its
 	 * command may therefore have started before runs with lower tokens. */
 	bool was_restarted;
+	bool is_reserved;
+	char holder[RING_NAME_MAX + 1];
 };
 
 /* Read the state and the token of run. A single getxattr(2) keeps them consistent, even
@@ -121,8 +124,10 @@ static int read_activity(const struct runs *runs, const struct run *run,
 	char *state = xasprintf("%.*s", len, word);
 
 	a->token = cli_number_in(facts, "token");
-	a->is_under_way = runs_is_under_way(state) ||
-			  cli_number_in(facts, "restarting") != 0;
+	a->is_reserved = cli_number_in(facts, "restarting") != 0;
+	a->is_under_way = runs_is_under_way(state) || a->is_reserved;
+	word = cli_fact_in(facts, "holder", &len);
+	(void)snprintf(a->holder, sizeof(a->holder), "%.*s", len, word);
 	word = cli_fact_in(facts, "reason", &len);
 	a->was_restarted =
 		len > 0 && strncmp(word, "restart", (size_t)len) == 0;
@@ -131,19 +136,59 @@ static int read_activity(const struct runs *runs, const struct run *run,
 	return rc == -ENOENT ? 0 : rc;
 }
 
-int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
-		 bool *is_overlapped)
+/* Return whether the daemon that holds the keys of node is known to run. A machine
+ * may have been replaced under the same name, so also check the files NODE~ID. */
+static bool is_confirmed(const char *mount, const char *node)
+{
+	bool is_alive = false, has_doubt = false;
+	size_t n = 0, len = strlen(node);
+	char **names = NULL;
+
+	cli_list(mount, "peers", &names, &n);
+	for (size_t i = 0; i < n; i++) {
+		if (strncmp(names[i], node, len) != 0 ||
+		    (names[i][len] != '\0' && names[i][len] != '~'))
+			continue;
+		char *path = xasprintf("%s/peers/%s", mount, names[i]);
+		struct text facts = {0};
+
+		has_doubt |= cli_read_file(-1, path, &facts) != 0 ||
+			     cli_number_in(facts.base, "unconfirmed") != 0;
+		is_alive |= strstr(facts.base, "\nstate alive\n") != NULL;
+		text_finish(&facts);
+		free(path);
+	}
+	cli_list_free(names, n);
+	return is_alive && !has_doubt;
+}
+
+/* Read the key again at the end, because its node may have been restarted since a
+ * was read. */
+static bool is_run_alive(const char *mount, const struct runs *runs,
+			 const struct run *run, const struct activity *a)
+{
+	struct activity later;
+
+	return !a->is_reserved && is_confirmed(mount, a->holder) &&
+	       read_activity(runs, run, &later) == 0 && later.token == a->token;
+}
+
+int runs_overlap(const char *mount, const char *keys_dir, const char *job,
+		 uint64_t token, enum runs_overlap *out)
 {
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 	int rc = runs_list(&runs, "keys");
 
-	*is_overlapped = false;
-	for (size_t i = 0; i < runs.n && rc == 0; i++) {
+	*out = RUNS_NONE;
+	for (size_t i = 0; i < runs.n && rc == 0 && *out != RUNS_ALIVE; i++) {
 		struct activity other;
 
 		rc = read_activity(&runs, &runs.all[i], &other);
-		*is_overlapped |= other.is_under_way && other.token != token &&
-				  (other.token < token || other.was_restarted);
+		if (other.is_under_way && other.token != token &&
+		    (other.token < token || other.was_restarted))
+			*out = is_run_alive(mount, &runs, &runs.all[i], &other)
+				       ? RUNS_ALIVE
+				       : RUNS_UNCONFIRMED;
 	}
 	runs_finish(&runs);
 	return rc;

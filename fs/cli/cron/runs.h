@@ -33,11 +33,20 @@ struct slot runs_choose_slot(const char *keys_dir, const char *job,
 /* Return whether a key with this user.ring.state is being worked on. */
 bool runs_is_under_way(const char *state);
 
-/* Set *is_overlapped if job has an active run with a lower token than token. Tokens
+/* In ascending order of certainty. */
+enum runs_overlap {
+	RUNS_NONE,
+	/* A run has its key, but may have died: its node does not answer, or the key
+	 * is reserved after a restart. The key will be retaken or offered again. */
+	RUNS_UNCONFIRMED,
+	RUNS_ALIVE,
+};
+
+/* Find out whether job has an active run with a lower token than token. Tokens
  * follow log order, so if two runs start together, exactly one sees the other. A run
  * that was taken back after a restart counts as earlier. */
-int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
-		 bool *is_overlapped);
+int runs_overlap(const char *mount, const char *keys_dir, const char *job,
+		 uint64_t token, enum runs_overlap *out);
 
 /* Return whether a later slot than this one has a run that was not missed. */
 bool runs_is_superseded(const char *keys_dir, const char *job,

@@ -19,7 +19,8 @@
  *
  * With --every, each time slot has a key of its own (text/slot.h). Whoever has
  * taken it looks for a run of another slot, and if there is one, moves the key
- * to done/ as skipped. */
+ * to done/ as skipped. If that run may have died, the caller returns the key, and
+ * waits until the ring knows. */
 #include "fs/cli/nodes.h"
 #include "fs/cli/cron/runs.h"
 #include "fs/cli/ctl.h"
@@ -82,6 +83,8 @@ static bool is_new;	  /* what we see is at least as new as this command */
 static bool is_settled;	  /* the key was seen in done/, or skipped */
 static bool has_seen_run; /* by this caller, or by another one */
 static uint64_t offered;  /* token of the offer last seen elsewhere */
+static enum runs_overlap other_run; /* as last seen */
+static uint64_t own_token; /* with which this caller last took the key */
 static int unable; /* 126 or 127 if this machine cannot run the command */
 
 static uint64_t retain_s(void)
@@ -235,7 +238,6 @@ static bool may_begin(struct loop *l, int lock)
 {
 	const char *dir = l->keys_dir;
 	char facts[WORK_FACTS_SIZE];
-	bool is_overlapped = false;
 
 	has_seen_run = true;
 	if (is_late()) {
@@ -247,12 +249,20 @@ static bool may_begin(struct loop *l, int lock)
 	if (every == NULL || overlap)
 		return true;
 	int rc = work_facts(lock, facts);
-	uint64_t token = cli_number_in(facts, "token");
 
+	own_token = cli_number_in(facts, "token");
 	if (rc == 0)
-		rc = runs_overlap(dir, job, token, &is_overlapped);
+		rc = runs_overlap(l->dir, dir, job, own_token, &other_run);
+	bool is_overlapped = other_run == RUNS_ALIVE;
+
+	if (rc == 0 && other_run == RUNS_UNCONFIRMED && isatty(STDERR_FILENO))
+		cli_say(l->verb,
+			"'%s': it is not known yet whether the run of another "
+			"slot is alive, because its node is unreachable or was "
+			"restarted",
+			item);
 	if (rc == 0 && is_overlapped)
-		rc = runs_skip(dir, key, token);
+		rc = runs_skip(dir, key, own_token);
 	/* Whatever is printed under cron becomes a mail. */
 	if (rc == 0 && is_overlapped && isatty(STDERR_FILENO))
 		cli_say(l->verb,
@@ -264,7 +274,17 @@ static bool may_begin(struct loop *l, int lock)
 		take_refused(l, item, rc);
 		pool_rest(&l->core);
 	}
-	return rc == 0 && !is_overlapped;
+	return rc == 0 && other_run == RUNS_NONE;
+}
+
+/* Return whether may_begin() has found a run that may have died, and that is still
+ * undecided. */
+static bool awaits_other_run(const struct loop *l)
+{
+	return other_run == RUNS_UNCONFIRMED && !is_late() &&
+	       runs_overlap(l->dir, l->keys_dir, job, own_token, &other_run) ==
+		       0 &&
+	       other_run == RUNS_UNCONFIRMED;
 }
 
 /* If the same offer was there at the last look, too, nobody takes it where it
@@ -358,6 +378,11 @@ static int list(struct loop *l, char ***names, size_t *n)
 		return end_done(l);
 	if (is_late() && (!is_new || !work_is_in(dir, "keys", key))) {
 		give_up(l);
+		return 0;
+	}
+	if (awaits_other_run(l)) {
+		if (no_wait)
+			end(l, 1);
 		return 0;
 	}
 	if (!is_late() && work_is_in(dir, "recover", key) &&

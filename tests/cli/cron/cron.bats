@@ -96,6 +96,34 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	ran 2
 }
 
+@test "a slot is skipped for a run on another node, but not after that node has died" {
+	three_nodes --restart-grace 8s
+	on_day 1 start first once -m c/mnt --every 1d job -- sh -c "$HOLD"
+	wait_for 10 ran 1
+	ringfs upgrade -m c/mnt # raises its boot count, like a restart
+	on_day 2 ringfs once --every 1d job -- sh -c "$NOTE"
+	ran 1
+	crash_node c
+	kill -KILL "${PID[first]}"
+	wait_for 20 grep -qx 'state dead' a/mnt/peers/c
+	on_day 3 ringfs once --every 1d job -- sh -c "$NOTE"
+	ran 2
+	run ! grep unconfirmed a/mnt/peers/c
+}
+
+@test "a slot is not skipped for a run that has died in a reboot" {
+	batch_node --restart-grace 6s
+	on_day 1 start first once -Q q --every 1d job -- sh -c "$HOLD"
+	wait_for 10 ran 1
+	crash_node a
+	kill -KILL "${PID[first]}"
+	wait_for 20 eval '[ -z "$(ours)" ]'
+	start_node a
+	run -0 on_day 2 ringfs once -Q q --every 1d job -- sh -c "$NOTE"
+	[ -z "$output" ]
+	ran 2
+}
+
 @test "of runs that begin together, exactly one is not skipped" {
 	local day
 	batch_node

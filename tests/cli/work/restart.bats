@@ -52,13 +52,16 @@ restart_with_slow_worker() { # DIR
 	ran 1
 }
 
-@test "until a cron job's key is retaken, another slot is skipped, also at the top level" {
+@test "until a cron job's key is retaken, another slot neither runs nor is skipped, also at the top level" {
 	batch_node --restart-grace 5m
 	start w once --every 1d job -- sh -c "$HOLD"
 	restart_with_slow_worker "$M"
-	ringfs once --every 1h job -- sh -c 'echo >>ran'
-	ran 1
+	run -1 ringfs once --no-wait --every 1h job -- sh -c 'echo >>ran'
+	run -124 ringfs once --deadline 1s --every 1h job -- sh -c 'echo >>ran'
+	start next once --every 1h job -- sh -c 'echo >>ran'
 	kill -CONT "${FROZEN[@]}"
+	ends next 0
+	ran 1
 	echo >never
 	ends w 0
 }
