@@ -25,7 +25,10 @@
  * last known to seal with it. Dead and departed members count, too, until they
  * are forgotten, or the layer above exempts them. If two members are told opposite
  * things at the same time, each carries out what the other was told; then the
- * command must be repeated. */
+ * command must be repeated.
+ *
+ * A wish to add a key ends once all members have the key. Otherwise a member that
+ * misses the key's later removal would hand it out again. */
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
@@ -291,7 +294,7 @@ static void drop_wish(struct gossip *g, unsigned i)
 	g->wishes[i] = g->wishes[--g->n_wishes];
 }
 
-/* A newer wish arrived: drop older ones that contradict it. */
+/* A newer wish arrived: drop older ones that it contradicts or completes. */
 static void drop_opposites(struct gossip *g, const struct wish *by)
 {
 	for (unsigned i = g->n_wishes; i-- > 0;) {
@@ -299,8 +302,11 @@ static void drop_opposites(struct gossip *g, const struct wish *by)
 		bool is_other_use = w->verb == KEY_USE && by->verb == KEY_USE;
 		bool is_one_removal =
 			(w->verb == KEY_REMOVE) != (by->verb == KEY_REMOVE);
+		/* A key is used only when all members have it. */
+		bool is_added = w->verb == KEY_ADD && by->verb == KEY_USE;
 
-		if (is_other_use || (w->id == by->id && is_one_removal))
+		if (is_other_use ||
+		    (w->id == by->id && (is_one_removal || is_added)))
 			drop_wish(g, i);
 	}
 }
@@ -337,6 +343,26 @@ static bool is_granted(const struct gossip *g, const struct wish *w,
 	}
 }
 
+static bool is_granted_by_all(const struct gossip *g, const struct wish *w)
+{
+	struct swim_view view;
+	uint32_t at = 0;
+
+	while (next_other(g, &at, &view))
+		if (!is_granted(g, w, &view.facts->id) &&
+		    !is_exempt(g, &view.facts->id))
+			return false;
+	return true;
+}
+
+static void drop_completed_adds(struct gossip *g)
+{
+	for (unsigned i = g->n_wishes; i-- > 0;)
+		if (g->wishes[i].verb == KEY_ADD &&
+		    is_granted_by_all(g, &g->wishes[i]))
+			drop_wish(g, i);
+}
+
 static void send_wish(struct gossip *g, const struct wish *w,
 		      const struct facts *to)
 {
@@ -364,6 +390,7 @@ void gossip_keys_repeat(struct gossip *g)
 	/* In the clear, no wish is sent. */
 	if (g->phase != PHASE_MEMBER || g->config.seal == GOSSIP_CLEAR)
 		return;
+	drop_completed_adds(g);
 	for (unsigned i = 0; i < g->n_wishes; i++) {
 		struct swim_view view;
 		uint32_t at = 0;

@@ -156,6 +156,34 @@ uses() { # ID KEY
 	grep -qx "seals_with $new" a/mnt/peers/c
 }
 
+@test "a member that has missed a key's removal is named, and does not bring the key back" {
+	all_use() { # KEY
+		wait_for 20 ringfs keys use -m a/mnt "$1"
+		for id in a b; do
+			for name in a b c; do wait_for 20 is $id $name seals_with "$1"; done
+		done
+	}
+	three_nodes
+	old=$(used a)
+	stolen=$(ringfs keys add -m c/mnt)
+	all_use "$stolen"
+	all_use "$old"
+	kill -STOP "$(pid_of c)"
+	wait_for 20 sees a c dead
+	run -0 ringfs keys remove -m a/mnt "$stolen"
+	says 'warning: c is down'
+	wait_for 10 n_keys b 1
+	stop_node a # it forgets that c must drop the key
+	start_node a
+	kill -CONT "$(pid_of c)"
+	wait_for 20 lacks c "$stolen" 2
+	ringfs keys add -m c/mnt >next # would be sent after the removed key
+	wait_for 20 lacks c "$(<next)" 0
+	run ! grep "$stolen" {a,b}/mnt/status/keyring
+	wait_for 20 ringfs keys remove -m c/mnt "$stolen"
+	n_keys c 2
+}
+
 @test "nodes that share a key file can all be given a key at the same time" {
 	start_node a
 	start_node b --join "$(address a)" --key-file a/state/key

@@ -320,6 +320,18 @@ static void say_if_awaited(const struct keys *k, const json_t *node)
 			nodes_word(node, "name"));
 }
 
+/* Name a member that cannot be told to remove the key. */
+static void say_if_uninformed(const struct keys *k, const json_t *node)
+{
+	if (!is_exempt(node) && strcmp(nodes_word(node, "state"), "alive") != 0)
+		cli_say("keys",
+			"warning: %s is down, and may still accept the key; "
+			"when "
+			"it is back, check 'ringfs keys' there, and remove %s "
+			"again if it is listed",
+			nodes_word(node, "name"), k->argument);
+}
+
 static void report_members(const struct keys *k,
 			   void (*say)(const struct keys *k,
 				       const json_t *node))
@@ -404,6 +416,8 @@ static int drop(const struct keys *k)
 	while ((rc = change(k, "key-remove")) == -EBUSY &&
 	       is_changing(k, &hint) && boot_ms() < end)
 		poll(NULL, 0, STEP_MS);
+	if (rc == 0)
+		report_members(k, say_if_uninformed);
 	if (rc != -EBUSY)
 		hint.len = 0;
 	text_puts(&hint, hint.len == 0 ? hint_of(rc) : "");
