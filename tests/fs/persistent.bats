@@ -544,6 +544,28 @@ one_node_elsewhere() {
 	[ "$(setpriv --reuid 12345 "${ask[@]}")" = 0 ]
 }
 
+@test "a daemon does not give its mount to another user's socket" {
+	need root perl setpriv
+	chmod 777 .
+	spawn setpriv --reuid 12345 perl -MSocket -e '$| = 1; $SIG{PIPE} = "IGNORE";
+		socket S, AF_UNIX, SOCK_SEQPACKET, 0;
+		bind S, pack_sockaddr_un "holder" or die $!; listen S, 9; print "ready\n";
+		while (accept D, S) { syswrite D, "\3\377"; print "got\n" while sysread D, $_, 1 }' >said
+	wait_for 10 grep -q ready said
+	RINGFS_HOLDER=$PWD/holder one_node --persistent
+	wait_for 10 grep 'has no holder.*belongs to another user' "$(log_of a)"
+	[ "$(<said)" = ready ]
+}
+
+@test "a daemon leaves a file at the holder's path alone, and gets a holder when it is gone" {
+	echo text >file
+	RINGFS_HOLDER=$PWD/file one_node --persistent
+	[ "$(<file)" = text ]
+	wait_for 10 grep 'has no holder.*not a socket' "$(log_of a)"
+	rm file
+	wait_for 30 has_holder_but 0
+}
+
 HOLDER=(bash -c 'exec -a ringfs-holder "$0"' "$RINGFS_BIN")
 
 start_holder() { # SOCKET
