@@ -25,11 +25,13 @@ static void (*const put_reason[HEALTH_N_CONDITIONS])(const struct facts *f,
 	[HEALTH_ONCE_FAILED] = facts_put_once_reason,
 };
 
-/* Return the printable form of name, which stays valid until buffer is reused. */
-static const char *printable(struct text *buffer, const char *name)
+/* Return name as put() prints it. The result is valid until buffer is reused. */
+static const char *printable(struct text *buffer,
+			     void (*put)(struct text *out, const char *s),
+			     const char *name)
 {
 	buffer->len = 0;
-	facts_put_name(buffer, name);
+	put(buffer, name);
 	text_add(buffer, "", 1);
 	return buffer->base;
 }
@@ -63,13 +65,15 @@ void facts_health(const struct facts *f, struct health *out)
 			       .n_parked = n_failed(&f->totals),
 			       .n_once_failed = f->status.n_once_failed};
 	for (size_t i = 0; i < f->n_peers; i++)
-		health_add_member(out, printable(&buffer, f->peers[i].shown),
-				  member_of(&f->peers[i]));
+		health_add_member(
+			out,
+			printable(&buffer, facts_put_name, f->peers[i].shown),
+			member_of(&f->peers[i]));
 	for (size_t i = 0; i < f->n_queues; i++)
 		if (n_failed(&f->queues[i].counts) > 0)
 			health_add_parked_queue(
-				out,
-				printable(&buffer, f->queues[i].queue->name));
+				out, printable(&buffer, facts_put_argument,
+					       f->queues[i].queue->name));
 	text_finish(&buffer);
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
 		if (put_reason[i] != NULL)

@@ -14,8 +14,6 @@
 
 #define SCAN_MAX 1000 /* most entries that are examined in one list */
 
-#define HIDDEN_NAME "(private)"
-
 struct cron_key {
 	uint64_t id;
 	UT_hash_handle hh;
@@ -460,7 +458,7 @@ size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
 		const struct cron_run *run;
 
 		HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
-		out[n++] = (struct cron_failure){is_hidden ? HIDDEN_NAME
+		out[n++] = (struct cron_failure){is_hidden ? CRON_HIDDEN_NAME
 							   : key->name,
 						 q->name, run != NULL};
 	}
@@ -493,7 +491,7 @@ size_t cron_hide(struct cron_facts *all, size_t n, const struct ring *r)
 		size_t at = n_left;
 
 		if (ring_queue_is_private(ring_queue(r, f.queue))) {
-			f.name = HIDDEN_NAME;
+			f.name = CRON_HIDDEN_NAME;
 			for (at = 0; at < n_left && all[at].queue != f.queue;)
 				at++;
 		}

@@ -10,7 +10,10 @@
 
 #define CRON_JOBS_MAX	  4096 /* further jobs are not monitored */
 #define CRON_SKIPPED_WARN 3    /* consecutive runs skipped due to overlap */
-#define CRON_FAILURES	  3    /* failures listed in a warning */
+
+/* Shown instead of the name of a job in a private queue. */
+#define CRON_HIDDEN_NAME "(private)"
+#define CRON_FAILURES	 3 /* failures listed in a warning */
 
 /* The index of jobs and runs. Start from {0}. */
 struct cron {

@@ -317,7 +317,7 @@ void facts_put_memory_reason(const struct facts *f, struct text *out)
 		text_printf(out, "at this rate the memory is full in %s",
 			    duration_round((double)f->fills_s, time));
 	text_puts(out, q->id == RING_TOP ? ": the top level" : ": the queue ");
-	facts_put_name(out, q->name);
+	facts_put_argument(out, q->name);
 	text_puts(out, " has most of it");
 }
 
@@ -336,10 +336,13 @@ bool facts_lacks_workers(const struct facts_queue *q)
 
 static void put_name_in(struct text *out, const char *name, const char *queue)
 {
-	facts_put_name(out, name);
+	if (strcmp(name, CRON_HIDDEN_NAME) == 0)
+		text_puts(out, name);
+	else
+		facts_put_argument(out, name);
 	if (queue[0] != '\0') {
 		text_puts(out, " in ");
-		facts_put_name(out, queue);
+		facts_put_argument(out, queue);
 	}
 }
 
@@ -526,6 +529,46 @@ void facts_put_name(struct text *out, const char *s)
 void facts_put_sentence(struct text *out, const char *s)
 {
 	put_encoded(out, s, ' ');
+}
+
+/* `status --check` cannot print a bar, which begins the numbers for Nagios. */
+static bool needs_escapes(const char *name)
+{
+	return !facts_is_clean(name) || strpbrk(name, "|'") != NULL;
+}
+
+/* Add name as $'...', which a shell reads back as the original bytes. */
+static void put_escaped(const char *name, struct text *out)
+{
+	text_puts(out, "$'");
+	for (; *name != '\0'; name++) {
+		unsigned char c = (unsigned char)*name;
+
+		if (c < ' ' || c > '~' || strchr("|'\\", c) != NULL)
+			text_printf(out, "\\%03o", c);
+		else
+			text_add(out, name, 1);
+	}
+	text_puts(out, "'");
+}
+
+void facts_put_quoted(struct text *out, const char *s)
+{
+	if (needs_escapes(s))
+		put_escaped(s, out);
+	else
+		text_printf(out, "'%s'", s);
+}
+
+void facts_put_argument(struct text *out, const char *s)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"
+				    "ABCDEFGHIJKLMNOPQRSTUVWXYZ-_.+/@:";
+
+	if (s[strspn(s, plain)] == '\0')
+		text_puts(out, s);
+	else
+		facts_put_quoted(out, s);
 }
 
 bool facts_setting_word(const struct facts *f, size_t i,

@@ -283,6 +283,11 @@ bool facts_is_clean(const char *s);
 void facts_put_name(struct text *out, const char *s);
 /* The same, but its blanks stay. */
 void facts_put_sentence(struct text *out, const char *s);
+/* Add s in quotes, so that a shell reads it as one literal word. */
+void facts_put_quoted(struct text *out, const char *s);
+/* The same, but omit needless quotes. Use this for the name of a queue or job in a
+ * condition: any user can choose it, and an operator pastes it into the remedy. */
+void facts_put_argument(struct text *out, const char *s);
 
 /* A number that status/ shows (numbers.c). Lists of them are terminated by an
  * entry without a word. */

@@ -3,40 +3,15 @@
  * workers, keep failing or are overdue. */
 #include "fs/status/facts.h"
 
-#include <string.h>
-
 #include "fs/text/quote.h"
 #include "gossip/base/duration.h"
-
-/* `status --check` cannot print a bar, which begins the numbers for Nagios. */
-static bool needs_escapes(const char *name)
-{
-	return !facts_is_clean(name) || strpbrk(name, "|'") != NULL;
-}
-
-/* Add name as $'...', which a shell reads back as the original bytes. */
-static void put_escaped(const char *name, struct text *out)
-{
-	text_puts(out, "$'");
-	for (; *name != '\0'; name++) {
-		unsigned char c = (unsigned char)*name;
-
-		if (c < ' ' || c > '~' || strchr("|'\\", c) != NULL)
-			text_printf(out, "\\%03o", c);
-		else
-			text_add(out, name, 1);
-	}
-	text_puts(out, "'");
-}
 
 static void put_key(const char *item, bool is_private, struct text *out)
 {
 	if (is_private)
 		text_puts(out, "a key");
-	else if (needs_escapes(item))
-		put_escaped(item, out);
 	else
-		text_printf(out, "'%s'", item);
+		facts_put_quoted(out, item);
 }
 
 static void put_obstacle_cause(const struct facts *f,
@@ -76,7 +51,7 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 	put_key(ring_key_item(o->key), is_private, out);
 	if (!is_top) {
 		text_puts(out, " in ");
-		facts_put_name(out, q->name);
+		facts_put_argument(out, q->name);
 	}
 	if (o->kind == RING_OBSTACLE_FAILING) {
 		text_puts(out, " keeps failing");
@@ -157,7 +132,7 @@ static void put_resubmitted(const struct facts *f, bool is_first,
 		if (f->queues[i].queue->n_failing == 0 || n++ >= FACTS_ROWS)
 			continue;
 		text_puts(out, ", in ");
-		facts_put_name(out, f->queues[i].queue->name);
+		facts_put_argument(out, f->queues[i].queue->name);
 	}
 	text_printf(out, " ('ringfs list%s -l' shows the errors)",
 		    n_keys > f->top.queue->n_failing ? " -Q QUEUE" : "");
@@ -167,10 +142,7 @@ static void put_queue_advice(const char *name, bool has_more, struct text *out)
 {
 	text_printf(out, " (if that is intended: ringfs queue %s",
 		    name[0] == '-' ? "-- " : "");
-	if (needs_escapes(name))
-		put_escaped(name, out);
-	else
-		quote_for_shell(out, name);
+	facts_put_argument(out, name);
 	text_printf(out, " patience=none%s)",
 		    has_more ? ", and likewise for each queue" : "");
 }
@@ -217,7 +189,7 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 			continue;
 		text_puts(out, n == 1 ? "keys have had no worker in " : ", ");
 		last = q->queue->name;
-		facts_put_name(out, last);
+		facts_put_argument(out, last);
 		text_printf(out, " for %s",
 			    duration_round((double)q->unstaffed_s, time));
 	}
@@ -242,7 +214,7 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 		if (f->queues[i].bars.n == 0 || n_named++ >= FACTS_ROWS)
 			continue;
 		text_puts(out, n++ > 0 ? "; keys of " : "keys of ");
-		facts_put_name(out, f->queues[i].queue->name);
+		facts_put_argument(out, f->queues[i].queue->name);
 		put_barred_nodes(f, &f->queues[i].bars, out);
 	}
 	n += put_obstacles(f, n == 0, out);
@@ -261,7 +233,7 @@ void facts_put_age_reason(const struct facts *f, struct text *out)
 		put_key(key->item, f->is_shared && key->is_private, out);
 		text_puts(out,
 			  key->queue[0] != '\0' ? " in " : " at the top level");
-		facts_put_name(out, key->queue);
+		facts_put_argument(out, key->queue);
 		text_printf(out, " has been unfinished for %s",
 			    duration_round((double)key->age_s, time));
 	}

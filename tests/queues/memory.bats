@@ -280,7 +280,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	mv "$M/queues/a|b"/recover/j{1..200} "$M/queues/a|b/parked/"
 	echo memory 1 >"$M/ctl"
 	run -1 ringfs status --check
-	[[ $output == *"retry or finish its parked keys"*"parked in a%7Cb; 200 parked | "* ]]
+	[[ $output == *"retry or finish its parked keys"*"parked in \$'a\\174b'; 200 parked | "* ]]
 	[[ ${output%|*} != *'|'* ]]
 	[ "$(jq -r .reason_code "$M/status/json")" = memory ]
 	grep -x 'ringfs_warning{kind="memory"} 1' "$M/status/metrics.prom"

@@ -54,3 +54,18 @@ local_setup() {
 	run -0 follow_remedy a keys_parked 'ringfs top'
 	[[ $output == *' broken: '*': cancelled'* ]]
 }
+
+@test "conditions quote the names of queues and jobs for the shell" {
+	# shellcheck disable=SC2016 # it must not be expanded
+	local queue='mail$(id)' name
+	one_node
+	ringfs queue "$queue" max_age=1s patience=1s
+	touch "$M/queues/$queue"/{submit/k,keys/p}
+	mv "$M/queues/$queue"/{owned/p,parked/}
+	run -1 ringfs once -Q "$queue" 'a;b' -- false
+	for name in keys_overdue keys_stuck keys_parked once_failed; do
+		wait_for 20 grep "^$name .* in '$queue'" "$M/status/health"
+	done
+	grep "^once_failed .* for 'a;b' in " "$M/status/health"
+	run ! grep -F " $queue" "$M/status/health"
+}
