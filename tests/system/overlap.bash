@@ -12,7 +12,8 @@ WAYS=(term 'term interrupt' leave kill hang 'hang kill-herald kill'
 	'hang kill-holders kill' detach force abort cover
 	'detach term' 'detach kill' 'cover kill' 'cover replace-herald kill'
 	'upgrade force' 'stop start detach' 'kill start kill'
-	'hang kill-herald kill start term')
+	'hang kill-herald kill start term' 'detach stop start kill'
+	'cover pause uncover pause detach')
 GRACES=(0 2s 15s) # none, and shorter and longer than the lease
 
 write_table() {

@@ -68,12 +68,14 @@ apply_fault() { # STEP
 	stop) stop_node c ;;
 	kill) kill_node c ;;
 	hang) kill -STOP "$(pid_of c)" ;;
-	leave) start leave leave -m c/mnt ;;
+	leave) start leave leave --force -m c/mnt ;;
 	upgrade) ringfs upgrade -m c/mnt ;;
 	detach) fusermount3 -uz c/mnt ;;
 	force) umount -f -l c/mnt ;;
 	abort) run ! umount -f c/mnt ;; # it is busy, but its connection ends
 	cover) mount -t tmpfs none c/mnt ;;
+	uncover) umount c/mnt ;;
+	pause) pause 2 ;;
 	kill-herald) kill -KILL "$(herald_of c)" ;;
 	replace-herald)
 		pid=$(herald_of c)
