@@ -105,6 +105,26 @@ static void put_server(const struct machine *keys, const struct group_server *s,
 	snprintf(out->name, sizeof(out->name), "%s", n->name);
 }
 
+/* This log may be outdated, so count even idle nodes and elections. */
+static uint32_t commands_ms(const struct machine *keys,
+			    const struct ring_node *self)
+{
+	const struct ring_election *e = NULL;
+	const struct ring_node *n = NULL;
+	uint64_t ms = 0;
+
+	while ((n = machine_next_node(keys, n)) != NULL) {
+		struct machine_up up;
+
+		machine_get_up(keys, n->index, &up);
+		if (n != self)
+			ms = most(ms, up.grace_ms);
+	}
+	while ((e = machine_next_election(keys, e)) != NULL)
+		ms = most(ms, e->ttl_ms);
+	return (uint32_t)ms;
+}
+
 static void put_log(const struct machine *keys, const struct group_log *log,
 		    const struct group_config *config, struct ring_log *out)
 {
@@ -118,6 +138,7 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 	out->is_forked = log->is_forked;
 	out->n_recoveries = log->generation >> WAL_GENERATION_BITS;
 	out->lease_ms = s != NULL ? s->lease_ms : 0;
+	out->commands_ms = commands_ms(keys, self);
 	out->n_keys = machine_n_unfinished(keys);
 	out->servers = xcalloc(log->n_servers + 1, sizeof(*out->servers));
 	out->n_servers = log->n_servers;

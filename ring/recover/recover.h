@@ -25,6 +25,9 @@ struct ring_log {
 	uint32_t n_recoveries;
 	bool is_forked; /* it has acknowledged changes that the cluster lacks */
 	uint32_t lease_ms; /* no node shows what it holds for longer */
+	/* The longest restart grace of another node, or ttl of an election. A
+	 * command may outlast its node's quorum for that long. */
+	uint32_t commands_ms;
 	size_t n_keys;
 	struct ring_server *servers; /* of the configuration in force */
 	size_t n_servers, n_voters;

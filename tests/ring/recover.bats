@@ -88,7 +88,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 
 # shellcheck disable=SC2016 # the commands' own variables
 @test "tokens and terms keep rising, even if the survivor had fallen behind" {
-	term() { ringfs lead -m "$(mnt "$1")" db -- sh -c 'echo $RINGFS_TERM'; }
+	term() { ringfs lead -m "$(mnt "$1")" --ttl 5 db -- sh -c 'echo $RINGFS_TERM'; }
 	token() { ringfs once -m "$(mnt "$1")" job -- sh -c 'echo $RINGFS_TOKEN'; }
 	local old_term old_token
 	three
@@ -108,6 +108,22 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	newcomer 1
 	(($(token n1) > old_token))
 	wait_for 20 agree n1 n3
+}
+
+@test "recover-quorum waits for the restart grace of other nodes, and for the ttl of elections" {
+	announces_wait() { # ID MS
+		spawn "$RINGFS_BIN" recover-quorum --state "$(state_dir "$1")" $YES \
+			&>"$BATS_TEST_TMPDIR/said"
+		wait_for 10 grep "waiting $2 ms" "$BATS_TEST_TMPDIR/said"
+		kill $!
+	}
+	start_node a --restart-grace 2000s
+	join_node b a
+	wait_for 20 voters b 2
+	ringfs lead -m "$(mnt a)" --ttl 1000 db -- true
+	stop_nodes
+	announces_wait a 1100000
+	announces_wait b 2200000
 }
 
 @test "a start raises the tokens if recover-quorum was interrupted before it could" {

@@ -128,16 +128,18 @@ static void show_way(void)
 
 /* ---- Recovering ---- */
 
-/* Wait for the longest possible lease, including the leader's margin for clock
- * drift. */
+/* Wait for the longest possible lease, restart grace or ttl, including the
+ * leader's margin for clock drift. */
 static void wait_lease(const struct ring_log *log)
 {
-	uint64_t ms = ((uint64_t)log->lease_ms + RING_ELECTION_MS) * 11 / 10;
+	uint64_t ms = most(log->lease_ms + RING_ELECTION_MS, log->commands_ms) *
+		      11 / 10;
 	uint64_t end = boot_ms() + ms;
 
 	fprintf(stderr,
 		"ringfs: recover-quorum: waiting %" PRIu64
-		" ms, until the leases of all other nodes have run out\n",
+		" ms, until the leases of all other nodes have run out, and "
+		"their commands have been stopped\n",
 		ms);
 	for (uint64_t now = boot_ms(); now < end; now = boot_ms())
 		poll(NULL, 0, (int)(end - now));
