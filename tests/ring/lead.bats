@@ -266,3 +266,17 @@ TERM_AND_WAIT='echo "$RINGFS_TERM" >>"$RAN"; read -r _ <>"$GO"'
 	echo >"$GO"
 	ends "${LEAD[1]}" 0
 }
+
+@test "a setting that another candidate has just made is no conflict" {
+	need strace
+	start_node n1
+	lead 1 --seats 2 web -- sh -c "$WAIT"
+	wait_for 10 ran 1
+	# It does not see the setting at its first look.
+	ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 \
+		strace -fo /dev/null -e inject=fgetxattr:error=ENODATA:when=1 \
+		"$RINGFS_BIN" lead -m "$(mnt n1)" --seats 2 web -- true
+	run -78 ringfs lead -m "$(mnt n1)" --seats 3 web -- true
+	echo >"$GO"
+	ends "${LEAD[1]}" 0
+}

@@ -122,6 +122,8 @@ static int want(const struct lead *l, const char *name, unsigned wanted)
 	free(full);
 	if (rc != -EBUSY)
 		return rc < 0 ? refuse(l, rc) : EX_OK;
+	if (setting(l, name) == wanted) /* another candidate was faster */
+		return EX_OK;
 	cli_say(l->verb,
 		"'%s': --%s %u: the election has the value %u, which cannot "
 		"change while it has a leader or candidates",
