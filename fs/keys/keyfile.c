@@ -375,13 +375,6 @@ void keyfile_follow(struct handle *h, uint64_t token)
 	f->token = token;
 }
 
-uint64_t keyfile_token(const struct handle *h)
-{
-	const struct keyfile *f = h->data;
-
-	return f->token;
-}
-
 bool keyfile_is_torn(const struct handle *h)
 {
 	const struct keyfile *f = h->data;

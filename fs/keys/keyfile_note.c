@@ -48,6 +48,24 @@ struct submission *keyfile_submission(const struct handle *h)
 				  : NULL;
 }
 
+uint64_t keyfile_token(const struct handle *h)
+{
+	const struct keyfile *f = h->data;
+
+	return f->token;
+}
+
+void keyfile_fail_submission(struct tree *t, struct handle *h, int error)
+{
+	struct submission *s = keyfile_submission(h);
+
+	if (s == NULL || s->error != 0)
+		return;
+	s->error = error;
+	if (!t->draining)
+		ring_withdraw(t->ring, h->id, keyfile_token(h));
+}
+
 /* Reply to a write or truncation. */
 static void reply_to_write(struct call *c, int rc)
 {

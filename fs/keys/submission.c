@@ -31,17 +31,6 @@ void keyfile_submit(struct call *c)
 	keyfile_receive(c, RING_SUBMIT, on_submitted);
 }
 
-void keyfile_fail_submission(struct tree *t, struct handle *h, int error)
-{
-	struct submission *s = keyfile_submission(h);
-
-	if (s == NULL || s->error != 0)
-		return;
-	s->error = error;
-	if (!t->draining)
-		ring_withdraw(t->ring, h->id, keyfile_token(h));
-}
-
 /* Reply to the close that marked the note as complete. The key is offered even if
  * that commit failed, because bash ignores errors from close(2). */
 static void on_confirmed(struct call *c, int rc)
