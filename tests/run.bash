@@ -25,6 +25,7 @@
 # at idle priority.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
+. tests/lib/can_mount.bash
 export STRICT=${STRICT-} LC_ALL=C
 FUZZ_SECONDS=${FUZZ_SECONDS:-5} CHAOS_SECONDS=${CHAOS_SECONDS:-120}
 export RINGFS_CHECK=$$ PATIENCE=${PATIENCE:-3}
@@ -41,9 +42,7 @@ need_all() {
 		command -v "$tool" >/dev/null ||
 			die "$tool is missing; 'make deps' and 'fs/packaging/deps test' install what is needed"
 	done
-	[ -e /dev/fuse ] || die "/dev/fuse is missing: the kernel has no FUSE here, or this container was not given the device (--device /dev/fuse --cap-add SYS_ADMIN)"
-	{ : <>/dev/fuse; } 2>/dev/null ||
-		die "/dev/fuse cannot be opened by $(id -un)"
+	require_fuse
 	[ "$STRICT" != 1 ] || ((EUID == 0)) ||
 		die "STRICT=1 needs root: some tests make file systems"
 }
@@ -78,10 +77,14 @@ ours() { # prints the pids of all processes that we started, even if detached
 	done
 }
 
+stop_parts() { # no further part begins, even with --continue
+	: >"$LOG/tally/.stopped"
+}
+
 interrupted() {
 	local i pids
 	trap '' INT TERM HUP
-	: >"$LOG/tally/.interrupted" # no further part begins
+	stop_parts
 	for ((i = 0; i < 100; i++)); do # tests clean up after themselves
 		mapfile -t pids < <(ours)
 		((${#pids[@]})) || exit 143
@@ -116,7 +119,7 @@ part() { # NAME tap|one COMMAND...
 	local JOB_LOGS=$LOG/${name// /-} # a folder for parallel.bash
 	local file=$JOB_LOGS.log tally=$LOG/tally/${JOB_LOGS##*/}
 	local passed=1 failed=0 skipped=0 TIMEFORMAT='%0U %0S' user system
-	[ ! -e "$LOG/tally/.interrupted" ] || exit
+	[ ! -e "$LOG/tally/.stopped" ] || exit
 	echo 0 1 0 >"$tally"
 	(time "${@:3}" >"$file" 2>&1) 2>"$file.time"
 	rc=$?
@@ -165,6 +168,15 @@ build() { # ARG...
 # long a formatted number can be.
 build_with() { # SANITIZERS FOLDER ARG...
 	build CC=gcc CFLAGS='-Og -g1 -Wno-format-truncation' SAN="$1" O="$2" "${@:3}"
+}
+
+# A security module or a seccomp filter may forbid mounts, which only an attempt shows.
+try_mount() {
+	local dir
+	dir=$(mktemp -d "$DISK/mount.XXXXXX") && mkdir "$dir/mnt" || return
+	build/ringfs mount --state "$dir/state" --name probe --bind 127.0.0.1:0 "$dir/mnt" ||
+		die "ringfs cannot mount here, so the tests cannot run"
+	build/ringfs umount "$dir/mnt"
 }
 
 # Check that install creates exactly these files, and that uninstall removes
@@ -274,8 +286,18 @@ unit_parts() { # NAME FOLDER SANITIZERS LIST...
 	wait $real_time
 }
 
+# Run a part without which the others are pointless. If it fails, no further part begins.
+required_part() { # NAME COMMAND...
+	part "$1" one "${@:2}" || { stop_parts && exit 1; }
+}
+
+build_and_mount() {
+	required_part "build" build CC=gcc all tools
+	required_part "mount" try_mount
+}
+
 stage_check() {
-	part "build" one build CC=gcc all tools || return
+	build_and_mount
 	{
 		part "layers" one idle tests/layers.bash
 		part "install" one idle install_and_back
@@ -287,7 +309,6 @@ stage_check() {
 }
 
 stage_ci() {
-	build CC=gcc all tools >/dev/null 2>&1 # else `check` has reported it
 	stage_manual &
 	stage_sanitized_unit &
 	{ stage_other_simulation; stage_tidy; } &
@@ -434,11 +455,11 @@ main() {
 	for stage; do
 		declare -F "stage_$stage" >/dev/null || die "no stage named $stage"
 	done
-	need_all
 	mkdir -p "$LOG/tally"
 	make_folders
 	trap leave_nothing EXIT
 	trap interrupted INT TERM HUP
+	[ "$*" = lint ] || (required_part "prerequisites" need_all)
 	for stage; do
 		"stage_$stage" &
 		wait $! # so that a signal is handled at once

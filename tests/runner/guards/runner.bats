@@ -6,7 +6,7 @@ load ../../helper
 load guards
 
 local_setup() {
-	small_tree tests/{helper,run,runner/parallel,runner/select}.bash
+	small_tree tests/{helper,run,runner/parallel,runner/select,lib/can_mount}.bash
 	mkdir tests/runner/lists
 }
 
