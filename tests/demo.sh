@@ -149,11 +149,8 @@ configure() { # K
 	EOT
 }
 
-[ -c /dev/fuse ] ||
-	die "/dev/fuse is missing: the kernel has no FUSE here, or this container was not given the device (--device /dev/fuse --cap-add SYS_ADMIN)"
-# Bit 21 is CAP_SYS_ADMIN. Outside the bounding set, not even fusermount3 gets it.
-((0x$(awk '/^CapBnd:/ { print $2 }' /proc/self/status) >> 21 & 1)) ||
-	die "mounting needs the capability SYS_ADMIN; start this container with --cap-add SYS_ADMIN"
+. tests/lib/can_mount.bash
+require_fuse
 for tool in fusermount3 flock inotifywait getfattr; do
 	command -v $tool >/dev/null ||
 		die "$tool is missing; 'make deps' installs it"
