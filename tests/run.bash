@@ -296,6 +296,12 @@ build_and_mount() {
 	required_part "mount" try_mount
 }
 
+stage_lint() {
+	required_part "lint" tests/lint.bash &
+	(required_part "tidy" build CC=gcc tidy)
+	wait
+}
+
 stage_check() {
 	build_and_mount
 	{
@@ -310,30 +316,15 @@ stage_check() {
 
 stage_ci() {
 	stage_manual &
-	stage_sanitized_unit &
-	{ stage_other_simulation; stage_tidy; } &
+	sanitized unit_parts "sanitized unit" build/san address,undefined &
+	part "other simulation" tap idle simulation build -check &
 	(stage_other_bats) # in a subshell, which waits only for its own jobs
 	part "compat" tap tests/compat/run.bash short
 	wait
 }
 
 stage_manual() {
-	part "lint" one idle tests/lint.bash &
-	local lint=$!
 	part "manual" tap manual_tests build
-	wait $lint
-}
-
-stage_sanitized_unit() {
-	sanitized unit_parts "sanitized unit" build/san address,undefined
-}
-
-stage_other_simulation() {
-	part "other simulation" tap idle simulation build -check
-}
-
-stage_tidy() {
-	part "tidy" one idle make -s tidy
 }
 
 stage_other_bats() {

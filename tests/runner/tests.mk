@@ -56,18 +56,18 @@ fuzzers: $(FUZZ)
 # Each ends with one line "N passed, N failed"; README.md says what they run.
 check:
 	@fs/packaging/deps test
-	@tests/run.bash check
+	@tests/run.bash $(RUN_FLAGS) check
 check-all:
 	@fs/packaging/deps all-tests
 	@fs/packaging/deps browser
-	@tests/run.bash check ci guards release
+	@tests/run.bash lint check ci guards release
 coverage:
 	@fs/packaging/deps all-tests
 	@tests/run.bash coverage
 lint:
 	@tests/lint.bash
 # clang-tidy on FILES, by default on all C files that are newer than 1.0.0.
-tidy:
+tidy: $(RAFT)
 	@TIDY_FLAGS='$(XCFLAGS)' tests/runner/tidy.bash $(FILES)
 layers: $(OBJ)
 	@tests/layers.bash

@@ -1,14 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: make tidy [FILES='FILE...']
+# Usage: make tidy [FILES='FILE...'] [TIDY_STEPS=N]
 # Runs clang-tidy on the named files, by default on each C file and header that
 # did not exist in release 1.0.0. TIDY_FLAGS are the compiler's options.
-# The analyzer gives up on a function after TIDY_STEPS steps. Its own limit, which
-# `make soak` uses, takes five times as long.
+# The static analyzer takes most of the time, so it runs only with TIDY_STEPS, and gives
+# up on a function after that many steps. Its own default is 225000.
 set -u -o pipefail
 cd "$(dirname "$0")/../.." || exit
 base=${TIDY_BASE:-06d1d9d}
-export TIDY_STEPS=${TIDY_STEPS:-40000}
 
 # Print what was added and renamed since the base, oldest first. Renames are
 # followed commit by commit, because a file that was moved and then rewritten no
@@ -38,10 +37,11 @@ new_files() {
 # headers are not ours to change and new ones have their own turn, so a file passes
 # if all findings are the analyzer's and lie in other files.
 check() { # FILE
-	local said errors
+	local said errors checks=()
+	[ -n "${TIDY_STEPS-}" ] || checks=('--checks=-clang-analyzer-*')
 	# shellcheck disable=SC2086 # a list of words
-	said=$(clang-tidy --quiet ${lenient:+"$lenient"} "$1" -- -x c $TIDY_FLAGS \
-		-Xclang -analyzer-config -Xclang "max-nodes=$TIDY_STEPS" \
+	said=$(clang-tidy --quiet "${checks[@]}" ${lenient:+"$lenient"} "$1" -- -x c $TIDY_FLAGS \
+		-Xclang -analyzer-config -Xclang "max-nodes=${TIDY_STEPS:-0}" \
 		-DVERSION='"0"' -w -fno-caret-diagnostics 2>&1) && {
 		grep 'warning: ' <<<"$said"
 		return 0
