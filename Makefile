@@ -75,7 +75,7 @@ static:
 	@$(MAKE) -s $O/ringfs-static
 demo:
 	@fs/packaging/deps
-	@[ -e $O/ringfs ] || echo "make: building ringfs, which takes about a minute"
+	@[ -e $O/ringfs ] || echo "make: building ringfs, which may take a few minutes"
 	@$(MAKE) -s -j$$(nproc) all
 	@$(MAKE) -s static >/dev/null 2>&1 || echo "make: 'make static' fails," \
 		"so hosts of 'map -S' need the libraries of this machine"

@@ -75,7 +75,7 @@ uninstall:
 # This needs crossbuild-essential-arm64, pkgconf:arm64, and the libraries in
 # fs/packaging/debian/control for arm64.
 deb: dsc
-	@echo "make: building the package, which takes a minute or two"
+	@echo "make: building the package, which may take a few minutes"
 	@fs/packaging/deb $(VERSION) $(ARCH)
 # The Debian source package: build/ringfs_*.dsc, and the two archives that it names.
 dsc:
@@ -86,7 +86,7 @@ dsc:
 rpm:
 	@fs/packaging/deps rpm
 	@$(MAKE) -s dist
-	@echo "make: building the package, which takes a minute or two"
+	@echo "make: building the package, which may take a few minutes"
 	@fs/packaging/rpm $(VERSION)
 # The sources of ringfs and of libraft, build/ringfs-VERSION.tar.gz. It builds
 # without a network. Building the library has verified its sources.
