@@ -104,7 +104,8 @@ Install (fs/packaging/install.mk):
 Test (tests/README.md has all targets):
   check          the main tests
   check-all      all tests that need no other systems
-  check-release  all that a release must pass
+  check-release  what a release must pass in addition to CI
+  check-systems  more kernels and Debians, the rpm, and booted machines
   lint           check formatting, shell scripts and the manual
   tidy           run clang-tidy
   layers         check the dependencies between folders

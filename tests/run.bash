@@ -3,17 +3,16 @@
 # Usage: tests/run.bash [--continue] [STAGE...]
 # Runs the tests; tests/README.md has the kinds. The stages:
 #
+#	lint        the linters, with which .ci/run begins
 #	check       `make check`, and the default
-#	ci          what .ci/run adds
-#	manual      a part of that: the tests that read a document, and lint
-#	guards, release  what `make check-all` adds
-#	separate    a part of `make check-release`, with shared-commits=no
+#	ci          what .ci/run adds after that
+#	manual      a part of ci: the tests that read a document
+#	extended    what `make check-all` adds
+#	guards, chaos, sanitized, fuzz  parts of extended, and of `make check-release`
 #	unit, bats  these tests alone, as they were last built
-#	sanitized   a part of `make soak`: more shell tests with sanitizers
 #	threads     a part of `make soak`, with ThreadSanitizer
 #	coverage    `make coverage`
 #
-# ci and release consist of smaller stages, which `make check-release` runs separately.
 # Each part of a stage prints its result and its duration; its output is in
 # build/check/. The last line is "N passed, N failed"; with --continue it includes
 # the previous run. With STRICT=1, as set by .ci/run, a skipped test counts as
@@ -30,6 +29,7 @@ export STRICT=${STRICT-} LC_ALL=C
 FUZZ_SECONDS=${FUZZ_SECONDS:-5} CHAOS_SECONDS=${CHAOS_SECONDS:-120}
 export RINGFS_CHECK=$$ PATIENCE=${PATIENCE:-3}
 LOG=build/check CPUS=$(nproc)
+CLEANUP_SECONDS=10 # after an interrupt, until the tests are killed
 
 die() {
 	printf 'check: %s\n' "$*" >&2
@@ -85,10 +85,10 @@ interrupted() {
 	local i pids
 	trap '' INT TERM HUP
 	stop_parts
-	for ((i = 0; i < 100; i++)); do # tests clean up after themselves
+	for ((i = 0; i < 10 * CLEANUP_SECONDS; i++)); do # tests clean up after themselves
 		mapfile -t pids < <(ours)
 		((${#pids[@]})) || exit 143
-		((i % 50)) || kill -TERM "${pids[@]}" 2>/dev/null
+		((i % (5 * CLEANUP_SECONDS))) || kill -TERM "${pids[@]}" 2>/dev/null
 		sleep 0.1
 	done
 	kill -KILL "${pids[@]}" 2>/dev/null
@@ -157,6 +157,12 @@ idle() ( # COMMAND...
 	chrt --idle --pid 0 $BASHPID
 	BATS_TEST_TIMEOUT=3600 UNIT_TIMEOUT=3600 "$@"
 )
+
+# Run a program with private mounts, so that the namespaces of other parts keep no copies
+# of them, and with SIGINT, which the shell ignores in background jobs.
+isolated() { # PROGRAM [ARG...]
+	unshare --mount env --default-signal "$@" </dev/null
+}
 
 # ---- What the parts do ----
 
@@ -347,39 +353,33 @@ stage_guards() {
 		part "guards" tap separate_tests tests/runner/guards/*.bats
 }
 
-stage_separate() {
-	SHARED_COMMITS=no TMPDIR=$DISK part "separate check" tap \
-		real_tests build $((3 * CPUS)) +separate-release
-}
-
-stage_release() {
-	stage_compilers
-	stage_other_unit
-	stage_chaos
-	stage_sanitized_bats
-	stage_fuzz
-}
-
-stage_compilers() {
-	part "build benches" one idle build CC=gcc all tools benches
+stage_extended() {
+	stage_guards
+	part "build benches" one idle build CC=gcc benches
 	part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 all unit tools benches
-}
-
-stage_other_unit() {
 	unit_parts "other unit" build '' -check
+	SHARED_COMMITS=no TMPDIR=$DISK part "separate check" tap \
+		real_tests build $((3 * CPUS)) +separate-all
+	stage_chaos
+	stage_sanitized
+	stage_fuzz
 }
 
 stage_chaos() {
 	local -x RINGFS_BIN=$PWD/build/ringfs
-	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
-	SHARED_COMMITS=no part "separate chaos" one tests/chaos.bash 904 "$CHAOS_SECONDS"
-	part "jobs" one tests/system/jobs.bash 1 60
+	SIEGE=1 part "chaos" one isolated tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
+	SHARED_COMMITS=no part "separate chaos" one isolated tests/chaos.bash 904 "$CHAOS_SECONDS"
+	part "jobs" one isolated tests/system/jobs.bash 1 60
 }
 
-stage_sanitized_bats() {
-	part "build sanitized" one build_with address,undefined build/san all tools || return
+build_sanitized() {
+	part "build sanitized" one build_with address,undefined build/san all tools
+}
+
+stage_sanitized() {
+	build_sanitized || return
 	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "sanitized bats" tap sanitized \
-		real_tests build/san $((2 * CPUS)) +sanitized -sanitized-soak
+		real_tests build/san $((2 * CPUS)) +sanitized
 }
 
 stage_fuzz() {
@@ -395,13 +395,6 @@ stage_bats() {
 	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS))
 	part "manual" tap manual_tests build
 	wait
-}
-
-stage_sanitized() {
-	part "build sanitized" one build_with address,undefined build/san all tools || return
-	TMPDIR=$DISK part "other sanitized bats" tap real_tests build/san \
-		$((3 * CPUS)) +sanitized-soak
-	part "sanitized manual" tap manual_tests build/san
 }
 
 # ThreadSanitizer would turn vfork() into fork(), whose child cannot tell its

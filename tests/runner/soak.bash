@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/runner/soak.bash [STAGE...]
 # `make soak`: the tests with many more seeds, rounds, keys and nodes. The stages are
-# those below, and `sanitized` and `threads` of run.bash; by default all run. A part
+# those below, and `threads` of run.bash; by default all run. A part
 # that fails does not end the run.
 #
 # SEED     the first one; 1 by default
@@ -77,6 +77,13 @@ stage_virtual() {
 	part "reach" one idle $SIM reach 7 1000
 	MOST=$(share 10000 1000) REPEAT=$(share 10) part "membership" one idle \
 		tests/sim/statistics.bash
+}
+
+stage_sanitized() {
+	build_sanitized || return
+	ROUNDS=5 TMPDIR=$DISK part "sanitized bats" tap real_tests build/san \
+		$((3 * CPUS)) +sanitized-soak
+	part "sanitized manual" tap manual_tests build/san
 }
 
 stage_analysis() {

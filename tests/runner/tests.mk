@@ -60,7 +60,7 @@ check:
 check-all:
 	@fs/packaging/deps all-tests
 	@fs/packaging/deps browser
-	@tests/run.bash lint check ci guards release
+	@tests/run.bash lint check ci extended
 coverage:
 	@fs/packaging/deps all-tests
 	@tests/run.bash coverage
@@ -171,10 +171,15 @@ check-compat:
 	@fs/packaging/deps all-tests
 	@$(MAKE) -s -j$$(nproc) all tools
 	@tests/compat/run.bash $(PARTS)
-# All that a release must pass. STAGES: see tests/runner/release.bash.
-.PHONY: check-release
+# What a release must pass in addition to CI. STAGES: see tests/runner/release.bash.
+.PHONY: check-release check-systems
 check-release:
+	@fs/packaging/deps release
 	@tests/runner/release.bash $(STAGES)
+# The remaining kernels and Debians, the rpm, and the booted machines.
+check-systems:
+	@fs/packaging/deps systems
+	@tests/runner/release.bash systems
 # A git tag for each release in tests/compat/releases.tsv.
 .PHONY: tags
 tags:
