@@ -303,8 +303,8 @@ build_and_mount() {
 }
 
 stage_lint() {
-	required_part "lint" tests/lint.bash &
-	(required_part "tidy" build CC=gcc tidy)
+	part "lint" one tests/lint.bash &
+	part "tidy" one build CC=gcc tidy
 	wait
 }
 

@@ -174,6 +174,14 @@ tidy_tree() {
 	run ! tests/runner/tidy.bash tests/moved.c
 }
 
+@test "clang-tidy's analyzer runs only with TIDY_STEPS" {
+	tidy_tree
+	echo 'int f(void) { int *p = 0; return *p; }' >new.c
+	run -0 tests/runner/tidy.bash
+	TIDY_STEPS=1000 run ! tests/runner/tidy.bash
+	says NullDereference
+}
+
 @test "without the history, clang-tidy says what it has not checked" {
 	tidy_tree
 	TIDY_BASE=0123456

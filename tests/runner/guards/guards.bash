@@ -29,3 +29,31 @@ commit() { # [SUBJECT]
 	git add -A
 	git -c user.name=test -c user.email=test@example.org commit -q --allow-empty -m "${1-test}"
 }
+
+# A small tree with the real runners, in which make and the other programs that they call
+# are stand-ins. Each adds its command line to $T/ran, and then runs the script $T/hook.
+runner_tree() {
+	local file
+	need root fuse git
+	T=$BATS_TEST_TMPDIR
+	small_tree .gitignore .ci/run tests/{run,lib/can_mount,runner/release}.bash
+	for file in ../bin/make build/ringfs fs/packaging/deps \
+		tests/{lint,layers,chaos,fuzz,system/jobs,compat/run,runner/{parallel,select}}.bash; do
+		install -D /dev/stdin "$file" <<-EOF
+			#!/bin/bash
+			line="\${0##*/} \$*"
+			echo "\$line" >>$T/ran
+			. $T/hook
+			echo 'ok 1'
+		EOF
+	done
+	mkdir tests/fs
+	touch tests/fs/a.bats "$T"/{hook,ran}
+	PATH=$T/bin:$PATH
+	git init -q
+	commit
+}
+
+when_called() { # PATTERN COMMANDS: a stand-in runs them if its command line matches
+	echo "if [[ \$line == ${1// /\\ } ]]; then $2; fi" >>"$T/hook"
+}

@@ -1,0 +1,46 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# When .ci/run and `make check` stop early, and when they go on.
+# shellcheck disable=SC2016 # the stand-ins' own variables
+
+load ../../helper
+load guards
+
+local_setup() {
+	runner_tree
+	when_called 'make check*' 'exec tests/run.bash ${2#RUN_FLAGS=} check'
+}
+
+@test "CI stops with its closing line if either linter fails" {
+	for linter in 'lint.bash*' 'make*tidy'; do
+		: >"$T/hook"
+		when_called "$linter" 'echo the reason; exit 1'
+		run -1 .ci/run
+		says 'the reason'
+		[ "${lines[-1]}" = '1 passed, 1 failed' ]
+		run -1 grep 'make check' "$T/ran"
+	done
+}
+
+@test "CI goes on after a failed test, and its closing line counts all parts" {
+	when_called 'layers.bash*' 'exit 1'
+	run -1 .ci/run
+	grep -x 'run.bash short' "$T/ran"
+	passed=$(grep ' ok$' <<<"$output" | cut -c -28 | sort -u | wc -l)
+	[ "${lines[-1]}" = "$passed passed, $(grep -c ' FAILED$' <<<"$output") failed" ]
+}
+
+@test "without SYS_ADMIN, make check explains that before it builds" {
+	run -1 setpriv --bounding-set -sys_admin tests/run.bash
+	says 'start this container with --cap-add SYS_ADMIN'
+	[ "${lines[-1]}" = '0 passed, 1 failed' ]
+	[ ! -s "$T/ran" ]
+}
+
+@test "no test runs after a failed mount" {
+	when_called 'ringfs mount*' 'echo the reason; exit 1'
+	run -1 .ci/run
+	says 'the reason'
+	[ "${lines[-1]}" = '4 passed, 1 failed' ]
+	run -1 grep parallel.bash "$T/ran"
+}
