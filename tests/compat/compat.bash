@@ -105,10 +105,3 @@ alone() { # PROGRAM [ARG...]
 	install_on n1 "$1"
 	as n1 start_node n1 "${@:2}"
 }
-
-inventory_of() { # PROGRAM
-	alone "$1"
-	"$ROOT/tests/compat/inventory.bash" "$1" "$M"
-	stop_node n1
-	rm -r n1/state
-}

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Choose the shell tests of a release that no later version runs.
+"""Choose the shell tests of a release that differ from today's.
 
-Usage: distinct.py TREE LISTED LATER_TREE... <FILES
+Usage: distinct.py TREE LISTED CURRENT_TREE <FILES
 
-TREE has the sources of the release, LISTED is its suite-RELEASE.tsv, and each LATER_TREE
-has a later release or today's sources. Standard input names the release's bats files,
+TREE has the sources of the release, LISTED is its suite-RELEASE.tsv, and CURRENT_TREE
+has today's sources. Standard input names the release's bats files,
 relative to TREE/tests. The output has a line "FILE<tab>NAME" for each chosen test.
 
 A test is made of pieces: its own text, the shell functions that it calls, the lines of
 those files that are outside any function, and the scripts and pages that it names. A piece
-is new if no later tree has the same text, in whichever file and under whichever title.
+is new if CURRENT_TREE lacks its text, in whichever file and under whichever title.
 A test is chosen if
 
 - its own text is new,
@@ -102,8 +102,8 @@ def choose(tree, files, listed, known):
     return chosen
 
 
-def main(top, listed_path, *later):
-    known = {text for tree in later for text in Tree(tree).texts()}
+def main(top, listed_path, current):
+    known = set(Tree(current).texts())
     listed = {tuple(line.split("\t")[:2]) for line in Path(listed_path).read_text().splitlines()}
     for file, name in choose(Tree(top), sys.stdin.read().split(), listed, known):
         print(file, name, sep="\t")

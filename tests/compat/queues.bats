@@ -8,16 +8,6 @@ load ../hosts
 load ../cluster
 load compat
 
-@test "short: no option, attribute or other public name of the old release was removed" {
-	need getfattr
-	inventory_of "$OLD" >old
-	inventory_of "$NEW" >new
-	grep -qx 'option map --job --jobs' old
-	grep -qx 'attribute queues/q user.ring.limit' old
-	run -0 comm -23 old new
-	[ -z "$output" ] || fail "gone: $output"
-}
-
 # Leave keys in every state, by COMMAND, in queues whose names begin with PREFIX.
 use_queues() { # COMMAND PREFIX
 	local RINGFS_BIN=$1 q=$2-jobs

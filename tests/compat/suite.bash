@@ -1,16 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Run the shell tests of a release against this program, each once. See README.md.
+# Run the shell tests of the previous release against this program. See README.md.
 #
-#   tests/compat/suite.bash [OPTION]... RELEASE [FILE...]
+#   tests/compat/suite.bash [OPTION]... [FILE...]
 #
 # A FILE is written as fs/keys.bats; by default all are run. Each option leaves out tests:
 #
-#   --changed     only those that no later version has in the same words (distinct.py)
+#   --changed     only those that differ from today's tests (distinct.py)
 #   --listed      only those in suite-RELEASE.tsv
 #   --match ERE   only those whose "FILE<tab>TITLE" matches
-#   --timed       only those in timed.list
-#   --untimed     only the others
 #
 # JOBS tests run at a time, and then those in timed.list one by one. The output is kept in
 # build/compat/RELEASE/logs.
@@ -42,7 +40,7 @@ copy_release() {
 apply_patches() {
 	local file
 	for file in "$here"/patches/*.patch; do
-		! grep -qsE "^Releases:.* $release( |\$)" "$file" ||
+		[ ! -e "$file" ] ||
 			patch -sf -p1 -F0 --no-backup-if-mismatch -d "$out/tree" <"$file" ||
 			die "$file does not apply to $release"
 	done
@@ -51,19 +49,12 @@ apply_patches() {
 # The others test the release's own checks, or need its history, a browser or whole systems.
 default_files() {
 	find . -mindepth 2 -maxdepth 3 -name '*.bats' -printf '%P\n' | sort |
-		grep -vE '^(compat/|guards/|runner/|system/|status/page|ssh/slow/)'
+		grep -vE '^(compat/|runner/|system/|status/page)'
 }
 
 # ---- Filters for lines of the form "FILE<tab>TITLE" ----
 
-only_changed() {
-	local later trees=()
-	for later in $(release_versions | sed "0,/^$release\$/d"); do
-		trees+=("$("$here/release.bash" "$later" --sources)") || return
-	done
-	cut -f 1 | uniq | "$here/distinct.py" "$out/tree" "$listed" "${trees[@]}" "$top"
-}
-
+only_changed() { cut -f 1 | uniq | "$here/distinct.py" "$out/tree" "$listed" "$top"; }
 only_listed() { grep -xF -f <(cut -f 1,2 "$listed") || (($? == 1)); }
 only_match() { grep -E -- "$pattern" || (($? == 1)); }
 only_timed() { by_timed_list 1; }
@@ -87,14 +78,13 @@ filters=()
 while [[ ${1-} == -* ]]; do
 	case $1 in
 	--changed) filters=(changed "${filters[@]}") ;; # it must see whole files
-	--listed | --timed | --untimed) filters+=("${1#--}") ;;
+	--listed) filters+=(listed) ;;
 	--match) filters+=(match) && pattern=${2?--match needs a pattern} && shift ;;
 	*) die "there is no option $1" ;;
 	esac
 	shift
 done
-release=${1:?name a release}
-shift
+release=$(latest_release)
 listed=$here/suite-$release.tsv
 [ -e "$listed" ] || listed=/dev/null
 out=$top/build/compat/$release
@@ -106,7 +96,7 @@ tests=$("$top/tests/runner/select.bash" "$@") || exit
 for filter in "${filters[@]}"; do tests=$("only_$filter" <<<"$tests") || exit; done
 echo "$tests" >"$out/chosen"
 
-# Every release ran its own tests with this PATIENCE.
+# The release ran its own tests with this PATIENCE.
 export RINGFS_BIN=$out/ringfs PATIENCE=${PATIENCE:-3} BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600}
 # The release's own scripts look for libraft, which the system may not have.
 [ ! -e "$top/build/raft/raft.pc" ] ||

@@ -39,8 +39,7 @@ stage_suite() { target "previous suite" check-compat PARTS=changed; }
 stage_systemd() { target "systemd" check-systemd; }
 
 stage_compat() {
-	part "mixed clusters" tap tests/compat/run.bash mixed
-	part "old releases as data" tap tests/compat/run.bash data
+	target "compat" check-compat PARTS=long
 	target "mixed chaos" check-compat PARTS=chaos
 }
 

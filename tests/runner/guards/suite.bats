@@ -29,7 +29,7 @@ expect() { # TITLE ASSERTION
 }
 
 suite() { # [OPTION...]
-	without_bats tests/compat/suite.bash "$@" 1.0.0
+	without_bats tests/compat/suite.bash "$@"
 }
 
 @test "an old test that would pass at its second run fails" {
@@ -68,21 +68,16 @@ suite() { # [OPTION...]
 	add_test plain "echo plain >>$T/ran"
 	echo clock >tests/compat/timed.list
 	suite
-	suite --timed
-	suite --untimed
-	[ "$(xargs <"$T/ran")" = 'plain clock clock plain' ]
+	[ "$(xargs <"$T/ran")" = 'plain clock' ]
 }
 
-@test "a patch changes a copy of the releases that it names, and must apply" {
+@test "a patch changes a copy of the release, and must apply" {
 	add_test racy false
-	printf '%s\n' 'Releases: 1.0.0' {'--- a','+++ b'}/tests/fs/a.bats '@@ -2 +2 @@' -false +true \
+	printf '%s\n' 'A race.' {'--- a','+++ b'}/tests/fs/a.bats '@@ -2 +2 @@' -false +true \
 		>tests/compat/patches/race.patch
 	run -0 suite
 	grep -qx false "$OLD_TESTS"
 	sed -i 's/false/exit 1/' "$OLD_TESTS"
 	run -1 suite
 	says 'race.patch does not apply'
-	sed -i 's/1.0.0/1.1.0/' tests/compat/patches/race.patch
-	run -1 suite
-	says 'racy: it fails'
 }

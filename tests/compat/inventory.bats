@@ -1,0 +1,17 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The public names of all releases still exist. tests/golden/RELEASE.inventory has those
+# that the release added.
+
+load ../helper
+load releases
+
+@test "short: no subcommand, option, abbreviation, path, attribute, field or metric was removed" {
+	need fuse getfattr jq
+	cd "$BATS_TEST_TMPDIR"
+	for release in $(release_versions); do cat "$ROOT/tests/golden/$release.inventory"; done >old
+	start_node n1
+	"$ROOT/tests/compat/inventory.bash" "$RINGFS_BIN" "$PWD/n1/mnt" >new
+	run -0 comm -23 <(sort old) new
+	[ -z "$output" ] || fail "gone: $output"
+}
