@@ -34,6 +34,7 @@ stage_containers() { target "containers" check-containers; }
 stage_deb() { target "deb" check-deb check-dsc; }
 stage_fleet() { target "fleet" check-fleet; }
 stage_kernels() { target "kernels" check-kernels KERNELS='5.10 6.12-old'; }
+stage_overlap() { target "overlap" check-overlap; }
 stage_ssh() { target "ssh" check-ssh; }
 stage_suite() { target "previous suite" check-compat PARTS=changed; }
 stage_systemd() { target "systemd" check-systemd; }
@@ -51,7 +52,7 @@ in_turn() { # STAGE...
 # Three sequences keep two processors busy. The stages that run many tests at once are in
 # the same sequence. The previous release's suite runs alone, because it measures time.
 stage_all() {
-	in_turn bare sanitized chaos compat &
+	in_turn bare sanitized chaos compat overlap &
 	in_turn kernels containers ssh &
 	in_turn deb systemd fleet guards fuzz analyzer
 	wait
