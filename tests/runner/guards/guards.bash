@@ -51,7 +51,7 @@ runner_tree() {
 	touch tests/fs/a.bats "$T"/{hook,ran}
 	PATH=$T/bin:$PATH
 	git init -q
-	commit
+	commit stand-ins
 }
 
 when_called() { # PATTERN COMMANDS: a stand-in runs them if its command line matches
