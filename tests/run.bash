@@ -121,7 +121,7 @@ part() { # NAME tap|one COMMAND...
 	local passed=1 failed=0 skipped=0 TIMEFORMAT='%0U %0S' user system
 	[ ! -e "$LOG/tally/.stopped" ] || exit
 	echo 0 1 0 >"$tally"
-	(time "${@:3}" >"$file" 2>&1) 2>"$file.time"
+	(time { ("${@:3}") >"$file" 2>&1; }) 2>"$file.time" # the command may call exit
 	rc=$?
 	read -r user system <"$file.time"
 	if [ "$kind" = tap ]; then
