@@ -28,8 +28,8 @@ expect() { # TITLE ASSERTION
 	printf 'fs/a.bats\t%s\t%s\tcorrected: a reason\n' "$@" >tests/compat/suite-1.0.0.tsv
 }
 
-suite() { # [OPTION...]
-	without_bats tests/compat/suite.bash "$@"
+suite() {
+	without_bats tests/compat/suite.bash
 }
 
 @test "an old test that would pass at its second run fails" {
