@@ -249,6 +249,9 @@ int gossip_start(struct gossip *g);
  * directory has created. Only for a config without a cluster, and
  * before gossip_start(). */
 void gossip_found(struct gossip *g, const struct gossip_id *cluster);
+/* Make gossip_close(), which must be the next call, send our latest values and events
+ * to the reachable members. That delays it by at most half a second. */
+void gossip_flush_on_close(struct gossip *g);
 /* Stop without telling the others, write what is to be kept, and release g; no
  * other function may be called afterwards. cb runs once, on a later turn of the
  * loop, when g is gone; it may have to wait for a name that is being resolved.
@@ -266,7 +269,7 @@ const char *gossip_join_waits(const struct gossip *g, bool *is_proved);
 /* True if we know no other member, and what answers at the configured addresses
  * has not proved to be one: another cluster may run there. */
 bool gossip_join_is_unsure(const struct gossip *g);
-/* True while a new member fetches the earlier events, for at most 5 seconds. */
+/* True while a new member fetches the values and events, for at most 5 seconds. */
 bool gossip_is_catching_up(const struct gossip *g);
 /* Tell all members that we leave. on_left follows. */
 void gossip_leave(struct gossip *g);
@@ -354,7 +357,7 @@ void gossip_set_payer(struct gossip *g, uint32_t payer);
  * within the share of that payer. */
 bool gossip_value_is_fair(const struct gossip *g, size_t len);
 
-/* ---- Events: delivered to all members once ----
+/* ---- Events: delivered to each member at most once ----
  *
  * A topic has lines, in the order in which they arrived at this node. A full
  * log is rotated: it becomes the former log. Events from before this node

@@ -172,7 +172,8 @@ struct gossip {
 	struct values *values; /* private to values.c */
 	struct logs *logs;     /* private to logs.c */
 	bool has_events;       /* new events are waiting for the disk */
-	uint64_t n_missed;
+	uint64_t
+		n_dropped; /* events that the disk had no room for; to be logged */
 	struct channel channels[N_CHANNELS];
 	uint64_t swept_digest; /* of the table at the last sweep */
 	bool has_swept;
@@ -209,6 +210,10 @@ struct gossip {
 
 	/* ---- catch_up.c ---- */
 	struct catch_up catch_up;
+
+	/* ---- flush.c ---- */
+	bool is_flushing;
+	uint64_t flush_until_us;
 
 	/* ---- keys.c ---- */
 	struct wish wishes[WISHES_MAX];
@@ -292,6 +297,8 @@ bool gossip_members_tell(struct gossip *g);
  * never heard. */
 void gossip_members_sweep(struct gossip *g);
 void gossip_members_retry(struct gossip *g);
+/* Limit the traits of former members. All present members must be known. */
+void gossip_members_prune(struct gossip *g);
 void gossip_members_trait(void *data, const struct trait *trait);
 /* Take into account which keys a member says it has. */
 void gossip_members_keys(struct gossip *g, const struct gossip_id *id);
@@ -375,9 +382,14 @@ void gossip_catch_up_meet(struct gossip *g, const struct gossip_id *id);
 bool gossip_catch_up_excludes(const struct gossip *g,
 			      const struct channel *channel,
 			      const struct gossip_id *id);
-/* Returns whether the channel of events has a message to send. */
+/* Returns whether it is time to ask catch_up.member for its records. */
 bool gossip_catch_up_tick(struct gossip *g, uint64_t now_us);
 uint64_t gossip_catch_up_wake(const struct gossip *g);
+
+/* ---- flush.c ---- */
+
+/* Offer our records again, or clear is_flushing. */
+void gossip_flush_tick(struct gossip *g, uint64_t now_us);
 
 /* ---- keys.c ---- */
 

@@ -10,6 +10,8 @@
 
 #include "gossip/gossip_impl.h"
 
+#define TRAIT_OWNERS_MAX 2048 /* then the traits of former members are pruned */
+
 /* ---- Peers ---- */
 
 static uint64_t hash_shown(const struct gossip *g, const struct gossip_id *id)
@@ -454,6 +456,19 @@ void gossip_members_sweep(struct gossip *g)
 			introduce(g, &view);
 }
 
+static bool is_member(void *data, const struct gossip_id *id)
+{
+	const struct gossip *g = data;
+	struct swim_view view;
+
+	return swim_find(g->swim, id, &view) && view.status != MEMBER_FORGOTTEN;
+}
+
+void gossip_members_prune(struct gossip *g)
+{
+	traits_prune(g->traits, TRAIT_OWNERS_MAX, is_member);
+}
+
 /* Called from within scuttlebutt: do not write here. */
 void gossip_members_trait(void *data, const struct trait *trait)
 {
@@ -462,7 +477,8 @@ void gossip_members_trait(void *data, const struct trait *trait)
 	if (g->phase != PHASE_MEMBER)
 		return; /* loaded from disk, or our own first traits */
 	if (trait->key_len == strlen(WORD_KEYS) &&
-	    memcmp(trait->key, WORD_KEYS, trait->key_len) == 0)
+	    memcmp(trait->key, WORD_KEYS, trait->key_len) == 0 &&
+	    is_member(g, trait->id))
 		hear_keys(g, trait);
 	gossip_members_touch(g, trait->id, true);
 }

@@ -279,7 +279,47 @@ bool traits_next(const struct traits *t, size_t *cursor, struct trait *trait)
 	return false;
 }
 
+static void remove_speaker(struct traits *t, const struct gossip_id *id)
+{
+	struct speaker *sp = speaker_of(t, id);
+
+	index_remove(&t->speakers, hash_trait_owner(t, id), sp);
+	free(sp);
+}
+
 void traits_forget(struct traits *t, const struct gossip_id *id)
 {
 	drop_lives(t, id, UINT64_MAX);
+	remove_speaker(t, id);
+}
+
+/* The traits of a new member may arrive before we learn that it has joined. */
+static bool is_orphan(const struct traits *t, const struct sb_source *src,
+		      traits_member_cb is_member)
+{
+	return src->last != NULL && !sb_is_young(t->sb, src->last) &&
+	       !is_member(t->data, &src->id);
+}
+
+/* A node that joins or restarts gets traits of members that it will never know, and thus
+ * never forget. It cannot drop them by itself, because a walk would fetch them again.
+ * But all members have the same traits, so all exceed n_max and prune at the same time. */
+void traits_prune(struct traits *t, size_t n_max, traits_member_cb is_member)
+{
+	const struct sb_source *src;
+	size_t n_orphans = 0;
+
+	if (t->speakers.n <= n_max)
+		return;
+	for (size_t at = 0; (src = sb_next(t->sb, &at)) != NULL;)
+		n_orphans += is_orphan(t, src, is_member);
+	if (n_orphans <= t->speakers.n / 2)
+		return;
+	for (size_t at = 0; (src = sb_next(t->sb, &at)) != NULL;) {
+		if (!is_orphan(t, src, is_member))
+			continue;
+		while (src->first != NULL)
+			sb_drop(t->sb, src->first);
+		remove_speaker(t, &src->id);
+	}
 }

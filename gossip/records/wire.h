@@ -62,8 +62,9 @@ enum sb_flag {
 	SB_MORE = 2,   /* on a delta: there is more, ask again */
 	SB_WALKS = 4,  /* on a digest: the sender walks; answer when it
 		       * is through */
-	SB_RESETS = 8, /* on a digest: the sender vouches for little yet */
+	SB_RESETS = 8, /* reserved: releases up to 1.7.0 send it */
 	SB_AGAIN = 16, /* on a part or digest: the receiver's did not suffice */
+	SB_NEW = 32,   /* on a digest: also send the sources without records */
 };
 
 struct sb_header {
