@@ -10,9 +10,8 @@
 typedef void (*gossip_dump_cb)(void *data, const void *row, size_t len);
 
 /* Pass all values and events to on_row. Members, traits and secret keys are not
- * included. This leaves g unusable, so call it in a forked child. Returns 0, or -EAGAIN
- * if the node is still refetching its records. */
-int gossip_dump(struct gossip *g, gossip_dump_cb on_row, void *data);
+ * included. This leaves g unusable, so call it in a forked child. */
+void gossip_dump(struct gossip *g, gossip_dump_cb on_row, void *data);
 
 struct gossip_image;
 

@@ -44,10 +44,9 @@ int backup_dump(struct ring *ring, struct gossip *gossip, int fd)
 	backup_write_begin(&w, fd);
 	backup_write(&w, BACKUP_HEAD, head.base, head.len);
 	free(head.base);
-	int rc = gossip_dump(gossip, put_gossip_row, &w);
+	gossip_dump(gossip, put_gossip_row, &w);
+	int rc = ring_dump(ring, put_meta, put_key, &w);
 
-	if (rc == 0)
-		rc = ring_dump(ring, put_meta, put_key, &w);
 	if (w.rc == 0)
 		w.rc = rc;
 	return backup_write_end(&w);

@@ -9,8 +9,7 @@
 struct gossip;
 
 /* Write a backup to fd. This leaves ring and gossip unusable, so call it in a
- * forked child. 0; -EAGAIN as for gossip_dump(); -EBADMSG as for ring_dump();
- * an error of write(2). */
+ * forked child. 0; -EBADMSG as for ring_dump(); an error of write(2). */
 int backup_dump(struct ring *ring, struct gossip *gossip, int fd);
 
 /* A backup that has been read into memory and validated. */

@@ -55,7 +55,7 @@ static _Noreturn void run_child(const struct tree *t, int fd, pid_t daemon)
 		set_priority(0);
 	int rc = t->write_backup(t->data_of_owner, STDOUT_FILENO);
 
-	_exit(rc == -EAGAIN ? ENODATA : -rc);
+	_exit(-rc);
 }
 
 /* Returns the child's pid, or a negative errno. */
