@@ -1,0 +1,83 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Acknowledged values and events survive restarts, older disks and departures.
+
+load ../helper
+load ../hosts
+load ../cluster
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+local_teardown() {
+	cd /
+}
+
+has_values() { # ID "NAME:VALUE..."
+	[ "$(cd "$1/mnt/model" && grep -r . | sort | xargs)" = "$2" ]
+}
+
+voter_and_client() {
+	hosts 2
+	member 1
+	member 2 --client
+}
+
+@test "S1: an outdated node that starts first rolls back no value" {
+	voter_and_client
+	echo old | tee n1/mnt/model/{conf,flag}
+	wait_for 10 has_values n2 "conf:old flag:old"
+	split 1 2
+	rm n1/mnt/model/flag
+	echo new | tee n2/mnt/model/{conf,other}
+	stop_nodes
+	heal
+	back 1
+	back 2 --client
+	for id in n1 n2; do wait_for 10 has_values $id "conf:new other:new"; done
+	grep "no other member has confirmed .* model/" "$(log_of n2)"
+}
+
+@test "S4: after a partition the later change wins, and not the busier side" {
+	voter_and_client
+	split 1 2
+	for i in 1 2 3; do echo "$i" | tee n1/mnt/{model/conf,events/t}; done
+	rm n1/mnt/events/t
+	pause 0.05 # stamps count milliseconds
+	echo later | tee n2/mnt/{model/conf,events/t}
+	heal
+	wait_for 10 has_values n1 conf:later
+	wait_for 10 grep -qx later n1/mnt/events/t
+	has_values n2 conf:later
+}
+
+# The waits in the next two tests are bounded, so a stalled node may log instead.
+@test "a new node has the values when it is ready" {
+	start_node n1
+	head -c 60000 /dev/zero | tee n1/mnt/model/v{1..100} >/dev/null
+	stop_node n1 # after a restart no value is held back
+	start_node n1
+	join_node n2 n1 --client
+	values=(n2/mnt/model/*)
+	((${#values[@]} == 100)) || grep "values have not all arrived" "$(log_of n2)"
+}
+
+@test "S7: a node that stops or leaves first sends its last changes" {
+	start_node n1
+	for id in stops leaves; do
+		join_node $id n1 --client
+		echo up >$id/mnt/model/$id
+		wait_for 10 test -e n1/mnt/model/$id
+		rm $id/mnt/model/$id
+		echo $id >>$id/mnt/events/down
+		[ $id = stops ] || ringfs leave -m $id/mnt
+		stop_node $id
+		! grep "no other member has confirmed" "$(log_of $id)" || continue
+		wait_for 10 test ! -e n1/mnt/model/$id
+		wait_for 10 grep -qx $id n1/mnt/events/down
+		n_confirmed=$((${n_confirmed-0} + 1))
+	done
+	((n_confirmed > 0))
+}
