@@ -177,6 +177,30 @@ static void test_forgotten(void)
 	ok("limit: a forgotten member undoes the deletions below the floor");
 }
 
+static void test_busy_repair(void)
+{
+	struct rig r;
+
+	start(&r, 3);
+	set(&r, 0, "lost", "v");
+	check_settles(&r, 5000);
+	rig_save(&r.node[1]);
+	rig_kill(&r, 1);
+	const struct sb_source *writer = sb_own(r.node[0].sb[0]);
+
+	rig_on_gone(&r.node[1].disk.table[0], &writer->id, writer->life, 1);
+	rig_start(&r, 1);
+	check_value(&r, 1, "lost", "");
+	for (unsigned n = 0; n < 60; n++) {
+		set(&r, 0, "busy", n % 2 ? "a" : "b");
+		rig_run(&r, 500);
+	}
+	check_value(&r, 1, "lost", "v");
+	rig_finish(&r);
+	ok("S1: a value that a damaged disk has lost returns while others "
+	   "change");
+}
+
 static void test_round_members(void)
 {
 	struct gossip_id absent = rig_id(1), joined = rig_id(2);
@@ -357,6 +381,7 @@ int main(void)
 	}
 	test_temporary_names();
 	test_forgotten();
+	test_busy_repair();
 	test_round_members();
 	test_bursts();
 	test_lingering_limit();
