@@ -6,8 +6,8 @@
 # and these are checked: the answers that callers got (tools/history_check.c),
 # that there was one leader at a time, that all nodes have the same state, that
 # the last event for each name agrees with the listing, that every key can be
-# finished, that no health condition is left, and that every process ends. With
-# SIEGE=1, an attacker is active all the time (siege.bash).
+# finished, that values survive, that no health condition is left, and that every
+# process ends. With SIEGE=1, an attacker is active all the time (siege.bash).
 #
 # Producers get signals, and repeat failed submissions on any node. None of their jobs
 # may be lost (chaos/producer.py).
@@ -28,7 +28,8 @@
 #	freeze K              SIGSTOP, then kill -9; start it
 #	late K                stop its herald, kill -9 and start the daemon;
 #	                      then the old herald continues
-#	all                   kill -9 all daemons and heralds; start them
+#	all                   kill -9 all daemons and heralds; start them in any order
+#	older K               like power, but with the values of its last start
 #	lose K                like power, but without its state: a new node joins
 #	stop K                SIGSTOP, SIGCONT
 #	disk K                its disk does not answer
@@ -66,6 +67,7 @@ source ./hosts.bash
 source ./cluster.bash
 source ./siege.bash
 source ./lib/last_events.bash
+source ./chaos/values.bash
 cd "$D" || exit
 ulimit -c unlimited 2>/dev/null # core dumps are kept, too
 MEMBER_ARGS=(--claims "$CLAIMS" --group "$SIEGE_GROUP")
@@ -131,7 +133,8 @@ plan() {
 		}
 		i = between(0, 38)
 		if (i < 3) add(at, between(100, 4000), "kill " someone())
-		else if (i < 5) add(at, between(100, 5000), "power " someone())
+		else if (i < 4) add(at, between(100, 5000), "power " someone())
+		else if (i < 5) add(at, between(100, 5000), "older " someone())
 		else if (i < 8) add(at, between(100, 4000), "stop " someone())
 		else if (i < 9) add(at, between(4000, 10000), "stop " someone())
 		else if (i < 11) add(at, between(500, 3000), "restart " someone())
@@ -251,6 +254,7 @@ watch_node() { # K
 launch() { # K [still]: with its state, if any; still: its mount may still exist
 	local k=$1 args=()
 	[ -n "${2-}" ] || detach "$(mnt "n$k")"
+	copy_records "$k"
 	mapfile -t args < <(join_args "$k")
 	ON="nsenter --net=/run/netns/$(host_ns "$k")" BIND=$(addr "$k") \
 		on_disk "$k" launch_node "n$k" --key-file "$D/key" "${MEMBER_ARGS[@]}" \
@@ -320,6 +324,10 @@ begin_fault() { # NUMBER FAULT ARG...
 		reap "$k"
 		;;
 	power) power_off "$k" ;;
+	older)
+		power_off "$k"
+		revert_records "$k"
+		;;
 	lose)
 		# Without a third voter, the new node would complete a majority.
 		three_vote || {
@@ -400,14 +408,15 @@ end_fault() { # NUMBER FAULT
 	[ -n "$k" ] || return
 	case $fault in
 	all)
-		for k in ${TARGET[$n]}; do
+		for k in $(xargs shuf -e <<<"${TARGET[$n]}"); do
+			sleep "0.$((RANDOM % 5))"
 			launch "$k"
 			was_away "$k" "${BEGAN[$n]}"
 		done
 		return
 		;;
 	herald) return ;;
-	kill | power) launch "$k" ;;
+	kill | power | older) launch "$k" ;;
 	lose)
 		rm -r "$D/n$k/state"
 		launch "$k"
@@ -577,6 +586,8 @@ begin_work() {
 			$((SEED * 10 + k)) "$KEYS" "$THREADS" \
 			{WIRE_IN}>&- {WIRE_OUT}>&- 2>>"$D/log/history-$k"
 		RUNS+=($!)
+		write_values "$k"
+		RUNS+=($!)
 		spawn lead_again "$k" {WIRE_IN}>&- {WIRE_OUT}>&-
 		RUNS+=($!)
 	done
@@ -643,6 +654,7 @@ compare() {
 		wait_for 20 last_events_agree "$k" || broken "$k has wrong last events"
 	done
 	cat "$D/last" >>"$HISTORY"
+	values_survive "${mounts[@]}" || broken "a value is lost"
 	one_led || broken "two led at a time, or nobody ever"
 	"$TOOLS/history_check" --bound-ms "${BOUND_MS:-$((4000 * PATIENCE))}" \
 		--away "$D/away" --old "${OLD_NODES-}" "$HISTORY" || broken "the history is wrong"
