@@ -25,6 +25,7 @@ struct traits {
 	struct index keys;     /* records by member and key */
 	struct index speakers; /* struct speaker by id */
 	uint64_t seed;
+	bool is_pruning;
 	traits_cb cb;
 	void *data;
 };
@@ -72,7 +73,9 @@ static struct sb_record *find_trait(const struct traits *t,
 	return NULL;
 }
 
-static struct speaker *speaker_of(struct traits *t, const struct gossip_id *id)
+/* Find a speaker, or add it with this life. */
+static struct speaker *speaker_of(struct traits *t, const struct gossip_id *id,
+				  uint64_t life)
 {
 	uint64_t hash = hash_trait_owner(t, id);
 	struct speaker *sp;
@@ -83,6 +86,7 @@ static struct speaker *speaker_of(struct traits *t, const struct gossip_id *id)
 			return sp;
 	sp = xcalloc(1, sizeof(*sp));
 	sp->id = *id;
+	sp->life = life;
 	index_put(&t->speakers, hash, sp);
 	return sp;
 }
@@ -123,7 +127,7 @@ static bool traits_on_apply(void *user, struct sb_record *r, bool is_fresh)
 	(void)is_fresh;
 	if (!read_trait_body(r, &trait))
 		return false;
-	struct speaker *sp = speaker_of(t, trait.id);
+	struct speaker *sp = speaker_of(t, trait.id, r->source->life);
 	if (r->source->life < sp->life)
 		return false;
 	struct sb_record *old = find_trait(t, &trait);
@@ -281,7 +285,7 @@ bool traits_next(const struct traits *t, size_t *cursor, struct trait *trait)
 
 static void remove_speaker(struct traits *t, const struct gossip_id *id)
 {
-	struct speaker *sp = speaker_of(t, id);
+	struct speaker *sp = speaker_of(t, id, 0);
 
 	index_remove(&t->speakers, hash_trait_owner(t, id), sp);
 	free(sp);
@@ -293,31 +297,43 @@ void traits_forget(struct traits *t, const struct gossip_id *id)
 	remove_speaker(t, id);
 }
 
-/* The traits of a new member may arrive before we learn that it has joined. */
 static bool is_orphan(const struct traits *t, const struct sb_source *src,
 		      traits_member_cb is_member)
 {
-	return src->last != NULL && !sb_is_young(t->sb, src->last) &&
-	       !is_member(t->data, &src->id);
+	return src->last != NULL && !is_member(t->data, &src->id);
 }
 
 /* A node that joins or restarts gets traits of members that it will never know, and thus
  * never forget. It cannot drop them by itself, because a walk would fetch them again.
  * But all members have the same traits, so all exceed n_max and prune at the same time. */
-void traits_prune(struct traits *t, size_t n_max, traits_member_cb is_member)
+static bool has_many_orphans(const struct traits *t, size_t n_max,
+			     traits_member_cb is_member)
 {
 	const struct sb_source *src;
 	size_t n_orphans = 0;
 
 	if (t->speakers.n <= n_max)
-		return;
+		return false;
 	for (size_t at = 0; (src = sb_next(t->sb, &at)) != NULL;)
 		n_orphans += is_orphan(t, src, is_member);
-	if (n_orphans <= t->speakers.n / 2)
+	return n_orphans > t->speakers.n / 2;
+}
+
+void traits_prune(struct traits *t, size_t n_max, traits_member_cb is_member)
+{
+	const struct sb_source *src;
+
+	if (!t->is_pruning && !has_many_orphans(t, n_max, is_member))
 		return;
+	t->is_pruning = false;
 	for (size_t at = 0; (src = sb_next(t->sb, &at)) != NULL;) {
 		if (!is_orphan(t, src, is_member))
 			continue;
+		/* Traits may arrive before we learn that their member has joined. */
+		if (sb_is_young(t->sb, src->last)) {
+			t->is_pruning = true;
+			continue;
+		}
 		while (src->first != NULL)
 			sb_drop(t->sb, src->first);
 		remove_speaker(t, &src->id);

@@ -50,7 +50,7 @@ bool traits_next(const struct traits *t, size_t *cursor, struct trait *trait);
 void traits_forget(struct traits *t, const struct gossip_id *id);
 
 /* Drop the traits of former members that traits_forget() has missed, if they are the
- * majority of more than n_max members with traits. */
+ * majority of more than n_max members with traits. Call this every second. */
 typedef bool (*traits_member_cb)(void *data, const struct gossip_id *id);
 void traits_prune(struct traits *t, size_t n_max, traits_member_cb is_member);
 

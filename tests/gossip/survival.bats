@@ -53,31 +53,45 @@ voter_and_client() {
 	has_values n2 conf:later
 }
 
-# The waits in the next two tests are bounded, so a stalled node may log instead.
-@test "a new node has the values when it is ready" {
-	start_node n1
-	head -c 60000 /dev/zero | tee n1/mnt/model/v{1..100} >/dev/null
-	stop_node n1 # after a restart no value is held back
-	start_node n1
-	join_node n2 n1 --client
-	values=(n2/mnt/model/*)
-	((${#values[@]} == 100)) || grep "values have not all arrived" "$(log_of n2)"
+# A new node makes changes just before it stops or leaves. It waits only briefly, so on a
+# busy machine it may report that they are unconfirmed, but not each time.
+last_changes_arrive() { # stop|leave
+	local id
+	for id in "$1"{1..10}; do
+		join_node "$id" n1 --client
+		echo up >"$id/mnt/model/$id"
+		wait_for 10 test -e "n1/mnt/model/$id"
+		rm "$id/mnt/model/$id"
+		echo "$id" >>"$id/mnt/events/down"
+		[ "$1" = stop ] || ringfs leave -m "$id/mnt"
+		stop_node "$id"
+		grep "no other member has confirmed" "$(log_of "$id")" && continue
+		wait_for 10 test ! -e "n1/mnt/model/$id"
+		wait_for 10 grep -qx "$id" n1/mnt/events/down
+		return
+	done
+	fail "the changes were never confirmed"
 }
 
 @test "S7: a node that stops or leaves first sends its last changes" {
 	start_node n1
-	for id in stops leaves; do
-		join_node $id n1 --client
-		echo up >$id/mnt/model/$id
-		wait_for 10 test -e n1/mnt/model/$id
-		rm $id/mnt/model/$id
-		echo $id >>$id/mnt/events/down
-		[ $id = stops ] || ringfs leave -m $id/mnt
-		stop_node $id
-		! grep "no other member has confirmed" "$(log_of $id)" || continue
-		wait_for 10 test ! -e n1/mnt/model/$id
-		wait_for 10 grep -qx $id n1/mnt/events/down
-		n_confirmed=$((${n_confirmed-0} + 1))
-	done
-	((n_confirmed > 0))
+	last_changes_arrive stop
+	last_changes_arrive leave
+}
+
+has_few_records() { # ID
+	grep -Ex 'ringfs_gossip_records [0-9]{1,2}' "$1/mnt/status/metrics.prom"
+}
+
+@test "the metadata of 4096 former members is dropped, and that of a new member spreads" {
+	start_node n1
+	stop_node n1
+	"$ROOT/tests/lib/former_records.py" n1/state traits 4096
+	start_node n1
+	join_node n2 n1 --client
+	key=$(ringfs keys -m n1/mnt add)
+	wait_for 20 ringfs keys -m n1/mnt use "$key"
+	for id in n1 n2; do wait_for 30 has_few_records $id; done
+	wait_for 10 grep -x 'role client' n1/mnt/peers/n2
+	run -1 grep damaged "$(log_of n1)"
 }

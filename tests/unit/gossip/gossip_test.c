@@ -115,6 +115,30 @@ static void test_messages(void)
 	rig_end();
 }
 
+static void test_catching_up(void)
+{
+	static const char bytes[60000];
+	struct gossip_value value;
+	uint64_t ticket;
+
+	rig_cluster(2);
+	for (char name[] = "a"; name[0] <= 'z'; name[0]++)
+		check_int(gossip_value_set(nodes[0].g, name, bytes,
+					   sizeof(bytes), &ticket),
+			  0);
+	wait_for(gossip_value_get(nodes[1].g, "z", &value), "the last value");
+	struct node *c = rig_node(2, &nodes[0]);
+
+	rig_join(c, &nodes[0]);
+	wait_for(is_seen(c, &nodes[0], "alive") && !gossip_is_catching_up(c->g),
+		 "c to catch up");
+	check(gossip_value_get(c->g, "z", &value) ||
+		      strstr(c->log, "values have not all arrived") != NULL,
+	      "a value is missing, without a warning");
+	rig_end();
+	ok("a new member has all values when it has caught up");
+}
+
 static void test_death(void)
 {
 	struct gossip_member m;
@@ -533,21 +557,14 @@ static void test_closing(void)
 int main(int argc, char **argv)
 {
 	static const struct rig_test tests[] = {
-		{"joining", test_joining},
-		{"traits", test_traits},
-		{"messages", test_messages},
-		{"death", test_death},
-		{"silence", test_silence},
-		{"obituary", test_obituary},
-		{"leaving", test_leaving},
-		{"restarts", test_restarts},
-		{"refusals", test_refusals},
-		{"versions", test_versions},
-		{"patience", test_patience},
-		{"wildcard", test_wildcard},
-		{"ipv6", test_ipv6},
-		{"closing", test_closing},
-		{0},
+		{"joining", test_joining},   {"catching-up", test_catching_up},
+		{"traits", test_traits},     {"messages", test_messages},
+		{"death", test_death},	     {"silence", test_silence},
+		{"obituary", test_obituary}, {"leaving", test_leaving},
+		{"restarts", test_restarts}, {"refusals", test_refusals},
+		{"versions", test_versions}, {"patience", test_patience},
+		{"wildcard", test_wildcard}, {"ipv6", test_ipv6},
+		{"closing", test_closing},   {0},
 	};
 
 	return rig_main(argc, argv, tests);
