@@ -158,16 +158,18 @@ has_records() { # ID N: at least
 	(($(n_records "$1") >= $2))
 }
 
+# Collection begins above 8192 tombstones, and leaves about 4096.
 @test "a dead voter delays the collection of removed values for a day only" {
-	local n before
 	cluster 3
 	cut_power n3
 	wait_for 20 calls n1 n3 dead
-	before=$(n_records n1)
-	for n in {1..20}; do echo value >"$(mnt n1)/model/$n"; done
-	wait_for 20 test -e "$(mnt n2)/model/20" # an unsent value leaves no tombstone
-	rm "$(mnt n1)"/model/*
-	wait_for 20 has_records n1 $((before + 20))
+	echo value >"$(mnt n1)/model/kept"
+	stop_node n2
+	"$ROOT/tests/lib/former_records.py" "$BATS_TEST_TMPDIR/n2/state" model 8200
+	back 2
+	wait_for 20 has_records n1 8200
 	leap 90000
-	wait_for 20 has_fewer_records n1 $((before + 10))
+	wait_for 20 has_fewer_records n1 5000
+	wait_for 20 has_fewer_records n2 5000
+	[ "$(ls "$(mnt n2)/model")" = kept ]
 }
