@@ -33,8 +33,10 @@ static void log_if_unreplicated(struct gossip *g, const struct channel *c)
 	if (!sb_is_replicated(c->sb))
 		gossip_log(g, 5,
 			   "no other member has confirmed this node's latest "
-			   "changes in %s/; they are sent when it starts again",
-			   c->kind);
+			   "changes in %s/; %s",
+			   c->kind,
+			   g->is_full ? "those that could not be saved are lost"
+				      : "they are sent when it starts again");
 }
 
 void gossip_flush_tick(struct gossip *g, uint64_t now_us)

@@ -246,6 +246,39 @@ static void test_bursts(void)
 	ok("S6: bursts beyond retain reach all members, and are then dropped");
 }
 
+static uint32_t retain_after(struct rig *r, uint32_t earlier, uint32_t later)
+{
+	struct events_topic topic;
+
+	r->node[1].side = 1;
+	for (unsigned i = 0; i < 2; i++) {
+		rig_run(r, 100);
+		touch(r, i);
+		events_open(r->node[i].events, "t", 1,
+			    i == 0 ? earlier : later);
+	}
+	r->node[1].side = 0;
+	check_settles(r, 10000);
+	check(events_find(r->node[0].events, "t", 1, &topic), "no topic");
+	del_topic(r, 0, "t");
+	check_settles(r, 10000);
+	return topic.retain;
+}
+
+static void test_late_creation(void)
+{
+	struct rig r;
+
+	start(&r, 2);
+	check_int(retain_after(&r, 5000, 0), 5000);
+	check_int(retain_after(&r, 5000, 20), 20);
+	check_int(retain_after(&r, 5000, 0), 5000);
+	check_int(retain_after(&r, 0, 0), EVENTS_RETAIN);
+	rig_finish(&r);
+	ok("S4: the later setting of retain wins, but creating a topic sets "
+	   "none");
+}
+
 static void test_lingering_limit(void)
 {
 	struct rig r;
@@ -384,6 +417,7 @@ int main(void)
 	test_busy_repair();
 	test_round_members();
 	test_bursts();
+	test_late_creation();
 	test_lingering_limit();
 	test_gap();
 	test_offer();
