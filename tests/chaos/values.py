@@ -19,6 +19,7 @@ import sys
 import time
 
 REMOVED = "-"
+BARRIER = "barrier"
 RESOLUTION_S = 0.01  # changes that are closer together may be ordered either way
 
 Change = collections.namedtuple("Change", "node begin end value")
@@ -37,13 +38,20 @@ def may_remove(node, path):
         return False
 
 
+def remove(node, path):
+    """A removal is on disk when a later write to the same daemon has returned."""
+    with open(path.with_name(BARRIER), "w") as barrier:
+        path.unlink()
+        barrier.write(f"{node}:{time.time()}")
+
+
 def change(node, path):
     is_removal = random.random() < 0.5 and may_remove(node, path)
     begin = time.time()
     value = REMOVED if is_removal else f"{node}:{begin}"
     try:
         if is_removal:
-            path.unlink()
+            remove(node, path)
         else:
             path.write_text(value)
         end = time.time()
@@ -87,7 +95,7 @@ def check(journal, *folders):
     nodes = [{p.name: p.read_text() for p in pathlib.Path(f).iterdir()} for f in folders]
     if not any(c.end < math.inf for of_name in changes.values() for c in of_name):
         sys.exit("no change was acknowledged")
-    for name in sorted(set(changes).union(*nodes)):
+    for name in sorted(set(changes).union(*nodes) - {BARRIER}):
         found = [values.get(name, REMOVED) for values in nodes]
         allowed = allowed_values(changes[name], losses)
         if len(set(found)) > 1 or found[0] not in allowed:
