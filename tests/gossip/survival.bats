@@ -53,6 +53,23 @@ voter_and_client() {
 	has_values n2 conf:later
 }
 
+@test "ringfs tail waits for a node that restarts with --no-wait" {
+	voter_and_client
+	echo before >>n2/mnt/events/t
+	spawn "$RINGFS_BIN" tail -n 1 -m n2/mnt t >got
+	reader=$!
+	wait_for 10 grep -qx before got
+	stop_nodes
+	launch_again 2 --client --no-wait
+	wait_for 10 test -e n2/mnt/status/state
+	pause 1 # tail looks several times
+	back 1
+	echo after >>n1/mnt/events/t
+	wait_for 20 grep -qx after got
+	kill "$reader"
+	wait "$reader"
+}
+
 # A new node makes changes just before it stops or leaves. It waits only briefly, so on a
 # busy machine it may report that they are unconfirmed, but not each time.
 last_changes_arrive() { # stop|leave

@@ -207,9 +207,11 @@ static int look(struct tail *t)
 
 /* ---- Waiting ---- */
 
-static bool is_gone(int rc)
+/* A daemon that was restarted with --no-wait answers EAGAIN until it is ready. */
+static bool is_gone(const struct tail *t, int rc)
 {
-	return rc == -ENOTCONN || rc == -ECONNABORTED;
+	return rc == -ENOTCONN || rc == -ECONNABORTED ||
+	       (rc == -EAGAIN && t->has_begun);
 }
 
 static void say_gone(struct tail *t, bool is_waiting)
@@ -255,13 +257,14 @@ static int run(struct cli *c)
 		 * changes nothing. If it fails, we look again after a while. */
 		inotify_add_watch(inotify, t.dir, IN_MODIFY | IN_CREATE);
 		rc = look(&t);
-		say_gone(&t, is_gone(rc));
-	} while ((rc == 0 || is_gone(rc)) &&
+		say_gone(&t, is_gone(&t, rc));
+	} while ((rc == 0 || is_gone(&t, rc)) &&
 		 wait_news(inotify, rc == 0 ? LOOK_MS : RETURN_MS));
 	free(t.dir);
 	close(inotify);
-	return rc == 0 || is_gone(rc) ? EX_OK
-				      : cli_refused(c->verb, t.topic, rc, "");
+	return rc == 0 || is_gone(&t, rc)
+		       ? EX_OK
+		       : cli_refused(c->verb, t.topic, rc, "");
 }
 
 static void check(const struct cli *c)
