@@ -31,12 +31,17 @@ int group_io_with_room(struct group *g, int (*op)(struct disk_job *job),
 {
 	int rc;
 
+	/* A dropped write may have replaced entries. A later one would then follow
+	 * the old entries, and make them look committed. */
+	if (g->has_dropped_write)
+		return -ENOSPC;
 	while ((rc = op(job)) == -ENOSPC && !disk_is_closing(g->log_disk) &&
 	       !g->config.inline_jobs) {
 		if (!atomic_exchange(&g->log_full, true))
 			g->config.wake(g->config.data);
 		usleep(100 * 1000);
 	}
+	g->has_dropped_write = rc == -ENOSPC;
 	if (atomic_exchange(&g->log_full, false) &&
 	    !disk_is_closing(g->log_disk))
 		g->config.wake(g->config.data);
