@@ -164,6 +164,23 @@ static int pages_per_step(sqlite3 *db)
 	return (int)(STEP_BYTES / (bytes > 0 ? bytes : PAGE_BYTES));
 }
 
+/* Make SQLite recover from what is on the disk. A killed process may not have flushed
+ * its last commit. And after a failed flush, the kernel caches pages that it will never
+ * write: a power failure would then lose all commits behind them. Such pages are
+ * dropped here, also if this flush fails. */
+static void flush_old_log(const char *path)
+{
+	char *name = xasprintf("%s-wal", path);
+	int fd = open(name, O_RDONLY | O_CLOEXEC);
+
+	free(name);
+	if (fd < 0)
+		return;
+	(void)fdatasync(fd);
+	posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+	close(fd);
+}
+
 int db_open(const char *path, sqlite3 **out)
 {
 	return db_open_paged(path, PAGE_BYTES, out);
@@ -178,6 +195,7 @@ int db_open_paged(const char *path, int page_bytes, sqlite3 **out)
 	if (fd < 0)
 		return -errno;
 	close(fd);
+	flush_old_log(path);
 	int rc = connect_to(path, SQLITE_OPEN_READWRITE, out);
 	if (rc != 0)
 		return rc;

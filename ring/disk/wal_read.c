@@ -197,9 +197,10 @@ static int read_segment(struct wal_opening *o, struct image *m)
 	int fd = openat(o->w->dirfd, name, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return failed_file(o, "cannot be opened", -errno);
-	if (o->at + 1 >= o->n) {
-		/* Flush the last segment first, so that what a killed process
-		 * has appended is on disk. Then drop the kernel's cached pages:
+	if (o->at + 2 >= o->n) {
+		/* A killed process may have appended to the last segment, or
+		 * closed the one before. Flush both before they are read.
+		 * Then drop the kernel's cached pages:
 		 * an earlier flush may have failed to write them, and the
 		 * kernel takes them for written ever since. */
 		int rc = o->is_check ? 0 : wal_file_flush(fd);
