@@ -406,6 +406,7 @@ static void run_parts(struct ring *r)
 		rebalance_run(r);
 	}
 	generation_run(r);
+	fork_run(r);
 	next_run(r);
 	queues_run(r);
 	orphan_run(r);

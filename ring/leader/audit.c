@@ -49,13 +49,33 @@ static void format_node_names(const struct ring *r,
 	}
 }
 
+static void describe_fork(const struct ring *r, struct ring_replicas *out)
+{
+	const char *name = r->config.name_of != NULL
+				   ? r->config.name_of(r->config.data,
+						       &r->log.status.rival)
+				   : NULL;
+
+	out->n_diverged = 1;
+	(void)snprintf(
+		out->reason, sizeof(out->reason),
+		"the cluster has split after a state was rolled back: %.100s "
+		"leads another part, which can hold the same keys; choose the "
+		"part to give up, and save its keys with 'ringfs backup FILE'; "
+		"then stop all its nodes, run 'ringfs repair' with their "
+		"'--state DIR', and start them again",
+		name != NULL ? name : "an unknown node");
+}
+
 void ring_replicas(const struct ring *r, struct ring_replicas *out)
 {
 	const struct message_verdict *v = &r->audit.reported;
 	char names[NAMES_SIZE];
 
 	*out = (struct ring_replicas){.n_diverged = (uint32_t)v->n};
-	if (v->n == 0)
+	if (r->audit.has_rival)
+		describe_fork(r, out);
+	if (r->audit.has_rival || v->n == 0)
 		return;
 	format_node_names(r, v, names);
 	if (v->is_tie)
@@ -99,25 +119,44 @@ static struct message_verdict verdict_to_report(const struct ring *r,
 	return others;
 }
 
-static void set_audit_round(struct ring *r, const struct message_audit *round)
+static void report_change(struct ring *r)
 {
-	const struct message_verdict reported =
-		verdict_to_report(r, &round->verdict);
-	bool has_changed = !verdicts_equal(&reported, &r->audit.reported);
 	struct ring_replicas replicas;
 
-	r->audit = (struct audit){.round = *round,
-				  .round_ms = r->now_ms,
-				  .has_answered = r->audit.has_answered,
-				  .reported = reported};
-	if (!has_changed)
-		return;
 	out_status(r);
 	ring_replicas(r, &replicas);
 	if (replicas.n_diverged > 0)
 		ring_say(r, 3, "%s", replicas.reason);
 	else
 		ring_say(r, 5, "no node reports a different state any more");
+}
+
+/* A fork that has no leader, or whose leader has yielded, has its own message. */
+static void update_rival(struct ring *r)
+{
+	const struct group_status *s = &r->log.status;
+	const bool has_rival = !gossip_id_is_zero(&s->rival) && s->has_leader &&
+			       !s->is_forked && machine_most_up(r->keys) > 1;
+
+	if (has_rival == r->audit.has_rival)
+		return;
+	r->audit.has_rival = has_rival;
+	report_change(r);
+}
+
+static void set_audit_round(struct ring *r, const struct message_audit *round)
+{
+	const struct message_verdict reported =
+		verdict_to_report(r, &round->verdict);
+	bool has_changed = !verdicts_equal(&reported, &r->audit.reported);
+
+	r->audit = (struct audit){.round = *round,
+				  .round_ms = r->now_ms,
+				  .has_answered = r->audit.has_answered,
+				  .has_rival = r->audit.has_rival,
+				  .reported = reported};
+	if (has_changed)
+		report_change(r);
 }
 
 /* ---- Rounds and answers ---- */
@@ -265,6 +304,7 @@ void audit_run(struct ring *r)
 	uint64_t age_ms = r->now_ms - r->audit.round_ms;
 
 	audit_compare(r);
+	update_rival(r);
 	if (!r->log.status.is_leader && age_ms >= EXPIRY_MS)
 		set_audit_round(r, &(struct message_audit){0});
 	else if (r->log.status.is_leader && age_ms >= ROUND_MS)

@@ -14,6 +14,7 @@ struct audit {
 
 	/* This node has compared its hash since it started. */
 	bool has_answered;
+	bool has_rival; /* its status shows the leader of a fork */
 	/* The diverged nodes that this node shows in its status. */
 	struct message_verdict reported;
 };

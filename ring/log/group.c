@@ -243,7 +243,7 @@ bool group_disk_step(struct group *g, bool log)
 void group_status(const struct group *g, struct group_status *out)
 {
 	*out = (struct group_status){
-		.is_leader = g->confirmed && !g->stalled,
+		.is_leader = g->confirmed && !g->stalled && !g->is_forked,
 		.failed = g->failed,
 		.stalled = g->stalled,
 		.is_slow = group_is_disk_slow(g),

@@ -137,6 +137,12 @@ void group_follow(struct group *g, uint64_t now_ms,
  * from there. */
 bool group_unfollow(struct group *g, const struct gossip_id *node);
 
+/* As the leader, compare timelines with a live node that does not follow this log. */
+void group_probe(struct group *g, const struct gossip_id *node);
+/* Give up this log because it has forked, and set is_forked. If this is its only
+ * server, that also holds after a restart. */
+void group_abdicate(struct group *g);
+
 /* Pass committed entries on to the nodes that read from this one. Call this
  * once per turn of the loop, after everything else. is_idle: this node can do with
  * entries that come in batches, and all nodes know that request (feed.h). */
@@ -179,7 +185,10 @@ struct group_status {
 	bool is_set_back;  /* is_moved, since another remembers a longer log */
 	bool is_forked; /* the others go on without what this log has committed */
 	struct gossip_id
-		forked; /* a server whose log conflicts with it, or zeros */
+		forked;	   /* a server whose log conflicts with it, or zeros */
+	bool has_met_fork; /* a conflicting log was seen since the start */
+	/* The leader of such a log, if it was heard lately; or zeros. */
+	struct gossip_id rival;
 	struct gossip_id leader;
 	/* The term of that leader. A candidate may have begun a later one. */
 	uint64_t leader_term;

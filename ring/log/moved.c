@@ -40,7 +40,11 @@
  *                               entries that were acknowledged. Neither takes
  *                               anything from the other. If that one leads, and
  *                               we have no leader, the log is given up; but only
- *                               a user may set it aside */
+ *                               a user may set it aside
+ *
+ * Two forks that both have a leader may have no server in common. So a leader also
+ * sends its timeline to live nodes that do not follow it. They answer such a probe with
+ * their own. node/fork.c decides what follows from a conflict. */
 #include "ring/log/group_impl.h"
 
 #include <xxhash.h>
@@ -54,8 +58,9 @@
 #define GRANT_TIMEOUTS 4	  /* election timeouts for which a yes counts */
 #define FORKED_TERM    UINT64_MAX /* a fork's terms do not compare with ours */
 #define ABSENT_MS      3000	  /* followers hear each other more often */
-#define SHOW_MS	       1000 /* between two timelines for the same server */
-#define KEEP_MS	       50   /* between two writes of the timeline */
+#define SHOW_MS	       1000  /* between two timelines for the same server */
+#define RIVAL_MS       10000 /* for which the leader of a fork is reported */
+#define KEEP_MS	       50    /* between two writes of the timeline */
 
 struct keep_job {
 	struct disk_job job;
@@ -110,6 +115,7 @@ void group_moved_open(struct group *g)
 	g->is_moved = g->config.is_moved && c->n > 0;
 	g->moved_heard_ms = NEVER;
 	g->timeline.found_index = libraft_last_index(g);
+	g->is_forked = g->timeline.now.is_forked && group_is_alone(g);
 	for (unsigned i = 0; i < c->n; i++)
 		n += c->servers[i].role == RAFT_VOTER;
 	if (g->is_moved && n == 1 && votes(g, group_server_id(g)))
@@ -260,7 +266,9 @@ void group_moved_apply(struct group *g, const struct raft_buffer *b)
 	if (!has_gap && timeline_newest(h).term != was.term)
 		h->at[h->n - 1].sum =
 			XXH3_64bits_withSeed(b->base, b->len, index);
-	g->timeline.now.is_forked = false;
+	/* A commit shows that the cluster has this log, unless it needs nobody else. */
+	if (!group_is_alone(g))
+		g->timeline.now.is_forked = false;
 	g->timeline.has_changed = true;
 }
 
@@ -350,15 +358,40 @@ static bool is_set_back(const struct group *g, uint64_t remembered_index)
 	       libraft_state(g) != RAFT_LEADER && !g->timeline.is_trusted;
 }
 
-static void recv_timeline(struct group *g, struct peer *p,
-			  const struct wire_timeline *m)
+/* Timelines need not overlap, because they lack old terms and the entries of received
+ * snapshots. But no other node can have committed more than the only server has. */
+static bool is_fork(const struct group *g, const struct wire_timeline *m)
 {
 	struct bytes_in in = bytes_in_of(m->terms, m->len);
-	struct timeline_server *s = place_of(g, p->server);
 	struct timeline_terms terms;
 
 	timeline_get_terms(&in, &terms);
-	if (timeline_is_fork(&g->timeline.now.terms, &terms)) {
+	const struct timeline_term newest = timeline_newest(&terms);
+	const bool is_ahead = newest.last > libraft_last_index(g) ||
+			      newest.term > raft_current_term(&g->raft);
+
+	return timeline_is_fork(&g->timeline.now.terms, &terms) ||
+	       (is_ahead && group_is_alone(g) && !libraft_is_changing(g));
+}
+
+static void note_rival(struct group *g, const struct gossip_id *node)
+{
+	g->timeline.has_met_fork = true;
+	g->timeline.rival = *node;
+	g->timeline.rival_until_ms = g->now_ms + RIVAL_MS;
+}
+
+static bool is_probe(const struct group *g, const struct wire_message *m)
+{
+	return g->config.has_witness && m->kind == WIRE_TIMELINE && m->to == 0;
+}
+
+static void recv_timeline(struct group *g, struct peer *p,
+			  const struct wire_timeline *m)
+{
+	struct timeline_server *s = place_of(g, p->server);
+
+	if (is_fork(g, m)) {
 		note_fork(g, p);
 		return;
 	}
@@ -394,6 +427,12 @@ static bool contradicts_timeline(const struct group *g,
 	return false;
 }
 
+void group_abdicate(struct group *g)
+{
+	g->timeline.now.is_forked = g->timeline.has_changed = true;
+	g->is_forked = true;
+}
+
 /* p has forked, and leads. Wait a little, so that it learns of that, too. */
 static void hear_forked_leader(struct group *g, const struct peer *p)
 {
@@ -401,13 +440,12 @@ static void hear_forked_leader(struct group *g, const struct peer *p)
 			       g->leader_heard_ms != NEVER &&
 			       g->now_ms - g->leader_heard_ms < HEARD_MS;
 
+	note_rival(g, &p->node);
 	if (has_other || libraft_state(g) == RAFT_LEADER)
 		return;
 	hear_leader(g, p, FORKED_TERM);
-	if (g->moved_heard_ms - g->moved_since_ms < REFUTED_MS)
-		return;
-	g->timeline.now.is_forked = g->timeline.has_changed = true;
-	g->is_forked = true;
+	if (g->moved_heard_ms - g->moved_since_ms >= REFUTED_MS)
+		group_abdicate(g);
 }
 
 /* Readers are many, so they get no peer: only servers, and a leader. */
@@ -433,8 +471,9 @@ bool group_moved_answer(struct group *g, const struct gossip_id *from,
 	const bool is_asked = m->kind == WIRE_TIMELINE && m->timeline.asks;
 	struct peer *p = sender_of(g, from, m);
 
+	*out = (struct wire_timeline){0};
 	if (p == NULL)
-		return false;
+		return is_probe(g, m);
 	const bool is_back =
 		p->seen_ms == 0 || g->now_ms - p->seen_ms > ABSENT_MS;
 	const bool has_news = p->is_forked || p->shown_index != own_index(g);
@@ -457,6 +496,11 @@ bool group_moved_recv(struct group *g, const struct gossip_id *from,
 	const bool is_timeline = m->kind == WIRE_TIMELINE;
 	struct peer *p = sender_of(g, from, m);
 
+	if (is_timeline && is_fork(g, &m->timeline)) {
+		g->timeline.has_met_fork = true;
+		if (is_probe(g, m))
+			note_rival(g, from);
+	}
 	if (p == NULL)
 		return is_timeline;
 	if (is_timeline)

@@ -96,6 +96,9 @@ void group_roles_status(const struct group *g, struct group_status *out)
 	out->is_refuted = group_moved_is_refuted(g);
 	out->is_set_back = g->timeline.is_set_back;
 	out->is_forked = g->is_forked;
+	out->has_met_fork = g->timeline.has_met_fork;
+	if (g->now_ms < g->timeline.rival_until_ms)
+		out->rival = g->timeline.rival;
 	if (group_moved_forked(g) != NULL)
 		out->forked = group_moved_forked(g)->node;
 	out->role = self != NULL ? group_role_of(self->role) : RING_ROLE_NONE;

@@ -473,8 +473,11 @@ static int repair(const struct cli *c, const struct options *o,
 		else
 			advise_start(e, "nothing to repair");
 		if (e->damage == DAMAGE_NONE)
-			puts("If this node belongs in another cluster, name a "
-			     "member of that cluster with --join ADDR:PORT.");
+			puts("This state knows no other member. If it was "
+			     "reverted to a time before others joined, or "
+			     "belongs in another cluster, do not start it. Run "
+			     "this command again, and name a member with "
+			     "--join ADDR:PORT.");
 		return EX_OK;
 	}
 	if (e->damage == DAMAGE_COUNTERS ||
