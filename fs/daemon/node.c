@@ -39,6 +39,7 @@
 #include "fs/daemon/state/bootstrap.h"
 #include "fs/daemon/state/launch.h"
 #include "fs/fuse/placeholder.h"
+#include "fs/daemon/upgrade/program.h"
 #include "fs/log/log.h"
 #include "fs/text/quote.h"
 #include "gossip/base/fd.h"
@@ -390,6 +391,7 @@ int node_main(const struct options *o)
 
 	if (status != 0)
 		return status;
+	program_init();
 	struct node *n = xcalloc(1, sizeof(*n));
 	char errmsg[RING_ERRMSG_SIZE] = "";
 	int rc = daemonize_begin(&n->daemonize, !o->foreground);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "fs/daemon/upgrade/aside.h"
+#include "fs/daemon/upgrade/program.h"
 #include "fs/cluster/cluster.h"
 #include "fs/daemon/exitcode.h"
 #include "fs/log/log.h"
@@ -259,6 +260,7 @@ int successor_main(int argc, char **argv)
 
 	alarm(0);		      /* upgrade_exec() may have set one */
 	prctl(PR_SET_NAME, "ringfs"); /* it may have been /proc/self/exe */
+	program_init();
 	if (buf_read_file(&bytes, fd) != 0) {
 		fputs("ringfs takeover: only the daemon uses this subcommand\n",
 		      stderr);

@@ -41,6 +41,7 @@
 #include "fs/daemon/state/ballast.h"
 #include "fs/daemon/upgrade/keyfile.h"
 #include "fs/daemon/upgrade/passed.h"
+#include "fs/daemon/upgrade/program.h"
 #include "fs/daemon/dirs.h"
 #include "fs/vfs/sharing.h"
 #include "gossip/base/text.h"
@@ -138,20 +139,6 @@ refuse(struct node *n, const char *format, ...)
 }
 
 /* ---- The program ---- */
-
-/* Get the path that this program was started from. By now another program may
- * be installed there. */
-static void find_program(char path[PATH_MAX])
-{
-	static const char deleted[] = " (deleted)";
-	ssize_t len = readlink("/proc/self/exe", path, PATH_MAX - 1);
-
-	path[len > 0 ? len : 0] = '\0';
-	char *end_of = strstr(path, deleted);
-
-	if (end_of != NULL && end_of[sizeof(deleted) - 1] == '\0')
-		*end_of = '\0';
-}
 
 /* Fill the parts that the check needs. */
 static void put_head(const struct node *n, struct buf parts[PASSED_N_PARTS])
@@ -389,7 +376,7 @@ int node_upgrade(void *node, bool promotes)
 	u->device = u->message = -1;
 	tree_on_upgrade(n->tree, "running");
 	u->promotes = promotes;
-	find_program(u->program);
+	snprintf(u->program, sizeof(u->program), "%s", program_path());
 	ring_status(n->ring, &status);
 	if (status.is_leaving) {
 		refuse(n, "%s", status.reason);
@@ -731,7 +718,7 @@ void upgrade_exec(struct node *n)
 
 		setenv(UPGRADE_FAILURE, why, 1);
 		free(why);
-		execv("/proc/self/exe", args);
+		program_exec_self(args);
 	}
 	free(number);
 }

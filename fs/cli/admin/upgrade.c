@@ -52,6 +52,25 @@ static void warn_of_unapplied(const struct cli *c, const char *result)
 			len, names);
 }
 
+/* The daemon may have been started from another path than this command. Also, daemons
+ * up to 1.7.0 follow their program when it is renamed. */
+static void warn_of_version(const struct cli *c)
+{
+	struct text version = {0};
+
+	if (cli_read_file(c->m.fd, "status/version", &version) == 0) {
+		version.base[strcspn(version.base, "\n")] = '\0';
+		if (strcmp(version.base, VERSION) != 0)
+			cli_say(c->verb,
+				"the daemon now runs version %.40s, but this "
+				"command is version " VERSION
+				"; if that is not intended, restart the daemon "
+				"with the new program",
+				version.base);
+	}
+	text_finish(&version);
+}
+
 static int run(struct cli *c)
 {
 	struct text said = {0};
@@ -75,11 +94,13 @@ static int run(struct cli *c)
 	bool is_done = strncmp(said.base, "done", 4) == 0;
 	const char *why = said.base + strcspn(said.base, " ");
 
-	if (is_done)
+	if (is_done) {
 		warn_of_unapplied(c, said.base);
-	else
+		warn_of_version(c);
+	} else {
 		cli_say(c->verb, "the daemon continues as before:%.*s",
 			(int)strcspn(why, "\n"), why);
+	}
 	text_finish(&said);
 	return is_done ? EX_OK : 1;
 }

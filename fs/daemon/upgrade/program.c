@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT */
+/* /proc/self/exe does not name the installed program: it follows a rename of the running
+ * one, and has its symbolic links resolved. So use the path that execve(2) was given. */
+#include "fs/daemon/upgrade/program.h"
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SELF	  "/proc/self/exe"
+#define INHERITED "RINGFS_UPGRADE_PROGRAM"
+
+static char given[PATH_MAX], resolved[PATH_MAX];
+
+/* Such a path names an open file, not a place where programs are installed. */
+static bool is_descriptor(const char *path)
+{
+	return strncmp(path, "/proc/", 6) == 0 ||
+	       strncmp(path, "/dev/fd/", 8) == 0;
+}
+
+static void record_given(const char *path)
+{
+	char *dir = path[0] == '/' ? NULL : get_current_dir_name();
+	int len =
+		snprintf(given, sizeof(given), "%s%s%s", dir != NULL ? dir : "",
+			 dir != NULL ? "/" : "", path);
+
+	if (len >= PATH_MAX || given[0] != '/' || is_descriptor(given))
+		given[0] = '\0';
+	free(dir);
+}
+
+void program_init(void)
+{
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+	const char *path = (const char *)getauxval(AT_EXECFN);
+	const char *inherited = getenv(INHERITED);
+
+	if (path != NULL)
+		record_given(inherited != NULL && strcmp(path, SELF) == 0
+				     ? inherited
+				     : path);
+	unsetenv(INHERITED);
+	if (realpath(given[0] != '\0' ? given : SELF, resolved) == NULL)
+		memcpy(resolved, given, sizeof(resolved));
+}
+
+const char *program_path(void)
+{
+	struct stat st;
+
+	return lstat(given, &st) == 0 ? given : resolved;
+}
+
+void program_exec_self(char *const args[])
+{
+	setenv(INHERITED, program_path(), 1);
+	execv(SELF, args);
+}

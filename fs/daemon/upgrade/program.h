@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+/* The path at which an upgrade looks for the installed program. Thread: loop. */
+#ifndef FS_DAEMON_UPGRADE_PROGRAM_H
+#define FS_DAEMON_UPGRADE_PROGRAM_H
+
+/* Record how this process was started. Call this before it changes its directory. */
+void program_init(void);
+
+/* Return the absolute path by which this process was started, with its symbolic links.
+ * If that is gone, return the path to which it resolved at the start. */
+const char *program_path(void);
+
+/* Run this same program again, and let it inherit the path. Returns only on failure. */
+void program_exec_self(char *const args[]);
+
+#endif
