@@ -455,3 +455,24 @@ void store_close(struct store *s)
 	free(s->path);
 	free(s);
 }
+
+/* ---- Setting a store aside ---- */
+
+static bool is_unused(const char *dir)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct store_census census;
+	struct store *s = NULL;
+	bool unused = store_open(dir, &s, errmsg) == 0 &&
+		      store_get_census(s->db, &census) == -ENOENT;
+
+	store_close(s);
+	return unused;
+}
+
+int store_set_aside(const char *dir)
+{
+	return store_files(dir) == 0 || is_unused(dir)
+		       ? 0
+		       : store_dir_set_aside(dir);
+}

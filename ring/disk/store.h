@@ -52,6 +52,10 @@ unsigned store_files(const char *dir);
 /* Remove dir/store, if it is there. */
 void store_remove(const char *dir);
 
+/* Move dir/store into a new directory dir/damaged-N, durably. Returns N; 0 if the store
+ * is missing or was never written to; or a negative errno. */
+int store_set_aside(const char *dir);
+
 /* Load what the last write left. Calls on_key for each record, in order of
  * life, then gives the two metas (free() releases them; their len is 0 if the
  * store is new, or on error). After an error, discard what on_key was given.

@@ -17,6 +17,8 @@
 
 #include "gossip/base/fd.h"
 
+#define ASIDE_MAX 1000
+
 int store_dir_flush(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -105,6 +107,25 @@ int store_dir_swap(const char *dir)
 	store_dir_remove(copy);
 	store_dir_remove(old);
 	return 0;
+}
+
+int store_dir_set_aside(const char *dir)
+{
+	char store[STORE_PATH_SIZE], aside[STORE_PATH_SIZE - 8],
+		to[STORE_PATH_SIZE];
+	int n = 0, rc = -EEXIST;
+
+	while (rc == -EEXIST && n < ASIDE_MAX) {
+		snprintf(aside, sizeof(aside), "%s/damaged-%d", dir, ++n);
+		rc = mkdir(aside, 0700) != 0 ? -errno : store_dir_flush(dir);
+	}
+	name_in(store, dir, "store");
+	name_in(to, aside, "store");
+	if (rc == 0)
+		rc = rename(store, to) != 0 ? -errno : store_dir_flush(aside);
+	if (rc == 0)
+		rc = store_dir_flush(dir);
+	return rc == 0 ? n : rc;
 }
 
 static void close_if_same(int fd, const void *data)

@@ -70,5 +70,7 @@ void store_dir_tidy(const char *dir);
 /* Exchange dir/store.copy and dir/store, then remove the old store. After a
  * crash one of the two is in place. 0 or -errno. */
 int store_dir_swap(const char *dir);
+/* As store_set_aside(), whatever the store contains. */
+int store_dir_set_aside(const char *dir);
 
 #endif

@@ -146,17 +146,40 @@ static int check_gap(struct group *g, char *errmsg)
 	return -EUCLEAN;
 }
 
+/* The other nodes may have lost their keys, too, so keep a store that has any. */
+static int give_up_store(struct group *g, char *errmsg)
+{
+	int n = store_set_aside(g->dir);
+
+	if (n < 0) {
+		snprintf(errmsg, RING_ERRMSG_SIZE,
+			 "%s/store: cannot be set aside: %s", g->dir,
+			 strerror(-n));
+		return n;
+	}
+	if (n == 0)
+		store_remove(g->dir);
+	else
+		group_say(g, 4,
+			  "the store has no log any more, and was set aside in "
+			  "'%s/damaged-%d'; it can be removed once this node "
+			  "is ready",
+			  g->dir, n);
+	return 0;
+}
+
 /* Open and load the store. If the log never had an entry, and others are to
- * fill it, the store belongs to a log that is lost: remove that first. */
+ * fill it, the store belongs to a log that is lost: give it up first. */
 static int load_store(struct group *g, char *errmsg)
 {
 	bool is_new = g->found.first == 1 && g->found.n_entries == 0;
 	struct machine *machine;
+	int rc = 0;
 
 	if (is_new && g->config.join && !g->config.create)
-		store_remove(g->dir);
-	int rc = store_open(g->dir, &g->store, errmsg);
-
+		rc = give_up_store(g, errmsg);
+	if (rc == 0)
+		rc = store_open(g->dir, &g->store, errmsg);
 	if (rc == 0)
 		rc = group_load_machine(g, g->store, &machine,
 					&g->meta.snapshot, errmsg);

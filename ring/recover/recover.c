@@ -365,7 +365,7 @@ int ring_complete_recovery(const char *dir, const struct gossip_id *cluster,
 	return rc == 0 || has_no_log ? set_marker(dir, false, errmsg) : rc;
 }
 
-/* Remove only the log. The store that belongs to it is removed when the next
+/* Remove only the log. The store that belongs to it is set aside when the next
  * log is created. */
 int ring_remove_log(const char *dir)
 {
