@@ -446,6 +446,39 @@ int store_open(const char *dir, struct store **out, char *errmsg)
 	return 0;
 }
 
+static int skip_key(void *data, const void *record, size_t len)
+{
+	(void)data;
+	(void)record;
+	(void)len;
+	return 0;
+}
+
+int store_check(struct store *s, char *errmsg)
+{
+	struct loading l = {.on_key = skip_key, .what = "cannot be opened"};
+	struct store_batch b = {0};
+	int rc = check_file(s, errmsg);
+
+	if (rc != 0)
+		return rc;
+	rc = s->db == NULL ? store_open_db(s) : 0;
+	if (rc == 0) {
+		sqlite3_db_release_memory(
+			s->db); /* its cache would hide damage */
+		rc = db_make_tables(s->db, &store_tables);
+	}
+	if (rc == 0)
+		rc = db_check(s->db, &store_tables, l.what);
+	if (rc == 0)
+		rc = load_all(&l, s, &b.meta, &b.snapshot);
+	store_batch_finish(&b);
+	return rc == 0 ? 0
+		       : fail(s, rc,
+			      l.what[0] != '\0' ? l.what : "cannot be read",
+			      errmsg);
+}
+
 void store_close(struct store *s)
 {
 	if (s == NULL)

@@ -65,6 +65,10 @@ int store_load(struct store *s,
 	       void *data, struct buf *meta, struct buf *snapshot,
 	       char *errmsg);
 
+/* Read the whole file again, and check it as a start would. 0, or a negative errno with
+ * errmsg. */
+int store_check(struct store *s, char *errmsg);
+
 /* Write b as one transaction, durably. 0; -ENOSPC, -EIO, -EAGAIN (another
  * program has the file open): nothing changed, try again; -EUCLEAN: damaged,
  * stop. */

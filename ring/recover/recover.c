@@ -240,12 +240,13 @@ bool ring_is_damage(int rc)
 static bool is_store_damaged(const char *dir)
 {
 	char errmsg[RING_ERRMSG_SIZE];
-	struct store *store;
+	struct store *store = NULL;
 	int rc = store_open(dir, &store, errmsg);
 
 	if (rc == 0)
-		store_close(store);
-	return rc == -EUCLEAN || rc == -ENOENT;
+		rc = store_check(store, errmsg);
+	store_close(store);
+	return rc == -EUCLEAN || rc == -ENOENT || rc == -EIO;
 }
 
 bool ring_find_bare_log(const char *dir, const struct gossip_id *cluster,

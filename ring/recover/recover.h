@@ -55,7 +55,7 @@ int ring_check_open_log(const char *dir, const struct gossip_id *cluster,
  * the contents of the log or the store, so that a repair may help. */
 bool ring_is_damage(int rc);
 
-/* A sound log beside a store that cannot be opened. */
+/* A sound log beside a store that is damaged. */
 struct ring_bare_log {
 	uint64_t index, term; /* of the last entry */
 	bool is_whole;	      /* it begins with entry 1, so it needs no store */
