@@ -17,7 +17,7 @@
  *   no answer for a while:      all chunks that are kept are sent again
  *   none for long, or lost:     given up; the library will ask again
  *   leadership lost, closing:   given up
- *   the store cannot be read:   given up, and logged
+ *   the store cannot be read:   given up; see damage.c
  *
  * At most WINDOW chunks are kept and under way, on the bulk lane. While the
  * worker reads for a copy, nothing else is done with it: a copy that was given
@@ -199,6 +199,7 @@ static void keep_read(struct copy *c)
 
 	c->all_read = c->batch.n_records == 0;
 	if (c->all_read) {
+		c->g->is_store_damaged = false;
 		buf_u64(&b, c->census.n);
 		buf_u64(&b, c->census.sum);
 		buf_put(&b, c->batch.meta.base, c->batch.meta.len);
@@ -215,6 +216,7 @@ static void keep_read(struct copy *c)
 static void read_done(struct disk_job *job)
 {
 	struct copy *c = (struct copy *)job;
+	struct group *g = c->g;
 	int rc = job->rc;
 
 	c->reading = false;
@@ -229,11 +231,9 @@ static void read_done(struct disk_job *job)
 	else if (rc == 0)
 		keep_read(c);
 	if (rc != 0) {
-		if (rc != -ESTALE)
-			group_say(c->g, 4,
-				  "cannot send a snapshot of the store: %s",
-				  strerror(-rc));
 		group_copy_stop(c->peer);
+		if (rc != -ESTALE)
+			group_damage_on_copy(g, rc);
 		return;
 	}
 	post_read(c);

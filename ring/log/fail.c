@@ -47,10 +47,7 @@ bool group_has_lost_store(struct group *g)
 
 void group_fail_removed(struct group *g, const char *what)
 {
-	group_fail(g,
-		   "the %s was removed (unless other nodes have the keys, save "
-		   "them first with 'ringfs backup --stale FILE')",
-		   what);
+	group_fail(g, "the %s was removed (" GROUP_BACKUP_ADVICE ")", what);
 }
 
 void group_set_time(struct group *g, uint64_t now_ms)

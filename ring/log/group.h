@@ -33,6 +33,11 @@
  * because the first leader begins a new one. So moved.c can tell a seed. */
 #define SEED_TERM 1
 
+/* Advice for a node whose memory may hold the only good copy of the keys. */
+#define GROUP_BACKUP_ADVICE                                                    \
+	"unless other nodes have the keys, save them first with 'ringfs "      \
+	"backup --stale FILE'"
+
 struct group;
 struct machine; /* the caller's; it is only passed on here */
 
@@ -179,10 +184,11 @@ struct group_status {
 	bool has_leader;  /* leader is set: this node, or the one it follows */
 	bool is_changing; /* a group_change() is under way */
 	bool copy_full; /* no room for the last snapshot that was sent to it */
-	bool is_receiving; /* a snapshot is being received */
-	bool is_moved;	   /* the log may be a copy: mute, until all agree */
-	bool is_refuted;   /* the others go on without it: give it up */
-	bool is_set_back;  /* is_moved, since another remembers a longer log */
+	bool is_store_damaged; /* the node goes on, but could not restart */
+	bool is_receiving;     /* a snapshot is being received */
+	bool is_moved;	  /* the log may be a copy: mute, until all agree */
+	bool is_refuted;  /* the others go on without it: give it up */
+	bool is_set_back; /* is_moved, since another remembers a longer log */
 	bool is_forked; /* the others go on without what this log has committed */
 	struct gossip_id
 		forked;	   /* a server whose log conflicts with it, or zeros */

@@ -53,7 +53,9 @@ static struct feed_log log_of(struct group *g)
 		.last_term = libraft_term_at(g, libraft_last_index(g)),
 		.leads = leads,
 		.is_idle = g->is_idle,
-		.is_stuck = g->is_forked || (!leads && group_is_stuck(g)),
+		.is_stuck = g->is_forked ||
+			    (!leads && (group_is_stuck(g) ||
+					g->now_ms < g->feeds_from_ms)),
 		.other = leads ? follower(g) : NULL,
 		.is_receiving = g->arrival != NULL || libraft_is_installing(g)};
 }

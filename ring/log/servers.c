@@ -217,6 +217,16 @@ static void hand_over(struct group *g)
 		      g->was_full ? find_voter_with_room(g) : 0, NULL);
 }
 
+bool group_step_down(struct group *g)
+{
+	const raft_id next = group_leads(g) ? find_voter_with_room(g) : 0;
+
+	if (next == 0 || libraft_is_transferring(g))
+		return false;
+	memset(&g->transfer, 0, sizeof(g->transfer));
+	return raft_transfer(&g->raft, &g->transfer, next, NULL) == 0;
+}
+
 bool group_is_disk_slow(const struct group *g)
 {
 	uint64_t oldest = group_io_oldest(g);

@@ -418,6 +418,9 @@ static void why_ready(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	put(out, "this node serves");
 	if (newcomer_is_waiting(r))
 		put(out, ", and will be ready when no voter is missing");
+	if (r->log.status.is_store_damaged)
+		put(out, "; its store is damaged, so stop it, and run 'ringfs "
+			 "repair' (" GROUP_BACKUP_ADVICE ")");
 	put_fork(r, out);
 	if (r->log.status.store_full) {
 		put(out, ", but the store's disk is full");

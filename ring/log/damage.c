@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/* A store that cannot be read while the group runs.
+ *
+ * The log and the keys in memory are intact, so the server keeps voting and serving.
+ * But it cannot send snapshots, and leaves that to others: a leader steps down, and a
+ * feeder sends its readers away. */
+#include "ring/log/group_impl.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define NO_FEED_MS 3000
+/* The next leader's store may be damaged too, and each handover delays commits. */
+#define HAND_OVER_MS 10000
+
+static bool is_damage(int rc)
+{
+	return rc == -EUCLEAN || rc == -EIO;
+}
+
+void group_damage_on_copy(struct group *g, int rc)
+{
+	if (!g->is_store_damaged)
+		group_say(g, 4, "cannot send a snapshot of the store: %s",
+			  rc == -EUCLEAN ? "it is damaged" : strerror(-rc));
+	if (!is_damage(rc))
+		return;
+	g->is_store_damaged = true;
+	g->feeds_from_ms = g->now_ms + NO_FEED_MS;
+	if (g->now_ms >= g->hands_over_from_ms && group_step_down(g))
+		g->hands_over_from_ms = g->now_ms + HAND_OVER_MS;
+}
