@@ -204,11 +204,13 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 			     is_stopping,
 			     "This node is stopping, or leaving the cluster. "
 			     "Wait until it has exited."},
-	[HEALTH_NOT_WRITABLE] = {"not_writable", HEALTH_DEGRADED,
-				 HEALTH_OF_NODE, NULL, is_not_writable,
-				 "This node refuses changes, because a disk is "
-				 "full or has failed. Free some space, or "
-				 "repair the disk and restart the node."},
+	[HEALTH_NOT_WRITABLE] =
+		{"not_writable", HEALTH_DEGRADED, HEALTH_OF_NODE, NULL,
+		 is_not_writable,
+		 "This node refuses changes, because a disk is "
+		 "full or has failed. Free some space. After a failure, save "
+		 "the keys with 'ringfs backup --stale FILE' unless other "
+		 "nodes have them; then repair the disk and restart the node."},
 	[HEALTH_MEMBER_DOWN] =
 		{"member_down", HEALTH_DEGRADED, HEALTH_OF_CLUSTER, NULL,
 		 has_member_down,
@@ -222,8 +224,9 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_MEMBER_STALLED] =
 		{"member_stalled", HEALTH_DEGRADED, HEALTH_OF_CLUSTER,
 		 "voter_reason", has_member_stalled,
-		 "A node does not store the log. Repair its disk or network, "
-		 "and restart it after a disk error."},
+		 "A node cannot store the log or read its key database. Repair "
+		 "its disk or network. After a disk error, follow 'ringfs "
+		 "status' on that node."},
 	[HEALTH_MEMBER_FLAPPING] = {"member_flapping", HEALTH_WARNING,
 				    HEALTH_OF_CLUSTER, NULL,
 				    has_member_flapping,
