@@ -4,7 +4,8 @@
  *	ASKED    the installed program runs with --check: could it take over?
  *		 If not, it is asked again, in the format of ringfs 1.0.0. It
  *		 allocates the disk space that its start needs
- *	TRIED    it could. Leadership of the log goes to another voter,
+ *	READING  it could. This daemon checks the store, which it has locked
+ *	TRIED    that is intact. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
  *	PROLONGED if the next program may need longer to start, and to connect,
@@ -53,17 +54,19 @@ enum {
 	REST_MS = 2000,	 /* for leadership and conversations */
 	PAUSE_MS = 1000, /* for requests under way; callers wait */
 	LOOK_MS = 10,
-	START_MS = 300,	   /* until the next program can renew the lease */
-	CONNECT_MS = 4000, /* more for that, if the link loses packets */
-	AMPLE_MS = 2000,   /* with so much to spare, no renewal is awaited */
-	KEYS_PER_MS = 100, /* read at the start; measured 400 at best */
-	SPREAD_MS = 1800,  /* until all nodes and verbs know of longer leases */
-	ASK_MS = 500,	   /* between two requests for them */
-	EXEC_S = 10,	   /* for the last threads to end */
+	START_MS = 300,	     /* until the next program can renew the lease */
+	CONNECT_MS = 4000,   /* more for that, if the link loses packets */
+	AMPLE_MS = 2000,     /* with so much to spare, no renewal is awaited */
+	KEYS_PER_MS = 100,   /* read at the start; measured 400 at best */
+	BYTES_PER_MS = 5000, /* of keys, that even a slow disk reads */
+	SPREAD_MS = 1800, /* until all nodes and verbs know of longer leases */
+	ASK_MS = 500,	  /* between two requests for them */
+	EXEC_S = 10,	  /* for the last threads to end */
 };
 
 enum step {
 	ASKED,
+	READING,
 	TRIED,
 	PROLONGED,
 	PAUSED,
@@ -112,7 +115,7 @@ static void end(struct node *n)
 	struct upgrade *u = n->upgrade;
 
 	n->upgrade = NULL;
-	if (u->step > ASKED) {
+	if (u->step >= TRIED) {
 		ring_yield(n->ring, boot_ms(), false);
 		tree_hold(n->tree, false);
 	}
@@ -225,6 +228,44 @@ static bool should_try_fixed(const struct node *n)
 	return n->upgrade->level <= 1 || options_not_fixed(n->options) == NULL;
 }
 
+static void begin_reading(struct node *n)
+{
+	struct ring_memory memory;
+
+	if (n->stopping) {
+		refuse(n, "this node is stopping");
+		return;
+	}
+	ring_memory(n->ring, &memory);
+	n->upgrade->step = READING;
+	n->upgrade->until_ms = boot_ms() + TRY_MS + memory.used / BYTES_PER_MS;
+	ring_check_store(n->ring);
+}
+
+/* If the store is damaged, this daemon's memory may hold the only good copy. */
+static void await_reading(struct node *n, uint64_t now_ms)
+{
+	struct upgrade *u = n->upgrade;
+	const char *errmsg = NULL;
+	int rc = ring_store_verdict(n->ring, &errmsg);
+
+	if (rc == 0) {
+		u->step = TRIED;
+		u->until_ms = now_ms + REST_MS;
+		ring_yield(n->ring, now_ms, true);
+		tree_hold(n->tree, true);
+	} else if (state_remedy_for_log(rc) != REMEDY_NONE) {
+		refuse(n,
+		       "%.200s; save the keys with 'ringfs backup --stale "
+		       "FILE', stop the node, and run: %s",
+		       errmsg, n->repair_command);
+	} else if (rc != -EINPROGRESS) {
+		refuse(n, "%s", errmsg);
+	} else if (now_ms >= u->until_ms) {
+		refuse(n, "the disk with this node's state does not answer");
+	}
+}
+
 static void on_tried(struct node *n)
 {
 	struct upgrade *u = n->upgrade;
@@ -250,10 +291,7 @@ static void on_tried(struct node *n)
 	text_add(&u->said, "", 1);
 	u->said.base[strcspn(u->said.base, "\n")] = '\0';
 	if (u->status == 0) {
-		u->step = TRIED;
-		u->until_ms = boot_ms() + REST_MS;
-		ring_yield(n->ring, boot_ms(), true);
-		tree_hold(n->tree, true);
+		begin_reading(n);
 	} else if (u->until_ms == UINT64_MAX) {
 		refuse(n, "%s has not answered within %d s", u->program,
 		       TRY_MS / 1000);
@@ -650,7 +688,9 @@ uint32_t upgrade_run(struct node *n, uint64_t now_ms)
 		uv_process_kill(&u->process, SIGKILL);
 		u->until_ms = UINT64_MAX;
 	}
-	if (u->step != ASKED)
+	if (u->step == READING)
+		await_reading(n, now_ms);
+	else if (u->step != ASKED)
 		look(n, now_ms);
 	return LOOK_MS;
 }

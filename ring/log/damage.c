@@ -9,9 +9,16 @@
 #include <errno.h>
 #include <string.h>
 
+#include "gossip/base/mem.h"
+
 #define NO_FEED_MS 3000
 /* The next leader's store may be damaged too, and each handover delays commits. */
 #define HAND_OVER_MS 10000
+
+struct check_job {
+	struct disk_job job;
+	struct group *g;
+};
 
 static bool is_damage(int rc)
 {
@@ -29,4 +36,40 @@ void group_damage_on_copy(struct group *g, int rc)
 	g->feeds_from_ms = g->now_ms + NO_FEED_MS;
 	if (g->now_ms >= g->hands_over_from_ms && group_step_down(g))
 		g->hands_over_from_ms = g->now_ms + HAND_OVER_MS;
+}
+
+/* Thread: the store's worker, which alone has the store's descriptors. */
+static int check_work(struct disk_job *job)
+{
+	struct group *g = ((struct check_job *)job)->g;
+
+	return store_check(g->store, g->check_errmsg);
+}
+
+static void check_done(struct disk_job *job)
+{
+	struct group *g = ((struct check_job *)job)->g;
+
+	g->check_rc = job->rc;
+	if (job->rc == 0 || is_damage(job->rc))
+		g->is_store_damaged = job->rc != 0;
+	free(job);
+}
+
+void group_check_store(struct group *g)
+{
+	if (g->check_rc == -EINPROGRESS)
+		return;
+	struct check_job *c = xmalloc(sizeof(*c));
+
+	*c = (struct check_job){.job = {.work = check_work, .done = check_done},
+				.g = g};
+	g->check_rc = -EINPROGRESS;
+	disk_post(g->store_disk, &c->job);
+}
+
+int group_store_verdict(const struct group *g, const char **errmsg)
+{
+	*errmsg = g->check_errmsg;
+	return g->check_rc;
 }

@@ -268,6 +268,10 @@ int group_transfer(struct group *g, uint64_t now_ms, uint64_t server);
 void group_try_disk(struct group *g);
 bool group_is_trying_disk(const struct group *g);
 
+/* As ring_check_store() and ring_store_verdict(). */
+void group_check_store(struct group *g);
+int group_store_verdict(const struct group *g, const char **errmsg);
+
 /* Stand for election at once, because the leader is proven dead (rule 19). Call
  * this on one voter at a time; one that is asked later stands as well, if none
  * leads by then. 0; -EAGAIN: this server follows no leader, does not vote, or

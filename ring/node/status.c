@@ -651,6 +651,16 @@ void ring_status(const struct ring *r, struct ring_status *out)
 	reason(r, out->reason);
 }
 
+void ring_check_store(struct ring *r)
+{
+	group_check_store(r->group);
+}
+
+int ring_store_verdict(const struct ring *r, const char **errmsg)
+{
+	return group_store_verdict(r->group, errmsg);
+}
+
 uint64_t ring_hash(const struct ring *r)
 {
 	return machine_hash(r->keys);

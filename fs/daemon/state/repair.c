@@ -186,8 +186,10 @@ int state_check_running(const char *dir, enum state_remedy *remedy,
 	o.fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (o.fd < 0)
 		return state_refuse_file(&o, -errno, ".");
-	int rc = state_read_identity(&o, &s);
+	int rc = state_check_owner(&o);
 
+	if (rc == 0)
+		rc = state_read_identity(&o, &s);
 	if (rc == -ENOENT)
 		rc = state_refuse_missing(&o, "identity", "lock");
 	if (rc == 0)
