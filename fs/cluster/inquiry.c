@@ -36,6 +36,16 @@ static enum inquiry_verdict classify_reply(const struct inquiry *q,
 		       : INQUIRY_NO_MAJORITY;
 }
 
+static bool get_generation(const struct gossip_reply *reply, uint32_t *out)
+{
+	struct ring_settings settings;
+	unsigned version = 0;
+
+	return reply->len >= HELLO_ANSWER &&
+	       hello_get_answer(reply->answer, HELLO_ANSWER, &settings, out,
+				&version) == 0;
+}
+
 static void keep_best_reply(const struct inquiry *q,
 			    const struct gossip_reply *replies,
 			    struct inquiry_result *best)
@@ -44,6 +54,8 @@ static void keep_best_reply(const struct inquiry *q,
 		struct inquiry_result r = {.who = i};
 
 		r.verdict = classify_reply(q, &replies[i], &r.report);
+		r.has_generation = r.report.n_voters > 0 &&
+				   get_generation(&replies[i], &r.generation);
 		if (r.verdict > best->verdict ||
 		    (r.verdict == best->verdict && r.report.n_voters > 0))
 			*best = r;

@@ -28,6 +28,8 @@ struct inquiry_result {
 	enum inquiry_verdict verdict;
 	size_t who; /* index of the address that answered */
 	struct hello_report report;
+	bool has_generation;
+	uint32_t generation; /* of that member's log */
 };
 
 /* Query all addresses, and store the answer with the highest verdict in *out.

@@ -28,6 +28,8 @@ int db_err(sqlite3 *db, int rc)
 		return 0;
 	case SQLITE_FULL:
 		return -ENOSPC;
+	case SQLITE_NOMEM:
+		return -ENOMEM;
 	case SQLITE_ERROR: /* our statements fit the file as we made it */
 	case SQLITE_CORRUPT:
 	case SQLITE_NOTADB:
@@ -290,6 +292,13 @@ static int on_table(void *data, int n, char **columns, char **names)
 	return 0;
 }
 
+static int check_result(int rc, const char *what)
+{
+	if (rc == SQLITE_NOMEM)
+		return -ENOMEM;
+	return what[0] != '\0' ? -EUCLEAN : 0;
+}
+
 int db_check_tables(sqlite3 *db, const struct db_tables *tables,
 		    char what[DB_WHAT_SIZE])
 {
@@ -302,16 +311,18 @@ int db_check_tables(sqlite3 *db, const struct db_tables *tables,
 		snprintf(what, DB_WHAT_SIZE, "%s", sqlite3_errmsg(db));
 	else if (sqlite3_db_readonly(db, "main") == 1)
 		snprintf(what, DB_WHAT_SIZE, "the header forbids writing");
-	return what[0] != '\0' ? -EUCLEAN : 0;
+	return check_result(rc, what);
 }
 
 int db_check_pages(sqlite3 *db, char what[DB_WHAT_SIZE])
 {
 	what[0] = '\0';
-	if (sqlite3_exec(db, "PRAGMA quick_check(1)", on_check, what, NULL) !=
-	    SQLITE_OK)
+	int rc =
+		sqlite3_exec(db, "PRAGMA quick_check(1)", on_check, what, NULL);
+
+	if (rc != SQLITE_OK)
 		snprintf(what, DB_WHAT_SIZE, "%s", sqlite3_errmsg(db));
-	return what[0] != '\0' ? -EUCLEAN : 0;
+	return check_result(rc, what);
 }
 
 int db_check(sqlite3 *db, const struct db_tables *tables,

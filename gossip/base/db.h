@@ -49,7 +49,7 @@ struct db_tables {
 int db_make_tables(sqlite3 *db, const struct db_tables *tables);
 
 /* Check that the file's structure is intact, and its tables are as they were
- * created. 0; -EUCLEAN: what says what is wrong, and where. */
+ * created. 0; -ENOMEM; -EUCLEAN: what says what is wrong, and where. */
 int db_check(sqlite3 *db, const struct db_tables *tables,
 	     char what[DB_WHAT_SIZE]);
 

@@ -342,7 +342,9 @@ static int load_and_check(struct loading *l, struct store *s, struct buf *meta,
 		pthread_join(thread, NULL);
 	}
 	sqlite3_close(c.db);
-	return rc == 0 && c.rc != 0 ? bad_value(l, c.what) : rc;
+	if (rc != 0)
+		return rc;
+	return c.rc == -EUCLEAN ? bad_value(l, c.what) : c.rc;
 }
 
 int store_load(struct store *s,

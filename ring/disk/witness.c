@@ -159,6 +159,27 @@ void witness_read_timeline(const struct witness *w, struct timeline *out)
 		*out = (struct timeline){0};
 }
 
+void witness_find_timeline(const char *dir, struct timeline *out)
+{
+	struct witness w = WITNESS_NONE;
+	struct found newest = {0};
+	struct found f;
+	DIR *d = opendir(dir);
+
+	*out = (struct timeline){0};
+	if (d == NULL)
+		return;
+	while (next_witness(d, &f))
+		if (f.seq >= newest.seq)
+			newest = f;
+	w.fd = openat(dirfd(d), newest.name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	closedir(d);
+	if (w.fd < 0)
+		return;
+	witness_read_timeline(&w, out);
+	close(w.fd);
+}
+
 void witness_note_timeline(const struct witness *w, const struct timeline *h)
 {
 	struct buf bytes = {0};

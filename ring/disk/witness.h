@@ -51,6 +51,8 @@ void witness_open(struct witness *w, const char *dir, uint64_t server,
 void witness_note(struct witness *w, uint64_t seq);
 /* Read the stored timeline. *out is zeroed if it is missing or damaged. */
 void witness_read_timeline(const struct witness *w, struct timeline *out);
+/* The same for the witness in dir, without opening its log. */
+void witness_find_timeline(const char *dir, struct timeline *out);
 /* Overwrite the stored timeline, without syncing. Thread: any whose descriptor table
  * has w->fd. */
 void witness_note_timeline(const struct witness *w, const struct timeline *h);

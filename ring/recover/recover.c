@@ -135,7 +135,9 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 	out->boot = self != NULL ? self->boot : 0;
 	out->index = log->index;
 	out->term = log->term;
-	out->is_forked = log->is_forked;
+	out->branch = (struct ring_branch){.is_known = true,
+					   .is_forked = log->is_forked,
+					   .generation = log->generation};
 	out->n_recoveries = log->generation >> WAL_GENERATION_BITS;
 	out->lease_ms = s != NULL ? s->lease_ms : 0;
 	out->commands_ms = commands_ms(keys, self);
@@ -276,6 +278,16 @@ bool ring_find_bare_log(const char *dir, const struct gossip_id *cluster,
 	}
 	wal_found_finish(&found);
 	return is_bare;
+}
+
+struct ring_branch ring_witnessed_branch(const char *dir)
+{
+	struct timeline t;
+
+	witness_find_timeline(dir, &t);
+	return (struct ring_branch){.is_known = t.terms.n > 0,
+				    .is_forked = t.is_forked,
+				    .generation = t.generation};
 }
 
 int ring_accept_log(const char *dir)

@@ -17,13 +17,23 @@ struct ring_server {
 	uint32_t n_keys;	      /* held by it, or offered to it */
 };
 
+/* Which branch of the cluster's history a log belongs to. */
+struct ring_branch {
+	bool is_known;
+	bool is_forked; /* it has acknowledged changes that the cluster lacks */
+	uint32_t generation;
+};
+
+/* Get that from the witness, for a log that cannot be read. */
+struct ring_branch ring_witnessed_branch(const char *dir);
+
 /* What a node's own log says. */
 struct ring_log {
 	uint64_t index, term; /* of the last entry: to compare survivors */
 	uint64_t written_us;  /* wall clock time of the last write to the log */
 	uint64_t boot;	      /* the last start of this node that came up */
 	uint32_t n_recoveries;
-	bool is_forked; /* it has acknowledged changes that the cluster lacks */
+	struct ring_branch branch;
 	uint32_t lease_ms; /* no node shows what it holds for longer */
 	/* The longest restart grace of another node, or ttl of an election. A
 	 * command may outlast its node's quorum for that long. */

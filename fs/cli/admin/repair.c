@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /* repair: make the damaged state directory of a stopped node usable again.
  *
- * The command locks the directory, checks its files, and reports the damage. It then
- * uses the first of these remedies that applies:
+ * The command locks the directory, checks its files, asks the members, and reports what
+ * it has found. It then uses the first of these remedies that applies:
  *
- *   1. The store already includes the damaged log entries: drop them, and check again.
- *   2. One byte is wrong in the log of a single node: correct it, and check again.
+ *   1. The store already includes the damaged log entries: drop them.
+ *   2. One byte is wrong in the log of a single node: correct it.
  *   3. Only the file `identity` or `boot` is damaged: rebuild it from the log.
  *   4. The other members have a quorum without this node: set log and store aside.
- *   5. Only the store is damaged, and the log is complete: set the store aside.
+ *   5. The store is damaged, and the log is complete: set the store aside.
+ *
+ * After 1, 2 and 5 it checks again. Only 4 completes the repair of a state that the
+ * cluster would reject even if it were intact.
  *
  * Otherwise a repair is not safe. Without --force, the command then prints advice, and
  * exits with status 1.
@@ -178,7 +181,8 @@ static void advise_single_node(const struct state_exam *e)
 	     "only copy");
 	puts("If the cluster does have other members, name one with --join "
 	     "ADDR:PORT.");
-	if (e->damage == DAMAGE_OUTDATED || e->damage == DAMAGE_LEFT) {
+	if (e->damage == DAMAGE_OUTDATED ||
+	    (e->has_left && e->damage != DAMAGE_LOG)) {
 		printf("To continue with the log as it is, without any later "
 		       "changes, run: ");
 		print_command_with_state("recover-quorum", e->state.dir,
@@ -270,6 +274,96 @@ static void advise_on_lost_keys(const char *aside)
 	print_command_with_state("mount", aside, "--bind 127.0.0.1:0 DIR");
 }
 
+/* ---- Judging a state ---- */
+
+struct repair {
+	const struct cli *cli;
+	const struct options *options;
+	struct state_exam exam;
+	struct inquiry_result answer;
+	int inquiry_rc; /* not 0 if the members could not be asked */
+	char inquiry_errmsg[RING_ERRMSG_SIZE];
+	bool has_changed; /* a file was rewritten or moved */
+};
+
+static bool has_majority(const struct repair *r)
+{
+	return r->answer.verdict == INQUIRY_MAJORITY;
+}
+
+/* The members may not have noticed yet that a node has stopped, so it proves little
+ * that they call it alive, unless this state is at another place. */
+static bool is_copy(const struct repair *r)
+{
+	const struct state_exam *e = &r->exam;
+	const struct hello_report *report = &r->answer.report;
+
+	return e->is_copy || (report->is_alive && e->is_moved) ||
+	       (e->has_boot && report->boot > e->state.boot);
+}
+
+/* A member without a quorum may be the one that a recovery has left behind. */
+static bool is_other_generation(const struct repair *r)
+{
+	const struct ring_branch *own = &r->exam.branch;
+
+	return own->is_known && r->answer.has_generation &&
+	       own->generation != r->answer.generation &&
+	       (own->generation < r->answer.generation || has_majority(r));
+}
+
+/* Return whether this log may have acknowledged changes that the members lack. */
+static bool has_diverged(const struct repair *r)
+{
+	return r->exam.branch.is_forked || is_other_generation(r);
+}
+
+/* Return whether the cluster would reject this state even without any damage. */
+static bool is_rejected(const struct repair *r)
+{
+	return is_copy(r) || r->exam.has_left || has_diverged(r);
+}
+
+/* Rebuilding `boot` raises the start count, so a copy would displace its original. */
+static bool can_rebuild_counters(const struct repair *r)
+{
+	const struct state_exam *e = &r->exam;
+
+	if (e->damage > DAMAGE_COUNTERS || e->has_left || has_diverged(r))
+		return false;
+	if (e->peers.n == 0 && e->is_alone)
+		return e->damage == DAMAGE_COUNTERS || e->is_copy;
+	return e->damage == DAMAGE_COUNTERS && !is_copy(r) && !e->is_moved;
+}
+
+/* Return why the log or the store can be restored without another node, or NULL. */
+static const char *local_remedy(const struct repair *r)
+{
+	if (r->exam.is_salvageable)
+		return "the store has all entries in the damaged part of the "
+		       "log";
+	if (r->exam.is_correctable)
+		return "one byte is wrong, and the checksum identifies it";
+	if (r->exam.bare.is_whole && (!has_majority(r) || has_diverged(r)))
+		return "the log is sound, and the store can be rebuilt from it";
+	return NULL;
+}
+
+static void print_rejections(const struct repair *r)
+{
+	if (is_copy(r))
+		puts("damage: the state was copied or restored, and a later "
+		     "start of this node was in the cluster");
+	if (r->exam.has_left)
+		puts("damage: the node has left with --force");
+	if (r->exam.branch.is_forked)
+		puts("damage: the log has acknowledged changes that the "
+		     "cluster has lost");
+	if (is_other_generation(r))
+		puts("damage: recover-quorum was run, and the log belongs to "
+		     "another generation than the cluster");
+}
+
 /* ---- Repairing ---- */
 
 static int report_error(const struct cli *c, int rc, const char *errmsg)
@@ -295,26 +389,6 @@ static int repair_identity_and_boot(const struct cli *c,
 	return EX_OK;
 }
 
-static int repair_store(const struct cli *c, const struct state_exam *e)
-{
-	char errmsg[RING_ERRMSG_SIZE];
-	char *aside;
-
-	puts("safe: yes: the log is sound, and the store can be rebuilt from "
-	     "it");
-	if (is_dry_run)
-		return EX_OK;
-	int rc = state_set_store_aside(e, &aside, errmsg);
-
-	if (rc == 0)
-		print_field("set aside", aside);
-	free(aside);
-	if (rc != 0)
-		return report_error(c, rc, errmsg);
-	advise_start(e, "repaired");
-	return EX_OK;
-}
-
 /* Give the node a new id if its id is lost, another node may be running with
  * that id, or its start count is unknown. Returns whether the old id is
  * kept. */
@@ -324,7 +398,7 @@ static bool choose_identity(struct state_exam *e,
 	struct state *s = &e->state;
 	const bool is_known = r->verdict == INQUIRY_MAJORITY;
 	const bool may_be_duplicate =
-		is_known ? r->report.is_alive : e->damage == DAMAGE_COPIED;
+		is_known ? r->report.is_alive : e->is_copy;
 
 	if (r->report.boot > s->boot)
 		s->boot = r->report.boot;
@@ -336,7 +410,7 @@ static bool choose_identity(struct state_exam *e,
 }
 
 static int set_aside(const struct cli *c, struct state_exam *e,
-		     const struct inquiry_result *r)
+		     const struct inquiry_result *r, bool has_lost_keys)
 {
 	const bool is_same = choose_identity(e, r);
 	/* Set the shared values and events aside too, unless a member has confirmed
@@ -366,12 +440,12 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 		printf("repaired: start the node; it joins %s%s, and fetches "
 		       "all keys. %s\n",
 		       e->peers.addresses[0], is_same ? "" : " as a new member",
-		       e->damage == DAMAGE_FORKED
+		       has_lost_keys
 			       ? "Keep the folder with the files that were set "
 				 "aside"
 			       : "Once the node is ready, the files that were "
 				 "set aside can be removed");
-	if (e->damage == DAMAGE_FORKED) {
+	if (has_lost_keys && e->damage != DAMAGE_LOG) {
 		advise_on_lost_keys(aside);
 		advise_start(e, "to rejoin the cluster");
 	} else if (e->peers.n > 0) {
@@ -398,42 +472,46 @@ static int ask_members(const struct options *o, const struct state_exam *e,
 	return rc;
 }
 
-static int repair_from_members(const struct cli *c, const struct options *o,
-			       struct state_exam *e)
+static void print_verdict(const struct repair *r)
 {
-	struct inquiry_result r = {0};
-	char errmsg[RING_ERRMSG_SIZE];
-	int rc = e->peers.n > 0 ? ask_members(o, e, &r, errmsg) : 0;
+	const struct state_exam *e = &r->exam;
 
-	if (rc != 0 && !is_forced)
-		return report_error(c, rc, errmsg);
-	const bool is_safe = r.verdict == INQUIRY_MAJORITY;
-
-	if (!is_safe && !is_forced && e->bare.is_whole)
-		return repair_store(c, e);
-	if (is_safe && e->damage == DAMAGE_FORKED)
-		printf("safe: yes: %u of %u voters work without this node; the "
-		       "changes that they lack stay in the files that are set "
-		       "aside\n",
-		       r.report.n_others, r.report.n_voters);
-	else if (is_safe)
-		printf("safe: yes: %u of %u voters work without this node, and "
-		       "have every change that was acknowledged\n",
-		       r.report.n_others, r.report.n_voters);
-	else if (is_forced)
+	if (has_majority(r)) {
+		printf("safe: yes: %u of %u voters work without this node%s\n",
+		       r->answer.report.n_others, r->answer.report.n_voters,
+		       has_diverged(r) ? "; the changes that they lack stay in "
+					 "the files that are set aside"
+				       : ", and have every change that was "
+					 "acknowledged");
+		return;
+	}
+	if (is_forced)
 		puts("safe: no, but --force is given");
 	else if (e->peers.n == 0)
 		advise_single_node(e);
 	else
-		advise_from_inquiry(e, &r);
-	if (!is_safe && e->bare.index > 0 && e->peers.n > 0)
+		advise_from_inquiry(e, &r->answer);
+	if (e->bare.index > 0 && e->peers.n > 0)
 		advise_on_intact_log(&e->bare);
+	if (e->damage == DAMAGE_COUNTERS && e->is_moved && !is_rejected(r))
+		puts("The state was moved or copied. If it is up to date, and "
+		     "there is no other copy, remove its file 'place', and run "
+		     "this command again.");
+}
+
+static int repair_from_members(struct repair *r)
+{
+	if (r->inquiry_rc != 0 && !is_forced)
+		return report_error(r->cli, r->inquiry_rc, r->inquiry_errmsg);
+	print_verdict(r);
 	fflush(stdout);
-	if (!is_dry_run && (is_safe || is_forced))
-		return set_aside(c, e, &r);
-	if (!is_safe)
-		cli_say(c->verb, "nothing was changed");
-	return is_safe ? EX_OK : NOT_SAFE;
+	if (!is_dry_run && (has_majority(r) || is_forced))
+		return set_aside(r->cli, &r->exam, &r->answer, has_diverged(r));
+	if (has_majority(r))
+		return EX_OK;
+	cli_say(r->cli->verb, "nothing %swas changed",
+		r->has_changed ? "else " : "");
+	return NOT_SAFE;
 }
 
 /* Add the --join addresses to e->peers. Those from the command line come first, because
@@ -456,103 +534,117 @@ static void add_joins(const struct options *o, struct state_exam *e)
 	e->peers = all;
 }
 
-static int repair(const struct cli *c, const struct options *o,
-		  struct state_exam *e)
+static int finish_repair(struct repair *r)
 {
-	add_joins(o, e);
+	const struct state_exam *e = &r->exam;
 	const bool is_single = e->peers.n == 0;
+	const bool is_intact = e->damage == DAMAGE_NONE && !is_rejected(r);
 
-	print_field("state", o->state);
-	print_field("damage",
-		    e->damage == DAMAGE_NONE ? "none found" : e->what);
-	fflush(stdout);
-	if (e->damage == DAMAGE_REPAIRED ||
-	    (e->damage == DAMAGE_NONE && is_single && !is_forced)) {
-		if (e->damage == DAMAGE_REPAIRED && is_single)
-			advise_on_empty_state(e, "nothing to repair");
-		else
-			advise_start(e, "nothing to repair");
-		if (e->damage == DAMAGE_NONE)
-			puts("This state knows no other member. If it was "
-			     "reverted to a time before others joined, or "
-			     "belongs in another cluster, do not start it. Run "
-			     "this command again, and name a member with "
-			     "--join ADDR:PORT.");
-		return EX_OK;
+	if (is_intact && r->has_changed) {
+		advise_start(e, "repaired");
+	} else if (e->damage == DAMAGE_REPAIRED && is_single) {
+		advise_on_empty_state(e, "nothing to repair");
+	} else if (e->damage == DAMAGE_REPAIRED) {
+		advise_start(e, "nothing to repair");
+	} else if (is_intact && is_single && !is_forced) {
+		advise_start(e, "nothing to repair");
+		puts("This state knows no other member. If it was reverted to "
+		     "a time before others joined, or belongs in another "
+		     "cluster, do not start it. Run this command again, and "
+		     "name a member with --join ADDR:PORT.");
+	} else if (can_rebuild_counters(r)) {
+		return repair_identity_and_boot(r->cli, e);
+	} else {
+		return repair_from_members(r);
 	}
-	if (e->damage == DAMAGE_COUNTERS ||
-	    (e->damage == DAMAGE_COPIED && is_single && e->is_alone))
-		return repair_identity_and_boot(c, e);
-	return repair_from_members(c, o, e);
+	return EX_OK;
 }
 
-static int correct_or_salvage_log(const struct state_exam *e)
+static int apply_local_remedy(const struct state_exam *e, char *errmsg)
 {
 	const struct state *s = &e->state;
+	char *aside = NULL;
+	int rc = 0;
 
-	puts(e->is_correctable ? "safe: yes: one byte is wrong, and the "
-				 "checksum identifies it"
-			       : "safe: yes: the store has all entries in the "
-				 "damaged part of the log");
-	if (is_dry_run)
-		return 0;
-	if (e->is_correctable)
-		return ring_correct_log(s->dir, &s->cluster, &s->node, false);
-	return ring_salvage_log(s->dir, &s->cluster, &s->node, false);
+	if (e->is_salvageable || e->is_correctable) {
+		rc = (e->is_salvageable ? ring_salvage_log : ring_correct_log)(
+			s->dir, &s->cluster, &s->node, false);
+		if (rc != 0)
+			gossip_refuse(errmsg, rc, "cannot rewrite the log: %s",
+				      strerror(-rc));
+		return rc;
+	}
+	rc = state_set_store_aside(e, &aside, errmsg);
+	if (rc == 0)
+		print_field("set aside", aside);
+	free(aside);
+	return rc;
 }
 
-/* Repair the log without help from another node. Then examine the state again,
- * because other files may be damaged as well. Releases e, and returns the exit
- * status. */
-static int salvage(const struct cli *c, const struct options *o,
-		   struct state_exam *e)
+static int examine(struct repair *r, char *errmsg)
+{
+	int rc = state_examine(r->options->state, &r->exam, errmsg);
+
+	if (rc != 0)
+		return rc;
+	add_joins(r->options, &r->exam);
+	if (!r->has_changed)
+		print_field("state", r->options->state);
+	if (r->exam.damage != DAMAGE_NONE)
+		print_field("damage", r->exam.what);
+	fflush(stdout);
+	return 0;
+}
+
+/* This is also done for a rejected state, so that its keys can still be read. */
+static int repair_locally(struct repair *r)
 {
 	char errmsg[RING_ERRMSG_SIZE];
-	int status = EX_OK;
 
-	print_field("state", o->state);
-	print_field("damage", e->what);
-	int rc = correct_or_salvage_log(e);
-
-	state_exam_finish(e);
+	printf("%s: %s\n", is_rejected(r) ? "first step" : "safe: yes",
+	       local_remedy(r));
 	if (is_dry_run)
-		return EX_OK;
-	if (rc != 0)
-		gossip_refuse(errmsg, rc, "cannot rewrite the log: %s",
-			      strerror(-rc));
-	else
-		rc = state_examine(o->state, e, errmsg);
-	if (rc != 0)
-		return report_error(c, rc, errmsg);
-	if (e->damage == DAMAGE_NONE)
-		advise_start(e, "repaired");
-	else
-		status = repair(c, o, e);
-	state_exam_finish(e);
-	return status;
+		return is_rejected(r) ? finish_repair(r) : EX_OK;
+	int rc = apply_local_remedy(&r->exam, errmsg);
+
+	r->has_changed = true;
+	if (rc == 0) {
+		state_exam_finish(&r->exam);
+		rc = examine(r, errmsg);
+	}
+	return rc != 0 ? report_error(r->cli, rc, errmsg) : finish_repair(r);
+}
+
+static int repair(struct repair *r)
+{
+	const struct state_exam *e = &r->exam;
+
+	if (e->peers.n > 0 && e->damage != DAMAGE_REPAIRED)
+		r->inquiry_rc = ask_members(r->options, e, &r->answer,
+					    r->inquiry_errmsg);
+	if (is_rejected(r))
+		print_rejections(r);
+	else if (e->damage == DAMAGE_NONE)
+		puts("damage: none found");
+	return local_remedy(r) != NULL && !is_forced ? repair_locally(r)
+						     : finish_repair(r);
 }
 
 static int run(struct cli *c)
 {
 	char errmsg[RING_ERRMSG_SIZE];
-	struct state_exam exam;
 	struct options o;
+	struct repair r = {.cli = c, .options = &o};
 	int status = find_node(&o);
 
 	if (status != EX_OK)
 		return status;
 	use_recorded_key(&o);
 	signal(SIGPIPE, SIG_IGN); /* a member may close the connection */
-	int rc = state_examine(o.state, &exam, errmsg);
+	int rc = examine(&r, errmsg);
 
-	if (rc != 0) {
-		status = report_error(c, rc, errmsg);
-	} else if ((exam.is_salvageable || exam.is_correctable) && !is_forced) {
-		status = salvage(c, &o, &exam);
-	} else {
-		status = repair(c, &o, &exam);
-		state_exam_finish(&exam);
-	}
+	status = rc != 0 ? report_error(c, rc, errmsg) : repair(&r);
+	state_exam_finish(&r.exam);
 	options_finish(&o);
 	return status;
 }

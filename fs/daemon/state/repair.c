@@ -40,11 +40,21 @@ static void record_damage(struct state_exam *e, enum state_damage damage,
 	snprintf(e->what, sizeof(e->what), "%s", sentence);
 }
 
-static void examine_identity_and_boot(struct opening *o, struct state_exam *e)
+/* Return whether rc says something about a file. An error such as -ENOMEM, -EMFILE or
+ * -EACCES says only that this process could not read it. */
+static bool is_damage(int rc)
+{
+	return ring_is_damage(rc) || rc == -ENODATA || rc == -EISDIR ||
+	       rc == -ELOOP || rc == -EBADMSG;
+}
+
+static int examine_identity_and_boot(struct opening *o, struct state_exam *e)
 {
 	struct state *s = &e->state;
 	int rc = state_read_identity(o, s);
 
+	if (rc != 0 && !is_damage(rc))
+		return rc;
 	if (rc != 0) {
 		record_damage(e, DAMAGE_COUNTERS,
 			      rc == -ENOENT ? "the file 'identity' is missing"
@@ -53,8 +63,11 @@ static void examine_identity_and_boot(struct opening *o, struct state_exam *e)
 		ring_log_owner(o->dir, &s->cluster, &s->node);
 	}
 	rc = state_read_boot(o, &s->boot);
-	if (rc != 0)
-		record_damage(e, DAMAGE_COUNTERS, o->errmsg);
+	e->has_boot = rc == 0;
+	if (!is_damage(rc))
+		return rc;
+	record_damage(e, DAMAGE_COUNTERS, o->errmsg);
+	return 0;
 }
 
 /* Check the log and the store, and record any damage in e. Returns an error only if
@@ -65,32 +78,27 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 	struct ring_log log;
 	int rc = ring_check_log(o->dir, &s->cluster, &s->node, &log, o->errmsg);
 
-	if (rc == -EACCES || rc == -EPERM || rc == -EAGAIN || rc == -EROFS ||
-	    rc == -ENOSPC)
+	if (rc != 0 && !is_damage(rc))
 		return rc;
 	if (rc != 0) {
+		e->branch = ring_witnessed_branch(o->dir);
 		e->is_salvageable = ring_salvage_log(o->dir, &s->cluster,
 						     &s->node, true) == 0;
 		e->is_correctable = !e->is_salvageable && e->peers.n == 0 &&
 				    ring_correct_log(o->dir, &s->cluster,
 						     &s->node, true) == 0;
-		if (e->damage == DAMAGE_NONE)
-			ring_find_bare_log(o->dir, &s->cluster, &s->node,
-					   &e->bare);
+		ring_find_bare_log(o->dir, &s->cluster, &s->node, &e->bare);
 		record_damage(e, rc == -ESTALE ? DAMAGE_OUTDATED : DAMAGE_LOG,
 			      o->errmsg);
 		return 0;
 	}
 	e->is_alone = log.n_servers == 1 && log.servers[0].is_self;
-	if (log.is_forked)
-		record_damage(
-			e, DAMAGE_FORKED,
-			"the log has acknowledged changes that the cluster has "
-			"lost");
+	e->branch = log.branch;
 	if (log.boot > s->boot) {
 		record_damage(e, DAMAGE_COUNTERS,
 			      "the file 'boot' is older than the log");
 		s->boot = (uint32_t)log.boot;
+		e->has_boot = false;
 	}
 	ring_log_finish(&log);
 	return 0;
@@ -107,16 +115,15 @@ static int examine(struct opening *o, struct state_exam *e)
 	gossip_known_members(o->dir, on_known_member, &e->peers);
 	if (e->peers.n == 0)
 		state_read_member(o->dir, &e->peers);
-	examine_identity_and_boot(o, e);
-	if (state_has(o, "copied"))
-		record_damage(e, DAMAGE_COPIED,
-			      "the state was copied or restored, and a later "
-			      "start of "
-			      "this node was in the cluster");
-	if (state_has(o, "left"))
-		record_damage(e, DAMAGE_LEFT, "the node has left with --force");
-	if (e->damage == DAMAGE_NONE && !state_has_cluster(&e->state) &&
-	    !state_has(o, "wal")) {
+	int rc = examine_identity_and_boot(o, e);
+
+	if (rc != 0)
+		return rc;
+	e->is_copy = state_has(o, "copied");
+	e->has_left = state_has(o, "left");
+	e->is_moved = state_was_moved(o);
+	if (e->damage == DAMAGE_NONE && !e->is_copy && !e->has_left &&
+	    !state_has_cluster(&e->state) && !state_has(o, "wal")) {
 		record_damage(e, DAMAGE_REPAIRED,
 			      "it has no log, and is in no cluster");
 		return 0;
@@ -220,7 +227,7 @@ int state_repair_identity_and_boot(const struct state_exam *e,
 	struct opening o;
 	int rc = reopen_state_dir(e, &o, errmsg);
 
-	assert(e->damage <= DAMAGE_COPIED);
+	assert(e->damage <= DAMAGE_COUNTERS);
 	if (rc != 0)
 		return rc;
 	s.has_joined = !e->is_alone;

@@ -12,10 +12,6 @@ enum state_damage {
 	DAMAGE_REPAIRED, /* there is no log and no cluster, as after a repair */
 	/* The file `identity` or `boot` is damaged. The log has the data to rebuild it. */
 	DAMAGE_COUNTERS,
-	/* The state is an old copy: the cluster has seen a later start of this node. */
-	DAMAGE_COPIED,
-	DAMAGE_LEFT,
-	DAMAGE_FORKED,	 /* the log has changes that the cluster has lost */
 	DAMAGE_OUTDATED, /* the log is valid, but lacks its last entries */
 	DAMAGE_LOG,	 /* the log or the store is damaged */
 };
@@ -25,6 +21,12 @@ struct state_exam {
 	enum state_damage damage;
 	char what[RING_ERRMSG_SIZE]; /* describes the damage, if any */
 	struct state_peers peers;    /* addresses of the known members */
+	/* The next five do not depend on the damage. */
+	bool is_copy;  /* the cluster has seen a later start of this node */
+	bool is_moved; /* it may be a copy; see state_settle() */
+	bool has_left; /* with --force */
+	bool has_boot; /* state.boot is the number of its last start */
+	struct ring_branch branch;
 	/* The log is valid, and this node is the only server in its Raft configuration. */
 	bool is_alone;
 	/* The store already includes the damaged log entries, so they can be dropped. */
