@@ -14,6 +14,7 @@
 #include "gossip/base/db.h"
 #include "gossip/base/mem.h"
 #include "gossip/base/util.h"
+#include "gossip/disk/commits.h"
 
 enum records_verb {
 	RECORDS_PUT_MEMBER,
@@ -31,6 +32,7 @@ enum records_verb {
 
 struct records {
 	char *path; /* DIR/gossip */
+	uint64_t n_commits;
 	sqlite3 *db;
 	sqlite3_stmt *verbs[RECORDS_N_VERBS]; /* NULL: not prepared yet */
 };
@@ -38,6 +40,9 @@ struct records {
 #define DAMAGED_MAX    99 /* then damaged files are deleted */
 #define APPLICATION_ID 0x72696e67
 #define FORMAT	       2
+/* A row of this kind in the table `lives` counts the commits (commits.h). Releases
+ * before 1.8.0 ignore it. */
+#define COMMITS_KIND "commits"
 
 /* The SQL comments are for readers of .schema. There are no views, because with
  * one SQLite 3.40 may skip half of its check. */
@@ -157,6 +162,7 @@ static int64_t records_sum_line(const struct records_line *line)
 /* ---- Reading ---- */
 
 struct reading {
+	uint64_t n_commits;
 	sqlite3 *db;
 	const struct records_load *load;
 	struct buf body;
@@ -219,7 +225,10 @@ static bool read_life(struct reading *g, sqlite3_stmt *stmt)
 	if (!read_id(stmt, 1, &row.member) ||
 	    records_sum_row(&row) != sqlite3_column_int64(stmt, 6))
 		return false;
-	g->load->on_row(g->load->data, &row);
+	if (strcmp(row.kind, COMMITS_KIND) == 0)
+		g->n_commits = row.max;
+	else
+		g->load->on_row(g->load->data, &row);
 	return true;
 }
 
@@ -402,9 +411,10 @@ static int renew(struct records *r, const char *what, char *note)
 	if (rc != 0)
 		remove_files(r);
 	snprintf(note, GOSSIP_ERRMSG_SIZE,
-		 "'%.100s/records.db' is damaged (%.120s) and %.170s: its "
+		 "'%.100s/records.db' is damaged (%.90s) and %.140s: its "
 		 "intact part is kept, and the rest is fetched from the other "
-		 "members",
+		 "members; values and events that only this node had may be "
+		 "lost",
 		 r->path, what, fate);
 	rc = make_folder(r);
 	return rc == 0 ? open_db(r) : rc;
@@ -431,6 +441,9 @@ static int load_all(struct records *r, struct records_load *load)
 		return rc;
 	else
 		read_all(&g);
+	if (g.what == NULL && g.n_commits < commits_read(r->path))
+		g.what = "changes that were written to it are missing";
+	r->n_commits = g.n_commits;
 	load->is_new = g.what != NULL;
 	return g.what != NULL ? renew(r, g.what, load->note) : 0;
 }
@@ -727,13 +740,27 @@ static int write_piece(struct records *r, struct records_batch *b)
 	return rc;
 }
 
+static int commit(struct records *r)
+{
+	const struct change count = {
+		.verb = RECORDS_PUT_LIFE,
+		.row = {.kind = COMMITS_KIND, .max = r->n_commits + 1}};
+	int rc = carry_out(r, &count);
+
+	if (rc == SQLITE_OK)
+		rc = sqlite3_exec(r->db, "COMMIT", NULL, NULL, NULL);
+	if (rc == SQLITE_OK)
+		commits_write(r->path, ++r->n_commits);
+	return rc;
+}
+
 int records_write(struct records *r, struct records_batch *b, bool is_last)
 {
 	if (r->db == NULL)
 		return -EIO;
 	int rc = write_piece(r, b);
 	if (rc == SQLITE_OK && is_last)
-		rc = sqlite3_exec(r->db, "COMMIT", NULL, NULL, NULL);
+		rc = commit(r);
 	if (rc == SQLITE_OK)
 		return 0;
 	rc = db_err(r->db, rc);

@@ -446,6 +446,10 @@ int state_open(const char *dir, const struct state_wish *wish,
 		rc = state_restore(&o, out);
 	backup_destroy(o.backup);
 	out->has_gossip = state_first_of(o.fd, gossip) != NULL;
+	if (rc == 0 && !out->has_gossip && state_has(&o, "started"))
+		log_warning("'%s/gossip' is missing; values and events that "
+			    "only this node had may be lost",
+			    dir);
 	out->is_moved = state_was_moved(&o);
 	if (rc == 0) {
 		out->dir = xstrdup(dir);
