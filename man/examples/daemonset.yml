@@ -46,17 +46,29 @@ spec:
           image: ringfs:local
           imagePullPolicy: IfNotPresent
           # The file "paused" keeps the daemon stopped, for repairs of its state.
+          # Status 78 creates it, but only until the container is started again.
           # Once the node has joined, it keeps its own key file up to date.
           # All pods that have the mount may read it. Those in the group may write.
           command:
             - sh
             - -c
-            - while [ -e /var/lib/ringfs/paused ]; do echo paused; sleep 5; done;
-              grep -q ' /srv/ring ' /proc/mounts || mkdir -p /srv/ring;
-              grep -qs '^cluster 0*[1-9a-f]' /var/lib/ringfs/identity ||
-              install -m 600 /key/key /var/lib/ringfs/key;
-              exec ringfs mount -f --group 7400 --persistent --elastic
-              --new --expect 3 --join ringfs:7400 /srv/ring
+            - |
+              state=/var/lib/ringfs
+              trap 'kill $! 2>/dev/null; wait $!; exit $?' TERM INT
+              ! grep -qsx 78 $state/paused || rm $state/paused
+              while :; do
+                while [ -e $state/paused ]; do echo paused; sleep 5 & wait $!; done
+                grep -q ' /srv/ring ' /proc/mounts || mkdir -p /srv/ring
+                [ -s $state/key ] && { [ -e $state/wal ] || [ -e $state/rejoin ] ||
+                  grep -qs '^cluster 0*[1-9a-f]' $state/identity; } ||
+                  install -m 600 /key/key $state/key
+                ringfs mount -f --group 7400 --persistent --elastic \
+                  --new --expect 3 --join ringfs:7400 /srv/ring &
+                wait $!
+                status=$?
+                [ $status = 78 ] || exit $status
+                [ -e $state/paused ] || echo 78 >$state/paused || exit 78
+              done
           env: [{name: RINGFS_HOLDER, value: /run/ringfs/holder}]
           # All keys are in memory: see memory_used_mib in status/limits. There is no
           # limit, as a daemon that is throttled or killed loses its lease.
