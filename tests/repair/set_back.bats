@@ -117,3 +117,89 @@ fork() {
 	run -1 ringfs recover-quorum --state "$(state_dir n1)"
 	[[ $output == *$'\nkeys: 1\n'* ]]
 }
+
+# The snapshot has n1 alone. The cluster then grows to N nodes, and n2 holds `precious`.
+grow_after_snapshot() { # N
+	local k
+	hosts "$1"
+	member 1
+	snapshot n1
+	for ((k = 2; k <= $1; k++)); do member $k; done
+	for ((k = 1; k <= $1; k++)); do wait_for 20 voters n$k 3; done
+	claim_noted n2 precious
+}
+
+signal_nodes() { # SIGNAL ID...
+	local id
+	for id in "${@:2}"; do kill "-$1" "$(pid_of "$id")"; done
+}
+
+@test "holes 21: a first node that was reverted stops serving, also after it has lost its vote" {
+	local command
+	grow_after_snapshot 4
+	stop_node n1
+	wait_for 40 grep -rq 'server of n1 is removed' "$BATS_TEST_TMPDIR/log"
+	set_back n1
+	signal_nodes STOP n2 n3 n4
+	start_plain 1
+	can_claim n1 precious
+	signal_nodes CONT n2 n3 n4
+	wait_for 40 says n1 'changes that the cluster has lost'
+	wait_for 20 shows_nothing n1
+	stop_node n1
+	refused_start 1
+	command=$(advice)
+	can_claim n2 later
+	follow 0 1 "$command"
+	start_plain 1
+	has_note n1 precious
+}
+
+@test "holes 21: a reverted first node yields to a member without a quorum, and stays stopped" {
+	grow_after_snapshot 3
+	for _ in 1 2; do # so the others know a higher start count
+		stop_node n1
+		start_plain 1
+	done
+	stop_nodes
+	set_back n1
+	start_plain 1
+	launch_again 2
+	wait_for 40 says n1 'changes that the cluster has lost'
+	stop_node n1
+	signal_nodes STOP n2
+	refused_start 1
+	signal_nodes CONT n2
+	back 3
+	started n2
+	has_note n2 precious
+}
+
+@test "holes 21: two leaders whose logs both had members keep serving, and report the fork" {
+	local id
+	hosts 3
+	member 1
+	member 2
+	ringfs leave -m "$(mnt n2)"
+	stop_node n2
+	wait_for 20 voters n1 1
+	snapshot n1
+	back 2
+	member 3
+	for id in n2 n3; do wait_for 20 voters $id 3; done
+	claim_noted n2 precious
+	stop_node n1
+	can_claim n2 later
+	set_back n1
+	start_plain 1
+	for id in n1 n2 n3; do
+		wait_for 40 has_condition $id replicas_diverged
+		can_claim $id "of-$id"
+	done
+	says n1 "the cluster has split*ringfs backup FILE*ringfs repair"
+	ringfs backup -m "$(mnt n1)" "$BATS_TEST_TMPDIR/backup"
+	stop_node n1
+	follow 0 1 "repair --state $(state_dir n1)"
+	start_plain 1
+	is_whole precious
+}
