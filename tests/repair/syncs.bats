@@ -134,3 +134,14 @@ replaced() { # FILE...
 	did 'write wal/N.seg' 'sync wal/N.seg'
 	did 'remove flushed-N-N' 'sync STATE'
 }
+
+@test "a start after a crash syncs the log of a database before it relies on it" {
+	one_node
+	echo value >"$M/model/name"
+	crash_node a
+	ON=$TRACE one_node
+	# The main thread opens the databases, and only other threads write to them.
+	for f in records keys; do
+		wait_for 10 grep "sync(.*/$f.db-wal>" "calls/thread.$(pid_of a)"
+	done
+}
