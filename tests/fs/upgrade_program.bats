@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: MIT
+# Which program `ringfs upgrade` starts.
+load ../helper
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+	install -D "$RINGFS_BIN" v1/ringfs
+	install -D "$RINGFS_BIN" v2/ringfs
+	ln -s v1 current
+}
+
+upgrades_to() { # FILE
+	run -0 ringfs upgrade
+	[ -z "$output" ]
+	[ "/proc/$(pid_of a)/exe" -ef "$1" ]
+}
+
+@test "an upgrade starts the installed program, not the old one under its new name" {
+	RINGFS_BIN=$PWD/v1/ringfs one_node
+	mv v1/ringfs v1/ringfs.old
+	run -1 ringfs upgrade
+	mv v2/ringfs v1/
+	upgrades_to v1/ringfs
+}
+
+@test "each upgrade follows a symbolic link in a relative path, as long as it exists" {
+	RINGFS_BIN=current/ringfs one_node
+	ln -sfn v2 current
+	upgrades_to v2/ringfs
+	ln -sfn v1 current
+	upgrades_to v1/ringfs
+	rm current
+	upgrades_to v1/ringfs
+}
+
+@test "upgrade warns if the daemon then has another version" {
+	local version
+	RINGFS_BIN=$PWD/v1/ringfs one_node
+	version=$(<"$M/status/version")
+	sed -i "s/${version//./\\.}\x00/9${version:1}\x00/g" v1/ringfs
+	run -0 ringfs upgrade
+	[[ $output == *"runs version 9${version:1}, but this command is version $version;"* ]]
+}
