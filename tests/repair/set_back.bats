@@ -87,6 +87,11 @@ fork() {
 	[[ $output == *'has acknowledged changes that the cluster has lost'* ]]
 	command=$(advice)
 	wait_for 20 says n2 "n1 has acknowledged changes*run 'ringfs repair' there"
+	flip "$(segment n1)" 4200
+	follow 0 1 "$command" --dry-run
+	[[ $output == *'damaged at offset'*'the cluster has lost'*'the changes that they lack'* ]]
+	flip "$(segment n1)" 4200
+	: >"$(state_dir n1)/store/keys.db"
 	follow 0 1 "$command"
 	[[ $output == *'Keep the folder'* ]]
 	mapfile -t line < <(sed -n 's/^  ringfs //p' <<<"$output")
