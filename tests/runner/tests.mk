@@ -96,6 +96,13 @@ check-fleet:
 	@$(MAKE) -s -j$$(nproc) all tools
 	@STRICT=1 PRIVATE_MOUNTS=1 BATS_TEST_TIMEOUT=1200 \
 		unshare --mount --net bats tests/system/fleet.bats
+# FILES: a pattern for the files of the state to damage.
+.PHONY: check-damage
+check-damage:
+	@fs/packaging/deps test
+	@$(MAKE) -s -j$$(nproc) all tools
+	@STRICT=1 PRIVATE_MOUNTS=1 BATS_TEST_TIMEOUT=1800 FILES='$(FILES)' \
+		unshare --mount --net bats tests/system/damage.bats
 # ROWS: a pattern for the names of the rows to run.
 .PHONY: check-overlap
 check-overlap:
