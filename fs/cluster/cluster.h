@@ -143,6 +143,8 @@ uint32_t cluster_say_workers(struct cluster *c, uint64_t now_ms, uint32_t n);
  * clocks do, and an origin changes only when its clock is set or drifts. log_ms is
  * the log's time at now_ms. */
 void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms);
+/* Stop comparing clocks, because this node's log is not that of the others. */
+void cluster_withdraw_clock(struct cluster *c);
 
 /* Publish why this node does not follow the log, if that has changed. */
 void cluster_say_stall(struct cluster *c, enum ring_stall stall);

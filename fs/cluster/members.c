@@ -284,6 +284,13 @@ void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)
 	c->origin_ms = origin_ms;
 }
 
+void cluster_withdraw_clock(struct cluster *c)
+{
+	if (c->origin_ms != 0)
+		gossip_say(c->gossip, "clock", "", 0);
+	c->origin_ms = 0;
+}
+
 /* Publish the tags. Tags that only the previous incarnation had are set to
  * empty. */
 static void publish_tags(struct cluster *c)

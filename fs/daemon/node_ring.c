@@ -5,6 +5,7 @@
 #include "fs/daemon/node_impl.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -92,6 +93,14 @@ static void entrust(struct node *n, const void *bytes, size_t len)
 	node_entrust_obituary(n);
 }
 
+static bool has_abandoned_log(const struct node *n)
+{
+	struct ring_status status;
+
+	ring_status(n->ring, &status);
+	return status.error == -EXDEV;
+}
+
 /* Without a lease, this node's estimate of the log's time drifts. */
 static void say_clock(struct node *n, uint64_t run_ms)
 {
@@ -99,6 +108,8 @@ static void say_clock(struct node *n, uint64_t run_ms)
 
 	if (log_ms != 0 && ring_is_shown(n->ring))
 		cluster_say_clock(n->cluster, run_ms, log_ms);
+	else if (n->has_news && has_abandoned_log(n))
+		cluster_withdraw_clock(n->cluster);
 }
 
 /* The ring alone decides when a dead voter expires. */

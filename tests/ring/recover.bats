@@ -175,6 +175,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	[ -z "$(ls "$(mnt n2)/owned")" ]
 	[ -z "$(ls "$(mnt n2)/recover")" ]
 	touch "$(mnt n3)/keys/x"
+	run -1 grep clock_ahead_ms "$(mnt n2)/status/json" # its log has another time
 }
 
 @test "a majority that lives is not harmed by a node that was recovered" {
