@@ -212,6 +212,8 @@ void audit_on_round(struct ring *r, const struct gossip_id *from,
 {
 	struct message_audit round;
 
+	if (!gossip_id_is_zero(&r->log.status.rival))
+		return; /* The round may be that of the other fork. */
 	if (r->log.status.is_leader || message_get_audit(body, &round) != 0 ||
 	    !is_newer_round(&round, &r->audit.round))
 		return;

@@ -374,10 +374,12 @@ static bool is_fork(const struct group *g, const struct wire_timeline *m)
 	       (is_ahead && group_is_alone(g) && !libraft_is_changing(g));
 }
 
-static void note_rival(struct group *g, const struct gossip_id *node)
+static void note_rival(struct group *g, uint64_t server,
+		       const struct gossip_id *node)
 {
 	g->timeline.has_met_fork = true;
 	g->timeline.rival = *node;
+	g->timeline.rival_server = server;
 	g->timeline.rival_until_ms = g->now_ms + RIVAL_MS;
 }
 
@@ -440,7 +442,7 @@ static void hear_forked_leader(struct group *g, const struct peer *p)
 			       g->leader_heard_ms != NEVER &&
 			       g->now_ms - g->leader_heard_ms < HEARD_MS;
 
-	note_rival(g, &p->node);
+	note_rival(g, p->server, &p->node);
 	if (has_other || libraft_state(g) == RAFT_LEADER)
 		return;
 	hear_leader(g, p, FORKED_TERM);
@@ -465,6 +467,30 @@ static struct peer *sender_of(struct group *g, const struct gossip_id *from,
 	return p != NULL && gossip_id_equal(&p->node, from) ? p : NULL;
 }
 
+static bool is_new_reader(const struct group *g, const struct gossip_id *from,
+			  const struct wire_message *m)
+{
+	if (!g->config.has_witness || m->kind != WIRE_ASK || m->ask.is_over)
+		return false;
+	for (size_t i = 0; i < g->feed.n_readers; i++)
+		if (gossip_id_equal(&g->feed.readers[i].node, from))
+			return false;
+	return true;
+}
+
+/* Forks can have equal terms, so their entries may seem to match. A voter that took
+ * them would follow the other fork's leader, instead of electing its own. */
+static bool is_forked_feed(const struct group *g, const struct wire_message *m)
+{
+	const struct kept_timeline *h = &g->timeline;
+
+	return m->kind == WIRE_FEED && h->has_met_fork &&
+	       votes(g, group_server_id(g)) &&
+	       (m->from == h->forked_server ||
+		(g->now_ms < h->rival_until_ms &&
+		 m->sign.server == h->rival_server));
+}
+
 bool group_moved_answer(struct group *g, const struct gossip_id *from,
 			const struct wire_message *m, struct wire_timeline *out)
 {
@@ -473,7 +499,7 @@ bool group_moved_answer(struct group *g, const struct gossip_id *from,
 
 	*out = (struct wire_timeline){0};
 	if (p == NULL)
-		return is_probe(g, m);
+		return is_probe(g, m) || is_new_reader(g, from, m);
 	const bool is_back =
 		p->seen_ms == 0 || g->now_ms - p->seen_ms > ABSENT_MS;
 	const bool has_news = p->is_forked || p->shown_index != own_index(g);
@@ -498,8 +524,13 @@ bool group_moved_recv(struct group *g, const struct gossip_id *from,
 
 	if (is_timeline && is_fork(g, &m->timeline)) {
 		g->timeline.has_met_fork = true;
+		g->timeline.forked_server = m->from;
 		if (is_probe(g, m))
-			note_rival(g, from);
+			note_rival(g, m->from, from);
+	}
+	if (is_forked_feed(g, m)) {
+		group_wire_finish(m);
+		return true;
 	}
 	if (p == NULL)
 		return is_timeline;

@@ -17,6 +17,14 @@ const struct raft_server *group_net_server(const struct group *g,
 	return NULL;
 }
 
+bool group_is_alone(const struct group *g)
+{
+	const struct raft_configuration *c = libraft_servers(g);
+
+	return c->n == 1 && c->servers[0].id == group_server_id(g) &&
+	       c->servers[0].role == RAFT_VOTER;
+}
+
 struct peer *group_net_peer(const struct group *g, uint64_t server)
 {
 	for (size_t i = 0; i < g->n_peers; i++)

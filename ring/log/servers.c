@@ -32,14 +32,6 @@ static unsigned count_voters(const struct group *g)
 	return n;
 }
 
-bool group_is_alone(const struct group *g)
-{
-	const struct raft_configuration *c = libraft_servers(g);
-
-	return c->n == 1 && c->servers[0].id == group_server_id(g) &&
-	       c->servers[0].role == RAFT_VOTER;
-}
-
 bool group_leads(const struct group *g)
 {
 	return libraft_state(g) == RAFT_LEADER && !g->failed && !g->stalled;

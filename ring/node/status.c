@@ -293,8 +293,14 @@ static void why_set_back(const struct ring *r, char out[RING_ERRMSG_SIZE])
  * of the others. */
 static void put_fork(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
-	if (gossip_id_is_zero(&r->log.status.forked))
+	if (gossip_id_is_zero(&r->log.status.forked)) {
+		if (!r->log.status.has_leader &&
+		    !gossip_id_is_zero(&r->log.status.rival))
+			put(out, "; other nodes have continued without changes "
+				 "that this one has acknowledged: to join "
+				 "them, stop it, and run 'ringfs repair'");
 		return;
+	}
 	put(out, "; ");
 	put_node(r, &r->log.status.forked, out);
 	put(out, " has acknowledged changes that are missing here, because a "

@@ -208,3 +208,21 @@ signal_nodes() { # SIGNAL ID...
 	start_plain 1
 	is_whole precious
 }
+
+@test "holes 21: voters that start beside a fork with a new member elect their own leader" {
+	local id
+	hosts 4
+	member 1
+	stop_node n1
+	cp -a "$(state_dir n1)" "$BATS_TEST_TMPDIR/snapshot"
+	cluster 3
+	claim_noted n2 precious
+	for id in n3 n2 n1; do stop_node $id; done
+	set_back n1
+	member 1
+	member 4
+	launch_again 2
+	back 3
+	for id in n1 n2; do wait_for 40 says $id 'the cluster has split'; done
+	has_note n2 precious
+}
