@@ -91,6 +91,14 @@ static bool is_alive(const struct node *n, const struct gossip_id *id)
 	       m.state == MEMBER_ALIVE;
 }
 
+static bool has_failed_disk(const struct node *n, const struct gossip_id *id)
+{
+	struct peer peer;
+
+	return cluster_find(n->cluster, id, &peer) &&
+	       peer.stall == RING_STALL_FAILED;
+}
+
 void node_report(void *node, const struct gossip_id *about,
 		 struct hello_report *out)
 {
@@ -98,6 +106,7 @@ void node_report(void *node, const struct gossip_id *about,
 	const struct ring_node *other = NULL;
 	struct ring_status status;
 	struct gossip_member m;
+	bool has_sound_store = false;
 
 	*out = (struct hello_report){0};
 	if (n->ring == NULL || n->stopping)
@@ -109,14 +118,18 @@ void node_report(void *node, const struct gossip_id *about,
 	if (gossip_find(cluster_gossip(n->cluster), about, &m))
 		out->boot = m.boot;
 	while ((other = ring_next_node(n->ring, other)) != NULL) {
-		if (!gossip_id_equal(&other->id, about))
-			out->n_others +=
-				is_alive(n, &other->id) &&
-				ring_node_role(n->ring, other->index) ==
-					RING_ROLE_VOTER;
-		else if (other->boot > out->boot)
-			out->boot = (uint32_t)other->boot;
+		if (gossip_id_equal(&other->id, about)) {
+			out->boot = (uint32_t)most(out->boot, other->boot);
+		} else if (is_alive(n, &other->id) &&
+			   ring_node_role(n->ring, other->index) ==
+				   RING_ROLE_VOTER) {
+			out->n_others++;
+			has_sound_store |= !has_failed_disk(n, &other->id);
+		}
 	}
+	/* One of them must be able to send the keys to the repaired node. */
+	if (!has_sound_store)
+		out->n_others = 0;
 }
 
 /* ---- The membership marker, STATE.member ---- */

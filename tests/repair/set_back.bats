@@ -89,7 +89,7 @@ fork() {
 	wait_for 20 says n2 "n1 has acknowledged changes*run 'ringfs repair' there"
 	flip "$(segment n1)" 4200
 	follow 0 1 "$command" --dry-run
-	[[ $output == *'damaged at offset'*'the cluster has lost'*'the changes that they lack'* ]]
+	[[ $output == *'damaged at offset'*'the cluster has lost'*'any changes that they lack'* ]]
 	flip "$(segment n1)" 4200
 	: >"$(state_dir n1)/store/keys.db"
 	follow 0 1 "$command"
@@ -205,6 +205,7 @@ signal_nodes() { # SIGNAL ID...
 	ringfs backup -m "$(mnt n1)" "$BATS_TEST_TMPDIR/backup"
 	stop_node n1
 	follow 0 1 "repair --state $(state_dir n1)"
+	[[ $output == *'any changes that they lack'*'Keep the folder'* ]]
 	start_plain 1
 	is_whole precious
 }

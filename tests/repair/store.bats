@@ -119,3 +119,17 @@ has_precious() { # ID
 	grep -rq MARKER n3/state/damaged-1/store
 	has_precious n3
 }
+
+@test "repair does not give up the only sound store" {
+	local id
+	cluster 3
+	for id in n2 n3; do
+		: >$id/state/store/keys.db
+		run -1 ringfs upgrade -m $id/mnt
+	done
+	wait_for 20 grep '^stalled ' n2/mnt/peers/n3
+	wait_for 20 grep '^stalled ' n3/mnt/peers/n2
+	stop_node n1
+	follow 1 1 "repair --state n1/state"
+	[[ $output == *'safe: no'*'(0 of 3 voters)'* ]]
+}

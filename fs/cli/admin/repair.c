@@ -440,7 +440,7 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 		printf("repaired: start the node; it joins %s%s, and fetches "
 		       "all keys. %s\n",
 		       e->peers.addresses[0], is_same ? "" : " as a new member",
-		       has_lost_keys
+		       has_lost_keys || e->damage == DAMAGE_NONE
 			       ? "Keep the folder with the files that were set "
 				 "aside"
 			       : "Once the node is ready, the files that were "
@@ -472,6 +472,7 @@ static int ask_members(const struct options *o, const struct state_exam *e,
 	return rc;
 }
 
+/* An intact log may be one side of a split, which its files do not show. */
 static void print_verdict(const struct repair *r)
 {
 	const struct state_exam *e = &r->exam;
@@ -479,10 +480,11 @@ static void print_verdict(const struct repair *r)
 	if (has_majority(r)) {
 		printf("safe: yes: %u of %u voters work without this node%s\n",
 		       r->answer.report.n_others, r->answer.report.n_voters,
-		       has_diverged(r) ? "; the changes that they lack stay in "
-					 "the files that are set aside"
-				       : ", and have every change that was "
-					 "acknowledged");
+		       has_diverged(r) || e->damage == DAMAGE_NONE
+			       ? "; any changes that they lack stay in "
+				 "the files that are set aside"
+			       : ", and have every change that was "
+				 "acknowledged");
 		return;
 	}
 	if (is_forced)
