@@ -754,10 +754,21 @@ static int commit(struct records *r)
 	return rc;
 }
 
+/* SQLite keeps writing to a file that was deleted, but no start would find it. */
+static bool is_removed(const struct records *r)
+{
+	int has_moved = 0;
+
+	sqlite3_file_control(r->db, "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
+	return has_moved != 0;
+}
+
 int records_write(struct records *r, struct records_batch *b, bool is_last)
 {
 	if (r->db == NULL)
 		return -EIO;
+	if (b->n_done == 0 && is_removed(r))
+		return -EUCLEAN;
 	int rc = write_piece(r, b);
 	if (rc == SQLITE_OK && is_last)
 		rc = commit(r);

@@ -79,6 +79,16 @@ local_setup() {
 	done
 }
 
+@test "a running node writes its values again if their database is removed" {
+	one_node
+	echo before >"$M/model/a"
+	rm -r a/state/gossip
+	echo after >"$M/model/b"
+	crash_node a
+	one_node
+	[ "$(cat "$M"/model/{a,b} | xargs)" = 'before after' ]
+}
+
 # Run the script of the daemon's container as n3, with this test's paths and options.
 start_pod() {
 	mkdir bin
