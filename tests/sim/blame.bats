@@ -388,6 +388,35 @@ told() {
 	EOF
 }
 
+@test "the top level: after an outage, all nodes retry the failed keys beside their long jobs" {
+	told <<-'EOF'
+		nodes 3
+		top
+		set attempts=1000
+		set backoff=1s..2s
+		work 0 1
+		shards 3
+		run 5000
+		show counts
+		> 1/1/1
+		break 1
+		break 2
+		break 3
+		work 0 1
+		run-ms 1000
+		jobs 18
+		run 40000
+		show left
+		> left=21
+		mend 1
+		mend 2
+		mend 3
+		run 15000
+		show left nodes
+		> left=3 nodes=3
+	EOF
+}
+
 @test "the top level: keys are parked if they fail everywhere, or no other node has workers" {
 	told <<-'EOF'
 		nodes 3
