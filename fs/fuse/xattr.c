@@ -43,7 +43,15 @@ static int get(fuse_req_t req, const struct node *n, const char *name,
 		       : -EACCES;
 }
 
-/* Valid replies: buf, xattr; err EACCES, ENODATA, ENOENT, ERANGE. */
+/* ls(1) asks every file for these attributes, unless the first answer is EOPNOTSUPP. */
+static bool is_acl_or_label(const char *name)
+{
+	return strcmp(name, "system.posix_acl_access") == 0 ||
+	       strcmp(name, "system.posix_acl_default") == 0 ||
+	       strcmp(name, "security.selinux") == 0;
+}
+
+/* Valid replies: buf, xattr; err EACCES, ENODATA, ENOENT, EOPNOTSUPP, ERANGE. */
 void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 		   size_t size)
 {
@@ -52,7 +60,9 @@ void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 	struct text x = {0};
 	int rc = -ENODATA;
 
-	if (n.files != NULL && n.files->xattr != NULL)
+	if (is_acl_or_label(name))
+		rc = -EOPNOTSUPP;
+	else if (n.files != NULL && n.files->xattr != NULL)
 		rc = get(req, &n, name, &x);
 	if (rc != 0)
 		fuse_reply_err(req, -rc);

@@ -22,7 +22,7 @@ RUNNING='' INTERRUPTED=''
 PAGE=(
 	cluster-{takers,handlers,jobs_rate,commands,follower,serial,callers,slow_callers}
 	cluster-{listing,failover,idle,kill,script,many,crowds,sessions,free_lock}
-	run-memory ssh-{first,short}
+	run-{memory,ls} ssh-{first,short}
 	cluster-release_{claims,slow,script,queues,commands,failover}
 	run-release
 )

@@ -41,6 +41,7 @@ clean_up() {
 	stop_peers
 	stop "$NODE" "$D/mnt"
 	stop "$TABLE" "$D/bare"
+	! mountpoint -q "$D/tmpfs" || umount "$D/tmpfs"
 	rm -rf "$D"
 }
 
@@ -159,6 +160,21 @@ reading() {
 	for file in status/state status/leader peers/bench; do
 		compare "open and read $file" cat $file keys/k0
 	done
+}
+
+long_listing() {
+	local i n=100000
+	fresh_node
+	claim_many $n k
+	mkdir "$D/tmpfs"
+	mount -t tmpfs bench "$D/tmpfs" || die "cannot mount a tmpfs"
+	seq -f "$D/tmpfs/k%.0f" 0 $((n - 1)) | xargs touch
+	herald_rests
+	for i in 1 2 3 4 5; do
+		sample ls_ringfs "$("$METER" run 1 ls -l "$D/mnt/owned")"
+		sample ls_tmpfs "$("$METER" run 1 ls -l "$D/tmpfs")"
+	done
+	versus "ls -l of $n keys" ls_ringfs ls_tmpfs ms tmpfs "<=4"
 }
 
 # Each key that is claimed is announced in keys/ and in owned/.
@@ -465,13 +481,14 @@ trap 'exit 1' INT TERM
 rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
-(($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
+(($# > 0)) || set -- durable read ls herald memory batch beside keys snapshot \
 	backlog grouped stalls_{queue,after,chain,top,nodes,start} endure release
 for part; do
 	case $part in
 	durable | herald | memory | batch | beside | snapshot | backlog | grouped | endure | release) $part ;;
 	stalls_queue | stalls_after | stalls_chain | stalls_top | stalls_nodes | stalls_start) $part ;;
 	read) reading ;;
+	ls) long_listing ;;
 	keys) growing ;;
 	*) die "no part named $part" ;;
 	esac

@@ -174,7 +174,9 @@ static void test_xattrs(void)
 	xattr_is(r, ino, "user.ring.state", "parked");
 	check_int(rig_getxattr(r, ino, "user.ring.other", 0), ENODATA);
 	check_int(rig_getxattr(r, ino, "", 0), ENODATA);
-	check_int(rig_getxattr(r, ino, "system.posix_acl_access", 0), ENODATA);
+	check_int(rig_getxattr(r, ino, "system.posix_acl_access", 0),
+		  EOPNOTSUPP);
+	check_int(rig_getxattr(r, ino, "security.selinux", 0), EOPNOTSUPP);
 	check_int(rig_getxattr(r, ino, "security.capability", 0), ENODATA);
 	rig_destroy(r);
 	ok("reading an extended attribute gives all of it, its length, or "
