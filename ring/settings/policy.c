@@ -175,7 +175,9 @@ static bool parse_rate(char *text, uint64_t *value)
 
 static bool parse_backoff(char *text, uint64_t *value)
 {
-	const char *rest = split(text, "..");
+	/* A third dot is not a decimal point: "1s...10m" does not end at 0.1m. */
+	const char *rest =
+		split(text, strstr(text, "...") != NULL ? "..." : "..");
 	uint64_t first, longest;
 
 	if (!parse_time(text, PERIOD_MAX, &first) ||

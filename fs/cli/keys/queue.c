@@ -167,17 +167,25 @@ static const char *join_field_names(const struct cli *c)
 	return xlist((char *const *)names, n);
 }
 
+/* Return the policy field that NAME=VALUE names, or RING_N_POLICIES. */
+static enum ring_policy field_of(const char *setting)
+{
+	char *name = span_copy((struct span){setting, strcspn(setting, "=")});
+	enum ring_policy p = ring_policy_find(name);
+
+	free(name);
+	return p;
+}
+
 /* Validate NAME=VALUE, and return the policy field that it sets. Exits with
  * status 64 if it is invalid. */
 static enum ring_policy check_setting(const struct cli *c, const char *setting)
 {
 	size_t len = strcspn(setting, "=");
-	char *name = span_copy((struct span){setting, len});
-	enum ring_policy p = ring_policy_find(name);
+	enum ring_policy p = field_of(setting);
 	char why[RING_ERRMSG_SIZE];
 	uint64_t value = 0;
 
-	free(name);
 	if (setting[len] == '\0')
 		cli_usage(c->verb, "'%s': must be NAME=VALUE", setting);
 	if (p == RING_N_POLICIES)
@@ -348,6 +356,14 @@ static void check_queue(const struct cli *c)
 		cli_usage(c->verb, "--remove and a policy cannot be combined");
 	for (size_t i = 1; i < c->n; i++)
 		check_setting(c, c->args[i]);
+	/* Such a name is valid, so it cannot be refused. */
+	if (!removes && strchr(c->args[0], '=') != NULL &&
+	    field_of(c->args[0]) != RING_N_POLICIES)
+		cli_say(c->verb,
+			"warning: '%s' is used as the name of the queue; to "
+			"set "
+			"it, put the queue first, or / for the top level",
+			c->args[0]);
 }
 
 static int run_queue(struct cli *c)

@@ -599,3 +599,18 @@ complete_line() { # WORD...
 	[ "$(cd "$Q/keys" && complete_line show '')" = inner ]
 	[ "$(complete_line show '')" = outer ]
 }
+
+@test "queue does not silently misread a third dot or a missing name" {
+	for pair in '1s...10m 1s..10m' '.1s..0.5s 100ms..500ms'; do
+		ringfs queue q "backoff=${pair% *}"
+		ringfs queue q | grep -Fx "backoff ${pair#* }"
+	done
+	run -0 ringfs queue attempts=25 backoff=1s
+	[[ $output == *"warning: 'attempts=25' is used as the name of the queue"* ]]
+	run -0 ringfs queue --remove attempts=25
+	[ -z "$output" ]
+	for name in attempts tenant=7; do
+		run -0 ringfs queue $name backoff=1s
+		[ -z "$output" ]
+	done
+}
