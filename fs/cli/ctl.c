@@ -104,7 +104,11 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 			add_fact(hint, got, "", &fact, " is its ring owner");
 			break;
 		}
-		/* fall through */
+		add_holder(hint, dir_fd, key);
+		if (strcmp(verb, "finish") == 0)
+			text_puts(hint,
+				  "; finish it on that node, or use --force");
+		break;
 	case EEXIST:
 		add_holder(hint, dir_fd, key);
 		break;
