@@ -309,3 +309,16 @@ type_it() {
 		$'ringfs show or\t' exit >"$BATS_TEST_TMPDIR/typed"
 	wait_for 20 type_it
 }
+
+@test "a small terminal shows the nodes, and one count of finished keys for each queue" {
+	need script
+	touch "$M/keys/k"{1..8}
+	rm "$M/keys/k1"
+	mv "$M/owned/k"{2..4} "$M/parked/"
+	for queue in q{1..6}; do ringfs submit -Q "$queue" --group g k; done
+	TERM=xterm SHELL=/bin/sh run -0 script -qec \
+		"stty cols 80 rows 24; '$RINGFS_BIN' top -n 1" /dev/null </dev/null
+	grep -E 'a +4096 +100\.00 ' <<<"$output"
+	grep -E '/ .* of [0-9]+ done' <<<"$output"
+	[[ ${output%%QUEUE*} != *' done'* ]]
+}

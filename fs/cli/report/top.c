@@ -54,10 +54,11 @@ static void put_leads(const json_t *document, struct text *out)
 	}
 }
 
-static void put_state(const json_t *document, const char *dir, struct text *out)
+static void put_state(const json_t *document, const char *dir, bool has_done,
+		      struct text *out)
 {
-	static const char *const counts[] = {
-		"keys", "owned", "recovering", "releasing", "parked", "done"};
+	static const char *const counts[] = {"keys", "owned", "recovering",
+					     "releasing", "parked"};
 	const json_t *conditions = json_object_get(document, "conditions");
 	char *at = cli_printable(dir);
 
@@ -85,6 +86,8 @@ static void put_state(const json_t *document, const char *dir, struct text *out)
 	for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
 		text_printf(out, "%s%s %lld", i ? ", " : "", counts[i],
 			    nodes_number(document, counts[i]));
+	if (has_done)
+		text_printf(out, ", done %lld", nodes_number(document, "done"));
 	put_leads(document, out);
 	text_puts(out, "\n");
 	free(at);
@@ -146,10 +149,10 @@ static void put_events(const struct readings *r, struct text *out)
 }
 
 /* The lines before have only the top level, and partly only this node. */
-static void put_totals(const json_t *document, struct text *out)
+static void put_totals(const json_t *document, bool has_done, struct text *out)
 {
 	static const char *const states[] = {"waiting", "delayed", "blocked",
-					     "running", "parked",  "done"};
+					     "running", "parked"};
 	const json_t *totals = json_object_get(document, "totals");
 
 	if (totals == NULL)
@@ -158,6 +161,8 @@ static void put_totals(const json_t *document, struct text *out)
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
 		text_printf(out, "%s %lld %s", i == 0 ? ":" : ",",
 			    nodes_number(totals, states[i]), states[i]);
+	if (has_done)
+		text_printf(out, ", %lld done", nodes_number(totals, "done"));
 	text_puts(out, "\n");
 	if (strcmp(nodes_word(document, "word"), "ok") == 0 &&
 	    json_array_size(json_object_get(document, "conditions")) > 0)
@@ -180,8 +185,6 @@ static void add_top_level(const json_t *document, json_t *rows)
 
 static void put_queues(const json_t *document, size_t most, struct text *out)
 {
-	const json_t *queues = json_object_get(document, "queues"), *queue;
-	size_t i, n_spread = 0;
 	json_t *rows = overview_fold_batches(document);
 
 	add_top_level(document, rows);
@@ -190,6 +193,13 @@ static void put_queues(const json_t *document, size_t most, struct text *out)
 		text_puts(out, "\n");
 	}
 	json_decref(rows);
+}
+
+static void put_shards(const json_t *document, size_t most, struct text *out)
+{
+	const json_t *queues = json_object_get(document, "queues"), *queue;
+	size_t i, n_spread = 0;
+
 	json_array_foreach(queues, i, queue)
 	{
 		if (nodes_number(json_object_get(queue, "shards"), "count") ==
@@ -199,6 +209,23 @@ static void put_queues(const json_t *document, size_t most, struct text *out)
 		overview_put_shards(queue, most, out);
 		text_puts(out, "\n");
 	}
+}
+
+/* Add the table of the nodes, cut off after `most` of them. */
+static void put_first_nodes(const json_t *document, size_t most,
+			    struct text *out)
+{
+	size_t end = out->len;
+	size_t n_lines = 0;
+
+	nodes_put_shares(document, out);
+	for (size_t i = end; i < out->len; i++)
+		if (out->base[i] == '\n' && n_lines++ <= most)
+			end = i + 1;
+	out->len = end;
+	if (n_lines > most + 1)
+		text_printf(out, "(and %zu more)\n", n_lines - most - 1);
+	text_puts(out, "\n");
 }
 
 static void add_name(struct cli_table *t, const json_t *named)
@@ -341,18 +368,27 @@ struct top {
 	int survey_status; /* with -S */
 };
 
-/* On a screen, no table of the work may push the others out: each has at most so
- * many rows. */
-static void put_tables(const struct readings *r, size_t most, struct text *out)
+/* On a screen, each table has a limited number of rows, and the nodes come early,
+ * because the last tables may not fit. */
+static void put_tables(const struct readings *r, bool is_screen,
+		       struct text *out)
 {
+	size_t most = is_screen ? screen_rows() / 5 + 1 : SIZE_MAX;
+
 	put_queues(r->now, most, out);
+	if (is_screen)
+		put_first_nodes(r->now, screen_rows() / 3, out);
+	put_shards(r->now, most, out);
 	put_groups(json_object_get(r->now, "queues"), most, out);
 	put_failed(json_object_get(r->now, "parked_keys"), "PARKED",
 		   most / 2 + 1, out);
 	put_failed(json_object_get(r->now, "retrying_keys"),
 		   "FAILED, TO BE RETRIED", most / 2 + 1, out);
 	put_events(r, out);
-	nodes_put_shares(r->now, out);
+	if (is_screen)
+		out->len--; /* the next table begins with its own empty line */
+	else
+		nodes_put_shares(r->now, out);
 	put_running(r->now, out);
 }
 
@@ -386,14 +422,17 @@ static int show_frame(struct top *t)
 	*r = (struct readings){r->now, now, now_ms - t->read_ms};
 	t->read_ms = now_ms;
 	cli_table_fit(t->screen ? screen_columns() : 0);
-	put_state(now, t->mount.dir, &frame);
+	/* A screen counts finished keys only in the table of the queues. Other output
+	 * also has the counts of the summary, which scripts may read. */
+	put_state(now, t->mount.dir, !t->screen, &frame);
 	progress_read(&t->progress, now, now_ms);
-	progress_put(&t->progress, &frame);
+	if (!t->screen)
+		progress_put(&t->progress, &frame);
 	if (frame.base[frame.len - 1] != '\n')
 		text_puts(&frame, "\n");
-	put_totals(now, &frame);
+	put_totals(now, !t->screen, &frame);
 	text_puts(&frame, "\n");
-	put_tables(r, t->screen ? screen_rows() / 5 + 1 : SIZE_MAX, &frame);
+	put_tables(r, t->screen, &frame);
 	print_frame(t, &frame);
 	return EX_OK;
 }
