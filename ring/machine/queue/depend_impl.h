@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Internal interface between depend.c, graph.c, sweep.c and waiters.c. */
+/* Internal interface between depend.c, graph.c, obstacle.c, sweep.c and waiters.c. */
 #ifndef RING_MACHINE_QUEUE_DEPEND_IMPL_H
 #define RING_MACHINE_QUEUE_DEPEND_IMPL_H
 
@@ -61,6 +61,8 @@ struct dependency {
 	enum loss loss;
 	uint8_t n_public;		/* as in struct failure */
 	struct dependency *prev, *next; /* in machine.failed, if why is set */
+	/* In machine.stalled, if prev_stalled is set. */
+	struct dependency *prev_stalled, *next_stalled;
 	UT_hash_handle hh;
 };
 
@@ -99,6 +101,8 @@ void dependency_fail(struct machine *k, struct dependency *d,
 
 void waiters_add(struct machine *k, struct edge *e, enum wait wait);
 void waiters_remove(struct machine *k, struct edge *e, enum wait wait);
+/* Return the key at index i of w, or NULL after the last. Older keys tend to be first. */
+const struct ring_key *waiters_at(const struct waiters *w, uint32_t i);
 void waiters_notify(struct machine *k, size_t most);
 /* Restore the stored failures and rounds. Call this after linking all keys. */
 bool waiters_load(struct machine *k);

@@ -4,6 +4,7 @@
 #include "ring/machine/machine_impl.h"
 
 #include "gossip/base/util.h"
+#include "ring/machine/queue/depend_impl.h"
 
 #define SAMPLE_KEYS 1024  /* waiting keys to examine, on all nodes together */
 #define LOOKUPS_MAX 32768 /* running keys and dependencies, for one answer */
@@ -274,6 +275,36 @@ static void check_dependencies(struct search *s, const struct ring_key *key)
 	}
 }
 
+static void check_waiters(struct search *s, const struct waiters *w)
+{
+	for (uint32_t i = 0; !is_found(s) && s->n_lookups++ < LOOKUPS_MAX;
+	     i++) {
+		const struct ring_key *key = waiters_at(w, i);
+
+		if (key == NULL)
+			return;
+		if (key->queue == s->q->pub.id &&
+		    slot_of(key)->stage == STAGE_BLOCKED)
+			check_dependencies(s, key);
+	}
+}
+
+/* If the queue has too many blocked keys to examine, also search from the other side:
+ * among the keys of all queues that wait for a cancelled key. */
+static void check_blocked_keys(struct search *s)
+{
+	const struct ids *blocked = &s->q->stages[STAGE_BLOCKED];
+
+	check_list(s, blocked, SAMPLE_KEYS, check_dependencies);
+	if (blocked->n <= SAMPLE_KEYS && s->n_lookups < LOOKUPS_MAX)
+		return;
+	s->n_lookups = 0;
+	for (const struct dependency *d = s->k->stalled;
+	     d != NULL && !is_found(s) && s->n_lookups < LOOKUPS_MAX;
+	     d = d->next_stalled)
+		check_waiters(s, &d->waiters[WAIT_SUCCESS]);
+}
+
 static void check_top_level(struct search *s)
 {
 	for (uint32_t i = 0; i < s->k->n_nodes; i++)
@@ -327,7 +358,6 @@ struct ring_obstacle machine_queue_obstacle(const struct machine *k,
 	else
 		check_queue(&s);
 	if (k->n_cancelled > 0)
-		check_list(&s, &s.q->stages[STAGE_BLOCKED], SAMPLE_KEYS,
-			   check_dependencies);
+		check_blocked_keys(&s);
 	return s.found;
 }

@@ -259,6 +259,20 @@ struct dependency *dependency_create(struct machine *k, struct target t)
 	return d;
 }
 
+/* Keep d in k->stalled exactly while it is cancelled and blocks a key. */
+static void update_stalled_list(struct machine *k, struct dependency *d)
+{
+	bool is_stalled =
+		d->is_open[WAIT_RETRY] && has_waiters(d, WAIT_SUCCESS);
+
+	if (is_stalled && d->prev_stalled == NULL) {
+		DL_APPEND2(k->stalled, d, prev_stalled, next_stalled);
+	} else if (!is_stalled && d->prev_stalled != NULL) {
+		DL_DELETE2(k->stalled, d, prev_stalled, next_stalled);
+		d->prev_stalled = NULL;
+	}
+}
+
 static void drop_failure(struct machine *k, struct dependency *d)
 {
 	if (d->why == NULL)
@@ -282,6 +296,7 @@ static void destroy_dependency(struct machine *k, struct dependency *d)
 		heap_finish(&d->waiters[wait].pending);
 	}
 	update_round_list(k, d);
+	update_stalled_list(k, d);
 	drop_failure(k, d);
 	free(d);
 }
@@ -314,6 +329,7 @@ void dependency_set_open(struct machine *k, struct dependency *d,
 	if (d->is_open[wait] == on)
 		return;
 	d->is_open[wait] = on;
+	update_stalled_list(k, d);
 	if (wait == WAIT_RETRY && !on)
 		clear_cancellation(k, d);
 	update_round_list(k, d);
@@ -353,6 +369,7 @@ void waiters_add(struct machine *k, struct edge *e, enum wait wait)
 			 is_notified(w, key) ? w->new_state : w->old_state, 1);
 	heap_push(is_notified(w, key) ? &w->notified : &w->pending,
 		  &oldest_first, &(struct waiter){key->id, e});
+	update_stalled_list(k, e->on);
 }
 
 void waiters_remove(struct machine *k, struct edge *e, enum wait wait)
@@ -362,12 +379,24 @@ void waiters_remove(struct machine *k, struct edge *e, enum wait wait)
 	heap_remove(is_notified(w, e->key) ? &w->notified : &w->pending,
 		    &oldest_first, e->at);
 	update_round_list(k, e->on);
+	update_stalled_list(k, e->on);
 	if (has_waiters(e->on, WAIT_SUCCESS))
 		return;
 	if (has_waiters(e->on, WAIT_RETRY))
 		clear_cancellation(k, e->on);
 	else
 		destroy_dependency(k, e->on);
+}
+
+const struct ring_key *waiters_at(const struct waiters *w, uint32_t i)
+{
+	const struct waiter *notified = w->notified.items;
+	const struct waiter *pending = w->pending.items;
+
+	if (i < w->notified.n)
+		return notified[i].edge->key;
+	i -= w->notified.n;
+	return i < w->pending.n ? pending[i].edge->key : NULL;
 }
 
 /* ---- Snapshot encoding ---- */

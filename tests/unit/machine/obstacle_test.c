@@ -150,6 +150,29 @@ static void test_cancelled_dependency(const char *dependency, bool is_top)
 	world_end("a key that is blocked by a cancelled key is stuck");
 }
 
+static void test_many_blocked(const char *dependency)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 16);
+	uint32_t p = make_queue("p");
+	uint32_t q = make_queue("q");
+
+	check_int(submit(q, "healthy", 0), 0);
+	check_int(submit(p, "parent", 0), 0);
+	check_int(act(p, RING_CANCEL, "parent"), 0);
+	for (int i = 0; i < 1200; i++) {
+		char name[16];
+
+		(void)snprintf(name, sizeof(name), "k%d", i);
+		check_int(submit_with(q, name, 0,
+				      after(i == 600 ? dependency : "healthy")),
+			  0);
+	}
+	check_gets_stuck(q, "k600", RING_OBSTACLE_CANCELLED);
+	check_int(act(p, RING_RETRY, "parent"), 0);
+	check_never_stuck(q);
+	world_end("a cancelled dependency is found among many blocked keys");
+}
+
 /* Fail the shard "b" n times, and restart it each time. */
 static void fail_repeatedly(uint32_t q, int n, uint64_t gap_ms)
 {
@@ -212,6 +235,8 @@ static void run(uint64_t seed)
 	test_moving_shard();
 	test_cancelled_dependency("parent", false);
 	test_cancelled_dependency("p/", true);
+	test_many_blocked("p/parent");
+	test_many_blocked("p/");
 	test_failing_shard(2, HOUR_MS);
 	test_failing_shard(4, 25 * SECOND_MS);
 	test_failing_shard(RING_HISTORY_MAX - 1, SECOND_MS);
