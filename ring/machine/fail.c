@@ -15,6 +15,8 @@
 #define LONG_MS 3600000
 /* A shard runs for ever, so its failures would add up sooner. */
 #define SHARD_LONG_MS 60000
+/* From this feature level, the time for which a job hangs is not progress. */
+#define HANG_COUNTS_LEVEL 10
 
 bool fail_has_run_long(const struct machine *k, const struct ring_key *key)
 {
@@ -54,10 +56,27 @@ static uint64_t most_attempts(const struct machine *k,
 	return queue_of(k, key)->pub.policy[RING_POLICY_ATTEMPTS];
 }
 
+/* Return whether the attempt that fails with cause resets the earlier failures. A job
+ * that misses its heartbeat has worked until its last one, but a job that exceeds its
+ * time limit may have hung from the start. Shards never finish, so even healthy ones
+ * exceed a time limit. */
+static bool has_made_progress(const struct machine *k,
+			      const struct ring_key *key, enum ring_cause cause)
+{
+	/* This is 0 under `work`, which is the only one to enforce a time limit. */
+	uint64_t heartbeat_ms = ring_rare(key->extra)->heartbeat_ms;
+
+	if (k->level < HANG_COUNTS_LEVEL || cause != RING_CAUSE_TIMEOUT ||
+	    queue_is_spread(queue_of(k, key)))
+		return fail_has_run_long(k, key);
+	return heartbeat_ms != 0 &&
+	       k->now_ms - key->since_ms >= LONG_MS + heartbeat_ms;
+}
+
 void fail_count(struct machine *k, struct ring_key *key, enum ring_cause cause,
 		const void *why, size_t len)
 {
-	if (fail_has_run_long(k, key))
+	if (has_made_progress(k, key, cause))
 		key->attempts = 0;
 	if (key->attempts < UINT16_MAX)
 		key->attempts++;

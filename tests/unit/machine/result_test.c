@@ -152,6 +152,43 @@ static void test_begin(void)
 	world_end("downtime does not move the start of a cancelled attempt");
 }
 
+struct long_attempt {
+	unsigned level;
+	enum ring_cause cause;
+	uint64_t heartbeat_ms;
+	bool is_unsupervised; /* false for `work`, which needs no heartbeat */
+	unsigned spread;
+	unsigned n_counted; /* after two such attempts of 90 minutes */
+};
+
+static const struct long_attempt long_attempts[] = {
+	{9, RING_CAUSE_TIMEOUT, 0, false, RING_SPREAD_NONE, 1},
+	{10, RING_CAUSE_TIMEOUT, 0, false, RING_SPREAD_NONE, 2},
+	{10, RING_CAUSE_FAILURE, 0, false, RING_SPREAD_NONE, 1},
+	{10, RING_CAUSE_TIMEOUT, 0, false, RING_SPREAD_EVEN, 1},
+	{10, RING_CAUSE_TIMEOUT, MINUTE_MS, false, RING_SPREAD_NONE, 2},
+	{10, RING_CAUSE_TIMEOUT, MINUTE_MS, true, RING_SPREAD_NONE, 1},
+	{10, RING_CAUSE_TIMEOUT, HOUR_MS, true, RING_SPREAD_NONE, 2},
+};
+
+static void test_long_attempt(const struct long_attempt *a)
+{
+	const struct ring_args take = {.is_unsupervised = a->is_unsupervised};
+	const struct ring_args end = {.cause = a->cause};
+	uint32_t q = begin(a->level);
+
+	check_int(set_policy(q, RING_POLICY_HEARTBEAT, a->heartbeat_ms), 0);
+	check_int(set_policy(q, RING_POLICY_SPREAD, a->spread), 0);
+	for (int i = 0; i < 2; i++) {
+		check_int(report(q, RING_TAKE, "", take), 0);
+		pass(90 * MINUTE_MS);
+		check_int(report(q, RING_GIVE, "why", end), 0);
+		pass(MINUTE_MS);
+	}
+	check_int(key(q, "k")->attempts, a->n_counted);
+	world_end("a long attempt resets the failures, unless it hung");
+}
+
 static void run(uint64_t seed)
 {
 	(void)seed;
@@ -161,6 +198,9 @@ static void run(uint64_t seed)
 	test_failing(RING_LEVEL);
 	test_failing(RING_LEVEL_1_2);
 	test_begin();
+	for (size_t i = 0; i < sizeof(long_attempts) / sizeof(long_attempts[0]);
+	     i++)
+		test_long_attempt(&long_attempts[i]);
 }
 
 int main(void)
