@@ -240,22 +240,30 @@ static void render_log(const struct facts *f, struct text *out)
 	free(tail);
 }
 
+/* keys_stuck has a remedy for each of many causes, so its details come first. */
+static void put_condition(size_t condition, const char *details,
+			  struct text *out)
+{
+	const struct health_row *row = &health_rows[condition];
+
+	text_printf(out, "%s %s ", row->name,
+		    health_severity_name(row->severity));
+	if (details[0] == '\0')
+		text_printf(out, "%s\n", row->message);
+	else if (condition == HEALTH_KEYS_STUCK)
+		text_printf(out, "Details: %s. %s\n", details, row->message);
+	else
+		text_printf(out, "%s Details: %s\n", row->message, details);
+}
+
 static void render_health(const struct facts *f, struct text *out)
 {
 	struct health h;
 
 	facts_health(f, &h);
-	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++) {
-		const struct health_row *row = &health_rows[i];
-		const char *details = h.details[i];
-
-		if (details != NULL)
-			text_printf(out, "%s %s %s%s%s\n", row->name,
-				    health_severity_name(row->severity),
-				    row->message,
-				    details[0] != '\0' ? " Details: " : "",
-				    details);
-	}
+	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
+		if (h.details[i] != NULL)
+			put_condition(i, h.details[i], out);
 	health_finish(&h);
 }
 

@@ -36,6 +36,7 @@ reports() { # TEXT: all active conditions, with their details
 		mv "$M/queues/s/owned/k" "$M/queues/s/recover/"
 	done
 	wait_for 20 reports "keys_stuck: 'k' in s keeps failing"
+	wait_for 20 grep "^keys_stuck warning Details: 'k' in s keeps failing\. Keys " "$M/status/health"
 	ringfs queue s paused=1
 	wait_for 20 ringfs status --check
 }
