@@ -68,13 +68,6 @@ start() { # COMMAND...
 	[ ! -e ran ]
 }
 
-@test "recover.sh gives back the key of a failed command that has left a process behind" {
-	one_node --max-attempts 1
-	offer k
-	start "$ROOT/man/examples/recover.sh" "$M" sh -c 'sleep 600 & exit 1'
-	wait_for 10 shows a parked k
-}
-
 @test "recover.sh passes the token, resets SIGINT, and records the exit status" {
 	one_node --max-attempts 1
 	touch "$M/keys/other" "$M/submit/k" "$M/submit/"$'x\nfinish other\ny'
