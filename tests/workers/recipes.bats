@@ -42,7 +42,7 @@ prepare() { # SECONDS
 	LIMIT=$1
 	{ printf '#!/bin/sh\nkey=${1##*/}\n' && cat; } | install /dev/stdin bin/ship
 	cp "$examples"/{recover,worker}.sh .
-	sed -n "/^    while sleep/,/^    done/ { s/timeout 10m/timeout $1/; p; }" "$ROOT/README.md" >loop
+	sed -n "/^    while sleep/,/^    done/ { s/ 10m / $1 /; p; }" "$ROOT/README.md" >loop
 	sed "s/10 \* 60/$1/; s/print.*# your work/ship(job)/" \
 		"$BATS_TEST_DIRNAME/ship.py" "$examples/worker.py" >worker.py
 	sed "s/10 \* 60/$1/; s|console.*// your work|await ship(job, signal);|" \
@@ -92,6 +92,7 @@ finishes() { # KEY
 }
 
 hung_job() {
+	[ "$RECIPE" != loop ] || touch ignores_term # A survivor would keep the loop's key.
 	submit n1 hangs
 	start
 	wait_for 20 test -e n1/parked/hangs
@@ -104,7 +105,11 @@ hung_job() {
 }
 
 @test "a hung job is stopped with its children and parked, and its worker goes on" {
-	prepare 2 <<<'[ $key != hangs ] || flock lock sleep 600; :'
+	prepare 2 <<-'EOT'
+		[ ! -e ignores_term ] || trap '' TERM
+		[ $key != hangs ] || flock lock sleep 600
+		exit 0
+	EOT
 	for_each_recipe hung_job
 }
 
@@ -188,4 +193,8 @@ stopped_worker() {
 	enter
 	start
 	wait_for 20 test ! -e ../b/mnt/keys/k
+}
+
+@test "worker.sh refuses an invalid time limit" {
+	SHIP_TIMEOUT=10min run -64 timeout 60 sh "$ROOT/man/examples/worker.sh" "$M"
 }
