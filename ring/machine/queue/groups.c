@@ -590,10 +590,10 @@ void groups_wake(struct machine *k, struct queue *q, size_t most)
 	}
 }
 
-/* Apply a changed group limit or rate. Only groups with stored state can be
- * affected: if a key is running or in a back-off, its group has a recorded
- * start. The heap of these groups is rebuilt, because its order depends on the
- * rate. */
+/* Apply a changed group limit or rate. The rate affects the groups with stored
+ * state, whose heap is rebuilt because its order depends on the rate. The limit
+ * affects the groups with several unfinished keys. Those need not have state,
+ * because a key can join a group after it has started. */
 void groups_on_policy(struct machine *k, struct queue *q)
 {
 	struct pace pace = pace_of(q, RING_POLICY_GROUP_RATE);
@@ -610,6 +610,9 @@ void groups_on_policy(struct machine *k, struct queue *q)
 		refresh_group(k, q, g);
 	}
 	heap_finish(&kept);
+	/* No group changes its size here, so this heap keeps its order. */
+	for (uint32_t i = 0; i < q->groups.heaps[GROUPS_LARGE].n; i++)
+		refresh_group(k, q, group_at(q, GROUPS_LARGE, i));
 }
 
 size_t machine_groups(const struct machine *k, uint32_t queue,
