@@ -242,13 +242,17 @@ bool suspect_is_early(const struct machine *k, const struct ring_key *key)
 }
 
 /* If key starts on a node with a failure record, use it as the trial that can
- * clear that node. It replaces a running trial only if the node is barred. */
+ * clear that node. It replaces a running trial only if the node is barred.
+ *
+ * Between two probes, a barred node can still retake a key whose command has
+ * survived a restart. That does not show that new commands work there. */
 void suspect_on_dispatch(const struct machine *k, struct queue *q,
 			 const struct ring_key *key)
 {
 	struct suspect *s = suspect_find(q, key->holder);
 
-	if (s == NULL || (s->trial_id != 0 && !blame_is_barred(&s->record)))
+	if (s == NULL || s->record.standing == STANDING_BARRED ||
+	    (s->trial_id != 0 && !blame_is_barred(&s->record)))
 		return;
 	s->trial_id = key->id;
 	s->trial_start_ms = k->now_ms;
