@@ -17,6 +17,7 @@ HASTY  = $O/tests/chaos/ringfs
 PLAIN  = $O/plain/ringfs
 PLAINOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/lib/plain/*.c))
 TRACEOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/unit/trace/*.c))
+SEQUENCEOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/unit/sequence/*.c))
 SHIM   = $(patsubst %.c,$O/%.so,$(wildcard tests/shim/*.c))
 FUZZ   = $(patsubst %.c,$O/%,$(wildcard tests/fuzz/*_fuzz.c))
 
@@ -40,12 +41,13 @@ $(SHIM): $O/%.so: %.c Makefile
 $(UNIT): %: %.o $(LIB)
 	$(LINK) -o $@ $(filter %.o,$^) $(LIB) $(LIBS)
 $O/tests/unit/machine/trace_test: $(TRACEOBJ)
+$O/tests/unit/machine/sequence_test $O/tests/fuzz/machine_fuzz: $(SEQUENCEOBJ)
 # These have functions of their own in the place of some of gossip's.
 $(filter $O/tests/unit/values/%,$(UNIT)): LIBS += -Wl,-z,muldefs
 $(FUZZ): %: %.o $(LIB)
-	$(LINK) -fsanitize=fuzzer -o $@ $^ $(LIBS)
+	$(LINK) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(LIB) $(LIBS)
 -include $(SIMOBJ:.o=.d) $(UNIT:=.d) $(TOOL:=.d) $(BENCH:=.d) $(FUZZ:=.d) $(HASTY).d \
-	$(PLAINOBJ:.o=.d) $(TRACEOBJ:.o=.d)
+	$(PLAINOBJ:.o=.d) $(TRACEOBJ:.o=.d) $(SEQUENCEOBJ:.o=.d)
 
 unit: $(UNIT)
 tools: $(TOOL) $(SHIM) $(SIM) $(HASTY)
