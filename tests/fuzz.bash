@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/fuzz.bash SECONDS
-# Gives random input to each decoder. Findings stay in build/fuzz/found; an
+# Runs each fuzzer in tests/fuzz/. Findings stay in build/fuzz/found; an
 # input that once broke something is kept in tests/fuzz/NAME/. With 0 it only
 # builds.
 set -u
@@ -17,6 +17,7 @@ make -s -j"$(nproc)" WERROR=-Werror O=$built CC=clang SAN=address,undefined,fuzz
 	CFLAGS="$level -g1" fuzzers || exit
 ((seconds > 0)) || exit 0
 mkdir -p build/fuzz/found
+make -s -f tests/fuzz/machine.mk seeds || exit
 # Keep files in memory, if possible.
 [ ! -w /dev/shm ] || TMPDIR=/dev/shm
 TMPDIR=$(mktemp -d "${TMPDIR:-/tmp}/ringfs-fuzz.XXXXXX") || exit
