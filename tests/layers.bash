@@ -146,7 +146,7 @@ room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/held.h \
 room fs/daemon/holder fs/log/log.h fs/vfs/journal.h fs/fuse/raw.h fs/daemon/mount/mounts.h \
 	fs/herald/{herald,fence}.h
 room fs/daemon ring/{ring,absent,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
-	gossip/{gossip,bootstrap,family}.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
+	gossip/{gossip,bootstrap,check,family}.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
 	fs/vfs/{tree,dir,sharing}.h fs/fuse/{ops,adopt,placeholder}.h fs/{keys,rpc,values}/dirs.h \
 	ring/recover/recover.h fs/keys/take.h fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade}
 
