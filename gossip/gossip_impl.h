@@ -230,6 +230,13 @@ struct gossip {
 	uint64_t n_asked, n_written, n_answered;
 	int batch_rc;
 	char batch_note[GOSSIP_ERRMSG_SIZE];
+	struct {
+		uint64_t ticket, until_ms;
+		int write_rc; /* of the last write that has ended */
+		bool is_due;
+		bool is_running; /* it follows the write that is under way */
+		_Atomic bool is_rewriting; /* set by the worker */
+	} check;			   /* see check.h */
 	uv_work_t work;
 	uint64_t keep_us; /* do not write before this */
 	bool is_full;
@@ -438,6 +445,7 @@ void gossip_logs_loaded(struct gossip *g, bool has_state);
 void gossip_logs_put(struct gossip *g);
 void gossip_logs_anew(struct gossip *g);
 void gossip_logs_kept(struct gossip *g);
+uint64_t gossip_logs_size(const struct gossip *g); /* bytes in all topics */
 
 /* ---- kept.c ---- */
 

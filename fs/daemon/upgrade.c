@@ -4,8 +4,8 @@
  *	ASKED    the installed program runs with --check: could it take over?
  *		 If not, it is asked again, in the format of ringfs 1.0.0. It
  *		 allocates the disk space that its start needs
- *	READING  it could. This daemon checks the store, which it has locked
- *	TRIED    that is intact. Leadership of the log goes to another voter,
+ *	READING  it could. This daemon checks the databases, which it has locked
+ *	TRIED    they are intact. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
  *	PROLONGED if the next program may need longer to start, and to connect,
@@ -47,6 +47,7 @@
 #include "fs/vfs/sharing.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "gossip/check.h"
 #include "fs/herald/fence.h"
 
 enum {
@@ -240,6 +241,7 @@ static void begin_reading(struct node *n)
 	n->upgrade->step = READING;
 	n->upgrade->until_ms = boot_ms() + TRY_MS + memory.used / BYTES_PER_MS;
 	ring_check_store(n->ring);
+	gossip_check_disk(cluster_gossip(n->cluster));
 }
 
 /* If the store is damaged, this daemon's memory may hold the only good copy. */
@@ -248,8 +250,10 @@ static void await_reading(struct node *n, uint64_t now_ms)
 	struct upgrade *u = n->upgrade;
 	const char *errmsg = NULL;
 	int rc = ring_store_verdict(n->ring, &errmsg);
+	const struct gossip *g = cluster_gossip(n->cluster);
+	int values_rc = gossip_check_result(g);
 
-	if (rc == 0) {
+	if (rc == 0 && values_rc == 0) {
 		u->step = TRIED;
 		u->until_ms = now_ms + REST_MS;
 		ring_yield(n->ring, now_ms, true);
@@ -259,9 +263,15 @@ static void await_reading(struct node *n, uint64_t now_ms)
 		       "%.200s; save the keys with 'ringfs backup --stale "
 		       "FILE', stop the node, and run: %s",
 		       errmsg, n->repair_command);
-	} else if (rc != -EINPROGRESS) {
+	} else if (rc != 0 && rc != -EINPROGRESS) {
 		refuse(n, "%s", errmsg);
-	} else if (now_ms >= u->until_ms) {
+	} else if (values_rc != 0 && values_rc != -EINPROGRESS) {
+		refuse(n,
+		       "cannot write to '%s/gossip': %s; save the values and "
+		       "events with 'ringfs backup --stale FILE' before you "
+		       "stop the node",
+		       n->state.dir, strerror(-values_rc));
+	} else if (now_ms >= most(u->until_ms, gossip_check_until_ms(g))) {
 		refuse(n, "the disk with this node's state does not answer");
 	}
 }
@@ -288,6 +298,9 @@ static void on_tried(struct node *n)
 		return;
 	if (u->status == 0 && !n->stopping && refuse_key_file(n))
 		return;
+	/* The program may have found damage, which status should report. */
+	if (u->status == EX_CONFIG && !n->stopping)
+		ring_check_store(n->ring);
 	text_add(&u->said, "", 1);
 	u->said.base[strcspn(u->said.base, "\n")] = '\0';
 	if (u->status == 0) {

@@ -164,7 +164,7 @@ static int64_t records_sum_line(const struct records_line *line)
 struct reading {
 	uint64_t n_commits;
 	sqlite3 *db;
-	const struct records_load *load;
+	const struct records_load *load; /* NULL: only check the rows */
 	struct buf body;
 	int64_t last;	  /* the last place read */
 	const char *what; /* the first damage found */
@@ -210,7 +210,8 @@ static bool read_member(struct reading *g, sqlite3_stmt *stmt)
 	if (!read_id(stmt, 0, &m.id) ||
 	    records_sum_member(&m) != sqlite3_column_int64(stmt, 5))
 		return false;
-	g->load->on_member(g->load->data, &m);
+	if (g->load != NULL)
+		g->load->on_member(g->load->data, &m);
 	return true;
 }
 
@@ -227,7 +228,7 @@ static bool read_life(struct reading *g, sqlite3_stmt *stmt)
 		return false;
 	if (strcmp(row.kind, COMMITS_KIND) == 0)
 		g->n_commits = row.max;
-	else
+	else if (g->load != NULL)
 		g->load->on_row(g->load->data, &row);
 	return true;
 }
@@ -257,7 +258,8 @@ static bool read_record(struct reading *g, sqlite3_stmt *stmt)
 	if (!read_id(stmt, 2, &row.member) || row.version == 0 ||
 	    records_sum_row(&row) != sqlite3_column_int64(stmt, 9))
 		return false;
-	g->load->on_row(g->load->data, &row);
+	if (g->load != NULL)
+		g->load->on_row(g->load->data, &row);
 	return true;
 }
 
@@ -269,7 +271,8 @@ static bool read_log(struct reading *g, sqlite3_stmt *stmt)
 
 	if (records_sum_log(&log) != sqlite3_column_int64(stmt, 3))
 		return false;
-	g->load->on_log(g->load->data, &log);
+	if (g->load != NULL)
+		g->load->on_log(g->load->data, &log);
 	return true;
 }
 
@@ -284,7 +287,8 @@ static bool read_line(struct reading *g, sqlite3_stmt *stmt)
 
 	if (records_sum_line(&line) != sqlite3_column_int64(stmt, 4))
 		return false;
-	g->load->on_line(g->load->data, &line);
+	if (g->load != NULL)
+		g->load->on_line(g->load->data, &line);
 	return true;
 }
 
@@ -396,7 +400,19 @@ static void remove_files(const struct records *r)
 	}
 }
 
-static int renew(struct records *r, const char *what, char *note)
+static int create_db(struct records *r)
+{
+	int rc = make_folder(r);
+
+	if (rc == 0)
+		rc = open_db(r);
+	if (rc != 0)
+		records_shut(r);
+	return rc;
+}
+
+static int renew(struct records *r, const char *what, const char *outcome,
+		 char *note)
 {
 	char to[PATH_MAX], fate[PATH_MAX + 100];
 
@@ -411,18 +427,15 @@ static int renew(struct records *r, const char *what, char *note)
 	if (rc != 0)
 		remove_files(r);
 	snprintf(note, GOSSIP_ERRMSG_SIZE,
-		 "'%.100s/records.db' is damaged (%.90s) and %.140s: its "
-		 "intact part is kept, and the rest is fetched from the other "
-		 "members; values and events that only this node had may be "
-		 "lost",
-		 r->path, what, fate);
-	rc = make_folder(r);
-	return rc == 0 ? open_db(r) : rc;
+		 "'%.100s/records.db' is damaged (%.90s) and %.140s: %.140s",
+		 r->path, what, fate, outcome);
+	return create_db(r);
 }
 
 int records_renew(struct records *r, char note[GOSSIP_ERRMSG_SIZE])
 {
-	return renew(r, "found while writing", note);
+	return renew(r, "found while running",
+		     "it is written again from memory", note);
 }
 
 /* ---- Opening ---- */
@@ -445,7 +458,13 @@ static int load_all(struct records *r, struct records_load *load)
 		g.what = "changes that were written to it are missing";
 	r->n_commits = g.n_commits;
 	load->is_new = g.what != NULL;
-	return g.what != NULL ? renew(r, g.what, load->note) : 0;
+	if (g.what == NULL)
+		return 0;
+	return renew(r, g.what,
+		     "its intact part is kept, and the rest is fetched from "
+		     "the other members; values and events that only this "
+		     "node had may be lost",
+		     load->note);
 }
 
 static const char *remedy(int rc)
@@ -763,10 +782,31 @@ static bool is_removed(const struct records *r)
 	return has_moved != 0;
 }
 
+/* records_renew() has failed. Ask for it again once a database can be created. */
+static int retry_renewal(struct records *r)
+{
+	int rc = create_db(r);
+
+	return rc == 0 ? -EUCLEAN : rc;
+}
+
+int records_check(struct records *r)
+{
+	struct reading g = {.db = r->db};
+
+	if (r->db == NULL)
+		return retry_renewal(r);
+	sqlite3_db_release_memory(r->db); /* its cache would hide damage */
+	if (is_removed(r) || db_make_tables(r->db, &tables) != 0)
+		return -EUCLEAN;
+	read_all(&g);
+	return g.what != NULL || g.n_commits < r->n_commits ? -EUCLEAN : 0;
+}
+
 int records_write(struct records *r, struct records_batch *b, bool is_last)
 {
 	if (r->db == NULL)
-		return -EIO;
+		return retry_renewal(r);
 	if (b->n_done == 0 && is_removed(r))
 		return -EUCLEAN;
 	int rc = write_piece(r, b);

@@ -11,9 +11,9 @@
  * is set aside as DIR/gossip.damaged-N, and its intact rows are taken over.
  * SQLite finds damage in its own structure, and every row has a checksum.
  *
- * Thread: the loop; records_write(), records_renew() and records_shut() run
- * on a worker, one at a time, and no other function may run meanwhile.
- * Private to gossip/. */
+ * Thread: the loop; records_write(), records_check(), records_renew() and
+ * records_shut() run on a worker, one at a time, and no other function may run
+ * meanwhile. Private to gossip/. */
 #ifndef GOSSIP_DISK_RECORDS_H
 #define GOSSIP_DISK_RECORDS_H
 
@@ -85,7 +85,10 @@ int records_open(const char *dir, struct records_load *load,
  * this, as it may have a descriptor table of its own. */
 void records_shut(struct records *r);
 void records_close(struct records *r); /* accepts NULL; releases r */
-/* Set the file aside, because a write found it damaged, and begin an empty one.
+/* Read the whole file, between two transactions. 0; -EUCLEAN: it is damaged or was
+ * removed; another negative errno: it cannot be opened. */
+int records_check(struct records *r);
+/* Set the file aside, because it was found damaged, and begin an empty one.
  * 0 or a negative errno; note says what became of it. */
 int records_renew(struct records *r, char note[GOSSIP_ERRMSG_SIZE]);
 
