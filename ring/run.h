@@ -248,7 +248,7 @@ void ring_tell_changes(struct ring *r);
  * the leader judges only the voters. */
 enum ring_stall ring_own_stall(const struct ring *r);
 
-/* Begin to check the whole store in the background, unless that is under way. */
+/* Begin to check the log and the store in the background, unless that is under way. */
 void ring_check_store(struct ring *r);
 /* Get the result: 0; -EINPROGRESS; or the error that a start would meet, with *errmsg,
  * which is borrowed until the next check. */

@@ -224,7 +224,7 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_MEMBER_STALLED] =
 		{"member_stalled", HEALTH_DEGRADED, HEALTH_OF_CLUSTER,
 		 "voter_reason", has_member_stalled,
-		 "A node cannot store the log or read its key database. Repair "
+		 "A node cannot store the log, or has damaged files. Repair "
 		 "its disk or network. After a disk error, follow 'ringfs "
 		 "status' on that node."},
 	[HEALTH_MEMBER_FLAPPING] = {"member_flapping", HEALTH_WARNING,

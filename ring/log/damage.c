@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* A store that cannot be read while the group runs.
+/* A store or a log that cannot be read while the group runs.
  *
  * The log and the keys in memory are intact, so the server keeps voting and serving.
- * But it cannot send snapshots, and leaves that to others: a leader steps down, and a
- * feeder sends its readers away. */
+ * With a damaged store it cannot send snapshots, and leaves that to others: a leader
+ * steps down, and a feeder sends its readers away. */
 #include "ring/log/group_impl.h"
 
 #include <errno.h>
@@ -18,6 +18,8 @@
 struct check_job {
 	struct disk_job job;
 	struct group *g;
+	int log_rc;
+	char log_errmsg[RING_ERRMSG_SIZE];
 };
 
 static bool is_damage(int rc)
@@ -41,16 +43,27 @@ void group_damage_on_copy(struct group *g, int rc)
 /* Thread: the store's worker, which alone has the store's descriptors. */
 static int check_work(struct disk_job *job)
 {
-	struct group *g = ((struct check_job *)job)->g;
+	struct check_job *c = (struct check_job *)job;
+	struct group *g = c->g;
+	const struct wal_config log = {.dir = g->dir,
+				       .cluster = g->config.cluster,
+				       .node = g->config.node,
+				       .has_witness = g->config.has_witness};
 
+	c->log_rc = wal_check(&log, c->log_errmsg);
 	return store_check(g->store, g->check_errmsg);
 }
 
 static void check_done(struct disk_job *job)
 {
-	struct group *g = ((struct check_job *)job)->g;
+	const struct check_job *c = (struct check_job *)job;
+	struct group *g = c->g;
 
-	g->check_rc = job->rc;
+	g->check_rc = c->log_rc != 0 ? c->log_rc : job->rc;
+	if (c->log_rc != 0)
+		memcpy(g->check_errmsg, c->log_errmsg, sizeof(g->check_errmsg));
+	if (c->log_rc == 0 || wal_is_damage(c->log_rc))
+		g->is_log_damaged = c->log_rc != 0;
 	if (job->rc == 0 || is_damage(job->rc))
 		g->is_store_damaged = job->rc != 0;
 	free(job);

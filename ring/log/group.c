@@ -252,7 +252,7 @@ void group_status(const struct group *g, struct group_status *out)
 		.stalled_ms = g->slow_since_ms,
 		.full = is_full(g),
 		.store_full = g->store_full,
-		.is_store_damaged = g->is_store_damaged,
+		.is_store_damaged = g->is_store_damaged || g->is_log_damaged,
 		.copy_full = g->copy_full,
 		.room = wal_room(g->wal),
 		.free_bytes = g->free_bytes,

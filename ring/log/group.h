@@ -184,7 +184,7 @@ struct group_status {
 	bool has_leader;  /* leader is set: this node, or the one it follows */
 	bool is_changing; /* a group_change() is under way */
 	bool copy_full; /* no room for the last snapshot that was sent to it */
-	bool is_store_damaged; /* the node goes on, but could not restart */
+	bool is_store_damaged; /* or the log: the node could not restart */
 	bool is_receiving;     /* a snapshot is being received */
 	bool is_moved;	  /* the log may be a copy: mute, until all agree */
 	bool is_refuted;  /* the others go on without it: give it up */

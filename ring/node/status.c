@@ -275,7 +275,8 @@ static void why_moved(const struct ring *r, char out[RING_ERRMSG_SIZE])
 		 "if the state is unchanged since the node last ran, and there "
 		 "is no other copy, remove '");
 	put(out, r->dir);
-	put(out, "/place' and start again");
+	put(out, "/place' and start again; if the original is still in use, "
+		 "stop this copy, and run 'ringfs repair' on it");
 	add_missing(r, out);
 }
 
@@ -425,8 +426,8 @@ static void why_ready(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	if (newcomer_is_waiting(r))
 		put(out, ", and will be ready when no voter is missing");
 	if (r->log.status.is_store_damaged)
-		put(out, "; its store is damaged, so stop it, and run 'ringfs "
-			 "repair' (" GROUP_BACKUP_ADVICE ")");
+		put(out, "; its log or its store is damaged, so stop it, and "
+			 "run 'ringfs repair' (" GROUP_BACKUP_ADVICE ")");
 	put_fork(r, out);
 	if (r->log.status.store_full) {
 		put(out, ", but the store's disk is full");

@@ -158,7 +158,7 @@ local_teardown() {
 	mv "$s.new" "$s"
 	launch_again 2
 	launch_again 1
-	wait_for 20 grep -qF "remove '$s/place' and start again" "$(log_of n1)"
+	wait_for 20 grep -qF "remove '$s/place' and start again; if the original is still in use" "$(log_of n1)"
 	stop_node n1
 	rm "$s/place"
 	back 1
