@@ -113,8 +113,8 @@ static bool can_load(const struct options *o)
 	char *command = node_repair_command(o);
 
 	fprintf(stderr,
-		"%s%ssave the keys with 'ringfs backup FILE', stop the node, "
-		"and run: %s\n",
+		"%s%ssave the keys with 'ringfs backup --stale FILE', stop the "
+		"node, and run: %s\n",
 		errmsg, lead_in, command);
 	free(command);
 	return false;

@@ -358,14 +358,15 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	flip "$(segment a)" 4200
 	flip "$(segment a)" 4201
 	run ! ringfs upgrade
-	[[ $output == *damaged*"'ringfs backup FILE', stop the node, and run: ringfs repair --state $(state_dir a)" ]]
+	[[ $output == *damaged*"'ringfs backup --stale FILE', stop the node, and run: ringfs repair --state $(state_dir a)" ]]
 	command=$(advice)
 	ringfs submit later
-	ringfs backup "$file"
+	ringfs backup --stale "$file"
 	stop_node a
 	run -1 eval "ringfs $command"
 	[[ $output == *'the only copy'*'--force'*'--restore'* ]]
 	run -0 eval "ringfs $command --force"
+	[[ $output == *'values and events were set aside too'* ]]
 	one_node --restore "$file"
 	[ "$(ls "$M/keys")" = $'later\nprecious' ]
 }

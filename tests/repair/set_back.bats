@@ -156,6 +156,7 @@ signal_nodes() { # SIGNAL ID...
 	command=$(advice)
 	can_claim n2 later
 	follow 0 1 "$command"
+	[[ $output == *'To see the lost keys'* && $output != *recover-quorum* ]]
 	start_plain 1
 	has_note n1 precious
 }

@@ -25,6 +25,8 @@
 
 #include "fs/daemon/state/launch.h"
 #include "fs/daemon/state/state.h"
+#include "fs/text/quote.h"
+#include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/recover/recover.h"
 
@@ -58,11 +60,15 @@ static void say_error(const char *verb, enum state_remedy remedy,
 		      const char *errmsg)
 {
 	const char *lead_in = state_remedy_lead_in(remedy);
+	struct text dir = {0};
 
+	quote_for_shell(&dir, state_dir);
 	if (lead_in != NULL)
-		cli_say(verb, "%s%srun: ringfs repair", errmsg, lead_in);
+		cli_say(verb, "%s%srun: ringfs repair --state %.*s", errmsg,
+			lead_in, (int)dir.len, dir.base);
 	else
 		cli_say(verb, "%s", errmsg);
+	text_finish(&dir);
 }
 
 /* ---- Showing the state ---- */

@@ -173,7 +173,7 @@ static void print_field(const char *word, const char *text)
 static const char from_backup[] =
 	"To restore from a backup, check it with 'ringfs backup --verify "
 	"FILE', run this command again with --force, and start the node with "
-	"--restore FILE.";
+	"--restore FILE. --force also sets the values and events aside.";
 
 static void advise_single_node(const struct state_exam *e)
 {
@@ -263,13 +263,15 @@ static void advise_on_intact_log(const struct ring_bare_log *log)
 /* Print how to read the keys that were moved to the directory `aside`. That
  * directory has no member addresses, so mounting it starts a separate
  * cluster. */
-static void advise_on_lost_keys(const char *aside)
+static void advise_on_lost_keys(const struct state_exam *e, const char *aside)
 {
 	printf("To see the lost keys, and submit them again, mount the old "
-	       "state as a separate ring, using an empty directory DIR:\n"
-	       "  ");
-	print_command_with_state("recover-quorum", aside,
-				 "--yes-lose-what-only-they-had");
+	       "state as a separate ring, using an empty directory DIR:\n");
+	if (!e->is_alone || e->has_left) {
+		printf("  ");
+		print_command_with_state("recover-quorum", aside,
+					 "--yes-lose-what-only-they-had");
+	}
 	printf("  ");
 	print_command_with_state("mount", aside, "--bind 127.0.0.1:0 DIR");
 }
@@ -434,19 +436,26 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 		return report_error(c, rc, errmsg);
 	}
 	print_field("set aside", aside);
+	if (with_values)
+		puts("The values and events were set aside too. The node will "
+		     "have only those of the backup that it restores, or of "
+		     "the cluster that it joins.");
 	if (e->peers.n == 0)
 		advise_on_empty_state(e, "emptied");
 	else
 		printf("repaired: start the node; it joins %s%s, and fetches "
 		       "all keys. %s\n",
 		       e->peers.addresses[0], is_same ? "" : " as a new member",
-		       has_lost_keys || e->damage == DAMAGE_NONE
+		       has_lost_keys || with_values || e->damage == DAMAGE_NONE
 			       ? "Keep the folder with the files that were set "
 				 "aside"
 			       : "Once the node is ready, the files that were "
 				 "set aside can be removed");
+	if (!is_same && r->report.is_alive)
+		puts("If the original node still runs, start this one with "
+		     "another --name and --bind.");
 	if (has_lost_keys && e->damage != DAMAGE_LOG) {
-		advise_on_lost_keys(aside);
+		advise_on_lost_keys(e, aside);
 		advise_start(e, "to rejoin the cluster");
 	} else if (e->peers.n > 0) {
 		launch_print(e->state.dir, NULL);

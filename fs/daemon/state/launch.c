@@ -156,9 +156,9 @@ bool launch_load(const char *state, struct launch *out)
 		l.field[n] = l.bytes[at] != '\0' ? l.bytes + at : NULL;
 		at += strlen(l.bytes + at) + 1;
 	}
-	bool is_valid = n >= LAUNCH_DIR && at <= len &&
-			strcmp(l.bytes, state) == 0 &&
-			l.field[LAUNCH_UMOUNT] != NULL;
+	bool is_whole =
+		n >= LAUNCH_DIR && at <= len && l.field[LAUNCH_UMOUNT] != NULL;
+	bool is_valid = is_whole && strcmp(l.bytes, state) == 0;
 
 	/* Releases before 1.5.0 wrote "(null)" for the options after an upgrade. Ignore
 	 * such commands. */
@@ -167,6 +167,10 @@ bool launch_load(const char *state, struct launch *out)
 		    strstr(l.field[i], " mount(null) ") != NULL)
 			l.field[i] = NULL;
 	*out = is_valid ? l : (struct launch){.bytes = l.bytes};
+	if (is_whole) {
+		out->field[LAUNCH_KEY_FILE] = l.field[LAUNCH_KEY_FILE];
+		out->field[LAUNCH_INSECURE] = l.field[LAUNCH_INSECURE];
+	}
 	return is_valid;
 }
 

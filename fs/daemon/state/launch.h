@@ -12,8 +12,8 @@
 struct options;
 
 enum launch_field {
-	/* The path of the state directory. The record is ignored if it is found
-	 * at another path, as in a copy of the directory. */
+	/* The path of the state directory. At another path, as in a copy, the record is
+	 * invalid, and only LAUNCH_KEY_FILE and LAUNCH_INSECURE are loaded. */
 	LAUNCH_STATE,
 	LAUNCH_START,	 /* the shell command that starts the node */
 	LAUNCH_MOUNT,	 /* `ringfs mount`, with all options spelled out */
