@@ -56,6 +56,27 @@ has_precious() { # ID
 	wait_for 20 is_ok a
 }
 
+@test "status reports a damaged or missing log that an upgrade has found, until it is sound" {
+	one_node
+	submit_precious
+	flip "$(segment a)" 4200
+	run -1 ringfs upgrade
+	wait_for 20 has_condition a member_stalled
+	run ringfs status
+	[[ $output == degraded*'its log or its store is damaged'*'backup --stale'* ]]
+	flip "$(segment a)" 4200
+	chmod o+w a/state # the upgrade is refused, so the same daemon goes on
+	run -1 ringfs upgrade
+	wait_for 20 is_ok a
+	chmod o-w a/state
+	rm -r a/state/wal
+	run -1 ringfs upgrade
+	wait_for 20 has_condition a member_stalled
+	crash_node a
+	run -78 ringfs recover-quorum --state a/state
+	[ "$(advice)" = 'repair --state a/state' ]
+}
+
 @test "an upgrade is refused if a start would refuse the directory" {
 	one_node
 	chmod o+w a/state

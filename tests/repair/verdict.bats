@@ -20,8 +20,9 @@ local_setup() {
 	[[ $output == *'safe: yes: the log is sound'* ]]
 	back 3
 	all_see 3
-	follow 0 3 "repair --state copy --key-file $(key_of n1)"
+	follow 0 3 "repair --state copy"
 	[[ $output == *"/boot' is missing"*'copied or restored'*'as a new member'* ]]
+	[[ $output == *'another --name'* && $output != *'values and events'* ]]
 	is_whole precious
 }
 
@@ -87,6 +88,56 @@ local_setup() {
 	crash_node a
 	one_node
 	[ "$(cat "$M"/model/{a,b} | xargs)" = 'before after' ]
+}
+
+restart() {
+	stop_node a
+	one_node
+}
+
+flip_markers() { # FILE
+	local at
+	grep -abo MARKER "$1" >places
+	while IFS=: read -r at _; do flip "$1" "$at"; done <places
+}
+
+@test "an upgrade and a stop write values and events again if their database is damaged" {
+	local ending damage g=a/state/gossip
+	one_node
+	echo MARKER >"$M/model/name"
+	echo MARKER >>"$M/events/topic"
+	ringfs upgrade
+	restart
+	[ ! -e $g.damaged-1 ]
+	for ending in 'ringfs upgrade' restart; do
+		for damage in "flip_markers $g/records.db" ": >$g/records.db" "rm -r $g"; do
+			eval "$damage"
+			$ending
+			grep MARKER "$M/model/name"
+			[ "$(grep -c MARKER "$M/events/topic")" = 1 ]
+		done
+	done
+}
+
+@test "an upgrade is refused while the values cannot be written again, and a backup has them" {
+	one_node
+	echo kept >"$M/model/name"
+	# No name is free to set the database aside, and no new one can be created.
+	mkdir a/state/gossip.damaged-{1..99}
+	kill -STOP "$(pid_of a)"
+	rm a/state/gossip/records.db
+	mkdir a/state/gossip/records.db
+	kill -CONT "$(pid_of a)"
+	run -1 ringfs upgrade
+	[[ $output == *"/gossip'"*'ringfs backup --stale FILE'* ]]
+	ringfs backup --stale backup
+	rmdir a/state/gossip/records.db
+	restart
+	[ "$(<"$M/model/name")" = kept ]
+	stop_node a
+	rm -r a/state
+	one_node --restore backup
+	[ "$(<"$M/model/name")" = kept ]
 }
 
 # Run the script of the daemon's container as n3, with this test's paths and options.
