@@ -33,6 +33,10 @@ enum records_verb {
 struct records {
 	char *path; /* DIR/gossip */
 	uint64_t n_commits;
+	/* DIR/gossip/replaces is a symbolic link to the directory that was set aside. Until
+	 * the first commit, that directory has the only copy on disk. */
+	char *link;
+	bool has_committed;
 	sqlite3 *db;
 	sqlite3_stmt *verbs[RECORDS_N_VERBS]; /* NULL: not prepared yet */
 };
@@ -372,6 +376,20 @@ static int make_folder(const struct records *r)
 	return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
 }
 
+/* Create the successor of the directory aside, or else move that back. */
+static int make_successor(const struct records *r, const char *aside)
+{
+	char *target = xasprintf("..%s", strrchr(aside, '/'));
+	int rc = make_folder(r);
+
+	if (rc == 0 && symlink(target, r->link) != 0)
+		rc = -errno;
+	if (rc != 0)
+		(void)rename(aside, r->path);
+	free(target);
+	return rc;
+}
+
 /* Rename the directory to a free name. */
 static int set_aside(const struct records *r, char to[PATH_MAX])
 {
@@ -424,11 +442,14 @@ static int renew(struct records *r, const char *what, const char *outcome,
 		snprintf(fate, sizeof(fate),
 			 "is replaced, as it cannot be set aside (%s)",
 			 strerror(-rc));
-	if (rc != 0)
-		remove_files(r);
 	snprintf(note, GOSSIP_ERRMSG_SIZE,
 		 "'%.100s/records.db' is damaged (%.90s) and %.140s: %.140s",
 		 r->path, what, fate, outcome);
+	r->has_committed = false;
+	if (rc != 0)
+		remove_files(r);
+	else if ((rc = make_successor(r, to)) != 0)
+		return rc;
 	return create_db(r);
 }
 
@@ -440,9 +461,38 @@ int records_renew(struct records *r, char note[GOSSIP_ERRMSG_SIZE])
 
 /* ---- Opening ---- */
 
+/* Every commit writes a row to this table. */
+static bool is_unwritten(struct records *r)
+{
+	sqlite3_stmt *stmt = NULL;
+	bool is_empty = open_db(r) == 0 &&
+			sqlite3_prepare_v2(r->db, "SELECT 1 FROM lives", -1,
+					   &stmt, NULL) == SQLITE_OK &&
+			sqlite3_step(stmt) == SQLITE_DONE;
+
+	sqlite3_finalize(stmt);
+	records_shut(r);
+	return is_empty;
+}
+
+/* If the last daemon set a damaged database aside, and ended before it had written the new
+ * one, go back to the damaged one. Most of that is usually intact. */
+static void undo_unfinished_renewal(struct records *r)
+{
+	char aside[PATH_MAX];
+
+	while (realpath(r->link, aside) != NULL && is_unwritten(r)) {
+		remove_files(r);
+		if (unlink(r->link) != 0 || rename(aside, r->path) != 0)
+			return;
+	}
+}
+
 static int load_all(struct records *r, struct records_load *load)
 {
 	struct reading g = {.db = r->db, .load = load};
+
+	undo_unfinished_renewal(r);
 	int rc = open_db(r);
 
 	g.db = r->db;
@@ -488,6 +538,7 @@ int records_open(const char *dir, struct records_load *load,
 	load->note[0] = '\0';
 	r->path = xmalloc(size);
 	snprintf(r->path, size, "%s/gossip", dir);
+	r->link = xasprintf("%s/replaces", r->path);
 	int rc = make_folder(r);
 	if (rc == 0)
 		rc = load_all(r, load);
@@ -507,6 +558,7 @@ void records_close(struct records *r)
 		return;
 	records_shut(r);
 	free(r->path);
+	free(r->link);
 	free(r);
 }
 
@@ -768,8 +820,12 @@ static int commit(struct records *r)
 
 	if (rc == SQLITE_OK)
 		rc = sqlite3_exec(r->db, "COMMIT", NULL, NULL, NULL);
-	if (rc == SQLITE_OK)
-		commits_write(r->path, ++r->n_commits);
+	if (rc != SQLITE_OK)
+		return rc;
+	commits_write(r->path, ++r->n_commits);
+	if (!r->has_committed)
+		unlink(r->link);
+	r->has_committed = true;
 	return rc;
 }
 

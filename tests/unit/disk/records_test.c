@@ -374,6 +374,26 @@ static void test_one_bad_row(void)
 	ok("intact rows of a damaged file are kept");
 }
 
+static void test_unfinished_renewal(void)
+{
+	struct got got;
+
+	begin(9, 100);
+	spoil_row(9, 8);
+	records_close(open_it(&got));
+	struct records *r = open_it(&got);
+
+	check_int(got.n, 99);
+	check_int(records_renew(r, note), 0);
+	records_close(r);
+	r = open_it(&got);
+	check_int(got.n, 99);
+	check_int(write_after(r, 0, 10, 10), 0);
+	records_close(r);
+	read_back(10, 10);
+	ok("a damaged file is read again until its successor has been written");
+}
+
 static size_t read_file(uint8_t *bytes, size_t cap)
 {
 	int fd = open(file, O_RDONLY);
@@ -489,6 +509,7 @@ int main(int argc, char **argv)
 	test_full();
 	test_damage();
 	test_one_bad_row();
+	test_unfinished_renewal();
 	test_random_damage(seed);
 	test_crashes();
 	nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
