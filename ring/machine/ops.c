@@ -170,6 +170,9 @@ static int op_set(struct act *a)
 		return -EBUSY;
 	int rc = check_attributes(a, queue_of(a->k, key), &after);
 
+	/* A replacement is newer than its id. */
+	if (rc == 0 && key->submitting && ring_key_first_token(key) != key->id)
+		rc = depend_add_new_inputs(a->k, key, &after);
 	if (rc != 0)
 		return rc;
 	key_begin(a->k, key, &was);
@@ -370,6 +373,8 @@ static int op_create(struct act *a)
 
 	if (rc == 0)
 		rc = check_attributes(a, q, &after);
+	if (rc == 0 && a->key != NULL)
+		rc = depend_add_new_inputs(k, a->key, &after);
 	if (rc != 0)
 		return rc;
 	if (a->key != NULL)

@@ -239,7 +239,7 @@ void depend_on_met(struct machine *k, struct ring_key *key)
  * dependent key, or NULL if it is about to be created, and `own` is its queue.
  *
  * "QUEUE/" covers the keys that are older than waiter. It also covers the newer
- * ones if it names another queue and waiter is fully submitted. */
+ * ones if it names another queue and waiter is fully submitted or was replaced. */
 static int resolve_target(const struct machine *k, const struct queue *own,
 			  const struct ring_key *waiter, const char *text,
 			  struct target *out)
@@ -261,9 +261,11 @@ static int resolve_target(const struct machine *k, const struct queue *own,
 				       .id = least(q->newest, waiter_id - 1)};
 		if (slash == NULL || q == &k->top)
 			return -EINVAL;
-		bool is_complete = waiter != NULL && !waiter->submitting;
+		bool is_new = waiter == NULL ||
+			      (waiter->submitting &&
+			       ring_key_first_token(waiter) == waiter->id);
 
-		if (!is_complete || q == own || q->newest <= waiter_id)
+		if (is_new || q == own || q->newest <= waiter_id)
 			return 0;
 		out->id = q->newest;
 		return allows_newer ? 0 : -ELOOP;

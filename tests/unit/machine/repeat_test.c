@@ -113,6 +113,32 @@ static void test_refusals(void)
 		  "replaced");
 }
 
+/* The dependency is given with the submission, or later, as through a file. */
+static void test_newer_inputs(const char *after, bool is_set_later)
+{
+	struct ring_args args = {.after = {after, strlen(after) + 1}};
+
+	begin_at(RING_LEVEL, 0);
+	restart();
+	uint32_t inputs = after[0] == 'q' ? place : make_queue("p");
+
+	check_int(submit(inputs, "input", 0), 0);
+	check_int(is_set_later ? open_submission()
+			       : ask_with(RING_SUBMIT, args),
+		  0);
+	args.sets = RING_SETS_AFTER;
+	if (is_set_later)
+		check_int(ask_with(RING_SET, args), 0);
+	check_int(act(place, RING_OFFER, "k"), 0);
+	snapshot();
+	check_int(key(place, "k")->state, RING_BLOCKED);
+	check_int(act(inputs, RING_TAKE, "input"), 0);
+	check_int(act(inputs, RING_KEEP, "input"), 0);
+	check_int(key(place, "k")->state, RING_OFFERED);
+	world_end("a replacement that waits for a queue waits for its newer "
+		  "keys too");
+}
+
 static void test_older_level(void)
 {
 	begin_at(RING_REPEATED_SUBMISSION_LEVEL - 1, 0);
@@ -133,6 +159,10 @@ static void run(uint64_t seed)
 		test_replacement();
 		test_refusals();
 		test_older_level();
+	}
+	for (int is_set_later = 0; is_set_later < 2; is_set_later++) {
+		test_newer_inputs("q/", is_set_later);
+		test_newer_inputs("p/", is_set_later);
 	}
 }
 
