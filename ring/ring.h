@@ -806,6 +806,8 @@ enum ring_stall {
 	RING_STALL_FAILED, /* it is mute until it is restarted (holes 14) */
 	RING_STALL_HUNG,   /* a write to its log is overdue */
 	RING_STALL_FULL,   /* its disk is full */
+	/* It does store the log, but has damaged files. Only from ring_own_stall(). */
+	RING_STALL_DAMAGED,
 };
 /* Get the leader's verdict. A voter that is simply dead has RING_STALL_NONE. */
 enum ring_stall ring_node_stall(const struct ring *r, uint32_t index);

@@ -82,8 +82,8 @@ static enum ring_stall read_stall(const struct gossip *g,
 
 	if (m->state != MEMBER_ALIVE)
 		return RING_STALL_NONE;
-	return cause <= RING_STALL_FULL ? (enum ring_stall)cause
-					: RING_STALL_UNKNOWN;
+	return cause <= RING_STALL_DAMAGED ? (enum ring_stall)cause
+					   : RING_STALL_UNKNOWN;
 }
 
 /* Compute the offset of the member's clock from ours. As in read_boot_trait(),

@@ -107,6 +107,7 @@ const char *peers_stall_name(enum ring_stall stall)
 		[RING_STALL_FAILED] = "disk-failed",
 		[RING_STALL_HUNG] = "disk-slow",
 		[RING_STALL_FULL] = "disk-full",
+		[RING_STALL_DAMAGED] = "disk-failed",
 	};
 
 	return names[stall];

@@ -96,7 +96,8 @@ static bool has_failed_disk(const struct node *n, const struct gossip_id *id)
 	struct peer peer;
 
 	return cluster_find(n->cluster, id, &peer) &&
-	       peer.stall == RING_STALL_FAILED;
+	       (peer.stall == RING_STALL_FAILED ||
+		peer.stall == RING_STALL_DAMAGED);
 }
 
 void node_report(void *node, const struct gossip_id *about,

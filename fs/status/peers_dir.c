@@ -100,7 +100,7 @@ static void put_node(const struct tree *t, const struct ring_node *node,
 	out->disk = node->up ? node->disk : RING_DISK_OK;
 	/* Only the leader knows whether a voter is slower than the majority. */
 	if (ring_node_role(t->ring, node->index) == RING_ROLE_VOTER &&
-	    out->stall != RING_STALL_FAILED &&
+	    out->stall != RING_STALL_DAMAGED &&
 	    (node->up || out->stall == RING_STALL_NONE))
 		out->stall = ring_node_stall(t->ring, node->index);
 	if (is_silent(t, node, out))

@@ -11,6 +11,7 @@ static const char *stall_cause(const struct peer *p)
 {
 	switch (p->stall) {
 	case RING_STALL_FAILED:
+	case RING_STALL_DAMAGED:
 		return "its disk or log has failed; see 'ringfs status' there";
 	case RING_STALL_HUNG:
 		return "its disk is slow or hangs";

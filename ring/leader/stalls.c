@@ -105,7 +105,7 @@ enum ring_stall ring_own_stall(const struct ring *r)
 	const struct group_status *s = &r->log.status;
 
 	if (s->is_store_damaged)
-		return RING_STALL_FAILED;
+		return RING_STALL_DAMAGED;
 	return s->failed || s->is_stuck || s->stalled ? local_stall_cause(r)
 						      : RING_STALL_NONE;
 }
