@@ -456,7 +456,8 @@ static void put_rest(const struct node *n, struct buf parts[PASSED_N_PARTS])
 	buf_u32(fds, (uint32_t)n->place);
 	buf_u32(fds, (uint32_t)n->udp_fd);
 	buf_u32(fds, (uint32_t)n->tcp_fd);
-	buf_u64(fds, n->device);
+	if (n->upgrade->format == PASSED_TAGGED)
+		buf_u64(fds, n->device);
 	node_persist_save(n, &parts[PASSED_PERSIST]);
 	ring_pass_on(n->ring, &parts[PASSED_RING]);
 	if (n->herald != NULL)

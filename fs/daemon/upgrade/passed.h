@@ -31,7 +31,8 @@ enum passed_part {
 	/* The rest, which the check does not get. */
 	PASSED_FDS,    /* u32 each: the FUSE device, the lock of the state, the
 		     * lock of the place, the UDP and the TCP socket. Since
-		     * 1.8.0, a u64 follows: the device number of the mount */
+		     * 1.8.0, a u64 follows in the tagged format: the device
+		     * number of the mount */
 	PASSED_RING,   /* ring_pass_on() */
 	PASSED_HERALD, /* herald_pass_on() */
 	PASSED_TREE,   /* tree_save() */
