@@ -576,7 +576,7 @@ static bool is_forked_leader(struct group *g, const struct peer *leader,
 
 bool group_moved_takes(struct group *g, struct peer *p, struct wire_message *m)
 {
-	if (is_forked_leader(g, p, m))
+	if (is_forked_leader(g, p, m) || libraft_is_second_leader(g, m))
 		return false;
 	note_grant(g, p, m);
 	if (contradicts_seed(g, m))

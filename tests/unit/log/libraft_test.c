@@ -156,6 +156,25 @@ static void test_refused_change(void)
 	ok("libraft 16: a change that has failed does not block the next one");
 }
 
+static void test_second_leader(void)
+{
+	rig_make(3);
+	rig_write(&next_id, 3, 64);
+	check_int(group_campaign(rig.node[1].g, rig.now_ms), 0);
+	rig_run(1000);
+	rig_write(&next_id, 1, 64);
+	before = rig_status(1);
+	check(before.is_leader, "node 1 does not lead");
+	send_entry(before.term, before.last + 1, before.term);
+	check_int(rig_status(1).last, before.last);
+	rig_write(&next_id, 1, 64);
+	check(rig_status(1).is_leader, "it has stepped down");
+	send_entry(before.term + 1, before.last + 1, before.term);
+	check(!rig_status(1).is_leader, "it ignores a later term");
+	rig_end();
+	ok("libraft 18: a leader ignores another leader of its own term");
+}
+
 static unsigned n_copies;
 
 static bool count_copies(unsigned from, unsigned to, bool bulk,
@@ -193,7 +212,8 @@ static void body(uint64_t seed)
 	static void (*const tests[])(void) = {
 		test_committed_conflict, test_replaced_while_written,
 		test_late_pre_vote,	 test_old_term,
-		test_refused_change,	 test_slow_copy};
+		test_refused_change,	 test_second_leader,
+		test_slow_copy};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
