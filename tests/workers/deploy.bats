@@ -93,6 +93,21 @@ check_worker() { # ERROR COMMAND...
 	check_worker 'ship exited with status 7' busybox sh worker.sh
 }
 
+@test "a stopped worker.sh leaves no process of its job behind" {
+	need dash busybox
+	cat >bin/ship <<-'EOT'
+		#!/bin/sh
+		sh -c 'trap "" TERM; echo $$ >busy; exec sleep 600' &
+		wait
+	EOT
+	submit "$Q" long
+	for shell in dash bash 'busybox sh'; do
+		# shellcheck disable=SC2086
+		deploy 'test -s busy' process $shell worker.sh
+		wait_for 10 gone "$(<busy)"
+	done
+}
+
 @test "worker.py reports errors and survives deploys" {
 	need python3
 	check_worker 'CalledProcessError(7' python3 worker.py
