@@ -7,10 +7,12 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/events.h"
+#include "fs/cli/fetch.h"
 #include "fs/ctl/record.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
@@ -162,19 +164,43 @@ static bool is_confirmed(const char *mount, const char *node)
 	return is_alive && !has_doubt;
 }
 
+/* Return whether the node of run answers now. Gossip still shows a node as alive for a
+ * second or two after its death, so ask the node itself, for the output of the run. */
+static bool holder_answers(const char *mount, const char *queue,
+			   const struct run *run)
+{
+	struct fetch output, *all = &output;
+	int fd = fetch_open(mount);
+
+	if (fd < 0)
+		return false;
+	fetch_init(&output, queue, run->name, OUTPUT_STDOUT);
+	output.cursor.query.at = INT64_MAX / 2; /* no bytes are needed */
+	bool answers = fetch_next(fd, &all, 1) == 0 &&
+		       (output.cursor.state < OUTPUT_NO_KEY ||
+			output.cursor.state == OUTPUT_NOT_STORED ||
+			output.has_read_error);
+
+	fetch_finish(&output);
+	close(fd);
+	return answers;
+}
+
 /* Read the key again at the end, because its node may have been restarted since a
  * was read. */
-static bool is_run_alive(const char *mount, const struct runs *runs,
-			 const struct run *run, const struct activity *a)
+static bool is_run_alive(const char *mount, const char *queue,
+			 const struct runs *runs, const struct run *run,
+			 const struct activity *a)
 {
 	struct activity later;
 
-	return !a->is_reserved && is_confirmed(mount, a->holder) &&
+	return !a->is_reserved && holder_answers(mount, queue, run) &&
+	       is_confirmed(mount, a->holder) &&
 	       read_activity(runs, run, &later) == 0 && later.token == a->token;
 }
 
-int runs_overlap(const char *mount, const char *keys_dir, const char *job,
-		 uint64_t token, enum runs_overlap *out)
+int runs_overlap(const char *mount, const char *queue, const char *keys_dir,
+		 const char *job, uint64_t token, enum runs_overlap *out)
 {
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 	int rc = runs_list(&runs, "keys");
@@ -186,7 +212,8 @@ int runs_overlap(const char *mount, const char *keys_dir, const char *job,
 		rc = read_activity(&runs, &runs.all[i], &other);
 		if (other.is_under_way && other.token != token &&
 		    (other.token < token || other.was_restarted))
-			*out = is_run_alive(mount, &runs, &runs.all[i], &other)
+			*out = is_run_alive(mount, queue, &runs, &runs.all[i],
+					    &other)
 				       ? RUNS_ALIVE
 				       : RUNS_UNCONFIRMED;
 	}

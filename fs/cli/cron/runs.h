@@ -44,9 +44,10 @@ enum runs_overlap {
 
 /* Find out whether job has an active run with a lower token than token. Tokens
  * follow log order, so if two runs start together, exactly one sees the other. A run
- * that was taken back after a restart counts as earlier. */
-int runs_overlap(const char *mount, const char *keys_dir, const char *job,
-		 uint64_t token, enum runs_overlap *out);
+ * that was taken back after a restart counts as earlier. queue is NULL at the top level.
+ * Blocks for up to 10 s if the node of such a run hangs. */
+int runs_overlap(const char *mount, const char *queue, const char *keys_dir,
+		 const char *job, uint64_t token, enum runs_overlap *out);
 
 /* Return whether a later slot than this one has a run that was not missed. */
 bool runs_is_superseded(const char *keys_dir, const char *job,

@@ -252,7 +252,8 @@ static bool may_begin(struct loop *l, int lock)
 
 	own_token = cli_number_in(facts, "token");
 	if (rc == 0)
-		rc = runs_overlap(l->dir, dir, job, own_token, &other_run);
+		rc = runs_overlap(l->dir, l->queue, dir, job, own_token,
+				  &other_run);
 	bool is_overlapped = other_run == RUNS_ALIVE;
 
 	if (rc == 0 && other_run == RUNS_UNCONFIRMED && isatty(STDERR_FILENO))
@@ -282,8 +283,8 @@ static bool may_begin(struct loop *l, int lock)
 static bool awaits_other_run(const struct loop *l)
 {
 	return other_run == RUNS_UNCONFIRMED && !is_late() &&
-	       runs_overlap(l->dir, l->keys_dir, job, own_token, &other_run) ==
-		       0 &&
+	       runs_overlap(l->dir, l->queue, l->keys_dir, job, own_token,
+			    &other_run) == 0 &&
 	       other_run == RUNS_UNCONFIRMED;
 }
 

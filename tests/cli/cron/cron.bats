@@ -111,6 +111,19 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	run ! grep unconfirmed a/mnt/peers/c
 }
 
+@test "a slot is not skipped for a run whose node has failed unnoticed" {
+	three_nodes
+	on_day 1 start first once -m c/mnt -Q q --every 1d job -- sh -c "$HOLD"
+	wait_for 10 ran 1
+	on_day 2 ringfs once -Q q --every 1d job -- sh -c "$NOTE"
+	ran 1
+	kill -STOP "$(pid_of c)"
+	on_day 3 ringfs once -Q q --every 1d job -- sh -c "$NOTE"
+	crash_node c
+	kill -KILL "${PID[first]}" || true
+	ran 2
+}
+
 @test "a slot is not skipped for a run that has died in a reboot" {
 	batch_node --restart-grace 6s
 	on_day 1 start first once -Q q --every 1d job -- sh -c "$HOLD"
