@@ -173,6 +173,7 @@ struct reading {
 	int64_t last;	  /* the last place read */
 	const char *what; /* the first damage found */
 	char text[200];
+	bool lacks_memory; /* so the damage may not be real */
 };
 
 static void damaged(struct reading *g, const char *table, const char *what)
@@ -313,6 +314,7 @@ static int read_table(struct reading *g, const char *table, const char *sql,
 	}
 	if (rc != SQLITE_DONE)
 		damaged(g, table, sqlite3_errmsg(g->db));
+	g->lacks_memory |= rc == SQLITE_NOMEM;
 	sqlite3_finalize(stmt);
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
@@ -436,6 +438,9 @@ static int renew(struct records *r, const char *what, const char *outcome,
 
 	records_shut(r);
 	int rc = set_aside(r, to);
+	/* Such a disk may not take a new database either, so keep the only copy. */
+	if (rc == -ENOSPC || rc == -EDQUOT || rc == -EIO)
+		return rc;
 	if (rc == 0)
 		snprintf(fate, sizeof(fate), "was set aside as '%.120s'", to);
 	else
@@ -504,6 +509,8 @@ static int load_all(struct records *r, struct records_load *load)
 		return rc;
 	else
 		read_all(&g);
+	if (g.lacks_memory)
+		return -ENOMEM;
 	if (g.what == NULL && g.n_commits < commits_read(r->path))
 		g.what = "changes that were written to it are missing";
 	r->n_commits = g.n_commits;

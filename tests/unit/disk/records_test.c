@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <signal.h>
+#include <sqlite3.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -122,7 +123,7 @@ static void on_line(void *data, const struct records_line *line)
 	      (unsigned long)line->log);
 }
 
-static struct records *open_it(struct got *got)
+static struct records *open_expecting(struct got *got, int expected_rc)
 {
 	struct records_load load = {.on_member = on_member,
 				    .on_row = on_row,
@@ -135,10 +136,15 @@ static struct records *open_it(struct got *got)
 
 	*got = (struct got){0};
 	int rc = records_open(dir, &load, &r, errmsg);
-	check(rc == 0, "%d %s", rc, errmsg);
+	check(rc == expected_rc, "%d %s%s", rc, errmsg, note);
 	check(load.is_new == (note[0] != '\0'), "%s", note);
 	there = load.is_new ? 0 : got->n;
 	return r;
+}
+
+static struct records *open_it(struct got *got)
+{
+	return open_expecting(got, 0);
 }
 
 static void put_others(struct records_batch *b, uint64_t was, uint64_t seed)
@@ -394,6 +400,73 @@ static void test_unfinished_renewal(void)
 	ok("a damaged file is read again until its successor has been written");
 }
 
+static int rename_errno;
+
+/* Replaces the C library's, because only some filesystems need space for a rename. */
+int rename(const char *from, const char *to)
+{
+	if (rename_errno == 0)
+		return renameat(AT_FDCWD, from, AT_FDCWD, to);
+	errno = rename_errno;
+	return -1;
+}
+
+static void test_failed_rename(void)
+{
+	struct got got;
+
+	begin(9, 20);
+	struct records *r = open_it(&got);
+
+	rename_errno = ENOSPC;
+	int rc = records_renew(r, note);
+
+	records_close(r);
+	read_back(9, 20);
+	check_int(rc, -ENOSPC);
+	ok("a database is not deleted if there is no room to set it aside");
+
+	r = open_it(&got);
+	rename_errno = EBUSY;
+	check_int(records_renew(r, note), 0);
+	rename_errno = 0;
+	check_int(write_after(r, 0, 10, 10), 0);
+	records_close(r);
+	read_back(10, 10);
+	ok("it is replaced if its directory is a mount point");
+}
+
+static sqlite3_mem_methods allocator;
+static bool lacks_memory;
+
+static void *failing_malloc(int size)
+{
+	bool is_largest_row = size >= 60000 && size < 61000;
+
+	return lacks_memory && is_largest_row ? NULL : allocator.xMalloc(size);
+}
+
+static void wrap_allocator(void)
+{
+	check_int(sqlite3_config(SQLITE_CONFIG_GETMALLOC, &allocator), 0);
+	sqlite3_mem_methods wrapper = allocator;
+
+	wrapper.xMalloc = failing_malloc;
+	check_int(sqlite3_config(SQLITE_CONFIG_MALLOC, &wrapper), 0);
+}
+
+static void test_no_memory(void)
+{
+	struct got got;
+
+	begin(9, 20);
+	lacks_memory = true;
+	open_expecting(&got, -ENOMEM);
+	lacks_memory = false;
+	read_back(9, 20);
+	ok("a lack of memory is not taken for damage");
+}
+
 static size_t read_file(uint8_t *bytes, size_t cap)
 {
 	int fd = open(file, O_RDONLY);
@@ -505,11 +578,14 @@ int main(int argc, char **argv)
 		 tmp != NULL ? tmp : "/tmp");
 	check(mkdtemp(dir) != NULL, "%s", dir);
 	snprintf(file, sizeof(file), "%s/gossip/records.db", dir);
+	wrap_allocator();
 	test_writing();
 	test_full();
 	test_damage();
 	test_one_bad_row();
 	test_unfinished_renewal();
+	test_failed_rename();
+	test_no_memory();
 	test_random_damage(seed);
 	test_crashes();
 	nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
