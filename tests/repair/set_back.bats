@@ -35,6 +35,11 @@ says() { # ID PATTERN: in the first line of status --check
 	[[ $(ringfs status --check -m "$(mnt "$1")") == *$2* ]]
 }
 
+compares_clocks() { # ID NAMES
+	[ "$(jq -r '[.nodes[] | select(has("clock_ahead_ms")).name] | sort | join(" ")' \
+		"$(mnt "$1")/status/json")" = "$2" ]
+}
+
 # Only n1 has `precious`; n2 and n3 have gone on without it.
 fork() {
 	cluster 3
@@ -202,6 +207,9 @@ signal_nodes() { # SIGNAL ID...
 		wait_for 40 has_condition $id replicas_diverged
 		can_claim $id "of-$id"
 	done
+	# Clocks are compared through the time of the log, which forks do not share.
+	wait_for 40 compares_clocks n1 n1
+	wait_for 40 compares_clocks n2 'n2 n3'
 	says n1 "the cluster has split*ringfs backup FILE*ringfs repair"
 	ringfs backup -m "$(mnt n1)" "$BATS_TEST_TMPDIR/backup"
 	stop_node n1
