@@ -3,10 +3,8 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
 
@@ -15,33 +13,8 @@
 #include "gossip/base/mem.h"
 #include "gossip/base/util.h"
 #include "gossip/disk/commits.h"
+#include "gossip/disk/records_file.h"
 
-enum records_verb {
-	RECORDS_PUT_MEMBER,
-	RECORDS_DROP_MEMBERS,
-	RECORDS_PUT_LIFE,
-	RECORDS_DROP_LIFE,
-	RECORDS_PUT_ROW,
-	RECORDS_DROP_ROW,
-	RECORDS_PUT_LOG,
-	RECORDS_DROP_LOG,
-	RECORDS_PUT_LINE,
-	RECORDS_DROP_LINES,
-	RECORDS_N_VERBS
-};
-
-struct records {
-	char *path; /* DIR/gossip */
-	uint64_t n_commits;
-	/* DIR/gossip/replaces is a symbolic link to the directory that was set aside. Until
-	 * the first commit, that directory has the only copy on disk. */
-	char *link;
-	bool has_committed;
-	sqlite3 *db;
-	sqlite3_stmt *verbs[RECORDS_N_VERBS]; /* NULL: not prepared yet */
-};
-
-#define DAMAGED_MAX    99 /* then damaged files are deleted */
 #define APPLICATION_ID 0x72696e67
 #define FORMAT	       2
 /* A row of this kind in the table `lives` counts the commits (commits.h). Releases
@@ -344,161 +317,14 @@ static void read_all(struct reading *g)
 	free(g->body.base);
 }
 
-/* ---- The directory and the file ---- */
-
-void records_shut(struct records *r)
-{
-	for (size_t i = 0; i < RECORDS_N_VERBS; i++) {
-		sqlite3_finalize(r->verbs[i]);
-		r->verbs[i] = NULL;
-	}
-	sqlite3_close(r->db);
-	r->db = NULL;
-}
-
-static int open_db(struct records *r)
-{
-	char name[PATH_MAX];
-	int n = snprintf(name, sizeof(name), "%s/records.db", r->path);
-
-	if (n < 0 || (size_t)n >= sizeof(name))
-		return -ENAMETOOLONG;
-	int rc = db_open(name, &r->db);
-	return rc == 0 ? db_make_tables(r->db, &tables) : rc;
-}
-
-static int make_folder(const struct records *r)
-{
-	struct stat st;
-
-	if (mkdir(r->path, 0700) != 0 && errno != EEXIST)
-		return -errno;
-	if (stat(r->path, &st) != 0)
-		return -errno;
-	return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
-}
-
-/* Create the successor of the directory aside, or else move that back. */
-static int make_successor(const struct records *r, const char *aside)
-{
-	char *target = xasprintf("..%s", strrchr(aside, '/'));
-	int rc = make_folder(r);
-
-	if (rc == 0 && symlink(target, r->link) != 0)
-		rc = -errno;
-	if (rc != 0)
-		(void)rename(aside, r->path);
-	free(target);
-	return rc;
-}
-
-/* Rename the directory to a free name. */
-static int set_aside(const struct records *r, char to[PATH_MAX])
-{
-	for (unsigned i = 1; i <= DAMAGED_MAX; i++) {
-		int n = snprintf(to, PATH_MAX, "%s.damaged-%u", r->path, i);
-
-		if (n < 0 || n >= PATH_MAX)
-			return -ENAMETOOLONG;
-		if (access(to, F_OK) == 0)
-			continue;
-		return rename(r->path, to) != 0 ? -errno : 0;
-	}
-	return -EEXIST;
-}
-
-/* Delete the files, if so many were set aside before that no name is free. */
-static void remove_files(const struct records *r)
-{
-	static const char *const ends[] = {"", "-wal", "-shm"};
-	char name[PATH_MAX];
-
-	for (size_t i = 0; i < 3; i++) {
-		snprintf(name, sizeof(name), "%s/records.db%s", r->path,
-			 ends[i]);
-		unlink(name);
-	}
-}
-
-static int create_db(struct records *r)
-{
-	int rc = make_folder(r);
-
-	if (rc == 0)
-		rc = open_db(r);
-	if (rc != 0)
-		records_shut(r);
-	return rc;
-}
-
-static int renew(struct records *r, const char *what, const char *outcome,
-		 char *note)
-{
-	char to[PATH_MAX], fate[PATH_MAX + 100];
-
-	records_shut(r);
-	int rc = set_aside(r, to);
-	/* Such a disk may not take a new database either, so keep the only copy. */
-	if (rc == -ENOSPC || rc == -EDQUOT || rc == -EIO)
-		return rc;
-	if (rc == 0)
-		snprintf(fate, sizeof(fate), "was set aside as '%.120s'", to);
-	else
-		snprintf(fate, sizeof(fate),
-			 "is replaced, as it cannot be set aside (%s)",
-			 strerror(-rc));
-	snprintf(note, GOSSIP_ERRMSG_SIZE,
-		 "'%.100s/records.db' is damaged (%.90s) and %.140s: %.140s",
-		 r->path, what, fate, outcome);
-	r->has_committed = false;
-	if (rc != 0)
-		remove_files(r);
-	else if ((rc = make_successor(r, to)) != 0)
-		return rc;
-	return create_db(r);
-}
-
-int records_renew(struct records *r, char note[GOSSIP_ERRMSG_SIZE])
-{
-	return renew(r, "found while running",
-		     "it is written again from memory", note);
-}
-
 /* ---- Opening ---- */
-
-/* Every commit writes a row to this table. */
-static bool is_unwritten(struct records *r)
-{
-	sqlite3_stmt *stmt = NULL;
-	bool is_empty = open_db(r) == 0 &&
-			sqlite3_prepare_v2(r->db, "SELECT 1 FROM lives", -1,
-					   &stmt, NULL) == SQLITE_OK &&
-			sqlite3_step(stmt) == SQLITE_DONE;
-
-	sqlite3_finalize(stmt);
-	records_shut(r);
-	return is_empty;
-}
-
-/* If the last daemon set a damaged database aside, and ended before it had written the new
- * one, go back to the damaged one. Most of that is usually intact. */
-static void undo_unfinished_renewal(struct records *r)
-{
-	char aside[PATH_MAX];
-
-	while (realpath(r->link, aside) != NULL && is_unwritten(r)) {
-		remove_files(r);
-		if (unlink(r->link) != 0 || rename(aside, r->path) != 0)
-			return;
-	}
-}
 
 static int load_all(struct records *r, struct records_load *load)
 {
 	struct reading g = {.db = r->db, .load = load};
 
-	undo_unfinished_renewal(r);
-	int rc = open_db(r);
+	records_file_undo_renewal(r);
+	int rc = records_file_open(r);
 
 	g.db = r->db;
 	if (rc == -EPROTONOSUPPORT)
@@ -517,11 +343,12 @@ static int load_all(struct records *r, struct records_load *load)
 	load->is_new = g.what != NULL;
 	if (g.what == NULL)
 		return 0;
-	return renew(r, g.what,
-		     "its intact part is kept, and the rest is fetched from "
-		     "the other members; values and events that only this "
-		     "node had may be lost",
-		     load->note);
+	return records_file_renew(
+		r, g.what,
+		"its intact part is kept, and the rest is fetched from "
+		"the other members; values and events that only this "
+		"node had may be lost",
+		load->note);
 }
 
 static const char *remedy(int rc)
@@ -543,10 +370,11 @@ int records_open(const char *dir, struct records_load *load,
 	size_t size = strlen(dir) + sizeof("/gossip");
 
 	load->note[0] = '\0';
+	r->tables = &tables;
 	r->path = xmalloc(size);
 	snprintf(r->path, size, "%s/gossip", dir);
 	r->link = xasprintf("%s/replaces", r->path);
-	int rc = make_folder(r);
+	int rc = records_file_make_folder(r);
 	if (rc == 0)
 		rc = load_all(r, load);
 	if (rc == 0) {
@@ -845,20 +673,12 @@ static bool is_removed(const struct records *r)
 	return has_moved != 0;
 }
 
-/* records_renew() has failed. Ask for it again once a database can be created. */
-static int retry_renewal(struct records *r)
-{
-	int rc = create_db(r);
-
-	return rc == 0 ? -EUCLEAN : rc;
-}
-
 int records_check(struct records *r)
 {
 	struct reading g = {.db = r->db};
 
 	if (r->db == NULL)
-		return retry_renewal(r);
+		return records_file_retry_renewal(r);
 	sqlite3_db_release_memory(r->db); /* its cache would hide damage */
 	if (is_removed(r) || db_make_tables(r->db, &tables) != 0)
 		return -EUCLEAN;
@@ -869,7 +689,7 @@ int records_check(struct records *r)
 int records_write(struct records *r, struct records_batch *b, bool is_last)
 {
 	if (r->db == NULL)
-		return retry_renewal(r);
+		return records_file_retry_renewal(r);
 	if (b->n_done == 0 && is_removed(r))
 		return -EUCLEAN;
 	int rc = write_piece(r, b);
