@@ -2,7 +2,8 @@
 /* One function for each operation of a request (ringfs-tree.5). Each looks at
  * the key as it is, answers with 0 or with its one refusal, and changes the key
  * between key_begin and schedule_end. Before that, run() has checked that the key is
- * the one that is meant, and that the user may do this to it.
+ * the one that is meant, and that the user may do this to it. Claims and
+ * submissions are in create.c.
  *
  * Tokens come from one counter of the machine, so no life of a name ever has a
  * token of another. A claim and a submission take the next token, which is also
@@ -12,12 +13,11 @@
 #include "ring/machine/machine_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "gossip/base/duration.h"
+#include "ring/machine/act.h"
 #include "ring/machine/fence.h"
-#include "ring/machine/placement.h"
 
 #define ERROR_KILLED                                                           \
 	RING_ERROR_INCOMPLETE ": a process that had it as its output was "     \
@@ -26,21 +26,9 @@
 #define ERROR_WITHDRAWN                                                        \
 	RING_ERROR_INCOMPLETE ": its producer got an error or was killed"
 
-struct act {
-	struct machine *k;
-	uint32_t node; /* the node that asks */
-	const struct entry_op *op;
-	struct ring_key *key; /* NULL: there is none */
-};
-
 static uint32_t heir(const struct machine *k, const struct ring_key *key)
 {
 	return k->owners[key->vnode];
-}
-
-static bool works_on(const struct act *a)
-{
-	return a->key->holder == a->node && ring_key_is_running(a->key);
 }
 
 /* May the node take the key? An open offer, which has no holder, is for all
@@ -66,95 +54,7 @@ static bool is_waiting(const struct ring_key *key)
 	return key->state == RING_DELAYED || key->state == RING_BLOCKED;
 }
 
-/* ---- Attributes ---- */
-
-static bool may_have_group(const struct act *a, const struct queue *q)
-{
-	const struct ring_args *args = &a->op->args;
-	uint8_t flags = a->key != NULL ? a->key->flags : args->flags;
-
-	return q->pub.id != RING_TOP && a->op->type != RING_CLAIM &&
-	       !(flags & RING_FLAG_ONCE) &&
-	       key_group_name_fits(args->group.base, args->group.len);
-}
-
-/* Check the attributes of the operation for its key, or for a new key of q.
- * Gives *after. */
-static int check_attributes(const struct act *a, const struct queue *q,
-			    struct after **after)
-{
-	const struct ring_args *args = &a->op->args;
-
-	if (args->priority < -RING_PRIORITY_MAX ||
-	    args->priority > RING_PRIORITY_MAX ||
-	    (args->priority != 0 && q->pub.id == RING_TOP) ||
-	    (args->group.len > 0 && !may_have_group(a, q)) ||
-	    args->retain_s > RING_RETAIN_MAX_S ||
-	    !text_fits(args->item.base, args->item.len, RING_ITEM_MAX))
-		return -EINVAL;
-	/* To be submitted again, a key needs as much room as a new one. */
-	if (!memory_has_room(a->k, a->op,
-			     a->op->type == RING_SET ? a->key : NULL))
-		return -ENOSPC;
-	return depend_parse(a->k, q, a->key, args->after, after);
-}
-
-/* With group_by_user, no user can evade his group_limit by naming other groups. */
-static void set_group(struct act *a)
-{
-	const struct queue *q = queue_of(a->k, a->key);
-	struct ring_bytes group = a->op->args.group;
-	char name[sizeof("user-4294967295")];
-
-	if (q->pub.policy[RING_POLICY_GROUP_BY_USER] != 0 &&
-	    may_have_group(a, q)) {
-		group.base = name;
-		group.len = (uint32_t)snprintf(name, sizeof(name), "user-%u",
-					       ring_key_submitter(a->key));
-	}
-	key_group_set(a->k, a->key, group);
-}
-
-/* Set those that are named by sets. Takes after. */
-static void set_attributes(struct act *a, unsigned sets, struct after *after)
-{
-	const struct ring_args *args = &a->op->args;
-	struct ring_key *key = a->key;
-	uint64_t at_us = args->at_us;
-
-	if (at_us & INSTANT_RELATIVE)
-		at_us = a->k->wall_us + (at_us - INSTANT_RELATIVE);
-	if (sets & RING_SETS_PRIORITY)
-		key->priority = args->priority;
-	if (sets & RING_SETS_AT && at_us != key_at_us(key))
-		extra_of(key)->at_us = at_us;
-	if (sets & RING_SETS_ITEM && (args->item.len > 0 || key->extra != NULL))
-		text_replace(&extra_of(key)->item, args->item.base,
-			     args->item.len);
-	if (sets & RING_SETS_GROUP)
-		set_group(a);
-	if (sets & RING_SETS_AFTER)
-		depend_set(a->k, key, after);
-	else
-		free(after);
-}
-
-/* Replace the key's fingerprint. Like output, it must leave room for keys. */
-static void keep_fingerprint(struct act *a)
-{
-	const struct ring_args *args = &a->op->args;
-
-	if (a->key->queue == RING_TOP)
-		return;
-	if (works_on(a))
-		queue_of(a->k, a->key)->pub.changed_files |=
-			args->changed_files;
-	if (args->fingerprint.len > 0 && memory_is_ample(a->k, a->op, a->key))
-		extra_set_fingerprint(a->key, args->fingerprint.base,
-				      args->fingerprint.len);
-	else
-		extra_set_fingerprint(a->key, NULL, 0);
-}
+/* ---- Preparing a key ---- */
 
 static int op_set(struct act *a)
 {
@@ -168,7 +68,7 @@ static int op_set(struct act *a)
 	     (!works_on(a) || sets != RING_SETS_AT)) ||
 	    (sets & (RING_SETS_ITEM | RING_SETS_AGAIN) && !submits(a)))
 		return -EBUSY;
-	int rc = check_attributes(a, queue_of(a->k, key), &after);
+	int rc = act_check_attributes(a, queue_of(a->k, key), &after);
 
 	/* A replacement is newer than its id. */
 	if (rc == 0 && key->submitting && ring_key_first_token(key) != key->id)
@@ -178,7 +78,7 @@ static int op_set(struct act *a)
 	key_begin(a->k, key, &was);
 	if (a->op->args.after.len > 0 || a->op->args.group.len > 0)
 		memory_charge(a->k, a->op, key);
-	set_attributes(a, sets, after);
+	act_set_attributes(a, sets, after);
 	if (sets & (RING_SETS_AT | RING_SETS_AFTER) && !key->submitting &&
 	    (key->state == RING_OFFERED || is_waiting(key))) {
 		if (key->backoff_ms > 0) /* Ending a backoff is a retry. */
@@ -187,207 +87,6 @@ static int op_set(struct act *a)
 		schedule_admit(a->k, key, ++a->k->token);
 	}
 	schedule_end(a->k, key, &was, false);
-	return 0;
-}
-
-/* ---- Making a key ---- */
-
-/* May this node claim a key of q whose ring owner is owner? */
-static int check_claim(const struct act *a, const struct queue *q,
-		       uint32_t owner)
-{
-	const struct ring_args *args = &a->op->args;
-
-	if (args->at_us != 0 || args->after.len > 0)
-		return -EINVAL;
-	if (q->pub.id != RING_TOP)
-		return queue_may_start(a->k, q) ? 0 : -EBUSY;
-	return owner != a->node && a->k->settings.claims == RING_CLAIMS_OWNER
-		       ? -EREMOTE
-		       : 0;
-}
-
-/* The submission is complete, or goes on with this note. */
-static void mark_partial(struct act *a)
-{
-	if (!a->key->submitting ||
-	    (a->key->queue == RING_TOP && a->k->level < RING_LEVEL_1_2))
-		return;
-	a->key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
-	a->key->flags |= a->op->args.flags & RING_FLAG_PARTIAL;
-}
-
-static void begin_life(struct act *a, struct queue *q, uint32_t owner)
-{
-	struct ring_key *key = a->key;
-
-	if (a->op->type == RING_CLAIM) {
-		key->state = RING_HELD;
-		key->holder = a->node;
-		key->reason = RING_CLAIMED;
-		key->place = key->queue != RING_TOP ? key->id : 0;
-		queue_count_start(a->k, q);
-		schedule_require_heartbeat(a->k, key);
-		return;
-	}
-	key->state = RING_OFFERED;
-	key->holder = key->queue == RING_TOP ? owner : RING_NONE;
-	key->reason = RING_SUBMITTED;
-	key->submitting = a->op->args.is_complete == 0;
-	mark_partial(a);
-	if (!key->submitting && schedule_decides(key))
-		schedule_admit(a->k, key, key->token);
-}
-
-static bool is_again(const struct act *a, const struct queue *q)
-{
-	const struct ring_args *args = &a->op->args;
-
-	if (a->op->type != RING_SUBMIT || args->is_exclusive ||
-	    args->flags & RING_FLAG_ONCE || ring_key_is_once(a->key))
-		return false;
-	return args->is_again ||
-	       (args->is_complete && q->pub.policy[RING_POLICY_AGAIN] != 0);
-}
-
-static bool may_submit_again(const struct act *a)
-{
-	return a->op->as_owner || machine_is_users(a->k, a->key, a->op->uid) ||
-	       a->op->uid == ring_key_submitter(a->key);
-}
-
-/* One that is not complete is only checked, so that it can be withdrawn. */
-static int submit_again(struct act *a, const struct queue *q)
-{
-	const struct entry_op *op = a->op;
-	struct after *after;
-	struct machine_was was;
-
-	if (!may_submit_again(a))
-		return -EPERM;
-	if (op->args.group.len > 0 && !key_group_is(a->key, op->args.group) &&
-	    (ring_key_is_running(a->key) || key_is_restarting(a->key)))
-		return -EBUSY;
-	if (!memory_may_revive(a->k, op, a->key))
-		return -ENOSPC;
-	int rc = check_attributes(a, q, &after);
-
-	if (rc == 0)
-		rc = depend_add_new_inputs(a->k, a->key, &after);
-	if (rc != 0)
-		return rc;
-	if (!op->args.is_complete) {
-		free(after);
-		return -EALREADY;
-	}
-	key_begin(a->k, a->key, &was);
-	memory_charge(a->k, op, a->key);
-	set_attributes(a, after != NULL ? RING_SETS_AFTER : 0, after);
-	if (op->args.group.len > 0)
-		set_group(a);
-	again_submit(a->k, a->key, op);
-	/* What is kept apart cannot say 0. No run depends on its own priority,
-	 * so the key can have this one at once. */
-	if (op->args.sets & RING_SETS_PRIORITY && op->args.priority == 0)
-		a->key->priority = a->key->extra->rare->again->priority = 0;
-	schedule_end(a->k, a->key, &was, false);
-	return 0;
-}
-
-static bool is_repeated_submission(const struct act *a)
-{
-	return a->k->level >= RING_REPEATED_SUBMISSION_LEVEL &&
-	       a->op->type == RING_SUBMIT && ring_key_is_incomplete(a->key);
-}
-
-static bool replaces(const struct act *a)
-{
-	const struct ring_args *args = &a->op->args;
-
-	return is_repeated_submission(a) && ring_key_is_replaceable(a->key) &&
-	       !args->is_exclusive && !(args->flags & RING_FLAG_ONCE) &&
-	       may_submit_again(a);
-}
-
-/* A producer concludes from EEXIST that its job exists, so the key must not be withdrawn
- * afterwards. */
-static int refuse_duplicate(struct act *a)
-{
-	struct machine_was was;
-
-	if (is_repeated_submission(a) &&
-	    !ring_rare(a->key->extra)->is_promised) {
-		key_begin(a->k, a->key, &was);
-		extra_rare_of(a->key)->is_promised = true;
-		key_end(a->k, a->key, &was, false);
-	}
-	return -EEXIST;
-}
-
-/* Like key_create(), but reuse the incomplete key. The new token locks out its former
- * producer. */
-static void begin_replacement(struct act *a, struct machine_was *was)
-{
-	struct ring_key *key = a->key;
-
-	key_begin(a->k, key, was);
-	struct ring_rare *rare = extra_rare_of(key);
-
-	rare->replaced_token = key->token = ++a->k->token;
-	rare->is_promised = true;
-	rare->retain_s = 0;
-	extra_set_error(a->k, key, RING_CAUSE_NONE, NULL, 0);
-	key_set_creator(a->k, key, a->node, a->op);
-}
-
-/* Claim or submit a key. These are the two operations that make a life. */
-static int op_create(struct act *a)
-{
-	struct machine *k = a->k;
-	const struct entry_op *op = a->op;
-	struct queue *q = queue_live(k, op->args.queue);
-	struct after *after;
-	struct machine_was was;
-
-	if (q == NULL)
-		return -ENOENT;
-	if (q->pub.policy[RING_POLICY_CLOSED] != 0)
-		return -EROFS;
-	/* The items of `map` are exclusive. */
-	if (q->pub.is_undelivered && !op->args.is_exclusive) {
-		q->pub.is_mixed = true;
-		queue_touch(k, q);
-	}
-	if (a->key != NULL && done_is_over(k, a->key)) {
-		key_destroy(k, a->key);
-		a->key = NULL;
-	}
-	if (a->key != NULL && is_again(a, q))
-		return submit_again(a, q);
-	if (a->key != NULL && !replaces(a))
-		return refuse_duplicate(a);
-	uint32_t vnode =
-		placement_vnode(op->name, op->name_len, k->settings.vnodes);
-	int rc = op->type == RING_CLAIM ? check_claim(a, q, k->owners[vnode])
-					: 0;
-
-	if (rc == 0)
-		rc = check_attributes(a, q, &after);
-	if (rc == 0 && a->key != NULL)
-		rc = depend_add_new_inputs(k, a->key, &after);
-	if (rc != 0)
-		return rc;
-	if (a->key != NULL)
-		begin_replacement(a, &was);
-	else
-		a->key = key_create(k, a->node, op, &was);
-	a->key->vnode = (uint16_t)vnode;
-	set_attributes(a, ~0U, after);
-	if (op->args.retain_s != 0)
-		extra_rare_of(a->key)->retain_s = op->args.retain_s;
-	begin_life(a, q, k->owners[vnode]);
-	keep_fingerprint(a);
-	schedule_end(k, a->key, &was, op->note_len > 0 || was.existed);
 	return 0;
 }
 
@@ -420,7 +119,7 @@ static int replace_note(struct act *a)
 		memory_charge(a->k, a->op, a->key);
 	key_set_note(a->k, a->key, a->op->note, a->op->note_len);
 	a->key->note_us = a->k->wall_us;
-	mark_partial(a);
+	act_mark_partial(a);
 	/* A late withdrawal by its producer must not remove a corrected key. */
 	if (a->op->type == RING_EDIT && ring_key_is_incomplete(a->key))
 		a->key->reason = RING_RETRIED;
@@ -679,7 +378,7 @@ static int op_give(struct act *a)
 		schedule_end(a->k, a->key, &was, false);
 		return 0;
 	}
-	keep_fingerprint(a);
+	act_set_fingerprint(a);
 	if (!end_cancelled(a) && !end_postponed(a))
 		(a->op->args.is_excused ? end_excused : end_failed)(a);
 	a->key->reason = RING_GIVEN_BACK;
@@ -753,7 +452,7 @@ static int op_park(struct act *a)
 	    !a->op->args.is_forced)
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
-	keep_fingerprint(a);
+	act_set_fingerprint(a);
 	if (!end_cancelled(a))
 		end_parked(a);
 	schedule_end(a->k, a->key, &was, false);
@@ -830,7 +529,7 @@ static int op_retry(struct act *a)
 		a->key->cause = RING_CAUSE_NONE;
 	a->key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_SILENT);
 	extra_set_output(a->key, NULL, 0);
-	keep_fingerprint(a);
+	act_set_fingerprint(a);
 	a->key->place = 0;
 	offer_anew(a);
 	a->key->token = a->k->token;
@@ -958,7 +657,7 @@ static int make_done(struct act *a)
 	} else {
 		history_add_success(a->k, key);
 		keep_output(a);
-		keep_fingerprint(a);
+		act_set_fingerprint(a);
 	}
 	depend_on_met(a->k, key);
 	if (key->extra != NULL)
@@ -1066,7 +765,7 @@ static int op_keep(struct act *a)
 /* ---- All operations ---- */
 
 static int (*const op_run[RING_OPS_END])(struct act *a) = {
-	[RING_CLAIM] = op_create, [RING_SUBMIT] = op_create,
+	[RING_CLAIM] = create_op, [RING_SUBMIT] = create_op,
 	[RING_OFFER] = op_offer,  [RING_NOTE] = op_note,
 	[RING_TAKE] = op_take,	  [RING_GIVE] = op_give,
 	[RING_PARK] = op_park,	  [RING_RETRY] = op_retry,
@@ -1094,16 +793,6 @@ static bool is_meant(const struct act *a)
 		return false;
 	return op->id != 0 ? op->id == key->id
 			   : ring_key_first_token(key) > a->k->before_request;
-}
-
-bool machine_is_users(const struct machine *k, const struct ring_key *key,
-		      uint32_t uid)
-{
-	const struct ring_queue *q =
-		key->queue != RING_TOP ? machine_queue_id(k, key->queue) : NULL;
-
-	return uid == key->uid || (q != NULL && uid == q->uid) ||
-	       (uid == ring_key_submitter(key) && !ring_key_is_running(key));
 }
 
 /* An offer is for every user who may write to the tree: a key that root has

@@ -360,3 +360,13 @@ uint64_t machine_now_ms(const struct machine *k)
 {
 	return k->now_ms;
 }
+
+bool machine_is_users(const struct machine *k, const struct ring_key *key,
+		      uint32_t uid)
+{
+	const struct ring_queue *q =
+		key->queue != RING_TOP ? machine_queue_id(k, key->queue) : NULL;
+
+	return uid == key->uid || (q != NULL && uid == q->uid) ||
+	       (uid == ring_key_submitter(key) && !ring_key_is_running(key));
+}
