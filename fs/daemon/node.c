@@ -284,7 +284,7 @@ int node_end(struct node *n, int status, const char *errmsg)
 		status = EX_OSERR; /* untested: no program can be run */
 	}
 	upgrade_finish(n);
-	if (passes && n->persist == NULL)
+	if (passes && n->persist == NULL && node_may_unmount(n))
 		mountpoint_detach(n->options->mountpoint);
 	if (n->told_leave && !n->stuck)
 		state_unmark_member(n->state.dir);

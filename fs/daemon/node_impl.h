@@ -231,6 +231,9 @@ void upgrade_hold_signals(bool on);
 /* Does a process here work on a key that this node holds? For struct
  * ring_config. */
 bool node_has_workers(void *node);
+/* Return false if the mount is no longer the topmost one at its mountpoint. An unmount
+ * works by path, so it could then remove another filesystem. */
+bool node_may_unmount(const struct node *n);
 /* Stop the node: first answer waiting callers, then close mount, herald and
  * cluster. */
 void node_stop(struct node *n);
