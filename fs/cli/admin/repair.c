@@ -400,7 +400,7 @@ static bool choose_identity(struct state_exam *e,
 	struct state *s = &e->state;
 	const bool is_known = r->verdict == INQUIRY_MAJORITY;
 	const bool may_be_duplicate =
-		is_known ? r->report.is_alive : e->is_copy;
+		r->report.is_alive || (!is_known && e->is_copy);
 
 	if (r->report.boot > s->boot)
 		s->boot = r->report.boot;
