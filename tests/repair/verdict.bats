@@ -167,3 +167,18 @@ start_pod() {
 	started n3
 	is_whole precious
 }
+
+@test "with --force and no quorum, a copy of a running node does not get its identity" {
+	start_node a
+	stop_node a
+	mkdir copy
+	cp -a a/state copy
+	start_node a
+	echo note >a/mnt/keys/precious
+	run -0 ringfs repair --force --state copy/state \
+		--join "$(awk '/^address/ { print $2 }' a/mnt/peers/self)"
+	[[ $output == *'copied or restored'*'as a new member'* ]]
+	start_node copy
+	wait_for 10 test -e copy/mnt/keys/precious
+	wait_for 10 test -e a/mnt/owned/precious
+}
