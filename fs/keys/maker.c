@@ -13,7 +13,7 @@
 struct maker {
 	uint64_t id;
 	pid_t tid;
-	bool is_open;
+	bool is_open; /* after an upgrade, set before n_files is counted */
 	/* A failed producer may still have its file open when the key is replaced. */
 	unsigned n_files;
 	uint64_t until_ms;	   /* if not open */
