@@ -509,6 +509,10 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 		d = tid == 0 || caller_of(t, tid)->reopens_draft
 			    ? NULL
 			    : find_scanned_draft(t, &path);
+	/* The final close may arrive after the producer has tried again. Only the log may
+	 * answer EEXIST then, because that keeps the key from being removed. */
+	else if (d != NULL && !is_intact(d))
+		d = NULL;
 	return d != NULL ? tree_ino_of(TREE_DRAFT, d->id) : 0;
 }
 
@@ -555,7 +559,7 @@ static void open_existing(struct call *c)
 		call_reply(c, c->fi.flags & O_TRUNC
 				      ? -ENOENT
 				      : open_read_only_copy(c, d));
-	else if (d == NULL || d->handle == NULL || d->error != 0 ||
+	else if (d == NULL || d->handle == NULL || !is_intact(d) ||
 		 draft_may_repeat(c->tree, d->path.queue))
 		call_reply(c, -ESTALE);
 	else

@@ -14,6 +14,7 @@ struct maker {
 	uint64_t id;
 	pid_t tid;
 	bool is_open; /* after an upgrade, set before n_files is counted */
+	bool is_torn; /* see maker_set_torn() */
 	/* A failed producer may still have its file open when the key is replaced. */
 	unsigned n_files;
 	uint64_t until_ms;	   /* if not open */
@@ -76,6 +77,7 @@ struct maker *maker_add(struct tree *t, uint64_t id, pid_t tid)
 	}
 	m->tid = tid;
 	m->is_open = true;
+	m->is_torn = false;
 	m->n_files++;
 	return m;
 }
@@ -95,6 +97,21 @@ void maker_forget(struct tree *t, uint64_t id)
 
 	if (m != NULL && !m->is_open)
 		forget(makers_of(t), m);
+}
+
+void maker_set_torn(struct tree *t, uint64_t id, bool is_torn)
+{
+	struct maker *m = find(t, id);
+
+	if (m != NULL)
+		m->is_torn = is_torn;
+}
+
+bool maker_is_intact(struct tree *t, uint64_t id)
+{
+	const struct maker *m = find(t, id);
+
+	return m != NULL && !m->is_torn;
 }
 
 static enum maker_state state_of(const struct maker *m)

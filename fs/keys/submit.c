@@ -69,8 +69,8 @@ static int lookup(struct tree *t, const struct node *at, const char *name,
 	const struct ring_key *key = ring_find_in(t->ring, at->queue, name);
 
 	if (key == NULL || key->reason != RING_SUBMITTED ||
-	    maker_of(t, key->id) == MAKER_NONE ||
-	    ring_key_is_replaceable(key) || draft_may_repeat(t, at->queue))
+	    !maker_is_intact(t, key->id) || ring_key_is_replaceable(key) ||
+	    draft_may_repeat(t, at->queue))
 		return -ENOENT;
 	*id = key->id;
 	return 0;
@@ -170,12 +170,16 @@ static void on_closed(struct call *c, const struct closer *closer)
 {
 	struct submission *s = keyfile_submission(c->handle);
 	enum closing how = producers_close(&s->producers, closer);
-	bool has_key = ring_find_id(c->tree->ring, c->handle->id) != NULL;
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->handle->id);
 
 	workarounds_close(c, how, s->producers.is_written);
 	if (how == CLOSING_KILLED)
 		keyfile_fail_submission(c->tree, c->handle, -ESTALE);
-	if (!has_key)
+	/* Hide the name until release() withdraws the key; see draft_lookup(). */
+	if (key != NULL &&
+	    keyfile_token(c->handle) >= ring_key_first_token(key))
+		maker_set_torn(c->tree, key->id, is_torn(c->handle));
+	if (key == NULL)
 		call_reply(c, s->error);
 	else if (how == CLOSING_UNKNOWN && !is_torn(c->handle))
 		call_reply(c, -ETIMEDOUT);
