@@ -102,6 +102,22 @@ under_signals() { # PATH CODE
 	done
 }
 
+# The kernel may report the last close late. A second descriptor has the same effect.
+@test "EEXIST after an interrupted write and a close leaves a parked job" {
+	node --op-timeout 30s
+	for place in "${PLACES[@]}"; do
+		perl -e 'use POSIX; use Time::HiRes "ualarm"; ($p, $disk) = @ARGV;
+			sub disk { open D, ">$disk.new"; print D @_; close D; rename "$disk.new", $disk }
+			open F, ">", $p and dup fileno F or die $!;
+			disk "stuck"; $SIG{ALRM} = sub {}; ualarm 1e5, 1e5;
+			!syswrite F, "note" and $!{EINTR} or die "write: $!";
+			ualarm 0; disk "ok"; close F;
+			!sysopen F, $p, O_WRONLY | O_CREAT | O_EXCL and $!{EEXIST} or die "open: $!"
+		' "$place/submit/k" "$T/disk"
+		wait_for 10 test -e "$place/parked/k"
+	done
+}
+
 @test "after EEXIST for an open submission, its withdrawal parks the key" {
 	node
 	for place in "${PLACES[@]}"; do
