@@ -187,7 +187,7 @@ signal_nodes() { # SIGNAL ID...
 }
 
 @test "holes 21: two leaders whose logs both had members keep serving, and report the fork" {
-	local id
+	local id patient=(--op-timeout 30s) # A claim may have to wait for an election.
 	hosts 3
 	member 1
 	member 2
@@ -195,14 +195,14 @@ signal_nodes() { # SIGNAL ID...
 	stop_node n2
 	wait_for 20 voters n1 1
 	snapshot n1
-	back 2
-	member 3
+	back 2 "${patient[@]}"
+	member 3 "${patient[@]}"
 	for id in n2 n3; do wait_for 20 voters $id 3; done
 	claim_noted n2 precious
 	stop_node n1
 	can_claim n2 later
 	set_back n1
-	start_plain 1
+	start_plain 1 "${patient[@]}"
 	for id in n1 n2 n3; do
 		wait_for 40 has_condition $id replicas_diverged
 		can_claim $id "of-$id"
@@ -210,7 +210,7 @@ signal_nodes() { # SIGNAL ID...
 	# Clocks are compared through the time of the log, which forks do not share.
 	wait_for 40 compares_clocks n1 n1
 	wait_for 40 compares_clocks n2 'n2 n3'
-	says n1 "the cluster has split*ringfs backup FILE*ringfs repair"
+	wait_for 40 says n1 "the cluster has split*ringfs backup FILE*ringfs repair"
 	ringfs backup -m "$(mnt n1)" "$BATS_TEST_TMPDIR/backup"
 	stop_node n1
 	follow 0 1 "repair --state $(state_dir n1)"
