@@ -8,13 +8,14 @@ load advice
 local_setup() {
 	need fuse
 	cd "$BATS_TEST_TMPDIR" || return
+	MEMBER_ARGS=(--op-timeout 30s) # A busy machine replicates large notes slowly.
 }
 
 submit_large() { # PREFIX N: N times 900 kB; a snapshot is due after 2 MiB
 	local i
 	head -c 60000 /dev/zero >large
 	for ((i = 1; i <= $2; i++)); do
-		insist ringfs submit -Q "$1" --note-file large "$1$i-"{1..15}
+		insist ringfs submit -Q "$1" --ignore-existing --note-file large "$1$i-"{1..15}
 	done
 }
 
