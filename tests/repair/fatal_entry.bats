@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # A committed log entry that crashes every daemon that applies it. See "If a log entry
-# crashes the daemons" in ringfs-operating(7).
+# crashes the daemons" in ringfs-recovery(7).
 #
 # write_fatal_states.bash has made the states of 1.7.0. No such entry is known for this
 # program, so shim/fatal.c simulates one.

@@ -175,17 +175,17 @@ check_restore() { # NAME COMMANDS: these run on each machine when its state is g
 	trace_is 1 "$start"
 	on n1 "$(block ringfs-operating.7 'Make a [backup]'); mkdir /srv/ring/queues/later"
 	on n1 "mv /var/backups/ringfs.?? /var/backups/ringfs.restore
-		$(block ringfs-upgrade.7 'Choose one of those')"
+		$(block ringfs-recovery.7 'Choose one of those')"
 	end_long_job
 	for node in "${NODES[@]}"; do
-		on "$node" "$(block ringfs-upgrade.7 'Stop the old cluster'); $2"
+		on "$node" "$(block ringfs-recovery.7 'Stop the old cluster'); $2"
 	done
 	: >"$D/jobs/trace"
-	restore=$(block ringfs-upgrade.7 'On the chosen machine')
+	restore=$(block ringfs-recovery.7 'On the chosen machine')
 	# Without the other machines it fails, and can be run again.
 	on n1 "$restore" || status=$?
 	[ $status = 75 ]
-	for node in n2 n3; do on "$node" "$(block ringfs-upgrade.7 'Start all other')"; done
+	for node in n2 n3; do on "$node" "$(block ringfs-recovery.7 'Start all other')"; done
 	on n1 "$restore"
 	for node in "${NODES[@]}"; do
 		await "$node" "$MONITOR; cd /srv/ring; grep -x 'voters 3' status/quorum
