@@ -104,6 +104,37 @@ fill_policies() { # QUEUE
 	ringfs queue "$1" paused=0
 }
 
+# A second submission meets the open one, whose producer is then killed.
+park_incomplete() { # QUEUE KEY
+	bash -c 'exec 7>"$RINGFS/queues/$0/submit/$1" && echo half >&7 &&
+		ringfs submit -Q "$0" --ignore-existing "$1" 7>&- && kill -KILL $$' "$@" || :
+	wait_until test -e "$M/queues/$1/parked/$2"
+}
+
+fill_incomplete() { # QUEUE
+	local key
+	ringfs queue "$1" keep=3650d
+	for key in parked replaced cancelled; do park_incomplete "$1" $key; done
+	echo whole >"$M/queues/$1/submit/replaced"
+	ringfs cancel -Q "$1" cancelled
+}
+
+fill_timed_out() { # QUEUE
+	ringfs queue "$1" attempts=2 backoff=1ms..1ms timeout=100ms
+	ringfs submit -Q "$1" k
+	ringfs work -Q "$1" -- sh -c 'exec sleep 60' &
+	wait_until test -e "$M/queues/$1/parked/k"
+	kill $!
+	wait $!
+}
+
+fill_values() { # NAME
+	echo old | tee "$M/model/$1" "$M"/{model,events}/"$1-removed" >/dev/null
+	rm "$M"/{model,events}/"$1-removed"
+	echo 300 >"$M/model/$1"
+	echo build-7 >>"$M/events/$1"
+}
+
 fill() { # NAME
 	fill_policies "$1-overdue"
 	fill_queue "$1"
@@ -111,10 +142,11 @@ fill() { # NAME
 	fill_private "$1"
 	fill_cron "$1-cron"
 	fill_taken "$1-taken"
+	fill_incomplete "$1-incomplete"
+	fill_timed_out "$1-timed-out"
 	fill_running "$1-running"
 	ringfs submit --note top "$1"
-	echo 300 >"$M/model/$1"
-	echo build-7 >>"$M/events/$1"
+	fill_values "$1"
 	ringfs lead --ttl 20s "$1" -- true
 }
 

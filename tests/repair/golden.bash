@@ -5,16 +5,17 @@
 # Print one line for each note, and for each attribute that a restart does not change.
 contents() ( # RELEASE
 	local keys='id|item|state|attempts|error|priority|at|after|group|submitter|stderr'
-	local queues='limit|keep|backoff|again|private|patience|group_.*' root=()
+	local queues='limit|keep|backoff|again|private|patience|group_.*' root=() values=()
 	[ "$1" = 1.2.0 ] || keys+='|result|cause'
 	[[ $1 == 1.[23].0 ]] || queues+='|protect'
 	[[ $1 == 1.[2-6].0 ]] || queues+='|heartbeat|max_age' root=(.)
+	[[ $1 == 1.[2-7].0 ]] || queues+='|timeout' values=(model/{stored,logged})
 	shopt -s nullglob
 	cd "$M" || exit
 	{
 		grep -r '' queues/*/{keys,done} keys model events
-		getfattr -m "ring\.($keys|$queues|ttl)$" -e text -d "${root[@]}" queues/* \
-			queues/*/{keys,done}/* keys/* leaders/* |
+		getfattr -m "ring\.($keys|$queues|ttl|version)$" -e text -d "${root[@]}" queues/* \
+			queues/*/{keys,done}/* keys/* leaders/* "${values[@]}" |
 			awk '/^# file/ { file = $3; next } NF { print file, $0 }'
 		[ "$1" = 1.2.0 ] || {
 			getfattr --only-values -n user.ring queues/cp-*/done/*

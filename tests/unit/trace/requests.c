@@ -93,8 +93,8 @@ const struct ring_election *requests_pick_election(struct trace *t)
 /* Write K, /K, Q/K or Q/. Returns its size, including the NUL. */
 static size_t pick_dependency(struct trace *t, char out[NAME_SIZE])
 {
-	uint32_t queue = below(t, t->n_queues);
-	uint32_t key = below(t, t->n_names);
+	uint8_t queue = (uint8_t)below(t, t->n_queues);
+	uint8_t key = (uint8_t)below(t, t->n_names);
 
 	if (one_in(t, 3))
 		(void)snprintf(out, NAME_SIZE, "q%u/", queue);
@@ -149,6 +149,8 @@ static void add_creation(struct trace *t, struct ring_op *op)
 	if (uses(t, TRACE_ONCE, 4))
 		SET(t, op, flags, RING_FLAG_ONCE);
 	SET(t, op, is_complete, !one_in(t, 5));
+	if (uses(t, TRACE_INCOMPLETE_KEYS, 2))
+		op->args.is_complete = false;
 	SET(t, op, is_again, uses(t, TRACE_RESUBMISSIONS, 1) && !one_in(t, 4));
 	SET(t, op, is_exclusive, one_in(t, 10));
 	SET(t, op, retain_s, uses(t, TRACE_ONCE, 4) ? 60 : 0);
@@ -171,6 +173,10 @@ static void add_failure(struct trace *t, struct ring_op *op)
 		    ONE_OF(t, RING_OUTCOME_TIMEOUT, RING_OUTCOME_WORKER_DIED));
 	if (one_in(t, 3))
 		SET(t, op, cause, below(t, RING_CAUSE_WORKER_DIED + 1));
+	if (uses(t, TRACE_HUNG_JOBS, 2)) {
+		SET(t, op, outcome, RING_OUTCOME_TIMEOUT);
+		SET(t, op, cause, RING_CAUSE_TIMEOUT);
+	}
 	if (one_in(t, 8))
 		SET(t, op, blame, below(t, 3));
 	if (one_in(t, 4))
@@ -230,6 +236,8 @@ static enum ring_op_type next_for_running(struct trace *t,
 	if (key->holder == BROKEN_NODE && t->features & TRACE_BROKEN_NODE)
 		return ONE_OF(t, RING_GIVE, RING_GIVE, RING_GIVE, RING_GIVE,
 			      RING_NOTE, RING_NOTE, RING_PARK);
+	if (uses(t, TRACE_HUNG_JOBS, 2))
+		return RING_GIVE;
 	if (uses(t, TRACE_BROKEN_NODE, 2))
 		return RING_FINISH;
 	return ONE_OF(t, RING_KEEP, RING_KEEP, RING_FINISH, RING_FINISH,
@@ -245,6 +253,13 @@ static enum ring_op_type next_for(struct trace *t, const struct ring_key *key)
 				    : 1 + below(t, RING_CANCEL);
 	if (uses(t, TRACE_RESUBMISSIONS, 5))
 		return RING_SUBMIT;
+	if (key->submitting && ring_key_first_token(key) != key->id &&
+	    uses(t, TRACE_INCOMPLETE_KEYS, 2))
+		return RING_SET;
+	if (ring_key_is_incomplete(key) && uses(t, TRACE_INCOMPLETE_KEYS, 2))
+		return ONE_OF(t, RING_SUBMIT, RING_SUBMIT, RING_SUBMIT,
+			      RING_SUBMIT, RING_PARK, RING_PARK, RING_SET,
+			      RING_CANCEL);
 	if (key->submitting)
 		return ONE_OF(t, RING_OFFER, RING_OFFER, RING_OFFER, RING_NOTE,
 			      RING_SET, RING_FINISH, RING_PARK);
@@ -283,6 +298,10 @@ static void aim_at(struct trace *t, struct request *r,
 	if (!one_in(t, 4))
 		op->uid = key->uid;
 	SET(t, op, is_producer, one_in(t, key->submitting ? 2 : 40));
+	/* Without this token, the request is from a producer that was replaced. */
+	if (op->args.is_producer && ring_key_first_token(key) != key->id &&
+	    t->index % 4 != 0)
+		SET(t, op, first_token, ring_key_first_token(key));
 	if (op->type == RING_FINISH || op->type == RING_KEEP)
 		add_result(t, op, key);
 }
@@ -322,6 +341,8 @@ static void make_survivor_op(struct trace *t, struct request *r)
 
 static uint64_t pick_value(struct trace *t, enum ring_policy policy)
 {
+	if (policy == RING_POLICY_HEARTBEAT && uses(t, TRACE_HUNG_JOBS, 2))
+		return 3600000;
 	switch (policy) {
 	case RING_POLICY_LIMIT:
 	case RING_POLICY_ATTEMPTS:
@@ -395,6 +416,8 @@ static void make_queue_op(struct trace *t, struct request *r)
 		make_policy(t, op, RING_POLICY_SPREAD);
 	else if (uses(t, TRACE_GROUPS, 16))
 		make_policy(t, op, RING_POLICY_GROUP_LIMIT);
+	else if (uses(t, TRACE_HUNG_JOBS, 8))
+		make_policy(t, op, RING_POLICY_HEARTBEAT);
 	else if (one_in(t, 20))
 		op->type = RING_REMOVE_QUEUE;
 	else

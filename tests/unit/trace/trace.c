@@ -32,6 +32,16 @@ static void specialize(struct trace *t, uint64_t seed)
 		t->n_names = 2;
 		t->n_queues = 3;
 	}
+	if (t->last_level >= 10 && seed % 16 == 0) {
+		/* A key that was replaced rarely waits for a whole queue. */
+		t->features = TRACE_DEPENDENCIES;
+		t->n_names = 12;
+		t->n_queues = 2;
+	}
+	if (t->last_level >= 10 && seed % 8 == 0)
+		t->features |= TRACE_INCOMPLETE_KEYS;
+	if (t->last_level >= 10 && seed % 16 == 1)
+		t->features |= TRACE_HUNG_JOBS | TRACE_QUEUES;
 	if (t->crowd == TRACE_CROWD_KEYS)
 		t->features |= TRACE_QUEUES | TRACE_ANY_OPERATION;
 	if (t->crowd == TRACE_CROWD_BYTES)
@@ -215,6 +225,8 @@ static void pass_time(struct trace *t)
 
 	if (uses(t, TRACE_LONG_PAUSES, 60))
 		ms = ONE_OF(t, 7000, 31000, 61000, 1000000, 3700000, 700000000);
+	if (uses(t, TRACE_HUNG_JOBS, 10))
+		ms = 3600000;
 	t->now_ms += ms;
 	t->wall_us += ms * 1000;
 	if (uses(t, TRACE_TIMES, 200))

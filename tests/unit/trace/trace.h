@@ -35,6 +35,9 @@ enum trace_feature {
 	TRACE_LONG_PAUSES = 1 << 12,
 	TRACE_ELECTIONS = 1 << 13,
 	TRACE_ONCE = 1 << 14,
+	/* These are chosen by the seed, from feature level 10 on. */
+	TRACE_INCOMPLETE_KEYS = 1 << 15,
+	TRACE_HUNG_JOBS = 1 << 16,
 };
 
 /* What a log has so much of that it reaches quotas, eviction or slicing. */
