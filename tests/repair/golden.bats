@@ -83,6 +83,25 @@ policies_hold() {
 	wait_for 20 grep keys_overdue "$M/status/health"
 }
 
+only_uncancelled_incomplete_keys_are_replaced() {
+	local q key
+	for q in "$M"/queues/{stored,logged}-incomplete; do
+		for key in replaced cancelled; do
+			run -1 tee "$q/submit/$key" <<<again
+			[[ $output == *'File exists'* ]]
+		done
+		ringfs submit -Q "${q##*/}" --note again parked
+		[ "$(ringfs work -Q "${q##*/}" --once -- sh -c cat | xargs)" = 'whole again' ]
+	done
+}
+
+value_version_rises() {
+	local before
+	before=$(getfattr --only-values -n user.ring.version "$M/model/stored")
+	echo 301 >"$M/model/stored"
+	(($(getfattr --only-values -n user.ring.version "$M/model/stored") > before))
+}
+
 @test "a state of 1.2.0 opens with all its contents, and its queues work" {
 	state_opens 1.2.0
 }
@@ -154,4 +173,25 @@ policies_hold() {
 	key_with_refused_checkpoint_runs
 	cron_jobs_keep_their_patience
 	policies_hold
+}
+
+@test "a state of 1.8.0 opens with all its contents, and its queues work" {
+	state_opens 1.8.0
+	protection_holds
+	only_supervised_keys_are_reserved
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+}
+
+@test "a backup of 1.8.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.8.0
+	protection_holds
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
 }
