@@ -23,7 +23,6 @@ struct herald {
 	char *mountpoint;
 	char *dirs[HERALD_DIRS];
 	size_t rewritten, queues;
-	bool is_persistent;
 	struct herald_queue queue;
 
 	enum child_state state;
@@ -64,6 +63,7 @@ struct herald {
 	uv_idle_t sweep;  /* active: cancelled records remain */
 	uv_timer_t delay; /* active: some records are delayed */
 	unsigned n_open;  /* how many of the four above are open */
+	bool is_persistent;
 	bool closing;
 	bool is_left; /* the child was handed over in an upgrade */
 	void (*close_cb)(void *data);

@@ -44,8 +44,9 @@ bool keyfile_created(const struct handle *h)
 
 struct submission *keyfile_submission(const struct handle *h)
 {
-	return keyfile_created(h) ? ((struct keyfile *)h->data)->submission
-				  : NULL;
+	const struct keyfile *f = h->data;
+
+	return f != NULL && f->maker != NULL ? f->submission : NULL;
 }
 
 uint64_t keyfile_token(const struct handle *h)

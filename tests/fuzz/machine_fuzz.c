@@ -165,9 +165,10 @@ static uint64_t version_of(const struct machine *k)
 static void remove_idle_steps(struct script *s)
 {
 	uint64_t hash = 0;
-	size_t n = 0;
+	size_t n = 1;
 
-	for (size_t i = 0; i < s->n; i++) {
+	extend_prefix(&hash, &s->steps[0]);
+	for (size_t i = 1; i < s->n; i++) {
 		const struct prefix *p = extend_prefix(&hash, &s->steps[i]);
 
 		if (p->hash != hash || !p->is_idle ||
