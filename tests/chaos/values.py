@@ -97,9 +97,10 @@ def check(journal, *folders):
         sys.exit("no change was acknowledged")
     for name in sorted(set(changes).union(*nodes) - {BARRIER}):
         found = [values.get(name, REMOVED) for values in nodes]
-        allowed = allowed_values(changes[name], losses)
+        # The attacker of siege.bash keeps no journal, so the nodes need only agree.
+        allowed = found if name.startswith("siege-") else allowed_values(changes[name], losses)
         if len(set(found)) > 1 or found[0] not in allowed:
-            sys.exit(f"model/{name} is {found}, but all should have one of {allowed}")
+            sys.exit(f"model/{name} is {found!s:.400}, but all should have one of {allowed!s:.400}")
 
 
 if __name__ == "__main__":
