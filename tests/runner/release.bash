@@ -59,12 +59,13 @@ stage_all() {
 	stage_suite
 }
 
-# `make check-systems`: the systems that the release leaves out.
+# `make check-systems`: the systems that the release leaves out, and the damage sweep.
 stage_systems() {
 	target "other kernels" check-kernels KERNELS='6.1 6.12' &
 	target "Debian 12" check-bare RELEASE=12
 	target "Debian unstable" check-bare RELEASE=unstable
 	target "rpm" check-rpm
+	target "damage" check-damage
 	wait
 	target "machines" check-machines
 }
