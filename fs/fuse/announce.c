@@ -94,10 +94,11 @@ static bool has(struct tree *t, const struct node *at, const char *name)
 	return at->dir->lookup(t, at, name, &id) == 0;
 }
 
-/* Return whether the name is only hidden by a pending finish or move. If that fails,
- * the name returns without an event, so its CREATE must not be dropped. */
-static bool may_return(const struct tree *t, const struct node *at,
-		       const char *name)
+/* Return whether the ring has last reported the name as present. It may be hidden by a
+ * pending finish or move. If that fails, the name returns without an event, so its CREATE
+ * must not be dropped. */
+static bool is_reported(const struct tree *t, const struct node *at,
+			const char *name)
 {
 	const struct ring_key *key =
 		at->dir->flags & DIR_VIEW
@@ -105,6 +106,15 @@ static bool may_return(const struct tree *t, const struct node *at,
 			: NULL;
 
 	return key != NULL && ring_key_is_reported(key, at->dir->view);
+}
+
+/* Return whether a DELETE is out of date. That a lookup finds the key is not enough: until
+ * the ring has reported its return, it can go again without another DELETE. */
+static bool has_returned(struct tree *t, const struct node *at,
+			 const char *name)
+{
+	return has(t, at, name) &&
+	       (!(at->dir->flags & DIR_VIEW) || is_reported(t, at, name));
 }
 
 /* Answer a lookup of the herald: a name that it is about to create does not
@@ -116,7 +126,7 @@ void announce_lookup(fuse_req_t req, const struct node *at, const char *name)
 
 	/* At most one record of a name is expected. */
 	if (expects(t, at, name, HERALD_DELETE)) {
-		if (has(t, at, name)) {
+		if (has_returned(t, at, name)) {
 			herald_refuse(req, at, name, HERALD_DELETE);
 			return;
 		}
@@ -141,7 +151,7 @@ static void announce_mknod(fuse_req_t req, const struct node *at,
 
 	if (!expects(t, at, name, HERALD_CREATE)) {
 		fuse_reply_err(req, EPERM);
-	} else if (!has(t, at, name) && !may_return(t, at, name)) {
+	} else if (!has(t, at, name) && !is_reported(t, at, name)) {
 		herald_refuse(req, at, name, HERALD_CREATE);
 	} else {
 		/* A process may be in the directory of the queue already. */
@@ -177,7 +187,7 @@ static void announce_unlink(fuse_req_t req, const struct node *at,
 
 	if (!expects(t, at, name, HERALD_DELETE))
 		fuse_reply_err(req, EPERM);
-	else if (has(t, at, name))
+	else if (has_returned(t, at, name))
 		herald_refuse(req, at, name, HERALD_DELETE);
 	else if (fuse_reply_err(req, 0) == 0)
 		settle_delete(t, at, name);
