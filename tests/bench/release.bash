@@ -51,6 +51,13 @@ reading_turn() {
 	sample "$1 list" "$("$BENCH/meter" readdir "$(mnt "$FOLLOWER")/keys" 0.1)"
 }
 
+write_values() { # DIR
+	local i
+	for ((i = 0; i < 100; i++)); do echo "$i" >"$1/v$((i % 10))" || return; done
+}
+
+values_turn() { timed "$1 values" write_values "$(mnt "$FOLLOWER")/model"; }
+
 release_claims() {
 	start_both
 	in_turns claims_turn
@@ -58,6 +65,7 @@ release_claims() {
 	on_cluster old claim_for_reading
 	on_cluster new claim_for_reading
 	in_turns reading_turn
+	in_turns values_turn
 	versus_release <<-EOT
 		claims us claim and finish on a follower
 		lock ms run a command under a free lock
@@ -68,6 +76,7 @@ release_claims() {
 		batch /s batches of 1000 claims
 		read /s open and read a key
 		list /s list 1000 keys
+		values s write 100 values
 	EOT
 	stop_ring
 }
