@@ -44,7 +44,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[[ $output == *'safe: yes: 2 of 3 voters'* ]]
 	cmp "$(state_dir n3)"/damaged-1/wal/*1.seg "$BATS_TEST_TMPDIR"/saved/wal/*1.seg
 	follow 0 3 "$command"
-	[[ $output == *'nothing to repair'* ]]
+	[[ $output == *'nothing to repair'* && $output != *'knows no other member'* ]]
 	back 3
 	is_whole precious
 }

@@ -120,7 +120,7 @@ warns_of_removal() {
 		crash_node a
 		flip "$(segment a)" $offset
 		run -0 ringfs repair --state a/state
-		[[ $output == *'one byte is wrong'*repaired* ]]
+		[[ $output == *'one byte is wrong'*'knows no other member'*repaired* ]]
 		one_node
 		[ -e "$M/keys/precious" ]
 	done

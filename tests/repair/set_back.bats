@@ -166,6 +166,20 @@ signal_nodes() { # SIGNAL ID...
 	has_note n1 precious
 }
 
+@test "holes 21: repair warns of a reverted first node before it advises a start" {
+	grow_after_snapshot 3
+	stop_node n1
+	can_claim n2 later
+	set_back n1
+	rm "$(state_dir n1).member" # It is on the same disk.
+	follow 0 1 "repair --state $(state_dir n1)"
+	[[ $output == *'do not start it'*'--join ADDR:PORT'*'start the node'* ]]
+	follow 0 1 "repair --state $(state_dir n1) --join $(addr 2)"
+	[[ $output != *'do not start it'* ]]
+	start_plain 1
+	is_whole precious
+}
+
 @test "holes 21: a reverted first node yields to a member without a quorum, and stays stopped" {
 	grow_after_snapshot 3
 	for _ in 1 2; do # so the others know a higher start count

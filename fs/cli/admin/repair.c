@@ -145,6 +145,11 @@ static void print_command_with_state(const char *verb, const char *state,
 
 static void advise_start(const struct state_exam *e, const char *result)
 {
+	if (e->peers.n == 0)
+		puts("This state knows no other member. If it was reverted to "
+		     "a time before others joined, or belongs in another "
+		     "cluster, do not start it: run this command again, and "
+		     "name a member with --join ADDR:PORT. Otherwise:");
 	printf("%s: start the node\n", result);
 	launch_print(e->state.dir, NULL);
 }
@@ -555,14 +560,9 @@ static int finish_repair(struct repair *r)
 		advise_start(e, "repaired");
 	} else if (e->damage == DAMAGE_REPAIRED && is_single) {
 		advise_on_empty_state(e, "nothing to repair");
-	} else if (e->damage == DAMAGE_REPAIRED) {
+	} else if (e->damage == DAMAGE_REPAIRED ||
+		   (is_intact && is_single && !is_forced)) {
 		advise_start(e, "nothing to repair");
-	} else if (is_intact && is_single && !is_forced) {
-		advise_start(e, "nothing to repair");
-		puts("This state knows no other member. If it was reverted to "
-		     "a time before others joined, or belongs in another "
-		     "cluster, do not start it. Run this command again, and "
-		     "name a member with --join ADDR:PORT.");
 	} else if (can_rebuild_counters(r)) {
 		return repair_identity_and_boot(r->cli, e);
 	} else {
