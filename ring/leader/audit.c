@@ -131,11 +131,13 @@ static void report_change(struct ring *r)
 		ring_say(r, 5, "no node reports a different state any more");
 }
 
-/* A fork that has no leader, or whose leader has yielded, has its own message. */
+/* A fork that never has a leader, or whose leader has yielded, has its own message.
+ * Losing the leader does not end a split, so it does not end the report. */
 static void update_rival(struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
-	const bool has_rival = !gossip_id_is_zero(&s->rival) && s->has_leader &&
+	const bool has_rival = !gossip_id_is_zero(&s->rival) &&
+			       (s->has_leader || r->audit.has_rival) &&
 			       !s->is_forked && machine_most_up(r->keys) > 1;
 
 	if (has_rival == r->audit.has_rival)

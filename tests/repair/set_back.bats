@@ -224,6 +224,12 @@ signal_nodes() { # SIGNAL ID...
 	# Clocks are compared through the time of the log, which forks do not share.
 	wait_for 40 compares_clocks n1 n1
 	wait_for 40 compares_clocks n2 'n2 n3'
+	# The split outlasts the loss of a part's leader, so its report must too.
+	signal_nodes STOP n3
+	wait_for 40 is n2 isolated
+	run -1 grep 'no node reports a different state' "$(log_of n2)"
+	signal_nodes CONT n3
+	wait_for 40 can_claim n2 resumed
 	wait_for 40 says n1 "the cluster has split*ringfs backup FILE*ringfs repair"
 	ringfs backup -m "$(mnt n1)" "$BATS_TEST_TMPDIR/backup"
 	stop_node n1
