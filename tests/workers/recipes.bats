@@ -198,3 +198,16 @@ stopped_worker() {
 @test "worker.sh refuses an invalid time limit" {
 	SHIP_TIMEOUT=10min run -64 timeout 60 sh "$ROOT/man/examples/worker.sh" "$M"
 }
+
+@test "worker.sh reports a missing queue, and works once it exists" {
+	prepare 600 <<<:
+	RECIPE=worker.sh
+	mkdir work
+	cd work
+	ln -s "$M/queues/late" n1
+	start
+	wait_for 20 grep -q n1/take ../log/worker.sh
+	ringfs queue -m "$M" late attempts=1
+	ringfs submit -m "$M" -Q late k
+	wait_for 20 test ! -e n1/keys/k
+}
