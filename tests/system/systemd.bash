@@ -63,6 +63,13 @@ make_usr() {
 		sleep infinity &
 		wait
 	E
+	install /dev/stdin "$D/installed/usr/local/bin/primary" <<-'E'
+		#!/bin/sh
+		exec >>/jobs/leaders 9>>/jobs/leader-lock
+		flock -n 9 || echo overlap
+		echo "term $RINGFS_TERM"
+		exec sleep infinity
+	E
 	mount --mkdir -t overlay -o "lowerdir=$D/installed/usr:/usr" none "$D/usr"
 }
 
@@ -166,8 +173,17 @@ add_late_disk() {
 		'ExecStart=sh -c "until [ -e /run/plugged ]; do sleep 0.2; done"' >"$D/n1/$UNITS/disk.service"
 }
 
-# The workers stay active. The job that was running at the backup starts again, and the queue
-# that was created after it is gone.
+# With this ttl, the leader's command would outlive its daemon for the whole restore.
+enable_candidate() { # NODE
+	on "$1" "mkdir /$UNITS/ringfs-lead@primary.service.d
+		printf '%s\n' [Service] Environment=OPTIONS=--ttl=1h \
+			>/$UNITS/ringfs-lead@primary.service.d/ttl.conf
+		systemctl enable --now ringfs-lead@primary"
+	await "$1" 'grep term /jobs/leaders'
+}
+
+# The job that was running at the backup starts again, and the queue that was created after it
+# is gone. The new leader's command does not overlap the old one.
 check_restore() { # NAME COMMANDS: these run on each machine when its state is gone
 	local node policy restore status=0 start='started after 0 failures'
 	policy=$(on n1 'cd /srv/ring; getfattr -n user.ring .')
@@ -180,13 +196,16 @@ check_restore() { # NAME COMMANDS: these run on each machine when its state is g
 	for node in "${NODES[@]}"; do
 		on "$node" "$(block ringfs-recovery.7 'Stop the old cluster'); $2"
 	done
-	: >"$D/jobs/trace"
+	truncate -s 0 "$D"/jobs/{trace,leaders}
 	restore=$(block ringfs-recovery.7 'On the chosen machine')
 	# Without the other machines it fails, and can be run again.
 	on n1 "$restore" || status=$?
 	[ $status = 75 ]
 	for node in n2 n3; do on "$node" "$(block ringfs-recovery.7 'Start all other')"; done
 	on n1 "$restore"
+	for node in "${NODES[@]}"; do on "$node" "$(block ringfs-recovery.7 'Finally, start')"; done
+	await n1 'grep term /jobs/leaders'
+	on n1 '! grep overlap /jobs/leaders'
 	for node in "${NODES[@]}"; do
 		await "$node" "$MONITOR; cd /srv/ring; grep -x 'voters 3' status/quorum
 			grep -x hello model/shipped-first-job; systemctl is-active $WORKER"
@@ -296,6 +315,7 @@ await n2 "$MONITOR; grep -x 'voters 3' /srv/ring/status/quorum; grep reboot /srv
 check new-disk
 
 on n3 "systemctl start $WORKER"
+for node in n2 n3; do enable_candidate "$node"; done
 check_restore restore true
 check_restore restore-on-new-machines 'rm /var/lib/ringfs.member'
 
