@@ -1,6 +1,8 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Values and events beside an earlier release, which collects tombstones in another way.
+# Values and events beside 1.7.0, which collects tombstones in another way.
+
+RELEASE=1.7.0
 
 load ../helper
 load ../hosts
@@ -42,7 +44,7 @@ has_floors() { # ID: of values and of topics, and few tombstones besides
 		rm "$other"/mnt/{model/removed,events/t}
 		wait_for 20 shows_only model/kept:2 n1 n2
 	done
-	((OLD_LEVEL > 9)) || wait_for 20 has_collected n1
+	wait_for 20 has_collected n1
 	echo 3 >n2/mnt/model/kept
 	stop_node n2
 	member 3 --client
