@@ -229,7 +229,7 @@ signal_nodes() { # SIGNAL ID...
 	wait_for 40 is n2 isolated
 	run -1 grep 'no node reports a different state' "$(log_of n2)"
 	signal_nodes CONT n3
-	wait_for 40 can_claim n2 resumed
+	can_claim n2 resumed
 	wait_for 40 says n1 "the cluster has split*ringfs backup FILE*ringfs repair"
 	ringfs backup -m "$(mnt n1)" "$BATS_TEST_TMPDIR/backup"
 	stop_node n1
