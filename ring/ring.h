@@ -249,6 +249,7 @@ struct ring_key {
 	uint8_t cause;	/* enum ring_cause; read it with ring_key_verdict() */
 	uint8_t hidden; /* view.c: HIDDEN_ bits, why it is not shown */
 	uint8_t told;	/* view.c: the views last reported to the daemon */
+	bool has_new_success; /* view.c: see ring_change.has_succeeded */
 	uint8_t name_len;
 	char name[]; /* name_len bytes and a NUL */
 };
@@ -446,6 +447,9 @@ struct ring_change {
 	/* It ended in entries that this node has skipped, by way of another
 	 * node's store: key does not tell how. */
 	bool is_skipped;
+	/* The key has succeeded and entered RING_DONE since its previous change was
+	 * reported. It may have been retried or removed after that. */
+	bool has_succeeded;
 };
 
 /* ---- Requests ---- */

@@ -138,6 +138,7 @@ static void add_change(struct ring *r, const struct ring_change *change)
 	struct views *v = &r->views;
 
 	if (change->before == change->after && !change->note &&
+	    !(change->has_succeeded && change->after != 0) &&
 	    !is_restarted_job(change))
 		return;
 	v->changes = xgrown(v->changes, v->n_changes, &v->cap_changes,
@@ -168,8 +169,10 @@ static void tell_now(struct ring *r, struct ring_key *key)
 		.before = key->told & TOLD_VIEWS,
 		.after = views_to_tell(r, key),
 		.note = key->told & TOLD_NOTE,
+		.has_succeeded = key->has_new_success,
 	};
 
+	key->has_new_success = false;
 	key->told = (uint8_t)change.after;
 	if (r->views.is_unsure && key->queue == RING_TOP &&
 	    change.before & change.after & BIT(RING_VIEW_RECOVER)) {
@@ -189,6 +192,7 @@ static void tell_gone(struct ring *r, const struct changed *c)
 		.before = key->told & TOLD_VIEWS,
 		.removed = true,
 		.is_skipped = c->is_skipped,
+		.has_succeeded = key->has_new_success,
 	};
 
 	key->note = NULL; /* they were released with the key */
@@ -342,6 +346,7 @@ static void set_told(struct ring *r)
 		struct ring_key *key = machine_find_id(r->keys, ids[i]);
 
 		key->told = (uint8_t)shown_now(r, key);
+		key->has_new_success = false;
 		if (may_have_waited(r, key)) {
 			key->told |= BIT(RING_VIEW_RECOVER);
 			view_touch(r, key, false);
@@ -375,6 +380,10 @@ static void carry_over(struct ring *r, struct ring_key *key,
 		       const struct ring_key *was)
 {
 	key->told = was->told & TOLD_VIEWS;
+	key->has_new_success =
+		was->has_new_success ||
+		(was->state != RING_DONE && key->state == RING_DONE &&
+		 ring_key_verdict(key).result == RING_RESULT_SUCCEEDED);
 	key->hidden = was->hidden & HIDDEN_BY_TOKEN;
 	if (key->token != was->token)
 		key->hidden &= (uint8_t)~marks_of_token(key);
