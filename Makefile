@@ -57,7 +57,7 @@ $O/deps-found:
 	@mkdir -p $(@D) && touch $@
 # A build in another folder reuses the download. make exports the user's flags by itself.
 $(RAFT): export RAFT_ARCHIVE ?= $(firstword $(wildcard $(DIST_RAFT) build/raft/source))
-$(RAFT): | $O/deps-found
+$(RAFT): fs/packaging/raft | $O/deps-found
 	@CC='$(CC)' AR='$(AR)' SAN='$(SAN)' fs/packaging/raft $(@D)
 $O/%.o: %.c Makefile $(RAFT) | $O/deps-found
 	@mkdir -p $(@D)

@@ -187,7 +187,7 @@ complain "these folders have no line here" "$(
 		grep -vxF "$(printf '%s\n' "${rooms[@]}")"
 )"
 
-only_in 'raft(\.h|/)' 'ring/log/(group_impl|wire)\.h'
+only_in 'raft(\.h|/)' 'ring/log/((group_impl|wire)\.h|libraft\.c)'
 complain "only ring/log/libraft.c may look into struct raft" "$(
 	grep -nE 'g->raft\.|struct raft \*[a-z_]+ =' ring/log/{,seed/}*.[ch] |
 		grep -v '^ring/log/libraft\.c:'

@@ -22,30 +22,16 @@ static void start_moved(unsigned i)
 	rig_start(i, false);
 }
 
-/* Stop the node, and copy its directory with one suffix to that with another. */
-static void copy_state(unsigned i, const char *from, const char *to)
-{
-	const char *dir = rig.node[i].dir;
-	char command[2048];
-
-	rig_kill(i);
-	(void)snprintf(command, sizeof(command),
-		       "rm -rf '%s%s' && cp -r '%s%s' '%s%s'", dir, to, dir,
-		       from, dir, to);
-	/* NOLINTNEXTLINE(cert-env33-c): the test has made these paths */
-	check_int(system(command), 0);
-}
-
 static void save(unsigned i)
 {
-	copy_state(i, "", ".saved");
+	rig_copy_state(i, "", ".saved");
 	rig_start(i, false);
 	rig_run(1000);
 }
 
 static void restore(unsigned i)
 {
-	copy_state(i, ".saved", "");
+	rig_copy_state(i, ".saved", "");
 	start_moved(i);
 }
 

@@ -365,6 +365,20 @@ static inline void rig_wipe(unsigned i)
 	check_int(mkdir(rig.node[i].dir, 0700), 0);
 }
 
+/* Stop the node, and copy its directory with one suffix to that with another. */
+static inline void rig_copy_state(unsigned i, const char *from, const char *to)
+{
+	const char *dir = rig.node[i].dir;
+	char command[2048];
+
+	rig_kill(i);
+	(void)snprintf(command, sizeof(command),
+		       "rm -rf '%s%s' && cp -r '%s%s' '%s%s'", dir, to, dir,
+		       from, dir, to);
+	/* NOLINTNEXTLINE(cert-env33-c): the test has made these paths */
+	check_int(system(command), 0);
+}
+
 static inline void rig_step_disks(struct rig_node *node)
 {
 	bool done = false;

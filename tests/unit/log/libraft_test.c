@@ -207,13 +207,71 @@ static void test_slow_copy(void)
 	ok("libraft 6: rejected heartbeats do not restart a slow copy");
 }
 
+/* Node 1 acknowledges entries, and returns without them under the same leader. */
+static void lose_entries(unsigned n_lost, unsigned n_later)
+{
+	const uint64_t term = rig_status(0).term;
+
+	rig_copy_state(1, "", ".saved");
+	rig_start(1, false);
+	rig_write(&next_id, n_lost, 64);
+	rig_wait_equal(10000);
+	rig_run(100);
+	rig_copy_state(1, ".saved", "");
+	rig_write(&next_id, n_later, 64);
+	rig_start(1, false);
+	rig_wait_equal(10000);
+	check_int(rig_status(0).term, term);
+}
+
+static void test_lost_entries(void)
+{
+	rig.snapshot_entries = 32;
+	rig.trailing_entries = 8;
+	rig_make(3);
+	lose_entries(1, 0);
+	lose_entries(3, 3);
+	lose_entries(100, 0);
+	lose_entries(1, 100);
+	rig_end();
+	ok("libraft 19: a follower gets the entries again that it has lost");
+}
+
+static void test_late_rejection(void)
+{
+	rig.snapshot_entries = 32;
+	rig.trailing_entries = 8;
+	rig_make(3);
+	check_int(group_campaign(rig.node[1].g, rig.now_ms), 0);
+	rig_run(1000);
+	rig_write(&next_id, 100, 64);
+	rig_run(3000);
+	rig_kill(2);
+	before = rig_status(1);
+	n_copies = 0;
+	rig.on_send = count_copies;
+	deliver(&(struct wire_message){
+		.kind = RAFT_APPEND_ENTRIES_RESULT,
+		.raft.append_entries_result = {.version = 2,
+					       .term = before.term,
+					       .rejected = 2,
+					       .last_log_index = 1}});
+	rig_write(&next_id, 1, 64);
+	rig_run(200);
+	check_int(rig_status(1).committed, before.last + 1);
+	check_int(n_copies, 0);
+	rig_end();
+	ok("libraft 19: a late rejection causes no copy of the store");
+}
+
 static void body(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
 		test_committed_conflict, test_replaced_while_written,
 		test_late_pre_vote,	 test_old_term,
 		test_refused_change,	 test_second_leader,
-		test_slow_copy};
+		test_slow_copy,		 test_lost_entries,
+		test_late_rejection};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
