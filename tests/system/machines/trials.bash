@@ -25,7 +25,7 @@ install_package() { # FILE
 	on_all 'apt-get -qy install --reinstall ./ringfs.deb' # both may have one version
 }
 
-# As README.md says. Emulated machines pause for longer than the default lease.
+# As the guide says. Emulated machines pause for longer than the default lease.
 make_ring() {
 	[ "$ACCEL" = kvm ] || on_all 'printf "%s\n" "lease = 20s" "preset = wan" \
 		"op-timeout = 20s" >>/etc/ringfs.conf'
@@ -82,7 +82,7 @@ trial_upgrade() { # the former release's package is upgraded under running jobs
 	has_lines n3 2 ^began
 }
 
-trial_install() { # three new machines become a ring by the lines of README.md
+trial_install() { # three new machines become a ring by the lines of the guide
 	new_guests
 	install_package "$NEW"
 	on n1 'getent passwd ringfs; /usr/lib/ringfs/ringfs-static version'
