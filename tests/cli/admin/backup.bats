@@ -259,3 +259,39 @@ replace_in_memory() { # OLD NEW
 		replace_in_memory $word-9000 $word-1000
 	done
 }
+
+restore_key() { # DIR KEY
+	sed -n '/^side=/,/^```/ { /^```/d; p; }' "$ROOT/man/ringfs-recovery.7.md" |
+		sed "s|/var/backups/ringfs.09|$PWD/file|; s|queues/Q/|$1|g; s|keys/K|keys/$2|
+			s|/srv/ring|$M|" >recipe
+	PATH=${RINGFS_BIN%/*}:$PATH TMPDIR=$PWD sh recipe 3>&-
+}
+
+@test "the manual's recipe restores a removed key, and keeps newer jobs" {
+	need root
+	one_node
+	local q=$M/queues/q name
+	ringfs submit -Q q first
+	ringfs submit -Q q --priority 7 --group g --at +1d --after first --note input removed
+	ringfs submit -Q q --after removed dependent
+	echo top >"$M/submit/k"
+	ringfs backup file
+	for name in priority group at after; do
+		getfattr -n user.ring.$name "$q/keys/removed"
+	done >before
+	rm "$q/keys/removed" "$M/keys/k"
+	wait_for 10 test -e "$q/parked/dependent"
+	ringfs submit -Q q newer
+
+	restore_key queues/q/ removed
+	restore_key '' k
+	[ "$(<"$q/keys/removed") $(<"$M/recover/k")" = "input top" ]
+	for name in priority group at after; do
+		getfattr -n user.ring.$name "$q/keys/removed"
+	done | diff before -
+	run -0 ls "$q/recover"
+	output_is <<<$'first\nnewer'
+	[ "$(ls "$q/parked")" = dependent ]
+	run ! compgen -G 'tmp.*'
+	run -1 restore_key queues/q/ missing
+}
