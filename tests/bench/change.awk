@@ -3,7 +3,8 @@
 # in percent, and a verdict. Higher values are better if the variable unit is "/s".
 #
 # The ratio is the geometric mean of the turns. The noise is the half-width of its 99 %
-# confidence interval, but at least 2 %, which also applies to a single turn.
+# confidence interval, but at least 2 %, which also applies to a single turn. A difference
+# within the noise is "same", or "inconclusive" if the noise exceeds 25 %.
 
 # The 99.5th percentile of Student's t distribution, by its Cornish-Fisher expansion.
 function student(df) {
@@ -25,6 +26,7 @@ END {
 	if (noise < log(1.02))
 		noise = log(1.02)
 	loss = unit == "/s" ? -mean : mean
+	within_noise = noise > log(1.25) ? "inconclusive" : "same"
 	printf "%.2f %.0f %s\n", exp(mean), 100 * (exp(noise) - 1),
-		(loss > noise ? "WORSE" : loss < -noise ? "better" : "same")
+		(loss > noise ? "WORSE" : loss < -noise ? "better" : within_noise)
 }

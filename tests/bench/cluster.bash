@@ -120,7 +120,7 @@ start_ring() { # N
 
 stop_ring() {
 	must stop_nodes
-	rm -rf "${D:?}"/[nos][0-9]*
+	rm -rf "${D:?}"/[mnos][0-9]*
 }
 
 start_beside() { # PREFIX [OPTION...]: another cluster, of nodes PREFIX1 to PREFIX3

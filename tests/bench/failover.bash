@@ -4,10 +4,11 @@
 # A machine is lost when its processes are frozen at a random moment, so that nobody
 # closes a connection or reports a crash. etcd loses the holder of a lock together with
 # its member. The clusters mostly wait, so they are measured at the same time: n1 to n3
-# with the defaults, s1 to s3 with --lease 500ms, o1 to o3 of the release, and etcd.
+# with the defaults, s1 to s3 with --lease 500ms, o1 to o3 of the release, and etcd. m1 to
+# m3 have --lease 1s, which lasts 2 s and so matches etcd's lease.
 # shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
 N_LOSSES=${N_LOSSES:-9} # of a follower, and as many of the leader
-declare -A CLUSTERS=([new]=n [short]=s [old]=o)
+declare -A CLUSTERS=([new]=n [matched]=m [short]=s [old]=o)
 
 start_leases() {
 	start_both
@@ -40,7 +41,7 @@ start_healthy_job() { # ID KEY
 }
 
 # Each round prints lines of VALUE NAME. Both survivors run a job meanwhile.
-ringfs_round() { # new|short|old follower|leader KEY
+ringfs_round() { # new|matched|short|old follower|leader KEY
 	local prefix=${CLUSTERS[$1]} id lost gate pids=()
 	for id in "$prefix"{1,2,3}; do must wait_for 30 is_in_sync "$id"; done
 	lost=$(leader "${prefix}1")
@@ -108,6 +109,8 @@ print_failover() {
 		versus "the $role's machine is lost" "new $role" "etcd $role" ms etcd
 		limit "the $role's machine is lost, longest" \
 			"$(samples "new $role" | quantile 100)" ms "<=${most[$role]}"
+		versus "the $role's machine is lost, --lease 1s" \
+			"matched $role" "etcd $role" ms etcd
 		versus "the $role's machine is lost, --lease 500ms" \
 			"short $role" "etcd $role" ms etcd ">=1"
 		versus_release <<<"$role ms the $role's machine is lost"
@@ -121,11 +124,12 @@ failover() {
 	local name value pid pids=() n_failed=0
 	must start_etcd
 	start_leases
+	start_beside m --lease 1s
 	lose_machines etcd_round etcd &
 	pids+=($!)
 	RINGFS_BIN=$OLD_BIN lose_machines ringfs_round old &
 	pids+=($!)
-	for name in new short; do
+	for name in new matched short; do
 		lose_machines ringfs_round $name &
 		pids+=($!)
 	done
@@ -155,12 +159,12 @@ idle() {
 	sleep 3 # for the gossip about the last node
 	for ((i = 0; i < TURNS; i++)); do
 		pids=()
-		for name in "${!CLUSTERS[@]}"; do
+		for name in new short old; do
 			idle_cost "${CLUSTERS[$name]}" >"$D/$name.idle" &
 			pids+=($!)
 		done
 		wait "${pids[@]}"
-		for name in "${!CLUSTERS[@]}"; do
+		for name in new short old; do
 			read -r cpu bytes <"$D/$name.idle"
 			sample "$name cpu" "$cpu"
 			sample "$name bytes" "$bytes"

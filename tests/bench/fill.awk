@@ -64,8 +64,8 @@ function comparison(name,    gain) {
 function change(name,    text) {
 	if (!is_number(ratios[name]))
 		return figure(ratios, name)
-	if (verdicts[name] == "same")
-		return "same" NBSP "(±" noises[name] NBSP "%)"
+	if (verdicts[name] ~ /^(same|inconclusive)$/)
+		return verdicts[name] NBSP "(±" noises[name] NBSP "%)"
 	text = rounded(ratios[name] < 1 ? 1 / ratios[name] : ratios[name]) "×" NBSP
 	return verdicts[name] == "WORSE" ? bold(text "worse") : text "better"
 }
@@ -105,6 +105,7 @@ function part(    name) {
 BEGIN {
 	NBSP = "\302\240"
 	facts["met"] = facts["missed"] = facts["same"] = facts["better"] = facts["worse"] = 0
+	facts["inconclusive"] = 0
 }
 
 FILENAME ~ /facts$/ && $1 == "seconds" { facts["minutes"] = int(((seconds += $2) + 30) / 60) }
