@@ -429,12 +429,13 @@ static int work(void *loop, int asked)
 		return rc;
 	if (l->asked != 0)
 		return 128 + l->asked;
-	if (!is_settled)
-		cli_say(l->verb,
-			"'%s': cannot confirm that the key is done; check it "
-			"with 'ringfs show'",
-			item);
-	return is_settled ? EX_OK : EX_TEMPFAIL;
+	if (is_settled)
+		return EX_OK;
+	cli_say(l->verb, "'%s': %s; check it with 'ringfs show'", item,
+		core->urge == POOL_ORPHAN
+			? "once was killed before it could finish the key"
+			: "cannot confirm that the key is done");
+	return EX_TEMPFAIL;
 }
 
 /* Read the settings of the cluster, or exit. This comes before the queue is

@@ -60,9 +60,10 @@ work_until_settled() {
 
 @test "no worker takes a key of 'ringfs once', even after that process or its daemon was killed" {
 	one_node
-	spawn "$RINGFS_BIN" once job -- sleep 100
+	spawn "$RINGFS_BIN" once job -- sleep 100 2>"$BATS_TEST_TMPDIR/said"
 	wait_for 10 test -e "$M/owned/job"
 	kill -KILL $!
+	wait_for 10 grep -q "'job': once was killed" "$BATS_TEST_TMPDIR/said"
 	wait_for 10 test -e "$M/recover/job"
 	crash_node a
 	start_node a
