@@ -14,7 +14,7 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-#define LINE_ROWS 3 /* a long line wraps to at most this many rows */
+#define LINE_ROWS 3 /* a line of a table wraps to at most this many rows */
 #define INDENT	  "    "
 
 bool screen_is_there(void)
@@ -63,11 +63,12 @@ static size_t fitting_bytes(struct span line, size_t width)
 	return n;
 }
 
-/* Draw line, wrapped at width, on at most n_rows rows. Returns the number of rows left. */
+/* Draw line, wrapped at width, on at most n_rows rows. Returns the number of rows used. */
 static size_t draw_line(struct span line, size_t width, size_t n_rows)
 {
-	for (int i = 0; i < LINE_ROWS && n_rows > 0 && (i == 0 || line.len > 0);
-	     i++, n_rows--) {
+	size_t i = 0;
+
+	for (; i < n_rows && (i == 0 || line.len > 0); i++) {
 		const char *indent = i > 0 ? INDENT : "";
 		size_t n = fitting_bytes(line, width - strlen(indent));
 
@@ -76,7 +77,7 @@ static size_t draw_line(struct span line, size_t width, size_t n_rows)
 		printf("\033[K%s%.*s\n", indent, (int)n, line.at);
 		line = span_trim(span_after(line, n));
 	}
-	return n_rows;
+	return i;
 }
 
 /* Clearing row by row, and the rest of the screen at the end, avoids flicker. Automatic
@@ -87,14 +88,17 @@ void screen_draw(const struct text *frame)
 	const struct winsize size = size_of_screen();
 	struct span rest = {frame->base, frame->len};
 	size_t n_rows = size.ws_row - 1U;
+	size_t line_rows = n_rows;
 
 	printf("\033[?7l\033[H");
 	while (rest.len > 0 && n_rows > 0) {
 		const char *end = memchr(rest.at, '\n', rest.len);
 		size_t n = end != NULL ? (size_t)(end - rest.at) : rest.len;
 
-		n_rows = draw_line((struct span){rest.at, n}, size.ws_col,
-				   n_rows);
+		if (n == 0)
+			line_rows = LINE_ROWS;
+		n_rows -= draw_line((struct span){rest.at, n}, size.ws_col,
+				    least(line_rows, n_rows));
 		rest = span_after(rest, n + (end != NULL));
 	}
 	printf("\033[J\033[?7h");

@@ -15,7 +15,8 @@ bool screen_is_there(void);
 size_t screen_rows(void);
 size_t screen_columns(void);
 
-/* Draw frame over the previous one. A long line continues on up to two more rows; rows
+/* Draw frame over the previous one. Long lines are wrapped. The summary, which ends at the
+ * first empty line, is shown in full, and each later line gets at most three rows. Rows
  * below the bottom of the screen are omitted. */
 void screen_draw(const struct text *frame);
 

@@ -129,3 +129,17 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 	grep 'cancelled$' text
 	grep ' scans/2027/0001.tif$' text
 }
+
+@test "top shows a long reason in full on a narrow terminal" {
+	need script
+	batch_node
+	ringfs submit -Q thumbnails bad
+	ringfs work -Q thumbnails --once -- sh -c 'mv "$RINGFS_NOTE" "$0"' "$M/queues/thumbnails/parked/"
+	wait_for 10 grep -q parked "$M/status/health"
+	local reason
+	reason=$(ringfs top | grep '^ready: ' | tr -d ' ')
+	((${#reason} > 3 * 16))
+	TERM=xterm SHELL=/bin/sh script -qec "stty cols 16 rows 60; '$RINGFS_BIN' top -n 1" \
+		/dev/null </dev/null >screen
+	sed -E 's/\x1b\[[?0-9]*[A-Za-z]//g' screen | tr -d ' \r\n' | grep -F "$reason"
+}
