@@ -8,12 +8,7 @@ MEMBER_ARGS=()
 # On a busy machine, a node may lose contact with the others for a moment. It
 # then refuses a change without any effect, so repeat the command.
 insist() { # COMMAND...
-	local said end=$((EPOCHSECONDS + 30 * PATIENCE))
-	until said=$("$@" 2>&1); do
-		[[ $said == *'Read-only file system'* ]] || fail "$said" || return
-		((EPOCHSECONDS < end)) || fail "$said" || return
-		pause 0.1
-	done
+	retry_on EROFS "$@"
 }
 
 can_claim() { # ID KEY

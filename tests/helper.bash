@@ -74,6 +74,21 @@ wait_for() { # SECONDS COMMAND...
 	done
 }
 
+# Repeat a change while it fails with one of ERRORS, such as ENOENT,EROFS. Unlike
+# wait_for, this fails at any other error.
+retry_on() { # ERRORS COMMAND...
+	local -A messages=([ENOENT]='No such file' [EROFS]='Read-only file system'
+		[ETIMEDOUT]='timed out' [EBUSY]='resource busy' [ENOSPC]='No space left'
+		[ENOTEMPTY]='not empty'
+		[EPROTONOSUPPORT]='Protocol not supported|feature level')
+	local name said pattern='' end=$((EPOCHSECONDS + 30 * PATIENCE))
+	for name in ${1//,/ }; do pattern+=${pattern:+|}${messages[$name]:?}; done
+	until said=$("${@:2}" 2>&1); do
+		[[ $said =~ $pattern ]] && ((EPOCHSECONDS < end)) || fail "${*:2}: $said" || return
+		pause 0.1
+	done
+}
+
 # Return whether COMMAND takes less than MS. A busy machine may be late, but not
 # each time, so there are several attempts: COMMAND must be harmless to repeat.
 is_quick() { # MS COMMAND...

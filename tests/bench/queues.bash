@@ -15,7 +15,7 @@ read -ra N_QUEUES <<<"${N_QUEUES:-1 16 256 4096}"
 make_queue() { # NAME
 	local id third=${LEADER%?}$((1 + 2 + 3 - ${LEADER: -1} - ${FOLLOWER: -1}))
 	QUEUE=()
-	must wait_for 10 mkdir "$(mnt "$LEADER")/queues/$1"
+	must retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt "$LEADER")/queues/$1"
 	for id in "$FOLLOWER" "$LEADER" "$third"; do
 		QUEUE+=("$(mnt "$id")/queues/$1")
 		must wait_for 10 test -d "${QUEUE[-1]}"

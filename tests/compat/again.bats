@@ -48,7 +48,7 @@ at() { # ID VERB ARG...
 	local id RINGFS_BIN
 	cluster_of "$OLD" "$NEW"
 	RINGFS_BIN=$NEW
-	wait_for 20 ringfs queue -m "$(mnt n2)" q limit=1
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT ringfs queue -m "$(mnt n2)" q limit=1
 	for id in n1 n2; do
 		run -78 ringfs submit -m "$(mnt $id)" -Q q --group a k
 		[[ $output == *'ringfs 1.2'* || $output == *'feature level'* ]]

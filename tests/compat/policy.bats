@@ -29,7 +29,7 @@ load compat
 
 	upgrade_to n1 "$NEW"
 	upgrade_to n2 "$NEW"
-	wait_for 20 ringfs queue -m "$M" / attempts=9
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT ringfs queue -m "$M" / attempts=9
 	run -0 ringfs queue -m "$(mnt n2)" /
 	[[ $output == 'attempts 9'*'patience 1h'* ]]
 }

@@ -20,7 +20,7 @@ RELEASE=1.5.0
 	wait_for 30 ringfs status --check
 	old=$(ringfs keys | awk '$2 == "used" { print $1 }')
 	new=$(ringfs keys add)
-	wait_for 20 ringfs keys use "$new"
+	retry_on EBUSY ringfs keys use "$new"
 	can_claim n1 before
 	ringfs forget "$(cd "$RINGFS/peers" && echo n3~*)"
 	ringfs keys remove --timeout 1m "$old"

@@ -20,7 +20,7 @@ attribute() { # NAME FILE
 }
 
 take() { # KEY: sets $P to the path of the new attempt
-	wait_for 10 mv "recover/$1" owned/
+	retry_on ENOENT,EROFS mv "recover/$1" owned/
 	P=$(attribute path "owned/$1")
 }
 
@@ -185,7 +185,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 @test "a renamed scratch file cannot overwrite a newer note, or that of another attempt" {
 	local n=0
 	for change in 'echo new >owned/$k' ': >owned/.b; mv owned/.b owned/$k' 'mv owned/$k parked/' \
-		'mv owned/$k recover/; wait_for 10 mv recover/$k owned/'; do
+		'mv owned/$k recover/; retry_on ENOENT,EROFS mv recover/$k owned/'; do
 		k=k$((++n))
 		exec 7>owned/.a
 		mv owned/.a "owned/$k"

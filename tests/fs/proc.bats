@@ -13,7 +13,7 @@ local_setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	one_node
 	Q=$M/queues/q
-	wait_for 10 mkdir "$Q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$Q"
 	ringfs submit -m "$M" -Q q --note old K
 	mv "$Q/recover/K" "$Q/parked/"
 	echo new >K

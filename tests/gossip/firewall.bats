@@ -28,7 +28,7 @@ check_replacement() { # input|output
 	forget_connections "$1"
 	wait_for 10 grep -q "$REPLACED" "$BATS_TEST_TMPDIR/log/n1"
 	wait_for 10 grep -q "$REPLACED" "$BATS_TEST_TMPDIR/log/n2"
-	wait_for 20 can_claim n1 k
+	retry_on ETIMEDOUT can_claim n1 k
 	wait_for 10 shows n2 keys k
 }
 
@@ -52,8 +52,8 @@ retransmissions() { # HOST
 	wait_for 20 voters n1 3
 	before=$(retransmissions 1)
 	wire delay 400000 0
-	wait_for 30 can_claim n2 first
-	wait_for 30 can_claim n3 second
+	retry_on ETIMEDOUT can_claim n2 first
+	retry_on ETIMEDOUT can_claim n3 second
 	(($(retransmissions 1) > before))
 	run -1 grep "$REPLACED" "$BATS_TEST_TMPDIR"/log/n[123]
 	wire delay 0 0

@@ -16,7 +16,7 @@ destroy_listed() {
 	for i in 1 2 3; do
 		stop_node n$i
 		rm -r n$i/state*
-		wait_for 20 ringfs forget -m n4/mnt n$i
+		retry_on EBUSY,EROFS,ETIMEDOUT ringfs forget -m n4/mnt n$i
 	done
 }
 

@@ -85,7 +85,7 @@ keys_are_finished() {
 	[ "$(ls "$M/done")" = recorded ]
 	run ! touch "$M/keys/recorded"
 	mv "$M/parked/failed" "$M/recover/"
-	wait_for 10 mv "$M/recover/failed" "$M/owned/"
+	retry_on ENOENT,EROFS mv "$M/recover/failed" "$M/owned/"
 	rm -f "$M/owned/failed"
 	[ ! -e "$M/keys/failed" ]
 }

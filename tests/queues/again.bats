@@ -17,7 +17,7 @@ alone() { # SETTING...
 	one_node
 	export RINGFS=$M
 	Q=$M/queues/q
-	wait_for 10 ringfs queue q "$@"
+	retry_on EPROTONOSUPPORT,EROFS ringfs queue q "$@"
 }
 
 # Each run adds its note to the file `runs`, and ends when there is a file go-NOTE.

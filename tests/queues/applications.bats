@@ -11,7 +11,7 @@ local_setup() {
 	export RINGFS=$M TEXTS=$PWD/texts
 	Q=$M/queues/words
 	mkdir texts
-	wait_for 10 mkdir "$Q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$Q"
 	PY=(python3 "$ROOT/man/examples/words.py")
 	JS=(node "$ROOT/man/examples/words.mjs")
 }

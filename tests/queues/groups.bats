@@ -10,7 +10,7 @@ load ../lib/batch
 groups_node() { # POLICY...
 	need getfattr setfattr jq
 	batch_node
-	wait_for 20 ringfs queue q group_limit=1 "$@"
+	retry_on EPROTONOSUPPORT,EROFS ringfs queue q group_limit=1 "$@"
 	Q=$M/queues/q
 }
 

@@ -68,7 +68,7 @@ moves_at_its_end() { # [STATE]
 
 @test "rm release/K waits for a lock in owned/, too" {
 	asked_for owned
-	wait_for 10 rm "$A/release/k"
+	retry_on ENOENT,EROFS rm "$A/release/k"
 	moves_at_its_end
 }
 
@@ -102,7 +102,7 @@ moves_at_its_end() { # [STATE]
 	spawn "$RINGFS_BIN" work -m "$B" -- sh "$T/consume" >>"$T/story"
 	local heir=$!
 	ringfs drain
-	wait_for 10 rm "$A/release/k"
+	retry_on ENOENT,EROFS rm "$A/release/k"
 	wait_for 20 grep -q 'on b' "$T/story"
 	run cat "$T/story"
 	output_is <<-'EOF'
@@ -117,7 +117,7 @@ moves_at_its_end() { # [STATE]
 @test "a shard whose command ignores SIGTERM moves when it has been killed" {
 	one_node
 	join_node b a
-	wait_for 10 mkdir "$A/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$A/queues/q"
 	ringfs queue q spread=even
 	ringfs submit -Q q k
 	cat >"$T/consume" <<-'EOF'
@@ -161,7 +161,7 @@ holds() { # QUEUE N
 @test "a shell worker hands a shard over, and calls are routed to the new holder" {
 	one_node
 	join_node b a
-	wait_for 10 mkdir "$A/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$A/queues/q"
 	setfattr -n user.ring.spread -v even "$A/queues/q"
 	for k in 1 2; do echo first >"$A/queues/q/submit/$k"; done
 	run -1 cat "$A/queues/q/call/where/1"

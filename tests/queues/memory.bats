@@ -135,7 +135,7 @@ checks() { # STATUS
 	small_node
 	local i
 	for i in {11..28}; do
-		wait_for 10 mkdir "$M/queues/b$i"
+		retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/b$i"
 		setfattr -n user.ring.batch -v own "$M/queues/b$i"
 	done
 	diff <(seq 13 28) <(sed -n 's/^ringfs_queue_succeeded_total{queue="b\(..\).*/\1/p' \

@@ -10,7 +10,7 @@ local_setup() {
 	need fuse perl
 	T=$BATS_TEST_TMPDIR
 	one_node
-	wait_for 10 mkdir "$M/queues/q" # it needs the level, too
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/q" # it needs the level, too
 	PLACES=("$M" "$M/queues/q")
 	mkfifo "$T/never"
 }

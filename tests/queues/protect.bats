@@ -8,7 +8,7 @@ load ../lib/batch
 
 protected_queue() {
 	batch_node
-	wait_for 20 ringfs queue q protect=1
+	retry_on EPROTONOSUPPORT,EROFS ringfs queue q protect=1
 	Q=$M/queues/q
 }
 
@@ -54,7 +54,7 @@ refused() { # COMMAND...
 	sed 's/$/ two/' "$Q/parked/k" >"$Q/parked/.k"
 	mv "$Q/parked/.k" "$Q/parked/k"
 	ringfs retry -Q q k
-	wait_for 10 mv "$Q/recover/k" "$Q/owned/"
+	retry_on ENOENT,EROFS mv "$Q/recover/k" "$Q/owned/"
 	sed -i 's/$/ three/' "$Q/owned/k"
 	[ "$(<"$Q/owned/k")" = "one two three" ]
 

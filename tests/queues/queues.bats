@@ -18,7 +18,7 @@ local_teardown() {
 # Make the queue q, which becomes the working directory. The level that it needs
 # comes a moment after the start.
 enter_queue() {
-	wait_for 10 mkdir "$T/a/mnt/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$T/a/mnt/queues/q"
 	Q=$T/a/mnt/queues/q
 	cd "$Q" || return
 }
@@ -362,7 +362,7 @@ upgrade() {
 	wait_for 20 grep -qx isolated "$M/status/state"
 	refused 'Read-only' touch submit/l
 	kill -CONT "$(pid_of b)" "$(pid_of c)"
-	wait_for 30 bash -c 'echo again >submit/k'
+	retry_on EROFS,ETIMEDOUT bash -c 'echo again >submit/k'
 	wait_for 30 test -e done/k
 	[ "$(<"$T/worked")" = "k: again" ]
 	[ -z "$(ls keys)" ]
@@ -512,7 +512,7 @@ upgrade() {
 	start_session
 	refused 'No space' perl -e 'open F, ">&=7"; syswrite F, "count\n" x 17000 or die "$!\n"'
 	says '^counts '
-	wait_for 10 bash -c 'echo rest >&7'
+	retry_on ENOSPC bash -c 'echo rest >&7'
 	refused 'No space' perl -e 'open F, ">&=7"; syswrite F, "want n=4:4096\nrest\n" x 5 or die "$!\n"'
 	record want n=4096 >&7
 	end_session

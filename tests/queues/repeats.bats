@@ -27,7 +27,7 @@ node() { # [ARG...]
 	RINGFS_DISK=$T/disk LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 one_node "$@"
 	cd "$M" || return
-	wait_for 10 mkdir -p queues/q
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT mkdir -p queues/q
 }
 
 is_offered() { # PLACE NAME NOTE

@@ -18,7 +18,7 @@ local_setup() {
 	install -D -m 755 "$RINGFS_BIN" bin/ringfs
 	M=$BATS_TEST_TMPDIR/a/mnt
 	start_node a --group "$GROUP" --allow-other
-	wait_for 20 mkdir "$M/queues/open"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/open"
 }
 
 local_teardown() {
@@ -154,7 +154,7 @@ submit_mismatched() { # USER DIR NAME ITEM
 	head -c 30000 /dev/zero >note
 	local i=0
 	while as ann cp note "$M/submit/k$((++i))"; do
-		wait_for 10 mv "$M/recover/k$i" "$M/owned/"
+		retry_on ENOENT,EROFS mv "$M/recover/k$i" "$M/owned/"
 		mv "$M/owned/k$i" "$M/done/"
 	done
 	((i > 4 && i < 10)) # a quarter
@@ -257,7 +257,7 @@ is_full_for() { # USER FILE
 @test "output of one member's jobs under root's worker does not evict another member's output" {
 	stop_node a
 	start_node a --group "$GROUP" --allow-other --output-mib 16
-	wait_for 20 as bob ringfs submit -Q open his
+	retry_on EROFS,ETIMEDOUT as bob ringfs submit -Q open his
 	as ann ringfs submit -Q open {1..20}
 	as root ringfs work -Q open --once -- sh -c 'head -c 1000000 /dev/zero' >/dev/null
 	[ "$(as bob ringfs output -Q open his | wc -c)" = 1000000 ]
@@ -433,7 +433,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	local job='[ "$RINGFS_NODE" = a ] || { echo payroll >&2; exit 3; }; sleep 0.2'
 	local id workers=()
 	join_node b a --group "$GROUP" --allow-other
-	wait_for 20 as root ringfs queue open private=1
+	retry_on EPROTONOSUPPORT,EROFS as root ringfs queue open private=1
 	for id in a b; do
 		"$RINGFS_BIN" work -m $id/mnt -Q open -- sh -c "$job" 2>/dev/null 3>&- &
 		workers+=($!)
@@ -481,7 +481,7 @@ may() { # USER QUEUE WAY...: these, and no others
 @test "names in a private queue appear nowhere that other users can read" {
 	need perl getfattr
 	local q=$M/queues/hr
-	wait_for 20 as root ringfs queue open protect=0 # Feature level 6 has been reached.
+	retry_on EPROTONOSUPPORT,EROFS as root ringfs queue open protect=0 # Feature level 6 has been reached.
 	as ann mkdir -m 1700 "$q"
 	as ann ringfs submit -Q hr MARKER-removed MARKER-replaced
 	as ann ringfs cancel -Q hr MARKER-replaced

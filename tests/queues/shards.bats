@@ -118,7 +118,7 @@ all_upgrade() {
 	cluster 3
 	export RINGFS
 	RINGFS=$(mnt n1)
-	wait_for 20 mkdir "$RINGFS/queues/parts"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$RINGFS/queues/parts"
 	ringfs queue parts spread=even
 	seq "$SHARDS" | ringfs submit -Q parts --note 0 -
 	step planned 'three nodes' 'n1 n2 n3' three_begin

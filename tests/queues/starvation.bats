@@ -217,7 +217,7 @@ quit_workers() {
 	keys=(c/mnt/recover/*)
 	key=${keys[0]##*/}
 	for n in 1 2; do
-		wait_for 20 mv "c/mnt/recover/$key" c/mnt/owned/
+		retry_on ENOENT,EROFS mv "c/mnt/recover/$key" c/mnt/owned/
 		crash_node c
 		wait_for 20 shown "attempts $n" "$key"
 		start_node c

@@ -80,7 +80,7 @@ misses() { # ID NAME: and no other member
 	[ "$(fact n3 n4 zone)" = EU-1_a.z ]
 	cut_power n1 n2
 	wait_for 20 sees n4 n1 dead
-	wait_for 20 touch "$(mnt n4)/keys/key"
+	retry_on EROFS,ETIMEDOUT touch "$(mnt n4)/keys/key"
 }
 
 @test "an invalid zone is a usage error" {

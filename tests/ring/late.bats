@@ -34,7 +34,7 @@ result_is() { # PLACE NAME ERRNO
 
 @test "holes 35: a partitioned producer cannot remove a newer job, and its close is in doubt" {
 	cluster 3
-	wait_for 20 mkdir -p "$(mnt n3)/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT mkdir -p "$(mnt n3)/queues/q"
 	for place in "${PLACES[@]}"; do
 		for name in again retried alone refused replaced; do
 			producer "$place" $name cut 'syswrite F, "more"'
@@ -73,7 +73,7 @@ result_is() { # PLACE NAME ERRNO
 
 	local queue
 	queue=$(mnt n3)/queues/q
-	wait_for 20 mv "$queue/recover/running" "$queue/owned/"
+	retry_on ENOENT,EROFS mv "$queue/recover/running" "$queue/owned/"
 	touch "$T/healed"
 	result_is queues/q running ESTALE
 	[ "$(<"$queue/keys/running")" = new ]
@@ -132,7 +132,7 @@ is_offered_elsewhere() { # NODE KEY...: none of them is offered to NODE
 @test "a create that is repeated after a timeout does not meet its own first try" {
 	local head id path pids
 	cluster 3
-	wait_for 20 mkdir -p "$(mnt n1)/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT mkdir -p "$(mnt n1)/queues/q"
 	for path in keys/a submit/b queues/q/submit/c; do
 		wait_for 30 sync "$T"/n?/mnt/status
 		head=$(leader n1) pids=()

@@ -54,7 +54,7 @@ workers() { # N DIRECTORY
 }
 
 fails() { # KEY REASON: an attempt in Q, on a
-	wait_for 10 mv "$Q/recover/$1" "$Q/owned/"
+	retry_on ENOENT,EROFS mv "$Q/recover/$1" "$Q/owned/"
 	echo "give-at $(getfattr --absolute-names --only-values -n user.ring.token \
 		"$Q/owned/$1") $1/$2" >"$Q/ctl"
 }

@@ -86,7 +86,7 @@ allow_leap() {
 	crash_node c
 	wait_for 20 has_exactly a member_down no_failover
 	touch leap
-	wait_for 20 can_claim a tomorrow
+	retry_on ETIMEDOUT can_claim a tomorrow
 	for _ in {1..30}; do
 		run ! ringfs status --check -m a/mnt
 		pause 0.1

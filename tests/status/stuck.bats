@@ -32,7 +32,7 @@ reports() { # TEXT: all active conditions, with their details
 	ringfs submit -Q s k
 	for attempt in 1 2; do
 		[ "$attempt" = 1 ] || ringfs retry -Q s k
-		wait_for 20 mv "$M/queues/s/recover/k" "$M/queues/s/owned/"
+		retry_on ENOENT,EROFS mv "$M/queues/s/recover/k" "$M/queues/s/owned/"
 		mv "$M/queues/s/owned/k" "$M/queues/s/recover/"
 	done
 	wait_for 20 reports "keys_stuck: 'k' in s keeps failing"

@@ -22,7 +22,7 @@ top_is() { # MOUNT FILTER
 	wait_for 10 top_is "$A" '.succeeded == 1 and .failed == 1 and .last_done > 0 and .rate > 0'
 	ringfs submit -m "$A" hung behind
 	wait_for 10 top_is "$A" '.state == "no-worker" and .workers == 0'
-	wait_for 10 mv "$A/recover/hung" "$A/owned/"
+	retry_on ENOENT,EROFS mv "$A/recover/hung" "$A/owned/"
 	wait_for 20 top_is "$A" '.oldest_s >= 2 and .workers == 1'
 	run -0 ringfs top -m "$A"
 	shows '/ working 2 0 0 2 0 [1-9][0-9]* (s|min) [0-9.]+/s 1 1 of 5 done.*'

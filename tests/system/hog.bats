@@ -70,7 +70,7 @@ local_teardown() {
 	[ -e cgroups ] || return 0
 	stop_nodes
 	[ ! -e disk.img ] || umount -l c/state
-	for dir in $(sort -u cgroups); do wait_for 10 rmdir "$dir"; done
+	for dir in $(sort -u cgroups); do retry_on EBUSY,ENOTEMPTY rmdir "$dir"; done
 }
 
 @test "a job that eats all memory is parked alone, and says why" {

@@ -142,7 +142,7 @@ watch_shards() {
 start_queues() {
 	local k
 	touch broken.n3 succeeded hogged overlaps
-	wait_for 20 ringfs queue -m "$(mnt n1)" mixed attempts=5 backoff=100ms
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT ringfs queue -m "$(mnt n1)" mixed attempts=5 backoff=100ms
 	insist ringfs queue -m "$(mnt n1)" shards spread=even attempts=20
 	insist ringfs submit -m "$(mnt n1)" -Q mixed poison hog
 	# shellcheck disable=SC2046 # one word for each

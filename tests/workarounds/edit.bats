@@ -21,7 +21,7 @@ local_teardown() {
 start_with_queue() { # [ARG...]
 	one_node "$@"
 	Q=$M/queues/q
-	wait_for 20 mkdir "$Q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$Q"
 }
 
 park() { # KEY
@@ -174,7 +174,7 @@ begin_copy() {
 	chmod a+x "$BATS_RUN_TMPDIR"
 	start_with_queue --group "$GROUP" --allow-other
 	as 12346 touch "$Q/submit/k"
-	wait_for 10 mv "$Q/recover/k" "$Q/owned/"
+	retry_on ENOENT,EROFS mv "$Q/recover/k" "$Q/owned/"
 	mv "$Q/owned/k" "$Q/parked/"
 	for edit in "cp fixed" "cp -f fixed" "install fixed" "sed -i s/wrong/right/"; do
 		echo wrong >"$Q/parked/k"
@@ -416,7 +416,7 @@ check_undo() { # [outside]
 check_exclusive() { # QUEUE
 	local Q=$1
 	echo x >"$Q/submit/k"
-	wait_for 10 rm "$Q/recover/k"
+	retry_on ENOENT,EROFS rm "$Q/recover/k"
 	[ ! -e "$Q/submit/k" ]
 	python3 - "$Q" <<-'EOF'
 		import os, sys

@@ -19,7 +19,7 @@ local_setup() {
 	need fuse python3 node inotifywait getfattr
 	cd "$BATS_TEST_TMPDIR" || return
 	one_node
-	wait_for 20 ringfs queue / attempts=2
+	retry_on EPROTONOSUPPORT,EROFS ringfs queue / attempts=2
 	mkdir bin
 	PATH=$PWD/bin:$PATH
 }
@@ -187,7 +187,7 @@ stopped_worker() {
 @test "the README's loop gets its first key from a node without workers" {
 	prepare 600 <<<:
 	join_node b a
-	wait_for 20 sh -c 'echo offer k >b/mnt/ctl'
+	retry_on EROFS,ETIMEDOUT sh -c 'echo offer k >b/mnt/ctl'
 	wait_for 20 test -e b/mnt/recover/k
 	RECIPE=loop
 	enter

@@ -132,7 +132,7 @@ stops_and_resumes() { # SHELL...
 		[ "$(<"$dir/recover/k")" = 2 ]
 	done
 	start "$@" "$ROOT/man/examples/recover.sh" "$M/queues/q" true
-	wait_for 10 rmdir "$M/queues/q"
+	retry_on EBUSY,ENOTEMPTY rmdir "$M/queues/q"
 	wait_for 10 gone $!
 	exits_with 69 $!
 	[ -z "$(ls tmp)" ]

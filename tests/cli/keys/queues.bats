@@ -17,7 +17,7 @@ local_setup() {
 	: >"$RAN"
 	mkfifo "$GO"
 	start_node a
-	wait_for 10 mkdir "$Q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$Q"
 }
 
 work() { # ARG...: in the background; its pid is in $WORKER

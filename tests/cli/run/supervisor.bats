@@ -217,7 +217,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 
 @test "a suspended work finishes its keys, and takes no others until it is resumed" {
 	one_node
-	wait_for 20 mkdir "$M/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/q"
 	for dir in "$M" "$M/queues/q"; do
 		cd "$dir"
 		start_verb work "$FAMILY" --keep

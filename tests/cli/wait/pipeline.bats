@@ -8,7 +8,7 @@ local_setup() {
 	need fuse
 	cd "$BATS_TEST_TMPDIR" || return
 	one_node
-	wait_for 20 mkdir "$M/queues/chapters"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/chapters"
 }
 
 drain() { # QUEUE...
@@ -28,7 +28,7 @@ submit_book() { # CHAPTERS
 	submit_book 2
 	stop_node a
 	one_node
-	wait_for 20 mv "$M/queues/chapters/recover/1" "$M/queues/chapters/done/"
+	retry_on ENOENT,EROFS mv "$M/queues/chapters/recover/1" "$M/queues/chapters/done/"
 	[ "$(ringfs list --all-queues --state blocked)" = $'book\tmerge\nprint\tto paper' ]
 	run ! ringfs submit --again -Q chapters --after 'print/to paper' 2
 	[[ $output == *"would wait for itself"* ]]

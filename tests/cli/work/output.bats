@@ -19,7 +19,7 @@ local_teardown() {
 # The same test can run in a queue and at the top level. $D has the keys.
 in_queue() { # [ARG...]: of the node
 	one_node "$@"
-	wait_for 10 mkdir "$M/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/q"
 	export RINGFS_QUEUE=q
 	D=$M/queues/q
 	WORK=(work)
