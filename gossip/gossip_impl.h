@@ -421,7 +421,7 @@ void gossip_values_begun(struct gossip *g);
 void gossip_values_kept(struct gossip *g);
 void gossip_values_tell_all(struct gossip *g);
 uint64_t gossip_values_wake(const struct gossip *g);
-/* True once when a postponed removal is old enough to be written. */
+/* True once when a postponed removal is old enough to be told. */
 bool gossip_values_removed(struct gossip *g, uint64_t now_us);
 void gossip_values_tick(struct gossip *g, uint64_t now_us);
 /* Set a value of this node, or delete it if bytes is NULL. 0 or a

@@ -40,6 +40,20 @@ voter_and_client() {
 	grep "no other member has confirmed .* model/" "$(log_of n2)"
 }
 
+@test "a removal that was saved before a crash spreads no later than the next change" {
+	voter_and_client
+	echo old | tee n2/mnt/model/{conf,flag}
+	wait_for 10 has_values n1 "conf:old flag:old"
+	rm n2/mnt/model/flag
+	echo new >n2/mnt/model/conf # saves the removal, and overtakes it
+	wait_for 10 grep -qx new n1/mnt/model/conf
+	crash_node n2
+	back 2 --client
+	echo back >n2/mnt/model/conf
+	wait_for 10 grep -qx back n1/mnt/model/conf
+	has_values n1 conf:back
+}
+
 @test "S4: after a partition the later change wins, and not the busier side" {
 	voter_and_client
 	split 1 2
