@@ -22,6 +22,8 @@ struct topic {
 	struct log *now, *former;   /* what readers see; each may be NULL */
 	uint64_t now_id, former_id; /* the ids after all pending edits, or 0 */
 	uint64_t n_now, n_former;   /* the line counts after those edits */
+	/* sb_transfer() when the last line was added to each log. */
+	uint64_t now_transfer, former_transfer;
 	uint64_t due_us; /* when the rate limit allows the next local event */
 	struct topic *next;
 };

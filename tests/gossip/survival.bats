@@ -67,6 +67,31 @@ voter_and_client() {
 	has_values n2 conf:later
 }
 
+@test "S8: a returning node gets all retained events, even if the limit arrives last" {
+	voter_and_client
+	stop_node n2
+	touch n1/mnt/events/t
+	setfattr -n user.ring.retain -v 10000 n1/mnt/events/t
+	seq -f %0200g 4000 | tee want >>n1/mnt/events/t # several messages
+	setfattr -n user.ring.retain -v 20000 n1/mnt/events/t
+	stop_node n1
+	back 1
+	back 2 --client
+	wait_for 10 grep -q '4000$' n2/mnt/events/t
+	sort n2/mnt/events/t* | cmp - want
+}
+
+@test "S8: events from another node rotate a log at its limit" {
+	voter_and_client
+	touch n1/mnt/events/t
+	setfattr -n user.ring.retain -v 10 n1/mnt/events/t
+	for last in 7 14 21 28 35; do
+		seq $((last - 6)) $last >>n1/mnt/events/t
+		wait_for 10 grep -qx $last n2/mnt/events/t
+	done
+	seq 21 30 | cmp - n2/mnt/events/t.1
+}
+
 @test "ringfs tail waits for a node that restarts with --no-wait" {
 	voter_and_client
 	echo before >>n2/mnt/events/t

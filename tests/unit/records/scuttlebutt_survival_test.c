@@ -325,6 +325,40 @@ static void test_gap(void)
 	   "none");
 }
 
+/* Node 1 receives the first of several deltas. The topic's limit is in the last one. */
+static void begin_transfer(struct rig *r)
+{
+	rig_init(r, 1, 2);
+	r->config.stream_bytes = SB_STREAM_MIN;
+	rig_start(r, 0);
+	events_open(r->node[0].events, "t", 1, 6000);
+	emit_many(r, 0, "t", 5000);
+	events_open(r->node[0].events, "t", 1, 7000);
+	rig_restart(r, 0);
+	check_int(n_events(r, 0, "t"), 5000);
+	rig_start(r, 1);
+	while (n_events(r, 1, "t") == 0)
+		rig_run(r, 1);
+}
+
+static void test_transfer(void)
+{
+	struct rig r;
+
+	begin_transfer(&r);
+	rig_run(&r, 500);
+	check_int(n_events(&r, 1, "t"), 5000);
+	rig_finish(&r);
+	ok("S8: events are kept if their limit is loaded or received later");
+
+	begin_transfer(&r);
+	r.node[1].side = 1;
+	rig_run(&r, 10000);
+	check_int(n_events(&r, 1, "t"), EVENTS_RETAIN);
+	rig_finish(&r);
+	ok("S8: the known limit applies if the sender falls silent");
+}
+
 /* ---- Stopping ---- */
 
 static bool offer(struct rig *r, unsigned n_times)
@@ -420,6 +454,7 @@ int main(void)
 	test_late_creation();
 	test_lingering_limit();
 	test_gap();
+	test_transfer();
 	test_offer();
 	test_former_traits();
 	return 0;
