@@ -24,11 +24,16 @@ void gossip_catch_up_start(struct gossip *g)
 					.retry_us = FIRST_RETRY_US};
 }
 
-bool gossip_is_catching_up(const struct gossip *g)
+static bool is_fetching(const struct gossip *g)
 {
 	return g->catch_up.is_active &&
 	       (sb_is_new(g->channels[CHANNEL_EVENTS].sb) ||
 		sb_is_new(g->channels[CHANNEL_MODEL].sb));
+}
+
+bool gossip_is_catching_up(const struct gossip *g)
+{
+	return is_fetching(g) || gossip_refresh_wake(g) != NEVER;
 }
 
 void gossip_catch_up_meet(struct gossip *g, const struct gossip_id *id)
@@ -53,7 +58,7 @@ bool gossip_catch_up_excludes(const struct gossip *g,
 
 uint64_t gossip_catch_up_wake(const struct gossip *g)
 {
-	return gossip_is_catching_up(g) ? g->catch_up.ask_us : NEVER;
+	return is_fetching(g) ? g->catch_up.ask_us : NEVER;
 }
 
 static void log_incomplete(struct gossip *g)

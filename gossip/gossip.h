@@ -269,7 +269,7 @@ const char *gossip_join_waits(const struct gossip *g, bool *is_proved);
 /* True if we know no other member, and what answers at the configured addresses
  * has not proved to be one: another cluster may run there. */
 bool gossip_join_is_unsure(const struct gossip *g);
-/* True while a new member fetches the values and events, for at most 5 seconds. */
+/* True while a new or restarted member fetches records, for at most about 5 seconds. */
 bool gossip_is_catching_up(const struct gossip *g);
 /* Tell all members that we leave. on_left follows. */
 void gossip_leave(struct gossip *g);

@@ -133,6 +133,12 @@ struct catch_up {
 	uint64_t until_us, ask_us, retry_us;
 };
 
+struct refresh {
+	bool has_met;	  /* some member has been reachable */
+	unsigned n_ticks; /* since then, or else since the start */
+	uint64_t tick_us;
+};
+
 struct kept_peer {
 	const struct facts *facts; /* holds a reference */
 	uint64_t seen_s;	   /* wall clock; used for ordering only */
@@ -210,6 +216,9 @@ struct gossip {
 
 	/* ---- catch_up.c ---- */
 	struct catch_up catch_up;
+
+	/* ---- refresh.c ---- */
+	struct refresh refresh;
 
 	/* ---- flush.c ---- */
 	bool is_flushing;
@@ -392,6 +401,16 @@ bool gossip_catch_up_excludes(const struct gossip *g,
 /* Returns whether it is time to ask catch_up.member for its records. */
 bool gossip_catch_up_tick(struct gossip *g, uint64_t now_us);
 uint64_t gossip_catch_up_wake(const struct gossip *g);
+
+/* ---- refresh.c ---- */
+
+/* This node starts as a member of a cluster that it already knows. */
+void gossip_refresh_start(struct gossip *g);
+/* Some member is reachable. */
+void gossip_refresh_meet(struct gossip *g);
+void gossip_refresh_tick(struct gossip *g, uint64_t now_us);
+/* Returns NEVER unless the node waits for values. */
+uint64_t gossip_refresh_wake(const struct gossip *g);
 
 /* ---- flush.c ---- */
 

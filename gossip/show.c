@@ -347,8 +347,10 @@ static void introduce(struct gossip *g, const struct swim_view *view)
 	}
 	for (unsigned i = 0; i < N_CHANNELS; i++)
 		sb_member(g->channels[i].sb, id, is_reachable);
-	if (is_reachable)
+	if (is_reachable) {
 		gossip_catch_up_meet(g, id);
+		gossip_refresh_meet(g);
+	}
 	seal_member(g->seal, id, incarnation_boot(view->incarnation));
 	gossip_members_keys(g, id);
 	if (view->status == MEMBER_LEFT)

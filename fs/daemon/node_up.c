@@ -549,8 +549,9 @@ void node_mount_when_ready(struct node *n)
 	struct ring_status status;
 
 	if (n->tree != NULL || (n->placeholder != NULL && !n->is_detached) ||
-	    gossip_is_catching_up(cluster_gossip(n->cluster)) ||
-	    (n->passed == NULL && cluster_is_unsure(n->cluster)))
+	    (n->passed == NULL &&
+	     (gossip_is_catching_up(cluster_gossip(n->cluster)) ||
+	      cluster_is_unsure(n->cluster))))
 		return;
 	ring_status(n->ring, &status);
 	if (status.error == -ESTALE)

@@ -65,6 +65,7 @@ enum sb_flag {
 	SB_RESETS = 8, /* reserved: releases up to 1.7.0 send it */
 	SB_AGAIN = 16, /* on a part or digest: the receiver's did not suffice */
 	SB_NEW = 32,   /* on a digest: also send the sources without records */
+	SB_STALE = 64, /* the sender has not caught up since its start */
 };
 
 struct sb_header {

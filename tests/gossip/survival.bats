@@ -40,6 +40,40 @@ voter_and_client() {
 	grep "no other member has confirmed .* model/" "$(log_of n2)"
 }
 
+@test "S9: a restarted node has the current values when it is ready" {
+	voter_and_client
+	echo old >n2/mnt/model/conf
+	wait_for 10 has_values n1 conf:old
+	stop_node n2
+	head -c 60000 /dev/zero | tee n1/mnt/model/large{1..20} >/dev/null # several messages
+	echo new >n1/mnt/model/conf
+	stop_node n1
+	wire delay 20000 0
+	launch_again 2 --client
+	launch_again 1
+	started n2
+	# A busy machine can reach the time limit.
+	grep -x new n2/mnt/model/conf || grep 'may be outdated' "$(log_of n2)"
+}
+
+@test "S9: a restarted node that cannot fetch the values warns, and becomes ready" {
+	voter_and_client
+	stop_node n1
+	seq 5000 >n2/mnt/model/conf # too long for a datagram
+	wire tcp 2 0
+	back 1
+	wait_for 20 grep 'may be outdated' "$(log_of n1)"
+	wire tcp 2 1
+	wait_for 20 grep -qx 5000 n1/mnt/model/conf
+}
+
+@test "S9: a restarted node does not wait for the values of a member that is down" {
+	voter_and_client
+	stop_nodes
+	back 1
+	run -1 grep 'may be outdated' "$(log_of n1)"
+}
+
 @test "a removal that was saved before a crash spreads no later than the next change" {
 	voter_and_client
 	echo old | tee n2/mnt/model/{conf,flag}

@@ -359,6 +359,41 @@ static void test_transfer(void)
 	ok("S8: the known limit applies if the sender falls silent");
 }
 
+/* ---- Restarting ---- */
+
+static bool pull_next(struct rig *r, unsigned i)
+{
+	bool is_pending = sb_pull_next(r->node[i].sb[0], r->now_us, &r->out);
+
+	rig_carry(r, i, 0);
+	rig_run(r, 250);
+	return is_pending;
+}
+
+static void test_stale(void)
+{
+	struct rig r;
+
+	start(&r, 3);
+	struct sb *sb = r.node[2].sb[0];
+
+	r.node[0].side = 1;
+	set(&r, 0, "k", "new");
+	rig_run(&r, 100); /* no message is left in flight */
+	sb_set_stale(r.node[1].sb[0], true);
+	sb_set_stale(sb, true);
+	sb_member(sb, &r.node[0].id, false);
+	check(pull_next(&r, 2), "it asks nobody");
+	check(!pull_next(&r, 2), "it waits for a dead member");
+	check(sb_is_stale(sb), "it trusts a stale member");
+	r.node[0].side = 0;
+	sb_member(sb, &r.node[0].id, true);
+	check(pull_next(&r, 2) && !sb_is_stale(sb), "it has not caught up");
+	check_value(&r, 2, "k", "new");
+	rig_finish(&r);
+	ok("S9: stale members do not confirm each other's values");
+}
+
 /* ---- Stopping ---- */
 
 static bool offer(struct rig *r, unsigned n_times)
@@ -455,6 +490,7 @@ int main(void)
 	test_lingering_limit();
 	test_gap();
 	test_transfer();
+	test_stale();
 	test_offer();
 	test_former_traits();
 	return 0;
