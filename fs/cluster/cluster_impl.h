@@ -23,6 +23,7 @@ struct cluster {
 	struct cluster_self said;
 	bool has_said;
 	enum ring_stall stall;	/* as published */
+	bool is_full;		/* as published */
 	uint32_t n_workers;	/* as published */
 	uint64_t workers_ms;	/* when a new number is published; 0: none */
 	uint64_t say_ms;	/* earliest time of the next cluster_say() */

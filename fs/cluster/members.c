@@ -86,6 +86,16 @@ static enum ring_stall read_stall(const struct gossip *g,
 					   : RING_STALL_UNKNOWN;
 }
 
+static enum ring_disk read_disk(const struct gossip *g,
+				const struct gossip_member *m)
+{
+	bool is_full = m->is_self ? !gossip_value_room(g)
+				  : read_boot_trait(g, m, "full") != 0;
+
+	return is_full && m->state < MEMBER_DEAD ? RING_DISK_FULL
+						 : RING_DISK_OK;
+}
+
 /* Compute the offset of the member's clock from ours. As in read_boot_trait(),
  * the trait is valid only for the member's current boot count. */
 static void read_clock_offset(const struct cluster *c,
@@ -183,6 +193,7 @@ static void fill_peer(const struct cluster *c, const struct gossip_member *m,
 		.seals_with = read_primary_key_id(g, &m->id),
 		.level = cluster_level_of(g, m),
 		.stall = read_stall(g, m),
+		.disk = read_disk(g, m),
 		.n_workers = (uint32_t)read_boot_trait(g, m, "workers"),
 		.node = RING_NONE,
 		.is_self = m->is_self,
@@ -313,11 +324,21 @@ static void publish_tags(struct cluster *c)
 	}
 }
 
+static void publish_disk(struct cluster *c)
+{
+	bool is_full = !gossip_value_room(c->gossip);
+
+	if (is_full != c->is_full)
+		publish_boot_trait(c, "full", is_full);
+	c->is_full = is_full;
+}
+
 uint32_t cluster_say(struct cluster *c, uint64_t now_ms,
 		     const struct cluster_self *self)
 {
 	const struct cluster_self *said = &c->said;
 
+	publish_disk(c);
 	if (c->has_said && said->weight == self->weight &&
 	    said->n_vnodes == self->n_vnodes && said->n_keys == self->n_keys &&
 	    said->role == self->role)

@@ -97,7 +97,8 @@ static void put_node(const struct tree *t, const struct ring_node *node,
 	out->is_flapping = node->is_flapping;
 	memcpy(out->zone, node->voting.zone, sizeof(out->zone));
 	out->is_evicted = !node->up;
-	out->disk = node->up ? node->disk : RING_DISK_OK;
+	if (node->up && node->disk > out->disk)
+		out->disk = node->disk;
 	/* Only the leader knows whether a voter is slower than the majority. */
 	if (ring_node_role(t->ring, node->index) == RING_ROLE_VOTER &&
 	    out->stall != RING_STALL_DAMAGED &&

@@ -12,11 +12,18 @@ local_setup() {
 }
 
 local_teardown() {
+	if is_mounted "$BATS_TEST_TMPDIR/n2/state"; then
+		umount -l "$BATS_TEST_TMPDIR/n2/state"
+	fi
 	cd /
 }
 
 has_values() { # ID "NAME:VALUE..."
 	[ "$(cd "$1/mnt/model" && grep -r . | sort | xargs)" = "$2" ]
+}
+
+has_room() { # ID
+	! has_condition "$1" disk_full
 }
 
 voter_and_client() {
@@ -141,6 +148,26 @@ voter_and_client() {
 	wait_for 20 grep -qx after got
 	kill "$reader"
 	wait "$reader"
+}
+
+@test "status reports a full disk for as long as values and events are refused" {
+	need root
+	mkdir -p n2/state
+	mount -t tmpfs -o size=1G,mode=0700 none n2/state
+	start_node n1
+	join_node n2 n1
+	run -1 has_condition n2 disk_full
+	mount -o remount,size=64M n2/state
+	run -1 cp /dev/zero n2/state/filler
+	for i in {1..200}; do
+		head -c 60000 /dev/zero | dd of="n2/mnt/model/$i" status=none || break
+	done
+	for id in n1 n2; do wait_for 10 has_condition $id disk_full; done
+	mount -o remount,size=1G n2/state
+	wait_for 20 has_room n2
+	echo again | tee n2/mnt/{model/conf,events/t}
+	wait_for 20 has_room n1
+	stop_nodes
 }
 
 # A new node makes changes just before it stops or leaves. It waits only briefly, so on a
