@@ -57,7 +57,7 @@ fi
 # must quote it. SV-R2, R3 and R9 are left out: they are about rings and
 # forwarding. So are the promises of upring that fs/README.md names under "Where
 # requests come from": UP-6 to 10, 18 to 22, 25 and 39.
-ids=(F{1..9} T1 D{1..11} I{1..13} S{1..7} K{1..5} UP-{1..5} UP-{11..17} UP-{23,24}
+ids=(F{1..9} T1 D{1..11} I{1..13} S{1..9} K{1..5} UP-{1..5} UP-{11..17} UP-{23,24}
 	UP-{26..38} SV-R{1,4,5,6,7,8} SB-{1..21})
 quoted=$(grep -hE '@test|ok\("' "${bats[@]}" tests/unit/*/*_test.c |
 	grep -oE '\b(SV-R|SB-|UP-|[FTDISK])[0-9]+\b' | sort -u)
