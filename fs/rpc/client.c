@@ -233,19 +233,19 @@ static void far_end(struct far *f, int rc, enum talk_code code)
 	far_free(f, code);
 }
 
-/* Nothing has begun, so the request can be sent from its beginning. */
-static void take_back(struct far *f)
+/* Nothing has begun, so the request can be sent from its beginning. Returns
+ * false if that is no longer stored. */
+static bool take_back(struct far *f)
 {
 	f->is_ready = f->is_early = f->has_gone = f->has_ended = false;
-	talk_unread(&f->end);
+	return talk_unread(&f->end);
 }
 
 /* Try again in a moment, because nothing has begun; the key may be on another
  * node by then. */
 static void far_again(struct far *f)
 {
-	take_back(f);
-	if (++f->n_tries > TRIES_MAX) {
+	if (!take_back(f) || ++f->n_tries > TRIES_MAX) {
 		far_end(f, -EHOSTUNREACH, TALK_BROKEN);
 		return;
 	}
@@ -268,6 +268,18 @@ static bool is_quick(const struct far *f, const struct line *l)
 
 	return all->fars == f && f->next == NULL && !f->tree->is_held &&
 	       boot_ms() - l->idle_ms <= RECENT_MS && talk_is_short(&f->end);
+}
+
+/* Let the handler begin. The other node may stop before GO arrives, so keep the
+ * beginning of a long request until that node has replied. */
+static void say_go(struct far *f, struct line *l)
+{
+	talk_say(&l->line, TALK_GO, NULL, 0);
+	f->has_gone = true;
+	if (talk_is_short(&f->end))
+		return;
+	talk_pin(&f->end, true);
+	talk_say(&l->line, TALK_CONFIRM, NULL, 0);
 }
 
 /* Afterwards f may be over and released. */
@@ -299,15 +311,16 @@ static void say_request(struct far *f, struct line *l)
 	if (!f->is_ready || (!f->has_gone && f->tree->is_held))
 		return;
 	if (!f->has_gone)
-		talk_say(&l->line, TALK_GO, NULL, 0);
-	f->has_gone = true;
+		say_go(f, l);
 	if (!f->has_ended && talk_relay(&f->end, &l->line) == 0) {
 		talk_say(&l->line, TALK_END, NULL, 0);
 		f->has_ended = true;
 	}
 	/* If it did not wait for READY, it may have to be sent again. */
-	if (is_alone && f->has_ended && !f->is_early)
-		far_end(f, 0, TALK_WHOLE);
+	if (is_alone && f->has_ended && !f->is_early) {
+		l->state = LINE_LEAVES; /* f stays until GONE has arrived */
+		l->code = TALK_WHOLE;
+	}
 }
 
 static void on_room(struct gossip_line *line)
@@ -333,6 +346,15 @@ static void on_done(struct line *l, int rc)
 		far_end(f, rc, TALK_WHOLE);
 	else /* one of the two nodes is behind in the log */
 		far_again(f);
+	if (l->state != LINE_LEFT)
+		line_is_free(l);
+}
+
+/* The other node has received LEAVE, and so all of a one-way request. */
+static void on_gone(struct line *l)
+{
+	if (l->far != NULL)
+		on_done(l, 0);
 	line_is_free(l);
 }
 
@@ -357,13 +379,14 @@ static void on_heard(struct gossip_line *line, const uint8_t *bytes, size_t len)
 	struct far *f = l->far;
 	uint8_t word = len > 0 ? bytes[0] : 0;
 
-	if (word == TALK_GONE && l->state == LINE_LEFT)
-		line_is_free(l);
-	if (word == TALK_CLOSING) {
+	if (word == TALK_GONE && l->state == LINE_LEFT) {
+		on_gone(l);
+	} else if (word == TALK_CLOSING) {
 		on_closing(l);
 	} else if (f == NULL) {
 		return; /* sent before the other node got our LEAVE */
 	} else if (word == TALK_QUEUED) {
+		talk_pin(&f->end, false);
 		talk_place(&f->end);
 	} else if (word == TALK_READY) {
 		talk_place(&f->end);
@@ -374,6 +397,7 @@ static void on_heard(struct gossip_line *line, const uint8_t *bytes, size_t len)
 	} else if (word == TALK_REPEAT) {
 		talk_repeat(&f->end);
 	} else if (word == TALK_DATA) {
+		talk_pin(&f->end, false); /* a pause would hold up QUEUED */
 		talk_write(&f->end, (const char *)bytes + 1, len - 1);
 		pause_line(l, !talk_may_write(&f->end, 1));
 	} else if (word == TALK_DONE && len == 2) {

@@ -33,6 +33,9 @@
  *
  *				     <-	CLOSING: nothing has begun
  *
+ * CLOSING can cross GO. So the asking node keeps a one-way request until GONE.
+ * For a long request, it sends CONFIRM after GO, and keeps the data until QUEUED.
+ *
  * A command that begins with a dot is served by the daemon itself. Its
  * conversations are in the tree's builtin_talks, which an upgrade does not save.
  *

@@ -29,6 +29,8 @@ struct pipe {
 	int rc;	       /* how it ended, after the text; 0: it has not */
 	bool is_deaf;  /* it is not read any more ... */
 	int refusal;   /* ... and writing fails with this; 0: it succeeds */
+
+	bool is_pinned; /* see talk_pin() */
 };
 
 struct talk {
@@ -98,7 +100,8 @@ static bool pipe_is_kept(const struct pipe *p)
  * coming. */
 static void pipe_make_room(struct pipe *p, size_t n)
 {
-	if (p->at == 0 || (p->is_kept && !p->is_cut && p->text.len + n <= KEPT))
+	if (p->at == 0 || p->is_pinned ||
+	    (p->is_kept && !p->is_cut && p->text.len + n <= KEPT))
 		return;
 	p->text.len -= p->at;
 	memmove(p->text.base, p->text.base + p->at, p->text.len);
@@ -500,9 +503,9 @@ const struct talk_topic *talk_topic(const struct talk_end *e)
 bool talk_may_write(const struct talk_end *e, size_t n)
 {
 	const struct pipe *p = &e->talk->to[!e->side];
+	size_t used = p->is_pinned ? p->text.len : pipe_waiting(p);
 
-	return p->is_whole || p->is_deaf || pipe_waiting(p) == 0 ||
-	       pipe_waiting(p) + n <= TALK_ROOM;
+	return p->is_whole || p->is_deaf || used == 0 || used + n <= TALK_ROOM;
 }
 
 int talk_write(struct talk_end *e, const char *bytes, size_t n)
@@ -580,10 +583,25 @@ bool talk_is_short(const struct talk_end *e)
 	return pipe_is_kept(&e->talk->to[TALK_HANDLER]);
 }
 
-void talk_unread(struct talk_end *e)
+void talk_pin(struct talk_end *e, bool on)
 {
-	e->talk->to[TALK_HANDLER].at = 0;
+	struct talk *t = e->talk;
+
+	if (t->to[TALK_HANDLER].is_pinned && !on)
+		tell(t->all, t->ends[TALK_ASKER]);
+	t->to[TALK_HANDLER].is_pinned = on;
+}
+
+bool talk_unread(struct talk_end *e)
+{
+	struct pipe *p = &e->talk->to[TALK_HANDLER];
+
 	e->talk->has_begun = false;
+	if (p->is_cut)
+		return false;
+	p->at = 0;
+	talk_pin(e, false);
+	return true;
 }
 
 bool talk_rewind(struct talk_end *e)
@@ -593,8 +611,7 @@ bool talk_rewind(struct talk_end *e)
 
 	if (!t->is_repeatable || t->has_answered || p->is_cut || p->rc != 0)
 		return false;
-	talk_unread(e);
-	return true;
+	return talk_unread(e);
 }
 
 /* Pass the request to another handler, if that is allowed. Returns whether it
@@ -645,6 +662,7 @@ void talk_pass(struct talk_end *e, uint64_t now_ms)
 	t->ends[TALK_HANDLER] = NULL;
 	int rc = place(t, now_ms);
 
+	tell(t->all, t->ends[TALK_ASKER]);
 	if (rc == 0)
 		return;
 	close_side(t, TALK_HANDLER, rc);

@@ -177,9 +177,12 @@ bool talk_rewind(struct talk_end *e);
 /* Return whether the request is complete, and so short that it stays stored
  * while e reads it. */
 bool talk_is_short(const struct talk_end *e);
-/* Let e read such a request from the beginning, because it was not begun after
- * all. */
-void talk_unread(struct talk_end *e);
+/* While on is set, keep what e reads of a request of any length. It counts
+ * towards TALK_ROOM, so the asker may have to wait. */
+void talk_pin(struct talk_end *e, bool on);
+/* Let e read the request from the beginning, because it was not begun after all.
+ * Returns false if the beginning is no longer stored: the request must fail. */
+bool talk_unread(struct talk_end *e);
 
 /* Return the topic of the conversation; borrowed until e leaves. */
 const struct talk_topic *talk_topic(const struct talk_end *e);
