@@ -313,7 +313,7 @@ static void read_now(struct talk_file *f, struct call *c, const char *written)
 	size_t n = 0;
 
 	(void)written;
-	int rc = f->end.talk == NULL ? 0 : talk_read(&f->end, &bytes, &n);
+	int rc = f->end.talk == NULL ? f->rc : talk_read(&f->end, &bytes, &n);
 
 	f->is_over |= rc != 0 || n == 0;
 	if (rc != 0) {

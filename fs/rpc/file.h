@@ -31,10 +31,13 @@ struct talk_file {
 	unsigned n_open; /* number of handles */
 	bool can_read;	 /* one of them can read */
 
+	/* In call/, the error with which the request was refused. In serve/, the
+	 * result of reads after the status was set. */
+	int rc;
+
 	/* For call/. */
 	bool has_asked; /* a handler may get the request */
 	bool is_over;	/* the answer was read completely, or refused */
-	int rc;		/* the error with which it was refused */
 	size_t n_asked; /* size of the request in bytes */
 
 	/* For serve/: reported by the last close. */

@@ -144,6 +144,20 @@ static int serve_xattr(struct tree *t, uint64_t id, const char *name,
 	return 0;
 }
 
+/* End the answer while the file is open. This discards the unread part of the
+ * request, which a reader must not mistake for its end. */
+static void end_answer(struct talk_file *f, int rc)
+{
+	const char *bytes;
+	size_t n;
+	bool is_at_end = talk_read(&f->end, &bytes, &n) == 0 && n == 0;
+
+	f->rc = is_at_end ? 0 : -ECONNRESET;
+	talk_look(&f->end);
+	talk_leave(&f->end, rc, boot_ms());
+	f->end.on_news(&f->end);
+}
+
 /* Set user.ring.status or user.ring.repeatable.
  *
  * A number as status ends the answer at once, even if the file is still open:
@@ -178,8 +192,7 @@ static void serve_set_xattr(struct call *c, const char *value, size_t len)
 	if (strcmp(text, "-") == 0) {
 		f->status = -ECONNRESET;
 	} else if (is_number) {
-		talk_look(&f->end);
-		talk_leave(&f->end, number == 0 ? 0 : -EIO, boot_ms());
+		end_answer(f, number == 0 ? 0 : -EIO);
 	}
 	call_reply(c, is_number || text[0] == '-' ? 0 : -EINVAL);
 }

@@ -685,6 +685,8 @@ void talk_leave(struct talk_end *e, int rc, uint64_t now_ms)
 	t->ends[e->side] = NULL;
 	if (desk != NULL && hand_on(t, desk))
 		return;
+	if (desk != NULL && !t->has_begun)
+		rc = -ECONNRESET; /* no handler has accepted the request */
 	if (e->side == TALK_ASKER && t->is_held_back &&
 	    t->ends[TALK_HANDLER] != NULL)
 		seat_again(t);

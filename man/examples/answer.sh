@@ -7,8 +7,8 @@ shift 2
 # The open waits for a request, and fails if the daemon is gone.
 # The status "-" gives the caller an error if this script is killed.
 while {
-	key=$(getfattr --absolute-names --only-values -n user.ring.key /dev/fd/3)
 	setfattr -n user.ring.status -v - /dev/fd/3
+	key=$(getfattr --absolute-names --only-values -n user.ring.key /dev/fd/3)
 	"$@" "$key" <&3 >&3
 	setfattr -n user.ring.status -v $? /dev/fd/3
 	:

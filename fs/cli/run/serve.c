@@ -126,6 +126,7 @@ struct handler {
 	int fd;		  /* the request */
 	int out;	  /* the output of PROG; -1: closed */
 	uint64_t look_ms; /* when to look whether the caller is there */
+	bool has_lost_output;
 };
 
 static bool is_stopped(const struct handler *h)
@@ -147,8 +148,11 @@ static bool pass_on(struct handler *h)
 		if (more >= 0)
 			at += more;
 		else if (errno != EINTR || is_stopped(h))
-			return false;
+			break;
 	}
+	h->has_lost_output = at < n;
+	if (h->has_lost_output)
+		return false;
 	return n > 0 || (n < 0 && errno == EINTR);
 }
 
@@ -216,7 +220,8 @@ static int status_of(const struct serve *s, const struct handler *h)
 	if (cause == STOP_SIGNAL) /* whatever it says, its answer is cut off */
 		return -1;
 	if (WIFEXITED(h->proc.status))
-		return WEXITSTATUS(h->proc.status);
+		return h->has_lost_output ? EX_IOERR
+					  : WEXITSTATUS(h->proc.status);
 	if (!is_cancelled(h->fd))
 		cli_say(s->verb, "'%s' was ended by signal %d", s->argv[0],
 			WTERMSIG(h->proc.status));
