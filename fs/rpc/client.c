@@ -40,6 +40,7 @@ struct far {
 	bool has_asked, wants_queued, is_ready, has_gone, has_ended;
 	bool is_early; /* it did not wait for READY */
 	bool is_held;  /* until fewer of its kind wait on the other node */
+	bool is_forwarded; /* its caller may be on another node */
 	unsigned n_tries;
 	uint64_t again_ms; /* next attempt; 0: waits for a line */
 	struct far *prev, *next;
@@ -270,6 +271,23 @@ static bool is_quick(const struct far *f, const struct line *l)
 	       boot_ms() - l->idle_ms <= RECENT_MS && talk_is_short(&f->end);
 }
 
+static void say_ask(struct far *f, struct line *l)
+{
+	const struct talk_topic *topic = talk_topic(&f->end);
+	char bytes[1 + RING_NAME_MAX + TALK_KEY_MAX];
+	size_t n_cmd = strlen(topic->cmd), n_key = strlen(topic->key);
+
+	if (f->is_forwarded)
+		talk_say(&l->line, TALK_ORIGIN, topic->from,
+			 strlen(topic->from));
+	bytes[0] = (char)n_cmd;
+	memcpy(bytes + 1, topic->cmd, n_cmd);
+	memcpy(bytes + 1 + n_cmd, topic->key, n_key);
+	talk_say(&l->line, TALK_ASK, bytes, 1 + n_cmd + n_key);
+	f->has_asked = true;
+	f->is_ready = f->is_early = is_quick(f, l);
+}
+
 /* Let the handler begin. The other node may stop before GO arrives, so keep the
  * beginning of a long request until that node has replied. */
 static void say_go(struct far *f, struct line *l)
@@ -292,18 +310,8 @@ static void say_request(struct far *f, struct line *l)
 		far_end(f, 0, TALK_BROKEN);
 		return;
 	}
-	if (!f->has_asked) {
-		char bytes[1 + RING_NAME_MAX + TALK_KEY_MAX];
-		size_t n_cmd = strlen(talk_topic(&f->end)->cmd);
-		size_t n_key = strlen(talk_topic(&f->end)->key);
-
-		bytes[0] = (char)n_cmd;
-		memcpy(bytes + 1, talk_topic(&f->end)->cmd, n_cmd);
-		memcpy(bytes + 1 + n_cmd, talk_topic(&f->end)->key, n_key);
-		talk_say(&l->line, TALK_ASK, bytes, 1 + n_cmd + n_key);
-		f->has_asked = true;
-		f->is_ready = f->is_early = is_quick(f, l);
-	}
+	if (!f->has_asked)
+		say_ask(f, l);
 	if (!f->wants_queued && talk_wants_placed(&f->end)) {
 		talk_say(&l->line, TALK_CONFIRM, NULL, 0);
 		f->wants_queued = true;
@@ -494,17 +502,32 @@ static void far_begin(struct far *f)
 		far_again(f);
 }
 
-void talk_far_ask(struct tree *t, struct talk_end *asker,
-		  const struct gossip_id *id)
+static struct far *far_create(struct tree *t, struct talk_end *asker)
 {
 	struct far *f = xcalloc(1, sizeof(*f));
 
 	f->end.on_news = on_news;
 	f->tree = t;
-	f->to = *id;
 	DL_APPEND(fars_of(t)->fars, f);
 	talk_attend(&f->end, asker);
+	return f;
+}
+
+void talk_far_ask(struct tree *t, struct talk_end *asker,
+		  const struct gossip_id *id)
+{
+	struct far *f = far_create(t, asker);
+
+	f->to = *id;
 	far_begin(f);
+}
+
+void talk_far_forward(struct tree *t, struct talk_end *asker)
+{
+	struct far *f = far_create(t, asker);
+
+	f->is_forwarded = true;
+	let_go(f);
 }
 
 static void far_try(struct far *f, uint64_t now_ms)

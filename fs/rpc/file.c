@@ -7,6 +7,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "fs/log/log.h"
 #include "fs/vfs/quota.h"
 #include "fs/rpc/lines.h"
 #include "fs/vfs/turns.h"
@@ -36,6 +37,34 @@ static void on_over(void *tree, const struct talk_topic *topic)
 	quota_give(tree, topic->uid, 0, TALK_ROOM);
 }
 
+static bool is_local(void *tree, const char *key)
+{
+	struct gossip_id id;
+
+	return talk_route(tree, key, &id) == 0;
+}
+
+static void forward(void *tree, struct talk_end *asker)
+{
+	talk_far_forward(tree, asker);
+}
+
+/* The key of a queue may be private, so only the queue is named. */
+static void on_lost(void *tree, const struct talk_topic *topic, int rc)
+{
+	const struct tree *t = tree;
+	int len = (int)strcspn(topic->key, "/");
+
+	if (t->draining && t->is_held)
+		return; /* an upgrade has saved the request */
+	log_warning("dropped a one-way request to '%s' for %s'%.*s', which no "
+		    "handler has accepted: %s",
+		    topic->cmd, topic->key[len] == '/' ? "a key of queue " : "",
+		    len, topic->key, strerror(-rc));
+}
+
+static const struct talks_router router = {is_local, forward, on_lost};
+
 static struct talk_files *files_of(struct tree *t)
 {
 	void **data = tree_data(t, TREE_CALL);
@@ -44,6 +73,7 @@ static struct talk_files *files_of(struct tree *t)
 		struct talk_files *all = xcalloc(1, sizeof(*all));
 
 		all->talks = talks_create(on_over, t);
+		talks_set_router(all->talks, &router);
 		all->last_id = t->first_id;
 		*data = all;
 	}
@@ -344,10 +374,11 @@ int talk_file_attr(struct tree *t, uint64_t id, struct stat *st)
 }
 
 /* Without a lease, a node must not answer for its keys, because other nodes may
- * have them by now. */
+ * have them by now. A node that stops could not forward a request. */
 void talk_file_on_status(struct tree *t)
 {
-	talks_hold(talk_file_talks(t), !ring_is_shown(t->ring), t->is_held);
+	talks_hold(talk_file_talks(t), t->draining || !ring_is_shown(t->ring),
+		   t->is_held);
 }
 
 /* ---- Takeover by another process ---- */
@@ -385,25 +416,6 @@ static struct talk_end *end_of(void *tree, uint64_t id)
 static void take_room(void *tree, const struct talk_topic *topic)
 {
 	quota_keep(tree, topic->uid, 0, TALK_ROOM);
-}
-
-/* Repeat a request that was sent to another node, whose handler had not
- * begun. */
-static void ask_again(void *tree, struct talk_end *asker)
-{
-	struct talk_end handler = {0};
-	struct gossip_id id;
-	int rc = talk_route(tree, talk_topic(asker)->key, &id);
-
-	if (rc == 1) {
-		talk_far_ask(tree, asker, &id);
-		return;
-	}
-	talk_attend(&handler, asker);
-	if (rc == 0)
-		talk_pass(&handler, boot_ms());
-	else
-		talk_leave(&handler, rc, boot_ms());
 }
 
 void talk_file_save_all(struct tree *t, struct buf *out)
@@ -454,7 +466,7 @@ void talk_file_load_all(struct tree *t, struct bytes_in *in)
 		f->rc = -(int)bytes_u32(in);
 		f->status = -(int)bytes_u32(in);
 	}
-	const struct talks_loading loading = {take_room, end_of, ask_again, t};
+	const struct talks_loading loading = {take_room, end_of, t};
 
 	talks_load(all->talks, in, &loading);
 }

@@ -36,6 +36,10 @@
  * CLOSING can cross GO. So the asking node keeps a one-way request until GONE.
  * For a long request, it sends CONFIRM after GO, and keeps the data until QUEUED.
  *
+ * If the key moves before READY, DONE tells the asking node to try elsewhere. If it
+ * moves later, but before a handler has the request, the answering node relays the
+ * conversation. It then names the caller's node with ORIGIN before its own ASK.
+ *
  * A command that begins with a dot is served by the daemon itself. Its
  * conversations are in the tree's builtin_talks, which an upgrade does not save.
  *
@@ -49,7 +53,7 @@
 #include "fs/rpc/talk.h"
 #include "fs/vfs/vfs.h"
 
-/* The first byte of a message, and what follows it. */
+/* The first byte of a message, and what follows it. Unknown words are ignored. */
 enum talk_word {
 	TALK_ASK = 1, /* size of cmd: 1 byte; cmd; key */
 	TALK_GO,
@@ -64,6 +68,7 @@ enum talk_word {
 	TALK_CONFIRM,
 	TALK_WAITS,
 	TALK_CLOSING,
+	TALK_ORIGIN, /* name of a node */
 };
 
 /* How a side has left. */
@@ -108,6 +113,8 @@ int talk_route(struct tree *t, const char *key, struct gossip_id *id);
 /* Send asker's request to the node id. */
 void talk_far_ask(struct tree *t, struct talk_end *asker,
 		  const struct gossip_id *id);
+/* Send asker's request wherever its key routes at the next talk_far_tick(). */
+void talk_far_forward(struct tree *t, struct talk_end *asker);
 uint64_t talk_far_tick(struct tree *t, uint64_t now_ms);
 void talk_far_on_peers(struct tree *t);
 void talk_far_drain(struct tree *t);

@@ -18,6 +18,7 @@ struct near {
 	struct gossip_line line;
 	struct tree *tree;
 	struct gossip_id from;
+	char origin[RING_NAME_MAX + 1]; /* from ORIGIN, for the next ASK */
 	/* Words that must be sent, in this order. */
 	bool owes_queued, owes_waits, owes_done, owes_gone, owes_closing;
 	uint8_t code;		     /* to send with DONE */
@@ -56,22 +57,8 @@ static void done(struct near *n, int rc)
 	pause_near(n, false);
 }
 
-/* Return whether this node answers for the key. A key that names a member is
- * always ours, because the other node has dialled that member. */
-static bool is_ours(const struct near *n)
-{
-	const char *key = talk_topic(&n->end)->key;
-	struct gossip_id id;
-
-	return key[0] == '.' || talk_route(n->tree, key, &id) == 0;
-}
-
 static void say_answer(struct near *n)
 {
-	if (!n->has_called && talk_is_called(&n->end) && !is_ours(n)) {
-		done(n, -EREMOTE); /* the key has moved in the meantime */
-		return;
-	}
 	if (!n->has_called && talk_is_called(&n->end)) {
 		talk_say(&n->line, TALK_READY, NULL, 0);
 		n->has_called = true;
@@ -162,6 +149,22 @@ static bool parse_ask(const uint8_t *bytes, size_t len,
 	return true;
 }
 
+static void on_origin(struct near *n, const uint8_t *bytes, size_t len)
+{
+	if (len >= sizeof(n->origin) || !name_is_good(bytes, len))
+		return;
+	memcpy(n->origin, bytes, len);
+	n->origin[len] = '\0';
+}
+
+/* Return the name of the caller's node; borrowed from n or *peer. */
+static const char *origin_of(const struct near *n, struct peer *peer)
+{
+	if (n->origin[0] != '\0')
+		return n->origin;
+	return cluster_find(n->tree->cluster, &n->from, peer) ? peer->name : "";
+}
+
 static void on_ask(struct near *n, const uint8_t *bytes, size_t len)
 {
 	char cmd[RING_NAME_MAX + 1], key[TALK_KEY_MAX + 1];
@@ -182,14 +185,12 @@ static void on_ask(struct near *n, const uint8_t *bytes, size_t len)
 	const struct talk_topic topic = {
 		.cmd = cmd,
 		.key = key,
-		.from = cluster_find(n->tree->cluster, &n->from, &peer)
-				? peer.name
-				: "",
+		.from = origin_of(n, &peer),
 		.uid = n->tree->uid, /* this user has no quota */
 	};
 	talk_begin(talks, &n->end, &topic);
 	talk_hold_back(&n->end);
-	int rc = is_ours(n) ? talk_ask(&n->end, boot_ms()) : -EREMOTE;
+	int rc = talk_ask(&n->end, boot_ms());
 
 	if (rc != 0)
 		done(n, rc);
@@ -200,8 +201,6 @@ static void on_go(struct near *n)
 {
 	if (!n->has_called && !talk_is_called(&n->end)) {
 		n->owes_waits = true;
-	} else if (!n->has_called && !is_ours(n)) {
-		done(n, -EREMOTE);
 	} else {
 		n->has_called = n->is_going = true;
 		talk_let_go(&n->end);
@@ -224,8 +223,11 @@ static void on_heard(struct gossip_line *line, const uint8_t *bytes, size_t len)
 	struct near *n = near_of(line);
 	uint8_t word = len > 0 ? bytes[0] : 0;
 
-	if (word == TALK_ASK) {
+	if (word == TALK_ORIGIN) {
+		on_origin(n, bytes + 1, len - 1);
+	} else if (word == TALK_ASK) {
 		on_ask(n, bytes + 1, len - 1);
+		n->origin[0] = '\0';
 	} else if (word == TALK_LEAVE && len == 2) {
 		on_leave(n, bytes[1]);
 	} else if (n->end.talk == NULL) {
@@ -309,6 +311,7 @@ void talk_near_drain(struct tree *t)
 {
 	struct near *n;
 
+	talk_file_on_status(t); /* the handlers that become free get no keys */
 	while ((n = *nears_of(t)) != NULL) {
 		n->owes_closing = n->end.talk == NULL || !n->is_going;
 		gossip_line_want(&n->line);

@@ -67,6 +67,7 @@ struct talks {
 	struct talk_end *news;
 	struct talk *talks;	    /* all conversations, oldest first */
 	bool holds_keys, holds_all; /* see talks_hold() */
+	const struct talks_router *router;
 	void (*on_over)(void *data, const struct talk_topic *topic);
 	void *data;
 };
@@ -200,6 +201,43 @@ static void queue_return(struct talk_desk *desk, struct talk *t)
 	desk->n_queue++;
 }
 
+/* ---- Keys that have moved ---- */
+
+static void refuse(struct talk *t, int rc);
+
+/* A request to a member by name is local wherever it has arrived. */
+static bool is_local(const struct talk *t)
+{
+	const struct talks *ts = t->all;
+
+	return ts->router == NULL || t->topic.key[0] == '.' ||
+	       ts->router->is_local(ts->data, t->topic.key);
+}
+
+static void forward(struct talk *t)
+{
+	struct talk_end asker = {.talk = t, .side = TALK_ASKER};
+
+	t->all->router->forward(t->all->data, &asker);
+}
+
+/* Remove t from its queue if its key has moved, and return whether it was removed.
+ *
+ * A request that is held back returns to the asking node. But once a handler was
+ * offered, its data may be in transit, so the check waits for talk_let_go(). */
+static bool reroute(struct talk *t)
+{
+	if ((t->is_held_back && t->n_given > 0) || is_local(t))
+		return false;
+	if (t->is_held_back) {
+		refuse(t, -EREMOTE);
+	} else {
+		queue_remove(t);
+		forward(t);
+	}
+	return true;
+}
+
 /* ---- Desks ---- */
 
 static struct talk_desk *desk_find(const struct talks *ts, const char *cmd)
@@ -250,6 +288,8 @@ static void desk_match(struct talks *ts, struct talk_desk *desk)
 	while (desk->seats != NULL && (t = desk_next(ts, desk)) != NULL) {
 		struct talk_end *e = desk->seats;
 
+		if (reroute(t))
+			continue;
 		desk->round = t->round;
 		queue_remove(t);
 		DL_DELETE(desk->seats, e);
@@ -261,6 +301,21 @@ static void desk_match(struct talks *ts, struct talk_desk *desk)
 		if (t->is_held_back)
 			tell(ts, t->ends[TALK_ASKER]);
 	}
+}
+
+/* The request was held back, and cannot begin: its handler returns to its place at
+ * the desk. */
+static void seat_again(struct talk *t)
+{
+	struct talk_end *e = t->ends[TALK_HANDLER];
+	struct talk_desk *desk = e->desk;
+
+	untell(t->all, e);
+	t->ends[TALK_HANDLER] = NULL;
+	e->talk = NULL;
+	e->sits = true;
+	DL_PREPEND(desk->seats, e);
+	desk_match(t->all, desk);
 }
 
 static void desk_leave(struct talk_end *e, uint64_t now_ms)
@@ -277,9 +332,23 @@ static void desk_leave(struct talk_end *e, uint64_t now_ms)
 
 /* ---- Conversations ---- */
 
+/* Return whether t is a one-way request that no handler has accepted. If it never
+ * was in a queue, its caller has got the error. */
+static bool is_lost(const struct talk *t)
+{
+	const struct pipe *answer = &t->to[TALK_ASKER];
+
+	return answer->refusal == 0 && answer->rc != 0 && !t->has_begun &&
+	       (t->is_placed || !t->wants_placed);
+}
+
 static void talk_free(struct talk *t)
 {
+	const struct talks_router *router = t->all->router;
+
 	assert(t->desk == NULL);
+	if (router != NULL && is_lost(t))
+		router->on_lost(t->all->data, &t->topic, t->to[TALK_ASKER].rc);
 	DL_DELETE2(t->all->talks, t, prev_of_all, next_of_all);
 	t->all->on_over(t->all->data, &t->topic);
 	text_finish(&t->to[TALK_ASKER].text);
@@ -318,6 +387,11 @@ struct talks *talks_create(void (*on_over)(void *data,
 	ts->on_over = on_over;
 	ts->data = data;
 	return ts;
+}
+
+void talks_set_router(struct talks *ts, const struct talks_router *router)
+{
+	ts->router = router;
 }
 
 void talks_destroy(struct talks *ts)
@@ -359,7 +433,8 @@ uint64_t talks_tick(struct talks *ts, uint64_t now_ms)
 			continue;
 		}
 		while (desk->queue != NULL)
-			refuse(desk->queue, -EOPNOTSUPP);
+			if (ts->holds_keys || !reroute(desk->queue))
+				refuse(desk->queue, -EOPNOTSUPP);
 		desk_free(ts, desk);
 	}
 	return due_ms;
@@ -392,7 +467,7 @@ static int place(struct talk *t, uint64_t now_ms)
 {
 	struct talk_desk *desk = desk_find(t->all, t->topic.cmd);
 
-	assert(t->desk == NULL && t->n_given == 0);
+	assert(t->desk == NULL);
 	if (desk == NULL || (desk->n_handlers == 0 && desk->until_ms <= now_ms))
 		return -EOPNOTSUPP;
 	if (desk->n_queue >= TALK_QUEUE)
@@ -406,6 +481,8 @@ static int place(struct talk *t, uint64_t now_ms)
 int talk_ask(struct talk_end *e, uint64_t now_ms)
 {
 	assert(e->side == TALK_ASKER);
+	if (e->talk->is_held_back && !is_local(e->talk))
+		return -EREMOTE;
 	return place(e->talk, now_ms);
 }
 
@@ -442,8 +519,19 @@ bool talk_is_held_back(const struct talk_end *e)
 
 void talk_let_go(struct talk_end *e)
 {
-	e->talk->is_held_back = false;
-	tell(e->talk->all, e->talk->ends[TALK_HANDLER]);
+	struct talk *t = e->talk;
+	struct talk_end *handler = t->ends[TALK_HANDLER];
+
+	if (!t->is_held_back)
+		return;
+	t->is_held_back = false;
+	if (handler == NULL || is_local(t)) {
+		tell(t->all, handler);
+		return;
+	}
+	t->n_given--;
+	queue_return(handler->desk, t);
+	seat_again(t);
 }
 
 bool talk_is_called(const struct talk_end *e)
@@ -638,21 +726,6 @@ static void close_side(struct talk *t, enum talk_side side, int rc)
 	tell(t->all, t->ends[!side]);
 }
 
-/* The asker has left before the request could begin: the handler returns to its
- * place at the desk. */
-static void seat_again(struct talk *t)
-{
-	struct talk_end *e = t->ends[TALK_HANDLER];
-	struct talk_desk *desk = e->desk;
-
-	untell(t->all, e);
-	t->ends[TALK_HANDLER] = NULL;
-	e->talk = NULL;
-	e->sits = true;
-	DL_PREPEND(desk->seats, e);
-	desk_match(t->all, desk);
-}
-
 void talk_pass(struct talk_end *e, uint64_t now_ms)
 {
 	struct talk *t = e->talk;
@@ -812,10 +885,8 @@ static void load_talk(struct talks *ts, struct bytes_in *in,
 	     TALK_HANDLER);
 	if (waits)
 		talk_queue(talk_desk_make(ts, t->topic.cmd), t);
-	struct talk_end who = {.talk = t, .side = TALK_ASKER};
-
 	if (is_far)
-		l->ask(l->data, &who);
+		forward(t);
 }
 
 /* Keep the desks for a moment, because their handlers are about to return. */

@@ -83,6 +83,22 @@ struct talks *talks_create(void (*on_over)(void *data,
 					   const struct talk_topic *topic),
 			   void *data);
 
+/* What a node does with requests whose keys move. Each function gets the data of
+ * talks_create(). */
+struct talks_router {
+	/* Return whether requests for key are routed to this node now. */
+	bool (*is_local)(void *data, const char *key);
+	/* Take over the request with talk_attend(), and send it later. asker is
+	 * only valid during the call. */
+	void (*forward)(void *data, struct talk_end *asker);
+	/* A one-way request has failed with rc before a handler accepted it. */
+	void (*on_lost)(void *data, const struct talk_topic *topic, int rc);
+};
+
+/* Check the route of each request when a handler would get it. router is
+ * borrowed. Without one, all keys are local. */
+void talks_set_router(struct talks *ts, const struct talks_router *router);
+
 /* Release ts (accepts NULL). All sides must have left. */
 void talks_destroy(struct talks *ts);
 
@@ -114,11 +130,9 @@ struct talks_loading {
 	void (*take)(void *data, const struct talk_topic *topic);
 	/* Return the end with that number. */
 	struct talk_end *(*end_of)(void *data, uint64_t id);
-	/* Send the request of asker again, whose file may be closed. */
-	void (*ask)(void *data, struct talk_end *asker);
 	void *data;
 };
-/* Make the saved conversations again. */
+/* Make the saved conversations again. ts must have a router. */
 void talks_load(struct talks *ts, struct bytes_in *in,
 		const struct talks_loading *loading);
 
@@ -130,7 +144,7 @@ void talk_begin(struct talks *ts, struct talk_end *e,
 		const struct talk_topic *topic);
 
 /* Queue the request for a handler. 0; -EOPNOTSUPP: cmd is not served; -EBUSY:
- * too many requests wait. */
+ * too many requests wait; -EREMOTE: it is held back, and its key is not local. */
 int talk_ask(struct talk_end *e, uint64_t now_ms);
 
 /* Return whether the request was queued, here or on another node. 0; -EAGAIN:
