@@ -40,9 +40,9 @@ struct far {
 	bool has_asked, wants_queued, is_ready, has_gone, has_ended;
 	bool is_early; /* it did not wait for READY */
 	bool is_held;  /* until fewer of its kind wait on the other node */
-	bool is_forwarded; /* its caller may be on another node */
 	unsigned n_tries;
 	uint64_t again_ms; /* next attempt; 0: waits for a line */
+	bool is_forwarded; /* its caller may be on another node */
 	struct far *prev, *next;
 };
 
@@ -234,6 +234,14 @@ static void far_end(struct far *f, int rc, enum talk_code code)
 	far_free(f, code);
 }
 
+/* Return whether the caller has given up. One that only writes has not. */
+static bool is_abandoned(const struct far *f)
+{
+	int rc;
+
+	return talk_is_alone(&f->end, &rc) && rc != 0;
+}
+
 /* Nothing has begun, so the request can be sent from its beginning. Returns
  * false if that is no longer stored. */
 static bool take_back(struct far *f)
@@ -300,16 +308,13 @@ static void say_go(struct far *f, struct line *l)
 	talk_say(&l->line, TALK_CONFIRM, NULL, 0);
 }
 
-/* Afterwards f may be over and released. */
 static void say_request(struct far *f, struct line *l)
 {
 	int left;
 	bool is_alone = talk_is_alone(&f->end, &left);
 
-	if (is_alone && left != 0) { /* nobody waits for the answer any more */
-		far_end(f, 0, TALK_BROKEN);
-		return;
-	}
+	if (is_abandoned(f))
+		return; /* on_news() ends it */
 	if (!f->has_asked)
 		say_ask(f, l);
 	if (!f->wants_queued && talk_wants_placed(&f->end)) {
@@ -432,17 +437,34 @@ static void on_hung_up(struct gossip_line *line, int rc)
 	far_again(f);
 }
 
+static void cut(struct line *l)
+{
+	gossip_line_hang_up(&l->line);
+	on_hung_up(&l->line, -ECONNRESET);
+}
+
+/* End a request whose caller has given up. LEAVE could wait for ever behind the
+ * data of a long request, so hang up instead. */
+static void cancel(struct far *f)
+{
+	if (f->has_gone && !talk_is_short(&f->end))
+		cut(f->line);
+	else
+		far_end(f, 0, TALK_BROKEN);
+}
+
 /* The asker has written, or has read from the answer. */
 static void on_news(struct talk_end *e)
 {
 	struct far *f = (struct far *)(void *)e;
 	struct line *l = f->line;
-	int left;
 
+	if (is_abandoned(f)) {
+		cancel(f);
+		return;
+	}
 	if (l == NULL) {
-		if (talk_is_alone(e, &left) && left != 0)
-			far_end(f, 0, TALK_BROKEN);
-		else if (f->is_held && talk_wants_placed(e))
+		if (f->is_held && talk_wants_placed(e))
 			let_go(f);
 		return;
 	}
@@ -533,7 +555,8 @@ void talk_far_forward(struct tree *t, struct talk_end *asker)
 static void far_try(struct far *f, uint64_t now_ms)
 {
 	struct gossip_id to;
-	int rc = talk_route(f->tree, talk_topic(&f->end)->key, &to);
+	const char *key = talk_topic(&f->end)->key;
+	int rc = is_abandoned(f) ? -ECONNRESET : talk_route(f->tree, key, &to);
 
 	if (rc != 1 || !gossip_id_equal(&to, &f->to))
 		let_next(f); /* f will not wait there */
@@ -586,12 +609,6 @@ uint64_t talk_far_tick(struct tree *t, uint64_t now_ms)
 }
 
 /* ---- Unexpected ends ---- */
-
-static void cut(struct line *l)
-{
-	gossip_line_hang_up(&l->line);
-	on_hung_up(&l->line, -ECONNRESET);
-}
 
 void talk_far_on_peers(struct tree *t)
 {

@@ -316,6 +316,7 @@ uint64_t talk_file_tick(struct tree *t, uint64_t now_ms)
 		return UINT64_MAX;
 	uint64_t due_ms = talks_tick(all->talks, now_ms);
 
+	due_ms = least(due_ms, talk_near_tick(t, now_ms));
 	talk_far_tick(t, now_ms);
 	while ((e = talks_next(all->talks)) != NULL)
 		e->on_news(e);

@@ -24,6 +24,10 @@
  *	LEAVE ->
  *				     <-	GONE
  *
+ * The answering node pauses a line while its handler does not read, and would not
+ * see LEAVE. So the asking node hangs up to cancel a long request. The answering
+ * node sends PROBE on a paused line, only to find out whether that write fails.
+ *
  * Before GO and after WAITS, nothing can have begun, whatever happens to the
  * other node. So the request can be sent again, to the node that has the key by
  * then. After GO, a broken line means ECONNRESET, unless there was a REPEAT and
@@ -69,6 +73,7 @@ enum talk_word {
 	TALK_WAITS,
 	TALK_CLOSING,
 	TALK_ORIGIN, /* name of a node */
+	TALK_PROBE,
 };
 
 /* How a side has left. */
@@ -125,6 +130,8 @@ void talk_far_go_on(struct tree *t);
 
 /* ---- The answering node ---- */
 
+/* Probe the paused lines. Returns when the next call is due. */
+uint64_t talk_near_tick(struct tree *t, uint64_t now_ms);
 void talk_near_on_peers(struct tree *t);
 void talk_near_drain(struct tree *t);
 /* Return whether a handler of this node has begun a request of another node, to

@@ -124,6 +124,10 @@ static int serve_xattr(struct tree *t, uint64_t id, const char *name,
 {
 	struct talk_file *f = talk_file_find(t, id);
 
+	if (f == NULL && strcmp(name, x_cancelled) == 0) {
+		text_puts(out, "1"); /* it was a request of a previous daemon */
+		return 0;
+	}
 	if (f == NULL || f->end.talk == NULL)
 		return -ENODATA;
 	const char *path = talk_topic(&f->end)->key, *key = talk_base(path);

@@ -13,6 +13,8 @@
 
 #include <utlist.h>
 
+#define PROBE_MS 500
+
 struct near {
 	struct talk_end end; /* must be first; the asker, for the other node */
 	struct gossip_line line;
@@ -24,7 +26,8 @@ struct near {
 	uint8_t code;		     /* to send with DONE */
 	bool has_called, has_repeat; /* READY, REPEAT were sent */
 	bool is_going; /* GO was received, and was not too early */
-	bool is_paused;
+	bool is_paused, owes_probe;
+	uint64_t probe_ms; /* while it is paused: when to send PROBE */
 	struct near *prev, *next;
 };
 
@@ -42,9 +45,11 @@ static struct near **nears_of(struct tree *t)
 
 static void pause_near(struct near *n, bool on)
 {
-	if (n->is_paused != on)
-		gossip_line_pause(&n->line, on);
+	if (n->is_paused == on)
+		return;
+	gossip_line_pause(&n->line, on);
 	n->is_paused = on;
+	n->probe_ms = boot_ms() + PROBE_MS;
 }
 
 /* ---- Sending ---- */
@@ -77,6 +82,9 @@ static void on_room(struct gossip_line *line)
 {
 	struct near *n = near_of(line);
 
+	if (n->owes_probe)
+		talk_say(line, TALK_PROBE, NULL, 0);
+	n->owes_probe = false;
 	if (n->owes_queued)
 		talk_say(line, TALK_QUEUED, NULL, 0);
 	n->owes_queued = false;
@@ -279,6 +287,23 @@ struct gossip_line *tree_on_dialled(struct tree *t,
 	n->from = *from;
 	DL_APPEND(*nears_of(t), n);
 	return &n->line;
+}
+
+uint64_t talk_near_tick(struct tree *t, uint64_t now_ms)
+{
+	uint64_t due_ms = UINT64_MAX;
+
+	for (struct near *n = t->nears; n != NULL; n = n->next) {
+		if (!n->is_paused)
+			continue;
+		if (n->probe_ms <= now_ms) {
+			n->probe_ms = now_ms + PROBE_MS;
+			n->owes_probe = true;
+			gossip_line_want(&n->line);
+		}
+		due_ms = least(due_ms, n->probe_ms);
+	}
+	return due_ms;
 }
 
 void talk_near_on_peers(struct tree *t)
