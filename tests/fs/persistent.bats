@@ -360,6 +360,21 @@ one_node_elsewhere() {
 	done
 }
 
+@test "serve stops a program whose request was lost in a restart that it did not see" {
+	local server program
+	one_node --persistent
+	spawn "$RINGFS_BIN" serve get -- sh -c \
+		'[ "$RINGFS_KEY" != slow ] || { kill -STOP $PPID; echo $PPID $$ >pids; exec sleep 1000; }'
+	wait_for 10 cat "$M/call/get/quick"
+	spawn cat "$M/call/get/slow"
+	wait_for 10 test -s pids
+	read -r server program <pids
+	restart
+	kill -CONT "$server"
+	wait_for 10 gone "$program"
+	wait_for 10 cat "$M/call/get/quick"
+}
+
 @test "callers that wait, in a request or in poll, are woken when the daemon dies" {
 	need perl
 	one_node --persistent

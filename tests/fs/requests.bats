@@ -218,6 +218,36 @@ call_finds_handler() { # CMD KEY
 	[[ $output != *"Operation not supported"* ]]
 }
 
+@test "a call fails if its handlers close it without accepting it" {
+	spawn bash -c 'while true <>"$M/serve/store"; do :; done 2>/dev/null'
+	wait_for 10 call_finds_handler store k
+	[ "$(<call_status)" = 75 ]
+}
+
+@test "after setting its status, a handler sees a clean end only if it has read everything" {
+	serve early sh -c 'read -r _; setfattr -n user.ring.status -v 0 /dev/fd/3
+		cat >/dev/null; echo "$0 $?" >>ends'
+	{ seq 1 >&3; cat <&3; } 3<>"$M/call/early/all"
+	{ seq 2 >&3; cat <&3; } 3<>"$M/call/early/part"
+	wait_for 5 grep part ends
+	[ "$(xargs <ends)" = "probe 0 all 0 part 1" ]
+}
+
+@test "a call fails if serve cannot write the output of a program that succeeds" {
+	need strace
+	ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 \
+		spawn strace -D -f -o /dev/null -P "$M/serve/get" -e inject=write:error=EBUSY \
+		"$RINGFS_BIN" serve -m "$M" get -- echo hello
+	wait_for 10 call_finds_handler get k
+	[ "$(<call_status)" = 1 ]
+}
+
+@test "serve does not stop a program that has set the status itself" {
+	serve_by_verb early -- sh -c 'setfattr -n user.ring.status -v 0 /dev/stdin; sleep 1.5; : >over'
+	wait_for 5 is_served early
+	wait_for 10 test -e over
+}
+
 @test "serve does not run its program if the key, queue or caller of a request cannot be read" {
 	need strace
 	local n

@@ -239,6 +239,78 @@ all_have() { # FILE: 20 callers have their answers
 	[ "$(sort second | uniq -c | tr -s ' ')" = " 20 n3 has k" ]
 }
 
+# Occupy n2's only handler of "pay" until a line is written to the FIFO "go".
+occupy_handler() {
+	mkfifo go
+	serve n2 pay -- sh -c 'echo "$RINGFS_KEY" >>runs; [ "$RINGFS_KEY" != .n2 ] || read -r _ <go'
+	wait_for 5 bash -c 'echo >n2/mnt/call/pay/.n2'
+	wait_for 5 test -s runs
+}
+
+move_key_to_n1() {
+	rm n2/mnt/keys/k
+	wait_for 5 touch n1/mnt/keys/k
+	sync n2/mnt/status
+}
+
+@test "R1: requests that wait on their caller's node follow their key" {
+	nodes 2
+	serve n1 pay -- sh -c 'echo "$(cat) from $RINGFS_FROM" | tee -a moved'
+	wait_for 5 asks n1 pay .n1
+	occupy_handler
+	echo one-way >n2/mnt/call/pay/k
+	exec 8<>n2/mnt/call/pay/k
+	printf '%70000s' long >&8 # too long to wait for the first read
+	move_key_to_n1
+	echo >go
+	[ "$(xargs <&8)" = "long from n2" ]
+	exec 8>&-
+	wait_for 5 grep -qx 'one-way from n2' moved
+	[ "$(<runs)" = .n2 ]
+	run ! grep one-way "$(log_of n2)"
+}
+
+@test "a one-way request is logged if its key moves to a node without a handler" {
+	nodes 2
+	occupy_handler
+	run -1 bash -c 'echo >n2/mnt/call/pay/.n1' # its caller has the error
+	echo >n2/mnt/call/pay/k
+	move_key_to_n1
+	echo >go
+	wait_for 5 grep "dropped a one-way request to 'pay' for 'k'.*not supported" "$(log_of n2)"
+	[ "$(grep -c one-way "$(log_of n2)")" = 1 ]
+	[ "$(<runs)" = .n2 ]
+}
+
+@test "one-way requests that wait survive an upgrade, and are logged at a stop" {
+	nodes 2
+	occupy_handler
+	echo >n1/mnt/call/pay/k
+	wait_for 10 ringfs upgrade -m n1/mnt
+	run ! grep one-way "$(log_of n1)"
+	stop_node n1
+	grep "dropped a one-way request to 'pay' for 'k'" "$(log_of n1)"
+	echo >go
+}
+
+has_read() { # PID BYTES: from its standard input
+	(($(awk '$1 == "pos:" { print $2 }' "/proc/$1/fdinfo/0") >= $2))
+}
+
+@test "serve stops a program that does not read if its long request is abandoned" {
+	nodes 2
+	serve n2 job -- sh -c '[ "$RINGFS_KEY" != k ] || { echo $$ >pid; exec sleep 1000; }'
+	wait_for 5 asks n1 job .n2
+	truncate -s 100M request
+	spawn bash -c 'exec cat <request 1<>n1/mnt/call/job/k'
+	local caller=$!
+	wait_for 5 test -s pid
+	wait_for 10 has_read "$caller" 780000 # more than both daemons buffer
+	kill "$caller"
+	wait_for 10 gone "$(<pid)"
+	asks n1 job .n2
+}
+
 @test "a node that has answered another one can be upgraded, and answers again" {
 	nodes 2
 	serve n2 echo -- sh -c 'cat; echo "$RINGFS_KEY"'

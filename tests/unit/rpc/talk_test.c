@@ -245,6 +245,28 @@ static void test_unread(void)
 	ok("R3: a short request can be sent again from its beginning");
 }
 
+static void test_pin(void)
+{
+	static char much[TALK_ROOM + 1];
+	struct talk_end asker = {0}, line = {0};
+
+	memset(much, 'x', TALK_ROOM);
+	begin();
+	begin_talk(&asker, "n1", "k");
+	talk_attend(&line, &asker);
+	write_all_of(&asker, much);
+	talk_pin(&line, true);
+	reads(&line, much, -EAGAIN);
+	check(!talk_may_write(&asker, 1), "pinned data takes room");
+	check(talk_unread(&line), "the beginning is still stored");
+	reads(&line, much, -EAGAIN);
+	check(!talk_unread(&line), "the beginning was dropped");
+	talk_leave(&line, 0, 0);
+	talk_leave(&asker, 0, 0);
+	end();
+	ok("a long request can be sent again only while it is pinned");
+}
+
 static void test_served(void)
 {
 	struct talk_end asker, handler;
@@ -517,6 +539,7 @@ int main(int argc, char **argv)
 	test_repeatable();
 	test_held_back();
 	test_unread();
+	test_pin();
 	test_served();
 	test_bounds();
 	test_turns();
