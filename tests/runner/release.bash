@@ -44,6 +44,21 @@ stage_compat() {
 	target "mixed chaos" check-compat PARTS=chaos
 }
 
+# Each release has its own million of seeds, by its position in the table of releases.
+simulate_new_seeds() { # SECONDS
+	local seed scenario status=0 end=$((SECONDS + $1))
+	seed=$(($(grep -vc '^#' tests/compat/releases.tsv) * 1000000))
+	for (( ; SECONDS < end; seed++)); do
+		for scenario in batch nodes 'nodes --'{queues,'queues --grace',reuse,live,elastic}; do
+			# shellcheck disable=SC2086 # a list of words
+			build/tests/sim/sim $scenario $seed || status=1
+		done
+	done
+	return $status
+}
+
+stage_seeds() { part "new seeds" one simulate_new_seeds 300; }
+
 in_turn() { # STAGE...
 	local stage
 	for stage; do "stage_$stage"; done
@@ -53,7 +68,7 @@ in_turn() { # STAGE...
 # the same sequence. The previous release's suite runs alone, because it measures time.
 stage_all() {
 	in_turn bare sanitized chaos compat overlap &
-	in_turn kernels containers ssh &
+	in_turn kernels containers ssh seeds &
 	in_turn deb systemd fleet guards fuzz analyzer
 	wait
 	stage_suite
