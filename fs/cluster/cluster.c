@@ -81,7 +81,8 @@ static size_t put_answer(const struct cluster *c, const struct hello *hello,
 
 	if (!hello->is_inquiry)
 		return len;
-	c->config.on_inquiry(c->config.data, &hello->about, &report);
+	c->config.on_inquiry(c->config.data, &hello->id, &hello->about,
+			     &report);
 	return len + hello_put_report(&report, answer + len);
 }
 

@@ -62,7 +62,8 @@ struct cluster_config {
 	 * sentence. */
 	void (*on_refused)(void *data, const char *why);
 	/* The repair of another node asks what is known about that node. */
-	void (*on_inquiry)(void *data, const struct gossip_id *about,
+	void (*on_inquiry)(void *data, const struct gossip_id *inquiry,
+			   const struct gossip_id *about,
 			   struct hello_report *out);
 	/* The members have changed, or what they publish. */
 	void (*on_change)(void *data);

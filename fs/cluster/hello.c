@@ -27,6 +27,7 @@
  *
  *   report   u32 x 3        n_voters, n_others, boot
  *            u8 x 2         has_leader, is_alive
+ *            u8           proof; missing up to 1.8.0
  *
  * If the version differs, nothing after the first field is read. Unknown fields
  * are skipped. */
@@ -179,6 +180,7 @@ size_t hello_put_report(const struct hello_report *report,
 	buf_u32(&value, report->boot);
 	buf_u8(&value, report->has_leader);
 	buf_u8(&value, report->is_alive);
+	buf_u8(&value, report->proof);
 	field_put_nested(&field, ANSWER_REPORT, &value);
 	assert(field.len <= HELLO_REPORT_MAX);
 	memcpy(out, field.base, field.len);
@@ -201,6 +203,8 @@ bool hello_get_report(const void *bytes, size_t len, struct hello_report *out)
 		out->boot = bytes_u32(&f.value);
 		out->has_leader = bytes_u8(&f.value) != 0;
 		out->is_alive = bytes_u8(&f.value) != 0;
+		out->proof = bytes_left(&f.value) > 0 ? bytes_u8(&f.value)
+						      : HELLO_UNPROVED;
 		return !f.value.bad;
 	}
 	return false;

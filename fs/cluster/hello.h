@@ -32,6 +32,13 @@ struct hello {
 	struct gossip_id about;
 };
 
+/* Whether a quorum has committed an entry since an inquiry first arrived. */
+enum hello_proof {
+	HELLO_UNPROVED = 0, /* there is no quorum, or the release cannot tell */
+	HELLO_PROVING = 1,  /* ask again, with the same id */
+	HELLO_PROVED = 2,
+};
+
 /* What a member knows about the node of an inquiry, and the cluster without
  * it. */
 struct hello_report {
@@ -40,6 +47,7 @@ struct hello_report {
 	uint32_t boot;	   /* its latest start; 0: unknown */
 	bool has_leader;
 	bool is_alive;
+	uint8_t proof; /* enum hello_proof */
 };
 
 #define HELLO_REPORT_MAX 32

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* An inquiry is sent as the hello message of a fictitious node that never
- * joins. Members keep no state for a hello, so this is safe with every
+ * joins. A hello alone makes nobody a member, so this is safe with every
  * release. */
 #include "fs/cluster/inquiry.h"
 
@@ -13,6 +13,8 @@
  * members may not have noticed yet that the node has stopped. */
 #define ROUNDS	 4
 #define PAUSE_MS 700
+/* Go on for longer while a member waits for the commit that proves its quorum. */
+#define PROVING_ROUNDS 15
 
 static enum inquiry_verdict classify_reply(const struct inquiry *q,
 					   const struct gossip_reply *reply,
@@ -31,6 +33,8 @@ static enum inquiry_verdict classify_reply(const struct inquiry *q,
 		return INQUIRY_NO_MAJORITY;
 	if (!hello_get_report(reply->answer, reply->len, report))
 		return INQUIRY_TOO_OLD;
+	if (q->needs_proof && report->proof != HELLO_PROVED)
+		return INQUIRY_NO_MAJORITY;
 	return report->has_leader && report->n_others > report->n_voters / 2
 		       ? INQUIRY_MAJORITY
 		       : INQUIRY_NO_MAJORITY;
@@ -46,10 +50,13 @@ static bool get_generation(const struct gossip_reply *reply, uint32_t *out)
 				&version) == 0;
 }
 
-static void keep_best_reply(const struct inquiry *q,
+/* Returns whether a member is still proving its quorum. */
+static bool keep_best_reply(const struct inquiry *q,
 			    const struct gossip_reply *replies,
 			    struct inquiry_result *best)
 {
+	bool is_proving = false;
+
 	for (size_t i = 0; i < q->n; i++) {
 		struct inquiry_result r = {.who = i};
 
@@ -59,7 +66,9 @@ static void keep_best_reply(const struct inquiry *q,
 		if (r.verdict > best->verdict ||
 		    (r.verdict == best->verdict && r.report.n_voters > 0))
 			*best = r;
+		is_proving |= r.report.proof == HELLO_PROVING;
 	}
+	return is_proving;
 }
 
 static bool is_final(const struct inquiry_result *r)
@@ -76,6 +85,7 @@ int inquiry_run(const struct inquiry *q, struct inquiry_result *out,
 			      .about = q->node};
 	struct gossip_reply *replies = xcalloc(q->n + 1, sizeof(*replies));
 	uint8_t bytes[HELLO_MAX + HELLO_TAIL_MAX];
+	int n_rounds = ROUNDS;
 	int rc = 0;
 
 	random_fill(&hello.id, sizeof(hello.id));
@@ -94,11 +104,14 @@ int inquiry_run(const struct inquiry *q, struct inquiry_result *out,
 		.hello_tail = tail};
 
 	*out = (struct inquiry_result){0};
-	for (int i = 0; rc == 0 && i < ROUNDS && !is_final(out); i++) {
+	for (int i = 0; rc == 0 && i < n_rounds && !is_final(out); i++) {
 		poll(NULL, 0, i > 0 ? PAUSE_MS : 0);
 		rc = gossip_inquire(&config, replies, errmsg);
-		if (rc == 0)
-			keep_best_reply(q, replies, out);
+		bool is_proving = rc == 0 && keep_best_reply(q, replies, out);
+
+		n_rounds = is_proving && out->verdict != INQUIRY_MAJORITY
+				   ? PROVING_ROUNDS
+				   : ROUNDS;
 	}
 	free(replies);
 	return rc;

@@ -21,6 +21,7 @@ struct inquiry {
 	size_t n;
 	const char *key_file; /* borrowed */
 	bool is_insecure;
+	bool needs_proof; /* ignore the quorum that an older release reports */
 	struct gossip_id cluster, node; /* zeros: unknown */
 };
 

@@ -26,6 +26,7 @@
 #include "fs/daemon/node.h"
 #include "fs/daemon/config/options.h"
 #include "fs/cluster/port.h"
+#include "fs/daemon/repair/proof.h"
 #include "fs/daemon/state/state.h"
 #include "fs/herald/herald.h"
 #include "gossip/base/buf.h"
@@ -127,6 +128,7 @@ struct node {
 	int status;	       /* exit status */
 	char errmsg[RING_ERRMSG_SIZE];
 	char *repair_command; /* lent to the ring */
+	struct proof proof;
 };
 
 /* ---- node.c ---- */
@@ -298,8 +300,8 @@ char *node_advice(const struct options *o, enum state_remedy remedy,
 /* Get the members to join: after a repair its own list, else the options'. */
 char *const *node_joins(const struct node *n, size_t *n_joins);
 /* This is on_inquiry() of struct cluster_config. */
-void node_report(void *node, const struct gossip_id *about,
-		 struct hello_report *out);
+void node_report(void *node, const struct gossip_id *inquiry,
+		 const struct gossip_id *about, struct hello_report *out);
 /* Mark this machine as a member, if other is a member on another one. */
 void node_mark_member(struct node *n, const struct gossip_id *other);
 

@@ -100,10 +100,10 @@ static bool has_failed_disk(const struct node *n, const struct gossip_id *id)
 		peer.stall == RING_STALL_DAMAGED);
 }
 
-void node_report(void *node, const struct gossip_id *about,
-		 struct hello_report *out)
+void node_report(void *node, const struct gossip_id *inquiry,
+		 const struct gossip_id *about, struct hello_report *out)
 {
-	const struct node *n = node;
+	struct node *n = node;
 	const struct ring_node *other = NULL;
 	struct ring_status status;
 	struct gossip_member m;
@@ -114,7 +114,11 @@ void node_report(void *node, const struct gossip_id *about,
 		return;
 	ring_status(n->ring, &status);
 	out->n_voters = status.n_voters;
-	out->has_leader = status.has_quorum && status.error == 0;
+	if (status.has_quorum && status.error == 0) {
+		out->has_leader =
+			proof_request(&n->proof, n->ring, inquiry, boot_ms());
+		out->proof = out->has_leader ? HELLO_PROVED : HELLO_PROVING;
+	}
 	out->is_alive = is_alive(n, about);
 	if (gossip_find(cluster_gossip(n->cluster), about, &m))
 		out->boot = m.boot;
