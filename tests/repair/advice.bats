@@ -43,6 +43,8 @@ address_of() { # ID
 	chmod o-w "$s"
 	chown nobody "$s"
 	refused_as 77 a 'use chown'
+	run -77 ringfs repair --state "$s"
+	[[ $output == *'run this as that user'* ]]
 	chown root "$s"
 	chown nobody "$s/key"
 	refused_as 77 a 'run chown on it'

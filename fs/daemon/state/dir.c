@@ -72,7 +72,9 @@ int state_check_owner(const struct opening *o)
 		return state_refuse(
 			o, -EPERM,
 			"'%.300s' belongs to another user, %u, who could "
-			"read and change the state; use chown, or --state DIR",
+			"read and change the state; run this as that user, or "
+			"use --state DIR; use chown only if that user no "
+			"longer runs the node",
 			o->dir, (unsigned)st.st_uid);
 	if ((st.st_mode & S_IWOTH) != 0)
 		return state_refuse(
