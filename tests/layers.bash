@@ -145,10 +145,11 @@ room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/held.h \
 	fs/fuse/raw.h fs/daemon/state/launch.h fs/daemon/upgrade/aside.h
 room fs/daemon/holder fs/log/log.h fs/vfs/journal.h fs/fuse/raw.h fs/daemon/mount/mounts.h \
 	fs/herald/{herald,fence}.h
+room fs/daemon/repair ring/ring.h fs/cluster/{inquiry,port}.h fs/daemon/{config,state}
 room fs/daemon ring/{ring,absent,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/{gossip,bootstrap,check,family}.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
 	fs/vfs/{tree,dir,sharing}.h fs/fuse/{ops,adopt,placeholder}.h fs/{keys,rpc,values}/dirs.h \
-	ring/recover/recover.h fs/keys/take.h fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade}
+	ring/recover/recover.h fs/keys/take.h fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade,repair}
 
 # The command. What a verb knows:
 verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)
@@ -169,7 +170,7 @@ room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" ring/blame.h fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
-	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state,mount} \
+	fs/backup fs/cluster/port.h fs/daemon fs/daemon/{config,state,mount,repair} \
 	fs/batch/batch.h
 room fs/batch/input "${verb[@]}"
 room fs/batch/reuse "${verb[@]}" fs/cli/wait fs/batch/input fs/cli/work/pool.h \

@@ -36,6 +36,7 @@
 #include "fs/daemon/kernel.h"
 #include "fs/daemon/mount/mountpoint.h"
 #include "fs/daemon/mount/mounts.h"
+#include "fs/daemon/autorepair.h"
 #include "fs/daemon/state/bootstrap.h"
 #include "fs/daemon/state/launch.h"
 #include "fs/fuse/placeholder.h"
@@ -277,6 +278,7 @@ int node_end(struct node *n, int status, const char *errmsg)
 {
 	bool passes = n->is_passing, was_serving = n->serving || n->is_detached;
 	enum state_remedy remedy = n->state.remedy;
+	bool repairs = node_will_repair(n);
 
 	if (passes) {
 		log_end();
@@ -294,9 +296,11 @@ int node_end(struct node *n, int status, const char *errmsg)
 	if (n->place >= 0)
 		close(n->place);
 	log_end();
-	if (status != 0 && !was_serving) {
+	if (status != 0 && (!was_serving || repairs)) {
 		char *advice = node_advice(n->options, remedy, errmsg);
 
+		if (repairs)
+			autorepair_exec(n->args, advice);
 		daemonize_fail(&n->daemonize, status, advice);
 		free(advice);
 	}
@@ -384,14 +388,16 @@ static int open_state(struct node *n, char *errmsg)
 	return 0;
 }
 
-int node_main(const struct options *o)
+int node_main(const struct options *o, char *const args[])
 {
+	program_init();
+	if (autorepair_is_requested())
+		return autorepair_main(o, args);
 	struct backup *backup = NULL;
 	int status = read_piped_backup(o, &backup);
 
 	if (status != 0)
 		return status;
-	program_init();
 	struct node *n = xcalloc(1, sizeof(*n));
 	char errmsg[RING_ERRMSG_SIZE] = "";
 	int rc = daemonize_begin(&n->daemonize, !o->foreground);
@@ -405,6 +411,7 @@ int node_main(const struct options *o)
 		return EX_OSERR;
 	}
 	n->options = o;
+	n->args = args;
 	n->wish.backup = backup;
 	n->state.lock_fd = -1;
 	log_set(o->log_level, o->log_json);

@@ -8,8 +8,9 @@
 struct options;
 
 /* Mount and serve with the options o, until the node is stopped or unmounted.
- * Goes to the background by itself (fs/daemon/daemonize.h). Returns the exit
- * status. */
-int node_main(const struct options *o);
+ * Goes to the background by itself (fs/daemon/daemonize.h). args is the whole
+ * command line, with which the process executes itself to repair its state. Returns
+ * the exit status. */
+int node_main(const struct options *o, char *const args[]);
 
 #endif

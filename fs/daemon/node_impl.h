@@ -129,6 +129,8 @@ struct node {
 	char errmsg[RING_ERRMSG_SIZE];
 	char *repair_command; /* lent to the ring */
 	struct proof proof;
+	char *const *args; /* of node_main(); NULL after an upgrade */
+	int error;	   /* the last one of node_fail() */
 };
 
 /* ---- node.c ---- */
@@ -297,6 +299,8 @@ char *node_repair_command(const struct options *o);
  * the result. */
 char *node_advice(const struct options *o, enum state_remedy remedy,
 		  const char *sentence);
+/* Return whether the start has failed in a way that leads to an automatic repair. */
+bool node_will_repair(const struct node *n);
 /* Get the members to join: after a repair its own list, else the options'. */
 char *const *node_joins(const struct node *n, size_t *n_joins);
 /* This is on_inquiry() of struct cluster_config. */

@@ -9,6 +9,7 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/hello.h"
+#include "fs/daemon/autorepair.h"
 #include "fs/daemon/state/launch.h"
 #include "fs/log/log.h"
 #include "fs/text/quote.h"
@@ -71,6 +72,14 @@ char *node_advice(const struct options *o, enum state_remedy remedy,
 
 	free(command);
 	return advice;
+}
+
+/* The ring reports an outdated copy as -ESTALE, with advice of its own. */
+bool node_will_repair(const struct node *n)
+{
+	return (n->state.remedy == REMEDY_REPAIR || n->error == -ESTALE) &&
+	       !n->serving && n->term_ms == 0 &&
+	       autorepair_is_enabled(n->options);
 }
 
 char *const *node_joins(const struct node *n, size_t *n_joins)

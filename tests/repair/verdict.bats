@@ -160,6 +160,7 @@ start_pod() {
 	cp "$(key_of n1)" n3/state/key
 	flip "$(segment n3)" 4200
 	rm n3/state/identity
+	touch n3/state/repaired # Otherwise the daemon would repair itself.
 	start_pod
 	wait_for 20 grep -x paused log/n3
 	follow 0 3 "repair --state n3/state"
@@ -181,4 +182,29 @@ start_pod() {
 	start_node copy
 	wait_for 10 test -e copy/mnt/keys/precious
 	wait_for 10 test -e a/mnt/owned/precious
+}
+
+is_asking() { # K PID
+	on "$1" ss -Htnp state established | grep "pid=$2,"
+}
+
+@test "a member that wakes up to old heartbeats does not make a repair safe" {
+	local lead other late id pids=()
+	need ss
+	cluster 3
+	lead=$(leader n1)
+	read -r other late < <(others 3 "$lead" | xargs)
+	kill -STOP "$(pid_of "$late")"
+	claim_noted "$lead" precious
+	cut_power "$lead" "$other"
+	for id in "$lead" "$other"; do
+		spawn nsenter "--net=/run/netns/$(host_ns "${id#n}")" \
+			"$RINGFS_BIN" repair --state "$id/state" >"log/repair-$id"
+		pids+=($!)
+		wait_for 20 is_asking "${id#n}" $!
+	done
+	kill -CONT "$(pid_of "$late")"
+	exits_with 1 "${pids[0]}"
+	exits_with 1 "${pids[1]}"
+	ls "$(segment "$lead")" "$(segment "$other")"
 }

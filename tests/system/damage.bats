@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT
 # The damage sweep: flips, zeroes, truncates and deletes each file of a state, starts the
 # node, and follows the printed advice. A cluster of three must lose nothing. A single
-# node may lose data only if it says so. Run it with `make check-damage`.
+# node may lose data only if it says so. With the recommended options, a node must
+# need no command, even if its repair is interrupted. Run it with `make check-damage`.
 load ../helper
 load ../hosts
 load ../cluster
 load ../repair/advice
+load ../repair/automatic
 
 local_setup() {
 	need fuse
@@ -66,7 +68,11 @@ damage() { # KIND FILE
 # Return whether the node serves. Otherwise it must have exited.
 start_victim() { # [ARG...]
 	local k=${NODE#n}
-	ON="nsenter --net=/run/netns/$(host_ns "$k")" BIND=$(addr "$k") launch_node "$NODE" "$@"
+	if [ -n "${RECOMMENDED-}" ]; then
+		launch_listed "$k"
+	else
+		ON="nsenter --net=/run/netns/$(host_ns "$k")" BIND=$(addr "$k") launch_node "$NODE" "$@"
+	fi
 	wait_for 60 serves "$NODE" || exit
 	gone "$(pid_of "$NODE")" || return 0
 	rm "$NODE.pid"
@@ -79,6 +85,7 @@ recover() {
 	for _ in 1 2 3; do
 		! start_victim "${args[@]}" || return 0
 		output=$(tail -n 3 "log/$NODE")
+		[ -z "${RECOMMENDED-}" ] || fail "the node needs a command: $output"
 		if [[ $output == *"$STATE/key'"* ]]; then
 			STEPS+=' key'
 			cp -p key "$STATE/key"
@@ -106,6 +113,7 @@ trial() { # KIND PATTERN
 	: >"log/$NODE"
 	if [ -n "$file" ]; then damage "$1" "$file"; else STEPS=' absent'; fi
 	recover
+	! grep -q 'repaired the state' "log/$NODE" || STEPS+=' automatic'
 	wait_for 20 has_keys
 	if [ "$NODE" = n1 ] && ! has_values; then
 		wait_for 10 grep -q 'values and events.*may be lost' log/n1
@@ -118,7 +126,7 @@ trial() { # KIND PATTERN
 
 # A single node starts each trial from the same files. A member must not be rolled back.
 reset_state() {
-	rm -rf "$STATE"/{damaged-*,gossip.damaged-*}
+	rm -rf "$STATE"/{damaged-*,gossip.damaged-*,repaired}
 	[ "$NODE" = n1 ] || return 0
 	find "$STATE" -type f ! -name lock -delete
 	cp -a saved/. "$STATE"
@@ -127,9 +135,13 @@ reset_state() {
 sweep() { # N STOP: damages the last of N nodes, after the function STOP has ended it
 	local files file kind
 	NODE=n$1 STATE=$(state_dir "n$1")
-	cluster "$1"
-	cp -p n1/state/key key
-	cp -p key "$STATE/key"
+	if [ -n "${RECOMMENDED-}" ]; then
+		listed_cluster "$1"
+	else
+		cluster "$1"
+		cp -p n1/state/key key
+		cp -p key "$STATE/key"
+	fi
 	fill
 	"$2" "$NODE"
 	cp -a "$STATE" saved
@@ -155,4 +167,69 @@ sweep() { # N STOP: damages the last of N nodes, after the function STOP has end
 
 @test "one of three nodes that was killed loses nothing" {
 	sweep 3 crash_node
+}
+
+@test "with the recommended options, one of three nodes needs no command" {
+	export PERSISTENT=1
+	RECOMMENDED=1 sweep 3 crash_node
+}
+
+has_repaired_or_ended() {
+	grep -q 'repaired the state' log/n3 || gone "$(pid_of n3)"
+}
+
+# Kill n3 before the first rename(2) of its start, then before the second, and so on.
+interrupt_each_step() { # COMMAND...: damages n3
+	local step is_last=
+	for ((step = 1; ; step++)); do
+		claim_noted n3 "$1-$step"
+		stop_node n3
+		rm -f n3/state/repaired log/n3
+		"$@"
+		WRAPPER="strace -D -o /dev/null -e inject=/^rename:signal=KILL:when=$step" launch_listed 3
+		wait_for 60 has_repaired_or_ended
+		! grep -q 'repaired the state' log/n3 || is_last=1
+		exits_with 137 "$(pid_of n3)"
+		launch_listed 3
+		votes_again n3
+		is_whole "$1-$step"
+		[ -z "$is_last" ] || break
+	done
+	echo "# $*: killed at $step steps" >&3
+}
+
+@test "an automatic repair that is killed at any step is completed by the next start" {
+	need strace
+	listed_cluster 3
+	interrupt_each_step damage_log n3
+	interrupt_each_step rm n3/state/identity
+	interrupt_each_step touch n3/state/copied
+}
+
+@test "three damaged nodes repair themselves if two of their logs are sound" {
+	listed_cluster 3
+	claim_noted n1 precious
+	cut_power n1 n2 n3
+	damage_log n1
+	rm n2/state/identity
+	: >n3/state/store/keys.db
+	for k in 1 2 3; do launch_listed $k; done
+	is_whole precious
+}
+
+@test "of five voters, two damaged ones repair themselves, and three keep their logs" {
+	listed_cluster 5
+	claim_noted n1 precious
+	cut_power n1 n2 n3
+	damage_log n1 n2 n3
+	for k in 1 2 3; do launch_listed $k; done
+	for k in 1 2 3; do waits_because n$k 'the other nodes have no quorum'; done
+	run ! compgen -G 'n?/state/damaged-*'
+	stop_node n3
+	damage_log n3 # This restores the byte.
+	launch_listed 3
+	for k in 1 2 3 4 5; do
+		votes_again n$k 5
+		has_note n$k precious
+	done
 }

@@ -16,19 +16,30 @@
 
 #include "fs/daemon/node.h"
 #include "fs/daemon/config/options.h"
+#include "gossip/base/mem.h"
+
+/* program is the name under which the process can execute itself with argv. */
+static int mount_as(char *program, int argc, char **argv)
+{
+	char **args = xcalloc((size_t)argc + 2, sizeof(*args));
+	struct options options;
+
+	/* Copy first, because the parser may reorder argv. */
+	args[0] = program;
+	memcpy(args + 1, argv, (size_t)argc * sizeof(*argv));
+	int rc = options_parse(argc, argv, &options);
+
+	if (rc == 0) {
+		rc = node_main(&options, args);
+		options_finish(&options);
+	}
+	free(args);
+	return rc < 0 ? EX_OK : rc; /* negative: --help was printed */
+}
 
 static int run_mount(int argc, char **argv)
 {
-	struct options options;
-	int rc = options_parse(argc, argv, &options);
-
-	if (rc < 0)
-		return EX_OK; /* --help was printed */
-	if (rc > 0)
-		return rc;
-	rc = node_main(&options);
-	options_finish(&options);
-	return rc;
+	return mount_as(program_invocation_name, argc, argv);
 }
 
 /* ---- mount.ringfs SOURCE DIR [-sfnv] [-N NAMESPACE] [-t TYPE] [-o OPTIONS] ----
@@ -128,7 +139,7 @@ int cli_mount_helper(int argc, char **argv)
 	args[n++] = end;
 	args[n++] = argv[optind + 1];
 	args[n] = NULL;
-	return fake ? EX_OK : run_mount(n, args);
+	return fake ? EX_OK : mount_as((char[]){"ringfs"}, n, args);
 }
 
 const struct cli_verb verb_mount = {

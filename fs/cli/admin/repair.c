@@ -2,23 +2,8 @@
 /* repair: make the damaged state directory of a stopped node usable again.
  *
  * The command locks the directory, checks its files, asks the members, and reports what
- * it has found. It then uses the first of these remedies that applies:
- *
- *   1. The store already includes the damaged log entries: drop them.
- *   2. One byte is wrong in the log of a single node: correct it.
- *   3. Only the file `identity` or `boot` is damaged: rebuild it from the log.
- *   4. The other members have a quorum without this node: set log and store aside.
- *   5. The store is damaged, and the log is complete: set the store aside.
- *
- * After 1, 2 and 5 it checks again. Only 4 completes the repair of a state that the
- * cluster would reject even if it were intact.
- *
- * Otherwise a repair is not safe. Without --force, the command then prints advice, and
- * exits with status 1.
- *
- * In case 4, the leader of that quorum has every committed entry, so dropping this log
- * loses no acknowledged change. The node rejoins as a new Raft server, which votes only
- * after it has caught up with that leader (holes 21). */
+ * it has found. It then applies a remedy of fs/daemon/repair/remedy.h. If none is safe,
+ * and --force is not given, it prints advice, and exits with status 1. */
 #include "fs/cli/verb.h"
 
 #include <inttypes.h>
@@ -30,15 +15,14 @@
 #include <unistd.h>
 
 #include "fs/batch/batch.h"
-#include "fs/cluster/inquiry.h"
-#include "fs/cluster/port.h"
 #include "fs/daemon/config/options.h"
 #include "fs/daemon/exitcode.h"
+#include "fs/daemon/repair/remedy.h"
 #include "fs/daemon/state/launch.h"
-#include "fs/daemon/state/repair.h"
 #include "fs/text/quote.h"
 #include "gossip/base/text.h"
 
+#define VERB	       "repair"
 #define NOT_SAFE       1
 #define SERVICE_CONFIG "/etc/ringfs.conf"
 
@@ -281,84 +265,9 @@ static void advise_on_lost_keys(const struct state_exam *e, const char *aside)
 	print_command_with_state("mount", aside, "--bind 127.0.0.1:0 DIR");
 }
 
-/* ---- Judging a state ---- */
-
-struct repair {
-	const struct cli *cli;
-	const struct options *options;
-	struct state_exam exam;
-	struct inquiry_result answer;
-	int inquiry_rc; /* not 0 if the members could not be asked */
-	char inquiry_errmsg[RING_ERRMSG_SIZE];
-	bool has_changed; /* a file was rewritten or moved */
-};
-
-static bool has_majority(const struct repair *r)
-{
-	return r->answer.verdict == INQUIRY_MAJORITY;
-}
-
-/* The members may not have noticed yet that a node has stopped, so it proves little
- * that they call it alive, unless this state is at another place. */
-static bool is_copy(const struct repair *r)
-{
-	const struct state_exam *e = &r->exam;
-	const struct hello_report *report = &r->answer.report;
-
-	return e->is_copy || (report->is_alive && e->is_moved) ||
-	       (e->has_boot && report->boot > e->state.boot);
-}
-
-/* A member without a quorum may be the one that a recovery has left behind. */
-static bool is_other_generation(const struct repair *r)
-{
-	const struct ring_branch *own = &r->exam.branch;
-
-	return own->is_known && r->answer.has_generation &&
-	       own->generation != r->answer.generation &&
-	       (own->generation < r->answer.generation || has_majority(r));
-}
-
-/* Return whether this log may have acknowledged changes that the members lack. */
-static bool has_diverged(const struct repair *r)
-{
-	return r->exam.branch.is_forked || is_other_generation(r);
-}
-
-/* Return whether the cluster would reject this state even without any damage. */
-static bool is_rejected(const struct repair *r)
-{
-	return is_copy(r) || r->exam.has_left || has_diverged(r);
-}
-
-/* Rebuilding `boot` raises the start count, so a copy would displace its original. */
-static bool can_rebuild_counters(const struct repair *r)
-{
-	const struct state_exam *e = &r->exam;
-
-	if (e->damage > DAMAGE_COUNTERS || e->has_left || has_diverged(r))
-		return false;
-	if (e->peers.n == 0 && e->is_alone)
-		return e->damage == DAMAGE_COUNTERS || e->is_copy;
-	return e->damage == DAMAGE_COUNTERS && !is_copy(r) && !e->is_moved;
-}
-
-/* Return why the log or the store can be restored without another node, or NULL. */
-static const char *local_remedy(const struct repair *r)
-{
-	if (r->exam.is_salvageable)
-		return "the store has all entries in the damaged part of the "
-		       "log";
-	if (r->exam.is_correctable)
-		return "one byte is wrong, and the checksum identifies it";
-	if (r->exam.bare.is_whole && (!has_majority(r) || has_diverged(r)))
-		return "the log is sound, and the store can be rebuilt from it";
-	return NULL;
-}
-
 static void print_rejections(const struct repair *r)
 {
-	if (is_copy(r))
+	if (remedy_is_copy(r))
 		puts("damage: the state was copied or restored, and a later "
 		     "start of this node was in the cluster");
 	if (r->exam.has_left)
@@ -366,79 +275,50 @@ static void print_rejections(const struct repair *r)
 	if (r->exam.branch.is_forked)
 		puts("damage: the log has acknowledged changes that the "
 		     "cluster has lost");
-	if (is_other_generation(r))
+	if (remedy_is_other_generation(r))
 		puts("damage: recover-quorum was run, and the log belongs to "
 		     "another generation than the cluster");
 }
 
 /* ---- Repairing ---- */
 
-static int report_error(const struct cli *c, int rc, const char *errmsg)
+static int report_error(int rc, const char *errmsg)
 {
-	cli_say(c->verb, "%s", errmsg);
+	cli_say(VERB, "%s", errmsg);
 	return exitcode_of(rc);
 }
 
-static int repair_identity_and_boot(const struct cli *c,
-				    const struct state_exam *e)
+static int repair_identity_and_boot(struct repair *r)
 {
 	char errmsg[RING_ERRMSG_SIZE];
+	char *aside;
 
 	puts("safe: yes: the log is sound, and contains all of the missing "
 	     "data");
 	if (is_dry_run)
 		return EX_OK;
-	int rc = state_repair_identity_and_boot(e, errmsg);
+	int rc = remedy_apply(r, REPAIR_COUNTERS, &aside, errmsg);
 
 	if (rc != 0)
-		return report_error(c, rc, errmsg);
-	advise_start(e, "repaired");
+		return report_error(rc, errmsg);
+	advise_start(&r->exam, "repaired");
 	return EX_OK;
 }
 
-/* Give the node a new id if its id is lost, another node may be running with
- * that id, or its start count is unknown. Returns whether the old id is
- * kept. */
-static bool choose_identity(struct state_exam *e,
-			    const struct inquiry_result *r)
+static int set_aside(struct repair *r)
 {
-	struct state *s = &e->state;
-	const bool is_known = r->verdict == INQUIRY_MAJORITY;
-	const bool may_be_duplicate =
-		r->report.is_alive || (!is_known && e->is_copy);
-
-	if (r->report.boot > s->boot)
-		s->boot = r->report.boot;
-	if (!gossip_id_is_zero(&s->node) && !may_be_duplicate &&
-	    (s->boot > 0 || is_known))
-		return true;
-	random_fill(&s->node, sizeof(s->node));
-	return false;
-}
-
-static int set_aside(const struct cli *c, struct state_exam *e,
-		     const struct inquiry_result *r, bool has_lost_keys)
-{
-	const bool is_same = choose_identity(e, r);
-	/* Set the shared values and events aside too, unless a member has confirmed
-	 * that their cluster still exists. */
-	const bool with_values = r->verdict < INQUIRY_NO_MAJORITY;
+	const struct state_exam *e = &r->exam;
+	const struct gossip_id old_id = e->state.node;
+	const bool has_lost_keys = remedy_has_diverged(r);
+	const bool with_values = !remedy_keeps_values(r);
 	char errmsg[RING_ERRMSG_SIZE];
 	char *aside;
-
-	/* Put the member that replied first, because the file `rejoin` may not have
-	 * room for all addresses. */
-	if (r->who > 0) {
-		char *first = e->peers.addresses[0];
-
-		e->peers.addresses[0] = e->peers.addresses[r->who];
-		e->peers.addresses[r->who] = first;
-	}
-	int rc = state_set_aside(e, with_values, &aside, errmsg);
+	int rc = remedy_apply(r, REPAIR_FROM_MEMBERS, &aside, errmsg);
+	const bool is_same = gossip_id_equal(&old_id, &e->state.node);
 
 	if (rc != 0) {
 		free(aside);
-		return report_error(c, rc, errmsg);
+		return report_error(rc, errmsg);
 	}
 	print_field("set aside", aside);
 	if (with_values)
@@ -456,7 +336,7 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 				 "aside"
 			       : "Once the node is ready, the files that were "
 				 "set aside can be removed");
-	if (!is_same && r->report.is_alive)
+	if (!is_same && r->answer.report.is_alive)
 		puts("If the original node still runs, start this one with "
 		     "another --name and --bind.");
 	if (has_lost_keys && e->damage != DAMAGE_LOG) {
@@ -469,32 +349,15 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 	return EX_OK;
 }
 
-static int ask_members(const struct options *o, const struct state_exam *e,
-		       struct inquiry_result *out, char *errmsg)
-{
-	char *key = o->key_file != NULL ? xstrdup(o->key_file)
-					: xasprintf("%s/key", o->state);
-	const struct inquiry q = {.addresses = e->peers.addresses,
-				  .n = e->peers.n,
-				  .key_file = key,
-				  .is_insecure = o->seal == OPTIONS_CLEAR,
-				  .cluster = e->state.cluster,
-				  .node = e->state.node};
-	int rc = inquiry_run(&q, out, errmsg);
-
-	free(key);
-	return rc;
-}
-
 /* An intact log may be one side of a split, which its files do not show. */
 static void print_verdict(const struct repair *r)
 {
 	const struct state_exam *e = &r->exam;
 
-	if (has_majority(r)) {
+	if (remedy_has_majority(r)) {
 		printf("safe: yes: %u of %u voters work without this node%s\n",
 		       r->answer.report.n_others, r->answer.report.n_voters,
-		       has_diverged(r) || e->damage == DAMAGE_NONE
+		       remedy_has_diverged(r) || e->damage == DAMAGE_NONE
 			       ? "; any changes that they lack stay in "
 				 "the files that are set aside"
 			       : ", and have every change that was "
@@ -509,7 +372,8 @@ static void print_verdict(const struct repair *r)
 		advise_from_inquiry(e, &r->answer);
 	if (e->bare.index > 0 && e->peers.n > 0)
 		advise_on_intact_log(&e->bare);
-	if (e->damage == DAMAGE_COUNTERS && e->is_moved && !is_rejected(r))
+	if (e->damage == DAMAGE_COUNTERS && e->is_moved &&
+	    !remedy_is_rejected(r))
 		puts("The state was moved or copied. If it is up to date, and "
 		     "there is no other copy, remove its file 'place', and run "
 		     "this command again.");
@@ -518,43 +382,22 @@ static void print_verdict(const struct repair *r)
 static int repair_from_members(struct repair *r)
 {
 	if (r->inquiry_rc != 0 && !is_forced)
-		return report_error(r->cli, r->inquiry_rc, r->inquiry_errmsg);
+		return report_error(r->inquiry_rc, r->inquiry_errmsg);
 	print_verdict(r);
 	fflush(stdout);
-	if (!is_dry_run && (has_majority(r) || is_forced))
-		return set_aside(r->cli, &r->exam, &r->answer, has_diverged(r));
-	if (has_majority(r))
+	if (!is_dry_run && (remedy_has_majority(r) || is_forced))
+		return set_aside(r);
+	if (remedy_has_majority(r))
 		return EX_OK;
-	cli_say(r->cli->verb, "nothing %swas changed",
-		r->has_changed ? "else " : "");
+	cli_say(VERB, "nothing %swas changed", r->has_changed ? "else " : "");
 	return NOT_SAFE;
-}
-
-/* Add the --join addresses to e->peers. Those from the command line come first, because
- * the list has a maximum length. */
-static void add_joins(const struct options *o, struct state_exam *e)
-{
-	struct state_peers all = {0};
-
-	for (size_t i = 0; i < joins.n; i++) {
-		char *address = port_complete(joins.words[i]);
-
-		state_peers_add(&all, address);
-		free(address);
-	}
-	for (size_t i = 0; i < e->peers.n; i++)
-		state_peers_add(&all, e->peers.addresses[i]);
-	for (size_t i = 0; i < o->n_joins; i++)
-		state_peers_add(&all, o->joins[i]);
-	state_peers_finish(&e->peers);
-	e->peers = all;
 }
 
 static int finish_repair(struct repair *r)
 {
 	const struct state_exam *e = &r->exam;
 	const bool is_single = e->peers.n == 0;
-	const bool is_intact = e->damage == DAMAGE_NONE && !is_rejected(r);
+	const bool is_intact = remedy_is_intact(r);
 
 	if (is_intact && r->has_changed) {
 		advise_start(e, "repaired");
@@ -563,42 +406,20 @@ static int finish_repair(struct repair *r)
 	} else if (e->damage == DAMAGE_REPAIRED ||
 		   (is_intact && is_single && !is_forced)) {
 		advise_start(e, "nothing to repair");
-	} else if (can_rebuild_counters(r)) {
-		return repair_identity_and_boot(r->cli, e);
+	} else if (remedy_choose(r, false) == REPAIR_COUNTERS) {
+		return repair_identity_and_boot(r);
 	} else {
 		return repair_from_members(r);
 	}
 	return EX_OK;
 }
 
-static int apply_local_remedy(const struct state_exam *e, char *errmsg)
-{
-	const struct state *s = &e->state;
-	char *aside = NULL;
-	int rc = 0;
-
-	if (e->is_salvageable || e->is_correctable) {
-		rc = (e->is_salvageable ? ring_salvage_log : ring_correct_log)(
-			s->dir, &s->cluster, &s->node, false);
-		if (rc != 0)
-			gossip_refuse(errmsg, rc, "cannot rewrite the log: %s",
-				      strerror(-rc));
-		return rc;
-	}
-	rc = state_set_store_aside(e, &aside, errmsg);
-	if (rc == 0)
-		print_field("set aside", aside);
-	free(aside);
-	return rc;
-}
-
 static int examine(struct repair *r, char *errmsg)
 {
-	int rc = state_examine(r->options->state, &r->exam, errmsg);
+	int rc = remedy_examine(r, errmsg);
 
 	if (rc != 0)
 		return rc;
-	add_joins(r->options, &r->exam);
 	if (!r->has_changed)
 		print_field("state", r->options->state);
 	if (r->exam.damage != DAMAGE_NONE)
@@ -612,18 +433,21 @@ static int repair_locally(struct repair *r)
 {
 	char errmsg[RING_ERRMSG_SIZE];
 
-	printf("%s: %s\n", is_rejected(r) ? "first step" : "safe: yes",
-	       local_remedy(r));
+	printf("%s: %s\n", remedy_is_rejected(r) ? "first step" : "safe: yes",
+	       remedy_local_reason(r));
 	if (is_dry_run)
-		return is_rejected(r) ? finish_repair(r) : EX_OK;
-	int rc = apply_local_remedy(&r->exam, errmsg);
+		return remedy_is_rejected(r) ? finish_repair(r) : EX_OK;
+	char *aside;
+	int rc = remedy_apply(r, REPAIR_LOCALLY, &aside, errmsg);
 
-	r->has_changed = true;
+	if (rc == 0 && aside != NULL)
+		print_field("set aside", aside);
+	free(aside);
 	if (rc == 0) {
 		state_exam_finish(&r->exam);
 		rc = examine(r, errmsg);
 	}
-	return rc != 0 ? report_error(r->cli, rc, errmsg) : finish_repair(r);
+	return rc != 0 ? report_error(rc, errmsg) : finish_repair(r);
 }
 
 static int repair(struct repair *r)
@@ -631,21 +455,22 @@ static int repair(struct repair *r)
 	const struct state_exam *e = &r->exam;
 
 	if (e->peers.n > 0 && e->damage != DAMAGE_REPAIRED)
-		r->inquiry_rc = ask_members(r->options, e, &r->answer,
-					    r->inquiry_errmsg);
-	if (is_rejected(r))
+		remedy_ask_members(r);
+	if (remedy_is_rejected(r))
 		print_rejections(r);
 	else if (e->damage == DAMAGE_NONE)
 		puts("damage: none found");
-	return local_remedy(r) != NULL && !is_forced ? repair_locally(r)
-						     : finish_repair(r);
+	return remedy_choose(r, !is_forced) == REPAIR_LOCALLY
+		       ? repair_locally(r)
+		       : finish_repair(r);
 }
 
 static int run(struct cli *c)
 {
 	char errmsg[RING_ERRMSG_SIZE];
 	struct options o;
-	struct repair r = {.cli = c, .options = &o};
+	struct repair r = {
+		.options = &o, .joins = joins.words, .n_joins = joins.n};
 	int status = find_node(&o);
 
 	if (status != EX_OK)
@@ -654,14 +479,17 @@ static int run(struct cli *c)
 	signal(SIGPIPE, SIG_IGN); /* a member may close the connection */
 	int rc = examine(&r, errmsg);
 
-	status = rc != 0 ? report_error(c, rc, errmsg) : repair(&r);
+	status = rc != 0 ? report_error(rc, errmsg) : repair(&r);
+	if (status == EX_OK && r.has_changed &&
+	    state_record_repair(&r.exam, true, errmsg) != 0)
+		cli_say(c->verb, "warning: %s", errmsg);
 	state_exam_finish(&r.exam);
 	options_finish(&o);
 	return status;
 }
 
 const struct cli_verb verb_repair = {
-	.name = "repair",
+	.name = VERB,
 	.summary = "repair a node whose state directory is damaged",
 	.usage = "[OPTION]...",
 	.about = "Check the state directory of a stopped node, and ask the "

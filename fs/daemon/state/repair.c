@@ -48,6 +48,11 @@ static bool is_damage(int rc)
 	       rc == -ELOOP || rc == -EBADMSG;
 }
 
+static bool is_unreadable(int rc)
+{
+	return rc == -EIO || rc == -EPROTONOSUPPORT;
+}
+
 static int examine_identity_and_boot(struct opening *o, struct state_exam *e)
 {
 	struct state *s = &e->state;
@@ -56,6 +61,7 @@ static int examine_identity_and_boot(struct opening *o, struct state_exam *e)
 	if (rc != 0 && !is_damage(rc))
 		return rc;
 	if (rc != 0) {
+		e->is_unreadable |= is_unreadable(rc);
 		record_damage(e, DAMAGE_COUNTERS,
 			      rc == -ENOENT ? "the file 'identity' is missing"
 					    : o->errmsg);
@@ -66,6 +72,7 @@ static int examine_identity_and_boot(struct opening *o, struct state_exam *e)
 	e->has_boot = rc == 0;
 	if (!is_damage(rc))
 		return rc;
+	e->is_unreadable |= is_unreadable(rc);
 	record_damage(e, DAMAGE_COUNTERS, o->errmsg);
 	return 0;
 }
@@ -81,6 +88,7 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 	if (rc != 0 && !is_damage(rc))
 		return rc;
 	if (rc != 0) {
+		e->is_unreadable |= is_unreadable(rc);
 		e->branch = ring_witnessed_branch(o->dir);
 		e->is_salvageable = ring_salvage_log(o->dir, &s->cluster,
 						     &s->node, true) == 0;
@@ -324,4 +332,39 @@ int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 	close(to);
 	close(o.fd);
 	return rc;
+}
+
+/* ---- The record of the last repair ----
+ *
+ * The file's modification time is the time of the repair. The file is empty once the
+ * repair is complete. */
+
+#define RECORD "repaired"
+
+int state_record_repair(const struct state_exam *e, bool is_complete,
+			char errmsg[RING_ERRMSG_SIZE])
+{
+	const char *text = is_complete ? "" : "begun\n";
+	struct opening o;
+	int rc = reopen_state_dir(e, &o, errmsg);
+
+	if (rc != 0)
+		return rc;
+	rc = state_replace_file(o.fd, RECORD, text, strlen(text));
+	close(o.fd);
+	return rc < 0 ? state_refuse_file(&o, rc, RECORD) : 0;
+}
+
+struct state_repair_record state_last_repair(const char *dir)
+{
+	struct state_repair_record record = {0};
+	char *path = xasprintf("%s/" RECORD, dir);
+	struct stat st;
+
+	if (stat(path, &st) == 0 && st.st_mtime > 0) {
+		record.time_s = (uint64_t)st.st_mtime;
+		record.is_complete = st.st_size == 0;
+	}
+	free(path);
+	return record;
 }

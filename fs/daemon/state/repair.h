@@ -33,6 +33,7 @@ struct state_exam {
 	bool is_salvageable;
 	/* One byte of the log is wrong, and no member is known that has another copy. */
 	bool is_correctable;
+	bool is_unreadable; /* an I/O error, or the format of a newer release */
 	/* Describes the intact log if only the store is damaged; otherwise zero. */
 	struct ring_bare_log bare;
 };
@@ -71,5 +72,17 @@ int state_set_store_aside(const struct state_exam *e, char **aside,
  * 0, or a negative errno with errmsg. */
 int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 		    char errmsg[RING_ERRMSG_SIZE]);
+
+/* Record in DIR/repaired that a repair has begun, or is complete. 0, or a negative
+ * errno with errmsg. */
+int state_record_repair(const struct state_exam *e, bool is_complete,
+			char errmsg[RING_ERRMSG_SIZE]);
+
+struct state_repair_record {
+	uint64_t time_s; /* Unix time; 0: the state was never repaired */
+	bool is_complete;
+};
+
+struct state_repair_record state_last_repair(const char *dir);
 
 #endif

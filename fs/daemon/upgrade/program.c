@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -46,6 +47,8 @@ void program_init(void)
 		record_given(inherited != NULL && strcmp(path, SELF) == 0
 				     ? inherited
 				     : path);
+	if (inherited != NULL) /* Otherwise ps(1) would show "exe". */
+		prctl(PR_SET_NAME, "ringfs");
 	unsetenv(INHERITED);
 	if (realpath(given[0] != '\0' ? given : SELF, resolved) == NULL)
 		memcpy(resolved, given, sizeof(resolved));

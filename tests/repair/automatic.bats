@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: MIT
+# With -f, --new and --join, a daemon repairs its own state if that is safe.
+# system/damage.bats tries all files, and interrupts each step.
+load ../helper
+load ../hosts
+load ../cluster
+load advice
+load automatic
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+	listed_cluster 3
+	claim_noted n3 first
+}
+
+# The daemon has ended with the reason and the usual advice, and has kept its log.
+has_given_up() { # ID REASON
+	exits_with 78 "$(pid_of "$1")"
+	rm "$1.pid"
+	run -0 tail -n 2 "log/$1"
+	[[ $output == *"error: no automatic repair: $2"*'run: ringfs repair'* ]] || fail "$output"
+	[ -e "$(segment "$1")" ]
+}
+
+gives_up() { # K REASON
+	launch_listed "$1"
+	has_given_up "n$1" "$2"
+}
+
+@test "a damaged node keeps its log until the others have a quorum, and then rejoins with its id" {
+	local id
+	id=$(grep ^node n3/state/identity)
+	stop_node n2
+	claim_noted n1 precious
+	cut_power n1 n3
+	damage_log n3
+	cp "$(segment n3)" old
+	launch_listed 3
+	launch_listed 2
+	waits_because n3 'the other nodes have no quorum'
+	run ! on 3 "$RINGFS_BIN" status -m n3/mnt
+	[[ $output == *'waiting to repair the damaged state'* ]]
+	stop_node n3
+	cmp "$(segment n3)" old
+	launch_listed 3
+	launch_listed 1
+	is_whole precious
+	cmp n3/state/damaged-1/wal/*1.seg old
+	grep -x "$id" n3/state/identity
+	grep 'warning: repaired the state' log/n3
+	run ! grep 'run: ringfs repair' log/n3
+	[ "$(<"/proc/$(pid_of n3)/comm")" = ringfs ]
+}
+
+@test "a node with a sound log keeps its vote, and needs no quorum for its repair" {
+	stop_node n2
+	stop_node n3
+	flip n3/state/boot 0
+	: >n3/state/store/keys.db
+	launch_listed 3
+	started n3
+	claim_noted n3 second
+	has_note n3 first
+	grep 'repaired the state; this node keeps its log' log/n3
+}
+
+@test "a node repairs itself only a week after its last repair" {
+	stop_node n3
+	rm n3/state/boot
+	follow 0 3 'repair --state n3/state'
+	rm n3/state/boot
+	touch -c -d '-167 hours' n3/state/repaired
+	gives_up 3 'the last repair was less than a week ago'
+	touch -d '-169 hours' n3/state/repaired
+	launch_listed 3
+	started n3
+	stop_node n3
+	damage_log n3
+	gives_up 3 'the last repair was less than a week ago'
+}
+
+@test "two damaged nodes of three keep their logs, and give up after five minutes" {
+	local k
+	cut_power n2 n3
+	damage_log n2 n3
+	for k in 2 3; do
+		WRAPPER="env RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so" launch_listed $k
+	done
+	for k in 2 3; do waits_because n$k 'the other nodes have no quorum'; done
+	truncate -s 300 five-minutes
+	mv five-minutes leap
+	for k in 2 3; do has_given_up n$k ''; done
+}
+
+@test "a node does not repair a state that needs a decision, or with other options" {
+	stop_node n3
+	damage_log n3
+	refused_start 3 --key-file key --join "$(addr 1)"
+	refused_start 3 --key-file key --new
+	touch n3/state/left
+	gives_up 3 'the log may have changes that the cluster lacks'
+	rm n3/state/left
+	mv n3/state original
+	cp -a original n3/state
+	gives_up 3 'the state was moved or copied'
+	rm n3/state/{place,identity}
+	: >"$(segment n3)"
+	gives_up 3 'no file names this node'
+	[ ! -e n3/state/repaired ]
+}
+
+@test "a damaged node does not repair a log that a recovery has left behind" {
+	cut_power n1 n2 n3
+	ringfs recover-quorum --state n1/state --yes-lose-what-only-they-had
+	launch_listed 1
+	started n1
+	damage_log n3
+	gives_up 3 'the log may have changes that the cluster lacks'
+}
+
+@test "a copy with the place of its original waits while the original runs" {
+	stop_node n3
+	mkdir copy
+	cp -a n3/state copy
+	rm copy/state/place
+	launch_listed 3
+	started n3
+	damage_log copy
+	ON="nsenter --net=/run/netns/$(host_ns 3)" \
+		launch_node copy --new --expect 3 --join "$(addr 1)" --key-file key
+	waits_because copy 'the other nodes still see this node running'
+	stop_node copy
+	[ ! -e copy/state/damaged-1 ]
+}
+
+@test "the next start completes a repair that was interrupted" {
+	need strace
+	stop_node n3
+	damage_log n3
+	WRAPPER='strace -o /dev/null -P wal -e inject=/^rename:signal=KILL' launch_listed 3
+	exits_with 137 "$(pid_of n3)"
+	grep -x 'cluster 0*' n3/state/identity
+	launch_listed 3
+	is_whole first
+}
