@@ -13,6 +13,7 @@
 #include "fs/cluster/cluster.h"
 #include "fs/daemon/config/changes.h"
 #include "fs/daemon/state/launch.h"
+#include "fs/daemon/state/repair.h"
 #include "fs/log/log.h"
 #include "fs/daemon/kernel.h"
 #include "fs/daemon/mount/mount.h"
@@ -440,6 +441,7 @@ static void start_tree(struct node *n)
 	n->output = output_spool_create(&n->loop, n->state.dir,
 					(uint64_t)o->output_mib << 20);
 	config.output = n->output;
+	config.last_repair_s = state_last_repair(n->state.dir).time_s;
 	kernel_warn_without_ptrace(o->allow_other);
 	config.first_id = node_persist_choose(n, &mount);
 	config.reserved = n->reserved_tree;

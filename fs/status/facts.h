@@ -100,6 +100,7 @@ struct facts {
 	const struct rates *rates;
 	uint32_t expect; /* nodes that should be seen together; 0: not set */
 	uint32_t restart_grace_ms; /* how long this node keeps its keys */
+	uint64_t last_repair_s;	   /* of its state, as Unix time; 0: never */
 	bool is_persistent;	   /* the mount outlives the daemon */
 	bool shares_commits;
 	bool is_displaced; /* the mount is no longer at its mountpoint */

@@ -335,6 +335,8 @@ static void set_self(struct json *j, const struct facts *f)
 	set_node_name(j, "mountpoint", f->mountpoint);
 	if (f->address)
 		set_shown(j, "address", f->address);
+	if (f->last_repair_s != 0)
+		set_count(j, "last_repair", f->last_repair_s);
 }
 
 /* Get what the reason is about. Programs read this, not the sentence. */

@@ -213,6 +213,8 @@ static void put_status(const struct facts *f, struct text *out)
 	      "Nodes whose state differs from that of other nodes.");
 	gauge(out, "failures_tolerated", s->n_tolerated,
 	      "Voters that may fail now without stopping the ring.");
+	gauge(out, "last_repair_timestamp_seconds", f->last_repair_s,
+	      "When this node's state was last repaired, or 0.");
 }
 
 /* ---- Queues ---- */

@@ -37,6 +37,7 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		.rates = &status_of(t)->rates,
 		.expect = t->expect,
 		.restart_grace_ms = t->restart_grace_ms,
+		.last_repair_s = t->last_repair_s,
 		.is_persistent = t->journal != NULL,
 		.shares_commits = sharing_is_on(t),
 		.is_displaced = needs & FACTS_PEERS &&

@@ -45,6 +45,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->output = config->output;
 	t->expect = config->expect;
 	t->restart_grace_ms = config->restart_grace_ms;
+	t->last_repair_s = config->last_repair_s;
 	t->recover_after_ms = config->recover_after_ms;
 	t->remind_ms = config->remind_ms;
 	clock_gettime(CLOCK_REALTIME, &t->started);

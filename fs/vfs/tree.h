@@ -46,6 +46,7 @@ struct tree_config {
 	struct output_spool *output; /* borrowed until tree_drain(); or NULL */
 	uint32_t expect;	     /* expected number of nodes, for status/ */
 	uint32_t restart_grace_ms;   /* for status/limits */
+	uint64_t last_repair_s;	     /* Unix time, for status/; 0: never */
 	/* Counters of ids and handles start here (fs/fuse/adopt.h). */
 	uint64_t first_id;
 	uint32_t recover_after_ms; /* see keys/abandoned.h; 0: never */

@@ -54,6 +54,7 @@ gives_up() { # K REASON
 }
 
 @test "a node with a sound log keeps its vote, and needs no quorum for its repair" {
+	local metric=ringfs_last_repair_timestamp_seconds
 	stop_node n2
 	stop_node n3
 	flip n3/state/boot 0
@@ -63,6 +64,11 @@ gives_up() { # K REASON
 	claim_noted n3 second
 	has_note n3 first
 	grep 'repaired the state; this node keeps its log' log/n3
+	run ringfs status -m n3/mnt
+	[[ $output == *"last_repair $(date -ur n3/state/repaired +%FT%TZ)"* ]]
+	grep -x "$metric $(date -r n3/state/repaired +%s)" n3/mnt/status/metrics.prom
+	grep -x "$metric 0" n1/mnt/status/metrics.prom
+	run -1 grep last_repair n1/mnt/status/json
 }
 
 @test "a node repairs itself only a week after its last repair" {

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+#include <time.h>
 
 #include "fs/status/health.h"
 #include "fs/status/word.h"
@@ -84,6 +85,17 @@ static void show_tolerated(const json_t *document)
 
 	if (json_object_get(quorum, "tolerates") != NULL)
 		printf("tolerates %lld\n", nodes_number(quorum, "tolerates"));
+}
+
+static void show_last_repair(const json_t *document)
+{
+	time_t when = (time_t)nodes_number(document, "last_repair");
+	char date[32];
+	struct tm tm;
+
+	if (when > 0 && gmtime_r(&when, &tm) != NULL &&
+	    strftime(date, sizeof(date), "%FT%TZ", &tm) > 0)
+		printf("last_repair %s\n", date);
 }
 
 static void show_leads(const json_t *document)
@@ -179,6 +191,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 	printf("nodes %zu\n",
 	       json_array_size(json_object_get(document, "nodes")));
 	show_tolerated(document);
+	show_last_repair(document);
 	show_leads(document);
 	show_missing(document);
 	show_queues(document);

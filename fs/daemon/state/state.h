@@ -17,6 +17,7 @@
  * DIR/ballast     disk space for the start that follows an upgrade (ballast.h)
  * DIR/rejoin DIR.member   see peers.c
  * DIR/damaged-N   what a repair has set aside (repair.h)
+ * DIR/repaired    the time of the last repair (repair.c)
  * DIR/migrating DIR/before-migration   see migrate.c
  * DIR/key         the cluster's secret; belongs to gossip
  * DIR/gossip      members and what they publish; belongs to gossip
