@@ -10,11 +10,13 @@
 # process ends. With SIEGE=1, an attacker is active all the time (siege.bash).
 #
 # Producers get signals, and repeat failed submissions on any node. None of their jobs
-# may be lost (chaos/producer.py).
+# may be lost (chaos/producer.py). Requests for the moving keys must arrive whole or fail
+# (chaos/requests.py).
 #
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks
-# are slow at random (shim/disk.c), or both.
+# are slow at random (shim/disk.c), or both. With every fourth seed, each frame takes
+# 5 ms; DELAY_US sets another time.
 #
 # The plan is printed. The same seed gives the same plan, but not the same run.
 # On failure the history and all logs are kept, and their folder is named.
@@ -81,6 +83,7 @@ esac
 ((SEED % 7 < 2)) || RINGFS_BIN=$(realpath "$TOOLS/../chaos/ringfs")
 ((SEED % 7 < 2)) || [ -z "${OLD-}" ] || OLD=${OLD%/*}/tests/chaos/ringfs
 DISK=$( ((SEED % 7 % 3)) && echo uneven || echo ok)
+DELAY_US=${DELAY_US:-$((SEED % 4 ? 0 : 5000))}
 HISTORY=$D/history
 RUNS=()   # pids of the load
 BROKEN=() # reasons of failure
@@ -397,7 +400,7 @@ end_fault() { # NUMBER FAULT
 	local n=$1 fault=$2 k status=0
 	case $fault in
 	loss | copy) wire "$fault" 0 && return ;;
-	delay) wire delay 0 0 && return ;;
+	delay) wire delay "$DELAY_US" 0 && return ;;
 	esac
 	if [ -n "${CUTS[$n]-}" ]; then
 		unset "CUTS[$n]"
@@ -525,6 +528,7 @@ build_cluster() {
 	hosts $((NODES + 1)) # the last one is for the attacker
 	# A network does not wait for a processor while the nodes are busy.
 	renice -n -20 -p "$WIRE" >/dev/null || return
+	wire delay "$DELAY_US" 0
 	on_disk 1 member 1 || return
 	cp -p "$(key_of n1)" "$D/key"
 	UP[1]=1
@@ -575,12 +579,27 @@ check_producers() {
 		broken "the jobs cannot be removed"
 }
 
+begin_requests() {
+	local k keys
+	mapfile -t keys < <(seq -f k%g 0 $((KEYS - 1)) && seq -f .n%g "$NODES")
+	for ((k = 1; k <= NODES; k++)); do
+		spawn "$HERE/chaos/requests.py" run $((SEED * 10 + k)) "$(mnt "n$k")" "${keys[@]}" \
+			{WIRE_IN}>&- {WIRE_OUT}>&- >>"$D/requests"
+		RUNS+=($!)
+	done
+}
+
+check_requests() {
+	"$HERE/chaos/requests.py" check <"$D/requests" || broken "a request was cut or repeated"
+}
+
 begin_work() {
 	local k
 	insist touch "$(mnt n1)/leaders/chaos" || broken "the lock cannot be created"
 	insist setfattr -n user.ring.ttl -v 3 "$(mnt n1)/leaders/chaos" ||
 		broken "the lock has no ttl"
 	[ -n "${OLD-}" ] || begin_producers # their guarantee needs feature level 10
+	[ -n "${OLD-}" ] || begin_requests  # releases up to 1.8.0 can cut them
 	for ((k = 1; k <= NODES; k++)); do
 		spawn "$TOOLS/history" run "n$k" "$(mnt "n$k")" "$HISTORY" \
 			$((SEED * 10 + k)) "$KEYS" "$THREADS" \
@@ -659,6 +678,7 @@ compare() {
 	"$TOOLS/history_check" --bound-ms "${BOUND_MS:-$((4000 * PATIENCE))}" \
 		--away "$D/away" --old "${OLD_NODES-}" "$HISTORY" || broken "the history is wrong"
 	[ -n "${OLD-}" ] || check_producers
+	[ -n "${OLD-}" ] || check_requests
 	tell_all
 	wait_for 60 timeout -s KILL 20 "$TOOLS/history" clean "${mounts[@]}" ||
 		broken "not every key can be finished"
