@@ -20,6 +20,7 @@
  *	level                  "LEVEL BOOT": the highest feature level that it
  *			       understands, and the start that says so
  *	clock                  "ORIGIN BOOT": see cluster_say_clock()
+ *	full                   "1 BOOT" while it cannot save values and events
  *	role                   voter, standby or client
  *	stall                  "CAUSE BOOT": an enum ring_stall
  *	workers                "NUMBER BOOT": see cluster_say_workers()
