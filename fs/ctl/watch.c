@@ -245,24 +245,55 @@ static void add_state(struct watch *w, const struct ring_key *key,
 		record_add_string(out, "item", ring_key_item(key));
 }
 
-/* Send a `changed` record for key, or drop it if the client is too far behind. end
- * is the final state of a removed key, and NULL for an existing one. */
-static void report_change(struct watch *w, const struct ring_key *key,
-			  const char *end)
+/* Begin a `changed` record for key, and return its buffer. Returns NULL if the record is
+ * dropped because the client is too far behind. */
+static struct text *begin_change(struct watch *w, const struct ring_key *key)
 {
 	w->has_missed |= unread_bytes(w) > UNREAD_BYTES_MAX;
 	if (w->has_missed)
-		return;
+		return NULL;
 	struct text *out = output_buffer(w);
 
 	text_puts(out, "changed");
 	record_add_string(out, "key", key->name);
+	return out;
+}
+
+/* Send a `changed` record for key. end is the state in which it has ended, or NULL to
+ * report its current state. */
+static void report_change(struct watch *w, const struct ring_key *key,
+			  const char *end)
+{
+	struct text *out = begin_change(w, key);
+
+	if (out == NULL)
+		return;
 	if (end != NULL)
 		record_add_string(out, "state", end);
 	else
 		add_state(w, key, out);
 	add_incarnation(key, out);
 	add_interruption(w, key, out);
+	text_puts(out, "\n");
+}
+
+/* Report a key that was skipped and then removed from done/. Its history is gone, so
+ * ring_key_verdict() would take it for a success. */
+static void report_removed_skip(struct watch *w, const struct ring_key *key)
+{
+	const struct ring_attempt skip = {.outcome = RING_OUTCOME_SKIPPED};
+	const struct ring_evidence evidence = {.is_done = true,
+					       .cause = key->cause,
+					       .history = &skip,
+					       .n_history = 1};
+	struct text *out = begin_change(w, key);
+
+	if (out == NULL)
+		return;
+	record_add_string(out, "state", "done");
+	record_add_string(out, "outcome", "skipped");
+	add_result_and_cause(ring_judge(&evidence), out);
+	add_incarnation(key, out);
 	text_puts(out, "\n");
 }
 
@@ -432,6 +463,19 @@ int watch_answer_query(struct watch *w, const struct record *r)
 	return 0;
 }
 
+static void report_removal(struct watch *w, const struct ring_change *change)
+{
+	const struct ring_key *key = change->key;
+
+	if (key->state != RING_DONE)
+		report_change(w, key,
+			      ring_key_is_discarded(key) ? "discarded"
+							 : "finished");
+	else if (!change->has_succeeded &&
+		 !(change->before & 1U << RING_VIEW_DONE))
+		report_removed_skip(w, key);
+}
+
 void watch_on_change(struct watch *w, const struct ring_change *change)
 {
 	const unsigned ends = 1U << RING_VIEW_PARKED | 1U << RING_VIEW_DONE;
@@ -439,17 +483,20 @@ void watch_on_change(struct watch *w, const struct ring_change *change)
 
 	if (key->queue != w->queue)
 		return;
+	/* One change can cover a success and the retry or removal that followed it. */
+	if (change->has_succeeded &&
+	    (change->removed ||
+	     ring_key_verdict(key).result != RING_RESULT_SUCCEEDED))
+		report_change(w, key, "done");
 	if (change->is_skipped)
 		watch_on_gap(w);
-	else if (change->removed && key->state != RING_DONE)
-		report_change(w, key,
-			      ring_key_is_discarded(key) ? "discarded"
-							 : "finished");
-	else if (!change->removed &&
-		 ((change->before ^ change->after) & ends ||
-		  was_just_interrupted(key) ||
-		  (change->note && ring_key_again(key) != NULL &&
-		   key->state != RING_DONE)))
+	else if (change->removed)
+		report_removal(w, change);
+	else if (change->has_succeeded ||
+		 (change->before ^ change->after) & ends ||
+		 was_just_interrupted(key) ||
+		 (change->note && ring_key_again(key) != NULL &&
+		  key->state != RING_DONE))
 		report_change(w, key, NULL);
 }
 

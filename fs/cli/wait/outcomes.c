@@ -304,17 +304,23 @@ static void handle_query_reply(struct outcomes *o, const char *name,
 
 /* Return whether the change notification r applies to task. While a query is
  * outstanding, notifications are ignored, because the reply will be newer. The
- * exception is one for a finished or discarded key: the reply will only say
- * that the key no longer exists. */
-static bool change_applies(const struct task *task, const struct record *r)
+ * exceptions are ends that the reply may not show: the key may no longer exist, or
+ * have been retried. */
+static bool change_applies(const struct outcomes *o, const struct task *task,
+			   const struct record *r)
 {
 	if (is_other_incarnation(task, r))
 		return false;
 	if (task->stage == TASK_UNKNOWN || task->stage == TASK_ASKED)
 		return task->incarnation != 0 &&
 		       (field_equals(r, "state", "finished") ||
-			field_equals(r, "state", "discarded"));
-	return task->stage == TASK_PENDING || task->stage == TASK_ENDED;
+			field_equals(r, "state", "discarded") ||
+			(o->is_by_submission &&
+			 field_equals(r, "state", "done")));
+	if (task->stage == TASK_ENDED)
+		return !o->is_by_submission ||
+		       task->outcome != OUTCOME_SUCCEEDED;
+	return task->stage == TASK_PENDING;
 }
 
 static void handle_change(struct outcomes *o, const char *name,
@@ -329,7 +335,7 @@ static void handle_change(struct outcomes *o, const char *name,
 
 	if (task != NULL || o->is_for_all)
 		o->n_ends += !field_equals(r, "state", "pending");
-	if (task != NULL && change_applies(task, r))
+	if (task != NULL && change_applies(o, task, r))
 		update_task(o, task, r);
 }
 

@@ -57,7 +57,8 @@ struct outcomes {
 	bool is_for_all; /* the subcommand waits for the whole queue */
 	/* Wait only for the submission that was the key's latest when the
 	 * daemon first reported it. Otherwise the wait for a key that keeps
-	 * being resubmitted might never end. */
+	 * being resubmitted might never end. Its success is final, even if the
+	 * key is retried. */
 	bool is_by_submission;
 	bool is_removed; /* the queue was removed */
 	/* How many notifications said that a key has ended. Replies to queries

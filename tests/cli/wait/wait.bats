@@ -225,3 +225,28 @@ is_asleep() { # NAME
 	ringfs cancel -Q q 1
 	ends again 1
 }
+
+# The node of the waiters is stopped, so that it applies all changes in one turn.
+@test "wait sees how a key has ended, even if it leaves done/ at once" {
+	local key keys=(removed retried skipped)
+	batch_node --preset wan --op-timeout 30s
+	join_node b a --preset wan --op-timeout 30s --client
+	mkdir "$M/queues/q"
+	ringfs claim -m "$M" -Q q "${keys[@]}"
+	for key in "${keys[@]}"; do start "$key" wait -m b/mnt -Q q "$key"; done
+	for key in "${keys[@]}"; do
+		wait_for 10 watches "$key"
+		wait_for 10 is_asleep "$key"
+	done
+	kill -STOP "$(pid_of b)"
+	mv "$M"/queues/q/owned/{removed,retried} "$M/queues/q/done/"
+	{ printf 'records\nkeep key=7:skipped outcome=1:9\n' >&0; cat; } <>"$M/queues/q/ctl" >reply
+	rm "$M"/queues/q/done/{removed,skipped}
+	mv "$M/queues/q/done/retried" "$M/queues/q/recover/"
+	kill -CONT "$(pid_of b)"
+	ends retried 0
+	ends removed 0
+	ends skipped 1
+	grep -q 'has no successful run' skipped.err
+	run -124 ringfs wait -m b/mnt -Q q --timeout 1s retried
+}

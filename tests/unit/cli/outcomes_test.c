@@ -98,6 +98,33 @@ static void test_keys(void)
 	   "incarnation");
 }
 
+static size_t n_left_after_retry(bool is_by_submission, const char *end,
+				 bool has_gap)
+{
+	begin(false);
+	o.is_by_submission = is_by_submission;
+	hear(SEEN);
+	if (has_gap)
+		hear("missed");
+	hear(end);
+	hear("changed key=k state=pending life=7");
+	hear(SEEN);
+	return outcomes_left(&o);
+}
+
+static void test_retry(void)
+{
+	const char *done = "changed key=k state=done life=7";
+	const char *parked = "changed key=k state=parked life=7";
+
+	check_int(n_left_after_retry(true, done, false), 0);
+	check_int(n_left_after_retry(true, done, true), 0);
+	check_int(n_left_after_retry(true, parked, false), 1);
+	check_int(n_left_after_retry(false, done, false), 1);
+	ok("a retry undoes a failure, but not the success of an awaited "
+	   "submission");
+}
+
 static bool is_queue_done(const char *first, bool has_gap, const char *last)
 {
 	begin(true);
@@ -139,6 +166,7 @@ int main(void)
 {
 	tasks_init(&tasks, "test");
 	test_keys();
+	test_retry();
 	test_queue();
 	tasks_finish(&tasks);
 	return 0;
