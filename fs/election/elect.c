@@ -22,17 +22,25 @@ enum {
 	/* As for local locks: a signal whose handler returns does not cost the
 	 * place. */
 	ELECT_GRACE_MS = 100,
+	REMOVED_MAX = 256, /* see struct removed */
 };
 
 #define TAG_NAME 1 /* in a saved file */
 
-/* A file in leaders/ that is open. The ring may evict its election meanwhile. The file
- * then refers to whichever election has the same name. */
+/* A file in leaders/ that is open. Its election may be evicted or removed meanwhile. The
+ * file then refers to whichever election has the same name. */
 struct file {
 	uint64_t id; /* of the election for which it was opened */
-	char *name;  /* NULL: unknown, or the election was removed on purpose */
+	char *name;  /* NULL: unknown */
 	size_t n_seats;
 	UT_hash_handle hh;
+};
+
+/* A recently removed election. The kernel may have looked it up already, and then opens
+ * it by its id alone. */
+struct removed {
+	uint64_t id;
+	char *name;
 };
 
 /* A flock that waits for its answer. */
@@ -67,9 +75,11 @@ struct seat {
 };
 
 struct elect {
-	struct seat *by_number; /* all that stand, or want to */
-	struct seat *marked;	/* to be checked in this turn */
-	struct file *files;	/* by id */
+	struct seat *by_number;		     /* all that stand, or want to */
+	struct seat *marked;		     /* to be checked in this turn */
+	struct file *files;		     /* by id */
+	struct removed removed[REMOVED_MAX]; /* a circular buffer */
+	size_t n_removed;
 	uint64_t last_number;
 	uint64_t look_ms; /* when to check all of them */
 	bool is_draining;
@@ -113,7 +123,7 @@ static void unmark(struct seat *s)
 	s->is_marked = false;
 }
 
-/* ---- Evicted elections ---- */
+/* ---- Evicted and removed elections ---- */
 
 static struct file *find_file(const struct tree *t, uint64_t id)
 {
@@ -140,6 +150,24 @@ const char *elect_name_of(const struct tree *t, uint64_t file)
 	const struct file *f = find_file(t, file);
 
 	return f != NULL ? f->name : NULL;
+}
+
+static void remember_removed(struct elect *all, const struct ring_election *e)
+{
+	struct removed *oldest = &all->removed[all->n_removed++ % REMOVED_MAX];
+
+	free(oldest->name);
+	*oldest = (struct removed){.id = e->id, .name = xstrdup(e->name)};
+}
+
+const char *elect_removed_name(const struct tree *t, uint64_t id)
+{
+	const struct removed *removed = elect_of(t)->removed;
+
+	for (size_t i = 0; i < REMOVED_MAX; i++)
+		if (removed[i].id == id)
+			return removed[i].name;
+	return NULL;
 }
 
 const struct ring_election *elect_find(const struct tree *t, uint64_t file)
@@ -308,7 +336,7 @@ static struct ring_op op_to_stand(const struct seat *s)
 				.note_len = (uint32_t)s->value.len};
 }
 
-/* Ask to stand; or, if the election was evicted, to make it again first. */
+/* Ask to stand; or, if the election is gone, to make it again first. */
 static void stand(struct seat *s)
 {
 	struct elect *all = elect_of(s->tree);
@@ -345,7 +373,7 @@ static void refused(struct seat *s, int rc)
 	if (rc == -EWOULDBLOCK) {
 		answer_impatient(s, rc);
 	} else if (rc == -ENOENT) {
-		if (s->file->name == NULL) /* not evicted */
+		if (s->file->name == NULL) /* it cannot be made again */
 			answer_all(s, -ESTALE);
 	} else if (s->has_stood) {
 		answer_impatient(s, -ENOLCK);
@@ -510,10 +538,9 @@ void elect_on_election(struct tree *t,
 		       const struct ring_election_change *change)
 {
 	const struct ring_candidate *c = change->candidate;
-	struct file *f = find_file(t, change->election->id);
 
-	if (f != NULL && change->news == RING_ELECTION_REMOVED)
-		set_name(f, NULL);
+	if (change->news == RING_ELECTION_REMOVED)
+		remember_removed(elect_of(t), change->election);
 	if (c == NULL) {
 		elect_of(t)->look_ms = 0;
 		for (c = change->election->candidates; c != NULL; c = c->next)
@@ -692,6 +719,8 @@ void elect_finish(struct tree *t)
 	struct elect *all = elect_of(t);
 
 	assert(all->by_number == NULL);
+	for (size_t i = 0; i < REMOVED_MAX; i++)
+		free(all->removed[i].name);
 	free(all);
 }
 

@@ -25,14 +25,17 @@ void elect_open(struct tree *t, struct handle *h, uint64_t file,
 
 bool elect_is_open(const struct tree *t, uint64_t file);
 
-/* Get the name of an open file, even if its election was evicted; else NULL. */
+/* Get the name of an open file, even if its election is gone; else NULL. */
 const char *elect_name_of(const struct tree *t, uint64_t file);
+
+/* Return the name of the election id if it was removed recently, and otherwise NULL. */
+const char *elect_removed_name(const struct tree *t, uint64_t id);
 
 /* Get the election to which a file refers now, even after an eviction, or NULL. */
 const struct ring_election *elect_find(const struct tree *t, uint64_t file);
 
 /* For struct files. Replies: 0, EWOULDBLOCK, EINTR, ESTALE (it led, and does so
- * no more; or the election was removed), and ENOLCK (everything else). */
+ * no more), and ENOLCK (everything else). */
 void elect_flock(struct call *c, int op);
 void elect_release(struct tree *t, struct handle *h);
 void elect_save(struct tree *t, const struct handle *h, struct buf *out);

@@ -45,17 +45,17 @@ static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 /* ---- Making and removing ---- */
 
 /* Handle the result of a creation. flock(1) opens the file with O_CREAT. If
- * another caller has just made the election, ESTALE lets the kernel look up the
- * name again and open that file. If the ring cannot be written, flock(2) must
+ * another caller has just made the election, open that one, because a new lookup
+ * might find it removed again. If the ring cannot be written, flock(2) must
  * report this, so the open succeeds with a file that has no election. */
 static void on_made(struct call *c, int rc)
 {
 	bool reads =
 		c->what == CALL_CREATE && (c->fi.flags & O_ACCMODE) == O_RDONLY;
 
-	if (rc == -EEXIST && !(c->fi.flags & O_EXCL))
-		rc = -ESTALE;
-	else if (rc != 0 && reads && rc != -EEXIST && rc != -EINVAL)
+	if (rc == -EEXIST && c->what == CALL_CREATE && !(c->fi.flags & O_EXCL))
+		rc = 0;
+	if (rc != 0 && reads && rc != -EEXIST && rc != -EINVAL)
 		rc = 0;
 	else
 		c->id = c->op.got_id;
@@ -135,11 +135,15 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 }
 
 /* If the election was evicted since the lookup, ESTALE lets the kernel look up
- * the name again. A file that is open can still be reached through /proc. */
+ * the name again. A file that is open can still be reached through /proc.
+ * The kernel retries only once, which is too little if scripts keep removing their lock
+ * file. So a removed election is opened as if the removal had come later. */
 static void open_election(struct call *c)
 {
 	const char *name = name_of(c->tree, NULL, c->id);
 
+	if (name == NULL)
+		name = elect_removed_name(c->tree, c->id);
 	if (name == NULL && !elect_is_open(c->tree, c->id)) {
 		call_reply(c, -ESTALE);
 		return;

@@ -189,3 +189,41 @@ says() { # ID NAME LINE...
 	kill "$WAITER"
 	let_go x
 }
+
+@test "a scratch file cannot be locked in leaders/, but can elsewhere" {
+	need fuse
+	one_node
+	run -71 flock "$M/leaders/.lock" true
+	wait_for 10 grep -q 'cannot lock leaders/.lock' "$M/status/log"
+	echo text >"$M/leaders/.lock"
+	exec 7<"$M/leaders/.lock" 8>"$M/model/.lock"
+	flock 8
+	run -1 flock -n "$M/model/.lock" true
+	rm "$M"/{leaders,model}/.lock
+	ringfs upgrade
+	run -71 flock 7
+	flock 8
+	exec 7<&- 8>&-
+}
+
+@test "scripts that remove their lock file all get the lock, one at a time" {
+	need fuse
+	local id pid pids=()
+	one_node --preset wan --op-timeout 30s
+	join_node b a --preset wan --op-timeout 30s
+	wait_for 20 sync "$(mnt b)/status"
+	exec 8>"$(leaders b x)"
+	wait_for 10 rm "$(leaders a x)"
+	flock 8
+	run -1 flock -n "$(leaders a x)" true
+	exec 8>&-
+	for id in a b b; do
+		# shellcheck disable=SC2016
+		spawn bash -ec 'for _ in {1..20}; do
+			flock "$0" sh -c "mkdir \"\$0\" && rmdir \"\$0\"" "$1"
+			rm "$0" 2>/dev/null || :
+		done' "$(leaders $id x)" "$BATS_TEST_TMPDIR/inside"
+		pids+=($!)
+	done
+	for pid in "${pids[@]}"; do wait "$pid"; done
+}

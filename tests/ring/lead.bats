@@ -205,7 +205,8 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	(($(sed -n 's/^term //p' <&8) > term))
 	setfattr -n user.ring.seats -v 2 /dev/fd/5
 	[ "$(getfattr --only-values -n user.ring.seats "$M/leaders/late")" = 2 ]
-	run -65 flock 6
+	flock 6
+	run -1 flock -n "$M/leaders/removed" true
 	exec 5<&- 6<&- 7<&- 8<&-
 }
 

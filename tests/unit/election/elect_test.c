@@ -346,8 +346,12 @@ static void test_create(void)
 	check_int(lock(r, &f), ENOLCK);
 	rig_close(r, &f);
 	r->ring->refuse = 0;
-	check_int(rig_create(r, leaders, "x", O_RDONLY),
-		  ESTALE); /* look again */
+	check_int(rig_create(r, leaders, "x", O_RDONLY), 0);
+	f = r->file;
+	check_int(lock(r, &f), 0);
+	check(is_leading(r), "the existing election was opened");
+	rig_close(r, &f);
+	check_int(rig_mknod(r, leaders, "x", S_IFREG | 0644), EEXIST);
 	check_int(rig_create(r, leaders, "x", O_RDONLY | O_EXCL), EEXIST);
 	check_int(rig_create(r, leaders, "y", O_RDONLY), 0);
 	f = r->file;
@@ -361,6 +365,25 @@ static void test_create(void)
 	   "unavailable");
 }
 
+static void test_removed_before_open(void)
+{
+	struct rig *r = ready();
+
+	check_int(rig_lookup(r, leaders, "x"), 0);
+	uint64_t nodeid = r->entry.nodeid;
+
+	check_int(rig_unlink(r, leaders, "x"), 0);
+	pass(r, 0);
+	check_int(rig_open(r, nodeid, O_RDONLY), 0);
+	struct rig_file f = r->file;
+
+	check_int(lock(r, &f), 0);
+	check(is_leading(r), "the election was made again");
+	rig_close(r, &f);
+	finish(r);
+	ok("a file that is removed between lookup and open can be locked");
+}
+
 int main(void)
 {
 	test_lead();
@@ -372,5 +395,6 @@ int main(void)
 	test_time();
 	test_refused();
 	test_create();
+	test_removed_before_open();
 	return 0;
 }
