@@ -24,6 +24,9 @@
  * A write cannot defer its commit to the close, because bash ignores errors
  * from close(2).
  *
+ * A draft may replace a parked note, also at the top level. Its producers may still
+ * have to read that note, so only their last close commits an unwritten draft.
+ *
  * With the policy `again`, the key may already exist, and must stay unchanged
  * if the submission is withdrawn. So the ring only validates each write
  * (EALREADY), and key_id stays 0. The producers' last close sends the whole
@@ -92,7 +95,8 @@ struct draft {
 	 * background operation was pending, typically the offer of the previous
 	 * file's key. */
 	bool is_in_series;
-	bool is_dirty; /* the note or is_partial was not sent yet */
+	bool is_dirty;		/* the note or is_partial was not sent yet */
+	bool is_close_deferred; /* a close has left a parked note in place */
 	/* The last request that carried data was interrupted. */
 	bool is_torn;
 	/* If not 0, later calls fail with this error and the key is withdrawn. */
@@ -419,6 +423,30 @@ static bool allows_resubmission(const struct call *c)
 	return draft_may_repeat(c->tree, c->queue) && !(c->fi.flags & O_EXCL);
 }
 
+/* Return the key of this name if it has a note that a submission can replace. */
+static const struct ring_key *find_replaceable(const struct tree *t,
+					       uint32_t queue, const char *name)
+{
+	const struct ring_key *key = ring_find_in(t->ring, queue, name);
+
+	if (key == NULL || ring_level(t->ring) < RING_REPEATED_SUBMISSION_LEVEL)
+		return NULL;
+	return key->note_len > 0 && ring_key_is_replaceable(key) ? key : NULL;
+}
+
+/* The log checks the user again. This check lets others get EEXIST from open(2). */
+bool draft_replaces_note(const struct call *c)
+{
+	const struct ring_key *key =
+		find_replaceable(c->tree, c->queue, c->name);
+
+	if (key == NULL)
+		return false;
+	return call_may(c, ring_key_submitter(key)) == 0 ||
+	       (c->queue != RING_TOP &&
+		c->uid == ring_queue_id(c->tree->ring, c->queue)->uid);
+}
+
 /* Return the error with which the ring would refuse a new key, judging by this
  * node's health, or 0. */
 static int check_health(const struct call *c)
@@ -459,23 +487,44 @@ static void reply_to_create(struct call *c, int rc)
 	call_reply(c, rc);
 }
 
-void draft_create(struct call *c)
+/* Handle the create c, unless this node knows a complete key of that name. Returns
+ * whether it did. */
+static bool create_unless_duplicate(struct call *c)
 {
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, c->name);
 
-	caller_of(c->tree, c->pid)->reopens_draft = false;
-	if (tree_queue_name(c->tree, c->queue) == NULL) {
+	if (c->queue != RING_TOP &&
+	    tree_queue_name(c->tree, c->queue) == NULL) {
 		call_reply(c, -ENOENT);
-	} else if (key == NULL || allows_resubmission(c)) {
+	} else if (key == NULL || allows_resubmission(c) ||
+		   draft_replaces_note(c)) {
 		reply_to_create(c, check_health(c));
 	} else if (ring_key_is_incomplete(key)) {
 		/* The key may yet be withdrawn or replaced, so the log must decide. */
 		c->op.args.flags = RING_FLAG_PARTIAL;
 		keyfile_receive(c, RING_SUBMIT, reply_to_create);
 	} else {
-		call_reply(c, -EEXIST);
+		return false;
 	}
+	return true;
+}
+
+static void create_after_catch_up(struct call *c, int rc)
+{
+	c->op = (struct ring_op){0};
+	if (rc != 0)
+		call_reply(c, rc);
+	else if (!create_unless_duplicate(c))
+		call_reply(c, -EEXIST);
+}
+
+/* A producer concludes from EEXIST that there is a job, but the key may have ended in
+ * log entries that this node has not applied yet. */
+void draft_create(struct call *c)
+{
+	if (!create_unless_duplicate(c))
+		call_catch_up(c, create_after_catch_up);
 }
 
 /* Return the newest draft of this name that a virus scanner has opened and that is
@@ -505,10 +554,10 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 	const struct draft *d = NULL;
 
 	HASH_FIND(by_name, drafts_of(t)->by_name, &path, sizeof(path), d);
+	if (d != NULL && tid != 0 && caller_of(t, tid)->reopens_draft)
+		return 0;
 	if (d != NULL && draft_may_repeat(t, at->queue))
-		d = tid == 0 || caller_of(t, tid)->reopens_draft
-			    ? NULL
-			    : find_scanned_draft(t, &path);
+		d = tid == 0 ? NULL : find_scanned_draft(t, &path);
 	/* The final close may arrive after the producer has tried again. Only the log may
 	 * answer EEXIST then, because that keeps the key from being removed. */
 	else if (d != NULL && !is_intact(d))
@@ -542,28 +591,33 @@ static int open_read_only_copy(struct call *c, const struct draft *d)
 	return handle_charge(c->tree, c->handle, c->handle->text.len);
 }
 
+/* Reply EEXIST, or ESTALE if the draft is gone or the queue allows resubmission. The
+ * kernel then repeats the lookup, but only once, so reopens_draft makes that lookup
+ * miss, and a new file is created. */
+static void refuse_second_writer(struct call *c, const struct draft *d)
+{
+	bool is_stale = d == NULL || d->handle == NULL || !is_intact(d) ||
+			draft_may_repeat(c->tree, d->path.queue);
+
+	caller_of(c->tree, c->pid)->reopens_draft = is_stale;
+	call_reply(c, is_stale ? -ESTALE : -EEXIST);
+}
+
 /* Handle a second open of a file that is being submitted. A reader gets a copy of
- * the note. A writer gets EEXIST, or ESTALE if the draft is gone or the queue
- * allows resubmission. The kernel then repeats the lookup, but only once, so
- * reopens_draft makes that lookup miss, and a new file is created. */
+ * the note. */
 static void open_existing(struct call *c)
 {
 	struct draft *d = find_draft(c->tree, c->id);
 	bool is_reader = (c->fi.flags & O_ACCMODE) == O_RDONLY;
 
-	if (!is_reader)
-		caller_of(c->tree, c->pid)->reopens_draft = true;
-	else if (d != NULL)
+	if (!is_reader) {
+		refuse_second_writer(c, d);
+		return;
+	}
+	if (d != NULL)
 		d->is_scanned = true;
-	if (is_reader)
-		call_reply(c, c->fi.flags & O_TRUNC
-				      ? -ENOENT
-				      : open_read_only_copy(c, d));
-	else if (d == NULL || d->handle == NULL || !is_intact(d) ||
-		 draft_may_repeat(c->tree, d->path.queue))
-		call_reply(c, -ESTALE);
-	else
-		call_reply(c, -EEXIST);
+	call_reply(c,
+		   c->fi.flags & O_TRUNC ? -ENOENT : open_read_only_copy(c, d));
 }
 
 /* Truncate the note, or extend it with zeros. A failure is stored in d->error. */
@@ -611,6 +665,14 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	}
 }
 
+/* Return whether committing d now would replace a parked note with an empty one. */
+static bool would_erase_note(const struct draft *d)
+{
+	return d->key_id == 0 && !d->is_in_flight && d->handle->text.len == 0 &&
+	       !d->attributes.args.is_again &&
+	       find_replaceable(d->tree, d->path.queue, d->path.name) != NULL;
+}
+
 static void on_close_inspected(struct call *c, const struct closer *closer)
 {
 	struct draft *d = c->handle->data;
@@ -623,13 +685,16 @@ static void on_close_inspected(struct call *c, const struct closer *closer)
 		d->is_partial = false;
 		d->is_dirty = true;
 	}
+	bool defers = how == CLOSING_UNFINISHED && would_erase_note(d);
+
+	d->is_close_deferred |= defers;
 	if (how == CLOSING_UNKNOWN)
 		call_reply(c, d->error != 0 ? d->error : -ETIMEDOUT);
 	else if (how == CLOSING_KILLED || how == CLOSING_BYSTANDER)
 		call_reply(c, 0);
 	else if (d->producers.lacks_note && d->error == 0)
 		call_reply(c, c->pid == d->tid ? -ESTALE : 0);
-	else if (how == CLOSING_REDIRECTS)
+	else if (how == CLOSING_REDIRECTS || defers)
 		call_reply(c, d->error);
 	else
 		commit_and_reply(d, c, false);
@@ -737,6 +802,16 @@ static void resubmit_at_release(struct draft *d)
 	send_changes(d);
 }
 
+/* Submit the empty note if a deferred close has turned out to be the last one. If that
+ * fails, the key stays parked. */
+static void replace_at_release(struct draft *d)
+{
+	if (d->is_close_deferred && d->key_id == 0 && !d->is_in_flight &&
+	    is_intact(d) && !d->producers.may_be_incomplete &&
+	    !d->tree->draining)
+		send_changes(d);
+}
+
 static void release_draft(struct tree *t, struct handle *h)
 {
 	struct draft *d = h->data;
@@ -744,6 +819,7 @@ static void release_draft(struct tree *t, struct handle *h)
 	if (d == NULL) /* a second open, which was refused */
 		return;
 	resubmit_at_release(d);
+	replace_at_release(d);
 	d->handle = NULL;
 	if (d->error == 0)
 		HASH_DELETE(by_name, drafts_of(t)->by_name, d);

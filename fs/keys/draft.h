@@ -5,8 +5,13 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Callbacks for the struct dir of submit/. draft_create() replies without a commit,
- * unless the name belongs to an incomplete key. */
+/* Return whether the create c would replace the note of a key that is parked as
+ * incomplete. That needs a draft even at the top level, because the producer may read
+ * the old note after the create. */
+bool draft_replaces_note(const struct call *c);
+
+/* Callbacks for the struct dir of submit/. If the name is free, draft_create() replies
+ * without a commit. */
 void draft_create(struct call *c);
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid);
