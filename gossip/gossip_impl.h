@@ -408,7 +408,8 @@ uint64_t gossip_catch_up_wake(const struct gossip *g);
 void gossip_refresh_start(struct gossip *g);
 /* Some member is reachable. */
 void gossip_refresh_meet(struct gossip *g);
-void gossip_refresh_tick(struct gossip *g, uint64_t now_us);
+/* Returns whether sb_out has output for the channel of values. */
+bool gossip_refresh_tick(struct gossip *g, uint64_t now_us);
 /* Returns NEVER unless the node waits for values. */
 uint64_t gossip_refresh_wake(const struct gossip *g);
 

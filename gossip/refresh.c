@@ -53,28 +53,24 @@ uint64_t gossip_refresh_wake(const struct gossip *g)
 	return is_active ? g->refresh.tick_us : NEVER;
 }
 
-/* Returns whether a reachable member has yet to send its values. */
-static bool pull_next(struct gossip *g, uint64_t now_us)
-{
-	bool is_pending = sb_pull_next(values_sb(g), now_us, &g->sb_out);
-
-	gossip_channel_done(g, &g->channels[CHANNEL_MODEL]);
-	return is_pending;
-}
-
-void gossip_refresh_tick(struct gossip *g, uint64_t now_us)
+bool gossip_refresh_tick(struct gossip *g, uint64_t now_us)
 {
 	struct refresh *r = &g->refresh;
+	struct sb *sb = values_sb(g);
 
 	if (now_us < gossip_refresh_wake(g))
-		return;
+		return false;
 	r->tick_us = now_us + TICK_US;
 	if (++r->n_ticks > LIMIT_TICKS) {
 		gossip_log(g, 4,
 			   "the cluster's values have not all arrived yet; "
 			   "until they have, some in model/ may be outdated");
-		sb_set_stale(values_sb(g), false);
-	} else if (r->has_met && !pull_next(g, now_us) && !awaits_contact(g)) {
-		sb_set_stale(values_sb(g), false);
+		sb_set_stale(sb, false);
+		return false;
 	}
+	if (sb_pull_next(sb, now_us, &g->sb_out))
+		return true;
+	if (r->has_met && !awaits_contact(g))
+		sb_set_stale(sb, false);
+	return false;
 }
