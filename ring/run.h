@@ -35,7 +35,10 @@ struct ring_config {
 			  * else uses it; borrowed */
 	struct gossip_id cluster; /* random, made with the first node's state */
 	struct gossip_id id;	  /* this node's */
-	uint64_t boot;	  /* one more than at the last start; on disk already */
+	uint64_t boot; /* one more than at the last start; on disk already */
+	/* Zeros, or ring_life() of a ring that was opened with the same boot. That one
+	 * may have asked to be up, and this one would then be refused as a copy. */
+	struct gossip_id life;
 	const char *name; /* copied; no other node that is up may have it */
 	uint32_t weight;  /* 0 to RING_WEIGHT_MAX */
 	bool is_client;	  /* owns nothing whatever its weight, never votes */
@@ -115,6 +118,12 @@ int ring_open(const struct ring_config *config, uint64_t now_ms,
 /* Get the generation of the log: how often the cluster was recovered from the
  * loss of a majority. Nodes of different generations ignore each other. */
 uint32_t ring_generation(const struct ring *r);
+
+/* Get the random id that tells this start from the start of a copy (holes 12). */
+struct gossip_id ring_life(const struct ring *r);
+
+/* Return whether this process was reverted with its machine, and must now end. */
+bool ring_is_reverted(const struct ring *r);
 
 /* Finish the writes under way, answer the remaining requests with -ECANCELED,
  * and release r (accepts NULL). Blocks until the disk has answered, at most 5

@@ -117,6 +117,13 @@ static void on_turn(uv_prepare_t *handle)
 		return;
 	if (ring_due_ms(n->ring, boot_ms()) == 0) /* not after mere reads */
 		node_run_ring(n);
+	if (ring_is_reverted(n->ring)) {
+		node_fail(n, -EAGAIN,
+			  "this machine was reverted to a snapshot: another "
+			  "node has seen a longer Raft log on this node; start "
+			  "the node again, and it rejoins the cluster");
+		return;
+	}
 	node_mount_when_ready(n);
 	if (n->ring == NULL)
 		return;

@@ -473,6 +473,7 @@ static void renew_log(struct node *n)
 	struct ring_config config = {.cluster = n->state.cluster,
 				     .settings = n->options->settings,
 				     .generation = ring_generation(n->ring),
+				     .life = ring_life(n->ring),
 				     .join = true};
 	char errmsg[RING_ERRMSG_SIZE];
 

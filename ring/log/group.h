@@ -186,9 +186,10 @@ struct group_status {
 	bool copy_full; /* no room for the last snapshot that was sent to it */
 	bool is_store_damaged; /* or the log: the node could not restart */
 	bool is_receiving;     /* a snapshot is being received */
-	bool is_moved;	  /* the log may be a copy: mute, until all agree */
-	bool is_refuted;  /* the others go on without it: give it up */
-	bool is_set_back; /* is_moved, since another remembers a longer log */
+	bool is_moved;	 /* the log may be a copy: mute, until all agree */
+	bool is_refuted; /* the others go on without it: give it up */
+	/* How often is_moved was set because another server remembers a longer log. */
+	uint32_t n_rollbacks;
 	bool is_forked; /* the others go on without what this log has committed */
 	struct gossip_id
 		forked;	   /* a server whose log conflicts with it, or zeros */

@@ -30,9 +30,11 @@
  * of entries that may never have been committed, and no leader can take back a
  * part of a snapshot.
  *
- * A disk that was set back to a snapshot is in its old place. Only others can
- * tell. So servers send each other their timelines (timeline.h), before they
- * answer the first message after a silence, and each second while these grow:
+ * A disk that was set back to a snapshot is in its old place, and a virtual machine
+ * that was reverted with its memory does not even restart. Only others can tell. So
+ * servers send each other their timelines (timeline.h) each second while these grow.
+ * They also send them before they answer the first message after a silence, a message
+ * of an election, or one that suggests a rollback:
  *
  *   another one remembers that  the log counts as moved
  *   this log was longer
@@ -100,25 +102,29 @@ bool group_moved_has_all(const struct group *g)
 static void go_on(struct group *g, const char *why)
 {
 	g->is_moved = false;
-	g->timeline.is_trusted = true;
 	group_say(g, 5,
 		  "this node uses its state although it was moved or copied, "
 		  "because %s",
 		  why);
 }
 
-void group_moved_open(struct group *g)
+static bool is_only_voter(const struct group *g)
 {
 	const struct raft_configuration *c = libraft_servers(g);
 	unsigned n = 0;
 
-	g->is_moved = g->config.is_moved && c->n > 0;
-	g->moved_heard_ms = NEVER;
-	g->timeline.found_index = libraft_last_index(g);
-	g->is_forked = g->timeline.now.is_forked && group_is_alone(g);
 	for (unsigned i = 0; i < c->n; i++)
 		n += c->servers[i].role == RAFT_VOTER;
-	if (g->is_moved && n == 1 && votes(g, group_server_id(g)))
+	return n == 1 && votes(g, group_server_id(g));
+}
+
+void group_moved_open(struct group *g)
+{
+	g->is_moved = g->config.is_moved && libraft_servers(g)->n > 0;
+	g->moved_heard_ms = NEVER;
+	g->timeline.known_index = libraft_last_index(g);
+	g->is_forked = g->timeline.now.is_forked && group_is_alone(g);
+	if (g->is_moved && is_only_voter(g))
 		go_on(g, "it is the only voter");
 }
 
@@ -350,12 +356,46 @@ static void note_fork(struct group *g, struct peer *p)
 	p->is_forked = true;
 }
 
-/* Once a leader has added to the log, it has all that was lost. */
-static bool is_set_back(const struct group *g, uint64_t remembered_index)
+/* p remembers only an own_index() that this server has sent. An earlier process sent no
+ * more than the log had at this start, so a higher index than this process has sent
+ * proves a rollback. The last index would not do: a reverted leader adds new entries.
+ *
+ * The only voter has nobody to wait for; see is_fork(). */
+static void detect_rollback(struct group *g, const struct peer *p,
+			    uint64_t remembered_index)
 {
-	return remembered_index > libraft_last_index(g) &&
-	       libraft_last_applied(g) <= g->timeline.found_index &&
-	       libraft_state(g) != RAFT_LEADER && !g->timeline.is_trusted;
+	if (remembered_index <= most(g->timeline.known_index, own_index(g)))
+		return;
+	g->timeline.known_index = remembered_index;
+	if (is_only_voter(g))
+		return;
+	g->timeline.n_rollbacks++;
+	g->is_moved = true;
+	if (libraft_state(g) == RAFT_LEADER || libraft_is_in_vote(g))
+		libraft_enter_term(g, p, raft_current_term(&g->raft) + 1);
+}
+
+/* Return whether p must learn at once what is remembered of it. A machine can be
+ * reverted so quickly that no silence is noticed. */
+static bool needs_reminder(struct group *g, const struct peer *p,
+			   const struct wire_message *m)
+{
+	const struct raft_append_entries_result *r =
+		&m->raft.append_entries_result;
+
+	switch (m->kind) {
+	case RAFT_APPEND_ENTRIES:
+		return m->raft.append_entries.leader_commit <
+		       remembered(g, p->server);
+	case RAFT_APPEND_ENTRIES_RESULT:
+		return r->rejected != 0 &&
+		       r->last_log_index < remembered(g, p->server);
+	case RAFT_REQUEST_VOTE:
+	case RAFT_REQUEST_VOTE_RESULT:
+		return true;
+	default:
+		return false;
+	}
 }
 
 /* Timelines need not overlap, because they lack old terms and the entries of received
@@ -397,8 +437,7 @@ static void recv_timeline(struct group *g, struct peer *p,
 		note_fork(g, p);
 		return;
 	}
-	if (is_set_back(g, m->yours))
-		g->is_moved = g->timeline.is_set_back = true;
+	detect_rollback(g, p, m->yours);
 	if (s != NULL && group_net_server(g, p->server) != NULL &&
 	    m->own > remembered(g, p->server)) {
 		*s = (struct timeline_server){p->server, m->own};
@@ -505,7 +544,7 @@ bool group_moved_answer(struct group *g, const struct gossip_id *from,
 	const bool has_news = p->is_forked || p->shown_index != own_index(g);
 
 	p->seen_ms = g->now_ms;
-	if (!is_back && !is_asked &&
+	if (!is_back && !is_asked && !needs_reminder(g, p, m) &&
 	    (!has_news || g->now_ms - p->shown_ms < SHOW_MS))
 		return false;
 	*out = (struct wire_timeline){.asks = is_back && !is_asked,
@@ -513,6 +552,7 @@ bool group_moved_answer(struct group *g, const struct gossip_id *from,
 				      .yours = remembered(g, p->server)};
 	p->shown_ms = g->now_ms;
 	p->shown_index = out->own;
+	g->timeline.known_index = most(g->timeline.known_index, out->own);
 	return true;
 }
 

@@ -118,8 +118,11 @@ static void send_timeline(struct group *g, const struct gossip_id *from,
 {
 	struct wire_timeline timeline;
 
-	if (group_moved_answer(g, from, m, &timeline))
-		post_timeline(g, from, m->from, timeline);
+	if (!group_moved_answer(g, from, m, &timeline))
+		return;
+	g->is_urgent = true; /* An urgent answer would overtake it. */
+	post_timeline(g, from, m->from, timeline);
+	g->is_urgent = false;
 }
 
 void group_probe(struct group *g, const struct gossip_id *node)

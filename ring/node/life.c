@@ -38,14 +38,21 @@
 void life_create(struct ring *r)
 {
 	struct lease_config config = {.id = r->config.id,
+				      .life = r->config.life,
 				      .boot = r->config.boot};
 
-	random_fill(&config.life, sizeof(config.life));
+	if (gossip_id_is_zero(&config.life))
+		random_fill(&config.life, sizeof(config.life));
 	r->life.random = config.life;
 	r->life.self = RING_NONE;
 	r->campaign.at_ms = UINT64_MAX;
 	r->life.weight = r->config.weight;
 	r->life.lease = lease_create(&config);
+}
+
+struct gossip_id ring_life(const struct ring *r)
+{
+	return r->life.random;
 }
 
 void life_destroy(struct ring *r)
@@ -171,6 +178,8 @@ static void take_own(struct ring *r, const struct ring_node *n, bool is_known)
 	r->life.ask_at_ms = 0;
 	if (!up)
 		return;
+	if (r->life.epoch == 0)
+		r->life.n_rollbacks = r->log.status.n_rollbacks;
 	r->life.self = n->index;
 	r->life.epoch = n->epoch;
 	r->life.is_up = true;
@@ -604,6 +613,17 @@ void life_on_newer(struct ring *r, uint32_t generation)
 void life_on_leader(struct ring *r)
 {
 	r->life.ask_at_ms = r->life.share_at_ms = 0;
+}
+
+/* A process that was reverted with its machine would reuse the numbers of its requests,
+ * so it must end even if its log may go on. It first waits for that decision, because
+ * the next process knows nothing of the rollback. */
+bool ring_is_reverted(const struct ring *r)
+{
+	const struct group_status *s = &r->log.status;
+
+	return r->life.epoch != 0 && s->n_rollbacks > r->life.n_rollbacks &&
+	       (s->is_refuted || !s->is_moved);
 }
 
 void life_run(struct ring *r)

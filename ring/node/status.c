@@ -220,6 +220,21 @@ static void put_copy_full(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	put(out, "' has no room for it");
 }
 
+static bool is_set_back(const struct ring *r)
+{
+	return r->log.status.is_moved && r->log.status.n_rollbacks > 0;
+}
+
+static void why_set_back(const struct ring *r, char out[RING_ERRMSG_SIZE])
+{
+	put(out,
+	    "the state was rolled back: another node has seen a longer Raft "
+	    "log on this node; this node waits until a leader sends it all "
+	    "keys again, or all voters are reachable; start the voters that "
+	    "are down, or if they are lost for good, see recover-quorum");
+	add_missing(r, out);
+}
+
 static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	if (r->leave.is_leaving && r->leave.is_given) {
@@ -228,7 +243,9 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	}
 	if (r->leave.is_leaving)
 		put(out, "this node is leaving; ");
-	if (r->log.status.is_slow) {
+	if (is_set_back(r)) {
+		why_set_back(r, out);
+	} else if (r->log.status.is_slow) {
 		put(out, "the Raft log has not answered in time, because the "
 			 "disk of '");
 		put(out, r->dir);
@@ -277,16 +294,6 @@ static void why_moved(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	put(out, r->dir);
 	put(out, "/place' and start again; if the original is still in use, "
 		 "stop this copy, and run 'ringfs repair' on it");
-	add_missing(r, out);
-}
-
-static void why_set_back(const struct ring *r, char out[RING_ERRMSG_SIZE])
-{
-	put(out,
-	    "the state was rolled back: another node has seen a longer Raft "
-	    "log on this node; this node waits until a leader sends it all "
-	    "keys again, or all voters are reachable; start the voters that "
-	    "are down, or if they are lost for good, see recover-quorum");
 	add_missing(r, out);
 }
 
@@ -341,7 +348,7 @@ static void why_joining(const struct ring *r, char out[RING_ERRMSG_SIZE])
 			 r->config.expect, machine_most_up(r->keys));
 	else if (r->life.is_name_taken)
 		put_name_taken(r, out);
-	else if (r->log.status.is_moved && r->log.status.is_set_back)
+	else if (is_set_back(r))
 		why_set_back(r, out);
 	else if (r->log.status.is_moved)
 		why_moved(r, out);

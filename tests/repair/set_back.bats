@@ -85,6 +85,32 @@ fork() {
 	wait_for 20 agree n1 n2 n3
 }
 
+# To n3, this looks as if its machine was reverted with its memory.
+@test "holes 21: a running voter that was rolled back waits for the third voter, and then exits" {
+	local server i status=0
+	cluster 3
+	wait_for 20 remembers n2 2 1
+	stop_node n2
+	claim_noted n1 precious
+	cut_power n1
+	wait_for 20 is n3 isolated
+	server=$(basename "$(state_dir n3)"/flushed-* | cut -d - -f 2)
+	"$TOOLS/remember" "$(state_dir n2)"/flushed-* "$server" $(($(index_of n3) + 10))
+	launch_again 2
+	wait_for 20 says n3 'was rolled back*start the voters that are down'
+	back 1
+	started n2
+	wait_for 20 gone "$(pid_of n3)"
+	wait "$(pid_of n3)" || status=$?
+	rm "$BATS_TEST_TMPDIR/n3.pid"
+	((status == 75))
+	grep 'reverted to a snapshot.*start the node again' "$(log_of n3)"
+	# The log must become as long as n2 remembers it.
+	for i in {1..10}; do claim_noted n1 "later-$i"; done
+	back 3
+	is_whole precious
+}
+
 @test "holes 21: a log whose acknowledged keys the cluster has lost is kept, and both sides say so" {
 	local command line
 	fork

@@ -75,7 +75,7 @@ static struct {
 	void (*send_now)(void *data, const struct gossip_id *to, bool bulk,
 			 const void *bytes, size_t len);
 	bool is_verbose;
-	bool has_readers, is_distant;
+	bool has_readers, is_distant, has_witness;
 	bool threads; /* real disks and time; set before rig_make() */
 	int in_disk;  /* the node whose disk is working now, or -1 */
 } rig;
@@ -314,6 +314,7 @@ static inline int rig_open(unsigned i, bool create)
 				      .join = !create,
 				      .is_moved = node->is_moved,
 				      .is_distant = rig.is_distant,
+				      .has_witness = rig.has_witness,
 				      .apply = rig_apply,
 				      .collect = rig_collect,
 				      .make = rig_make_machine,

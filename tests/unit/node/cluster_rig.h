@@ -57,9 +57,10 @@ struct host {
 	char dir[512], name[16];
 	struct gossip_id id;
 	struct ring_settings settings;
-	bool join, same_host; /* join: see ring_config */
-	bool is_moved;	      /* see ring_config */
-	bool has_workers;     /* see ring_config */
+	bool join, same_host;  /* join: see ring_config */
+	bool is_moved;	       /* see ring_config */
+	struct gossip_id life; /* see ring_config */
+	bool has_workers;      /* see ring_config */
 	bool woken;
 	uint64_t disk_busy_ms;		  /* its disk does nothing until then */
 	uint64_t unreached_ms[HOSTS_MAX]; /* since when; 0: it is reached */
@@ -485,6 +486,7 @@ static inline int try_start(int i, char *errmsg)
 				     .cluster = {{h->cluster}},
 				     .id = h->id,
 				     .boot = ++h->boot,
+				     .life = h->life,
 				     .name = h->name,
 				     .weight = 100,
 				     .settings = h->settings,

@@ -43,11 +43,14 @@ static void start_moved(int i)
 /* Do what the daemon does when its log is refuted. */
 static void give_up(int i)
 {
+	hosts[i].life = ring_life(hosts[i].ring);
 	kill_host(i);
+	hosts[i].boot--;
 	check_int(ring_remove_log(hosts[i].dir), 0);
 	hosts[i].is_moved = false;
 	hosts[i].join = true;
 	start_host(i);
+	hosts[i].life = (struct gossip_id){0};
 }
 
 static void kill_all(int n)
@@ -92,6 +95,16 @@ static void test_one_of_three(void)
 	check(ring_find(hosts[2].ring, "meanwhile") != NULL, "it has it all");
 	ok("a voter whose log was moved gives it up, and votes as another "
 	   "server");
+	end_cluster();
+}
+
+/* A node can ask to be up before it learns that its log was rolled back. */
+static void test_renewed_after_up(void)
+{
+	three();
+	give_up(2);
+	wait_until(10, is_ready(2), "it is filled: %s", status_of(2).reason);
+	ok("a node that gives up its log is not taken for a copy of itself");
 	end_cluster();
 }
 
@@ -202,8 +215,9 @@ static void test_three_moved(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_one_of_three, test_the_only_one, test_one_of_two,
-		test_two_moved,	   test_three_moved,  test_old_majority};
+		test_one_of_three, test_renewed_after_up, test_the_only_one,
+		test_one_of_two,   test_two_moved,	  test_three_moved,
+		test_old_majority};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }

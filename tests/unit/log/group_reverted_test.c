@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: MIT */
+/* Servers that are reverted with their memory, as a virtual machine can be (holes 21).
+ * Node 0 leads at first.
+ *
+ * group_reverted_test [SEED] */
+#include "tests/unit/log/group_rig.h"
+
+#define WAIT_MS 40000
+
+static uint64_t next_id = 1;
+static struct rig_node snapshot;
+
+/* Commit entries, and give the servers time to tell each other. */
+static void write_remembered(void)
+{
+	rig_write(&next_id, 3, 64);
+	rig_run(5000);
+}
+
+static void make(unsigned n_voters)
+{
+	rig.has_witness = true;
+	rig_make(n_voters);
+	write_remembered();
+	check_int(rig_leader(), 0);
+}
+
+/* Freeze the server, and let another one continue with a copy of its files. */
+static void take_snapshot(unsigned i)
+{
+	struct rig_node *node = &rig.node[i];
+	const size_t len = strlen(node->dir);
+
+	snapshot = *node;
+	node->g = NULL;
+	rig_copy_state(i, "", "+");
+	memcpy(node->dir + len, "+", 2);
+	rig_start(i, false);
+	write_remembered();
+}
+
+static void revert(unsigned i)
+{
+	rig_kill(i);
+	scratch_remove(rig.node[i].dir);
+	rig.node[i] = snapshot;
+	struct group *g = snapshot.g;
+
+	/* The machine's clock is reverted too, so it notices no silence. */
+	for (size_t k = 0; k < g->n_peers; k++)
+		g->peers[k]->seen_ms = g->peers[k]->heard_ms = rig.now_ms;
+}
+
+static void check_rollbacks(unsigned reverted)
+{
+	for (unsigned i = 0; i < rig.n; i++)
+		check_int(rig_status(i).n_rollbacks > 0, i == reverted);
+}
+
+static void test_follower(void)
+{
+	make(3);
+	take_snapshot(2);
+	revert(2);
+	rig_run(5000);
+	check_rollbacks(2);
+	check(rig_status(2).is_refuted, "it keeps its log");
+	rig_end();
+	ok("a reverted follower gives up its log if the others have a leader");
+}
+
+static void test_leader(void)
+{
+	make(3);
+	take_snapshot(0);
+	revert(0);
+	rig_cut_off(0, true);
+	for (unsigned i = 0; i < 10; i++)
+		check_int(rig_propose(0, next_id++, 64), 0);
+	check(rig_status(0).last > rig_status(1).last, "its log is shorter");
+	rig_cut_off(0, false);
+	rig_run(10000);
+	check_rollbacks(0);
+	check(rig_status(0).is_refuted, "it keeps its log");
+	rig_end();
+	ok("a reverted leader is detected although it has added entries");
+}
+
+static void test_no_election(void)
+{
+	make(3);
+	take_snapshot(2);
+	rig_cut_off(1, true);
+	rig_write(&next_id, 3, 64);
+	rig_kill(0);
+	revert(2);
+	rig_cut_off(1, false);
+	rig_run(WAIT_MS);
+	check_int(rig_leader(), -1);
+	check_rollbacks(2);
+	rig_start(0, false);
+	rig_wait_leader(WAIT_MS);
+	write_remembered();
+	check_int(rig.node[1].m.n, 12);
+	rig_end();
+	ok("a reverted voter elects no leader that lacks committed entries");
+}
+
+static void test_two_voters(void)
+{
+	make(2);
+	for (unsigned i = 1; i <= 3; i++) {
+		take_snapshot(0);
+		revert(0);
+		rig_run(WAIT_MS);
+		write_remembered();
+		rig_wait_equal(WAIT_MS);
+		check_int(rig_status(0).n_rollbacks, i);
+	}
+	rig_end();
+	ok("one of two voters is detected each time, and catches up");
+}
+
+static void test_healthy(void)
+{
+	rig.snapshot_entries = 32;
+	rig.trailing_entries = 1;
+	make(3);
+	rig.loss = rig.repeats = 20;
+	for (unsigned round = 0; round < 12; round++) {
+		const unsigned i = rig_random(rig.n);
+
+		rig.node[i].paused = true;
+		rig_write(&next_id, rig_random(100), 64);
+		rig_run(rig_random(5000));
+		rig.node[i].paused = false;
+		rig_run(rig_random(100));
+		check_rollbacks(RIG_NODES);
+		rig_kill(i);
+		rig_start(i, false);
+		write_remembered();
+		check_rollbacks(RIG_NODES);
+	}
+	rig_end();
+	ok("a server that is paused, or killed while it catches up, sees no "
+	   "rollback");
+}
+
+static void body(uint64_t seed)
+{
+	static void (*const tests[])(void) = {test_follower, test_leader,
+					      test_no_election, test_two_voters,
+					      test_healthy};
+
+	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
+}
+
+int main(int argc, char **argv)
+{
+	return scratch_run(body, check_seed(argc, argv));
+}
