@@ -8,7 +8,7 @@
 #	ci          what .ci/run adds after that
 #	manual      a part of ci: the tests that read a document
 #	extended    what `make check-all` adds
-#	guards, chaos, sanitized, fuzz  parts of extended, and of `make check-release`
+#	guards, chaos, repair, sanitized, fuzz  parts of extended, and of `make check-release`
 #	unit, bats  these tests alone, as they were last built
 #	threads     a part of `make soak`, with ThreadSanitizer
 #	coverage    `make coverage`
@@ -361,15 +361,26 @@ stage_extended() {
 	SHARED_COMMITS=no TMPDIR=$DISK part "separate check" tap \
 		real_tests build $((3 * CPUS)) +separate-all
 	stage_chaos
+	stage_repair
 	stage_sanitized
 	stage_fuzz
 }
 
+build_checked() {
+	part "build checked" one build CC=gcc checked
+}
+
 stage_chaos() {
-	local -x RINGFS_BIN=$PWD/build/ringfs
+	local -x RINGFS_BIN=$PWD/build/checked/ringfs
+	build_checked || return
 	SIEGE=1 part "chaos" one isolated tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
 	SHARED_COMMITS=no part "separate chaos" one isolated tests/chaos.bash 904 "$CHAOS_SECONDS"
 	part "jobs" one isolated tests/system/jobs.bash 1 60
+}
+
+stage_repair() {
+	build_checked || return
+	TMPDIR=$DISK part "repair" tap real_tests build/checked $((3 * CPUS)) +repair
 }
 
 build_sanitized() {

@@ -67,7 +67,7 @@ in_turn() { # STAGE...
 # Three sequences keep two processors busy. The stages that run many tests at once are in
 # the same sequence. The previous release's suite runs alone, because it measures time.
 stage_all() {
-	in_turn bare sanitized chaos compat overlap &
+	in_turn bare sanitized chaos repair compat overlap &
 	in_turn kernels containers ssh seeds &
 	in_turn deb systemd fleet guards fuzz analyzer
 	wait

@@ -12,6 +12,10 @@ SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
 	  machine_destroy machine_apply placement_plan lease_create \
 	  lease_is_held lease_over_ms request_expedite
 HASTY  = $O/tests/chaos/ringfs
+# libraft with its assertions, and the program with that library. The linker takes it
+# instead of the one in LIBS, because it comes first.
+CHECKED_RAFT = $O/checked/raft/libraft.a
+CHECKED = $O/checked/ringfs
 # The program without the batch runner and the workarounds. It is linked from objects and
 # not from the archive, so that any other use of those two folders is an error.
 PLAIN  = $O/plain/ringfs
@@ -26,10 +30,17 @@ $(TOOL) $(BENCH): %: %.o
 	$(LINK) -o $@ $^ $(LIBS)
 # One machine starts it thousands of times, in the place of a fleet.
 $O/tests/bench/meter: LIBS = -static -lpthread
-$O/tests/bench/snapshot $O/tests/tools/conditions $O/tests/tools/lose_voter: $(LIB)
-$(SIM): $(SIMOBJ) $(LIB)
+$O/tests/bench/snapshot $O/tests/tools/conditions $O/tests/tools/lose_voter \
+	$O/tests/tools/remember: $(LIB)
+$(CHECKED_RAFT): $(RAFT)
+	@CC='$(CC)' AR='$(AR)' SAN='$(SAN)' CPPFLAGS="$${CPPFLAGS-} -UNDEBUG" \
+		RAFT_ARCHIVE=$(RAFT_DIR)/source fs/packaging/raft $(@D)
+$(CHECKED): $O/fs/main.o $(LIB) $(CHECKED_RAFT)
+	@ln -sfn ../tests $(@D)/tests # tests look for their tools there
+	$(LINK) -o $@ $^ $(LIBS)
+$(SIM): $(SIMOBJ) $(LIB) $(CHECKED_RAFT)
 	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
-$(HASTY): $O/fs/main.o $(HASTY).o $(LIB)
+$(HASTY): $O/fs/main.o $(HASTY).o $(LIB) $(CHECKED_RAFT)
 	$(LINK) -Wl,--wrap=group_open -o $@ $^ $(LIBS)
 $(PLAIN): $(PLAINOBJ) $(filter-out $O/fs/batch/% $O/fs/workarounds/% $O/fs/cli/static.o,$(OBJ))
 	@mkdir -p $(@D) && ln -sfn ../tests $(@D)/tests # tests look for their tools there
@@ -52,6 +63,7 @@ $(FUZZ): %: %.o $(LIB)
 unit: $(UNIT)
 tools: $(TOOL) $(SHIM) $(SIM) $(HASTY)
 plain: $(PLAIN)
+checked: $(CHECKED)
 benches: $(BENCH)
 fuzzers: $(FUZZ)
 
@@ -119,7 +131,7 @@ bench:
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.
 bench-quick: all benches tools
 	@tests/bench/quick.bash $(KEEP)
-.PHONY: unit tools plain benches fuzzers check check-all coverage \
+.PHONY: unit tools plain checked benches fuzzers check check-all coverage \
 	lint tidy layers fuzz soak bench bench-quick
 
 .PHONY: check-dsc check-deb check-rpm check-bare
