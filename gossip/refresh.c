@@ -34,13 +34,13 @@ void gossip_refresh_meet(struct gossip *g)
 
 static bool awaits_contact(const struct gossip *g)
 {
-	struct gossip_member m;
+	struct swim_view view;
 
 	if (g->refresh.n_ticks >= CONTACT_TICKS)
 		return false;
 	for (size_t i = 0; i < g->n_kept; i++)
-		if (!gossip_find(g, &g->kept[i].facts->id, &m) ||
-		    m.state != MEMBER_ALIVE)
+		if (!swim_find(g->swim, &g->kept[i].facts->id, &view) ||
+		    !view.is_verified || view.status != MEMBER_ALIVE)
 			return true;
 	return false;
 }
