@@ -207,7 +207,7 @@ has_few_records() { # ID
 	start_node n1
 	join_node n2 n1 --client
 	key=$(ringfs keys -m n1/mnt add)
-	wait_for 20 ringfs keys -m n1/mnt use "$key"
+	retry_on EBUSY ringfs keys -m n1/mnt use "$key"
 	for id in n1 n2; do wait_for 30 has_few_records $id; done
 	wait_for 10 grep -x 'role client' n1/mnt/peers/n2
 	run -1 grep damaged "$(log_of n1)"

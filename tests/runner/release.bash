@@ -35,6 +35,7 @@ stage_deb() { target "deb" check-deb check-dsc; }
 stage_fleet() { target "fleet" check-fleet; }
 stage_kernels() { target "kernels" check-kernels KERNELS='5.10 6.12-old'; }
 stage_overlap() { target "overlap" check-overlap; }
+stage_seeds() { target "new seeds" check-seeds; }
 stage_ssh() { target "ssh" check-ssh; }
 stage_suite() { target "previous suite" check-compat PARTS=changed; }
 stage_systemd() { target "systemd" check-systemd; }
@@ -43,21 +44,6 @@ stage_compat() {
 	target "compat" check-compat PARTS=long
 	target "mixed chaos" check-compat PARTS=chaos
 }
-
-# Each release has its own million of seeds, by its position in the table of releases.
-simulate_new_seeds() { # SECONDS
-	local seed scenario status=0 end=$((SECONDS + $1))
-	seed=$(($(grep -vc '^#' tests/compat/releases.tsv) * 1000000))
-	for (( ; SECONDS < end; seed++)); do
-		for scenario in batch nodes 'nodes --'{queues,'queues --grace',reuse,live,elastic}; do
-			# shellcheck disable=SC2086 # a list of words
-			build/tests/sim/sim $scenario $seed || status=1
-		done
-	done
-	return $status
-}
-
-stage_seeds() { part "new seeds" one simulate_new_seeds 300; }
 
 in_turn() { # STAGE...
 	local stage

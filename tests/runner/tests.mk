@@ -117,6 +117,9 @@ check-damage:
 	@$(MAKE) -s -j$$(nproc) all tools
 	@STRICT=1 PRIVATE_MOUNTS=1 BATS_TEST_TIMEOUT=1800 FILES='$(FILES)' \
 		unshare --mount --net bats tests/system/damage.bats
+.PHONY: check-seeds
+check-seeds: $(SIM)
+	@tests/sim/new_seeds.bash 300
 # ROWS: a pattern for the names of the rows to run.
 .PHONY: check-overlap
 check-overlap:
