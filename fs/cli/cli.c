@@ -346,7 +346,9 @@ int cli_catch_up(const char *dir)
 {
 	char *path = xasprintf("%s/status", dir);
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 || fsync(fd) < 0 ? cli_mount_error(path, -errno) : 0;
+	int rc = fd < 0 || TEMP_FAILURE_RETRY(fsync(fd)) < 0
+			 ? cli_mount_error(path, -errno)
+			 : 0;
 
 	if (fd >= 0)
 		close(fd);
@@ -377,10 +379,8 @@ int cli_write_ctl(int dir_fd, const char *line)
 
 	if (fd < 0)
 		return -errno;
-	/* A single write suffices: ctl never writes partially. */
 	char *text = xasprintf("%s\n", line);
-	ssize_t n = write(fd, text, strlen(text));
-	int rc = n < 0 ? -errno : 0;
+	int rc = write_all(fd, text, strlen(text));
 	free(text);
 	close(fd);
 	return rc;

@@ -51,7 +51,8 @@ static int send_queries(int fd, const struct buf *message, size_t n,
 		return -errno;
 	/* Read no more than needed, because the kernel pins each page of the
 	 * buffer. */
-	ssize_t len = read(fd, room, least(n * ANSWER_BYTES + 1, sizeof(room)));
+	ssize_t len = TEMP_FAILURE_RETRY(
+		read(fd, room, least(n * ANSWER_BYTES + 1, sizeof(room))));
 
 	if (len < 0)
 		return -errno;

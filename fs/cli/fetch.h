@@ -2,7 +2,7 @@
 /* Reading the output of commands, from whichever nodes ran them.
  *
  * Calls block for one round trip, or for up to 10 s if a node hangs. They
- * return 0 or a negative errno from the mount, such as -EINTR or -ENOTCONN. A
+ * return 0 or a negative errno from the mount, such as -ENOTCONN. A
  * failed call may be repeated; reopen the descriptor if the daemon has
  * restarted. cursor.state has the result of each fetch. */
 #ifndef FS_CLI_FETCH_H

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -178,6 +179,8 @@ static int ask(struct leave *l)
 		const char *line = force ? "leave force wait" : "leave wait";
 		int rc = -EAGAIN; /* the kernel limits the time of requests */
 
+		/* After ^Z, the daemon may be gone before it can be asked again. */
+		(void)signal(SIGTSTP, SIG_IGN);
 		close(STDOUT_FILENO);
 		close(STDERR_FILENO);
 		while (rc == -EAGAIN)

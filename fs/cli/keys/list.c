@@ -349,7 +349,7 @@ static int list_queue(void *data, const struct cli_mount *m)
 		rc = write_all(fd, text.base, text.len);
 	text.len = 0;
 	for (l->has_ended = false; rc == 0 && !l->has_ended;) {
-		ssize_t n = read(fd, piece, sizeof(piece));
+		ssize_t n = TEMP_FAILURE_RETRY(read(fd, piece, sizeof(piece)));
 
 		if (n <= 0) {
 			rc = n < 0 ? -errno : -EPROTO;

@@ -64,7 +64,7 @@ static int receive_answer(const char *verb, int fd)
 {
 	ssize_t n;
 
-	while ((n = read(fd, room, sizeof(room))) > 0)
+	while ((n = TEMP_FAILURE_RETRY(read(fd, room, sizeof(room)))) > 0)
 		cli_put(verb, room, (size_t)n);
 	return n < 0 ? -errno : 0;
 }

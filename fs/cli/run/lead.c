@@ -183,10 +183,10 @@ static int stand(struct lead *l)
 	if (child < 0)
 		return refuse(l, child);
 	if (child == 0) {
+		int how = LOCK_EX | (no_wait ? LOCK_NB : 0);
+
 		silence_drop_streams();
-		_exit(flock(l->fd, LOCK_EX | (no_wait ? LOCK_NB : 0)) < 0
-			      ? errno
-			      : 0);
+		_exit(TEMP_FAILURE_RETRY(flock(l->fd, how)) < 0 ? errno : 0);
 	}
 	while (waitpid(child, &status, WNOHANG) == 0) {
 		signo = wait_until(l, end);
