@@ -15,8 +15,8 @@
  *
  * A batch is submitted in parts, each of them one commit, so that others are
  * served in between. The result of a part is reported for each name in it. The
- * read itself fails only if no part was carried out. It can be interrupted
- * between two parts.
+ * read itself fails only if no part was carried out. If it is interrupted, the
+ * next read continues the batch.
  *
  * Offsets are ignored, because reads and writes move the same offset of the
  * descriptor. The data of a commit is stored in a job of its own, because an
@@ -45,10 +45,11 @@
 /* Data of a ctl that is open for writing, or is a hold. */
 struct ctl {
 	struct batch batch;
-	size_t at;	 /* offset of the next read in the handle's text */
-	bool collecting; /* read-write: the batch is being written */
-	int error;	 /* of that batch: it will not be carried out */
-	bool busy;	 /* write-only: a write is not finished */
+	size_t at;	    /* offset of the next read in the handle's text */
+	bool collecting;    /* read-write: the batch is being written */
+	int error;	    /* of that batch: it will not be carried out */
+	bool busy;	    /* write-only: a write is not finished */
+	struct job *paused; /* read-write: its read was interrupted */
 	struct tree_backup *backup; /* read-write: being read; or NULL */
 	struct stream *stream;	    /* read-write: it has become one; or NULL */
 	struct hold *hold;	    /* read-only; or NULL */
@@ -93,9 +94,7 @@ static void line_done(struct job *job)
 	int rc = job->items[0].rc;
 
 	job_free(job);
-	if (c->req == NULL)
-		call_reply(c, rc); /* interrupted; the handle may be gone */
-	else if (rc != 0)
+	if (rc != 0)
 		stop_lines(c, rc);
 	else
 		next_line(c);
@@ -117,6 +116,20 @@ static int next_item(struct call *c, struct batch *b, struct batch_item *item)
 	return rc;
 }
 
+/* Wait for the line `leave wait`, and drop the rest of the write. After a signal, the
+ * caller must repeat this line, but not those before it. */
+static void await_leave(struct call *c, const struct batch_item *line)
+{
+	struct ctl *ctl = c->handle->data;
+	const char *start = line->name - strlen("leave ");
+	size_t n_left = (size_t)(ctl->batch.base + ctl->batch.len - start);
+
+	c->n_written = c->size - least(c->size, n_left);
+	ctl->busy = false;
+	batch_reset(&ctl->batch);
+	dir_ctl_await_leave(c);
+}
+
 static void next_line(struct call *c)
 {
 	struct ctl *ctl = c->handle->data;
@@ -128,10 +141,8 @@ static void next_line(struct call *c)
 		call_reply(c, 0);
 		return;
 	}
-	if (more == -EINPROGRESS) { /* the rest of the write is dropped */
-		ctl->busy = false;
-		batch_reset(&ctl->batch);
-		dir_ctl_await_leave(c);
+	if (more == -EINPROGRESS) {
+		await_leave(c, &item);
 		return;
 	}
 	if (more < 0) {
@@ -141,7 +152,7 @@ static void next_line(struct call *c)
 	/* The ring copies the name, and no answer contains it. */
 	struct batch_item *copy = xmalloc(sizeof(*copy));
 	*copy = item;
-	job_run(c, copy, 1, line_done, NULL);
+	job_run(job_make(c->uid, copy, 1, line_done), c);
 }
 
 static void write_lines(struct call *c, const char *bytes, size_t n)
@@ -177,17 +188,16 @@ static void batch_done(struct job *job)
 {
 	struct call *c = job->call;
 	int rc = job_rc(job);
-	bool waits = c->req != NULL;
 
 	/* Another thread has made the file a stream meanwhile. */
-	if (waits && ((struct ctl *)c->handle->data)->stream != NULL)
+	if (((struct ctl *)c->handle->data)->stream != NULL)
 		rc = -EBUSY;
-	if (waits && rc == 0)
+	if (rc == 0)
 		for (size_t i = 0; i < job->n_items; i++)
 			batch_answer(&job->batch, &job->items[i],
 				     job->items[i].rc, &c->handle->text);
 	job_free(job);
-	if (waits && rc == 0)
+	if (rc == 0)
 		give(c);
 	else
 		call_reply(c, rc);
@@ -245,10 +255,20 @@ static void run_batch(struct call *c, struct ctl *ctl)
 		call_reply(c, rc);
 		return;
 	}
-	struct batch batch = ctl->batch;
+	struct job *job = job_make(c->uid, items, n, batch_done);
 
+	job->batch = ctl->batch;
+	job->paused = &ctl->paused;
 	batch_init(&ctl->batch, true);
-	job_run(c, items, n, batch_done, &batch);
+	job_run(job, c);
+}
+
+static struct job *take_paused(struct ctl *ctl)
+{
+	struct job *job = ctl->paused;
+
+	ctl->paused = NULL;
+	return job;
 }
 
 /* Return the form whose line begins text, and remove that from text; or NULL. */
@@ -265,6 +285,7 @@ static void write_batch(struct call *c, const char *bytes, size_t n)
 	static const char backup[] = "backup\n";
 	struct ctl *ctl = c->handle->data;
 
+	job_cancel(take_paused(ctl));
 	tree_backup_end(ctl->backup);
 	ctl->backup = NULL;
 	struct span rest = {bytes, n};
@@ -369,6 +390,10 @@ static void ctl_read(struct call *c)
 		tree_backup_read(c, ctl->backup);
 		return;
 	}
+	if (ctl->paused != NULL) {
+		job_run(take_paused(ctl), c);
+		return;
+	}
 	if (!ctl->collecting) {
 		give(c);
 		return;
@@ -444,6 +469,7 @@ static void ctl_release(struct tree *t, struct handle *h)
 		log_warning(
 			"the last line that was written to ctl was not carried "
 			"out, because it did not end with a newline");
+	job_cancel(ctl->paused);
 	stream_end(ctl->stream);
 	hold_destroy(t, ctl->hold);
 	tree_backup_end(ctl->backup);
@@ -456,8 +482,8 @@ enum {
 	TAG_HOLD = 2,
 };
 
-/* Save also what was written and not carried out yet. A backup or a listing is
- * not passed on: it becomes a batch that has failed. */
+/* Save also what was written and not carried out yet. A backup, a listing or a
+ * paused batch is not passed on: it becomes a batch that has failed. */
 static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct ctl *ctl = h->data;
@@ -467,7 +493,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	if (ctl == NULL)
 		return;
 	bool is_dropped =
-		ctl->backup != NULL ||
+		ctl->backup != NULL || ctl->paused != NULL ||
 		(ctl->stream != NULL && ctl->stream->form->load == NULL);
 
 	buf_u8(out, ctl->batch.whole);
@@ -550,6 +576,11 @@ static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 	return least(due_ms, tree_backups_reap(t, now_ms));
 }
 
+static bool is_busy(const struct tree *t)
+{
+	return streams_are_busy(t) || jobs_are_busy(t);
+}
+
 static void finish(struct tree *t)
 {
 	tree_backups_cancel(t);
@@ -580,5 +611,5 @@ const struct dir dir_ctl = {
 	.on_flush = on_flush,
 	.drain = dir_ctl_answer_leave,
 	.finish = finish,
-	.is_busy = streams_are_busy,
+	.is_busy = is_busy,
 };

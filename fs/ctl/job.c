@@ -421,7 +421,10 @@ static void end(struct job *job)
 {
 	if (job->waits)
 		call_go_on(job->call);
-	job->done(job);
+	if (job->call != NULL)
+		job->done(job);
+	else if (job->is_cancelled)
+		job_free(job);
 }
 
 /* Forced items go to other nodes, so they are never sent together with other
@@ -460,6 +463,16 @@ static size_t load_of(const struct job_part *p, size_t n_ops)
 	return least(1 + (by_ops > by_bytes ? by_ops : by_bytes), FULL_LOAD);
 }
 
+/* Queue job for its next turn, if it has more to send. Until its last part is sent, the
+ * wait has no time limit, and so a handled signal may pause the job. */
+static void queue_rest(struct job *job)
+{
+	job->has_more = job->n_sent < job->n_items;
+	job->call->is_interruptible = job->has_more && job->paused != NULL;
+	if (job->has_more)
+		DL_APPEND(job->sender->jobs, job);
+}
+
 static void send_next(struct job *job)
 {
 	struct job_part *p = job->parts;
@@ -479,9 +492,7 @@ static void send_next(struct job *job)
 		job->sender->load += p->load;
 	}
 	DL_DELETE(job->sender->jobs, job);
-	job->has_more = job->n_sent < job->n_items;
-	if (job->has_more)
-		DL_APPEND(job->sender->jobs, job);
+	queue_rest(job);
 }
 
 /* Send parts while the user may have more under way. A job that ends in here
@@ -544,19 +555,23 @@ static void on_part(struct ring_request *request)
 	serve(s);
 }
 
-/* The caller was interrupted. */
+/* The caller was interrupted, or the mount ends. */
 static void on_left(void *data)
 {
 	struct job *job = data;
 	struct sender *s = job->sender;
 
-	for (size_t i = 0; i < N_PARTS; i++)
-		if (job->parts[i].ops != NULL)
-			ring_abandon(job->call->tree->ring,
-				     &job->parts[i].request);
+	call_go_on(job->call);
+	call_reply(job->call, 0); /* only frees it */
+	job->call = NULL;
+	job->waits = false;
 	has_no_more(job);
-	if (is_over(job))
-		end(job);
+	if (job->paused == NULL || s->tree->draining) {
+		job_cancel(job);
+	} else {
+		job_cancel(*job->paused); /* that of another thread */
+		*job->paused = job;
+	}
 	free_if_idle(s);
 }
 
@@ -577,30 +592,49 @@ static size_t part_items_of(const struct batch_item *items, size_t n)
 	return n_making > 0 ? SLICE_NEW_KEYS : SLICE_ITEMS;
 }
 
-void job_run(struct call *c, struct batch_item *items, size_t n,
-	     void (*done)(struct job *job), const struct batch *batch)
+struct job *job_make(uid_t uid, struct batch_item *items, size_t n,
+		     void (*done)(struct job *job))
 {
 	struct job *job = xcalloc(1, sizeof(*job));
 
-	job->call = c;
+	job->uid = uid;
 	job->items = items;
 	job->n_items = n;
 	job->part_items = part_items_of(items, n);
 	job->done = done;
-	if (batch != NULL)
-		job->batch = *batch;
-	if (n > 0) {
-		job->sender = sender_of(c->tree, c->uid);
-		job->has_more = true;
-		DL_APPEND(job->sender->jobs, job);
-		serve(job->sender);
-	}
+	return job;
+}
+
+void job_run(struct job *job, struct call *c)
+{
+	job->call = c;
+	job->sender = sender_of(c->tree, job->uid);
+	queue_rest(job);
+	serve(job->sender);
 	if (is_over(job)) {
 		end(job);
 	} else {
 		job->waits = true;
 		call_wait(c, on_left, job);
 	}
+}
+
+void job_cancel(struct job *job)
+{
+	if (job == NULL)
+		return;
+	job->is_cancelled = true;
+	for (size_t i = 0; i < N_PARTS; i++)
+		if (job->parts[i].ops != NULL)
+			ring_abandon(job->sender->tree->ring,
+				     &job->parts[i].request);
+	if (is_over(job))
+		job_free(job);
+}
+
+bool jobs_are_busy(const struct tree *t)
+{
+	return t->data[TREE_CTL] != NULL;
 }
 
 int job_rc(const struct job *job)

@@ -10,7 +10,12 @@
  * waits for no more than N_PARTS full parts of each other user, and many small
  * batches share a commit. The result of a part is recorded in each of its
  * items. After a failure the next part is sent all the same, because it
- * concerns other names. Thread: the loop. */
+ * concerns other names.
+ *
+ * A job that loses its call can be paused. Its parts under way are completed, but it
+ * sends no more, because permissions can only be checked for a caller that waits.
+ *
+ * Thread: the loop. */
 #ifndef FS_CTL_JOB_H
 #define FS_CTL_JOB_H
 
@@ -37,12 +42,15 @@ enum {
 };
 
 struct job {
-	struct call *call;
+	struct call *call;	  /* NULL if the job is paused or cancelled */
 	struct batch batch;	  /* owns the names, if it is a whole batch */
 	struct batch_item *items; /* rc of each is its result */
 	size_t n_items;
+	/* Where to store the job if it is paused. If NULL, it is cancelled instead. */
+	struct job **paused;
 
 	/* Private to job.c. */
+	uid_t uid;
 	size_t n_sent;
 	size_t part_items; /* at most so many are in a part */
 	bool carried_out;  /* at least one part was */
@@ -51,16 +59,24 @@ struct job {
 	size_t n_open; /* parts under way */
 	struct job_part parts[N_PARTS];
 	struct sender *sender;
-	bool has_more, waits;
+	bool has_more, waits, is_cancelled;
 	struct job *prev, *next; /* list of the sender's jobs that have more */
 };
 
-/* Carry out n items for c, and take them. Then done() is called, which must end
- * with job_free(). batch is taken, if it is not NULL. If the call was
- * interrupted, it has no req by then: requests under way were abandoned, and
- * the rest was not sent. */
-void job_run(struct call *c, struct batch_item *items, size_t n,
-	     void (*done)(struct job *job), const struct batch *batch);
+/* Create a job of the user uid. It takes the n items. done() is called when all of them
+ * have results, and must call job_free() and answer job->call. */
+struct job *job_make(uid_t uid, struct batch_item *items, size_t n,
+		     void (*done)(struct job *job));
+
+/* Carry out a new or paused job for c. */
+void job_run(struct job *job, struct call *c);
+
+/* Abandon the parts under way of a job that has no call, and free it without calling
+ * done(). Accepts NULL. */
+void job_cancel(struct job *job);
+
+/* Return whether any job has a part under way, or is about to send one. */
+bool jobs_are_busy(const struct tree *t);
 
 /* Resume the jobs that throttle.h has paused. Returns when to call this again. */
 uint64_t jobs_tick(struct tree *t, uint64_t now_ms);

@@ -425,6 +425,7 @@ static void start_tree(struct node *n)
 				     .inherits_mount = inherits_mount(n),
 				     .is_user_thread = proc_is_user_thread,
 				     .thread_state = proc_state,
+				     .has_fatal_signal = proc_has_fatal_signal,
 				     .renames_into = proc_renames_into,
 				     .on_upgrade = node_upgrade,
 				     .write_backup = write_backup,

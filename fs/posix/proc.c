@@ -114,6 +114,41 @@ char proc_state(pid_t tid)
 	return kill(tid, 0) != 0 && errno == ESRCH ? 'X' : '?';
 }
 
+#define SIGNAL_BIT(signo) (UINT64_C(1) << ((signo)-1))
+
+/* Parse the first 64 signals of the set with this label in /proc/TID/status. */
+static uint64_t signal_set(const char *status, const char *label)
+{
+	const size_t n_digits = 16;
+	const char *line = strstr(status, label);
+
+	if (line == NULL)
+		return 0;
+	return strtoull(strchrnul(line + 1, '\n') - n_digits, NULL, 16);
+}
+
+/* The kernel turns a fatal signal into SIGKILL, but not if it dumps core, or if another
+ * signal is already pending. */
+int proc_has_fatal_signal(pid_t tid)
+{
+	char status[16 << 10]; /* the groups come before the signals */
+	uint64_t harmless = SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGCONT) |
+			    SIGNAL_BIT(SIGSTOP) | SIGNAL_BIT(SIGTSTP) |
+			    SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU) |
+			    SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH);
+
+	proc_read(tid, "status", status, sizeof(status));
+	if (strstr(status, "\nCapInh:") == NULL) /* it follows the signals */
+		return -ESRCH;
+	uint64_t pending = signal_set(status, "\nSigPnd:") |
+			   signal_set(status, "\nShdPnd:");
+
+	harmless |= signal_set(status, "\nSigBlk:") |
+		    signal_set(status, "\nSigIgn:") |
+		    signal_set(status, "\nSigCgt:");
+	return (pending & ~harmless) != 0;
+}
+
 /* /proc/TID/syscall reads "running" until the thread sleeps. The daemon may have
  * preempted the thread just after it sent its request, so poll the file. */
 long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size)

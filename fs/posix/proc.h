@@ -47,6 +47,10 @@ bool proc_is_user_thread(pid_t tid);
  * and '?' if the state is not known. */
 char proc_state(pid_t tid);
 
+/* Return 1 if a pending signal will kill the thread tid, 0 if none will, or -ESRCH if
+ * /proc does not show the thread. */
+int proc_has_fatal_signal(pid_t tid);
+
 /* Read the start of /proc/TID/syscall into text, for a thread that waits for our reply.
  * Returns the number of its system call, -EACCES if the file is unreadable, or
  * -ETIMEDOUT if the thread is still running after wait_ms. */

@@ -274,6 +274,8 @@ static void park(struct talk_file *f, struct call *c,
 	c->expired = ETIMEDOUT;
 	c->drained = ECONNRESET;
 	c->may_repeat = !step->is_last;
+	c->is_interruptible = true;
+	c->n_written = step->is_last ? c->size : 0;
 	call_wait(c, on_left, p);
 }
 

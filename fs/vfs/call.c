@@ -6,7 +6,7 @@
  *   call_make -> handler -> call_reply                      at once
  *   call_make -> call_commit -> ring -> done -> call_reply  after the commit
  *   ... -> call_commit -> interrupted -> ring -> call_reply in time
- *   ... -> call_commit -> interrupted -> too late: EINTR -> ring -> released
+ *   ... -> call_commit -> interrupted -> call_leave -> ring -> released
  *   ... -> call_commit -> drained: ETIMEDOUT -> ring -> released
  *
  * or, if the handler submits requests of its own, through call_wait() and
@@ -25,6 +25,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/vfs/interrupt.h"
 #include "fs/vfs/quota.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -89,6 +90,7 @@ static void call_free(struct call *c)
 {
 	assert(c->req == NULL && !c->waits);
 	quota_give(c->tree, c->uid, 0, c->n_bytes);
+	interrupt_finish(c);
 	text_finish(&c->note);
 	free(c);
 }
@@ -391,7 +393,10 @@ static void waiting_remove(struct call *c)
 void call_leave(struct call *c, int error)
 {
 	assert(c->waits && c->req != NULL);
-	reply_error(c, c->what == CALL_LOOKUP ? ENOENT : error);
+	if (error == EINTR && c->n_written > 0)
+		fuse_reply_write(c->req, c->n_written);
+	else
+		reply_error(c, c->what == CALL_LOOKUP ? ENOENT : error);
 	call_note_reply(c);
 	if (!opens(c))
 		c->handle = NULL; /* the kernel may release it before us */
@@ -405,15 +410,10 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 
 	if (cause == HELD_SHUTDOWN)
 		call_leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
+	else if (cause == HELD_DEADLINE)
+		call_leave(c, c->expired);
 	else
-		call_leave(c, cause == HELD_SIGNAL ? EINTR : c->expired);
-}
-
-static uint32_t signal_grace_ms(const struct call *c)
-{
-	if (c->is_close)
-		return UINT32_MAX;
-	return c->is_long ? 0 : HELD_GRACE_MS;
+		interrupt_handle(c);
 }
 
 void call_wait(struct call *c, void (*left)(void *data), void *data)
@@ -422,11 +422,12 @@ void call_wait(struct call *c, void (*left)(void *data), void *data)
 	c->left = left;
 	c->left_data = data;
 	waiting_add(c);
-	held_wait(c->held, &(struct held_wait){.on_end = on_wait_end,
-					       .data = c,
-					       .until_ms = c->limit_ms,
-					       .grace_ms = signal_grace_ms(c),
-					       .may_repeat = c->may_repeat});
+	held_wait(c->held,
+		  &(struct held_wait){.on_end = on_wait_end,
+				      .data = c,
+				      .until_ms = c->limit_ms,
+				      .grace_ms = interrupt_grace_ms(c),
+				      .may_repeat = c->may_repeat});
 }
 
 void call_wait_long(struct call *c, void (*left)(void *data), void *data)
@@ -448,6 +449,7 @@ void call_go_on(struct call *c)
 {
 	if (c->held != NULL)
 		held_resume(c->held);
+	c->is_interruptible = false;
 	waiting_remove(c);
 }
 
@@ -491,6 +493,15 @@ void call_commit(struct call *c, void (*done)(struct call *c, int rc))
 	};
 	ring_submit(c->tree->ring, boot_ms(), &c->request);
 	call_wait(c, abandon, c);
+}
+
+bool call_is_revocable(const struct call *c)
+{
+	const struct ring_op *op = &c->op;
+
+	return c->left == abandon && c->what != CALL_LOOKUP &&
+	       (call_is_barrier(op) || op->type == RING_CLAIM ||
+		(op->type == RING_SUBMIT && !op->args.is_complete));
 }
 
 static void on_caught_up(struct call *c, int rc)

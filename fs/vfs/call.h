@@ -21,8 +21,8 @@ enum call_what {
 };
 
 /* A FUSE request in progress. call_make() allocates it, and call_reply() frees it.
- * If the caller is interrupted and no result arrives within 50 ms, the kernel gets
- * EINTR. The struct then remains, with req == NULL, until the result arrives. */
+ * If a signal ends its wait (interrupt.h), the kernel gets an error. The struct then
+ * remains, with req == NULL, until the result arrives. */
 struct call {
 	struct tree *tree;
 	struct held *held; /* NULL once the kernel has a reply */
@@ -48,6 +48,11 @@ struct call {
 	/* For call_wait(). */
 	bool may_repeat; /* it is safe to repeat after an upgrade */
 	bool is_long;	 /* a signal ends the wait at once */
+	/* A handled signal may end the current wait, as it does with may_repeat. */
+	bool is_interruptible;
+	/* The bytes of a write that have had their effect. If there are any, the caller
+	 * gets their count instead of EINTR. */
+	size_t n_written;
 	/* Signals do not end the wait, which must be bounded. Programs cannot repeat
 	 * close(2), and some take its EINTR for success. */
 	bool is_close;
@@ -64,6 +69,10 @@ struct call {
 	 * LOOKUP request or NULL. */
 	struct retry *retry;
 	void (*reply_error)(struct call *c, int error); /* may be NULL */
+
+	/* Private to interrupt.c. */
+	uint32_t interrupted_ms; /* from the first signal to the latest check */
+	struct kill_check *kill_check;
 
 	/* Private to call.c. */
 	unsigned heard_creates, heard_deletes, heard_modifies;
@@ -108,6 +117,10 @@ void call_reply_text(struct call *c);
  * be released when this function returns. */
 void call_commit(struct call *c, void (*done)(struct call *c, int rc));
 
+/* Return whether the waiting call c may fail with EINTR, because call_commit() has
+ * submitted only a barrier, or a new key that call_leave() would withdraw. */
+bool call_is_revocable(const struct call *c);
+
 /* Map the result rc of the last step of a multi-step operation to the result for
  * the caller. -EROFS, -EAGAIN and -ENOSPC promise that nothing has changed, but
  * earlier steps may take effect. They therefore become -ETIMEDOUT, which means that
@@ -127,17 +140,16 @@ bool call_is_barrier(const struct ring_op *op);
 void call_catch_up(struct call *c, void (*done)(struct call *c, int rc));
 
 /* Retry a failed lookup of name in `at`: catch up with the log, then let look()
- * answer req. If catching up fails, is interrupted or times out, reply
- * ENOENT. */
+ * answer req. If catching up fails or times out, reply ENOENT. */
 void call_look_again(fuse_req_t req, const struct node *at, const char *name,
 		     void (*look)(fuse_req_t req, const struct node *at,
 				  const char *name));
 
 /* Leave c unanswered until call_go_on(), for handlers that submit their own ring
- * requests. A signal, c->limit_ms or an unmount cancels the wait: the kernel gets
- * an error, c->req becomes NULL, and left(data) is called once to abandon those
- * requests. left() may free c. During an unmount, this happens before call_wait()
- * returns. */
+ * requests. c->limit_ms, an unmount or some signals (interrupt.h) cancel the wait: the
+ * kernel gets an error, c->req becomes NULL, and left(data) is called once to abandon
+ * those requests. left() may free c. During an unmount, this happens before
+ * call_wait() returns. */
 void call_wait(struct call *c, void (*left)(void *data), void *data);
 
 /* Like call_wait(), for an unbounded wait that has no side effects yet, such as a

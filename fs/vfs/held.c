@@ -210,6 +210,11 @@ void held_resume(struct held *h)
 		set_state(h, HELD_ACTIVE);
 }
 
+uint32_t held_interrupted_ms(const struct held *h)
+{
+	return (uint32_t)(boot_ms() - h->signal_ms);
+}
+
 bool held_is_overdue(void)
 {
 	uint64_t signal_ms = requests.dispatch->signal_ms;

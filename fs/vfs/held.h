@@ -18,9 +18,8 @@
 #include <fuse_lowlevel.h>
 #include <stdbool.h>
 
-/* How long a request may keep waiting after its caller gets a signal.
- * ringfs-tree(5) promises a reply within 50 ms. Most requests complete sooner, and
- * return their result instead of EINTR. */
+/* How long a request keeps waiting after its caller gets a signal, even if it could
+ * fail with EINTR. Most requests complete sooner, and return their result. */
 #define HELD_GRACE_MS 45
 
 struct buf;
@@ -88,6 +87,9 @@ static inline bool held_is_interrupted(const struct held *h)
 {
 	return h->signal_ms != 0;
 }
+
+/* Return the time since the first signal of h, which must be interrupted. */
+uint32_t held_interrupted_ms(const struct held *h);
 
 /* Return whether the request being dispatched was interrupted at least
  * HELD_GRACE_MS ago, and so must not wait again. */

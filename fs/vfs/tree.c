@@ -38,6 +38,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->address = xstrdup(config->address);
 	t->upgrade = xstrdup("none");
 	t->on_upgrade = config->on_upgrade;
+	t->has_fatal_signal = config->has_fatal_signal;
 	t->write_backup = config->write_backup;
 	t->is_displaced = config->is_displaced;
 	t->data_of_owner = config->data;

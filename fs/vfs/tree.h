@@ -10,7 +10,7 @@
  *
  * Lookups, listings and attributes are answered from memory at once. A change
  * becomes a struct call that waits for the ring. It is answered exactly once:
- * with the ring's result, or with EINTR when the caller is interrupted. */
+ * with the ring's result, or with an error if its wait is cancelled. */
 #ifndef FS_VFS_TREE_H
 #define FS_VFS_TREE_H
 
@@ -57,6 +57,8 @@ struct tree_config {
 	bool (*is_user_thread)(pid_t tid);
 	char (*thread_state)(pid_t tid);
 	bool (*renames_into)(pid_t tid, const char *dir);
+	/* proc_has_fatal_signal(), for interrupt.h. If NULL, every signal is fatal. */
+	int (*has_fatal_signal)(pid_t tid);
 	/* Begin an upgrade, and report its progress by tree_on_upgrade().
 	 * Return 0 or -EBUSY. May be NULL. */
 	int (*on_upgrade)(void *data, bool promotes);

@@ -392,6 +392,57 @@ static void test_interrupted(void)
 	ok("after a signal during a batch, the answered parts remain done");
 }
 
+/* Begin a batch, and interrupt its read while two parts are under way. */
+static struct rig_file begin_paused(struct rig *r)
+{
+	struct rig_file f = begin(r);
+	uint64_t unique = r->unique;
+
+	rig_interrupt(r, unique);
+	r->boot_ms += HELD_GRACE_MS;
+	tree_flush(r->tree, r->boot_ms);
+	check_int(rig_error(r, unique), EINTR);
+	return f;
+}
+
+static void test_continued(void)
+{
+	for (int n_answered = 0; n_answered <= 2; n_answered++) {
+		struct rig *r = rig_create_ready();
+		struct rig_file f = begin_paused(r);
+
+		for (int i = 0; i < n_answered; i++)
+			fake_answer(r->ring);
+		check_int(r->tree->dirs[TREE_CTL]->is_busy(r->tree),
+			  n_answered < 2);
+		check_int(rig_pread(r, &f, 65536, 0), RIG_WAITS);
+		rig_turn(r);
+		answers_are(r, &f,
+			    (const char *const[4][2]){{"ok", "ENOENT"},
+						      {"ok", "ENOENT"},
+						      {"ok", "ENOENT"},
+						      {"ok", "ENOENT"}});
+		rig_close(r, &f);
+		rig_destroy(r);
+	}
+	ok("the next read continues an interrupted batch");
+}
+
+static void test_replaced(void)
+{
+	struct rig *r = rig_create_ready();
+	struct rig_file f = begin_paused(r);
+
+	r->slow = false;
+	check_int(ctl_write(r, &f, "claim c\n"), 0);
+	check_int(rig_pread(r, &f, 4096, 0), 0);
+	check(strcmp((const char *)r->bytes, "ok c\n") == 0, "%s", r->bytes);
+	check_int(r->ring->n_keys, 1);
+	rig_close(r, &f);
+	rig_destroy(r);
+	ok("a write ends an interrupted batch, and begins a new one");
+}
+
 static void test_drained(void)
 {
 	struct rig *r = rig_create_ready();
@@ -570,6 +621,8 @@ int main(void)
 	test_part_refused();
 	test_all_refused();
 	test_interrupted();
+	test_continued();
+	test_replaced();
 	test_drained();
 	test_tokens();
 	test_token_users();

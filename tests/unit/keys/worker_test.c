@@ -170,8 +170,8 @@ static void test_interrupted(void)
 
 	rig_interrupt(r, first);
 	pass(r, ANSWER_MS);
-	check_int(rig_error(r, first), EINTR);
-	check_int(flock_of(r, &a, EXCLUSIVE), RIG_WAITS); /* SA_RESTART */
+	check_int(rig_error(r, first), ETIMEDOUT);
+	check_int(flock_of(r, &a, EXCLUSIVE), RIG_WAITS);
 	rig_turn(r);
 	check_int(rig_error(r, r->unique), 0);
 	pass(r, 2 * GRACE_MS);
@@ -181,7 +181,7 @@ static void test_interrupted(void)
 	rig_turn(r);
 	check(is(r, RING_OFFERED), "given back");
 	rig_destroy(r);
-	ok("a signal with a handler does not cost a worker its key");
+	ok("a worker that repeats an interrupted flock gets its key");
 }
 
 static void test_gone(void)

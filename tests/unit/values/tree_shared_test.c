@@ -83,7 +83,7 @@ static void test_signal(void)
 	rig_interrupt(r, unique);
 	r->boot_ms += GRACE_MS;
 	tree_flush(r->tree, r->boot_ms);
-	check_int(rig_error(r, unique), EINTR);
+	check_int(rig_error(r, unique), ETIMEDOUT); /* killed */
 	rig_close(r, &f);
 	rig_destroy(r);
 	ok("a signal ends the pause of a fast writer, whose lines count");

@@ -322,7 +322,17 @@ static void pass(struct rig *r, uint64_t ms)
 	tree_flush(r->tree, r->boot_ms);
 }
 
-/* Send a signal; the ring does not answer in time. */
+/* Return the errno with which a signal may end the wait of a. */
+static int error_of_signal(const struct act *a)
+{
+	bool is_repeatable = a->run == claim || a->run == claim_by_mknod ||
+			     a->run == submit || a->run == submit_by_mknod ||
+			     a->run == sync_dir;
+
+	return is_repeatable ? EINTR : ETIMEDOUT;
+}
+
+/* Send a fatal signal; the ring does not answer in time. */
 static void interrupt(struct rig *r, const struct act *a, uint64_t unique)
 {
 	rig_interrupt(r, unique);
@@ -331,7 +341,7 @@ static void interrupt(struct rig *r, const struct act *a, uint64_t unique)
 	rig_interrupt(r, unique); /* another one gives no more time */
 	check_int(tree_flush(r->tree, r->boot_ms), 1);
 	pass(r, 1);
-	expect(a, "interrupted", rig_error(r, unique), EINTR);
+	expect(a, "interrupted", rig_error(r, unique), error_of_signal(a));
 }
 
 static void interrupt_waiting(const struct act *a, bool done, bool close)
@@ -345,6 +355,7 @@ static void interrupt_waiting(const struct act *a, bool done, bool close)
 		close_prepared(r);
 	r->ring->done = done;
 	rig_turn(r);
+	done |= a->kind == BATCH && !close; /* it waits for the next read */
 	check(done || !fake_get(r->ring, "new"), "%s", a->what);
 	finished(r, a, EINTR);
 }
@@ -357,7 +368,48 @@ static void test_interrupted(void)
 		interrupt_waiting(&acts[i], false, true);
 		interrupt_waiting(&acts[i], true, true);
 	}
-	ok("a signal soon ends the wait, whatever the ring does then");
+	ok("a fatal signal soon ends the wait, whatever the ring does then");
+}
+
+static int proc_result;
+
+static int has_fatal_signal(pid_t tid)
+{
+	(void)tid;
+	return proc_result;
+}
+
+/* /proc shows `first` for almost a second after the signal, and `then` afterwards. */
+static void interrupt_change(const struct act *a, int first, int then,
+			     int error)
+{
+	struct rig *r = prepared(a);
+	uint64_t unique = ask(r, a);
+
+	r->tree->has_fatal_signal = has_fatal_signal;
+	proc_result = first;
+	rig_interrupt(r, unique);
+	for (int i = 0; i < 1000 / GRACE_MS; i++)
+		pass(r, GRACE_MS);
+	expect(a, "at first", rig_error(r, unique), RIG_WAITS);
+	proc_result = then;
+	pass(r, GRACE_MS);
+	rig_turn(r);
+	expect(a, "then", rig_error(r, unique), error);
+	finished(r, a, error);
+}
+
+static void test_handled_signal(void)
+{
+	for (const struct act *a = acts; a < acts + N_ACTS; a++) {
+		int error = error_of_signal(a);
+
+		interrupt_change(a, 0, 0, error == EINTR ? EINTR : 0);
+		interrupt_change(a, 0, 1, error);
+		interrupt_change(a, -ESRCH, -ESRCH, error);
+	}
+	ok("after a signal, a call waits for its result, unless it is safe to "
+	   "repeat, or its caller is killed or not shown in /proc");
 }
 
 static void test_interrupted_and_answered(void)
@@ -386,7 +438,7 @@ static void test_interrupted_early_or_late(void)
 		rig_interrupt(r, 2 * (r->n_asked + 1));
 		expect(a, "interrupted before", a->run(r), RIG_WAITS);
 		pass(r, GRACE_MS);
-		expect(a, "then", rig_error(r, r->unique), EINTR);
+		expect(a, "then", rig_error(r, r->unique), error_of_signal(a));
 		rig_turn(r);
 		finished(r, a, EINTR);
 
@@ -447,7 +499,7 @@ static void test_lines_interrupted(void)
 	fake_turn(r->ring);
 	check_int(rig_error(r, unique), RIG_WAITS);
 	pass(r, 1); /* no extra time for the second line */
-	check_int(rig_error(r, unique), EINTR);
+	check_int(rig_error(r, unique), ETIMEDOUT);
 	/* The next write starts anew, although the ring has not answered
 	 * yet. */
 	check_int(rig_pwrite(r, &f, "claim d\n", 8, 0), RIG_WAITS);
@@ -458,7 +510,7 @@ static void test_lines_interrupted(void)
 	      "the lines that were begun");
 	rig_close(r, &f);
 	rig_destroy(r);
-	ok("a signal between two lines of ctl drops the following ones");
+	ok("a fatal signal between two lines of ctl drops the following ones");
 }
 
 /* ---- Ends caused by the kernel ---- */
@@ -533,6 +585,7 @@ int main(void)
 	test_refused_whole();
 	test_refused_op();
 	test_interrupted();
+	test_handled_signal();
 	test_interrupted_and_answered();
 	test_interrupted_early_or_late();
 	test_all_at_once();

@@ -1,0 +1,96 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# After EINTR, repeating a call is safe, and gives its true result.
+# shellcheck disable=SC2016 # inner shells and perl have their own variables
+
+load ../helper
+
+local_setup() {
+	need fuse python3 perl
+	T=$BATS_TEST_TMPDIR
+	RINGFS_DISK=$T/disk LD_PRELOAD=$TOOLS/../shim/disk.so \
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 one_node --op-timeout 60s
+	cd "$M" || return
+	wait_for 10 mkdir -p queues/q
+}
+
+local_teardown() {
+	cd /
+	disk ok
+}
+
+disk() { # WORD: see shim/disk.c
+	echo "$1" >"$T/disk.new"
+	mv "$T/disk.new" "$T/disk"
+}
+
+# Run COMMAND, and keep stopping and continuing its process group, as ^Z and bg do.
+with_stops() { # COMMAND...
+	perl -e 'use POSIX; $child = fork or setpgrp, exec @ARGV;
+		until (waitpid $child, WNOHANG) {
+			kill($_, -$child), select undef, undef, undef, 0.01 for qw(STOP CONT)
+		}
+		exit !!$?' "$@"
+}
+
+@test "under handled signals, each call at the top level takes effect once" {
+	timeout 300 python3 "$BATS_TEST_DIRNAME/signals.py" "$T/disk" .
+}
+
+@test "under handled signals, each call in a queue takes effect once" {
+	timeout 300 python3 "$BATS_TEST_DIRNAME/signals.py" "$T/disk" queues/q
+}
+
+@test "a fatal signal ends a change that a handled signal has not ended" {
+	touch keys/{TERM,KILL}
+	disk stuck
+	for signal in TERM KILL; do
+		spawn perl -e '$SIG{USR1} = sub {}; open F, ">>", $ARGV[0] or die $!;
+			mkdir $ARGV[1]; syswrite F, "x"' owned/$signal "$T/$signal"
+		local caller=$! status=0
+		wait_for 10 test -e "$T/$signal"
+		wait_for 10 in_request $caller
+		kill -USR1 $caller
+		wait_for 10 grep -q '^State:.D' /proc/$caller/status
+		kill -$signal $caller
+		wait_for 10 gone $caller
+		wait $caller || status=$?
+		[ "$(kill -l $status)" = $signal ]
+	done
+}
+
+@test "an upgrade does not wait for an interrupted batch, whose next read fails" {
+	disk stuck
+	perl -e 'use Time::HiRes "ualarm"; open F, "+<ctl" or die $!;
+		syswrite F, join "\n", "claim", 1 .. 5000;
+		$SIG{ALRM} = sub {}; ualarm 1e4, 1e4;
+		!sysread F, $_, 9 and $!{EINTR} or die "first read: $!";
+		ualarm 0; unlink $ARGV[1]; system $ARGV[0], "upgrade" and die;
+		!sysread F, $_, 9 and $!{ETIMEDOUT} or die "second read: $!"' "$RINGFS_BIN" "$T/disk"
+}
+
+@test "subcommands give true results when they are stopped and continued" {
+	disk 'delay 100'
+	with_stops "$RINGFS_BIN" claim a b
+	with_stops "$RINGFS_BIN" finish a
+	[ "$(ls keys)" = b ]
+	with_stops "$RINGFS_BIN" submit --queue new {1..5000}
+	run -0 with_stops "$RINGFS_BIN" list --queue new
+	((${#lines[@]} == 5000))
+	with_stops "$RINGFS_BIN" cancel --queue new 1
+	with_stops "$RINGFS_BIN" retry --queue new
+	[ ! -e queues/new/parked/1 ]
+	with_stops "$RINGFS_BIN" queue new paused=1
+	with_stops "$RINGFS_BIN" lead election -- true
+	with_stops "$RINGFS_BIN" once job -- true
+}
+
+@test "call gives the whole answer when it is stopped and continued" {
+	spawn "$RINGFS_BIN" serve slow -- sh -c 'sleep 0.3; cat'
+	local server=$!
+	wait_for 10 cat call/slow/k
+	run -0 with_stops "$RINGFS_BIN" call slow k <<<request
+	output_is <<<request
+	kill $server
+	wait $server
+}
