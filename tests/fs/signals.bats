@@ -33,6 +33,11 @@ with_stops() { # COMMAND...
 		exit !!$?' "$@"
 }
 
+# The state is D once the kernel has reported a signal to the daemon.
+waits_despite_usr1() { # PID
+	kill -USR1 "$1" && in_request "$1" && grep -q '^State:.D' "/proc/$1/status"
+}
+
 @test "under handled signals, each call at the top level takes effect once" {
 	timeout 300 python3 "$BATS_TEST_DIRNAME/signals.py" "$T/disk" .
 }
@@ -49,9 +54,7 @@ with_stops() { # COMMAND...
 			mkdir $ARGV[1]; syswrite F, "x"' owned/$signal "$T/$signal"
 		local caller=$! status=0
 		wait_for 10 test -e "$T/$signal"
-		wait_for 10 in_request $caller
-		kill -USR1 $caller
-		wait_for 10 grep -q '^State:.D' /proc/$caller/status
+		wait_for 10 waits_despite_usr1 $caller
 		kill -$signal $caller
 		wait_for 10 gone $caller
 		wait $caller || status=$?
@@ -93,4 +96,20 @@ with_stops() { # COMMAND...
 	output_is <<<request
 	kill $server
 	wait $server
+}
+
+@test "a one-way request that waits for another node lets a signal through, and is sent once" {
+	join_node b a
+	spawn "$RINGFS_BIN" serve -m "$T/b/mnt" -j1 log -- sh -c 'cat >>"$0"' "$T/lines"
+	local server=$!
+	wait_for 10 cat call/log/.b
+	kill -STOP "$(pid_of b)"
+	run perl -e 'use Time::HiRes "ualarm"; open F, ">call/log/.b" or die $!;
+		$SIG{ALRM} = sub {}; ualarm 1e4, 1e4; print syswrite(F, "line\n") // $!; ualarm 0'
+	kill -CONT "$(pid_of b)"
+	output_is <<<5
+	wait_for 10 test -s "$T/lines"
+	kill $server
+	wait $server
+	[ "$(<"$T/lines")" = line ]
 }

@@ -109,6 +109,17 @@ stays() { # ID...: only one of them is left, which is $last
 	kill -CONT "$(pid_of n1)"
 }
 
+@test "an interrupted leave wait returns the size of the lines before it" {
+	cluster 2
+	kill -STOP "$(pid_of n1)" # nobody confirms
+	perl -e 'use Time::HiRes "ualarm"; open F, ">", $ARGV[0] or die $!;
+		$SIG{ALRM} = sub {}; ualarm 1e4, 1e4;
+		syswrite(F, "stay\nleave wait\n") == 5 or die "both lines: $!";
+		!syswrite F, "leave wait\n" and $!{EINTR} or die "one line: $!";
+		ualarm 0; syswrite F, "stay\n" or die $!' "$(mnt n2)/ctl"
+	kill -CONT "$(pid_of n1)"
+}
+
 @test "leave waits for a daemon whose process it cannot see" {
 	cluster 3
 	unshare --pid --fork --mount-proc "$RINGFS_BIN" leave -m "$(mnt n3)"
