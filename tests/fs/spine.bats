@@ -364,6 +364,22 @@ batch() { # batch from standard input; prints the answers
 	output_is <<<$'ok k1\nENOENT k9\nok k2'
 }
 
+@test "a program that truncates ctl gets an error if it closes a batch without reading it" {
+	need perl
+	perl -e '($ctl, $ringfs) = @ARGV;
+		for ("claim a\n", "claim\na\n") {
+			open F, "+>", $ctl and syswrite F, $_ or die $!;
+			!close F and $!{EINVAL} or die "no error for $_";
+		}
+		open F, "+>", $ctl or die $!;
+		fork or exit !(syswrite F, "claim b\n" and close F);
+		wait; $? == 0 and <F> eq "ok b\n" and close F or die "with a child: $!";
+		open F, "+>", $ctl and syswrite F, "claim c\n" or die $!;
+		system $ringfs, "upgrade" and die;
+		!close F and $!{EINVAL} or die "no error after an upgrade"' "$M/ctl" "$RINGFS_BIN"
+	[ "$(ls "$M/keys")" = b ]
+}
+
 @test "a batch with NUL takes names with newlines" {
 	printf 'claim\none\nname\0other\0' >"$BATS_TEST_TMPDIR/in"
 	batch <"$BATS_TEST_TMPDIR/in" >"$BATS_TEST_TMPDIR/out"
