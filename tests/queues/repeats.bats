@@ -16,6 +16,7 @@ local_setup() {
 local_teardown() {
 	cd /
 	disk ok
+	[ -z "${ON-}" ] || umount "$M" # unshare does not forward SIGTERM
 }
 
 disk() { # WORD: see shim/disk.c
@@ -42,14 +43,14 @@ park_incomplete() { # PLACE
 }
 
 # Run perl's CODE with the path $p, under a signal every 0.1 s. hang() stops the daemon's
-# disk until five more signals have been sent.
+# disk until 15 more signals have been sent.
 under_signals() { # PATH CODE
 	perl -e '($p, $disk) = @ARGV; $SIG{USR1} = sub {};
 		sub disk { open D, ">$disk.new"; print D @_; close D; rename "$disk.new", $disk }
 		pipe R, W; $parent = $$;
 		unless (fork) {
 			close W; sysread R, $_, 1 or exit;
-			select(undef, undef, undef, 0.1), kill USR1, $parent for 1 .. 5;
+			select(undef, undef, undef, 0.1), kill USR1, $parent for 1 .. 15;
 			disk "ok"; exit
 		}
 		sub hang { disk "stuck"; syswrite W, 1 }
@@ -104,13 +105,15 @@ under_signals() { # PATH CODE
 
 # The kernel may report the last close late. A second descriptor has the same effect.
 @test "EEXIST after an interrupted write and a close leaves a parked job" {
+	need root unshare
+	ON="unshare --pid --kill-child" # a handled signal ends only the write of an unknown caller
 	node --op-timeout 30s
 	for place in "${PLACES[@]}"; do
 		perl -e 'use POSIX; use Time::HiRes "ualarm"; ($p, $disk) = @ARGV;
 			sub disk { open D, ">$disk.new"; print D @_; close D; rename "$disk.new", $disk }
 			open F, ">", $p and dup fileno F or die $!;
 			disk "stuck"; $SIG{ALRM} = sub {}; ualarm 1e5, 1e5;
-			!syswrite F, "note" and $!{EINTR} or die "write: $!";
+			!syswrite F, "note" and $!{ETIMEDOUT} or die "write: $!";
 			ualarm 0; disk "ok"; close F;
 			!sysopen F, $p, O_WRONLY | O_CREAT | O_EXCL and $!{EEXIST} or die "open: $!"
 		' "$place/submit/k" "$T/disk"
