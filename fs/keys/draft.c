@@ -214,8 +214,7 @@ static void set_error(struct draft *d, int rc)
 static void end_draft(struct draft *d)
 {
 	struct tree *t = d->tree;
-	const struct ring_op op = {
-		.type = producers_verdict(&d->producers, ring_level(t->ring)),
+	struct ring_op op = {
 		.name = d->path.name,
 		.id = d->key_id,
 		.as_owner = true,
@@ -226,6 +225,7 @@ static void end_draft(struct draft *d)
 	if (!is_intact(d)) {
 		withdraw(d);
 	} else if (d->key_id != 0 && !t->draining) {
+		op.type = producers_verdict(&d->producers, ring_level(t->ring));
 		errand_run_corked(t, &op, batch_delay_ms(d, d->is_in_series));
 		if (op.type == RING_OFFER)
 			maker_close(t, maker_add(t, d->key_id, d->tid));

@@ -80,7 +80,8 @@ def fate_of(place, name):
         return "parked"
     try:
         with open(f"{place}/keys/{name}", "rb") as file:
-            return "whole" if file.read() == note_of(name) else "damaged"
+            note = file.read()
+        return "whole" if note == note_of(name) else f"damaged to {note}"
     except FileNotFoundError:
         return "lost"
 
