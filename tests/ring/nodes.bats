@@ -68,7 +68,7 @@ caught() { # NAME SENTENCE FAMILIES SEEDS
 }
 
 @test "planted: a flush that does nothing" {
-	caught nosync 'another entry|not ready|lags|does not start|damaged|asserti' \
+	caught nosync 'another entry|not ready|lags|does not start|damaged|rollback|[Aa]sserti' \
 		power,all 1-40
 }
 

@@ -361,6 +361,7 @@ static int open_ring(struct node *n, char *errmsg)
 		.op_timeout_ms = world.plan.op_timeout_ms,
 		.restart_grace_ms = world.grace_ms,
 		.join = n->has_joined,
+		.has_witness = true,
 		.level = world_level(),
 		.passed = n->passed.base,
 		.passed_len = n->passed.len,

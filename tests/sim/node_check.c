@@ -49,6 +49,7 @@ int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 
 struct key_life {
 	uint64_t id, token;
+	uint64_t held;	/* the last token with which it had a holder */
 	uint64_t moved; /* the last token with which an offer was moved away */
 	uint64_t index; /* of the last entry that changed it */
 	struct machine_was before; /* as it was before that entry */
@@ -211,6 +212,15 @@ static bool is_moved(const struct copy *m, const struct ring_key *key,
 	       n != NULL && n->up;
 }
 
+/* A reserved key got a new token when it left its holder. It may be offered with that
+ * token, which no node has had. */
+static bool is_first_offer(const struct key_life *l, const struct ring_key *key,
+			   const struct machine_was *was)
+{
+	return was->is_restarting && key->state == RING_OFFERED &&
+	       key->token > l->held;
+}
+
 static void check_key(const struct copy *m, const struct ring_key *key,
 		      const struct machine_was *was, bool removed)
 {
@@ -233,8 +243,11 @@ static void check_key(const struct copy *m, const struct ring_key *key,
 		       (unsigned long long)key->token,
 		       (unsigned long long)l->token);
 	if (was->existed && was->holder != key->holder &&
-	    key->holder != RING_NONE && key->token == was->token)
+	    key->holder != RING_NONE && key->token == was->token &&
+	    !is_first_offer(l, key, was))
 		broken("%s changes hands with one token", key->name);
+	if (key->holder != RING_NONE)
+		l->held = key->token;
 	if (l->index != history.index) {
 		l->index = history.index;
 		l->before = *was;
@@ -680,6 +693,11 @@ void check_node(struct node *n)
 	/* check_hash() reports a real difference first. */
 	if (n->ring->audit.round.verdict.n > 0)
 		broken("%s falsely reports a diverged replica", n->name);
+	/* Only a planted fault makes a disk lose what it has flushed. */
+	if (n->ring->log.status.n_rollbacks > 0 ||
+	    n->ring->log.status.has_met_fork ||
+	    !gossip_id_is_zero(&n->ring->log.status.forked))
+		broken("%s reports a rollback", n->name);
 	elect_check(n);
 	check_return(n);
 	if (is_checked(n)) {

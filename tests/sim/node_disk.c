@@ -494,6 +494,8 @@ int __wrap_renameat(int a, const char *from, int b, const char *to)
 		return __real_renameat(a, from, b, to);
 	if (step(f) != 0)
 		return no_power();
+	if (!is_wal(f, a)) /* undo_changes() knows only that directory */
+		return __real_renameat(a, from, b, to);
 	struct disk_change *c = add_change(f, DISK_RENAMED, from);
 
 	snprintf(c->to, sizeof(c->to), "%s", to);
