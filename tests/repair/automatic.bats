@@ -150,3 +150,23 @@ gives_up() { # K REASON
 	launch_listed 3
 	is_whole first
 }
+
+@test "a node that learns from the cluster that its state is outdated repairs itself" {
+	local options
+	for options in '' --no-wait; do
+		stop_node n3
+		cp -a n3/state saved
+		for _ in 1 2; do
+			launch_listed 3
+			started n3
+			stop_node n3
+		done
+		rm -r n3/state saved/place
+		mv saved n3/state
+		launch_listed 3 $options
+		wait_for 60 test -e n3/state/repaired
+		is_whole first
+		rm n3/state/repaired
+	done
+	run ! grep 'run: ringfs repair' log/n3
+}

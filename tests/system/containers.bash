@@ -184,6 +184,24 @@ daemonset_starts() {
 	machines_have_key 1 2 3
 }
 
+damage_log() { # MACHINE
+	on "$1" podman stop ringfs-pod-ringfs
+	on "$1" sh -c 'for f in /var/lib/ringfs/wal/*.seg; do echo damage 1<>"$f"; done'
+	on "$1" podman start ringfs-pod-ringfs
+}
+
+daemonset_repairs() {
+	damage_log 3
+	machines_have_key 3
+	on 3 grep last_repair /srv/ring/status/json
+	damage_log 3
+	eventually on 3 test -e /var/lib/ringfs/paused
+	on 3 podman exec ringfs-pod-ringfs ringfs repair --state /var/lib/ringfs
+	on 3 rm /var/lib/ringfs/paused
+	machines_have_key 3
+	eventually on 3 grep -x 'tolerates 1' /srv/ring/status/quorum
+}
+
 daemonset_replaces() {
 	creator=$(for machine in 1 2 3; do
 		! on $machine grep -qx 'format 1' /var/lib/ringfs/identity || echo $machine
@@ -204,6 +222,7 @@ daemonset_keeps_key() {
 test_daemonset() {
 	for machine in 1 2 3 4; do boot $machine; done
 	step "daemonset.yml: three pods form one ring, after a Secret is corrected" daemonset_starts
+	step "daemonset.yml: a pod repairs its log once, and pauses the second time" daemonset_repairs
 	step "daemonset.yml: a machine replaces the one that created the ring" daemonset_replaces
 	step "daemonset.yml: a member keeps its own key file" daemonset_keeps_key
 }

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 # `make check-systemd`: the recommended setup of ringfs-operating(7) and the path unit of
 # ringfs-recipes(7), exactly as they are printed, through crashes, deploys, a reboot, the
-# loss of a disk, and the manual's procedure for restoring a backup.
+# loss of a disk, a damaged log, and the manual's procedure for restoring a backup.
 # Three containers boot systemd from this machine's /usr, overlaid by `make install`.
 # Needs root and systemd-container.
 # shellcheck disable=SC2016 # the containers expand their commands
@@ -189,7 +189,7 @@ check_restore() { # NAME COMMANDS: these run on each machine when its state is g
 	policy=$(on n1 'cd /srv/ring; getfattr -n user.ring .')
 	on n1 'touch /srv/ring/submit/long'
 	trace_is 1 "$start"
-	on n1 "$(block ringfs-operating.7 'Make a [backup]'); mkdir /srv/ring/queues/later"
+	on n1 "$(block ringfs-operating.7 '/etc/cron.hourly'); mkdir /srv/ring/queues/later"
 	on n1 "mv /var/backups/ringfs.?? /var/backups/ringfs.restore
 		$(block ringfs-recovery.7 'Choose one of those')"
 	end_long_job
@@ -215,6 +215,28 @@ check_restore() { # NAME COMMANDS: these run on each machine when its state is g
 	trace_is 1 "$start"
 	end_long_job
 	check "$1"
+}
+
+# n1 waits for a quorum, and then repairs itself within one start, and keeps its mount.
+# A second damage stops the service until the journal's advice is followed.
+check_repair() {
+	local damage='systemctl stop ringfs; for f in /var/lib/ringfs/wal/*.seg; do echo damage 1<>"$f"; done'
+	local waits='systemctl show -P StatusText ringfs | grep "waiting to repair.*no quorum"'
+	on n2 'systemctl stop ringfs'
+	on n1 "mount --bind /srv/ring /mnt; $damage; systemctl start --no-block ringfs"
+	await n1 "$waits; ringfs status -m /srv/ring 2>&1 | grep 'waiting to repair'"
+	on n1 'systemctl stop ringfs; [ "$(systemctl show -P Result ringfs)" = success ]'
+	on n1 "systemctl start --no-block ringfs $WORKER"
+	await n1 "$waits"
+	on n2 'systemctl start ringfs'
+	check automatic-repair
+	on n1 'ringfs status -m /srv/ring | grep ^last_repair; ls /mnt/keys; umount /mnt
+		[ "$(systemctl show -P NRestarts ringfs)" = 0 ]; systemctl reload ringfs'
+	on n1 "$damage; ! systemctl start ringfs"
+	await n1 'journalctl -p err -t ringfs | grep "less than a week"
+		journalctl -p err -t ringfs | sed -n "s/.*; run: //p" | grep repair >/run/advice'
+	on n1 "sh /run/advice; systemctl start ringfs $WORKER"
+	check manual-repair
 }
 
 trap 'echo "not ok: line $LINENO"' ERR
@@ -313,6 +335,8 @@ mkdir -p "$D/n2/var/lib/ringfs/lost+found"
 boot n2
 await n2 "$MONITOR; grep -x 'voters 3' /srv/ring/status/quorum; grep reboot /srv/ring/model/shipped-reboot"
 check new-disk
+
+check_repair
 
 on n3 "systemctl start $WORKER"
 for node in n2 n3; do enable_candidate "$node"; done
