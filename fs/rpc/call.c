@@ -360,6 +360,13 @@ bool tree_is_talking(const struct tree *t)
 	return talk_far_is_busy(t) || talk_near_is_busy(t);
 }
 
+static uint64_t on_flush(struct tree *t, uint64_t now_ms)
+{
+	uint64_t due_ms = talk_near_tick(t, now_ms);
+
+	return least(due_ms, talk_file_tick(t, now_ms));
+}
+
 static void on_hold(struct tree *t)
 {
 	talk_file_on_status(t);
@@ -369,6 +376,7 @@ static void on_hold(struct tree *t)
 
 static void drain(struct tree *t)
 {
+	talk_file_on_status(t); /* hand out no more requests for keys */
 	talk_far_drain(t);
 	talk_near_drain(t);
 }
@@ -382,7 +390,7 @@ const struct dir dir_call = {
 	.forget = call_forget,
 	.on_status = talk_file_on_status,
 	.on_peers = on_peers,
-	.on_flush = talk_file_tick,
+	.on_flush = on_flush,
 	.on_hold = on_hold,
 	.drain = drain,
 	.finish = talk_file_finish,

@@ -57,10 +57,12 @@ static void on_lost(void *tree, const struct talk_topic *topic, int rc)
 
 	if (t->draining && t->is_held)
 		return; /* an upgrade has saved the request */
-	log_warning("dropped a one-way request to '%s' for %s'%.*s', which no "
-		    "handler has accepted: %s",
-		    topic->cmd, topic->key[len] == '/' ? "a key of queue " : "",
-		    len, topic->key, strerror(-rc));
+	log_warning_in(NULL, rc,
+		       "dropped a one-way request to '%s' for %s'%.*s', which "
+		       "no handler has accepted",
+		       topic->cmd,
+		       topic->key[len] == '/' ? "a key of queue " : "", len,
+		       topic->key);
 }
 
 static const struct talks_router router = {is_local, forward, on_lost};
@@ -318,7 +320,6 @@ uint64_t talk_file_tick(struct tree *t, uint64_t now_ms)
 		return UINT64_MAX;
 	uint64_t due_ms = talks_tick(all->talks, now_ms);
 
-	due_ms = least(due_ms, talk_near_tick(t, now_ms));
 	talk_far_tick(t, now_ms);
 	while ((e = talks_next(all->talks)) != NULL)
 		e->on_news(e);

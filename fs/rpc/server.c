@@ -336,7 +336,6 @@ void talk_near_drain(struct tree *t)
 {
 	struct near *n;
 
-	talk_file_on_status(t); /* the handlers that become free get no keys */
 	while ((n = *nears_of(t)) != NULL) {
 		n->owes_closing = n->end.talk == NULL || !n->is_going;
 		gossip_line_want(&n->line);
