@@ -416,7 +416,7 @@ static void on_wait_end(struct held *h, enum held_cause cause)
 	else if (cause == HELD_DEADLINE)
 		call_leave(c, c->expired);
 	else
-		interrupt_handle(c);
+		interrupt_handle(c, call_leave);
 }
 
 void call_wait(struct call *c, void (*left)(void *data), void *data)
@@ -452,7 +452,7 @@ void call_go_on(struct call *c)
 {
 	if (c->held != NULL)
 		held_resume(c->held);
-	c->is_interruptible = false;
+	c->is_interruptible = c->is_revocable = false;
 	waiting_remove(c);
 }
 
@@ -475,6 +475,12 @@ static void abandon(void *data)
 	ring_abandon(c->tree->ring, &c->request);
 }
 
+static bool is_revocable(const struct ring_op *op)
+{
+	return call_is_barrier(op) || op->type == RING_CLAIM ||
+	       (op->type == RING_SUBMIT && !op->args.is_complete);
+}
+
 void call_commit(struct call *c, void (*done)(struct call *c, int rc))
 {
 	if (c->n_bytes == 0 && c->note.len > 0) {
@@ -495,16 +501,9 @@ void call_commit(struct call *c, void (*done)(struct call *c, int rc))
 		.data = c,
 	};
 	ring_submit(c->tree->ring, boot_ms(), &c->request);
+	/* An interrupted lookup would give a false ENOENT. */
+	c->is_revocable = c->what != CALL_LOOKUP && is_revocable(&c->op);
 	call_wait(c, abandon, c);
-}
-
-bool call_is_revocable(const struct call *c)
-{
-	const struct ring_op *op = &c->op;
-
-	return c->left == abandon && c->what != CALL_LOOKUP &&
-	       (call_is_barrier(op) || op->type == RING_CLAIM ||
-		(op->type == RING_SUBMIT && !op->args.is_complete));
 }
 
 static void on_caught_up(struct call *c, int rc)

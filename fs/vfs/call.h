@@ -50,6 +50,8 @@ struct call {
 	bool is_long;	 /* a signal ends the wait at once */
 	/* A handled signal may end the current wait, as it does with may_repeat. */
 	bool is_interruptible;
+	/* The wait is for a barrier, or a new key that call_leave() withdraws. */
+	bool is_revocable;
 	/* The bytes of a write that have had their effect. If there are any, the caller
 	 * gets their count instead of EINTR. */
 	size_t n_written;
@@ -116,10 +118,6 @@ void call_reply_text(struct call *c);
  * not called if the call was interrupted in the meantime. Data borrowed by op may
  * be released when this function returns. */
 void call_commit(struct call *c, void (*done)(struct call *c, int rc));
-
-/* Return whether the waiting call c may fail with EINTR, because call_commit() has
- * submitted only a barrier, or a new key that call_leave() would withdraw. */
-bool call_is_revocable(const struct call *c);
 
 /* Map the result rc of the last step of a multi-step operation to the result for
  * the caller. -EROFS, -EAGAIN and -ENOSPC promise that nothing has changed, but

@@ -17,6 +17,7 @@
 /* An inspection in progress, which can outlive its call. */
 struct kill_check {
 	struct call *call; /* NULL once the call is freed */
+	interrupt_leave_cb leave;
 };
 
 struct query {
@@ -37,7 +38,8 @@ static void inspect(void *payload, size_t size)
 static void on_inspected(void *kill_check, const void *payload)
 {
 	const struct query *q = payload;
-	struct call *c = ((struct kill_check *)kill_check)->call;
+	const struct kill_check check = *(struct kill_check *)kill_check;
+	struct call *c = check.call;
 	int rc = q != NULL ? q->rc : -ETIMEDOUT;
 
 	free(kill_check);
@@ -46,15 +48,15 @@ static void on_inspected(void *kill_check, const void *payload)
 	c->kill_check = NULL;
 	if (c->waits && c->req != NULL &&
 	    (rc > 0 || (rc < 0 && c->interrupted_ms >= SLOW_COMMIT_MS)))
-		call_leave(c, call_is_revocable(c) ? EINTR : ETIMEDOUT);
+		check.leave(c, c->is_revocable ? EINTR : ETIMEDOUT);
 }
 
-static void leave_if_killed(struct call *c)
+static void leave_if_killed(struct call *c, interrupt_leave_cb leave)
 {
 	const struct query q = {c->tree->has_fatal_signal, c->pid, 0};
 
 	c->kill_check = xmalloc(sizeof(*c->kill_check));
-	c->kill_check->call = c;
+	*c->kill_check = (struct kill_check){c, leave};
 	inspector_start(c->tree->inspector,
 			&(struct inspection){c->uid, &q, sizeof(q), inspect,
 					     on_inspected, c->kill_check});
@@ -67,12 +69,12 @@ uint32_t interrupt_grace_ms(const struct call *c)
 	return c->is_long ? 0 : c->interrupted_ms + HELD_GRACE_MS;
 }
 
-void interrupt_handle(struct call *c)
+void interrupt_handle(struct call *c, interrupt_leave_cb leave)
 {
 	c->interrupted_ms = held_interrupted_ms(c->held);
 	if (c->may_repeat || c->is_interruptible ||
-	    (call_is_revocable(c) && c->interrupted_ms >= SLOW_COMMIT_MS)) {
-		call_leave(c, EINTR);
+	    (c->is_revocable && c->interrupted_ms >= SLOW_COMMIT_MS)) {
+		leave(c, EINTR);
 		return;
 	}
 	struct held_wait wait = c->held->wait;
@@ -80,7 +82,7 @@ void interrupt_handle(struct call *c)
 	wait.grace_ms = interrupt_grace_ms(c);
 	held_wait(c->held, &wait);
 	if (c->kill_check == NULL)
-		leave_if_killed(c);
+		leave_if_killed(c, leave);
 }
 
 void interrupt_finish(struct call *c)

@@ -16,12 +16,15 @@
 
 struct call;
 
+typedef void (*interrupt_leave_cb)(struct call *c, int error);
+
 /* Return the time from the first signal of c until interrupt_handle() is due. */
 uint32_t interrupt_grace_ms(const struct call *c);
 
-/* End the wait of c with call_leave(), which may free c, or make it wait again. Call
- * this when held.h has cancelled the wait with HELD_SIGNAL. */
-void interrupt_handle(struct call *c);
+/* Call this when held.h has cancelled the wait of c with HELD_SIGNAL. Either leave() is
+ * called, which may free c, or c waits again. In that case, leave() is called later if
+ * the caller turns out to be killed. */
+void interrupt_handle(struct call *c, interrupt_leave_cb leave);
 
 /* Call this before c is freed. */
 void interrupt_finish(struct call *c);
