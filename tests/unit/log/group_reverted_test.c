@@ -79,6 +79,9 @@ static void test_leader(void)
 		check_int(rig_propose(0, next_id++, 64), 0);
 	check(rig_status(0).last > rig_status(1).last, "its log is shorter");
 	rig_cut_off(0, false);
+	for (unsigned ms = 0; ms < WAIT_MS && !rig_status(0).is_moved; ms++)
+		rig_turn();
+	check(!rig_status(0).is_leader, "it still leads");
 	rig_run(10000);
 	check_rollbacks(0);
 	check(rig_status(0).is_refuted, "it keeps its log");

@@ -242,12 +242,14 @@ static void test_late_rejection(void)
 	rig.snapshot_entries = 32;
 	rig.trailing_entries = 8;
 	rig_make(3);
+	rig_write(&next_id, 3, 64);
 	check_int(group_campaign(rig.node[1].g, rig.now_ms), 0);
 	rig_run(1000);
 	rig_write(&next_id, 100, 64);
 	rig_run(3000);
 	rig_kill(2);
 	before = rig_status(1);
+	check(before.is_leader, "node 1 does not lead");
 	n_copies = 0;
 	rig.on_send = count_copies;
 	deliver(&(struct wire_message){
