@@ -646,6 +646,23 @@ static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
 	commit_and_reply(d, c, true);
 }
 
+/* Return whether committing d now would replace a parked note with an empty one. */
+static bool would_erase_note(const struct draft *d)
+{
+	return d->key_id == 0 && !d->is_in_flight && d->handle->text.len == 0 &&
+	       !d->attributes.args.is_again &&
+	       find_replaceable(d->tree, d->path.queue, d->path.name) != NULL;
+}
+
+/* Programs that copy a file may set its size and times before they read the source. */
+static void commit_attr(struct draft *d, struct call *c, bool carries_data)
+{
+	if (would_erase_note(d))
+		call_reply(c, d->error);
+	else
+		commit_and_reply(d, c, carries_data);
+}
+
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
 	struct draft *d = find_draft(c->tree, c->id);
@@ -654,23 +671,15 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 		call_reply(c, -ESTALE);
 	} else if (to_set & FUSE_SET_ATTR_SIZE && c->handle != NULL) {
 		resize_note(d, (uint64_t)st->st_size);
-		commit_and_reply(d, c, true);
+		commit_attr(d, c, true);
 	} else if (!(to_set & (FUSE_SET_ATTR_SIZE | KEYFILE_TIMES))) {
 		call_reply(c, 0);
 	} else if (to_set & FUSE_SET_ATTR_SIZE || c->pid != d->tid) {
 		call_reply(c,
 			   -EEXIST); /* only the creator's touch may succeed */
 	} else {
-		commit_and_reply(d, c, false);
+		commit_attr(d, c, false);
 	}
-}
-
-/* Return whether committing d now would replace a parked note with an empty one. */
-static bool would_erase_note(const struct draft *d)
-{
-	return d->key_id == 0 && !d->is_in_flight && d->handle->text.len == 0 &&
-	       !d->attributes.args.is_again &&
-	       find_replaceable(d->tree, d->path.queue, d->path.name) != NULL;
 }
 
 static void on_close_inspected(struct call *c, const struct closer *closer)

@@ -73,6 +73,10 @@ local_teardown() {
 }
 
 @test "an incomplete key keeps its whole note when it is copied into submit/" {
+	need perl
+	# Node.js prepares the destination like this before it reads the source.
+	export COPY='open F, ">submit/k" and truncate F, 0 and utime undef, undef, *F and
+		print F <> and close F or die $!'
 	one_node --op-timeout 30s
 	wait_for 10 mkdir -p "$M/queues/q"
 	seq 4000 >"$T/note" # needs several reads and writes
@@ -80,7 +84,7 @@ local_teardown() {
 		cd "$M/$place"
 		for command in 'cp parked/k submit/k' 'cp -a parked/k submit/k' \
 			'sed s/x/y/ parked/k >submit/k' 'exec 7>submit/k; cat keys/k >&7' \
-			'{ /bin/true; cat parked/k | cat; } >submit/k' \
+			'{ /bin/true; cat parked/k | cat; } >submit/k' 'perl -e "$COPY" parked/k' \
 			'{ "$0" upgrade >&2; cat parked/k; } >submit/k'; do
 			park_incomplete
 			bash -ec "$command" "$RINGFS_BIN"
@@ -99,7 +103,7 @@ local_teardown() {
 	for place in . queues/q; do
 		cd "$M/$place"
 		# In the last command, a process that is not a producer closes the file last.
-		for command in 'touch submit/k' ': >submit/k' \
+		for command in 'touch submit/k' ': >submit/k' 'truncate -s 0 submit/k' \
 			'exec 7>submit/k; cat "$0" & exec 7>&-; : >"$0"; wait'; do
 			park_incomplete
 			run -137 bash -c 'exec 7>submit/k; kill -9 $$'
