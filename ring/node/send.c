@@ -22,13 +22,37 @@ static uint64_t floor_of(const struct ring *r)
 	return all->first != NULL ? all->first->seq : all->next_seq;
 }
 
+static bool writes_note(const struct ring_pending *p)
+{
+	for (size_t i = 0; i < p->n_ops; i++)
+		if (p->ops[i].type == RING_NOTE || p->ops[i].type == RING_EDIT)
+			return true;
+	return false;
+}
+
+/* Return whether p writes a note after a write whose caller has left. If that earlier
+ * request is lost and sent again, it could replace the newer note, so p must wait. This
+ * is too rare to be worth comparing the keys. */
+static bool follows_abandoned_note(const struct ring *r,
+				   const struct ring_pending *p)
+{
+	if (r->requests.n_abandoned == 0 || !writes_note(p))
+		return false;
+	for (const struct ring_pending *q = r->requests.first; q != p;
+	     q = q->next)
+		if (q->req == NULL && writes_note(q))
+			return true;
+	return false;
+}
+
 /* An entry is applied in one go, so the number of its operations is bounded,
  * too. */
 static bool may_send(const struct ring *r, const struct ring_pending *p,
 		     size_t entry_bytes, size_t entry_ops)
 {
 	return p->seq < floor_of(r) + MACHINE_WINDOW &&
-	       (p->tried || !orphan_blocks(r, p)) &&
+	       (p->tried ||
+		(!orphan_blocks(r, p) && !follows_abandoned_note(r, p))) &&
 	       (entry_bytes == 0 || (entry_bytes + p->bytes < ENTRY_BYTES &&
 				     entry_ops + p->n_ops <= RING_OPS_MAX));
 }

@@ -422,6 +422,28 @@ static void test_force_one_step(void)
 	end_cluster();
 }
 
+/* ---- Notes ---- */
+
+static void test_abandoned_note(void)
+{
+	struct asked a = {0};
+
+	cluster();
+	check_int(ask(slow, RING_CLAIM, "k"), 0);
+	settle();
+	partition(true);
+	begin_note(slow, &a, "k", "old");
+	run_for(20);
+	ring_abandon(hosts[slow].ring, &a.req);
+	check_int(await(&a), -EINTR);
+	partition(false);
+	check_int(ask_note(slow, "k", "newer"), 0);
+	run_for(op_timeout_ms);
+	check_int(key_on(head, "k")->note_len, strlen("newer"));
+	ok("an abandoned note that is sent again does not replace a newer one");
+	end_cluster();
+}
+
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
@@ -430,7 +452,8 @@ static void all(uint64_t seed)
 		test_force_behind,	test_force_expired,
 		test_force_new_attempt, test_edited,
 		test_force_resubmitted, test_force_running,
-		test_force_one_step,	test_repeat};
+		test_force_one_step,	test_repeat,
+		test_abandoned_note};
 
 	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
 	     known_level++)
