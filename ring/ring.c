@@ -417,7 +417,7 @@ static void run_parts(struct ring *r)
 	group_feed(r->group, r->now_ms, is_idle(r));
 }
 
-/* Report a change of health or leader, which can happen without an entry. */
+/* Report a change of health, lease or leader, which can happen without an entry. */
 static void check_status(struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
@@ -426,9 +426,11 @@ static void check_status(struct ring *r)
 
 	if (s->has_leader)
 		leader = s->leader;
-	if (now != r->told || !gossip_id_equal(&leader, &r->told_leader))
+	if (now != r->told || r->views.shows != r->told_shown ||
+	    !gossip_id_equal(&leader, &r->told_leader))
 		out_status(r);
 	r->told = now;
+	r->told_shown = r->views.shows;
 	r->told_leader = leader;
 }
 

@@ -282,6 +282,23 @@ move_key_to_n1() {
 	[ "$(<runs)" = .n2 ]
 }
 
+@test "a queued request waits while its node has no lease" {
+	nodes 3
+	for id in n1 n3; do serve $id pay -- sh -c 'echo "$RINGFS_KEY" >>runs'; done
+	occupy_handler
+	echo >n2/mnt/call/pay/k
+	echo >n2/mnt/call/pay/.n2
+	kill -STOP "$(pid_of n1)" "$(pid_of n3)"
+	wait_for 20 test ! -e n2/mnt/owned/k
+	echo >go
+	wait_for 10 awk 'END { exit NR < 2 }' runs
+	[ "$(xargs <runs)" = ".n2 .n2" ]
+	echo >go
+	kill -CONT "$(pid_of n1)" "$(pid_of n3)"
+	run ! grep one-way "$(log_of n2)"
+	wait_for 20 grep -qx k runs
+}
+
 @test "one-way requests that wait survive an upgrade, and are logged at a stop" {
 	nodes 2
 	occupy_handler
