@@ -3,7 +3,8 @@
  *
  * Deltas are sorted by source, so events can arrive before the setting that retains them.
  * A class therefore applies such limits at the end of a transfer (S8). A transfer also
- * ends if its sender falls silent, or has sent more than a member can store. */
+ * ends if its sender has sent more than a member can store. If the sender falls silent,
+ * the limits are applied too, but the next delta continues the same transfer. */
 #include "gossip/records/scuttlebutt_impl.h"
 
 /* Counted in rounds, so that a pause of this process does not end a transfer. */
@@ -43,17 +44,22 @@ void sb_transfer_end_delta(struct sb *s, const struct gossip_id *from,
 	}
 }
 
+static void deactivate(struct sb *s)
+{
+	s->transfer = (struct sb_transfer){0};
+	if (s->class->transferred != NULL)
+		s->class->transferred(s->user);
+}
+
 void sb_transfer_tick(struct sb *s)
 {
 	if (s->transfer.is_active &&
 	    ++s->transfer.n_idle_rounds > IDLE_ROUNDS_MAX)
-		sb_transfer_end(s);
+		deactivate(s);
 }
 
 void sb_transfer_end(struct sb *s)
 {
-	s->transfer = (struct sb_transfer){0};
 	s->n_transfers++;
-	if (s->class->transferred != NULL)
-		s->class->transferred(s->user);
+	deactivate(s);
 }

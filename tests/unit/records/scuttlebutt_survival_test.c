@@ -359,6 +359,25 @@ static void test_transfer(void)
 	ok("S8: the known limit applies if the sender falls silent");
 }
 
+static void test_resumed_transfer(void)
+{
+	struct rig r;
+
+	begin_transfer(&r);
+	const struct sb *sb = events_sb(r.node[1].events);
+	uint64_t number = sb_transfer(sb);
+
+	r.node[1].side = 1;
+	rig_run(&r, 10000);
+	check_int(sb_transfer(sb), 0);
+	r.node[1].side = 0;
+	for (int i = 0; i < 10000 && sb_transfer(sb) == 0; i++)
+		rig_run(&r, 1);
+	check(number != 0 && sb_transfer(sb) == number, "it is a new transfer");
+	rig_finish(&r);
+	ok("S8: a transfer that breaks off continues under its number");
+}
+
 /* ---- Restarting ---- */
 
 static bool pull_next(struct rig *r, unsigned i)
@@ -490,6 +509,7 @@ int main(void)
 	test_lingering_limit();
 	test_gap();
 	test_transfer();
+	test_resumed_transfer();
 	test_stale();
 	test_offer();
 	test_former_traits();
