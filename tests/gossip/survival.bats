@@ -74,6 +74,27 @@ voter_and_client() {
 	wait_for 20 grep -qx 5000 n1/mnt/model/conf
 }
 
+# A daemon that waits for values in vain warns before it serves the mount.
+upgrades_without_warning() { # ID
+	local before
+	before=$(grep -c 'may be outdated' "$(log_of "$1")") || true
+	ringfs upgrade -m "$1/mnt" || return
+	[ "$(grep -c 'may be outdated' "$(log_of "$1")")" = "$before" ]
+}
+
+@test "S9: an upgrade does not wait for values" {
+	voter_and_client
+	stop_node n1
+	seq 5000 >n2/mnt/model/conf # too long for a datagram
+	wire tcp 2 0
+	back 1
+	# A busy machine can reach the time limit, but not each time.
+	wait_for 20 upgrades_without_warning n1
+	[ ! -e n1/mnt/model/conf ]
+	wire tcp 2 1
+	wait_for 20 grep -qx 5000 n1/mnt/model/conf
+}
+
 @test "S9: a restarted node does not wait for the values of a member that is down" {
 	voter_and_client
 	stop_nodes
