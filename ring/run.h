@@ -124,6 +124,8 @@ struct gossip_id ring_life(const struct ring *r);
 
 /* Return whether this process was reverted with its machine, and must now end. */
 bool ring_is_reverted(const struct ring *r);
+/* Return whether a reverted process must also keep the next one from using its log. */
+bool ring_is_log_unusable(const struct ring *r);
 
 /* Finish the writes under way, answer the remaining requests with -ECANCELED,
  * and release r (accepts NULL). Blocks until the disk has answered, at most 5

@@ -118,10 +118,12 @@ static void on_turn(uv_prepare_t *handle)
 	if (ring_due_ms(n->ring, boot_ms()) == 0) /* not after mere reads */
 		node_run_ring(n);
 	if (ring_is_reverted(n->ring)) {
+		if (ring_is_log_unusable(n->ring))
+			state_mark_copied(&n->state);
 		node_fail(n, -EAGAIN,
 			  "this machine was reverted to a snapshot: another "
 			  "node has seen a longer Raft log on this node; start "
-			  "the node again, and it rejoins the cluster");
+			  "the node again");
 		return;
 	}
 	node_mount_when_ready(n);

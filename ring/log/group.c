@@ -35,6 +35,7 @@ static void check_leader(struct group *g)
 		g->barrier_sent = g->confirmed = false;
 		group_net_deposed(g);
 	} else if (!g->barrier_sent) {
+		g->timeline.led_term = raft_current_term(&g->raft);
 		memset(&g->barrier, 0, sizeof(g->barrier));
 		g->barrier_sent =
 			raft_barrier(&g->raft, &g->barrier, NULL) == 0;

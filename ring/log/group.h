@@ -190,6 +190,7 @@ struct group_status {
 	bool is_refuted; /* the others go on without it: give it up */
 	/* How often is_moved was set because another server remembers a longer log. */
 	uint32_t n_rollbacks;
+	bool is_unusable; /* it may have reused an index after a rollback */
 	bool is_forked; /* the others go on without what this log has committed */
 	struct gossip_id
 		forked;	   /* a server whose log conflicts with it, or zeros */

@@ -36,8 +36,9 @@
  * They also send them before they answer the first message after a silence, a message
  * of an election, or one that suggests a rollback:
  *
- *   another one remembers that  the log counts as moved
- *   this log was longer
+ *   another one remembers that  the log counts as moved. If it has uncommitted
+ *   this log was longer         entries that this process wrote as the leader, it
+ *                               is never used again
  *   the two have forked         it is too late: a majority has committed without
  *                               entries that were acknowledged. Neither takes
  *                               anything from the other. If that one leads, and
@@ -356,6 +357,16 @@ static void note_fork(struct group *g, struct peer *p)
 	p->is_forked = true;
 }
 
+/* A reverted leader gives new entries the index and term of entries that it has
+ * forgotten. Raft considers such entries equal, so no later leader would replace them. */
+static bool may_have_reused_index(const struct group *g)
+{
+	const uint64_t commit = raft_commit_index(&g->raft);
+
+	return commit < libraft_last_index(g) &&
+	       libraft_term_at(g, commit + 1) <= g->timeline.led_term;
+}
+
 /* p remembers only an own_index() that this server has sent. An earlier process sent no
  * more than the log had at this start, so a higher index than this process has sent
  * proves a rollback. The last index would not do: a reverted leader adds new entries.
@@ -370,6 +381,7 @@ static void detect_rollback(struct group *g, const struct peer *p,
 	if (is_only_voter(g))
 		return;
 	g->timeline.n_rollbacks++;
+	g->timeline.is_unusable |= may_have_reused_index(g);
 	g->is_moved = true;
 	if (libraft_state(g) == RAFT_LEADER || libraft_is_in_vote(g))
 		libraft_enter_term(g, p, raft_current_term(&g->raft) + 1);
@@ -616,7 +628,8 @@ static bool is_forked_leader(struct group *g, const struct peer *leader,
 
 bool group_moved_takes(struct group *g, struct peer *p, struct wire_message *m)
 {
-	if (is_forked_leader(g, p, m) || libraft_is_second_leader(g, m))
+	if (g->timeline.is_unusable || is_forked_leader(g, p, m) ||
+	    libraft_is_second_leader(g, m))
 		return false;
 	note_grant(g, p, m);
 	if (contradicts_seed(g, m))

@@ -87,6 +87,7 @@ void group_roles_status(const struct group *g, struct group_status *out)
 	out->is_moved = g->is_moved;
 	out->is_refuted = group_moved_is_refuted(g);
 	out->n_rollbacks = g->timeline.n_rollbacks;
+	out->is_unusable = g->timeline.is_unusable;
 	out->is_forked = g->is_forked;
 	out->has_met_fork = g->timeline.has_met_fork;
 	if (g->now_ms < g->timeline.rival_until_ms)

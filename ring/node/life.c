@@ -622,8 +622,15 @@ bool ring_is_reverted(const struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
 
+	if (s->is_unusable)
+		return true;
 	return r->life.epoch != 0 && s->n_rollbacks > r->life.n_rollbacks &&
 	       (s->is_refuted || !s->is_moved);
+}
+
+bool ring_is_log_unusable(const struct ring *r)
+{
+	return r->log.status.is_unusable;
 }
 
 void life_run(struct ring *r)

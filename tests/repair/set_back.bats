@@ -111,6 +111,36 @@ fork() {
 	is_whole precious
 }
 
+@test "holes 21: a reverted leader with an uncommitted entry does not use its log again" {
+	local id server follower
+	need strace
+	cd "$BATS_TEST_TMPDIR"
+	cluster 3
+	claim_noted n1 precious
+	wait_for 20 remembers n3 2 1
+	stop_node n3
+	claim_noted n1 later
+	id=$(leader n1)
+	follower=$((3 - ${id#n}))
+	server=$(basename "$id"/state/flushed-* | cut -d - -f 2)
+	"$TOOLS/remember" n3/state/flushed-* "$server" $(($(index_of "$id") + 1000))
+	# The remaining follower dies before it can acknowledge the next entry.
+	spawn strace -f -o /dev/null -P "$(segment n$follower)" -e inject=fdatasync:signal=KILL \
+		-p "$(pid_of n$follower)" 2>attached
+	wait_for 10 grep -q attached attached
+	run ! touch "$id/mnt/keys/uncommitted"
+	exits_with 137 "$(pid_of n$follower)"
+	launch_again 3
+	exits_with 75 "$(pid_of "$id")"
+	rm "$id.pid"
+	refused_start "${id#n}"
+	back $follower
+	started n3
+	follow 0 "${id#n}" "repair --state $id/state"
+	back "${id#n}"
+	is_whole precious
+}
+
 @test "holes 21: a log whose acknowledged keys the cluster has lost is kept, and both sides say so" {
 	local command line
 	fork

@@ -84,7 +84,7 @@ static void test_leader(void)
 	check(!rig_status(0).is_leader, "it still leads");
 	rig_run(10000);
 	check_rollbacks(0);
-	check(rig_status(0).is_refuted, "it keeps its log");
+	check(rig_status(0).is_unusable, "it keeps its log");
 	rig_end();
 	ok("a reverted leader is detected although it has added entries");
 }
@@ -124,6 +124,63 @@ static void test_two_voters(void)
 	ok("one of two voters is detected each time, and catches up");
 }
 
+static void send_as_leader(unsigned to, struct wire_message m)
+{
+	struct buf b = {0};
+
+	m.from = group_server_id(rig.node[0].g);
+	m.to = group_server_id(rig.node[to].g);
+	group_wire_encode(&m, &b);
+	group_recv(rig.node[to].g, rig.now_ms, &rig.node[0].id, b.base, b.len);
+	free(b.base);
+}
+
+/* Give a follower a committed entry that the leader has forgotten. Unlike
+ * take_snapshot(), this keeps the term. */
+static void send_forgotten_entry(unsigned to)
+{
+	const struct group_status s = rig_status(0);
+	struct wire_message m = {.kind = RAFT_APPEND_ENTRIES};
+	struct buf terms = {0};
+	uint64_t zero = 0;
+	struct raft_entry e = {.term = s.term,
+			       .type = RAFT_BARRIER,
+			       .buf = {.base = &zero, .len = sizeof(zero)}};
+
+	m.raft.append_entries =
+		(struct raft_append_entries){.version = 1,
+					     .term = s.term,
+					     .prev_log_index = s.last,
+					     .prev_log_term = s.term,
+					     .leader_commit = s.last + 1,
+					     .entries = &e,
+					     .n_entries = 1};
+	send_as_leader(to, m);
+	timeline_put_terms(&terms, &rig.node[0].g->timeline.now.terms);
+	m = (struct wire_message){.kind = WIRE_TIMELINE};
+	m.timeline = (struct wire_timeline){
+		.own = s.last + 1, .terms = terms.base, .len = terms.len};
+	send_as_leader(to, m);
+	free(terms.base);
+}
+
+static void test_reused_index(void)
+{
+	make(2);
+	rig_cut_off(0, true);
+	send_forgotten_entry(1);
+	check_int(rig_propose(0, next_id++, 64), 0);
+	rig_run(50);
+	rig_cut_off(0, false);
+	rig_run(WAIT_MS);
+	check_rollbacks(0);
+	check(rig_status(0).is_unusable, "it keeps its log");
+	check_int(rig.node[0].m.n, rig.node[1].m.n);
+	rig_end();
+	ok("a reverted leader never applies an entry whose index it has "
+	   "reused");
+}
+
 static void test_healthy(void)
 {
 	rig.snapshot_entries = 32;
@@ -151,9 +208,9 @@ static void test_healthy(void)
 
 static void body(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_follower, test_leader,
-					      test_no_election, test_two_voters,
-					      test_healthy};
+	static void (*const tests[])(void) = {
+		test_follower,	 test_leader,	    test_no_election,
+		test_two_voters, test_reused_index, test_healthy};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
