@@ -211,8 +211,9 @@ const struct cli_verb verb_down = {
 	.about = "Stop the node of 'ringfs up' on each HOST, or on this "
 		 "machine, and keep its state: 'ringfs up' starts it again.",
 	.options = down_options,
-	.status = "0 success; 1 a host was not reached, or keys are "
-		  "unfinished; 64 usage error.",
+	.status =
+		"0 success; 1 a host was not reached, keys are "
+		"unfinished, or a node cannot leave its ring; 64 usage error.",
 	.examples = {"ringfs down", "ringfs down : n2 n3",
 		     "ringfs down --remove : n2 n3"},
 	.most = CLI_MANY,

@@ -516,8 +516,6 @@ static bool remove_everything(struct agent *a)
 
 static const char *leave_ring(const struct agent *a, struct text *stderr_text)
 {
-	if (a->report.own.ring[0] == '\0' || instance_pid(a->own_dir) == 0)
-		return NULL;
 	return workdir_run((const char *[]){"ringfs", "leave", "-m",
 					    workdir_path(a->own_dir, "mnt"),
 					    NULL},

@@ -193,7 +193,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		f->batch->begin(&body);
 		break;
 	case ACT_END:
-		buf_u8(&body, (uint8_t)d->plan->ending);
+		buf_u8(&body, (uint8_t)plan_ending(d->plan, i));
 		buf_u8(&body, d->plan->closes_queue);
 		buf_u8(&body, d->plan->keeps_discard_record);
 		break;
@@ -319,7 +319,8 @@ static uint64_t silence_limit_ms(const struct driver *d, size_t i)
 	enum host_state state = d->plan->hosts[i].state;
 
 	if (state == HOST_ENDING)
-		return d->plan->ending == END_LEAVE ? LEAVING_MS : ENDING_MS;
+		return plan_ending(d->plan, i) == END_LEAVE ? LEAVING_MS
+							    : ENDING_MS;
 	return state == HOST_CONNECTING ? LOGIN_MS : SILENCE_MS;
 }
 

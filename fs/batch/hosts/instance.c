@@ -186,13 +186,18 @@ static void parse_members(const json_t *document, struct node_facts *f)
 {
 	const json_t *nodes = json_object_get(document, "nodes");
 
-	f->n_members = f->n_voters = 0;
+	f->n_members = f->n_voters = f->n_digests = 0;
+	f->log_index = (uint64_t)nodes_number(document, "index");
 	f->n_unfinished = (unsigned)nodes_number(
 		json_object_get(document, "totals"), "keys");
 	for (size_t i = 0; i < json_array_size(nodes); i++) {
 		const json_t *node = json_array_get(nodes, i);
+		bool is_member = strcmp(nodes_word(node, "state"), "left") != 0;
 
-		f->n_members += strcmp(nodes_word(node, "state"), "left") != 0;
+		f->n_members += is_member;
+		if (is_member && f->n_digests < DIGESTS_MAX)
+			f->digests[f->n_digests++] =
+				member_digest(nodes_word(node, "name"));
 		if (strcmp(nodes_word(node, "role"), "voter") == 0 &&
 		    f->n_voters < VOTERS_MAX)
 			snprintf(f->voters[f->n_voters++], NODE_NAME_SIZE, "%s",
@@ -200,15 +205,20 @@ static void parse_members(const json_t *document, struct node_facts *f)
 	}
 }
 
-static void save_facts(const char *dir, struct node_facts f,
-		       unsigned n_unfinished)
+/* Unless the node has stopped, leave out what changes all the time. It would be
+ * outdated after a crash. */
+static void save_facts(const char *dir, struct node_facts f, bool has_stopped)
 {
 	struct buf b = {0};
 
 	f.key[0] = '\0';
 	f.is_ready = false;
-	f.n_unfinished = n_unfinished;
+	if (!has_stopped) {
+		f.n_unfinished = COUNT_UNKNOWN;
+		f.log_index = 0;
+	}
 	message_node(&(struct codec){.out = &b}, &f);
+	message_membership(&(struct codec){.out = &b}, &f);
 	workdir_write(dir, "facts", b.base, b.len);
 	free(b.base);
 }
@@ -224,6 +234,8 @@ void instance_inspect(const char *dir, struct node_facts *out,
 	struct codec c = {.in = bytes_in_of(was.base, was.len)};
 
 	message_node(&c, out);
+	if (bytes_left(&c.in) > 0)
+		message_membership(&c, out);
 	if (c.in.bad)
 		*out = (struct node_facts){.n_unfinished = COUNT_UNKNOWN};
 	read_ring(dir, out->ring);
@@ -235,16 +247,14 @@ void instance_inspect(const char *dir, struct node_facts *out,
 	out->port = o.port;
 	out->is_client = o.is_client;
 	out->is_loopback = o.is_loopback;
-	json_t *status =
-		out->ring[0] != '\0' ? read_status_if_running(dir) : NULL;
+	out->is_running = out->ring[0] != '\0' && instance_pid(dir) != 0;
+	json_t *status = out->is_running ? read_status(dir) : NULL;
 
 	if (status != NULL) {
 		out->is_ready =
 			strcmp(nodes_word(status, "state"), "ready") == 0;
 		parse_members(status, out);
-		/* Do not save the number of keys: it would be outdated after a
-		 * crash. */
-		save_facts(dir, *out, COUNT_UNKNOWN);
+		save_facts(dir, *out, false);
 	}
 	text_finish(&was);
 	if (document != NULL)
@@ -538,7 +548,7 @@ bool instance_stop(const char *dir, enum instance_stop how)
 		poll(NULL, 0, STEP_MS);
 	}
 	if (status != NULL)
-		save_facts(dir, facts, facts.n_unfinished);
+		save_facts(dir, facts, true);
 	bool is = is_gone(dir, mountpoint);
 
 	if (is)

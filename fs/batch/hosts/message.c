@@ -3,6 +3,7 @@
  * list begins with its length. */
 #include "fs/batch/hosts/message.h"
 
+#include "fs/text/item.h"
 #include "gossip/base/mem.h"
 
 void strings_add(struct strings *s, const void *bytes, size_t n)
@@ -30,6 +31,15 @@ void job_finish(struct job *job)
 	strings_finish(&job->variables);
 	strings_finish(&job->paths);
 	strings_finish(&job->contents);
+}
+
+unsigned member_digest(const char *name)
+{
+	char hex[ID_SIZE];
+
+	item_digest(name, strlen(name), hex);
+	hex[2 * sizeof(uint32_t)] = '\0';
+	return (unsigned)strtoul(hex, NULL, 16);
 }
 
 static void code_number(struct codec *c, unsigned *n, unsigned most)
@@ -136,6 +146,18 @@ void message_node(struct codec *c, struct node_facts *node)
 		CODE_STRING(c, node->voters[i]);
 }
 
+void message_membership(struct codec *c, struct node_facts *node)
+{
+	code_bool(c, &node->is_running);
+	if (c->out != NULL)
+		buf_u64(c->out, node->log_index);
+	else
+		node->log_index = bytes_u64(&c->in);
+	code_number(c, &node->n_digests, DIGESTS_MAX);
+	for (unsigned i = 0; i < node->n_digests; i++)
+		code_number(c, &node->digests[i], UINT_MAX);
+}
+
 void message_report(struct codec *c, struct report *r)
 {
 	CODE_STRING(c, r->id);
@@ -144,6 +166,7 @@ void message_report(struct codec *c, struct report *r)
 	CODE_STRING(c, r->mount);
 	code_addresses(c, &r->addresses);
 	message_node(c, &r->own);
+	message_membership(c, &r->own);
 	message_node(c, &r->standing);
 	code_bool(c, &r->lacks_room);
 	code_bool(c, &r->was_guest);

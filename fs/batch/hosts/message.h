@@ -20,6 +20,7 @@
 #define ADDRESSES_MAX  8
 #define PROBES_MAX     16 /* maximum hosts that a joining host probes */
 #define VOTERS_MAX     8
+#define DIGESTS_MAX    1024
 #define WORK_FREE_MIB  64 /* free space needed to store output */
 #define COUNT_UNKNOWN  UINT_MAX
 /* Size of the body of FRAME_VIEW. All zeros means that no reader has sent one. */
@@ -190,7 +191,15 @@ struct node_facts {
 	char voters[VOTERS_MAX][NODE_NAME_SIZE];
 	/* Not transmitted: the caller fills this in with tombstone_read(). */
 	enum tombstone tombstone;
+
+	/* The remaining members belong to message_membership(). */
+	bool is_running;
+	uint64_t log_index; /* how recent the members are; 0 if unknown */
+	unsigned n_digests, digests[DIGESTS_MAX]; /* see member_digest() */
 };
+
+/* Return a hash of a member's name. Hosts store it, so it must not change. */
+unsigned member_digest(const char *name);
 
 struct addresses {
 	unsigned n;
@@ -254,6 +263,8 @@ struct codec {
 
 void message_job(struct codec *c, struct job *job);
 void message_node(struct codec *c, struct node_facts *node);
+/* Follows message_node(), except in the files of older releases. */
+void message_membership(struct codec *c, struct node_facts *node);
 void message_report(struct codec *c, struct report *r);
 void message_probe(struct codec *c, struct probe *p);
 void message_start(struct codec *c, struct start *s);

@@ -6,6 +6,7 @@
 #include <sysexits.h>
 
 #include "fs/batch/hosts/census.h"
+#include "fs/batch/hosts/removal.h"
 #include "gossip/base/duration.h"
 
 /* How long to wait for slow hosts before starting or ending without them. */
@@ -501,37 +502,54 @@ static void step_ringfs_up(struct plan *p)
 	plan_end(p, END_DETACH, is_settled ? p->status : 1);
 }
 
-static void step_ringfs_down(struct plan *p)
+/* Return why the node of host i must not be removed, or NULL. */
+static const char *why_not_removable(const struct plan *p, size_t i,
+				     enum removal removal)
 {
-	bool is_part = false, is_refused = false;
+	unsigned n_unfinished = plan_node(p, i)->n_unfinished;
+
+	if (removal == REMOVAL_LOSES_QUORUM ||
+	    (removal == REMOVAL_LOSES_VOTE && !p->is_forced))
+		return "its node is stopped, so it cannot pass its vote to the "
+		       "remaining hosts; 'ringfs up' starts it; to delete the "
+		       "whole ring, name all its hosts, even unreachable ones";
+	if (p->is_forced || n_unfinished == 0)
+		return NULL;
+	return n_unfinished == COUNT_UNKNOWN
+		       ? "its node cannot say whether keys are unfinished; "
+			 "'ringfs up' starts it"
+		       : "its ring has unfinished keys";
+}
+
+static void step_ringfs_remove(struct plan *p)
+{
+	bool is_refused = false, loses_vote = false;
 
 	for (size_t i = 0; i < p->n_hosts; i++) {
-		const struct node_facts *node = plan_node(p, i);
+		if (!is_in(p, i, HAS_AGENT) || !plan_node(p, i)->has_state)
+			continue;
+		enum removal removal = removal_check(p, i);
+		const char *why = why_not_removable(p, i, removal);
 
-		if (!is_in(p, i, HAS_AGENT) || !node->has_state)
-			continue;
-		is_part |= node->n_members > p->n_hosts;
-		if (p->goal != GOAL_REMOVE || p->is_forced ||
-		    node->n_unfinished == 0)
-			continue;
-		is_refused = true;
-		report_host(p, i,
-			    node->n_unfinished == COUNT_UNKNOWN
-				    ? "its node cannot say whether keys are "
-				      "unfinished; 'ringfs up' starts it"
-				    : "its ring has unfinished keys");
+		p->hosts[i].must_leave = removal == REMOVAL_LEAVE;
+		loses_vote |= removal >= REMOVAL_LOSES_VOTE;
+		is_refused |= why != NULL;
+		if (why != NULL)
+			report_host(p, i, why);
 	}
-	if (is_refused)
+	if (is_refused && loses_vote)
+		print_message(p, "nothing was removed");
+	else if (is_refused)
 		print_message(
 			p,
 			"nothing was removed; use --force to remove the nodes "
 			"even if keys are unfinished");
-	plan_end(p,
-		 is_refused			     ? END_DETACH
-		 : p->goal == GOAL_STOP		     ? END_STOP
-		 : p->goal == GOAL_REMOVE && is_part ? END_LEAVE
-						     : END_DESTROY,
-		 p->status);
+	else if (loses_vote)
+		print_message(
+			p, "warning: the remaining hosts still count the "
+			   "stopped nodes as voters, and may lose their "
+			   "quorum; run 'ringfs forget NAME' on one of them");
+	plan_end(p, is_refused ? END_DETACH : END_DESTROY, p->status);
 }
 
 /* Return whether to keep waiting for the ring to get three voters. Also wait
@@ -764,11 +782,22 @@ void plan_step(struct plan *p, uint64_t now_ms)
 			step_ringfs_up(p);
 		else if (p->goal == GOAL_BATCH)
 			step_batch(p);
+		else if (p->goal == GOAL_REMOVE)
+			step_ringfs_remove(p);
 		else
-			step_ringfs_down(p);
+			plan_end(p,
+				 p->goal == GOAL_STOP ? END_STOP : END_DESTROY,
+				 p->status);
 	}
 	if (p->ending != END_NONE)
 		step_ending(p);
+}
+
+enum ending plan_ending(const struct plan *p, size_t host)
+{
+	return p->ending == END_DESTROY && p->hosts[host].must_leave
+		       ? END_LEAVE
+		       : p->ending;
 }
 
 /* ---- Events ---- */

@@ -55,7 +55,7 @@ enum plan_action {
 	ACT_READ,  /* start the reader, which collects the results */
 	ACT_REOPEN,
 	ACT_STOP,
-	ACT_END, /* end the session as plan.ending specifies */
+	ACT_END, /* end the session as plan_ending() specifies */
 	/* Print plan_host.why, or plan.why if the host is PLAN_NOBODY. */
 	ACT_PRINT,
 	/* Store plan.record as a tombstone. The host is PLAN_NOBODY. */
@@ -84,6 +84,7 @@ struct plan_host {
 	size_t via;
 
 	bool works;
+	bool must_leave;  /* the host gets END_LEAVE instead of END_DESTROY */
 	bool has_stopped; /* the host has acknowledged ACT_STOP or ACT_END */
 	bool may_have_files;
 	/* The host reported no node state, and no node was started since. */
@@ -151,6 +152,9 @@ void plan_step(struct plan *p, uint64_t now_ms);
 
 /* Return the host's node in the ring in use: the batch's own, or that of `up`. */
 const struct node_facts *plan_node(const struct plan *p, size_t host);
+
+/* Return how the host must end its session. */
+enum ending plan_ending(const struct plan *p, size_t host);
 
 /* Append a space and the name of each voter of the batch that is not in p->hosts. */
 void plan_put_unlisted_voters(const struct plan *p, struct text *out);

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: MIT
+# `down --remove` of some hosts leaves a working ring on the others, or refuses.
+load ../../helper
+load ../../hosts
+load ../../lib/logins
+
+three_hosts() { # [N_LOGINS]
+	logins "${1-3}"
+	as_ann ringfs up --outage 1 n1 n2 n3
+}
+
+is_only_voter() { # K
+	ann_on "$1" grep -x 'voters 1' "/home/ann/.local/state/ringfs-up/n$1/mnt/status/quorum"
+}
+
+works_alone() { # K
+	wait_for 30 is_only_voter "$1"
+	ann_on "$1" ringfs submit k
+}
+
+@test "stopped voters are removed only together with all other members" {
+	three_hosts 4
+	as_ann ringfs down n2 n3
+	local words
+	for words in n3 'n2 n3' '--force n2 n3' 'n2 n3 n4'; do
+		# shellcheck disable=SC2086 # several arguments
+		run -1 as_ann ringfs down --remove $words
+		[[ $output == *"'n3': its node is stopped"*"nothing was removed" ]]
+	done
+	as_ann ringfs up n1 n2 n3
+	as_ann ringfs down n1 n2 n3
+	as_ann ringfs down --remove n1 n2 n3
+	are_bare 1 2 3 4
+}
+
+@test "a host of another ring does not count as a member" {
+	three_hosts 4
+	as_ann ringfs up n4
+	as_ann ringfs down --remove n2 n3 n4
+	are_bare 2 3 4
+	works_alone 1
+}
+
+@test "a host that was removed before does not count as a member" {
+	three_hosts
+	as_ann ringfs down --remove n3
+	as_ann ringfs down --remove n2 n3
+	as_ann ringfs down --remove n2 n3
+	are_bare 2 3
+	works_alone 1
+}
+
+@test "the removal of a whole ring can be repeated for a host that was unreachable" {
+	three_hosts
+	ann_on 3 mv /home/ann/.ssh/authorized_keys keys
+	run -1 as_ann ringfs down --remove n1 n2 n3
+	are_bare 1 2
+	ann_on 3 mv keys /home/ann/.ssh/authorized_keys
+	as_ann ringfs down --remove n1 n2 n3
+	are_bare 3
+}
+
+@test "--force removes a stopped minority, with a warning" {
+	three_hosts
+	as_ann ringfs down n3
+	run -0 as_ann ringfs down --remove --force n3
+	[[ $output == *"warning: "*"ringfs forget"* ]]
+	are_bare 3
+	wait_for 30 ann_on 1 ringfs forget n3
+	as_ann ringfs down --remove n2
+	works_alone 1
+}
+
+@test "a stopped client can be removed, but not its only voter" {
+	logins 3
+	as_ann ringfs up --outage 1 n1 n2
+	as_ann ringfs down n1 n2
+	run -1 as_ann ringfs down --remove n1 n3
+	as_ann ringfs down --remove n2
+	as_ann ringfs up n1
+	works_alone 1
+}
