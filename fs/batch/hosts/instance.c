@@ -27,6 +27,9 @@
 #define STOP_MS 12000
 /* Attempts to promote a client, because a busy daemon may refuse. */
 #define PROMOTIONS_MAX 3
+/* Attempts to upgrade a node, and how long each waits for a quorum. */
+#define UPGRADES_MAX   3
+#define QUORUM_MS      10000
 #define PORT_RACES_MAX 16
 #define STEP_MS	       5
 /* Free space for a new node: the Raft log takes 16 MiB, and storing output
@@ -448,6 +451,50 @@ static void promote(const char *dir, struct options *o)
 		close(fd);
 }
 
+static int run_upgrade(const char *dir, struct text *stderr_text)
+{
+	return workdir_run((const char *[]){"ringfs", "upgrade", "-m",
+					    workdir_path(dir, "mnt"), NULL},
+			   stderr_text);
+}
+
+static void await_quorum(const char *dir)
+{
+	uint64_t end_ms = boot_ms() + QUORUM_MS;
+	struct node_facts node;
+
+	for (;;) {
+		instance_inspect(dir, &node, NULL);
+		if (node.is_ready || !node.is_running || boot_ms() >= end_ms)
+			return;
+		poll(NULL, 0, 20 * STEP_MS);
+	}
+}
+
+/* Upgrade a node of `up`, which also checks its state on disk. Returns false if
+ * the daemon refuses. It must then keep running, because its memory may have the
+ * only intact copy of the keys. A refusal can be temporary while the other
+ * hosts start or upgrade their nodes. */
+static bool upgrade_standing_node(const char *dir, struct text *stderr_text)
+{
+	struct text refusal = {0};
+	bool is_refused = true;
+
+	for (int i = 0; i < UPGRADES_MAX && is_refused; i++) {
+		await_quorum(dir);
+		refusal.len = 0;
+		is_refused = run_upgrade(dir, &refusal) != EX_OK &&
+			     instance_pid(dir) != 0;
+	}
+	if (is_refused)
+		text_printf(stderr_text,
+			    "its node was not restarted (if its state is "
+			    "intact, run 'ringfs down' first); %s",
+			    workdir_last_line(&refusal));
+	text_finish(&refusal);
+	return !is_refused;
+}
+
 static int ensure_running(const char *dir, const struct instance_config *config,
 			  struct text *stderr_text)
 {
@@ -470,10 +517,12 @@ static int ensure_running(const char *dir, const struct instance_config *config,
 				     .is_loopback = config->is_loopback};
 		memcpy(o.name, config->start.name, sizeof(o.name));
 	}
-	if (runs_older_release(dir))
-		workdir_run((const char *[]){"ringfs", "upgrade", "-m",
-					     workdir_path(dir, "mnt"), NULL},
-			    stderr_text);
+	/* A node that moves has no peers, so check its state before the restart. */
+	if (!config->is_batch && (config->moves || runs_older_release(dir)) &&
+	    !upgrade_standing_node(dir, stderr_text))
+		return 1;
+	if (config->is_batch && runs_older_release(dir))
+		run_upgrade(dir, stderr_text);
 	if (config->is_batch && o.is_client > config->start.is_client)
 		promote(dir, &o);
 	if (runs_older_release(dir) || o.is_client > config->start.is_client ||

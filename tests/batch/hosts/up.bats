@@ -8,6 +8,13 @@ cluster_of() { # K
 	ann_on "$1" ringfs status --json | jq -r .cluster
 }
 
+# ./old is this program, with 0 as the first digit of its version.
+make_old() {
+	local version
+	version=$(ringfs version | cut -d ' ' -f 2)
+	perl -0777 -pe "s/\\Q$version\\E(?=[\\0\\n])/0${version:1}/g" ../bin/ringfs | install /dev/stdin old
+}
+
 @test "up without hosts starts one loopback node, which subcommands find; down keeps its state" {
 	logins 1
 	run -69 ann_on 1 ringfs submit k
@@ -168,7 +175,7 @@ cluster_of() { # K
 	logins 2
 	local version pid
 	version=$(ringfs version | cut -d ' ' -f 2)
-	perl -0777 -pe "s/\\Q$version\\E(?=[\\0\\n])/0${version:1}/g" ../bin/ringfs | install /dev/stdin old
+	make_old
 	run -0 --separate-stderr as_ann ./old up n1
 	output_is <<<"n1  voter    /var/tmp/ringfs-$ANN-n1-up/mnt"
 	[ "$(ann_on 1 ringfs status --json | jq -r .version)" = "0${version:1}" ]
@@ -180,6 +187,31 @@ cluster_of() { # K
 	as_ann ringfs down --remove n1 n2
 	run -0 --separate-stderr ann_on 2 env XDG_STATE_HOME=/tmp/xdg ringfs up
 	output_is <<</tmp/xdg/ringfs-up/n2/mnt
+}
+
+@test "up stops no daemon whose log is damaged, neither to upgrade it nor to move it" {
+	logins 2
+	make_old
+	as_ann ./old up n1
+	as_ann ringfs up n2
+	local k segments ports=([1]=7400 [2]=7500)
+	for k in 1 2; do
+		ann_on $k sh -c "cd ~/.local/state/ringfs-up/n$k/mnt/submit && seq 200 | xargs touch"
+		segments=("../../h$k/home/ann/.local/state/ringfs-up/n$k/state/wal"/*.seg)
+		printf damaged | dd of="${segments[0]}" bs=1 seek=8200 conv=notrunc
+		run -1 as_ann ringfs up --port "${ports[k]}" n$k
+		[[ $output == *"its node was not restarted"*"backup --stale"* ]]
+		[ "$(ann_on $k ringfs list | wc -l)" = 200 ]
+	done
+}
+
+@test "up upgrades an old node that has no quorum until the other hosts have started" {
+	logins 3
+	make_old
+	as_ann ./old up --outage 1 n1 n2 n3
+	as_ann ringfs down n2 n3
+	as_ann ringfs up n1 n2 n3
+	[[ $(ann_on 1 ringfs status --json | jq -r .version) == [1-9]* ]]
 }
 
 @test "a work directory that an old agent removes during the binary's transfer is created again" {
