@@ -128,3 +128,16 @@ dry() { # ARG...
 	run -64 --separate-stderr dry -c 'echo $(( $(echo {}) ))' ::: x=1 -007 99999999999999999999
 	output_is <<<'echo $(( $(echo -7) ))'
 }
+
+@test "a function in a child shell gets its placeholders, or fails without the environment" {
+	batch_node
+	local define='f() { echo out/{1} "{1}" $(({2} + 1)); }'
+	local line=(-r --shell bash -c "$define; export -f f; bash -c f" ::: 'a  *' ::: 4)
+	run -0 ringfs map "${line[@]}"
+	output_is <<<'out/a  * a  * 5'
+	run -0 bash -c "$(dry "${line[@]}")"
+	output_is <<<'out/a  * a  * 5'
+	run -1 --separate-stderr ringfs map -r --attempts 1 --shell bash \
+		-c "$define"'; env -i bash -c "$(declare -f f); f"' ::: a ::: 4
+	[[ -z $output && $stderr == *ringfs_placeholder* ]]
+}

@@ -495,11 +495,17 @@ void script_finish(struct script *s)
 
 /* ---- Writing ---- */
 
+/* An empty variable that is expanded before each placeholder. A function that
+ * runs without our environment, as under ssh or sudo, then fails instead of
+ * using an empty item. */
+#define GUARD "ringfs_placeholder"
+
 /* Append the script to out, replacing placeholder i with values[i]. If values
  * or values[i] is NULL, use the placeholder's shell variable instead. */
 static void put_body(const struct script *s, char *const *values,
 		     struct text *out)
 {
+	const char *guard = values == NULL ? "${" GUARD "?}" : "";
 	const char *at = s->source.at;
 
 	for (size_t i = 0; i < s->n_placeholders; i++) {
@@ -512,11 +518,11 @@ static void put_body(const struct script *s, char *const *values,
 		if (values != NULL && values[i] != NULL)
 			text_puts(out, values[i]);
 		else if (m->must_be_number)
-			text_printf(out, "%s${ringfs_%zu}%s", close, i + 1,
-				    m->quote);
+			text_printf(out, "%s%s${ringfs_%zu}%s", close, guard,
+				    i + 1, m->quote);
 		else
-			text_printf(out, "%s${ringfs_%zu+\"$ringfs_%zu\"}%s",
-				    close, i + 1, i + 1, m->quote);
+			text_printf(out, "%s%s${ringfs_%zu+\"$ringfs_%zu\"}%s",
+				    close, guard, i + 1, i + 1, m->quote);
 	}
 	text_add(out, at, (size_t)(s->source.at + s->source.len - at));
 }
@@ -524,9 +530,10 @@ static void put_body(const struct script *s, char *const *values,
 void script_put(const struct script *s, struct text *out)
 {
 	for (size_t i = 1; i <= s->n_placeholders; i++)
-		text_printf(out, "ringfs_%zu=${%zu}; ", i, i);
+		text_printf(out, "export ringfs_%zu=\"${%zu}\"; ", i, i);
 	if (s->n_placeholders > 0)
-		text_printf(out, "shift %zu; ", s->n_placeholders);
+		text_printf(out, "export " GUARD "=; shift %zu; ",
+			    s->n_placeholders);
 	put_body(s, NULL, out);
 	if (s->appends)
 		text_puts(out, " \"$@\"");
@@ -578,7 +585,7 @@ void script_put_for_display(const struct script *s, const struct row *r,
 			values[i] = text;
 			continue;
 		}
-		text_printf(out, "ringfs_%zu=", i + 1);
+		text_printf(out, "export ringfs_%zu=", i + 1);
 		row_put_word(out, value);
 		free(text);
 		text_puts(out, "; ");
