@@ -118,3 +118,16 @@ dry() { # ARG...
 	printf '{"%0500000d\\u0041"%500000s}\n' 0 '' | tr ' ' : >line
 	run -64 ringfs submit -Q q --jsonl line
 }
+
+@test "beside a table, an empty list entry is kept, and a split one causes a warning" {
+	printf 'id\np\n' >table
+	run -0 dry --csv --header run :::: table ::: '' ' ' '"a,b"' c
+	output_is <<<$'run p \'\'\nrun p \' \'\nrun p \'a,b\'\nrun p c'
+	local entry
+	for entry in a,b 'a;b' $'a\nb'; do
+		run -0 --separate-stderr dry --csv --header run ::: "$entry" :::: table
+		[[ $stderr == *'warning: --csv also splits'* && $output == *'b p' ]]
+	done
+	run -0 dry --csv run ::: a,b '' c,d
+	output_is <<<$'run a b\nrun c d'
+}

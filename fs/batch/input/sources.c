@@ -205,18 +205,67 @@ static void load_file(const struct sources *s, struct source *source)
 	text_finish(&text);
 }
 
+static bool has_file(const struct sources *s)
+{
+	for (size_t i = 0; i < s->n; i++)
+		if (s->all[i].path != NULL)
+			return true;
+	return false;
+}
+
+/* Add an entry of a ::: list, which --csv parses like a table. Returns whether
+ * that has split it into several columns or rows. */
+static bool add_csv_entry(const struct sources *s, struct source *source,
+			  struct span entry)
+{
+	size_t n_before = source->n, offset = source->values.len;
+	struct row r;
+
+	add_table(s, source, entry);
+	if (source->n == n_before) {
+		/* Skipping an empty entry would drop all its combinations. */
+		if (s->n > 1)
+			add_value(s, source, entry, 0);
+		return false;
+	}
+	row_init(&r, &(struct row_format){.is_quoted = true},
+		 source->values.base + offset);
+	bool is_split = r.n > 1 || source->n > n_before + 1;
+
+	row_finish(&r);
+	return is_split;
+}
+
+static void load_list(const struct sources *s, struct source *source)
+{
+	const char *split = NULL;
+
+	for (size_t i = 0; i < source->n_args; i++) {
+		struct span arg = {source->args[i], strlen(source->args[i])};
+
+		if (!s->is_csv)
+			add_value(s, source, arg, 0);
+		else if (add_csv_entry(s, source, arg) && split == NULL)
+			split = arg.at;
+	}
+	/* Without a file, --csv can only have been meant for the lists. */
+	if (split == NULL || !has_file(s))
+		return;
+	char *entry = cli_printable(split);
+
+	cli_say(s->verb,
+		"warning: --csv also splits entries after :::, such as "
+		"'%.100s'; to keep one whole, quote it as a cell: '\"a,b\"'",
+		entry);
+	free(entry);
+}
+
 static void load(struct sources *s, struct source *source)
 {
 	if (source->path != NULL)
 		load_file(s, source);
-	for (size_t i = 0; i < source->n_args; i++) {
-		struct span arg = {source->args[i], strlen(source->args[i])};
-
-		if (s->is_csv)
-			add_table(s, source, arg);
-		else
-			add_value(s, source, arg, 0);
-	}
+	else
+		load_list(s, source);
 	if (source->path != NULL && (s->is_csv || s->separator != NULL))
 		shape_check(s, source);
 	if (s->has_header && source->n > 0)
