@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "fs/batch/agent/keeper.h"
+#include "fs/cli/nodes.h"
 #include "fs/cli/proc.h"
 #include "fs/batch/hosts/basefile.h"
 #include "fs/batch/hosts/instance.h"
@@ -87,6 +88,36 @@ static void stop_stored_job(struct admission *a, const struct job *stored,
 		keeper_remove_queue(a->workdir, stored->queue);
 }
 
+/* Return whether this host has no worker, or the batch has no running command.
+ * A node without a quorum cannot tell, because commands outlast an outage. */
+static bool is_idle(const struct admission *a, const char *node_dir)
+{
+	if (state_lock_holder(a->workdir, LOCK_WORKERS) == 0)
+		return true;
+	json_t *status = instance_status(node_dir);
+	const json_t *queue = instance_queue(status, a->job->queue);
+	bool is = strcmp(nodes_word(status, "state"), "ready") == 0 &&
+		  nodes_number(queue, "running") == 0;
+
+	json_decref(status);
+	return is;
+}
+
+/* Commands inherit the environment of the login that started the keeper. So
+ * start a new keeper, unless this caller joins a run that is in progress. */
+static void renew_keeper(const struct admission *a)
+{
+	char *node_dir = state_node_dir(a->workdir);
+
+	/* A command may start while is_only_caller() waits, so check again. */
+	if (state_lock_holder(a->workdir, LOCK_KEEPER) != 0 &&
+	    is_idle(a, node_dir) && is_only_caller(a) && is_idle(a, node_dir)) {
+		keeper_stop(a->workdir);
+		keeper_start(a->workdir, node_dir, a->job->queue);
+	}
+	free(node_dir);
+}
+
 /* Replace the stored job with a->job. `setting` is the result of
  * job_difference(). The old job is stopped only after the new command has
  * passed its check, unless that check must first replace the base files. */
@@ -110,7 +141,10 @@ static const char *replace_job(struct admission *a, const struct job *stored,
 		state_move(a->workdir, STATE_NEW);
 	int rc = job_save(a->workdir, a->job);
 
-	return rc < 0 ? strerror(-rc) : NULL;
+	if (rc < 0)
+		return strerror(-rc);
+	renew_keeper(a);
+	return NULL;
 }
 
 const char *admission_run(struct admission *a, struct text *stderr_text)

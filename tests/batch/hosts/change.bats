@@ -168,3 +168,19 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	as_ann ringfs map -S n1 true ::: 1
 	are_bare 1
 }
+
+@test "a map that joins a running batch changes neither its commands nor their environment" {
+	logins 1
+	CALLER=1
+	make_job 1
+	local line=(-S : -k -c './job {} >/dev/null; echo $MODEL' ::: 1 2 3)
+	start_as_ann /dev/null first env MODEL=old ringfs map -j1 "${line[@]}"
+	wait_for 60 has_lines 1 starts
+	hang_up $!
+	start_as_ann /dev/null out env MODEL=new ringfs map -j2 "${line[@]}"
+	wait_for 60 has_lines 2 starts
+	rm hold
+	wait $!
+	[ "$(xargs <out)" = 'old old old' ]
+	[ "$(wc -l <starts)" = 3 ]
+}
