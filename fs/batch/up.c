@@ -165,7 +165,8 @@ static const struct cli_option down_options[] = {
 	 .help = "also remove the state directories and everything else that "
 		 "'up' created"},
 	{"force", .flag = &is_forced,
-	 .help = "with --remove: even if keys are unfinished"},
+	 .help = "with --remove: even if keys are unfinished, or a minority "
+		 "of the voters is stopped"},
 	{"batch", .value = "NAME", .text = &batch,
 	 .help = "remove the 'map -S' batch with this ID, and its results"},
 	LOGINS_SSH(logins),

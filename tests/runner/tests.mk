@@ -126,6 +126,11 @@ check-overlap:
 	@fs/packaging/deps test
 	@$(MAKE) -s -j$$(nproc) all
 	@tests/system/overlap.bash '$(ROWS)'
+.PHONY: check-second-runs
+check-second-runs:
+	@fs/packaging/deps all-tests
+	@$(MAKE) -s -j$$(nproc) all tools
+	@tests/system/second_runs.bash '$(ROWS)'
 bench:
 	@fs/packaging/deps bench
 	@$(MAKE) -s -j$$(nproc) all benches $(TOOL) $(SHIM)

@@ -97,7 +97,7 @@ struct plan_host {
 /* Set the first six members, and the names of the hosts; leave the rest zero. */
 struct plan {
 	enum goal goal;
-	bool is_forced; /* GOAL_REMOVE: even with unfinished keys */
+	bool is_forced; /* `down --remove --force` */
 	struct plan_host *hosts;
 	size_t n_hosts;
 	/* Perform an action. It must not call plan_step() or report events. */
