@@ -93,11 +93,17 @@ static const char *find_objection(const struct repair *r)
 	return r->inquiry_rc != 0 ? r->inquiry_errmsg : NULL;
 }
 
-/* Return why the log cannot be set aside yet, or NULL. */
-static const char *find_obstacle(const struct inquiry_result *answer)
+/* Return why the step is not safe yet, or NULL. */
+static const char *find_obstacle(const struct inquiry_result *answer,
+				 enum repair_step step)
 {
 	const struct hello_report *report = &answer->report;
 
+	/* A clone of a whole machine does not look moved. */
+	if (report->is_alive)
+		return "the other nodes still see this node running";
+	if (step != REPAIR_FROM_MEMBERS || answer->verdict == INQUIRY_MAJORITY)
+		return NULL;
 	if (answer->verdict == INQUIRY_SILENT)
 		return "no member answers";
 	if (answer->verdict == INQUIRY_OTHER_KEY)
@@ -108,10 +114,7 @@ static const char *find_obstacle(const struct inquiry_result *answer)
 	    (report->has_leader && report->proof == HELLO_UNPROVED))
 		return "the other nodes run a release that cannot prove a "
 		       "quorum";
-	if (answer->verdict != INQUIRY_MAJORITY)
-		return "the other nodes have no quorum without this one";
-	return report->is_alive ? "the other nodes still see this node running"
-				: NULL;
+	return "the other nodes have no quorum without this one";
 }
 
 /* An interrupted repair does not count, so that the next start can complete it. */
@@ -135,9 +138,9 @@ static const char *await_step(struct repair *r, enum repair_step *step)
 		remedy_ask_members(r);
 		*step = remedy_choose(r, !r->has_changed);
 		why = find_objection(r);
-		if (why != NULL || *step != REPAIR_FROM_MEMBERS)
+		if (why != NULL)
 			break;
-		const char *obstacle = find_obstacle(&r->answer);
+		const char *obstacle = find_obstacle(&r->answer, *step);
 
 		if (obstacle == NULL || boot_ms() >= until_ms)
 			return obstacle;

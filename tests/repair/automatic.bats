@@ -126,18 +126,22 @@ gives_up() { # K REASON
 }
 
 @test "a copy with the place of its original waits while the original runs" {
+	local file
 	stop_node n3
 	mkdir copy
 	cp -a n3/state copy
 	rm copy/state/place
 	launch_listed 3
 	started n3
-	damage_log copy
-	ON="nsenter --net=/run/netns/$(host_ns 3)" \
-		launch_node copy --new --expect 3 --join "$(addr 1)" --key-file key
-	waits_because copy 'the other nodes still see this node running'
-	stop_node copy
-	[ ! -e copy/state/damaged-1 ]
+	for file in copy/state/boot "$(segment copy)"; do
+		flip "$file" 0
+		: >log/copy
+		ON="nsenter --net=/run/netns/$(host_ns 3)" \
+			launch_node copy --new --expect 3 --join "$(addr 1)" --key-file key
+		waits_because copy 'the other nodes still see this node running'
+		stop_node copy
+	done
+	[ ! -e copy/state/repaired ]
 }
 
 @test "the next start completes a repair that was interrupted" {
