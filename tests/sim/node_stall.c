@@ -320,10 +320,12 @@ static void report(enum fault fault)
 	watch(names_cause, LATEST_S, true, "all name the cause");
 	struct node *former = find_leader();
 
+	world.now = former;
 	if (group_transfer(former->group, node_ms(former),
 			   group_server_id(
 				   find_follower(RING_ROLE_VOTER)->group)) != 0)
 		broken("the leader does not hand over");
+	world.now = NULL;
 	watch(blames_victim, LATEST_S, false, "all report the victim");
 	if (find_leader() == former)
 		broken("the leader has not changed");
