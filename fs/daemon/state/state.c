@@ -283,8 +283,9 @@ static int check_marks(const struct opening *o)
 		return 0;
 	return state_refuse_with(
 		o, REMEDY_REPAIR, -ESTALE,
-		"the state in '%.300s' was copied or restored, and "
-		"a later start of this node was in the cluster",
+		"the state in '%.300s' was copied or restored: "
+		"a later start of this node was in the cluster, or its "
+		"machine was reverted to a snapshot",
 		o->dir);
 }
 
