@@ -266,3 +266,60 @@ tests:
             exp_annotations: {summary: 3 runs of sync were skipped behind one that goes on}
       - {eval_time: 3m, alertname: RingfsCronMissed, exp_alerts: []}
       - {eval_time: 3m, alertname: RingfsCronHangs, exp_alerts: []}
+  - name: a healthy cluster hides neither a failure nor the end of another one
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_writable{job="test",instance="n1"}', values: 1x30}
+      - {series: 'ringfs_once_failed{job="test",instance="n1"}', values: 0x30}
+      - {series: 'ringfs_writable{job="live",instance="n1"}', values: 1x9 stale _x9 1x10}
+      - {series: 'ringfs_once_failed{job="live",instance="n1"}', values: 1x9 stale}
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: RingfsOnceFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: live}
+            exp_annotations: {summary: 1 runs of once have failed; ringfs status names them}
+      - {eval_time: 9m, alertname: RingfsDown, exp_alerts: []}
+      - eval_time: 19m
+        alertname: RingfsDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: live}
+            exp_annotations: {summary: No daemon of ringfs answers on any machine of live}
+      - {eval_time: 21m, alertname: RingfsDown, exp_alerts: []}
+  - name: a cluster has only an empty file, which is then no longer rewritten
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_writable{cluster="test"}', values: 1x30}
+      - {series: 'node_textfile_mtime_seconds{cluster="web",file="apt.prom"}', values: 0x30}
+      - series: 'node_textfile_mtime_seconds{cluster="live",instance="n1",file="/a/ringfs.prom"}'
+        values: 0+60x10 600x20
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RingfsDown
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: live}
+            exp_annotations: {summary: No daemon of ringfs answers on any machine of live}
+      - {eval_time: 19m, alertname: RingfsMetricsStale, exp_alerts: []}
+      - eval_time: 22m
+        alertname: RingfsMetricsStale
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: live, instance: n1, file: /a/ringfs.prom}
+            exp_annotations: {summary: ringfs.prom on n1 is no longer updated}
+  - name: one service keeps restarting, one restarts once, and one waits on a drained node
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_writable{instance="n1"}', values: 1x40}
+      - {series: 'ringfs_writable{instance="n2"}', values: 0x40}
+      - series: 'node_systemd_service_restart_total{instance="n1",name="ringfs-lead@a.service"}'
+        values: 0+1x20 20x20
+      - series: 'node_systemd_service_restart_total{instance="n1",name="ringfs.service"}'
+        values: 0x17 1x22
+      - series: 'node_systemd_service_restart_total{instance="n2",name="ringfs-lead@a.service"}'
+        values: 0+12x40
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: RingfsServiceRestarts
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, name: ringfs-lead@a.service}
+            exp_annotations: {summary: ringfs-lead@a.service keeps restarting on n1; see its journal}
+      - {eval_time: 30m, alertname: RingfsServiceRestarts, exp_alerts: []}
