@@ -241,8 +241,14 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	cp "$ROOT/man/examples/alerts.yml" "$ROOT/tests/status/alerts_test.yml" "$BATS_TEST_TMPDIR"
 	cd "$BATS_TEST_TMPDIR"
 	promtool test rules alerts_test.yml
-	jq '{groups: [{name: "panels", rules: [.panels[].targets[].expr |
-		{record: "panel", expr: sub("\\$__rate_interval"; "1m"; "g")}]}]}' \
-		"$ROOT/man/examples/dashboard.json" >panels.yml
-	promtool check rules --lint=none panels.yml
+}
+
+@test "the dashboard shows one cluster, and only its current numbers" {
+	need promtool jq
+	cd "$BATS_TEST_TMPDIR"
+	cp "$ROOT/tests/status/dashboard_test.yml" .
+	sed 's/$job/live/g; s/$cluster//g' "$ROOT/man/examples/dashboard.json" |
+		jq '{groups: [{name: "panels", rules: [.panels[] | .title as $title | .targets[] |
+			{record: .refId, labels: {$title}, expr}]}]}' >panels.yml
+	promtool test rules dashboard_test.yml
 }
