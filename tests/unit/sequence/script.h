@@ -66,7 +66,7 @@
 	/* The node was stopped, and did not crash. */ \
 	X(CLEAN, "clean", 1) \
 	/* 0: the highest feature level. */ \
-	X(LEVEL, "level", 1, 2, 3, 4, 4, 5, 6, 7, 8, 9, RING_LEVEL) \
+	X(LEVEL, "level", 1, 2, 3, 4, 4, 5, 6, 7, 8, 9, 10, RING_LEVEL) \
 	/* The number of nodes at the start; 0 means 1. */ \
 	X(NODES, "nodes", 2, 2, 3) \
 	/* Varies the order in which the twin is loaded. */ \
