@@ -176,6 +176,19 @@ uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue,
 /* Get the leader's wall clock in the last entry that was applied here. */
 uint64_t ring_clock_us(const struct ring *r);
 
+/* Return the highest fencing token that any key has been given. */
+uint64_t ring_last_token(const struct ring *r);
+
+/* The keys of a queue that are neither done nor parked. */
+struct ring_backlog {
+	uint32_t n_items, n_others; /* submitted by `map`, and by others */
+	bool is_busy; /* an item is running, or an idle worker will run it */
+};
+
+/* The cost is linear in the number of unfinished keys. */
+struct ring_backlog ring_queue_backlog(const struct ring *r,
+				       const struct ring_queue *q);
+
 /* Return the wall clock time at which the last attempt in queue ended, with any
  * outcome, or 0. The cost is linear in the number of unfinished keys. */
 uint64_t ring_ended_us(const struct ring *r, uint32_t queue);

@@ -245,6 +245,8 @@ struct ring_key {
 	uint8_t submitting : 1; /* the submission's handle is still open */
 	bool is_aborted : 1; /* a forced finish is discarding it; never stored */
 
+	uint8_t is_batch_item; /* see struct ring_args */
+
 	uint8_t flags;	/* enum ring_flag */
 	uint8_t cause;	/* enum ring_cause; read it with ring_key_verdict() */
 	uint8_t hidden; /* view.c: HIDDEN_ bits, why it is not shown */
@@ -586,6 +588,8 @@ struct ring_args {
 	 * which is dropped below its level, the policy `again` does the same
 	 * for a submission that is complete. */
 	uint8_t is_again, is_exclusive;
+	/* RING_SUBMIT: `map` submits the key. Dropped below its level. */
+	uint8_t is_batch_item;
 	uint8_t is_nowait; /* RING_NEXT */
 	uint8_t sets;	   /* RING_SET: enum ring_attribute */
 	/* The queue. An operation that names the id of a key needs none. ENOENT

@@ -241,6 +241,7 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 	op->args.retain_s =
 		(uint32_t)least(record_number(&r, "retain"), UINT32_MAX);
 	op->args.is_exclusive = record_number(&r, "exclusive") != 0;
+	op->args.is_batch_item = record_number(&r, "batch") != 0;
 	op->args.is_complete |= op->args.is_again; /* at the top level, too */
 	/* A claim begins now, so it cannot wait. */
 	if (rc == 0 && op->type == RING_CLAIM && a->sets & ~RING_SETS_ITEM)

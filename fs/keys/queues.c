@@ -181,11 +181,13 @@ static int get_activity(const struct ring *ring, const struct ring_queue *q,
 {
 	if (q == NULL)
 		return -ENOENT;
+	struct ring_backlog backlog = ring_queue_backlog(ring, q);
+
 	put_time(out, "clock", ring_clock_us(ring));
 	put_time(out, "ended", ring_ended_us(ring, q->id));
-	text_printf(out, "busy %d\n",
-		    q->n_running > 0 || (q->n_idle > 0 &&
-					 q->n_waiting + q->n_retrying > 0));
+	text_printf(out, "busy %d\nitems %" PRIu32 "\nothers %" PRIu32 "\n",
+		    backlog.is_busy, backlog.n_items, backlog.n_others);
+	text_printf(out, "token %" PRIu64 "\n", ring_last_token(ring));
 	return 0;
 }
 

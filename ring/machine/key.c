@@ -108,6 +108,7 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 	if (k->level >= RING_QUEUES_LEVEL)
 		key->flags &= RING_FLAG_ONCE;
 	key->queue = op->args.queue;
+	key->is_batch_item = op->args.is_batch_item;
 	if (key->queue != RING_TOP)
 		queue_of(k, key)->newest = key->id;
 	return key;

@@ -88,6 +88,7 @@ static const struct column arg_columns[] = {
 	{52, 5, FIELD_MEMBER(struct ring_args, is_forced)},
 	{53, 6, FIELD_MEMBER(struct ring_args, is_unlink)},
 	{54, 10, FIELD_MEMBER(struct ring_args, first_token)},
+	{55, 11, FIELD_MEMBER(struct ring_args, is_batch_item)},
 	{60, 5, FIELD_MEMBER(struct ring_args, fingerprint)},
 	{61, 5, FIELD_MEMBER(struct ring_args, changed_files)},
 	{62, 6, FIELD_MEMBER(struct ring_args, is_unsupervised)},
@@ -104,6 +105,7 @@ static const struct column key_columns[] = {
 	{12, 5, FIELD_MEMBER(struct ring_key, cause)},
 	{20, 6, FIELD_MEMBER(struct ring_key, supervision)},
 	{21, 6, FIELD_MEMBER(struct ring_key, reserve_s)},
+	{22, 11, FIELD_MEMBER(struct ring_key, is_batch_item)},
 };
 
 #define TAG_POLICY 32 /* the tag of the first policy field */

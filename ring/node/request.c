@@ -109,6 +109,8 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 	}
 	if (machine_level(r->keys) < RING_LEVEL_1_4)
 		args.is_unsupervised = args.is_implicit = args.is_unlink = 0;
+	if (machine_level(r->keys) < RING_BATCH_ITEM_LEVEL)
+		args.is_batch_item = 0;
 	if (args.first_token == op->id)
 		args.first_token = 0;
 	return args;

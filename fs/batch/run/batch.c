@@ -82,7 +82,8 @@ static void submit(struct map *m)
 		messages_check_item(&m->messages, item);
 		adder_add(&adder, &(struct new_key){.item = item,
 						    .fingerprint = copies,
-						    .args.is_exclusive = 1});
+						    .args.is_exclusive = 1,
+						    .args.is_batch_item = 1});
 		free(copies);
 		free(item);
 	}

@@ -92,6 +92,8 @@ void adder_add(struct adder *a, const struct new_key *key)
 		record_add_string(out, "fingerprint", key->fingerprint);
 	if (key->args.is_exclusive)
 		record_add_number(out, "exclusive", 1);
+	if (key->args.is_batch_item)
+		record_add_number(out, "batch", 1);
 	for (size_t i = 0; i < key->n_after; i++)
 		add_dependency_field(out, key->after[i]);
 	text_puts(out, "\n");
