@@ -24,7 +24,7 @@
 #define WORK_FREE_MIB  64 /* free space needed to store output */
 #define COUNT_UNKNOWN  UINT_MAX
 /* Size of the body of FRAME_VIEW. All zeros means that no reader has sent one. */
-#define VIEW_BYTES 17
+#define VIEW_BYTES 25
 
 enum frame {
 	/* To the agent. */
@@ -60,7 +60,7 @@ enum frame {
 	/* From the reader, through the agent. */
 
 	/* The queue's initial state (struct reuse_view):
-	 * is_running u8 | began_us u64 | ended_us u64 */
+	 * is_running u8 | began_us u64 | ended_us u64 | idle_token u64 */
 	FRAME_VIEW,
 	/* Outdated results are removed, so the closed queue may be reopened. */
 	FRAME_REVIEWED,

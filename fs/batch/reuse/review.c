@@ -48,6 +48,7 @@ static enum reuse check_written_file(const struct review *r,
 struct queue_record {
 	struct fingerprint files;
 	uint64_t changed; /* the queue's `changed` mask (paths.h) */
+	uint64_t token;	  /* the cluster's last token; 0 from an older daemon */
 	bool is_busy;
 };
 
@@ -60,6 +61,7 @@ static int read_queue_fingerprint(const struct review *r,
 
 	recorder_parse_fingerprint(facts.base, &out->files);
 	out->changed = cli_number_in(facts.base, "changed");
+	out->token = cli_number_in(facts.base, "token");
 	out->is_busy = cli_number_in(facts.base, "busy") != 0;
 	text_finish(&facts);
 	return rc == -ENODATA ? 0 : rc;
@@ -225,6 +227,8 @@ static int read_queue_activity(struct review *r)
 			wall_us());
 		r->view.ended_us = stored_parse_time_us(facts.base, "ended");
 		r->view.is_running = cli_number_in(facts.base, "busy") != 0;
+		if (!r->view.is_running)
+			r->view.idle_token = cli_number_in(facts.base, "token");
 	} else if (rc == -ENODATA) {
 		rc = read_legacy_activity(r);
 	}
@@ -313,6 +317,10 @@ int review_batch(struct review *r)
 	bool starts_over =
 		r->view.is_fresh || r->shared_finding.verdict >= REUSE_CHANGED;
 
+	/* Another `map` may have added results of the old files since this one
+	 * began. They would look valid under the new fingerprint. */
+	if (is_outdated && is_idle)
+		r->view.idle_token = q.token;
 	if (is_outdated)
 		rc = remove_results(r, !starts_over);
 	if (rc == 0 && starts_over && is_idle && q.files.n > 0) {
@@ -360,7 +368,8 @@ static enum reuse check_file(struct review *r, const struct path *path,
 		rule_check_item_file(&result->files, now.state, traits);
 
 	if (verdict == REUSE_UNCHECKED && r->share_view != NULL &&
-	    rule_is_from_earlier_run(&r->view, result->ended_us) &&
+	    rule_is_from_earlier_run(&r->view, result->ended_us,
+				     result->token) &&
 	    rule_is_unverified(&result->files, now.state))
 		return REUSE_UNVERIFIED;
 	if (verdict == REUSE_MODIFIED && traits & PATH_CREATED)
@@ -424,7 +433,7 @@ static enum reuse check_result(struct review *r, const char *item,
 {
 	struct finding found = {0};
 
-	if (rule_is_rerun_requested(&r->view, result->ended_us,
+	if (rule_is_rerun_requested(&r->view, result->ended_us, result->token,
 				    result->has_failed))
 		return REUSE_OUTDATED;
 	if (r->paths != NULL)

@@ -286,15 +286,17 @@ int64_t rule_clock_skew_us(uint64_t before_us, uint64_t stamp_us,
 	return stamp_us < before_us ? -(int64_t)(before_us - stamp_us) : 0;
 }
 
-bool rule_is_from_earlier_run(const struct reuse_view *v, uint64_t ended_us)
+bool rule_is_from_earlier_run(const struct reuse_view *v, uint64_t ended_us,
+			      uint64_t token)
 {
-	return local_us(v, ended_us) <= (int64_t)v->began_us;
+	return (token != 0 && token <= v->idle_token) ||
+	       local_us(v, ended_us) <= (int64_t)v->began_us;
 }
 
 bool rule_is_rerun_requested(const struct reuse_view *v, uint64_t ended_us,
-			     bool has_failed)
+			     uint64_t token, bool has_failed)
 {
-	return rule_is_from_earlier_run(v, ended_us) &&
+	return rule_is_from_earlier_run(v, ended_us, token) &&
 	       ((v->retries_failed && has_failed) ||
 		(v->is_fresh && !v->is_running));
 }

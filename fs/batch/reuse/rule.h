@@ -67,6 +67,8 @@ struct reuse_view {
 	uint64_t began_us; /* when this `map` began, by the local clock */
 	/* When the queue's last command ended, by the Raft leader's clock. */
 	uint64_t ended_us;
+	/* The cluster's last token at a time when the batch was idle, or 0. */
+	uint64_t idle_token;
 };
 
 /* Return the role of a per-item file, given its states before and after the
@@ -147,11 +149,13 @@ int64_t rule_clock_skew_us(uint64_t before_us, uint64_t stamp_us,
 
 /* Return whether a result made at ended_us already existed when this `map`
  * started. A later result belongs to this run, even if a concurrent `map` made
- * it. */
-bool rule_is_from_earlier_run(const struct reuse_view *v, uint64_t ended_us);
+ * it. Clocks can step back, so a result also counts as earlier if its token
+ * shows that it existed when the batch was idle. token is 0 if unknown. */
+bool rule_is_from_earlier_run(const struct reuse_view *v, uint64_t ended_us,
+			      uint64_t token);
 
 /* Return whether --fresh or --retry-failed applies to a result. */
 bool rule_is_rerun_requested(const struct reuse_view *v, uint64_t ended_us,
-			     bool has_failed);
+			     uint64_t token, bool has_failed);
 
 #endif

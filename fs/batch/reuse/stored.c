@@ -123,8 +123,9 @@ static int queue_ctl_command(struct removal *s, const char *word,
 static int remove_if_obsolete(struct removal *s, const char *name,
 			      uint64_t ended_us, uint64_t token)
 {
-	if (s->input != NULL ? tasks_find(s->input, name) != NULL
-			     : !rule_is_from_earlier_run(s->view, ended_us))
+	if (s->input != NULL
+		    ? tasks_find(s->input, name) != NULL
+		    : !rule_is_from_earlier_run(s->view, ended_us, token))
 		return 0;
 	s->counts.n_removed++;
 	return s->unlinks ? unlink_key(s, name)

@@ -291,7 +291,7 @@ static void on_interrupted(void *data, const struct task *task,
 	const struct batch_caller *caller = m->batch->caller;
 
 	if (task->is_old && ended_us != 0 &&
-	    rule_is_from_earlier_run(&m->results.review.view, ended_us))
+	    rule_is_from_earlier_run(&m->results.review.view, ended_us, 0))
 		return; /* the interruption was in an earlier run */
 	/* Do not report a command that --halt stopped, or that an earlier
 	 * reader has reported. */

@@ -70,11 +70,13 @@ static void share_view(struct reuse_view *view)
 		view->is_running = was_running;
 		view->began_us = began_us - (uint64_t)view->skew_us;
 		view->ended_us = bytes_u64(&first);
+		view->idle_token = bytes_u64(&first);
 		return;
 	}
 	buf_u8(&b, view->is_running);
 	buf_u64(&b, view->began_us + (uint64_t)view->skew_us);
 	buf_u64(&b, view->ended_us);
+	buf_u64(&b, view->idle_token);
 	put_frame(FRAME_VIEW, &b);
 }
 

@@ -180,16 +180,24 @@ static void test_clock(int64_t skew)
 		  REUSE_OK);
 	check_int(rule_check_by_time(&v, NOW, old, false), REUSE_CHANGED);
 	check_int(rule_check_by_time(&v, NOW, old, true), REUSE_DOUBTFUL);
-	check(!rule_is_rerun_requested(&v, old, true), "a failure is reused");
+	check(!rule_is_rerun_requested(&v, old, 8, true),
+	      "a failure is reused");
 	v.retries_failed = true;
-	check(rule_is_rerun_requested(&v, old, true), "unless it is retried");
-	check(!rule_is_rerun_requested(&v, old, false), "a success stays");
+	check(rule_is_rerun_requested(&v, old, 8, true),
+	      "unless it is retried");
+	check(!rule_is_rerun_requested(&v, old, 8, false), "a success stays");
 	v.is_fresh = true;
-	check(rule_is_rerun_requested(&v, old, false), "except with --fresh");
-	check(!rule_is_rerun_requested(&v, NOW + 1001 + skew, true),
+	check(rule_is_rerun_requested(&v, old, 8, false),
+	      "except with --fresh");
+	check(!rule_is_rerun_requested(&v, NOW + 1001 + skew, 8, true),
 	      "a concurrent run");
+	v.idle_token = 7;
+	check(rule_is_rerun_requested(&v, NOW + HOUR + skew, 7, false),
+	      "the clock has stepped back");
+	check(!rule_is_rerun_requested(&v, NOW + HOUR + skew, 8, false),
+	      "a later token");
 	v.is_running = true;
-	check(!rule_is_rerun_requested(&v, old, false),
+	check(!rule_is_rerun_requested(&v, old, 8, false),
 	      "a running batch is joined");
 }
 
