@@ -86,6 +86,7 @@ enum frame {
 	/* From that agent: serial u32 | bytes. A frame without bytes ends the
 	 * transfer. */
 	FRAME_PULLED,
+	FRAME_REFRESHED, /* from the reader: --fresh has reached all items */
 };
 
 #define READ_RESUMED 1 /* this reader takes over from an earlier one */

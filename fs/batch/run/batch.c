@@ -451,6 +451,22 @@ static void perform(struct map *m, enum batch_action action)
 	}
 }
 
+/* Record when --fresh has dealt with all items. Until then, a run without it
+ * could print old results. In a named queue, they are discarded one by one. */
+static void track_refresh(struct map *m)
+{
+	const struct batch *b = m->batch;
+	const struct tasks *all = &m->tracker.tasks;
+	size_t n_reviewed = all->n_in[TASK_PENDING] + all->n_in[TASK_COLLECTED];
+
+	if (m->messages.is_refreshed || m->core.phase != BATCH_RUNNING ||
+	    !b->input->is_over || (!b->owns_queue && n_reviewed < all->n))
+		return;
+	m->messages.is_refreshed = true;
+	if (b->caller != NULL)
+		b->caller->send_status(FRAME_REFRESHED, 0);
+}
+
 static void step(struct map *m)
 {
 	const struct tracker *t = &m->tracker;
@@ -472,6 +488,9 @@ static void step(struct map *m)
 		.n_failed = m->results.n_failed,
 		.n_reused = m->results.n_old - m->messages.n_reused};
 
+	track_refresh(m);
+	pool_child_set_advice(messages_how_to_resume(m->batch->is_fresh,
+						     m->messages.is_refreshed));
 	pool_child_set_left(tracker_left(t) - t->tasks.n_in[TASK_NEW]);
 	pool_child_set_reused(facts.n_reused);
 	perform(m, batch_core_next(&m->core, &facts));
@@ -532,7 +551,7 @@ int batch_run(struct cli *c, const struct batch *b)
 	m.tracker.outcomes.data = m.results.data = &m;
 	/* With -S, the user's `map` prints how to resume after a signal. */
 	if (b->caller == NULL)
-		pool_child_catch_signals(c, b->is_fresh);
+		pool_child_catch_signals(c);
 	while (m.core.phase != BATCH_OVER)
 		step(&m);
 	status = m.tracker.status != 0 ? m.tracker.status : report_summary(&m);

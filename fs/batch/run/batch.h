@@ -39,7 +39,8 @@ struct batch_caller {
 	 * caller. In a reader that takes over, this overwrites *view with that
 	 * state. Called before any result is sent. */
 	void (*share_view)(struct reuse_view *view);
-	/* Send FRAME_REVIEWED, FRAME_ADMITTED or FRAME_COMPLETE. */
+	/* Send FRAME_REVIEWED, FRAME_ADMITTED, FRAME_REFRESHED or
+	 * FRAME_COMPLETE. */
 	void (*send_status)(enum frame type, uint8_t value);
 	/* Read the caller's receipts, and pass them to flow. Call this when fd
 	 * is readable. */

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "fs/batch/run/delivery.h"
+#include "fs/batch/run/messages.h"
 #include "fs/batch/hosts/basefile.h"
 #include "fs/batch/hosts/fleet.h"
 #include "fs/batch/hosts/job.h"
@@ -31,7 +32,8 @@ static struct {
 	struct printer printer;
 	/* The reader's stderr, buffered until the earlier results are printed. */
 	struct text messages;
-	bool has_begun; /* a reader was chosen */
+	bool has_begun;	   /* a reader was chosen */
+	bool is_refreshed; /* FRAME_REFRESHED has arrived */
 	/* Why a host refused the job before a reader was chosen. */
 	enum conflict conflict;
 	struct notice {
@@ -144,6 +146,8 @@ static void on_frame(enum frame type, struct bytes_in body)
 		text_add(&caller.messages, body.at, bytes_left(&body));
 	else if (type == FRAME_NOTICE)
 		print_notice(body);
+	else if (type == FRAME_REFRESHED)
+		caller.is_refreshed = true;
 	else
 		delivery_handle_frame(&caller.delivery, type, body);
 }
@@ -361,15 +365,17 @@ static const char *how_to_resume(const struct fleet *f)
 	/* Running the same command would fail in the same way. */
 	if (f->plan.status == EX_CONFIG)
 		return "";
-	if (delivery_is_halted(&caller.delivery))
+	bool has_old_results = f->plan.may_start_over && f->job.keeps_queue &&
+			       !caller.is_refreshed;
+
+	if (delivery_is_halted(&caller.delivery) && !has_old_results)
 		return f->plan.may_start_over
 			       ? "; it has halted, so replace --fresh with "
 				 "--retry-failed to resume"
 			       : "; it has halted, so run the same command "
 				 "with --retry-failed to resume";
-	return f->plan.may_start_over
-		       ? "; run the same command without --fresh to resume"
-		       : "; run the same command again to resume";
+	return messages_how_to_resume(f->plan.may_start_over,
+				      caller.is_refreshed);
 }
 
 static void report_leftovers(const struct fleet *f)

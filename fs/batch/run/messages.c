@@ -292,12 +292,26 @@ void messages_summary(struct messages *m, size_t n_not_retried)
 			n_not_retried, queue_name(m));
 }
 
+const char *messages_how_to_resume(bool is_fresh, bool is_refreshed)
+{
+	if (!is_fresh)
+		return "; run the same command again to resume";
+	return is_refreshed ? "; run the same command without --fresh to resume"
+			    : "; --fresh has not reached all items, so run the "
+			      "same command again to start over";
+}
+
 void messages_failures(struct messages *m, bool is_halted)
 {
 	const char *how = m->batch->is_fresh ? " instead of --fresh" : "";
 	size_t n_old = m->results->n_old_failed;
 
-	if (is_halted)
+	if (is_halted && m->batch->is_fresh && !m->batch->owns_queue &&
+	    !m->is_refreshed)
+		cli_say(begin_message(m),
+			"halted; any remaining items stay in the queue '%s'%s",
+			queue_name(m), messages_how_to_resume(true, false));
+	else if (is_halted)
 		cli_say(begin_message(m),
 			"halted%s; any remaining items stay in the queue '%s'; "
 			"to continue, run the same command with "

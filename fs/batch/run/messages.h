@@ -16,6 +16,8 @@ struct messages {
 	json_t *barred; /* the set of barred nodes reported so far */
 
 	size_t n_reused; /* results of earlier runs that have been reported */
+	/* No item of the whole input has a result that --fresh must still discard. */
+	bool is_refreshed;
 	bool has_warned_of_dash;
 	size_t n_interrupted, n_lost;
 	/* Items with lost work since naming_ms, for rate limiting. */
@@ -55,6 +57,9 @@ void messages_summary(struct messages *m, size_t n_not_retried);
  * run were reported again. Just repeating the command would not help in either
  * case. */
 void messages_failures(struct messages *m, bool is_halted);
+
+/* Return how to go on after an interruption, as a clause that begins with "; ". */
+const char *messages_how_to_resume(bool is_fresh, bool is_refreshed);
 
 /* Warn that the queue's limit on attempts overrides --retries 0. */
 void messages_attempts_limited(const struct cli *c, const struct batch *b,

@@ -29,6 +29,7 @@ static int exit_pipe = -1;
 static volatile sig_atomic_t n_left, n_reused;
 /* The end of the message "interrupted, with N left ...". */
 static struct text resume_hint;
+static char *queue; /* the queue's name, for that message */
 
 /* Write begin, number and end to stderr, unless number is 0 or stderr would
  * block. This is async-signal-safe. */
@@ -86,16 +87,28 @@ void pool_child_set_reused(size_t n)
 	n_reused = (sig_atomic_t)n;
 }
 
-void pool_child_catch_signals(const struct cli *c, bool is_fresh)
+void pool_child_set_advice(const char *advice)
+{
+	static const char *current;
+	sigset_t was;
+
+	if (queue == NULL || advice == current)
+		return;
+	current = advice;
+	block_signals(&was);
+	resume_hint.len = 0;
+	text_printf(&resume_hint,
+		    " left in the queue%s; to drop them: ringfs cancel --all "
+		    "-Q '%s'\n",
+		    advice, queue);
+	pthread_sigmask(SIG_SETMASK, &was, NULL);
+}
+
+void pool_child_catch_signals(const struct cli *c)
 {
 	struct sigaction action = {.sa_handler = on_fatal_signal}, was;
-	char *queue = cli_printable(c->m.queue);
 
-	text_printf(&resume_hint,
-		    " left in the queue; run the same command %s to resume; "
-		    "to drop them: ringfs cancel --all -Q '%s'\n",
-		    is_fresh ? "without --fresh" : "again", queue);
-	free(queue);
+	queue = cli_printable(c->m.queue);
 	sigfillset(&action.sa_mask);
 	for (size_t i = 0; i < N_FATAL_SIGNALS; i++)
 		if (sigaction(fatal_signals[i], NULL, &was) == 0 &&
