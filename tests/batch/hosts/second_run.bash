@@ -108,7 +108,7 @@ apply_change() { # CHANGE
 	library) echo new >library ;;
 	program) write_program old edited ;;
 	argument) ARGUMENT=new ;;
-	input) echo edited >1 ;;
+	input) echo edited >./1 ;;
 	output) rm 1.out ;;
 	more) seq 4 >items ;;
 	fewer) seq 2 >items ;;
