@@ -57,6 +57,10 @@ static void put_obstacle(const struct facts *f, const struct ring_queue *q,
 		text_puts(out, " keeps failing");
 		return;
 	}
+	if (o->kind == RING_OBSTACLE_OUTAGE) {
+		text_puts(out, " and other jobs fail, and none succeeds");
+		return;
+	}
 	if (o->kind == RING_OBSTACLE_RELEASE) {
 		text_printf(out, " %s, but has not been released on ",
 			    o->key->flags & RING_FLAG_CANCELLED

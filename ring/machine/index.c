@@ -209,6 +209,8 @@ static void count(struct machine *k, const struct ring_key *key,
 		staffing_on_leave(k, q, key);
 	if (was->is_taken && n < 0)
 		node->worked_us = k->wall_us;
+	if (n > 0)
+		outage_on_change(k, q, key);
 	if (was->has_top_worker)
 		node->pub.n_busy += (uint32_t)n;
 	if (was->has_failed && was->holder != RING_NONE)

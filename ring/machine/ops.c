@@ -605,6 +605,8 @@ static void count_success(struct act *a)
 	struct ring_queue *q = &queue_of(a->k, a->key)->pub;
 	bool has_totals = queue_has_totals(a->k, a->key);
 
+	staffing_on_success(a->k, a->key);
+	outage_on_success(a->k, queue_of(a->k, a->key), a->key);
 	if (has_totals)
 		q->last_done_us = a->k->wall_us;
 	if (q->id == RING_TOP &&

@@ -70,3 +70,16 @@ reports() { # TEXT: all active conditions, with their details
 	run -0 ringfs status --check
 	[[ $output == *' parked=3' ]]
 }
+
+@test "jobs that all fail are stuck until one succeeds" {
+	one_node
+	ringfs queue q patience=1s attempts=1000 backoff=1s..1s
+	for k in 1 2 3; do ringfs submit -Q q $k; done
+	spawn "$RINGFS_BIN" work -Q q -- sh -c 'test -e repaired' 2>/dev/null
+	worker=$!
+	wait_for 20 grep "^keys_stuck .* in q and other jobs fail, and none succeeds" "$M/status/health"
+	touch repaired
+	wait_for 20 ringfs status --check
+	kill "$worker"
+	wait_for 20 gone "$worker"
+}

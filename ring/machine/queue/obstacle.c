@@ -243,6 +243,24 @@ static void check_failures(struct search *s, const struct ring_key *key)
 			n < RING_HISTORY_MAX - 1 ? first_us : 0);
 }
 
+/* While a job runs, it may be about to succeed, so only the time up to the last failure
+ * counts. A batch reports its failures to its caller. */
+static void check_outage(struct search *s)
+{
+	const struct queue *q = s->q;
+	const struct outage_job *job = outage_find(s->k, q, s->now_ms);
+
+	if (job == NULL || q->pub.is_batch || queue_is_spread(q) ||
+	    ring_queue_is_halted(&q->pub))
+		return;
+	uint64_t since_us = job->since_us;
+
+	if (q->pub.n_running + q->staffing.n_taken > 0)
+		since_us += s->now_us - least(q->outage.failure_us, s->now_us);
+	record_obstacle(s, RING_OBSTACLE_OUTAGE, machine_find_id(s->k, job->id),
+			since_us);
+}
+
 /* Return a cancelled key that the dependency t covers, or NULL. */
 static const struct ring_key *find_cancelled(const struct machine *k,
 					     struct target t)
@@ -359,5 +377,6 @@ struct ring_obstacle machine_queue_obstacle(const struct machine *k,
 		check_queue(&s);
 	if (k->n_cancelled > 0)
 		check_blocked_keys(&s);
+	check_outage(&s);
 	return s.found;
 }

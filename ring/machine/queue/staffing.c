@@ -53,6 +53,16 @@ void staffing_on_leave(const struct machine *k, struct queue *q,
 	s->claimed_us = claimed_us;
 }
 
+void staffing_on_success(struct machine *k, const struct ring_key *key)
+{
+	if (key->queue != RING_TOP || key->state != RING_OFFERED ||
+	    ring_key_is_once(key))
+		return;
+	staffing_on_leave(k, &k->top, key);
+	if (key->holder != RING_NONE)
+		node_at(k, key->holder)->worked_us = k->wall_us;
+}
+
 static uint64_t n_ended_attempts(const struct queue *q)
 {
 	return q->pub.n_succeeded + q->pub.n_failed;

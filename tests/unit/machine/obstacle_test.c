@@ -224,6 +224,25 @@ static void test_returned_shard(void)
 	world_end("returning a shard does not restart its patience");
 }
 
+static void test_script(void)
+{
+	world_claims = RING_CLAIMS_OWNER;
+	world_begin(RING_LEVEL, RING_KEEP_S, 16);
+	pass(HOUR_MS);
+	for (int i = 0; i < 5; i++)
+		check_int(submit(RING_TOP, named("%d", i), 0), 0);
+	for (int i = 0; i < 4; i++) {
+		pass(40 * SECOND_MS);
+		check_int(obstacle(w.k, RING_TOP).kind, RING_OBSTACLE_NONE);
+		check_int(act(RING_TOP, RING_FINISH, named("%d", i)), 0);
+		check_int(machine_unstaffed_us(w.k, RING_TOP, w.now_ms * 1000),
+			  w.now_ms * 1000);
+	}
+	check_gets_stuck(RING_TOP, "4", RING_OBSTACLE_OWNER);
+	world_end(
+		"a script that finishes keys without taking them is a worker");
+}
+
 static void run(uint64_t seed)
 {
 	(void)seed;
@@ -242,6 +261,7 @@ static void run(uint64_t seed)
 	test_failing_shard(RING_HISTORY_MAX - 1, SECOND_MS);
 	test_returned_shard();
 	test_top_level();
+	test_script();
 }
 
 int main(void)
