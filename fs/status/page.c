@@ -375,6 +375,18 @@ static void put_node_table(const struct facts *f, struct text *out)
 	free(rows);
 }
 
+/* Show tabs as spaces, because one would get the text percent-encoded. */
+static void put_error_cell(struct text *out, const char *error)
+{
+	char *shown = xstrdup(error != NULL ? error : "");
+
+	for (char *c = shown; *c != '\0'; c++)
+		if (*c == '\t')
+			*c = ' ';
+	put_text_cell(out, shown, 200);
+	free(shown);
+}
+
 static void put_key_row(const struct facts *f, struct text *out,
 			const struct ring_key *key, bool has_failed)
 {
@@ -385,10 +397,7 @@ static void put_key_row(const struct facts *f, struct text *out,
 	put_age(out, key->since_us);
 	put_number(out, "attempts", key->attempts);
 	if (has_failed)
-		put_text_cell(out,
-			      ring_key_error(key) != NULL ? ring_key_error(key)
-							  : "",
-			      200);
+		put_error_cell(out, ring_key_error(key));
 	else
 		put_name_cell(out, "node", facts_node_name(f, key->holder));
 	text_puts(out, "\n");

@@ -38,7 +38,7 @@ void facts_put_xml(struct text *out, const char *name, size_t max)
 	struct text shown = {0};
 	size_t n = 0;
 
-	facts_put_name(&shown, name);
+	facts_put_sentence(&shown, name);
 	for (size_t i = 0; i < shown.len; i++) {
 		char c = shown.base[i];
 		if (((unsigned char)c & 0xc0) != 0x80 && max && n++ == max) {

@@ -40,3 +40,12 @@ browse() { # FILE
 		done
 	done
 }
+
+@test "the page shows an error with a tab as plain text" {
+	need fuse
+	one_node
+	ringfs queue q attempts=1
+	ringfs submit -Q q k
+	run ringfs work -Q q --once -- sh -c 'printf "café:\tno milk\n" >&2; exit 1'
+	wait_for 20 grep 'the command ended .*café: no milk' "$M/status/index.html"
+}
