@@ -131,7 +131,7 @@ static int open_root(const char *verb, char *dir, struct cli_mount *out)
 	out->keys_fd = out->fd;
 	if (out->fd >= 0)
 		return 0;
-	cli_say(verb, "'%s': %s", dir, strerror(-rc));
+	no_ring_explain(verb, "'%s': %s", dir, strerror(-rc));
 	cli_mount_finish(out);
 	return rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
 }
@@ -153,8 +153,9 @@ static int find_named(const char *verb, const char *what, const char *dir,
 
 	if (why == NULL)
 		why = rc < 0 ? strerror(-rc) : "no ringfs is mounted here";
-	cli_say(verb, "%s'%s': %s%s%s", what, dir, why,
-		advice != NULL ? "; " : "", advice != NULL ? advice : "");
+	no_ring_explain(verb, "%s'%s': %s%s%s", what, dir, why,
+			advice != NULL ? "; " : "",
+			advice != NULL ? advice : "");
 	free(advice);
 	return rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
 }

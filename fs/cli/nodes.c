@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/no_ring.h"
 #include "fs/cli/proc.h"
 #include "fs/status/word.h"
 #include "fs/text/json.h"
@@ -143,12 +144,12 @@ int nodes_ask_any(const char *verb, const struct cli_mount *m, json_t **out)
 
 	if (rc == 0)
 		return EX_OK;
-	cli_say(verb, "'%s': %s", m->dir,
-		rc == -ETIMEDOUT  ? "the daemon does not answer"
-		: rc == -ENOTCONN ? cli_why_disconnected()
-		: rc == -EBADMSG  ? "status/json is not valid JSON"
-		: rc == -ENOENT	  ? "no ringfs is mounted here"
-				  : strerror(-rc));
+	no_ring_explain(verb, "'%s': %s", m->dir,
+			rc == -ETIMEDOUT  ? "the daemon does not answer"
+			: rc == -ENOTCONN ? cli_why_disconnected()
+			: rc == -EBADMSG  ? "status/json is not valid JSON"
+			: rc == -ENOENT	  ? "no ringfs is mounted here"
+					  : strerror(-rc));
 	return rc == -ETIMEDOUT || rc == -ENOENT ? EX_UNAVAILABLE
 						 : cli_status_of(rc);
 }

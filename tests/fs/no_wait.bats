@@ -162,6 +162,22 @@ status_says() { # TEXT
 	wait_for 20 grep "$A have different secret keys.*restart" b/mnt/status/reason
 }
 
+check_says() { # TEXT
+	ringfs status --check 2>/dev/null | grep "^RINGFS CRITICAL: .*$1"
+}
+
+@test "status --check says on standard output why a daemon does not serve" {
+	stopped_pair --persistent
+	check_says 'the daemon is dead'
+	BIND=$A launch_node a --persistent
+	wait_for 20 check_says 'the daemon is still starting: .'
+	rm b/state/key
+	ringfs keygen b/state/key
+	BIND=$B launch_node b
+	RINGFS=$PWD/b/mnt wait_for 20 check_says 'different secret keys'
+	detach_now "$M"
+}
+
 script_waits_for_quorum() { # ARG...: for a
 	need inotifywait getfattr pgrep
 	stopped_pair "$@"

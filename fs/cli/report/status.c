@@ -2,6 +2,7 @@
 /* status: print how the ring is. Everything comes from a single reading of
  * status/json, so that all lines describe the same instant. */
 #include "fs/cli/conditions.h"
+#include "fs/cli/no_ring.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/verb.h"
 
@@ -311,7 +312,12 @@ static int show_check(const json_t *document)
 static int show_down(void)
 {
 	if (for_nagios) {
-		puts("RINGFS CRITICAL: no daemon answers");
+		char *reason = cli_printable(no_ring_reason());
+
+		fputs("RINGFS CRITICAL: ", stdout);
+		print_without_bars(reason);
+		putchar('\n');
+		free(reason);
 		return CHECK_CRITICAL;
 	}
 	if (for_prometheus)
