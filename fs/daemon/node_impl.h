@@ -68,6 +68,8 @@ struct node {
 	uv_work_t first_work, log_work;
 	uv_fs_t look; /* at the root of the mount */
 	uv_timer_t tick, join;
+	uv_timer_t unmount; /* runs once the FUSE connection has ended */
+	unsigned n_unmount_checks;
 	uint64_t wake_ms;	/* when tick should fire */
 	uint64_t join_due_ms;	/* when join should fire */
 	uint64_t lease_wait_ms; /* spent waiting for a former lease to expire */

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/backup/backup.h"
@@ -32,6 +33,10 @@
 
 #define JOIN_MS	   10000
 #define HELD_UP_MS 1000 /* the loop was blocked */
+
+/* How long a mount may outlast its FUSE connection, and still count as unmounted. */
+#define UNMOUNT_CHECK_MS 10
+#define UNMOUNT_CHECKS	 100
 
 #define NO_WAIT_HINT "; to wait in the background, use --no-wait"
 
@@ -144,12 +149,37 @@ void node_serve_when_ready(struct node *n)
 		begin_to_serve(n);
 }
 
+/* If the mount outlasts its connection, nobody has asked the daemon to stop. It then
+ * fails, so that its service is restarted. A successful `umount -f` also aborts the
+ * connection before it removes the mount, so one check is not enough. */
+static void check_unmounted(uv_timer_t *timer)
+{
+	struct node *n = timer->data;
+
+	if (n->stopping)
+		return;
+	if (n->term_ms != 0 || mount_is_displaced(n->mount)) {
+		log_info("unmounted");
+	} else if (n->n_unmount_checks++ < UNMOUNT_CHECKS) {
+		uv_timer_start(timer, check_unmounted, UNMOUNT_CHECK_MS, 0);
+		return;
+	} else if (n->status == 0) {
+		n->status = EX_OSERR;
+		snprintf(n->errmsg, RING_ERRMSG_SIZE,
+			 "the FUSE connection was aborted, for example by "
+			 "'umount -f' of a bind mount; start the daemon again");
+		log_error("%s", n->errmsg);
+	}
+	node_stop_after_hand_over(n);
+}
+
 static void on_mount_end(void *data)
 {
 	struct node *n = data;
 
-	log_info("unmounted");
-	node_stop_after_hand_over(n);
+	uv_timer_init(&n->loop, &n->unmount);
+	n->unmount.data = n;
+	check_unmounted(&n->unmount);
 }
 
 /* The process may have been stopped, or the machine suspended, since the last

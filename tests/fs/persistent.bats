@@ -657,3 +657,48 @@ start_holder() { # SOCKET
 	kill_node a
 	wait_for 10 $ON ls "$M"
 }
+
+@test "a restart raises one CREATE for each waiting key" {
+	one_node --persistent
+	offer k{1..10}
+	wait_for 10 has_announced "$M"
+	EVENTS=create watch_dirs recover
+	for round in 1 2 3 4; do
+		restart
+		offer "last$round"
+		wait_for 20 has_seen "recover/ CREATE last$round"
+		wait_for 20 awk "/CREATE k/ { n++ } END { exit n != 10 * $round }" seen
+	done
+}
+
+@test "a restart adopts a mount that is named by a symbolic link with a final slash" {
+	one_node --persistent
+	ln -s a/mnt link
+	watch_dirs recover
+	stop_node a
+	is_refused ls link/
+	spawn "$RINGFS_BIN" mount -f --persistent --state a/state --name a \
+		--bind 127.0.0.1:0 link/ >>"$(log_of a)" 2>&1
+	echo $! >a.pid
+	wait_for 20 grep -x ready "$M/status/state"
+	[ "$(mounts | wc -l)" = 1 ]
+	offer k
+	wait_for 20 has_seen 'recover/ CREATE k'
+}
+
+@test "a daemon fails if its connection is aborted, but not if it is unmounted by force" {
+	need root
+	mkdir view
+	for option in '' --persistent; do
+		one_node $option
+		mount --bind "$M" view
+		umount -f view
+		exits_with 71 "$(pid_of a)"
+		tail -n 20 "$(log_of a)" | grep 'connection was aborted'
+		one_node $option
+		touch "$M/keys/k$option"
+		umount -f -l "$M"
+		exits_with 0 "$(pid_of a)"
+		rm a.pid
+	done
+}

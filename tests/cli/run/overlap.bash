@@ -72,7 +72,11 @@ apply_fault() { # STEP
 	upgrade) ringfs upgrade -m c/mnt ;;
 	detach) fusermount3 -uz c/mnt ;;
 	force) umount -f -l c/mnt ;;
-	abort) run ! umount -f c/mnt ;; # it is busy, but its connection ends
+	abort)
+		run ! umount -f c/mnt # it is busy, but its connection ends
+		exits_with 71 "$(pid_of c)"
+		rm c.pid
+		;;
 	cover) mount -t tmpfs none c/mnt ;;
 	uncover) umount c/mnt ;;
 	pause) pause 2 ;;
