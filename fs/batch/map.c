@@ -32,7 +32,7 @@ static struct input input = {.fd = STDIN_FILENO, .template = &template};
 static struct batch batch = {.input = &input,
 			     .template = &template,
 			     .pool.is_quiet = true};
-static bool is_dry_run, skips_empty_input, is_mount_named;
+static bool is_dry_run, skips_empty_input, is_mount_named, is_queue_named;
 static const char *halt, *max_args;
 static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;
 
@@ -365,6 +365,7 @@ static void prepare_host_or_run_on_hosts(struct cli *c, const char *queue)
 {
 	title_enable();
 	is_mount_named = c->given_mount != NULL;
+	is_queue_named = queue != NULL;
 	if (remote_is_host()) {
 		title_set(remote_is_worker() ? "supervisor" : "relay");
 		check_command(c);
@@ -406,6 +407,8 @@ static void enable_fingerprints(const struct cli *c)
 
 static int run(struct cli *c)
 {
+	batch.is_queue_implicit =
+		!is_queue_named && !batch.owns_queue && !remote_is_host();
 	if (batch.owns_queue)
 		enable_fingerprints(c);
 	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
@@ -449,7 +452,8 @@ const struct cli_verb verb_map = {
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
 		  "line for each; 64 an item was refused; 78 the queue has "
-		  "keep=0, or has abandoned items that are not in the input; "
+		  "keep=0, has abandoned items that are not in the input, or "
+		  "has other jobs and was not named with -Q; "
 		  "126, 127 CMD cannot be run, or does not exist",
 	.examples =
 		{"find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr",

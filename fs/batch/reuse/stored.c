@@ -28,6 +28,17 @@ uint64_t stored_parse_time_us(const char *facts, const char *name)
 	       strtoull(dot + 1, NULL, 10);
 }
 
+int stored_read_activity(const struct cli_mount *m, const char *name,
+			 uint64_t *out)
+{
+	struct text facts = {0};
+	int rc = cli_read_xattr(-1, m->keys_dir, "activity", &facts);
+
+	*out = cli_number_in(facts.base, name);
+	text_finish(&facts);
+	return rc == -ENODATA ? 0 : rc;
+}
+
 static bool attribute_equals(const char *facts, const char *name,
 			     const char *value)
 {

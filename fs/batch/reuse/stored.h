@@ -19,6 +19,11 @@ struct stored_result {
  * Returns its time in microseconds, or 0 if there is no such line. */
 uint64_t stored_parse_time_us(const char *facts, const char *name);
 
+/* Read the number in the line `name` of the queue's user.ring.activity. It is 0
+ * if the daemon is too old to report it. */
+int stored_read_activity(const struct cli_mount *m, const char *name,
+			 uint64_t *out);
+
 /* Read the result of a key in folder, which is "done" or "parked". Returns
  * -ENOENT if the key is no longer there. */
 int stored_read(const struct cli_mount *m, const char *folder, const char *key,

@@ -345,6 +345,28 @@ static void advance_phase(struct map *m, int rc)
 		batch_core_advance(&m->core);
 }
 
+/* Workers take every key of their queue. So refuse a queue with other jobs,
+ * unless the user has named it. */
+static void open_queue(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	uint64_t n_others = 0;
+	int rc = 0;
+
+	if (m->batch->is_queue_implicit && m->core.config.has_command) {
+		rc = cli_catch_up(t->c->m.dir);
+		if (rc == 0)
+			rc = stored_read_activity(&t->c->m, "others",
+						  &n_others);
+	}
+	if (n_others > 0) {
+		messages_other_jobs(&m->messages, n_others);
+		t->status = EX_CONFIG;
+	} else {
+		advance_phase(m, rc == 0 ? mark_open(m, t->c) : rc);
+	}
+}
+
 static void collect(struct map *m)
 {
 	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
@@ -372,7 +394,7 @@ static void perform(struct map *m, enum batch_action action)
 		await_event(m);
 		break;
 	case BATCH_OPEN:
-		advance_phase(m, mark_open(m, t->c));
+		open_queue(m);
 		break;
 	case BATCH_INSPECT:
 		advance_phase(m, review_read_initial_state(&m->results.review));
@@ -534,8 +556,8 @@ int batch_run(struct cli *c, const struct batch *b)
 	m.messages = (struct messages){
 		.batch = b, .tracker = &m.tracker, .results = &m.results};
 	/* Mark the queue as a batch first, so that it expires even if one of
-	 * the checks below fails. */
-	if (mark_open(&m, c) == 0)
+	 * the checks below fails. An implicit queue may still be refused. */
+	if (!b->is_queue_implicit && mark_open(&m, c) == 0)
 		batch_core_advance(&m.core);
 	int status = b->pool.n_words > 0 ? pool_check(c, &b->pool) : EX_OK;
 

@@ -69,6 +69,8 @@ struct batch {
 	/* -Q was not given, so the queue is named after the command. Its
 	 * results are reused only while their files are unchanged. */
 	bool owns_queue;
+	/* RINGFS_QUEUE or the working directory has selected the queue. */
+	bool is_queue_implicit;
 	/* The files that the command names; NULL unless owns_queue. */
 	const struct paths *paths;
 	bool is_fresh, retries_failed;

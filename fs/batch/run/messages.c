@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/batch/run/messages.h"
 
+#include <inttypes.h>
 #include <unistd.h>
 
 #include "fs/batch/hosts/instance.h"
@@ -256,6 +257,19 @@ void messages_foreign_keys(struct messages *m, size_t n)
 		"items that are not in this input; their number is %zu",
 		n);
 	advise_on_foreign_keys(m);
+}
+
+void messages_other_jobs(struct messages *m, uint64_t n)
+{
+	cli_say(begin_message(m),
+		"nothing was run: the command would also finish %" PRIu64
+		" other job%s in the queue '%s', which RINGFS_QUEUE or the "
+		"working directory has selected",
+		n, n == 1 ? "" : "s", queue_name(m));
+	cli_say(begin_message(m),
+		"for a separate queue, add -Q with a new name; to run those "
+		"jobs too, add -Q '%s'",
+		queue_name(m));
 }
 
 void messages_summary(struct messages *m, size_t n_not_retried)

@@ -49,6 +49,9 @@ void messages_barred(struct messages *m);
 /* Report a fatal error: n unfinished keys are not in the input. */
 void messages_foreign_keys(struct messages *m, size_t n);
 
+/* Report a fatal error: the queue has n jobs that no `map` has submitted. */
+void messages_other_jobs(struct messages *m, uint64_t n);
+
 /* Report everything noteworthy at the end, except for the failed items.
  * n_not_retried: failed keys that --retry-failed did not find in the input. */
 void messages_summary(struct messages *m, size_t n_not_retried);
