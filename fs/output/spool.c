@@ -138,6 +138,17 @@ static bool needs_pin(const struct output_spool *s, const struct ring *ring,
 		a->name.attempt >= output_latest(key));
 }
 
+/* Return whether the unread output of a key that has ended stays pinned. The
+ * `map` that has marked the queue as delivered may not be its only reader. A
+ * parked key never expires, so its pin must end with that mark. */
+static bool may_be_read(const struct ring *ring, const struct ring_key *key)
+{
+	const struct ring_queue *q = ring_queue_id(ring, key->queue);
+
+	return is_awaited_by_map(ring, key->queue) ||
+	       (key->state == RING_DONE && q != NULL && !q->is_undelivered);
+}
+
 static enum pin_state pin_state_of(const void *data, struct output_name name)
 {
 	const struct ring *ring = data;
@@ -150,7 +161,7 @@ static enum pin_state pin_state_of(const void *data, struct output_name name)
 	if (ring_counts_as_running(ring, key))
 		return PIN_RUNNING;
 	return has_ended(key) && name.attempt == output_latest(key) &&
-			       is_awaited_by_map(ring, key->queue)
+			       may_be_read(ring, key)
 		       ? PIN_ENDED
 		       : PIN_OBSOLETE;
 }

@@ -255,6 +255,29 @@ static int mark_open(struct map *m, const struct cli *c)
 	return rc;
 }
 
+/* Mark the queue as delivered, unless another `map` still has items in it, whose
+ * output would then be truncated. Ignore errors: the mark expires anyway. */
+static void mark_delivered(struct map *m)
+{
+	const struct cli *c = m->tracker.c;
+	uint64_t n_items = 0;
+
+	results_release(&m->results);
+	if (stored_read_activity(&c->m, "items", &n_items) == 0 && n_items == 0)
+		(void)set_batch_xattr(c, "delivered");
+}
+
+/* Call this before adding work, because another `map` may have marked the queue
+ * as delivered while we had no items in it. Returns whether to go on. */
+static bool keep_open(struct map *m)
+{
+	int rc = mark_open(m, m->tracker.c);
+
+	if (rc < 0)
+		tracker_handle_error(&m->tracker, rc);
+	return rc == 0;
+}
+
 /* Return whether an earlier `map -S` has closed the queue to stop the batch. It
  * never closes a -Q queue in the ring of `ringfs up`; only users do that. */
 static bool is_closed(const struct map *m)
@@ -431,13 +454,15 @@ static void perform(struct map *m, enum batch_action action)
 		end_workers(m, SIGQUIT);
 		break;
 	case BATCH_SUBMIT:
-		submit(m);
+		if (keep_open(m))
+			submit(m);
 		break;
 	case BATCH_COLLECT:
 		collect(m);
 		break;
 	case BATCH_RETRY:
-		retry_lost(m);
+		if (keep_open(m))
+			retry_lost(m);
 		break;
 	case BATCH_QUERY_PENDING:
 		tracker_requery_pending(t);
@@ -453,8 +478,7 @@ static void perform(struct map *m, enum batch_action action)
 			      batch_core_is_halted(&m->core));
 		break;
 	case BATCH_MARK_DELIVERED:
-		/* Ignore errors: an unmarked queue expires later anyway. */
-		(void)set_batch_xattr(t->c, "delivered");
+		mark_delivered(m);
 		break;
 	case BATCH_COMPLETE:
 		if (m->batch->caller != NULL)

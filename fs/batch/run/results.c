@@ -392,3 +392,10 @@ void results_print(struct results *r)
 	printer_run(&r->printer);
 	update_demand(r);
 }
+
+void results_release(struct results *r)
+{
+	flow_received(&r->flow, r->flow.n_sent, FLOW_ALL);
+	if (open_output(r) == 0)
+		flow_run(&r->flow, r->fd);
+}

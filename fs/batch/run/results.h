@@ -45,4 +45,7 @@ void results_collect(struct results *r);
 /* Write some of the collected results, without blocking. */
 void results_print(struct results *r);
 
+/* Send the remaining receipts, when the batch has ended. */
+void results_release(struct results *r);
+
 #endif
