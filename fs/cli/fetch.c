@@ -155,6 +155,14 @@ char *fetch_error_message(const struct fetch *f)
 				 "the disk of its state directory has no room, "
 				 "with less than 64 MiB free",
 				 node, attempt);
+	if (f->pressure == OUTPUT_CROWDED)
+		return xasprintf(
+			"the output of %" PRIu64
+			" bytes does not fit on %s beside the unread results "
+			"of other batches, and was truncated; resume those "
+			"batches, or find them in queues/ and drop them: "
+			"ringfs queue --remove --force QUEUE",
+			f->size, node);
 	if (f->is_too_large)
 		return xasprintf(
 			"the output of %" PRIu64

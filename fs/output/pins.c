@@ -293,6 +293,14 @@ bool pins_is_paused(const struct pins *all, uint32_t queue)
 	return q != NULL && q->n_bytes > budget_of(all, q) / 2;
 }
 
+bool pins_is_crowded(const struct pins *all, uint32_t queue)
+{
+	for (const struct pin_queue *q = all->queues; q != NULL; q = q->next)
+		if (q->id != queue && q->n_ended_bytes > 0)
+			return true;
+	return false;
+}
+
 bool pins_is_blocked(const struct pins *all, uint64_t id)
 {
 	const struct pin *p = find_pin(all, id);

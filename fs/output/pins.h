@@ -78,6 +78,9 @@ bool pins_is_disk_low(const struct pins *all);
 /* Return whether rule 1 applies to queue. */
 bool pins_is_paused(const struct pins *all, uint32_t queue);
 
+/* Return whether unread results of other queues reduce the budget of queue. */
+bool pins_is_crowded(const struct pins *all, uint32_t queue);
+
 /* Return whether the last append for this key had to wait. */
 bool pins_is_blocked(const struct pins *all, uint64_t id);
 

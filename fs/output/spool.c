@@ -221,6 +221,7 @@ static void apply_query(struct output_spool *s, const struct ring *ring,
 	q->pressure = pins_is_blocked(&s->pins, q->name.id) ? OUTPUT_BLOCKED
 		      : is_paused			    ? OUTPUT_PAUSED
 							    : OUTPUT_FLOWING;
+	q->is_crowded = key != NULL && pins_is_crowded(&s->pins, key->queue);
 	if (q->receipt == OUTPUT_RECEIVED ||
 	    (q->receipt == OUTPUT_UNWANTED && is_paused))
 		pins_release(&s->pins, q->name, boot_ms());

@@ -694,6 +694,8 @@ static void answer_query(struct output_store *s, const struct output_query *q,
 					   .has_read_error = true,
 					   .name = q->name};
 	a.pressure = q->pressure;
+	if (a.is_too_large && q->is_crowded && a.size <= s->limit_bytes)
+		a.pressure = OUTPUT_CROWDED;
 	a.lacks_room = a.state != OUTPUT_WHOLE &&
 		       output_store_space(s).free_bytes < RESERVE_BYTES;
 	out->len = head_at;

@@ -6,7 +6,8 @@
  *	append	name, former 4, flags 1, stream 1, sizes 8 + 8, chunk of bytes,
  *		optionally payer 4
  *	query	name, queue text, key text, stream 1, at 8, max_len 4,
- *		optionally receipt 1, pressure 1, node text, wants_location 1
+ *		optionally receipt 1, pressure 1, node text, wants_location 1,
+ *		and then optionally is_crowded 1
  *	answer	name, state 1, flags 1, node text, size 8, at 8,
  *		chunk of bytes */
 #include "fs/output/wire.h"
@@ -121,12 +122,14 @@ void output_put_query(struct buf *out, const struct output_query *q)
 	buf_u64(out, q->at);
 	buf_u32(out, q->max_len);
 	if (q->receipt != 0 || q->pressure != 0 || q->node[0] != '\0' ||
-	    q->wants_location) {
+	    q->wants_location || q->is_crowded) {
 		buf_u8(out, q->receipt);
 		buf_u8(out, q->pressure);
 		put_text(out, q->node);
 		buf_u8(out, q->wants_location);
 	}
+	if (q->is_crowded)
+		buf_u8(out, 1);
 	end_record(out, start, 0);
 }
 
@@ -147,6 +150,7 @@ bool output_get_query(struct bytes_in *in, struct output_query *q)
 	if (bytes_left(&record) > 0)
 		get_text(&record, q->node);
 	q->wants_location = bytes_left(&record) > 0 && bytes_u8(&record) != 0;
+	q->is_crowded = bytes_left(&record) > 0 && bytes_u8(&record) != 0;
 	in->bad |= record.bad || q->stream >= OUTPUT_N_STREAMS ||
 		   q->max_len > OUTPUT_PIECE_BYTES;
 	return !in->bad;

@@ -118,6 +118,8 @@ enum output_pressure {
 	OUTPUT_FLOWING,
 	OUTPUT_PAUSED,	/* no new command starts */
 	OUTPUT_BLOCKED, /* this key's command is waiting for space, too */
+	/* Only with is_too_large: unread results of other queues use space. */
+	OUTPUT_CROWDED,
 };
 
 struct output_query {
@@ -136,6 +138,7 @@ struct output_query {
 	/* If the data is in a plain file, answer with its location (bulk.h)
 	 * instead. */
 	bool wants_location;
+	bool is_crowded; /* set by the daemon: see pins_is_crowded() */
 };
 
 struct output_answer {

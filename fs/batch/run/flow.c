@@ -29,7 +29,8 @@ struct receipts {
 
 static void warn_of_backpressure(struct flow *f, const struct fetch *answer)
 {
-	if (answer->pressure == OUTPUT_FLOWING || f->warn == NULL)
+	if (answer->pressure == OUTPUT_FLOWING ||
+	    answer->pressure == OUTPUT_CROWDED || f->warn == NULL)
 		return;
 	char *text =
 		xasprintf("pausing new commands on %s until its results have "
