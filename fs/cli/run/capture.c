@@ -63,6 +63,7 @@ struct capture {
 	uint64_t send_ms; /* when to send to the daemon; 0: nothing to send */
 	/* Deadline for the pipes to close after a success, or 0. */
 	uint64_t linger_ms;
+	char *late_warning; /* see capture_set_late_warning(); or NULL */
 	uint64_t begun_ms;
 	/* The command is expected to be quick, so its pipes are read only when
 	 * it exits or after QUICK_MS. This saves up to three wake-ups. */
@@ -538,6 +539,7 @@ static void capture_free(struct capture *c)
 	}
 	assert(c != c->all->captures || c->prev == c || c->next != NULL);
 	DL_DELETE(c->all->captures, c);
+	free(c->late_warning);
 	free(c);
 }
 
@@ -743,6 +745,15 @@ void capture_resume(struct capture *c, uint32_t attempt)
 	c->all->failing_ms = c->all->retry_ms = 0;
 }
 
+static void store_late_warning(struct capture *c)
+{
+	struct stream *s = &c->streams[OUTPUT_STDERR];
+	size_t n = strlen(c->late_warning);
+
+	memcpy(reserve_buffer(s, n), c->late_warning, n);
+	commit_buffer(s, n);
+}
+
 void capture_end(struct capture *c, bool has_succeeded)
 {
 	struct captures *all = c->all;
@@ -760,6 +771,8 @@ void capture_end(struct capture *c, bool has_succeeded)
 		c->linger_ms = boot_ms() + CAPTURE_LINGER_MS;
 		return;
 	}
+	if (c->late_warning != NULL && capture_is_open(c))
+		store_late_warning(c);
 	c->linger_ms = 0;
 	c->has_ended = true;
 	if (all->config.keeps)
@@ -775,6 +788,13 @@ bool capture_is_open(const struct capture *c)
 {
 	return c->streams[OUTPUT_STDOUT].fd >= 0 ||
 	       c->streams[OUTPUT_STDERR].fd >= 0;
+}
+
+void capture_set_late_warning(struct capture *c, const char *line)
+{
+	if (c->late_warning == NULL &&
+	    (c->all->is_batch || c->all->config.is_quiet))
+		c->late_warning = xstrdup(line);
 }
 
 bool capture_is_stored(const struct capture *c)

@@ -85,6 +85,11 @@ void capture_cut(struct capture *c);
 /* Return whether either pipe has not yet reached end of file. */
 bool capture_is_open(const struct capture *c);
 
+/* Set a line, which is copied, that ends the stored stderr of a batch's command
+ * if its pipes stay open for too long. So it reaches every `map` that prints
+ * the result, wherever the worker runs. */
+void capture_set_late_warning(struct capture *c, const char *line);
+
 /* Return whether the result of the command may be sent: the daemon has all of
  * its output, or will not get it. */
 bool capture_is_stored(const struct capture *c);

@@ -32,6 +32,11 @@
 #define QUIET_BYTES   (64 << 10)
 #define CLOGGED_BYTES (4 << 20)
 
+#define LATE_OUTPUT_WARNING                                                    \
+	"warning: '%s': the command has left a process behind whose "          \
+	"further output is not kept; make the command wait for that "          \
+	"process, or redirect its output"
+
 enum ear {
 	EAR_ASKED,
 	EAR_SIGNALS,
@@ -205,6 +210,26 @@ static bool show_progress(struct driver *d)
 
 /* ---- Wishes ---- */
 
+static bool may_print_late(const struct loop *l, const struct job *job)
+{
+	return l->pool.output && job->capture != NULL &&
+	       job->core.end == JOB_SUCCEEDED && capture_is_open(job->capture);
+}
+
+static void end_capture(const struct loop *l, struct job *job)
+{
+	capture_end(job->capture, job->core.end == JOB_SUCCEEDED);
+	if (!may_print_late(l, job))
+		return;
+	char *item = cli_printable(job_item(job));
+	char *line = xasprintf("ringfs: %s: " LATE_OUTPUT_WARNING "\n", l->verb,
+			       item);
+
+	capture_set_late_warning(job->capture, line);
+	free(line);
+	free(item);
+}
+
 static void grant(struct driver *d, const struct pool_wish *wish)
 {
 	struct loop *l = d->loop;
@@ -233,8 +258,7 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 		if (job->capture != NULL && job->core.end == JOB_LOST)
 			capture_cut(job->capture);
 		if (job->capture != NULL)
-			capture_end(job->capture,
-				    job->core.end == JOB_SUCCEEDED);
+			end_capture(l, job);
 		d->has_flushed = true;
 		break;
 	case POOL_WISH_SETTLE:
@@ -275,15 +299,11 @@ static void grant_all(struct driver *d)
 
 static void warn_if_open(struct driver *d, const struct job *job)
 {
-	if (d->has_warned || !d->loop->pool.output || job->capture == NULL ||
-	    job->core.end != JOB_SUCCEEDED || !capture_is_open(job->capture))
+	if (d->has_warned || d->loop->pool.is_quiet ||
+	    !may_print_late(d->loop, job))
 		return;
 	d->has_warned = true;
-	cli_say(d->loop->verb,
-		"warning: '%s': the command has left a process behind whose "
-		"further output is not kept; make the command wait for that "
-		"process, or redirect its output",
-		job_item(job));
+	cli_say(d->loop->verb, LATE_OUTPUT_WARNING, job_item(job));
 }
 
 static void explain_pause(struct driver *d)
