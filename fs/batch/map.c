@@ -31,7 +31,8 @@ static struct remote remote;
 static struct input input = {.fd = STDIN_FILENO, .template = &template};
 static struct batch batch = {.input = &input,
 			     .template = &template,
-			     .pool.is_quiet = true};
+			     .pool.is_quiet = true,
+			     .pool.exits_if_unable = true};
 static bool is_dry_run, skips_empty_input, is_mount_named, is_queue_named;
 static const char *halt, *max_args;
 static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;

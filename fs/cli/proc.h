@@ -82,4 +82,10 @@ void proc_find_values(const char *name, const char *const *wanted,
 int proc_listen_to_children(void);
 void proc_hear_children(int fd);
 
+/* Return whether an exit status says that a program could not be started. */
+static inline bool proc_is_unable(int status)
+{
+	return status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND;
+}
+
 #endif

@@ -106,6 +106,29 @@ static bool is_node_ready(const struct agent *a)
 				   : a->report.own.is_ready;
 }
 
+static long long read_queue_count(const struct agent *a, const char *name)
+{
+	char *path = xasprintf("%s/mnt/queues/%s/status/%s", a->node_dir,
+			       a->job.queue, name);
+	long long n = cli_read_number(AT_FDCWD, path);
+
+	free(path);
+	return n;
+}
+
+/* Return 126 or 127 if this host cannot start the program, and items are waiting
+ * in a queue that has no other workers. Otherwise return 0. */
+static unsigned stranded_status(const struct agent *a)
+{
+	unsigned status = keeper_unable_status(a->workdir);
+
+	return status != 0 && is_node_ready(a) &&
+			       read_queue_count(a, "workers") == 0 &&
+			       read_queue_count(a, "waiting") > 0
+		       ? status
+		       : 0;
+}
+
 static void send_report(struct agent *a)
 {
 	struct report *r = &a->report;
@@ -123,6 +146,8 @@ static void send_report(struct agent *a)
 	r->was_reader = workdir_has(a->workdir, "reader");
 	r->is_closed = a->job.goal == GOAL_BATCH && is_node_ready(a) &&
 		       keeper_is_closed(a->workdir, a->job.queue);
+	if (a->works)
+		r->command_status = stranded_status(a);
 	state_discarded(a->workdir, r->discarded);
 	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
 	message_report(&(struct codec){.out = &b}, r);
@@ -368,6 +393,7 @@ static void start_working(struct agent *a)
 		rc = state_move(a->workdir, STATE_RUNNING);
 	if (!a->has_started_reader)
 		unlink(workdir_path(a->workdir, "reader"));
+	keeper_forget_unable(a->workdir);
 	a->works = true;
 	a->soon_ms = 0;
 	keeper_start(a->workdir, a->node_dir, a->job.queue);

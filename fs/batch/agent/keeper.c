@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fs/cli/nodes.h"
+#include "fs/cli/proc.h"
 #include "fs/batch/hosts/basefile.h"
 #include "fs/batch/hosts/job.h"
 #include "fs/batch/hosts/instance.h"
@@ -32,7 +33,8 @@ struct keeper {
 	const char *workdir, *node_dir, *queue;
 	pid_t worker, starter; /* child processes; 0 if not running */
 	int worker_lock;
-	struct job job; /* the job that the worker runs */
+	struct job job;	   /* the job that the worker runs */
+	bool has_restored; /* a base file was missing while the worker ran */
 	/* The earliest times at which to restart the worker and the node. */
 	uint64_t worker_ms, starter_ms;
 	uint64_t busy_ms;  /* when a caller or a command was last seen */
@@ -111,6 +113,7 @@ static void forget_worker(struct keeper *k)
 	close(k->worker_lock);
 	job_finish(&k->job);
 	k->worker = 0;
+	k->has_restored = false;
 }
 
 static void stop_worker(struct keeper *k)
@@ -134,27 +137,50 @@ static void start_worker(struct keeper *k)
 		forget_worker(k);
 }
 
+/* Another batch that used the same file may have removed it when it ended. */
+static void restore_base_files(struct keeper *k)
+{
+	for (size_t i = 0; i < k->job.paths.n; i++)
+		if (!workdir_has(k->job.dir, k->job.paths.at[i].base))
+			k->has_restored |=
+				basefile_put_all(k->workdir, &k->job) == NULL;
+}
+
+static void reap_worker(struct keeper *k)
+{
+	char text[WORKDIR_VALUE_SIZE];
+	int status = 0;
+
+	if (waitpid(k->worker, &status, WNOHANG) == 0)
+		return;
+	status = proc_exit_status(status);
+	/* A restored file may have been the missing program, so try again. */
+	if (proc_is_unable(status) && !k->has_restored) {
+		snprintf(text, sizeof(text), "%d", status);
+		workdir_set(k->workdir, "unable", text);
+	}
+	forget_worker(k);
+	k->worker_ms = boot_ms() + RESTART_MS;
+}
+
 static void supervise_worker(struct keeper *k)
 {
 	enum batch_state state = state_read(k->workdir);
 
-	if (k->worker != 0 && waitpid(k->worker, NULL, WNOHANG) != 0) {
-		forget_worker(k);
-		k->worker_ms = boot_ms() + RESTART_MS;
+	if (k->worker != 0) {
+		restore_base_files(k);
+		reap_worker(k);
 	}
 	if (state == STATE_PAUSED || state == STATE_NEW)
 		stop_worker(k);
 	/* Start no worker while the queue is missing, because it would recreate
 	 * the queue. */
 	if (state == STATE_RUNNING && k->worker == 0 && k->n_misses == 0 &&
-	    boot_ms() >= k->worker_ms && instance_pid(k->node_dir) != 0 &&
+	    boot_ms() >= k->worker_ms &&
+	    keeper_unable_status(k->workdir) == 0 &&
+	    instance_pid(k->node_dir) != 0 &&
 	    instance_has_free_space(k->node_dir, WORK_FREE_MIB))
 		start_worker(k);
-	/* Restore missing base files. Another batch that used the same file may
-	 * have removed it when it ended. */
-	for (size_t i = 0; k->worker != 0 && i < k->job.paths.n; i++)
-		if (!workdir_has(k->job.dir, k->job.paths.at[i].base))
-			basefile_put_all(k->workdir, &k->job);
 }
 
 static void supervise_node(struct keeper *k)
@@ -346,6 +372,19 @@ void keeper_start(const char *workdir, const char *node_dir, const char *queue)
 void keeper_wake(const char *workdir)
 {
 	signal_keeper(workdir, SIGUSR1);
+}
+
+unsigned keeper_unable_status(const char *workdir)
+{
+	char text[WORKDIR_VALUE_SIZE];
+
+	workdir_get(workdir, "unable", text);
+	return (unsigned)strtoul(text, NULL, 10);
+}
+
+void keeper_forget_unable(const char *workdir)
+{
+	unlink(workdir_path(workdir, "unable"));
 }
 
 void keeper_pause(const char *workdir)

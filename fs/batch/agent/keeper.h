@@ -15,6 +15,11 @@ void keeper_start(const char *workdir, const char *node_dir, const char *queue);
 /* Make the keeper reread the batch's state immediately. */
 void keeper_wake(const char *workdir);
 
+/* Return 126 or 127 if the worker has exited because it cannot start the program,
+ * and otherwise 0. No worker runs then, until keeper_forget_unable(). */
+unsigned keeper_unable_status(const char *workdir);
+void keeper_forget_unable(const char *workdir);
+
 /* Stop the commands, and wait until they have ended. */
 void keeper_pause(const char *workdir);
 

@@ -657,6 +657,27 @@ static int failure_status(const struct plan *p)
 	return status != 0 ? (int)status : EX_UNAVAILABLE;
 }
 
+/* End the batch if no member can start the program, and no host is joining. */
+static void end_if_unable(struct plan *p)
+{
+	unsigned status = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (is_in_first_login(p, i))
+			return;
+		if (!is_in(p, i, PARTICIPATING))
+			continue;
+		status = p->hosts[i].report.command_status;
+		if (status == 0)
+			return;
+	}
+	if (status == 0)
+		return;
+	print_message(
+		p, "no worker is left, because no host can start the program");
+	plan_end(p, END_PAUSE, (int)status);
+}
+
 static void step_batch(struct plan *p)
 {
 	size_t ready = first_ready(p);
@@ -674,6 +695,7 @@ static void step_batch(struct plan *p)
 		p->ready_ms = p->now_ms;
 		manage_reader(p, ready);
 		manage_workers(p, ready);
+		end_if_unable(p);
 	} else if (!may_recover || p->now_ms > p->ready_ms + GIVE_UP_MS) {
 		print_message(
 			p, may_recover

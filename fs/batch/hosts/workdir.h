@@ -7,6 +7,7 @@
  *   job        the command line, variables and base files (job.h)
  *   limits     options such as -j, which a running worker rereads (job.h)
  *   reader     exists if this host had the reader when the batch last ran here
+ *   unable     the exit status of a worker that could not start the program
  *   made       the paths of base files and their new directories, each ended by a NUL
  *
  * It also has the files of state.h and instance.h. The locks are fcntl(2) locks,

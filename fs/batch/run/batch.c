@@ -435,6 +435,13 @@ static void perform(struct map *m, enum batch_action action)
 		messages_foreign_keys(&m->messages, m->core.n_foreign);
 		t->status = EX_CONFIG;
 		break;
+	case BATCH_GIVE_UP:
+		cli_say(tracker_begin_message(t),
+			"no worker is left; fix the program%s",
+			messages_how_to_resume(m->batch->is_fresh,
+					       m->messages.is_refreshed));
+		t->status = m->core.unable_status;
+		break;
 	case BATCH_RENEW:
 		/* Ignore errors: the next renewal still comes before the queue
 		 * expires. */

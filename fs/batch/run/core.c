@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <sysexits.h>
 
+#include "fs/cli/proc.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
@@ -135,12 +136,34 @@ static bool may_halt_soon(const struct batch_core *b)
 	       (n_unseen > 0 || may_come) && !b->facts.is_backlogged;
 }
 
+/* Return when to start the workers or, if they cannot run, to give up. */
 static uint64_t workers_due(const struct batch_core *b)
 {
 	bool are_needed = b->config.has_command && b->workers == WORKERS_NONE &&
 			  count_tasks(b, TASK_PENDING) > 0 && !may_halt_soon(b);
 
+	if (b->workers == WORKERS_UNABLE)
+		return b->give_up_ms;
 	return are_needed ? b->workers_ms : BATCH_NEVER;
+}
+
+static bool is_unstaffed(const struct batch_core *b)
+{
+	const struct queue_counts *counts = b->facts.counts;
+
+	return b->workers == WORKERS_UNABLE && b->facts.may_act &&
+	       counts->lacks_workers && counts->n_left > 0 &&
+	       count_tasks(b, TASK_PENDING) > 0 &&
+	       count_tasks(b, TASK_ENDED) == 0;
+}
+
+/* Give up only after a delay, because the counts lag, and other workers are not
+ * counted between two commands. */
+static void track_staffing(struct batch_core *b)
+{
+	b->give_up_ms = is_unstaffed(b) ? least(b->give_up_ms,
+						b->facts.now_ms + GUARD_MS)
+					: BATCH_NEVER;
 }
 
 static void track_progress(struct batch_core *b)
@@ -230,6 +253,10 @@ static enum batch_action decide_running(struct batch_core *b)
 	if (batch_core_is_halted(b))
 		return may_perform(b, BATCH_PRINT) ? BATCH_PRINT : BATCH_WAIT;
 	track_progress(b);
+	track_staffing(b);
+	if (f->now_ms >= b->give_up_ms)
+		return may_perform(b, BATCH_GIVE_UP) ? BATCH_GIVE_UP
+						     : BATCH_WAIT;
 	if (f->counts->n_retrying > 0 && !has_reported(b, NOTICE_RETRYING))
 		return report_notice(b, NOTICE_RETRYING);
 	if (b->workers == WORKERS_DISK_FULL)
@@ -440,6 +467,11 @@ int batch_core_workers_exited(struct batch_core *b, int status, uint64_t now_ms)
 		status == EX_UNAVAILABLE || status == EX_TEMPFAIL;
 	bool was_killed = status >= 128;
 
+	if (proc_is_unable(status)) {
+		b->workers = WORKERS_UNABLE;
+		b->unable_status = status;
+		return 0;
+	}
 	b->workers = WORKERS_NONE;
 	b->workers_ms = now_ms + RESTART_MS;
 	return has_lost_daemon || was_killed ? 0 : status;

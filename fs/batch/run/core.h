@@ -61,6 +61,7 @@ enum batch_action {
 	BATCH_COMPARE,
 	BATCH_DROP, /* remove keys not in the input; call batch_core_dropped() */
 	BATCH_REFUSE, /* fail: n_foreign unfinished keys are not in the input */
+	BATCH_GIVE_UP, /* fail with unable_status: no worker is left */
 	/* Mark the queue as a batch again, so that it does not expire. */
 	BATCH_RENEW,
 	BATCH_REOPEN, /* ask the caller of -S to reopen the queue */
@@ -97,6 +98,7 @@ enum batch_workers {
 	WORKERS_NONE,
 	WORKERS_RUNNING,
 	WORKERS_DISK_FULL, /* workers must stop, or output would be lost */
+	WORKERS_UNABLE, /* they have exited, because the program cannot start */
 };
 
 /* The state that batch.c, or the simulator, passes in for each decision. */
@@ -138,7 +140,8 @@ struct batch_core {
 	struct batch_config config;
 	enum batch_phase phase;
 	enum batch_notice notice; /* the argument of BATCH_REPORT_NOTICE */
-	size_t n_foreign; /* unfinished keys that are not in the input */
+	size_t n_foreign;  /* unfinished keys that are not in the input */
+	int unable_status; /* 126 or 127 in WORKERS_UNABLE */
 
 	/* Private to core.c. */
 	struct batch_facts facts;
@@ -148,6 +151,7 @@ struct batch_core {
 	uint64_t refetch_ms; /* when to query the deferred tasks again */
 	enum batch_workers workers;
 	uint64_t workers_ms; /* earliest time to start the workers */
+	uint64_t give_up_ms; /* when BATCH_GIVE_UP is due */
 	struct {
 		/* By this time, the queue no longer counts dead workers as active. */
 		uint64_t due_ms;
@@ -193,7 +197,7 @@ void batch_core_dropped(struct batch_core *b);
 void batch_core_renewed(struct batch_core *b, uint64_t keep_s, uint64_t now_ms);
 
 /* The workers have exited by themselves, with status as a shell reports it.
- * Returns 0 if they will be replaced, or else the exit status of the batch. */
+ * Returns 0 if the batch goes on, or else its exit status. */
 int batch_core_workers_exited(struct batch_core *b, int status,
 			      uint64_t now_ms);
 

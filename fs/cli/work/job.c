@@ -245,6 +245,51 @@ static void say_if_repeated(const struct loop *l, const struct job *job)
 		job_item(job), len > 0 ? " " : "", len, from);
 }
 
+/* Return whether execve(2) will keep failing with rc until a user steps in. */
+static bool is_permanent_exec_error(int rc)
+{
+	switch (-rc) {
+	case E2BIG:
+	case EACCES:
+	case EINVAL:
+	case EISDIR:
+	case ELIBBAD:
+	case ELOOP:
+	case ENAMETOOLONG:
+	case ENOENT:
+	case ENOEXEC:
+	case ENOTDIR:
+	case EPERM:
+		return true;
+	default:
+		return false;
+	}
+}
+
+/* Report once that the program cannot be started, and take no more keys. */
+static void give_up(struct loop *l, int rc)
+{
+	if (l->status != 0)
+		return;
+	char *path = proc_find_command(l->pool.command[0]);
+	char *shown = cli_printable(l->pool.command[0]);
+	char *line =
+		xasprintf("cannot run '%s': %s", shown,
+			  rc == -ENOENT && path != NULL
+				  ? "its interpreter does not exist; check its "
+				    "#! line, and that it has no CRLF line ends"
+				  : strerror(-rc));
+
+	cli_say(l->verb, "%s", line);
+	if (l->pool.warn != NULL)
+		l->pool.warn(line);
+	free(line);
+	free(shown);
+	free(path);
+	l->status = l->last_status;
+	TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+}
+
 /* A command that cannot be started is like one that ends with 126 or 127. */
 void job_start(struct loop *l, struct job *job, int held)
 {
@@ -272,6 +317,9 @@ void job_start(struct loop *l, struct job *job, int held)
 		job->proc.status = W_EXITCODE(l->last_status, 0);
 	}
 	TELL(l, job, POOL_ON_STARTED, .rc = job->error);
+	if (l->pool.exits_if_unable && note >= 0 &&
+	    is_permanent_exec_error(job->error))
+		give_up(l, job->error);
 }
 
 /* ---- Signals that were sent to all processes ---- */

@@ -41,6 +41,9 @@ struct pool {
 	 * only those keys. 0: no limit. Applies only to queues. */
 	unsigned halt_after;
 	bool takes_unsafe; /* run the items that trust.h objects to */
+	/* If the program cannot be started, exit with 126 or 127 once the running
+	 * commands have ended, instead of trying again. */
+	bool exits_if_unable;
 	bool shows_progress;
 	bool shares_terminal; /* commands may write to /dev/tty */
 	bool is_quiet;	      /* print no messages about individual keys */
@@ -48,7 +51,8 @@ struct pool {
 	/* If set, it is called every second, and may change n_jobs, attempts,
 	 * halt_after and timeout_ms. Running commands are not affected. */
 	void (*update)(struct pool *p);
-	/* Gets a copy of each message about a barred slot. May be NULL. */
+	/* Gets a copy of each message about a barred slot or a program that
+	 * cannot be started. May be NULL. */
 	void (*warn)(const char *line);
 	/* Called in each loop iteration, with whether commands are blocked
 	 * because their output is not being read. May be NULL. */
