@@ -143,3 +143,41 @@ abandon() {
 	expected <m.in | cmp - m.out
 	ran 24
 }
+
+@test "a large result is whole although another map of its queue has ended" {
+	small_node
+	start w work -Q q -j2 -- sh -c "$JOB"
+	touch hold-running
+	mkfifo m.in
+	start m map -Q q
+	{
+		echo running-5M
+		wait_for 30 ran 1
+		ringfs map -Q q <<<a-1 >/dev/null
+		rm hold-running
+		wait_for 30 test -s m.out
+		ringfs map -Q q <<<b-1 >/dev/null
+		echo later-5M
+	} >m.in
+	ends m 0
+	printf '%s\n' running-5M later-5M | expected | cmp - m.out
+	kill "${PID[w]}"
+	ends w 0
+}
+
+@test "unread results outlast another map of their queue, and an error names them as the obstacle" {
+	small_node
+	ringfs map -Q q -- sh -c "$JOB" ::: a-1
+	echo unread-9M >m.in
+	abandon
+	ringfs map -Q q <<<a-1
+	echo b-10M >other.in
+	start other map -Q other -- sh -c "$JOB"
+	ends other 1 60
+	grep 'unread results of other batches.*ringfs queue --remove --force' other.err
+	ringfs output -Q q unread-9M | cmp - <(expected <m.in)
+	ringfs queue --remove --force q
+	start other map -Q other --retry-failed -- sh -c "$JOB"
+	ends other 0
+	expected <other.in | cmp - other.out
+}

@@ -1,0 +1,135 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# A batch whose queue also has other jobs, or the items of other runs.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../lib/batch
+
+# ./job prints its item and the file `version`, once the file hold-ITEM is gone.
+node_and_job() {
+	batch_node
+	echo old >version
+	install /dev/stdin job <<-'EOF'
+		#!/bin/sh
+		echo "$1" >>ran
+		while [ -e "hold-$1" ]; do sleep 0.1; done
+		echo "$1 $(cat version)"
+	EOF
+}
+
+@test "beside another job, --fresh repeats an idle batch and joins a running one" {
+	node_and_job
+	touch hold-other hold-2
+	ringfs submit -Q q other
+	start w work -Q q -j3 -- ./job
+	wait_for 30 ran 1
+	ringfs map -Q q <<<1
+	echo new >version
+	seq 2 | tee m.in >joins.in
+	start m map -Q q -k --fresh
+	wait_for 30 test -s m.out
+	[ "$(<m.out)" = '1 new' ]
+	wait_for 30 ran 4
+	start joins map -Q q -k --fresh
+	wait_for 30 test -s joins.out
+	rm hold-*
+	ends m 0
+	ends joins 0
+	ran 4
+	kill "${PID[w]}"
+	ends w 0
+}
+
+@test "--fresh runs the items again after the clock has stepped back" {
+	RINGFS_CLOCK_S=3600 LD_PRELOAD=$TOOLS/../shim/clock.so \
+		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 node_and_job
+	ringfs map -Q q ./job <<<1
+	ringfs map ./job <<<1
+	stop_node a
+	batch_node
+	ringfs map --fresh -Q q ./job <<<1
+	ringfs map --fresh ./job <<<1
+	ran 4
+}
+
+@test "an edit also outdates a result that arrives while the next map reads its table" {
+	node_and_job
+	touch hold-1
+	echo 1 >first.in
+	start first map --csv ./job
+	wait_for 30 ran 1
+	sed -i 's/cat version/echo edited/' job
+	mkfifo table
+	start second map --csv -a table ./job
+	{
+		rm hold-1
+		ends first 0
+		echo 1
+	} >table
+	ends second 0
+	[ "$(<second.out)" = '1 edited' ]
+}
+
+@test "--fresh that is interrupted before the end of its input says to start over" {
+	node_and_job
+	touch hold-1
+	mkfifo m.in
+	start m map -Q q --fresh ./job
+	{
+		echo 1
+		wait_for 30 ran 1
+		kill "${PID[m]}"
+		ends m 143
+	} >m.in
+	grep 'run the same command again to start over' m.err
+}
+
+@test "map refuses a queue with other jobs, unless -Q names it or there is no command" {
+	node_and_job
+	touch hold-a
+	ringfs submit -Q mail a b
+	start w work -Q mail -- ./job
+	wait_for 30 ran 1
+	RINGFS_QUEUE=mail run -78 ringfs map echo <<<1
+	[[ $output == *"2 other jobs in the queue 'mail'"* ]]
+	run -78 env -C "$M/queues/mail" "$RINGFS_BIN" map echo <<<1
+	counts mail waiting 1
+	echo 1 >m.in
+	RINGFS_QUEUE=mail start m map
+	wait_for 30 counts mail waiting 2
+	ringfs map -Q mail echo <<<1
+	ends m 0
+	rm hold-a
+	kill "${PID[w]}"
+	ends w 0
+}
+
+@test "a batch in RINGFS_QUEUE resumes after a restart, beside a parked job" {
+	node_and_job
+	export RINGFS_QUEUE=q
+	seq 2 >m.in
+	start m map
+	wait_for 30 counts q waiting 2
+	kill "${PID[m]}"
+	ends m 143
+	ringfs submit other
+	ringfs cancel other
+	stop_node a
+	batch_node
+	ringfs map ./job <m.in
+	ran 2
+}
+
+@test "map warns of late output of another worker's command, also in a second run" {
+	batch_node
+	printf '%s\n' late timely >m.in
+	start m map -Q q
+	wait_for 30 counts q waiting 2
+	ringfs work -Q q --once -- sh -c '[ $0 = timely ] || { read -r _ <never & }'
+	echo >never
+	ends m 0
+	grep "'late': the command has left a process behind" m.err
+	run -0 ringfs map -Q q <m.in
+	[[ $output == *"'late': the command has left"* && $output != *timely* ]]
+}
