@@ -124,6 +124,15 @@ static void stop_worker(struct keeper *k)
 	forget_worker(k);
 }
 
+/* Another batch that used the same file may have removed it when it ended. */
+static void restore_base_files(struct keeper *k)
+{
+	for (size_t i = 0; i < k->job.paths.n; i++)
+		if (!workdir_has(k->job.dir, k->job.paths.at[i].base))
+			k->has_restored |=
+				basefile_put_all(k->workdir, &k->job) == NULL;
+}
+
 /* The lock is taken before the state is read. So an agent that pauses the batch,
  * and then finds no lock, knows that nothing runs. */
 static void start_worker(struct keeper *k)
@@ -135,15 +144,8 @@ static void start_worker(struct keeper *k)
 				      (int[]){0, 1, 2});
 	if (k->worker <= 0)
 		forget_worker(k);
-}
-
-/* Another batch that used the same file may have removed it when it ended. */
-static void restore_base_files(struct keeper *k)
-{
-	for (size_t i = 0; i < k->job.paths.n; i++)
-		if (!workdir_has(k->job.dir, k->job.paths.at[i].base))
-			k->has_restored |=
-				basefile_put_all(k->workdir, &k->job) == NULL;
+	else
+		restore_base_files(k);
 }
 
 static void reap_worker(struct keeper *k)
