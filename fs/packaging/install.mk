@@ -1,4 +1,9 @@
 # Installation and packages; included by the Makefile.
+# PREFIX is another spelling of prefix. Ignore it in the environment, where other tools
+# set it for their own use.
+ifeq ($(origin PREFIX),command line)
+prefix = $(PREFIX)
+endif
 prefix ?= /usr/local
 # Directories may contain spaces. as_word hides them from make's functions, as_path brings
 # them back, and dest gives the place of a file in the form that the shell needs.

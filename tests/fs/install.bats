@@ -218,6 +218,18 @@ pin_small_library() {
 	[ -x root/usr/lib/systemd/system-sleep/ringfs ]
 }
 
+@test "PREFIX counts only on the command line, and prefix overrides it" {
+	make_source
+	prefix=/other $MAKE install DESTDIR="$T/given" PREFIX=/opt/ring
+	[ -x given/opt/ring/bin/ringfs ]
+	$MAKE uninstall DESTDIR="$T/given" PREFIX=/opt/ring
+	[ -z "$(find given ! -type d)" ]
+	$MAKE install DESTDIR="$T/both" prefix=/opt/ring PREFIX=/other
+	[ -x both/opt/ring/bin/ringfs ]
+	PREFIX=/other $MAKE install DESTDIR="$T/exported"
+	[ -x exported/usr/local/bin/ringfs ]
+}
+
 @test "directories may contain spaces, and a package keeps its suspend hook" {
 	local dirs=(DESTDIR="$T/my root" prefix="/opt/my ring" sysconfdir="/etc/my ring")
 	local hook="my root/usr/lib/systemd/system-sleep/ringfs"
