@@ -279,6 +279,21 @@ static const char *base_name(const char *path)
 	return slash == NULL ? path : slash + 1;
 }
 
+/* For the type fuse.ringfs, mount.fuse3(8) runs `ringfs SOURCE DIR -o OPTIONS`, and
+ * mount(8) begins OPTIONS with rw or ro. SOURCE may be the name of a subcommand, such as
+ * "ring", provided that the subcommand would reject -o. */
+static bool has_fuse_arguments(int argc, char **argv)
+{
+	if (argc != 5 || strcmp(argv[3], "-o") != 0 || argv[2][0] == '-' ||
+	    (strncmp(argv[4], "rw,", 3) != 0 &&
+	     strncmp(argv[4], "ro,", 3) != 0))
+		return false;
+	const struct cli_verb *v = find_verb(argv[1]);
+
+	return v == NULL || (v->main == NULL && v->arguments != CLI_COMMAND &&
+			     v->arguments != CLI_KEY_COMMAND);
+}
+
 int main(int argc, char **argv)
 {
 	char help[] = "help", version[] = "version";
@@ -292,6 +307,8 @@ int main(int argc, char **argv)
 	atexit(flush_stdout_or_fail);
 	no_ring_standing_state = standing_state;
 	if (argc > 0 && strcmp(base_name(argv[0]), "mount.ringfs") == 0)
+		return cli_mount_helper(argc, argv);
+	if (has_fuse_arguments(argc, argv))
 		return cli_mount_helper(argc, argv);
 	if (argc > 0 && strcmp(argv[0], HOLDER_NAME) == 0)
 		return holder_main();

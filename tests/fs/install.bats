@@ -268,6 +268,28 @@ pin_small_library() {
 	grep '^address 127.0.0.1:' self
 }
 
+@test "mount(8) accepts the type fuse.ringfs, even if the source names a subcommand" {
+	need fuse root unshare mount
+	when_installed "for source in none ring; do
+			# mount(8) would turn the name of a file into an absolute path.
+			env -C layers mount -t fuse.ringfs -o state=$T/state,listen=127.0.0.1:0 \$source $T/ring
+			touch ring/keys/\$source
+			grep ' $T/ring ' /proc/mounts >>mounted
+			ringfs umount ring
+		done"
+	grep '^none .* fuse.ringfs rw,nosuid,nodev' mounted
+	grep '^ring .* fuse.ringfs rw,nosuid,nodev' mounted
+}
+
+@test "the -o of a command or of a mistyped subcommand does not start a mount" {
+	need fuse
+	one_node
+	run -0 ringfs map /bin/echo -o rw,x <<<item
+	output_is <<<'-o rw,x item'
+	run -64 ringfs muont "$T/missing" -o "state=$T/state"
+	[[ $output == *"no such subcommand"* ]]
+}
+
 @test "mount(8) passes on every option, with listen for bind and gid for group" {
 	need root unshare mount
 	options=$(ringfs mount -o nonsense ring 2>&1 | sed -n 's/^There are //p' |

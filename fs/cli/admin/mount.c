@@ -88,7 +88,8 @@ static void warn_of_dropped_group(const char *dir, char *passed)
 		const char *group = hasmntopt(line, "group");
 
 		if (group != NULL && group[strlen("group")] == '=' &&
-		    strcmp(line->mnt_type, "ringfs") == 0 &&
+		    (strcmp(line->mnt_type, "ringfs") == 0 ||
+		     strcmp(line->mnt_type, "fuse.ringfs") == 0) &&
 		    is_path_of(line->mnt_dir, dir))
 			fputs("ringfs: mount: warning: mount(8) has not passed "
 			      "on group= from " _PATH_MNTTAB ", so the group "
