@@ -106,23 +106,30 @@ static void put_server(const struct machine *keys, const struct group_server *s,
 }
 
 /* This log may be outdated, so count even idle nodes and elections. */
-static uint32_t commands_ms(const struct machine *keys,
-			    const struct ring_node *self)
+static void put_longest_command(const struct machine *keys,
+				const struct ring_node *self,
+				struct ring_log *out)
 {
 	const struct ring_election *e = NULL;
 	const struct ring_node *n = NULL;
-	uint64_t ms = 0;
+	const char *name = "";
 
 	while ((n = machine_next_node(keys, n)) != NULL) {
 		struct machine_up up;
 
 		machine_get_up(keys, n->index, &up);
-		if (n != self)
-			ms = most(ms, up.grace_ms);
+		if (n != self && up.grace_ms > out->commands_ms) {
+			out->commands_ms = up.grace_ms;
+			name = n->name;
+		}
 	}
 	while ((e = machine_next_election(keys, e)) != NULL)
-		ms = most(ms, e->ttl_ms);
-	return (uint32_t)ms;
+		if (e->ttl_ms > out->commands_ms) {
+			out->commands_ms = e->ttl_ms;
+			out->is_cause_election = true;
+			name = e->name;
+		}
+	snprintf(out->commands_cause, sizeof(out->commands_cause), "%s", name);
 }
 
 static void put_log(const struct machine *keys, const struct group_log *log,
@@ -140,7 +147,7 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 					   .generation = log->generation};
 	out->n_recoveries = log->generation >> WAL_GENERATION_BITS;
 	out->lease_ms = s != NULL ? s->lease_ms : 0;
-	out->commands_ms = commands_ms(keys, self);
+	put_longest_command(keys, self, out);
 	out->n_keys = machine_n_unfinished(keys);
 	out->servers = xcalloc(log->n_servers + 1, sizeof(*out->servers));
 	out->n_servers = log->n_servers;

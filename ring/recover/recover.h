@@ -38,6 +38,8 @@ struct ring_log {
 	/* The longest restart grace of another node, or ttl of an election. A
 	 * command may outlast its node's quorum for that long. */
 	uint32_t commands_ms;
+	char commands_cause[RING_NAME_MAX + 1]; /* that node or election */
+	bool is_cause_election;
 	size_t n_keys;
 	struct ring_server *servers; /* of the configuration in force */
 	size_t n_servers, n_voters;

@@ -111,19 +111,22 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 }
 
 @test "recover-quorum waits for the restart grace of other nodes, and for the ttl of elections" {
-	announces_wait() { # ID MS
+	announces_wait() { # ID MS CAUSE
+		run -1 recover "$1"
+		[[ $output == *"wait: $(($2 / 1000)) s, for the $3"* ]]
 		spawn "$RINGFS_BIN" recover-quorum --state "$(state_dir "$1")" $YES \
 			&>"$BATS_TEST_TMPDIR/said"
 		wait_for 10 grep "waiting $2 ms" "$BATS_TEST_TMPDIR/said"
 		kill $!
+		grep -F "for the $3" "$BATS_TEST_TMPDIR/said"
 	}
 	start_node a --restart-grace 2000s
 	join_node b a
 	wait_for 20 voters b 2
 	ringfs lead -m "$(mnt a)" --ttl 1000 db -- true
 	stop_nodes
-	announces_wait a 1100000
-	announces_wait b 2200000
+	announces_wait a 1100000 "--ttl of the election 'db'"
+	announces_wait b 2200000 "--restart-grace of the node 'a'"
 }
 
 @test "a start raises the tokens if recover-quorum was interrupted before it could" {
@@ -251,6 +254,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	lose_two
 	cp -r "$(state_dir n3)" "$BATS_TEST_TMPDIR/saved"
 	run -0 recover n3 $YES
+	[[ $output == *"wait: 2 s, for the leases"* ]]
 	[[ $output == *"waiting 1650 ms"* ]] # and then it writes
 	for ms in 0 1 2 3 5 8 {1640..1700..6} 1800; do
 		rm -r "$(state_dir n3)"

@@ -134,14 +134,38 @@ static void show_way(void)
 
 /* ---- Recovering ---- */
 
-/* Wait for the longest possible lease, restart grace or ttl, including the
+/* Return the longest possible lease, restart grace or ttl, including the
  * leader's margin for clock drift. */
+static uint64_t wait_ms(const struct ring_log *log)
+{
+	return most(log->lease_ms + RING_ELECTION_MS, log->commands_ms) * 11 /
+	       10;
+}
+
+static void show_wait(const struct ring_log *log)
+{
+	char *name = quote_string(log->commands_cause);
+
+	printf("wait: %" PRIu64 " s, for ",
+	       (wait_ms(log) + SECOND_MS - 1) / SECOND_MS);
+	if (log->commands_ms <= log->lease_ms + RING_ELECTION_MS)
+		puts("the leases of other nodes");
+	else if (log->is_cause_election)
+		printf("the --ttl of the election '%s', which may have a "
+		       "leader "
+		       "that this node does not know of\n",
+		       name);
+	else
+		printf("the --restart-grace of the node '%s'\n", name);
+	fflush(stdout); /* a pipe must get this before the wait */
+	free(name);
+}
+
 static void wait_lease(const struct ring_log *log)
 {
-	uint64_t ms = most(log->lease_ms + RING_ELECTION_MS, log->commands_ms) *
-		      11 / 10;
-	uint64_t end = boot_ms() + ms;
+	uint64_t ms = wait_ms(log), end = boot_ms() + ms;
 
+	show_wait(log);
 	fprintf(stderr,
 		"ringfs: recover-quorum: waiting %" PRIu64
 		" ms, until the leases of all other nodes have run out, and "
@@ -197,6 +221,7 @@ static int go_on(const char *verb, const struct state *s)
 		if (is_told)
 			rc = accept_state(s, errmsg);
 	} else if (!is_told) {
+		show_wait(&log);
 		show_way();
 	} else {
 		rc = recover(s, &log, errmsg);
