@@ -442,10 +442,18 @@ struct gossip_key {
 	uint64_t id;
 	bool is_used;
 	uint32_t n_lack; /* known members that have not confirmed it */
+	/* This process has added it, not by hand. If gossip_key_use() fails with
+	 * -EBUSY, the key is sent to the members that lack it. */
+	bool is_sent_from_here;
 };
 /* Get the next key: from cursor 0 until false. */
 bool gossip_key_next(const struct gossip *g, size_t *cursor,
 		     struct gossip_key *out);
+/* Get the ids of our unused keys that member has not confirmed, and return their
+ * number. */
+size_t gossip_keys_lacked(const struct gossip *g,
+			  const struct gossip_id *member,
+			  uint64_t ids[GOSSIP_KEYS_MAX]);
 /* Add, use or remove a key. The change is carried out here and written to the
  * key file (the loop waits for that, but not for ever), and then passed on to
  * all present and future members until each has done the same, or until this

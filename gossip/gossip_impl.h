@@ -153,7 +153,8 @@ struct former {
 };
 
 struct wish {
-	uint8_t verb; /* enum key_verb */
+	uint8_t verb;	/* enum key_verb */
+	bool is_paused; /* KEY_ADD: the key has reached all members */
 	uint64_t id;
 };
 

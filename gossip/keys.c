@@ -27,8 +27,9 @@
  * things at the same time, each carries out what the other was told; then the
  * command must be repeated.
  *
- * A wish to add a key ends once all members have the key. Otherwise a member that
- * misses the key's later removal would hand it out again. */
+ * A wish to add a key is paused once all members have the key. Otherwise a member that
+ * misses the key's later removal would hand it out again. An attempt to use the key
+ * resumes the wish, for members that have joined since. */
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
@@ -355,12 +356,20 @@ static bool is_granted_by_all(const struct gossip *g, const struct wish *w)
 	return true;
 }
 
-static void drop_completed_adds(struct gossip *g)
+static void pause_completed_adds(struct gossip *g)
 {
 	for (unsigned i = g->n_wishes; i-- > 0;)
 		if (g->wishes[i].verb == KEY_ADD &&
 		    is_granted_by_all(g, &g->wishes[i]))
-			drop_wish(g, i);
+			g->wishes[i].is_paused = true;
+}
+
+static const struct wish *find_add(const struct gossip *g, uint64_t id)
+{
+	for (unsigned i = 0; i < g->n_wishes; i++)
+		if (g->wishes[i].verb == KEY_ADD && g->wishes[i].id == id)
+			return &g->wishes[i];
+	return NULL;
 }
 
 static void send_wish(struct gossip *g, const struct wish *w,
@@ -390,12 +399,12 @@ void gossip_keys_repeat(struct gossip *g)
 	/* In the clear, no wish is sent. */
 	if (g->phase != PHASE_MEMBER || g->config.seal == GOSSIP_CLEAR)
 		return;
-	drop_completed_adds(g);
+	pause_completed_adds(g);
 	for (unsigned i = 0; i < g->n_wishes; i++) {
 		struct swim_view view;
 		uint32_t at = 0;
 
-		while (next_other(g, &at, &view))
+		while (!g->wishes[i].is_paused && next_other(g, &at, &view))
 			if (view.is_verified && view.status <= MEMBER_SUSPECT &&
 			    !is_granted(g, &g->wishes[i], &view.facts->id))
 				send_wish(g, &g->wishes[i], view.facts);
@@ -441,9 +450,26 @@ bool gossip_key_next(const struct gossip *g, size_t *cursor,
 	if (!seal_key_next(g->seal != NULL ? g->seal : g->lobby_seal, cursor,
 			   &view))
 		return false;
-	*out = (struct gossip_key){
-		.id = view.id, .is_used = view.is_used, .n_lack = view.n_lack};
+	*out = (struct gossip_key){.id = view.id,
+				   .is_used = view.is_used,
+				   .n_lack = view.n_lack,
+				   .is_sent_from_here =
+					   g->config.seal != GOSSIP_CLEAR &&
+					   find_add(g, view.id) != NULL};
 	return true;
+}
+
+size_t gossip_keys_lacked(const struct gossip *g,
+			  const struct gossip_id *member,
+			  uint64_t ids[GOSSIP_KEYS_MAX])
+{
+	struct seal_key_view view;
+	size_t n = 0;
+
+	for (size_t at = 0; seal_key_next(g->lobby_seal, &at, &view);)
+		if (!view.is_used && !claim_of(g, member, view.id).has)
+			ids[n++] = view.id;
+	return n;
 }
 
 static int key_from(const char *text, struct seal_key *key)
@@ -488,9 +514,14 @@ static void sweep_if_member(struct gossip *g)
 int gossip_key_use(struct gossip *g, uint64_t id)
 {
 	sweep_if_member(g);
+	const struct wish *add = find_add(g, id);
+	bool is_paused = add != NULL && add->is_paused;
 	int rc = use_key(g, id);
+
 	if (rc == 0)
 		wish_for(g, KEY_USE, id);
+	else if (rc == -EBUSY && is_paused)
+		wish_for(g, KEY_ADD, id);
 	return rc;
 }
 

@@ -200,7 +200,8 @@ bool cluster_is_unsure(const struct cluster *c);
 struct cluster_key {
 	uint64_t id;
 	bool is_used;
-	uint32_t n_lack; /* known members that have not confirmed it */
+	uint32_t n_lack;	/* known members that have not confirmed it */
+	bool is_sent_from_here; /* see struct gossip_key */
 };
 
 enum {

@@ -202,6 +202,7 @@ static void fill_peer(const struct cluster *c, const struct gossip_member *m,
 	snprintf(out->address, sizeof(out->address), "%s", m->address);
 	read_text_trait(g, &m->id, "version", out->version,
 			sizeof(out->version));
+	out->n_lacked = gossip_keys_lacked(g, &m->id, out->lacked);
 	read_role(g, &m->id, out->role);
 	read_tags(g, &m->id, out);
 	read_clock_offset(c, m, out);
@@ -367,8 +368,8 @@ static void put_keyring(const struct cluster *c, struct cluster_stats *out)
 	while (gossip_key_next(c->gossip, &cursor, &key)) {
 		out->keys = xrealloc(out->keys,
 				     (out->n_keys + 1) * sizeof(out->keys[0]));
-		out->keys[out->n_keys++] =
-			(struct cluster_key){key.id, key.is_used, key.n_lack};
+		out->keys[out->n_keys++] = (struct cluster_key){
+			key.id, key.is_used, key.n_lack, key.is_sent_from_here};
 	}
 }
 

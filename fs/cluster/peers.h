@@ -25,7 +25,8 @@
 #include <stdint.h>
 
 #include "gossip/base/member.h"
-#include "ring/ring.h" /* RING_NAME_MAX */
+#include "gossip/gossip.h" /* GOSSIP_KEYS_MAX */
+#include "ring/ring.h"	   /* RING_NAME_MAX */
 
 #define PEER_ADDR_SIZE	  96
 #define PEER_VERSION_SIZE 64
@@ -73,6 +74,8 @@ struct peer {
 	char accuser[RING_NAME_MAX + 1];   /* who suspects it, or "" */
 	struct peer_tag tags[PEER_TAGS_MAX];
 	uint32_t n_tags;
+	uint64_t lacked[GOSSIP_KEYS_MAX]; /* see gossip_keys_lacked() */
+	size_t n_lacked;
 	unsigned
 		level; /* the highest feature level it understands; 0: unknown */
 	uint32_t node; /* its node index, or RING_NONE */

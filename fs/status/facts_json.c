@@ -179,6 +179,16 @@ static void set_said(struct json *j, const char *key, const char *value)
 
 /* ---- Parts of the document ---- */
 
+static void set_lacked_keys(struct json *j, const struct peer *p)
+{
+	if (p->n_lacked == 0)
+		return;
+	begin(j, "keyring_lacks", "[");
+	for (size_t i = 0; i < p->n_lacked; i++)
+		set_hex(j, NULL, p->lacked[i]);
+	end(j, "]");
+}
+
 static void set_tags(struct json *j, const struct peer *p)
 {
 	begin(j, "tags", "{");
@@ -241,6 +251,7 @@ static void add_node(struct json *j, const struct peer *p)
 	set_said(j, "suspected_by", p->accuser);
 	if (p->seals_with != 0)
 		set_hex(j, "seals_with", p->seals_with);
+	set_lacked_keys(j, p);
 	set_tags(j, p);
 	end(j, "}");
 }
@@ -253,6 +264,8 @@ static void set_keyring(struct json *j, const struct cluster_stats *s)
 		set_hex(j, "id", s->keys[i].id);
 		set_bool(j, "used", s->keys[i].is_used);
 		set_count(j, "lack", s->keys[i].n_lack);
+		if (s->keys[i].is_sent_from_here)
+			set_bool(j, "sent_from_here", true);
 		end(j, "}");
 	}
 	end(j, "]");

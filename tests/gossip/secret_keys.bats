@@ -184,6 +184,25 @@ uses() { # ID KEY
 	n_keys c 2
 }
 
+@test "keys use sends the key to a member that has joined since keys add" {
+	start_node a
+	cp -p a/state/key old.key
+	new=$(ringfs keys add -m a/mnt) # complete at once, because a is alone
+	join_node b a
+	start_node c --join "$(address a)" --key-file old.key
+	for id in a b; do
+		wait_for 10 peers_are $id "a b c self"
+		wait_for 10 lacks $id "$new" 1
+	done
+	run -1 ringfs keys use -m b/mnt "$new"
+	says "c lacks the key"
+	says "on the node that added it"
+	[[ $output != *"a lacks"* && $output != *"b lacks"* ]]
+	n_keys c 1
+	ringfs keys use -m a/mnt "$new"
+	for id in a b c; do wait_for 10 uses $id "$new"; done
+}
+
 @test "nodes that share a key file can all be given a key at the same time" {
 	start_node a
 	start_node b --join "$(address a)" --key-file a/state/key
@@ -230,6 +249,11 @@ uses() { # ID KEY
 	wait_for 10 grep -q "members that lack the secret key: 1" said
 	n_keys c 1
 	run -1 ringfs keys use -m a/mnt "$new"
+	says "c lacks the key"
+	says "added with --by-hand"
+	later=$(ringfs keys add -m a/mnt) # would be sent after the first key
+	wait_for 10 grep "$later" c/mnt/status/keyring
+	n_keys c 2
 	ringfs keys add --by-hand key -m c/mnt
 	wait "$first" "$second"
 	ringfs keys use -m a/mnt "$new"

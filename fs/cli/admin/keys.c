@@ -21,6 +21,7 @@
 
 #define LOOK_MS	       500
 #define STEP_MS	       100
+#define USE_MS	       10000
 #define REMOVE_MS      10000
 #define FILE_BYTES_MAX 8192 /* as for --key-file */
 
@@ -132,7 +133,7 @@ static char *read_line(const char *path, unsigned *number, int *status)
 	return line;
 }
 
-static bool has_key(const json_t *ring, const char *id)
+static const json_t *find_key(const json_t *ring, const char *id)
 {
 	const json_t *key;
 	size_t i;
@@ -140,9 +141,9 @@ static bool has_key(const json_t *ring, const char *id)
 	json_array_foreach(ring, i, key)
 	{
 		if (strcmp(nodes_word(key, "id"), id) == 0)
-			return true;
+			return key;
 	}
-	return false;
+	return NULL;
 }
 
 /* Print the ids of the keys that are not in before. */
@@ -157,7 +158,7 @@ static int print_new(const struct keys *k, const json_t *before)
 		return rc;
 	json_array_foreach(ring, i, key)
 	{
-		if (!has_key(before, nodes_word(key, "id")))
+		if (find_key(before, nodes_word(key, "id")) == NULL)
 			puts(nodes_word(key, "id"));
 	}
 	json_decref(ring);
@@ -305,19 +306,38 @@ static void say_if_left_out(const struct keys *k, const json_t *node)
 			nodes_word(node, "name"));
 }
 
+static bool is_down(const json_t *node)
+{
+	const char *state = nodes_word(node, "state");
+
+	return strcmp(state, "dead") == 0 || strcmp(state, "left") == 0;
+}
+
+static bool lacks_key(const struct keys *k, const json_t *node)
+{
+	const json_t *id;
+	size_t i;
+
+	json_array_foreach(json_object_get(node, "keyring_lacks"), i, id)
+	{
+		if (json_is_string(id) &&
+		    strcmp(json_string_value(id), k->argument) == 0)
+			return !is_exempt(node);
+	}
+	return false;
+}
+
 /* Name a member that cannot receive the new key. It may have retired after a
  * crash, and then 'ringfs status' does not mention it. */
 static void say_if_awaited(const struct keys *k, const json_t *node)
 {
-	const char *state = nodes_word(node, "state");
-
-	(void)k;
-	if (!is_exempt(node) &&
-	    (strcmp(state, "dead") == 0 || strcmp(state, "left") == 0))
+	if (!is_exempt(node) && is_down(node))
 		cli_say("keys",
 			"%s is down, and may lack the key; start it, or run "
 			"'ringfs forget' if it is gone",
 			nodes_word(node, "name"));
+	else if (lacks_key(k, node))
+		cli_say("keys", "%s lacks the key", nodes_word(node, "name"));
 }
 
 /* Name a member that cannot be told to remove the key. */
@@ -349,10 +369,61 @@ static void report_members(const struct keys *k,
 	json_decref(document);
 }
 
+/* What becomes of a key that members lack. */
+enum delivery {
+	DELIVERY_NONE, /* this node does not send it */
+	DELIVERY_UNDER_WAY,
+	DELIVERY_BLOCKED, /* a member that lacks it, or this node, is down */
+};
+
+static enum delivery check_delivery(const struct keys *k)
+{
+	json_t *document;
+	const json_t *node;
+	size_t i;
+
+	if (nodes_ask("keys", k->mount, &document) != EX_OK)
+		return DELIVERY_BLOCKED;
+	const json_t *key =
+		find_key(json_object_get(document, "keyring"), k->argument);
+	enum delivery delivery =
+		json_is_true(json_object_get(key, "sent_from_here"))
+			? DELIVERY_UNDER_WAY
+			: DELIVERY_NONE;
+
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		if (is_down(node) && lacks_key(k, node))
+			delivery = DELIVERY_BLOCKED;
+	}
+	json_decref(document);
+	return delivery;
+}
+
+static void explain_lack(const struct keys *k, enum delivery delivery)
+{
+	report_members(k, say_if_awaited);
+	if (delivery == DELIVERY_UNDER_WAY)
+		cli_say("keys", "this node keeps sending the key; check the "
+				"logs of those members, and try again");
+	else if (delivery == DELIVERY_NONE)
+		cli_say("keys",
+			"this node does not send the key. If it was added with "
+			"--by-hand, add it on those members, too. Otherwise "
+			"run 'ringfs keys use' on the node that added it, or "
+			"remove it and add another");
+}
+
 static int use(const struct keys *k)
 {
-	int rc = change(k, "key-use");
+	uint64_t end = boot_ms() + USE_MS;
+	enum delivery delivery = DELIVERY_NONE;
+	int rc;
 
+	while ((rc = change(k, "key-use")) == -EBUSY &&
+	       (delivery = check_delivery(k)) == DELIVERY_UNDER_WAY &&
+	       boot_ms() < end)
+		poll(NULL, 0, STEP_MS);
 	if (rc == 0) {
 		report_members(k, say_if_left_out);
 		return EX_OK;
@@ -360,7 +431,7 @@ static int use(const struct keys *k)
 	int status = cli_refused("keys", k->argument, rc, hint_of(rc));
 
 	if (rc == -EBUSY)
-		report_members(k, say_if_awaited);
+		explain_lack(k, delivery);
 	return status;
 }
 
