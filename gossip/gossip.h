@@ -113,6 +113,10 @@ struct gossip_member {
 	uint32_t boot;
 	uint64_t since_us; /* wall clock; when this state began */
 	uint32_t rtt_us;   /* of the last direct probe; 0: none yet */
+	/* Probes that it has answered, directly or through others; wraps around. A
+	 * probe counts only if it began after the previous one was counted. So a rise
+	 * by two proves that the member was alive after the first reading. */
+	uint16_t n_acks;
 	bool is_self;
 	/* The last stream to this life of the member broke, and no new one has
 	 * worked since. Its streams to us prove nothing: a firewall may block

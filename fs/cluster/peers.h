@@ -80,7 +80,8 @@ struct peer {
 		level; /* the highest feature level it understands; 0: unknown */
 	uint32_t node; /* its node index, or RING_NONE */
 	bool is_self;
-	bool owes_ack; /* see struct gossip_member */
+	uint16_t n_acks; /* see struct gossip_member */
+	bool owes_ack;	 /* see struct gossip_member */
 	bool is_draining;
 	bool is_flapping;
 	bool is_retired; /* it is dead, but not missed; see ring/absent.h */

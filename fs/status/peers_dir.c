@@ -397,6 +397,8 @@ static int peers_render(struct tree *t, uint64_t id, struct text *out)
 	if (id == SELF || !line_of(t, id, &line) || !find_peer(t, &line, &peer))
 		return -ENOENT;
 	facts_peer(&peer, out);
+	if (peer.n_acks != 0)
+		text_printf(out, "acks %u\n", peer.n_acks);
 	if (is_unconfirmed(t, &peer))
 		text_puts(out, "unconfirmed 1\n");
 	return 0;

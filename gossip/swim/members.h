@@ -68,6 +68,7 @@ struct member {
 	bool owes_ack;	  /* it was suspected after its last ack (F12) */
 	bool is_heard;	  /* by other means than probes, since its last turn */
 	uint8_t n_spared; /* turns in a row that passed without a probe */
+	uint16_t n_acks;  /* see struct gossip_member */
 };
 
 enum member_set {

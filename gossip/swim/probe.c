@@ -57,6 +57,7 @@ static void begin_probe(struct swim *s, struct probe *p)
 	p->next_us = s->now_us + s->config.timeout_us * stretch;
 	p->seq = ++s->seq;
 	p->target = member_at(&s->members, slot)->facts->id;
+	p->n_acks = member_at(&s->members, slot)->n_acks;
 	swim_line(s, SWIM_TRACE_PROBE, "turn of %s -> probe",
 		  swim_name(s, &p->target));
 	swim_say_to(s, slot, WIRE_PING, p->seq);
@@ -156,6 +157,9 @@ static void succeed(struct swim *s, struct probe *p,
 	if (slot != MEMBER_NONE && gossip_id_equal(&h->from, &p->target))
 		member_at(&s->members, slot)->rtt_us =
 			(uint32_t)(s->now_us - p->began_us);
+	if (slot != MEMBER_NONE &&
+	    member_at(&s->members, slot)->n_acks == p->n_acks)
+		member_at(&s->members, slot)->n_acks++;
 	if (p->stage == INDIRECT)
 		swim_line(s, SWIM_TRACE_PROBE,
 			  "late ack from %s by %s -> alive",

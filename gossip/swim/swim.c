@@ -429,6 +429,7 @@ static void view_of(const struct swim *s, uint32_t slot, struct swim_view *view)
 				   .incarnation = m->incarnation,
 				   .since_us = m->since_us,
 				   .rtt_us = m->rtt_us,
+				   .n_acks = m->n_acks,
 				   .status = m->status,
 				   .owes_ack = m->owes_ack,
 				   .is_verified = m->is_verified};

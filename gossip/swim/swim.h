@@ -259,6 +259,7 @@ struct swim_view {
 	uint64_t incarnation;
 	uint64_t since_us;
 	uint32_t rtt_us;
+	uint16_t n_acks; /* see struct gossip_member */
 	uint8_t status;
 	bool is_verified; /* others are not shown to users */
 	bool owes_ack;	  /* it was suspected after its last ack (F12) */

@@ -37,6 +37,7 @@ struct probe {
 	struct gossip_id helpers[SWIM_HELPERS_MAX];
 	unsigned n_helpers;
 	unsigned nacked; /* a bit per helper that has sent a nack */
+	uint16_t n_acks; /* the target's count when the round began */
 };
 
 /* An indirect probe that we make for another member. */

@@ -138,12 +138,19 @@ static int read_activity(const struct runs *runs, const struct run *run,
 	return rc == -ENOENT ? 0 : rc;
 }
 
-/* Return whether the daemon that holds the keys of node is known to run. A machine
- * may have been replaced under the same name, so also check the files NODE~ID. */
-static bool is_confirmed(const char *mount, const char *node)
+struct holder {
+	bool is_confirmed; /* the daemon that holds the keys is believed to run */
+	bool has_namesake; /* n_acks may be that of another member */
+	uint64_t n_acks;
+};
+
+/* Read what gossip knows of node. A machine may have been replaced under the same
+ * name, so also check the files NODE~ID. */
+static struct holder read_holder(const char *mount, const char *node)
 {
-	bool is_alive = false, has_doubt = false;
-	size_t n = 0, len = strlen(node);
+	bool has_doubt = false;
+	uint64_t n_acks = 0;
+	size_t n = 0, n_alive = 0, len = strlen(node);
 	char **names = NULL;
 
 	cli_list(mount, "peers", &names, &n);
@@ -156,12 +163,39 @@ static bool is_confirmed(const char *mount, const char *node)
 
 		has_doubt |= cli_read_file(-1, path, &facts) != 0 ||
 			     cli_number_in(facts.base, "unconfirmed") != 0;
-		is_alive |= strstr(facts.base, "\nstate alive\n") != NULL;
+		if (strstr(facts.base, "\nstate alive\n") != NULL) {
+			n_alive++;
+			n_acks = cli_number_in(facts.base, "acks");
+		}
 		text_finish(&facts);
 		free(path);
 	}
 	cli_list_free(names, n);
-	return is_alive && !has_doubt;
+	return (struct holder){.is_confirmed = n_alive > 0 && !has_doubt,
+			       .has_namesake = n_alive > 1,
+			       .n_acks = n_acks};
+}
+
+/* Return whether h has answered a gossip probe that began after the first call for the
+ * run with this token. Other members relay probes, so this needs no direct link. */
+static bool has_answered_probe(struct runs_watch *w, uint64_t token,
+			       struct holder h)
+{
+	if (!h.is_confirmed || h.has_namesake)
+		return false;
+	for (size_t i = 0; i < w->n_seen; i++) {
+		struct run_seen *seen = &w->seen[i];
+
+		if (seen->token != token)
+			continue;
+		/* The count may have started again from 0. */
+		seen->n_acks = least(seen->n_acks, h.n_acks);
+		/* The first ack may already have been on its way. */
+		return h.n_acks >= seen->n_acks + 2;
+	}
+	w->seen = xgrown(w->seen, w->n_seen, &w->cap_seen, sizeof(*w->seen));
+	w->seen[w->n_seen++] = (struct run_seen){token, h.n_acks};
+	return false;
 }
 
 /* Return whether the node of run answers now. Gossip still shows a node as alive for a
@@ -186,21 +220,30 @@ static bool holder_answers(const char *mount, const char *queue,
 	return answers;
 }
 
+static bool is_holder_alive(struct runs_watch *w, const struct run *run,
+			    const struct activity *a)
+{
+	if (has_answered_probe(w, a->token, read_holder(w->mount, a->holder)))
+		return true;
+	bool answers = holder_answers(w->mount, w->queue, run);
+	struct holder h = read_holder(w->mount, a->holder);
+
+	return answers ? h.is_confirmed : has_answered_probe(w, a->token, h);
+}
+
 /* Read the key again at the end, because its node may have been restarted since a
  * was read. */
-static bool is_run_alive(const char *mount, const char *queue,
-			 const struct runs *runs, const struct run *run,
-			 const struct activity *a)
+static bool is_run_alive(struct runs_watch *w, const struct runs *runs,
+			 const struct run *run, const struct activity *a)
 {
 	struct activity later;
 
-	return !a->is_reserved && holder_answers(mount, queue, run) &&
-	       is_confirmed(mount, a->holder) &&
+	return !a->is_reserved && is_holder_alive(w, run, a) &&
 	       read_activity(runs, run, &later) == 0 && later.token == a->token;
 }
 
-int runs_overlap(const char *mount, const char *queue, const char *keys_dir,
-		 const char *job, uint64_t token, enum runs_overlap *out)
+int runs_overlap(struct runs_watch *w, const char *keys_dir, const char *job,
+		 uint64_t token, enum runs_overlap *out)
 {
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 	int rc = runs_list(&runs, "keys");
@@ -212,8 +255,7 @@ int runs_overlap(const char *mount, const char *queue, const char *keys_dir,
 		rc = read_activity(&runs, &runs.all[i], &other);
 		if (other.is_under_way && other.token != token &&
 		    (other.token < token || other.was_restarted))
-			*out = is_run_alive(mount, queue, &runs, &runs.all[i],
-					    &other)
+			*out = is_run_alive(w, &runs, &runs.all[i], &other)
 				       ? RUNS_ALIVE
 				       : RUNS_UNCONFIRMED;
 	}

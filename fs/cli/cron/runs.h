@@ -42,12 +42,24 @@ enum runs_overlap {
 	RUNS_ALIVE,
 };
 
+/* What runs_overlap() remembers between calls. Initialize mount and queue, which are
+ * borrowed, and zero the rest. free() releases seen. */
+struct runs_watch {
+	const char *mount;
+	const char *queue; /* NULL at the top level */
+	struct run_seen {
+		uint64_t token;
+		uint64_t n_acks; /* of the run's node, when first seen */
+	} * seen;
+	size_t n_seen, cap_seen;
+};
+
 /* Find out whether job has an active run with a lower token than token. Tokens
  * follow log order, so if two runs start together, exactly one sees the other. A run
- * that was taken back after a restart counts as earlier. queue is NULL at the top level.
+ * that was taken back after a restart counts as earlier.
  * Blocks for up to 10 s if the node of such a run hangs. */
-int runs_overlap(const char *mount, const char *queue, const char *keys_dir,
-		 const char *job, uint64_t token, enum runs_overlap *out);
+int runs_overlap(struct runs_watch *w, const char *keys_dir, const char *job,
+		 uint64_t token, enum runs_overlap *out);
 
 /* Return whether a later slot than this one has a run that was not missed. */
 bool runs_is_superseded(const char *keys_dir, const char *job,

@@ -84,6 +84,7 @@ static bool is_settled;	  /* the key was seen in done/, or skipped */
 static bool has_seen_run; /* by this caller, or by another one */
 static uint64_t offered;  /* token of the offer last seen elsewhere */
 static enum runs_overlap other_run; /* as last seen */
+static struct runs_watch watch;
 static uint64_t own_token; /* with which this caller last took the key */
 static int unable; /* 126 or 127 if this machine cannot run the command */
 
@@ -252,8 +253,7 @@ static bool may_begin(struct loop *l, int lock)
 
 	own_token = cli_number_in(facts, "token");
 	if (rc == 0)
-		rc = runs_overlap(l->dir, l->queue, dir, job, own_token,
-				  &other_run);
+		rc = runs_overlap(&watch, dir, job, own_token, &other_run);
 	bool is_overlapped = other_run == RUNS_ALIVE;
 
 	if (rc == 0 && other_run == RUNS_UNCONFIRMED && isatty(STDERR_FILENO))
@@ -283,8 +283,8 @@ static bool may_begin(struct loop *l, int lock)
 static bool awaits_other_run(const struct loop *l)
 {
 	return other_run == RUNS_UNCONFIRMED && !is_late() &&
-	       runs_overlap(l->dir, l->queue, l->keys_dir, job, own_token,
-			    &other_run) == 0 &&
+	       runs_overlap(&watch, l->keys_dir, job, own_token, &other_run) ==
+		       0 &&
 	       other_run == RUNS_UNCONFIRMED;
 }
 
@@ -416,8 +416,11 @@ static int work(void *loop, int asked)
 {
 	struct loop *l = loop;
 	const struct pool_core *core = &l->core;
+
+	watch = (struct runs_watch){.mount = l->dir, .queue = l->queue};
 	int rc = loop_run(l, asked);
 
+	free(watch.seen);
 	/* Earlier failures are no reason for an alarm any more. */
 	if (core->n_done > 0 && every != NULL)
 		runs_close(l->keys_dir, job, slot, over_s());

@@ -5,6 +5,8 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../../helper
+load ../../hosts
+load ../../cluster
 load ../../lib/batch
 
 NOTE='echo "$RINGFS_ITEM" >>ran'
@@ -121,6 +123,23 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	on_day 3 ringfs once -Q q --every 1d job -- sh -c "$NOTE"
 	crash_node c
 	kill -KILL "${PID[first]}" || true
+	ran 2
+}
+
+@test "without a link to the node of a run, a slot is skipped only while that node lives" {
+	local here there
+	# shellcheck disable=SC2034 # for hosts.bash
+	MEMBER_ARGS=(--lease 6s)
+	cluster 3
+	read -r here there < <(others 3 "$(leader n1)" | xargs)
+	on_day 1 start first once -m "$there/mnt" --every 1d job -- sh -c "$HOLD"
+	wait_for 10 ran 1
+	split "${here#n}" "${there#n}"
+	on_day 2 ringfs once -m "$here/mnt" --every 1d job -- sh -c "$NOTE"
+	[ "$(results 2 -m "$here/mnt" job | xargs)" = '2094-01-01 running 2094-01-02 skipped' ]
+	cut_power "$there"
+	kill -KILL "${PID[first]}" || true
+	on_day 3 ringfs once -m "$here/mnt" --every 1d job -- sh -c "$NOTE"
 	ran 2
 }
 
