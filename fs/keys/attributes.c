@@ -56,6 +56,18 @@ static bool put_time(struct text *out, const char *prefix, uint64_t us)
 	return true;
 }
 
+/* Return whether some reader of queue might not be allowed to read the queue other. */
+static bool hides_names(const struct tree *t, uint32_t queue, uint32_t other)
+{
+	const struct ring_queue *q = ring_queue_id(t->ring, queue);
+	const struct ring_queue *o = ring_queue_id(t->ring, other);
+
+	if (!t->is_shared || queue == other || !ring_queue_is_private(o))
+		return false;
+	return !ring_queue_is_private(q) || q->uid != o->uid ||
+	       (q->mode & (S_IRWXG | S_IRWXO)) != 0;
+}
+
 static bool put_dependencies(const struct tree *t, const struct ring_key *key,
 			     struct text *out)
 {
@@ -69,11 +81,7 @@ static bool put_dependencies(const struct tree *t, const struct ring_key *key,
 			put_string(out, tree_queue_name(t, after[i].queue));
 			text_puts(out, "/");
 		}
-		bool is_secret = t->is_shared && after[i].queue != key->queue &&
-				 ring_queue_is_private(ring_queue_id(
-					 t->ring, after[i].queue)) &&
-				 !ring_queue_is_private(
-					 ring_queue_id(t->ring, key->queue));
+		bool is_secret = hides_names(t, key->queue, after[i].queue);
 
 		if (!after[i].is_all)
 			text_puts(out,

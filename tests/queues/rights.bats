@@ -117,6 +117,23 @@ submit_mismatched() { # USER DIR NAME ITEM
 	[[ $(attribute queues/open/parked/k2 error) == *"/(private)" ]]
 }
 
+@test "a private key does not reveal a name in another private queue" {
+	as ann ringfs queue pay private=1
+	as ann ringfs queue payroll private=1
+	as ann ringfs submit -Q payroll bonus
+	as ann ringfs submit -Q pay --after payroll/bonus k
+	[ "$(attribute queues/pay/keys/k after)" = payroll/bonus ] # only ann may read it
+	as ann chmod 770 "$M/queues/pay"
+	[ "$(attribute queues/pay/keys/k after)" = "payroll/(private)" ]
+	chmod 700 "$M/queues/pay"
+	chown "${UIDS[bob]}" "$M/queues/pay"
+	[ "$(attribute queues/pay/keys/k after)" = "payroll/(private)" ]
+	as ann rm "$M/queues/payroll/keys/bonus"
+	wait_for 10 test -e "$M/queues/pay/parked/k"
+	run -0 as bob ringfs show -Q pay k
+	[[ $output == *"discarded: payroll/(private)"* && $output != *bonus* ]]
+}
+
 @test "only those who may retry the last run can retire a periodic job" {
 	local job
 	for job in backup /bin/backup; do

@@ -28,6 +28,11 @@
 
 #include "gossip/base/util.h"
 
+/* The error of a private key no longer names a key of another private queue. */
+#define HIDE_FOREIGN_NAMES_LEVEL 11
+/* A stored failure has at most this many bytes of its queue's name. */
+#define FAILURE_QUEUE_MAX 60
+
 /* Waiters to notify per log entry. Each changed dependency notifies at least
  * one, even beyond this limit. */
 #define NOTIFY_MAX 4096
@@ -113,15 +118,29 @@ static void redact_legacy_failure(const struct machine *k, const char *why,
 			       q != NULL ? "(private)" : "...");
 }
 
+/* Return whether f is certain to have happened in q. The failed key may be gone, and
+ * then only the stored ": QUEUE/ITEM" identifies its queue. */
+static bool is_failure_in(const struct failure *f, const struct ring_queue *q)
+{
+	const char *colon = strstr(f->why, ": ");
+	const char *queue = colon != NULL ? colon + strlen(": ") : "";
+	size_t len = strlen(q->name);
+
+	return len < FAILURE_QUEUE_MAX && strncmp(queue, q->name, len) == 0 &&
+	       queue[len] == '/';
+}
+
 void depend_explain(const struct machine *k, const struct ring_key *key,
 		    char out[RING_ERROR_MAX + 1])
 {
 	const struct failure f = worst_failure(k, key);
+	const struct ring_queue *q = &queue_of(k, key)->pub;
 
 	assert(f.why != NULL);
 	(void)snprintf(out, RING_ERROR_MAX + 1, "%s", f.why);
 	if (k->level < RING_LEVEL_1_3 ||
-	    ring_queue_is_private(&queue_of(k, key)->pub))
+	    (ring_queue_is_private(q) &&
+	     (k->level < HIDE_FOREIGN_NAMES_LEVEL || is_failure_in(&f, q))))
 		return;
 	if (f.n_public == 0)
 		redact_legacy_failure(k, f.why, out);
@@ -333,11 +352,11 @@ void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 		return;
 	const struct ring_queue *q = &queue_of(k, key)->pub;
 	int item_at =
-		snprintf(why, sizeof(why), RING_ERROR_DEPENDENCY "%s: %.60s/",
+		snprintf(why, sizeof(why), RING_ERROR_DEPENDENCY "%s: %.*s/",
 			 loss == LOSS_CANCELLED	   ? "cancelled"
 			 : ring_key_is_closed(key) ? "skipped"
 						   : "discarded",
-			 q->name);
+			 FAILURE_QUEUE_MAX, q->name);
 
 	(void)snprintf(why + item_at, sizeof(why) - (size_t)item_at, "%.160s",
 		       ring_key_item(key));
