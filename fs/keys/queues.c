@@ -65,11 +65,24 @@ static void on_made_or_removed(struct call *c, int rc)
 
 /* Mode 01700 requests a private queue. Plain 0700 would be ambiguous, because a umask
  * can produce it. */
+static bool requests_privacy(mode_t mode)
+{
+	return (mode & 07777) == (S_ISVTX | S_IRWXU);
+}
+
+static bool supports_privacy(const struct call *c)
+{
+	return ring_level(c->tree->ring) >=
+	       ring_policy_level(RING_POLICY_PRIVATE);
+}
+
 static void make_queue(struct call *c)
 {
-	if ((c->mode & 07777) == (S_ISVTX | S_IRWXU))
+	if (requests_privacy(c->mode))
 		c->op.token = RING_MAKE_PRIVATE;
-	if (name_is_good(c->name, strlen(c->name)))
+	if (requests_privacy(c->mode) && !supports_privacy(c))
+		call_reply(c, -EPROTONOSUPPORT);
+	else if (name_is_good(c->name, strlen(c->name)))
 		commit_queue_op(c, RING_MAKE_QUEUE, RING_TOP,
 				on_made_or_removed);
 	else
@@ -320,13 +333,44 @@ static void reset_policy(struct call *c)
 		change_policy(c, NULL);
 }
 
+static void on_made_private(struct call *c, int rc)
+{
+	call_reply(c, call_result_after_partial_commit(rc));
+}
+
+static void on_mode_restricted(struct call *c, int rc)
+{
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	c->op = (struct ring_op){.id = RING_POLICY_PRIVATE, .token = 1};
+	commit_queue_op(c, RING_SET_POLICY, c->queue, on_made_private);
+}
+
+/* Handle a chmod(2) to 01700, which is how some versions of mkdir(1) apply -m. Setting
+ * the mode affects only a private queue, and setting the policy only a public one. Do
+ * both, because this node's copy of the queue may be out of date. */
+static void make_private(struct call *c)
+{
+	if (!supports_privacy(c)) {
+		call_reply(c, -EPROTONOSUPPORT);
+		return;
+	}
+	c->op.id = S_IRWXU;
+	c->op.token = RING_MARK_MODE;
+	commit_queue_op(c, RING_MARK_QUEUE, c->queue, on_mode_restricted);
+}
+
 /* Handle chown(2) and chmod(2) of a queue. The check whether the queue is private
  * is left to the state machine, because this node's copy may be out of date. */
 static void set_owner_or_mode(struct call *c, const struct stat *st, int to_set)
 {
-	if (ring_level(c->tree->ring) < RING_LEVEL_1_2 ||
-	    !(to_set &
-	      (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID))) {
+	if (to_set & FUSE_SET_ATTR_MODE && requests_privacy(st->st_mode)) {
+		make_private(c);
+	} else if (!supports_privacy(c) ||
+		   !(to_set & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID |
+			       FUSE_SET_ATTR_GID))) {
 		call_reply(c, 0);
 	} else if (to_set & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) {
 		c->op.id = ring_pair(

@@ -95,6 +95,23 @@ submit_mismatched() { # USER DIR NAME ITEM
 	run -77 as bob ringfs list -Q first
 }
 
+@test "mode 1700 makes a queue private, also through chmod, and no other mode does" {
+	need busybox
+	local mode q=$M/queues
+	as ann busybox mkdir -m 1700 "$q/pay"
+	as ann touch "$q/pay/submit/k"
+	run -77 as bob ringfs list -Q pay
+	as ann chmod 777 "$q/pay"
+	as bob ringfs list -Q pay
+	as ann chmod 1700 "$q/pay"
+	run -77 as bob ringfs list -Q pay
+	for mode in 700 1750 1770 3700; do
+		as ann busybox mkdir -m $mode "$q/$mode"
+		run ! as bob chmod 1700 "$q/$mode"
+		as bob touch "$q/$mode/submit/k"
+	done
+}
+
 @test "a public key does not reveal the name of its private dependency" {
 	as ann ringfs queue pay private=1
 	as ann ringfs submit -Q pay bonus
