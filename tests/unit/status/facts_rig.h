@@ -112,8 +112,8 @@ static inline void make_gossip(struct facts *f)
 	}
 	f->gossip.n_keys = 2;
 	f->gossip.keys = xcalloc(2, sizeof(f->gossip.keys[0]));
-	f->gossip.keys[0] = (struct cluster_key){0x1f, true, 0};
-	f->gossip.keys[1] = (struct cluster_key){0x2f, false, 3};
+	f->gossip.keys[0] = (struct cluster_key){.id = 0x1f, .is_used = true};
+	f->gossip.keys[1] = (struct cluster_key){.id = 0x2f, .n_lack = 3};
 }
 
 static inline void free_facts(struct facts *f)
