@@ -114,7 +114,7 @@ hide_libraries() { # NAME...
 pin_small_library() {
 	local contents archive
 	mkdir -p good/{src,include/raft}
-	touch good/{LICENSE,include/{raft.h.in,raft/a.h},src/{uv,compress,syscall}.c}
+	touch good/{LICENSE,include/{raft.h.in,raft/a.h},src/{progress.h,{uv,compress,syscall}.c}}
 	printf '#include <assert.h>\nvoid NAME(int *p) { assert(*p); }\n' >good/src/a.c
 	tar -czf good.tgz good
 	contents=$(cd good && sha256sum LICENSE include/raft.h.in include/raft/* src/* | sha256sum)
