@@ -21,6 +21,8 @@
 #include "gossip/base/util.h"
 #include "gossip/base/utf8.h"
 
+#define CHECK_MS 100
+
 /* ---- Reading from a daemon that may hang ---- */
 
 /* Runs in the child. It may hang for as long as the daemon does, even if it is
@@ -38,15 +40,18 @@ static _Noreturn void ask(const struct cli_mount *m, const char *path, int fd)
 	_exit(0);
 }
 
-static int collect(int fd, uint64_t deadline, struct text *out)
+/* Read fd to its end. Count checks instead of reading the clock, so that the time for
+ * which this process is suspended does not count against the daemon. */
+static int collect(int fd, int wait_ms, struct text *out)
 {
 	char piece[4096];
 
-	for (;;) {
-		uint64_t now = boot_ms();
+	while (wait_ms > 0) {
 		struct pollfd p = {.fd = fd, .events = POLLIN};
-		if (now >= deadline || poll(&p, 1, (int)(deadline - now)) == 0)
-			return -ETIMEDOUT;
+		if (poll(&p, 1, CHECK_MS) <= 0) {
+			wait_ms -= CHECK_MS;
+			continue;
+		}
 		ssize_t n = read(fd, piece, sizeof(piece));
 		if (n == 0)
 			return 0;
@@ -55,6 +60,7 @@ static int collect(int fd, uint64_t deadline, struct text *out)
 		else if (errno != EINTR)
 			return -errno;
 	}
+	return -ETIMEDOUT;
 }
 
 /* Kill the child. If a hung daemon has begun to serve its request, it cannot be
@@ -85,7 +91,7 @@ int nodes_read_file(const struct cli_mount *m, const char *path, int wait_ms,
 	if (child == 0)
 		ask(m, path, fds[1]);
 	close(fds[1]);
-	rc = collect(fds[0], boot_ms() + (uint64_t)wait_ms, &got);
+	rc = collect(fds[0], wait_ms, &got);
 	close(fds[0]);
 	end_child(child);
 	if (rc == 0 && got.len < sizeof(rc))
