@@ -166,7 +166,9 @@ static int wait_left(struct leave *l)
 
 /* ---- Asking ---- */
 
-/* A child writes the line, since a daemon that hangs would never let it go. */
+/* A child writes the line, since a daemon that hangs would never let it go.
+ * The child has its own process group, so that suspending ours does not interrupt the
+ * write. The daemon could exit before the write is repeated. */
 static int ask(struct leave *l)
 {
 	int ends[2];
@@ -179,8 +181,7 @@ static int ask(struct leave *l)
 		const char *line = force ? "leave force wait" : "leave wait";
 		int rc = -EAGAIN; /* the kernel limits the time of requests */
 
-		/* After ^Z, the daemon may be gone before it can be asked again. */
-		(void)signal(SIGTSTP, SIG_IGN);
+		setpgid(0, 0);
 		close(STDOUT_FILENO);
 		close(STDERR_FILENO);
 		while (rc == -EAGAIN)
@@ -190,7 +191,12 @@ static int ask(struct leave *l)
 	}
 	close(ends[1]);
 	l->answer = ends[0];
-	return child < 0 ? child : 0;
+	if (child < 0)
+		return child;
+	setpgid(child, child);
+	/* The child may have been stopped just before it left our group. */
+	kill(child, SIGCONT);
+	return 0;
 }
 
 /* Returns the result of that line, or NO_ANSWER if it has none yet. */
