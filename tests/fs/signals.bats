@@ -88,6 +88,48 @@ waits_despite_usr1() { # PID
 	with_stops "$RINGFS_BIN" once job -- true
 }
 
+@test "a subcommand does not blame the daemon for its own suspension" {
+	kill -STOP "$(pid_of a)"
+	spawn setsid "$RINGFS_BIN" members >"$T/members" 2>&1
+	local caller=$!
+	wait_for 10 children_in_request $caller 1
+	kill -STOP -- -$caller
+	kill -CONT "$(pid_of a)"
+	sleep 5.1 # longer than the daemon may take to answer
+	kill -CONT -- -$caller
+	exits_with 0 $caller
+}
+
+@test "leave succeeds if the node leaves while the subcommand is stopped" {
+	join_node b a
+	local daemon
+	daemon=$(pid_of b)
+	kill -STOP "$(pid_of a)" # nobody confirms
+	spawn setsid "$RINGFS_BIN" leave --timeout 1h -m "$T/b/mnt"
+	local caller=$!
+	wait_for 10 grep -q '"state": *"leaving"' "$T/b/mnt/status/json"
+	kill -STOP -- -$caller
+	wait_for 10 grep -q '^State:.T' /proc/$caller/status
+	kill -CONT "$(pid_of a)"
+	wait_for 30 gone "$daemon"
+	kill -CONT -- -$caller
+	exits_with 0 $caller
+}
+
+@test "a read of output from another node lets a signal through, and can be repeated" {
+	join_node b a
+	wait_for 10 touch "$T/b/mnt/queues/q/submit/k"
+	"$RINGFS_BIN" work -m "$T/b/mnt" --queue q --once -- sh -c 'seq 9999' >"$T/printed"
+	sync status
+	wait_for 10 cmp queues/q/output/k "$T/printed"
+	perl -e 'use Time::HiRes "ualarm"; open F, "queues/q/output/k" or die $!;
+		kill STOP => @ARGV; $SIG{ALRM} = sub {}; ualarm 1e4, 1e4;
+		print while sysread F, $_, 99;
+		$!{EINTR} or die "not interrupted: $!";
+		ualarm 0; kill CONT => @ARGV; print <F>' "$(pid_of b)" >"$T/read"
+	cmp "$T/read" "$T/printed"
+}
+
 @test "call gives the whole answer when it is stopped and continued" {
 	spawn "$RINGFS_BIN" serve slow -- sh -c 'sleep 0.3; cat'
 	local server=$!

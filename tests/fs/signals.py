@@ -51,6 +51,12 @@ def batch(name, n):
     return read(written("ctl", O_RDWR, "claim\n" + "".join(f"{name}{i}\n" for i in range(n))))
 
 
+def idle_watch(ctl):
+    fd = written(ctl, O_RDWR, "watch\n")
+    assert os.read(fd, 4096).startswith(b"counts")
+    return fd
+
+
 def offer(key):
     return f"echo >submit/{key}; until [ -e recover/{key} ]; do sleep 0.01; done"
 
@@ -89,6 +95,7 @@ EVERYWHERE = [
 ]
 HOLD = "touch {0}; exec 8<{0}; flock 8; while [ ! -e keys/{1} ]; do sleep 0.05; done &"
 AT_TOP = [
+    ("mkdir queues/w", lambda: read(idle_watch("queues/w/ctl")), "touch queues/w/submit/a", ""),
     ("", lambda: ("mkdir", "queues/r", 0o755), WAITS, "test -d queues/r"),
     ("", lambda: ("setxattr", "queues/r", "user.ring.paused", "1", 1, 0), WAITS, ""),
     ("", lambda: ("rmdir", "queues/r"), WAITS, "test ! -e queues/r"),
