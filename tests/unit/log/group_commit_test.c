@@ -102,6 +102,28 @@ static void test_slow_disk_of_caller(void)
 	rig_end();
 }
 
+/* A node without a vote gets several committed entries in one message. The leader stops
+ * before the node has stored them, so no heartbeat follows. */
+static void test_burst_without_heartbeat(void)
+{
+	rig_make(1);
+	rig_add(false);
+	rig_join(1, false);
+	rig_wait_equal(5000);
+	rig.node[1].paused = rig.node[1].log_hangs = true;
+	rig_write(&next_id, 40, 64);
+	rig_run(TICK_MS);
+	rig.node[0].paused = true;
+	rig.node[1].paused = false;
+	rig_run(20);
+	rig.node[1].log_hangs = false;
+	rig_run(TICK_MS);
+	check_int(rig_status(1).applied, rig_status(0).applied);
+	ok("a node applies the entries that it has received without a "
+	   "heartbeat");
+	rig_end();
+}
+
 static unsigned n_sent, n_answers; /* by the leader; by the others */
 
 static bool count_sent(unsigned from, unsigned to, bool bulk,
@@ -240,9 +262,12 @@ static void test_one_is_enough(void)
 
 static void body(uint64_t seed)
 {
-	static void (*const tests[])(void) = {
-		test_soon, test_large, test_slow_disk_of_caller,
-		test_few_messages, test_one_is_enough};
+	static void (*const tests[])(void) = {test_soon,
+					      test_large,
+					      test_slow_disk_of_caller,
+					      test_few_messages,
+					      test_one_is_enough,
+					      test_burst_without_heartbeat};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
