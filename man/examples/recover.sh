@@ -54,6 +54,12 @@ take_key() {
 	export RINGFS_TOKEN RINGFS_NOTE="$root/$directory/$key"
 }
 
+make_tmp() { # again, if a cleaner of old files has removed it
+	[ -n "$tmp" ] && [ -p "$tmp/events" ] && return
+	rm -rf "$tmp"
+	tmp=$(mktemp -d) && mkfifo "$tmp/events" || exit 69
+}
+
 copy_note() { # with the token as an attribute, if the filesystem allows that
 	[ ! -e "$tmp/note" ] || rm -f "$tmp/note" # An earlier command may still have it open.
 	cat <&9 >"$tmp/note" || return
@@ -68,10 +74,17 @@ give_back() { # STATUS
 	flock -u 9
 }
 
+return_key() { # if it is ours, or was just being taken, without counting a failure
+	take_key 2>/dev/null && mv -f "$RINGFS_NOTE" "$root/submit/"
+	exec 9<&-
+}
+
 work_on_key() { # COMMAND...
+	make_tmp
 	# The key may be gone. Without "command", that would end the shell.
 	{ command exec 9<"$root/recover/$key"; } 2>/dev/null || return
-	take_key && copy_note || return
+	take_key || return
+	copy_note || { return_key; sleep 1; return; } # A full disk is not the job's fault.
 	argument=$key
 	case $key in -*) argument=./$key ;; esac # It must not look like an option.
 	exec "$@" "$argument" <"$tmp/note" & # In the background, so that traps run at once.
@@ -106,17 +119,16 @@ stop() {
 	trap '' HUP INT QUIT TERM
 	terminate_descendants $$ 2>/dev/null
 	wait
-	# If a key is ours, or was just being taken, give it back without counting a failure.
-	take_key 2>/dev/null && mv -f "$RINGFS_NOTE" "$root/submit/"
+	return_key
 	exit 0
 }
 
-tmp=$(mktemp -d) || exit 69
-trap 'rm -r "$tmp"' EXIT
+tmp=
+trap 'rm -rf "$tmp"' EXIT
 trap stop HUP INT QUIT TERM
-mkfifo "$tmp/events" || exit 69
 
 until queue_is_removed; do
+	make_tmp
 	# Holding recover/ open tells the cluster that a worker is waiting here.
 	{ watch <"$root/recover" || sleep 1; } >"$tmp/events" 2>&1 &
 	while read -r _; do # Any line is a reason to look, even "Watches established".

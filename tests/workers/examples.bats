@@ -143,6 +143,22 @@ all_work_on() { # ID...
 	run -1 grep -h . log/sessions.*
 }
 
+@test "the example workers run jobs when the user has no inotify instance left" {
+	need root unshare inotifywait getfattr
+	one_node --allow-other
+	export RINGFS=$M
+	for program in "${WORKERS[@]}" recover.sh; do
+		ringfs queue "$program" attempts=1
+		spawn setsid unshare -Ur sh -c 'echo 0 >/proc/sys/user/max_inotify_instances && exec "$@"' \
+			sh "${INTERPRETER[${program#*.}]}" "$EXAMPLES/$program" "$M/queues/$program" true
+		PID[$program]=$!
+		for key in first second; do
+			ringfs submit -Q "$program" $key
+			wait_for 10 test ! -e "$M/queues/$program/keys/$key"
+		done
+	done
+}
+
 @test "the job of an example worker that is killed runs again" {
 	one_node
 	# Otherwise Node.js buffers what a full pipe refuses, and finishes the job.

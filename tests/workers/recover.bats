@@ -79,6 +79,34 @@ start() { # COMMAND...
 	shows a owned other
 }
 
+@test "recover.sh counts no failure while its temporary directory is full" {
+	need root unshare
+	one_node --max-attempts 1
+	mkdir small "$M/queues/q"
+	"$RINGFS_BIN" queue -m "$M" q attempts=1
+	for dir in "$M" "$M/queues/q"; do
+		echo note >"$dir/submit/k"
+		: >log/workers
+		TMPDIR=$PWD/small start unshare -m sh -c '
+			mount -t tmpfs -o size=4k none small && echo >small/filler && exec "$@"' \
+			sh "$ROOT/man/examples/recover.sh" "$dir" sh -c 'cat >>ran'
+		wait_for 10 awk '/No space/ { n++ } END { exit n < 2 }' log/workers
+		rm "/proc/${WORKERS[-1]}/cwd/small/filler"
+		wait_for 10 test ! -e "$dir/keys/k"
+	done
+	[ "$(<ran)" = $'note\nnote' ]
+}
+
+@test "recover.sh replaces a temporary directory that was removed" {
+	one_node --max-attempts 1
+	mkdir tmp
+	echo note | tee "$M"/submit/k{1,2}
+	TMPDIR=$PWD/tmp start "$ROOT/man/examples/recover.sh" "$M" sh -c 'rm -r tmp/* && cat >"$0"'
+	wait_for 10 test -s k1 -a -s k2
+	echo note >"$M/submit/k3"
+	wait_for 10 test -s k3
+}
+
 @test "recover.sh refuses a read-only view of the mount" {
 	need root unshare
 	one_node
