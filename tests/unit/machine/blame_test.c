@@ -180,6 +180,58 @@ static void test_last_attempt(void)
 	end("with one attempt, a key does not wait for another node");
 }
 
+/* Take an offered top-level key on node, whichever node it was offered to. */
+static void take(int node, const char *name)
+{
+	if (key(name)->holder != RING_NONE)
+		act((int)key(name)->holder, RING_LET, name);
+	act(node, RING_TAKE, name);
+}
+
+/* What node 0 does when a top-level key fails its last attempt on node 2. */
+static const struct backlog_case {
+	unsigned level;
+	const char *job;  /* the last key that it has taken */
+	unsigned idle_ms; /* since the end of that job; 0: it still runs */
+	bool is_parked;
+	const char *what;
+} backlog_cases[] = {
+	{11, "old", 0, false, "a key waits for a node with an older backlog"},
+	{11, "old", 1900, false, "also if that node is between two jobs"},
+	{11, "old", 2100, true, "but not if it has stopped taking keys"},
+	{11, "new", 0, true, "nor if it runs a newer key"},
+	{11, "new", 1, true, "nor if it has just finished a newer key"},
+	{11, "bad", 0, true, "nor if it retries a key that has failed there"},
+	{10, "old", 0, true, "at level 10, a backlog does not count"},
+	{10, "old", 1, true, "nor does a job that has just finished"},
+};
+
+static void test_backlog(const struct backlog_case *c)
+{
+	begin(c->level, 2);
+	q = RING_TOP;
+	run(0, (struct ring_op){.type = RING_SET_POLICY,
+				.id = RING_POLICY_ATTEMPTS,
+				.token = 2});
+	act(0, RING_SUBMIT, "old");
+	act(0, RING_SUBMIT, "bad");
+	take(0, "bad");
+	act(0, RING_GIVE, "bad");
+	act(0, RING_SUBMIT, "k");
+	take(2, "k");
+	act(2, RING_GIVE, "k");
+	pass(61000);
+	act(0, RING_SUBMIT, "new");
+	take(2, "k");
+	take(0, c->job);
+	if (c->idle_ms > 0)
+		act(0, RING_FINISH, c->job);
+	pass(c->idle_ms);
+	act(2, RING_GIVE, "k");
+	check_int(key("k")->state == RING_PARKED, c->is_parked);
+	end(c->what);
+}
+
 /* Commands mostly fail on node 2, and mostly succeed on the others. */
 static void random_step(uint32_t dice)
 {
@@ -268,5 +320,8 @@ int main(void)
 			   "a long run also ends a shared outage");
 	test_shared_outage(8, 1, 1, "at level 8, a shared outage bars a node");
 	test_last_attempt();
+	for (size_t i = 0; i < sizeof(backlog_cases) / sizeof(*backlog_cases);
+	     i++)
+		test_backlog(&backlog_cases[i]);
 	return 0;
 }

@@ -164,6 +164,30 @@ static void test_moved_back(void)
 	end_cluster();
 }
 
+/* Node 1 spends most of its time between two jobs. The key's back-off is 1 s, and a
+ * busy node gets 4 s more. */
+static void test_short_jobs(void)
+{
+	new_cluster(2, RING_CLAIMS_ANY);
+	wait_until(5, status_of(0).n_voters == 2, "two voters");
+	ring_set_workers(hosts[0].ring, now_ms(), true);
+	check_int(ask(0, RING_CLAIM, "k"), 0);
+	check_int(ask(0, RING_GIVE, "k"), 0);
+	uint64_t failed_ms = now_ms();
+
+	while (!shows(0, "k", RING_VIEW_RECOVER)) {
+		check(now_ms() < failed_ms + 7000, "it stays hidden");
+		check_int(ask(1, RING_CLAIM, "job"), 0);
+		check_int(ask(1, RING_RETURN, "job"), 0);
+		check_int(ask(1, RING_TAKE, "job"), 0);
+		check_int(ask(1, RING_FINISH, "job"), 0);
+		run_for(300);
+	}
+	check(now_ms() >= failed_ms + 4500, "it is shown too early");
+	ok("a failed key is left to a node that is busy with short jobs");
+	end_cluster();
+}
+
 /* Workers that give back a key on which they have not begun are all busy: so
  * the key goes to others at once, and not after the time for which a take counts
  * as a sign of waiting workers. */
@@ -196,9 +220,9 @@ static void test_returned(void)
 
 static void all(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_one_worker, test_quiet,
-					      test_backoff,    test_failed,
-					      test_moved_back, test_returned};
+	static void (*const tests[])(void) = {
+		test_one_worker, test_quiet,	test_backoff,	test_failed,
+		test_moved_back, test_returned, test_short_jobs};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
