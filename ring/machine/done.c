@@ -161,17 +161,16 @@ void done_expire_batch(struct machine *k, struct queue *q, size_t most)
 	memory_review(k, q);
 }
 
-bool done_evict_batch(struct machine *k, const uint32_t *uid)
+bool done_evict_batch(struct machine *k, enum queue_limit limit, uint32_t uid)
 {
 	struct queue *oldest = NULL;
 
 	for (size_t i = 0; i < k->n_queues; i++) {
 		struct queue *q = k->queues[i];
 
-		if (q->pub.is_batch && q->pub.evicts && !q->is_removed &&
-		    is_abandoned(q) && q->pub.n_waiting == 0 &&
-		    q->pub.n_parked <= DISCARD_MAX &&
-		    (uid == NULL || q->pub.uid == *uid) &&
+		if (q->pub.is_batch && q->pub.evicts && is_abandoned(q) &&
+		    q->pub.n_waiting == 0 && q->pub.n_parked <= DISCARD_MAX &&
+		    queue_counts_for(q, limit, uid) &&
 		    (oldest == NULL || q->active_ms < oldest->active_ms))
 			oldest = q;
 	}

@@ -166,6 +166,7 @@ static struct machine_was as_listed(const struct ring_key *key)
 				    .holder = key->holder,
 				    .from = key->from,
 				    .uid = memory_payer(key),
+				    .has_payer = key->payer != 0,
 				    .bytes = memory_of(key),
 				    .reserve = memory_reserve_of(key),
 				    .account = slot_of(key)->account};

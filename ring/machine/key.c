@@ -58,6 +58,7 @@ static struct machine_was was_of(const struct ring_key *key)
 				    .from = key->from,
 				    .token = key->token,
 				    .uid = memory_payer(key),
+				    .has_payer = key->payer != 0,
 				    .since_ms = key->since_ms,
 				    .bytes = memory_of(key),
 				    .reserve = memory_reserve_of(key),

@@ -18,7 +18,10 @@
  * - A key counts for the member who made it, or last made it larger, whoever
  *   works on it. Root and the owner can add only so much to a member's keys.
  * - A failure cannot be refused. So each unfinished key reserves room for the
- *   shortest record of one, and gets no longer record if there is no room. */
+ *   shortest record of one, and gets no longer record if there is no room.
+ *
+ * From feature level 11, only the keys that count for a member fill the members'
+ * half. At lower levels, all keys do. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -155,8 +158,13 @@ void memory_count_in(struct machine *k, struct queue *q,
 	q->bytes[was->account] += (uint64_t)bytes;
 	q->pub.bytes += (uint64_t)bytes;
 	k->reserved += (uint64_t)(n * (int64_t)was->reserve);
+	if (was->has_payer &&
+	    (was->account < ACCOUNT_DETAILED || !q->pub.evicts))
+		k->members_pinned += (uint64_t)bytes;
 	if (was->account < ACCOUNT_DETAILED)
 		return;
+	if (was->has_payer)
+		q->members_done += (uint64_t)bytes;
 	count_user(&q->users, was->uid, bytes, 0);
 	if (q->pub.evicts)
 		count_evictable(k, was->uid, bytes);
@@ -170,6 +178,7 @@ void memory_review(struct machine *k, struct queue *q)
 	if (evicts == q->pub.evicts)
 		return;
 	q->pub.evicts = evicts;
+	k->members_pinned += evicts ? -q->members_done : q->members_done;
 	if (evicts && q->users != NULL) /* That has made room. */
 		k->is_refused = false;
 	for (const struct user *u = q->users; u != NULL; u = u->hh.next)
@@ -255,6 +264,13 @@ static uint64_t pinned_by(const struct machine *k, uint32_t uid)
 	return u != NULL ? u->bytes - u->evictable : 0;
 }
 
+/* Return how many bytes count for the half that the members share. */
+static uint64_t pinned_by_members(const struct machine *k)
+{
+	return k->level >= MEMBERS_HALF_LEVEL ? k->members_pinned
+					      : used_of(k) - k->evictable;
+}
+
 /* May the work of others make a member's key larger by so many bytes? His
  * backlog may fill his quarter, and must still be worked off. So this limit is
  * higher, but leaves a part of the members' half to the others. */
@@ -265,12 +281,15 @@ static bool payer_affords(const struct machine *k, const struct ring_key *key,
 	       pinned_by(k, memory_payer(key)) + bytes <= limit_of(k) / 3;
 }
 
-/* Remember a refusal, and how much of the user's memory and of all has caused it. */
-static bool refuse(struct machine *k, uint32_t uid, uint64_t pinned)
+/* Remember a refusal, and how much of the user's memory, of the members' and of all
+ * has caused it. */
+static bool refuse(struct machine *k, uint32_t uid, uint64_t members,
+		   uint64_t pinned)
 {
 	k->is_refused = true;
 	k->refused_uid = uid;
 	k->refused_bytes = pinned_by(k, uid);
+	k->refused_members = members;
 	k->refused_pinned = pinned;
 	return false;
 }
@@ -279,15 +298,18 @@ static bool admit(struct machine *k, const struct entry_op *op,
 		  const struct growth *g)
 {
 	uint64_t limit = limit_of(k), pinned = used_of(k) - k->evictable;
-	uint64_t his = pinned_by(k, op->uid);
+	uint64_t his = pinned_by(k, op->uid), members = pinned_by_members(k);
 	struct growth mine = {g->bytes, least(g->own, his), g->percent};
+	struct growth ours = {g->bytes, least(g->own, members), g->percent};
 
 	if (g->bytes == 0)
 		return true;
 	if (!op->as_owner && !fits(&mine, his, limit / 4))
-		return refuse(k, op->uid, 0);
-	if (!fits(g, pinned, op->as_owner ? limit : limit / 2))
-		return refuse(k, op->uid, pinned);
+		return refuse(k, op->uid, 0, 0);
+	if (!op->as_owner && !fits(&ours, members, limit / 2))
+		return refuse(k, op->uid, members, 0);
+	if (!fits(g, pinned, limit))
+		return refuse(k, op->uid, 0, pinned);
 	return true;
 }
 
@@ -298,7 +320,7 @@ bool memory_has_room(struct machine *k, const struct entry_op *op,
 
 	if (!op->as_owner || payer_affords(k, key, g.bytes))
 		return admit(k, op, &g);
-	return refuse(k, memory_payer(key), 0);
+	return refuse(k, memory_payer(key), 0, 0);
 }
 
 bool memory_may_revive(struct machine *k, const struct entry_op *op,
@@ -319,9 +341,9 @@ bool memory_is_ample(const struct machine *k, const struct entry_op *op,
 
 	if (key->payer != 0 && pinned_by(k, memory_payer(key)) >= half / 4)
 		return false;
-	return op->as_owner
-		       ? pinned < half
-		       : pinned < half / 2 && pinned_by(k, op->uid) < half / 4;
+	return pinned < half &&
+	       (op->as_owner || (pinned_by_members(k) < half / 2 &&
+				 pinned_by(k, op->uid) < half / 4));
 }
 
 bool memory_may_pin(struct machine *k, const struct entry_op *op,
@@ -414,6 +436,7 @@ void machine_memory(const struct machine *k, struct ring_memory *out)
 	uint64_t his = pinned_by(k, k->refused_uid);
 	/* Keys that become evictable make room, too, and so do those of others. */
 	bool is_refused = k->is_refused && his >= k->refused_bytes &&
+			  pinned_by_members(k) >= k->refused_members &&
 			  pinned >= k->refused_pinned;
 
 	*out = (struct ring_memory){.limit = limit,

@@ -864,11 +864,7 @@ void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,
 		return;
 	}
 	if (op->type == RING_MAKE_QUEUE) {
-		answer->rc = queue_make(k, op, false, answer);
-		if (answer->rc == -ENOSPC &&
-		    done_evict_batch(k, queues_exceed_share(k, op) ? &op->uid
-								   : NULL))
-			answer->rc = queue_make(k, op, true, answer);
+		answer->rc = queue_make(k, op, answer);
 		return;
 	}
 	if (machine_op_is(op->type, OP_QUEUE)) {

@@ -136,6 +136,7 @@ static const struct column queue_columns[] = {
 	{18, 4, FIELD_MEMBER(struct queue, pub.n_discarded)},
 	{19, 4, FIELD_MEMBER(struct queue, pub.mode)},
 	{20, 9, FIELD_MEMBER(struct queue, pub.resumed_us)},
+	{24, 11, FIELD_MEMBER(struct queue, is_owners)},
 	{25, 4, FIELD_MEMBER(struct queue, groups.turn)},
 	{26, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_WAIT].n)},
 	{27, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_WAIT].ms)},

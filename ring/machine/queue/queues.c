@@ -412,19 +412,48 @@ static void set_private(struct queue *q, bool is_private)
 	q->pub.policy[RING_POLICY_PRIVATE] = is_private;
 }
 
-bool queues_exceed_share(const struct machine *k, const struct entry_op *op)
+/* A queue from before MEMBERS_HALF_LEVEL is known to be an owner's only if it is root's. */
+bool queue_counts_for(const struct queue *q, enum queue_limit limit,
+		      uint32_t uid)
+{
+	if (q->is_removed)
+		return false;
+	if (limit == QUEUE_LIMIT_MEMBERS)
+		return !q->is_owners && q->pub.uid != 0;
+	return limit == QUEUE_LIMIT_TOTAL || q->pub.uid == uid;
+}
+
+static size_t count_queues(const struct machine *k, enum queue_limit limit,
+			   uint32_t uid)
 {
 	size_t n = 0;
 
-	if (op->as_owner || k->level < RING_LEVEL_1_2)
-		return false;
 	for (size_t i = 0; i < k->n_queues; i++)
-		n += k->queues[i]->pub.uid == op->uid &&
-		     !k->queues[i]->is_removed;
-	return n >= RING_QUEUES_MAX / 4;
+		n += queue_counts_for(k->queues[i], limit, uid);
+	return n;
 }
 
-int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
+/* Return the narrowest limit that keeps the user of op from creating a queue. */
+static enum queue_limit reached_limit(const struct machine *k,
+				      const struct entry_op *op)
+{
+	size_t n = HASH_CNT(by_name, k->queues_by_name);
+	enum queue_limit half = k->level >= MEMBERS_HALF_LEVEL
+					? QUEUE_LIMIT_MEMBERS
+					: QUEUE_LIMIT_TOTAL;
+
+	if (!op->as_owner && k->level >= RING_LEVEL_1_2 &&
+	    count_queues(k, QUEUE_LIMIT_USER, op->uid) >= RING_QUEUES_MAX / 4)
+		return QUEUE_LIMIT_USER;
+	if (!op->as_owner &&
+	    count_queues(k, half, op->uid) >= RING_QUEUES_MAX / 2)
+		return half;
+	return n >= RING_QUEUES_MAX || k->last_queue == RING_NONE - 1
+		       ? QUEUE_LIMIT_TOTAL
+		       : QUEUE_LIMIT_NONE;
+}
+
+int queue_make(struct machine *k, const struct entry_op *op,
 	       struct machine_answer *answer)
 {
 	int rc = name_check(op->name, op->name_len);
@@ -437,17 +466,18 @@ int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 		answer->id = q->pub.id;
 		return -EEXIST;
 	}
-	if (k->last_queue == RING_NONE - 1 ||
-	    (HASH_CNT(by_name, k->queues_by_name) >=
-		     (op->as_owner ? RING_QUEUES_MAX : RING_QUEUES_MAX / 2) &&
-	     !has_place) ||
-	    (!has_place && queues_exceed_share(k, op)))
+	enum queue_limit limit = reached_limit(k, op);
+
+	if ((limit != QUEUE_LIMIT_NONE &&
+	     !done_evict_batch(k, limit, op->uid)) ||
+	    k->last_queue == RING_NONE - 1)
 		return -ENOSPC;
 	q = xcalloc(1, sizeof(*q));
 	q->pub = (struct ring_queue){.id = ++k->last_queue,
 				     .uid = op->uid,
 				     .gid = op->gid,
 				     .made_us = k->wall_us};
+	q->is_owners = op->as_owner && k->level >= MEMBERS_HALF_LEVEL;
 	memcpy(q->pub.name, op->name, op->name_len);
 	queue_init_policy(k, q);
 	reset_keep_policy(k, q);
@@ -495,6 +525,7 @@ static int op_set_access(struct machine *k, struct queue *q,
 	} else if (uid != RING_NONE && uid != q->pub.uid && !op->as_owner) {
 		return -EPERM;
 	} else {
+		q->is_owners &= uid == RING_NONE || uid == q->pub.uid;
 		q->pub.uid = uid != RING_NONE ? uid : q->pub.uid;
 		q->pub.gid = gid != RING_NONE ? gid : q->pub.gid;
 	}

@@ -24,7 +24,8 @@ static struct {
 	uint64_t index, now_ms;
 	struct machine_origin me;
 	struct machine_answer answer; /* to the last operation */
-	uint32_t uid;		      /* who asks; 0 is the owner */
+	uint32_t uid;		      /* who asks */
+	uint32_t owner;		      /* of the mount */
 } w;
 
 static char filler[RING_NOTE_MAX];
@@ -168,7 +169,7 @@ static inline int ask(uint32_t q, struct ring_op op)
 	op.name = op.name != NULL ? op.name : "";
 	op.args.queue = q;
 	op.uid = w.uid;
-	op.as_owner = w.uid == 0;
+	op.as_owner = w.uid == 0 || w.uid == w.owner;
 	if (machine_op_is(op.type, OP_KEY) && key(q, op.name) != NULL)
 		op.id = key(q, op.name)->id;
 	begin_entry(1);
