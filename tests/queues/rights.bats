@@ -197,6 +197,15 @@ submit_mismatched() { # USER DIR NAME ITEM
 	as ann cp note "$M/submit/more"
 }
 
+@test "a member's worker can save notes while root's backlog takes over half of the memory" {
+	echo memory 1 >"$M/ctl"
+	as root ringfs queue open attempts=1
+	as root ringfs submit -Q open --note "$(printf %060000d 1)" k{1..10}
+	as bob touch "$M/keys/small"
+	as ann ringfs work -Q open --once sh -c 'echo saved >>"$RINGFS_NOTE"'
+	[ "$(<"$M/queues/open/status/done")" = 10 ]
+}
+
 @test "one member can make only a quarter of the queues" {
 	run -1 as ann mkdir "$M"/queues/q{1..1025}
 	[[ $output == *q1025*"No space left on device" && ${#lines[@]} == 1 ]]
