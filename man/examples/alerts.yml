@@ -91,7 +91,7 @@ groups:
             > 0.4 * max by (job, cluster) (ringfs_keys_bytes_limit)
         labels: {severity: warning}
         annotations:
-          summary: "Keys take {{ $value }} bytes: from half of the limit on, users can add no more"
+          summary: "Keys take {{ $value }} bytes, over 40% of the limit; unprivileged users share half of it"
       - alert: RingfsWarns
         expr: max by (job, cluster, kind) (ringfs_warning) > 0
         for: 5m
