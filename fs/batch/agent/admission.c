@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "fs/batch/agent/keeper.h"
+#include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/proc.h"
 #include "fs/batch/hosts/basefile.h"
@@ -88,6 +89,20 @@ static void stop_stored_job(struct admission *a, const struct job *stored,
 		keeper_remove_queue(a->workdir, stored->queue);
 }
 
+/* Return whether the queue's running keys may be items of a `map`. This is the
+ * fact by which --fresh decides whether to join a batch. */
+static bool may_run_items(const char *node_dir, const char *queue)
+{
+	char *path = xasprintf("%s/mnt/queues/%s", node_dir, queue);
+	struct text facts = {0};
+	bool may = cli_read_xattr(-1, path, "activity", &facts) < 0 ||
+		   cli_number_in(facts.base, "busy") != 0;
+
+	text_finish(&facts);
+	free(path);
+	return may;
+}
+
 /* Return whether this host has no worker, or the batch has no running command.
  * A node without a quorum cannot tell, because commands outlast an outage. */
 static bool is_idle(const struct admission *a, const char *node_dir)
@@ -97,7 +112,8 @@ static bool is_idle(const struct admission *a, const char *node_dir)
 	json_t *status = instance_status(node_dir);
 	const json_t *queue = instance_queue(status, a->job->queue);
 	bool is = strcmp(nodes_word(status, "state"), "ready") == 0 &&
-		  nodes_number(queue, "running") == 0;
+		  (nodes_number(queue, "running") == 0 ||
+		   !may_run_items(node_dir, a->job->queue));
 
 	json_decref(status);
 	return is;

@@ -169,6 +169,24 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	are_bare 1
 }
 
+@test "a running job that no map submitted does not keep the old environment in use" {
+	logins 1
+	CALLER=1
+	make_job 1
+	as_ann ringfs up
+	as_ann ringfs submit -Q q other
+	start_as_ann /dev/null worker ringfs work -Q q -j1 -- sh -c ': >working; exec sleep infinity'
+	wait_for 60 test -e working
+	local line=(ringfs map -S : -Q q --fresh -c './job {} >/dev/null; echo $MODEL' ::: 1)
+	start_as_ann /dev/null first env MODEL=old "${line[@]}"
+	wait_for 60 has_lines 1 starts
+	hang_up $!
+	rm hold
+	as_ann ringfs wait -Q q 1
+	run -0 --separate-stderr as_ann env MODEL=new "${line[@]}"
+	output_is <<<new
+}
+
 @test "a map that joins a running batch changes neither its commands nor their environment" {
 	logins 1
 	CALLER=1
