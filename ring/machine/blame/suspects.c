@@ -205,7 +205,26 @@ bool machine_is_barred(const struct machine *k, uint32_t node)
 	return suspect_is_barred(&k->top, node);
 }
 
-size_t machine_bars(const struct machine *k, uint32_t queue,
+/* Return whether the bar of s is worth a report. Until a probe has failed, its cause
+ * may have been an outage of all nodes. An idle queue has no key for a probe, so such
+ * a bar is reported only for the patience, and at most for the default one. */
+static bool is_reported(const struct queue *q, const struct suspect *s,
+			uint64_t now_ms)
+{
+	const struct blame_record *r = &s->record;
+	bool awaits_first_probe =
+		r->standing == STANDING_PROBED && r->n_doublings == 0;
+	bool runs_first_probe = s->trial_id != 0 && r->n_doublings == 1;
+	uint64_t limit_s =
+		least(ring_patience_s(q->pub.policy[RING_POLICY_PATIENCE]),
+		      ring_patience_s(0));
+
+	return blame_is_barred(r) &&
+	       (!(awaits_first_probe || runs_first_probe) ||
+		now_ms <= r->failed_ms + limit_s * 1000);
+}
+
+size_t machine_bars(const struct machine *k, uint32_t queue, uint64_t now_ms,
 		    struct ring_bar *out, size_t most)
 {
 	const struct queue *q = queue_at(k, queue);
@@ -214,7 +233,7 @@ size_t machine_bars(const struct machine *k, uint32_t queue,
 	for (size_t i = 0; q != NULL && i < q->suspects.n; i++) {
 		const struct suspect *s = &q->suspects.at[i];
 
-		if (blame_is_barred(&s->record) && n++ < most)
+		if (is_reported(q, s, now_ms) && n++ < most)
 			out[n - 1] = (struct ring_bar){
 				s->node, s->error != NULL ? s->error : ""};
 	}

@@ -331,7 +331,8 @@ static void print_barred(void)
 {
 	const struct ring *r = any_ready()->ring;
 	struct ring_bar bars[NODES_MAX];
-	size_t n = ring_bars(r, story.queue, bars, NODES_MAX);
+	/* At time 0, no bar is too old to be reported. */
+	size_t n = machine_bars(r->keys, story.queue, 0, bars, NODES_MAX);
 
 	printf("barred=%s", n == 0 ? "none" : "");
 	for (size_t i = 0; i < n; i++)

@@ -99,7 +99,7 @@ static void succeed_on(int node, const char *name)
 
 static size_t n_barred(void)
 {
-	return machine_bars(g->k, q, NULL, 0);
+	return machine_bars(g->k, q, 0, NULL, 0);
 }
 
 static void test_proof(void)
@@ -118,6 +118,29 @@ static void test_proof(void)
 	check_int(n_barred(), 0);
 	end("a node is barred only when a key that failed there succeeds "
 	    "elsewhere");
+}
+
+static size_t n_reported_in(uint64_t ms)
+{
+	return machine_bars(g->k, q, machine_now_ms(g->k) + ms, NULL, 0);
+}
+
+static void test_unconfirmed_bar(void)
+{
+	begin(RING_LEVEL, 5);
+	start(0, "long");
+	fail_on(2, "abc");
+	succeed_on(1, "a"); /* this takes more than the patience */
+	pass(1000);
+	check(machine_is_barred(g->k, 2), "the node is not barred");
+	check_int(n_reported_in(0), 0);
+	start(2, "probe");
+	check_int(n_reported_in(0), 0);
+	act(2, RING_GIVE, "probe");
+	check_int(n_reported_in(0), 1);
+	pass(1000);
+	check_int(n_reported_in(600000), 1);
+	end("after the patience, a bar is reported only if a probe has failed");
 }
 
 static void test_no_proof(void)
@@ -312,6 +335,7 @@ int main(void)
 	random_run(RING_LEVEL);
 	end("a replica that is loaded from the store stays equal");
 	test_proof();
+	test_unconfirmed_bar();
 	test_no_proof();
 	test_shared_outage(
 		RING_LEVEL, 1, 0,
