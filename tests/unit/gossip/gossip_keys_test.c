@@ -70,8 +70,8 @@ static void test_keys(void)
 	wait_for(n_lack(&nodes[0], new) == 0 && n_lack(&nodes[1], new) == 0,
 		 "all to have confirmed it");
 	ok("a member that was away gets the key when it returns");
-	wait_for(nodes[0].g->n_wishes == 0, "the requests to end");
-	ok("a request to add a key ends once all members have it");
+	wait_for(nodes[0].g->wishes[0].is_paused, "the requests to end");
+	ok("a request to add a key pauses once all members have it");
 
 	rig_close(&nodes[2]); /* it returns with the old key in use */
 	check_int(gossip_key_use(nodes[0].g, new), 0);
