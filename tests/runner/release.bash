@@ -36,7 +36,7 @@ stage_fleet() { target "fleet" check-fleet; }
 stage_kernels() { target "kernels" check-kernels KERNELS='5.10 6.12-old'; }
 stage_overlap() { target "overlap" check-overlap; }
 stage_seeds() { target "new seeds" check-seeds; }
-stage_ssh() { target "ssh" check-ssh; }
+stage_ssh() { target "ssh" check-second-runs check-ssh; }
 stage_suite() { target "previous suite" check-compat PARTS=changed; }
 stage_systemd() { target "systemd" check-systemd; }
 
