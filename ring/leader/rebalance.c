@@ -348,16 +348,15 @@ static bool scan_queues(struct ring *r, struct buf *entry)
 	struct rebalance *b = &r->rebalance;
 	struct spread_queue *q, *next;
 	struct ring_shards s;
-	size_t n_seen = 0;
+	size_t n_seen = 0, n;
+	const uint64_t *ids = machine_spread_queues(r->keys, &n);
 	uint64_t next_turn_ms = small_queue_turn_ms(r);
 	bool asks = false;
 
-	for (const struct ring_queue *queue = machine_next_queue(r->keys, NULL);
-	     queue != NULL;
-	     queue = machine_next_queue(r->keys, queue), n_seen++) {
-		if (!machine_shards(r->keys, queue->id, &s))
+	for (size_t i = 0; i < n; i++, n_seen++) {
+		if (!machine_shards(r->keys, (uint32_t)ids[i], &s))
 			continue;
-		q = find_or_add_spread_queue(r, queue->id);
+		q = find_or_add_spread_queue(r, (uint32_t)ids[i]);
 		if (!should_move_now(r, q, &s)) {
 			/* Nothing has to move. */
 		} else if (!is_surplus_from_other_queues(&s)) {

@@ -345,6 +345,20 @@ static void emit_queue_event(struct machine *k, const struct queue *q,
 		k->events.on_queue(k->events.data, &q->pub, news);
 }
 
+static void list_spread_queues(struct machine *k)
+{
+	k->spread.n = 0;
+	for (size_t i = 0; i < k->n_queues; i++)
+		if (queue_is_spread(k->queues[i]))
+			ids_push(&k->spread, k->queues[i]->pub.id);
+}
+
+const uint64_t *machine_spread_queues(const struct machine *k, size_t *n)
+{
+	*n = k->spread.n;
+	return k->spread.at;
+}
+
 /* Takes ownership of q, which must have the highest id. */
 static void insert_queue(struct machine *k, struct queue *q)
 {
@@ -394,6 +408,7 @@ void queues_finish(struct machine *k)
 	free((void *)k->queues);
 	free_queue_contents(k, &k->top);
 	ids_finish(&k->touched);
+	ids_finish(&k->spread);
 }
 
 /* Inherit the ring's `keep`. If that is not the default, it counts as set
@@ -612,6 +627,8 @@ static int op_set_policy(struct machine *k, struct queue *q,
 		set_private(q, op->token != 0);
 	q->pub.policy[op->id] = op->token;
 	adjust_all_shard_counts(k, q, 1);
+	if (op->id == RING_POLICY_SPREAD)
+		list_spread_queues(k);
 	if (was_halted && !ring_queue_is_halted(&q->pub) &&
 	    k->level >= RING_KEY_AGE_LEVEL)
 		q->pub.resumed_us = k->wall_us;
@@ -777,6 +794,8 @@ bool queue_get(struct bytes_in in, struct machine *k)
 		return false;
 	}
 	insert_queue(k, q);
+	if (queue_is_spread(q))
+		ids_push(&k->spread, q->pub.id);
 	queue_touch(k, q);
 	return decode_demands(demands.value, k, q) &&
 	       decode_optional_fields(in, k, q);
