@@ -116,7 +116,7 @@ told() {
 }
 
 @test "the bar is lifted when no other node has workers" {
-	told <<-'EOF'
+	run -0 "$SIM" queue <<-'EOF'
 		nodes 3
 		run-ms 1000
 		break 3
@@ -125,16 +125,15 @@ told() {
 		jobs 100
 		run 10000
 		show barred
-		> barred=n3
 		term 1
 		term 2
 		run 3000
 		show barred
-		> barred=none
 		run 60000
 		show parked left
-		> parked=83 left=83
 	EOF
+	# All keys that were not finished in time are parked. Their number is random.
+	grep -Ex 'barred=n3 barred=none parked=([1-9][0-9]) left=\1' <<<"${lines[*]}"
 }
 
 @test "a drain that is resumed at once ends a bar, and without a bar it changes nothing" {
