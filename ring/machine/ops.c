@@ -864,7 +864,10 @@ void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,
 		return;
 	}
 	if (op->type == RING_MAKE_QUEUE) {
-		answer->rc = queue_make(k, op, answer);
+		answer->rc = queue_make(k, op, false, answer);
+		if (answer->rc == -ENOSPC &&
+		    done_evict_batch(k, queues_reached_limit(k, op), op->uid))
+			answer->rc = queue_make(k, op, true, answer);
 		return;
 	}
 	if (machine_op_is(op->type, OP_QUEUE)) {

@@ -448,8 +448,7 @@ static size_t count_queues(const struct machine *k, enum queue_limit limit,
 	return n;
 }
 
-/* Return the narrowest limit that keeps the user of op from creating a queue. */
-static enum queue_limit reached_limit(const struct machine *k,
+enum queue_limit queues_reached_limit(const struct machine *k,
 				      const struct entry_op *op)
 {
 	size_t n = HASH_CNT(by_name, k->queues_by_name);
@@ -468,7 +467,7 @@ static enum queue_limit reached_limit(const struct machine *k,
 		       : QUEUE_LIMIT_NONE;
 }
 
-int queue_make(struct machine *k, const struct entry_op *op,
+int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 	       struct machine_answer *answer)
 {
 	int rc = name_check(op->name, op->name_len);
@@ -481,11 +480,8 @@ int queue_make(struct machine *k, const struct entry_op *op,
 		answer->id = q->pub.id;
 		return -EEXIST;
 	}
-	enum queue_limit limit = reached_limit(k, op);
-
-	if ((limit != QUEUE_LIMIT_NONE &&
-	     !done_evict_batch(k, limit, op->uid)) ||
-	    k->last_queue == RING_NONE - 1)
+	if (k->last_queue == RING_NONE - 1 ||
+	    (!has_place && queues_reached_limit(k, op) != QUEUE_LIMIT_NONE))
 		return -ENOSPC;
 	q = xcalloc(1, sizeof(*q));
 	q->pub = (struct ring_queue){.id = ++k->last_queue,
