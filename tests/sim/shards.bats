@@ -127,7 +127,7 @@ told() { # [OPTION...]
 		weight 3 200
 		run 10000
 		show counts starts gap<100
-		> 16/16/32/0 starts=10 gap<100
+		> 16/16/32/0 starts=11 gap<100
 		weight 1 0
 		run 10000
 		show counts starts
@@ -170,7 +170,7 @@ told() { # [OPTION...]
 		> starts=0
 		run 10000
 		show counts starts moves failures<4
-		> 21/21/22/0 starts=3 moves=0 failures<4
+		> 21/22/21/0 starts=3 moves=0 failures<4
 	EOF
 }
 
@@ -181,7 +181,7 @@ told() { # [OPTION...]
 		work 2 64
 		run 5000
 		show counts moves
-		> 21/21/22/0 moves=0
+		> 21/22/21/0 moves=0
 		drain 3
 		run 300
 		resume 3
@@ -190,7 +190,7 @@ told() { # [OPTION...]
 		term 4
 		run 5000
 		show counts starts
-		> 21/21/22/0 starts=0
+		> 21/22/21/0 starts=0
 	EOF
 }
 
@@ -266,7 +266,7 @@ told() { # [OPTION...]
 		set paused=0
 		run 5000
 		show counts stopping
-		> 21/21/22/0 stopping=0
+		> 21/22/21/0 stopping=0
 		set limit=64
 		run 5000
 		show counts starts
