@@ -542,12 +542,20 @@ static bool remove_everything(struct agent *a)
 
 static const char *leave_ring(const struct agent *a, struct text *stderr_text)
 {
-	return workdir_run((const char *[]){"ringfs", "leave", "-m",
-					    workdir_path(a->own_dir, "mnt"),
-					    NULL},
-			   stderr_text) == EX_OK
-		       ? NULL
-		       : workdir_last_line(stderr_text);
+	struct text refusal = {0};
+	int status = workdir_run(
+		(const char *[]){"ringfs", "leave", "-m",
+				 workdir_path(a->own_dir, "mnt"), NULL},
+		&refusal);
+
+	/* Name the subcommand, because its --force is not that of `down`. */
+	if (status != EX_OK)
+		text_printf(stderr_text,
+			    "its node must leave the ring, unless you name all "
+			    "its hosts; 'ringfs leave' says: %s",
+			    workdir_last_line(&refusal));
+	text_finish(&refusal);
+	return status == EX_OK ? NULL : workdir_last_line(stderr_text);
 }
 
 /* Remove the work directory if no node was ever started in it. */

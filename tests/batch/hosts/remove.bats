@@ -80,3 +80,13 @@ works_alone() { # K
 	as_ann ringfs up n1
 	works_alone 1
 }
+
+@test "a node that cannot leave says how to remove the whole ring" {
+	logins 2
+	as_ann ringfs up --outage 1 n1 n2
+	as_ann ringfs down n2
+	run -1 as_ann ringfs down --remove --force n1
+	[[ $output == *"name all its hosts; 'ringfs leave' says: "*"this node stays"* ]]
+	as_ann ringfs down --remove n1 n2
+	are_bare 1 2
+}
