@@ -32,13 +32,28 @@ make_job() { # INTERPRETER
 	start w work -Q q -- sh -c 'echo $0 | tee -a ran; [ $0 != 1 ] || read -r _ <never'
 	wait_for 30 ran 1
 	start m map -Q q -k ./job
-	wait_for 30 grep 'cannot run' m.err
+	wait_for 30 grep 'this worker stops' m.err
 	pause 4 # longer than map waits without workers
 	echo >never
 	ends m 0
 	cmp m.in m.out
 	kill "${PID[w]}"
 	ends w 0
+}
+
+@test "a program that is missing for a moment does not end the batch" {
+	batch_node
+	printf '#!/bin/sh\necho "$1"; mv job away\n' >job
+	chmod +x job
+	seq 3 >m.in
+	start m map -Q q -j1 -k --attempts 1 ./job
+	local n
+	for n in 1 2; do
+		wait_for 30 awk "/cannot run/ { n++ } END { exit n < $n }" m.err
+		mv away job
+	done
+	ends m 0
+	cmp m.in m.out
 }
 
 was_returned() { # KEY TOKEN

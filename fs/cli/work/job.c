@@ -17,6 +17,9 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
+/* Time allowed for replacing the program. It is less than the pool's pause. */
+#define REPLACE_MS 4000
+
 #define SIGNAL_BIT(signo) (UINT64_C(1) << ((signo)-1))
 
 static const int ending[] = {SIGTERM, SIGINT, SIGHUP};
@@ -266,11 +269,15 @@ static bool is_permanent_exec_error(int rc)
 	}
 }
 
-/* Report once that the program cannot be started, and take no more keys. */
-static void give_up(struct loop *l, int rc)
+static void warn(const struct loop *l, const char *line)
 {
-	if (l->status != 0)
-		return;
+	cli_say(l->verb, "%s", line);
+	if (l->pool.warn != NULL)
+		l->pool.warn(line);
+}
+
+static void explain_exec_error(const struct loop *l, int rc)
+{
 	char *path = proc_find_command(l->pool.command[0]);
 	char *shown = cli_printable(l->pool.command[0]);
 	char *line =
@@ -280,14 +287,25 @@ static void give_up(struct loop *l, int rc)
 				    "#! line, and that it has no CRLF line ends"
 				  : strerror(-rc));
 
-	cli_say(l->verb, "%s", line);
-	if (l->pool.warn != NULL)
-		l->pool.warn(line);
+	warn(l, line);
 	free(line);
 	free(shown);
 	free(path);
-	l->status = l->last_status;
-	TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+}
+
+/* Take no more keys if the program still cannot be started after the pool's
+ * pause. A linker or an editor removes it for a moment to replace it. */
+static void handle_exec_error(struct loop *l, int rc)
+{
+	if (l->give_up_ms == 0) {
+		explain_exec_error(l, rc);
+		l->give_up_ms = boot_ms() + REPLACE_MS;
+	} else if (l->status == 0 && boot_ms() >= l->give_up_ms) {
+		warn(l, "the program still cannot be started, so this worker "
+			"stops");
+		l->status = l->last_status;
+		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+	}
 }
 
 /* A command that cannot be started is like one that ends with 126 or 127. */
@@ -317,9 +335,11 @@ void job_start(struct loop *l, struct job *job, int held)
 		job->proc.status = W_EXITCODE(l->last_status, 0);
 	}
 	TELL(l, job, POOL_ON_STARTED, .rc = job->error);
-	if (l->pool.exits_if_unable && note >= 0 &&
-	    is_permanent_exec_error(job->error))
-		give_up(l, job->error);
+	if (job->error == 0)
+		l->give_up_ms = 0;
+	else if (l->pool.exits_if_unable && note >= 0 &&
+		 is_permanent_exec_error(job->error))
+		handle_exec_error(l, job->error);
 }
 
 /* ---- Signals that were sent to all processes ---- */

@@ -42,7 +42,7 @@ struct pool {
 	unsigned halt_after;
 	bool takes_unsafe; /* run the items that trust.h objects to */
 	/* If the program cannot be started, exit with 126 or 127 once the running
-	 * commands have ended, instead of trying again. */
+	 * commands have ended, instead of trying for ever. */
 	bool exits_if_unable;
 	bool shows_progress;
 	bool shares_terminal; /* commands may write to /dev/tty */

@@ -193,6 +193,8 @@ struct loop {
 	 * terminated by a NUL, as found at left_ms (0: not looked for yet). */
 	struct text left;
 	uint64_t left_ms;
+	/* When pool.exits_if_unable takes effect; 0 while commands can start. */
+	uint64_t give_up_ms;
 	bool has_lost_daemon; /* the core has not been told yet */
 	bool look_again;      /* list() has changed something */
 	int asked;	 /* the first signal that asked us to end; 0: none */
