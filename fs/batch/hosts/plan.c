@@ -508,8 +508,7 @@ static const char *why_not_removable(const struct plan *p, size_t i,
 {
 	unsigned n_unfinished = plan_node(p, i)->n_unfinished;
 
-	if (removal == REMOVAL_LOSES_QUORUM ||
-	    (removal == REMOVAL_LOSES_VOTE && !p->is_forced))
+	if (removal == REMOVAL_LOSES_VOTE)
 		return "its node is stopped, so it cannot pass its vote to the "
 		       "remaining hosts; 'ringfs up' starts it; to delete the "
 		       "whole ring, name all its hosts, even unreachable ones";
@@ -532,23 +531,18 @@ static void step_ringfs_remove(struct plan *p)
 		const char *why = why_not_removable(p, i, removal);
 
 		p->hosts[i].must_leave = removal == REMOVAL_LEAVE;
-		loses_vote |= removal >= REMOVAL_LOSES_VOTE;
+		loses_vote |= removal == REMOVAL_LOSES_VOTE;
 		is_refused |= why != NULL;
 		if (why != NULL)
 			report_host(p, i, why);
 	}
-	if (is_refused && loses_vote)
+	if (loses_vote)
 		print_message(p, "nothing was removed");
 	else if (is_refused)
 		print_message(
 			p,
 			"nothing was removed; use --force to remove the nodes "
 			"even if keys are unfinished");
-	else if (loses_vote)
-		print_message(
-			p, "warning: the remaining hosts still count the "
-			   "stopped nodes as voters, and may lose their "
-			   "quorum; run 'ringfs forget NAME' on one of them");
 	plan_end(p, is_refused ? END_DETACH : END_DESTROY, p->status);
 }
 

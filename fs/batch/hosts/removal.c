@@ -62,13 +62,9 @@ static bool lists_all_members(const struct plan *p,
 		n_found >= view->n_members);
 }
 
-static bool is_stopped_voter(const struct plan *p, size_t i,
-			     const struct node_facts *view)
+static bool is_voter(const struct node_facts *node,
+		     const struct node_facts *view)
 {
-	const struct node_facts *node = plan_node(p, i);
-
-	if (!host_has_ring(p, i, view->ring) || node->is_running)
-		return false;
 	for (size_t v = 0; v < view->n_voters; v++)
 		if (strcmp(view->voters[v], node->name) == 0)
 			return true;
@@ -78,16 +74,11 @@ static bool is_stopped_voter(const struct plan *p, size_t i,
 enum removal removal_check(const struct plan *p, size_t i)
 {
 	const struct node_facts *view = newest_view(p, i);
-	size_t n_lost = 0;
 
 	if (!host_has_ring(p, i, view->ring) || lists_all_members(p, view))
 		return REMOVAL_DELETE;
 	if (plan_node(p, i)->is_running)
 		return REMOVAL_LEAVE;
-	if (!is_stopped_voter(p, i, view))
-		return REMOVAL_DELETE;
-	for (size_t k = 0; k < p->n_hosts; k++)
-		n_lost += is_stopped_voter(p, k, view);
-	return 2 * n_lost < view->n_voters ? REMOVAL_LOSES_VOTE
-					   : REMOVAL_LOSES_QUORUM;
+	return is_voter(plan_node(p, i), view) ? REMOVAL_LOSES_VOTE
+					       : REMOVAL_DELETE;
 }

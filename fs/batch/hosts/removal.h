@@ -9,10 +9,9 @@
 enum removal {
 	REMOVAL_DELETE, /* no remaining member depends on the node */
 	REMOVAL_LEAVE,	/* the node must leave its ring first */
-	/* The node is a stopped voter, so it cannot pass on its vote. */
+	/* The node is a stopped voter, so it cannot pass on its vote. Nor does it know
+	 * whether the other voters still exist. */
 	REMOVAL_LOSES_VOTE,
-	/* The same, and so many are that no majority would remain. */
-	REMOVAL_LOSES_QUORUM,
 };
 
 /* Return what it takes to remove the node of host i, together with those of

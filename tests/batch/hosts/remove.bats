@@ -22,7 +22,7 @@ works_alone() { # K
 	three_hosts 4
 	as_ann ringfs down n2 n3
 	local words
-	for words in n3 'n2 n3' '--force n2 n3' 'n2 n3 n4'; do
+	for words in n3 '--force n3' 'n2 n3' '--force n2 n3' 'n2 n3 n4'; do
 		# shellcheck disable=SC2086 # several arguments
 		run -1 as_ann ringfs down --remove $words
 		[[ $output == *"'n3': its node is stopped"*"nothing was removed" ]]
@@ -58,17 +58,6 @@ works_alone() { # K
 	ann_on 3 mv keys /home/ann/.ssh/authorized_keys
 	as_ann ringfs down --remove n1 n2 n3
 	are_bare 3
-}
-
-@test "--force removes a stopped minority, with a warning" {
-	three_hosts
-	as_ann ringfs down n3
-	run -0 as_ann ringfs down --remove --force n3
-	[[ $output == *"warning: "*"ringfs forget"* ]]
-	are_bare 3
-	wait_for 30 ann_on 1 ringfs forget n3
-	as_ann ringfs down --remove n2
-	works_alone 1
 }
 
 @test "a stopped client can be removed, but not its only voter" {
