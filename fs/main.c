@@ -290,7 +290,7 @@ static bool has_fuse_arguments(int argc, char **argv)
 		return false;
 	const struct cli_verb *v = find_verb(argv[1]);
 
-	return v == NULL || (v->main == NULL && v->arguments != CLI_COMMAND &&
+	return v == NULL || (v != &verb_mount && v->arguments != CLI_COMMAND &&
 			     v->arguments != CLI_KEY_COMMAND);
 }
 

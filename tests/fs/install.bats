@@ -270,7 +270,7 @@ pin_small_library() {
 
 @test "mount(8) accepts the type fuse.ringfs, even if the source names a subcommand" {
 	need fuse root unshare mount
-	when_installed "for source in none ring; do
+	when_installed "for source in none ring status; do
 			# mount(8) would turn the name of a file into an absolute path.
 			env -C layers mount -t fuse.ringfs -o state=$T/state,listen=127.0.0.1:0 \$source $T/ring
 			touch ring/keys/\$source
@@ -279,6 +279,7 @@ pin_small_library() {
 		done"
 	grep '^none .* fuse.ringfs rw,nosuid,nodev' mounted
 	grep '^ring .* fuse.ringfs rw,nosuid,nodev' mounted
+	grep '^status .* fuse.ringfs rw,nosuid,nodev' mounted
 }
 
 @test "the -o of a command or of a mistyped subcommand does not start a mount" {
