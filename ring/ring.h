@@ -953,6 +953,9 @@ struct ring_memory {
 	bool is_refused;   /* a user was refused, and has freed nothing since */
 	uint32_t refused_uid;
 	uint64_t refused_bytes; /* used by that user */
+	/* The pinned bytes that do not count for the quota that caused the refusal. */
+	uint64_t exempt_bytes;
+	bool is_quota_shared; /* it is the users' half, not one user's quota */
 };
 void ring_memory(const struct ring *r, struct ring_memory *out);
 /* Count the bytes of the log that snapshots have freed in memory. The count

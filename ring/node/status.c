@@ -381,12 +381,12 @@ static unsigned mib(uint64_t bytes)
 }
 
 /* Say which queue has the memory, and how to get it back. */
-static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
+static void put_queue_remedy(const struct ring_memory *m,
+			     char out[RING_ERRMSG_SIZE])
 {
 	const struct ring_queue *q = m->largest;
 	const char *remedy = "shorten its keep= setting with 'ringfs queue'";
 	size_t len = strlen(out);
-	uint64_t most = m->pinned > m->limit ? m->pinned : m->limit;
 
 	if (m->is_backlog && q->n_parked > q->n_keys / 2)
 		remedy = "retry or finish its parked keys";
@@ -397,11 +397,28 @@ static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
 	else if (q->is_undelivered)
 		remedy = "let its map end, or remove the queue";
 	snprintf(out + len, RING_ERRMSG_SIZE - len,
-		 "; %s%.100s%s has %.1f MiB: %s, or raise the limit ('echo "
-		 "memory %u >ctl')",
+		 "; %s%.100s%s has %.1f MiB: %s",
 		 q->id == RING_TOP ? "the top level" : "the queue '", q->name,
 		 q->id == RING_TOP ? "" : "'",
-		 (double)m->largest_bytes / (1 << 20), remedy, mib(2 * most));
+		 (double)m->largest_bytes / (1 << 20), remedy);
+}
+
+static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
+{
+	/* Name the largest queue only if emptying it is certain to make room. */
+	if (m->largest_bytes > m->exempt_bytes)
+		put_queue_remedy(m, out);
+	else if (m->is_quota_shared)
+		put(out, "; the unprivileged users have reached their shared "
+			 "quota: finish or remove their keys");
+	else
+		put(out, "; that user's quota is reached: finish or remove the "
+			 "user's keys");
+	size_t len = strlen(out);
+
+	snprintf(out + len, RING_ERRMSG_SIZE - len,
+		 ", or raise the limit ('echo memory %u >ctl')",
+		 mib(2 * most(m->pinned, m->limit)));
 }
 
 /* Say if a user was refused more keys, or would be. */

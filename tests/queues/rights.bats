@@ -206,6 +206,21 @@ submit_mismatched() { # USER DIR NAME ITEM
 	[ "$(<"$M/queues/open/status/done")" = 10 ]
 }
 
+@test "at a quota, the advice names a queue only if its keys count for that quota" {
+	note=$(printf %020000d 1)
+	echo memory 1 >"$M/ctl"
+	run -71 as ann ringfs submit -Q open --note "$note" a{1..20}
+	[[ $output == *"the queue 'open' has "* ]]
+	as root ringfs submit -Q large --note "$note" k{1..16}
+	run -71 as ann ringfs submit -Q open --note "$note" more
+	[[ $output == *"remove the user's keys, or raise the limit"* ]]
+	run -71 as bob ringfs submit -Q second --note "$note" b{1..20}
+	run -71 as cat ringfs submit -Q second --note "$note" c{1..20}
+	[[ $output == *"shared quota: finish or remove their keys"* ]]
+	rm "$M"/queues/open/keys/*
+	as cat ringfs submit -Q second --note "$note" more
+}
+
 @test "one member can make only a quarter of the queues" {
 	run -1 as ann mkdir "$M"/queues/q{1..1025}
 	[[ $output == *q1025*"No space left on device" && ${#lines[@]} == 1 ]]
