@@ -702,3 +702,17 @@ start_holder() { # SOCKET
 		rm a.pid
 	done
 }
+
+@test "a daemon fails if its connection is aborted while its mount is covered" {
+	need root
+	mkdir view
+	one_node
+	mount --bind "$M" view
+	mount -t tmpfs none "$M"
+	umount -f view
+	wait_for 20 gone "$(pid_of a)"
+	umount "$M"
+	detach_now "$M"
+	exits_with 71 "$(pid_of a)"
+	rm a.pid
+}
