@@ -531,6 +531,16 @@ void facts_put_sentence(struct text *out, const char *s)
 	put_encoded(out, s, ' ');
 }
 
+char *facts_without_tabs(const char *s)
+{
+	char *copy = xstrdup(s);
+
+	for (char *c = copy; *c != '\0'; c++)
+		if (*c == '\t')
+			*c = ' ';
+	return copy;
+}
+
 /* `status --check` cannot print a bar, which begins the numbers for Nagios. */
 static bool needs_escapes(const char *name)
 {

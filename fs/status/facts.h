@@ -284,6 +284,9 @@ bool facts_is_clean(const char *s);
 void facts_put_name(struct text *out, const char *s);
 /* The same, but its blanks stay. */
 void facts_put_sentence(struct text *out, const char *s);
+/* Return a copy of s with spaces for its tabs, because one tab would get the text
+ * percent-encoded. The caller frees it. */
+char *facts_without_tabs(const char *s);
 /* Add s in quotes, so that a shell reads it as one literal word. */
 void facts_put_quoted(struct text *out, const char *s);
 /* The same, but omit needless quotes. Use this for the name of a queue or job in a

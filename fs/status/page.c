@@ -375,14 +375,10 @@ static void put_node_table(const struct facts *f, struct text *out)
 	free(rows);
 }
 
-/* Show tabs as spaces, because one would get the text percent-encoded. */
 static void put_error_cell(struct text *out, const char *error)
 {
-	char *shown = xstrdup(error != NULL ? error : "");
+	char *shown = facts_without_tabs(error != NULL ? error : "");
 
-	for (char *c = shown; *c != '\0'; c++)
-		if (*c == '\t')
-			*c = ' ';
 	put_text_cell(out, shown, 200);
 	free(shown);
 }

@@ -3,6 +3,8 @@
  * workers, keep failing or are overdue. */
 #include "fs/status/facts.h"
 
+#include <stdlib.h>
+
 #include "fs/text/quote.h"
 #include "gossip/base/duration.h"
 
@@ -106,6 +108,8 @@ static size_t put_obstacles(const struct facts *f, bool is_first,
 static void put_barred_nodes(const struct facts *f,
 			     const struct facts_bars *bars, struct text *out)
 {
+	char *error = facts_without_tabs(bars->at[0].error);
+
 	for (size_t i = 0; i < bars->n && i < FACTS_BARS; i++) {
 		text_puts(out, i == 0 ? " fail on " : ", ");
 		facts_put_name(out, facts_node_name(f, bars->at[i].node));
@@ -113,8 +117,9 @@ static void put_barred_nodes(const struct facts *f,
 	if (bars->n > FACTS_BARS)
 		text_printf(out, " and %zu more", bars->n - FACTS_BARS);
 	text_puts(out, ", but not elsewhere (");
-	facts_put_sentence(out, bars->at[0].error);
+	facts_put_sentence(out, error);
 	text_puts(out, ")");
+	free(error);
 }
 
 /* Report the keys that failed all their attempts, and would be parked if they had

@@ -18,7 +18,7 @@ end_workers() {
 }
 
 @test "a node on which shards fail is reported, parks no shard, and gets its share after a repair" {
-	local consume='[ ! -e "broken.$RINGFS_NODE" ] || { echo no libfoo >&2; exit 3; }; read -r _ <>never'
+	local consume='[ ! -e "broken.$RINGFS_NODE" ] || { printf "no\tlibfoo\n" >&2; exit 3; }; read -r _ <>never'
 	three_nodes
 	ringfs queue q spread=even
 	seq 12 | ringfs submit -Q q -
