@@ -36,3 +36,13 @@ tests:
       - eval_time: 8m
         expr: round(min_over_time(A[3m]))
         exp_samples: [{labels: '{title="Failed attempts",queue="q"}', value: 1}]
+  - name: a drained node makes the cluster read-only only if no other node is writable
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_writable{job="live",instance="n1"}', values: 0x2}
+      - {series: 'ringfs_condition{job="live",instance="n1",name="draining"}', values: 1x2}
+      - {series: 'ringfs_writable{job="live",instance="n2"}', values: 1 0 stale}
+    promql_expr_test:
+      - {eval_time: 0m, expr: 'sum(A{title="Can be changed"})', exp_samples: [{value: 1}]}
+      - {eval_time: 1m, expr: 'sum(A{title="Can be changed"})', exp_samples: [{value: 0}]}
+      - {eval_time: 2m, expr: 'sum(A{title="Can be changed"})', exp_samples: [{value: 0}]}
