@@ -221,7 +221,12 @@ struct ring_key {
 	struct ring_extra *extra; /* or NULL */
 	const char *group;	  /* or NULL */
 	char *note; /* note_len bytes, not terminated; NULL if empty */
-	uint32_t note_len;
+
+	/* These share four bytes, to keep a key small. */
+	uint32_t note_len : 23;
+	bool has_new_success : 1; /* view.c: see ring_change.has_succeeded */
+	uint8_t is_batch_item;	  /* see struct ring_args */
+
 	uint32_t queue;	   /* the id of its queue, or RING_TOP */
 	uint32_t holder;   /* or RING_NONE */
 	uint32_t from;	   /* the previous holder, or RING_NONE; it may be
@@ -245,13 +250,10 @@ struct ring_key {
 	uint8_t submitting : 1; /* the submission's handle is still open */
 	bool is_aborted : 1; /* a forced finish is discarding it; never stored */
 
-	uint8_t is_batch_item; /* see struct ring_args */
-
 	uint8_t flags;	/* enum ring_flag */
 	uint8_t cause;	/* enum ring_cause; read it with ring_key_verdict() */
 	uint8_t hidden; /* view.c: HIDDEN_ bits, why it is not shown */
 	uint8_t told;	/* view.c: the views last reported to the daemon */
-	bool has_new_success; /* view.c: see ring_change.has_succeeded */
 	uint8_t name_len;
 	char name[]; /* name_len bytes and a NUL */
 };
