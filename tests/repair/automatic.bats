@@ -91,7 +91,8 @@ gives_up() { # K REASON
 	cut_power n2 n3
 	damage_log n2 n3
 	for k in 2 3; do
-		WRAPPER="env RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so" launch_listed $k
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
+			WRAPPER="env RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so" launch_listed $k
 	done
 	for k in 2 3; do waits_because n$k 'the other nodes have no quorum'; done
 	truncate -s 300 five-minutes
