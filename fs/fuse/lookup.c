@@ -110,6 +110,10 @@ static void find_name(fuse_req_t req, const struct node *n, const char *name)
 	if (rc == 0 && n->dir->hides != NULL &&
 	    n->dir->hides(t, e.ino, fuse_req_ctx(req)->pid))
 		rc = -ENOENT;
+	if (rc == 0 && n->dir->defers_entry != NULL &&
+	    tree_dir_of(t, e.ino) == n->dir &&
+	    n->dir->defers_entry(req, n, name, tree_node(t, e.ino).id))
+		return;
 	fuse_ino_t ino = rc != 0 && n->dir->lookup_unlisted != NULL
 				 ? n->dir->lookup_unlisted(
 					   t, n, name, fuse_req_ctx(req)->pid)

@@ -285,7 +285,8 @@ void keyfile_accept_setattr(struct call *c, const struct ring_key *key,
 	call_reply(c, 0);
 }
 
-void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
+void keyfile_setattr(struct call *c, const struct stat *st, int to_set,
+		     void (*refuse)(struct call *c, int rc))
 {
 	struct tree *t = c->tree;
 	const struct ring_key *key = ring_find_id(t->ring, c->id);
@@ -320,7 +321,7 @@ void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 	if (rc == 0)
 		keyfile_accept_setattr(c, key, to_set);
 	else
-		call_reply(c, rc);
+		refuse(c, rc);
 }
 
 /* ---- Open files ---- */

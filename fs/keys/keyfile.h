@@ -69,8 +69,9 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off);
 /* Truncate or extend the note, by handle or by path. */
 void keyfile_resize(struct call *c, off_t size);
 /* For a file that only the creating handle may change: everything else is
- * EEXIST. */
-void keyfile_setattr(struct call *c, const struct stat *st, int to_set);
+ * EEXIST. A refused call is passed to refuse(), which must answer it. */
+void keyfile_setattr(struct call *c, const struct stat *st, int to_set,
+		     void (*refuse)(struct call *c, int rc));
 int keyfile_fsync(struct tree *t, struct handle *h);
 /* There is one lock per life, for all directories, and a fresh one each time
  * the key is taken. It is for processes on the machine that has the key. */

@@ -127,7 +127,7 @@ static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
 	c->modifies = 1u << RING_VIEW_KEYS;
-	keyfile_setattr(c, st, to_set);
+	keyfile_setattr(c, st, to_set, call_reply);
 }
 
 static const struct files key_files = {

@@ -553,6 +553,32 @@ void call_look_again(fuse_req_t req, const struct node *at, const char *name,
 	call_catch_up(c, on_look_again);
 }
 
+static void on_key_confirmed(struct call *c, int rc)
+{
+	struct fuse_entry_param e;
+
+	if (rc != 0 || ring_find_id(c->tree->ring, c->id) == NULL ||
+	    tree_entry(c->tree, c->dir, c->id, &e) != 0)
+		fuse_reply_err(c->req, ENOENT);
+	else
+		pages_reply_entry(c->req, &e);
+	call_note_reply(c);
+	call_free(c);
+}
+
+void call_confirm_key(fuse_req_t req, const struct node *at, const char *name,
+		      uint64_t id)
+{
+	struct call *c = call_in(req, CALL_LOOKUP, at, name);
+
+	c->id = id;
+	c->limit_ms = boot_ms() + LOOKUP_MS;
+	if (c->tree->draining)
+		on_key_confirmed(c, -EROFS);
+	else
+		call_catch_up(c, on_key_confirmed);
+}
+
 int call_may(const struct call *c, uid_t uid)
 {
 	return c->uid == uid || tree_is_owner(c->tree, c->uid) ? 0 : -EPERM;

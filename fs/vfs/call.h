@@ -143,6 +143,11 @@ void call_look_again(fuse_req_t req, const struct node *at, const char *name,
 		     void (*look)(fuse_req_t req, const struct node *at,
 				  const char *name));
 
+/* Answer a lookup that has found the key id, after catching up with the log. Reply
+ * ENOENT if the key has ended by then, or if catching up fails or times out. */
+void call_confirm_key(fuse_req_t req, const struct node *at, const char *name,
+		      uint64_t id);
+
 /* Leave c unanswered until call_go_on(), for handlers that submit their own ring
  * requests. c->limit_ms, an unmount or some signals (interrupt.h) cancel the wait: the
  * kernel gets an error, c->req becomes NULL, and left(data) is called once to abandon

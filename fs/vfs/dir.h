@@ -265,6 +265,11 @@ struct dir {
 	 * applies to stat(2), and to what lookup() has found. */
 	bool (*hides)(struct tree *t, fuse_ino_t ino, pid_t tid);
 
+	/* Called before the lookup req is answered with the entry id, which lookup()
+	 * has found. Return true to answer req yourself, now or later. */
+	bool (*defers_entry)(fuse_req_t req, const struct node *at,
+			     const char *name, uint64_t id);
+
 	/* Return a malloc'd array of the ids of all entries, and set *n to its
 	 * length. An empty array may be NULL. Called once per opendir; entries that
 	 * vanish before name_of() is called are skipped. NULL: the directory is

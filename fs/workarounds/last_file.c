@@ -281,6 +281,13 @@ bool last_file_may_open(const struct call *c)
 		       O_WRONLY;
 }
 
+/* A producer that uses O_EXCL may be submitting the name again. If it found a stub, the
+ * kernel would fail the open with EEXIST, without sending a CREATE. */
+static bool is_exclusive_producer(const struct last_file *r)
+{
+	return r->is_exclusive && program_of(r->tid) != PROGRAM_INSTALL;
+}
+
 fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 			    const char *name, pid_t tid, bool is_shown)
 {
@@ -298,13 +305,21 @@ fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 		return r->has_private_umask && !is_shown
 			       ? 0
 			       : tree_ino_of(TREE_SUBMIT, stub_id_of(r));
-	/* A producer that uses O_EXCL may be submitting the name again. If it found a
-	 * stub, the kernel would fail the open with EEXIST, without sending a CREATE. */
-	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
-		return 0;
-	if (!sees_stub(t, tid, r->is_exclusive || r->is_copy))
+	if (is_exclusive_producer(r) ||
+	    !sees_stub(t, tid, r->is_exclusive || r->is_copy))
 		return 0;
 	return tree_ino_of(TREE_SUBMIT, stub_id_of(r));
+}
+
+bool last_file_expects_setattr(struct tree *t, const struct node *at,
+			       const char *name, pid_t tid)
+{
+	const struct last_file *r = find_record(t, tid);
+
+	return r != NULL && r->is_submission &&
+	       record_matches(r, at->queue, name) &&
+	       !is_exclusive_producer(r) &&
+	       program_may_set_attributes(tid, r->is_exclusive || r->is_copy);
 }
 
 bool last_file_needs_program(struct tree *t, const struct request *r, pid_t tid)

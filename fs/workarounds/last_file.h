@@ -59,6 +59,10 @@ bool last_file_may_open(const struct call *c);
 fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 			    const char *name, pid_t tid, bool is_shown);
 
+/* See workarounds_expect_setattr(). */
+bool last_file_expects_setattr(struct tree *t, const struct node *at,
+			       const char *name, pid_t tid);
+
 /* Return whether the thread tid must be identified before its request r. */
 bool last_file_needs_program(struct tree *t, const struct request *r,
 			     pid_t tid);

@@ -147,6 +147,12 @@ fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 	return last_file_lookup(t, at, name, tid, is_shown);
 }
 
+bool workarounds_expect_setattr(struct tree *t, const struct node *at,
+				const char *name, pid_t tid)
+{
+	return last_file_expects_setattr(t, at, name, tid);
+}
+
 /* ---- Notifications and state ---- */
 
 void workarounds_notify(const struct call *c, enum workarounds_event event)

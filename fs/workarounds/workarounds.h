@@ -57,6 +57,11 @@ bool workarounds_hide(struct tree *t, fuse_ino_t ino, pid_t tid);
 fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 				   const char *name, pid_t tid, bool is_shown);
 
+/* Return whether the thread tid looks up name to set attributes of the file that it has
+ * just submitted. That lookup succeeds even if the job has ended. */
+bool workarounds_expect_setattr(struct tree *t, const struct node *at,
+				const char *name, pid_t tid);
+
 /* ---- Notifications and state ---- */
 
 enum workarounds_event {

@@ -32,7 +32,7 @@ local_teardown() {
 	MEMBER_ARGS=(--lease 30s --op-timeout 30s)
 	local head late name here there
 	cluster 3
-	wait_for 20 mkdir -p "$(mnt n1)/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt n1)/queues/q"
 	# A name that was submitted through submit/ stays visible there for a second.
 	for name in hidden visible; do
 		wait_for 30 sync "$T"/n?/mnt/status
@@ -60,9 +60,47 @@ local_teardown() {
 	done
 }
 
+@test "nor does it refuse O_EXCL or a touch by path, just after a submission of that name" {
+	need python3
+	MEMBER_ARGS=(--lease 30s --op-timeout 30s)
+	local head late job place method there
+	cluster 3
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt n1)/queues/q"
+	mkfifo "$T/go"
+	for job in {.,queues/q}/{exclusive,touch}; do
+		wait_for 30 sync "$T"/n?/mnt/status
+		head=$(leader n1) late=3 place=${job%/*} method=${job##*/}
+		[ "$head" != n3 ] || late=2
+		there=$(mnt "$head")/$place/keys/$method
+		spawn python3 "$BATS_TEST_DIRNAME/resubmit.py" "$method" \
+			"$(mnt n$late)/$place/submit/$method" "$T/go" >"$T/tries"
+		producer=$!
+		wait_for 10 compgen -G "$T/n?/mnt/$place/recover/$method"
+		split $late "1 $((5 - late))"
+		insist rm "$there"
+		: >"$T/go"
+		wait_for 10 test -s "$T/tries"
+		wait_for 10 eval "(( \$(wc -l <'$T/tries') > 1 )) || in_request $producer"
+		heal
+		wait $producer
+		wait_for 10 test -e "$there"
+	done
+}
+
+@test "a producer sets the times of its closed file without a commit" {
+	need python3
+	one_node --op-timeout 30s
+	read -r before _ <"$M/status/hash"
+	python3 -c 'import os, sys
+with open(sys.argv[1], "w") as f: f.write("note")
+for _ in range(100): os.utime(sys.argv[1], (1, 1))' "$M/submit/k"
+	read -r after _ <"$M/status/hash"
+	((after > before && after < before + 50))
+}
+
 @test "open(2) refuses a duplicate with EEXIST, or with EROFS without a quorum" {
 	cluster 3
-	wait_for 20 mkdir -p "$(mnt n3)/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt n3)/queues/q"
 	insist ringfs submit -m "$(mnt n3)" --ignore-existing -Q q k
 	insist ringfs queue -m "$(mnt n3)" q closed=1
 	wait_for 20 open_fails "$(mnt n3)/queues/q/submit/k" 'File exists'
@@ -78,7 +116,7 @@ local_teardown() {
 	export COPY='open F, ">submit/k" and truncate F, 0 and utime undef, undef, *F and
 		print F <> and close F or die $!'
 	one_node --op-timeout 30s
-	wait_for 10 mkdir -p "$M/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/q"
 	seq 4000 >"$T/note" # needs several reads and writes
 	for place in . queues/q; do
 		cd "$M/$place"
@@ -97,7 +135,7 @@ local_teardown() {
 
 @test "an unwritten file replaces an incomplete key, unless its producer is killed" {
 	one_node --op-timeout 30s
-	wait_for 10 mkdir -p "$M/queues/q"
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/q"
 	echo half >"$T/note"
 	mkfifo "$T/go"
 	for place in . queues/q; do

@@ -62,6 +62,12 @@ fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 	return 0;
 }
 
+bool workarounds_expect_setattr(struct tree *t, const struct node *at,
+				const char *name, pid_t tid)
+{
+	return false;
+}
+
 void workarounds_notify(const struct call *c, enum workarounds_event event)
 {
 }
