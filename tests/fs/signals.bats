@@ -11,7 +11,7 @@ local_setup() {
 	RINGFS_DISK=$T/disk LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 one_node --op-timeout 60s
 	cd "$M" || return
-	wait_for 10 mkdir -p queues/q
+	retry_on EPROTONOSUPPORT,EROFS mkdir queues/q
 }
 
 local_teardown() {
@@ -118,7 +118,7 @@ waits_despite_usr1() { # PID
 
 @test "a read of output from another node lets a signal through, and can be repeated" {
 	join_node b a
-	wait_for 10 touch "$T/b/mnt/queues/q/submit/k"
+	retry_on ENOENT,EROFS touch "$T/b/mnt/queues/q/submit/k"
 	"$RINGFS_BIN" work -m "$T/b/mnt" --queue q --once -- sh -c 'seq 9999' >"$T/printed"
 	sync status
 	wait_for 10 cmp queues/q/output/k "$T/printed"

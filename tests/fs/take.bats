@@ -389,7 +389,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 		block_reader "$root" blocked
 		exec 8<>"$root/take" 9<>"$root/take"
 		run -1 is_readable <&8
-		wait_for 20 ringfs upgrade
+		retry_on EBUSY ringfs upgrade
 
 		[[ $(cat <&7) == */reserved ]]
 		submit "$root" k1 k2 k3
@@ -413,7 +413,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 		submit "$root" first second
 		exec 7<>"$root/take"
 		[[ $(cat <&7) == */first ]]
-		wait_for 20 ringfs upgrade
+		retry_on EBUSY ringfs upgrade
 
 		run -0 cat <&7
 		[ -z "$output" ]

@@ -101,7 +101,7 @@ assert os.pread(7, 1000, 0) == path'
 @test "an upgrade keeps the error text written to take" {
 	begin k
 	echo before >&7
-	wait_for 20 ringfs upgrade -m "$M"
+	retry_on EBUSY ringfs upgrade -m "$M"
 	exec 7>&-
 	has_failed_with k worker-died before
 }

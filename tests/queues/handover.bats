@@ -59,7 +59,7 @@ moves_at_its_end() { # [STATE]
 	watch a release owned
 	rm "$A/release/k"
 	hides a release k
-	wait_for 10 ringfs upgrade
+	retry_on EBUSY ringfs upgrade
 	hides a release k
 	moves_at_its_end
 	wait_for 10 heard a 'owned DELETE k' 1

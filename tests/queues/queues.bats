@@ -137,7 +137,7 @@ heard() { # LINE
 }
 
 upgrade() {
-	wait_for 20 "$RINGFS_BIN" upgrade -m "$M"
+	retry_on EBUSY "$RINGFS_BIN" upgrade -m "$M"
 }
 
 # ---- Queues ----

@@ -108,7 +108,7 @@ killed_returns() {
 
 all_upgrade() {
 	local k
-	for k in 1 2 3 4; do wait_for 20 "$RINGFS_BIN" upgrade -m "$(mnt "n$k")"; done
+	for k in 1 2 3 4; do retry_on EBUSY "$RINGFS_BIN" upgrade -m "$(mnt "n$k")"; done
 }
 
 @test "shards stay balanced through a join, a drain, a kill, a partition and a rolling upgrade" {

@@ -73,7 +73,7 @@ allow_leap() {
 @test "with --expect 3, two nodes warn after the third is forgotten, until another joins" {
 	three_nodes
 	crash_node c
-	wait_for 20 follow_remedy a member_down 'ringfs forget' NAME=c
+	retry_on EBUSY,EROFS follow_remedy a member_down 'ringfs forget' NAME=c
 	all_report a too_few_voters
 	is_ok a
 	join_node d a --expect 3

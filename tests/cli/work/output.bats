@@ -281,7 +281,7 @@ outlasts_daemons() {
 	wait_for 10 cmp -s data "$D/output/k"
 	exec 7<"$D/output/k"
 	head -c 1000 <&7 >got
-	wait_for 20 ringfs upgrade
+	retry_on EBUSY ringfs upgrade
 	touch go
 	wait_for 20 test -e "$D/done/k"
 	cat <&7 >>got
