@@ -67,13 +67,26 @@ fill_batch() { # NAME
 	for q in "$M"/queues/cp-*; do ringfs queue "${q##*/}" keep=3650d; done
 }
 
-# The error of "dependent" must not name the private key.
+# Beside another job, only the keys themselves record that they are items of a batch.
+fill_interrupted_batch() { # QUEUE
+	ringfs queue "$1" keep=3650d
+	ringfs submit -Q "$1" other
+	ringfs cancel -Q "$1" other
+	ringfs map -Q "$1" <<<item &
+	wait_until test -e "$M/queues/$1/keys/item"
+	kill $!
+	wait $! || :
+}
+
+# The errors of the dependents must not name the private key.
 fill_private() { # NAME
 	ringfs queue "$1-private" private=1 again=1 group_by_user=1
 	ringfs submit -Q "$1-private" --note mine k secret
 	ringfs queue "$1-protected" protect=1
 	ringfs submit -Q "$1-protected" k
 	ringfs submit -Q "$1-protected" --after "$1-private/secret" dependent
+	ringfs queue "$1-foreign" private=1
+	ringfs submit -Q "$1-foreign" --after "$1-private/secret" dependent
 	ringfs cancel -Q "$1-private" secret
 }
 
@@ -128,6 +141,14 @@ fill_timed_out() { # QUEUE
 	wait $!
 }
 
+# The record of the node has the times of its last top-level job.
+fill_top() { # NAME
+	ringfs submit finished
+	mv "$M/recover/finished" "$M/owned/"
+	rm "$M/owned/finished"
+	ringfs submit --note top "$1"
+}
+
 fill_values() { # NAME
 	echo old | tee "$M/model/$1" "$M"/{model,events}/"$1-removed" >/dev/null
 	rm "$M"/{model,events}/"$1-removed"
@@ -139,13 +160,14 @@ fill() { # NAME
 	fill_policies "$1-overdue"
 	fill_queue "$1"
 	fill_batch "$1"
+	fill_interrupted_batch "$1-interrupted"
 	fill_private "$1"
 	fill_cron "$1-cron"
 	fill_taken "$1-taken"
 	fill_incomplete "$1-incomplete"
 	fill_timed_out "$1-timed-out"
 	fill_running "$1-running"
-	ringfs submit --note top "$1"
+	fill_top "$1"
 	fill_values "$1"
 	ringfs lead --ttl 20s "$1" -- true
 }

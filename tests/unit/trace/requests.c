@@ -154,6 +154,7 @@ static void add_creation(struct trace *t, struct ring_op *op)
 	SET(t, op, is_again, uses(t, TRACE_RESUBMISSIONS, 1) && !one_in(t, 4));
 	SET(t, op, is_exclusive, one_in(t, 10));
 	SET(t, op, retain_s, uses(t, TRACE_ONCE, 4) ? 60 : 0);
+	SET(t, op, is_batch_item, t->index % 3 == 0);
 }
 
 static void add_failure(struct trace *t, struct ring_op *op)
@@ -468,6 +469,8 @@ static void request_init(struct trace *t, struct request *r)
 	if (t->features & TRACE_USERS)
 		r->op.uid = r->op.gid = ONE_OF(t, 0, 1000, 1000, 1001);
 	r->op.as_owner = r->op.uid == 0;
+	if (t->last_level >= 11 && r->node == 0) /* the mount of a user */
+		r->op.as_owner |= r->op.uid == 1000;
 }
 
 void requests_put_random(struct trace *t)
@@ -554,6 +557,18 @@ static void put_many_names(struct trace *t, struct request *r,
 					 : 1015);
 }
 
+/* Three users exceed the half of all queues that they share. The queues of a mount's
+ * owner do not count for it. Each user also repeats the names of the earlier ones. */
+static void put_queues_of_users(struct trace *t, struct request *r)
+{
+	r->op.type = RING_MAKE_QUEUE;
+	for (uint32_t i = 0; i < 4; i++) {
+		r->op.uid = 1000 + i;
+		r->op.as_owner = i == 0;
+		put_many(t, r, 20 + 700 * i);
+	}
+}
+
 void requests_put_crowd(struct trace *t)
 {
 	struct request r;
@@ -569,4 +584,6 @@ void requests_put_crowd(struct trace *t)
 		put_many_names(t, &r, RING_ELECT);
 	else if (t->crowd == TRACE_CROWD_QUEUES)
 		put_many_names(t, &r, RING_MAKE_QUEUE);
+	else if (t->crowd == TRACE_CROWD_USERS)
+		put_queues_of_users(t, &r);
 }

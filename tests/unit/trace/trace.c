@@ -42,6 +42,8 @@ static void specialize(struct trace *t, uint64_t seed)
 		t->features |= TRACE_INCOMPLETE_KEYS;
 	if (t->last_level >= 10 && seed % 16 == 1)
 		t->features |= TRACE_HUNG_JOBS | TRACE_QUEUES;
+	if (t->last_level >= 11 && seed % 64 == 10)
+		t->crowd = TRACE_CROWD_USERS;
 	if (t->crowd == TRACE_CROWD_KEYS)
 		t->features |= TRACE_QUEUES | TRACE_ANY_OPERATION;
 	if (t->crowd == TRACE_CROWD_BYTES)
@@ -236,9 +238,9 @@ static void pass_time(struct trace *t)
 /* Hashing many queues is slow, so they come last. */
 static uint64_t crowd_index(const struct trace *t)
 {
-	return t->crowd == TRACE_CROWD_QUEUES  ? N_ENTRIES - 10
-	       : t->crowd == TRACE_CROWD_BYTES ? 10
-					       : N_ENTRIES - 150;
+	if (t->crowd == TRACE_CROWD_QUEUES || t->crowd == TRACE_CROWD_USERS)
+		return N_ENTRIES - 10;
+	return t->crowd == TRACE_CROWD_BYTES ? 10 : N_ENTRIES - 150;
 }
 
 bool trace_next(struct trace *t, const struct machine *k)

@@ -47,6 +47,7 @@ enum trace_crowd {
 	TRACE_CROWD_KEYS,
 	TRACE_CROWD_ELECTIONS,
 	TRACE_CROWD_QUEUES,
+	TRACE_CROWD_USERS, /* from feature level 11 on */
 };
 
 struct trace {
