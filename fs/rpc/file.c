@@ -44,6 +44,11 @@ static bool is_local(void *tree, const char *key)
 	return talk_route(tree, key, &id) == 0;
 }
 
+static bool is_finished(void *tree, const char *key)
+{
+	return talk_is_finished_job(tree, key);
+}
+
 static void forward(void *tree, struct talk_end *asker)
 {
 	talk_far_forward(tree, asker);
@@ -65,7 +70,12 @@ static void on_lost(void *tree, const struct talk_topic *topic, int rc)
 		       topic->key);
 }
 
-static const struct talks_router router = {is_local, forward, on_lost};
+static const struct talks_router router = {
+	.is_local = is_local,
+	.is_finished = is_finished,
+	.forward = forward,
+	.on_lost = on_lost,
+};
 
 static struct talk_files *files_of(struct tree *t)
 {

@@ -132,6 +132,14 @@ int talk_route(struct tree *t, const char *key, struct gossip_id *id)
 	return 1;
 }
 
+bool talk_is_finished_job(const struct tree *t, const char *key)
+{
+	const struct ring_key *k = find_key(t, key);
+
+	return talk_base(key) != key && ring_is_shown(t->ring) &&
+	       (k == NULL || k->state == RING_DONE);
+}
+
 bool talk_is_alive(const struct tree *t, const struct gossip_id *id)
 {
 	struct peer peer;

@@ -113,6 +113,9 @@ const char *talk_base(const char *name);
  * that runs it answers for it. */
 int talk_route(struct tree *t, const char *key, struct gossip_id *id);
 
+/* Return whether key is Q/K, and this node knows that it is done or removed. */
+bool talk_is_finished_job(const struct tree *t, const char *key);
+
 /* ---- The asking node ---- */
 
 /* Send asker's request to the node id. */

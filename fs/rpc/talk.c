@@ -205,13 +205,17 @@ static void queue_return(struct talk_desk *desk, struct talk *t)
 
 static void refuse(struct talk *t, int rc);
 
-/* A request to a member by name is local wherever it has arrived. */
+/* A request to a member by name is local wherever it has arrived. So is one whose
+ * key was finished while it waited, if forwarding could only drop it. */
 static bool is_local(const struct talk *t)
 {
 	const struct talks *ts = t->all;
 
-	return ts->router == NULL || t->topic.key[0] == '.' ||
-	       ts->router->is_local(ts->data, t->topic.key);
+	if (ts->router == NULL || t->topic.key[0] == '.' ||
+	    ts->router->is_local(ts->data, t->topic.key))
+		return true;
+	return !t->is_held_back &&
+	       ts->router->is_finished(ts->data, t->topic.key);
 }
 
 static void forward(struct talk *t)

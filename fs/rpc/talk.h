@@ -88,6 +88,8 @@ struct talks *talks_create(void (*on_over)(void *data,
 struct talks_router {
 	/* Return whether requests for key are routed to this node now. */
 	bool (*is_local)(void *data, const char *key);
+	/* Return whether key is finished, and no node gets its requests instead. */
+	bool (*is_finished)(void *data, const char *key);
 	/* Take over the request with talk_attend(), and send it later. asker is
 	 * only valid during the call. */
 	void (*forward)(void *data, struct talk_end *asker);

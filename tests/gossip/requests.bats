@@ -282,6 +282,25 @@ move_key_to_n1() {
 	[ "$(<runs)" = .n2 ]
 }
 
+@test "a request that waits on its caller's node is handled if its job finishes" {
+	nodes 2
+	local q=n2/mnt/queues/q key
+	mkdir $q
+	occupy_handler
+	for key in returned removed kept; do
+		touch $q/keys/$key
+		echo >$q/call/pay/$key
+	done
+	mv $q/owned/returned $q/recover/
+	rm $q/owned/removed
+	mv $q/owned/kept $q/done/
+	echo >go
+	wait_for 10 grep -qx kept runs
+	[ "$(xargs <runs)" = ".n2 removed kept" ]
+	run -1 cat $q/call/pay/kept
+	[[ $output == *"No route to host" ]]
+}
+
 @test "a queued request waits while its node has no lease" {
 	nodes 3
 	for id in n1 n3; do serve $id pay -- sh -c 'echo "$RINGFS_KEY" >>runs'; done
