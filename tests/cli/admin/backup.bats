@@ -295,3 +295,23 @@ restore_key() { # DIR KEY
 	run ! compgen -G 'tmp.*'
 	run -1 restore_key queues/q/ missing
 }
+
+@test "the manual's recipe, if a dependency of the key is gone" {
+	need root
+	one_node
+	local queue
+	for queue in q ''; do
+		ringfs submit -Q "$queue" first
+		ringfs submit -Q "$queue" --after first --note input k
+	done
+	ringfs backup file
+	rm "$M"/{queues/q,.}/keys/{k,first}
+
+	restore_key '' k
+	wait_for 10 grep -qx input "$M/recover/k"
+	run -1 restore_key queues/q/ k
+	[[ $output == *"No such process"* ]]
+	restore_key queues/q/ first
+	restore_key queues/q/ k
+	[ "$(getfattr --only-values -n user.ring.after "$M/queues/q/keys/k")" = first ]
+}
