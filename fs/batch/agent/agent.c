@@ -56,6 +56,7 @@ struct agent {
 	/* Options such as -j, as printed by ROLE_CHECKER. */
 	char limits[WORKDIR_VALUE_SIZE];
 	bool has_job, works, has_started_reader, is_over, is_node_down;
+	bool needs_new_keeper; /* FRAME_STOP has ended the keeper's run */
 	uint64_t heard_ms, report_ms, soon_ms;
 
 	pid_t starter, reader; /* child processes; 0 if not running */
@@ -387,6 +388,10 @@ static void reap_starter(struct agent *a)
 
 static void start_working(struct agent *a)
 {
+	/* The next keeper passes the environment of this login to commands. */
+	if (a->needs_new_keeper && workdir_fd_lock_holder(a->callers) == 0)
+		keeper_stop(a->workdir);
+	a->needs_new_keeper = false;
 	int rc = workdir_set(a->workdir, "limits", a->limits);
 
 	if (rc == 0)
@@ -413,14 +418,18 @@ static void keep_working(struct agent *a)
 }
 
 /* Stop the commands. Send FRAME_STOPPED first, because they may take seconds to
- * exit. */
+ * exit. Leave them alone if only another caller has asked for them. */
 static void stop_working(struct agent *a)
 {
+	bool may_stop = a->works || workdir_fd_lock_holder(a->callers) == 0;
+
 	a->works = false;
 	frames_put(&a->wire, FRAME_STOPPED, NULL, 0);
 	frames_flush(&a->wire);
-	if (a->report.conflict == CONFLICT_NONE)
+	if (a->report.conflict == CONFLICT_NONE && may_stop) {
 		keeper_pause(a->workdir);
+		a->needs_new_keeper = true;
+	}
 }
 
 /* Start the `map` that collects the results. Its stdin gets the body of

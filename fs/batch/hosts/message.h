@@ -41,7 +41,7 @@ enum frame {
 	FRAME_READ,
 	FRAME_ITEMS,  /* NUL-terminated items; empty at end of input */
 	FRAME_REOPEN, /* reopen the queue that a FRAME_END has closed */
-	FRAME_STOP,   /* stop the commands; sent before END_PAUSE */
+	FRAME_STOP,   /* stop the commands, to pause or to start over */
 	FRAME_END, /* enum ending u8 | closes_queue u8 | keeps_discard_record u8 */
 
 	/* From the agent. */

@@ -100,6 +100,7 @@ static void disconnect_host(struct plan *p, size_t i, uint64_t retry_ms)
 {
 	p->hosts[i].retry_ms = retry_ms;
 	p->hosts[i].works = false;
+	p->hosts[i].old_workers = OLD_WORKERS_NONE;
 	if (p->reader == i)
 		p->reader = PLAN_NOBODY;
 	set_state_and_act(p, i, HOST_AWAY, ACT_DISCONNECT);
@@ -831,6 +832,8 @@ void plan_reported(struct plan *p, size_t host, const struct report *r)
 		print_message(p, why);
 	}
 	h->report = *r;
+	if (h->old_workers == OLD_WORKERS_STOPPING)
+		h->old_workers = OLD_WORKERS_NONE;
 	if (!is_in(p, host, IN(CONNECTING)))
 		return;
 	h->has_no_state = !r->own.has_state;
@@ -888,7 +891,12 @@ void plan_started(struct plan *p, size_t host)
 
 void plan_stopped(struct plan *p, size_t host)
 {
-	p->hosts[host].has_stopped = true;
+	struct plan_host *h = &p->hosts[host];
+
+	if (h->old_workers == OLD_WORKERS_ASKED)
+		h->old_workers = OLD_WORKERS_STOPPING;
+	else
+		h->has_stopped = true;
 }
 
 void plan_ended(struct plan *p, size_t host)
@@ -917,6 +925,26 @@ void plan_failed(struct plan *p, size_t host, const char *why,
 		is_transient && p->goal == GOAL_BATCH
 			? p->now_ms + (RETRY_MS << least(h->n_failures++, 4))
 			: UINT64_MAX);
+}
+
+void plan_stop_old_workers(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!is_in(p, i, PARTICIPATING) ||
+		    p->hosts[i].report.state != STATE_RUNNING)
+			continue;
+		p->hosts[i].old_workers = OLD_WORKERS_ASKED;
+		p->hosts[i].works = false;
+		p->act(p->data, ACT_STOP, i);
+	}
+}
+
+bool plan_has_old_workers(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (p->hosts[i].old_workers != OLD_WORKERS_NONE)
+			return true;
+	return false;
 }
 
 void plan_admitted(struct plan *p)

@@ -71,6 +71,14 @@ struct plan_record {
 	const char *absent;
 };
 
+/* The progress of plan_stop_old_workers() on a host. An agent acknowledges
+ * ACT_STOP first, so only its next report shows that the workers are gone. */
+enum old_workers {
+	OLD_WORKERS_NONE,
+	OLD_WORKERS_ASKED,
+	OLD_WORKERS_STOPPING,
+};
+
 struct plan_host {
 	char name[NODE_NAME_SIZE]; /* the name to give a new node */
 	enum host_state state;
@@ -83,6 +91,7 @@ struct plan_host {
 	/* Index in `targets` of the member to join, or PLAN_NOBODY. */
 	size_t via;
 
+	enum old_workers old_workers;
 	bool works;
 	bool must_leave;  /* the host gets END_LEAVE instead of END_DESTROY */
 	bool has_stopped; /* the host has acknowledged ACT_STOP or ACT_END */
@@ -176,6 +185,11 @@ void plan_declined(struct plan *p, size_t host);
 void plan_failed(struct plan *p, size_t host, const char *why,
 		 bool is_transient);
 
+/* The reader has found the batch idle, so --fresh starts over. Hosts that found
+ * it running at their login still have workers with the old environment. Submit
+ * no item until plan_has_old_workers() is false. */
+void plan_stop_old_workers(struct plan *p);
+bool plan_has_old_workers(const struct plan *p);
 /* The reader has checked the queue, and workers may start. */
 void plan_admitted(struct plan *p);
 /* End this caller's part in the batch, for example with END_REMOVE or

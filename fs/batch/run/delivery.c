@@ -71,6 +71,7 @@ bool delivery_put_next_items(struct delivery *d, bool is_input_over,
 			     struct buf *body)
 {
 	if (!d->has_view || !d->reader.wants_items ||
+	    plan_has_old_workers(d->plan) ||
 	    (d->reader.n_sent == d->tasks->n && !is_input_over))
 		return false;
 	while (d->reader.n_sent < d->tasks->n && body->len < ITEMS_BYTES) {
@@ -190,6 +191,16 @@ static void end_reader(struct delivery *d, int status)
 		plan_end(d->plan, END_PAUSE, EX_UNAVAILABLE);
 }
 
+static void store_view(struct delivery *d, struct bytes_in body)
+{
+	bytes_copy(&body, d->view, VIEW_BYTES);
+	bool is_running = d->view[0] != 0;
+
+	if (d->plan->may_start_over && !is_running)
+		plan_stop_old_workers(d->plan);
+	d->has_view = true;
+}
+
 void delivery_handle_frame(struct delivery *d, enum frame type,
 			   struct bytes_in body)
 {
@@ -198,8 +209,7 @@ void delivery_handle_frame(struct delivery *d, enum frame type,
 		d->reader.wants_items = true;
 		break;
 	case FRAME_VIEW:
-		bytes_copy(&body, d->view, VIEW_BYTES);
-		d->has_view = true;
+		store_view(d, body);
 		break;
 	case FRAME_REVIEWED:
 		d->plan->is_reviewed = true;

@@ -202,3 +202,28 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	[ "$(xargs <out)" = 'old old old' ]
 	[ "$(wc -l <starts)" = 3 ]
 }
+
+@test "--fresh uses the new environment if the detached run ends between two logins" {
+	logins 2
+	make_job 1
+	cat >via <<-'EOF'
+		while [ "$1" = n2 ] && [ -e slow ]; do sleep 0.1; done
+		exec ssh "$1" env "MODEL=$MODEL" sh
+	EOF
+	local line=(-S 'n1,n2' --ssh 'sh via' -j1 -c './job {} >/dev/null; echo $MODEL' ::: 1 2)
+	start_as_ann /dev/null first env MODEL=old ringfs map "${line[@]}"
+	wait_for 60 has_lines 2 starts
+	hang_up $!
+	: >slow
+	start_as_ann /dev/null out env MODEL=new ringfs map --fresh "${line[@]}"
+	wait_for 60 ann_on 1 sh -c 'grep -e --fresh /var/tmp/ringfs-*/job'
+	rm hold
+	ann_on 1 sh -c 'cd /var/tmp/ringfs-*/mnt/queues/*/ && /var/tmp/ringfs-*/ringfs wait 1 2'
+	: >hold
+	rm slow
+	wait_for 60 has_lines 4 starts
+	rm hold
+	wait $!
+	[ "$(xargs <out)" = 'new new' ]
+	[ "$(wc -l <starts)" = 4 ]
+}
