@@ -46,6 +46,7 @@ struct stream {
 	int fd; /* the read end of its pipe; -1: none */
 	bool is_watched;
 	bool is_wide;	   /* the pipe was enlarged to OUTPUT_APPEND_BYTES */
+	bool is_mid_line;  /* the last byte was not a newline */
 	uint64_t size;	   /* total bytes read from the pipe */
 	struct buf unsent; /* the bytes from offset `at` are not yet sent */
 	size_t at;
@@ -221,6 +222,7 @@ static void commit_buffer(struct stream *s, size_t n)
 
 	s->unsent.len += n;
 	s->size += n;
+	s->is_mid_line = s->unsent.base[s->unsent.len - 1] != '\n';
 	if (c->blocked_ms != 0)
 		return;
 	if (n_unsent(s) >= max_append_bytes(s) && !is_past_head(s))
@@ -750,6 +752,10 @@ static void store_late_warning(struct capture *c)
 	struct stream *s = &c->streams[OUTPUT_STDERR];
 	size_t n = strlen(c->late_warning);
 
+	if (s->is_mid_line) {
+		*reserve_buffer(s, 1) = '\n';
+		commit_buffer(s, 1);
+	}
 	memcpy(reserve_buffer(s, n), c->late_warning, n);
 	commit_buffer(s, n);
 }

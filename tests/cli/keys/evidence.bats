@@ -243,10 +243,10 @@ go_on() { # NAME...
 	run -0 --separate-stderr ringfs map -k -j8 -a items -- \
 		bash -c 'exec > >(sleep 0.1; tee -a copy); echo "$0"'
 	[[ $output == "$(<items)" && -z $stderr ]]
-	run -0 --separate-stderr ringfs map -c 'read -r _ <>never & echo {}' <<<early
+	run -0 --separate-stderr ringfs map -c 'read -r _ <>never & echo {}; printf 99%% >&2' <<<early
 	echo 1<>never
 	[ "$output" = early ]
-	[[ $stderr == *"'early': the command has left a process behind"* ]]
+	[[ $stderr == $'99%\nringfs: '*"'early': the command has left a process behind"* ]]
 }
 
 @test "moving a running key to done/ leaves its output incomplete, and map runs it again" {
