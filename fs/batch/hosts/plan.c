@@ -477,6 +477,18 @@ static bool has_enough_voters(const struct plan *p)
 	return n_voters >= least(n_needed, 3);
 }
 
+/* A daemon that has refused its upgrade still serves the ring, and may have the
+ * only copy of the keys. Do not advise deleting that ring. */
+static const char *why_not_ready(const struct plan *p, size_t i)
+{
+	for (size_t k = 0; k < p->n_hosts && !is_in(p, i, IN(MEMBER)); k++)
+		if (is_in(p, k, IN(AWAY)) && plan_node(p, k)->is_ready)
+			return "it cannot join the ring until the errors of "
+			       "the other hosts are fixed";
+	return "the ring has no majority; name more of its hosts, or delete "
+	       "the ring: ringfs down --remove --force HOST...";
+}
+
 static void step_ringfs_up(struct plan *p)
 {
 	bool is_settled = count_hosts(p, JOINING) == 0 && has_enough_voters(p);
@@ -491,12 +503,7 @@ static void step_ringfs_up(struct plan *p)
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, PARTICIPATING) && !is_ready(p, i))
-			report_host(
-				p, i,
-				"the ring has no majority; name more of its "
-				"hosts, or delete the ring: ringfs down "
-				"--remove "
-				"--force HOST...");
+			report_host(p, i, why_not_ready(p, i));
 	if (!is_settled && p->status == 0)
 		print_message(p,
 			      "the nodes run, but some have not become voters");

@@ -190,7 +190,7 @@ make_old() {
 }
 
 @test "up stops no daemon whose log is damaged, neither to upgrade it nor to move it" {
-	logins 2
+	logins 3
 	make_old
 	as_ann ./old up n1
 	as_ann ringfs up n2
@@ -199,8 +199,9 @@ make_old() {
 		ann_on $k sh -c "cd ~/.local/state/ringfs-up/n$k/mnt/submit && seq 200 | xargs touch"
 		segments=("../../h$k/home/ann/.local/state/ringfs-up/n$k/state/wal"/*.seg)
 		printf damaged | dd of="${segments[0]}" bs=1 seek=8200 conv=notrunc
-		run -1 as_ann ringfs up --port "${ports[k]}" n$k
+		run -1 as_ann ringfs up --port "${ports[k]}" n$k n3
 		[[ $output == *"its node was not restarted"*"backup --stale"* ]]
+		[[ $output == *"'n3': it cannot join"* && $output != *--remove* ]]
 		[ "$(ann_on $k ringfs list | wc -l)" = 200 ]
 	done
 }
