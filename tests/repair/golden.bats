@@ -102,6 +102,13 @@ value_version_rises() {
 	(($(getfattr --only-values -n user.ring.version "$M/model/stored") > before))
 }
 
+interrupted_batches_resume() {
+	local q
+	for q in stored logged; do
+		[ "$(RINGFS_QUEUE=$q-interrupted ringfs map echo <<<item)" = item ]
+	done
+}
+
 @test "a state of 1.2.0 opens with all its contents, and its queues work" {
 	state_opens 1.2.0
 }
@@ -194,4 +201,27 @@ value_version_rises() {
 	policies_hold
 	only_uncancelled_incomplete_keys_are_replaced
 	value_version_rises
+}
+
+@test "a state of 1.9.0 opens with all its contents, and its queues work" {
+	state_opens 1.9.0
+	protection_holds
+	only_supervised_keys_are_reserved
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+	interrupted_batches_resume
+}
+
+@test "a backup of 1.9.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.9.0
+	protection_holds
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+	interrupted_batches_resume
 }
