@@ -158,7 +158,7 @@ static void check_unmounted(uv_timer_t *timer)
 
 	if (n->stopping)
 		return;
-	if (n->term_ms != 0 || !mount_is_attached(n->mount)) {
+	if (n->term_ms != 0 || !mount_is_attached(n->mount, n->device)) {
 		log_info("unmounted");
 	} else if (n->n_unmount_checks++ < UNMOUNT_CHECKS) {
 		uv_timer_start(timer, check_unmounted, UNMOUNT_CHECK_MS, 0);

@@ -716,3 +716,52 @@ start_holder() { # SOCKET
 	exits_with 71 "$(pid_of a)"
 	rm a.pid
 }
+
+start_in() { # PARENT [ARG...]: node a, with its mount at PARENT/mnt
+	mkdir -p "$1/mnt" a
+	spawn "$RINGFS_BIN" mount -f --state a/state --name a --bind 127.0.0.1:0 \
+		"${@:2}" "$1/mnt" >>"$(log_of a)" 2>&1
+	DAEMON=$!
+	wait_for 20 grep -x ready "$1/mnt/status/state"
+}
+
+@test "after a parent was renamed, a daemon still tells an aborted connection from an unmount" {
+	need root
+	mkdir view
+	for option in '' --persistent; do
+		start_in old $option
+		mv old new
+		mount --bind new/mnt view
+		umount -f view
+		wait_for 20 gone "$DAEMON"
+		detach_now "$PWD/new/mnt"
+		exits_with 71 "$DAEMON"
+		start_in new $option
+		mv new old
+		umount -f -l old/mnt
+		exits_with 0 "$DAEMON"
+	done
+}
+
+@test "an aborted daemon fails if a parent was renamed before its upgrade" {
+	need root
+	mkdir view
+	start_in old
+	mv old new
+	ringfs upgrade -m new/mnt
+	mount --bind new/mnt view
+	umount -f view
+	wait_for 20 gone "$DAEMON"
+	detach_now "$PWD/new/mnt"
+	exits_with 71 "$DAEMON"
+}
+
+@test "an unmounted daemon succeeds although another ring may have got its mount's id" {
+	need root
+	start_in old
+	kill -STOP "$DAEMON"
+	umount -c -f -l "$PWD/old/mnt"
+	start_node b
+	kill -CONT "$DAEMON"
+	exits_with 0 "$DAEMON"
+}
