@@ -190,22 +190,28 @@ damage_log() { # MACHINE
 	on "$1" podman start ringfs-pod-ringfs
 }
 
+find_creator() {
+	for machine in 1 2 3; do
+		! on $machine grep -qx 'format 1' /var/lib/ringfs/identity || echo $machine
+	done
+}
+
+# A repaired node counts as one that has joined, so leave the creator for the next step.
 daemonset_repairs() {
-	damage_log 3
-	machines_have_key 3
-	on 3 grep last_repair /srv/ring/status/json
-	damage_log 3
-	eventually on 3 test -e /var/lib/ringfs/paused
-	on 3 podman exec ringfs-pod-ringfs ringfs repair --state /var/lib/ringfs
-	on 3 rm /var/lib/ringfs/paused
-	machines_have_key 3
-	eventually on 3 grep -x 'tolerates 1' /srv/ring/status/quorum
+	damaged=$(($(find_creator) % 3 + 1))
+	damage_log $damaged
+	machines_have_key $damaged
+	on $damaged grep last_repair /srv/ring/status/json
+	damage_log $damaged
+	eventually on $damaged test -e /var/lib/ringfs/paused
+	on $damaged podman exec ringfs-pod-ringfs ringfs repair --state /var/lib/ringfs
+	on $damaged rm /var/lib/ringfs/paused
+	machines_have_key $damaged
+	eventually on $damaged grep -x 'tolerates 1' /srv/ring/status/quorum
 }
 
 daemonset_replaces() {
-	creator=$(for machine in 1 2 3; do
-		! on $machine grep -qx 'format 1' /var/lib/ringfs/identity || echo $machine
-	done)
+	creator=$(find_creator)
 	on "$creator" podman pod rm -af
 	mapfile -t rest < <(seq 4 | grep -vx "$creator")
 	publish "${rest[@]}"
