@@ -196,6 +196,13 @@ static bool may_be_touch(const struct last_file *r, const struct stat *st,
 	return to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME);
 }
 
+/* Return whether key, which may be NULL, is still being written. install(1) and unzip(1)
+ * set its mode then, and more attributes after the close. */
+static bool is_open_submission(const struct ring_key *key)
+{
+	return key != NULL && key->submitting && key->flags & RING_FLAG_PARTIAL;
+}
+
 bool last_file_allows(const struct call *c, const struct ring_key *key,
 		      const struct stat *st, int to_set)
 {
@@ -222,7 +229,7 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 		r->stage = STAGE_HAS_TIMES;
 	if (!(to_set & FUSE_SET_ATTR_MODE) || c->pid == 0)
 		return true;
-	if (r->stage == STAGE_MODE_IS_LAST)
+	if (r->stage == STAGE_MODE_IS_LAST && !is_open_submission(key))
 		last_file_forget(c->tree, r->tid);
 	else if (r->stage == STAGE_PRIVATE)
 		r->stage = STAGE_FINISHING;
@@ -311,15 +318,16 @@ fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 	return tree_ino_of(TREE_SUBMIT, stub_id_of(r));
 }
 
-bool last_file_expects_setattr(struct tree *t, const struct node *at,
-			       const char *name, pid_t tid)
+bool last_file_is_attr_lookup(struct tree *t, const struct node *at,
+			      const char *name, pid_t tid)
 {
 	const struct last_file *r = find_record(t, tid);
 
 	return r != NULL && r->is_submission &&
 	       record_matches(r, at->queue, name) &&
 	       !is_exclusive_producer(r) &&
-	       program_may_set_attributes(tid, r->is_exclusive || r->is_copy);
+	       (program_may_set_attributes(tid, true) ||
+		program_gets_attributes(tid));
 }
 
 bool last_file_needs_program(struct tree *t, const struct request *r, pid_t tid)

@@ -9,8 +9,8 @@
  * Callers outside our pid namespace cannot be told apart. They share one record for
  * each name, and get no stub.
  *
- * A record is dropped when the thread sets the mode, which these programs do last, or
- * after 10 seconds.
+ * A record is dropped when the thread sets the mode of the closed file, which these
+ * programs do last, or after 10 seconds.
  *
  * A producer may also set the times to learn whether the name exists, and create an
  * empty file if that fails. If we allowed that call, the producer would not create the
@@ -59,9 +59,9 @@ bool last_file_may_open(const struct call *c);
 fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 			    const char *name, pid_t tid, bool is_shown);
 
-/* See workarounds_expect_setattr(). */
-bool last_file_expects_setattr(struct tree *t, const struct node *at,
-			       const char *name, pid_t tid);
+/* See workarounds_is_attr_lookup(). */
+bool last_file_is_attr_lookup(struct tree *t, const struct node *at,
+			      const char *name, pid_t tid);
 
 /* Return whether the thread tid must be identified before its request r. */
 bool last_file_needs_program(struct tree *t, const struct request *r,

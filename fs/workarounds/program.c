@@ -177,6 +177,23 @@ bool program_may_set_attributes(pid_t tid, bool if_unknown)
 	}
 }
 
+bool program_gets_attributes(pid_t tid)
+{
+	switch (program_is_current(tid) ? current->system_call : -EACCES) {
+#ifdef SYS_stat
+	case SYS_stat:
+	case SYS_lstat:
+#endif
+#ifdef SYS_newfstatat
+	case SYS_newfstatat:
+#endif
+	case SYS_statx:
+		return true;
+	default:
+		return false;
+	}
+}
+
 uint64_t program_start_time(pid_t tid)
 {
 	return program_is_current(tid) ? current->start_time : 0;

@@ -58,5 +58,7 @@ uint64_t program_start_time(pid_t tid);
  * sets a file's mode, owner, times or attributes. Seeing that needs the right to
  * trace the thread; without it, the result is if_unknown. */
 bool program_may_set_attributes(pid_t tid, bool if_unknown);
+/* Return whether the thread tid is known to be in stat(2), or a variant of it. */
+bool program_gets_attributes(pid_t tid);
 
 #endif

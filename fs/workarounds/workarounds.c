@@ -147,10 +147,10 @@ fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 	return last_file_lookup(t, at, name, tid, is_shown);
 }
 
-bool workarounds_expect_setattr(struct tree *t, const struct node *at,
+bool workarounds_is_attr_lookup(struct tree *t, const struct node *at,
 				const char *name, pid_t tid)
 {
-	return last_file_expects_setattr(t, at, name, tid);
+	return last_file_is_attr_lookup(t, at, name, tid);
 }
 
 /* ---- Notifications and state ---- */

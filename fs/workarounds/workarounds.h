@@ -57,9 +57,9 @@ bool workarounds_hide(struct tree *t, fuse_ino_t ino, pid_t tid);
 fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 				   const char *name, pid_t tid, bool is_shown);
 
-/* Return whether the thread tid looks up name to set attributes of the file that it has
- * just submitted. That lookup succeeds even if the job has ended. */
-bool workarounds_expect_setattr(struct tree *t, const struct node *at,
+/* Return whether the thread tid looks up name to get or set attributes of the file that
+ * it has just submitted. A delay would give a worker time to end the job first. */
+bool workarounds_is_attr_lookup(struct tree *t, const struct node *at,
 				const char *name, pid_t tid);
 
 /* ---- Notifications and state ---- */

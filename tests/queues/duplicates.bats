@@ -87,15 +87,32 @@ local_teardown() {
 	done
 }
 
-@test "a producer sets the times of its closed file without a commit" {
+@test "a producer gets and sets the times of its closed file without a commit" {
 	need python3
 	one_node --op-timeout 30s
 	read -r before _ <"$M/status/hash"
 	python3 -c 'import os, sys
 with open(sys.argv[1], "w") as f: f.write("note")
-for _ in range(100): os.utime(sys.argv[1], (1, 1))' "$M/submit/k"
+for _ in range(100):
+    os.path.exists(sys.argv[1])
+    os.utime(sys.argv[1], (1, 1))' "$M/submit/k"
 	read -r after _ <"$M/status/hash"
 	((after > before && after < before + 50))
+}
+
+@test "only setting the mode of the closed file ends a producer's permission to do so" {
+	need python3 root
+	one_node --op-timeout 30s
+	run -1 python3 -c 'import os, sys
+os.chdir(sys.argv[1])
+with open("submit/k", "w") as f:
+    print("note", file=f, flush=True)
+    os.fchmod(f.fileno(), 0o600)
+os.unlink("keys/k")
+os.chmod("submit/k", 0o644)
+print("permitted", flush=True)
+os.chmod("submit/k", 0o644)' "$M"
+	[[ $output == permitted*FileNotFoundError* ]]
 }
 
 @test "open(2) refuses a duplicate with EEXIST, or with EROFS without a quorum" {

@@ -62,7 +62,7 @@ fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 	return 0;
 }
 
-bool workarounds_expect_setattr(struct tree *t, const struct node *at,
+bool workarounds_is_attr_lookup(struct tree *t, const struct node *at,
 				const char *name, pid_t tid)
 {
 	return false;
