@@ -63,7 +63,7 @@ local_teardown() {
 @test "nor does it refuse O_EXCL or a touch by path, just after a submission of that name" {
 	need python3
 	MEMBER_ARGS=(--lease 30s --op-timeout 30s)
-	local head late job place method there
+	local head late job place method key there
 	cluster 3
 	retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt n1)/queues/q"
 	mkfifo "$T/go"
@@ -71,19 +71,23 @@ local_teardown() {
 		wait_for 30 sync "$T"/n?/mnt/status
 		head=$(leader n1) late=3 place=${job%/*} method=${job##*/}
 		[ "$head" != n3 ] || late=2
-		there=$(mnt "$head")/$place/keys/$method
+		# Only the node to which a top-level key is offered can remove it.
+		for key in "$method"-{1..200}; do
+			[[ $(readlink "$(mnt "$head")/route/$key") != */"$head" ]] || break
+		done
+		there=$(mnt "$head")/$place
 		spawn python3 "$BATS_TEST_DIRNAME/resubmit.py" "$method" \
-			"$(mnt n$late)/$place/submit/$method" "$T/go" >"$T/tries"
+			"$(mnt n$late)/$place/submit/$key" "$T/go" >"$T/tries"
 		producer=$!
-		wait_for 10 compgen -G "$T/n?/mnt/$place/recover/$method"
+		wait_for 10 test -e "$there/recover/$key"
 		split $late "1 $((5 - late))"
-		insist rm "$there"
+		insist rm "$there/keys/$key"
 		: >"$T/go"
 		wait_for 10 test -s "$T/tries"
 		wait_for 10 eval "(( \$(wc -l <'$T/tries') > 1 )) || in_request $producer"
 		heal
 		wait $producer
-		wait_for 10 test -e "$there"
+		wait_for 10 test -e "$there/keys/$key"
 	done
 }
 
