@@ -52,12 +52,12 @@ struct call {
 	bool is_interruptible;
 	/* The wait is for a barrier, or a new key that call_leave() withdraws. */
 	bool is_revocable;
-	/* The bytes of a write that have had their effect. If there are any, the caller
-	 * gets their count instead of EINTR. */
-	size_t n_written;
 	/* Signals do not end the wait, which must be bounded. Programs cannot repeat
 	 * close(2), and some take its EINTR for success. */
 	bool is_close;
+	/* The bytes of a write that have had their effect. If there are any, the caller
+	 * gets their count instead of EINTR. */
+	size_t n_written;
 	uint64_t limit_ms; /* deadline of the wait, or 0 */
 	int expired;	   /* errno to reply at the deadline */
 	int drained;	   /* errno if the mount ends; 0: ETIMEDOUT */
