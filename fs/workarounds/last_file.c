@@ -37,6 +37,7 @@ struct last_file {
 	uint32_t queue;
 	char *name;
 	uint64_t handle; /* handle.number of the created file */
+	bool is_open;	 /* no descriptor of the submission was closed yet */
 	bool is_empty;	 /* the file was closed without a write */
 	bool is_submission;
 	bool is_exclusive; /* the file was created with O_EXCL */
@@ -112,6 +113,7 @@ void last_file_record(const struct call *c)
 	r->queue = c->queue;
 	r->name = xstrdup(c->name);
 	r->is_submission = c->dir->which == TREE_SUBMIT;
+	r->is_open = r->is_submission && (c->fi.flags & O_ACCMODE) != O_RDONLY;
 	r->handle = c->handle->number;
 	r->is_exclusive = c->fi.flags & O_EXCL;
 	r->is_examined = probes.n_lookups > 1 && !probes.may_have_touched;
@@ -138,7 +140,10 @@ void last_file_on_close(const struct call *c, bool is_written)
 		r = ELMT_FROM_HH(r->hh.tbl, r->hh.tbl->tail);
 	while (r != NULL && r->handle != c->handle->number)
 		r = r->hh.prev;
-	if (r != NULL && r->tid > 0)
+	if (r == NULL)
+		return;
+	r->is_open = false;
+	if (r->tid > 0)
 		r->is_empty = !is_written;
 }
 
@@ -196,11 +201,12 @@ static bool may_be_touch(const struct last_file *r, const struct stat *st,
 	return to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME);
 }
 
-/* Return whether key, which may be NULL, is still being written. install(1) and unzip(1)
- * set its mode then, and more attributes after the close. */
-static bool is_open_submission(const struct ring_key *key)
+/* Return whether the record outlasts a chmod. install(1) sets the mode both before and
+ * after the close. A producer that did not use O_EXCL must lose its record: it would find
+ * a stub, so its next touch of the name would succeed without submitting a job. */
+static bool may_set_mode_again(const struct last_file *r)
 {
-	return key != NULL && key->submitting && key->flags & RING_FLAG_PARTIAL;
+	return r->is_open && r->is_exclusive;
 }
 
 bool last_file_allows(const struct call *c, const struct ring_key *key,
@@ -229,7 +235,7 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 		r->stage = STAGE_HAS_TIMES;
 	if (!(to_set & FUSE_SET_ATTR_MODE) || c->pid == 0)
 		return true;
-	if (r->stage == STAGE_MODE_IS_LAST && !is_open_submission(key))
+	if (r->stage == STAGE_MODE_IS_LAST && !may_set_mode_again(r))
 		last_file_forget(c->tree, r->tid);
 	else if (r->stage == STAGE_PRIVATE)
 		r->stage = STAGE_FINISHING;
@@ -365,6 +371,7 @@ void last_file_save(struct tree *t, struct buf *out)
 		buf_u8(&one, r->is_empty);
 		buf_u8(&one, r->is_certain_copy);
 		buf_u8(&one, r->is_examined);
+		buf_u8(&one, r->is_open);
 		field_put_nested(&fields, TAG_RECORD, &one);
 		free(one.base);
 	}
@@ -396,6 +403,8 @@ void last_file_load(struct tree *t, struct bytes_in *in)
 		}
 		if (bytes_left(&f.value) > 0) /* since 1.5.0 */
 			r->is_examined = bytes_u8(&f.value) != 0;
+		if (bytes_left(&f.value) > 0) /* since 1.9.0 */
+			r->is_open = bytes_u8(&f.value) != 0;
 		in->bad |= f.value.bad;
 	}
 }

@@ -9,8 +9,8 @@
  * Callers outside our pid namespace cannot be told apart. They share one record for
  * each name, and get no stub.
  *
- * A record is dropped when the thread sets the mode of the closed file, which these
- * programs do last, or after 10 seconds.
+ * A record is dropped when the thread sets the mode, which these programs do last, or
+ * after 10 seconds.
  *
  * A producer may also set the times to learn whether the name exists, and create an
  * empty file if that fails. If we allowed that call, the producer would not create the

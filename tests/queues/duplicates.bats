@@ -104,21 +104,6 @@ for _ in range(100):
 	((after > before && after < before + 50))
 }
 
-@test "only setting the mode of the closed file ends a producer's permission to do so" {
-	need python3 root
-	one_node --op-timeout 30s
-	run -1 python3 -c 'import os, sys
-os.chdir(sys.argv[1])
-with open("submit/k", "w") as f:
-    print("note", file=f, flush=True)
-    os.fchmod(f.fileno(), 0o600)
-os.unlink("keys/k")
-os.chmod("submit/k", 0o644)
-print("permitted", flush=True)
-os.chmod("submit/k", 0o644)' "$M"
-	[[ $output == permitted*FileNotFoundError* ]]
-}
-
 @test "open(2) refuses a duplicate with EEXIST, or with EROFS without a quorum" {
 	cluster 3
 	retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt n3)/queues/q"

@@ -268,6 +268,27 @@ check_times() {
 	check_times
 }
 
+@test "setting the mode ends a producer's permission to set times, even before its job is offered" {
+	need python3
+	start_with_queue
+	python3 "$BATS_TEST_DIRNAME/mode.py" "$M"
+}
+
+@test "install can set the mode after its job has finished" {
+	start_with_queue
+	# install(1) runs this program between closing the file and setting its mode.
+	cat >finish <<-'EOF'
+		#!/bin/sh
+		until test -e "$ROOT/recover/k"; do sleep 0.01; done
+		rm "$ROOT/keys/k"
+	EOF
+	chmod +x finish
+	for root in "$M" "$Q"; do
+		ROOT=$root install -s --strip-program=./finish fixed "$root/submit/k"
+		[ ! -e "$root/keys/k" ]
+	done
+}
+
 @test "rm -rf logs who discarded how many keys, and finishing a key logs nothing" {
 	start_with_queue
 	offer handled
