@@ -130,6 +130,7 @@ static void renew_keeper(const struct admission *a)
 	    is_idle(a, node_dir) && is_only_caller(a) && is_idle(a, node_dir)) {
 		keeper_stop(a->workdir);
 		keeper_start(a->workdir, node_dir, a->job->queue);
+		a->report->has_new_keeper = true;
 	}
 	free(node_dir);
 }

@@ -171,6 +171,7 @@ void message_report(struct codec *c, struct report *r)
 	code_bool(c, &r->lacks_room);
 	code_bool(c, &r->was_guest);
 	code_bool(c, &r->was_reader);
+	code_bool(c, &r->has_new_keeper);
 	code_bool(c, &r->is_closed);
 	code_number(c, &r->state, STATE_KEPT);
 	code_number(c, &r->conflict, CONFLICT_LEGACY_QUEUE);

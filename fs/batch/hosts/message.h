@@ -225,6 +225,8 @@ struct report {
 	bool was_guest;	 /* the batch was started in the cluster of `up` */
 	/* This host ran the reader in its last run of the batch. */
 	bool was_reader;
+	/* The keeper was replaced, so it has the environment of this login. */
+	bool has_new_keeper;
 	bool is_closed;		 /* the batch's queue is closed; see plan.h */
 	unsigned state;		 /* enum batch_state, as the agent found it */
 	unsigned conflict;	 /* enum conflict */

@@ -938,7 +938,8 @@ void plan_stop_old_workers(struct plan *p)
 {
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (!is_in(p, i, PARTICIPATING) ||
-		    p->hosts[i].report.state != STATE_RUNNING)
+		    p->hosts[i].report.state != STATE_RUNNING ||
+		    p->hosts[i].report.has_new_keeper)
 			continue;
 		p->hosts[i].old_workers = OLD_WORKERS_ASKED;
 		p->hosts[i].works = false;

@@ -227,3 +227,25 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	[ "$(xargs <out)" = 'new new' ]
 	[ "$(wc -l <starts)" = 4 ]
 }
+
+@test "--fresh repeats a detached run although its queue has another unfinished job" {
+	logins 1
+	CALLER=1
+	make_job 1
+	as_ann ringfs up
+	start_as_ann /dev/null first ringfs map -S : -Q q ./job ::: 1
+	wait_for 60 has_lines 1 starts
+	hang_up $!
+	rm hold
+	as_ann ringfs wait -Q q 1
+	as_ann ringfs submit -Q q --at +1h 2
+	# While its input is open, map waits for workers that are slow to start.
+	mkfifo items
+	start_as_ann items out ringfs map --fresh -S : -Q q ./job
+	{
+		echo 1
+		wait_for 20 has_lines 2 starts
+	} >items
+	wait $!
+	[ "$(<out)" = 'result of 1' ]
+}
