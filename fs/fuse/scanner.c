@@ -7,7 +7,6 @@
  * request looks the same as the scanner's, so the caller is inspected. */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "fs/fuse/requests.h"
@@ -32,8 +31,8 @@ static void detect_scanner(void *facts, size_t size)
 	(void)size;
 	if (proc_system_call(o->tid, SYSTEM_CALL_MS, text, sizeof(text)) < 0)
 		return;
-	(void)snprintf(link, sizeof(link), "fd/%llu",
-		       strtoull(text + strcspn(text, " "), NULL, 0));
+	(void)snprintf(link, sizeof(link), "fd/%d",
+		       (int)proc_argument(text, 1));
 	proc_readlink(o->tid, link, text, sizeof(text));
 	o->is_scanner = strcmp(text, "anon_inode:[fanotify]") == 0;
 }

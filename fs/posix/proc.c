@@ -165,6 +165,13 @@ long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size)
 	return -ETIMEDOUT;
 }
 
+uint64_t proc_argument(const char *text, unsigned position)
+{
+	for (unsigned i = 0; i < position && text != NULL; i++)
+		text = strchr(text + 1, ' ');
+	return text != NULL ? strtoull(text, NULL, 0) : 0;
+}
+
 static bool is_renameat(long number)
 {
 #ifdef SYS_renameat
@@ -177,14 +184,13 @@ static bool is_renameat(long number)
 bool proc_renames_into(pid_t tid, const char *dir)
 {
 	const unsigned wait_ms = 500;
-	char text[PATH_MAX], link[PATH_SIZE], *at = text;
-	int fd = -1;
+	char text[PATH_MAX], link[PATH_SIZE];
 
 	if (!is_renameat(proc_system_call(tid, wait_ms, text, sizeof(text))))
 		return false;
-	for (int i = 0; i <= 3; i++) /* skip to argument 3, newdirfd */
-		fd = (int)strtoull(at, &at, 0);
-	(void)snprintf(link, sizeof(link), "fd/%d", fd);
+	int newdirfd = (int)proc_argument(text, 3);
+
+	(void)snprintf(link, sizeof(link), "fd/%d", newdirfd);
 	proc_readlink(tid, link, text, sizeof(text));
 	const char *slash = strrchr(text, '/');
 
@@ -194,14 +200,11 @@ bool proc_renames_into(pid_t tid, const char *dir)
 bool proc_renames_no_replace(pid_t tid)
 {
 	const unsigned wait_ms = 500;
-	char text[256], *at = text;
-	uint64_t flags = 0;
+	char text[256];
 
 	if (proc_system_call(tid, wait_ms, text, sizeof(text)) != SYS_renameat2)
 		return false;
-	for (int i = 0; i <= 5; i++) /* skip to argument 5, flags */
-		flags = strtoull(at, &at, 0);
-	return (flags & RENAME_NOREPLACE) != 0;
+	return (proc_argument(text, 5) & RENAME_NOREPLACE) != 0;
 }
 
 uint64_t proc_stat(pid_t tid, enum proc_field field)

@@ -56,6 +56,10 @@ int proc_has_fatal_signal(pid_t tid);
  * -ETIMEDOUT if the thread is still running after wait_ms. */
 long proc_system_call(pid_t tid, unsigned wait_ms, char *text, size_t size);
 
+/* Return an argument from the text of a successful proc_system_call(), or 0 if it is
+ * missing. The first one has position 1. */
+uint64_t proc_argument(const char *text, unsigned position);
+
 /* Return true if /proc shows that the thread tid is blocked in renameat(2), and
  * that its newdirfd is a directory with the base name dir. */
 bool proc_renames_into(pid_t tid, const char *dir);

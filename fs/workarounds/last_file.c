@@ -147,12 +147,15 @@ void last_file_on_close(const struct call *c, bool is_written)
 		r->is_empty = !is_written;
 }
 
+/* Return the record of the thread tid, or NULL. It does not apply to a call that needs a
+ * free name, because a stub would make that call fail with a false EEXIST. */
 static struct last_file *find_record(struct tree *t, pid_t tid)
 {
 	struct last_file *r = NULL;
 
 	HASH_FIND(hh, *records_of(t), &tid, sizeof(tid), r);
-	if (r == NULL || boot_ms() >= r->until_ms)
+	if (r == NULL || boot_ms() >= r->until_ms ||
+	    program_needs_free_name(tid))
 		return NULL;
 	/* Remember a recognized program now. The caller is identified for its LOOKUP,
 	 * but not for the SETATTR that follows. */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -123,10 +124,30 @@ bool program_creates_link_placeholder(pid_t tid, mode_t mode, int flags)
 	       proc_name(tid, name) && strcmp(name, "tar") == 0;
 }
 
+/* text has the arguments of system_call. */
+static bool needs_free_name(long system_call, const char *text)
+{
+	switch (system_call) {
+#ifdef SYS_open
+	case SYS_open:
+		return proc_argument(text, 2) & O_EXCL;
+	case SYS_mknod:
+#endif
+	case SYS_mknodat:
+		return true;
+	case SYS_openat:
+		return proc_argument(text, 3) & O_EXCL;
+	case SYS_renameat2:
+		return proc_argument(text, 5) & RENAME_NOREPLACE;
+	default:
+		return false;
+	}
+}
+
 void program_inspect(struct identity *who)
 {
 	const unsigned wait_ms = 25;
-	char text[sizeof("running")];
+	char text[256] = "";
 
 	if (who->wants_program) {
 		who->program = identify(who->tid);
@@ -136,6 +157,7 @@ void program_inspect(struct identity *who)
 				   ? proc_system_call(who->tid, wait_ms, text,
 						      sizeof(text))
 				   : -EACCES;
+	who->needs_free_name = needs_free_name(who->system_call, text);
 }
 
 void program_set_current(const struct identity *who)
@@ -192,6 +214,11 @@ bool program_gets_attributes(pid_t tid)
 	default:
 		return false;
 	}
+}
+
+bool program_needs_free_name(pid_t tid)
+{
+	return program_is_current(tid) && current->needs_free_name;
 }
 
 uint64_t program_start_time(pid_t tid)

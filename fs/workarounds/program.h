@@ -33,6 +33,7 @@ bool program_creates_link_placeholder(pid_t tid, mode_t mode, int flags);
 struct identity {
 	pid_t tid;
 	bool wants_program, wants_system_call;
+	bool needs_free_name;
 	enum program program;
 	uint64_t start_time;
 	long system_call;
@@ -60,5 +61,8 @@ uint64_t program_start_time(pid_t tid);
 bool program_may_set_attributes(pid_t tid, bool if_unknown);
 /* Return whether the thread tid is known to be in stat(2), or a variant of it. */
 bool program_gets_attributes(pid_t tid);
+/* Return whether the thread tid is known to be in a call that fails with EEXIST if its
+ * lookup succeeds, such as open(2) with O_EXCL. */
+bool program_needs_free_name(pid_t tid);
 
 #endif

@@ -67,7 +67,7 @@ local_teardown() {
 	cluster 3
 	retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt n1)/queues/q"
 	mkfifo "$T/go"
-	for job in {.,queues/q}/{exclusive,touch}; do
+	for job in {.,queues/q}/{exclusive,touch,copy}; do
 		wait_for 30 sync "$T"/n?/mnt/status
 		head=$(leader n1) late=3 place=${job%/*} method=${job##*/}
 		[ "$head" != n3 ] || late=2

@@ -7,6 +7,7 @@ thread. Print a line before each try of the second submission. EEXIST is a failu
 
 import errno
 import os
+import shutil
 import sys
 import time
 
@@ -22,9 +23,18 @@ def touch(path):
         open(path, "w").close()
 
 
+def private_copy(path):
+    os.umask(0o077)
+    shutil.copy("/dev/null", path)
+
+
 def main(method, path, fifo):
-    submit = {"exclusive": exclusive, "touch": touch}[method]
-    submit(path)
+    submit_first, submit = {
+        "exclusive": (exclusive, exclusive),
+        "touch": (touch, touch),
+        "copy": (private_copy, exclusive),
+    }[method]
+    submit_first(path)
     open(fifo).close()
     while True:
         print("submitting", flush=True)

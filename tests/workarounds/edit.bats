@@ -274,6 +274,14 @@ check_times() {
 	python3 "$BATS_TEST_DIRNAME/mode.py" "$M"
 }
 
+@test "a thread that may still open its finished copy can create that name exclusively" {
+	need root python3
+	start_with_queue
+	for root in "$M" "$Q"; do
+		python3 "$BATS_TEST_DIRNAME/free_name.py" "$root"
+	done
+}
+
 @test "install can set the mode after its job has finished" {
 	start_with_queue
 	# install(1) runs this program between closing the file and setting its mode.
