@@ -63,14 +63,25 @@ voter_and_client() {
 	grep -x new n2/mnt/model/conf || grep 'may be outdated' "$(log_of n2)"
 }
 
-@test "S9: a restarted node that cannot fetch the values warns, and becomes ready" {
-	voter_and_client
+# Restart n1 so that it learns of a value, but cannot fetch it. A new name is announced only
+# after a delay, which can outlast the restart. So wait until a third node has it.
+restart_without_tcp() {
+	hosts 3
+	member 1
+	member 2 --client
+	member 3 --client
+	all_see 3
 	stop_node n1
 	seq 5000 >n2/mnt/model/conf # too long for a datagram
-	wire tcp 2 0
+	wait_for 10 grep -qx 5000 n3/mnt/model/conf
+	wire tcp 1 0
 	back 1
+}
+
+@test "S9: a restarted node that cannot fetch the values warns, and becomes ready" {
+	restart_without_tcp
 	wait_for 20 grep 'may be outdated' "$(log_of n1)"
-	wire tcp 2 1
+	wire tcp 1 1
 	wait_for 20 grep -qx 5000 n1/mnt/model/conf
 }
 
@@ -83,15 +94,11 @@ upgrades_without_warning() { # ID
 }
 
 @test "S9: an upgrade does not wait for values" {
-	voter_and_client
-	stop_node n1
-	seq 5000 >n2/mnt/model/conf # too long for a datagram
-	wire tcp 2 0
-	back 1
+	restart_without_tcp
 	# A busy machine can reach the time limit, but not each time.
 	wait_for 20 upgrades_without_warning n1
 	[ ! -e n1/mnt/model/conf ]
-	wire tcp 2 1
+	wire tcp 1 1
 	wait_for 20 grep -qx 5000 n1/mnt/model/conf
 }
 
