@@ -13,6 +13,10 @@
 #include "fs/posix/proc.h"
 #include "fs/workarounds/tar.h"
 
+#ifndef SYS_openat2 /* since Linux 5.6 */
+#define SYS_openat2 437
+#endif
+
 /* The buffer size, in bytes, for the command line or environment of a process. */
 #define STRINGS_SIZE 32768
 
@@ -124,8 +128,8 @@ bool program_creates_link_placeholder(pid_t tid, mode_t mode, int flags)
 	       proc_name(tid, name) && strcmp(name, "tar") == 0;
 }
 
-/* text has the arguments of system_call. */
-static bool needs_free_name(long system_call, const char *text)
+/* text has the arguments of system_call, in which the thread tid is blocked. */
+static bool needs_free_name(pid_t tid, long system_call, const char *text)
 {
 	switch (system_call) {
 #ifdef SYS_open
@@ -137,6 +141,8 @@ static bool needs_free_name(long system_call, const char *text)
 		return true;
 	case SYS_openat:
 		return proc_argument(text, 3) & O_EXCL;
+	case SYS_openat2: /* struct open_how begins with the flags */
+		return proc_peek(tid, proc_argument(text, 3)) & O_EXCL;
 	case SYS_renameat2:
 		return proc_argument(text, 5) & RENAME_NOREPLACE;
 	default:
@@ -157,7 +163,8 @@ void program_inspect(struct identity *who)
 				   ? proc_system_call(who->tid, wait_ms, text,
 						      sizeof(text))
 				   : -EACCES;
-	who->needs_free_name = needs_free_name(who->system_call, text);
+	who->needs_free_name =
+		needs_free_name(who->tid, who->system_call, text);
 }
 
 void program_set_current(const struct identity *who)

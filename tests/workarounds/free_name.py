@@ -9,11 +9,19 @@ import os
 import sys
 import time
 
-AT_FDCWD, RENAME_NOREPLACE = -100, 1
+AT_FDCWD, RENAME_NOREPLACE, SYS_OPENAT2 = -100, 1, 437
 
 
 def exclusive(path):
     open(path, "x").close()
+
+
+def openat2(path, flags=os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode=0o644):
+    how = (ctypes.c_uint64 * 3)(flags, mode)
+    syscall = ctypes.CDLL(None, use_errno=True).syscall
+    fd = syscall(SYS_OPENAT2, AT_FDCWD, path.encode(), how, ctypes.c_size_t(ctypes.sizeof(how)))
+    assert fd >= 0, os.strerror(ctypes.get_errno())
+    os.close(fd)
 
 
 def rename(path):
@@ -30,7 +38,7 @@ def finish(name):
 
 os.chdir(sys.argv[1])
 os.umask(0o022)
-for submit in exclusive, rename, os.mknod:
+for submit in exclusive, openat2, rename, os.mknod:
     name = submit.__name__
     path = f"submit/{name}"
     for _ in range(2):
@@ -39,5 +47,6 @@ for submit in exclusive, rename, os.mknod:
     finish(name)
     os.chmod(path, 0o644)
     open(path).close()
+    openat2(path, os.O_RDONLY, 0)
     submit(path)
     finish(name)
