@@ -766,7 +766,7 @@ void upgrade_exec(struct node *n)
 	limit_exec();
 	if (fd >= 0) {
 		unsetenv(UPGRADE_FAILURE);
-		execv(u->program, args);
+		program_exec(u->program, args);
 		char *why = xasprintf("%s cannot be started: %s", u->program,
 				      strerror(errno));
 

@@ -34,6 +34,17 @@ upgrades_to() { # FILE
 	upgrades_to v1/ringfs
 }
 
+@test "a symbolic link that was missing during upgrades is followed again when it is back" {
+	RINGFS_BIN=current/ringfs one_node
+	rm current
+	upgrades_to v1/ringfs
+	upgrades_to v1/ringfs
+	ln -s v2 current
+	upgrades_to v2/ringfs
+	rm current
+	upgrades_to v2/ringfs
+}
+
 @test "upgrade warns if the daemon then has another version" {
 	local version
 	RINGFS_BIN=$PWD/v1/ringfs one_node

@@ -15,6 +15,8 @@
 
 #define SELF	  "/proc/self/exe"
 #define INHERITED "RINGFS_UPGRADE_PROGRAM"
+/* The given path, if it was missing and the resolved one was used instead. */
+#define MISSING "RINGFS_UPGRADE_MISSING"
 
 static char given[PATH_MAX], resolved[PATH_MAX];
 
@@ -52,6 +54,11 @@ void program_init(void)
 	unsetenv(INHERITED);
 	if (realpath(given[0] != '\0' ? given : SELF, resolved) == NULL)
 		memcpy(resolved, given, sizeof(resolved));
+	const char *missing = getenv(MISSING);
+
+	if (missing != NULL)
+		record_given(missing);
+	unsetenv(MISSING);
 }
 
 const char *program_path(void)
@@ -61,8 +68,25 @@ const char *program_path(void)
 	return lstat(given, &st) == 0 ? given : resolved;
 }
 
+/* The next program learns only `path`. If that is not the given path, pass that too,
+ * because it may exist again at a later upgrade. */
+static void pass_missing_path(const char *path)
+{
+	if (given[0] != '\0' && strcmp(path, given) != 0)
+		setenv(MISSING, given, 1);
+}
+
+void program_exec(const char *path, char *const args[])
+{
+	pass_missing_path(path);
+	execv(path, args);
+}
+
 void program_exec_self(char *const args[])
 {
-	setenv(INHERITED, program_path(), 1);
+	const char *path = program_path();
+
+	pass_missing_path(path);
+	setenv(INHERITED, path, 1);
 	execv(SELF, args);
 }

@@ -10,6 +10,9 @@ void program_init(void);
  * If that is gone, return the path to which it resolved at the start. */
 const char *program_path(void);
 
+/* Run the program at path, an earlier result of program_path(). Returns only on failure. */
+void program_exec(const char *path, char *const args[]);
+
 /* Run this same program again, and let it inherit the path. Returns only on failure. */
 void program_exec_self(char *const args[]);
 
