@@ -343,5 +343,10 @@ int tree_load(struct tree *t, struct bytes_in *in)
 		load_fixed(t, in);
 	else
 		load_tagged(t, in);
-	return in->bad ? -EBADMSG : 0;
+	if (in->bad)
+		return -EBADMSG;
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->dirs[i]->on_loaded != NULL)
+			t->dirs[i]->on_loaded(t);
+	return 0;
 }

@@ -529,27 +529,27 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	v->n_makers += d->is_maker;
 }
 
-/* Restore the names, and announce what other nodes changed in the meantime. */
-static void load_values(struct tree *t, struct bytes_in *in)
+/* Apply and announce what other nodes changed during the upgrade. */
+static void catch_up(struct tree *t)
 {
 	struct gossip_value value;
-	uint64_t version;
-	size_t cursor = 0;
+	size_t n, cursor = 0;
+	uint64_t *ids = values_list(t, &n);
 
-	for (uint32_t n = values_load(t, in); n > 0 && !in->bad; n--) {
-		const struct value *v = values_load_one(t, in, &version);
+	for (size_t i = 0; i < n; i++) {
+		const struct value *v = values_find_id(t, ids[i]);
 
-		if (v->name != NULL && version != values_version(t, v->name))
+		if (v->saved_version != values_version(t, v->name))
 			tree_on_value(t, v->name);
 	}
-	values_load_revisions(t, in);
+	free(ids);
 	while (t->cluster != NULL &&
 	       gossip_value_next(cluster_gossip(t->cluster), &cursor, &value)) {
 		char name[RING_NAME_MAX + 1];
 
 		memcpy(name, value.name, value.name_len);
 		name[value.name_len] = '\0';
-		if (values_find(t, name) == NULL)
+		if (!values_is_shown(values_find(t, name)))
 			tree_on_value(t, name);
 	}
 }
@@ -609,5 +609,6 @@ const struct dir dir_model = {
 	.init = values_init,
 	.finish = values_finish,
 	.save = values_save,
-	.load = load_values,
+	.load = values_load,
+	.on_loaded = catch_up,
 };

@@ -227,28 +227,16 @@ void values_save(struct tree *t, struct buf *out)
 	tree_save_fields(t, &fields, out);
 }
 
-uint32_t values_load(struct tree *t, struct bytes_in *in)
+static void load_value(struct values *all, struct bytes_in *in)
 {
-	struct values *all = xcalloc(1, sizeof(*all));
-
-	values_finish(t); /* the kernel knows the ids of the saved table */
-	*tree_data(t, TREE_MODEL) = all;
-	all->last_id = bytes_u64(in);
-	return bytes_u32(in);
-}
-
-struct value *values_load_one(struct tree *t, struct bytes_in *in,
-			      uint64_t *version)
-{
-	struct values *all = values_of(t);
 	struct value *v = xcalloc(1, sizeof(*v));
 
 	v->id = bytes_u64(in);
 	bool has_name = bytes_u8(in) != 0;
 	char *name = buf_string_of(in);
 
-	*version = bytes_u64(in);
-	v->is_set = *version != 0;
+	v->saved_version = bytes_u64(in);
+	v->is_set = v->saved_version != 0;
 	tree_load_time(&v->mtime, in);
 	v->copy_len = (size_t)bytes_u64(in);
 	HASH_ADD(by_id, all->by_id, id, sizeof(v->id), v);
@@ -258,10 +246,9 @@ struct value *values_load_one(struct tree *t, struct bytes_in *in,
 	} else {
 		free(name);
 	}
-	return v;
 }
 
-void values_load_revisions(struct tree *t, struct bytes_in *in)
+static void load_revisions(struct tree *t, struct bytes_in *in)
 {
 	struct bytes_in fields = tree_load_fields(t, in);
 	struct field f;
@@ -275,6 +262,18 @@ void values_load_revisions(struct tree *t, struct bytes_in *in)
 		if (v != NULL)
 			v->revision = (uint8_t)(id >> VALUE_ID_BITS);
 	}
+}
+
+void values_load(struct tree *t, struct bytes_in *in)
+{
+	struct values *all = xcalloc(1, sizeof(*all));
+
+	values_finish(t); /* the kernel knows the ids of the saved table */
+	*tree_data(t, TREE_MODEL) = all;
+	all->last_id = bytes_u64(in);
+	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--)
+		load_value(all, in);
+	load_revisions(t, in);
 }
 
 uint64_t values_version(const struct tree *t, const char *name)

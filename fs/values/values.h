@@ -27,6 +27,7 @@ struct value {
 	unsigned n_makers;    /* how many of these have made the name */
 	/* The one that was opened for writing last; NULL once it is closed. */
 	const struct handle *writer;
+	uint64_t saved_version; /* before the last upgrade; 0: it had none */
 	UT_hash_handle by_name, by_id;
 };
 
@@ -79,15 +80,9 @@ uint64_t values_rest_ms(struct value *v);
 /* Return the version of the value called name, or 0 if it has none. */
 uint64_t values_version(const struct tree *t, const char *name);
 
-/* The finish() and save() of model/. values_load() begins to restore what was
- * saved, and returns how many values follow; values_load_one() restores the
- * next one, and sets *version to the version that it had. */
+/* The finish(), save() and load() of model/. */
 void values_finish(struct tree *t);
 void values_save(struct tree *t, struct buf *out);
-uint32_t values_load(struct tree *t, struct bytes_in *in);
-struct value *values_load_one(struct tree *t, struct bytes_in *in,
-			      uint64_t *version);
-/* Call this after the last value. */
-void values_load_revisions(struct tree *t, struct bytes_in *in);
+void values_load(struct tree *t, struct bytes_in *in);
 
 #endif

@@ -337,6 +337,9 @@ struct dir {
 	 * restores it before it restores any open file (passed.c). */
 	void (*save)(struct tree *t, struct buf *out);
 	void (*load)(struct tree *t, struct bytes_in *in);
+	/* Called after the open files are restored too. Data that they refer to must
+	 * not be freed earlier. */
+	void (*on_loaded)(struct tree *t);
 	/* Return whether an operation is in progress that an upgrade cannot save.
 	 * The operation must end soon. NULL: never busy. */
 	bool (*is_busy)(const struct tree *t);

@@ -44,3 +44,47 @@ join_through_n2() {
 	run -0 name_events
 	output_is <<<'CREATE n4'
 }
+
+# Without a quorum, the new program waits before it restores the open files. Meanwhile it
+# learns of the removals from n4.
+remove_without_quorum() { # NAME...
+	local name
+	for name; do rm "$(mnt n4)/model/$name" || return; done
+	for name; do wait_for 10 test ! -e "$(mnt n2)/model/$name" || return; done
+	split "1 4" "2 3"
+}
+
+# This needs its own process. The test's children would inherit the files, and block in
+# close(2) while the upgrade is paused.
+use_values_later() { # DIR
+	exec <"$1/read" >>"$1/written"
+	: >opened
+	read -r <resume
+	cat && echo new
+}
+
+@test "open values stay usable if another node removes them during an upgrade" {
+	local name user
+	member 4 --client
+	all_see 4
+	for name in read written closed stays; do
+		echo "$name" >"$(mnt n1)/model/$name"
+		wait_for 10 shows n2 model "$name"
+		wait_for 10 shows n4 model "$name"
+	done
+	watch n1 model
+	mkfifo resume
+	spawn bash -ec "$(declare -f use_values_later); use_values_later $(mnt n1)/model"
+	user=$!
+	wait_for 10 test -e opened
+	during_upgrade remove_without_quorum read written closed
+	heal
+	for name in read written closed; do wait_for 10 heard n1 "model DELETE $name" 1; done
+	run -0 name_events
+	output_is <<<'DELETE closed DELETE read DELETE written'
+	[ "$(ls "$(mnt n1)/model")" = stays ]
+	echo >resume
+	wait "$user"
+	wait_for 10 grep -qx new "$(mnt n2)/model/written"
+	[ "$(xargs <"$(mnt n2)/model/written")" = 'written read new' ]
+}
