@@ -45,6 +45,27 @@ upgrades_to() { # FILE
 	upgrades_to v2/ringfs
 }
 
+@test "an upgrade is refused while a link's new target lacks the program" {
+	local target
+	RINGFS_BIN=current/ringfs one_node
+	mkdir empty
+	for target in empty absent; do
+		ln -sfn "$target" current
+		run -1 ringfs upgrade
+		[[ $output == *"$PWD/current/ringfs"* ]]
+		touch "$M/keys/$target"
+	done
+	ln -sfn v2 current
+	upgrades_to v2/ringfs
+}
+
+@test "an upgrade uses the former target of a link that was removed from a linked directory" {
+	ln -s ../v2/ringfs v1/link
+	RINGFS_BIN=current/link one_node
+	rm v1/link
+	upgrades_to v2/ringfs
+}
+
 @test "upgrade warns if the daemon then has another version" {
 	local version
 	RINGFS_BIN=$PWD/v1/ringfs one_node

@@ -13,12 +13,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "gossip/base/buf.h"
+
 #define SELF	  "/proc/self/exe"
 #define INHERITED "RINGFS_UPGRADE_PROGRAM"
 /* The given path, if it was missing and the resolved one was used instead. */
 #define MISSING "RINGFS_UPGRADE_MISSING"
 
 static char given[PATH_MAX], resolved[PATH_MAX];
+static struct buf links_at_start;
 
 /* Such a path names an open file, not a place where programs are installed. */
 static bool is_descriptor(const char *path)
@@ -37,6 +40,40 @@ static void record_given(const char *path)
 	if (len >= PATH_MAX || given[0] != '/' || is_descriptor(given))
 		given[0] = '\0';
 	free(dir);
+}
+
+/* Append the position and the final target of each symbolic link among the directories
+ * of the given path, from left to right. */
+static void list_links(struct buf *out)
+{
+	char dir[PATH_MAX], target[PATH_MAX];
+	struct stat st;
+
+	for (size_t i = 0; given[i] != '\0'; i++) {
+		dir[i] = '\0';
+		if (given[i] == '/' && lstat(dir, &st) == 0 &&
+		    S_ISLNK(st.st_mode)) {
+			buf_u64(out, i);
+			buf_string(out,
+				   realpath(dir, target) != NULL ? target : "");
+		}
+		dir[i] = given[i];
+	}
+}
+
+/* Removing a link only shortens the list. */
+static bool has_switched_link(void)
+{
+	struct buf links = {0};
+
+	list_links(&links);
+	bool is_switched =
+		links.len > links_at_start.len ||
+		(links.len > 0 &&
+		 memcmp(links.base, links_at_start.base, links.len) != 0);
+
+	free(links.base);
+	return is_switched;
 }
 
 void program_init(void)
@@ -59,13 +96,14 @@ void program_init(void)
 	if (missing != NULL)
 		record_given(missing);
 	unsetenv(MISSING);
+	list_links(&links_at_start);
 }
 
 const char *program_path(void)
 {
 	struct stat st;
 
-	return lstat(given, &st) == 0 ? given : resolved;
+	return lstat(given, &st) == 0 || has_switched_link() ? given : resolved;
 }
 
 /* The next program learns only `path`. If that is not the given path, pass that too,

@@ -7,7 +7,8 @@
 void program_init(void);
 
 /* Return the absolute path by which this process was started, with its symbolic links.
- * If that is gone, return the path to which it resolved at the start. */
+ * If that is gone, return the path to which it resolved at the start, unless one of its
+ * links now has another target: then the user wants another program. */
 const char *program_path(void);
 
 /* Run the program at path, an earlier result of program_path(). Returns only on failure. */
