@@ -301,6 +301,13 @@ begin_all() { # NUMBER
 	done
 }
 
+next_new_node() { # K: prints K, or else the next node that runs this program
+	local k
+	for k in $(seq "$1" "$NODES") $(seq "$1"); do
+		[[ " ${OLD_NODES-} " != *" $k "* ]] && echo "$k" && return
+	done
+}
+
 begin_fault() { # NUMBER FAULT ARG...
 	local n=$1 fault=$2 k=${3-} pid
 	shift 2
@@ -314,6 +321,9 @@ begin_fault() { # NUMBER FAULT ARG...
 		;;
 	*)
 		[ "$k" != L ] || k=$(leader_now) || return
+		# An old node would hand over to its own release. Up to 1.8.0, that can
+		# fail if another node removes an open value.
+		[ "$fault" != upgrade ] || k=$(next_new_node "$k") || return
 		[ -n "${UP[$k]-}" ] && [ -z "${STOPPED[$k]-}" ] || return
 		TARGET[$n]=$k
 		set -- "$k"
