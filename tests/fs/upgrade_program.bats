@@ -66,6 +66,26 @@ upgrades_to() { # FILE
 	upgrades_to v2/ringfs
 }
 
+@test "an upgrade does not need a link that was only the working directory" {
+	cd current
+	RINGFS_BIN=../v2/ringfs one_node
+	cd ..
+	rm -r v1
+	upgrades_to v2/ringfs
+}
+
+@test "a link is still followed after an upgrade through a wrapper script" {
+	RINGFS_BIN=current/ringfs one_node
+	install -D /dev/stdin wrapped/ringfs <<-EOF
+		#!/bin/sh
+		exec "$PWD/v2/ringfs" "\$@"
+	EOF
+	ln -sfn wrapped current
+	upgrades_to v2/ringfs
+	ln -sfn v1 current
+	upgrades_to v1/ringfs
+}
+
 @test "upgrade warns if the daemon then has another version" {
 	local version
 	RINGFS_BIN=$PWD/v1/ringfs one_node

@@ -17,8 +17,8 @@
 
 #define SELF	  "/proc/self/exe"
 #define INHERITED "RINGFS_UPGRADE_PROGRAM"
-/* The given path, if it was missing and the resolved one was used instead. */
-#define MISSING "RINGFS_UPGRADE_MISSING"
+/* The path by which the daemon was first started. */
+#define ORIGINAL "RINGFS_UPGRADE_ORIGINAL"
 
 static char given[PATH_MAX], resolved[PATH_MAX];
 static struct buf links_at_start;
@@ -43,7 +43,8 @@ static void record_given(const char *path)
 }
 
 /* Append the position and the final target of each symbolic link among the directories
- * of the given path, from left to right. */
+ * of the given path, from left to right. A link before ".." may only have been the
+ * working directory, and is left out. */
 static void list_links(struct buf *out)
 {
 	char dir[PATH_MAX], target[PATH_MAX];
@@ -51,8 +52,8 @@ static void list_links(struct buf *out)
 
 	for (size_t i = 0; given[i] != '\0'; i++) {
 		dir[i] = '\0';
-		if (given[i] == '/' && lstat(dir, &st) == 0 &&
-		    S_ISLNK(st.st_mode)) {
+		if (given[i] == '/' && strstr(given + i, "/../") == NULL &&
+		    lstat(dir, &st) == 0 && S_ISLNK(st.st_mode)) {
 			buf_u64(out, i);
 			buf_string(out,
 				   realpath(dir, target) != NULL ? target : "");
@@ -91,11 +92,11 @@ void program_init(void)
 	unsetenv(INHERITED);
 	if (realpath(given[0] != '\0' ? given : SELF, resolved) == NULL)
 		memcpy(resolved, given, sizeof(resolved));
-	const char *missing = getenv(MISSING);
+	const char *original = getenv(ORIGINAL);
 
-	if (missing != NULL)
-		record_given(missing);
-	unsetenv(MISSING);
+	if (original != NULL)
+		record_given(original);
+	unsetenv(ORIGINAL);
 	list_links(&links_at_start);
 }
 
@@ -106,25 +107,23 @@ const char *program_path(void)
 	return lstat(given, &st) == 0 || has_switched_link() ? given : resolved;
 }
 
-/* The next program learns only `path`. If that is not the given path, pass that too,
- * because it may exist again at a later upgrade. */
-static void pass_missing_path(const char *path)
+/* The next program is started by another path if the given one is missing, or is a
+ * wrapper script. Later upgrades must still use the given one. */
+static void pass_given_path(void)
 {
-	if (given[0] != '\0' && strcmp(path, given) != 0)
-		setenv(MISSING, given, 1);
+	if (given[0] != '\0')
+		setenv(ORIGINAL, given, 1);
 }
 
 void program_exec(const char *path, char *const args[])
 {
-	pass_missing_path(path);
+	pass_given_path();
 	execv(path, args);
 }
 
 void program_exec_self(char *const args[])
 {
-	const char *path = program_path();
-
-	pass_missing_path(path);
-	setenv(INHERITED, path, 1);
+	pass_given_path();
+	setenv(INHERITED, program_path(), 1);
 	execv(SELF, args);
 }
