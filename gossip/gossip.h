@@ -58,6 +58,8 @@
 #define GOSSIP_EVENT_MAX  (8u << 10)
 #define GOSSIP_RETAIN_MAX 100000
 #define GOSSIP_TOPICS_MAX 4096
+/* Bytes of removed logs that are kept for their readers. */
+#define GOSSIP_HELD_MAX ((size_t)16 << 20)
 /* Bytes of all values, and of all events. New ones may fill three quarters of
  * that, and the values of one member a quarter. */
 #define GOSSIP_VALUES_MAX ((uint64_t)256 << 20)
@@ -378,6 +380,9 @@ bool gossip_log_next(const struct gossip *g, size_t *cursor,
 /* Keep an existing log in memory while somebody reads it. */
 void gossip_log_hold(struct gossip *g, uint64_t id);
 void gossip_log_release(struct gossip *g, uint64_t id);
+/* Add a copy of saved as a removed log, unless its id exists. The caller must then
+ * hold it. This is for logs that were open before an upgrade. */
+void gossip_log_restore(struct gossip *g, const struct gossip_log *saved);
 
 /* The changes that these functions make are shown when they are on disk: here
  * after gossip_keep(), and likewise on every other node. 0; -EINVAL: the name

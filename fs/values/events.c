@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "fs/cluster/cluster.h"
+#include "fs/values/events_passed.h"
 #include "fs/values/kept.h"
 #include "fs/values/values.h"
 #include "gossip/base/util.h"
@@ -389,59 +390,6 @@ void tree_on_topic(struct tree *t, const char *topic, enum gossip_topic news)
 
 /* ---- Takeover by another process ---- */
 
-/* Save the length of each log, so that the next process can announce what was
- * added in the meantime. */
-static void save_logs(struct tree *t, struct buf *out)
-{
-	struct gossip_log log;
-	size_t cursor = 0;
-
-	while (t->cluster != NULL &&
-	       gossip_log_next(cluster_gossip(t->cluster), &cursor, &log)) {
-		buf_u64(out, log.id);
-		buf_u64(out, log.len);
-	}
-	buf_u64(out, 0);
-}
-
-/* Return the saved length of log id, or UINT64_MAX if it is a new one. */
-static uint64_t len_of(struct bytes_in saved, uint64_t id)
-{
-	uint64_t other, len;
-
-	while ((other = bytes_u64(&saved)) != 0) {
-		len = bytes_u64(&saved);
-		if (other == id)
-			return len;
-	}
-	return UINT64_MAX;
-}
-
-static void load_logs(struct tree *t, struct bytes_in *in)
-{
-	const struct bytes_in saved = *in;
-	struct gossip_log log;
-	size_t cursor = 0;
-
-	while (bytes_u64(in) != 0)
-		bytes_u64(in);
-	while (t->cluster != NULL && !in->bad &&
-	       gossip_log_next(cluster_gossip(t->cluster), &cursor, &log)) {
-		uint64_t len = len_of(saved, log.id);
-		struct gossip_log former;
-
-		if (len == log.len || log.is_former)
-			continue;
-		if (len != UINT64_MAX)
-			tree_on_topic(t, log.topic, GOSSIP_TOPIC_ADDED);
-		else if (gossip_log_find(cluster_gossip(t->cluster), log.topic,
-					 true, &former))
-			tree_on_topic(t, log.topic, GOSSIP_TOPIC_ROTATED);
-		else
-			tree_on_topic(t, log.topic, GOSSIP_TOPIC_MADE);
-	}
-}
-
 static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct writer *w = h->data;
@@ -498,6 +446,6 @@ const struct dir dir_events = {
 	.name_of = name_of,
 	.create = create,
 	.unlink = remove_topic,
-	.save = save_logs,
-	.load = load_logs,
+	.save = event_logs_save,
+	.load = event_logs_load,
 };

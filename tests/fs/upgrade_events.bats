@@ -47,11 +47,9 @@ join_through_n2() {
 
 # Without a quorum, the new program waits before it restores the open files. Meanwhile it
 # learns of the removals from n4.
-remove_without_quorum() { # NAME...
-	local name
-	for name; do rm "$(mnt n4)/model/$name" || return; done
-	for name; do wait_for 10 test ! -e "$(mnt n2)/model/$name" || return; done
+remove_without_quorum() { # PATH...
 	split "1 4" "2 3"
+	(cd "$(mnt n4)" && rm "$@")
 }
 
 # This needs its own process. The test's children would inherit the files, and block in
@@ -69,7 +67,6 @@ use_values_later() { # DIR
 	all_see 4
 	for name in read written closed stays; do
 		echo "$name" >"$(mnt n1)/model/$name"
-		wait_for 10 shows n2 model "$name"
 		wait_for 10 shows n4 model "$name"
 	done
 	watch n1 model
@@ -77,7 +74,7 @@ use_values_later() { # DIR
 	spawn bash -ec "$(declare -f use_values_later); use_values_later $(mnt n1)/model"
 	user=$!
 	wait_for 10 test -e opened
-	during_upgrade remove_without_quorum read written closed
+	during_upgrade remove_without_quorum model/{read,written,closed}
 	heal
 	for name in read written closed; do wait_for 10 heard n1 "model DELETE $name" 1; done
 	run -0 name_events
@@ -87,4 +84,36 @@ use_values_later() { # DIR
 	wait "$user"
 	wait_for 10 grep -qx new "$(mnt n2)/model/written"
 	[ "$(xargs <"$(mnt n2)/model/written")" = 'written read new' ]
+}
+
+@test "topics that are removed during an upgrade raise DELETE, and open logs stay readable" {
+	local name reader writer
+	member 4 --client
+	all_see 4
+	for name in before during closed stays; do
+		echo "$name" >"$(mnt n1)/events/$name"
+		wait_for 10 grep -qx "$name" "$(mnt n4)/events/$name"
+	done
+	mkfifo resume
+	spawn sh -ec 'exec 4<"$0/before" 5<"$0/during" 6<"$0/during" 7<"$0/stays"
+		: >opened; read -r _ <resume; cat <&4; cat <&5; cat <&6; cat <&7' "$(mnt n1)/events" >lines
+	reader=$!
+	wait_for 10 test -e opened
+	watch n1 events
+	rm "$(mnt n4)/events/before"
+	wait_for 10 heard n1 'events DELETE before$' 1
+	# A later event makes the new program fetch the removals at once.
+	spawn sh -c 'until [ -e upgraded ]; do echo >"$0"; sleep 0.1; done' "$(mnt n4)/events/busy"
+	writer=$!
+	during_upgrade remove_without_quorum events/{during,closed}
+	: >upgraded
+	wait "$writer"
+	heal
+	for name in during closed; do wait_for 10 heard n1 "events DELETE $name\$" 1; done
+	echo more >"$(mnt n1)/events/stays"
+	echo >resume
+	wait "$reader"
+	[ "$(xargs <lines)" = 'before during during stays more' ]
+	[ ! -e "$(mnt n1)/events/during" ]
+	heard n1 'events DELETE stays' 0
 }

@@ -95,6 +95,11 @@ void gossip_log_hold(struct gossip *c, uint64_t id)
 	check_int(id, event_log.id);
 }
 
+void gossip_log_restore(struct gossip *c, const struct gossip_log *saved)
+{
+	gossip_log_hold(c, saved->id);
+}
+
 void gossip_log_release(struct gossip *c, uint64_t id)
 {
 	gossip_log_hold(c, id);

@@ -108,6 +108,12 @@ void gossip_log_hold(struct gossip *c, uint64_t id)
 	(void)id;
 }
 
+void gossip_log_restore(struct gossip *c, const struct gossip_log *saved)
+{
+	(void)c;
+	(void)saved;
+}
+
 void gossip_log_release(struct gossip *c, uint64_t id)
 {
 	(void)c;
