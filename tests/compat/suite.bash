@@ -97,7 +97,7 @@ for filter in "${filters[@]}"; do tests=$("only_$filter" <<<"$tests") || exit; d
 echo "$tests" >"$out/chosen"
 
 # The release ran its own tests with this PATIENCE.
-export RINGFS_BIN=$out/ringfs PATIENCE=${PATIENCE:-3} BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600}
+export RINGFS_BIN=$out/ringfs PATIENCE=${PATIENCE:-3} BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT-600}
 # The release's own scripts look for libraft, which the system may not have.
 [ ! -e "$top/build/raft/raft.pc" ] ||
 	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft

@@ -28,8 +28,10 @@ expect() { # TITLE ASSERTION
 	printf 'fs/a.bats\t%s\t%s\tcorrected: a reason\n' "$@" >tests/compat/suite-1.0.0.tsv
 }
 
+# If a test ends at once, bats can fail to cancel its timeout, and then waits for it. The
+# timeout of the outer test is enough.
 suite() {
-	without_bats tests/compat/suite.bash
+	without_bats env BATS_TEST_TIMEOUT= tests/compat/suite.bash
 }
 
 @test "an old test that would pass at its second run fails" {
