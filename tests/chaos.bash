@@ -240,17 +240,21 @@ disk() { # K WORD: see shim/disk.c
 	mv "$D/disk.new" "$D/disk.$1"
 }
 
+is_old_node() { # K
+	[[ " ${OLD_NODES-} " == *" $1 "* ]]
+}
+
 on_disk() { # K COMMAND...: the daemon that it starts uses that disk
 	local k=$1 RINGFS_BIN=$RINGFS_BIN
 	shift
-	[[ " ${OLD_NODES-} " != *" $k "* ]] || RINGFS_BIN=$OLD
+	! is_old_node "$k" || RINGFS_BIN=$OLD
 	disk "$k" "$DISK"
 	RINGFS_DISK=$D/disk.$k LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 "$@"
 }
 
 watch_node() { # K
-	[[ " ${OLD_NODES-} " == *" $1 "* ]] ||
+	is_old_node "$1" ||
 		watch_last_events "n$1" {WIRE_IN}>&- {WIRE_OUT}>&-
 }
 
@@ -304,7 +308,7 @@ begin_all() { # NUMBER
 next_new_node() { # K: prints K, or else the next node that runs this program
 	local k
 	for k in $(seq "$1" "$NODES") $(seq "$1"); do
-		[[ " ${OLD_NODES-} " != *" $k "* ]] && echo "$k" && return
+		! is_old_node "$k" && echo "$k" && return
 	done
 }
 
