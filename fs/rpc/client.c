@@ -229,8 +229,12 @@ static void far_free(struct far *f, enum talk_code code)
 
 static void far_end(struct far *f, int rc, enum talk_code code)
 {
+	bool is_unhandled =
+		rc == -EOPNOTSUPP || rc == -EBUSY || rc == -EHOSTUNREACH;
+
 	let_next(f);
-	talk_leave(&f->end, rc, boot_ms());
+	if (!is_unhandled || !talk_fall_back(&f->end, boot_ms()))
+		talk_leave(&f->end, rc, boot_ms());
 	far_free(f, code);
 }
 

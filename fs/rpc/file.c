@@ -49,6 +49,11 @@ static bool is_finished(void *tree, const char *key)
 	return talk_is_finished_job(tree, key);
 }
 
+static bool is_unheld(void *tree, const char *key)
+{
+	return talk_is_unheld(tree, key);
+}
+
 static void forward(void *tree, struct talk_end *asker)
 {
 	talk_far_forward(tree, asker);
@@ -73,6 +78,7 @@ static void on_lost(void *tree, const struct talk_topic *topic, int rc)
 static const struct talks_router router = {
 	.is_local = is_local,
 	.is_finished = is_finished,
+	.is_unheld = is_unheld,
 	.forward = forward,
 	.on_lost = on_lost,
 };

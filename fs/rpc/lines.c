@@ -140,6 +140,15 @@ bool talk_is_finished_job(const struct tree *t, const char *key)
 	       (k == NULL || k->state == RING_DONE);
 }
 
+bool talk_is_unheld(const struct tree *t, const char *key)
+{
+	const struct ring_key *k = find_key(t, key);
+
+	return ring_is_shown(t->ring) &&
+	       (k == NULL ||
+		(k->state != RING_HELD && k->state != RING_RELEASING));
+}
+
 bool talk_is_alive(const struct tree *t, const struct gossip_id *id)
 {
 	struct peer peer;

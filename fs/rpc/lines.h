@@ -115,6 +115,8 @@ int talk_route(struct tree *t, const char *key, struct gossip_id *id);
 
 /* Return whether key is Q/K, and this node knows that it is done or removed. */
 bool talk_is_finished_job(const struct tree *t, const char *key);
+/* Return whether this node knows that no node holds key. It may be offered. */
+bool talk_is_unheld(const struct tree *t, const char *key);
 
 /* ---- The asking node ---- */
 

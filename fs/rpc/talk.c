@@ -40,6 +40,7 @@ struct talk {
 	struct pipe to[2]; /* the input of each side */
 	bool has_begun, has_answered, is_placed, is_held_back, is_repeatable;
 	bool wants_placed;
+	bool was_rerouted, has_fallen_back; /* see talk_fall_back() */
 	unsigned n_given;
 
 	/* The following is used while it waits at a desk. */
@@ -205,8 +206,26 @@ static void queue_return(struct talk_desk *desk, struct talk *t)
 
 static void refuse(struct talk *t, int rc);
 
+/* Return whether the asker does not read the answer, and has not given up. */
+static bool is_one_way(const struct talk *t)
+{
+	const struct pipe *answer = &t->to[TALK_ASKER];
+
+	return answer->is_deaf ? answer->refusal == 0 : t->wants_placed;
+}
+
+/* Return whether this node should handle t if no other node does. The caller of a
+ * one-way request would not learn of a failure. */
+static bool may_fall_back(const struct talk *t)
+{
+	const struct talks *ts = t->all;
+
+	return is_one_way(t) && ts->router->is_unheld(ts->data, t->topic.key);
+}
+
 /* A request to a member by name is local wherever it has arrived. So is one whose
- * key was finished while it waited, if forwarding could only drop it. */
+ * key has ended while it waited, if forwarding could only drop it. The key of a
+ * queue, Q/K, has no ring owner that could be asked first. */
 static bool is_local(const struct talk *t)
 {
 	const struct talks *ts = t->all;
@@ -214,8 +233,12 @@ static bool is_local(const struct talk *t)
 	if (ts->router == NULL || t->topic.key[0] == '.' ||
 	    ts->router->is_local(ts->data, t->topic.key))
 		return true;
-	return !t->is_held_back &&
-	       ts->router->is_finished(ts->data, t->topic.key);
+	if (t->is_held_back)
+		return false;
+	if (ts->router->is_finished(ts->data, t->topic.key))
+		return true;
+	return (t->has_fallen_back || strchr(t->topic.key, '/') != NULL) &&
+	       may_fall_back(t);
 }
 
 static void forward(struct talk *t)
@@ -237,6 +260,7 @@ static bool reroute(struct talk *t)
 		refuse(t, -EREMOTE);
 	} else {
 		queue_remove(t);
+		t->was_rerouted = true;
 		forward(t);
 	}
 	return true;
@@ -744,6 +768,17 @@ void talk_pass(struct talk_end *e, uint64_t now_ms)
 		return;
 	close_side(t, TALK_HANDLER, rc);
 	free_if_over(t);
+}
+
+bool talk_fall_back(struct talk_end *e, uint64_t now_ms)
+{
+	struct talk *t = e->talk;
+
+	if (!t->was_rerouted || !may_fall_back(t) || !talk_unread(e))
+		return false;
+	t->has_fallen_back = true;
+	talk_pass(e, now_ms);
+	return true;
 }
 
 void talk_leave(struct talk_end *e, int rc, uint64_t now_ms)

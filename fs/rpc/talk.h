@@ -90,6 +90,8 @@ struct talks_router {
 	bool (*is_local)(void *data, const char *key);
 	/* Return whether key is finished, and no node gets its requests instead. */
 	bool (*is_finished)(void *data, const char *key);
+	/* Return whether this node knows that no node holds key. */
+	bool (*is_unheld)(void *data, const char *key);
 	/* Take over the request with talk_attend(), and send it later. asker is
 	 * only valid during the call. */
 	void (*forward)(void *data, struct talk_end *asker);
@@ -179,6 +181,10 @@ void talk_place(struct talk_end *e);
 /* Leave the request to the desk of this node after all. If that refuses it, the
  * asker is told. */
 void talk_pass(struct talk_end *e, uint64_t now_ms);
+/* Call this if no handler of another node gets the request. A one-way request that
+ * came from the desk of this node returns to it, unless a node holds its key.
+ * Returns whether it did; then e has left. */
+bool talk_fall_back(struct talk_end *e, uint64_t now_ms);
 
 /* The handler learns the request now, so it has begun. */
 void talk_look(struct talk_end *e);

@@ -282,23 +282,63 @@ move_key_to_n1() {
 	[ "$(<runs)" = .n2 ]
 }
 
-@test "a request that waits on its caller's node is handled if its job finishes" {
+@test "a request that waits on its caller's node is handled if its job ends" {
 	nodes 2
 	local q=n2/mnt/queues/q key
 	mkdir $q
 	occupy_handler
-	for key in returned removed kept; do
+	for key in returned parked removed kept; do
 		touch $q/keys/$key
 		echo >$q/call/pay/$key
 	done
+	exec 8<>$q/call/pay/parked
+	printf '%70000s' long >&8 # too long to wait for the first read
 	mv $q/owned/returned $q/recover/
+	mv $q/owned/parked $q/parked/
 	rm $q/owned/removed
 	mv $q/owned/kept $q/done/
 	echo >go
 	wait_for 10 grep -qx kept runs
-	[ "$(xargs <runs)" = ".n2 removed kept" ]
+	run -1 cat <&8 # a caller that reads gets the error
+	[[ $output == *"No route to host" ]]
+	exec 8>&-
+	[ "$(xargs <runs)" = ".n2 returned parked removed kept" ]
 	run -1 cat $q/call/pay/kept
 	[[ $output == *"No route to host" ]]
+}
+
+# Queue a one-way request on n2 for a key whose ring owner is n1, and finish the key.
+report_and_finish() {
+	local i
+	wait_for 10 bash -c 'readlink n2/mnt/route/job{1..100} | grep -q n1'
+	for i in {1..100}; do
+		[ "$(readlink "n2/mnt/route/job$i")" != ../peers/n1 ] || KEY=job$i
+	done
+	touch "n2/mnt/keys/$KEY"
+	echo >"n2/mnt/call/pay/$KEY"
+	rm "n2/mnt/owned/$KEY"
+}
+
+@test "a one-way request for a finished key stays if the ring owner has no handler" {
+	nodes 2
+	occupy_handler
+	report_and_finish
+	echo >go
+	wait_for 10 grep -qx "$KEY" runs
+	run ! grep one-way "$(log_of n2)"
+	run -1 bash -c "echo >n2/mnt/call/pay/$KEY" # a new request does not
+	[[ $output == *": Operation not supported" ]]
+}
+
+@test "a one-way request for a finished key goes to a handler of the ring owner" {
+	nodes 2
+	serve n1 pay -- sh -c 'echo "$RINGFS_KEY" >>moved'
+	wait_for 5 asks n1 pay .n1
+	occupy_handler
+	report_and_finish
+	echo >go
+	wait_for 10 grep -qx "$KEY" moved
+	[ "$(<runs)" = .n2 ]
 }
 
 @test "a queued request waits while its node has no lease" {
