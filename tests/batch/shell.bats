@@ -141,3 +141,35 @@ dry() { # ARG...
 		-c "$define"'; env -i bash -c "$(declare -f f); f"' ::: a ::: 4
 	[[ -z $output && $stderr == *ringfs_placeholder* ]]
 }
+
+@test "a script that clears its environment keeps its placeholders" {
+	batch_node
+	local shell
+	for shell in sh bash; do
+		run -0 ringfs map -r --attempts 1 --shell $shell -c 'set -u
+			unset $(env | sed -n "s/^\(ringfs_[a-z0-9_]*\)=.*/\1/p")
+			env | grep ^ringfs_; printf "[%s]" {1} "{1}" $(({2} + 1)); echo' ::: 'a  *' ::: 4
+		output_is <<<'[a  *][a  *][5]'
+	done
+}
+
+@test "a function that a nested map calls has the item of its own script" {
+	batch_node
+	export RINGFS_BIN
+	run -0 ringfs map -r --attempts 1 --shell bash -c 'f() { echo {}/$1/$ringfs_1; }; export -f f
+		"$RINGFS_BIN" map -r --attempts 1 --shell bash -I @ -c "f @; bash -c \"f child\"" ::: inner' ::: outer
+	output_is <<-'EOF'
+		outer/inner/inner
+		outer/child/inner
+	EOF
+}
+
+@test "a script can pass ringfs_1 and ringfs_placeholder on to a function itself" {
+	batch_node
+	run -0 ringfs map -r --attempts 1 --shell bash -c 'f() { echo out/{}; }; bash -c "echo \"\$ringfs_1\""
+		env -i ringfs_1="$ringfs_1" ringfs_placeholder= bash -c "$(declare -f f); f"' ::: 'a  *'
+	output_is <<-'EOF'
+		a  *
+		out/a  *
+	EOF
+}

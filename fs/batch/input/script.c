@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "fs/batch/input/operand.h"
 #include "gossip/base/mem.h"
@@ -495,42 +496,74 @@ void script_finish(struct script *s)
 
 /* ---- Writing ---- */
 
-/* An empty variable that is expanded before each placeholder. A function that
- * runs without our environment, as under ssh or sudo, then fails instead of
- * using an empty item. */
+/* Placeholder N has three variables. The script uses the first of them that is set:
+ *
+ *   ringfs_ID_N      is not exported, so it remains if the script clears its environment
+ *   ringfs_ID_env_N  is exported, for functions that a child shell runs
+ *   ringfs_N         is exported too. Scripts may read it, or pass it on with GUARD.
+ *
+ * ID is a hash of the script, so a nested `map` replaces only ringfs_N. GUARD is empty. A
+ * function that has none of the variables, as under ssh or sudo, fails on expanding it,
+ * instead of using an empty item. */
 #define GUARD "ringfs_placeholder"
 
-/* Append the script to out, replacing placeholder i with values[i]. If values
- * or values[i] is NULL, use the placeholder's shell variable instead. */
+static uint32_t script_id(const struct script *s)
+{
+	return XXH32(s->source.at, s->source.len, 0);
+}
+
+static void put_variables(const struct script *s, size_t n, struct text *out)
+{
+	uint32_t id = script_id(s);
+	bool is_word = !s->placeholders[n - 1].must_be_number;
+
+	text_printf(out,
+		    "%s${ringfs_%x_%zu-${ringfs_%x_env_%zu-"
+		    "${" GUARD "?}$ringfs_%zu}}%s",
+		    is_word ? "${0+\"" : "", id, n, id, n, n,
+		    is_word ? "\"}" : "");
+}
+
+/* Append the script to out, replacing placeholder i with values[i], or with ringfs_N if
+ * that is NULL. If values is NULL, use all three variables. */
 static void put_body(const struct script *s, char *const *values,
 		     struct text *out)
 {
-	const char *guard = values == NULL ? "${" GUARD "?}" : "";
 	const char *at = s->source.at;
 
 	for (size_t i = 0; i < s->n_placeholders; i++) {
 		const struct script_placeholder *m = &s->placeholders[i];
-		const char *close = m->quote[0] != '\0' ? "'" : "";
 
 		assert(at <= m->source.at);
 		text_add(out, at, (size_t)(m->source.at - at));
 		at = m->source.at + m->source.len;
-		if (values != NULL && values[i] != NULL)
+		if (values != NULL && values[i] != NULL) {
 			text_puts(out, values[i]);
+			continue;
+		}
+		text_puts(out, m->quote[0] != '\0' ? "'" : "");
+		if (values == NULL)
+			put_variables(s, i + 1, out);
 		else if (m->must_be_number)
-			text_printf(out, "%s%s${ringfs_%zu}%s", close, guard,
-				    i + 1, m->quote);
+			text_printf(out, "${ringfs_%zu}", i + 1);
 		else
-			text_printf(out, "%s%s${ringfs_%zu+\"$ringfs_%zu\"}%s",
-				    close, guard, i + 1, i + 1, m->quote);
+			text_printf(out, "${ringfs_%zu+\"$ringfs_%zu\"}", i + 1,
+				    i + 1);
+		text_puts(out, m->quote);
 	}
 	text_add(out, at, (size_t)(s->source.at + s->source.len - at));
 }
 
 void script_put(const struct script *s, struct text *out)
 {
-	for (size_t i = 1; i <= s->n_placeholders; i++)
-		text_printf(out, "export ringfs_%zu=\"${%zu}\"; ", i, i);
+	uint32_t id = script_id(s);
+
+	for (size_t n = 1; n <= s->n_placeholders; n++) {
+		text_printf(out, "ringfs_%x_%zu=${%zu}; ", id, n, n);
+		text_printf(out, "export ringfs_%x_env_%zu=\"${%zu}\" ", id, n,
+			    n);
+		text_printf(out, "ringfs_%zu=\"${%zu}\"; ", n, n);
+	}
 	if (s->n_placeholders > 0)
 		text_printf(out, "export " GUARD "=; shift %zu; ",
 			    s->n_placeholders);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The script of `map -c`. Items are never inserted into the script. Each
- * placeholder becomes a variable, whose value is passed as an argument. It is
- * exported, for functions that a child shell runs. In outline:
+ * placeholder becomes a variable, whose value is passed as an argument. In outline:
  *
- *   gzip <{}  ->  export ringfs_1="$1"; shift 1; gzip <${ringfs_1+"$ringfs_1"}
+ *   gzip <{}  ->  ringfs_1=$1; shift 1; gzip <${0+"$ringfs_1"}
  *
  * This form expands to one word both inside and outside double quotes. The
  * scanner therefore needs little shell grammar, and even a misparse does not
