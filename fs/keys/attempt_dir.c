@@ -251,6 +251,32 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 		keyfile_accept_setattr(c, key, to_set);
 }
 
+/* The job's own lock, which is apart from that of owned/K. */
+static uint64_t job_lock_of(const struct ring_key *key)
+{
+	return tree_ino_of(TREE_ATTEMPT, key->id);
+}
+
+/* The file shares the lock of owned/K, unless the job's worker holds that lock. The job
+ * would then wait for its own end. */
+static int choose_lock(struct tree *t, const struct handle *h, uint64_t *ino,
+		       uint64_t *version)
+{
+	const struct ring_key *key = keyfile_key_of(t, h);
+	int rc = keyfile_lock(t, h, ino, version);
+
+	if (rc == 0 && worker_has_lock(t, key))
+		*ino = job_lock_of(key);
+	return rc;
+}
+
+static void on_change(struct tree *t, const struct ring_change *change)
+{
+	attempts_on_change(t, change);
+	tree_lock_renew(t, job_lock_of(change->key),
+			change->removed ? 0 : change->key->token);
+}
+
 static int get_xattr(struct tree *t, uint64_t token, const char *name,
 		     struct text *out)
 {
@@ -332,7 +358,7 @@ static const struct files attempt_files = {
 	.write = write_file,
 	.setattr = set_attr,
 	.fsync = keyfile_fsync,
-	.lock = keyfile_lock,
+	.lock = choose_lock,
 	.release = keyfile_release,
 	.save = save_file,
 	.load = load_file,
@@ -366,7 +392,7 @@ const struct dir dir_attempts = {
 	.below = &dir_attempt,
 	.lookup = lookup_attempt,
 	.queue_of = queue_of,
-	.on_change = attempts_on_change,
+	.on_change = on_change,
 	.init = attempts_init,
 	.finish = attempts_finish,
 	.save = attempts_save,

@@ -315,3 +315,68 @@ survives_restarts() { # DIR [OPTION]...
 	wait "${pids[@]}"
 	((n_sent == 2))
 }
+
+@test "a job can lock its own note under each kind of worker, and only once at a time" {
+	install /dev/stdin "$T/job" <<-'EOF'
+		#!/bin/sh
+		exec 8>>"$RINGFS_NOTE"
+		flock -n 8 && ! flock -n -s "$RINGFS_NOTE" true && echo saved >&8 &&
+			flock -u 8 && flock -n "$RINGFS_NOTE" touch "$0.${RINGFS_NOTE##*/}"
+	EOF
+	mkdir queues/q
+	local queue=()
+	for dir in . queues/q; do
+		rm -f "$T"/job.*
+		[ "$dir" = . ] || queue=(-Q q)
+		ringfs submit "${queue[@]}" work
+		ringfs work "${queue[@]}" --once --attempts 1 -- "$T/job"
+		[ -e "$T/job.work" ]
+		ringfs once "${queue[@]}" once -- "$T/job"
+		[ -e "$T/job.once" ]
+		touch "$dir/submit/take"
+		exec 7<>"$dir/take"
+		read -r path <&7
+		RINGFS_NOTE=$dir/$path "$T/job"
+		rm "$dir/$path"
+		exec 7<&-
+	done
+	offer script
+	spawn "$ROOT/man/examples/recover.sh" "$M" "$T/job"
+	wait_for 10 test -e "$T/job.script"
+	kill $!
+	wait $! || true
+}
+
+@test "owned/K stays locked by its worker, and a claimed key has one lock for both paths" {
+	offer k
+	exec 7<recover/k
+	flock -n 7
+	P=$(attribute path owned/k)
+	exec 8<"$P"
+	flock -n 8
+	flock -u 8
+	run -1 flock -n owned/k true
+	exec 7<&- 8<&-
+	touch keys/claimed
+	exec 7<owned/claimed
+	flock -n 7
+	run -1 flock -n "$(attribute path owned/claimed)" true
+	exec 7<&-
+}
+
+@test "a wait for the lock of a job's note ends with the attempt" {
+	need perl
+	offer k
+	exec 7<recover/k
+	flock -n 7
+	P=$(attribute path owned/k)
+	exec 8<"$P"
+	flock -n 8
+	spawn perl -e 'open F, "<", $ARGV[0] or die;
+		exit(!flock(F, 2) && $!{ESTALE} ? 0 : 1)' "$P" 7<&- 8<&-
+	local waiter=$!
+	wait_for 10 in_flock $waiter
+	rm "$P"
+	wait $waiter
+	exec 7<&- 8<&-
+}
