@@ -210,8 +210,13 @@ static int ask(struct talk_file *f, struct tree *t)
 /* Valid replies: open; err ESTALE. Sends no request yet. */
 static void call_open(struct call *c)
 {
-	if (talk_file_open(c) != NULL)
-		call_reply(c, 0);
+	struct talk_file *f = talk_file_open(c);
+
+	if (f == NULL)
+		return;
+	if (f->can_read && f->end.talk != NULL)
+		talk_stall(&f->end, false);
+	call_reply(c, 0);
 }
 
 static bool is_duplex(const struct handle *h)
@@ -294,9 +299,15 @@ static const struct talk_step write_step = {can_write, write_now, false};
  * call_read(). */
 static void call_write(struct call *c, const char *bytes, size_t n, off_t off)
 {
+	struct talk_file *f = c->handle->data;
+
 	(void)n;
 	(void)off;
-	talk_file_do(c->handle->data, c, &write_step, bytes);
+	/* The answer is not discarded sooner, because the caller may still reopen
+	 * the file to read it. */
+	if (!f->can_read && !can_write(f, c))
+		talk_stall(&f->end, true);
+	talk_file_do(f, c, &write_step, bytes);
 }
 
 static int call_fsync(struct tree *t, struct handle *h)

@@ -40,6 +40,7 @@ struct talk {
 	struct pipe to[2]; /* the input of each side */
 	bool has_begun, has_answered, is_placed, is_held_back, is_repeatable;
 	bool wants_placed;
+	bool is_stalled;		    /* see talk_stall() */
 	bool was_rerouted, has_fallen_back; /* see talk_fall_back() */
 	unsigned n_given;
 
@@ -82,6 +83,14 @@ struct talks {
 static size_t pipe_waiting(const struct pipe *p)
 {
 	return p->text.len - p->at;
+}
+
+/* Return whether n more bytes fit, or would not be stored. */
+static bool pipe_has_room(const struct pipe *p, size_t n)
+{
+	size_t used = p->is_pinned ? p->text.len : pipe_waiting(p);
+
+	return p->is_whole || p->is_deaf || used == 0 || used + n <= TALK_ROOM;
 }
 
 /* Drop the whole text. */
@@ -535,6 +544,12 @@ int talk_is_placed(const struct talk_end *e)
 					   : -EAGAIN;
 }
 
+void talk_stall(struct talk_end *e, bool on)
+{
+	e->talk->is_stalled = on;
+	tell(e->talk->all, e->talk->ends[TALK_HANDLER]);
+}
+
 void talk_hold_back(struct talk_end *e)
 {
 	e->talk->is_held_back = true;
@@ -618,10 +633,8 @@ const struct talk_topic *talk_topic(const struct talk_end *e)
 
 bool talk_may_write(const struct talk_end *e, size_t n)
 {
-	const struct pipe *p = &e->talk->to[!e->side];
-	size_t used = p->is_pinned ? p->text.len : pipe_waiting(p);
-
-	return p->is_whole || p->is_deaf || used == 0 || used + n <= TALK_ROOM;
+	return pipe_has_room(&e->talk->to[!e->side], n) ||
+	       (e->side == TALK_HANDLER && e->talk->is_stalled);
 }
 
 int talk_write(struct talk_end *e, const char *bytes, size_t n)
@@ -630,6 +643,12 @@ int talk_write(struct talk_end *e, const char *bytes, size_t n)
 
 	talk_look(e);
 	e->talk->has_answered |= e->side == TALK_HANDLER;
+	if (e->side == TALK_ASKER) {
+		e->talk->is_stalled = false;
+	} else if (e->talk->is_stalled && !pipe_has_room(p, n)) {
+		pipe_end(p, -ECONNRESET);
+		pipe_deafen(p, 0);
+	}
 	if (p->is_whole)
 		return -EPIPE;
 	if (p->is_deaf)

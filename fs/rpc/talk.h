@@ -158,6 +158,11 @@ void talk_want_placed(struct talk_end *e);
 bool talk_wants_placed(const struct talk_end *e);
 int talk_is_placed(const struct talk_end *e);
 
+/* Declare that e waits to write, and cannot read. Until its next write, an answer that
+ * does not fit is discarded, because the two sides would wait for each other. If
+ * e reads later after all, it gets -ECONNRESET. */
+void talk_stall(struct talk_end *e, bool on);
+
 /* Call this before talk_ask(): no handler gets the request before
  * talk_let_go(). */
 void talk_hold_back(struct talk_end *e);

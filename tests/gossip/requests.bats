@@ -110,6 +110,31 @@ asks() { # NODE CMD [KEY]
 	sanitized || ((after - before < 8192)) || fail "it has grown by $((after - before)) KiB"
 }
 
+@test "a long one-way request arrives whole, however much its handler writes" {
+	nodes 2
+	seq 3000000 >sent
+	for n in n1 n2; do
+		serve $n log -- tee $n.got
+		wait_for 5 asks n1 log .$n
+		timeout 60 cat sent >n1/mnt/call/log/.$n
+		wait_for 20 cmp sent $n.got
+	done
+}
+
+@test "a write-only caller can reopen its file, and read a long response" {
+	nodes 2
+	seq 1000000 >answer
+	for n in n1 n2; do
+		serve $n get -- sh -c 'read -r line && echo >"$line" && cat answer'
+		wait_for 5 bash -c "echo ready >n1/mnt/call/get/.$n"
+		exec 8>n1/mnt/call/get/.$n
+		echo $n.begun >&8
+		wait_for 10 test -e $n.begun
+		cmp answer - </dev/fd/8
+		exec 8>&-
+	done
+}
+
 @test "R15: a handler that pauses keeps its caller waiting, and nobody else" {
 	nodes 2
 	serve n2 late -- sh -c 'echo >>begun; sleep 7; wc -c'
