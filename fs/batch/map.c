@@ -453,8 +453,8 @@ const struct cli_verb verb_map = {
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
 		  "line for each; 64 an item was refused; 78 the queue has "
-		  "keep=0, has abandoned items that are not in the input, or "
-		  "has other jobs and was not named with -Q; "
+		  "keep=0, or the input lacks its abandoned items or, without "
+		  "-Q, its other jobs; "
 		  "126, 127 CMD cannot be run, or does not exist",
 	.examples =
 		{"find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr",

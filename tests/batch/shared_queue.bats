@@ -105,6 +105,61 @@ node_and_job() {
 	ends w 0
 }
 
+@test "map runs in RINGFS_QUEUE, without a warning, if its input has all waiting jobs" {
+	node_and_job
+	export RINGFS_QUEUE=q
+	ringfs submit --priority 9 3
+	run -0 ringfs map ./job </dev/null
+	run -78 ringfs map ./job <<<1
+	run -0 ringfs map -j1 -k ./job < <(seq 3)
+	[ "$output" = "$(seq -f '%g old' 3)" ]
+}
+
+@test "beside another worker, a stream waits until it has named the other jobs or they have ended" {
+	node_and_job
+	export RINGFS_QUEUE=q
+	touch hold-a
+	ringfs submit a b
+	start w work -- ./job
+	wait_for 30 ran 1
+	mkfifo m.in
+	start m map echo
+	{
+		echo 1
+		wait_for 30 grep "nothing runs yet: the queue 'q'" m.err
+		counts q waiting 1
+		rm hold-a
+		wait_for 30 test -s m.out
+	} >m.in
+	ends m 0
+	grep -x b ran
+	kill "${PID[w]}"
+	ends w 0
+}
+
+@test "map warns once that it runs later jobs of RINGFS_QUEUE, but not for -Q or another map's items" {
+	node_and_job
+	local queue
+	export RINGFS_QUEUE
+	echo 1 >m.in
+	for RINGFS_QUEUE in implicit named items; do
+		touch hold-1
+		: >ran
+		queue=()
+		[ $RINGFS_QUEUE != named ] || queue=(-Q named)
+		start m map "${queue[@]}" -j2 ./job
+		wait_for 30 ran 1
+		if [ $RINGFS_QUEUE = items ]; then ringfs map <<<a; else ringfs submit a b; fi
+		ringfs wait a
+		[ $RINGFS_QUEUE = items ] || ringfs wait b
+		rm hold-1
+		ends m 0
+		cat m.err >>said
+	done
+	[ "$(wc -l <said)" = 1 ]
+	grep "jobs that no map has submitted to the queue 'implicit'" said
+}
+
 @test "a batch in RINGFS_QUEUE resumes after a restart, beside a parked job" {
 	node_and_job
 	export RINGFS_QUEUE=q

@@ -157,6 +157,8 @@ static void start_workers(struct map *m)
 	struct pool pool = m->batch->pool;
 
 	pool.halt_after = m->batch->halt_after;
+	if (m->batch->is_queue_implicit)
+		pool.on_other_job = pool_child_send_key;
 	m->workers = pool_child_start(m->tracker.c, &pool);
 	if (m->workers >= 0)
 		return;
@@ -165,10 +167,19 @@ static void start_workers(struct map *m)
 	m->tracker.status = EX_OSERR;
 }
 
+/* Called when the workers have started a job that no `map` submitted. */
+static void on_other_job(void *data, const char *key)
+{
+	struct map *m = data;
+
+	if (tasks_find(&m->tracker.tasks, key) == NULL)
+		messages_runs_other_jobs(&m->messages);
+}
+
 static int end_workers(struct map *m, int signo)
 {
 	m->workers = -1;
-	return pool_child_end(signo);
+	return pool_child_end(signo, on_other_job, m);
 }
 
 static void reap_workers(struct map *m)
@@ -206,6 +217,23 @@ static int count_foreign_keys(const struct map *m, const char *folder,
 	return rc;
 }
 
+/* Set core.has_other_jobs. Returns 0 or a negative errno. */
+static int check_for_other_jobs(struct map *m)
+{
+	const struct cli_mount *mount = &m->tracker.c->m;
+	uint64_t n_others = 0;
+
+	if (!m->batch->is_queue_implicit || !m->core.config.has_command)
+		return 0;
+	int rc = cli_catch_up(mount->dir);
+
+	if (rc == 0)
+		rc = stored_read_activity(mount, "others", &n_others);
+	if (rc == 0)
+		m->core.has_other_jobs = n_others > 0;
+	return rc;
+}
+
 static void compare_queue_with_input(struct map *m)
 {
 	size_t n = 0, n_parked = 0;
@@ -213,6 +241,8 @@ static void compare_queue_with_input(struct map *m)
 
 	if (rc == 0)
 		rc = count_foreign_keys(m, "parked", &n_parked);
+	if (rc == 0)
+		rc = check_for_other_jobs(m);
 	if (rc < 0)
 		tracker_handle_error(&m->tracker, rc);
 	else
@@ -340,7 +370,7 @@ static void await_event(struct map *m)
 	struct pollfd p[] = {
 		{.fd = batch_core_wants_input(&m->core) ? input->fd : -1,
 		 .events = POLLIN},
-		{.fd = m->workers},
+		{.fd = m->workers, .events = POLLIN},
 		{.fd = caller != NULL ? caller->fd : STDOUT_FILENO,
 		 .events = caller != NULL ? POLLIN : 0},
 		{.fd = printer_fd(&m->results.printer), .events = POLLOUT}};
@@ -351,7 +381,9 @@ static void await_event(struct map *m)
 		caller->read_receipts(&m->results.flow);
 	else if (p[2].revents != 0) /* nobody reads the results any more */
 		raise(SIGPIPE);
-	if (p[1].revents != 0)
+	if (p[1].revents == POLLIN)
+		pool_child_read_keys(on_other_job, m);
+	else if (p[1].revents != 0)
 		reap_workers(m);
 	if (p[0].revents != 0) {
 		tracker_erase_progress(&m->tracker);
@@ -368,26 +400,13 @@ static void advance_phase(struct map *m, int rc)
 		batch_core_advance(&m->core);
 }
 
-/* Workers take every key of their queue. So refuse a queue with other jobs,
- * unless the user has named it. */
 static void open_queue(struct map *m)
 {
-	struct tracker *t = &m->tracker;
-	uint64_t n_others = 0;
-	int rc = 0;
+	int rc = check_for_other_jobs(m);
 
-	if (m->batch->is_queue_implicit && m->core.config.has_command) {
-		rc = cli_catch_up(t->c->m.dir);
-		if (rc == 0)
-			rc = stored_read_activity(&t->c->m, "others",
-						  &n_others);
-	}
-	if (n_others > 0) {
-		messages_other_jobs(&m->messages, n_others);
-		t->status = EX_CONFIG;
-	} else {
-		advance_phase(m, rc == 0 ? mark_open(m, t->c) : rc);
-	}
+	if (rc == 0 && !m->core.has_other_jobs)
+		rc = mark_open(m, m->tracker.c);
+	advance_phase(m, rc);
 }
 
 static void collect(struct map *m)
@@ -432,7 +451,10 @@ static void perform(struct map *m, enum batch_action action)
 		drop_foreign_keys(m);
 		break;
 	case BATCH_REFUSE:
-		messages_foreign_keys(&m->messages, m->core.n_foreign);
+		if (m->core.has_other_jobs)
+			messages_other_jobs(&m->messages, m->core.n_foreign);
+		else
+			messages_foreign_keys(&m->messages, m->core.n_foreign);
 		t->status = EX_CONFIG;
 		break;
 	case BATCH_GIVE_UP:

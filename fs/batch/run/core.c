@@ -76,16 +76,17 @@ static enum batch_action report_notice(struct batch_core *b,
 
 /* Return whether to compare the queue with the input now. Listing a large queue
  * is slow. So before the input ends, list it only if the input may already
- * contain all unfinished keys. */
+ * contain all unfinished keys, or if other jobs may have ended. */
 static bool should_compare(const struct batch_core *b)
 {
 	const struct batch_facts *f = &b->facts;
 	bool has_changed = f->tasks->n > b->guard.n_tasks ||
 			   f->counts->n_left != b->guard.n_left;
+	bool may_pass = f->tasks->n >= f->counts->n_left ||
+			(b->has_other_jobs && f->now_ms >= b->guard.due_ms);
 
 	return f->is_input_over ||
-	       (f->tasks->n >= f->counts->n_left && has_changed &&
-		f->now_ms >= b->guard.compare_ms);
+	       (may_pass && has_changed && f->now_ms >= b->guard.compare_ms);
 }
 
 static enum batch_action decide_guarding(struct batch_core *b)
@@ -97,9 +98,13 @@ static enum batch_action decide_guarding(struct batch_core *b)
 	if (b->guard.due_ms == 0)
 		b->guard.due_ms = f->now_ms + GUARD_MS;
 	bool is_due = f->now_ms >= b->guard.due_ms;
+	bool may_join = is_due && !f->counts->lacks_workers && !f->is_closed &&
+			!b->has_other_jobs;
+	bool may_refuse = is_due || (b->has_other_jobs && f->tasks->n > 0);
+	enum batch_notice notice =
+		b->has_other_jobs ? NOTICE_OTHER_JOBS : NOTICE_GUARDING;
 
-	if (!b->config.has_command || f->counts->n_left == 0 ||
-	    (is_due && !f->counts->lacks_workers && !f->is_closed)) {
+	if (!b->config.has_command || f->counts->n_left == 0 || may_join) {
 		enter_phase(b, BATCH_REVIEWING);
 		return BATCH_REVIEW;
 	}
@@ -109,13 +114,13 @@ static enum batch_action decide_guarding(struct batch_core *b)
 	}
 	if (is_due && b->config.drops_foreign && !b->guard.has_dropped)
 		return may_perform(b, BATCH_DROP) ? BATCH_DROP : BATCH_WAIT;
-	if (is_due && f->is_input_over && b->n_foreign > 0)
+	if (may_refuse && f->is_input_over && b->n_foreign > 0)
 		return BATCH_REFUSE;
 	/* Explain the wait, which can last for ever with an input such as
 	 * `tail -f`. */
 	if (!f->is_input_over && f->now_ms >= b->guard.due_ms + POLL_MS &&
-	    !has_reported(b, NOTICE_GUARDING))
-		return report_notice(b, NOTICE_GUARDING);
+	    !has_reported(b, notice))
+		return report_notice(b, notice);
 	return BATCH_WAIT;
 }
 
@@ -340,6 +345,13 @@ static enum batch_action decide_closing(struct batch_core *b)
 
 /* ---- Decisions ---- */
 
+/* Do not mark a queue as a batch while it may still be refused. */
+static uint64_t renew_due(const struct batch_core *b)
+{
+	return b->has_other_jobs && b->phase <= BATCH_GUARDING ? BATCH_NEVER
+							       : b->renew_ms;
+}
+
 static enum batch_action decide(struct batch_core *b)
 {
 	bool has_counts = b->facts.counts->are_known;
@@ -379,7 +391,7 @@ enum batch_action batch_core_next(struct batch_core *b,
 	if (action == BATCH_WAIT && b->phase < BATCH_STOPPING) {
 		if (should_stop(b))
 			action = begin_stopping(b);
-		else if (facts->now_ms >= b->renew_ms &&
+		else if (facts->now_ms >= renew_due(b) &&
 			 may_request(b, BATCH_RENEW))
 			action = BATCH_RENEW;
 	}
@@ -408,7 +420,7 @@ uint64_t batch_core_due(const struct batch_core *b)
 		return BATCH_NEVER;
 	if (b->phase == BATCH_DRAINING)
 		return count_tasks(b, TASK_ENDED) > 0 ? 0 : BATCH_NEVER;
-	return least(phase_due(b), b->renew_ms);
+	return least(phase_due(b), renew_due(b));
 }
 
 bool batch_core_wants_input(const struct batch_core *b)

@@ -18,7 +18,8 @@
  * 2. Workers take whatever is in the queue. A batch that was interrupted because
  *    its input was wrong must not be finished by the next one. So GUARDING lasts
  *    until the input has named all unfinished keys, or others work on them.
- *    --fresh removes the other keys instead, unless -Q named the queue.
+ *    --fresh removes the other keys instead, unless -Q named the queue. Other
+ *    workers do not end GUARDING while has_other_jobs is set.
  * 3. The batch is marked as delivered only after all output has been written.
  * 4. Each request is made at most once between two waits, so a request that
  *    fails, or has much to do, cannot starve the others.
@@ -85,6 +86,7 @@ enum batch_action {
 /* Messages that explain why a batch is slow. Each is printed at most once. */
 enum batch_notice {
 	NOTICE_GUARDING,
+	NOTICE_OTHER_JOBS, /* like NOTICE_GUARDING, with has_other_jobs */
 	/* Workers wait for the end of the input, because failures of an earlier
 	 * run may trigger --halt. */
 	NOTICE_HALTING,
@@ -142,6 +144,9 @@ struct batch_core {
 	enum batch_notice notice; /* the argument of BATCH_REPORT_NOTICE */
 	size_t n_foreign;  /* unfinished keys that are not in the input */
 	int unable_status; /* 126 or 127 in WORKERS_UNABLE */
+	/* The user has not named the queue, and it has unfinished jobs that no
+	 * `map` submitted. Set this in BATCH_OPEN and BATCH_COMPARE. */
+	bool has_other_jobs;
 
 	/* Private to core.c. */
 	struct batch_facts facts;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/batch/run/messages.h"
 
-#include <inttypes.h>
 #include <unistd.h>
 
 #include "fs/batch/hosts/instance.h"
@@ -11,6 +10,8 @@
 #include "gossip/base/util.h"
 
 #define NAMED_MAX 10 /* maximum messages about lost work per minute */
+#define IMPLICIT_QUEUE                                                         \
+	"which RINGFS_QUEUE or the working directory has selected"
 
 static const char *begin_message(struct messages *m)
 {
@@ -68,6 +69,14 @@ static void advise_on_foreign_keys(struct messages *m)
 				"cancel --all -Q", "");
 }
 
+static void advise_on_other_jobs(struct messages *m)
+{
+	cli_say(begin_message(m),
+		"for a separate queue, add -Q with a new name; to run those "
+		"jobs too, add -Q '%s'",
+		queue_name(m));
+}
+
 void messages_attempts_limited(const struct cli *c, const struct batch *b,
 			       const char *limit)
 {
@@ -88,6 +97,14 @@ void messages_notice(struct messages *m, enum batch_notice notice)
 			"an earlier run, and no workers; waiting until all of "
 			"them have appeared in the input");
 		advise_on_foreign_keys(m);
+		break;
+	case NOTICE_OTHER_JOBS:
+		cli_say(begin_message(m),
+			"nothing runs yet: the queue '%s', " IMPLICIT_QUEUE
+			", has other jobs; waiting until all of them have "
+			"appeared in the input or ended",
+			queue_name(m));
+		advise_on_other_jobs(m);
 		break;
 	case NOTICE_HALTING:
 		cli_say(begin_message(m),
@@ -259,16 +276,24 @@ void messages_foreign_keys(struct messages *m, size_t n)
 	advise_on_foreign_keys(m);
 }
 
-void messages_other_jobs(struct messages *m, uint64_t n)
+void messages_other_jobs(struct messages *m, size_t n)
 {
 	cli_say(begin_message(m),
-		"nothing was run: the command would also finish %" PRIu64
-		" other job%s in the queue '%s', which RINGFS_QUEUE or the "
-		"working directory has selected",
+		"nothing was run: the command would also finish %zu other "
+		"job%s in the queue '%s', " IMPLICIT_QUEUE,
 		n, n == 1 ? "" : "s", queue_name(m));
+	advise_on_other_jobs(m);
+}
+
+void messages_runs_other_jobs(struct messages *m)
+{
+	if (m->has_warned_of_other_jobs)
+		return;
+	m->has_warned_of_other_jobs = true;
 	cli_say(begin_message(m),
-		"for a separate queue, add -Q with a new name; to run those "
-		"jobs too, add -Q '%s'",
+		"warning: the command also runs for jobs that no map has "
+		"submitted to the queue '%s', " IMPLICIT_QUEUE
+		"; for a separate queue, add -Q with a new name",
 		queue_name(m));
 }
 

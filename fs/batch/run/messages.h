@@ -18,7 +18,7 @@ struct messages {
 	size_t n_reused; /* results of earlier runs that have been reported */
 	/* No item of the whole input has a result that --fresh must still discard. */
 	bool is_refreshed;
-	bool has_warned_of_dash;
+	bool has_warned_of_dash, has_warned_of_other_jobs;
 	size_t n_interrupted, n_lost;
 	/* Items with lost work since naming_ms, for rate limiting. */
 	size_t n_named;
@@ -49,8 +49,11 @@ void messages_barred(struct messages *m);
 /* Report a fatal error: n unfinished keys are not in the input. */
 void messages_foreign_keys(struct messages *m, size_t n);
 
-/* Report a fatal error: the queue has n jobs that no `map` has submitted. */
-void messages_other_jobs(struct messages *m, uint64_t n);
+/* The same, for an implicit queue with jobs that no `map` has submitted. */
+void messages_other_jobs(struct messages *m, size_t n);
+
+/* Warn once that the command runs for such jobs. */
+void messages_runs_other_jobs(struct messages *m);
 
 /* Report everything noteworthy at the end, except for the failed items.
  * n_not_retried: failed keys that --retry-failed did not find in the input. */

@@ -9,12 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/cli/proc.h"
 #include "fs/front/title.h"
+#include "fs/text/item.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -23,8 +25,8 @@ static const int fatal_signals[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
 #define N_FATAL_SIGNALS (sizeof(fatal_signals) / sizeof(fatal_signals[0]))
 
 static volatile sig_atomic_t child; /* the child's pid, or 0 */
-/* Read end of a pipe that gets POLLHUP when the child exits. */
-static int exit_pipe = -1;
+/* This process's end of a socket pair. Each message is a key name from the child. */
+static int child_socket = -1;
 
 static volatile sig_atomic_t n_left, n_reused;
 /* The end of the message "interrupted, with N left ...". */
@@ -160,7 +162,7 @@ int pool_child_start(struct cli *c, const struct pool *p)
 	int ends[2];
 	sigset_t was;
 
-	if (pipe2(ends, O_CLOEXEC) < 0)
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
 		return -errno;
 	/* If SIGCHLD were ignored, the child's exit status would be lost. */
 	signal(SIGCHLD, SIG_DFL);
@@ -168,6 +170,7 @@ int pool_child_start(struct cli *c, const struct pool *p)
 	pid_t pid = fork();
 
 	if (pid == 0) {
+		child_socket = ends[1];
 		close_inherited(&c->m, p, ends[1]);
 		title_set("supervisor");
 		run_child(c, p, parent);
@@ -179,13 +182,27 @@ int pool_child_start(struct cli *c, const struct pool *p)
 		close(ends[0]);
 	} else {
 		child = pid;
-		exit_pipe = ends[0];
+		child_socket = ends[0];
 	}
 	pthread_sigmask(SIG_SETMASK, &was, NULL);
 	return rc;
 }
 
-int pool_child_end(int signo)
+void pool_child_send_key(const char *key)
+{
+	/* A parent that does not read must not stall the pool. */
+	send(child_socket, key, strlen(key) + 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+void pool_child_read_keys(pool_child_key_cb on_key, void *data)
+{
+	char key[ITEM_NAME_SIZE];
+
+	while (recv(child_socket, key, sizeof(key), MSG_DONTWAIT) > 0)
+		on_key(data, key);
+}
+
+int pool_child_end(int signo, pool_child_key_cb on_key, void *data)
 {
 	siginfo_t info;
 	int status = 0;
@@ -200,6 +217,7 @@ int pool_child_end(int signo)
 		continue;
 	child = 0;
 	waitpid(pid, &status, 0);
-	close(exit_pipe);
+	pool_child_read_keys(on_key, data);
+	close(child_socket);
 	return proc_exit_status(status);
 }

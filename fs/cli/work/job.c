@@ -320,6 +320,8 @@ void job_start(struct loop *l, struct job *job, int held)
 	int note = l->is_once ? -1 : given_note(&job->note);
 
 	say_if_repeated(l, job);
+	if (job->is_other && l->pool.on_other_job != NULL)
+		l->pool.on_other_job(job->core.key);
 	if (l->pool.before_command != NULL)
 		l->pool.before_command(job_item(job), &job->state);
 	job->n_oom_kills = oom_count();

@@ -54,6 +54,9 @@ struct pool {
 	/* Gets a copy of each message about a barred slot or a program that
 	 * cannot be started. May be NULL. */
 	void (*warn)(const char *line);
+	/* Called before the command starts for a key that no `map` has
+	 * submitted, if the daemon reports that. May be NULL. */
+	void (*on_other_job)(const char *key);
 	/* Called in each loop iteration, with whether commands are blocked
 	 * because their output is not being read. May be NULL. */
 	void (*on_backpressure)(bool is_blocked);

@@ -215,6 +215,7 @@ struct job {
 	int error;	       /* why the command could not be started */
 	const char *objection; /* why it must not be started (trust.h) */
 	uint64_t n_oom_kills;  /* oom_count() when the command began */
+	bool is_other;	       /* no `map` has submitted its key */
 	bool is_out_of_memory;
 	bool has_used_terminal; /* and was killed for that */
 	struct proc proc;
