@@ -384,6 +384,8 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 		record_add_number(&counts, "paused",
 				  q->policy[RING_POLICY_PAUSED]);
 	}
+	if (q->is_undelivered)
+		record_add_number(&counts, "batch", 1);
 	add_discard_count(w, q, &counts);
 	text_puts(&counts, "\n");
 	bool is_new = counts.len != w->counts.len ||

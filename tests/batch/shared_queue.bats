@@ -160,6 +160,24 @@ node_and_job() {
 	grep "jobs that no map has submitted to the queue 'implicit'" said
 }
 
+@test "an item that arrives alone on a stream costs two log entries" {
+	batch_node
+	local before item line
+	log_index() { cut -d ' ' -f 1 "$M/status/hash"; }
+	mkfifo m.in m.out
+	start m map echo
+	{
+		for item in {0..40}; do
+			echo "$item"
+			read -r line
+			[ "$line" = "$item" ]
+			before=${before-$(log_index)}
+		done
+		(($(log_index) - before < 3 * 40))
+	} >m.in <m.out
+	ends m 0
+}
+
 @test "a batch in RINGFS_QUEUE resumes after a restart, beside a parked job" {
 	node_and_job
 	export RINGFS_QUEUE=q

@@ -301,7 +301,8 @@ static void mark_delivered(struct map *m)
  * as delivered while we had no items in it. Returns whether to go on. */
 static bool keep_open(struct map *m)
 {
-	int rc = mark_open(m, m->tracker.c);
+	int rc = m->tracker.counts.has_open_batch ? 0
+						  : mark_open(m, m->tracker.c);
 
 	if (rc < 0)
 		tracker_handle_error(&m->tracker, rc);

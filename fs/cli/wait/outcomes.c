@@ -345,6 +345,7 @@ static void handle_counts(struct outcomes *o, const struct record *r)
 		.are_known = true,
 		.lacks_workers = field_equals(r, "workers", "0"),
 		.is_paused = record_number(r, "paused") != 0,
+		.has_open_batch = record_number(r, "batch") != 0,
 		.n_left = record_number(r, "left"),
 		.n_failed = record_number(r, "failed"),
 		.n_retrying = record_number(r, "retrying"),

@@ -39,6 +39,7 @@
 struct queue_counts {
 	bool are_known;
 	bool lacks_workers, is_paused;
+	bool has_open_batch; /* always false with an older daemon */
 	uint64_t n_left, n_failed, n_done, n_retrying;
 };
 
