@@ -17,6 +17,7 @@
 #include "fs/batch/agent/admission.h"
 #include "fs/batch/agent/keeper.h"
 #include "fs/batch/agent/sender.h"
+#include "fs/batch/hosts/departure.h"
 #include "fs/batch/hosts/link.h"
 #include "fs/batch/hosts/net.h"
 #include "fs/batch/hosts/instance.h"
@@ -549,24 +550,6 @@ static bool remove_everything(struct agent *a)
 	return keeper_remove_batch(a->workdir) && is_gone;
 }
 
-static const char *leave_ring(const struct agent *a, struct text *stderr_text)
-{
-	struct text refusal = {0};
-	int status = workdir_run(
-		(const char *[]){"ringfs", "leave", "-m",
-				 workdir_path(a->own_dir, "mnt"), NULL},
-		&refusal);
-
-	/* Name the subcommand, because its --force is not that of `down`. */
-	if (status != EX_OK)
-		text_printf(stderr_text,
-			    "its node must leave the ring, unless you name all "
-			    "its hosts; 'ringfs leave' says: %s",
-			    workdir_last_line(&refusal));
-	text_finish(&refusal);
-	return status == EX_OK ? NULL : workdir_last_line(stderr_text);
-}
-
 /* Remove the work directory if no node was ever started in it. */
 static void remove_if_unused(struct agent *a)
 {
@@ -606,11 +589,24 @@ static const char *finish_batch(struct agent *a, enum batch_state outcome)
 	return remove_everything(a) ? NULL : "some files could not be removed";
 }
 
+/* Keep the caller from giving up on this host during a long step. */
+static void report_now(void *data)
+{
+	struct agent *a = data;
+
+	send_report(a);
+	frames_flush(&a->wire);
+}
+
 static void end_session(struct agent *a, enum ending how)
 {
 	struct text stderr_text = {0};
-	const char *why = how == END_LEAVE ? leave_ring(a, &stderr_text) : NULL;
+	const struct departure departure = {
+		.dir = a->own_dir, .on_wait = report_now, .data = a};
+	const char *why = NULL;
 
+	if (how == END_LEAVE && !departure_leave(&departure, &stderr_text))
+		why = workdir_last_line(&stderr_text);
 	if (a->reader > 0)
 		workdir_end_child(a->reader, SIGKILL);
 	a->reader = 0;

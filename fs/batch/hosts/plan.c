@@ -516,10 +516,14 @@ static const char *why_not_removable(const struct plan *p, size_t i,
 {
 	unsigned n_unfinished = plan_node(p, i)->n_unfinished;
 
-	if (removal == REMOVAL_LOSES_VOTE)
+	if (removal == REMOVAL_LOSES_QUORUM)
 		return "its node is stopped, so it cannot pass its vote to the "
 		       "remaining hosts; 'ringfs up' starts it; to delete the "
 		       "whole ring, name all its hosts, even unreachable ones";
+	if (removal == REMOVAL_START_AND_LEAVE && !p->is_forced)
+		return "its node is stopped, so it cannot pass its vote to the "
+		       "remaining hosts; --force starts it for that, and "
+		       "removes it even if keys are unfinished";
 	if (p->is_forced || n_unfinished == 0)
 		return NULL;
 	return n_unfinished == COUNT_UNKNOWN
@@ -538,8 +542,8 @@ static void step_ringfs_remove(struct plan *p)
 		enum removal removal = removal_check(p, i);
 		const char *why = why_not_removable(p, i, removal);
 
-		p->hosts[i].must_leave = removal == REMOVAL_LEAVE;
-		loses_vote |= removal == REMOVAL_LOSES_VOTE;
+		p->hosts[i].must_leave = removal != REMOVAL_DELETE;
+		loses_vote |= why != NULL && removal >= REMOVAL_START_AND_LEAVE;
 		is_refused |= why != NULL;
 		if (why != NULL)
 			report_host(p, i, why);

@@ -71,6 +71,18 @@ static bool is_voter(const struct node_facts *node,
 	return false;
 }
 
+static size_t count_stopped_voters(const struct plan *p,
+				   const struct node_facts *view)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		n += host_has_ring(p, i, view->ring) &&
+		     !plan_node(p, i)->is_running &&
+		     is_voter(plan_node(p, i), view);
+	return n;
+}
+
 enum removal removal_check(const struct plan *p, size_t i)
 {
 	const struct node_facts *view = newest_view(p, i);
@@ -79,6 +91,9 @@ enum removal removal_check(const struct plan *p, size_t i)
 		return REMOVAL_DELETE;
 	if (plan_node(p, i)->is_running)
 		return REMOVAL_LEAVE;
-	return is_voter(plan_node(p, i), view) ? REMOVAL_LOSES_VOTE
-					       : REMOVAL_DELETE;
+	if (!is_voter(plan_node(p, i), view))
+		return REMOVAL_DELETE;
+	return 2 * count_stopped_voters(p, view) < view->n_voters
+		       ? REMOVAL_START_AND_LEAVE
+		       : REMOVAL_LOSES_QUORUM;
 }

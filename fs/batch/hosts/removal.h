@@ -9,9 +9,10 @@
 enum removal {
 	REMOVAL_DELETE, /* no remaining member depends on the node */
 	REMOVAL_LEAVE,	/* the node must leave its ring first */
-	/* The node is a stopped voter, so it cannot pass on its vote. Nor does it know
-	 * whether the other voters still exist. */
-	REMOVAL_LOSES_VOTE,
+	/* The node is a stopped voter, which must be started so that it can leave. */
+	REMOVAL_START_AND_LEAVE,
+	/* The same, but at least half of the voters are listed and stopped. */
+	REMOVAL_LOSES_QUORUM,
 };
 
 /* Return what it takes to remove the node of host i, together with those of

@@ -18,11 +18,11 @@ works_alone() { # K
 	ann_on "$1" ringfs submit k
 }
 
-@test "stopped voters are removed only together with all other members" {
+@test "a stopped majority of the voters is removed only together with all other members" {
 	three_hosts 4
 	as_ann ringfs down n2 n3
 	local words
-	for words in n3 '--force n3' 'n2 n3' '--force n2 n3' 'n2 n3 n4'; do
+	for words in n3 'n2 n3' '--force n2 n3' 'n2 n3 n4'; do
 		# shellcheck disable=SC2086 # several arguments
 		run -1 as_ann ringfs down --remove $words
 		[[ $output == *"'n3': its node is stopped"*"nothing was removed" ]]
@@ -31,6 +31,46 @@ works_alone() { # K
 	as_ann ringfs down n1 n2 n3
 	as_ann ringfs down --remove n1 n2 n3
 	are_bare 1 2 3 4
+}
+
+@test "--force removes a stopped voter, but not one that the others need for a quorum" {
+	three_hosts
+	as_ann ringfs down n3
+	run -1 as_ann ringfs down --remove n3
+	[[ $output == *"--force starts it"*"nothing was removed" ]]
+	as_ann ringfs down --remove --force n3
+	are_bare 3
+	ann_on 1 ringfs submit j
+	as_ann ringfs down n2
+	run -1 as_ann ringfs down --remove --force n2
+	[[ $output == *"'ringfs up' starts it"*"nothing was removed" ]]
+	as_ann ringfs up n1 n2
+	as_ann ringfs down --remove --force n2
+	works_alone 1
+}
+
+@test "--force removes a crashed voter together with a running one" {
+	three_hosts
+	power_off 3
+	boot 3
+	as_ann ringfs down --remove --force n2 n3
+	are_bare 2 3
+	works_alone 1
+}
+
+@test "--force keeps a stopped voter that cannot leave, and says what to do" {
+	local dir=/home/ann/.local/state/ringfs-up/n3
+	three_hosts
+	as_ann ringfs down n1 n2 n3
+	run -1 as_ann ringfs down --remove --force n3
+	[[ $output == *"no other member answers; start the other hosts"* ]]
+	as_ann ringfs up n1 n2
+	ann_on 3 chmod 0 $dir/state/key
+	run -1 as_ann ringfs down --remove --force n3
+	[[ $output == *"cannot start"*"'ringfs forget'"*"delete $dir;"* ]]
+	ann_on 3 chmod 600 $dir/state/key
+	as_ann ringfs down --remove --force n3
+	are_bare 3
 }
 
 @test "a host of another ring does not count as a member" {
