@@ -160,7 +160,8 @@ room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/outp
 room fs/cli/wait "${verb[@]}"
 room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
-	fs/daemon/state/location.h fs/batch/batch.h gossip/inquiry.h
+	fs/daemon/state/{location,repair}.h fs/daemon/upgrade/keyfile.h fs/batch/batch.h \
+	gossip/inquiry.h ring/ring.h
 room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/front fs/batch/hosts
 room fs/cli/keys "${verb[@]}" fs/batch/batch.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spill.h
 room fs/cli/report "${verb[@]}" fs/batch/batch.h ring/shards.h fs/status/{health,word}.h

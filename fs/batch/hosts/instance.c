@@ -16,6 +16,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "fs/batch/hosts/net.h"
+#include "fs/batch/hosts/restart.h"
 #include "fs/batch/hosts/workdir.h"
 #include "fs/daemon/mount/mounts.h"
 #include "fs/front/title.h"
@@ -471,28 +472,32 @@ static void await_quorum(const char *dir)
 	}
 }
 
-/* Upgrade a node of `up`, which also checks its state on disk. Returns false if
- * the daemon refuses. It must then keep running, because its memory may have the
- * only intact copy of the keys. A refusal can be temporary while the other
- * hosts start or upgrade their nodes. */
+/* Upgrade a node of `up`, which also checks its state on disk. A refusal can be
+ * temporary while the other hosts start or upgrade their nodes. Returns false if
+ * the daemon must not be restarted, because its memory may have the only intact
+ * copy of the keys. */
 static bool upgrade_standing_node(const char *dir, struct text *stderr_text)
 {
-	struct text refusal = {0};
-	bool is_refused = true;
+	char why[RING_ERRMSG_SIZE] = "";
 
-	for (int i = 0; i < UPGRADES_MAX && is_refused; i++) {
+	for (int i = 0; i < UPGRADES_MAX; i++) {
 		await_quorum(dir);
-		refusal.len = 0;
-		is_refused = run_upgrade(dir, &refusal) != EX_OK &&
-			     instance_pid(dir) != 0;
+		if (run_upgrade(dir, NULL) == EX_OK || instance_pid(dir) == 0)
+			return true;
 	}
-	if (is_refused)
-		text_printf(stderr_text,
-			    "its node was not restarted (if its state is "
-			    "intact, run 'ringfs down' first); %s",
-			    workdir_last_line(&refusal));
-	text_finish(&refusal);
-	return !is_refused;
+	json_t *status = read_status(dir);
+	const bool is_safe = restart_is_safe(dir, status, why);
+
+	json_decref(status);
+	if (!is_safe)
+		text_printf(
+			stderr_text,
+			"its node was not restarted: %s; to restart it anyway, "
+			"save "
+			"the keys with 'ringfs backup --stale FILE', and run "
+			"'ringfs down' first",
+			why);
+	return is_safe;
 }
 
 static int ensure_running(const char *dir, const struct instance_config *config,

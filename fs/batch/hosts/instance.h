@@ -6,7 +6,8 @@
  *   state, mnt  the daemon's state directory and mount point
  *   options     the options with which the daemon was started
  *   facts       the last known struct node_facts
- *   starting    a lock that is held while the node is being started */
+ *   starting    a lock that is held while the node is being started
+ *   state.check a temporary copy of the state (restart.h) */
 #ifndef FS_BATCH_HOSTS_INSTANCE_H
 #define FS_BATCH_HOSTS_INSTANCE_H
 

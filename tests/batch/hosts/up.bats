@@ -206,6 +206,49 @@ make_old() {
 	done
 }
 
+@test "up restarts a local daemon whose program was deleted or moved" {
+	local dir=/home/ann/.local/state/ringfs-up/n1
+	logins 1
+	make_old
+	ann_on 1 ./old up :
+	ann_on 1 ringfs submit k
+	ann_on 1 sh -c "echo kept >$dir/mnt/model/name"
+	rm old
+	cp ../bin/ringfs new
+	ann_on 1 ./new up :
+	[[ $(ann_on 1 ringfs status --json | jq -r .version) == [1-9]* ]]
+	mv new moved
+	ann_on 1 ./moved up --port 7500 :
+	ann_on 1 grep '^address .*:7500$' $dir/mnt/peers/self
+	[ "$(ann_on 1 ringfs list)" = k ]
+	[ "$(ann_on 1 cat $dir/mnt/model/name)" = kept ]
+	ann_on 1 test ! -e $dir/state.check
+}
+
+@test "up stops no daemon whose program was deleted, if a restart could lose something" {
+	local state=../../h1/home/ann/.local/state/ringfs-up/n1/state file pid
+	logins 1
+	make_old
+	ann_on 1 ./old up :
+	ann_on 1 ringfs submit k
+	ann_on 1 ringfs down # writes the databases
+	ann_on 1 ./old up :
+	rm old
+	pid=$(<$state/lock)
+	for file in store/keys.db gossip/records.db key; do
+		dd if=$state/$file of=saved bs=16 count=1
+		printf damaged | dd of=$state/$file conv=notrunc
+		run -1 ann_on 1 ringfs up :
+		[[ $output == *"its node was not restarted"*"backup --stale"* ]]
+		[ "$(<$state/lock)" = "$pid" ]
+		[ "$(ann_on 1 ringfs list)" = k ]
+		dd if=saved of=$state/$file conv=notrunc
+	done
+	ann_on 1 ringfs up :
+	[ "$(<$state/lock)" != "$pid" ]
+	[ "$(ann_on 1 ringfs list)" = k ]
+}
+
 @test "up upgrades an old node that has no quorum until the other hosts have started" {
 	logins 3
 	make_old
