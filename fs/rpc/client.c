@@ -25,6 +25,7 @@ enum {
 	IDLE_MS = 60000,
 	TRIES_MAX = 6, /* 25, 50, ... 800 ms apart */
 	FIRST_PAUSE_MS = 25,
+	UPGRADE_PAUSE_MS = 200, /* between the tries during an upgrade */
 	/* A node that was heard so recently is assumed to be there. */
 	RECENT_MS = 10,
 };
@@ -43,6 +44,8 @@ struct far {
 	unsigned n_tries;
 	uint64_t again_ms; /* next attempt; 0: waits for a line */
 	bool is_forwarded; /* its caller may be on another node */
+	/* Failed tries do not count until then; 0: it has met no upgrade. */
+	uint64_t upgrade_until_ms;
 	struct far *prev, *next;
 };
 
@@ -254,16 +257,25 @@ static bool take_back(struct far *f)
 	return talk_unread(&f->end);
 }
 
+static bool awaits_upgrade(const struct far *f)
+{
+	return boot_ms() < f->upgrade_until_ms;
+}
+
 /* Try again in a moment, because nothing has begun; the key may be on another
  * node by then. */
 static void far_again(struct far *f)
 {
-	if (!take_back(f) || ++f->n_tries > TRIES_MAX) {
+	bool is_counted = !awaits_upgrade(f);
+
+	if (!take_back(f) || (is_counted && ++f->n_tries > TRIES_MAX)) {
 		far_end(f, -EHOSTUNREACH, TALK_BROKEN);
 		return;
 	}
 	let_next(f);
-	f->again_ms = boot_ms() + (FIRST_PAUSE_MS << (f->n_tries - 1));
+	f->again_ms =
+		boot_ms() + (is_counted ? FIRST_PAUSE_MS << (f->n_tries - 1)
+					: UPGRADE_PAUSE_MS);
 	note_due(f->tree, f->again_ms);
 	f->has_asked = f->wants_queued = false;
 	f->line = NULL;
@@ -289,7 +301,8 @@ static void say_ask(struct far *f, struct line *l)
 	char bytes[1 + RING_NAME_MAX + TALK_KEY_MAX];
 	size_t n_cmd = strlen(topic->cmd), n_key = strlen(topic->key);
 
-	if (f->is_forwarded)
+	/* Just after an upgrade, the other node may not know our name yet. */
+	if (f->is_forwarded || f->upgrade_until_ms != 0)
 		talk_say(&l->line, TALK_ORIGIN, topic->from,
 			 strlen(topic->from));
 	bytes[0] = (char)n_cmd;
@@ -375,6 +388,18 @@ static void on_gone(struct line *l)
 	line_is_free(l);
 }
 
+/* Record why the other node closes l in all requests for it, also in those that are
+ * held here or wait for a line. */
+static void note_closing(const struct line *l, bool is_upgrade)
+{
+	uint64_t until_ms = is_upgrade ? talk_upgrade_deadline_ms(l->tree) : 0;
+	struct far *f;
+
+	DL_FOREACH(fars_of(l->tree)->fars, f)
+	if (gossip_id_equal(&f->to, &l->to))
+		f->upgrade_until_ms = until_ms;
+}
+
 /* The other node closes the line, and has begun nothing that it has not
  * finished. */
 static void on_closing(struct line *l)
@@ -399,6 +424,9 @@ static void on_heard(struct gossip_line *line, const uint8_t *bytes, size_t len)
 	if (word == TALK_GONE && l->state == LINE_LEFT) {
 		on_gone(l);
 	} else if (word == TALK_CLOSING) {
+		/* An older release gives no reason, but extends the leases. */
+		note_closing(l, len > 1 ? bytes[1] != 0
+					: talk_has_extended_lease(l->tree));
 		on_closing(l);
 	} else if (f == NULL) {
 		return; /* sent before the other node got our LEAVE */
@@ -556,6 +584,22 @@ void talk_far_forward(struct tree *t, struct talk_end *asker)
 	let_go(f);
 }
 
+void talk_far_on_loaded(struct tree *t)
+{
+	struct far *f = t->fars != NULL ? t->fars->fars : NULL;
+
+	for (; f != NULL; f = f->next)
+		f->upgrade_until_ms = talk_upgrade_deadline_ms(t);
+}
+
+/* Return whether an upgrade can cause rc from talk_route(). Gossip declares a paused
+ * member dead, and a new program knows only the members that have answered it. */
+static bool is_temporary(const char *key, int rc)
+{
+	return rc == -EAGAIN || rc == -EROFS ||
+	       (rc == -EHOSTUNREACH && key[0] == '.');
+}
+
 static void far_try(struct far *f, uint64_t now_ms)
 {
 	struct gossip_id to;
@@ -570,6 +614,8 @@ static void far_try(struct far *f, uint64_t now_ms)
 	} else if (rc == 0) {
 		talk_pass(&f->end, now_ms);
 		far_free(f, TALK_WHOLE);
+	} else if (awaits_upgrade(f) && is_temporary(key, rc)) {
+		far_again(f);
 	} else {
 		far_end(f, rc, TALK_BROKEN);
 	}

@@ -489,6 +489,7 @@ void talk_file_load_all(struct tree *t, struct bytes_in *in)
 	const struct talks_loading loading = {take_room, end_of, t};
 
 	talks_load(all->talks, in, &loading);
+	talk_far_on_loaded(t);
 }
 
 void talk_file_finish(struct tree *t)

@@ -6,6 +6,7 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/status/status.h"
+#include "gossip/base/util.h"
 
 static const int errnos[TALK_N_CODES] = {
 	[TALK_WHOLE] = 0,
@@ -147,6 +148,22 @@ bool talk_is_unheld(const struct tree *t, const char *key)
 	return ring_is_shown(t->ring) &&
 	       (k == NULL ||
 		(k->state != RING_HELD && k->state != RING_RELEASING));
+}
+
+bool talk_has_extended_lease(const struct tree *t)
+{
+	return ring_lease_ms(t->ring, boot_ms()) >
+	       ring_settings(t->ring)->lease_ms;
+}
+
+/* An upgrade extends the leases of all nodes alike. If it did not have to, the
+ * other node's lease may have been renewed later than ours. */
+uint64_t talk_upgrade_deadline_ms(const struct tree *t)
+{
+	uint64_t now_ms = boot_ms();
+
+	return now_ms + most(ring_lease_ms(t->ring, now_ms),
+			     ring_settings(t->ring)->lease_ms);
 }
 
 bool talk_is_alive(const struct tree *t, const struct gossip_id *id)

@@ -37,6 +37,9 @@
  *
  *				     <-	CLOSING: nothing has begun
  *
+ * If CLOSING announces an upgrade, the asking node tries its requests for that node
+ * again for as long as the leases last. So does a node that was itself upgraded.
+ *
  * CLOSING can cross GO. So the asking node keeps a one-way request until GONE.
  * For a long request, it sends CONFIRM after GO, and keeps the data until QUEUED.
  *
@@ -71,8 +74,8 @@ enum talk_word {
 	TALK_DATA, /* bytes */
 	TALK_CONFIRM,
 	TALK_WAITS,
-	TALK_CLOSING,
-	TALK_ORIGIN, /* name of a node */
+	TALK_CLOSING, /* 1 byte, 1 for an upgrade; absent up to ringfs 1.9.0 */
+	TALK_ORIGIN,  /* name of a node */
 	TALK_PROBE,
 };
 
@@ -118,6 +121,11 @@ bool talk_is_finished_job(const struct tree *t, const char *key);
 /* Return whether this node knows that no node holds key. It may be offered. */
 bool talk_is_unheld(const struct tree *t, const char *key);
 
+/* Return whether an upgrade of any node has extended the leases. */
+bool talk_has_extended_lease(const struct tree *t);
+/* Return the time until which a request waits for an upgrade that is under way. */
+uint64_t talk_upgrade_deadline_ms(const struct tree *t);
+
 /* ---- The asking node ---- */
 
 /* Send asker's request to the node id. */
@@ -125,6 +133,8 @@ void talk_far_ask(struct tree *t, struct talk_end *asker,
 		  const struct gossip_id *id);
 /* Send asker's request wherever its key routes at the next talk_far_tick(). */
 void talk_far_forward(struct tree *t, struct talk_end *asker);
+/* Call this when the requests of the previous program have been loaded. */
+void talk_far_on_loaded(struct tree *t);
 uint64_t talk_far_tick(struct tree *t, uint64_t now_ms);
 void talk_far_on_peers(struct tree *t);
 void talk_far_drain(struct tree *t);

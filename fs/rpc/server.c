@@ -20,6 +20,7 @@ struct near {
 	struct gossip_line line;
 	struct tree *tree;
 	struct gossip_id from;
+	bool is_known;			/* gossip has listed that member */
 	char origin[RING_NAME_MAX + 1]; /* from ORIGIN, for the next ASK */
 	/* Words that must be sent, in this order. */
 	bool owes_queued, owes_waits, owes_done, owes_gone, owes_closing;
@@ -100,7 +101,7 @@ static void on_room(struct gossip_line *line)
 		talk_say(line, TALK_GONE, NULL, 0);
 	n->owes_gone = false;
 	if (n->owes_closing)
-		talk_say(line, TALK_CLOSING, NULL, 0);
+		talk_say(line, TALK_CLOSING, &(uint8_t){n->tree->is_held}, 1);
 	n->owes_closing = false;
 }
 
@@ -272,6 +273,13 @@ static void cut(struct near *n)
 	on_hung_up(&n->line, -ECONNRESET);
 }
 
+static bool is_member(const struct tree *t, const struct gossip_id *id)
+{
+	struct peer peer;
+
+	return t->cluster != NULL && cluster_find(t->cluster, id, &peer);
+}
+
 struct gossip_line *tree_on_dialled(struct tree *t,
 				    const struct gossip_id *from)
 {
@@ -285,6 +293,7 @@ struct gossip_line *tree_on_dialled(struct tree *t,
 	n->line.on_hung_up = on_hung_up;
 	n->tree = t;
 	n->from = *from;
+	n->is_known = is_member(t, from);
 	DL_APPEND(*nears_of(t), n);
 	return &n->line;
 }
@@ -306,13 +315,17 @@ uint64_t talk_near_tick(struct tree *t, uint64_t now_ms)
 	return due_ms;
 }
 
+/* Just after an upgrade, a member can dial before gossip lists it again. */
 void talk_near_on_peers(struct tree *t)
 {
 	struct near *n, *next;
 
 	DL_FOREACH_SAFE(*nears_of(t), n, next)
-	if (!talk_is_alive(t, &n->from))
-		cut(n);
+	{
+		n->is_known |= is_member(t, &n->from);
+		if (n->is_known && !talk_is_alive(t, &n->from))
+			cut(n);
+	}
 }
 
 /* Return whether a handler is at work for n, or its answer is not sent yet. */

@@ -297,6 +297,13 @@ uint32_t ring_keeps_ms(const struct ring *r, uint64_t now_ms)
 	return 0;
 }
 
+uint32_t ring_lease_ms(const struct ring *r, uint64_t now_ms)
+{
+	(void)r;
+	(void)now_ms;
+	return 0;
+}
+
 unsigned ring_level(const struct ring *r)
 {
 	return r->level;
