@@ -72,7 +72,7 @@ void session_send_key(struct session *s, const struct ring_key *key,
 {
 	struct text *out = begin_record(s, "key"), attributes = {0};
 
-	attributes_get(s->tree, key->id, "user.ring", &attributes);
+	attributes_put_summary(s->tree, key, &attributes);
 	record_add_string(out, "key", key->name);
 	record_add_number(out, "token", key->token);
 	record_add_number(out, "id", key->id);

@@ -192,9 +192,10 @@ static int fsync_election(struct tree *t, struct handle *h)
 static const char ttl[] = "user.ring.ttl", seats[] = "user.ring.seats";
 static const char *const xattr_names[] = {ttl, seats, NULL};
 
-static int xattr(struct tree *t, uint64_t id, const char *name,
+static int xattr(fuse_req_t req, uint64_t id, const char *name,
 		 struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	static const struct ring_election evicted = {.ttl_ms = RING_TTL_MS,
 						     .n_seats = 1};
 	const struct ring_election *e = elect_find(t, id);

@@ -37,7 +37,7 @@ static int get(fuse_req_t req, const struct node *n, const char *name,
 	struct tree *t = fuse_req_userdata(req);
 
 	if (permit_within(req, n, PERMIT_READ) == 0)
-		return n->files->xattr(t, n->id, name, out);
+		return n->files->xattr(req, n->id, name, out);
 	return n->files->public_xattr != NULL
 		       ? n->files->public_xattr(t, n->id, name, out)
 		       : -EACCES;
@@ -84,7 +84,7 @@ void tree_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	for (size_t i = 0; names != NULL && names[i] != NULL; i++) {
 		struct text value = {0};
 
-		if (n.files->xattr(t, n.id, names[i], &value) != -ENODATA)
+		if (n.files->xattr(req, n.id, names[i], &value) != -ENODATA)
 			text_add(&x, names[i], strlen(names[i]) + 1);
 		text_finish(&value);
 	}

@@ -277,12 +277,13 @@ static void on_change(struct tree *t, const struct ring_change *change)
 			change->removed ? 0 : change->key->token);
 }
 
-static int get_xattr(struct tree *t, uint64_t token, const char *name,
+static int get_xattr(fuse_req_t req, uint64_t token, const char *name,
 		     struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	const struct ring_key *key = attempts_key_of(t, token);
 
-	return attributes_get(t, key != NULL ? key->id : 0, name, out);
+	return attributes_get(req, key != NULL ? key->id : 0, name, out);
 }
 
 /* Handle ATTEMPT_RESUMES. value is the token with which the attempt began, so

@@ -56,21 +56,11 @@ static bool put_time(struct text *out, const char *prefix, uint64_t us)
 	return true;
 }
 
-/* Return whether some reader of queue might not be allowed to read the queue other. */
-static bool hides_names(const struct tree *t, uint32_t queue, uint32_t other)
-{
-	const struct ring_queue *q = ring_queue_id(t->ring, queue);
-	const struct ring_queue *o = ring_queue_id(t->ring, other);
-
-	if (!t->is_shared || queue == other || !ring_queue_is_private(o))
-		return false;
-	return !ring_queue_is_private(q) || q->uid != o->uid ||
-	       (q->mode & (S_IRWXG | S_IRWXO)) != 0;
-}
-
-static bool put_dependencies(const struct tree *t, const struct ring_key *key,
+/* Hide the names of keys in queues that the caller of req may not read. */
+static bool put_dependencies(fuse_req_t req, const struct ring_key *key,
 			     struct text *out)
 {
+	const struct tree *t = fuse_req_userdata(req);
 	struct ring_after after[RING_AFTER_MAX];
 	size_t n = key->extra != NULL ? ring_key_after(t->ring, key, after) : 0;
 
@@ -81,7 +71,9 @@ static bool put_dependencies(const struct tree *t, const struct ring_key *key,
 			put_string(out, tree_queue_name(t, after[i].queue));
 			text_puts(out, "/");
 		}
-		bool is_secret = hides_names(t, key->queue, after[i].queue);
+		bool is_secret =
+			after[i].queue != key->queue &&
+			permit_queue(req, after[i].queue, PERMIT_READ) != 0;
 
 		if (!after[i].is_all)
 			text_puts(out,
@@ -285,8 +277,6 @@ static bool put_attribute(struct tree *t, const struct ring_key *key,
 		return put_string(out, tree_queue_name(t, key->queue));
 	case ATTRIBUTE_ITEM:
 		return put_string(out, extra->item);
-	case ATTRIBUTE_AFTER:
-		return put_dependencies(t, key, out);
 	case ATTRIBUTE_FINGERPRINT:
 		return put_string(out, ring_rare(extra)->fingerprint);
 	case ATTRIBUTE_STDERR:
@@ -301,6 +291,7 @@ static bool put_attribute(struct tree *t, const struct ring_key *key,
 		return attempts_put_path(t, key, out);
 	case ATTRIBUTE_HISTORY:
 		return put_history(t, key, out);
+	case ATTRIBUTE_AFTER: /* depends on the reader: see attributes_get() */
 	case N_ATTRIBUTES:
 		break;
 	}
@@ -319,10 +310,9 @@ static void put_attribute_line(struct tree *t, const struct ring_key *key,
 		out->len = len;
 }
 
-/* Append the value of `user.ring`: the main attributes, as "NAME VALUE" lines. The
- * error comes last, because it may contain newlines. */
-static void put_summary(struct tree *t, const struct ring_key *key,
-			struct text *out)
+/* The error comes last, because it may contain newlines. */
+void attributes_put_summary(struct tree *t, const struct ring_key *key,
+			    struct text *out)
 {
 	for (enum attribute_id i = 0; i < N_ATTRIBUTES; i++)
 		if (attribute_table[i].traits & IS_SUMMED)
@@ -330,9 +320,10 @@ static void put_summary(struct tree *t, const struct ring_key *key,
 	put_attribute_line(t, key, ATTRIBUTE_ERROR, out);
 }
 
-int attributes_get(struct tree *t, uint64_t id, const char *name,
+int attributes_get(fuse_req_t req, uint64_t id, const char *name,
 		   struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	const struct ring_key *key = ring_find_id(t->ring, id);
 	const struct attribute *which =
 		attribute_find(attributes_strip_prefix(name));
@@ -344,7 +335,9 @@ int attributes_get(struct tree *t, uint64_t id, const char *name,
 		return !is_all && which->traits & IS_OPTIONAL ? -ENODATA
 							      : -ENOENT;
 	if (is_all)
-		put_summary(t, key, out);
+		attributes_put_summary(t, key, out);
+	else if (which->id == ATTRIBUTE_AFTER)
+		return put_dependencies(req, key, out) ? 0 : -ENODATA;
 	return is_all || put_attribute(t, key, which->id, out) ? 0 : -ENODATA;
 }
 

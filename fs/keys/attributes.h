@@ -16,10 +16,14 @@ const char *attributes_strip_prefix(const char *name);
  * a known attribute. */
 bool attributes_is_typo(const char *word);
 
+/* Append the value of `user.ring`: the main attributes, as "NAME VALUE" lines. */
+void attributes_put_summary(struct tree *t, const struct ring_key *key,
+			    struct text *out);
+
 /* Callbacks for struct files. attributes_set() replies with 0, or with an error of
  * attributes_parse() or RING_SET. */
 extern const char *const attributes_names[];
-int attributes_get(struct tree *t, uint64_t id, const char *name,
+int attributes_get(fuse_req_t req, uint64_t id, const char *name,
 		   struct text *out);
 void attributes_set(struct call *c, const char *value, size_t len);
 /* Handle removexattr(2). It fails with EOPNOTSUPP unless the attribute is of

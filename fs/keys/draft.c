@@ -757,13 +757,14 @@ static int fsync_draft(struct tree *t, struct handle *h)
 	return d != NULL ? d->error : 0;
 }
 
-static int get_xattr(struct tree *t, uint64_t id, const char *name,
+static int get_xattr(fuse_req_t req, uint64_t id, const char *name,
 		     struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	const struct draft *d = find_draft(t, id);
 
 	return d != NULL && d->key_id != 0
-		       ? attributes_get(t, d->key_id, name, out)
+		       ? attributes_get(req, d->key_id, name, out)
 		       : -ENODATA;
 }
 

@@ -178,12 +178,13 @@ static int fsync_note(struct tree *t, struct handle *h)
 	return h->node_id != 0 ? keyfile_fsync(t, h) : 0;
 }
 
-static int get_xattr(struct tree *t, uint64_t id, const char *name,
+static int get_xattr(fuse_req_t req, uint64_t id, const char *name,
 		     struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	uint64_t key_id = key_id_of(t, id);
 
-	return key_id != 0 ? attributes_get(t, key_id, name, out) : -ENODATA;
+	return key_id != 0 ? attributes_get(req, key_id, name, out) : -ENODATA;
 }
 
 static void set_xattr(struct call *c, const char *value, size_t len)

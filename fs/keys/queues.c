@@ -228,9 +228,10 @@ static int get_public_xattr(struct tree *t, uint64_t id, const char *name,
 	return 0;
 }
 
-static int get_queue_xattr(struct tree *t, uint64_t id, const char *name,
+static int get_queue_xattr(fuse_req_t req, uint64_t id, const char *name,
 			   struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
 	int rc = get_public_xattr(t, id, name, out);
 

@@ -119,9 +119,10 @@ static bool is_cancelled(const struct talk_end *e)
 }
 
 /* A handler that knows the key can carry out the request: so it has begun. */
-static int serve_xattr(struct tree *t, uint64_t id, const char *name,
+static int serve_xattr(fuse_req_t req, uint64_t id, const char *name,
 		       struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	struct talk_file *f = talk_file_find(t, id);
 
 	if (f == NULL && strcmp(name, x_cancelled) == 0) {

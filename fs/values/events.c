@@ -328,9 +328,10 @@ static void remove_topic(struct call *c)
 static const char retain[] = "user.ring.retain";
 static const char *const xattr_names[] = {retain, NULL};
 
-static int xattr(struct tree *t, uint64_t id, const char *name,
+static int xattr(fuse_req_t req, uint64_t id, const char *name,
 		 struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	struct gossip_log log;
 
 	if (!gossip_log_get(cluster_gossip(t->cluster), id, &log) ||

@@ -560,9 +560,10 @@ static const char source[] = "user.ring.source",
 		  version[] = "user.ring.version";
 static const char *const xattr_names[] = {source, version, NULL};
 
-static int xattr(struct tree *t, uint64_t id, const char *name,
+static int xattr(fuse_req_t req, uint64_t id, const char *name,
 		 struct text *out)
 {
+	struct tree *t = fuse_req_userdata(req);
 	const struct value *v = values_find_id(t, id);
 	struct gossip_value value;
 	struct peer peer;

@@ -158,9 +158,10 @@ struct files {
 	/* xattr_names lists the extended attributes, and ends with NULL. xattr()
 	 * appends the value of one to out, without a newline. It returns 0,
 	 * -ENOENT, or -ENODATA for an attribute that is unset or unknown.
-	 * listxattr(2) omits those. */
+	 * listxattr(2) omits those. It does not reply to req, which only says who
+	 * reads. */
 	const char *const *xattr_names;
-	int (*xattr)(struct tree *t, uint64_t id, const char *name,
+	int (*xattr)(fuse_req_t req, uint64_t id, const char *name,
 		     struct text *out);
 	/* Like xattr(), for a caller who may not read the file's private queue.
 	 * NULL: EACCES. */

@@ -34,6 +34,10 @@ attribute() { # PATH NAME
 	getfattr --absolute-names --only-values -n "user.ring.$2" "$M/$1"
 }
 
+dependencies() { # USER PATH
+	as "$1" getfattr --absolute-names --only-values -n user.ring.after "$M/$2"
+}
+
 is_in_state() { # PATH STATE
 	[ "$(attribute "$1" state)" = "$2" ]
 }
@@ -117,7 +121,8 @@ submit_mismatched() { # USER DIR NAME ITEM
 	as ann ringfs submit -Q pay bonus
 	as ann ringfs submit -Q pay --after bonus inner
 	as ann ringfs submit -Q open --after pay/bonus k
-	[ "$(attribute queues/open/keys/k after)" = "pay/(private)" ]
+	[ "$(dependencies bob queues/open/keys/k)" = "pay/(private)" ]
+	[ "$(dependencies ann queues/open/keys/k)" = pay/bonus ]
 	as ann ringfs cancel -Q pay bonus
 	wait_for 10 grep -qF 'cancelled: pay/(private)' "$M/status/json"
 	run -1 grep -r bonus "$M/status"
@@ -139,16 +144,30 @@ submit_mismatched() { # USER DIR NAME ITEM
 	as ann ringfs queue payroll private=1
 	as ann ringfs submit -Q payroll bonus
 	as ann ringfs submit -Q pay --after payroll/bonus k
-	[ "$(attribute queues/pay/keys/k after)" = payroll/bonus ] # only ann may read it
 	as ann chmod 770 "$M/queues/pay"
-	[ "$(attribute queues/pay/keys/k after)" = "payroll/(private)" ]
+	as ann chgrp $TEAM "$M/queues/pay" "$M/queues/payroll"
+	[ "$(dependencies ann queues/pay/keys/k)" = payroll/bonus ]
+	[ "$(dependencies cat queues/pay/keys/k)" = "payroll/(private)" ]
+	as ann chmod 750 "$M/queues/payroll"
+	[ "$(dependencies cat queues/pay/keys/k)" = payroll/bonus ]
 	chmod 700 "$M/queues/pay"
 	chown "${UIDS[bob]}" "$M/queues/pay"
-	[ "$(attribute queues/pay/keys/k after)" = "payroll/(private)" ]
+	[ "$(dependencies bob queues/pay/keys/k)" = "payroll/(private)" ]
 	as ann rm "$M/queues/payroll/keys/bonus"
 	wait_for 10 test -e "$M/queues/pay/parked/k"
 	run -0 as bob ringfs show -Q pay k
 	[[ $output == *"discarded: payroll/(private)"* && $output != *bonus* ]]
+}
+
+@test "root's cp -a keeps a dependency in another private queue" {
+	as ann ringfs queue pay private=1
+	as ann ringfs queue team private=1
+	as ann chmod 770 "$M/queues/team"
+	as ann ringfs submit -Q pay bonus
+	as ann ringfs submit -Q team --after pay/bonus k
+	cp -a "$M/queues/team/keys/k" "$M/queues/team/submit/copy"
+	wait_for 10 test -e "$M/queues/team/keys/copy"
+	[ "$(dependencies root queues/team/keys/copy)" = pay/bonus ]
 }
 
 @test "only those who may retry the last run can retire a periodic job" {
