@@ -70,7 +70,9 @@ $O/man/%: man/%.md man/to-roff.sh Makefile
 include fs/packaging/install.mk
 include tests/runner/tests.mk
 
-static:
+# A second make sees the libraries that deps installs. It must not write the files that
+# this one builds for another goal.
+static: $(if $(filter all tools unit,$(MAKECMDGOALS)),$O/fs/main.o $(LIB))
 	@fs/packaging/deps static
 	@$(MAKE) -s $O/ringfs-static
 demo:
