@@ -686,6 +686,29 @@ start_holder() { # SOCKET
 	wait_for 20 has_seen 'recover/ CREATE k'
 }
 
+@test "a path may end at a mount without a daemon, but not lead through it" {
+	local path option
+	one_node --persistent
+	mkdir a/other
+	ln -s a/mnt link
+	stop_node a
+	is_refused ls link/
+	for path in a/mnt/../mnt a/mnt/./. a/mnt/keys/.. link/../mnt a/mnt/../other; do
+		for option in '' --persistent; do
+			run -78 "$RINGFS_BIN" mount $option --state a/state --bind 127.0.0.1:0 $path
+			[[ $output == *'leads through a mount whose daemon is not running'* ]]
+		done
+	done
+	for path in a/mnt/. a/other/../mnt; do
+		spawn "$RINGFS_BIN" mount -f --persistent --state a/state --name a \
+			--bind 127.0.0.1:0 $path >>"$(log_of a)" 2>&1
+		echo $! >a.pid
+		wait_for 20 grep -x ready "$M/status/state"
+		[ "$(mounts | wc -l)" = 1 ]
+		stop_node a
+	done
+}
+
 @test "a daemon fails if its connection is aborted, but not if it is unmounted by force" {
 	need root
 	mkdir view
