@@ -119,3 +119,30 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	ends m 143
 	grep 'run the same command without --fresh to resume' m.err
 }
+
+@test "map says once how to cancel an item that long runs keep from being parked" {
+	RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so \
+		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 batch_node
+	# The item is the number of runs that fail. Each of them takes over an hour.
+	install /dev/stdin job <<-'EOF'
+		#!/bin/sh
+		echo >>ran
+		[ "$(wc -l <ran)" -le "$1" ] || exec $2
+		for step in 1 2 3 4; do # each is shorter than the lease of a single node
+			truncate -s +925 leap
+			touch "$RINGFS_MOUNT/submit/$RINGFS_TOKEN-$step"
+		done
+		exit 1
+	EOF
+	ringfs queue q attempts=4 backoff=0
+	run -0 ringfs map -Q q --attempts 3 ./job {} true <<<3
+	[ -z "$output" ]
+	: >ran
+	echo 6 >m.in
+	start m map -Q q ./job {} 'cat never'
+	wait_for 60 ran 7
+	wait_for 30 grep "'6' has failed 5 times" m.err
+	eval "$(grep -o 'ringfs cancel .*' m.err)"
+	ends m 1
+	[ "$(grep -c 'has failed' m.err)" = 1 ]
+}

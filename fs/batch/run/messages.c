@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/batch/run/messages.h"
 
+#include <inttypes.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "fs/batch/hosts/instance.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/cli/nodes.h"
 #include "fs/text/quote.h"
 
@@ -237,6 +240,47 @@ void messages_lost(struct messages *m, const struct task *task, const char *why)
 {
 	m->n_lost++;
 	report_lost_work(m, task, "had finished, but runs again", why);
+}
+
+/* Append how to cancel task. With -S, the command is for this host, because the
+ * user's machine may have no mount. The host may have no ringfs in its PATH. */
+static void put_cancel_command(const struct messages *m,
+			       const struct task *task, struct text *out)
+{
+	char *key = tasks_name(&m->tracker->tasks, task);
+	struct utsname host;
+
+	if (m->batch->caller != NULL && uname(&host) == 0) {
+		text_printf(out, ", on %s: ", host.nodename);
+		quote_for_shell(out, workdir_program());
+	} else {
+		text_puts(out, ": ringfs");
+	}
+	text_puts(out, " cancel -m ");
+	quote_for_shell(out, m->tracker->c->m.dir);
+	text_puts(out, " -Q ");
+	quote_for_shell(out, queue_name(m));
+	text_puts(out, " -- ");
+	quote_for_shell(out, key);
+	free(key);
+}
+
+void messages_over_limit(struct messages *m, const struct task *task,
+			 uint64_t n_failures)
+{
+	char *item = tasks_item(&m->tracker->tasks, task);
+	struct text line = {0};
+
+	text_printf(
+		&line,
+		"'%s' has failed %" PRIu64
+		" times, but is tried again: its count of attempts was reset, "
+		"as it is by each run of over an hour; to give up on it",
+		item, n_failures);
+	put_cancel_command(m, task, &line);
+	text_add(&line, "", 1);
+	notify(m, line.base);
+	free(item);
 }
 
 static void report_barred_nodes(struct messages *m, const json_t *bars)
