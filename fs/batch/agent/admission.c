@@ -125,6 +125,8 @@ static void renew_keeper(const struct admission *a)
 {
 	char *node_dir = state_node_dir(a->workdir);
 
+	/* Commands that were stopped must not look like a run in progress. */
+	keeper_await_paused(a->workdir);
 	/* A command may start while is_only_caller() waits, so check again. */
 	if (state_lock_holder(a->workdir, LOCK_KEEPER) != 0 &&
 	    is_idle(a, node_dir) && is_only_caller(a) && is_idle(a, node_dir)) {

@@ -403,6 +403,14 @@ void keeper_pause(const char *workdir)
 	await_unlocked(workdir, LOCK_WORKERS);
 }
 
+void keeper_await_paused(const char *workdir)
+{
+	for (int ms = 0; ms < WAIT_MS && state_read(workdir) == STATE_PAUSED &&
+			 state_lock_holder(workdir, LOCK_WORKERS) != 0;
+	     ms += STEP_MS)
+		poll(NULL, 0, STEP_MS);
+}
+
 void keeper_set_closed(const char *workdir, const char *queue, bool is_closed)
 {
 	char *path = own_queue_path(workdir, queue);

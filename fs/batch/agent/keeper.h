@@ -23,6 +23,9 @@ void keeper_forget_unable(const char *workdir);
 /* Stop the commands, and wait until they have ended. */
 void keeper_pause(const char *workdir);
 
+/* If the batch is paused, wait until its commands have ended. */
+void keeper_await_paused(const char *workdir);
+
 /* Closing the batch's queue pauses the batch on all hosts, including those that
  * are unreachable now. A queue that the user has named in the ring of `up` may
  * have other users, so it is left alone, and never counts as closed. Call these

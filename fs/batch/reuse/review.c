@@ -278,8 +278,8 @@ int review_read_initial_state(struct review *r)
 		r->view.began_us = wall_us();
 	/* A host that was unreachable when the batch was stopped holds its keys
 	 * until its lease expires. */
-	bool has_stragglers =
-		r->was_stopped && r->view.is_running && r->paths != NULL;
+	bool has_stragglers = r->was_stopped && r->view.is_running &&
+			      (r->paths != NULL || r->view.is_fresh);
 	bool waits = has_stragglers && may_rerun_whole_batch(r);
 
 	if (waits && !r->is_waiting)

@@ -36,7 +36,9 @@ struct review {
 	/* This process takes over collecting the results of a `map -S` from one
 	 * that was lost. */
 	bool is_resumed;
-	bool was_stopped; /* the previous `map -S` was stopped, as by ^C */
+	/* The previous `map -S` was stopped, as by ^C, and only its hosts work on
+	 * the queue. */
+	bool was_stopped;
 
 	/* Update the next two members before each review_tasks(). */
 	bool is_input_over;

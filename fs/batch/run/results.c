@@ -312,7 +312,10 @@ void results_init(struct results *r, const struct batch *b, struct tracker *t)
 	if (b->caller != NULL) {
 		r->review.share_view = b->caller->share_view;
 		r->review.is_resumed = b->caller->is_resumed;
-		r->review.was_stopped = b->caller->was_stopped;
+		/* A named queue in the ring of `up` may have other workers. */
+		r->review.was_stopped =
+			b->caller->was_stopped &&
+			(b->owns_queue || b->has_temporary_ring);
 	}
 	r->flow.tracker = t;
 	if (b->caller != NULL)

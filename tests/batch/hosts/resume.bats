@@ -102,6 +102,37 @@ miss_stop() { # COMMAND...
 	[ "$(cut -d ' ' -f 1 starts | sort | xargs)" = '1 2' ]
 }
 
+@test "--fresh waits for stopped commands that ignore SIGTERM, also in a named queue of a ring of up" {
+	logins 1
+	# shellcheck disable=SC2034 # for logins.bash
+	CALLER=1
+	seq 2 >items
+	local ring job line=(ringfs map -S : -Q q -j1 -k)
+	for ring in temporary up; do
+		[ $ring = temporary ] || as_ann ringfs up
+		make_job 2
+		sed -i '1a trap "" TERM' job
+		# shellcheck disable=SC2016 # the script's own variable
+		echo 'echo $MODEL' >>job
+		: >out
+		start_as_ann items out env MODEL=old "${line[@]}" -- ./job
+		job=$!
+		wait_for 60 has_lines 2 out
+		wait_for 60 has_lines 2 starts
+		signal_job INT $job
+		wait_for 60 is_paused 1
+		signal_job KILL $job
+		wait $job || true
+		: >starts
+		start_as_ann items out env MODEL=new "${line[@]}" --fresh -- ./job
+		job=$!
+		wait_for 60 has_lines 1 starts
+		rm hold
+		wait $job
+		results 2 | sed 'a new' | cmp - out
+	done
+}
+
 # With its own boot ID, no host can tell that it shares a file with another.
 strangers() {
 	local k
