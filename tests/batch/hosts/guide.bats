@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The guide, as it is printed, by a user who is not root.
+# The guide and ringfs-migration(7), as they are printed, by a user who is not root.
 load ../../helper
 load ../../hosts
 load ../../lib/logins
@@ -17,4 +17,10 @@ on_n1() { # COMMAND
 	install "$MAN/examples/recover.sh" "$EXAMPLE_FILES"
 	play ringfs-guide.7
 	are_bare 1 2 3
+}
+
+@test "ringfs-migration(7)" {
+	local MAN=$ROOT/man RUN_EXAMPLE=on_n1 HOME=/home/ann
+	logins 1
+	play ringfs-migration.7
 }
