@@ -45,8 +45,9 @@
 	"leads back to this node, name it with --advertise"
 
 /* Traits that gossip/ sets itself. */
-#define WORD_VERSION "version"
-#define WORD_KEYS    "key-ids"
+#define WORD_VERSION  "version"
+#define WORD_KEYS     "key-ids"
+#define WORD_REMOVALS "key-removals"
 
 enum phase {
 	PHASE_IDLE,
@@ -153,8 +154,9 @@ struct former {
 };
 
 struct wish {
-	uint8_t verb;	/* enum key_verb */
-	bool is_paused; /* KEY_ADD: the key has reached all members */
+	uint8_t verb;	     /* enum key_verb */
+	bool is_paused;	     /* KEY_ADD: the key has reached all members */
+	uint32_t n_removals; /* of the key, when the command was given */
 	uint64_t id;
 };
 
@@ -429,6 +431,16 @@ void gossip_keys_recv(struct gossip *g, const struct net_from *from,
 		      struct bytes_in in);
 /* Repeat our requests to members that have not fulfilled them. */
 void gossip_keys_repeat(struct gossip *g);
+
+/* ---- removals.c ---- */
+
+/* Return how often the key was removed, as far as this node knows. */
+uint32_t gossip_removals_count(const struct gossip *g, uint64_t id);
+/* Publish and store that the key was removed at least count times. */
+void gossip_removals_record(struct gossip *g, uint64_t id, uint32_t count);
+/* Publish the stored counts again. Call this before any other trait is set,
+ * because that drops the traits of the previous start. */
+void gossip_removals_renew(struct gossip *g);
 
 /* ---- values.c ---- */
 

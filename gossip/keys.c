@@ -12,6 +12,7 @@
  *	1  verb    1   enum key_verb
  *	2  id      8   of the key
  *	10 key    32   ADD: the key itself
+ *	   count   4   of the key's removals; missing before release 1.10.0
  *
  * Wishes are sent over sealed streams only. A key that is sent becomes known to
  * everyone who has the key that sealed it. So after a theft keys are changed by
@@ -27,9 +28,12 @@
  * things at the same time, each carries out what the other was told; then the
  * command must be repeated.
  *
- * A wish to add a key is paused once all members have the key. Otherwise a member that
- * misses the key's later removal would hand it out again. An attempt to use the key
- * resumes the wish, for members that have joined since. */
+ * A member that misses a key's removal must not hand the key out again. So a wish
+ * carries the number of the key's removals (removals.c) at the time of its command.
+ * After a further removal, members refuse a wish to add the key, and its sender
+ * drops it. Older releases do not count removals, so such a wish is also paused once
+ * all members have the key. An attempt to use the key resumes the wish, for members
+ * that have joined since. */
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
@@ -37,7 +41,7 @@
 #include "gossip/gossip_impl.h"
 
 #define FORMAT	  1
-#define MSG_BYTES (10 + SEAL_KEY_BYTES)
+#define MSG_BYTES (14 + SEAL_KEY_BYTES)
 
 enum key_verb {
 	KEY_ADD = 1,
@@ -314,7 +318,9 @@ static void drop_opposites(struct gossip *g, const struct wish *by)
 
 static void wish_for(struct gossip *g, uint8_t verb, uint64_t id)
 {
-	struct wish wish = {.verb = verb, .id = id};
+	struct wish wish = {.verb = verb,
+			    .id = id,
+			    .n_removals = gossip_removals_count(g, id)};
 
 	drop_opposites(g, &wish);
 	for (unsigned i = g->n_wishes; i-- > 0;)
@@ -372,6 +378,24 @@ static const struct wish *find_add(const struct gossip *g, uint64_t id)
 	return NULL;
 }
 
+/* Return whether a later command has reversed w. */
+static bool is_outdated(const struct gossip *g, const struct wish *w)
+{
+	const struct wish *add = find_add(g, w->id);
+
+	if (w->verb == KEY_ADD)
+		return w->n_removals < gossip_removals_count(g, w->id);
+	return w->verb == KEY_REMOVE && add != NULL &&
+	       w->n_removals <= add->n_removals;
+}
+
+static void drop_outdated_wishes(struct gossip *g)
+{
+	for (unsigned i = g->n_wishes; i-- > 0;)
+		if (is_outdated(g, &g->wishes[i]))
+			drop_wish(g, i);
+}
+
 static void send_wish(struct gossip *g, const struct wish *w,
 		      const struct facts *to)
 {
@@ -388,6 +412,7 @@ static void send_wish(struct gossip *g, const struct wish *w,
 		bytes_put(&out, key.b, sizeof(key.b));
 		seal_key_wipe(&key);
 	}
+	bytes_put_u32(&out, w->n_removals);
 	assert(!out.full);
 	net_send(g->net, &to->addr, &to->id, GOSSIP_URGENT, NET_KEYS, bytes,
 		 out.len);
@@ -399,6 +424,7 @@ void gossip_keys_repeat(struct gossip *g)
 	/* In the clear, no wish is sent. */
 	if (g->phase != PHASE_MEMBER || g->config.seal == GOSSIP_CLEAR)
 		return;
+	drop_outdated_wishes(g);
 	pause_completed_adds(g);
 	for (unsigned i = 0; i < g->n_wishes; i++) {
 		struct swim_view view;
@@ -411,28 +437,42 @@ void gossip_keys_repeat(struct gossip *g)
 	}
 }
 
+/* key is read only for KEY_ADD. */
+static int carry_out(struct gossip *g, const struct wish *w,
+		     const struct seal_key *key)
+{
+	gossip_members_sweep(g);
+	gossip_removals_record(g, w->id, w->n_removals);
+	drop_opposites(g, w);
+	switch (w->verb) {
+	case KEY_ADD:
+		return seal_key_id(key) == w->id ? install_key(g, key) : 0;
+	case KEY_USE:
+		return use_key(g, w->id);
+	case KEY_REMOVE:
+		return remove_key(g, w->id);
+	default:
+		return 0;
+	}
+}
+
 void gossip_keys_recv(struct gossip *g, const struct net_from *from,
 		      struct bytes_in in)
 {
-	struct seal_key key;
+	struct seal_key key = {{0}};
 	unsigned format = bytes_u8(&in);
 	struct wish w = {.verb = bytes_u8(&in), .id = bytes_u64(&in)};
 	int rc = 0;
 
-	if (in.bad || format != FORMAT || !from->is_sealed)
-		return;
-	gossip_members_sweep(g);
-	drop_opposites(g, &w);
-	if (w.verb == KEY_ADD) {
+	if (w.verb == KEY_ADD)
 		bytes_copy(&in, key.b, sizeof(key.b));
-		if (!in.bad && seal_key_id(&key) == w.id)
-			rc = install_key(g, &key);
-		seal_key_wipe(&key);
-	} else if (w.verb == KEY_USE) {
-		rc = use_key(g, w.id);
-	} else if (w.verb == KEY_REMOVE) {
-		rc = remove_key(g, w.id);
-	}
+	bool has_count = bytes_left(&in) >= 4;
+
+	w.n_removals = has_count ? bytes_u32(&in) : 0;
+	if (!in.bad && format == FORMAT && from->is_sealed &&
+	    !(has_count && is_outdated(g, &w)))
+		rc = carry_out(g, &w, &key);
+	seal_key_wipe(&key);
 	/* Other errors are temporary: the wish arrives again. */
 	if (rc != 0 && rc != -EEXIST && rc != -ENOENT && rc != -EBUSY)
 		gossip_log(g, 4, "cannot write the key file '%s': %s",
@@ -514,6 +554,7 @@ static void sweep_if_member(struct gossip *g)
 int gossip_key_use(struct gossip *g, uint64_t id)
 {
 	sweep_if_member(g);
+	drop_outdated_wishes(g);
 	const struct wish *add = find_add(g, id);
 	bool is_paused = add != NULL && add->is_paused;
 	int rc = use_key(g, id);
@@ -531,9 +572,11 @@ int gossip_key_remove(struct gossip *g, uint64_t id)
 	int rc = remove_key(g, id);
 	if (rc == -ENOENT && has_somebody(g, id))
 		rc = 0; /* other members still have it */
-	if (rc == 0)
-		wish_for(g, KEY_REMOVE, id);
-	return rc;
+	if (rc != 0)
+		return rc;
+	gossip_removals_record(g, id, gossip_removals_count(g, id) + 1);
+	wish_for(g, KEY_REMOVE, id);
+	return 0;
 }
 
 /* ---- Loading ---- */

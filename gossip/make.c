@@ -282,6 +282,7 @@ int gossip_make(const struct gossip_config *config, struct gossip **out,
 		gossip_release(g);
 		return rc;
 	}
+	gossip_removals_renew(g);
 	gossip_join_look_around(g);
 	make_swim(g);
 	*out = g;

@@ -184,6 +184,29 @@ uses() { # ID KEY
 	n_keys c 2
 }
 
+@test "a removed key that had not reached all members returns only with keys add" {
+	three_nodes
+	join_node d a --client
+	wait_for 20 sees c d alive
+	stop_node d # so c keeps distributing the key
+	ringfs keygen key
+	removed=$(ringfs keys add -m c/mnt key)
+	for id in a b; do wait_for 20 n_keys $id 2; done
+	kill -STOP "$(pid_of c)"
+	wait_for 20 sees a c dead
+	ringfs keys remove -m a/mnt "$removed"
+	wait_for 20 n_keys b 1
+	stop_node a # it forgets that c must drop the key
+	start_node a
+	kill -CONT "$(pid_of c)"
+	wait_for 20 lacks c "$removed" 3
+	ringfs keys add -m c/mnt >next # would be sent after the removed key
+	wait_for 20 lacks c "$(<next)" 1
+	run ! grep "$removed" {a,b}/mnt/status/keyring
+	ringfs keys add -m b/mnt key
+	wait_for 20 grep "$removed" a/mnt/status/keyring
+}
+
 @test "keys use sends the key to a member that has joined since keys add" {
 	start_node a
 	cp -p a/state/key old.key

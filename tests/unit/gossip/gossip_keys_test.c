@@ -114,6 +114,77 @@ static void test_keys(void)
 	rig_end();
 }
 
+/* Deliver a request to add a key. A negative count is left out, as older releases do. */
+static void receive_add(struct node *n, const struct seal_key *key, int count)
+{
+	uint8_t bytes[64];
+	struct bytes_out out = bytes_out_of(bytes, sizeof(bytes));
+
+	bytes_put_u8(&out, 1);
+	bytes_put_u8(&out, 1);
+	bytes_put_u64(&out, seal_key_id(key));
+	bytes_put(&out, key->b, sizeof(key->b));
+	if (count >= 0)
+		bytes_put_u32(&out, (uint32_t)count);
+	gossip_keys_recv(n->g, &(struct net_from){.is_sealed = true},
+			 bytes_in_of(bytes, out.len));
+}
+
+static void wait_for_keys(unsigned n_nodes, unsigned count)
+{
+	for (unsigned i = 0; i < n_nodes; i++)
+		wait_for(n_keys(&nodes[i], NULL) == count, "%s to have %u keys",
+			 nodes[i].name, count);
+}
+
+static void test_removal_lasts(void)
+{
+	char text[GOSSIP_KEYFILE_SIZE];
+	struct seal_key key;
+	uint64_t id;
+
+	rig_cluster(3);
+	check_int(gossip_keygen(text), 0);
+	check_int(gossip_key_add(nodes[2].g, text, false, &id), 0);
+	check_int(seal_key_get(nodes[2].g->lobby_seal, id, &key), 0);
+	const struct wish add = nodes[2].g->wishes[0];
+
+	wait_for_keys(3, 2);
+	wait_for(n_lack(&nodes[0], used_key(&nodes[0])) == 0, "the traits");
+	rig_close(&nodes[2]);
+	check_int(gossip_key_remove(nodes[0].g, id), 0);
+	wait_for_keys(2, 1);
+	for (unsigned round = 0; round < 2; round++) {
+		rig_close(&nodes[0]);
+		rig_close(&nodes[1]);
+		for (unsigned i = 0; i < 2; i++) {
+			rig_start(&nodes[i]);
+			receive_add(&nodes[i], &key, 0);
+			check_int(n_keys(&nodes[i], NULL), 1);
+		}
+		wait_for(all_see(2, "alive"), "a and b");
+	}
+	ok("a request from before a removal is refused, also after restarts");
+
+	/* As if c was partitioned before any member had confirmed the key. */
+	rig_start(&nodes[2]);
+	nodes[2].g->wishes[nodes[2].g->n_wishes++] = add;
+	wait_for(nodes[2].g->n_wishes == 0, "c to drop its request");
+	check_int(n_keys(&nodes[0], NULL) + n_keys(&nodes[1], NULL), 2);
+	ok("the member that added the key stops sending it");
+
+	for (unsigned i = 0; i < 2; i++) {
+		check_int(gossip_key_add(nodes[i].g, text, false, &id), 0);
+		wait_for_keys(3, 2);
+		check_int(gossip_key_remove(nodes[2].g, id), 0);
+		wait_for_keys(3, 1);
+	}
+	receive_add(&nodes[0], &key, -1);
+	check_int(n_keys(&nodes[0], NULL), 2);
+	ok("a removed key can be added again, also by an older release");
+	rig_end();
+}
+
 /* A thief has the key, and is a member like the others. */
 static void test_by_hand(void)
 {
@@ -245,6 +316,7 @@ int main(void)
 {
 	rig_begin();
 	test_keys();
+	test_removal_lasts();
 	test_by_hand();
 	test_keys_in_the_clear();
 	test_sealing_a_running_cluster();
