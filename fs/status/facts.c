@@ -304,14 +304,29 @@ void facts_put_events_reason(const struct facts *f, struct text *out)
 			  "of it was moved, covered or made read-only");
 }
 
+static void put_quota(const struct ring_memory *m, struct text *out)
+{
+	if (m->is_quota_shared)
+		text_puts(out, "the unprivileged users have reached their "
+			       "shared memory quota");
+	else
+		text_printf(out, "user %u has reached the memory quota",
+			    (unsigned)m->refused_uid);
+}
+
 void facts_put_memory_reason(const struct facts *f, struct text *out)
 {
-	const struct ring_queue *q = f->memory.largest;
+	const struct ring_memory *m = &f->memory;
+	const struct ring_queue *q = m->largest;
+	bool is_full = m->is_full && !m->is_only_quota;
 	char time[DURATION_TEXT_SIZE];
 
-	if (q == NULL || (!f->memory.is_full && f->fills_s == 0))
+	if (m->is_only_quota)
+		put_quota(m, out);
+	if (q == NULL || (!is_full && f->fills_s == 0))
 		return;
-	if (f->memory.is_full)
+	text_puts(out, m->is_only_quota ? "; " : "");
+	if (is_full)
 		text_puts(out, "the memory is full");
 	else
 		text_printf(out, "at this rate the memory is full in %s",

@@ -282,8 +282,10 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_MEMORY_FULL] =
 		{"memory_full", HEALTH_WARNING, HEALTH_OF_CLUSTER,
 		 "memory_reason", NULL,
-		 "Keys have reached the memory limit, or will within a week. "
-		 "Finish or remove keys, or raise the limit."},
+		 "Keys have reached a quota or the memory limit, or will reach "
+		 "the limit within a week. Finish or remove keys; for a quota, "
+		 "those of the named users. Or raise the limit, which also "
+		 "raises the quotas."},
 	[HEALTH_KEYS_STUCK] =
 		{"keys_stuck", HEALTH_WARNING, HEALTH_OF_WORK, "worker_reason",
 		 NULL,

@@ -449,13 +449,16 @@ void machine_memory(const struct machine *k, struct ring_memory *out)
 				    .is_refused = is_refused,
 				    .refused_uid = k->refused_uid,
 				    .refused_bytes = is_refused ? his : 0};
+	bool has_room = pinned + limit / 100 <= out->shared;
+
 	if (is_refused && k->refused_pinned == 0) {
+		out->is_only_quota = has_room;
 		out->is_quota_shared = k->refused_members > 0;
 		out->exempt_bytes =
 			pinned -
 			(out->is_quota_shared ? pinned_by_members(k) : his);
 	}
-	out->is_full = is_refused || out->pinned + limit / 100 > out->shared;
+	out->is_full = is_refused || !has_room;
 	if (out->is_full || out->pinned > limit / 2)
 		find_largest(k, out);
 }

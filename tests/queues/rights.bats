@@ -233,9 +233,11 @@ submit_mismatched() { # USER DIR NAME ITEM
 	as root ringfs submit -Q large --note "$note" k{1..16}
 	run -71 as ann ringfs submit -Q open --note "$note" more
 	[[ $output == *"remove the user's keys, or raise the limit"* ]]
+	wait_for 20 grep "^memory_full .* user $(as ann id -u) has reached the memory quota$" "$M/status/health"
 	run -71 as bob ringfs submit -Q second --note "$note" b{1..20}
 	run -71 as cat ringfs submit -Q second --note "$note" c{1..20}
 	[[ $output == *"shared quota: finish or remove their keys"* ]]
+	wait_for 20 grep "^memory_full .* their shared memory quota$" "$M/status/health"
 	rm "$M"/queues/open/keys/*
 	as cat ringfs submit -Q second --note "$note" more
 }

@@ -101,6 +101,17 @@ static void test_full(void)
 	says(facts_put_memory_reason,
 	     "the memory is full: the queue mail has most of it");
 	ok("full memory causes a warning, but evictable keys do not");
+
+	f.memory.is_only_quota = true;
+	f.memory.refused_uid = 1001;
+	says(facts_put_memory_reason, "user 1001 has reached the memory quota");
+	f.memory.is_quota_shared = true;
+	f.fills_s = 3 * DAY_MS / 1000;
+	says(facts_put_memory_reason,
+	     "the unprivileged users have reached their shared memory quota; "
+	     "at this rate the memory is full in 3 d: the queue mail has most "
+	     "of it");
+	ok("a quota is named as such, and does not hide the forecast");
 }
 
 static void test_workers(void)
