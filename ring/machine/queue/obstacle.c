@@ -243,8 +243,20 @@ static void check_failures(struct search *s, const struct ring_key *key)
 			n < RING_HISTORY_MAX - 1 ? first_us : 0);
 }
 
+/* Return false if key waits for its backoff while a worker may be idle. The log does
+ * not show the idle workers of the top level. */
+static bool needs_busy_worker(const struct search *s,
+			      const struct ring_key *key)
+{
+	if (key->queue == RING_TOP)
+		return !is_backing_off(s, key);
+	return slot_of(key)->stage != STAGE_BACKOFF ||
+	       s->q->pub.n_idle + s->q->pub.n_watching == 0;
+}
+
 /* While a job runs, it may be about to succeed, so only the time up to the last failure
- * counts. A batch reports its failures to its caller. */
+ * counts. After an outage, jobs that only wait for a busy worker are not failing.
+ * A batch reports its failures to its caller. */
 static void check_outage(struct search *s)
 {
 	const struct queue *q = s->q;
@@ -253,12 +265,16 @@ static void check_outage(struct search *s)
 	if (job == NULL || q->pub.is_batch || queue_is_spread(q) ||
 	    ring_queue_is_halted(&q->pub))
 		return;
+	const struct ring_key *key = machine_find_id(s->k, job->id);
 	uint64_t since_us = job->since_us;
 
-	if (q->pub.n_running + q->staffing.n_taken > 0)
+	if (q->pub.n_running + q->staffing.n_taken > 0) {
+		if (outage_seems_over(q, s->now_us, s->before_us) &&
+		    needs_busy_worker(s, key))
+			return;
 		since_us += s->now_us - least(q->outage.failure_us, s->now_us);
-	record_obstacle(s, RING_OBSTACLE_OUTAGE, machine_find_id(s->k, job->id),
-			since_us);
+	}
+	record_obstacle(s, RING_OBSTACLE_OUTAGE, key, since_us);
 }
 
 /* Return a cancelled key that the dependency t covers, or NULL. */

@@ -61,6 +61,11 @@ static struct failures find_failures(const struct ring_key *key)
 	return found;
 }
 
+static uint64_t duration_us(const struct ring_attempt *attempt)
+{
+	return attempt->ended_us - least(attempt->began_us, attempt->ended_us);
+}
+
 /* Forget the jobs that are gone, or no longer failing. */
 static void prune_jobs(const struct machine *k, struct outage *o)
 {
@@ -94,24 +99,43 @@ static void add_job(struct outage *o, struct outage_job job)
 void outage_on_change(const struct machine *k, struct queue *q,
 		      const struct ring_key *key)
 {
-	if (key->extra == NULL || key->extra->n_history == 0 || !is_job(key))
+	struct outage *o = &q->outage;
+
+	if (!is_job(key))
+		return;
+	if (ring_key_is_running(key))
+		o->start_us = most(o->start_us, key->since_us);
+	if (key->extra == NULL || key->extra->n_history == 0)
 		return;
 	struct failures f = find_failures(key);
 
-	prune_jobs(k, &q->outage);
+	prune_jobs(k, o);
 	if (f.first == NULL || f.first->ended_us <= last_success_us(q))
 		return;
-	q->outage.failure_us = most(q->outage.failure_us, f.last->ended_us);
-	add_job(&q->outage, (struct outage_job){key->id, f.first->ended_us});
+	if (o->n_jobs == 0)
+		o->failed_after_us = 0;
+	o->failure_us = most(o->failure_us, f.last->ended_us);
+	add_job(o, (struct outage_job){key->id, f.first->ended_us});
+	/* An attempt from before the outage has spent its time on work. */
+	if (f.last->began_us >= o->jobs[0].since_us)
+		o->failed_after_us =
+			most(o->failed_after_us, duration_us(f.last));
 }
 
 void outage_on_success(const struct machine *k, struct queue *q,
 		       const struct ring_key *key)
 {
-	q->outage.success_us = is_job(key) ? k->wall_us : last_success_us(q);
-	q->outage.has_success_us = true;
-	if (is_job(key))
-		q->outage.n_jobs = 0;
+	struct outage *o = &q->outage;
+
+	o->success_us = is_job(key) ? k->wall_us : last_success_us(q);
+	o->has_success_us = true;
+	if (!is_job(key))
+		return;
+	o->n_jobs = 0;
+	if (ring_key_is_running(key))
+		o->succeeded_after_us =
+			most(o->succeeded_after_us,
+			     k->wall_us - least(key->since_us, k->wall_us));
 }
 
 /* A job that runs much longer than its last failed attempt has probably recovered. */
@@ -121,11 +145,9 @@ static bool is_still_failing(const struct ring_key *key, uint64_t now_ms)
 
 	if (last == NULL)
 		return false;
-	uint64_t ran_us =
-		last->ended_us - least(last->began_us, last->ended_us);
-
 	return !ring_key_is_running(key) ||
-	       now_ms <= key->since_ms + 2 * ran_us / 1000 + BLAME_TRIAL_MS;
+	       now_ms <= key->since_ms + 2 * duration_us(last) / 1000 +
+				 BLAME_TRIAL_MS;
 }
 
 const struct outage_job *outage_find(const struct machine *k,
@@ -141,4 +163,16 @@ const struct outage_job *outage_find(const struct machine *k,
 			return job;
 	}
 	return NULL;
+}
+
+/* Jobs that run much longer than any successful one have probably begun to hang. */
+bool outage_seems_over(const struct queue *q, uint64_t now_us,
+		       uint64_t before_us)
+{
+	const struct outage *o = &q->outage;
+
+	return o->start_us >= o->failure_us &&
+	       o->start_us + 2 * o->failed_after_us < before_us &&
+	       (o->succeeded_after_us == 0 ||
+		now_us <= o->start_us + 2 * o->succeeded_after_us);
 }

@@ -84,6 +84,82 @@ static void test_long_jobs(void)
 	world_end("long jobs after a short outage are not reported");
 }
 
+static void attempt(const char *name, uint64_t ms, enum ring_op_type end)
+{
+	check_int(act(q, RING_TAKE, name), 0);
+	pass(ms);
+	check_int(act(q, end, name), 0);
+}
+
+static void begin_outage(void)
+{
+	fail_jobs(0, 9);
+	pass(2 * PATIENCE_MS);
+	fail_jobs(0, 9);
+	pass(HOUR_MS); /* ends every backoff */
+	check(has_outage(w.k), "there is no outage");
+}
+
+static void test_busy_worker(void)
+{
+	begin(12);
+	check_int(act(q, RING_TAKE, "11"), 0);
+	pass(10 * MINUTE_MS);
+	check_int(act(q, RING_GIVE, "11"), 0);
+	pass(SECOND_MS);
+	begin_outage();
+	check_int(act(q, RING_TAKE, "0"), 0);
+	check(has_outage(w.k), "the start of a retry ends the outage");
+	check(!gets_outage(), "jobs that wait for a busy worker count");
+	snapshot();
+	check(!has_outage(w.twin), "they count after a restart");
+	check_int(act(q, RING_GIVE, "0"), 0);
+	check(has_outage(w.k), "the next failure is not reported");
+	world_end("jobs that only wait for a busy worker are not failing");
+}
+
+static void test_hanging_jobs(uint64_t usual_ms)
+{
+	begin(12);
+	attempt("11", usual_ms, RING_KEEP);
+	begin_outage();
+	check_int(act(q, RING_TAKE, "0"), 0);
+	check_int(gets_outage(), usual_ms < PATIENCE_MS / 2);
+	pass(2 * usual_ms);
+	check(has_outage(w.k), "a job that hangs ends the outage");
+	world_end("jobs that take much longer than usual do not end an outage");
+}
+
+static void test_timeouts(void)
+{
+	begin(12);
+	begin_outage();
+	attempt("9", 10 * MINUTE_MS, RING_GIVE);
+	fail_jobs(1, 1);
+	check_int(act(q, RING_TAKE, "0"), 0);
+	pass(10 * MINUTE_MS);
+	check(has_outage(w.k), "a slow failure interrupts the report");
+	world_end("an outage goes on while attempts take long to fail");
+}
+
+static void test_idle_worker(void)
+{
+	begin(12);
+	check_int(
+		set_policy(q, RING_POLICY_BACKOFF, ring_pair(HOUR_MS, HOUR_MS)),
+		0);
+	fail_jobs(0, 8);
+	pass(2 * PATIENCE_MS);
+	fail_jobs(9, 9);
+	check_int(act(q, RING_TAKE, "10"), 0);
+	check_int(act(q, RING_TAKE, "11"), 0);
+	check_int(gets_outage(), is_top); /* its idle workers are not known */
+	if (!is_top)
+		ask(q, (struct ring_op){.type = RING_DEMAND, .token = 1});
+	check(has_outage(w.k), "a long job hides the jobs in their backoff");
+	world_end("jobs in their backoff count beside an idle worker");
+}
+
 static void test_operator(void)
 {
 	begin(3);
@@ -104,6 +180,11 @@ static void run(uint64_t seed)
 		test_backlog();
 		test_successes();
 		test_long_jobs();
+		test_busy_worker();
+		test_hanging_jobs(SECOND_MS);
+		test_hanging_jobs(10 * MINUTE_MS);
+		test_timeouts();
+		test_idle_worker();
 		test_operator();
 	}
 }
