@@ -77,6 +77,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Nodes have different states; see replica_reason in ringfs status"
+      - alert: RingfsNodeRepaired
+        expr: abs(time() - (ringfs_last_repair_timestamp_seconds > 0)) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The state of {{ $labels.instance }} was repaired in the last day; check its disk and its log"
       # The counts include cancelled keys, but the condition does not.
       - alert: RingfsKeysParked
         expr: >-
@@ -147,6 +152,26 @@ groups:
           summary: >-
             A key has waited {{ with $labels.queue }}in {{ . }}{{ else }}at the top level{{ end }}
             for {{ $value | humanizeDuration }}
+      # The retries of one bad job can outnumber all other attempts, so at least five jobs
+      # must have ended or be waiting. The last five minutes show a recovery early.
+      - alert: RingfsAttemptsFail
+        expr: >-
+          group by (job, cluster, queue) (
+            increase({__name__=~"ringfs_(queue|top_level)_failures_total"}[15m])
+              > increase({__name__=~"ringfs_(queue|top_level)_succeeded_total"}[15m])
+            and increase({__name__=~"ringfs_(queue|top_level)_failures_total"}[5m])
+              >= increase({__name__=~"ringfs_(queue|top_level)_succeeded_total"}[5m])
+            and increase({__name__=~"ringfs_(queue|top_level)_succeeded_total"}[15m])
+              + clamp_min(delta({__name__=~"ringfs_(queue|top_level)_parked"}[15m]), 0)
+              + max_over_time({__name__=~"ringfs_(queue|top_level)_retrying"}[15m])
+              + max_over_time({__name__=~"ringfs_(queue|top_level)_waiting"}[15m]) >= 5
+            unless on (job, cluster, instance) ringfs_writable == 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Most attempts {{ with $labels.queue }}in {{ . }}{{ else }}at the top level{{ end }}
+            have failed for half an hour; ringfs top shows the errors
       - alert: RingfsCronMissed
         expr: >-
           min by (job, cluster, queue, name) (ringfs_cron_missed

@@ -323,3 +323,96 @@ tests:
           - exp_labels: {severity: warning, instance: n1, name: ringfs-lead@a.service}
             exp_annotations: {summary: ringfs-lead@a.service keeps restarting on n1; see its journal}
       - {eval_time: 30m, alertname: RingfsServiceRestarts, exp_alerts: []}
+  - name: n1 is repaired after an hour, n2 never, and the record of n3 is dated in the future
+    interval: 5m
+    input_series:
+      - {series: 'ringfs_last_repair_timestamp_seconds{instance="n1"}', values: 0x11 3600x300}
+      - {series: 'ringfs_last_repair_timestamp_seconds{instance="n2"}', values: 0x312}
+      - {series: 'ringfs_last_repair_timestamp_seconds{instance="n3"}', values: 9000000x312}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: RingfsNodeRepaired, exp_alerts: []}
+      - eval_time: 24h50m
+        alertname: RingfsNodeRepaired
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: The state of n1 was repaired in the last day; check its disk and its log}
+      - {eval_time: 25h10m, alertname: RingfsNodeRepaired, exp_alerts: []}
+  - name: most attempts fail for an hour, and the jobs succeed later, are parked, or wait
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="flaky"}', values: 0+30x60 1800x30}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="flaky"}', values: 0+10x90}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="flaky"}', values: 0x90}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="flaky"}', values: 0x90}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="flaky"}', values: 0x90}
+      - {series: 'ringfs_queue_failures_total{instance="n2",queue="flaky"}', values: 0+30x60 1800x30}
+      - {series: 'ringfs_queue_succeeded_total{instance="n2",queue="flaky"}', values: 0+10x90}
+      - {series: 'ringfs_queue_parked{instance="n2",queue="flaky"}', values: 0x90}
+      - {series: 'ringfs_queue_retrying{instance="n2",queue="flaky"}', values: 0x90}
+      - {series: 'ringfs_queue_waiting{instance="n2",queue="flaky"}', values: 0x90}
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="parks"}', values: 0+3x60 180x30}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="parks"}', values: 0x90}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="parks"}', values: 0+1x60 60x30}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="parks"}', values: 0x90}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="parks"}', values: 0x90}
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="slow"}', values: 0x9 20x9 40x9 60x9 80x9 100x9 120x30}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="slow"}', values: 0x90}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="slow"}', values: 0x90}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="slow"}', values: 20x90}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="slow"}', values: 0x90}
+      - {series: 'ringfs_top_level_failures_total{instance="n1"}', values: 0+4x60 240x30}
+      - {series: 'ringfs_top_level_succeeded_total{instance="n1"}', values: 0x90}
+      - {series: 'ringfs_top_level_parked{instance="n1"}', values: 0x90}
+      - {series: 'ringfs_top_level_retrying{instance="n1"}', values: 0x90}
+      - {series: 'ringfs_top_level_waiting{instance="n1"}', values: 100x90}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: RingfsAttemptsFail, exp_alerts: []}
+      - eval_time: 45m
+        alertname: RingfsAttemptsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: flaky}
+            exp_annotations:
+              summary: Most attempts in flaky have failed for half an hour; ringfs top shows the errors
+          - exp_labels: {severity: warning, queue: parks}
+            exp_annotations:
+              summary: Most attempts in parks have failed for half an hour; ringfs top shows the errors
+          - exp_labels: {severity: warning, queue: slow}
+            exp_annotations:
+              summary: Most attempts in slow have failed for half an hour; ringfs top shows the errors
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Most attempts at the top level have failed for half an hour; ringfs top shows the errors
+      - {eval_time: 80m, alertname: RingfsAttemptsFail, exp_alerts: []}
+  - name: one bad job, a minority of failures, a short outage and an isolated node raise no alert
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="one-bad"}', values: 0+30x90}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="one-bad"}', values: 0x90}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="one-bad"}', values: 50x39 51x50}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="one-bad"}', values: 1 0 1x88}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="one-bad"}', values: 0 1 0x88}
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="minority"}', values: 0+9x90}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="minority"}', values: 0+10x90}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="minority"}', values: 0x90}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="minority"}', values: 9x90}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="minority"}', values: 0x90}
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="short"}', values: 0+600x20 12000x70}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="short"}', values: 0x20 10+10x69}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="short"}', values: 0x90}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="short"}', values: 50x20 0x69}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="short"}', values: 0x90}
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="paused"}', values: 70x90}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="paused"}', values: 0x90}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="paused"}', values: 0x90}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="paused"}', values: 0x90}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="paused"}', values: 100x90}
+      - {series: 'ringfs_queue_failures_total{instance="n2",queue="old"}', values: 0+30x90}
+      - {series: 'ringfs_queue_succeeded_total{instance="n2",queue="old"}', values: 0+10x90}
+      - {series: 'ringfs_queue_parked{instance="n2",queue="old"}', values: 0x90}
+      - {series: 'ringfs_queue_retrying{instance="n2",queue="old"}', values: 0x90}
+      - {series: 'ringfs_queue_waiting{instance="n2",queue="old"}', values: 0x90}
+      - {series: 'ringfs_writable{instance="n2"}', values: 0x90}
+    alert_rule_test:
+      - {eval_time: 33m, alertname: RingfsAttemptsFail, exp_alerts: []}
+      - {eval_time: 45m, alertname: RingfsAttemptsFail, exp_alerts: []}
+      - {eval_time: 80m, alertname: RingfsAttemptsFail, exp_alerts: []}
