@@ -349,6 +349,9 @@ static void put_totals(const struct facts *f, struct text *out)
 		text_printf(out,
 			    "ringfs_cluster_keys{state=\"%s\"} %" PRIu64 "\n",
 			    states[i].word, states[i].value);
+	gauge(out, "cluster_keys_cancelled", f->totals.cancelled,
+	      "Parked keys of the top level and of all queues that were "
+	      "cancelled.");
 }
 
 static void put_conditions(const struct health *h, struct text *out)

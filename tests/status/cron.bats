@@ -252,3 +252,11 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 			{record: .refId, labels: {$title}, expr}]}]}' >panels.yml
 	promtool test rules dashboard_test.yml
 }
+
+@test "the dashboard's counts of unfinished and done keys are never red" {
+	need jq
+	# Without thresholds, Grafana shows a number from 80 in red.
+	run -0 jq -c '[.panels[] | select(.title == "Unfinished" or .title == "Done") |
+		.fieldConfig.defaults.thresholds.steps[].color]' "$ROOT/man/examples/dashboard.json"
+	[ "$output" = '["text","text"]' ]
+}

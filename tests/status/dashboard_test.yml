@@ -46,3 +46,13 @@ tests:
       - {eval_time: 0m, expr: 'sum(A{title="Can be changed"})', exp_samples: [{value: 1}]}
       - {eval_time: 1m, expr: 'sum(A{title="Can be changed"})', exp_samples: [{value: 0}]}
       - {eval_time: 2m, expr: 'sum(A{title="Can be changed"})', exp_samples: [{value: 0}]}
+  - name: cancelled keys have not failed, unless only older releases are left to count
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_cluster_keys{job="live",instance="n1",state="parked"}', values: 2 5 stale}
+      - {series: 'ringfs_cluster_keys_cancelled{job="live",instance="n1"}', values: 2 2 stale}
+      - {series: 'ringfs_cluster_keys{job="live",instance="old",state="parked"}', values: 2 5 5}
+    promql_expr_test:
+      - {eval_time: 0m, expr: 'sum(A{title="Failed too often"})', exp_samples: [{value: 0}]}
+      - {eval_time: 1m, expr: 'sum(A{title="Failed too often"})', exp_samples: [{value: 3}]}
+      - {eval_time: 2m, expr: 'sum(A{title="Failed too often"})', exp_samples: [{value: 5}]}

@@ -63,6 +63,7 @@ reports() { # TEXT: all active conditions, with their details
 	ringfs submit -Q q --after k dependent
 	for queue in p q; do ringfs cancel -Q "$queue" k; done
 	wait_for 20 reports 'keys_parked: keys are parked in q; 1 parked'
+	wait_for 20 grep -x 'ringfs_cluster_keys_cancelled 3' "$M/status/metrics.prom"
 	ringfs queue q patience=1s
 	ringfs retry -Q q dependent
 	wait_for 20 reports "keys_stuck: 'dependent' in q cannot start: it waits for a cancelled key, which must be retried first"
