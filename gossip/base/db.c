@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdalign.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 
 #define BUSY_MS	     1000 /* an administrator's sqlite3 may be open */
 #define SHRINK_STEPS 16
+#define READ_TRIES   2
 #define STEP_BYTES   (4 << 20) /* of a checkpoint, or a step of shrinking */
 #define PAGE_BYTES   4096      /* by default */
 
@@ -57,6 +59,48 @@ int db_run(sqlite3 *db, const char *sql)
 	return db_err(db, sqlite3_exec(db, sql, NULL, NULL, NULL));
 }
 
+/* ---- Failures that say nothing about the file ----
+ *
+ * SQLite's check reports any page that it cannot get as damaged, whatever the cause. So
+ * the cause is recorded where it occurs. */
+
+static _Thread_local int system_error;
+static sqlite3_mem_methods default_memory;
+
+static void *check_allocation(void *p)
+{
+	if (p == NULL)
+		system_error = -ENOMEM;
+	return p;
+}
+
+static void *checked_malloc(int size)
+{
+	return check_allocation(default_memory.xMalloc(size));
+}
+
+static void *checked_realloc(void *p, int size)
+{
+	return check_allocation(default_memory.xRealloc(p, size));
+}
+
+static void watch_allocations(void)
+{
+	sqlite3_config(SQLITE_CONFIG_GETMALLOC, &default_memory);
+	sqlite3_mem_methods checked = default_memory;
+
+	checked.xMalloc = checked_malloc;
+	checked.xRealloc = checked_realloc;
+	sqlite3_config(SQLITE_CONFIG_MALLOC, &checked);
+}
+
+/* Return whether a disk or a file system uses this errno for data that is lost. */
+static bool is_bad_sector(int error)
+{
+	return error == EIO || error == EBADMSG || error == EUCLEAN ||
+	       error == ENODATA || error == EILSEQ;
+}
+
 /* ---- SQLite's own file system, with a flush after each FLUSH_BYTES ---- */
 
 static sqlite3_vfs *unix_vfs, paced_vfs;
@@ -92,6 +136,29 @@ static int paced_write(sqlite3_file *file, const void *bytes, int n,
 			       : rc;
 }
 
+/* Repeat a read that fails, because the file would otherwise count as damaged. */
+static int read_with_retry(sqlite3_file *file, void *bytes, int n,
+			   sqlite3_int64 at)
+{
+	const sqlite3_io_methods *methods = pacing_of(file)->unix_methods;
+	int error = 0;
+
+	for (int i = 1;; i++) {
+		int rc = methods->xRead(file, bytes, n, at);
+
+		if (rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ)
+			return rc;
+		if (i < READ_TRIES)
+			continue;
+		methods->xFileControl(file, SQLITE_FCNTL_LAST_ERRNO, &error);
+		if (error == 0 || is_bad_sector(error))
+			return rc;
+		system_error = -error;
+		errno = error; /* for sqlite3_system_errno() */
+		return SQLITE_IOERR_READ;
+	}
+}
+
 static int paced_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
 		      int flags, int *out_flags)
 {
@@ -101,6 +168,7 @@ static int paced_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
 	if (rc != SQLITE_OK)
 		return rc;
 	*p = (struct pacing){*file->pMethods, file->pMethods, 0};
+	p->methods.xRead = read_with_retry;
 	p->methods.xWrite = paced_write;
 	p->methods.xSync = paced_sync;
 	file->pMethods = &p->methods;
@@ -113,6 +181,7 @@ static void set_up_sqlite(void)
 
 	/* Its statistics would take a lock for each allocation. */
 	sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+	watch_allocations();
 	unix_vfs = mem_check(sqlite3_vfs_find("unix-excl"));
 	paced_vfs = *unix_vfs;
 	paced_vfs.zName = "paced";
@@ -292,11 +361,25 @@ static int on_table(void *data, int n, char **columns, char **names)
 	return 0;
 }
 
-static int check_result(int rc, const char *what)
+int db_blame(sqlite3 *db, int rc)
 {
-	if (rc == SQLITE_NOMEM)
-		return -ENOMEM;
-	return what[0] != '\0' ? -EUCLEAN : 0;
+	const int cause = system_error;
+	const int error = db_err(db, rc);
+
+	system_error = 0;
+	if (cause != 0)
+		return cause;
+	return error == -ENOMEM || error == -ENOSPC ? error : -EUCLEAN;
+}
+
+static int check_result(sqlite3 *db, int rc, char what[DB_WHAT_SIZE])
+{
+	if (what[0] == '\0')
+		return 0;
+	rc = db_blame(db, rc);
+	if (rc != -EUCLEAN)
+		snprintf(what, DB_WHAT_SIZE, "cannot be checked");
+	return rc;
 }
 
 int db_check_tables(sqlite3 *db, const struct db_tables *tables,
@@ -305,24 +388,26 @@ int db_check_tables(sqlite3 *db, const struct db_tables *tables,
 	struct look look = {tables->schema, what};
 
 	what[0] = '\0';
+	system_error = 0;
 	int rc = sqlite3_exec(db, "SELECT sql FROM sqlite_master", on_table,
 			      &look, NULL);
 	if (rc != SQLITE_OK)
 		snprintf(what, DB_WHAT_SIZE, "%s", sqlite3_errmsg(db));
 	else if (sqlite3_db_readonly(db, "main") == 1)
 		snprintf(what, DB_WHAT_SIZE, "the header forbids writing");
-	return check_result(rc, what);
+	return check_result(db, rc, what);
 }
 
 int db_check_pages(sqlite3 *db, char what[DB_WHAT_SIZE])
 {
 	what[0] = '\0';
+	system_error = 0;
 	int rc =
 		sqlite3_exec(db, "PRAGMA quick_check(1)", on_check, what, NULL);
 
 	if (rc != SQLITE_OK)
 		snprintf(what, DB_WHAT_SIZE, "%s", sqlite3_errmsg(db));
-	return check_result(rc, what);
+	return check_result(db, rc, what);
 }
 
 int db_check(sqlite3 *db, const struct db_tables *tables,

@@ -48,8 +48,13 @@ struct db_tables {
  * other tables. */
 int db_make_tables(sqlite3 *db, const struct db_tables *tables);
 
+/* Return why a statement of this thread could not read the file, and ended with rc:
+ * -EUCLEAN if it is damaged or has a bad sector, or else an error such as -ENOMEM,
+ * -ENOSPC or -ETIMEDOUT, which says nothing about the file. */
+int db_blame(sqlite3 *db, int rc);
+
 /* Check that the file's structure is intact, and its tables are as they were
- * created. 0; -ENOMEM; -EUCLEAN: what says what is wrong, and where. */
+ * created. 0, or as db_blame(); what says what is wrong, and where. */
 int db_check(sqlite3 *db, const struct db_tables *tables,
 	     char what[DB_WHAT_SIZE]);
 

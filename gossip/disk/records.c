@@ -146,7 +146,7 @@ struct reading {
 	int64_t last;	  /* the last place read */
 	const char *what; /* the first damage found */
 	char text[200];
-	bool lacks_memory; /* so the damage may not be real */
+	int error; /* such as -ENOMEM; the damage may then not be real */
 };
 
 static void damaged(struct reading *g, const char *table, const char *what)
@@ -270,6 +270,15 @@ static bool read_line(struct reading *g, sqlite3_stmt *stmt)
 	return true;
 }
 
+static void read_failed(struct reading *g, int rc, const char *table,
+			const char *what)
+{
+	if (rc == -EUCLEAN)
+		damaged(g, table, what);
+	else
+		g->error = rc;
+}
+
 typedef bool (*read_fn)(struct reading *g, sqlite3_stmt *stmt);
 
 static int read_table(struct reading *g, const char *table, const char *sql,
@@ -286,8 +295,8 @@ static int read_table(struct reading *g, const char *table, const char *sql,
 		rc = SQLITE_OK;
 	}
 	if (rc != SQLITE_DONE)
-		damaged(g, table, sqlite3_errmsg(g->db));
-	g->lacks_memory |= rc == SQLITE_NOMEM;
+		read_failed(g, db_blame(g->db, rc), table,
+			    sqlite3_errmsg(g->db));
 	sqlite3_finalize(stmt);
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
@@ -297,9 +306,10 @@ static int read_table(struct reading *g, const char *table, const char *sql,
 static void read_all(struct reading *g)
 {
 	char what[DB_WHAT_SIZE];
+	int rc = db_check(g->db, &tables, what);
 
-	if (db_check(g->db, &tables, what) != 0)
-		damaged(g, "of SQLite", what);
+	if (rc != 0)
+		read_failed(g, rc, "of SQLite", what);
 	read_table(g, "members", "SELECT * FROM members ORDER BY seen DESC",
 		   read_member);
 	read_table(g, "lives", "SELECT * FROM lives", read_life);
@@ -335,8 +345,8 @@ static int load_all(struct records *r, struct records_load *load)
 		return rc;
 	else
 		read_all(&g);
-	if (g.lacks_memory)
-		return -ENOMEM;
+	if (g.error != 0)
+		return g.error;
 	if (g.what == NULL && g.n_commits < commits_read(r->path))
 		g.what = "changes that were written to it are missing";
 	r->n_commits = g.n_commits;
@@ -680,9 +690,13 @@ int records_check(struct records *r)
 	if (r->db == NULL)
 		return records_file_retry_renewal(r);
 	sqlite3_db_release_memory(r->db); /* its cache would hide damage */
-	if (is_removed(r) || db_make_tables(r->db, &tables) != 0)
+	if (is_removed(r))
 		return -EUCLEAN;
+	if (db_make_tables(r->db, &tables) != 0)
+		return db_blame(r->db, sqlite3_errcode(r->db));
 	read_all(&g);
+	if (g.error != 0)
+		return g.error;
 	return g.what != NULL || g.n_commits < r->n_commits ? -EUCLEAN : 0;
 }
 

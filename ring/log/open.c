@@ -52,7 +52,7 @@ static int start_server(struct group *g, char *errmsg)
 	if (rc != 0) {
 		snprintf(errmsg, RING_ERRMSG_SIZE, "consensus: %s",
 			 raft_strerror(rc));
-		return -EIO;
+		return rc == RAFT_NOMEM ? -ENOMEM : -EIO;
 	}
 	raft_set_election_timeout(&g->raft, (unsigned)group_election_ms(g));
 	raft_set_heartbeat_timeout(&g->raft, HEARTBEAT_MS);
@@ -428,7 +428,17 @@ static int load_or_salvage(const struct group_config *config,
 	char damage[RING_ERRMSG_SIZE];
 	int rc = group_load(config, out, errmsg);
 
-	if (!wal_is_damage(rc) || group_salvage(config, false) != 0)
+	if (!wal_is_damage(rc))
+		return rc;
+	const int error = group_salvage(config, false);
+
+	if (error == -ENOMEM || error == -ENOSPC || error == -EDQUOT) {
+		snprintf(errmsg, RING_ERRMSG_SIZE,
+			 "%s/wal: cannot drop its damaged entries: %s",
+			 config->dir, strerror(-error));
+		return error;
+	}
+	if (error != 0)
 		return rc;
 	snprintf(damage, sizeof(damage), "%s", errmsg);
 	rc = group_load(config, out, errmsg);

@@ -49,25 +49,25 @@ static uint64_t only_voter(const struct raft_configuration *c)
 }
 
 /* Find out up to which log index the store in dir can replace the log. Returns
- * false if the store is missing, damaged, or came from the leader. */
-static bool read_store_coverage(const char *dir, struct wal_cover *out)
+ * -EUCLEAN if the store is missing, damaged, or came from the leader, or -ENOMEM. */
+static int read_store_coverage(const char *dir, struct wal_cover *out)
 {
 	struct raft_snapshot s = {0};
 	struct buf record = {0};
 	bool is_received = false;
-	bool is_found = read_snapshot_record(dir, &record) == 0 &&
-			record.len > 0 &&
+	int rc = read_snapshot_record(dir, &record);
+	bool is_found = rc == 0 && record.len > 0 &&
 			group_io_snapshot(&record, &s, &is_received) == 0;
 
 	free(record.base);
 	if (!is_found)
-		return false;
+		return rc == -ENOMEM ? rc : -EUCLEAN;
 	*out = (struct wal_cover){.index = s.index,
 				  .only_voter = only_voter(&s.configuration),
 				  .only_voter_since = s.configuration_index};
 	raft_configuration_close(&s.configuration);
 	/* A store that was received from the leader says nothing about this log. */
-	return !is_received;
+	return is_received ? -EUCLEAN : 0;
 }
 
 int group_salvage(const struct group_config *config, bool is_dry_run)
@@ -78,8 +78,7 @@ int group_salvage(const struct group_config *config, bool is_dry_run)
 				       .segment_bytes = WAL_SEGMENT_BYTES,
 				       .has_witness = config->has_witness};
 	struct wal_cover cover;
+	int rc = read_store_coverage(config->dir, &cover);
 
-	if (!read_store_coverage(config->dir, &cover))
-		return -EUCLEAN;
-	return wal_salvage(&log, &cover, is_dry_run);
+	return rc != 0 ? rc : wal_salvage(&log, &cover, is_dry_run);
 }

@@ -52,8 +52,8 @@ int state_refuse_file(const struct opening *o, int rc, const char *name)
 
 /* ---- Reading and replacing files ---- */
 
-int state_read_file(int dir_fd, const char *name, char out[FILE_MAX],
-		    size_t *len)
+static int read_once(int dir_fd, const char *name, char out[FILE_MAX],
+		     size_t *len)
 {
 	int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	int rc = 0;
@@ -73,6 +73,16 @@ int state_read_file(int dir_fd, const char *name, char out[FILE_MAX],
 	}
 	close(fd);
 	return rc == 0 && *len == FILE_MAX ? -EFBIG : rc;
+}
+
+/* Repeat a read that fails, because an unreadable `place` makes the state look moved. */
+int state_read_file(int dir_fd, const char *name, char out[FILE_MAX],
+		    size_t *len)
+{
+	int rc = read_once(dir_fd, name, out, len);
+
+	return rc == 0 || rc == -ENOENT ? rc
+					: read_once(dir_fd, name, out, len);
 }
 
 int state_replace_file(int dir_fd, const char *name, const char *bytes,
