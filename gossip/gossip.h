@@ -126,6 +126,9 @@ struct gossip_member {
 	bool is_streamless;
 	/* It has refuted a suspicion, but has not answered a ping since. */
 	bool owes_ack;
+	/* It has missed a probe, and has not answered since. It is not suspected only
+	 * because this node is isolated. */
+	bool is_silent;
 	bool is_accused; /* not alive; accuser says who reported it */
 	struct gossip_id accuser;
 };

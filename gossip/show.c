@@ -117,6 +117,7 @@ static void fill_member(struct gossip *g, const struct swim_view *view,
 		.rtt_us = view->rtt_us,
 		.n_acks = view->n_acks,
 		.owes_ack = view->owes_ack && view->status == MEMBER_ALIVE,
+		.is_silent = view->is_silent,
 		.is_self = gossip_id_equal(&view->facts->id, &g->config.self),
 		.is_accused = !gossip_id_is_zero(&view->accuser),
 		.accuser = view->accuser};

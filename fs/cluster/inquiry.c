@@ -55,7 +55,7 @@ static bool keep_best_reply(const struct inquiry *q,
 			    const struct gossip_reply *replies,
 			    struct inquiry_result *best)
 {
-	bool is_proving = false;
+	bool is_proving = false, is_alive = false;
 
 	for (size_t i = 0; i < q->n; i++) {
 		struct inquiry_result r = {.who = i};
@@ -67,7 +67,12 @@ static bool keep_best_reply(const struct inquiry *q,
 		    (r.verdict == best->verdict && r.report.n_voters > 0))
 			*best = r;
 		is_proving |= r.report.proof == HELLO_PROVING;
+		is_alive |= r.report.is_alive;
 	}
+	/* Members without a quorum may not hear each other, so one of them may be the
+	 * only one that sees the node running. */
+	if (best->verdict == INQUIRY_NO_MAJORITY)
+		best->report.is_alive |= is_alive;
 	return is_proving;
 }
 

@@ -97,7 +97,7 @@ static bool is_alive(const struct node *n, const struct gossip_id *id)
 	struct gossip_member m;
 
 	return gossip_find(cluster_gossip(n->cluster), id, &m) &&
-	       m.state == MEMBER_ALIVE;
+	       m.state == MEMBER_ALIVE && !m.is_silent;
 }
 
 static bool has_failed_disk(const struct node *n, const struct gossip_id *id)

@@ -67,6 +67,7 @@ struct member {
 	bool is_news;
 	bool owes_ack;	  /* it was suspected after its last ack (F12) */
 	bool is_heard;	  /* by other means than probes, since its last turn */
+	bool is_silent;	  /* see struct gossip_member */
 	uint8_t n_spared; /* turns in a row that passed without a probe */
 	uint16_t n_acks;  /* see struct gossip_member */
 };

@@ -125,6 +125,7 @@ static void fail_round(struct swim *s, struct probe *p)
 		swim_health_add(s, 1);
 	swim_health_round(s, true);
 	if (s->is_isolated && n_nacks == 0) {
+		member_at(&s->members, slot)->is_silent = true;
 		swim_line(s, SWIM_TRACE_PROBE,
 			  "no answer from %s, but isolated -> no accusation",
 			  swim_name(s, &p->target));
@@ -254,7 +255,10 @@ static void record_ack(struct swim *s, const struct gossip_id *id)
 {
 	uint32_t slot = members_find(&s->members, id);
 
-	if (slot == MEMBER_NONE || !member_at(&s->members, slot)->owes_ack)
+	if (slot == MEMBER_NONE)
+		return;
+	member_at(&s->members, slot)->is_silent = false;
+	if (!member_at(&s->members, slot)->owes_ack)
 		return;
 	member_at(&s->members, slot)->owes_ack = false;
 	swim_event(s, &(struct swim_event){.kind = SWIM_ACKED, .id = *id});

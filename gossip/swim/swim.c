@@ -383,8 +383,10 @@ void swim_heard(struct swim *s, const struct gossip_id *id)
 {
 	uint32_t slot = members_find(&s->members, id);
 
-	if (slot != MEMBER_NONE)
-		member_at(&s->members, slot)->is_heard = true;
+	if (slot == MEMBER_NONE)
+		return;
+	member_at(&s->members, slot)->is_heard = true;
+	member_at(&s->members, slot)->is_silent = false;
 }
 
 void swim_hint(struct swim *s, const struct gossip_id *id)
@@ -432,6 +434,7 @@ static void view_of(const struct swim *s, uint32_t slot, struct swim_view *view)
 				   .n_acks = m->n_acks,
 				   .status = m->status,
 				   .owes_ack = m->owes_ack,
+				   .is_silent = m->is_silent && s->is_isolated,
 				   .is_verified = m->is_verified};
 	if (m->verdict != NULL && m->verdict->n_accusers > 0)
 		view->accuser = m->verdict->accusers[0];

@@ -263,6 +263,7 @@ struct swim_view {
 	uint8_t status;
 	bool is_verified; /* others are not shown to users */
 	bool owes_ack;	  /* it was suspected after its last ack (F12) */
+	bool is_silent;	  /* see struct gossip_member */
 	struct gossip_id accuser; /* of a member that is not alive (F6) */
 };
 /* Get the next member, ourselves first: from cursor 0 until false. */
