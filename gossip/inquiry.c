@@ -13,7 +13,7 @@
 #include "gossip/gossip_impl.h"
 #include "gossip/seal/keyring.h"
 
-void gossip_known_members(const char *dir,
+bool gossip_known_members(const char *dir,
 			  void (*on_member)(void *data, const char *address),
 			  void *data)
 {
@@ -21,13 +21,14 @@ void gossip_known_members(const char *dir,
 	sqlite3_stmt *rows = NULL;
 	sqlite3 *db = NULL;
 	struct gossip_addr addr;
+	int rc = SQLITE_ERROR;
 
 	if (access(path, F_OK) == 0 && db_open(path, &db) == 0)
 		sqlite3_prepare_v2(
 			db, "SELECT address FROM members ORDER BY seen DESC",
 			-1, &rows, NULL);
 	for (unsigned i = 0; rows != NULL && i < GOSSIP_INQUIRY_MAX &&
-			     sqlite3_step(rows) == SQLITE_ROW;
+			     (rc = sqlite3_step(rows)) == SQLITE_ROW;
 	     i++) {
 		const char *text = (const char *)sqlite3_column_text(rows, 0);
 
@@ -37,6 +38,7 @@ void gossip_known_members(const char *dir,
 	sqlite3_finalize(rows);
 	sqlite3_close(db);
 	free(path);
+	return rc == SQLITE_DONE;
 }
 
 int gossip_keyfile_ids(const char *path, uint64_t ids[GOSSIP_KEYS_MAX],

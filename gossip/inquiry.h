@@ -10,8 +10,8 @@
 
 /* Call on_member with the addresses of up to GOSSIP_INQUIRY_MAX members in DIR/gossip,
  * the most recently seen first. A file that is missing or damaged gives fewer, or none.
- * address is borrowed for the call. */
-void gossip_known_members(const char *dir,
+ * address is borrowed for the call. Returns whether those were all members. */
+bool gossip_known_members(const char *dir,
 			  void (*on_member)(void *data, const char *address),
 			  void *data);
 

@@ -28,6 +28,7 @@
  *   report   u32 x 3        n_voters, n_others, boot
  *            u8 x 2         has_leader, is_alive
  *            u8           proof; missing up to 1.8.0
+ *            u8           is_nonvoter; missing up to 1.9.0
  *
  * If the version differs, nothing after the first field is read. Unknown fields
  * are skipped. */
@@ -181,6 +182,7 @@ size_t hello_put_report(const struct hello_report *report,
 	buf_u8(&value, report->has_leader);
 	buf_u8(&value, report->is_alive);
 	buf_u8(&value, report->proof);
+	buf_u8(&value, report->is_nonvoter);
 	field_put_nested(&field, ANSWER_REPORT, &value);
 	assert(field.len <= HELLO_REPORT_MAX);
 	memcpy(out, field.base, field.len);
@@ -205,6 +207,8 @@ bool hello_get_report(const void *bytes, size_t len, struct hello_report *out)
 		out->is_alive = bytes_u8(&f.value) != 0;
 		out->proof = bytes_left(&f.value) > 0 ? bytes_u8(&f.value)
 						      : HELLO_UNPROVED;
+		out->is_nonvoter =
+			bytes_left(&f.value) > 0 && bytes_u8(&f.value) != 0;
 		return !f.value.bad;
 	}
 	return false;

@@ -47,7 +47,8 @@ struct hello_report {
 	uint32_t boot;	   /* its latest start; 0: unknown */
 	bool has_leader;
 	bool is_alive;
-	uint8_t proof; /* enum hello_proof */
+	uint8_t proof;	  /* enum hello_proof */
+	bool is_nonvoter; /* n_voters is known not to include that node */
 };
 
 #define HELLO_REPORT_MAX 32

@@ -11,6 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/daemon/exitcode.h"
 #include "fs/daemon/mount/starting.h"
 #include "fs/daemon/repair/remedy.h"
 #include "fs/daemon/sdnotify.h"
@@ -20,13 +21,17 @@
 #include "gossip/base/util.h"
 
 #define REFUSAL "RINGFS_REPAIR_REFUSAL"
-/* After a power failure, the other machines may boot later than this one. */
+#define RETRY	"RINGFS_REPAIR_RETRY"
+/* How long to wait while the obstacle is one that late members cannot remove. */
 #define WAIT_MS 300000
 /* A week. A failing disk, or a bug that damages every state, needs a person. */
 #define INTERVAL_S 604800
 #define WAITING	   "waiting to repair the damaged state: "
 
-/* ---- Reporting the wait ---- */
+/* The start before this one has failed, although a check then found no damage. */
+static bool is_retry;
+
+/* ---- Reporting ---- */
 
 /* An inquiry blocks for seconds, so a thread answers `ringfs status`. It runs until the
  * process exits, or executes itself. */
@@ -72,6 +77,31 @@ static void report_wait(const char *reason)
 	free(status);
 }
 
+/* systemd keeps showing the last status of a service that has failed. */
+static int report_end(int exit_status, const char *reason)
+{
+	char *status = xasprintf("STATUS=no automatic repair: %s", reason);
+
+	log_error("no automatic repair: %s", reason);
+	sdnotify(status);
+	free(status);
+	return exit_status;
+}
+
+static int refuse(const char *reason)
+{
+	return report_end(EX_CONFIG, reason);
+}
+
+/* An error such as a lack of memory or space may pass, so it gets a status after which
+ * the service is restarted. */
+static int fail(int rc, const char *errmsg)
+{
+	const int status = exitcode_of(rc);
+
+	return report_end(status == EX_NOPERM ? EX_CONFIG : status, errmsg);
+}
+
 /* ---- Deciding ---- */
 
 /* Return why only a person may repair this state, or NULL. */
@@ -90,17 +120,22 @@ static const char *find_objection(const struct repair *r)
 	if (e->is_moved)
 		return "the state was moved or copied, and its original may "
 		       "return";
-	return r->inquiry_rc != 0 ? r->inquiry_errmsg : NULL;
+	return NULL;
+}
+
+static bool lacks_proof(const struct inquiry_result *answer)
+{
+	return answer->verdict == INQUIRY_TOO_OLD ||
+	       (answer->report.has_leader &&
+		answer->report.proof == HELLO_UNPROVED);
 }
 
 /* Return why the step is not safe yet, or NULL. */
 static const char *find_obstacle(const struct inquiry_result *answer,
 				 enum repair_step step)
 {
-	const struct hello_report *report = &answer->report;
-
 	/* A clone of a whole machine does not look moved. */
-	if (report->is_alive)
+	if (answer->report.is_alive)
 		return "the other nodes still see this node running";
 	if (step != REPAIR_FROM_MEMBERS || answer->verdict == INQUIRY_MAJORITY)
 		return NULL;
@@ -110,44 +145,77 @@ static const char *find_obstacle(const struct inquiry_result *answer,
 		return "the other nodes have a different secret key";
 	if (answer->verdict == INQUIRY_OTHER_CLUSTER)
 		return "the other nodes belong to another cluster";
-	if (answer->verdict == INQUIRY_TOO_OLD ||
-	    (report->has_leader && report->proof == HELLO_UNPROVED))
+	if (lacks_proof(answer))
 		return "the other nodes run a release that cannot prove a "
 		       "quorum";
 	return "the other nodes have no quorum without this one";
 }
 
-/* An interrupted repair does not count, so that the next start can complete it. */
+/* Return whether the other voters could form a quorum without this node. Until a member
+ * reports the voters, assume that every known member is one. */
+static bool is_dispensable(const struct repair *r,
+			   const struct hello_report *report)
+{
+	const int n_members = r->exam.n_members;
+
+	if (r->options->is_client)
+		return true;
+	if (report->n_voters > 0)
+		return report->is_nonvoter || report->n_voters > 2;
+	return n_members >= 0 ? n_members >= 2 : r->options->expect > 2;
+}
+
+/* Return whether the obstacle can end when more members start. After a power failure,
+ * they may boot much later than this node. */
+static bool awaits_members(const struct repair *r,
+			   const struct hello_report *last_report)
+{
+	return !r->answer.report.is_alive && !lacks_proof(&r->answer) &&
+	       is_dispensable(r, last_report);
+}
+
+/* An interrupted repair does not count, so that the next start can complete it. Nor does
+ * a date in the future, which shows only that a clock is or was wrong. */
 static bool was_repaired_recently(const char *dir)
 {
 	const struct state_repair_record last = state_last_repair(dir);
+	const uint64_t now_s = wall_us() / 1000000;
 
-	return last.is_complete &&
-	       wall_us() / 1000000 < last.time_s + INTERVAL_S;
+	return last.is_complete && last.time_s <= now_s &&
+	       now_s < last.time_s + INTERVAL_S;
 }
 
 /* ---- Repairing ---- */
 
-/* Ask the members until a step is safe. Returns NULL, or why none is. */
-static const char *await_step(struct repair *r, enum repair_step *step)
+/* Ask the members until a step is safe. Returns 0, or the exit status if none is. */
+static int await_step(struct repair *r, enum repair_step *step)
 {
-	const uint64_t until_ms = boot_ms() + WAIT_MS;
-	const char *why = find_objection(r);
+	uint64_t until_ms = 0;
+	struct hello_report last_report = {0};
 
-	while (why == NULL) {
+	while (find_objection(r) == NULL) {
 		remedy_ask_members(r);
-		*step = remedy_choose(r, !r->has_changed);
-		why = find_objection(r);
-		if (why != NULL)
+		if (r->inquiry_rc != 0)
+			return fail(r->inquiry_rc, r->inquiry_errmsg);
+		if (find_objection(r) != NULL)
 			break;
+		*step = remedy_choose(r, !r->has_changed);
 		const char *obstacle = find_obstacle(&r->answer, *step);
 
-		if (obstacle == NULL || boot_ms() >= until_ms)
-			return obstacle;
+		if (obstacle == NULL)
+			return 0;
+		if (r->answer.report.n_voters > 0)
+			last_report = r->answer.report;
+		if (awaits_members(r, &last_report))
+			until_ms = 0;
+		else if (until_ms == 0)
+			until_ms = boot_ms() + WAIT_MS;
+		else if (boot_ms() >= until_ms)
+			return refuse(obstacle);
 		report_wait(obstacle);
 		sleep(1);
 	}
-	return why;
+	return refuse(find_objection(r));
 }
 
 static int perform_step(struct repair *r, enum repair_step step, char *errmsg)
@@ -166,38 +234,51 @@ static int perform_step(struct repair *r, enum repair_step step, char *errmsg)
 	return remedy_examine(r, errmsg);
 }
 
-/* Returns NULL if the state was repaired. Otherwise the reason, which may be errmsg. */
-static const char *repair_state(struct repair *r, char *errmsg)
+/* SQLite reports a read that has failed as damage, so the next start may succeed. */
+static int retry_start(void)
 {
-	enum repair_step step = REPAIR_LOCALLY;
+	if (is_retry)
+		return refuse("a check of the files has found no damage");
+	log_warning("a check of the files has found no damage; starting again");
+	return setenv(RETRY, "1", 1) == 0 ? 0 : fail(-errno, strerror(errno));
+}
 
-	if (remedy_examine(r, errmsg) != 0)
-		return errmsg;
+/* Returns 0 if the node should start again, or else the exit status. */
+static int repair_state(struct repair *r)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	enum repair_step step = REPAIR_LOCALLY;
+	int rc = remedy_examine(r, errmsg);
+
+	if (rc != 0)
+		return fail(rc, errmsg);
 	if (r->exam.damage < DAMAGE_COUNTERS && !remedy_is_rejected(r))
-		return "a check of the files has found no damage";
+		return retry_start();
 	if (was_repaired_recently(r->options->state))
-		return "the last repair was less than a week ago; check the "
-		       "disk";
+		return refuse("the last repair was less than a week ago; check "
+			      "the disk");
 	if (find_objection(r) == NULL)
 		log_warning("the state is damaged: %s",
 			    r->exam.damage != DAMAGE_NONE
 				    ? r->exam.what
 				    : "it is an outdated copy");
 	while (step == REPAIR_LOCALLY && !remedy_is_intact(r)) {
-		const char *why = await_step(r, &step);
+		const int status = await_step(r, &step);
 
-		if (why != NULL)
-			return why;
-		if (perform_step(r, step, errmsg) != 0)
-			return errmsg;
+		if (status != 0)
+			return status;
+		rc = perform_step(r, step, errmsg);
+		if (rc != 0)
+			return fail(rc, errmsg);
 	}
-	if (state_record_repair(&r->exam, true, errmsg) != 0)
-		return errmsg;
+	rc = state_record_repair(&r->exam, true, errmsg);
+	if (rc != 0)
+		return fail(rc, errmsg);
 	log_warning("repaired the state; this node %s",
 		    step == REPAIR_FROM_MEMBERS
 			    ? "fetches all keys from the cluster"
 			    : "keeps its log");
-	return NULL;
+	return 0;
 }
 
 /* ---- The process ---- */
@@ -209,9 +290,8 @@ static void exit_on_signal(int signum)
 	_exit(EX_OK);
 }
 
-static bool try_repair(const struct options *o)
+static int try_repair(const struct options *o)
 {
-	char errmsg[RING_ERRMSG_SIZE];
 	struct repair r = {.options = o, .needs_proof = true};
 
 	signal(SIGTERM, exit_on_signal);
@@ -220,12 +300,16 @@ static bool try_repair(const struct options *o)
 	signal(SIGPIPE, SIG_IGN);
 	log_set(o->log_level, o->log_json);
 	listen_for_status(o);
-	const char *why = repair_state(&r, errmsg);
+	const int status = repair_state(&r);
 
-	if (why != NULL)
-		log_error("no automatic repair: %s", why);
 	state_exam_finish(&r.exam);
-	return why == NULL;
+	return status;
+}
+
+void autorepair_init(void)
+{
+	is_retry = getenv(RETRY) != NULL;
+	unsetenv(RETRY);
 }
 
 bool autorepair_is_enabled(const struct options *o)
@@ -235,7 +319,8 @@ bool autorepair_is_enabled(const struct options *o)
 
 void autorepair_exec(char *const args[], const char *refusal)
 {
-	if (setenv(REFUSAL, refusal, 1) == 0)
+	if (setenv(REFUSAL, refusal, 1) == 0 &&
+	    (!is_retry || setenv(RETRY, "1", 1) == 0))
 		program_exec_self(args);
 }
 
@@ -247,11 +332,13 @@ bool autorepair_is_requested(void)
 int autorepair_main(const struct options *o, char *const args[])
 {
 	/* The configuration file was read again, and may have changed. */
-	if (!autorepair_is_enabled(o) || !try_repair(o)) {
+	const int status = autorepair_is_enabled(o) ? try_repair(o) : EX_CONFIG;
+
+	if (status == EX_CONFIG)
 		quote_say("mount", "%s", getenv(REFUSAL));
-		return EX_CONFIG;
-	}
-	sdnotify("STATUS=starting after a repair");
+	if (status != 0)
+		return status;
+	sdnotify("STATUS=starting again");
 	unsetenv(REFUSAL);
 	program_exec_self(args);
 	log_error("cannot start again after the repair: %s", strerror(errno));

@@ -11,17 +11,22 @@
 
 #include "fs/daemon/config/options.h"
 
+/* Remove from the environment what an earlier start of this process has left there. Call
+ * this first, before any thread is created. */
+void autorepair_init(void);
+
 /* Return whether a node with these options repairs itself. They are the ones with which
  * it also waits for its cluster, and rejoins, after its disk was replaced. */
 bool autorepair_is_enabled(const struct options *o);
 
 /* Execute this program with args, and request a repair. refusal is the message to print
- * if the repair does not succeed. Returns only if the program cannot be executed. */
+ * if the repair does not succeed. Returns only if the program cannot be executed, and
+ * then sets errno. */
 void autorepair_exec(char *const args[], const char *refusal);
 bool autorepair_is_requested(void);
 
-/* Perform the requested repair, which can take minutes, and execute this program with
- * args. Returns the exit status if the node cannot start. */
+/* Perform the requested repair, which may wait for the cluster, and execute this program
+ * with args. Returns the exit status if the node cannot start. */
 int autorepair_main(const struct options *o, char *const args[]);
 
 #endif

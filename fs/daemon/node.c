@@ -310,6 +310,8 @@ int node_end(struct node *n, int status, const char *errmsg)
 
 		if (repairs)
 			autorepair_exec(n->args, advice);
+		if (repairs && errno == ENOMEM)
+			status = EX_OSERR;
 		daemonize_fail(&n->daemonize, status, advice);
 		free(advice);
 	}
@@ -400,6 +402,7 @@ static int open_state(struct node *n, char *errmsg)
 int node_main(const struct options *o, char *const args[])
 {
 	program_init();
+	autorepair_init();
 	if (autorepair_is_requested())
 		return autorepair_main(o, args);
 	struct backup *backup = NULL;

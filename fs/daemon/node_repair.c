@@ -15,6 +15,7 @@
 #include "fs/text/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "ring/absent.h"
 
 /* ---- Suggesting a repair command ---- */
 
@@ -109,6 +110,17 @@ static bool has_failed_disk(const struct node *n, const struct gossip_id *id)
 		peer.stall == RING_STALL_DAMAGED);
 }
 
+static bool is_voter(const struct node *n, const struct gossip_id *id)
+{
+	struct gossip_id ids[GOSSIP_PINS_MAX];
+	size_t n_voters = ring_voters(n->ring, ids, GOSSIP_PINS_MAX);
+
+	for (size_t i = 0; i < n_voters; i++)
+		if (gossip_id_equal(&ids[i], id))
+			return true;
+	return false;
+}
+
 void node_report(void *node, const struct gossip_id *inquiry,
 		 const struct gossip_id *about, struct hello_report *out)
 {
@@ -123,6 +135,7 @@ void node_report(void *node, const struct gossip_id *inquiry,
 		return;
 	ring_status(n->ring, &status);
 	out->n_voters = status.n_voters;
+	out->is_nonvoter = !is_voter(n, about);
 	if (status.has_quorum && status.error == 0) {
 		out->has_leader =
 			proof_request(&n->proof, n->ring, inquiry, boot_ms());

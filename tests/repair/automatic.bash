@@ -10,14 +10,14 @@ launch_listed() { # K [ARG...]
 		--join "$(addr 1)" --join "$(addr 2)" --join "$(addr 3)" "${@:2}"
 }
 
-listed_cluster() { # N: 3 or 5
+listed_cluster() { # N: 3 or more
 	local k
 	hosts "$1"
 	ringfs keygen "$BATS_TEST_TMPDIR/key"
 	for k in $(seq "$1"); do launch_listed "$k"; done
 	for k in $(seq "$1"); do
 		started "n$k"
-		wait_for 20 voters "n$k" "$1"
+		wait_for 20 voters "n$k" $(($1 < 5 ? $1 : 5))
 	done
 }
 
@@ -34,4 +34,24 @@ damage_log() { # ID...
 
 waits_because() { # ID REASON
 	wait_for 30 grep "warning: waiting to repair the damaged state: $2" "$(log_of "$1")"
+}
+
+# Start nK with one of the libraries in tests/shim.
+launch_shimmed() { # K SHIM [VARIABLE=VALUE...]
+	ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
+		WRAPPER="env LD_PRELOAD=$TOOLS/../shim/$2.so ${*:3}" launch_listed "$1"
+}
+
+# The daemon has ended with the reason and the usual advice, and has kept its log.
+has_given_up() { # ID REASON
+	has_exited 78 "$1"
+	run -0 tail -n 2 "log/$1"
+	# shellcheck disable=SC2154 # set by bats
+	[[ $output == *"error: no automatic repair: $2"*'run: ringfs repair'* ]] || fail "$output"
+	[ -e "$(segment "$1")" ]
+}
+
+has_exited() { # STATUS ID
+	exits_with "$1" "$(pid_of "$2")"
+	rm "$2.pid"
 }

@@ -14,15 +14,6 @@ local_setup() {
 	claim_noted n3 first
 }
 
-# The daemon has ended with the reason and the usual advice, and has kept its log.
-has_given_up() { # ID REASON
-	exits_with 78 "$(pid_of "$1")"
-	rm "$1.pid"
-	run -0 tail -n 2 "log/$1"
-	[[ $output == *"error: no automatic repair: $2"*'run: ringfs repair'* ]] || fail "$output"
-	[ -e "$(segment "$1")" ]
-}
-
 gives_up() { # K REASON
 	launch_listed "$1"
 	has_given_up "n$1" "$2"
@@ -86,18 +77,15 @@ gives_up() { # K REASON
 	gives_up 3 'the last repair was less than a week ago'
 }
 
-@test "two damaged nodes of three keep their logs, and give up after five minutes" {
-	local k
-	cut_power n2 n3
-	damage_log n2 n3
-	for k in 2 3; do
-		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
-			WRAPPER="env RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so" launch_listed $k
-	done
-	for k in 2 3; do waits_because n$k 'the other nodes have no quorum'; done
-	truncate -s 300 five-minutes
-	mv five-minutes leap
-	for k in 2 3; do has_given_up n$k ''; done
+@test "the record of a repair that is dated in the future does not prevent one" {
+	stop_node n3
+	touch -d '+1 year' n3/state/repaired
+	damage_log n3
+	launch_listed 3
+	is_whole first
+	stop_node n3
+	damage_log n3
+	gives_up 3 'the last repair was less than a week ago'
 }
 
 @test "a node does not repair a state that needs a decision, or with other options" {

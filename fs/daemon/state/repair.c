@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/daemon/state/ballast.h"
 #include "fs/daemon/state/state_impl.h"
 #include "gossip/inquiry.h"
 
@@ -88,10 +89,14 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 	if (rc != 0 && !is_damage(rc))
 		return rc;
 	if (rc != 0) {
+		const int salvage_rc =
+			ring_salvage_log(o->dir, &s->cluster, &s->node, true);
+
+		if (salvage_rc == -ENOMEM)
+			return state_refuse_file(o, salvage_rc, "wal");
 		e->is_unreadable |= is_unreadable(rc);
 		e->branch = ring_witnessed_branch(o->dir);
-		e->is_salvageable = ring_salvage_log(o->dir, &s->cluster,
-						     &s->node, true) == 0;
+		e->is_salvageable = salvage_rc == 0;
 		e->is_correctable = !e->is_salvageable && e->peers.n == 0 &&
 				    ring_correct_log(o->dir, &s->cluster,
 						     &s->node, true) == 0;
@@ -112,15 +117,31 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 	return 0;
 }
 
+static int examine_place(const struct opening *o, struct state_exam *e)
+{
+	char bytes[FILE_MAX];
+	size_t len;
+
+	e->is_moved = state_was_moved(o);
+	if (e->is_moved &&
+	    state_read_file(o->fd, "place", bytes, &len) == -ENOMEM)
+		return state_refuse_file(o, -ENOMEM, "place");
+	return 0;
+}
+
 static void on_known_member(void *data, const char *address)
 {
-	state_peers_add(data, address);
+	struct state_exam *e = data;
+
+	state_peers_add(&e->peers, address);
+	e->n_members++;
 }
 
 static int examine(struct opening *o, struct state_exam *e)
 {
 	state_read_rejoin(o, &e->peers);
-	gossip_known_members(o->dir, on_known_member, &e->peers);
+	if (!gossip_known_members(o->dir, on_known_member, e))
+		e->n_members = -1;
 	if (e->peers.n == 0)
 		state_read_member(o->dir, &e->peers);
 	int rc = examine_identity_and_boot(o, e);
@@ -129,7 +150,9 @@ static int examine(struct opening *o, struct state_exam *e)
 		return rc;
 	e->is_copy = state_has(o, "copied");
 	e->has_left = state_has(o, "left");
-	e->is_moved = state_was_moved(o);
+	rc = examine_place(o, e);
+	if (rc != 0)
+		return rc;
 	if (e->damage == DAMAGE_NONE && !e->is_copy && !e->has_left &&
 	    !state_has_cluster(&e->state) && !state_has(o, "wal")) {
 		record_damage(e, DAMAGE_REPAIRED,
@@ -341,6 +364,13 @@ int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 
 #define RECORD "repaired"
 
+/* A repair that runs out of space is tried again and again. Each attempt would leave a
+ * folder damaged-N, and add BOOT_MARGIN to the start count. */
+static int check_space(const struct opening *o)
+{
+	return ballast_would_fit(o->fd) ? 0 : -ENOSPC;
+}
+
 int state_record_repair(const struct state_exam *e, bool is_complete,
 			char errmsg[RING_ERRMSG_SIZE])
 {
@@ -350,7 +380,9 @@ int state_record_repair(const struct state_exam *e, bool is_complete,
 
 	if (rc != 0)
 		return rc;
-	rc = state_replace_file(o.fd, RECORD, text, strlen(text));
+	rc = is_complete ? 0 : check_space(&o);
+	if (rc == 0)
+		rc = state_replace_file(o.fd, RECORD, text, strlen(text));
 	close(o.fd);
 	return rc < 0 ? state_refuse_file(&o, rc, RECORD) : 0;
 }

@@ -21,6 +21,7 @@ struct state_exam {
 	enum state_damage damage;
 	char what[RING_ERRMSG_SIZE]; /* describes the damage, if any */
 	struct state_peers peers;    /* addresses of the known members */
+	int n_members;		     /* other than this node; -1: unknown */
 	/* The next five do not depend on the damage. */
 	bool is_copy;  /* the cluster has seen a later start of this node */
 	bool is_moved; /* it may be a copy; see state_settle() */
@@ -73,8 +74,8 @@ int state_set_store_aside(const struct state_exam *e, char **aside,
 int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 		    char errmsg[RING_ERRMSG_SIZE]);
 
-/* Record in DIR/repaired that a repair has begun, or is complete. 0, or a negative
- * errno with errmsg. */
+/* Record in DIR/repaired that a repair begins, or is complete. 0, or a negative errno
+ * with errmsg; -ENOSPC also if the disk has too little space to begin one. */
 int state_record_repair(const struct state_exam *e, bool is_complete,
 			char errmsg[RING_ERRMSG_SIZE]);
 
