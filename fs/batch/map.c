@@ -415,6 +415,8 @@ static int run(struct cli *c)
 	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
 	if (remote_is_host())
 		remote_prepare_hints(c, &remote, &batch);
+	else /* --fresh must not join the commands of a `map` that was killed */
+		pool_enter_queue(&batch.pool, c->m.queue, batch.is_fresh);
 	if (n_retries == 0)
 		remove_attempt_limit(c);
 	return remote_is_host() ? remote_run(c, &batch) : batch_run(c, &batch);

@@ -41,6 +41,23 @@ node_and_job() {
 	ends w 0
 }
 
+@test "--fresh waits for the commands of a killed map, even if they ignore SIGTERM" {
+	node_and_job
+	sed -i '1a trap "" TERM' job
+	touch hold-2
+	seq 2 | tee m.in >fresh.in
+	start m map -Q q -j1 ./job
+	wait_for 30 ran 2
+	kill -KILL "${PID[m]}"
+	ends m 137
+	echo new >version
+	start fresh map -Q q -j1 -k --fresh ./job
+	wait_for 30 ran_at_least 3
+	rm hold-2
+	ends fresh 0
+	seq -f '%g new' 2 | cmp - fresh.out
+}
+
 @test "--fresh runs the items again after the clock has stepped back" {
 	RINGFS_CLOCK_S=3600 LD_PRELOAD=$TOOLS/../shim/clock.so \
 		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 node_and_job

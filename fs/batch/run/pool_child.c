@@ -132,7 +132,8 @@ static void close_inherited(const struct cli_mount *m, const struct pool *p,
 		int fd = (int)strtol(names[i], NULL, 10);
 
 		if (fd != kept && fd != m->fd && fd != m->keys_fd &&
-		    fd != p->slots.presence && fcntl(fd, F_GETFD) == FD_CLOEXEC)
+		    fd != p->slots.presence && fd != p->queue_presence &&
+		    fcntl(fd, F_GETFD) == FD_CLOEXEC)
 			close(fd);
 	}
 	cli_list_free(names, n);

@@ -6,7 +6,8 @@
  * an abstract socket, which its watchdog inherits, and never accepts. A new
  * worker connects, and gets the listener's pid from SO_PEERCRED. If that
  * process has exited, its watchdog is still stopping commands. The connection
- * hangs up when the watchdog exits. */
+ * hangs up when the watchdog exits. `map --fresh` waits in the same way for the
+ * commands of a killed `map` in its queue. */
 #include "fs/cli/work/pool.h"
 
 #include <errno.h>
@@ -84,7 +85,7 @@ void pool_parse_slots(const char *verb, struct pool *p)
 }
 
 /* Return the abstract socket address of one of this user's workers that use
- * --slots with the variable `name`. */
+ * `name`, which is the variable of --slots, or a slash and a queue. */
 static struct sockaddr_un worker_address(const char *name, unsigned number)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNIX};
@@ -138,15 +139,32 @@ static int listen_at(const struct sockaddr_un *a)
 	return 0;
 }
 
+/* Return a listening socket for a worker that uses `name`, or 0. */
+static int announce_worker(const char *name, bool awaits_dead)
+{
+	int presence = 0;
+
+	for (unsigned i = 0; i < WORKERS_MAX; i++) {
+		struct sockaddr_un a = worker_address(name, i);
+
+		if (awaits_dead)
+			await_dead_workers_commands(&a);
+		if (presence == 0)
+			presence = listen_at(&a);
+	}
+	return presence;
+}
+
 void pool_await_slots(struct pool *p)
 {
-	struct pool_slots *s = &p->slots;
+	if (p->slots.n > 0)
+		p->slots.presence = announce_worker(p->slots.name, true);
+}
 
-	for (unsigned i = 0; s->n > 0 && i < WORKERS_MAX; i++) {
-		struct sockaddr_un a = worker_address(s->name, i);
+void pool_enter_queue(struct pool *p, const char *queue, bool awaits_dead)
+{
+	char *name = xasprintf("/%s", queue);
 
-		await_dead_workers_commands(&a);
-		if (s->presence == 0)
-			s->presence = listen_at(&a);
-	}
+	p->queue_presence = announce_worker(name, awaits_dead);
+	free(name);
 }
