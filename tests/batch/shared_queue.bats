@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # A batch whose queue also has other jobs, or the items of other runs.
-# shellcheck disable=SC2016 # the commands' own variables
+# shellcheck disable=SC2016,SC2030,SC2031 # the commands' variables; each test's own
 
 load ../helper
 load ../lib/batch
@@ -191,8 +191,9 @@ node_and_job() {
 			before=${before-$(log_index)}
 		done
 		(($(log_index) - before < 3 * 40))
+		exec >&- # end the input while the output is still open
+		ends m 0
 	} >m.in <m.out
-	ends m 0
 }
 
 @test "a batch in RINGFS_QUEUE resumes after a restart, beside a parked job" {
