@@ -323,20 +323,6 @@ tests:
           - exp_labels: {severity: warning, instance: n1, name: ringfs-lead@a.service}
             exp_annotations: {summary: ringfs-lead@a.service keeps restarting on n1; see its journal}
       - {eval_time: 30m, alertname: RingfsServiceRestarts, exp_alerts: []}
-  - name: n1 is repaired after an hour, n2 never, and the record of n3 is dated in the future
-    interval: 5m
-    input_series:
-      - {series: 'ringfs_last_repair_timestamp_seconds{instance="n1"}', values: 0x11 3600x300}
-      - {series: 'ringfs_last_repair_timestamp_seconds{instance="n2"}', values: 0x312}
-      - {series: 'ringfs_last_repair_timestamp_seconds{instance="n3"}', values: 9000000x312}
-    alert_rule_test:
-      - {eval_time: 50m, alertname: RingfsNodeRepaired, exp_alerts: []}
-      - eval_time: 24h50m
-        alertname: RingfsNodeRepaired
-        exp_alerts:
-          - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: The state of n1 was repaired in the last day; check its disk and its log}
-      - {eval_time: 25h10m, alertname: RingfsNodeRepaired, exp_alerts: []}
   - name: most attempts fail for an hour, and the jobs succeed later, are parked, or wait
     interval: 1m
     input_series:

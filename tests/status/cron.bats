@@ -238,9 +238,9 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 
 @test "the rules for Prometheus raise their alerts, and clear them" {
 	need promtool
-	cp "$ROOT/man/examples/alerts.yml" "$ROOT/tests/status/alerts_test.yml" "$BATS_TEST_TMPDIR"
+	cp "$ROOT/man/examples/alerts.yml" "$ROOT"/tests/status/alerts_*.yml "$BATS_TEST_TMPDIR"
 	cd "$BATS_TEST_TMPDIR"
-	promtool test rules alerts_test.yml
+	promtool test rules alerts_*.yml
 }
 
 @test "the dashboard shows one cluster, and only its current numbers" {
