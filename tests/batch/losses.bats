@@ -128,9 +128,11 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 		#!/bin/sh
 		echo >>ran
 		[ "$(wc -l <ran)" -le "$1" ] || exec $2
-		for step in 1 2 3 4; do # each is shorter than the lease of a single node
-			truncate -s +925 leap
+		# The command may start before the start of its attempt is committed. Each
+		# step commits, and is shorter than the lease of a single node.
+		for step in 1 2 3 4 5 6 7 8; do
 			touch "$RINGFS_MOUNT/submit/$RINGFS_TOKEN-$step"
+			truncate -s +925 leap
 		done
 		exit 1
 	EOF
