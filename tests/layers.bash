@@ -152,9 +152,9 @@ room fs/daemon ring/{ring,absent,run,queues}.h fs/{text,log,output} fs/backup/ba
 	ring/recover/recover.h fs/keys/take.h fs/posix/proc.h fs/daemon/{config,state,mount,holder,upgrade,repair}
 
 # The command. What a verb knows:
-verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)
-room fs/front
-room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
+verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/cli/front/title.h)
+room fs/cli/front
+room fs/cli ring/{ring,queues}.h fs/{text,cli/front} fs/ctl/{batch,record}.h fs/output/wire.h \
 	fs/status/{health,word}.h fs/daemon/config/cmdline.h fs/daemon/mount/{mounts,starting}.h \
 	fs/daemon/state/absent.h
 room fs/cli/wait "${verb[@]}"
@@ -162,10 +162,10 @@ room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
 	fs/daemon/state/{location,repair}.h fs/daemon/upgrade/keyfile.h fs/batch/batch.h \
 	gossip/inquiry.h ring/ring.h
-room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/front fs/batch/hosts
+room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/cli/front fs/batch/hosts
 room fs/cli/keys "${verb[@]}" fs/batch/batch.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spill.h
 room fs/cli/report "${verb[@]}" fs/batch/batch.h ring/shards.h fs/status/{health,word}.h
-room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
+room fs/cli/run "${verb[@]}" fs/cli/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" ring/blame.h fs/herald/fence.h fs/daemon/mount/mounts.h \

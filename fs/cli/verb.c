@@ -10,10 +10,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/front/front.h"
+#include "fs/cli/front/silence.h"
 #include "fs/cli/names.h"
 #include "fs/cli/nodes.h"
-#include "fs/front/front.h"
-#include "fs/front/silence.h"
 #include "gossip/base/util.h"
 
 /* ---- Options ---- */

@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/front/title.h"
 #include "fs/cli/proc.h"
 #include "fs/batch/hosts/job.h"
 #include "fs/batch/agent/admission.h"
@@ -25,7 +26,6 @@
 #include "fs/batch/hosts/standing.h"
 #include "fs/batch/hosts/state.h"
 #include "fs/cli/verb.h"
-#include "fs/front/title.h"
 #include "fs/text/item.h"
 
 #define REPORT_MS 1000

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cli/front/title.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/proc.h"
 #include "fs/batch/hosts/basefile.h"
@@ -18,7 +19,6 @@
 #include "fs/batch/hosts/instance.h"
 #include "fs/batch/hosts/workdir.h"
 #include "fs/batch/hosts/state.h"
-#include "fs/front/title.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/fd.h"
 

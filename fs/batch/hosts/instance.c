@@ -14,12 +14,12 @@
 
 #include "fs/batch/ssh/mounter.h"
 #include "fs/cli/cli.h"
+#include "fs/cli/front/title.h"
 #include "fs/cli/nodes.h"
 #include "fs/batch/hosts/net.h"
 #include "fs/batch/hosts/restart.h"
 #include "fs/batch/hosts/workdir.h"
 #include "fs/daemon/mount/mounts.h"
-#include "fs/front/title.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 

@@ -14,8 +14,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/front/title.h"
 #include "fs/cli/proc.h"
-#include "fs/front/title.h"
 #include "fs/text/item.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"

@@ -175,7 +175,7 @@ bool remote_is_host(void)
 		unsetenv(JOB_ROLE); /* a command may run a `map` of its own */
 	}
 	/* Stdout is a socket to the agent. Duplicate it now, because the
-	 * wrapper process (fs/front) replaces stdout with a pipe. */
+	 * wrapper process (fs/cli/front) replaces stdout with a pipe. */
 	if (role == ROLE_READER && wire.in < 0)
 		wire.in = wire.out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
 	return role != 0;

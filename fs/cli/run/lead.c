@@ -23,8 +23,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/front/silence.h"
 #include "fs/daemon/mount/mounts.h"
-#include "fs/front/silence.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h" /* RING_VALUE_MAX */
 

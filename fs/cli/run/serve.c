@@ -23,8 +23,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/front/silence.h"
 #include "gossip/base/text.h"
-#include "fs/front/silence.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 

@@ -18,15 +18,15 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/front/front.h"
+#include "fs/cli/front/silence.h"
+#include "fs/cli/front/title.h"
 #include "fs/cli/run/proc_tree.h"
 #include "fs/cli/run/oom.h"
 #include "fs/cli/run/relay.h"
 #include "fs/cli/run/watchdog.h"
 #include "fs/daemon/sdnotify.h"
-#include "fs/front/front.h"
-#include "fs/front/silence.h"
 #include "fs/herald/fence.h"
-#include "fs/front/title.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
@@ -135,7 +135,7 @@ static bool reap_children(pid_t watchdog, int *status)
 }
 
 /* Forward signals to the watchdog until it exits, or until the wait for a hung
- * daemon times out (fs/front/silence.h). Returns a wait status. */
+ * daemon times out (fs/cli/front/silence.h). Returns a wait status. */
 static int forward_signals(pid_t watchdog, int signals, const sigset_t *set)
 {
 	siginfo_t info;

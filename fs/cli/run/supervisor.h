@@ -51,7 +51,7 @@ struct supervisor_config {
 	/* The user's process, if the caller is only its child; else 0. */
 	pid_t parent;
 	/* If the daemon hangs after this boot_ms() time and before the first
-	 * command, exit with CLI_LATE (fs/front/silence.h). 0: never. */
+	 * command, exit with CLI_LATE (fs/cli/front/silence.h). 0: never. */
 	uint64_t deadline_ms;
 };
 

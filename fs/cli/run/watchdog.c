@@ -17,10 +17,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cli/front/silence.h"
 #include "fs/cli/run/descendants.h"
 #include "fs/cli/run/lease.h"
 #include "fs/cli/run/proc_tree.h"
-#include "fs/front/silence.h"
 #include "fs/herald/fence.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/front/silence.h"
+#include "fs/cli/front/silence.h"
 
 #include <assert.h>
 #include <fcntl.h>

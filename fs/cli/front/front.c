@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/front/front.h"
+#include "fs/cli/front/front.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/front/silence.h"
+#include "fs/cli/front/silence.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 

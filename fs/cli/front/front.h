@@ -11,8 +11,8 @@
  * abandons the child.
  *
  * For subcommands that run commands, the supervisor acts as the front. */
-#ifndef FS_FRONT_FRONT_H
-#define FS_FRONT_FRONT_H
+#ifndef FS_CLI_FRONT_FRONT_H
+#define FS_CLI_FRONT_FRONT_H
 
 #include <signal.h>
 #include <stdbool.h>

@@ -8,8 +8,8 @@
  * silence_has_ended().
  *
  * Thread: any, in the watching process or in a child that it has forked. */
-#ifndef FS_FRONT_SILENCE_H
-#define FS_FRONT_SILENCE_H
+#ifndef FS_CLI_FRONT_SILENCE_H
+#define FS_CLI_FRONT_SILENCE_H
 
 #include <stdbool.h>
 #include <stdint.h>

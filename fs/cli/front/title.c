@@ -3,7 +3,7 @@
  * environment, but ringfs reads the environment of its other processes.
  * PR_SET_MM_MAP instead points the kernel to a new buffer, and needs no
  * privilege. */
-#include "fs/front/title.h"
+#include "fs/cli/front/title.h"
 
 #include <fcntl.h>
 #include <stdint.h>

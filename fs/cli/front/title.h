@@ -6,8 +6,8 @@
  * The role is inserted after the subcommand. The process name, the other
  * arguments and /proc/PID/environ do not change, so pidof(1) and pgrep(1) still
  * find the process. A kernel without CONFIG_CHECKPOINT_RESTORE shows no titles. */
-#ifndef FS_FRONT_TITLE_H
-#define FS_FRONT_TITLE_H
+#ifndef FS_CLI_FRONT_TITLE_H
+#define FS_CLI_FRONT_TITLE_H
 
 /* Turn titles on for this process and those that it forks. Without this call,
  * the functions below do nothing. */
