@@ -42,6 +42,7 @@ struct talk {
 	bool wants_placed;
 	bool is_stalled;		    /* see talk_stall() */
 	bool was_rerouted, has_fallen_back; /* see talk_fall_back() */
+	bool is_for_own_key; /* its caller's node held the key when it asked */
 	unsigned n_given;
 
 	/* The following is used while it waits at a desk. */
@@ -229,7 +230,8 @@ static bool may_fall_back(const struct talk *t)
 {
 	const struct talks *ts = t->all;
 
-	return is_one_way(t) && ts->router->is_unheld(ts->data, t->topic.key);
+	return is_one_way(t) && (t->is_for_own_key ||
+				 ts->router->is_unheld(ts->data, t->topic.key));
 }
 
 /* A request to a member by name is local wherever it has arrived. So is one whose
@@ -246,8 +248,10 @@ static bool is_local(const struct talk *t)
 		return false;
 	if (ts->router->is_finished(ts->data, t->topic.key))
 		return true;
-	return (t->has_fallen_back || strchr(t->topic.key, '/') != NULL) &&
-	       may_fall_back(t);
+	if (t->has_fallen_back)
+		return may_fall_back(t);
+	return strchr(t->topic.key, '/') != NULL && is_one_way(t) &&
+	       ts->router->is_unheld(ts->data, t->topic.key);
 }
 
 static void forward(struct talk *t)
@@ -517,10 +521,15 @@ static int place(struct talk *t, uint64_t now_ms)
 
 int talk_ask(struct talk_end *e, uint64_t now_ms)
 {
+	struct talk *t = e->talk;
+	const struct talks *ts = t->all;
+
 	assert(e->side == TALK_ASKER);
-	if (e->talk->is_held_back && !is_local(e->talk))
+	if (t->is_held_back && !is_local(t))
 		return -EREMOTE;
-	return place(e->talk, now_ms);
+	t->is_for_own_key = !t->is_held_back && ts->router != NULL &&
+			    !ts->router->is_unheld(ts->data, t->topic.key);
+	return place(t, now_ms);
 }
 
 void talk_want_placed(struct talk_end *e)

@@ -187,8 +187,8 @@ void talk_place(struct talk_end *e);
  * asker is told. */
 void talk_pass(struct talk_end *e, uint64_t now_ms);
 /* Call this if no handler of another node gets the request. A one-way request that
- * came from the desk of this node returns to it, unless a node holds its key.
- * Returns whether it did; then e has left. */
+ * came from the desk of this node returns to it, if this node held its key at first,
+ * or no node holds it now. Returns whether it did; then e has left. */
 bool talk_fall_back(struct talk_end *e, uint64_t now_ms);
 
 /* The handler learns the request now, so it has begun. */

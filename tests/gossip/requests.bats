@@ -295,14 +295,24 @@ move_key_to_n1() {
 	run ! grep one-way "$(log_of n2)"
 }
 
-@test "a one-way request is logged if its key moves to a node without a handler" {
+key_owned_by() { # NODE: sets KEY to a name whose ring owner that is
+	local i
+	wait_for 10 bash -c "[ \$(readlink n2/mnt/route/job{1..100} | sort -u | wc -l) = 2 ]"
+	for i in {1..100}; do
+		[ "$(readlink "n2/mnt/route/job$i")" != "../peers/$1" ] || KEY=job$i
+	done
+}
+
+@test "a one-way request for an unclaimed key is logged if a node without a handler claims it" {
 	nodes 2
 	occupy_handler
 	run -1 bash -c 'echo >n2/mnt/call/pay/.n1' # its caller has the error
-	echo >n2/mnt/call/pay/k
-	move_key_to_n1
+	key_owned_by n2
+	echo >"n2/mnt/call/pay/$KEY"
+	touch "n1/mnt/keys/$KEY"
+	sync n2/mnt/status
 	echo >go
-	wait_for 5 grep "dropped a one-way request to 'pay' for 'k'.*not supported" "$(log_of n2)"
+	wait_for 5 grep "dropped a one-way request to 'pay' for '$KEY'.*not supported" "$(log_of n2)"
 	[ "$(grep -c one-way "$(log_of n2)")" = 1 ]
 	[ "$(<runs)" = .n2 ]
 }
@@ -332,13 +342,41 @@ move_key_to_n1() {
 	[[ $output == *"No route to host" ]]
 }
 
+# Queue a one-way request on n2 for its job, and move that job to n1.
+report_and_move() {
+	local q=mnt/queues/q
+	mkdir n2/$q
+	touch n2/$q/keys/job
+	echo >n2/$q/call/pay/job
+	rm n2/$q/owned/job
+	sync n1/mnt/status
+	touch n1/$q/keys/job
+	sync n2/mnt/status
+}
+
+@test "a job's one-way request stays if the key's next holder has no handler" {
+	nodes 2
+	occupy_handler
+	report_and_move
+	echo >go
+	wait_for 10 grep -qx job runs
+	run ! grep one-way "$(log_of n2)"
+}
+
+@test "a job's one-way request goes to a handler of the key's next holder" {
+	nodes 2
+	serve n1 pay -- sh -c 'echo "$RINGFS_KEY" >>moved'
+	wait_for 5 asks n1 pay .n1
+	occupy_handler
+	report_and_move
+	echo >go
+	wait_for 10 grep -qx job moved
+	[ "$(<runs)" = .n2 ]
+}
+
 # Queue a one-way request on n2 for a key whose ring owner is n1, and finish the key.
 report_and_finish() {
-	local i
-	wait_for 10 bash -c 'readlink n2/mnt/route/job{1..100} | grep -q n1'
-	for i in {1..100}; do
-		[ "$(readlink "n2/mnt/route/job$i")" != ../peers/n1 ] || KEY=job$i
-	done
+	key_owned_by n1
 	touch "n2/mnt/keys/$KEY"
 	echo >"n2/mnt/call/pay/$KEY"
 	rm "n2/mnt/owned/$KEY"
