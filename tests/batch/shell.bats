@@ -164,6 +164,22 @@ dry() { # ARG...
 	EOF
 }
 
+@test "nested maps share results only if no function has an outer item" {
+	batch_node
+	export RINGFS_BIN
+	local inner='export -f f; "$RINGFS_BIN" map -r --shell bash -I @ -c "f @" ::: 1'
+	run -0 ringfs map -r -k -j1 --shell bash -c 'f() { echo {}$1; }; '"$inner" ::: A B
+	[ "$(grep -v ^ringfs: <<<"$output" | xargs)" = "A1 B1" ]
+	run -0 ringfs map -r -j1 --shell bash -c ': {}; f() { echo $1 >>ran; }; '"$inner" ::: A B
+	[ "$(<ran)" = 1 ]
+}
+
+@test "a script can have 1,300 placeholders" {
+	batch_node
+	run -0 ringfs map -r --attempts 1 -c "echo $(yes {} | head -n 1300 | xargs) | wc -w" ::: 'a b'
+	[ "$output" = 2600 ]
+}
+
 @test "a script can pass ringfs_1 and ringfs_placeholder on to a function itself" {
 	batch_node
 	run -0 ringfs map -r --attempts 1 --shell bash -c 'f() { echo out/{}; }; bash -c "echo \"\$ringfs_1\""

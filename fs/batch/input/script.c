@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -505,29 +506,28 @@ void script_finish(struct script *s)
  * ID is a hash of the script, so a nested `map` replaces only ringfs_N. GUARD is empty. A
  * function that has none of the variables, as under ssh or sudo, fails on expanding it,
  * instead of using an empty item. */
-#define GUARD "ringfs_placeholder"
+#define GUARD	     "ringfs_placeholder"
+#define ARGUMENT_MAX (128 << 10) /* the kernel's limit for the script */
 
-static uint32_t script_id(const struct script *s)
+/* id is the script's hash, or empty for a script that has only ringfs_N. */
+static void put_variables(const struct script *s, size_t n, const char *id,
+			  struct text *out)
 {
-	return XXH32(s->source.at, s->source.len, 0);
-}
-
-static void put_variables(const struct script *s, size_t n, struct text *out)
-{
-	uint32_t id = script_id(s);
 	bool is_word = !s->placeholders[n - 1].must_be_number;
 
-	text_printf(out,
-		    "%s${ringfs_%x_%zu-${ringfs_%x_env_%zu-"
-		    "${" GUARD "?}$ringfs_%zu}}%s",
-		    is_word ? "${0+\"" : "", id, n, id, n, n,
-		    is_word ? "\"}" : "");
+	text_puts(out, is_word ? "${0+\"" : "");
+	if (id[0] != '\0')
+		text_printf(out, "${ringfs_%s_%zu-${ringfs_%s_env_%zu-", id, n,
+			    id, n);
+	text_printf(out, "${" GUARD "?}$ringfs_%zu", n);
+	text_puts(out, id[0] != '\0' ? "}}" : "");
+	text_puts(out, is_word ? "\"}" : "");
 }
 
-/* Append the script to out, replacing placeholder i with values[i], or with ringfs_N if
- * that is NULL. If values is NULL, use all three variables. */
-static void put_body(const struct script *s, char *const *values,
-		     struct text *out)
+/* Append the script to out. With an id, each placeholder becomes its variables.
+ * Otherwise placeholder i becomes values[i], or ringfs_N if that is NULL. */
+static void put_body(const struct script *s, const char *id,
+		     char *const *values, struct text *out)
 {
 	const char *at = s->source.at;
 
@@ -542,8 +542,8 @@ static void put_body(const struct script *s, char *const *values,
 			continue;
 		}
 		text_puts(out, m->quote[0] != '\0' ? "'" : "");
-		if (values == NULL)
-			put_variables(s, i + 1, out);
+		if (id != NULL)
+			put_variables(s, i + 1, id, out);
 		else if (m->must_be_number)
 			text_printf(out, "${ringfs_%zu}", i + 1);
 		else
@@ -554,22 +554,61 @@ static void put_body(const struct script *s, char *const *values,
 	text_add(out, at, (size_t)(s->source.at + s->source.len - at));
 }
 
-void script_put(const struct script *s, struct text *out)
+static void put_script(const struct script *s, const char *id, struct text *out)
 {
-	uint32_t id = script_id(s);
-
 	for (size_t n = 1; n <= s->n_placeholders; n++) {
-		text_printf(out, "ringfs_%x_%zu=${%zu}; ", id, n, n);
-		text_printf(out, "export ringfs_%x_env_%zu=\"${%zu}\" ", id, n,
-			    n);
-		text_printf(out, "ringfs_%zu=\"${%zu}\"; ", n, n);
+		text_printf(out, "export ringfs_%zu=\"${%zu}\"", n, n);
+		if (id[0] != '\0') {
+			text_printf(out, " ringfs_%s_env_%zu=\"${%zu}\"", id, n,
+				    n);
+			text_printf(out, "; ringfs_%s_%zu=${%zu}", id, n, n);
+		}
+		text_puts(out, "; ");
 	}
 	if (s->n_placeholders > 0)
 		text_printf(out, "export " GUARD "=; shift %zu; ",
 			    s->n_placeholders);
-	put_body(s, NULL, out);
+	put_body(s, id, NULL, out);
 	if (s->appends)
 		text_puts(out, " \"$@\"");
+}
+
+void script_put(const struct script *s, struct text *out)
+{
+	const size_t start = out->len;
+	char id[sizeof("ffffffff")];
+
+	(void)snprintf(id, sizeof(id), "%x",
+		       (unsigned)XXH32(s->source.at, s->source.len, 0));
+	put_script(s, id, out);
+	if (out->len - start < ARGUMENT_MAX)
+		return;
+	/* That takes over 700 placeholders. They fit with one variable each. */
+	out->len = start;
+	put_script(s, "", out);
+}
+
+static bool is_mentioned(char *const *env, const char *name, size_t len)
+{
+	for (; *env != NULL; env++)
+		if (*env != name &&
+		    memmem(*env, strlen(*env), name, len) != NULL)
+			return true;
+	return false;
+}
+
+uint64_t script_hash_outer_items(char *const *env)
+{
+	uint64_t sum = 0; /* does not depend on their order */
+
+	for (char *const *at = env; *at != NULL; at++) {
+		int len = 0;
+
+		(void)sscanf(*at, "ringfs_%*[0-9a-f]_env_%*[0-9]%n", &len);
+		if (len > 0 && is_mentioned(env, *at, (size_t)len))
+			sum += XXH3_64bits(*at, strlen(*at));
+	}
+	return sum;
 }
 
 /* Return whether a literal value in place of m could merge with the adjacent
@@ -623,7 +662,7 @@ void script_put_for_display(const struct script *s, const struct row *r,
 		free(text);
 		text_puts(out, "; ");
 	}
-	put_body(s, values, out);
+	put_body(s, NULL, values, out);
 	if (s->appends)
 		put_columns(r, out);
 	for (size_t i = 0; i < s->n_placeholders; i++)

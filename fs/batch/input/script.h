@@ -67,6 +67,10 @@ void script_finish(struct script *s);
  * the values of the placeholders as arguments, followed by the columns. */
 void script_put(const struct script *s, struct text *out);
 
+/* Return a hash of the values that the exported functions in env take from the
+ * placeholders of an outer script, or 0 if there are none. */
+uint64_t script_hash_outer_items(char *const *env);
+
 /* Append an equivalent script for display, with the values of r filled in. */
 void script_put_for_display(const struct script *s, const struct row *r,
 			    const char *slot, struct text *out);

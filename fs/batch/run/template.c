@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "fs/batch/input/operand.h"
 #include "fs/cli/verb.h"
@@ -295,6 +296,7 @@ char *template_queue_name(const struct template *t, const char *dir,
 			  const char *variant)
 {
 	const char *outer = cli_job_queue();
+	const uint64_t outer_items = script_hash_outer_items(environ);
 	char digest[ITEM_DIGEST_SIZE];
 	struct text line = {0};
 
@@ -313,6 +315,10 @@ char *template_queue_name(const struct template *t, const char *dir,
 	add_part(&line, "/shell ", t->shell);
 	add_part(&line, "/names ", t->named.base);
 	add_part(&line, "/", variant);
+	/* Workers have the environment of one `map`, so a function of the outer script
+	 * would get the wrong item in a shared queue. */
+	if (outer_items != 0)
+		text_add(&line, &outer_items, sizeof(outer_items));
 	item_digest(line.base, line.len, digest);
 	text_finish(&line);
 	return xasprintf("%s-%.*s", program_of(t), QUEUE_DIGITS, digest);
