@@ -38,6 +38,7 @@
 #include "ring/ring_impl.h"
 
 #define NO_SUCH_TOKEN UINT64_MAX
+#define REFUSALS_MAX  3 /* see may_be_withdrawn() */
 
 /* ---- Answering ---- */
 
@@ -282,6 +283,7 @@ void request_expedite(struct ring *r, struct ring_pending *p)
 {
 	struct ring_pending *other = r->requests.first, *next;
 
+	p->is_urgent = true;
 	for (; other != p; other = next) {
 		next = other->next;
 		if (other->tried)
@@ -554,6 +556,25 @@ static bool take_answer(struct ring *r, struct ring_pending *p, size_t i,
 	return set_leaving(r, &p->ops[i], false);
 }
 
+/* Return whether the submission op was refused because of an empty one that another node
+ * may be withdrawing. If its producer was killed inside open(2), that node can send the
+ * withdrawal only after the key is committed, and the producer's repetition can be faster.
+ * The refusal has made the key stay, so the withdrawal parks it, and asking again replaces
+ * it. Each refusal takes a commit, so the wait adapts to the speed of the cluster. */
+static bool may_be_withdrawn(const struct ring *r, const struct ring_op *op,
+			     const struct machine_answer *a)
+{
+	if (op->type != RING_SUBMIT || a->rc != -EEXIST ||
+	    machine_level(r->keys) < RING_REPEATED_SUBMISSION_LEVEL)
+		return false;
+	const struct ring_key *key = machine_find_id(r->keys, a->id);
+
+	return key != NULL && key->queue == RING_TOP && key->note_len == 0 &&
+	       key->claimer != r->life.self &&
+	       (key->submitting ? key->flags & RING_FLAG_PARTIAL
+				: ring_key_is_replaceable(key));
+}
+
 /* Return whether p has done nothing, and its answers would mislead its caller. The key that
  * caused a refusal may also have been finished before the caller adopted p. */
 static bool must_ask_again(const struct ring *r, const struct ring_pending *p,
@@ -564,7 +585,9 @@ static bool must_ask_again(const struct ring *r, const struct ring_pending *p,
 	for (size_t i = 0; i < p->n_ops; i++) {
 		if (answers[i].rc == 0)
 			return false;
-		misleads |= has_met_withdrawal(r, &answers[i]);
+		misleads |= has_met_withdrawal(r, &answers[i]) ||
+			    (p->n_refusals < REFUSALS_MAX &&
+			     may_be_withdrawn(r, &p->ops[i], &answers[i]));
 	}
 	return misleads;
 }
@@ -584,6 +607,7 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 	r->requests.stalled = false;
 	if (p->req != NULL && rc == 0 && must_ask_again(r, p, answers)) {
 		p->is_adopted = p->tried = p->in_doubt = false;
+		p->n_refusals++;
 		link_pending(r, p);
 		return;
 	}

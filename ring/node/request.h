@@ -20,6 +20,8 @@ struct ring_pending {
 	bool tried;	    /* in some term: it may be in the log */
 	bool late;	    /* the deadline has passed */
 	bool is_adopted;    /* it was sent before its caller began */
+	bool is_urgent;	    /* see request_expedite() */
+	uint8_t n_refusals; /* see may_be_withdrawn() */
 	bool in_doubt;	    /* a store has replaced entries that may have held
 			     * its answer */
 	bool last_of_batch; /* when this one is answered, one message less is
@@ -57,7 +59,8 @@ bool request_accept(struct ring *r, struct ring_request *req);
  * checks is_answered itself. */
 void request_answer(struct ring *r, struct ring_request *req, int rc);
 struct ring_request *request_take_done(struct ring *r);
-/* Move the requests that precede p, and have never been sent, to the end. */
+/* Move the requests that precede p, and have never been sent, to the end. p does not
+ * wait for other requests to share its commit. */
 void request_expedite(struct ring *r, struct ring_pending *p);
 /* Find the key with the name of op, in its queue. */
 struct ring_key *request_key(const struct ring *r, const struct ring_op *op);

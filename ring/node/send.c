@@ -8,7 +8,8 @@
  * way, requests are gathered until it is applied, as in Nagle's algorithm, but
  * no longer than GATHER_MS after it was sent: on a slow disk or link, commits
  * must overlap. Nothing waits for a single operation, which is mostly the close
- * of the same caller's last file. A corked request waits even if nothing is under
+ * of the same caller's last file. A withdrawal does not wait either, because it races
+ * with its producer's repetition. A corked request waits even if nothing is under
  * way, until its cork_ms has passed or another request must be sent. */
 #include <stdlib.h>
 
@@ -172,8 +173,11 @@ void send_run(struct ring *r)
 	all->send_ms = UINT64_MAX;
 	if (!leads && (!r->life.is_up || ring_other_leader(r) == NULL))
 		return;
-	if (*in_flight > 0 && r->now_ms < all->gather_ms) {
-		if (r->inbox.first != NULL || first_waiting(r) != NULL)
+	const struct ring_pending *first = first_waiting(r);
+
+	if (*in_flight > 0 && r->now_ms < all->gather_ms &&
+	    (first == NULL || !first->is_urgent)) {
+		if (r->inbox.first != NULL || first != NULL)
 			all->send_ms = all->gather_ms;
 		return;
 	}

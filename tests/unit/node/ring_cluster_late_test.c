@@ -444,6 +444,35 @@ static void test_abandoned_note(void)
 	end_cluster();
 }
 
+static void test_repeat_elsewhere(void)
+{
+	const struct ring_args partial = {.flags = RING_FLAG_PARTIAL};
+	struct asked again = {
+		.op = {.type = RING_SUBMIT, .name = "k", .args = partial}};
+
+	if (known_level < RING_REPEATED_SUBMISSION_LEVEL)
+		return;
+	cluster();
+	check_int(ask_with(slow, RING_SUBMIT, "k", partial), 0);
+	check_int(ask_with(other, RING_SUBMIT, "k", partial), -EEXIST);
+	check_int(ask(slow, RING_FINISH, "k"), 0);
+	check_int(ask_with(slow, RING_SUBMIT, "k", partial), 0);
+	settle();
+	const struct ring_key *key = key_on(slow, "k");
+	uint64_t id = key->id, token = key->token;
+
+	submit(head, &again);
+	wait_until(5, ring_rare(key_on(head, "k")->extra)->is_promised,
+		   "a refusal");
+	ring_withdraw(hosts[slow].ring, id, token);
+	hosts[slow].due_ms = 0;
+	check_int(await(&again), 0);
+	check_int(key_on(head, "k")->claimer, ring_self(hosts[head].ring));
+	ok("a repetition that overtakes the withdrawal of its first try "
+	   "succeeds");
+	end_cluster();
+}
+
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
@@ -453,7 +482,7 @@ static void all(uint64_t seed)
 		test_force_new_attempt, test_edited,
 		test_force_resubmitted, test_force_running,
 		test_force_one_step,	test_repeat,
-		test_abandoned_note};
+		test_abandoned_note,	test_repeat_elsewhere};
 
 	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
 	     known_level++)
