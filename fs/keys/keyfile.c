@@ -69,6 +69,14 @@ static void on_created(struct call *c, int rc)
 	call_reply(c, rc);
 }
 
+void keyfile_prepare_create(struct call *c, enum ring_op_type op)
+{
+	call_set_op(c, op);
+	c->op.note = c->note.base;
+	c->op.note_len = (uint32_t)c->note.len;
+	c->op.args.queue = c->queue;
+}
+
 void keyfile_receive(struct call *c, enum ring_op_type op,
 		     void (*done)(struct call *c, int rc))
 {
@@ -76,10 +84,7 @@ void keyfile_receive(struct call *c, enum ring_op_type op,
 		done(c, -EPERM);
 		return;
 	}
-	call_set_op(c, op);
-	c->op.note = c->note.base;
-	c->op.note_len = (uint32_t)c->note.len;
-	c->op.args.queue = c->queue;
+	keyfile_prepare_create(c, op);
 	if (op == RING_CLAIM && c->what == CALL_CREATE)
 		sharing_commit(c, done);
 	else

@@ -33,6 +33,8 @@ uint32_t keyfile_queue_of(struct tree *t, uint64_t id);
 /* Make the key c->name. op is RING_CLAIM or RING_SUBMIT. */
 void keyfile_create(struct call *c, enum ring_op_type op);
 
+/* Only fill in c->op, to make that key with the note c->note. */
+void keyfile_prepare_create(struct call *c, enum ring_op_type op);
 /* The operation of c has made its key. */
 void keyfile_set_created(struct call *c);
 /* Make the key c->name as a submission, with a file that is open for writing. Its
@@ -84,6 +86,7 @@ void keyfile_load(struct tree *t, struct handle *h, struct bytes_in *in);
 /* What a file of keyfile_submit() has besides. */
 struct submission {
 	struct producers producers;
+	pid_t tid; /* of its creator; 0 after an upgrade */
 	int error; /* why it will be withdrawn; all later writes fail */
 };
 

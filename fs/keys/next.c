@@ -126,6 +126,7 @@ static void open_next(struct call *c)
 		.queue = c->queue,
 		.uid = c->uid,
 		.gid = c->gid,
+		.tid = c->pid,
 		.is_nowait = (c->fi.flags & O_NONBLOCK) != 0,
 		.is_unsupervised = true,
 		.on_taken = on_key_taken,

@@ -4,6 +4,8 @@
 #include <errno.h>
 
 #include "fs/keys/keyfile_impl.h"
+#include "fs/posix/proc.h"
+#include "fs/vfs/sharing.h"
 #include "gossip/base/util.h"
 
 struct submission *keyfile_add_submission(struct handle *h)
@@ -17,10 +19,15 @@ struct submission *keyfile_add_submission(struct handle *h)
 
 static void on_submitted(struct call *c, int rc)
 {
-	if (rc == 0) {
+	if (rc == 0 && c->req != NULL) {
 		keyfile_set_created(c);
-		producers_init(&keyfile_add_submission(c->handle)->producers,
-			       c->pid);
+		struct submission *s = keyfile_add_submission(c->handle);
+
+		s->tid = c->pid;
+		producers_init(&s->producers, c->pid);
+	} else if (rc == 0 && !c->tree->draining) {
+		/* The open has failed after its commit, or its caller was killed. */
+		ring_withdraw(c->tree->ring, c->op.got_id, c->op.got_token);
 	}
 	call_reply(c, rc);
 }
@@ -28,7 +35,8 @@ static void on_submitted(struct call *c, int rc)
 void keyfile_submit(struct call *c)
 {
 	c->op.args.flags = submission_flags(c->tree);
-	keyfile_receive(c, RING_SUBMIT, on_submitted);
+	keyfile_prepare_create(c, RING_SUBMIT);
+	sharing_submit(c, proc_process_of(c->pid), on_submitted);
 }
 
 /* Reply to the close that marked the note as complete. The key is offered even if

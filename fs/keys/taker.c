@@ -11,6 +11,7 @@
 
 #include "fs/keys/dirs.h"
 #include "fs/keys/worker.h"
+#include "fs/vfs/sharing.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -194,11 +195,15 @@ static void add_take_op(struct takes **takes, struct taker *k,
 {
 	if (*takes == NULL) {
 		*takes = xcalloc(1, sizeof(**takes));
-		(*takes)->request = (struct ring_request){
-			.cb = on_takes_committed, .data = *takes};
+		(*takes)->request =
+			(struct ring_request){.cb = on_takes_committed,
+					      .data = *takes,
+					      .cork_ms = UINT8_MAX};
 	}
 	struct ring_request *r = &(*takes)->request;
 
+	r->cork_ms = (uint8_t)least(r->cork_ms,
+				    sharing_cork_ms(k->tree, k->config.tid));
 	r->ops = xgrown(r->ops, r->n_ops, &(*takes)->cap_ops, sizeof(*r->ops));
 	r->ops[r->n_ops] =
 		with_credentials(k, (struct ring_op){.type = RING_TAKE,
@@ -357,7 +362,11 @@ static void request_next_key(struct taker *k)
 				 .args = {.queue = k->config.queue,
 					  .is_nowait = k->config.is_nowait}});
 	k->request = (struct ring_request){
-		.ops = &k->op, .n_ops = 1, .cb = on_next_result, .data = k};
+		.ops = &k->op,
+		.n_ops = 1,
+		.cb = on_next_result,
+		.data = k,
+		.cork_ms = sharing_cork_ms(t, k->config.tid)};
 	move_to_list(k, &takers_of(t)->asking);
 	ring_submit(t->ring, boot_ms(), &k->request);
 }

@@ -17,6 +17,7 @@ struct taker_config {
 	uint32_t queue;
 	uid_t uid;
 	gid_t gid;
+	pid_t tid; /* the thread that waits, for sharing_cork_ms(); or 0 */
 	/* Ask once, and fail with -EAGAIN if no key may start. Only in queues. */
 	bool is_nowait;
 	bool is_unsupervised;	   /* as in struct ring_args */

@@ -21,6 +21,9 @@ struct caller {
 	/* For sharing.c. The record is not freed while retry is set. */
 	struct retry *retry;
 	bool names_target; /* its last rename looked up the target directory */
+	/* When its last retry ended, or 0, and whether that was a submission. */
+	uint64_t shared_ms;
+	bool is_producer;
 
 	/* For fuse/rename.c: the key that the thread looked up last. */
 	struct found_key {

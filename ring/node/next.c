@@ -186,13 +186,29 @@ static bool is_watcher_count_settled(const struct pool *p)
 
 /* ---- Requests to the leader ---- */
 
+/* Return how long a request for the n newest callers of p may be delayed. */
+static uint8_t cork_ms_for(const struct pool *p, int64_t n)
+{
+	const struct taker *k = p->takers;
+	uint8_t ms = n > 0 && k != NULL ? UINT8_MAX : 0;
+
+	for (; ms > 0 && n > 0; n--) {
+		k = k->prev;
+		ms = (uint8_t)least(ms, k->req->cork_ms);
+		if (k == p->takers)
+			break;
+	}
+	return ms;
+}
+
 static void submit_pool_op(struct ring *r, struct pool *p, struct ring_op op,
 			   int64_t change)
 {
 	struct ask *a = xcalloc(1, sizeof(*a));
 
 	a->op = op;
-	a->req = (struct ring_request){.ops = &a->op, .n_ops = 1};
+	a->req = (struct ring_request){
+		.ops = &a->op, .n_ops = 1, .cork_ms = cork_ms_for(p, change)};
 	a->pool = p;
 	a->change = change;
 	p->pending_change += change;

@@ -142,6 +142,27 @@ static void test_waiting_for_lock(void)
 	   "death is noticed");
 }
 
+static void test_cork(void)
+{
+	struct rig *r = begin(false);
+	const pid_t member = USER_TID + 20;
+
+	for (; r->pid < (uint32_t)member; r->pid++)
+		check_int(finish(r), ESTALE);
+	check_int(finish(r), ESTALE);
+	check_int(look_up_owned(r), 0);
+	check_int(finish(r), 0);
+	check(sharing_cork_ms(r->tree, member) > 0, "a member is not delayed");
+	check_int(sharing_cork_ms(r->tree, member + 1), 0);
+	check_int(sharing_cork_ms(r->tree, 0), 0);
+	pass(r, 200, 'R');
+	check(sharing_is_busy(r->tree), "the other callers are gone");
+	check_int(sharing_cork_ms(r->tree, member), 0);
+	rig_destroy(r);
+	ok("takes and writes wait for a batch only if their thread has just "
+	   "shared a commit");
+}
+
 /* The thread tid looks up "k" in owned/, and then in recover/ after it has moved there. */
 static int look_up_moved(struct rig *r, pid_t tid, bool calls_between)
 {
@@ -179,6 +200,7 @@ int main(void)
 	test_no_retry();
 	test_not_repeated();
 	test_reused_tid();
+	test_cork();
 	test_restarted_rename();
 	test_waiting_for_lock();
 	test_result_is_kept('D', 600000, 0);
