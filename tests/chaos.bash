@@ -9,9 +9,9 @@
 # finished, that values survive, that no health condition is left, and that every
 # process ends. With SIEGE=1, an attacker is active all the time (siege.bash).
 #
-# Producers get signals, and repeat failed submissions on any node. None of their jobs
-# may be lost (chaos/producer.py). Requests for the moving keys must arrive whole or fail
-# (chaos/requests.py).
+# Producers get signals or are killed, and repeat failed submissions on any node. None of
+# their jobs may be lost (chaos/producer.py). Requests for the moving keys must arrive
+# whole or fail (chaos/requests.py).
 #
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""A producer for chaos.bash that handles signals and repeats its calls.
+"""A producer for chaos.bash that handles signals, is killed, and repeats its calls.
 
 producer.py run SEED MOUNT...   submits jobs until SIGTERM, and prints their results
 producer.py check MOUNT         reads those results, and fails if a job is lost
@@ -10,12 +10,17 @@ that is whole or parked. Nothing works on these jobs, so they all remain for the
 """
 import collections
 import contextlib
+import ctypes
 import errno
 import os
 import random
 import signal
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
+
+BURST = 4  # jobs that begin together on one node, so that they share commits
+LIBC, PR_SET_PDEATHSIG = ctypes.CDLL(None), 1
 
 
 def note_of(name):
@@ -47,32 +52,49 @@ def by_rename(place, name):
     os.rename(scratch, f"{place}/submit/{name}")
 
 
-def submit(mounts, queue, name):
-    """Return the last result, and the number of tries before it."""
-    method = random.choice([by_open, by_exclusive_open, by_rename])
-    mount = random.choice(mounts)
-    n_failures = 0
-    while True:
+def try_in_child(method, place, name):
+    """Return 0, an errno, or a negative number if the child was killed."""
+    parent, pid = os.getpid(), os.fork()
+    if pid == 0:
+        status = errno.EIO
         try:
-            method(f"{mount}/{queue}", name)
-            return "ok", n_failures
+            LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+            if os.getppid() != parent:
+                return status
+            signal.setitimer(signal.ITIMER_REAL, 0.1, random.uniform(0.1, 0.5))
+            method(place, name)
+            status = 0
         except OSError as error:
-            if error.errno == errno.EEXIST:
-                return "EEXIST", n_failures
+            status = error.errno
+        finally:
+            os._exit(status)
+    if random.random() < 0.3:
+        time.sleep(random.uniform(0, 0.02))
+        os.kill(pid, signal.SIGKILL)
+    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+
+
+def submit(mounts, mount, queue, name):
+    """Print the last result, and the number of tries before it."""
+    method = random.choice([by_open, by_exclusive_open, by_rename])
+    n_failures = 0
+    while (status := try_in_child(method, f"{mount}/{queue}", name)) not in (0, errno.EEXIST):
         n_failures += 1
         mount = random.choice([mount, random.choice(mounts)])
         time.sleep(random.choice([0, 0.05]))
+    os.write(1, f"{queue} {name} {'EEXIST' if status else 'ok'} {n_failures}\n".encode())
 
 
 def run(seed, *mounts):
     random.seed(seed)
     signal.signal(signal.SIGALRM, lambda *_: None)
-    signal.setitimer(signal.ITIMER_REAL, 0.1, random.uniform(0.1, 0.5))
-    for number in range(sys.maxsize):
-        queue, name = random.choice([".", "queues/produced"]), f"job-{seed}-{number}"
-        result, n_failures = submit(mounts, queue, name)
-        os.write(1, f"{queue} {name} {result} {n_failures}\n".encode())
-        time.sleep(random.uniform(0, 0.1))
+    with ThreadPoolExecutor(BURST) as pool:
+        for number in range(sys.maxsize):
+            mount, queue = random.choice(mounts), random.choice([".", "queues/produced"])
+            names = [f"job-{seed}-{number}-{i}" for i in range(BURST)]
+            for job in [pool.submit(submit, mounts, mount, queue, name) for name in names]:
+                job.result()
+            time.sleep(random.uniform(0, 0.4))
 
 
 def fate_of(place, name):
