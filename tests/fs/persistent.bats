@@ -686,20 +686,25 @@ start_holder() { # SOCKET
 	wait_for 20 has_seen 'recover/ CREATE k'
 }
 
-@test "a path may end at a mount without a daemon, but not lead through it" {
+@test "a mount without a daemon is adopted by any path that needs none of its entries" {
 	local path option
 	one_node --persistent
 	mkdir a/other
 	ln -s a/mnt link
+	ln -s "$M/" slash
+	ln -s mnt/. a/dot
+	ln -s ../slash/../mnt a/through
+	ln -s mnt/../loop a/loop
 	stop_node a
 	is_refused ls link/
-	for path in a/mnt/../mnt a/mnt/./. a/mnt/keys/.. link/../mnt a/mnt/../other; do
+	run ! "$RINGFS_BIN" mount --state a/state --bind 127.0.0.1:0 a/loop
+	for path in a/mnt/none/.. link/none/../../other; do
 		for option in '' --persistent; do
 			run -78 "$RINGFS_BIN" mount $option --state a/state --bind 127.0.0.1:0 $path
 			[[ $output == *'leads through a mount whose daemon is not running'* ]]
 		done
 	done
-	for path in a/mnt/. a/other/../mnt; do
+	for path in a/mnt/./. a/other/../mnt a/mnt/../mnt link/../mnt slash a/dot a/through; do
 		spawn "$RINGFS_BIN" mount -f --persistent --state a/state --name a \
 			--bind 127.0.0.1:0 $path >>"$(log_of a)" 2>&1
 		echo $! >a.pid
