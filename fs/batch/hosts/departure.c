@@ -13,6 +13,8 @@
 #include "fs/batch/hosts/instance.h"
 #include "fs/batch/hosts/net.h"
 #include "fs/batch/hosts/workdir.h"
+#include "fs/cli/nodes.h"
+#include "fs/cli/verb.h"
 #include "gossip/base/text.h"
 #include "gossip/inquiry.h"
 
@@ -70,6 +72,33 @@ static const char *start_node(const struct departure *d, struct text *errors)
 		       : workdir_last_line(errors);
 }
 
+/* Say why `ringfs leave` has failed. After a timeout, or on the leader of an
+ * election, its message advises its own --force, which is not that of `down`. */
+static void explain_refusal(const char *dir, int status, const char *message,
+			    struct text *why)
+{
+	json_t *document = instance_status(dir);
+	const json_t *lead =
+		json_array_get(json_object_get(document, "leads"), 0);
+	const char *reason = nodes_word(document, "reason");
+
+	text_puts(why, "its node cannot leave the ring");
+	if (status == CLI_LATE)
+		text_printf(why,
+			    ", because no majority of the voters has confirmed "
+			    "that (status: %s); try again when the other "
+			    "voters answer ('ringfs up' starts stopped ones)",
+			    reason[0] != '\0' ? reason : "unknown");
+	else if (lead != NULL)
+		text_printf(why, ", because it leads '%s'; end that first",
+			    nodes_word(lead, "name"));
+	else
+		text_printf(why, ": %s; 'ringfs up' starts stopped hosts",
+			    message);
+	text_puts(why, "; to delete the whole ring, name all its hosts");
+	json_decref(document);
+}
+
 static bool run_leave(const char *dir, struct text *why)
 {
 	struct text refusal = {0};
@@ -78,13 +107,8 @@ static bool run_leave(const char *dir, struct text *why)
 					     workdir_path(dir, "mnt"), NULL},
 			    &refusal);
 
-	/* Name the subcommand, because its --force is not that of `down`. */
 	if (status != EX_OK)
-		text_printf(why,
-			    "its node must leave the ring; start any stopped "
-			    "voters with 'ringfs up', or name all "
-			    "its hosts; 'ringfs leave' says: %s",
-			    workdir_last_line(&refusal));
+		explain_refusal(dir, status, workdir_last_line(&refusal), why);
 	text_finish(&refusal);
 	return status == EX_OK;
 }
