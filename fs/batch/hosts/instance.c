@@ -186,6 +186,23 @@ bool instance_is_orphan(const char *dir)
 	return is_orphan;
 }
 
+/* A retired member whose name another node has taken is shown as NAME~ID. It has
+ * no vote and no keys, so the host of NAME stands for it too. */
+static unsigned digest_of(const json_t *node)
+{
+	char *name = xstrdup(nodes_word(node, "name"));
+	char *tilde = strrchr(name, '~');
+	const char *id = nodes_word(node, "id");
+
+	if (json_is_true(json_object_get(node, "retired")) && tilde != NULL &&
+	    strstr(id, tilde + 1) == id)
+		*tilde = '\0';
+	unsigned digest = member_digest(name);
+
+	free(name);
+	return digest;
+}
+
 static void parse_members(const json_t *document, struct node_facts *f)
 {
 	const json_t *nodes = json_object_get(document, "nodes");
@@ -200,8 +217,7 @@ static void parse_members(const json_t *document, struct node_facts *f)
 
 		f->n_members += is_member;
 		if (is_member && f->n_digests < DIGESTS_MAX)
-			f->digests[f->n_digests++] =
-				member_digest(nodes_word(node, "name"));
+			f->digests[f->n_digests++] = digest_of(node);
 		if (strcmp(nodes_word(node, "role"), "voter") == 0 &&
 		    f->n_voters < VOTERS_MAX)
 			snprintf(f->voters[f->n_voters++], NODE_NAME_SIZE, "%s",

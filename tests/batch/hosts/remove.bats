@@ -73,6 +73,38 @@ works_alone() { # K
 	are_bare 3
 }
 
+@test "a voter stays while another voter is missing, and --force is not advised" {
+	three_hosts
+	as_ann ringfs down n2 n3
+	run -1 as_ann ringfs down --remove --force n3
+	[[ $output == *"try again when the other voters answer"* && $output != *--force* ]]
+	as_ann ringfs up n1 n2 n3
+	as_ann ringfs down --remove --force n3
+	are_bare 3
+}
+
+@test "a node that leads an election stays, and --force is not advised" {
+	three_hosts
+	ann_on 3 setsid -f ringfs lead boss -- sh -c 'echo >/tmp/leader; exec sleep 600' \
+		>/dev/null 2>&1 3>&-
+	wait_for 20 ann_on 3 test -s /tmp/leader
+	run -1 as_ann ringfs down --remove --force n3
+	[[ $output == *"because it leads 'boss'; end that first"* && $output != *--force* ]]
+}
+
+@test "a stopped ring is removed although it remembers a member that was replaced" {
+	logins 2
+	as_ann ringfs up --outage 1 n1 n2
+	as_ann ringfs down n2
+	as_ann ringfs down --remove --force n2
+	as_ann ringfs up n1 n2
+	wait_for 30 ann_on 1 grep -q '"retired"' /home/ann/.local/state/ringfs-up/n1/mnt/status/json
+	as_ann ringfs down n1 n2
+	run -1 as_ann ringfs down --remove --force n1
+	as_ann ringfs down --remove --force n1 n2
+	are_bare 1 2
+}
+
 @test "a host of another ring does not count as a member" {
 	three_hosts 4
 	as_ann ringfs up n4
@@ -115,7 +147,8 @@ works_alone() { # K
 	as_ann ringfs up --outage 1 n1 n2
 	as_ann ringfs down n2
 	run -1 as_ann ringfs down --remove --force n1
-	[[ $output == *"name all its hosts; 'ringfs leave' says: "*"this node stays"* ]]
+	[[ $output == *"cannot leave the ring"*"name all its hosts" ]]
+	[[ $output != *--force* ]]
 	as_ann ringfs down --remove n1 n2
 	are_bare 1 2
 }
