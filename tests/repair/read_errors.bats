@@ -79,7 +79,7 @@ nothing_is_set_aside() {
 	[ "$(<n3/mnt/model/name)" = kept ]
 }
 
-@test "a repair that lacks space changes nothing, and succeeds at a later start" {
+@test "restarts on a full disk repair a node only once, and it rejoins when there is space" {
 	mv n3/state saved
 	mkdir n3/state
 	mount -t tmpfs -o size=64m,mode=700 none n3/state
@@ -92,9 +92,16 @@ nothing_is_set_aside() {
 	has_exited 71 n3
 	grep 'no automatic repair: .*make room' log/n3
 	nothing_is_set_aside
+	truncate -s -1M n3/state/filler # enough for the repair, but not for a new log
+	for _ in 1 2; do
+		launch_listed 3
+		has_exited 71 n3
+	done
 	rm n3/state/filler
 	launch_listed 3
 	is_whole precious
+	[ "$(echo n3/state/damaged-*)" = n3/state/damaged-1 ]
+	[ "$(grep -c 'repaired the state' log/n3)" = 1 ]
 	stop_node n3
 	umount n3/state
 }
