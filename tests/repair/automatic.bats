@@ -31,7 +31,7 @@ gives_up() { # K REASON
 	launch_listed 2
 	waits_because n3 'the other nodes have no quorum'
 	run ! on 3 "$RINGFS_BIN" status -m n3/mnt
-	[[ $output == *'waiting to repair the damaged state'* ]]
+	[[ $output == *'waiting to repair the damaged state: the other nodes have no quorum'* ]]
 	stop_node n3
 	cmp "$(segment n3)" old
 	launch_listed 3
