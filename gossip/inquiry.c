@@ -13,22 +13,30 @@
 #include "gossip/gossip_impl.h"
 #include "gossip/seal/keyring.h"
 
-bool gossip_known_members(const char *dir,
-			  void (*on_member)(void *data, const char *address),
-			  void *data)
+/* Return a statement for the records in dir, or NULL. The caller closes *db either way. */
+static sqlite3_stmt *prepare_query(const char *dir, const char *sql,
+				   sqlite3 **db)
 {
 	char *path = xasprintf("%s/gossip/records.db", dir);
 	sqlite3_stmt *rows = NULL;
-	sqlite3 *db = NULL;
-	struct gossip_addr addr;
-	int rc = SQLITE_ERROR;
 
-	if (access(path, F_OK) == 0 && db_open(path, &db) == 0)
-		sqlite3_prepare_v2(
-			db, "SELECT address FROM members ORDER BY seen DESC",
-			-1, &rows, NULL);
+	if (access(path, F_OK) == 0 && db_open(path, db) == 0)
+		sqlite3_prepare_v2(*db, sql, -1, &rows, NULL);
+	free(path);
+	return rows;
+}
+
+void gossip_known_members(const char *dir,
+			  void (*on_member)(void *data, const char *address),
+			  void *data)
+{
+	sqlite3 *db = NULL;
+	sqlite3_stmt *rows = prepare_query(
+		dir, "SELECT address FROM members ORDER BY seen DESC", &db);
+	struct gossip_addr addr;
+
 	for (unsigned i = 0; rows != NULL && i < GOSSIP_INQUIRY_MAX &&
-			     (rc = sqlite3_step(rows)) == SQLITE_ROW;
+			     sqlite3_step(rows) == SQLITE_ROW;
 	     i++) {
 		const char *text = (const char *)sqlite3_column_text(rows, 0);
 
@@ -37,8 +45,43 @@ bool gossip_known_members(const char *dir,
 	}
 	sqlite3_finalize(rows);
 	sqlite3_close(db);
+}
+
+static bool has_damaged_copy(const char *dir)
+{
+	char *path = xasprintf("%s/gossip.damaged-1", dir);
+	const bool exists = access(path, F_OK) == 0;
+
 	free(path);
-	return rc == SQLITE_DONE;
+	return exists;
+}
+
+/* A running node records its own trait, but does not list itself. So if no unlisted member
+ * has the trait, a start that failed has created these records anew. */
+unsigned gossip_count_members_except(const char *dir, const char *trait,
+				     const char *value, bool *is_complete)
+{
+	static const char sql[] =
+		"WITH latest AS (SELECT member, value, max(place) FROM records"
+		" WHERE kind = 'traits' AND name = ?1 GROUP BY member) "
+		"SELECT (SELECT count(*) FROM members WHERE id NOT IN"
+		" (SELECT member FROM latest WHERE value = CAST(?2 AS BLOB))),"
+		" (SELECT count(*) FROM latest WHERE member NOT IN"
+		" (SELECT id FROM members))";
+	sqlite3 *db = NULL;
+	sqlite3_stmt *row = prepare_query(dir, sql, &db);
+	const bool has_row =
+		row != NULL &&
+		sqlite3_bind_text(row, 1, trait, -1, NULL) == SQLITE_OK &&
+		sqlite3_bind_text(row, 2, value, -1, NULL) == SQLITE_OK &&
+		sqlite3_step(row) == SQLITE_ROW;
+	const unsigned n = has_row ? (unsigned)sqlite3_column_int(row, 0) : 0;
+
+	*is_complete = has_row && sqlite3_column_int(row, 1) > 0 &&
+		       !has_damaged_copy(dir);
+	sqlite3_finalize(row);
+	sqlite3_close(db);
+	return n;
 }
 
 int gossip_keyfile_ids(const char *path, uint64_t ids[GOSSIP_KEYS_MAX],

@@ -10,10 +10,16 @@
 
 /* Call on_member with the addresses of up to GOSSIP_INQUIRY_MAX members in DIR/gossip,
  * the most recently seen first. A file that is missing or damaged gives fewer, or none.
- * address is borrowed for the call. Returns whether those were all members. */
-bool gossip_known_members(const char *dir,
+ * address is borrowed for the call. */
+void gossip_known_members(const char *dir,
 			  void (*on_member)(void *data, const char *address),
 			  void *data);
+
+/* Return how many other members DIR/gossip lists, not counting those whose trait has the
+ * given value. Every running member must publish that trait. *is_complete is false if the
+ * records may have lost members, as after damage. */
+unsigned gossip_count_members_except(const char *dir, const char *trait,
+				     const char *value, bool *is_complete);
 
 /* Read the ids of the secret keys in a key file, with the active key first, and set *n
  * to their number. The return value is as for gossip_keyfile_check(). */

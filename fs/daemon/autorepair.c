@@ -152,17 +152,20 @@ static const char *find_obstacle(const struct inquiry_result *answer,
 }
 
 /* Return whether the other voters could form a quorum without this node. Until a member
- * reports the voters, assume that every known member is one. */
+ * reports the voters, go by the recorded members. If those may be incomplete, the options
+ * also tell how many nodes the cluster has had. */
 static bool is_dispensable(const struct repair *r,
 			   const struct hello_report *report)
 {
-	const int n_members = r->exam.n_members;
+	const struct options *o = r->options;
 
-	if (r->options->is_client)
+	if (o->is_client)
 		return true;
 	if (report->n_voters > 0)
 		return report->is_nonvoter || report->n_voters > 2;
-	return n_members >= 0 ? n_members >= 2 : r->options->expect > 2;
+	if (r->exam.n_eligible >= 2)
+		return true;
+	return !r->exam.knows_all_members && (o->expect > 2 || o->n_joins > 2);
 }
 
 /* Return whether the obstacle can end when more members start. After a power failure,

@@ -16,6 +16,13 @@ launch_leaping() { # K
 	launch_shimmed "$1" leap "RINGFS_LEAP=$PWD/leap"
 }
 
+# The same with other options than those of launch_listed.
+launch_leaping_on() { # HOST ID ARG...
+	ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
+		ON="nsenter --net=/run/netns/$(host_ns "$1") env RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so" \
+		launch_node "$2" --new --join "$(addr 1)" --key-file key "${@:3}"
+}
+
 # Move the clock of those daemons forward by an hour.
 leap() {
 	truncate -s +3600 leap
@@ -42,6 +49,35 @@ leaps_to_end() { # ID
 	: >log/n3
 	waits_because n3 'no member answers'
 	[ ! -e n3/state/repaired ]
+	launch_listed 1
+	launch_listed 2
+	is_whole precious
+}
+
+# Show that n3 asks again after a leap, although no member has told it who votes. A node
+# with another secret key changes the reason that it logs.
+outlasts_limit() {
+	: >log/n3
+	launch_leaping 3
+	waits_because n3 'no member answers'
+	leap
+	ON="nsenter --net=/run/netns/$(host_ns 1)" BIND=$(addr 1) start_node stranger
+	waits_because n3 'the other nodes have a different secret key'
+	stop_node stranger
+}
+
+@test "a damaged node also waits if it has lost its records of the members" {
+	need sqlite3
+	listed_cluster 3
+	claim_noted n1 precious
+	stop_node n3
+	cut_power n1 n2
+	damage_log n3
+	sqlite3 n3/state/gossip/records.db 'UPDATE members SET sum = 0'
+	outlasts_limit
+	stop_node n3
+	rm -r n3/state/gossip*
+	outlasts_limit
 	launch_listed 1
 	launch_listed 2
 	is_whole precious
@@ -104,6 +140,40 @@ two_voters() {
 	has_given_up n2 'no member answers'
 }
 
+@test "a client does not keep one of two voters waiting" {
+	two_voters
+	member 3 --client
+	wait_for 20 grep -x 'role client' n2/mnt/peers/n3
+	stop_node n2
+	cut_power n1 n3
+	damage_log n2
+	launch_leaping 2
+	wait_for 30 leaps_to_end n2
+	has_given_up n2 'no member answers'
+}
+
+@test "the last node of a cluster gives up, although its options name three" {
+	listed_cluster 3
+	ringfs leave -m n3/mnt
+	ringfs leave -m n2/mnt
+	wait_for 20 voters n1 1
+	stop_node n1
+	damage_log n1
+	launch_leaping 1
+	wait_for 30 leaps_to_end n1
+	has_given_up n1 'no member answers'
+}
+
+@test "a node without records of the members gives up if its options name only two" {
+	two_voters
+	cut_power n1 n2
+	damage_log n2
+	rm -r n2/state/gossip
+	BIND=$(addr 2) launch_leaping_on 2 n2 --expect 2 --join "$(addr 2)"
+	wait_for 30 leaps_to_end n2
+	has_given_up n2 'no member answers'
+}
+
 @test "a damaged node that does not vote waits for both voters" {
 	two_voters
 	member 3 --client
@@ -153,9 +223,7 @@ clone() { # K
 }
 
 launch_clone() {
-	ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
-		ON="nsenter --net=/run/netns/$(host_ns 2) env RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so" \
-		launch_node copy --new --expect 3 --join "$(addr 1)" --key-file key
+	launch_leaping_on 2 copy --expect 3
 }
 
 @test "an isolated original blocks its clone" {

@@ -131,17 +131,15 @@ static int examine_place(const struct opening *o, struct state_exam *e)
 
 static void on_known_member(void *data, const char *address)
 {
-	struct state_exam *e = data;
-
-	state_peers_add(&e->peers, address);
-	e->n_members++;
+	state_peers_add(data, address);
 }
 
 static int examine(struct opening *o, struct state_exam *e)
 {
 	state_read_rejoin(o, &e->peers);
-	if (!gossip_known_members(o->dir, on_known_member, e))
-		e->n_members = -1;
+	gossip_known_members(o->dir, on_known_member, &e->peers);
+	e->n_eligible = gossip_count_members_except(o->dir, "role", "client",
+						    &e->knows_all_members);
 	if (e->peers.n == 0)
 		state_read_member(o->dir, &e->peers);
 	int rc = examine_identity_and_boot(o, e);

@@ -21,7 +21,9 @@ struct state_exam {
 	enum state_damage damage;
 	char what[RING_ERRMSG_SIZE]; /* describes the damage, if any */
 	struct state_peers peers;    /* addresses of the known members */
-	int n_members;		     /* other than this node; -1: unknown */
+	/* The other recorded members that may vote, which are all but the clients. */
+	unsigned n_eligible;
+	bool knows_all_members;
 	/* The next five do not depend on the damage. */
 	bool is_copy;  /* the cluster has seen a later start of this node */
 	bool is_moved; /* it may be a copy; see state_settle() */
