@@ -415,7 +415,7 @@ static int run(struct cli *c)
 	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
 	if (remote_is_host())
 		remote_prepare_hints(c, &remote, &batch);
-	else /* --fresh must not join the commands of a `map` that was killed */
+	else /* --fresh must not join the commands of a `map` that was stopped */
 		pool_enter_queue(&batch.pool, c->m.queue, batch.is_fresh);
 	if (n_retries == 0)
 		remove_attempt_limit(c);

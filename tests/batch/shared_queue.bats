@@ -58,6 +58,32 @@ node_and_job() {
 	seq -f '%g new' 2 | cmp - fresh.out
 }
 
+@test "--fresh waits for the commands that ^C has stopped, whether or not that map is then killed" {
+	node_and_job
+	sed -i '1a trap "touch stopped" TERM' job
+	seq 2 | tee m.in >fresh.in
+	local signal queue=-Qq
+	for signal in 0 KILL; do
+		echo old >version
+		: >ran
+		rm -f stopped
+		touch hold-2
+		start m map ${queue:+"$queue"} -j1 ./job {} $signal
+		wait_for 30 ran 2
+		kill -INT "${PID[m]}"
+		wait_for 30 test -e stopped
+		kill -$signal "${PID[m]}" || gone "${PID[m]}"
+		echo new >version
+		start fresh map ${queue:+"$queue"} -j1 -k --fresh ./job {} $signal
+		wait_for 30 ran_at_least 3
+		rm hold-2
+		ends fresh 0
+		seq -f '%g new' 2 | cmp - fresh.out
+		wait "${PID[m]}" || true
+		queue=
+	done
+}
+
 @test "--fresh runs the items again after the clock has stepped back" {
 	RINGFS_CLOCK_S=3600 LD_PRELOAD=$TOOLS/../shim/clock.so \
 		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 node_and_job

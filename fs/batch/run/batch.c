@@ -647,7 +647,7 @@ int batch_run(struct cli *c, const struct batch *b)
 	m.tracker.outcomes.data = m.results.data = &m;
 	/* With -S, the user's `map` prints how to resume after a signal. */
 	if (b->caller == NULL)
-		pool_child_catch_signals(c);
+		pool_child_catch_signals(c, &b->pool);
 	while (m.core.phase != BATCH_OVER)
 		step(&m);
 	status = m.tracker.status != 0 ? m.tracker.status : report_summary(&m);

@@ -32,6 +32,7 @@ static volatile sig_atomic_t n_left, n_reused;
 /* The end of the message "interrupted, with N left ...". */
 static struct text resume_hint;
 static char *queue; /* the queue's name, for that message */
+static const struct pool *pool;
 
 /* Write begin, number and end to stderr, unless number is 0 or stderr would
  * block. This is async-signal-safe. */
@@ -58,6 +59,7 @@ static void on_fatal_signal(int signo)
 		"not run; --fresh runs them\n";
 	static const char left[] = "\nringfs: map: interrupted, with ";
 
+	pool_announce_stop(pool);
 	if (child != 0 && kill(child, SIGQUIT) == 0)
 		waitpid(child, NULL, 0);
 	signal(signo, SIG_DFL);
@@ -106,11 +108,12 @@ void pool_child_set_advice(const char *advice)
 	pthread_sigmask(SIG_SETMASK, &was, NULL);
 }
 
-void pool_child_catch_signals(const struct cli *c)
+void pool_child_catch_signals(const struct cli *c, const struct pool *p)
 {
 	struct sigaction action = {.sa_handler = on_fatal_signal}, was;
 
 	queue = cli_printable(c->m.queue);
+	pool = p;
 	sigfillset(&action.sa_mask);
 	for (size_t i = 0; i < N_FATAL_SIGNALS; i++)
 		if (sigaction(fatal_signals[i], NULL, &was) == 0 &&
@@ -133,7 +136,7 @@ static void close_inherited(const struct cli_mount *m, const struct pool *p,
 
 		if (fd != kept && fd != m->fd && fd != m->keys_fd &&
 		    fd != p->slots.presence && fd != p->queue_presence &&
-		    fcntl(fd, F_GETFD) == FD_CLOEXEC)
+		    fd != p->queue_stop && fcntl(fd, F_GETFD) == FD_CLOEXEC)
 			close(fd);
 	}
 	cli_list_free(names, n);

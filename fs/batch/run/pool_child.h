@@ -10,8 +10,9 @@
 /* Make SIGTERM, SIGINT, SIGHUP and SIGPIPE stop the commands and then end this
  * process. Except after SIGPIPE, a message gives the number of items left in
  * the queue of c, and of reused results that were not yet reported. The
- * setters update these numbers, and the advice, which must be a static string. */
-void pool_child_catch_signals(const struct cli *c);
+ * setters update these numbers, and the advice, which must be a static string.
+ * p is borrowed until the process ends. */
+void pool_child_catch_signals(const struct cli *c, const struct pool *p);
 void pool_child_set_advice(const char *advice);
 void pool_child_set_left(size_t n);
 void pool_child_set_reused(size_t n);

@@ -34,7 +34,7 @@ struct pool {
 	uint64_t timeout_ms;
 	bool keep, once, handover, output;
 	struct pool_slots slots;
-	int queue_presence; /* the socket from pool_enter_queue(), or 0 */
+	int queue_presence, queue_stop; /* from pool_enter_queue(), or 0 */
 	/* Number of hosts that start a pool for the same batch (share.h), or
 	 * 0. */
 	unsigned n_hosts;
@@ -94,9 +94,14 @@ void pool_parse_slots(const char *verb, struct pool *p);
  * p->slots.presence open. */
 void pool_await_slots(struct pool *p);
 
-/* The same for commands in a queue of this name, with p->queue_presence. Without
- * awaits_dead, only let later callers wait for the commands of p. */
+/* The same for commands in a queue of this name, with p->queue_presence and
+ * p->queue_stop. Without awaits_dead, only let later callers wait for the commands
+ * of p. */
 void pool_enter_queue(struct pool *p, const char *queue, bool awaits_dead);
+
+/* Let callers of pool_enter_queue() wait for the commands of p even while this
+ * process lives, because it is stopping them. This is async-signal-safe. */
+void pool_announce_stop(const struct pool *p);
 
 /* Check that the pool can run for the keys of c->m. Returns 0, or prints an
  * error and returns an exit status. */

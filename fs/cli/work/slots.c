@@ -7,7 +7,9 @@
  * worker connects, and gets the listener's pid from SO_PEERCRED. If that
  * process has exited, its watchdog is still stopping commands. The connection
  * hangs up when the watchdog exits. `map --fresh` waits in the same way for the
- * commands of a killed `map` in its queue. */
+ * commands of a killed `map` in its queue. A `map` that gets a signal lives until
+ * its commands have exited. So it binds a second socket, and listens on that one
+ * only from the signal on. */
 #include "fs/cli/work/pool.h"
 
 #include <errno.h>
@@ -85,7 +87,7 @@ void pool_parse_slots(const char *verb, struct pool *p)
 }
 
 /* Return the abstract socket address of one of this user's workers that use
- * `name`, which is the variable of --slots, or a slash and a queue. */
+ * `name`, which is the variable of --slots, or a punctuation mark and a queue. */
 static struct sockaddr_un worker_address(const char *name, unsigned number)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNIX};
@@ -108,7 +110,9 @@ static bool has_exited(pid_t pid)
 	return has;
 }
 
-static void await_dead_workers_commands(const struct sockaddr_un *a)
+/* Wait for the commands of the worker that listens at a. With only_if_dead, do
+ * not wait if that worker is alive. */
+static void await_commands(const struct sockaddr_un *a, bool only_if_dead)
 {
 	struct pollfd p = {
 		.fd = socket(AF_UNIX,
@@ -120,19 +124,18 @@ static void await_dead_workers_commands(const struct sockaddr_un *a)
 		return;
 	if (connect(p.fd, (const struct sockaddr *)a, sizeof(*a)) == 0 &&
 	    getsockopt(p.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
-	    peer.uid == geteuid() && has_exited(peer.pid))
+	    peer.uid == geteuid() && (!only_if_dead || has_exited(peer.pid)))
 		poll(&p, 1, 2 * PROC_GRACE_MS);
 	close(p.fd);
 }
 
-/* Return a listening socket, or 0 on failure, as when the address is in use. */
-static int listen_at(const struct sockaddr_un *a)
+/* Return a bound socket, or 0 on failure, as when the address is in use. */
+static int bind_to(const struct sockaddr_un *a)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
 	if (fd > STDERR_FILENO &&
-	    bind(fd, (const struct sockaddr *)a, sizeof(*a)) == 0 &&
-	    listen(fd, SOMAXCONN) == 0)
+	    bind(fd, (const struct sockaddr *)a, sizeof(*a)) == 0)
 		return fd;
 	if (fd >= 0)
 		close(fd);
@@ -148,10 +151,12 @@ static int announce_worker(const char *name, bool awaits_dead)
 		struct sockaddr_un a = worker_address(name, i);
 
 		if (awaits_dead)
-			await_dead_workers_commands(&a);
+			await_commands(&a, true);
 		if (presence == 0)
-			presence = listen_at(&a);
+			presence = bind_to(&a);
 	}
+	if (presence != 0)
+		listen(presence, SOMAXCONN);
 	return presence;
 }
 
@@ -163,8 +168,23 @@ void pool_await_slots(struct pool *p)
 
 void pool_enter_queue(struct pool *p, const char *queue, bool awaits_dead)
 {
-	char *name = xasprintf("/%s", queue);
+	char *name = xasprintf("/%s", queue), *stop = xasprintf("!%s", queue);
 
+	for (unsigned i = 0; i < WORKERS_MAX; i++) {
+		struct sockaddr_un a = worker_address(stop, i);
+
+		if (awaits_dead)
+			await_commands(&a, false);
+		if (p->queue_stop == 0)
+			p->queue_stop = bind_to(&a);
+	}
 	p->queue_presence = announce_worker(name, awaits_dead);
+	free(stop);
 	free(name);
+}
+
+void pool_announce_stop(const struct pool *p)
+{
+	if (p->queue_stop != 0)
+		listen(p->queue_stop, SOMAXCONN);
 }
