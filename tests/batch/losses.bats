@@ -148,3 +148,43 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	ends m 1
 	[ "$(grep -c 'has failed' m.err)" = 1 ]
 }
+
+@test "the advice to cancel an item works for any item and queue" {
+	RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so \
+		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 batch_node
+	# The first three runs fail after more than an hour.
+	install /dev/stdin job <<-'EOF'
+		#!/bin/sh
+		echo >>ran
+		[ "$(wc -l <ran)" -le 3 ] || exec cat never
+		for step in 1 2 3 4; do
+			truncate -s +925 leap
+			touch "$RINGFS_MOUNT/submit/$RINGFS_TOKEN-$step"
+		done
+		exit 1
+	EOF
+	local item queue=$'it\'s\tq'
+	ringfs queue "$queue" attempts=2 backoff=0
+	for item in $'a\tb\'\\n\xe9\n' - $'a/\tb'; do
+		: >ran
+		rm -f m.err
+		printf '%s\0' "$item" >m.in
+		start m map -0 -Q "$queue" ./job
+		wait_for 60 ran 4
+		wait_for 30 grep -a 'to give up on it' m.err
+		eval "$(LC_ALL=C sed -n 's/.*to give up on it: //p' m.err)" </dev/null
+		ends m 1
+	done
+}
+
+@test "the advice to drop the items works for a queue whose name needs quotes" {
+	batch_node
+	local queue=$'it\'s\tq'
+	echo 1 >m.in
+	start m map -Q "$queue" -c 'echo >>ran; cat never'
+	wait_for 30 ran 1
+	kill -INT "${PID[m]}"
+	ends m 130
+	eval "$(sed -n 's/.*to drop them: //p' m.err)"
+	[ "$(ringfs list -Q "$queue" --state parked)" = 1 ]
+}

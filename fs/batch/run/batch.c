@@ -639,6 +639,7 @@ int batch_run(struct cli *c, const struct batch *b)
 	if (status != EX_OK)
 		return status;
 	m.messages.barred = json_object();
+	m.messages.quoted_queue = tracker_quote(c->m.queue);
 	tracker_init(&m.tracker, c);
 	results_init(&m.results, b, &m.tracker);
 	m.tracker.outcomes.on_interrupted = on_interrupted;
@@ -652,6 +653,7 @@ int batch_run(struct cli *c, const struct batch *b)
 		step(&m);
 	status = m.tracker.status != 0 ? m.tracker.status : report_summary(&m);
 	json_decref(m.messages.barred);
+	free(m.messages.quoted_queue);
 	results_finish(&m.results);
 	tracker_finish(&m.tracker);
 	return status;

@@ -336,17 +336,21 @@ static void print_retry_hint(const struct fleet *f)
 		text_puts(&line, " ");
 		quote_for_shell(&line, words->at[i].base);
 	}
-	if (f->plan.may_start_over || line.len > HINT_BYTES ||
-	    memchr(line.base, '\n', line.len) != NULL)
+	text_add(&line, "", 1);
+	char *shown = quote_string(line.base);
+
+	/* A message escapes control characters, which changes the command. */
+	if (f->plan.may_start_over || strlen(line.base) > HINT_BYTES ||
+	    strcmp(shown, line.base) != 0)
 		cli_say(f->verb,
 			"to retry the failed items, run the same command "
 			"with --retry-failed%s",
 			f->plan.may_start_over ? " instead of --fresh" : "");
 	else
 		cli_say(f->verb,
-			"to retry the failed items, with the whole input: "
-			"%.*s",
-			(int)line.len, line.base);
+			"to retry the failed items, with the whole input: %s",
+			line.base);
+	free(shown);
 	cli_say(f->verb, "a retry also repeats any item whose output a host "
 			 "has deleted to free disk space");
 	text_finish(&line);

@@ -8,7 +8,6 @@
 #include "fs/batch/hosts/instance.h"
 #include "fs/batch/hosts/workdir.h"
 #include "fs/cli/nodes.h"
-#include "fs/text/quote.h"
 
 #include "gossip/base/util.h"
 
@@ -33,18 +32,16 @@ static void suggest_command(const struct cli *c, const struct batch *b,
 			    const char *purpose, const char *subcommand,
 			    const char *last)
 {
-	struct text name = {0};
+	char *name = tracker_quote(c->m.queue);
 
-	quote_for_shell(&name, c->m.queue);
-	text_add(&name, "", 1);
 	if (b->host_options == NULL)
-		cli_say(c->verb, "%s: ringfs %s '%s'%s", purpose, subcommand,
-			c->m.queue, last);
+		cli_say(c->verb, "%s: ringfs %s %s%s", purpose, subcommand,
+			name, last);
 	else
 		cli_say(c->verb,
 			"%s: ringfs map%s --workdir / -- ringfs %s {}%s ::: %s",
-			purpose, b->host_options, subcommand, last, name.base);
-	text_finish(&name);
+			purpose, b->host_options, subcommand, last, name);
+	free(name);
 }
 
 static void advise_on_foreign_keys(struct messages *m)
@@ -55,8 +52,8 @@ static void advise_on_foreign_keys(struct messages *m)
 		cli_say(begin_message(m),
 			"to run them, supply the earlier input again, or: "
 			"ringfs work "
-			"-Q '%s' -- CMD",
-			queue_name(m));
+			"-Q %s -- CMD",
+			m->quoted_queue);
 	else
 		cli_say(begin_message(m),
 			"to run them, supply the earlier input again");
@@ -76,8 +73,8 @@ static void advise_on_other_jobs(struct messages *m)
 {
 	cli_say(begin_message(m),
 		"for a separate queue, add -Q with a new name; to run those "
-		"jobs too, add -Q '%s'",
-		queue_name(m));
+		"jobs too, add -Q %s",
+		m->quoted_queue);
 }
 
 void messages_attempts_limited(const struct cli *c, const struct batch *b,
@@ -129,9 +126,9 @@ void messages_notice(struct messages *m, enum batch_notice notice)
 		break;
 	case NOTICE_NO_WORKERS:
 		cli_say(begin_message(m),
-			"waiting for workers, such as: ringfs work -Q '%s' -- "
+			"waiting for workers, such as: ringfs work -Q %s -- "
 			"CMD",
-			queue_name(m));
+			m->quoted_queue);
 		break;
 	case NOTICE_OVERDUE:
 		cli_say(begin_message(m),
@@ -242,26 +239,36 @@ void messages_lost(struct messages *m, const struct task *task, const char *why)
 	report_lost_work(m, task, "had finished, but runs again", why);
 }
 
+static void put_quoted(struct text *out, const char *word)
+{
+	char *quoted = tracker_quote(word);
+
+	text_puts(out, quoted);
+	free(quoted);
+}
+
 /* Append how to cancel task. With -S, the command is for this host, because the
  * user's machine may have no mount. The host may have no ringfs in its PATH. */
 static void put_cancel_command(const struct messages *m,
 			       const struct task *task, struct text *out)
 {
 	char *key = tasks_name(&m->tracker->tasks, task);
+	/* The argument - makes `cancel` read the names from stdin. */
+	const char *pipe = strcmp(key, "-") == 0 ? "echo - | " : "";
 	struct utsname host;
 
 	if (m->batch->caller != NULL && uname(&host) == 0) {
-		text_printf(out, ", on %s: ", host.nodename);
-		quote_for_shell(out, workdir_program());
+		text_printf(out, ", on %s: %s", host.nodename, pipe);
+		put_quoted(out, workdir_program());
 	} else {
-		text_puts(out, ": ringfs");
+		text_printf(out, ": %sringfs", pipe);
 	}
 	text_puts(out, " cancel -m ");
-	quote_for_shell(out, m->tracker->c->m.dir);
+	put_quoted(out, m->tracker->c->m.dir);
 	text_puts(out, " -Q ");
-	quote_for_shell(out, queue_name(m));
+	put_quoted(out, queue_name(m));
 	text_puts(out, " -- ");
-	quote_for_shell(out, key);
+	put_quoted(out, key);
 	free(key);
 }
 
@@ -370,9 +377,9 @@ void messages_summary(struct messages *m, size_t n_not_retried)
 	else if (n_not_retried > 0)
 		cli_say(begin_message(m),
 			"failed items that are not in this input were not "
-			"retried; their number is %zu: ringfs list -Q '%s' "
+			"retried; their number is %zu: ringfs list -Q %s "
 			"--state parked",
-			n_not_retried, queue_name(m));
+			n_not_retried, m->quoted_queue);
 }
 
 const char *messages_how_to_resume(bool is_fresh, bool is_refreshed)

@@ -13,7 +13,8 @@ struct messages {
 	const struct batch *batch;
 	struct tracker *tracker;
 	struct results *results;
-	json_t *barred; /* the set of barred nodes reported so far */
+	json_t *barred;	    /* the set of barred nodes reported so far */
+	char *quoted_queue; /* the queue's name, for suggested commands */
 
 	size_t n_reused; /* results of earlier runs that have been reported */
 	/* No item of the whole input has a result that --fresh must still discard. */

@@ -16,6 +16,7 @@
 
 #include "fs/cli/front/title.h"
 #include "fs/cli/proc.h"
+#include "fs/cli/wait/tracker.h"
 #include "fs/text/item.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -31,7 +32,7 @@ static int child_socket = -1;
 static volatile sig_atomic_t n_left, n_reused;
 /* The end of the message "interrupted, with N left ...". */
 static struct text resume_hint;
-static char *queue; /* the queue's name, for that message */
+static char *queue; /* the queue's name, quoted for that message */
 static const struct pool *pool;
 
 /* Write begin, number and end to stderr, unless number is 0 or stderr would
@@ -103,7 +104,7 @@ void pool_child_set_advice(const char *advice)
 	resume_hint.len = 0;
 	text_printf(&resume_hint,
 		    " left in the queue%s; to drop them: ringfs cancel --all "
-		    "-Q '%s'\n",
+		    "-Q %s\n",
 		    advice, queue);
 	pthread_sigmask(SIG_SETMASK, &was, NULL);
 }
@@ -112,7 +113,7 @@ void pool_child_catch_signals(const struct cli *c, const struct pool *p)
 {
 	struct sigaction action = {.sa_handler = on_fatal_signal}, was;
 
-	queue = cli_printable(c->m.queue);
+	queue = tracker_quote(c->m.queue);
 	pool = p;
 	sigfillset(&action.sa_mask);
 	for (size_t i = 0; i < N_FATAL_SIGNALS; i++)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cli/reason.h"
+#include "gossip/base/utf8.h"
 #include "gossip/base/util.h"
 
 #define RETRY_MS	250 /* delay after a temporary error */
@@ -332,11 +333,36 @@ const char *tracker_begin_message(struct tracker *t)
 	return t->c->verb;
 }
 
+char *tracker_quote(const char *name)
+{
+	const unsigned char *at = (const unsigned char *)name;
+	struct text out = {0};
+	bool has_escapes = false;
+
+	for (size_t len, n = strlen(name); n > 0; at += len, n -= len) {
+		len = utf8_length(at, n);
+		if (len == 0 || utf8_is_control(at) ||
+		    strchr("'\\", *at) != NULL) {
+			has_escapes |= *at != '\\';
+			text_printf(&out, "\\%03o", *at);
+			len = 1;
+		} else {
+			text_add(&out, at, len);
+		}
+	}
+	text_add(&out, "", 1);
+	char *quoted = has_escapes ? xasprintf("$'%s'", out.base)
+				   : xasprintf("'%s'", name);
+
+	text_finish(&out);
+	return quoted;
+}
+
 static void print_retry_advice(const struct tracker *t)
 {
-	const char *queue = t->c->m.queue;
-	char *option =
-		queue != NULL ? xasprintf(" -Q '%s'", queue) : xstrdup("");
+	char *queue =
+		t->c->m.queue != NULL ? tracker_quote(t->c->m.queue) : NULL;
+	char *option = queue != NULL ? xasprintf(" -Q %s", queue) : xstrdup("");
 
 	cli_say(t->c->verb, "to see why:   ringfs show%s ITEM", option);
 	cli_say(t->c->verb, "their output: ringfs output%s --stderr ITEM",
@@ -345,6 +371,7 @@ static void print_retry_advice(const struct tracker *t)
 		"to try again: ringfs retry%s, then repeat this command",
 		option);
 	free(option);
+	free(queue);
 }
 
 int tracker_report_failures(struct tracker *t)

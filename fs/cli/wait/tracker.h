@@ -87,6 +87,10 @@ void tracker_erase_progress(struct tracker *t);
  * name of the subcommand, as the prefix for a message. */
 const char *tracker_begin_message(struct tracker *t);
 
+/* Return name in quotes, for a suggested command. A shell reads it as the original
+ * bytes, even after a message has escaped control characters. The caller frees it. */
+char *tracker_quote(const char *name);
+
 /* Print a line for each task that has failed; on a terminal also how to look at
  * them, and how to retry them. Returns the exit status: 0 if all have provably
  * succeeded, else 1. */
