@@ -188,3 +188,10 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	eval "$(sed -n 's/.*to drop them: //p' m.err)"
 	[ "$(ringfs list -Q "$queue" --state parked)" = 1 ]
 }
+
+@test "-Q '' derives a queue, as the help says" {
+	batch_node
+	run -0 ringfs map -Q '' -c 'echo $RINGFS_QUEUE' ::: 1
+	[[ $output == echo-* ]]
+	ringfs map --help | xargs -d '\n' | grep -F "The same goes for -Q ''"
+}
