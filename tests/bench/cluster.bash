@@ -415,9 +415,9 @@ many() {
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 ON_ONE_RING=(serial batch isolated free_lock elect waiters events requests)
-ON_THEIR_OWN=(callers slow_callers handlers takers listing failover idle grow behind work
-	jobs_rate crowds latencies commands submissions large_notes large_outputs growth options
-	follower sessions fleet release_{claims,slow,script,queues,commands})
+ON_THEIR_OWN=(callers slow_callers producers handlers takers listing failover idle grow behind
+	work jobs_rate crowds latencies commands submissions large_notes large_outputs growth options
+	follower sessions fleet release_{claims,slow,files,script,queues,commands})
 ON_HOSTS=(slow_link release_failover kill script busy partition siege many)
 (($# > 0)) || set -- "${ON_ONE_RING[@]}" "${ON_THEIR_OWN[@]}" "${ON_HOSTS[@]}"
 trap clean_up EXIT

@@ -22,6 +22,22 @@ keys_turn() { # NAME N ID
 	heralds_rest "${3%?}"{1,2,3}
 }
 
+# The caller does not create these keys, so the herald announces them in owned/.
+announced_turn() { # NAME N ID
+	must stat "$(mnt "$3")/owned" >/dev/null
+	claim_on "$3" k "$2"
+	heralds_rest "${3%?}"{1,2,3}
+	sample_callers "$1 announced" finish "$2" "$3"
+}
+
+# The jobs stay, and each turn has new names.
+producers_turn() { # NAME N ID
+	sample_callers "$1 top" file "$2" "$3"
+	sample_callers "$1 top" scratch "$2" "$3"
+	must retry_on EPROTONOSUPPORT,EROFS mkdir -p "$(mnt "$3")/queues/q"
+	sample_callers "$1 queue" scratch "$2" "$3" /queues/q
+}
+
 ctl_turn() { # NAME N ID
 	sample_callers "$1" ctl "$2" "$3"
 	batch_on finish "$3" k "$2"
@@ -106,6 +122,7 @@ compare_callers() { # PREFIX N [CTL-GOAL]
 	must start_etcd
 	for ((i = 0; i < TURNS; i++)); do
 		keys_turn plain "$N_CONCURRENT" "$PLAIN"
+		announced_turn plain "$N_CONCURRENT" "$PLAIN"
 		ctl_turn plain "$N_CONCURRENT" "$PLAIN"
 		etcd_turn
 		keys_turn separate "$2" "$SEPARATE"
@@ -113,6 +130,7 @@ compare_callers() { # PREFIX N [CTL-GOAL]
 	versus_etcd "${1}64 callers claim" claim claim ">=1.2"
 	versus_etcd "${1}64 callers take" take take ">=1.2"
 	versus_etcd "${1}64 callers finish" finish finish ">=1.2"
+	versus "${1}64 callers finish announced keys" "plain announced finish" "etcd finish" /s etcd
 	versus "${1}64 callers open ctl for each claim" "plain ctl" "etcd claim" /s etcd "${3-}"
 	stop_etcd
 	stop_ring
@@ -124,6 +142,29 @@ callers() {
 
 slow_callers() {
 	ON="$BENCH/delay 3" compare_callers "slow disk: " $((N_CONCURRENT / 10)) ">=0.5"
+}
+
+# Files in submit/, beside a create in etcd.
+compare_producers() { # PREFIX
+	local i id
+	forget_samples
+	start_beside n
+	id=$(follower_of "$(leader n1)")
+	must start_etcd
+	for ((i = 0; i < TURNS; i++)); do
+		producers_turn plain "$N_CONCURRENT" "$id"
+		etcd_turn
+	done
+	versus "${1}64 producers write files, top" "plain top file" "etcd claim" /s etcd ">=0.8"
+	versus "${1}64 producers rename files, top" "plain top scratch" "etcd claim" /s etcd
+	versus "${1}64 producers rename files, queue" "plain queue scratch" "etcd claim" /s etcd
+	stop_etcd
+	stop_ring
+}
+
+producers() {
+	compare_producers ""
+	ON="$BENCH/delay 3" compare_producers "slow disk: "
 }
 
 # The renames of a handler, on a slow disk.
@@ -170,7 +211,7 @@ takers() {
 	done
 	for where in top queue; do
 		versus_etcd "take and rm, $where" "$where worker-rm" "take and finish" ">=1"
-		versus_etcd "take and mv, $where" "$where worker-mv" "take and finish"
+		versus_etcd "take and mv, $where" "$where worker-mv" "take and finish" ">=1"
 	done
 	takers_with_events
 	stop_etcd

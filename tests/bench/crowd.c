@@ -15,7 +15,8 @@
  *      makes the stream of NATS, with three replicas, and its consumer.
  *
  *   producers  workers   TARGET
- *   file       next      a queue's directory; DIR*N is DIR0, DIR1 ... in turn
+ *   file       next      a mount or queue; DIR*N is DIR0, DIR1 ... in turn
+ *   scratch              the same; it writes a scratch file and renames it
  *   record     session   a queue's directory, whose ctl is used
  *   publish    pull      NATS: ADDR:PORT, or ADDR:PORT@NETNS
  *   put        reserve   beanstalkd: ADDR:PORT
@@ -199,6 +200,21 @@ static void submit_file(struct caller *c, size_t job)
 	snprintf(entry, sizeof(entry), "submit/%08x-%08zx", run_id, job);
 	path_of(c, job, entry, path);
 	write_note(path);
+}
+
+static void submit_scratch(struct caller *c, size_t job)
+{
+	char entry[64], scratch[PATH_MAX], path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	snprintf(entry, sizeof(entry), "submit/.%08x-%08zx", run_id, job);
+	path_of(c, job, entry, scratch);
+	snprintf(entry, sizeof(entry), "submit/%08x-%08zx", run_id, job);
+	path_of(c, job, entry, path);
+	write_note(scratch);
+	if (rename(scratch, path) != 0)
+		die(path);
 }
 
 static void take_next(struct caller *c, size_t job)
@@ -573,6 +589,7 @@ static const struct form *form_named(const char *name)
 {
 	static const struct form forms[] = {
 		{"file", NULL, submit_file},
+		{"scratch", NULL, submit_scratch},
 		{"next", NULL, take_next},
 		{"record", open_ctl, submit_record},
 		{"session", open_session, take_session},

@@ -21,9 +21,9 @@ RUNNING='' INTERRUPTED=''
 
 PAGE=(
 	cluster-{takers,handlers,jobs_rate,commands,follower,serial,callers,slow_callers}
-	cluster-{listing,failover,idle,kill,script,many,crowds,sessions,free_lock}
+	cluster-{producers,listing,failover,idle,kill,script,many,crowds,sessions,free_lock}
 	run-{memory,ls} ssh-{first,short}
-	cluster-release_{claims,slow,script,queues,commands,failover}
+	cluster-release_{claims,slow,files,script,queues,commands,failover}
 	run-release
 )
 GROWTH=(cluster-{grow,growth} run-{keys,snapshot,backlog,endure})

@@ -37,6 +37,7 @@ claims_turn() {
 
 callers_turn() {
 	keys_turn "$1" $((N_CONCURRENT / 6)) "$FOLLOWER"
+	announced_turn "$1" $((N_CONCURRENT / 6)) "$FOLLOWER"
 	ctl_turn "$1" $((N_CONCURRENT / 6)) "$FOLLOWER"
 	sample "$1 batch" "$("$BENCH/meter" batch "$(mnt "$LEADER")" 1000 10000)"
 }
@@ -72,6 +73,7 @@ release_claims() {
 		claim /s 64 callers claim
 		take /s 64 callers take
 		finish /s 64 callers finish
+		announced-finish /s 64 callers finish announced keys
 		ctl /s 64 callers open ctl for each claim
 		batch /s batches of 1000 claims
 		read /s open and read a key
@@ -100,6 +102,43 @@ release_slow() {
 		ctl /s slow disk: 64 callers open ctl for each claim
 		checkpoint /s slow disk: 64 handlers save checkpoints
 		done /s slow disk: 64 handlers move keys to done/
+	EOT
+	stop_ring
+}
+
+submissions_turn() { producers_turn "$1" $((N_CONCURRENT / 10)) "$FOLLOWER"; }
+
+one_producer_turn() {
+	local rate
+	read -r rate _ < <("$BENCH/crowd" file 1 30 100 "$(mnt "$FOLLOWER")") ||
+		die "the producer has failed"
+	sample "$1 one" "$rate"
+}
+
+movers_turn() {
+	must retry_on EPROTONOSUPPORT,EROFS mkdir -p "$(mnt "$FOLLOWER")/queues/q"
+	workers_turn "$1" worker-mv $((N_CONCURRENT / 6)) "$FOLLOWER"
+}
+
+release_files() {
+	start_both
+	in_turns movers_turn
+	in_turns one_producer_turn
+	in_turns submissions_turn
+	versus_release <<-EOT
+		top-worker-mv /s take and mv, top
+		queue-worker-mv /s take and mv, queue
+		one /s one producer writes files, top
+		top-file /s 64 producers write files, top
+	EOT
+	stop_ring
+	forget_samples
+	ON="$BENCH/delay 3" start_both
+	RELEASE_TURNS=$((RELEASE_TURNS / 2)) in_turns submissions_turn
+	versus_release <<-EOT
+		top-file /s slow disk: 64 producers write files, top
+		top-scratch /s slow disk: 64 producers rename files, top
+		queue-scratch /s slow disk: 64 producers rename files, queue
 	EOT
 	stop_ring
 }

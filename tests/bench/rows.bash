@@ -101,9 +101,10 @@ optimized_release() { # prints the path of $BESIDE, built as this program is
 }
 
 # Compare the samples "new NAME" and "old NAME" turn by turn; see change.awk.
-versus_release() { # reads lines of NAME UNIT WHAT
+versus_release() { # reads lines of NAME UNIT WHAT; top-file is the NAME of "top file"
 	local name unit what ratio noise verdict fields
 	while read -r name unit what; do
+		name=${name/-/ }
 		read -r ratio noise verdict < <(paste <(samples "new $name") <(samples "old $name") |
 			awk -v unit="$unit" -f tests/bench/change.awk)
 		fields=("since $BESIDE: $what" "$(median "new $name")" "$(median "old $name")"

@@ -279,17 +279,20 @@ node_rests() { # waits for the end of snapshots and announcements
 	die "the node does not come to rest"
 }
 
-# Sample the bytes per key, besides its name, after a start with N_MEMORY keys.
+# Sample the bytes per key, besides its name, after each of five starts with N_MEMORY
+# keys. How much free memory a start leaves behind varies.
 weigh() { # NAME claim|submit DIR
 	local before
 	stop_node
 	start_node
 	before=$(rss)
 	add_many "$2" "$3" "$N_MEMORY" "a-key-of-20-bytes-"
-	stop_node
-	start_node
-	node_rests
-	sample "$1" $((($(rss) - before) * 1024 / N_MEMORY - 24))
+	for _ in {1..5}; do
+		stop_node
+		start_node
+		node_rests
+		sample "$1" $((($(rss) - before) * 1024 / N_MEMORY - 24))
+	done
 }
 
 # One worker takes and finishes 500 jobs, while more and more keys wait. The speed
