@@ -475,8 +475,8 @@ size_t gossip_keys_lacked(const struct gossip *g,
  * by_hand  do not pass the key on: it must be given to each member in the same
  *          way. What is sent can be read by everyone who has today's keys
  *
- * 0; -EEXIST: the key is here already, and is passed on nevertheless; -ENOSPC:
- * there are eight keys already; -EINVAL: not a key; -ENOENT: no member has it;
+ * 0; -EEXIST: it is here already, and is passed on anyway (0 if that undoes a removal);
+ * -ENOSPC: there are eight keys already; -EINVAL: not a key; -ENOENT: no member has it;
  * -EBUSY: the key cannot be used yet because members lack it, or not be removed
  * because it is in use here, or was last reported in use elsewhere; -ETIMEDOUT:
  * the disk does not answer; else an error of the file system, and nothing has

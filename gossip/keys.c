@@ -42,11 +42,13 @@
 
 #define FORMAT	  1
 #define MSG_BYTES (14 + SEAL_KEY_BYTES)
+#define GRACE_US  (2 * SECOND) /* see may_be_reversed() */
 
 enum key_verb {
 	KEY_ADD = 1,
 	KEY_USE = 2,
 	KEY_REMOVE = 3,
+	KEY_KEEP = 4, /* never sent: a removed key was added again by hand */
 };
 
 /* ---- The keys of members ---- */
@@ -319,7 +321,9 @@ static void drop_opposites(struct gossip *g, const struct wish *by)
 static void wish_for(struct gossip *g, uint8_t verb, uint64_t id)
 {
 	struct wish wish = {.verb = verb,
+			    .is_paused = verb == KEY_KEEP,
 			    .id = id,
+			    .since_us = boot_us(),
 			    .n_removals = gossip_removals_count(g, id)};
 
 	drop_opposites(g, &wish);
@@ -378,15 +382,29 @@ static const struct wish *find_add(const struct gossip *g, uint64_t id)
 	return NULL;
 }
 
+static bool is_addition(const struct wish *w)
+{
+	return w->verb == KEY_ADD || w->verb == KEY_KEEP;
+}
+
 /* Return whether a later command has reversed w. */
 static bool is_outdated(const struct gossip *g, const struct wish *w)
 {
-	const struct wish *add = find_add(g, w->id);
-
-	if (w->verb == KEY_ADD)
+	if (is_addition(w))
 		return w->n_removals < gossip_removals_count(g, w->id);
-	return w->verb == KEY_REMOVE && add != NULL &&
-	       w->n_removals <= add->n_removals;
+	for (unsigned i = 0; w->verb == KEY_REMOVE && i < g->n_wishes; i++)
+		if (is_addition(&g->wishes[i]) && g->wishes[i].id == w->id &&
+		    g->wishes[i].n_removals >= w->n_removals)
+			return true;
+	return false;
+}
+
+static bool is_sent_from_here(const struct gossip *g, uint64_t id)
+{
+	const struct wish *add = find_add(g, id);
+
+	return g->config.seal != GOSSIP_CLEAR && add != NULL &&
+	       !is_outdated(g, add);
 }
 
 static void drop_outdated_wishes(struct gossip *g)
@@ -419,6 +437,18 @@ static void send_wish(struct gossip *g, const struct wish *w,
 	seal_wipe(bytes, sizeof(bytes));
 }
 
+/* A member on which a removed key is added again publishes its keys first, and its
+ * wish to add the key arrives a moment later. Until then it must not be told to
+ * remove the key: an older release would obey, and be the only one to lack it. */
+static bool may_be_reversed(const struct gossip *g, const struct wish *w,
+			    const struct gossip_id *id)
+{
+	uint64_t heard_us = gossip_members_keys_us(g, id);
+
+	return w->verb == KEY_REMOVE && heard_us > w->since_us &&
+	       boot_us() < heard_us + GRACE_US;
+}
+
 void gossip_keys_repeat(struct gossip *g)
 {
 	/* In the clear, no wish is sent. */
@@ -432,7 +462,8 @@ void gossip_keys_repeat(struct gossip *g)
 
 		while (!g->wishes[i].is_paused && next_other(g, &at, &view))
 			if (view.is_verified && view.status <= MEMBER_SUSPECT &&
-			    !is_granted(g, &g->wishes[i], &view.facts->id))
+			    !is_granted(g, &g->wishes[i], &view.facts->id) &&
+			    !may_be_reversed(g, &g->wishes[i], &view.facts->id))
 				send_wish(g, &g->wishes[i], view.facts);
 	}
 }
@@ -494,8 +525,7 @@ bool gossip_key_next(const struct gossip *g, size_t *cursor,
 				   .is_used = view.is_used,
 				   .n_lack = view.n_lack,
 				   .is_sent_from_here =
-					   g->config.seal != GOSSIP_CLEAR &&
-					   find_add(g, view.id) != NULL};
+					   is_sent_from_here(g, view.id)};
 	return true;
 }
 
@@ -540,8 +570,22 @@ int gossip_key_add(struct gossip *g, const char *text, bool by_hand,
 		rc = install_key(g, &key);
 	}
 	seal_key_wipe(&key);
-	if (!by_hand && (rc == 0 || rc == -EEXIST))
-		wish_for(g, KEY_ADD, *id);
+	if (rc != 0 && rc != -EEXIST)
+		return rc;
+	bool was_removed = gossip_removals_count(g, *id) > 0;
+
+	if (by_hand) {
+		if (was_removed)
+			wish_for(g, KEY_KEEP, *id);
+		return rc;
+	}
+	bool was_sent = is_sent_from_here(g, *id);
+
+	wish_for(g, KEY_ADD, *id);
+	/* A node that missed the removal has the key, but the others do not. */
+	if (was_removed && !was_sent && is_sent_from_here(g, *id) &&
+	    !is_granted_by_all(g, find_add(g, *id)))
+		return 0;
 	return rc;
 }
 

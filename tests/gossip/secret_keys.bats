@@ -184,6 +184,26 @@ uses() { # ID KEY
 	n_keys c 2
 }
 
+@test "keys add restores a removed key on a member that has missed the removal" {
+	three_nodes
+	ringfs keygen key
+	removed=$(ringfs keys add -m a/mnt key)
+	wait_for 20 lacks a "$removed" 0
+	stop_node b
+	ringfs keys remove -m a/mnt "$removed"
+	stop_node a # it forgets that b must drop the key
+	start_node a
+	start_node b
+	next=$(ringfs keys add -m a/mnt)
+	wait_for 20 lacks b "$next" 0 # so b knows of the removal
+	wait_for 20 lacks b "$removed" 2
+	run -0 ringfs keys add -m b/mnt key
+	[ "$output" = "$removed" ]
+	wait_for 20 lacks b "$removed" 0
+	run -1 ringfs keys add -m b/mnt key
+	says "this node already has this secret key"
+}
+
 @test "a removed key that had not reached all members returns only with keys add" {
 	three_nodes
 	join_node d a --client

@@ -146,7 +146,12 @@ static const json_t *find_key(const json_t *ring, const char *id)
 	return NULL;
 }
 
-/* Print the ids of the keys that are not in before. */
+static bool is_sent(const json_t *key)
+{
+	return json_is_true(json_object_get(key, "sent_from_here"));
+}
+
+/* Print the ids of the keys that this node did not have or send before. */
 static int print_new(const struct keys *k, const json_t *before)
 {
 	const json_t *key;
@@ -158,7 +163,9 @@ static int print_new(const struct keys *k, const json_t *before)
 		return rc;
 	json_array_foreach(ring, i, key)
 	{
-		if (find_key(before, nodes_word(key, "id")) == NULL)
+		const json_t *old = find_key(before, nodes_word(key, "id"));
+
+		if (old == NULL || (is_sent(key) && !is_sent(old)))
 			puts(nodes_word(key, "id"));
 	}
 	json_decref(ring);
@@ -169,7 +176,7 @@ static const char *hint_of(int rc)
 {
 	switch (-rc) {
 	case EEXIST:
-		return " (the members already have this secret key)";
+		return " (this node already has this secret key)";
 	case ENOENT:
 		return " (there is no such secret key)";
 	case EBUSY:
@@ -387,9 +394,7 @@ static enum delivery check_delivery(const struct keys *k)
 	const json_t *key =
 		find_key(json_object_get(document, "keyring"), k->argument);
 	enum delivery delivery =
-		json_is_true(json_object_get(key, "sent_from_here"))
-			? DELIVERY_UNDER_WAY
-			: DELIVERY_NONE;
+		is_sent(key) ? DELIVERY_UNDER_WAY : DELIVERY_NONE;
 
 	json_array_foreach(json_object_get(document, "nodes"), i, node)
 	{

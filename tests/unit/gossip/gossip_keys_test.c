@@ -185,6 +185,89 @@ static void test_removal_lasts(void)
 	rig_end();
 }
 
+static size_t n_keys_seen(const struct node *by, const struct node *of)
+{
+	struct trait trait;
+
+	return traits_get(by->g->traits, &of->id, WORD_KEYS, &trait)
+		       ? trait.value_len / 8
+		       : 0;
+}
+
+/* Add a new key on a, and remove it there once all three nodes have it. */
+static void add_and_remove(char text[GOSSIP_KEYFILE_SIZE], struct seal_key *key)
+{
+	uint64_t id;
+
+	check_int(gossip_keygen(text), 0);
+	check_int(gossip_key_add(nodes[0].g, text, false, &id), 0);
+	check_int(seal_key_get(nodes[0].g->lobby_seal, id, key), 0);
+	wait_for(n_lack(&nodes[0], id) == 0, "all to confirm the key");
+	check_int(gossip_key_remove(nodes[0].g, id), 0);
+	wait_for_keys(3, 1);
+	wait_for(n_keys_seen(&nodes[0], &nodes[1]) == 1, "a to see that");
+}
+
+/* Give b the key like an older release, which obeys every request to remove it. */
+static void put_on_b(const char *text)
+{
+	uint64_t id;
+
+	check_int(gossip_key_add(nodes[1].g, text, true, &id), 0);
+	nodes[1].g->n_wishes = 0;
+	wait_for(n_keys_seen(&nodes[0], &nodes[1]) == 2, "a to see the key");
+}
+
+static void test_add_on_older_release(void)
+{
+	char text[GOSSIP_KEYFILE_SIZE];
+	struct seal_key key;
+
+	rig_cluster(3);
+	add_and_remove(text, &key);
+	put_on_b(text);
+	wait_for_keys(3, 1);
+	ok("a removed key that returns without a request is removed again");
+
+	add_and_remove(text, &key);
+	put_on_b(text);
+	gossip_keys_repeat(nodes[0].g);
+	receive_add(&nodes[0], &key, -1);
+	check_int(gossip_send(nodes[0].g, &nodes[1].id, GOSSIP_URGENT, "hi", 2),
+		  0);
+	wait_for(wrote(&nodes[1], "from a: hi\n"), "a's earlier messages");
+	check_int(n_keys(&nodes[1], NULL), 2);
+	ok("a removal is not repeated while a request to add the key is under "
+	   "way");
+	rig_end();
+}
+
+static void test_by_hand_after_removal(void)
+{
+	char text[GOSSIP_KEYFILE_SIZE];
+	struct seal_key key;
+	uint64_t id;
+
+	rig_cluster(3);
+	add_and_remove(text, &key);
+	check_int(gossip_key_add(nodes[1].g, text, true, &id), 0);
+	receive_add(&nodes[2], &key, -1); /* c has it without a command */
+	wait_for(n_keys(&nodes[2], NULL) == 1, "a to repeat the removal");
+	check_int(gossip_key_use(nodes[1].g, id), -EBUSY);
+	rig_run(2500); /* by now a key that is passed on would be there */
+	check_int(n_keys(&nodes[0], NULL), 1);
+	check_int(n_keys(&nodes[1], NULL), 2);
+	ok("a removed key that is added by hand is kept, and is not sent");
+
+	check_int(gossip_key_add(nodes[0].g, text, true, &id), 0);
+	check_int(gossip_key_add(nodes[2].g, text, true, &id), 0);
+	wait_for(n_lack(&nodes[2], id) == 0, "all to have it");
+	check_int(gossip_key_remove(nodes[2].g, id), 0);
+	wait_for_keys(3, 1);
+	ok("it can be removed again");
+	rig_end();
+}
+
 /* A thief has the key, and is a member like the others. */
 static void test_by_hand(void)
 {
@@ -317,6 +400,8 @@ int main(void)
 	rig_begin();
 	test_keys();
 	test_removal_lasts();
+	test_add_on_older_release();
+	test_by_hand_after_removal();
 	test_by_hand();
 	test_keys_in_the_clear();
 	test_sealing_a_running_cluster();
