@@ -22,7 +22,7 @@ static const char *mount_dir, *queue_name;
 
 static const struct cli_option queue_options[] = {
 	{"queue", 'Q', .value = "QUEUE", .text = &queue_name, .is_data = true,
-	 .help = "use this queue; '' is the top level"},
+	 .help = "use this queue"},
 	{0}};
 
 /* Of every verb that looks for its ring, and of all verbs. */
@@ -61,7 +61,8 @@ static void put_queue_help(const struct cli_verb *v)
 			  "directory."
 			: "Without -Q, the command uses the queue in "
 			  "$RINGFS_QUEUE, else the one that contains the "
-			  "working directory, else the top level.");
+			  "working directory, else the top level. -Q '' "
+			  "selects the top level.");
 	if (v->name_queue == NULL && has_command(v))
 		cmdline_put_text("Inside a job of a queue, -Q must be given.");
 }
