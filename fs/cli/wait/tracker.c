@@ -343,16 +343,22 @@ char *tracker_quote(const char *name)
 		len = utf8_length(at, n);
 		if (len == 0 || utf8_is_control(at) ||
 		    strchr("'\\", *at) != NULL) {
-			has_escapes |= *at != '\\';
+			has_escapes |= strchr("'\\", *at) == NULL;
 			text_printf(&out, "\\%03o", *at);
 			len = 1;
 		} else {
 			text_add(&out, at, len);
 		}
 	}
+	/* dash does not know $'...', so use that form only where it is needed. */
+	if (!has_escapes) {
+		out.len = 0;
+		for (const char *c = name; *c != '\0'; c++)
+			text_add(&out, *c == '\'' ? "'\\''" : c,
+				 *c == '\'' ? 4 : 1);
+	}
 	text_add(&out, "", 1);
-	char *quoted = has_escapes ? xasprintf("$'%s'", out.base)
-				   : xasprintf("'%s'", name);
+	char *quoted = xasprintf("%s'%s'", has_escapes ? "$" : "", out.base);
 
 	text_finish(&out);
 	return quoted;
