@@ -174,6 +174,27 @@ dry() { # ARG...
 	[ "$(<ran)" = 1 ]
 }
 
+@test "nested maps share a step that calls no function with an outer item" {
+	batch_node
+	export RINGFS_BIN
+	local outer inner='"$RINGFS_BIN" map -r --shell bash -I @ -c "echo @ >>ran" ::: 1'
+	for outer in ': {} {} {} {} {} {} {} {} {} {}' 'f() { echo {}; }; export -f f'; do
+		: >ran
+		run -0 ringfs map -r -j1 --shell bash -c "$outer; $inner" ::: A B
+		[ "$(<ran)" = 1 ]
+	done
+}
+
+@test "a nested map keeps the queue of 1.9.0 if it replaces no outer item" {
+	batch_node
+	export RINGFS_BIN
+	run -0 ringfs map -r -k -j1 --shell bash -c 'f() { echo {}/$1; }; export -f f
+		"$RINGFS_BIN" map -r --shell bash -c f ::: {}1' ::: A B
+	[ "$(xargs <<<"$output")" = "A/A1 B/B1" ]
+	local queues=(a/mnt/queues/*)
+	[ ${#queues[@]} = 2 ]
+}
+
 @test "a script can have 1,300 placeholders" {
 	batch_node
 	run -0 ringfs map -r --attempts 1 -c "echo $(yes {} | head -n 1300 | xargs) | wc -w" ::: 'a b'

@@ -588,27 +588,54 @@ void script_put(const struct script *s, struct text *out)
 	put_script(s, "", out);
 }
 
-static bool is_mentioned(char *const *env, const char *name, size_t len)
+/* Return whether an entry of the environment is a function that s names. */
+static bool is_named_function(const struct script *s, const char *entry)
 {
-	for (; *env != NULL; env++)
-		if (*env != name &&
-		    memmem(*env, strlen(*env), name, len) != NULL)
+	struct span name = {entry, strcspn(entry, "%(=")};
+
+	if (!span_take(&name, "BASH_FUNC_"))
+		return false;
+	for (size_t i = 0, len; i < s->words.len; i += len + 1) {
+		len = strlen(s->words.base + i);
+		if (len == name.len &&
+		    memcmp(s->words.base + i, name.at, len) == 0)
 			return true;
+	}
 	return false;
 }
 
-uint64_t script_hash_outer_items(char *const *env)
+static bool is_used_by_function(const struct script *s, char *const *env,
+				struct span variable)
+{
+	char *use = xasprintf("${%.*s-", (int)variable.len, variable.at);
+	bool is_used = false;
+
+	for (; *env != NULL && !is_used; env++)
+		is_used =
+			is_named_function(s, *env) && strstr(*env, use) != NULL;
+	free(use);
+	return is_used;
+}
+
+uint64_t script_hash_outer_items(const struct script *s, char *const *env)
 {
 	uint64_t sum = 0; /* does not depend on their order */
+	bool is_replaced = false;
 
 	for (char *const *at = env; *at != NULL; at++) {
-		int len = 0;
+		int number = 0, len = 0;
 
-		(void)sscanf(*at, "ringfs_%*[0-9a-f]_env_%*[0-9]%n", &len);
-		if (len > 0 && is_mentioned(env, *at, (size_t)len))
-			sum += XXH3_64bits(*at, strlen(*at));
+		(void)sscanf(*at, "ringfs_%*[0-9a-f]_env_%n%*[0-9]%n", &number,
+			     &len);
+		if (len == 0 ||
+		    !is_used_by_function(s, env,
+					 (struct span){*at, (size_t)len}))
+			continue;
+		sum += XXH3_64bits(*at, strlen(*at));
+		is_replaced |=
+			strtoul(*at + number, NULL, 10) <= s->n_placeholders;
 	}
-	return sum;
+	return is_replaced ? sum : 0;
 }
 
 /* Return whether a literal value in place of m could merge with the adjacent

@@ -67,9 +67,10 @@ void script_finish(struct script *s);
  * the values of the placeholders as arguments, followed by the columns. */
 void script_put(const struct script *s, struct text *out);
 
-/* Return a hash of the values that the exported functions in env take from the
- * placeholders of an outer script, or 0 if there are none. */
-uint64_t script_hash_outer_items(char *const *env);
+/* Return a hash of the outer placeholders in the functions of env that s names.
+ * Returns 0 unless s replaces the ringfs_N of one of them. Only that case was always
+ * wrong in release 1.9.0, so all others must keep the name of their queue. */
+uint64_t script_hash_outer_items(const struct script *s, char *const *env);
 
 /* Append an equivalent script for display, with the values of r filled in. */
 void script_put_for_display(const struct script *s, const struct row *r,

@@ -296,7 +296,8 @@ char *template_queue_name(const struct template *t, const char *dir,
 			  const char *variant)
 {
 	const char *outer = cli_job_queue();
-	const uint64_t outer_items = script_hash_outer_items(environ);
+	const uint64_t outer_items =
+		script_hash_outer_items(&t->script, environ);
 	char digest[ITEM_DIGEST_SIZE];
 	struct text line = {0};
 
