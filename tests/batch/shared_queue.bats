@@ -180,6 +180,27 @@ node_and_job() {
 	ends w 0
 }
 
+@test "a map joins a running batch in RINGFS_QUEUE although a job arrives before its input" {
+	node_and_job
+	export RINGFS_QUEUE=q
+	touch hold-1
+	echo 1 >first.in
+	start first map -j1 ./job
+	wait_for 30 ran 1
+	mkfifo m.in
+	start m map -j1 ./job
+	{
+		# More than a pipe holds, so map has opened the queue when this returns.
+		yes '' | head -n 200000
+		ringfs submit other
+		echo 2
+	} >m.in
+	ends m 0
+	[ "$(<m.out)" = '2 old' ]
+	rm hold-1
+	ends first 0
+}
+
 @test "map warns once that it runs later jobs of RINGFS_QUEUE, but not for -Q or another map's items" {
 	node_and_job
 	local queue

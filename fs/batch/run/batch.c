@@ -241,7 +241,8 @@ static void compare_queue_with_input(struct map *m)
 
 	if (rc == 0)
 		rc = count_foreign_keys(m, "parked", &n_parked);
-	if (rc == 0)
+	/* Jobs that have arrived since the start must not cause a refusal. */
+	if (rc == 0 && m->core.has_other_jobs)
 		rc = check_for_other_jobs(m);
 	if (rc < 0)
 		tracker_handle_error(&m->tracker, rc);
