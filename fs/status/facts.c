@@ -6,6 +6,7 @@
 
 #include "fs/status/word.h"
 #include "fs/text/json.h"
+#include "fs/text/quote.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
@@ -562,25 +563,10 @@ static bool needs_escapes(const char *name)
 	return !facts_is_clean(name) || strpbrk(name, "|'") != NULL;
 }
 
-/* Add name as $'...', which a shell reads back as the original bytes. */
-static void put_escaped(const char *name, struct text *out)
-{
-	text_puts(out, "$'");
-	for (; *name != '\0'; name++) {
-		unsigned char c = (unsigned char)*name;
-
-		if (c < ' ' || c > '~' || strchr("|'\\", c) != NULL)
-			text_printf(out, "\\%03o", c);
-		else
-			text_add(out, name, 1);
-	}
-	text_puts(out, "'");
-}
-
 void facts_put_quoted(struct text *out, const char *s)
 {
 	if (needs_escapes(s))
-		put_escaped(s, out);
+		quote_escaped_for_shell(out, s);
 	else
 		text_printf(out, "'%s'", s);
 }

@@ -57,6 +57,20 @@ void quote_for_shell(struct text *out, const char *word)
 	text_puts(out, "'");
 }
 
+void quote_escaped_for_shell(struct text *out, const char *word)
+{
+	text_puts(out, "$'");
+	for (; *word != '\0'; word++) {
+		unsigned char c = (unsigned char)*word;
+
+		if (c < ' ' || c > '~' || strchr("|'\\", c) != NULL)
+			text_printf(out, "\\%03o", c);
+		else
+			text_add(out, word, 1);
+	}
+	text_puts(out, "'");
+}
+
 /* JOURNAL_STREAM has the device and inode of the journal's stream
  * (systemd.exec(5)). Compare them, because stderr may have been redirected. */
 bool quote_is_journal(void)

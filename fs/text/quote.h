@@ -20,6 +20,9 @@ char *quote_string(const char *s);
 /* Append word to out, quoted so that a shell reads it as one literal word. */
 void quote_for_shell(struct text *out, const char *word);
 
+/* The same as $'...', in printable ASCII without a bar. dash does not know this form. */
+void quote_escaped_for_shell(struct text *out, const char *word);
+
 /* Print "ringfs: VERB: " and the quoted message as one line on stderr. */
 void quote_vsay(const char *verb, const char *format, va_list args)
 	__attribute__((format(printf, 2, 0)));

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cli/reason.h"
-#include "gossip/base/utf8.h"
+#include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
 #define RETRY_MS	250 /* delay after a temporary error */
@@ -335,33 +335,18 @@ const char *tracker_begin_message(struct tracker *t)
 
 char *tracker_quote(const char *name)
 {
-	const unsigned char *at = (const unsigned char *)name;
+	char *shown = quote_string(name);
 	struct text out = {0};
-	bool has_escapes = false;
 
-	for (size_t len, n = strlen(name); n > 0; at += len, n -= len) {
-		len = utf8_length(at, n);
-		if (len == 0 || utf8_is_control(at) ||
-		    strchr("'\\", *at) != NULL) {
-			has_escapes |= strchr("'\\", *at) == NULL;
-			text_printf(&out, "\\%03o", *at);
-			len = 1;
-		} else {
-			text_add(&out, at, len);
-		}
-	}
-	/* dash does not know $'...', so use that form only where it is needed. */
-	if (!has_escapes) {
-		out.len = 0;
-		for (const char *c = name; *c != '\0'; c++)
-			text_add(&out, *c == '\'' ? "'\\''" : c,
-				 *c == '\'' ? 4 : 1);
-	}
+	if (strcmp(shown, name) != 0)
+		quote_escaped_for_shell(&out, name);
+	else if (strchr(name, '\'') != NULL)
+		quote_for_shell(&out, name);
+	else
+		text_printf(&out, "'%s'", name);
+	free(shown);
 	text_add(&out, "", 1);
-	char *quoted = xasprintf("%s'%s'", has_escapes ? "$" : "", out.base);
-
-	text_finish(&out);
-	return quoted;
+	return out.base;
 }
 
 static void print_retry_advice(const struct tracker *t)
