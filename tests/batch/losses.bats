@@ -195,3 +195,15 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	[[ $output == echo-* ]]
 	ringfs map --help | xargs -d '\n' | grep -F "The same goes for -Q ''"
 }
+
+@test "the advice works in sh for a queue whose name has no control character" {
+	batch_node
+	local queue=$'it\'s caf\xe9'
+	echo 1 >m.in
+	start m map -Q "$queue" -c 'echo >>ran; cat never'
+	wait_for 30 ran 1
+	kill -INT "${PID[m]}"
+	ends m 130
+	sh -c "$(LC_ALL=C sed -n 's/.*to drop them: ringfs/"$0"/p' m.err)" "$RINGFS_BIN"
+	[ "$(ringfs list -Q "$queue" --state parked)" = 1 ]
+}
