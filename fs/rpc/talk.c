@@ -809,6 +809,16 @@ bool talk_fall_back(struct talk_end *e, uint64_t now_ms)
 	return true;
 }
 
+/* Return whether the answer to a one-way request was discarded, or has filled its
+ * pipe and so paused the line from another node. */
+static bool has_overflowed(const struct talk *t, bool is_far)
+{
+	const struct pipe *answer = &t->to[TALK_ASKER];
+
+	return is_one_way(t) &&
+	       (answer->is_deaf || (is_far && !pipe_has_room(answer, 1)));
+}
+
 void talk_leave(struct talk_end *e, int rc, uint64_t now_ms)
 {
 	struct talk *t = e->talk;
@@ -830,7 +840,12 @@ void talk_leave(struct talk_end *e, int rc, uint64_t now_ms)
 	if (e->side == TALK_ASKER && t->is_held_back &&
 	    t->ends[TALK_HANDLER] != NULL)
 		seat_again(t);
+	bool is_unheard = has_overflowed(t, desk == NULL);
+
 	close_side(t, e->side, rc);
+	/* The handler's end follows its answer, so the asker does not learn of it. */
+	if (is_unheard && t->to[TALK_HANDLER].refusal == -EPIPE)
+		t->to[TALK_HANDLER].refusal = 0;
 	if (t->desk != NULL && rc != 0)
 		queue_remove(t); /* nobody waits for the answer any more */
 	free_if_over(t);

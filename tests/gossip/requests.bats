@@ -121,6 +121,20 @@ asks() { # NODE CMD [KEY]
 	done
 }
 
+@test "a long one-way write succeeds if its handler writes much, and reads no more" {
+	nodes 2
+	serve n2 print -- sh -c 'read -r n s && sleep "$s" && head -c "$n" /dev/zero'
+	wait_for 5 bash -c "echo 0 0 >n1/mnt/call/print/k"
+	# During the sleep, the daemon concludes that the writer is stalled.
+	for job in '300000 0' '262144 3' '300000 3' '30000000 0'; do
+		{ echo "$job"; head -c 50M /dev/zero; } >sent
+		timeout 60 cat sent >n1/mnt/call/print/k
+	done
+	{ echo 10 0; head -c 50M /dev/zero; } >sent
+	run -1 timeout 60 bash -c 'cat sent >n1/mnt/call/print/k'
+	[[ $output == *"Broken pipe"* ]]
+}
+
 @test "a write-only caller can reopen its file, and read a long response" {
 	nodes 2
 	seq 1000000 >answer
