@@ -215,7 +215,7 @@ static void call_open(struct call *c)
 	if (f == NULL)
 		return;
 	if (f->can_read && f->end.talk != NULL)
-		talk_stall(&f->end, false);
+		talk_end_stall(&f->end);
 	call_reply(c, 0);
 }
 
@@ -306,7 +306,7 @@ static void call_write(struct call *c, const char *bytes, size_t n, off_t off)
 	/* The answer is not discarded sooner, because the caller may still reopen
 	 * the file to read it. */
 	if (!f->can_read && !can_write(f, c))
-		talk_stall(&f->end, true);
+		talk_stall(&f->end, boot_ms());
 	talk_file_do(f, c, &write_step, bytes);
 }
 

@@ -41,6 +41,7 @@ struct talk {
 	bool has_begun, has_answered, is_placed, is_held_back, is_repeatable;
 	bool wants_placed;
 	bool is_stalled;		    /* see talk_stall() */
+	uint64_t stall_ms;		    /* when that begins; 0: never */
 	bool was_rerouted, has_fallen_back; /* see talk_fall_back() */
 	bool is_for_own_key; /* its caller's node held the key when it asked */
 	unsigned n_given;
@@ -70,6 +71,7 @@ struct talks {
 	struct talk_end *news;
 	struct talk *talks;	    /* all conversations, oldest first */
 	bool holds_keys, holds_all; /* see talks_hold() */
+	uint64_t stall_ms;	    /* no stall begins earlier */
 	const struct talks_router *router;
 	void (*on_over)(void *data, const struct talk_topic *topic);
 	void *data;
@@ -460,10 +462,26 @@ void talks_hold(struct talks *ts, bool keys, bool all)
 		desk_match(ts, desk);
 }
 
+static void begin_stalls(struct talks *ts, uint64_t now_ms)
+{
+	ts->stall_ms = UINT64_MAX;
+	for (struct talk *t = ts->talks; t != NULL; t = t->next_of_all) {
+		if (t->stall_ms > now_ms) {
+			ts->stall_ms = least(ts->stall_ms, t->stall_ms);
+		} else if (t->stall_ms != 0 && !t->is_stalled) {
+			t->is_stalled = true;
+			tell(ts, t->ends[TALK_HANDLER]);
+		}
+	}
+}
+
 uint64_t talks_tick(struct talks *ts, uint64_t now_ms)
 {
 	struct talk_desk *desk, *next;
-	uint64_t due_ms = UINT64_MAX;
+
+	if (ts->stall_ms <= now_ms)
+		begin_stalls(ts, now_ms);
+	uint64_t due_ms = ts->stall_ms;
 
 	HASH_ITER (hh, ts->desks, desk, next) {
 		if (desk->n_handlers > 0)
@@ -553,10 +571,19 @@ int talk_is_placed(const struct talk_end *e)
 					   : -EAGAIN;
 }
 
-void talk_stall(struct talk_end *e, bool on)
+void talk_stall(struct talk_end *e, uint64_t now_ms)
 {
-	e->talk->is_stalled = on;
-	tell(e->talk->all, e->talk->ends[TALK_HANDLER]);
+	struct talk *t = e->talk;
+
+	if (t->stall_ms == 0)
+		t->stall_ms = now_ms + TALK_STALL_MS;
+	t->all->stall_ms = least(t->all->stall_ms, t->stall_ms);
+}
+
+void talk_end_stall(struct talk_end *e)
+{
+	e->talk->is_stalled = false;
+	e->talk->stall_ms = 0;
 }
 
 void talk_hold_back(struct talk_end *e)
@@ -653,7 +680,7 @@ int talk_write(struct talk_end *e, const char *bytes, size_t n)
 	talk_look(e);
 	e->talk->has_answered |= e->side == TALK_HANDLER;
 	if (e->side == TALK_ASKER) {
-		e->talk->is_stalled = false;
+		talk_end_stall(e);
 	} else if (e->talk->is_stalled && !pipe_has_room(p, n)) {
 		pipe_end(p, -ECONNRESET);
 		pipe_deafen(p, 0);

@@ -45,6 +45,7 @@
 #define TALK_ROOM     (256 << 10)
 #define TALK_QUEUE    4096 /* more than the users of a node can send: quota.h */
 #define TALK_PAUSE_MS 2000
+#define TALK_STALL_MS 2000
 
 enum talk_side {
 	TALK_ASKER,
@@ -110,8 +111,8 @@ void talks_destroy(struct talks *ts);
  * this node may not answer for its keys. While all is set, hand out none. */
 void talks_hold(struct talks *ts, bool keys, bool all);
 
-/* Refuse requests for commands that are no longer served. Returns when the next
- * call is due; UINT64_MAX: never. */
+/* Refuse requests for commands that are no longer served, and begin stalls. Returns
+ * when the next call is due; UINT64_MAX: never. */
 uint64_t talks_tick(struct talks *ts, uint64_t now_ms);
 
 /* Return the next side with news: operations that were impossible may be
@@ -158,10 +159,11 @@ void talk_want_placed(struct talk_end *e);
 bool talk_wants_placed(const struct talk_end *e);
 int talk_is_placed(const struct talk_end *e);
 
-/* Declare that e waits to write, and cannot read. Until its next write, an answer that
- * does not fit is discarded, because the two sides would wait for each other. If
- * e reads later after all, it gets -ECONNRESET. */
-void talk_stall(struct talk_end *e, bool on);
+/* Declare that e waits to write, and cannot read. If that lasts for TALK_STALL_MS, an
+ * answer that does not fit is discarded, because the two sides may be waiting for each
+ * other. If e reads later after all, it gets -ECONNRESET. A write ends the stall. */
+void talk_stall(struct talk_end *e, uint64_t now_ms);
+void talk_end_stall(struct talk_end *e);
 
 /* Call this before talk_ask(): no handler gets the request before
  * talk_let_go(). */

@@ -149,6 +149,18 @@ asks() { # NODE CMD [KEY]
 	done
 }
 
+@test "a write-only caller can read the response to a long request afterwards" {
+	nodes 2
+	serve n2 copy -- sh -c 'head -c 400000 && wc -c'
+	wait_for 5 asks n1 copy
+	head -c 50000000 /dev/zero >sent
+	exec 8>n1/mnt/call/copy/k
+	timeout 60 cat sent >&8
+	cat </dev/fd/8 >answer
+	exec 8>&-
+	[ "$(tail -c +400001 answer)" = 49600000 ]
+}
+
 @test "R15: a handler that pauses keeps its caller waiting, and nobody else" {
 	nodes 2
 	serve n2 late -- sh -c 'echo >>begun; sleep 7; wc -c'
