@@ -714,6 +714,24 @@ start_holder() { # SOCKET
 	done
 }
 
+@test "a mount is adopted although the mount that contains it has lost its daemon" {
+	need root
+	start_node outer --persistent
+	mkdir a
+	ln -s ../outer/mnt/owned a/mnt
+	one_node --persistent
+	touch "$M/keys/k"
+	mkdir view
+	mount --bind "$M" view
+	stop_node a
+	stop_node outer
+	spawn "$RINGFS_BIN" mount -f --persistent --state a/state --name a \
+		--bind 127.0.0.1:0 outer/mnt/owned >>"$(log_of a)" 2>&1
+	echo $! >a.pid
+	wait_for 20 test -e view/keys/k
+	umount view
+}
+
 @test "a daemon fails if its connection is aborted, but not if it is unmounted by force" {
 	need root
 	mkdir view
