@@ -271,8 +271,11 @@ static int repair_state(struct repair *r)
 		if (status != 0)
 			return status;
 		rc = perform_step(r, step, errmsg);
-		if (rc != 0)
+		if (rc == -ENOMEM || rc == -ENOSPC || rc == -EDQUOT)
 			return fail(rc, errmsg);
+		/* On a broken disk, each restart would leave a folder damaged-N. */
+		if (rc != 0)
+			return refuse(errmsg);
 	}
 	rc = state_record_repair(&r->exam, true, errmsg);
 	if (rc != 0)

@@ -79,6 +79,19 @@ nothing_is_set_aside() {
 	[ "$(<n3/mnt/model/name)" = kept ]
 }
 
+@test "a repair that cannot write is repeated only if it lacks space" {
+	local failing='strace -o injected -P rejoin.new -e inject=?renameat,?renameat2:error'
+	need strace
+	ASAN_OPTIONS+=:detect_leaks=0
+	damage_log n3
+	WRAPPER=$failing=EIO launch_listed 3
+	has_given_up n3 'cannot use'
+	WRAPPER=$failing=ENOSPC launch_listed 3
+	has_exited 71 n3
+	launch_listed 3
+	is_whole precious
+}
+
 @test "restarts on a full disk repair a node only once, and it rejoins when there is space" {
 	mv n3/state saved
 	mkdir n3/state
