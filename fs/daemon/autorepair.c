@@ -169,11 +169,13 @@ static bool is_dispensable(const struct repair *r,
 }
 
 /* Return whether the obstacle can end when more members start. After a power failure,
- * they may boot much later than this node. */
+ * they may boot much later than this node. A sound node does not wait either if it
+ * reaches only another cluster. */
 static bool awaits_members(const struct repair *r,
 			   const struct hello_report *last_report)
 {
 	return !r->answer.report.is_alive && !lacks_proof(&r->answer) &&
+	       r->answer.verdict != INQUIRY_OTHER_CLUSTER &&
 	       is_dispensable(r, last_report);
 }
 

@@ -164,6 +164,19 @@ two_voters() {
 	has_given_up n1 'no member answers'
 }
 
+@test "a damaged node gives up like a sound one if its cluster has been replaced" {
+	listed_cluster 3
+	stop_node n3
+	cut_power n1 n2
+	ON="nsenter --net=/run/netns/$(host_ns 1)" BIND=$(addr 1) start_node restored --new --key-file key
+	launch_listed 3
+	has_exited 78 n3
+	damage_log n3
+	launch_leaping 3
+	wait_for 30 leaps_to_end n3
+	has_given_up n3 'the other nodes belong to another cluster'
+}
+
 @test "a node without records of the members gives up if its options name only two" {
 	two_voters
 	cut_power n1 n2
