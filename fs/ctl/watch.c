@@ -412,9 +412,9 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 		record_add_number(&counts, "paused",
 				  q->policy[RING_POLICY_PAUSED]);
 	}
+	add_discard_count(w, q, &counts);
 	if (q->is_undelivered)
 		record_add_number(&counts, "batch", 1);
-	add_discard_count(w, q, &counts);
 	text_puts(&counts, "\n");
 	bool is_new = counts.len != w->counts.len ||
 		      memcmp(counts.base, w->counts.base, counts.len) != 0;

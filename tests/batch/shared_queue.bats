@@ -271,3 +271,19 @@ node_and_job() {
 	run -0 ringfs map -Q q <m.in
 	[[ $output == *"'late': the command has left"* && $output != *timely* ]]
 }
+
+@test "the field batch of a watch's counts follows the fields of earlier releases" {
+	node_and_job
+	touch hold-1
+	echo 1 >m.in
+	start m map -Q q -- ./job
+	wait_for 30 ran 1
+	{
+		echo watch >&0
+		read -r counts
+	} <>"$M/queues/q/ctl"
+	[ "$(sed 's/=[^ ]*//g' <<<"$counts")" = \
+		'counts left failed done workers retrying paused series discards batch' ]
+	rm hold-1
+	ends m 0
+}
