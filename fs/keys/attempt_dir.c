@@ -257,15 +257,15 @@ static uint64_t job_lock_of(const struct ring_key *key)
 	return tree_ino_of(TREE_ATTEMPT, key->id);
 }
 
-/* The file shares the lock of owned/K, unless the job's worker holds that lock. The job
- * would then wait for its own end. */
+/* The file shares the lock of owned/K, so that others can see whether a worker has the key.
+ * But the job of that worker would then wait for its own end. */
 static int choose_lock(struct tree *t, const struct handle *h, uint64_t *ino,
 		       uint64_t *version)
 {
 	const struct ring_key *key = keyfile_key_of(t, h);
 	int rc = keyfile_lock(t, h, ino, version);
 
-	if (rc == 0 && worker_has_lock(t, key))
+	if (rc == 0 && worker_locks_for(t, key, h->locker))
 		*ino = job_lock_of(key);
 	return rc;
 }

@@ -375,12 +375,14 @@ static void recover_save(struct tree *t, struct buf *out)
 {
 	worker_save_late(t, out);
 	remind_save(t, out);
+	worker_save_processes(t, out);
 }
 
 static void recover_load(struct tree *t, struct bytes_in *in)
 {
 	worker_load_late(t, in);
 	remind_load(t, in);
+	worker_load_processes(t, in);
 }
 
 const struct dir dir_recover = {
@@ -400,6 +402,7 @@ const struct dir dir_recover = {
 	.finish = recover_finish,
 	.save = recover_save,
 	.load = recover_load,
+	.on_loaded = worker_on_loaded,
 	.is_busy = worker_is_busy,
 };
 

@@ -15,7 +15,8 @@
 
 #include "fs/vfs/inspector.h"
 
-#define PATH_SIZE 64
+#define PATH_SIZE     64
+#define ANCESTORS_MAX 128 /* bounds the time that the loop spends in /proc */
 
 /* Return whether reading /proc/TID/name never blocks, and so is safe in the
  * event loop. */
@@ -262,6 +263,26 @@ pid_t proc_process_of(pid_t tid)
 
 	last = line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
 	return last;
+}
+
+static pid_t parent_of(pid_t pid)
+{
+	static const char label[] = "\nPPid:";
+	char text[256];
+
+	proc_read(pid, "status", text, sizeof(text));
+	const char *line = strstr(text, label);
+
+	return line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
+}
+
+bool proc_descends_from(pid_t tid, pid_t pid)
+{
+	pid_t at = proc_process_of(tid);
+
+	for (int i = 0; i < ANCESTORS_MAX && at != 0 && at != pid; i++)
+		at = parent_of(at);
+	return at != 0 && at == pid;
 }
 
 /* The pid is the last field of /proc/loadavg. Opening that file costs more than

@@ -87,4 +87,8 @@ bool proc_shares_files(pid_t a, pid_t b);
 pid_t proc_process_of(pid_t tid);
 pid_t proc_newest_pid(void);
 
+/* Return true if /proc shows that the thread tid belongs to the process pid, or to one of
+ * its descendants. Never blocks. */
+bool proc_descends_from(pid_t tid, pid_t pid);
+
 #endif

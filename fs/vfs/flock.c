@@ -340,6 +340,8 @@ void tree_lock_ask(fuse_req_t req, fuse_ino_t ino, struct handle *h, int op)
 		.owner = &file_lock(h)->owner,
 		.exclusive = (op & LOCK_EX) != 0,
 	};
+
+	h->locker = fuse_req_ctx(req)->pid;
 	int rc = lock_of(t, h, &wish);
 
 	if (rc != 0)

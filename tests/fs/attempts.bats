@@ -380,3 +380,35 @@ survives_restarts() { # DIR [OPTION]...
 	wait $waiter
 	exec 7<&- 8<&-
 }
+
+@test "the path of an attempt is locked for everyone but its job, also after an upgrade" {
+	install /dev/stdin "$T/job" <<-'EOF'
+		#!/bin/sh
+		echo "$RINGFS_NOTE" >"$0.path"
+		read -r _ <"$0.go"
+		flock -n "$RINGFS_NOTE" true && touch "$0.locked"
+	EOF
+	install /dev/stdin "$T/taker" <<-'EOF'
+		#!/bin/sh
+		exec 7<>take
+		RINGFS_NOTE=$(head -n 1 <&7) && export RINGFS_NOTE && "$1" && rm "$RINGFS_NOTE"
+	EOF
+	mkfifo "$T/job.go"
+	wait_for 10 test -e take
+	for kind in work once taker; do
+		[ $kind = once ] || offer $kind
+		case $kind in
+		work) spawn "$RINGFS_BIN" work --once --attempts 1 -- "$T/job" ;;
+		once) spawn "$RINGFS_BIN" once once -- "$T/job" ;;
+		taker) spawn "$T/taker" "$T/job" ;;
+		esac
+		local worker=$!
+		wait_for 10 test -s "$T/job.path"
+		run -1 flock -n "$(<"$T/job.path")" true
+		ringfs upgrade
+		run -1 flock -n "$(<"$T/job.path")" true
+		echo >"$T/job.go"
+		wait $worker
+		rm "$T/job.locked" "$T/job.path"
+	done
+}
