@@ -60,6 +60,13 @@ int quota_take(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
 	return 0;
 }
 
+size_t quota_n_files(const struct tree *t, uid_t uid)
+{
+	const struct quota *q = find(t, uid);
+
+	return q != NULL ? q->n_files : 0;
+}
+
 void quota_give(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
 {
 	struct quota *q = tree_is_owner(t, uid) ? NULL : find(t, uid);
