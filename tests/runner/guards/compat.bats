@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# The table of releases, and the choice of a release's tests.
+# The table of releases, their packages, and the choice of a release's tests.
 
 load ../../helper
 load guards
@@ -35,6 +35,31 @@ load guards
 		grep -qx "VERSION = $version" "$BATS_TEST_TMPDIR/files"
 		grep -qE "^#define RING_LEVEL\s+$(release_level "$version")\b" "$BATS_TEST_TMPDIR/files"
 	done
+}
+
+@test "the manual has the feature level of each release, and of this program" {
+	local version level
+	. "$ROOT/tests/compat/releases.bash"
+	manual_row() { sed -n "s/^| $1 |//p" "$ROOT/man/ringfs-upgrade.7.md" | tr -d '|' | xargs -n 1; }
+	level=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
+	diff <(paste -d ' ' <(manual_row release) <(manual_row 'highest level')) <(
+		for version in $(release_versions); do echo "$version $(release_level "$version")"; done
+		version=$(sed -n 's/^VERSION = //p' "$ROOT/Makefile")
+		release_commit "$version" >/dev/null || echo "$version $level"
+	)
+}
+
+@test "after make deb, build/ has only the packages of this version" {
+	small_tree fs/packaging/deb
+	mkdir bin build
+	ln -s /bin/true bin/dpkg-buildpackage
+	ln -s /bin/true bin/lintian
+	printf '#!/bin/sh\nmkdir build/deb/ringfs\ntouch build/deb/ringfs_1.10.0-1_amd64.deb\n' |
+		install /dev/stdin bin/dpkg-source
+	touch build/ringfs_{1.9.0-1_amd64,1.10.0-1_arm64}.deb
+	PATH=$PWD/bin:$PATH fs/packaging/deb 1.10.0 amd64
+	[ "$(echo build/ringfs_*.deb)" = "$(echo build/ringfs_1.10.0-1_{amd64,arm64}.deb)" ]
+	[ -e build/former/ringfs_1.9.0-1_amd64.deb ]
 }
 
 # The file a.bats of an old tree, and the same tests in another place today.
