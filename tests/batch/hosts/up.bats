@@ -189,6 +189,24 @@ make_old() {
 	output_is <<</tmp/xdg/ringfs-up/n2/mnt
 }
 
+@test "up compares versions by their numbers, and downgrades only a stopped node" {
+	local version v
+	logins 1
+	version=$(ringfs version | cut -d ' ' -f 2)
+	for v in 1.9 1.10; do
+		perl -0777 -pe "s/\\Q$version\\E(?=\\0)/pack 'a${#version}', '$v'/ge" ../bin/ringfs |
+			install /dev/stdin "v$v"
+	done
+	as_ann ./v1.9 up n1
+	as_ann ./v1.10 up n1
+	[ "$(ann_on 1 ringfs status --json | jq -r .version)" = 1.10 ]
+	as_ann ./v1.9 up n1
+	[ "$(ann_on 1 ringfs status --json | jq -r .version)" = 1.10 ]
+	as_ann ./v1.9 down n1
+	as_ann ./v1.9 up n1
+	[ "$(ann_on 1 ringfs status --json | jq -r .version)" = 1.9 ]
+}
+
 @test "up stops no daemon whose log is damaged, neither to upgrade it nor to move it" {
 	logins 3
 	make_old
