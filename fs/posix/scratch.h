@@ -42,13 +42,6 @@ void scratch_unlink(struct call *c);
  * receives its contents. Errors as above, and those of the receiver. */
 void scratch_rename(struct call *c, const struct node *to, const char *name);
 
-/* These are for the receiver of the rename c, if it lets the kernel unlock the file.
- * scratch_is_unchanged() returns whether the file is closed, is called name in the target
- * directory, and has the contents c->note. scratch_deliver() removes it after the commit. */
-bool scratch_has_siblings(const struct call *c);
-bool scratch_is_unchanged(const struct call *c, const char *name);
-void scratch_deliver(const struct call *c);
-
 /* Remove the files of the attempt with this token. */
 void scratch_end_attempt(struct tree *t, uint64_t token);
 

@@ -30,12 +30,10 @@ struct retry {
 	uid_t uid;
 	enum state state;
 	struct request change; /* type and names are not set */
-	char name[RING_NAME_MAX + 1], new_name[RING_NAME_MAX + 1];
+	char name[RING_NAME_MAX + 1];
 	uint64_t file_id; /* id of the file to unlink or rename */
 	struct crowd *crowd;
 	int exit_watch; /* see exits.h; or -1 */
-	struct sharing_source
-		source; /* all 0, unless it renames a scratch file */
 
 	struct call *call; /* NULL: it has ended, or goes on without a caller */
 	void (*done)(struct call *c, int rc);
@@ -57,20 +55,12 @@ struct sharing {
 	bool is_on;
 	struct retry *retries; /* oldest first */
 	struct crowd workers, producers;
-	uint64_t
-		last_handle; /* number of the latest file of sharing_submit() */
+	uint64_t last_handle; /* of the latest sharing_submit() */
 	struct exits *exits;
-	struct held *blocked; /* requests that wait for a scratch file */
-	bool may_unblock;
 	bool may_submit;   /* a QUEUED retry may be unblocked */
 	uint64_t begin_ms; /* no retry begins earlier */
 	uint64_t sweep_ms;
 };
-
-static inline bool renames_scratch(const struct retry *r)
-{
-	return r->source.remove != NULL;
-}
 
 static inline bool is_waiting_in_lookup(const struct retry *r)
 {
@@ -87,10 +77,6 @@ struct retry *retry_find(const struct tree *t, pid_t tid);
 /* End the call of r, if any, and free r. During a shutdown, r stays in the
  * journal for the next daemon. */
 void retry_remove(struct tree *t, struct retry *r);
-
-/* Return whether another retry has submitted a change of the same key, and has not
- * received its result yet. */
-bool retry_has_conflict(const struct call *c);
 
 /* Return whether the kernel caches the dentries of keys/, owned/ and so on in the
  * queue of c. Only then does a LOOKUP of such a directory indicate a retry. They

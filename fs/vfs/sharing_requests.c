@@ -8,47 +8,6 @@
 
 #include "fs/vfs/inspector.h"
 
-/* ---- Scratch files that are being submitted ---- */
-
-/* Return whether name in the directory ino is a scratch file whose rename is being
- * committed. If name is NULL, ino is the file. */
-static bool is_moving(const struct sharing *s, fuse_ino_t ino, const char *name)
-{
-	if (s->producers.n_retries == 0)
-		return false;
-	for (const struct retry *r = s->retries; r != NULL; r = r->next)
-		if (r->state == SUBMITTED && renames_scratch(r) &&
-		    (name != NULL
-			     ? ino == r->change.ino &&
-				       strcmp(name, r->name) == 0
-			     : ino == tree_ino_of(TREE_SCRATCH, r->file_id)))
-			return true;
-	return false;
-}
-
-static void on_block_end(struct held *h, enum held_cause cause)
-{
-	(void)cause; /* a shutdown */
-	held_fail(h, EROFS);
-}
-
-/* Hold req if it concerns such a file, and return whether it is held. Like the wait for
- * a lock, this ignores signals. It lasts as long as one commit. */
-static bool block_if_moving(fuse_req_t req, const struct request *request)
-{
-	const struct tree *t = fuse_req_userdata(req);
-	struct sharing *s = t->sharing;
-
-	if (!is_moving(s, request->ino, request->name) &&
-	    (request->new_name == NULL ||
-	     !is_moving(s, request->new_parent, request->new_name)))
-		return false;
-	held_wait(held_create(req), &(struct held_wait){.on_end = on_block_end,
-							.grace_ms = UINT32_MAX,
-							.queue = &s->blocked});
-	return true;
-}
-
 /* ---- Finding the last lookup ----
  *
  * A rename resolves its source first. The change must not be submitted at that
@@ -137,22 +96,6 @@ static bool hold_target_lookup(struct retry *r, fuse_req_t req)
 	return true;
 }
 
-/* Handle a lookup of submit/ by a thread that renames a scratch file within it. The
- * second lookup is for the target. Returns whether req is held. If it is not, the rename
- * starts again under the lock; see on_retry_lookup(). */
-static bool hold_submit_lookup(struct retry *r, fuse_req_t req)
-{
-	bool is_target = r->last_dir != 0;
-
-	r->last_dir = r->change.ino;
-	if (!is_target || retry_has_conflict(r->call) ||
-	    is_moving(r->tree->sharing, r->change.ino, r->name) ||
-	    !r->source.is_unchanged(r->call, r->name))
-		return false;
-	retry_wait_in_lookup(r, held_create(req));
-	return true;
-}
-
 /* Handle a retrying thread's lookup of name in the root directory of the key's
  * queue. Returns whether req is held for a later reply. */
 static bool on_root_lookup(struct retry *r, fuse_req_t req, const char *name)
@@ -161,8 +104,7 @@ static bool on_root_lookup(struct retry *r, fuse_req_t req, const char *name)
 	const struct dir *attempts = c->tree->dirs[TREE_ATTEMPTS];
 
 	if (c->to != NULL && strcmp(name, tree_dir_name(c->to)) == 0)
-		return renames_scratch(r) ? hold_submit_lookup(r, req)
-					  : hold_target_lookup(r, req);
+		return hold_target_lookup(r, req);
 	if (!is_in_attempt(c))
 		return strcmp(name, tree_dir_name(c->dir)) == 0 &&
 		       hold_source_lookup(r, req);
@@ -193,19 +135,16 @@ static bool on_attempt_lookup(struct retry *r, fuse_req_t req,
 /* Show the name as it was at the first request, so that the kernel repeats that
  * request. Otherwise the caller's own change would cause EEXIST or ENOENT. */
 static void replay_original_lookup(fuse_req_t req, const struct retry *r,
-				   bool is_target)
+				   fuse_ino_t parent)
 {
 	struct tree *t = fuse_req_userdata(req);
-	const struct dir *d = renames_scratch(r)
-				      ? t->dirs[TREE_SCRATCH]
-				      : tree_node(t, r->change.ino).dir;
 	struct fuse_entry_param e;
 
-	if (r->change.flags & O_CREAT || is_target) {
+	if (r->change.flags & O_CREAT || parent == r->change.new_parent) {
 		fuse_reply_err(req, ENOENT);
 		return;
 	}
-	if (tree_entry(t, d, r->file_id, &e) != 0) {
+	if (tree_entry(t, tree_node(t, parent).dir, r->file_id, &e) != 0) {
 		tree_attr_default(t, &e.attr);
 		e.attr.st_ino = e.ino;
 	}
@@ -257,18 +196,13 @@ static bool on_retry_lookup(fuse_req_t req, struct retry *r, fuse_ino_t parent,
 		return on_root_lookup(r, req, name);
 	if (r->state == PREPARED && at.dir == t->dirs[TREE_ATTEMPTS])
 		return on_attempt_lookup(r, req, parent, name);
-	bool is_source = parent == r->change.ino && strcmp(name, r->name) == 0;
-	bool is_target = parent == r->change.new_parent &&
-			 strcmp(name, r->new_name) == 0;
-	/* The scratch file may have changed, so the rename must start again. */
-	bool restarts = r->state == PREPARED && renames_scratch(r);
-
-	if ((is_source || is_target) && !restarts) {
-		replay_original_lookup(req, r, is_target);
+	if ((parent == r->change.ino || parent == r->change.new_parent) &&
+	    strcmp(name, r->name) == 0) {
+		replay_original_lookup(req, r, parent);
 		return true;
 	}
 	if (r->state == PREPARED && is_key_directory(at.dir))
-		retry_remove(t, r); /* or its path leads elsewhere now */
+		retry_remove(t, r); /* its path leads elsewhere now */
 	return false;
 }
 
@@ -292,15 +226,16 @@ bool sharing_takes(fuse_req_t req, const struct request *request,
 {
 	bool is_change = request->type == REQUEST_CREATE ||
 			 request->type == REQUEST_UNLINK ||
-			 request->type == REQUEST_RENAME;
-	struct retry *r = is_change || request->type == REQUEST_LOOKUP
-				  ? retry_of(fuse_req_userdata(req), req)
-				  : NULL;
+			 (request->type == REQUEST_RENAME &&
+			  strcmp(request->name, request->new_name) == 0);
 
-	if (r != NULL &&
-	    (is_change ? retry_on_change(req, r, request)
-		       : on_retry_lookup(req, r, request->ino, request->name,
-					 reply_dir)))
-		return true;
-	return block_if_moving(req, request);
+	if (!is_change && request->type != REQUEST_LOOKUP)
+		return false;
+	struct retry *r = retry_of(fuse_req_userdata(req), req);
+
+	if (r == NULL)
+		return false;
+	return is_change ? retry_on_change(req, r, request)
+			 : on_retry_lookup(req, r, request->ino, request->name,
+					   reply_dir);
 }
