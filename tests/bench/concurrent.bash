@@ -31,11 +31,11 @@ announced_turn() { # NAME N ID
 }
 
 # The jobs stay, and each turn has new names.
-producers_turn() { # NAME N ID
-	sample_callers "$1 top" file "$2" "$3"
-	sample_callers "$1 top" scratch "$2" "$3"
-	must retry_on EPROTONOSUPPORT,EROFS mkdir -p "$(mnt "$3")/queues/q"
-	sample_callers "$1 queue" scratch "$2" "$3" /queues/q
+producers_turn() { # NAME N_FILES N_RENAMES ID
+	sample_callers "$1 top" file "$2" "$4"
+	sample_callers "$1 top" scratch "$3" "$4"
+	must retry_on EPROTONOSUPPORT,EROFS mkdir -p "$(mnt "$4")/queues/q"
+	sample_callers "$1 queue" scratch "$3" "$4" /queues/q
 }
 
 ctl_turn() { # NAME N ID
@@ -152,7 +152,7 @@ compare_producers() { # PREFIX
 	id=$(follower_of "$(leader n1)")
 	must start_etcd
 	for ((i = 0; i < TURNS; i++)); do
-		producers_turn plain "$N_CONCURRENT" "$id"
+		producers_turn plain "$N_CONCURRENT" $((N_CONCURRENT / 10)) "$id"
 		etcd_turn
 	done
 	versus "${1}64 producers write files, top" "plain top file" "etcd claim" /s etcd ">=0.8"

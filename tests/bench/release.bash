@@ -106,7 +106,9 @@ release_slow() {
 	stop_ring
 }
 
-submissions_turn() { producers_turn "$1" $((N_CONCURRENT / 10)) "$FOLLOWER"; }
+submissions_turn() {
+	producers_turn "$1" $((N_CONCURRENT / 10)) $((N_CONCURRENT / 10)) "$FOLLOWER"
+}
 
 one_producer_turn() {
 	local rate
