@@ -208,6 +208,14 @@ fill_refused() {
 	with_free_space 12 refuse_checkpoint refused k
 }
 
+# The gossip records count the removals of a secret key.
+fill_secret_keys() {
+	ringfs keygen kept.key
+	ringfs keygen removed.key
+	ringfs keys add kept.key
+	ringfs keys remove "$(ringfs keys add removed.key)"
+}
+
 start_daemon() {
 	ringfs mount -f --state state --name a --bind 127.0.0.1:0 --insecure \
 		--restart-grace 5m --elastic --zone rack-1 "$M" &
@@ -228,6 +236,7 @@ start_daemon
 wait_until test -d "$M/queues"
 kill_daemon # The record of the node counts its crashes.
 start_daemon
+fill_secret_keys
 fill_refused
 fill stored
 take_snapshot
