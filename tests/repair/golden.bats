@@ -109,6 +109,10 @@ interrupted_batches_resume() {
 	done
 }
 
+only_one_secret_key_is_left() {
+	[ "$(ringfs keys | grep -cE '^[0-9a-f]{16} ')" = 1 ]
+}
+
 @test "a state of 1.2.0 opens with all its contents, and its queues work" {
 	state_opens 1.2.0
 }
@@ -217,6 +221,30 @@ interrupted_batches_resume() {
 
 @test "a backup of 1.9.0 is restored with all its contents, and its queues work" {
 	backup_opens 1.9.0
+	protection_holds
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+	interrupted_batches_resume
+}
+
+@test "a state of 1.10.0 opens with all its contents, and its queues work" {
+	state_opens 1.10.0
+	protection_holds
+	only_supervised_keys_are_reserved
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+	interrupted_batches_resume
+	only_one_secret_key_is_left
+}
+
+@test "a backup of 1.10.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.10.0
 	protection_holds
 	key_with_refused_checkpoint_runs
 	cron_jobs_keep_their_patience
