@@ -412,3 +412,13 @@ survives_restarts() { # DIR [OPTION]...
 		rm "$T/job.locked" "$T/job.path"
 	done
 }
+
+@test "a job can lock its note if its worker was idle during an upgrade" {
+	wait_for 10 test -e take
+	exec 7<>take
+	ringfs upgrade
+	offer k
+	job=$(head -n 1 <&7)
+	flock -n "$job" true
+	exec 7<&-
+}
