@@ -102,6 +102,14 @@ static int fail(int rc, const char *errmsg)
 	return report_end(status == EX_NOPERM ? EX_CONFIG : status, errmsg);
 }
 
+/* On a broken disk, each further attempt would leave a folder damaged-N. */
+static int fail_to_write(int rc, const char *errmsg)
+{
+	return rc == -ENOMEM || rc == -ENOSPC || rc == -EDQUOT
+		       ? fail(rc, errmsg)
+		       : refuse(errmsg);
+}
+
 /* ---- Deciding ---- */
 
 /* Return why only a person may repair this state, or NULL. */
@@ -273,15 +281,12 @@ static int repair_state(struct repair *r)
 		if (status != 0)
 			return status;
 		rc = perform_step(r, step, errmsg);
-		if (rc == -ENOMEM || rc == -ENOSPC || rc == -EDQUOT)
-			return fail(rc, errmsg);
-		/* On a broken disk, each restart would leave a folder damaged-N. */
 		if (rc != 0)
-			return refuse(errmsg);
+			return fail_to_write(rc, errmsg);
 	}
 	rc = state_record_repair(&r->exam, true, errmsg);
 	if (rc != 0)
-		return fail(rc, errmsg);
+		return fail_to_write(rc, errmsg);
 	log_warning("repaired the state; this node %s",
 		    step == REPAIR_FROM_MEMBERS
 			    ? "fetches all keys from the cluster"

@@ -92,6 +92,17 @@ nothing_is_set_aside() {
 	is_whole precious
 }
 
+@test "a repair that cannot record its end gives up, and the next start loses nothing" {
+	need strace
+	ASAN_OPTIONS+=:detect_leaks=0
+	damage_log n3
+	WRAPPER='strace -o injected -P repaired.new -e inject=?renameat,?renameat2:error=EIO:when=2' \
+		launch_listed 3
+	has_exited 78 n3
+	launch_listed 3
+	is_whole precious
+}
+
 @test "restarts on a full disk repair a node only once, and it rejoins when there is space" {
 	mv n3/state saved
 	mkdir n3/state
