@@ -246,34 +246,29 @@ bool proc_shares_files(pid_t a, pid_t b)
 	return syscall(SYS_kcmp, a, b, KCMP_FILES, 0UL, 0UL) == 0;
 }
 
+/* Return the pid after this label near the start of /proc/TID/status, or 0. */
+static pid_t read_status_pid(pid_t tid, const char *label)
+{
+	char text[256];
+
+	proc_read(tid, "status", text, sizeof(text));
+	const char *line = strstr(text, label);
+
+	return line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
+}
+
 /* Reading /proc/TID/status is slow, so first test two guesses: tid belongs to the
  * process that the previous read found, or tid is a main thread. */
 pid_t proc_process_of(pid_t tid)
 {
-	static const char label[] = "\nTgid:";
 	static _Thread_local pid_t last;
-	char text[256];
 
 	if (last != 0 && is_thread_of(tid, last))
 		return last;
 	if (is_thread_of(tid, tid))
 		return tid;
-	proc_read(tid, "status", text, sizeof(text));
-	const char *line = strstr(text, label);
-
-	last = line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
+	last = read_status_pid(tid, "\nTgid:");
 	return last;
-}
-
-static pid_t parent_of(pid_t pid)
-{
-	static const char label[] = "\nPPid:";
-	char text[256];
-
-	proc_read(pid, "status", text, sizeof(text));
-	const char *line = strstr(text, label);
-
-	return line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
 }
 
 bool proc_descends_from(pid_t tid, pid_t pid)
@@ -281,7 +276,7 @@ bool proc_descends_from(pid_t tid, pid_t pid)
 	pid_t at = proc_process_of(tid);
 
 	for (int i = 0; i < ANCESTORS_MAX && at != 0 && at != pid; i++)
-		at = parent_of(at);
+		at = read_status_pid(at, "\nPPid:");
 	return at != 0 && at == pid;
 }
 
