@@ -31,6 +31,7 @@ struct pipe {
 	int refusal;   /* ... and writing fails with this; 0: it succeeds */
 
 	bool is_pinned; /* see talk_pin() */
+	bool is_large;	/* see talk_stall() */
 };
 
 struct talk {
@@ -92,8 +93,10 @@ static size_t pipe_waiting(const struct pipe *p)
 static bool pipe_has_room(const struct pipe *p, size_t n)
 {
 	size_t used = p->is_pinned ? p->text.len : pipe_waiting(p);
+	/* A write after a partial read moves the rest, which must be short. */
+	size_t room = p->is_large && p->at == 0 ? TALK_LARGE_ROOM : TALK_ROOM;
 
-	return p->is_whole || p->is_deaf || used == 0 || used + n <= TALK_ROOM;
+	return p->is_whole || p->is_deaf || used == 0 || used + n <= room;
 }
 
 /* Drop the whole text. */
@@ -673,18 +676,38 @@ bool talk_may_write(const struct talk_end *e, size_t n)
 	       (e->side == TALK_HANDLER && e->talk->is_stalled);
 }
 
+static unsigned count_large_answers(const struct talks *ts)
+{
+	unsigned n = 0;
+
+	for (const struct talk *t = ts->talks; t != NULL; t = t->next_of_all)
+		n += t->to[TALK_ASKER].is_large && !t->to[TALK_ASKER].is_deaf;
+	return n;
+}
+
+/* The asker is stalled, and its pipe is full. Enlarge it once, then discard it. */
+static void unblock_answer(struct talk *t)
+{
+	struct pipe *p = &t->to[TALK_ASKER];
+
+	if (!p->is_large && count_large_answers(t->all) < TALK_LARGE_MAX) {
+		p->is_large = true;
+		return;
+	}
+	pipe_end(p, -ECONNRESET);
+	pipe_deafen(p, 0);
+}
+
 int talk_write(struct talk_end *e, const char *bytes, size_t n)
 {
 	struct pipe *p = &e->talk->to[!e->side];
 
 	talk_look(e);
 	e->talk->has_answered |= e->side == TALK_HANDLER;
-	if (e->side == TALK_ASKER) {
+	if (e->side == TALK_ASKER)
 		talk_end_stall(e);
-	} else if (e->talk->is_stalled && !pipe_has_room(p, n)) {
-		pipe_end(p, -ECONNRESET);
-		pipe_deafen(p, 0);
-	}
+	else if (e->talk->is_stalled && !pipe_has_room(p, n))
+		unblock_answer(e->talk);
 	if (p->is_whole)
 		return -EPIPE;
 	if (p->is_deaf)
@@ -836,14 +859,14 @@ bool talk_fall_back(struct talk_end *e, uint64_t now_ms)
 	return true;
 }
 
-/* Return whether the answer to a one-way request was discarded, or has filled its
- * pipe and so paused the line from another node. */
+/* Return whether the answer to a one-way request has outgrown its pipe, or has
+ * filled it and so paused the line from another node. */
 static bool has_overflowed(const struct talk *t, bool is_far)
 {
 	const struct pipe *answer = &t->to[TALK_ASKER];
 
-	return is_one_way(t) &&
-	       (answer->is_deaf || (is_far && !pipe_has_room(answer, 1)));
+	return is_one_way(t) && (answer->is_deaf || answer->is_large ||
+				 (is_far && !pipe_has_room(answer, 1)));
 }
 
 void talk_leave(struct talk_end *e, int rc, uint64_t now_ms)

@@ -20,7 +20,7 @@
  * So we never cause a request to be handled twice, unless its handler has
  * declared it repeatable: then it is repeated if the handler is killed before
  * it has answered. The memory per conversation is limited to TALK_ROOM bytes in
- * each direction, and the queue of a command to TALK_QUEUE requests. The
+ * each direction (but see talk_stall()), and a queue to TALK_QUEUE requests. The
  * requests of each user, and of each other node, take turns. A command counts
  * as served while a handler waits at its desk or handles one of its requests,
  * and for TALK_PAUSE_MS after that, because a single worker is away between two
@@ -46,6 +46,11 @@
 #define TALK_QUEUE    4096 /* more than the users of a node can send: quota.h */
 #define TALK_PAUSE_MS 2000
 #define TALK_STALL_MS 2000
+
+/* For the answer to a stalled asker. It exceeds what a connection usually buffers, so
+ * that an answer is not discarded merely because its handler pauses. */
+#define TALK_LARGE_ROOM (16 << 20)
+#define TALK_LARGE_MAX	8 /* such answers at a time */
 
 enum talk_side {
 	TALK_ASKER,
@@ -159,9 +164,10 @@ void talk_want_placed(struct talk_end *e);
 bool talk_wants_placed(const struct talk_end *e);
 int talk_is_placed(const struct talk_end *e);
 
-/* Declare that e waits to write, and cannot read. If that lasts for TALK_STALL_MS, an
- * answer that does not fit is discarded, because the two sides may be waiting for each
- * other. If e reads later after all, it gets -ECONNRESET. A write ends the stall. */
+/* Declare that e waits to write, and cannot read. If that lasts for TALK_STALL_MS, the
+ * two sides may be waiting for each other. The answer may then grow to TALK_LARGE_ROOM,
+ * and is discarded if it still does not fit. If e reads it later after all, it gets
+ * -ECONNRESET. A write ends the stall. */
 void talk_stall(struct talk_end *e, uint64_t now_ms);
 void talk_end_stall(struct talk_end *e);
 

@@ -161,6 +161,19 @@ asks() { # NODE CMD [KEY]
 	[ "$(tail -c +400001 answer)" = 49600000 ]
 }
 
+@test "a write-only caller keeps the response of a handler that pauses" {
+	nodes 2
+	# During the sleep, the daemon concludes that the writer is stalled.
+	serve n2 copy -- sh -c 'head -c 1000000 && sleep 4 && wc -c'
+	wait_for 20 asks n1 copy
+	head -c 50000000 /dev/urandom >sent
+	exec 8>n1/mnt/call/copy/k
+	timeout 60 cat sent >&8
+	cat </dev/fd/8 >answer
+	exec 8>&-
+	{ head -c 1000000 sent && echo 49000000; } | cmp answer
+}
+
 @test "R15: a handler that pauses keeps its caller waiting, and nobody else" {
 	nodes 2
 	serve n2 late -- sh -c 'echo >>begun; sleep 7; wc -c'

@@ -314,6 +314,75 @@ static void test_bounds(void)
 	ok("R12: waiting requests are limited, in bytes and in number");
 }
 
+static void begin_stalled(struct talk_end *asker, struct talk_end *handler)
+{
+	sit(handler);
+	ask(asker, "n1", "k", 0);
+	talk_stall(asker, 0);
+	talks_tick(ts, TALK_STALL_MS);
+}
+
+/* Write n bytes, a multiple of TALK_ROOM. Returns how many the asker can read. */
+static size_t answer_with(size_t n, struct talk_end *asker,
+			  struct talk_end *handler)
+{
+	static const char block[TALK_ROOM];
+	const char *bytes;
+
+	for (; n > 0; n -= sizeof(block)) {
+		check(talk_may_write(handler, sizeof(block)), "it may write");
+		check_int(talk_write(handler, block, sizeof(block)), 0);
+	}
+	talk_read(asker, &bytes, &n);
+	return n;
+}
+
+static void test_stall(void)
+{
+	struct talk_end asker, handler;
+
+	begin();
+	begin_stalled(&asker, &handler);
+	check_int(answer_with(TALK_LARGE_ROOM, &asker, &handler),
+		  TALK_LARGE_ROOM);
+	write_all_of(&asker, "more");
+	talk_stall(&asker, TALK_STALL_MS);
+	talks_tick(ts, TALK_STALL_MS + TALK_STALL_MS - 1);
+	check(!talk_may_write(&handler, 1), "a short wait discards nothing");
+	talks_tick(ts, TALK_STALL_MS + TALK_STALL_MS);
+	write_all_of(&handler, "x");
+	reads(&asker, "", -ECONNRESET);
+	reads(&handler, "more", -EAGAIN);
+	talk_leave(&asker, 0, 0);
+	talk_leave(&handler, 0, 0);
+	end();
+	ok("the answer to a stalled asker is discarded only beyond its limit");
+}
+
+static void test_many_stalls(void)
+{
+	enum {
+		N = TALK_LARGE_MAX + 2,
+		SIZE = 2 * TALK_ROOM
+	};
+	struct talk_end askers[N], handlers[N];
+
+	begin();
+	for (size_t i = 0; i < N; i++)
+		begin_stalled(&askers[i], &handlers[i]);
+	for (size_t i = 0; i < TALK_LARGE_MAX; i++)
+		check_int(answer_with(SIZE, &askers[i], &handlers[i]), SIZE);
+	check_int(answer_with(SIZE, &askers[N - 2], &handlers[N - 2]), 0);
+	talk_leave(&askers[0], 0, 0);
+	check_int(answer_with(SIZE, &askers[N - 1], &handlers[N - 1]), SIZE);
+	for (size_t i = 0; i < N; i++) {
+		talk_leave(&askers[i], 0, 0);
+		talk_leave(&handlers[i], 0, 0);
+	}
+	end();
+	ok("a node keeps a limited number of large answers at a time");
+}
+
 static void test_turns(void)
 {
 	struct talk_end askers[6], worker, handler;
@@ -542,6 +611,8 @@ int main(int argc, char **argv)
 	test_pin();
 	test_served();
 	test_bounds();
+	test_stall();
+	test_many_stalls();
 	test_turns();
 	test_users();
 	test_random();
