@@ -31,7 +31,7 @@ struct pipe {
 	int refusal;   /* ... and writing fails with this; 0: it succeeds */
 
 	bool is_pinned; /* see talk_pin() */
-	bool is_large;	/* see talk_stall() */
+	size_t peak;	/* greatest length after a stall; see talk_stall() */
 };
 
 struct talk {
@@ -93,10 +93,8 @@ static size_t pipe_waiting(const struct pipe *p)
 static bool pipe_has_room(const struct pipe *p, size_t n)
 {
 	size_t used = p->is_pinned ? p->text.len : pipe_waiting(p);
-	/* A write after a partial read moves the rest, which must be short. */
-	size_t room = p->is_large && p->at == 0 ? TALK_LARGE_ROOM : TALK_ROOM;
 
-	return p->is_whole || p->is_deaf || used == 0 || used + n <= room;
+	return p->is_whole || p->is_deaf || used == 0 || used + n <= TALK_ROOM;
 }
 
 /* Drop the whole text. */
@@ -670,32 +668,42 @@ const struct talk_topic *talk_topic(const struct talk_end *e)
 
 /* ---- Both sides ---- */
 
+/* Return whether the answer may take n more bytes, although it exceeds TALK_ROOM. */
+static bool may_grow(const struct talk *t, size_t n)
+{
+	const struct pipe *p = &t->to[TALK_ASKER];
+	size_t total = p->text.len + n;
+
+	/* A write after a partial read moves the rest, which must be short. */
+	if ((!t->is_stalled && p->peak == 0) || p->at > 0 ||
+	    total > TALK_LARGE_ROOM)
+		return false;
+	for (const struct talk *o = t->all->talks; o != NULL;
+	     o = o->next_of_all)
+		if (o != t && !o->to[TALK_ASKER].is_deaf)
+			total += o->to[TALK_ASKER].peak;
+	return total <= TALK_LARGE_TOTAL;
+}
+
 bool talk_may_write(const struct talk_end *e, size_t n)
 {
-	return pipe_has_room(&e->talk->to[!e->side], n) ||
-	       (e->side == TALK_HANDLER && e->talk->is_stalled);
+	const struct talk *t = e->talk;
+
+	return pipe_has_room(&t->to[!e->side], n) ||
+	       (e->side == TALK_HANDLER && (t->is_stalled || may_grow(t, n)));
 }
 
-static unsigned count_large_answers(const struct talks *ts)
-{
-	unsigned n = 0;
-
-	for (const struct talk *t = ts->talks; t != NULL; t = t->next_of_all)
-		n += t->to[TALK_ASKER].is_large && !t->to[TALK_ASKER].is_deaf;
-	return n;
-}
-
-/* The asker is stalled, and its pipe is full. Enlarge it once, then discard it. */
-static void unblock_answer(struct talk *t)
+/* The answer has no room for n more bytes. */
+static void grow_or_discard(struct talk *t, size_t n)
 {
 	struct pipe *p = &t->to[TALK_ASKER];
 
-	if (!p->is_large && count_large_answers(t->all) < TALK_LARGE_MAX) {
-		p->is_large = true;
-		return;
+	if (may_grow(t, n)) {
+		p->peak = most(p->peak, p->text.len + n);
+	} else if (t->is_stalled) {
+		pipe_end(p, -ECONNRESET);
+		pipe_deafen(p, 0);
 	}
-	pipe_end(p, -ECONNRESET);
-	pipe_deafen(p, 0);
 }
 
 int talk_write(struct talk_end *e, const char *bytes, size_t n)
@@ -706,8 +714,8 @@ int talk_write(struct talk_end *e, const char *bytes, size_t n)
 	e->talk->has_answered |= e->side == TALK_HANDLER;
 	if (e->side == TALK_ASKER)
 		talk_end_stall(e);
-	else if (e->talk->is_stalled && !pipe_has_room(p, n))
-		unblock_answer(e->talk);
+	else if (!pipe_has_room(p, n))
+		grow_or_discard(e->talk, n);
 	if (p->is_whole)
 		return -EPIPE;
 	if (p->is_deaf)
@@ -865,7 +873,7 @@ static bool has_overflowed(const struct talk *t, bool is_far)
 {
 	const struct pipe *answer = &t->to[TALK_ASKER];
 
-	return is_one_way(t) && (answer->is_deaf || answer->is_large ||
+	return is_one_way(t) && (answer->is_deaf || answer->peak > 0 ||
 				 (is_far && !pipe_has_room(answer, 1)));
 }
 

@@ -49,8 +49,8 @@
 
 /* For the answer to a stalled asker. It exceeds what a connection usually buffers, so
  * that an answer is not discarded merely because its handler pauses. */
-#define TALK_LARGE_ROOM (16 << 20)
-#define TALK_LARGE_MAX	8 /* such answers at a time */
+#define TALK_LARGE_ROOM	 (16 << 20)
+#define TALK_LARGE_TOTAL (128 << 20) /* for all such answers */
 
 enum talk_side {
 	TALK_ASKER,

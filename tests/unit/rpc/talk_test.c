@@ -362,15 +362,15 @@ static void test_stall(void)
 static void test_many_stalls(void)
 {
 	enum {
-		N = TALK_LARGE_MAX + 2,
-		SIZE = 2 * TALK_ROOM
+		SIZE = 4 << 20,
+		N = TALK_LARGE_TOTAL / SIZE + 2
 	};
 	struct talk_end askers[N], handlers[N];
 
 	begin();
 	for (size_t i = 0; i < N; i++)
 		begin_stalled(&askers[i], &handlers[i]);
-	for (size_t i = 0; i < TALK_LARGE_MAX; i++)
+	for (size_t i = 0; i < N - 2; i++)
 		check_int(answer_with(SIZE, &askers[i], &handlers[i]), SIZE);
 	check_int(answer_with(SIZE, &askers[N - 2], &handlers[N - 2]), 0);
 	talk_leave(&askers[0], 0, 0);
@@ -380,7 +380,7 @@ static void test_many_stalls(void)
 		talk_leave(&handlers[i], 0, 0);
 	}
 	end();
-	ok("a node keeps a limited number of large answers at a time");
+	ok("the large answers of a node share one limit");
 }
 
 static void test_turns(void)
