@@ -23,6 +23,7 @@
 
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
+#include "fs/keys/job_lock.h"
 #include "fs/keys/keyfile_impl.h"
 #include "fs/keys/worker.h"
 #include "fs/text/attempt_path.h"
@@ -251,30 +252,10 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 		keyfile_accept_setattr(c, key, to_set);
 }
 
-/* The job's own lock, which is apart from that of owned/K. */
-static uint64_t job_lock_of(const struct ring_key *key)
-{
-	return tree_ino_of(TREE_ATTEMPT, key->id);
-}
-
-/* The file shares the lock of owned/K, so that others can see whether a worker has the key.
- * But the job of that worker would then wait for its own end. */
-static int choose_lock(struct tree *t, const struct handle *h, uint64_t *ino,
-		       uint64_t *version)
-{
-	const struct ring_key *key = keyfile_key_of(t, h);
-	int rc = keyfile_lock(t, h, ino, version);
-
-	if (rc == 0 && worker_locks_for(t, key, h->locker))
-		*ino = job_lock_of(key);
-	return rc;
-}
-
 static void on_change(struct tree *t, const struct ring_change *change)
 {
 	attempts_on_change(t, change);
-	tree_lock_renew(t, job_lock_of(change->key),
-			change->removed ? 0 : change->key->token);
+	job_lock_on_change(t, change);
 }
 
 static int get_xattr(fuse_req_t req, uint64_t token, const char *name,
@@ -359,7 +340,8 @@ static const struct files attempt_files = {
 	.write = write_file,
 	.setattr = set_attr,
 	.fsync = keyfile_fsync,
-	.lock = choose_lock,
+	.defer_lock = job_lock_defer,
+	.lock = job_lock_choose,
 	.release = keyfile_release,
 	.save = save_file,
 	.load = load_file,

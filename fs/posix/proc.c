@@ -2,6 +2,7 @@
 #include "fs/posix/proc.h"
 
 #include <assert.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -10,13 +11,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "fs/vfs/inspector.h"
+#include "gossip/base/util.h"
 
-#define PATH_SIZE     64
-#define ANCESTORS_MAX 128 /* bounds the time that the loop spends in /proc */
+#define PATH_SIZE 64
+#define FILES_MAX 4096 /* descriptors that are scanned for a waiting caller */
 
 /* Return whether reading /proc/TID/name never blocks, and so is safe in the
  * event loop. */
@@ -271,13 +274,64 @@ pid_t proc_process_of(pid_t tid)
 	return last;
 }
 
-bool proc_descends_from(pid_t tid, pid_t pid)
+size_t proc_list_ancestors(pid_t tid, pid_t last,
+			   pid_t pids[PROC_ANCESTORS_MAX])
 {
-	pid_t at = proc_process_of(tid);
+	pid_t at = last != 0 ? proc_process_of(tid) : 0;
 
-	for (int i = 0; i < ANCESTORS_MAX && at != 0 && at != pid; i++)
+	for (size_t n = 0; n < PROC_ANCESTORS_MAX && at != 0; n++) {
+		pids[n] = at;
+		if (at == last)
+			return n + 1;
 		at = read_status_pid(at, "\nPPid:");
-	return at != 0 && at == pid;
+	}
+	return 0;
+}
+
+/* Use the cached attributes, so that no filesystem gets a request. */
+static bool may_be_inode(int dir, const char *name, uint64_t ino)
+{
+	struct statx st;
+
+	if (statx(dir, name, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
+		return errno != ENOENT;
+	return st.stx_ino == ino;
+}
+
+bool proc_may_have_open(pid_t pid, uint64_t ino)
+{
+	char path[PATH_SIZE];
+	const struct dirent *e;
+	bool may_have = false;
+
+	format_proc_path(pid, "fd", path);
+	DIR *dir = opendir(path);
+
+	if (dir == NULL)
+		return true;
+	for (int n = 0; !may_have && (e = readdir(dir)) != NULL; n++)
+		may_have = n > FILES_MAX ||
+			   may_be_inode(dirfd(dir), e->d_name, ino);
+	closedir(dir);
+	return may_have;
+}
+
+char *proc_getenv(pid_t pid, const char *name)
+{
+	char path[PATH_SIZE], *entry = NULL, *value = NULL;
+	size_t size = 0, len = strlen(name);
+
+	format_proc_path(pid, "environ", path);
+	FILE *f = fopen(path, "re");
+
+	if (f == NULL)
+		return NULL;
+	while (value == NULL && getdelim(&entry, &size, '\0', f) > 0)
+		if (strncmp(entry, name, len) == 0 && entry[len] == '=')
+			value = xstrdup(entry + len + 1);
+	free(entry);
+	(void)fclose(f);
+	return value;
 }
 
 /* The pid is the last field of /proc/loadavg. Opening that file costs more than

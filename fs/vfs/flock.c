@@ -334,14 +334,14 @@ void tree_lock_ask(fuse_req_t req, fuse_ino_t ino, struct handle *h, int op)
 		fuse_reply_err(req, 0);
 		return;
 	}
+	if (h->files->defer_lock != NULL && h->files->defer_lock(req, h))
+		return;
 	struct node n = tree_node(t, ino);
 	struct lock_wish wish = {
 		.id = n.in != NULL ? tree_number_of(n.in, n.id) : ino,
 		.owner = &file_lock(h)->owner,
 		.exclusive = (op & LOCK_EX) != 0,
 	};
-
-	h->locker = fuse_req_ctx(req)->pid;
 	int rc = lock_of(t, h, &wish);
 
 	if (rc != 0)

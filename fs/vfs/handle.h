@@ -17,7 +17,6 @@ struct handle {
 	int flags;	  /* flags of open(2) */
 	uid_t uid;	  /* user who opened it, for quota.h */
 	pid_t opener;	  /* thread that opened it; may be 0 after an upgrade */
-	pid_t locker;	  /* thread that has called flock(2) last */
 	bool is_reader;	  /* read-only user: --recover-after ignores its lock */
 	size_t n_bytes;	  /* memory in use; see handle_charge() */
 	struct text text; /* contents for read; fixed at open */
@@ -27,6 +26,12 @@ struct handle {
 	struct file_lock *lock; /* private to flock.c */
 	struct worker *worker;	/* private to worker.c */
 	struct take *take;	/* private to take.c */
+	/* Private to job_lock.c: the caller of the flock(2) being dispatched. */
+	enum {
+		LOCKER_UNKNOWN,
+		LOCKER_JOB,
+		LOCKER_OUTSIDER
+	} locker;
 
 	struct fuse_pollhandle *poller; /* private to handle.c */
 	uint64_t poll_handle;		/* private to adopt.c */

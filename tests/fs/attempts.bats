@@ -422,3 +422,59 @@ survives_restarts() { # DIR [OPTION]...
 	flock -n "$job" true
 	exec 7<&-
 }
+
+# Take the key k of DIR through descriptor 7, and set $P to the path of its attempt.
+take_through() { # DIR FILE
+	touch "$1/submit/k"
+	case $2 in
+	take) exec 7<>"$1/take" && read -r _ <&7 ;;
+	next) exec 7<>"$1/next" ;;
+	*) wait_for 10 test -e "$1/$2" && exec 7<"$1/$2" && flock -n 7 ;;
+	esac
+	P=$1/$(attribute path "$1/owned/k")
+}
+
+@test "a dispatcher sees the lock of the job to which it has left its file" {
+	wait_for 10 mkdir queues/q
+	mkfifo "$T/go"
+	local way job
+	for way in .:take .:recover/k queues/q:take queues/q:next; do
+		take_through "${way%:*}" "${way#*:}"
+		flock -n "$P" true 7<&-
+		spawn sh -c 'read -r _ <"$0" && flock -n "$1" true 7<&- && rm "$1"' "$T/go" "$P"
+		job=$!
+		exec 7<&-
+		run -1 flock -n "$P" true
+		ringfs upgrade
+		run -1 flock -n "$P" true
+		echo >"$T/go"
+		wait $job
+	done
+}
+
+@test "a job sees the lock of another job of its worker" {
+	install /dev/stdin "$T/job" <<-'EOF'
+		#!/bin/sh
+		[ "$1" = prober ] || { echo "$RINGFS_NOTE" >"$0.path"; read -r _ <"$0.go"; exit; }
+		read -r other <"$0.path"
+		flock -n "$other" true
+		echo $? >"$0.status"
+		echo >"$0.go"
+	EOF
+	mkfifo "$T"/job.{path,go}
+	offer busy
+	offer prober
+	spawn "$RINGFS_BIN" work -j 2 -- "$T/job"
+	wait_for 10 test -s "$T/job.status"
+	[ "$(<"$T/job.status")" = 1 ]
+	kill $!
+	wait $!
+}
+
+@test "a job can lock its note without its environment, and around or within another job" {
+	wait_for 10 test -e take
+	ringfs once bare -- sh -c 'exec env -i flock -n "$RINGFS_NOTE" true'
+	ringfs once outer -- sh -c '"$0" once inner -- flock -n "$RINGFS_NOTE" true' "$RINGFS_BIN"
+	offer k
+	ringfs once worker -- sh -c 'exec 7<>take; read -r job <&7; flock -n "$job" true && rm "$job"'
+}
