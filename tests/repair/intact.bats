@@ -107,7 +107,9 @@ warns_of_removal() {
 
 @test "an idle node notices that its state was deleted" {
 	one_node
+	kill -STOP "$(pid_of a)" # or it may recreate its records during the removal
 	rm -r a/state
+	kill -CONT "$(pid_of a)"
 	wait_for 10 warns_of_removal
 	crash_node a
 }

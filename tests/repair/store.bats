@@ -114,6 +114,11 @@ has_precious() { # ID
 	stop_node n3
 	RINGFS=$(mnt n1) submit_large k 10
 	id=$(leader n1)
+	# n3 needs the store only once the log is trimmed. That follows a snapshot, and
+	# precedes the next one.
+	wait_for 20 grep -rq k8-1 "$id/state/store"
+	RINGFS=$(mnt n1) submit_large next 3
+	wait_for 20 grep -rq next1-1 "$id/state/store"
 	damage_precious "$id"
 	back 3
 	has_precious n3
