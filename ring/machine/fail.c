@@ -13,15 +13,14 @@
 #include "gossip/base/util.h"
 
 #define LONG_MS 3600000
-/* A shard runs for ever, so its failures would add up sooner. */
-#define SHARD_LONG_MS 60000
 /* From this feature level, the time for which a job hangs is not progress. */
 #define HANG_COUNTS_LEVEL 10
 
 bool fail_has_run_long(const struct machine *k, const struct ring_key *key)
 {
-	return k->now_ms - key->since_ms >=
-	       (queue_is_spread(queue_of(k, key)) ? SHARD_LONG_MS : LONG_MS);
+	return k->now_ms - key->since_ms >= (queue_is_spread(queue_of(k, key))
+						     ? RING_SHARD_STABLE_MS
+						     : LONG_MS);
 }
 
 static bool is_failure(enum ring_outcome outcome)
@@ -39,12 +38,14 @@ unsigned fail_shard_streak(const struct ring_key *key, uint64_t now_ms,
 	size_t i = ring_key_history(key, events);
 	unsigned n = 0;
 
-	if (ring_key_is_running(key) && now_ms >= key->since_ms + SHARD_LONG_MS)
+	if (ring_key_is_running(key) &&
+	    now_ms >= key->since_ms + RING_SHARD_STABLE_MS)
 		return 0;
 	while (i-- > 0 && is_failure(events[i].outcome)) {
 		n++;
 		*first_us = events[i].ended_us;
-		if (*first_us >= events[i].began_us + SHARD_LONG_MS * 1000ULL)
+		if (*first_us >=
+		    events[i].began_us + RING_SHARD_STABLE_MS * 1000ULL)
 			break;
 	}
 	return n;

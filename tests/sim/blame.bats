@@ -541,3 +541,27 @@ told() {
 		> parked=30 barred=none failures<180
 	EOF
 }
+
+@test "shards that crashed together start their last attempts a minute apart" {
+	told <<-'EOF'
+		nodes 3
+		set attempts=2
+		set spread=even
+		pool 1 3
+		run 100
+		shards 3
+		run 5000
+		kill 1
+		run 10000
+		start 1
+		run 50000
+		show counts
+		> 1/0/0
+		run 60000
+		show counts
+		> 2/0/0
+		run 60000
+		show counts parked
+		> 3/0/0 parked=0
+	EOF
+}

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "gossip/base/util.h"
+#include "ring/ring.h"
 
 #include <utlist.h>
 #include <xxhash.h>
@@ -167,6 +168,13 @@ static bool is_last_attempt(const struct pool_core *c,
 	return job->n_failed + 1 >= c->terms.max_attempts;
 }
 
+static bool is_stable_shard(const struct pool_core *c,
+			    const struct pool_job *job)
+{
+	return c->terms.is_spread && job->state == JOB_RUNS &&
+	       c->now_ms >= job->since_ms + RING_SHARD_STABLE_MS;
+}
+
 /* Return whether job must wait for another job. Two jobs conflict if they have
  * the same key, or if both may have caused a crash and one is on its last
  * attempt (invariant 4 in core.h). Only jobs in the states from `first` to
@@ -181,6 +189,7 @@ static bool has_conflicting_job(const struct pool_core *c,
 		if (has_slot(j->state) && strcmp(j->key, job->key) == 0)
 			return true;
 		if (j->is_suspect && job->is_suspect &&
+		    !is_stable_shard(c, j) &&
 		    (is_last_attempt(c, j) || is_last_attempt(c, job)))
 			return true;
 	}

@@ -23,7 +23,8 @@
  *    verdict, because it may only have been hidden and must not stay held.
  * 4. If a worker or node crashes, any of its keys may be the cause. These
  *    suspects would keep crashing together until all were parked, so a suspect
- *    on its last attempt does not run alongside another suspect.
+ *    on its last attempt does not run alongside another suspect. A shard never
+ *    ends, so it delays others only for RING_SHARD_STABLE_MS.
  *
  * The state of the pool depends on the daemon:
  *

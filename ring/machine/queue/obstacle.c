@@ -63,6 +63,9 @@ static bool must_wait_for_running(const struct search *s,
 				  const struct ring_key *running,
 				  const struct ring_key *key)
 {
+	if (queue_is_spread(s->q) &&
+	    s->now_ms >= running->since_ms + RING_SHARD_STABLE_MS)
+		return false;
 	return running->queue == key->queue && !ring_key_is_once(running) &&
 	       ring_key_supervision(running) != RING_UNSUPERVISED &&
 	       ring_cause_is_crash(running->cause) &&
