@@ -19,6 +19,18 @@ submit_large() { # PREFIX N: N times 900 kB; a snapshot is due after 2 MiB
 	done
 }
 
+# No fixed amount is enough: a leader keeps up to 64 MiB of its log for a peer that it
+# has heard within an election timeout, and trims it only after a snapshot.
+submit_until_trimmed() { # ID
+	local round
+	[ -e "$(segment "$1")" ]
+	for round in {1..100}; do
+		RINGFS=$(mnt "$1") submit_large "k$round" 1
+		[ -e "$(segment "$1")" ] || return 0
+	done
+	wait_for 20 test ! -e "$(segment "$1")"
+}
+
 submit_precious() {
 	echo MARKER >note
 	insist ringfs submit -Q q --note-file note precious
@@ -112,13 +124,8 @@ has_precious() { # ID
 	cluster 3
 	RINGFS=$(mnt n1) submit_precious
 	stop_node n3
-	RINGFS=$(mnt n1) submit_large k 10
 	id=$(leader n1)
-	# n3 needs the store only once the log is trimmed. That follows a snapshot, and
-	# precedes the next one.
-	wait_for 20 grep -rq k8-1 "$id/state/store"
-	RINGFS=$(mnt n1) submit_large next 3
-	wait_for 20 grep -rq next1-1 "$id/state/store"
+	submit_until_trimmed "$id" # so that n3 needs the store
 	damage_precious "$id"
 	back 3
 	has_precious n3
