@@ -224,6 +224,43 @@ static void test_returned_shard(void)
 	world_end("returning a shard does not restart its patience");
 }
 
+static void crash(uint32_t q, const char *name)
+{
+	const struct ring_op op = {.type = RING_GIVE,
+				   .name = name,
+				   .args.cause = RING_CAUSE_WORKER_DIED};
+
+	check_int(ask(q, op), 0);
+}
+
+static bool waits_for_last_attempt(uint32_t q, const char *name)
+{
+	return machine_key_obstacle(w.k, key(q, name), w.now_ms).kind ==
+	       RING_OBSTACLE_LAST_ATTEMPT;
+}
+
+static void test_last_attempts(bool are_shards)
+{
+	uint32_t q = begin_shards();
+
+	if (!are_shards)
+		check_int(set_policy(q, RING_POLICY_SPREAD, RING_SPREAD_NONE),
+			  0);
+	check_int(set_policy(q, RING_POLICY_ATTEMPTS, 2), 0);
+	add_worker(q);
+	crash(q, "a");
+	pass(HOUR_MS);
+	crash(q, "b");
+	pass(HOUR_MS);
+	add_worker(q);
+	pass(MINUTE_MS - SECOND_MS);
+	check(waits_for_last_attempt(q, "b"), "it does not wait");
+	pass(2 * SECOND_MS);
+	check_int(waits_for_last_attempt(q, "b"), !are_shards);
+	world_end(are_shards ? "a shard's last attempt delays others a minute"
+			     : "a job's last attempt delays others to its end");
+}
+
 static void test_script(void)
 {
 	world_claims = RING_CLAIMS_OWNER;
@@ -260,6 +297,8 @@ static void run(uint64_t seed)
 	test_failing_shard(4, 25 * SECOND_MS);
 	test_failing_shard(RING_HISTORY_MAX - 1, SECOND_MS);
 	test_returned_shard();
+	test_last_attempts(true);
+	test_last_attempts(false);
 	test_top_level();
 	test_script();
 }
