@@ -201,3 +201,24 @@ cut_power() { # ID...
 		detach_now "$(mnt "$id")"
 	done
 }
+
+rewrite_note() { # ID ROUND: adds 1 MB to the log, and the key "filler"
+	local i
+	(($2 > 1)) || can_claim "$1" filler
+	for i in {1..16}; do
+		insist dd if=/dev/urandom of="$(mnt "$1")/owned/filler" bs=65000 count=1 status=none
+	done
+}
+
+# Repeat "WRITER ID ROUND", which writes about 1 MB, until the node has removed the start
+# of its log, and must send its store instead. The amount varies: a leader keeps up to
+# 64 MiB for a peer that it has heard within an election timeout.
+trim_log() { # ID WRITER
+	local round segments=("$BATS_TEST_TMPDIR/$1"/state/wal/[0-9]*.seg)
+	[ -e "${segments[0]}" ]
+	for round in {1..100}; do
+		"$2" "$1" "$round"
+		[ -e "${segments[0]}" ] || return 0
+	done
+	wait_for 20 test ! -e "${segments[0]}"
+}

@@ -77,9 +77,11 @@ led_by() { # PROGRAM
 	led_by "$NEW"
 	fill_store n2
 	wait_for 20 has_store n3
-	restart_with 3 "$OLD"
+	trim_log "$(leader n1)" rewrite_note
 	install_on n4 "$OLD"
 	as n4 member 4
+	wait_for 20 agree n1 n2 n3 n4
+	restart_with 3 "$OLD"
 	wait_for 20 agree n1 n2 n3 n4
 	cmp "$(mnt n2)/keys/large-0" "$(mnt n4)/keys/large-0"
 }

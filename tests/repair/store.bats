@@ -19,16 +19,8 @@ submit_large() { # PREFIX N: N times 900 kB; a snapshot is due after 2 MiB
 	done
 }
 
-# No fixed amount is enough: a leader keeps up to 64 MiB of its log for a peer that it
-# has heard within an election timeout, and trims it only after a snapshot.
-submit_until_trimmed() { # ID
-	local round
-	[ -e "$(segment "$1")" ]
-	for round in {1..100}; do
-		RINGFS=$(mnt "$1") submit_large "k$round" 1
-		[ -e "$(segment "$1")" ] || return 0
-	done
-	wait_for 20 test ! -e "$(segment "$1")"
+submit_round() { # ID ROUND
+	RINGFS=$(mnt "$1") submit_large "k$2" 1
 }
 
 submit_precious() {
@@ -125,7 +117,7 @@ has_precious() { # ID
 	RINGFS=$(mnt n1) submit_precious
 	stop_node n3
 	id=$(leader n1)
-	submit_until_trimmed "$id" # so that n3 needs the store
+	trim_log "$id" submit_round
 	damage_precious "$id"
 	back 3
 	has_precious n3

@@ -324,9 +324,13 @@ lacking() { # ID KEY N: so many members lack the cluster's key
 		seq 1 2000 | sed "s/^/x$i-/" |
 			xargs -n 2000 "$RINGFS_BIN" claim -m "$(mnt n2)"
 	done
+	trim_log "$(leader n1)" rewrite_note
+	cd "$BATS_TEST_TMPDIR"
+	ln n3/state/store/keys.db old-store
 	member 3
 	wait_for 20 is n3 ready
-	[ "$(ls "$(mnt n3)/keys" | wc -l)" = 80000 ]
+	[ ! n3/state/store/keys.db -ef old-store ]
+	[ "$(ls "$(mnt n3)/keys" | wc -l)" = 80001 ]
 	wait_for 10 agree n1 n2 n3
 }
 
