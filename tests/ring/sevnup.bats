@@ -199,7 +199,10 @@ all_told() { # "KEY..."
 	run -1 rm "$(mnt n1)/keys/$key"
 	[[ $output == *'Read-only file system' ]]
 	run -75 "$RINGFS_BIN" claim -m "$(mnt n1)" "$new"
-	[[ $output == *'voters'* || $output == *'leader'* ]]
+	# A leader can be isolated before it steps down, and only then names the voters.
+	wait_for 10 grep -q '1 of 2 voters is unreachable: n2' "$(mnt n1)/status/reason"
+	run -75 "$RINGFS_BIN" claim -m "$(mnt n1)" "$new"
+	[[ $output == *'1 of 2 voters is unreachable: n2'* ]]
 	index=$(index n1)
 	for i in {1..20}; do
 		[ "$(names n1 keys)" = "$key" ]
