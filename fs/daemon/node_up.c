@@ -97,7 +97,7 @@ static void on_mount_ready(void *data)
 	if (n->device == 0)
 		n->device = mounts_device_at(n->options->mountpoint);
 	if (n->tree != NULL) {
-		tree_set_session(n->tree, mount_session(n->mount));
+		tree_set_mount(n->tree, mount_session(n->mount), n->device);
 		if (n->herald != NULL)
 			herald_begin(n->herald, n->device);
 		node_persist_begin(n);

@@ -19,6 +19,7 @@
 struct locker {
 	uint64_t handle; /* the number of the file to lock */
 	uint64_t key_id;
+	dev_t device; /* of the mount */
 	uint64_t ino; /* of the worker's file, or 0 if it uses ctl */
 	pid_t pids[PROC_ANCESTORS_MAX]; /* from the caller to the worker */
 	size_t n_pids;
@@ -32,7 +33,7 @@ static bool has_closed_file(const struct locker *l)
 	bool is_closed = l->ino != 0;
 
 	for (size_t i = 0; i < l->n_pids && is_closed; i++)
-		is_closed = !proc_may_have_open(l->pids[i], l->ino);
+		is_closed = !proc_may_have_open(l->pids[i], l->device, l->ino);
 	return is_closed;
 }
 
@@ -91,7 +92,8 @@ bool job_lock_defer(fuse_req_t req, const struct handle *h)
 
 	if (key == NULL || h->locker != LOCKER_UNKNOWN)
 		return false;
-	struct locker l = {.handle = h->number, .key_id = key->id};
+	struct locker l = {
+		.handle = h->number, .key_id = key->id, .device = t->device};
 	pid_t worker = worker_lock_holder(t, key, &l.ino);
 
 	l.n_pids = proc_list_ancestors(fuse_req_ctx(req)->pid, worker, l.pids);

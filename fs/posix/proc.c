@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "fs/vfs/inspector.h"
@@ -289,16 +290,18 @@ size_t proc_list_ancestors(pid_t tid, pid_t last,
 }
 
 /* Use the cached attributes, so that no filesystem gets a request. */
-static bool may_be_inode(int dir, const char *name, uint64_t ino)
+static bool may_be_inode(int dir, const char *name, dev_t device, uint64_t ino)
 {
 	struct statx st;
 
 	if (statx(dir, name, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
 		return errno != ENOENT;
-	return st.stx_ino == ino;
+	return st.stx_ino == ino &&
+	       (device == 0 ||
+		makedev(st.stx_dev_major, st.stx_dev_minor) == device);
 }
 
-bool proc_may_have_open(pid_t pid, uint64_t ino)
+bool proc_may_have_open(pid_t pid, dev_t device, uint64_t ino)
 {
 	char path[PATH_SIZE];
 	const struct dirent *e;
@@ -311,7 +314,7 @@ bool proc_may_have_open(pid_t pid, uint64_t ino)
 		return true;
 	for (int n = 0; !may_have && (e = readdir(dir)) != NULL; n++)
 		may_have = n > FILES_MAX ||
-			   may_be_inode(dirfd(dir), e->d_name, ino);
+			   may_be_inode(dirfd(dir), e->d_name, device, ino);
 	closedir(dir);
 	return may_have;
 }

@@ -95,8 +95,9 @@ pid_t proc_newest_pid(void);
 size_t proc_list_ancestors(pid_t tid, pid_t last,
 			   pid_t pids[PROC_ANCESTORS_MAX]);
 
-/* Return false if /proc shows that pid has no open file with the inode number ino. */
-bool proc_may_have_open(pid_t pid, uint64_t ino);
+/* Return false if /proc shows that pid has no open file with the inode number ino on
+ * device. A device of 0 matches every filesystem. */
+bool proc_may_have_open(pid_t pid, dev_t device, uint64_t ino);
 
 /* Return a variable of the environment with which pid was started, or NULL if it is not
  * set or not readable. The caller frees it. */

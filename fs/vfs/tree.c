@@ -71,9 +71,10 @@ struct tree *tree_create(const struct tree_config *config)
 	return t;
 }
 
-void tree_set_session(struct tree *t, struct fuse_session *session)
+void tree_set_mount(struct tree *t, struct fuse_session *session, dev_t device)
 {
 	t->session = session;
+	t->device = device;
 }
 
 void tree_destroy(struct tree *t)

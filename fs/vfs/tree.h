@@ -77,8 +77,9 @@ struct tree *tree_reserve(void);
 struct tree *tree_create(const struct tree_config *config);
 void tree_destroy(struct tree *t);
 
-/* Set the session of the mount. It is borrowed while requests arrive. */
-void tree_set_session(struct tree *t, struct fuse_session *session);
+/* Set the session of the mount, and its st_dev, or 0 if that is unknown. The session is
+ * borrowed while requests arrive. */
+void tree_set_mount(struct tree *t, struct fuse_session *session, dev_t device);
 
 /* Fill in which directories the herald announces, and how, by index in the
  * table. */

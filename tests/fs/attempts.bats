@@ -452,6 +452,23 @@ take_through() { # DIR FILE
 	done
 }
 
+@test "a dispatcher sees that lock although it has the take of another ring open" {
+	cd "$T"
+	start_node other
+	wait_for 10 mkdir "$M/queues/q"
+	wait_for 10 mkdir other/mnt/queues/q
+	[ "$(stat -c %i "$M/queues/q/take")" = "$(stat -c %i other/mnt/queues/q/take)" ]
+	mkfifo go
+	take_through "$M/queues/q" take
+	spawn sh -c 'read -r _ <go && flock -n "$0" true 7<&- && rm "$0"' "$P"
+	local job=$!
+	exec 7<>other/mnt/queues/q/take
+	run -1 flock -n "$P" true
+	exec 7<&-
+	echo >go
+	wait $job
+}
+
 @test "a job sees the lock of another job of its worker" {
 	install /dev/stdin "$T/job" <<-'EOF'
 		#!/bin/sh
