@@ -79,6 +79,15 @@ check_worker() { # ERROR COMMAND...
 	kill "$(<child)"
 }
 
+# Replace the job with one whose child ignores SIGTERM, and writes its pid to `busy`.
+ship_leaves_a_child() {
+	cat >bin/ship <<-'EOT'
+		#!/bin/sh
+		sh -c 'trap "" TERM; echo $$ >busy; exec sleep 600' &
+		wait
+	EOT
+}
+
 @test "worker.sh reports errors and survives deploys in dash" {
 	need dash
 	check_worker 'ship exited with status 7' dash worker.sh
@@ -95,16 +104,25 @@ check_worker() { # ERROR COMMAND...
 
 @test "a stopped worker.sh leaves no process of its job behind" {
 	need dash busybox
-	cat >bin/ship <<-'EOT'
-		#!/bin/sh
-		sh -c 'trap "" TERM; echo $$ >busy; exec sleep 600' &
-		wait
-	EOT
+	ship_leaves_a_child
 	submit "$Q" long
 	for shell in dash bash 'busybox sh'; do
 		# shellcheck disable=SC2086
 		deploy 'test -s busy' process $shell worker.sh
 		wait_for 10 gone "$(<busy)"
+	done
+}
+
+# As process 1, the worker inherits the child when ship exits.
+@test "worker.sh exits on SIGTERM as process 1, although a child of its job ignores the signal" {
+	need dash busybox root unshare
+	ship_leaves_a_child
+	submit "$Q" long
+	for shell in dash bash 'busybox sh'; do
+		# shellcheck disable=SC2086
+		deploy 'test -s busy' init $shell worker.sh
+		wait_for 10 test -e "$Q/recover/long"
+		has_failures "$Q" long 0
 	done
 }
 
