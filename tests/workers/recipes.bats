@@ -196,7 +196,18 @@ stopped_worker() {
 }
 
 @test "worker.sh refuses an invalid time limit" {
-	SHIP_TIMEOUT=10min run -64 timeout 60 sh "$ROOT/man/examples/worker.sh" "$M"
+	for limit in 10min --help; do
+		SHIP_TIMEOUT=$limit run -64 timeout 60 sh "$ROOT/man/examples/worker.sh" "$M"
+	done
+}
+
+# Process 1 ignores a signal for which it has no trap yet.
+@test "worker.sh has set its trap before it runs a command" {
+	mkdir early
+	# shellcheck disable=SC2016 # for the inner shell
+	printf '#!/bin/sh\nkill $PPID\n' >early/timeout
+	chmod +x early/timeout
+	PATH=$PWD/early:$PATH run -0 sh "$ROOT/man/examples/worker.sh" "$M"
 }
 
 @test "worker.sh reports a missing queue, and works once it exists" {
