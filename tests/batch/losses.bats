@@ -120,9 +120,16 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	grep 'run the same command without --fresh to resume' m.err
 }
 
-@test "map says once how to cancel an item that long runs keep from being parked" {
+# Start a node whose clock is ahead by as many seconds as the file `leap` has bytes. The
+# node must never see that file empty, which would mean a whole day.
+leaping_node() {
+	truncate -s 1 leap
 	RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so \
 		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 batch_node
+}
+
+@test "map says once how to cancel an item that long runs keep from being parked" {
+	leaping_node
 	# The item is the number of runs that fail. Each of them takes over an hour.
 	install /dev/stdin job <<-'EOF'
 		#!/bin/sh
@@ -150,8 +157,7 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 }
 
 @test "the advice to cancel an item works for any item and queue" {
-	RINGFS_LEAP=$PWD/leap LD_PRELOAD=$TOOLS/../shim/leap.so \
-		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 batch_node
+	leaping_node
 	# The first three runs fail after more than an hour.
 	install /dev/stdin job <<-'EOF'
 		#!/bin/sh
