@@ -193,12 +193,14 @@ static void link_on_connect(struct net_conn *c)
 	abandon_backup(l);
 }
 
-/* The backup of a stalled connection has proved itself. Keep one of the two. */
+/* The backup of a stalled connection has proved itself. Keep one of the two. On
+ * a slow path, the connection may have recovered and stalled again meanwhile. */
 static void end_race(struct net_link *l)
 {
 	char addr[GOSSIP_ADDR_SIZE];
 
-	if (net_conn_is_stalled(l->conn)) {
+	if (net_conn_is_stalled(l->conn) &&
+	    !net_conn_has_ack_since(l->conn, l->backup->since_ms)) {
 		net_addr_text(&l->to, addr);
 		net_log(l->n, l->conn, 6,
 			"stream to %s: replaced, because only new connections "

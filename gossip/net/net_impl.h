@@ -240,6 +240,8 @@ void net_conn_repeat_soon(struct net_conn *c);
 void net_conn_confirm_later(struct net_conn *c);
 /* Has the kernel sent data again after a timeout, and got no answer since? */
 bool net_conn_is_stalled(const struct net_conn *c);
+/* Has an acknowledgement arrived after this time of the loop? */
+bool net_conn_has_ack_since(const struct net_conn *c, uint64_t since_ms);
 /* Discard unacknowledged data, so that it cannot arrive after newer messages. */
 void net_conn_reset(struct net_conn *c);
 

@@ -58,17 +58,31 @@ void net_conn_confirm_later(struct net_conn *c)
 		setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof(off));
 }
 
+static bool get_info(const struct net_conn *c, struct tcp_info *info)
+{
+	socklen_t len = sizeof(*info);
+	uv_os_fd_t fd;
+
+	return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
+	       getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, &len) == 0;
+}
+
 bool net_conn_is_stalled(const struct net_conn *c)
 {
 	struct tcp_info info;
-	socklen_t len = sizeof(info);
-	uv_os_fd_t fd;
 
-	if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) != 0 ||
-	    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
-		return false;
 	/* Data that the local firewall drops is repeated as a window probe. */
-	return info.tcpi_retransmits > 0 || info.tcpi_probes > 0;
+	return get_info(c, &info) &&
+	       (info.tcpi_retransmits > 0 || info.tcpi_probes > 0);
+}
+
+bool net_conn_has_ack_since(const struct net_conn *c, uint64_t since_ms)
+{
+	struct tcp_info info;
+
+	/* The loop's cached time would be too early after a slow callback. */
+	return get_info(c, &info) &&
+	       since_ms + info.tcpi_last_ack_recv < uv_hrtime() / 1000000;
 }
 
 /* Unlike close(), this also works if another thread has a copy of the socket. */

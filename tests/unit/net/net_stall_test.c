@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT */
+/* A stalled connection races with a new one. Socket filters drop the packets,
+ * so the test decides which of the two gets through first. */
+#include "tests/unit/net/net_rig.h"
+
+#include <linux/filter.h>
+
+struct race {
+	struct node *a, *b;
+	struct net_conn *old; /* from a to b, at a */
+	int old_fd;	      /* its socket at b */
+	uint64_t old_since_ms;
+};
+
+static void drop_packets(int fd)
+{
+	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+	const struct sock_fprog filter = {1, &drop};
+
+	check_int(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter,
+			     sizeof(filter)),
+		  0);
+}
+
+static void pass_packets(int fd)
+{
+	check_int(setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &(int){0},
+			     sizeof(int)),
+		  0);
+}
+
+/* Send a message that the old connection cannot deliver. */
+static void stall(struct race *r, const char *text)
+{
+	drop_packets(r->old_fd);
+	check_int(send_text(r->a, r->b, GOSSIP_URGENT, text), 0);
+	await(net_conn_is_stalled(r->old));
+}
+
+static bool is_racing(const struct race *r)
+{
+	return r->a->n->conns->next != NULL;
+}
+
+/* Return with a stalled connection, and a new one whose SYNs are dropped. */
+static struct race begin_race(void)
+{
+	struct race r = {.a = node_new(1), .b = node_new(2)};
+
+	r.a->n->limits.connect_ms = r.a->n->limits.user_ms = 120000;
+	r.a->n->limits.proof_ms = r.b->n->limits.proof_ms = 120000;
+	check_int(send_text(r.a, r.b, GOSSIP_URGENT, "1"), 0);
+	await(r.b->n_messages == 1);
+	r.old = r.a->n->conns;
+	r.old_since_ms = r.old->since_ms;
+	check_int(uv_fileno((uv_handle_t *)&r.b->n->conns->tcp, &r.old_fd), 0);
+	drop_packets(r.b->n->tcp_fd);
+	stall(&r, "2");
+	/* The kernel's clock is coarse, so keep the start of the race apart
+	 * from the acknowledgements before and after it. */
+	never(100, is_racing(&r));
+	await((net_link_heard(r.a->n, &r.b->addr), is_racing(&r)));
+	never(100, !is_racing(&r));
+	return r;
+}
+
+/* Let the new connection through. True if it replaces the old one. */
+static bool new_one_wins(struct race *r)
+{
+	pass_packets(r->b->n->tcp_fd);
+	await(!is_racing(r));
+	return r->a->n->conns->since_ms != r->old_since_ms;
+}
+
+static void test_silent(void)
+{
+	struct race r = begin_race();
+
+	check(new_one_wins(&r), "the silent connection was kept");
+	check_int(send_text(r.a, r.b, GOSSIP_URGENT, "3"), 0);
+	await(r.b->n_messages == 2);
+	check_int(r.b->messages[1].first, '3');
+	node_close(r.a);
+	node_close(r.b);
+	ok("a connection without an acknowledgement during the race is "
+	   "replaced");
+}
+
+static void test_stalled_again(void)
+{
+	struct race r = begin_race();
+
+	pass_packets(r.old_fd);
+	await(r.b->n_messages == 2 && !net_conn_is_stalled(r.old));
+	stall(&r, "3");
+	check(!new_one_wins(&r), "a working connection was replaced");
+	pass_packets(r.old_fd);
+	await(r.b->n_messages == 3);
+	check_int(r.b->messages[2].first, '3');
+	node_close(r.a);
+	node_close(r.b);
+	ok("a connection with an acknowledgement during the race keeps its "
+	   "messages, even if it stalls again");
+}
+
+int main(void)
+{
+	rig_start();
+	test_silent();
+	test_stalled_again();
+	rig_finish();
+	return 0;
+}
