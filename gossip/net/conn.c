@@ -211,7 +211,7 @@ static bool write_now(struct net_conn *c, const uint8_t *bytes, size_t *done,
 	if (n <= 0)
 		return false;
 	*done = (size_t)n;
-	c->has_written = true;
+	c->n_written += *done;
 	c->n->stats.stream_bytes_out += *done;
 	return *done == len;
 }
@@ -240,7 +240,8 @@ static int write_out(struct net_conn *c, const uint8_t *bytes, size_t len)
 		free(w);
 		return rc;
 	}
-	c->is_writing = c->has_written = true;
+	c->is_writing = true;
+	c->n_written += len;
 	return 0;
 }
 
@@ -322,7 +323,7 @@ static void say_refused(struct net_conn *c)
 	uv_buf_t buf = uv_buf_init((char *)bytes, sizeof(bytes));
 
 	/* Answer only peers that speak our protocol. */
-	if (!c->has_written && memcmp(c->head, "rf", 2) == 0)
+	if (c->n_written == 0 && memcmp(c->head, "rf", 2) == 0)
 		(void)uv_try_write((uv_stream_t *)&c->tcp, &buf, 1);
 }
 

@@ -58,6 +58,7 @@ struct net_link {
 	struct net_conn *backup; /* races with a pending or stalled conn */
 	unsigned n_backups;	 /* that were tried for conn */
 	uint64_t checked_ms;	 /* when conn was last checked for a stall */
+	uint64_t stalled_at;	 /* conn->n_written when its race began */
 };
 
 /* Get how much of the queue's limit a message uses. Even an empty one
@@ -156,6 +157,7 @@ static bool race_if_stalled(struct net_link *l)
 	l->checked_ms = now;
 	if (!net_conn_is_stalled(c))
 		return false;
+	l->stalled_at = c->n_written;
 	dial(l, &l->backup);
 	return true;
 }
@@ -194,13 +196,15 @@ static void link_on_connect(struct net_conn *c)
 }
 
 /* The backup of a stalled connection has proved itself. Keep one of the two. On
- * a slow path, the connection may have recovered and stalled again meanwhile. */
+ * a slow path, the connection may have delivered its backlog and stalled again
+ * meanwhile. An acknowledgement of only a part proves nothing: it may have been
+ * in flight when the connection broke. */
 static void end_race(struct net_link *l)
 {
 	char addr[GOSSIP_ADDR_SIZE];
 
 	if (net_conn_is_stalled(l->conn) &&
-	    !net_conn_has_ack_since(l->conn, l->backup->since_ms)) {
+	    !net_conn_is_acknowledged(l->conn, l->stalled_at)) {
 		net_addr_text(&l->to, addr);
 		net_log(l->n, l->conn, 6,
 			"stream to %s: replaced, because only new connections "

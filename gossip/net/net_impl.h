@@ -104,16 +104,17 @@ struct net_conn {
 	size_t head_len;
 	struct net_parts parts;
 	struct gossip_addr peer; /* the other end of the socket */
-	unsigned quiet_ms; /* timeout that each message restarts; 0: none */
-	uint64_t until_ms; /* the timer must not act before */
-	uint64_t since_ms; /* when it was created */
-	uint64_t heard_ms; /* when data last arrived */
+	unsigned quiet_ms;  /* timeout that each message restarts; 0: none */
+	uint64_t until_ms;  /* the timer must not act before */
+	uint64_t since_ms;  /* when it was created */
+	uint64_t heard_ms;  /* when data last arrived */
+	uint64_t n_written; /* bytes that were passed to libuv */
 	uint64_t busy_turn, read_turn; /* of a line: its last turns */
 	bool is_paused, is_put_off;
 	struct net_conn *prev_off, *next_off;
 	bool has_more; /* is in net.with_more */
 	struct net_conn *prev_more, *next_more;
-	bool is_connected, is_writing, has_written, is_closing;
+	bool is_connected, is_writing, is_closing;
 	bool has_proof;
 	bool is_known; /* incoming, from a host that was known at that time */
 	bool has_said_last;
@@ -240,8 +241,8 @@ void net_conn_repeat_soon(struct net_conn *c);
 void net_conn_confirm_later(struct net_conn *c);
 /* Has the kernel sent data again after a timeout, and got no answer since? */
 bool net_conn_is_stalled(const struct net_conn *c);
-/* Has an acknowledgement arrived after this time of the loop? */
-bool net_conn_has_ack_since(const struct net_conn *c, uint64_t since_ms);
+/* Has the peer's kernel acknowledged the first n_bytes of c->n_written? */
+bool net_conn_is_acknowledged(const struct net_conn *c, uint64_t n_bytes);
 /* Discard unacknowledged data, so that it cannot arrive after newer messages. */
 void net_conn_reset(struct net_conn *c);
 

@@ -2,9 +2,11 @@
 /* What connections ask of TCP. The kernel's defaults are made for transfers of
  * long files, and we send short messages that others wait for. */
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "gossip/net/net_impl.h"
@@ -58,31 +60,29 @@ void net_conn_confirm_later(struct net_conn *c)
 		setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof(off));
 }
 
-static bool get_info(const struct net_conn *c, struct tcp_info *info)
-{
-	socklen_t len = sizeof(*info);
-	uv_os_fd_t fd;
-
-	return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
-	       getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, &len) == 0;
-}
-
 bool net_conn_is_stalled(const struct net_conn *c)
 {
 	struct tcp_info info;
+	socklen_t len = sizeof(info);
+	uv_os_fd_t fd;
 
+	if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) != 0 ||
+	    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+		return false;
 	/* Data that the local firewall drops is repeated as a window probe. */
-	return get_info(c, &info) &&
-	       (info.tcpi_retransmits > 0 || info.tcpi_probes > 0);
+	return info.tcpi_retransmits > 0 || info.tcpi_probes > 0;
 }
 
-bool net_conn_has_ack_since(const struct net_conn *c, uint64_t since_ms)
+bool net_conn_is_acknowledged(const struct net_conn *c, uint64_t n_bytes)
 {
-	struct tcp_info info;
+	size_t in_libuv =
+		uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
+	int in_kernel;
+	uv_os_fd_t fd;
 
-	/* The loop's cached time would be too early after a slow callback. */
-	return get_info(c, &info) &&
-	       since_ms + info.tcpi_last_ack_recv < uv_hrtime() / 1000000;
+	return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
+	       ioctl(fd, SIOCOUTQ, &in_kernel) == 0 &&
+	       n_bytes + in_libuv + (uint64_t)in_kernel <= c->n_written;
 }
 
 /* Unlike close(), this also works if another thread has a copy of the socket. */

@@ -5,6 +5,9 @@
 
 #include <linux/filter.h>
 
+/* The message that stalls fits into one segment. */
+#define STALLED_BYTES 1000
+
 struct race {
 	struct node *a, *b;
 	struct net_conn *old; /* from a to b, at a */
@@ -12,14 +15,25 @@ struct race {
 	uint64_t old_since_ms;
 };
 
-static void drop_packets(int fd)
+/* Cut packets with a whole message to n_bytes, and drop the shorter ones. */
+static void cut_packets(int fd, unsigned n_bytes)
 {
-	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
-	const struct sock_fprog filter = {1, &drop};
+	struct sock_filter code[] = {
+		BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0),
+		BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, STALLED_BYTES, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, n_bytes),
+		BPF_STMT(BPF_RET | BPF_K, 0),
+	};
+	const struct sock_fprog filter = {sizeof(code) / sizeof(*code), code};
 
 	check_int(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter,
 			     sizeof(filter)),
 		  0);
+}
+
+static void drop_packets(int fd)
+{
+	cut_packets(fd, 0);
 }
 
 static void pass_packets(int fd)
@@ -30,8 +44,11 @@ static void pass_packets(int fd)
 }
 
 /* Send a message that the old connection cannot deliver. */
-static void stall(struct race *r, const char *text)
+static void stall(struct race *r, char letter)
 {
+	char text[STALLED_BYTES + 1] = "";
+
+	memset(text, letter, STALLED_BYTES);
 	drop_packets(r->old_fd);
 	check_int(send_text(r->a, r->b, GOSSIP_URGENT, text), 0);
 	await(net_conn_is_stalled(r->old));
@@ -55,12 +72,8 @@ static struct race begin_race(void)
 	r.old_since_ms = r.old->since_ms;
 	check_int(uv_fileno((uv_handle_t *)&r.b->n->conns->tcp, &r.old_fd), 0);
 	drop_packets(r.b->n->tcp_fd);
-	stall(&r, "2");
-	/* The kernel's clock is coarse, so keep the start of the race apart
-	 * from the acknowledgements before and after it. */
-	never(100, is_racing(&r));
+	stall(&r, '2');
 	await((net_link_heard(r.a->n, &r.b->addr), is_racing(&r)));
-	never(100, !is_racing(&r));
 	return r;
 }
 
@@ -86,20 +99,35 @@ static void test_silent(void)
 	   "replaced");
 }
 
+static void test_partly_acknowledged(void)
+{
+	struct race r = begin_race();
+	uint64_t first_byte = r.old->n_written - STALLED_BYTES;
+
+	cut_packets(r.old_fd, STALLED_BYTES / 2);
+	await(net_conn_is_acknowledged(r.old, first_byte + 1) &&
+	      net_conn_is_stalled(r.old));
+	check(new_one_wins(&r), "the broken connection was kept");
+	node_close(r.a);
+	node_close(r.b);
+	ok("a connection that delivers only a part of its backlog during the "
+	   "race is replaced");
+}
+
 static void test_stalled_again(void)
 {
 	struct race r = begin_race();
 
 	pass_packets(r.old_fd);
 	await(r.b->n_messages == 2 && !net_conn_is_stalled(r.old));
-	stall(&r, "3");
+	stall(&r, '3');
 	check(!new_one_wins(&r), "a working connection was replaced");
 	pass_packets(r.old_fd);
 	await(r.b->n_messages == 3);
 	check_int(r.b->messages[2].first, '3');
 	node_close(r.a);
 	node_close(r.b);
-	ok("a connection with an acknowledgement during the race keeps its "
+	ok("a connection that delivers its backlog during the race keeps its "
 	   "messages, even if it stalls again");
 }
 
@@ -107,6 +135,7 @@ int main(void)
 {
 	rig_start();
 	test_silent();
+	test_partly_acknowledged();
 	test_stalled_again();
 	rig_finish();
 	return 0;
