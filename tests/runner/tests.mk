@@ -97,6 +97,7 @@ soak:
 check-systemd:
 	@fs/packaging/deps all-tests
 	@fs/packaging/deps package
+	@$(MAKE) -s -j$$(nproc) all
 	@tests/system/systemd.bash
 check-ssh:
 	@fs/packaging/deps all-tests
