@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# `make check-systemd`: the recommended setup of ringfs-operating(7) and the path unit of
+# `make check-systemd`: the recommended setup of ringfs-operating(7) and the service of
 # ringfs-recipes(7), exactly as they are printed, through crashes, deploys, a reboot, the
 # loss of a disk, a damaged log, and the manual's procedure for restoring a backup.
 # Three containers boot systemd from this machine's /usr, overlaid by `make install`.
@@ -90,7 +90,19 @@ make_root() { # NODE
 	cp "$D/key" "$root/root"
 	block ringfs-operating.7 '`/etc/ringfs.conf`' >"$root/etc/ringfs.conf"
 	block ringfs-operating.7 "/$DROP_IN" >"$root/$DROP_IN"
-	block ringfs-recipes.7 'file: app.path' >"$root/$UNITS/app.path"
+	block ringfs-recipes.7 'file: app-config.service' >"$root/$UNITS/app-config.service"
+	cat >"$root/$UNITS/app.service" <<-'E'
+		[Service]
+		ExecStart=sleep infinity
+		ExecReload=sh -c 'cat /srv/ring/model/app.conf >>/run/reloads'
+		ExecReload=sh -c 'while [ -e /run/busy ]; do sleep 0.1; done'
+		[Install]
+		WantedBy=multi-user.target
+	E
+	# The path unit that earlier manuals recommend, with the dependencies of ringfs-tree(5).
+	printf '%s\n' '[Unit]' DefaultDependencies=no {After,BindsTo}=ringfs.service \
+		'[Path]' PathChanged=/srv/ring/model/app.conf Unit=app-reload.service \
+		'[Install]' WantedBy=ringfs.service >"$root/$UNITS/app.path"
 	printf '%s\n' '[Unit]' StartLimitIntervalSec=0 '[Service]' \
 		'ExecStart=cp /srv/ring/model/app.conf /run' >"$root/$UNITS/app-reload.service"
 }
@@ -127,14 +139,23 @@ halt() { # NODE
 	wait "${NSPAWN[$1]}"
 }
 
-# The monitoring check passes, and on n1 the worker and the path unit work.
+# The monitoring check passes, and on n1 the worker and both watchers of app.conf work.
 check() { # NAME
 	await n1 "$MONITOR"
-	await n1 'systemctl is-active app.path'
+	await n1 'systemctl show -P SubState app.path | grep -x waiting'
 	on n1 "echo $1 | tee /srv/ring/submit/$1 >/srv/ring/model/app.conf"
 	await n1 "grep -x $1 /srv/ring/model/shipped-$1; grep -x $1 /run/app.conf
-		[ ! -e /srv/ring/keys/$1 ]"
+		grep -x $1 /run/reloads; [ ! -e /srv/ring/keys/$1 ]"
 	echo "ok $1"
+}
+
+# The second change arrives while app is still busy with the first.
+check_change_during_reload() {
+	on n1 'systemctl enable --now app app-config; touch /run/busy; echo first >/srv/ring/model/app.conf'
+	await n1 'systemctl show -P ExecReload app | grep "/run/busy.*pid=[1-9]"'
+	on n1 'echo second >/srv/ring/model/app.conf; rm /run/busy'
+	await n1 'grep -x second /run/reloads'
+	echo 'ok change during a reload'
 }
 
 set_time_limit() { # OLD NEW
@@ -266,6 +287,7 @@ await n1 'grep -x hello /srv/ring/model/shipped-first-job; [ ! -e /srv/ring/keys
 echo 'ok first job'
 
 for node in n2 n3; do on "$node" "systemctl stop $WORKER"; done
+check_change_during_reload
 on n1 'systemctl enable --now app.path; mount --bind /srv/ring /mnt'
 check setup
 
@@ -304,6 +326,8 @@ trace_is 2 'started after 0 failures' stopped 'started after 0 failures'
 end_long_job
 on n2 "systemctl stop $WORKER"
 check restart
+# Neither the time since that change nor the restart of the daemon has caused another reload.
+on n1 '[ "$(grep -cx outage /run/reloads)" = 1 ]'
 
 on n1 'systemctl kill -s KILL ringfs'
 await n1 '[ "$(systemctl show -P NRestarts ringfs)" = 1 ]'
