@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/filter.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
@@ -494,6 +495,29 @@ static inline void raw_close(struct raw *r)
 {
 	seal_stream_destroy(r->st);
 	close(r->fd);
+}
+
+/* ---- Lost packets ---- */
+
+static inline void filter_packets(int fd, struct sock_fprog filter)
+{
+	check_int(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter,
+			     sizeof(filter)),
+		  0);
+}
+
+static inline void drop_packets(int fd)
+{
+	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+
+	filter_packets(fd, (struct sock_fprog){1, &drop});
+}
+
+static inline void pass_packets(int fd)
+{
+	check_int(setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &(int){0},
+			     sizeof(int)),
+		  0);
 }
 
 #endif

@@ -3,8 +3,6 @@
  * so the test decides which of the two gets through first. */
 #include "tests/unit/net/net_rig.h"
 
-#include <linux/filter.h>
-
 /* The message that stalls fits into one segment. */
 #define STALLED_BYTES 1000
 
@@ -24,23 +22,9 @@ static void cut_packets(int fd, unsigned n_bytes)
 		BPF_STMT(BPF_RET | BPF_K, n_bytes),
 		BPF_STMT(BPF_RET | BPF_K, 0),
 	};
-	const struct sock_fprog filter = {sizeof(code) / sizeof(*code), code};
 
-	check_int(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter,
-			     sizeof(filter)),
-		  0);
-}
-
-static void drop_packets(int fd)
-{
-	cut_packets(fd, 0);
-}
-
-static void pass_packets(int fd)
-{
-	check_int(setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &(int){0},
-			     sizeof(int)),
-		  0);
+	filter_packets(fd,
+		       (struct sock_fprog){sizeof(code) / sizeof(*code), code});
 }
 
 /* Send a message that the old connection cannot deliver. */

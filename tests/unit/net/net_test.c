@@ -3,8 +3,6 @@
  * and closing at any moment. net_hostile_test.c has the strangers. */
 #include "tests/unit/net/net_rig.h"
 
-#include <linux/filter.h>
-
 #define MIB ((size_t)1 << 20)
 
 static struct node *node_as(unsigned id, enum seal_mode mode, bool is_ipv6)
@@ -327,14 +325,10 @@ static void test_lost_syn(void)
 /* A socket filter drops the SYNs of the first three connections. */
 static void test_lost_syns(void)
 {
-	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
-	const struct sock_fprog filter = {1, &drop};
 	struct node *a = node_new(1), *b = node_new(2);
 
 	a->n->limits.connect_ms = 500;
-	check_int(setsockopt(b->n->tcp_fd, SOL_SOCKET, SO_ATTACH_FILTER,
-			     &filter, sizeof(filter)),
-		  0);
+	drop_packets(b->n->tcp_fd);
 	check_int(net_send(a->n, &b->addr, NULL, GOSSIP_URGENT, NET_LAYER, "x",
 			   1),
 		  0);
@@ -345,9 +339,7 @@ static void test_lost_syns(void)
 		      a->n->conns->since_ms > newest_ms);
 		check_int(a->n_streams_failed, 0);
 	}
-	check_int(setsockopt(b->n->tcp_fd, SOL_SOCKET, SO_DETACH_FILTER,
-			     &(int){0}, sizeof(int)),
-		  0);
+	pass_packets(b->n->tcp_fd);
 	await(b->n_messages + a->n_streams_failed > 0);
 	check_int(a->n_streams_failed, 0);
 	check(a->n->conns->next == NULL, "only one connection is left");
