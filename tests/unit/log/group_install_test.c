@@ -323,13 +323,21 @@ static void install_slowly(uint64_t seed)
 
 static unsigned receiver, n_received;
 
+/* The receiver gets all of a copy except its end. It gets no entries either: a
+ * leader whose snapshot is late still has all that the receiver lacks. */
 static bool stop_the_copy(unsigned from, unsigned to, bool bulk,
 			  const uint8_t *bytes, size_t len)
 {
-	(void)from;
-	(void)bytes;
-	(void)len;
-	return to != receiver || !bulk || ++n_received <= 3;
+	struct wire_message m;
+
+	(void)from, (void)bulk;
+	check_int(group_wire_decode(&m, bytes, len), 0);
+	bool is_end = m.kind == WIRE_CHUNK && m.chunk.part == WIRE_END;
+	bool has_entries = m.kind == RAFT_APPEND_ENTRIES &&
+			   m.raft.append_entries.n_entries > 0;
+
+	group_wire_finish(&m);
+	return to != receiver || !(is_end || has_entries);
 }
 
 /* Let the receiver's worker hang when the end of a copy is sent, and let no
@@ -455,7 +463,6 @@ static void close_while_receiving(uint64_t seed)
 		 rig.node[receiver].dir);
 	for (unsigned t = 0; t < 5000 && access(copy, F_OK) != 0; t++)
 		rig_turn();
-	rig_run(20);
 	check_int(access(copy, F_OK), 0);
 	check(stops_alone(receiver), "a descriptor of this thread was closed");
 	check_int(access(copy, F_OK), -1);
