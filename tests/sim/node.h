@@ -499,7 +499,8 @@ void faults_heal(void);
 struct plan nodes_plan(uint32_t n);
 int nodes_main(int argc, char **argv);
 bool nodes_plant(const char *name); /* false: there is no such bug */
-bool nodes_make_dir(void); /* makes world.dir; false: stderr says why */
+/* Make world.dir, which exit() removes. If false, stderr says why. */
+bool nodes_make_dir(void);
 
 /* ---- node_work.c ---- */
 

@@ -169,6 +169,5 @@ int detour_main(uint64_t seed, int argc, char **argv)
 				leave(n, cuts[i].ways, cuts[i].what);
 		}
 	world_finish();
-	remove_tree(world.dir);
 	return 0;
 }

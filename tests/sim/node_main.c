@@ -224,11 +224,18 @@ static void run_seed(uint64_t seed, int fd)
 		exit(1);
 }
 
+static void remove_dir(void)
+{
+	remove_tree(world.dir);
+}
+
 /* Use /dev/shm if it exists, as nothing needs to last. */
 bool nodes_make_dir(void)
 {
 	const char *tmp = getenv("TMPDIR");
 
+	if (world.dir[0] == '\0' && atexit(remove_dir) != 0)
+		abort();
 	if (tmp == NULL)
 		tmp = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
 	snprintf(world.dir, sizeof(world.dir), "%.200s/ringfs-sim-XXXXXX", tmp);

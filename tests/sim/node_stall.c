@@ -559,7 +559,6 @@ int stall_main(uint64_t seed, int argc, char **argv)
 		reach_begin(seed, s->n_nodes);
 		s->run(s->fault);
 		world_finish();
-		remove_tree(world.dir);
 		return 0;
 	}
 	(void)fputs("usage: sim stall SCENARIO\n", stderr);

@@ -772,7 +772,6 @@ int voters_main(uint64_t seed, int argc, char **argv)
 		if (!nodes_make_dir())
 			return 1;
 		play(seed, &scenarios[i]);
-		remove_tree(world.dir);
 		return 0;
 	}
 	(void)fputs("usage: sim voters SCENARIO\n", stderr);

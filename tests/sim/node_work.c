@@ -309,6 +309,5 @@ int work_main(uint64_t seed, int argc, char **argv)
 	net_set();
 	run();
 	world_finish();
-	remove_tree(world.dir);
 	return 0;
 }

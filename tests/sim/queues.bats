@@ -184,6 +184,14 @@ restart_story() { # WHERE STORY [OPTION]...
 	grep -qE ' [1-9][0-9]* keys taken again' <<<"$output"
 }
 
+@test "a story that breaks an invariant leaves no files" {
+	mkdir "$BATS_TEST_TMPDIR/sim"
+	TMPDIR=$BATS_TEST_TMPDIR/sim run -1 restart_story '' $'stall 3 60000\npool 1 1' \
+		--break unreserved
+	grep -q 'has two commands' <<<"$output"
+	rmdir "$BATS_TEST_TMPDIR/sim"
+}
+
 @test "planted: the simulator detects a restart that runs a key twice, or stops healthy commands" {
 	# The worker does not see the new daemon, and another node has a worker.
 	run -1 restart_story '' $'stall 3 60000\npool 1 1' --break unreserved

@@ -508,7 +508,6 @@ int queue_main(uint64_t seed, int argc, char **argv)
 	}
 	if (story.has_begun)
 		world_finish();
-	remove_tree(world.dir);
 	free(story.jobs);
 	return is_good ? 0 : 64;
 }
