@@ -4,7 +4,7 @@
 # Runs the examples in the help of a verb against a new node, and prints "STATUS
 # ARGUMENTS" for each call of ringfs that has ended. The examples name system
 # folders and other machines, so they get namespaces of their own, with an empty
-# /srv, /var and /run, loopback alone, and stand-ins for other programs.
+# /srv, /var, /run and /tmp, loopback alone, and stand-ins for other programs.
 set -eu
 if [ $$ != 1 ]; then
 	exec unshare --mount --net --pid --fork --kill-child --mount-proc \
@@ -14,7 +14,7 @@ fi
 main() {
 	local name example
 	ip link set lo up
-	for name in srv var run; do mount -t tmpfs none /$name; done
+	for name in srv var run tmp; do mount -t tmpfs none /$name; done
 	mkdir -p /srv/{bin,ring,home/{mnt,scans,inbox,log}} /var/{lib/ringfs,backups}
 	cat <&8 >/srv/ringfs
 	chmod +x /srv/ringfs
