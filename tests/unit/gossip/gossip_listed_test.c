@@ -43,22 +43,23 @@ static uint16_t receive_ping(void)
 	return n == PING_BYTES ? ntohs(from.sin_port) : 0;
 }
 
-/* Return whether the last member pings during three rounds of the first. */
+/* Return whether the last member pings from now until the third ping of the first.
+ * Two would not be enough: both ping once a second, but in either order. */
 static bool last_pings(void)
 {
 	unsigned n_first = 0;
-	unsigned last_round = 0;
+	bool has_pinged = false;
 
+	while (recv(vacant_fd, NULL, 0, 0) >= 0)
+		; /* discard earlier packets */
 	while (n_first < 3) {
 		uint16_t port;
 
 		wait_for((port = receive_ping()) != 0, "a ping");
 		n_first += port == nodes[0].port;
-		last_round = port == nodes[N_MEMBERS - 1].port ? n_first
-							       : last_round;
+		has_pinged |= port == nodes[N_MEMBERS - 1].port;
 	}
-	return last_round >=
-	       2; /* earlier pings may precede the latest change */
+	return has_pinged;
 }
 
 /* The members need some rounds to learn of a change. */
