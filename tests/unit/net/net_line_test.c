@@ -92,7 +92,8 @@ static void test_both_ways(struct node *a, struct node *b)
 }
 
 /* Messages have 50,000 bytes, and 64 KiB are read per turn, so two may end in
- * one turn. */
+ * one turn. The read that brings the first message is not counted, because the
+ * connection is not a line yet: that turn may have three. */
 static void test_share(struct node *a, struct node *b, bool yields)
 {
 	struct end e;
@@ -107,8 +108,8 @@ static void test_share(struct node *a, struct node *b, bool yields)
 		if (yields)
 			net_lines_yield(b->n);
 		turn();
-		check(called.n_heard <= n + 2, "%u messages in one turn",
-		      called.n_heard - n);
+		check(called.n_heard <= n + (n == 0 ? 3 : 2),
+		      "%u messages in one turn", called.n_heard - n);
 		has_rested |= uv_is_active((uv_handle_t *)&b->n->rest);
 	}
 	check_int(has_rested, yields);
