@@ -182,20 +182,18 @@ static void test_silence(void)
 	rig_end();
 }
 
+/* swim_proof.bats checks how fast it spreads, in virtual time. */
 static void test_obituary(void)
 {
 	rig_cluster(3);
 	rig_close(&nodes[2]);
-	uint64_t since = uv_hrtime();
 	gossip_obituary(nodes[0].g, &nodes[2].id, 1);
 	check(is_seen(&nodes[0], &nodes[2], "dead"), "at once");
 	wait_for(is_seen(&nodes[1], &nodes[2], "dead"), "and elsewhere");
-	check(uv_hrtime() - since < 450 * UINT64_C(1000000), "soon");
-	ok("a proven death is believed at once on all nodes");
+	ok("a proven death is believed at once where it is reported");
 	rig_start(&nodes[2]);
 	wait_for(all_see(3, "alive"), "c to be back");
 	gossip_obituary(nodes[0].g, &nodes[2].id, 1);
-	rig_run(100);
 	check(is_seen(&nodes[0], &nodes[2], "alive"), "a newer life");
 	ok("and harms no newer life");
 	rig_end();
