@@ -185,16 +185,19 @@ void status_text_changed(struct tree *t, const char *name)
 int status_text_lookup(struct tree *t, const struct node *at, const char *name,
 		       uint64_t *id)
 {
+	/* An unlisted name of `lease` for the watchdog, with a constant node id (see struct
+	 * lease_file). Its size can be outdated, so it is only fit for read(2). */
+	bool is_alias = strcmp(name, ".lease") == 0;
 	unsigned file;
 
 	(void)at;
-	if (find_file(name, &file) != 0 ||
+	if (find_file(is_alias ? "lease" : name, &file) != 0 ||
 	    facts_files[file].level > ring_level(t->ring))
 		return -ENOENT;
 	const struct shown *s = refresh(t, file);
 
 	*id = file;
-	if (!dir_status_is_announced(name))
+	if (!is_alias && !dir_status_is_announced(name))
 		*id |= s->serial << DIR_ID_BITS;
 	return 0;
 }

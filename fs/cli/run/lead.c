@@ -367,7 +367,7 @@ static int run(struct cli *c)
 	rc = supervise(&(struct supervisor_config){.verb = c->verb,
 						   .kind = SUPERVISOR_SERVICE,
 						   .dir = l.dir,
-						   .lease_path = path,
+						   .lease.path = path,
 						   .deadline_ms = deadline_ms},
 		       work, &l);
 	free(path);

@@ -43,12 +43,16 @@ static bool lists_term(const char *text, uint64_t term)
 	return line != NULL;
 }
 
-int left_read(const char *path, uint64_t term, struct left *out)
+int left_read(const struct lease_file *file, uint64_t term, struct left *out)
 {
 	struct text text = {0};
 	uint64_t now_ms = boot_ms();
-	int len, rc = cli_read_file(-1, path, &text);
+	int len, rc = cli_read_file(-1, file->path, &text);
 
+	if (rc == -ENOENT && file->fallback != NULL) {
+		text_finish(&text);
+		rc = cli_read_file(-1, file->fallback, &text);
+	}
 	cli_fact_in(text.base, "left_ms", &len);
 	if (term == 0)
 		term = cli_number_in(text.base, "term");
@@ -133,7 +137,7 @@ static bool read_lease(struct lease_watch *w, const struct tracked_daemon *t,
 		       bool with_state)
 {
 	struct left left;
-	int rc = left_read(w->path, t->terms.term, &left);
+	int rc = left_read(w->file, t->terms.term, &left);
 	bool has_ended = lease_daemon_has_ended(t->daemon);
 	bool is_dead = has_ended || rc == -ENOTCONN || rc == -ECONNABORTED;
 
@@ -193,13 +197,14 @@ static void *poll_thread_main(void *data)
 
 /* ---- For the watchdog ---- */
 
-int lease_watch_start(struct lease_watch *w, const char *dir, const char *path)
+int lease_watch_start(struct lease_watch *w, const char *dir,
+		      const struct lease_file *file)
 {
 	pthread_t thread;
 
 	*w = (struct lease_watch){
 		.dir = dir,
-		.path = path,
+		.file = file,
 		.news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
 		.mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC),
 		.replaced_ms = UINT64_MAX,

@@ -41,9 +41,7 @@ struct supervisor_config {
 	const char *verb;
 	enum supervisor_kind kind;
 	const char *dir; /* the mountpoint */
-	/* The file whose field left_ms says how long commands may still run.
-	 * NULL if they need no lease. */
-	const char *lease_path;
+	struct lease_file lease;
 	/* Other nodes may wait for the worker's keys, so the worker keeps
 	 * running while the user's process is suspended. See
 	 * supervisor_is_suspended(). */

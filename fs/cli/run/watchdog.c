@@ -639,17 +639,18 @@ int watchdog_run(const struct watchdog_config *config)
 {
 	static struct watchdog w; /* the lease thread outlives this call */
 	int children = proc_listen_to_children(), status;
-	const char *path = config->verb->lease_path;
+	const struct lease_file *lease = &config->verb->lease;
 
-	w = (struct watchdog){
-		.config = *config, .has_lease = path != NULL, .fence = -1};
+	w = (struct watchdog){.config = *config,
+			      .has_lease = lease->path != NULL,
+			      .fence = -1};
 	/* Raise the priority, because commands may keep all processors busy.
 	 * Without privileges, this fails harmlessly. */
 	setpriority(PRIO_PROCESS, 0, NICE);
 	fcntl(config->asked, F_SETFL, O_NONBLOCK);
 	if (children < 0 ||
 	    (w.has_lease &&
-	     lease_watch_start(&w.lease, config->verb->dir, path) < 0)) {
+	     lease_watch_start(&w.lease, config->verb->dir, lease) < 0)) {
 		proc_tree_kill(NULL, PROC_GRACE_MS);
 		return -1;
 	}

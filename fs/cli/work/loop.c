@@ -584,19 +584,22 @@ int loop_run(struct loop *l, int asked)
 
 int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
 {
-	char *path = work_path(l->dir, "status", "lease");
+	char *path = work_path(l->dir, "status", ".lease");
+	char *fallback = work_path(l->dir, "status", "lease");
+
 	setenv("RINGFS", l->dir, 1); /* for the verbs that commands call */
 	int rc = supervise(
 		&(struct supervisor_config){
 			.verb = l->verb,
 			.kind = l->is_once ? SUPERVISOR_JOB : SUPERVISOR_POOL,
 			.dir = l->dir,
-			.lease_path = path,
+			.lease = {path, fallback},
 			.holds_keys = true,
 			.parent = l->pool.parent,
 			.deadline_ms = l->deadline_ms},
 		work, l);
 
+	free(fallback);
 	free(path);
 	return rc;
 }
