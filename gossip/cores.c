@@ -30,7 +30,31 @@ void gossip_swim_done(struct gossip *g)
 	gossip_wake(g, g->swim_wake_us);
 }
 
-static void send_record(struct gossip *g, const struct sb_send *s)
+static enum gossip_lane lane_of(const struct gossip *g, const struct channel *c)
+{
+	static const enum gossip_lane lanes[N_CHANNELS] = {
+		[CHANNEL_TRAITS] = GOSSIP_LANE_TRAITS,
+		[CHANNEL_MODEL] = GOSSIP_LANE_VALUES,
+		[CHANNEL_EVENTS] = GOSSIP_LANE_EVENTS,
+	};
+
+	return lanes[c - g->channels];
+}
+
+bool gossip_channel_has_backlog(const struct gossip *g, const struct channel *c,
+				const struct gossip_id *to)
+{
+	struct traffic t = {0};
+	struct swim_view view;
+
+	if (swim_find(g->swim, to, &view))
+		net_add_traffic(g->net, &view.facts->addr, to, lane_of(g, c),
+				&t);
+	return traffic_has_backlog(&t);
+}
+
+static void send_record(struct gossip *g, const struct channel *c,
+			const struct sb_send *s)
 {
 	const uint8_t *bytes = g->sb_out.bytes + s->at;
 	struct swim_view view;
@@ -41,7 +65,7 @@ static void send_record(struct gossip *g, const struct sb_send *s)
 		net_packet(g->net, &view.facts->addr, NET_RECORDS, bytes,
 			   s->len);
 	else
-		net_send(g->net, &view.facts->addr, &s->to, GOSSIP_BULK,
+		net_send(g->net, &view.facts->addr, &s->to, lane_of(g, c),
 			 NET_RECORDS, bytes, s->len);
 }
 
@@ -52,7 +76,7 @@ void gossip_channel_done(struct gossip *g, struct channel *c)
 	c->wake_us = out->wake_us;
 	for (size_t i = 0; i < out->n_sends; i++)
 		if (!gossip_catch_up_excludes(g, c, &out->sends[i].to))
-			send_record(g, &out->sends[i]);
+			send_record(g, c, &out->sends[i]);
 	sb_out_clear(out);
 	if (g->has_events) { /* events are shown when they are on disk */
 		g->has_events = false;

@@ -51,6 +51,7 @@
 
 #include "gossip/base/id.h"
 #include "gossip/base/member.h"
+#include "gossip/base/traffic.h"
 #include "gossip/base/util.h"
 #include "gossip/line.h"
 
@@ -145,11 +146,15 @@ enum gossip_seal {
 	GOSSIP_CLEAR,  /* send in the clear, accept both */
 };
 
-/* Streams to a member have two lanes, so that long messages do not delay urgent
+/* Streams to a member have several lanes, so that long messages do not delay urgent
  * ones. Each lane keeps the order of its messages. */
 enum gossip_lane {
 	GOSSIP_URGENT,
 	GOSSIP_BULK,
+	/* Only gossip/ uses these, one for each kind of records. */
+	GOSSIP_LANE_TRAITS,
+	GOSSIP_LANE_VALUES,
+	GOSSIP_LANE_EVENTS,
 	GOSSIP_N_LANES
 };
 
@@ -413,6 +418,9 @@ uint64_t gossip_keep(struct gossip *g);
  * is ourselves; -EMSGSIZE */
 int gossip_send(struct gossip *g, const struct gossip_id *to,
 		enum gossip_lane lane, const void *bytes, size_t len);
+/* Get the state of the messages of gossip_send() to and from a member. */
+struct traffic gossip_traffic(const struct gossip *g,
+			      const struct gossip_id *id);
 
 /* Open a line to a member; gossip/line.h has the rest of the interface.
  * 0; -EHOSTUNREACH: there is no such member, or it is ourselves; -EAGAIN:

@@ -279,6 +279,9 @@ void gossip_wake(struct gossip *g, uint64_t at_us);
 /* ---- cores.c ---- */
 
 void gossip_swim_done(struct gossip *g);
+/* Return whether earlier records of c are still on their way to a member. */
+bool gossip_channel_has_backlog(const struct gossip *g, const struct channel *c,
+				const struct gossip_id *to);
 void gossip_channel_done(struct gossip *g, struct channel *c);
 void gossip_channel_tick(struct gossip *g, struct channel *c, uint64_t now_us);
 /* Pass on traits that were written. */

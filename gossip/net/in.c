@@ -100,6 +100,19 @@ static void close_most_silent(struct net *n)
 	net_conn_close(silent, -ENOBUFS);
 }
 
+uint64_t net_n_arriving(const struct net *n, const struct gossip_id *from,
+			enum net_topic topic)
+{
+	uint64_t sum = 0;
+
+	for (const struct net_conn *c = n->conns; c != NULL; c = c->next)
+		if (c->kind == &net_in_kind && c->parts.is_open &&
+		    c->parts.topic == topic &&
+		    gossip_id_equal(&c->from.id, from))
+			sum += c->parts.len;
+	return sum;
+}
+
 /* ---- Accepting ---- */
 
 static void open_door(struct net *n)

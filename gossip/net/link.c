@@ -26,6 +26,7 @@
 #include <xxhash.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "gossip/net/net_impl.h"
 
 #define LIVED_MS 1000
@@ -59,6 +60,8 @@ struct net_link {
 	unsigned n_backups;	 /* that were tried for conn */
 	uint64_t checked_ms;	 /* when conn was last checked for a stall */
 	uint64_t stalled_at;	 /* conn->n_written when its race began */
+	uint64_t n_queued;	 /* bytes of all messages so far */
+	uint64_t lost_ms; /* when messages may last have been lost, or 0 */
 };
 
 /* Get how much of the queue's limit a message uses. Even an empty one
@@ -87,6 +90,11 @@ static void drop_all(struct net_link *l)
 		pop(l);
 		l->n->stats.n_dropped++;
 	}
+}
+
+static void note_loss(struct net_link *l)
+{
+	l->lost_ms = boot_ms();
 }
 
 static bool is_paused(const struct net_link *l)
@@ -204,13 +212,15 @@ static void end_race(struct net_link *l)
 	char addr[GOSSIP_ADDR_SIZE];
 
 	if (net_conn_is_stalled(l->conn) &&
-	    !net_conn_is_acknowledged(l->conn, l->stalled_at)) {
+	    l->stalled_at + net_conn_n_unacknowledged(l->conn) >
+		    l->conn->n_written) {
 		net_addr_text(&l->to, addr);
 		net_log(l->n, l->conn, 6,
 			"stream to %s: replaced, because only new connections "
 			"get through",
 			addr);
 		net_conn_reset(l->conn);
+		note_loss(l);
 		swap_with_backup(l);
 	} else {
 		net_conn_pump(l->conn);
@@ -355,6 +365,7 @@ static void link_on_end(struct net_conn *c)
 	}
 	if (c->rc == 0)
 		return;
+	note_loss(l);
 	pause_after(l, c);
 	tell(l, false);
 }
@@ -406,7 +417,7 @@ static bool is_idle(const struct net_link *l)
 	uint64_t end_ms =
 		l->failed_ms + l->pause_ms + l->n->limits.pause_max_ms;
 
-	return l->conn == NULL && (l->pause_ms == 0 || l->n->is_closing ||
+	return l->conn == NULL && (l->failed_ms == 0 || l->n->is_closing ||
 				   uv_now(l->n->config.loop) >= end_ms);
 }
 
@@ -435,10 +446,10 @@ static struct net_link *make_link(struct net *n, const struct gossip_addr *to,
 	return l;
 }
 
-/* Find or make a link; NULL: there are too many. */
-static struct net_link *link_to(struct net *n, const struct gossip_addr *to,
-				const struct gossip_id *expect,
-				enum gossip_lane lane)
+static struct net_link *find_link(const struct net *n,
+				  const struct gossip_addr *to,
+				  const struct gossip_id *expect,
+				  enum gossip_lane lane)
 {
 	uint64_t hash = hash_address(to);
 	struct net_link *l;
@@ -448,6 +459,18 @@ static struct net_link *link_to(struct net *n, const struct gossip_addr *to,
 		if (l->lane == lane && gossip_addr_equal(&l->to, to) &&
 		    gossip_id_equal(&l->expect, expect))
 			return l;
+	return NULL;
+}
+
+/* Find or make a link; NULL: there are too many. */
+static struct net_link *link_to(struct net *n, const struct gossip_addr *to,
+				const struct gossip_id *expect,
+				enum gossip_lane lane)
+{
+	struct net_link *l = find_link(n, to, expect, lane);
+
+	if (l != NULL)
+		return l;
 	net_link_free_idle(n);
 	return n->links.n < n->limits.n_links ? make_link(n, to, expect, lane)
 					      : NULL;
@@ -465,6 +488,7 @@ static void queue_message(struct net_link *l, enum net_topic topic,
 		memcpy(m->bytes, bytes, len);
 	*l->last = m;
 	l->last = &m->next;
+	l->n_queued += len;
 	l->queued += cost(len);
 	l->n->queued += cost(len);
 }
@@ -491,17 +515,47 @@ int net_send(struct net *n, const struct gossip_addr *to,
 		link_to(n, to, expect != NULL ? expect : &whoever, lane);
 	if (l == NULL)
 		return -ENOBUFS;
-	if (l->conn == NULL && is_paused(l))
+	if (l->conn == NULL && is_paused(l)) {
+		note_loss(l);
 		return drop_message(n);
+	}
 	if ((l->first != NULL && l->queued + cost(len) > limits->lane_bytes) ||
-	    (n->queued > 0 && n->queued + cost(len) > limits->queue_bytes))
+	    (n->queued > 0 && n->queued + cost(len) > limits->queue_bytes)) {
+		note_loss(l);
 		return -EAGAIN;
+	}
 	queue_message(l, topic, bytes, len);
 	if (l->conn == NULL)
 		call(l);
 	else if (!race_if_stalled(l)) /* else the winner gets the message */
 		net_conn_pump(l->conn);
 	return 0;
+}
+
+void net_add_traffic(const struct net *n, const struct gossip_addr *to,
+		     const struct gossip_id *expect, enum gossip_lane lane,
+		     struct traffic *sum)
+{
+	const struct net_link *l = find_link(n, to, expect, lane);
+	size_t n_sealed = 0;
+
+	if (l == NULL)
+		return;
+	sum->n_queued += l->n_queued;
+	if (l->lost_ms != 0)
+		sum->lost_ago_ms =
+			least(sum->lost_ago_ms, boot_ms() - l->lost_ms);
+	const struct net_conn *c = l->conn;
+
+	if (c == NULL || c->is_closing)
+		return;
+	seal_stream_out(c->seal, &n_sealed);
+	uint64_t n_left =
+		l->queued - l->at + n_sealed + net_conn_n_unacknowledged(c);
+
+	sum->n_undelivered += n_left;
+	sum->is_stalled |=
+		n_left > 0 && (!c->has_proof || net_conn_is_stalled(c));
 }
 
 void net_try(struct net *n, const struct gossip_addr *to,

@@ -147,6 +147,14 @@ int net_send(struct net *n, const struct gossip_addr *to,
 	     const struct gossip_id *expect, enum gossip_lane lane,
 	     enum net_topic topic, const void *bytes, size_t len);
 
+/* Add the state of one lane to sum, except for n_arriving. */
+void net_add_traffic(const struct net *n, const struct gossip_addr *to,
+		     const struct gossip_id *expect, enum gossip_lane lane,
+		     struct traffic *sum);
+/* Get how many bytes have arrived of a member's incomplete messages on a topic. */
+uint64_t net_n_arriving(const struct net *n, const struct gossip_id *from,
+			enum net_topic topic);
+
 /* Open a stream without a message, so that on_stream reports whether it
  * works. */
 void net_try(struct net *n, const struct gossip_addr *to,

@@ -241,8 +241,8 @@ void net_conn_repeat_soon(struct net_conn *c);
 void net_conn_confirm_later(struct net_conn *c);
 /* Has the kernel sent data again after a timeout, and got no answer since? */
 bool net_conn_is_stalled(const struct net_conn *c);
-/* Has the peer's kernel acknowledged the first n_bytes of c->n_written? */
-bool net_conn_is_acknowledged(const struct net_conn *c, uint64_t n_bytes);
+/* Get how many bytes of c->n_written the peer's kernel has yet to acknowledge. */
+uint64_t net_conn_n_unacknowledged(const struct net_conn *c);
 /* Discard unacknowledged data, so that it cannot arrive after newer messages. */
 void net_conn_reset(struct net_conn *c);
 

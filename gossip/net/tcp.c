@@ -73,16 +73,17 @@ bool net_conn_is_stalled(const struct net_conn *c)
 	return info.tcpi_retransmits > 0 || info.tcpi_probes > 0;
 }
 
-bool net_conn_is_acknowledged(const struct net_conn *c, uint64_t n_bytes)
+uint64_t net_conn_n_unacknowledged(const struct net_conn *c)
 {
 	size_t in_libuv =
 		uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
 	int in_kernel;
 	uv_os_fd_t fd;
 
-	return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
-	       ioctl(fd, SIOCOUTQ, &in_kernel) == 0 &&
-	       n_bytes + in_libuv + (uint64_t)in_kernel <= c->n_written;
+	if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) != 0 ||
+	    ioctl(fd, SIOCOUTQ, &in_kernel) != 0)
+		return c->n_written;
+	return in_libuv + (uint64_t)in_kernel;
 }
 
 /* Unlike close(), this also works if another thread has a copy of the socket. */

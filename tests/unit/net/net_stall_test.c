@@ -89,7 +89,8 @@ static void test_partly_acknowledged(void)
 	uint64_t first_byte = r.old->n_written - STALLED_BYTES;
 
 	cut_packets(r.old_fd, STALLED_BYTES / 2);
-	await(net_conn_is_acknowledged(r.old, first_byte + 1) &&
+	await(first_byte + net_conn_n_unacknowledged(r.old) <
+		      r.old->n_written &&
 	      net_conn_is_stalled(r.old));
 	check(new_one_wins(&r), "the broken connection was kept");
 	node_close(r.a);
