@@ -84,6 +84,13 @@ static void on_send_now(void *data, const struct gossip_id *to, bool bulk,
 	out_now(data);
 }
 
+static bool has_backlog(void *data, const struct gossip_id *to)
+{
+	struct traffic t = ring_traffic(data, to);
+
+	return traffic_has_backlog(&t);
+}
+
 static void on_log(void *data, int level, const char *line)
 {
 	struct ring *r = data;
@@ -172,6 +179,7 @@ static int open_group(struct ring *r, bool started)
 				      .on_log = on_log,
 				      .send = on_send,
 				      .send_now = on_send_now,
+				      .has_backlog = has_backlog,
 				      .wake = on_wake,
 				      .data = r,
 				      .inline_jobs = r->config.inline_jobs};

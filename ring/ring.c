@@ -386,6 +386,7 @@ static void run_parts(struct ring *r)
 {
 	doubt_run(r);
 	view_run(r);
+	transit_run(r);
 	request_run(r);
 	leave_run(r);
 	workers_run(r);
@@ -488,7 +489,7 @@ uint32_t ring_due_ms(const struct ring *r, uint64_t now_ms)
 	next = least(next, least(handover_next_ms(r), force_next_ms(r)));
 	next = least(next, least(orphan_next_ms(r), workers_next_ms(r)));
 	next = least(next, least(next_due_ms(r), prolong_next_ms(r)));
-	next = least(next, newcomer_next_ms(r));
+	next = least(next, least(newcomer_next_ms(r), transit_next_ms(r)));
 	if (r->log.status.is_leader) {
 		next = least(next, least(lives_next_ms(r), voters_next_ms(r)));
 		next = least(next, least(timer_next_ms(r), expire_next_ms(r)));

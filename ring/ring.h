@@ -718,6 +718,10 @@ struct ring_request {
 	void *data;
 	/* How long this request may wait for others, to share their commit. */
 	uint8_t cork_ms;
+	/* Identifies the call that waits for the result. Its caller cannot know the order of
+	 * other calls meanwhile, so their small requests may overtake this one. NULL: none may.
+	 * It can be cleared at any time. */
+	const void *call;
 
 	/* Private to ring/. */
 	bool is_answered;
@@ -727,7 +731,7 @@ struct ring_request {
 	struct ring_request *next;
 };
 
-/* Submit req. It times out op_timeout_ms after now_ms. */
+/* Submit req. It times out after op_timeout_ms in which the log ahead of it has not moved. */
 void ring_submit(struct ring *r, uint64_t now_ms, struct ring_request *req);
 
 /* Finish keys, whichever nodes hold them. Each holder is asked to finish its

@@ -13,6 +13,7 @@
 #define RING_RUN_H
 
 #include "gossip/base/member.h"
+#include "gossip/base/traffic.h"
 #include "ring/queues.h"
 
 /* Time for workers to end before their keys go to the heirs. 'ringfs work' kills
@@ -98,6 +99,8 @@ struct ring_config {
 	 * nothing of the ring. NULL: it leaves in struct ring_out. */
 	void (*send_now)(void *data, const struct ring_message *m,
 			 const uint8_t *bytes);
+	/* Get the state of the messages to and from a node. NULL: any may be lost. */
+	struct traffic (*traffic)(void *data, const struct gossip_id *id);
 	void *data;
 };
 

@@ -421,6 +421,12 @@ void cluster_send(struct cluster *c, const struct ring_message *m,
 		    bytes, m->len);
 }
 
+struct traffic cluster_traffic(const struct cluster *c,
+			       const struct gossip_id *id)
+{
+	return gossip_traffic(c->gossip, id);
+}
+
 int cluster_dial(struct cluster *c, const struct gossip_id *to,
 		 struct gossip_line *line)
 {

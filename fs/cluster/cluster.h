@@ -156,6 +156,9 @@ void cluster_say_stall(struct cluster *c, enum ring_stall stall);
 /* Send one of the ring's messages to another member. It may be lost. Copied. */
 void cluster_send(struct cluster *c, const struct ring_message *m,
 		  const uint8_t *bytes);
+/* Get the state of the ring's messages to and from a member. */
+struct traffic cluster_traffic(const struct cluster *c,
+			       const struct gossip_id *id);
 /* Call on_member for every member now, and then for every change. */
 void cluster_watch(struct cluster *c);
 /* Seal bytes as this node's obituary, for herald_entrust(). The recipients are

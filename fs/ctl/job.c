@@ -341,8 +341,11 @@ static bool part_send(struct job_part *p)
 			item->rc = put_fields(c, item, &lent[i], &p->ops[at]);
 		at += batch_n_ops(item);
 	}
-	p->request = (struct ring_request){
-		.ops = p->ops, .n_ops = at, .cb = on_part, .data = p};
+	p->request = (struct ring_request){.ops = p->ops,
+					   .n_ops = at,
+					   .cb = on_part,
+					   .data = p,
+					   .call = p->job};
 	if (at == 0) {
 		free(p->ops);
 		p->ops = NULL;
@@ -566,6 +569,8 @@ static void on_left(void *data)
 	call_reply(job->call, 0); /* only frees it */
 	job->call = NULL;
 	job->waits = false;
+	for (size_t i = 0; i < N_PARTS; i++)
+		job->parts[i].request.call = NULL;
 	has_no_more(job);
 	if (job->paused == NULL || s->tree->draining) {
 		job_cancel(job);

@@ -39,6 +39,13 @@ static void on_ring_send(void *data, const struct ring_message *m,
 	cluster_send(n->cluster, m, bytes);
 }
 
+static struct traffic traffic_of(void *data, const struct gossip_id *id)
+{
+	const struct node *n = data;
+
+	return cluster_traffic(n->cluster, id);
+}
+
 static void on_turn_due(uv_timer_t *handle)
 {
 	(void)handle; /* the loop calls on_turn() next */
@@ -222,6 +229,7 @@ int node_open_ring(struct node *n, struct ring_config config, char *errmsg)
 	config.has_worker = has_worker;
 	config.name_of = name_of;
 	config.send_now = on_ring_send;
+	config.traffic = traffic_of;
 	config.data = n;
 	port_place(&n->port, config.host);
 	/* With --no-wait, the mount may be older than the disk threads. */

@@ -293,7 +293,8 @@ static void send_changes(struct draft *d)
 	d->request = (struct ring_request){.ops = d->ops,
 					   .n_ops = (size_t)(op - d->ops) + 1,
 					   .cb = on_committed,
-					   .data = d};
+					   .data = d,
+					   .call = d->waiting};
 	d->request.cork_ms = batch_delay_ms(
 		d, ++drafts_of(d->tree)->n_in_flight > BUSY_REQUESTS);
 	ring_submit(d->tree->ring, boot_ms(), &d->request);
@@ -371,10 +372,12 @@ static void on_committed(struct ring_request *request)
 		end_draft(d);
 }
 
-/* There is nothing to cancel: the ring request continues without its caller. */
+/* The ring request continues without its caller, whose next call must not overtake it. */
 static void on_interrupted(void *data)
 {
-	(void)data;
+	struct draft *d = data;
+
+	d->request.call = NULL;
 }
 
 /* Reply to c once everything in d is committed. */

@@ -498,6 +498,7 @@ void call_commit(struct call *c, void (*done)(struct call *c, int rc))
 		.n_ops = 1,
 		.cb = on_request,
 		.cork_ms = c->request.cork_ms,
+		.call = c,
 		.data = c,
 	};
 	ring_submit(c->tree->ring, boot_ms(), &c->request);

@@ -33,6 +33,8 @@ void out_clear(struct ring *r);
 void out_destroy(struct ring *r);
 /* Send b to another node; do nothing if to is this node. */
 void ring_send(struct ring *r, const struct gossip_id *to, const struct buf *b);
+/* Get the state of the messages to and from another node. */
+struct traffic ring_traffic(const struct ring *r, const struct gossip_id *id);
 /* Log a message. level is a syslog(3) priority. */
 __attribute__((format(printf, 3, 4))) void
 ring_say(const struct ring *r, int level, const char *format, ...);
@@ -70,6 +72,9 @@ const struct group_server *log_server_of(const struct ring *r,
 /* Send items to the leader, which must be another node. If sending directly has
  * failed, they go through the node that relays the log to this one. */
 void ring_send_items(struct ring *r, const struct buf *items);
+/* Return whether items now take that detour, and get the node that they go to first. */
+bool ring_is_relayed(const struct ring *r);
+const struct gossip_id *ring_next_hop(const struct ring *r);
 void log_on_silence(struct ring *r); /* a request to the leader timed out */
 /* Call this when an entry that admits this node, or changes its share of the
  * keys, has been applied. */

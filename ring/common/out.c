@@ -55,6 +55,12 @@ void ring_send(struct ring *r, const struct gossip_id *to, const struct buf *b)
 	post(r, to, b->len >= BULK_BYTES, at);
 }
 
+struct traffic ring_traffic(const struct ring *r, const struct gossip_id *id)
+{
+	return r->config.traffic != NULL ? r->config.traffic(r->config.data, id)
+					 : (struct traffic){0};
+}
+
 void out_group(struct ring *r, const struct gossip_id *to, bool bulk,
 	       const void *bytes, size_t len)
 {

@@ -110,12 +110,23 @@ static void relay(struct ring *r, struct message_relay *m, const void *items,
 	free(b.base);
 }
 
+bool ring_is_relayed(const struct ring *r)
+{
+	return r->log.is_relayed && r->log.status.is_fed;
+}
+
+const struct gossip_id *ring_next_hop(const struct ring *r)
+{
+	return ring_is_relayed(r) ? &r->log.status.feeder
+				  : &r->log.status.leader;
+}
+
 void ring_send_items(struct ring *r, const struct buf *items)
 {
 	struct message_relay m = {.origin = r->config.id};
 	struct buf b = {0};
 
-	if (r->log.is_relayed && r->log.status.is_fed) {
+	if (ring_is_relayed(r)) {
 		relay(r, &m, items->base, items->len);
 		return;
 	}

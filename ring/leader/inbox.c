@@ -28,14 +28,36 @@ static bool is_up(const struct ring *r, const struct machine_origin *o)
 	return n != NULL && n->up && n->boot == o->boot && n->epoch == o->epoch;
 }
 
+static bool is_among(const struct inbox_item *i, const struct machine_origin *o)
+{
+	while (i != NULL && !is_same(&i->origin, o))
+		i = i->next;
+	return i != NULL;
+}
+
+/* Forget the requests in this leader's first n entries. */
+static void forget_proposed(struct ring *r, uint64_t n)
+{
+	struct inbox_item **at = &r->inbox.proposed;
+
+	while (*at != NULL && (*at)->entry > n)
+		at = &(*at)->next;
+	while (*at != NULL) {
+		struct inbox_item *i = *at;
+
+		*at = i->next;
+		free(i);
+	}
+}
+
+/* A copy of a request that waits here, or for its commit, would only delay the log. */
 void inbox_push(struct ring *r, const struct message_item *item)
 {
-	if (r->inbox.bytes > INBOX_BYTES || !is_up(r, &item->origin))
+	forget_proposed(r, r->log.n_proposed - r->log.in_flight);
+	if (r->inbox.bytes > INBOX_BYTES || !is_up(r, &item->origin) ||
+	    is_among(r->inbox.first, &item->origin) ||
+	    is_among(r->inbox.proposed, &item->origin))
 		return;
-	for (const struct inbox_item *i = r->inbox.first; i != NULL;
-	     i = i->next)
-		if (is_same(&i->origin, &item->origin))
-			return;
 	struct inbox_item *i = xmalloc(sizeof(*i) + item->len);
 
 	*i = (struct inbox_item){
@@ -73,7 +95,10 @@ void inbox_drop(struct ring *r, size_t n)
 
 		r->inbox.first = i->next;
 		r->inbox.bytes -= i->len;
-		free(i);
+		i = xrealloc(i, sizeof(*i));
+		i->entry = r->log.n_proposed;
+		i->next = r->inbox.proposed;
+		r->inbox.proposed = i;
 	}
 	if (r->inbox.first == NULL)
 		r->inbox.tail = &r->inbox.first;
@@ -83,5 +108,6 @@ void inbox_clear(struct ring *r)
 {
 	while (r->inbox.first != NULL)
 		inbox_drop(r, 1);
+	forget_proposed(r, UINT64_MAX);
 	assert(r->inbox.bytes == 0);
 }

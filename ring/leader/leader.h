@@ -17,12 +17,14 @@ struct inbox_item {
 	struct machine_origin origin;
 	uint32_t n_ops;
 	size_t len;
+	uint64_t entry; /* log.n_proposed, once it is in an entry */
 	struct inbox_item *next;
 	uint8_t bytes[];
 };
 
 struct inbox {
 	struct inbox_item *first, **tail;
+	struct inbox_item *proposed; /* newest first, without their bytes */
 	size_t bytes;
 };
 

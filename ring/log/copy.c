@@ -14,7 +14,8 @@
  *   done: the receiver's library has taken the snapshot, or needs it no more
  *
  * Ways to fail:
- *   no answer for a while:      all chunks that are kept are sent again
+ *   no answer for a while:      all chunks that are kept are sent again,
+ *                               unless they are still on their way
  *   none for long, or lost:     given up; the library will ask again
  *   leadership lost, closing:   given up
  *   the store cannot be read:   given up; see damage.c
@@ -314,6 +315,10 @@ static void send_again(struct copy *c)
 	uint32_t seq =
 		c->acked < c->next || c->next == 0 ? c->acked : c->next - 1;
 
+	if (group_net_has_backlog(c->g, &c->peer->node)) {
+		c->sent_ms = c->g->now_ms;
+		return;
+	}
 	for (; seq < c->next; seq++)
 		send_kept(c, seq);
 	if (c->again_ms < AGAIN_MAX)

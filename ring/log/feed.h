@@ -68,6 +68,8 @@ struct feed_ask {
 	bool is_urgent; /* no other node answers it */
 	bool is_over;	/* it has another feeder now */
 	bool is_idle;	/* from feature level 4 on */
+	/* Set by the feeder: earlier entries are still on their way to the reader. */
+	bool has_backlog;
 };
 
 struct feed_entries {

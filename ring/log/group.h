@@ -84,6 +84,8 @@ struct group_config {
 	 * milliseconds. NULL: use send. */
 	void (*send_now)(void *data, const struct gossip_id *to, bool bulk,
 			 const void *bytes, size_t len);
+	/* Return whether large messages to a node are still on their way. May be NULL. */
+	bool (*has_backlog)(void *data, const struct gossip_id *to);
 	void (*wake)(void *data); /* thread: any */
 	void *data;
 
@@ -200,6 +202,7 @@ struct group_status {
 	struct gossip_id leader;
 	/* The term of that leader. A candidate may have begun a later one. */
 	uint64_t leader_term;
+	bool is_leader_ready; /* it is known to have committed in that term */
 	bool is_fed; /* by feeder, since the leader itself is not heard */
 	struct gossip_id feeder;
 	enum ring_role role; /* this server's */
@@ -224,9 +227,10 @@ struct group_server {
 	uint64_t server; /* raft id */
 	struct gossip_id node;
 	enum ring_role role;
-	uint64_t match;	   /* its last known index; 0 unless we lead */
-	uint64_t heard_ms; /* when last heard; UINT64_MAX: never, or us */
-	uint64_t n_chunks; /* parts of our snapshots that it has stored */
+	uint64_t match;	     /* its last known index; 0 unless we lead */
+	uint64_t heard_ms;   /* when last heard; UINT64_MAX: never, or us */
+	uint64_t n_chunks;   /* parts of our snapshots that it has stored */
+	bool awaits_entries; /* it has not acknowledged large ones from us */
 };
 
 /* Get this server's raft id. */

@@ -76,6 +76,12 @@ bool group_net_is_silent(const struct group *g, const struct peer *p)
 	return p->heard_ms == NEVER || g->now_ms - p->heard_ms > SILENT_MS;
 }
 
+bool group_net_has_backlog(const struct group *g, const struct gossip_id *to)
+{
+	return g->config.has_backlog != NULL &&
+	       g->config.has_backlog(g->config.data, to);
+}
+
 bool group_net_hears(const struct group *g, const struct peer *p)
 {
 	return p != NULL && p->heard_ms != NEVER &&

@@ -212,6 +212,8 @@ bool group_readers_recv(struct group *g, const struct gossip_id *from,
 	const struct feed_log log = log_of(g);
 	struct feed_out out = {0};
 
+	if (m->kind == WIRE_ASK)
+		m->ask.has_backlog = group_net_has_backlog(g, from);
 	if (m->to != 0 && m->to != group_server_id(g))
 		group_wire_finish(m);
 	else if (m->kind == WIRE_ASK)

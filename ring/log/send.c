@@ -169,8 +169,7 @@ static bool group_later_take(struct group *g, struct peer *p,
 #define BULK_BYTES   (16u << 10) /* a larger message goes on the bulk lane */
 #define BULK_IDLE_MS 1000
 #define EARLY_BYTES  (1u << 10)	       /* a larger entry takes long to apply */
-#define AGAIN_MS     (SILENT_MS + 100) /* until unanswered entries go again */
-#define AGAIN_MAX    8000	       /* at most, after doubling */
+#define PROBE_MS     (SILENT_MS + 100) /* without an answer to large entries */
 #define FORGET_MS    10000 /* then a peer in no configuration is dropped */
 #define NOTICE_MS    2
 
@@ -194,7 +193,6 @@ void group_net_land(struct group *g, struct peer *p, uint64_t index)
 	p->n_flights -= n;
 	memmove(p->flight, p->flight + n, p->n_flights * sizeof(*p->flight));
 	p->flying_ms = g->now_ms;
-	p->again_ms = AGAIN_MS;
 }
 
 static uint64_t last_flying(const struct peer *p)
@@ -207,8 +205,6 @@ static void take_off(struct group *g, struct peer *p, uint64_t last,
 {
 	if (p->n_flights == 0)
 		p->flying_ms = g->now_ms;
-	if (p->again_ms == 0)
-		p->again_ms = AGAIN_MS;
 	if (p->n_flights == FLIGHTS_MAX)
 		p->n_flights--, bytes += p->flight[FLIGHTS_MAX - 1].bytes,
 			p->flying -= p->flight[FLIGHTS_MAX - 1].bytes;
@@ -340,16 +336,24 @@ static bool is_up_to_date(struct group *g, const struct peer *p)
 	       !group_net_is_silent(g, p);
 }
 
+/* Unanswered entries may only be slow, so send a heartbeat behind them instead of a copy.
+ * If they were lost, p rejects it, and they are sent again. */
+static void probe_flights(struct group *g, struct peer *p)
+{
+	p->flying_ms = g->now_ms;
+	if (libraft_term_at(g, last_flying(p)) != 0)
+		send_heartbeat(g, p, last_flying(p), true);
+	else
+		group_net_land_all(p);
+}
+
 static void append(struct group *g, struct peer *p,
 		   const struct raft_message *m)
 {
 	struct raft_message heartbeat = *m;
 
-	if (p->flying > 0 && g->now_ms - p->flying_ms >= p->again_ms) {
-		group_net_land_all(p);
-		if (p->again_ms < AGAIN_MAX)
-			p->again_ms *= 2;
-	}
+	if (p->flying > 0 && g->now_ms - p->flying_ms >= PROBE_MS)
+		probe_flights(g, p);
 	if (uses_bulk(g, p) && g->now_ms - p->keepalive_ms >= TICK_MS)
 		send_heartbeat(g, p, group_net_match(g, p), false);
 	if (m->append_entries.prev_log_index + m->append_entries.n_entries >=

@@ -79,6 +79,10 @@ void group_roles_status(const struct group *g, struct group_status *out)
 	out->leader_term = g->feed.sign.server == leader
 				   ? g->feed.sign.term
 				   : raft_current_term(&g->raft);
+	out->is_leader_ready =
+		libraft_term_at(g,
+				raft_commit_index((struct raft *)&g->raft)) ==
+		out->leader_term;
 	out->is_fed = g->feed.is_fed;
 	out->feeder = g->feed.feeder;
 	out->in_contact = group_in_contact(g);
@@ -110,7 +114,8 @@ size_t group_servers(const struct group *g, struct group_server *out,
 			.server = s->id,
 			.role = group_role_of(s->role),
 			.heard_ms = p != NULL ? p->heard_ms : NEVER,
-			.n_chunks = p != NULL ? p->n_chunks : 0};
+			.n_chunks = p != NULL ? p->n_chunks : 0,
+			.awaits_entries = p != NULL && p->flying > 0};
 		bool is_node =
 			group_net_node(g, s->id, s->address, &out[i].node);
 

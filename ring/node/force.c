@@ -196,6 +196,8 @@ static void submit_local(struct ring *r, struct force *f)
 	f->is_local = true;
 	f->local.ops = f->ops;
 	request_submit(r, &f->local);
+	if (f->local.pending != NULL)
+		f->local.pending->has_fixed_expiry = true;
 }
 
 /* ---- Asking other nodes ---- */
@@ -466,7 +468,10 @@ void force_on_finish(struct ring *r, const struct gossip_id *from,
 	w->next = r->forces.wanted;
 	r->forces.wanted = w;
 	request_submit(r, &w->req);
-	if (w->req.pending != NULL && limits.expires_ms != 0)
+	if (w->req.pending == NULL)
+		return;
+	w->req.pending->has_fixed_expiry = true;
+	if (limits.expires_ms != 0)
 		w->req.pending->expires_ms = limits.expires_ms;
 }
 

@@ -27,7 +27,7 @@ static void finish(struct ring *r, struct orphan *o)
 	o->req = (struct ring_request){.ops = o->ops, .n_ops = o->n_ops};
 	request_submit(r, &o->req);
 	if (o->withdraws && o->req.pending != NULL)
-		request_expedite(r, o->req.pending);
+		request_expedite(r, o->req.pending, request_first_untried(r));
 }
 
 /* Show the keys that could not be finished. If this life was over in between, a

@@ -10,7 +10,8 @@
  * Ways to fail:
  *   not ready:           refused at once, nothing was done
  *   another leader:      sent again under the same number (exactly once)
- *   no answer:           sent to the leader again, every REPEAT_MS
+ *   no answer:           sent to the leader again if it seems lost; the deadline
+ *                        is postponed while it waits for its turn (transit.c)
  *   no leader for long, or deadline:
  *        not sent yet:   -EROFS, dropped
  *        sent:           at the deadline: -ETIMEDOUT; abandoned
@@ -37,8 +38,11 @@
 #include "ring/machine/fence.h"
 #include "ring/ring_impl.h"
 
-#define NO_SUCH_TOKEN UINT64_MAX
-#define REFUSALS_MAX  3 /* see may_be_withdrawn() */
+#define NO_SUCH_TOKEN	    UINT64_MAX
+#define REFUSALS_MAX	    3 /* see may_be_withdrawn() */
+#define EXPIRIES_MAX	    3 /* see may_try_again() */
+#define OP_BYTES	    24 /* roughly, per operation, besides its name and note */
+#define UPLOAD_BYTES_PER_MS 500 /* 4 Mbit/s; see request_upload_ms() */
 
 /* ---- Answering ---- */
 
@@ -268,29 +272,51 @@ static void link_pending(struct ring *r, struct ring_pending *p)
 	all->n_taking += n_taking(p);
 }
 
-static void unlink_pending(struct ring *r, struct ring_pending *p)
+static void detach(struct ring *r, struct ring_pending *p)
 {
-	r->requests.n_taking -= n_taking(p);
 	*p->at = p->next;
 	if (p->next != NULL)
 		p->next->at = p->at;
 	else
 		r->requests.tail = p->at;
+}
+
+static void unlink_pending(struct ring *r, struct ring_pending *p)
+{
+	detach(r, p);
+	r->requests.n_taking -= n_taking(p);
 	r->requests.n_abandoned -= p->req == NULL;
 }
 
-void request_expedite(struct ring *r, struct ring_pending *p)
+struct ring_pending *request_first_untried(const struct ring *r)
 {
-	struct ring_pending *other = r->requests.first, *next;
+	struct ring_pending *p = r->requests.first;
+
+	while (p != NULL && p->tried)
+		p = p->next;
+	return p;
+}
+
+/* The list is ordered by number, so p exchanges its number with each request that it
+ * passes. New numbers would soon use up MACHINE_WINDOW. */
+void request_expedite(struct ring *r, struct ring_pending *p,
+		      struct ring_pending *head)
+{
+	uint64_t seq = p->seq;
 
 	p->is_urgent = true;
-	for (; other != p; other = next) {
-		next = other->next;
-		if (other->tried)
-			continue;
-		unlink_pending(r, other);
-		link_pending(r, other);
+	if (head == p)
+		return;
+	p->seq = head->seq;
+	for (struct ring_pending *q = head; q != p; q = q->next) {
+		assert(!q->tried);
+		q->seq = q->next != p ? q->next->seq : seq;
 	}
+	detach(r, p);
+	p->next = head;
+	p->at = head->at;
+	*p->at = p;
+	head->at = &p->next;
 }
 
 struct ring_pending *request_find(const struct ring *r, uint64_t seq)
@@ -401,15 +427,49 @@ static void drop(struct ring *r, struct ring_pending *p, int rc)
 	free(p);
 }
 
+size_t request_bytes(const struct ring_pending *p)
+{
+	return ITEM_BYTES + p->n_ops * OP_BYTES + p->bytes;
+}
+
+size_t request_bytes_in_flight(const struct ring *r)
+{
+	size_t n = 0;
+
+	for (const struct ring_pending *p = r->requests.first;
+	     p != NULL && p->tried; p = p->next)
+		n += request_bytes(p);
+	return n;
+}
+
+/* A request is one message, and its expiry is at the beginning of that. So the expiry cannot
+ * follow the progress of the upload, and must allow for the slowest supported link. */
+uint64_t request_upload_ms(const struct ring *r, const struct ring_pending *p)
+{
+	uint64_t ms = request_bytes(p) / UPLOAD_BYTES_PER_MS;
+
+	return ms - least(ms, r->config.op_timeout_ms / 2);
+}
+
 /* Set the deadline, by the clock of the log, too: a request that no caller
  * waits for any more is not carried out later, however long it was on its
  * way. */
 static void set_deadline(const struct ring *r, struct ring_pending *p)
 {
 	uint64_t log_ms = ring_log_ms(r);
+	uint64_t ms = r->config.op_timeout_ms + request_upload_ms(r, p);
 
-	p->deadline_ms = r->now_ms + r->config.op_timeout_ms;
-	p->expires_ms = log_ms != 0 ? log_ms + r->config.op_timeout_ms : 0;
+	p->deadline_ms = r->now_ms + ms;
+	p->expires_ms = log_ms != 0 ? log_ms + ms : 0;
+}
+
+void request_postpone(const struct ring *r, struct ring_pending *p)
+{
+	uint64_t expires_ms = p->expires_ms;
+
+	set_deadline(r, p);
+	if (p->req == NULL || p->has_fixed_expiry)
+		p->expires_ms = expires_ms;
 }
 
 /* ---- Abandoned claims ---- */
@@ -444,6 +504,7 @@ static bool adopt(struct ring *r, struct ring_request *req)
 		p->req = req;
 		set_deadline(r, p);
 		p->late = false;
+		p->n_expiries = 0;
 		p->is_adopted = true;
 		req->pending = p;
 		r->requests.n_abandoned--;
@@ -592,21 +653,41 @@ static bool must_ask_again(const struct ring *r, const struct ring_pending *p,
 	return misleads;
 }
 
+/* A copy of p has reached the log too late. Return whether the next one can be in time,
+ * because p was adopted or postponed since. On a link that is too slow, none would be. */
+static bool may_try_again(const struct ring *r, struct ring_pending *p)
+{
+	return machine_now_ms(r->keys) <= p->expires_ms &&
+	       p->n_expiries++ < EXPIRIES_MAX;
+}
+
+static void measure_commit(struct ring *r, const struct ring_pending *p)
+{
+	const struct send_window_commit commit = {
+		.n_bytes = p->n_in_flight,
+		.took_ms = r->now_ms - p->tried_ms,
+		.timeout_ms = r->config.op_timeout_ms};
+
+	send_window_on_commit(&r->requests.window, r->now_ms, &commit);
+}
+
 void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 		       const struct machine_answer *answers, size_t n)
 {
 	bool shown = false;
 
 	set_unsent(r, p);
+	p->is_repeated = false;
 	if (rc == -EAGAIN) /* too many answers are kept: the floor will rise */
 		return;
-	if (rc == -ETIMEDOUT && machine_now_ms(r->keys) <= p->expires_ms)
-		return; /* sent before it was adopted, with an older deadline */
+	if (rc == -ETIMEDOUT && may_try_again(r, p))
+		return;
 	assert(rc != 0 || n == p->n_ops);
+	measure_commit(r, p);
 	unlink_pending(r, p);
 	r->requests.stalled = false;
 	if (p->req != NULL && rc == 0 && must_ask_again(r, p, answers)) {
-		p->is_adopted = p->tried = p->in_doubt = false;
+		p->is_adopted = p->tried = p->in_doubt = p->is_urgent = false;
 		p->n_refusals++;
 		link_pending(r, p);
 		return;
@@ -632,9 +713,22 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 void request_mark_sent(struct ring *r, struct ring_pending *p,
 		       const struct ring_pending *end, bool is_message)
 {
+	size_t n_in_flight = request_bytes_in_flight(r);
+
+	for (const struct ring_pending *q = p; q != end; q = q->next)
+		n_in_flight += q->tried ? 0 : request_bytes(q);
 	for (; p != end; p = p->next) {
+		if (!p->tried) {
+			p->tried_ms = r->now_ms;
+			p->n_in_flight = n_in_flight;
+		}
+		if (!p->is_repeated)
+			p->arrived_log_ms = ring_log_ms(r);
 		p->sent = p->tried = true;
-		p->sent_ms = r->now_ms;
+		p->sent_ms = p->undelivered_ms = r->now_ms;
+		p->stream_end = 0;
+		p->is_relayed = ring_is_relayed(r);
+		p->is_early = !r->log.status.is_leader_ready;
 		p->last_of_batch = is_message && p->next == end;
 	}
 	r->requests.in_flight += is_message;
@@ -644,21 +738,14 @@ void request_mark_sent(struct ring *r, struct ring_pending *p,
 void request_unsend(struct ring *r)
 {
 	for (struct ring_pending *p = r->requests.first; p != NULL; p = p->next)
-		p->sent = p->last_of_batch = false;
+		p->sent = p->last_of_batch = p->is_repeated = false;
 	r->requests.in_flight = 0;
 }
 
-/* Send again what was not answered: messages may be lost, and the leader may
- * have had no room. */
-static void unsend_old(struct ring *r)
+void request_repeat(struct ring *r, struct ring_pending *p)
 {
-	if (r->log.status.is_leader)
-		return;
-	for (struct ring_pending *p = r->requests.first; p != NULL; p = p->next)
-		if (p->sent && r->now_ms - p->sent_ms >= REPEAT_MS) {
-			log_on_silence(r);
-			set_unsent(r, p);
-		}
+	set_unsent(r, p);
+	p->is_repeated = true;
 }
 
 void request_doubt(struct ring *r)
@@ -680,6 +767,16 @@ void request_life_over(struct ring *r, bool is_known)
 	r->requests.stalled = false;
 }
 
+/* p was sent, and has no result in time. */
+static void time_out(struct ring *r, struct ring_pending *p)
+{
+	p->late = r->requests.stalled = true;
+	p->expires_ms = least(p->expires_ms, most(ring_log_ms(r), 1));
+	r->requests.window = (struct send_window){0};
+	if (p->req != NULL)
+		abandon(r, p, -ETIMEDOUT);
+}
+
 void request_run(struct ring *r)
 {
 	bool failed = ring_health(r) == RING_FAILED;
@@ -688,34 +785,30 @@ void request_run(struct ring *r)
 	struct ring_pending *p, *next;
 
 	for (p = r->requests.first; p != NULL; p = next) {
-		bool due = r->now_ms >= p->deadline_ms;
+		/* Without a leader, its size is no reason to wait longer. */
+		bool due =
+			r->now_ms + (hopeless ? request_upload_ms(r, p) : 0) >=
+			p->deadline_ms;
 
 		next = p->next;
 		if (!p->tried && (due || hopeless)) {
 			drop(r, p, -EROFS);
 			shown = true;
 		} else if (!p->late && (due || failed)) {
-			p->late = r->requests.stalled = true;
-			if (p->req != NULL)
-				abandon(r, p, -ETIMEDOUT);
+			time_out(r, p);
 		}
 	}
 	if (shown)
 		request_hide_all(r);
-	unsend_old(r);
 }
 
 uint64_t request_next_ms(const struct ring *r)
 {
 	uint64_t next = r->requests.send_ms;
 
-	for (const struct ring_pending *p = r->requests.first; p; p = p->next) {
+	for (const struct ring_pending *p = r->requests.first; p; p = p->next)
 		if (!p->late && p->deadline_ms < next)
 			next = p->deadline_ms;
-		if (p->sent && !r->log.status.is_leader &&
-		    p->sent_ms + REPEAT_MS < next)
-			next = p->sent_ms + REPEAT_MS;
-	}
 	return next;
 }
 

@@ -5,6 +5,7 @@
 #define RING_NODE_REQUEST_H
 
 #include "ring/machine/machine.h"
+#include "ring/node/send_window.h"
 
 #define GATHER_MS 2 /* see send.c */
 
@@ -13,15 +14,30 @@ struct ring_pending {
 	struct ring_request *req; /* NULL: no caller waits any more */
 	uint64_t seq, deadline_ms;
 	uint64_t expires_ms; /* the deadline by the log's time; 0: unknown */
+	uint64_t tried_ms;   /* when it was first sent */
+	size_t n_in_flight;  /* bytes of requests, just after that */
+	/* For transit.c, about its latest copy. */
 	uint64_t sent_ms;
-	uint64_t corked_ms; /* until then it waits for another request */
-	bool sent;	    /* to the present leader, or proposed by it, in
+	uint64_t undelivered_ms; /* it had not arrived before this time */
+	uint64_t stream_end;	 /* traffic.n_queued after it; 0: not known */
+	bool is_relayed;	 /* see ring_is_relayed() */
+	bool is_early;		 /* the leader may not have been ready for it */
+	bool is_repeated;	 /* because an earlier one seemed lost */
+	/* The log's time when it should have reached the leader. Repeating it because it
+	 * seems lost does not change that. */
+	uint64_t arrived_log_ms;
+
+	uint64_t corked_ms;    /* until then it waits for another request */
+	bool sent;	       /* to the present leader, or proposed by it, in
 			     * this term */
-	bool tried;	    /* in some term: it may be in the log */
-	bool late;	    /* the deadline has passed */
-	bool is_adopted;    /* it was sent before its caller began */
-	bool is_urgent;	    /* see request_expedite() */
-	uint8_t n_refusals; /* see may_be_withdrawn() */
+	bool tried;	       /* in some term: it may be in the log */
+	bool late;	       /* the deadline has passed */
+	bool is_adopted;       /* it was sent before its caller began */
+	bool is_urgent;	       /* see request_expedite() */
+	bool keeps_order;      /* it was found unable to overtake; see send.c */
+	bool has_fixed_expiry; /* see request_postpone() */
+	uint8_t n_expiries;    /* how often it reached the log too late */
+	uint8_t n_refusals;    /* see may_be_withdrawn() */
 	bool in_doubt;	    /* a store has replaced entries that may have held
 			     * its answer */
 	bool last_of_batch; /* when this one is answered, one message less is
@@ -47,7 +63,8 @@ struct requests {
 	unsigned in_flight; /* messages to the leader, not yet answered */
 	size_t n_abandoned; /* pending requests without a waiting caller */
 	size_t n_taking;    /* operations that may take a key away */
-	bool stalled;	    /* one timed out, none was answered since */
+	struct send_window window;
+	bool stalled; /* one timed out, none was answered since */
 };
 
 void request_submit(struct ring *r, struct ring_request *req);
@@ -59,9 +76,12 @@ bool request_accept(struct ring *r, struct ring_request *req);
  * checks is_answered itself. */
 void request_answer(struct ring *r, struct ring_request *req, int rc);
 struct ring_request *request_take_done(struct ring *r);
-/* Move the requests that precede p, and have never been sent, to the end. p does not
- * wait for other requests to share its commit. */
-void request_expedite(struct ring *r, struct ring_pending *p);
+/* Get the first request that was never sent, or NULL. No later one was sent either. */
+struct ring_pending *request_first_untried(const struct ring *r);
+/* Move p ahead of head, which is p or an earlier request, and was never sent. p then waits
+ * neither for the window nor for other requests to share its commit. */
+void request_expedite(struct ring *r, struct ring_pending *p,
+		      struct ring_pending *head);
 /* Find the key with the name of op, in its queue. */
 struct ring_key *request_key(const struct ring *r, const struct ring_op *op);
 void request_run(struct ring *r);
@@ -82,6 +102,16 @@ void request_hide_all(struct ring *r); /* ... and all other such keys */
 bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 			   const struct ring_pending *except);
 void request_unsend(struct ring *r); /* there is another leader */
+void request_repeat(struct ring *r, struct ring_pending *p); /* it seems lost */
+/* Begin the timeout of p again. Its later copies also expire later, unless no caller waits
+ * or has_fixed_expiry is set. */
+void request_postpone(const struct ring *r, struct ring_pending *p);
+/* Get the time that p has in addition to op_timeout_ms, because it is so large. */
+uint64_t request_upload_ms(const struct ring *r, const struct ring_pending *p);
+/* Estimate the size of p in a message or an entry. */
+size_t request_bytes(const struct ring_pending *p);
+/* Get the size of all requests that were sent, and have no result. */
+size_t request_bytes_in_flight(const struct ring *r);
 /* The requests from p up to, but not including, end were sent to the leader
  * (is_message) or proposed in an entry. */
 void request_mark_sent(struct ring *r, struct ring_pending *p,

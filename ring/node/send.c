@@ -10,11 +10,18 @@
  * must overlap. Nothing waits for a single operation, which is mostly the close
  * of the same caller's last file. A withdrawal does not wait either, because it races
  * with its producer's repetition. A corked request waits even if nothing is under
- * way, until its cork_ms has passed or another request must be sent. */
+ * way, until its cork_ms has passed or another request must be sent.
+ *
+ * The bytes in flight are limited too (send_window.h). While the window is full, small requests
+ * have an allowance of their own, and overtake the others if no caller can notice that. */
 #include <stdlib.h>
 
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
+
+#define SMALL_BYTES 4096 /* of a request that may overtake */
+#define URGENT_BYTES                                                           \
+	(32u << 10) /* of all that have done so, and have no result */
 
 static uint64_t floor_of(const struct ring *r)
 {
@@ -81,6 +88,78 @@ static struct ring_pending *first_waiting(const struct ring *r)
 	return p;
 }
 
+static bool shares_name(const struct ring_pending *p,
+			const struct ring_pending *q)
+{
+	for (size_t i = 0; i < p->n_ops; i++)
+		for (size_t k = 0; k < q->n_ops; k++)
+			if (strcmp(p->ops[i].name, q->ops[k].name) == 0)
+				return true;
+	return false;
+}
+
+/* Return whether p may take effect before q. A request that was abandoned is never
+ * overtaken: its caller waits for a barrier, and then checks the outcome. */
+static bool may_overtake(const struct ring_pending *p,
+			 const struct ring_pending *q)
+{
+	if (q->req == NULL)
+		return false;
+	if (!q->tried && !q->is_urgent &&
+	    (q->req->call == NULL || q->req->call == p->req->call))
+		return false;
+	return q->is_urgent || !shares_name(p, q);
+}
+
+static bool may_overtake_all(const struct ring *r, const struct ring_pending *p)
+{
+	const struct ring_pending *q = r->requests.first;
+
+	while (q != p && may_overtake(p, q))
+		q = q->next;
+	return q == p;
+}
+
+/* Get the size of the requests in flight that count towards the window. */
+static size_t window_used(const struct ring *r)
+{
+	size_t n = 0;
+
+	for (const struct ring_pending *p = r->requests.first;
+	     p != NULL && p->tried; p = p->next)
+		n += p->is_urgent ? 0 : request_bytes(p);
+	return n;
+}
+
+static bool is_window_full(const struct ring *r, size_t n_used)
+{
+	return n_used >= send_window_bytes(&r->requests.window, r->now_ms);
+}
+
+static void expedite_small(struct ring *r)
+{
+	struct ring_pending *head =
+		NULL; /* the first one that keeps its place */
+	size_t n_urgent = 0;
+
+	if (!is_window_full(r, window_used(r)))
+		return;
+	for (struct ring_pending *p = r->requests.first, *next;
+	     p != NULL && n_urgent < URGENT_BYTES; p = next) {
+		next = p->next;
+		if (!p->tried && !p->is_urgent && !p->keeps_order) {
+			p->keeps_order = request_bytes(p) > SMALL_BYTES ||
+					 !may_overtake_all(r, p);
+			if (!p->keeps_order)
+				request_expedite(r, p, head != NULL ? head : p);
+		}
+		if (p->is_urgent)
+			n_urgent += request_bytes(p);
+		else if (!p->tried && head == NULL)
+			head = p;
+	}
+}
+
 /* Consecutive requests that are sent together, as items in b. */
 struct batch {
 	struct ring_pending *first, *end; /* end: the first one behind it */
@@ -93,10 +172,16 @@ static bool put_batch(struct ring *r, struct batch *batch)
 {
 	struct ring_pending *p = first_waiting(r);
 	size_t bytes = batch->n_ops == 0 ? 0 : batch->b->len;
+	size_t n_used = window_used(r);
 
 	batch->first = batch->end = p;
 	for (; p != NULL && !p->sent && may_send(r, p, bytes, batch->n_ops);
 	     p = p->next) {
+		if (!p->tried && !p->is_urgent) {
+			if (is_window_full(r, n_used))
+				break;
+			n_used += request_bytes(p);
+		}
 		put_request(r, batch->b, p);
 		bytes += p->bytes + ITEM_BYTES;
 		batch->n_ops += p->n_ops;
@@ -173,6 +258,7 @@ void send_run(struct ring *r)
 	all->send_ms = UINT64_MAX;
 	if (!leads && (!r->life.is_up || ring_other_leader(r) == NULL))
 		return;
+	expedite_small(r);
 	const struct ring_pending *first = first_waiting(r);
 
 	if (*in_flight > 0 && r->now_ms < all->gather_ms &&
@@ -187,5 +273,5 @@ void send_run(struct ring *r)
 	}
 	while (*in_flight < IN_FLIGHT_MAX &&
 	       (leads ? propose_batch(r) : send_batch(r)))
-		;
+		expedite_small(r);
 }

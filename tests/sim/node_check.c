@@ -132,7 +132,8 @@ uint64_t check_top(void)
 	return history.top;
 }
 
-struct effect *check_effect(uint32_t node, uint64_t boot, uint64_t seq)
+static struct effect *effect_numbered(uint32_t node, uint64_t boot,
+				      uint64_t seq)
 {
 	/* When a node's identity is new, its boots begin again. */
 	uint64_t words[4] = {node, boot, seq, world.nodes[node].identity};
@@ -142,7 +143,7 @@ struct effect *check_effect(uint32_t node, uint64_t boot, uint64_t seq)
 	for (struct effect *e = *at; e != NULL; e = e->next)
 		if (e->node == node && e->boot == boot && e->seq == seq &&
 		    e->state == words[3])
-			return e->original != NULL ? e->original : e;
+			return e;
 	struct effect *e = calloc(1, sizeof(*e));
 
 	*e = (struct effect){.node = node,
@@ -154,21 +155,34 @@ struct effect *check_effect(uint32_t node, uint64_t boot, uint64_t seq)
 	return e;
 }
 
-void __real_request_expedite(struct ring *r, struct ring_pending *p);
-void __wrap_request_expedite(struct ring *r, struct ring_pending *p);
+struct effect *check_effect(uint32_t node, uint64_t boot, uint64_t seq)
+{
+	struct effect *e = effect_numbered(node, boot, seq);
 
-/* The requests that p overtakes get new numbers. The checks keep using their old ones. */
-void __wrap_request_expedite(struct ring *r, struct ring_pending *p)
+	return e->original != NULL ? e->original : e;
+}
+
+void __real_request_expedite(struct ring *r, struct ring_pending *p,
+			     struct ring_pending *head);
+void __wrap_request_expedite(struct ring *r, struct ring_pending *p,
+			     struct ring_pending *head);
+
+/* p and the requests that it overtakes exchange their numbers. The checks keep using their
+ * old ones. */
+void __wrap_request_expedite(struct ring *r, struct ring_pending *p,
+			     struct ring_pending *head)
 {
 	uint32_t node = world.now->number;
-	uint64_t seq = r->requests.next_seq, boot = r->config.boot;
+	uint64_t boot = r->config.boot;
+	struct effect *moved = check_effect(node, boot, p->seq);
 
-	for (const struct ring_pending *o = r->requests.first; o != p;
-	     o = o->next)
-		if (!o->tried)
-			check_effect(node, boot, seq++)->original =
-				check_effect(node, boot, o->seq);
-	__real_request_expedite(r, p);
+	for (const struct ring_pending *o = head; o != p->next; o = o->next) {
+		struct effect *displaced = check_effect(node, boot, o->seq);
+
+		effect_numbered(node, boot, o->seq)->original = moved;
+		moved = displaced;
+	}
+	__real_request_expedite(r, p, head);
 }
 
 static struct key_life *find_life(uint64_t id)

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: MIT */
+/* Decides whether a request without a result is lost, or only slow.
+ *
+ * A copy of a slow request would queue behind the original, and delay everything else. So
+ * the connection is asked what has become of it:
+ *
+ *   the request                              is sent again
+ *   may be lost with a connection            REPEAT_MS after it was sent
+ *   went to a leader that was not ready      likewise
+ *   is stalled, and there is another route   likewise, on that route
+ *   is not yet delivered                     never
+ *   is delivered, and was passed over        REPEAT_MS after its delivery
+ *   is delivered                             when the log has not moved for a while
+ *
+ * A request was passed over if this node has applied an entry that the leader made after the
+ * request must have reached it. Otherwise the request waits for its turn, and its timeout
+ * begins again whenever the log moves. The log moves if MOVE_BYTES of it are applied here, or
+ * cross a connection of this node. A lost quorum stops both. */
+#include "gossip/base/util.h"
+#include "ring/ring_impl.h"
+
+#define CHECK_MS   100 /* between two checks of the connections */
+#define MOVE_BYTES (16u << 10)
+#define QUIET_MS   1000 /* a large commit can show no progress for this long */
+
+static bool is_passed_over(const struct ring *r, const struct ring_pending *p)
+{
+	return p->tried &&
+	       machine_now_ms(r->keys) > p->arrived_log_ms + REPEAT_MS;
+}
+
+/* ---- Progress ---- */
+
+/* A copy is no progress, or a leader that drops every copy would never cause a timeout. */
+static bool has_copies(const struct ring *r)
+{
+	const struct ring_pending *p = r->requests.first;
+
+	while (p != NULL && !p->is_repeated)
+		p = p->next;
+	return p != NULL;
+}
+
+/* Get a number of bytes that falls while entries or requests cross this node's connections.
+ * Snapshots do not count, because they can take minutes. */
+static int64_t n_remaining(const struct ring *r, const struct traffic *route)
+{
+	const struct group_status *s = &r->log.status;
+	int64_t n = 0;
+
+	for (size_t i = 0; s->is_leader && i < r->log.n_servers; i++) {
+		const struct group_server *server = &r->log.servers[i];
+
+		if (server->role == RING_ROLE_VOTER && server->awaits_entries)
+			n += (int64_t)ring_traffic(r, &server->node)
+				     .n_undelivered;
+	}
+	if (ring_other_leader(r) == NULL)
+		return n;
+	if (!has_copies(r))
+		n += (int64_t)route->n_undelivered;
+	if (!s->is_receiving)
+		n -= (int64_t)ring_traffic(r,
+					   s->is_fed ? &s->feeder : &s->leader)
+			     .n_arriving;
+	return n;
+}
+
+static void measure_connections(struct ring *r, const struct traffic *route)
+{
+	struct transit *t = &r->transit;
+	int64_t n = n_remaining(r, route);
+
+	if (n < t->n_remaining)
+		t->n_moved += (uint64_t)(t->n_remaining - n);
+	t->n_remaining = n;
+}
+
+static void postpone_deadlines(struct ring *r)
+{
+	r->transit.n_moved = 0;
+	r->transit.moved_ms = r->now_ms;
+	for (struct ring_pending *p = r->requests.first; p != NULL; p = p->next)
+		if (!p->late && !is_passed_over(r, p))
+			request_postpone(r, p);
+}
+
+void transit_on_applied(struct ring *r, size_t n_bytes)
+{
+	r->transit.n_moved += n_bytes;
+}
+
+/* ---- Repeating ---- */
+
+/* Return whether the connection has yet to deliver p. Its position in the stream is only
+ * recorded at the first check, so that a fast request costs nothing. */
+static bool is_undelivered(struct ring_pending *p, const struct traffic *route)
+{
+	if (p->stream_end == 0)
+		p->stream_end = route->n_queued;
+	return route->n_undelivered > 0 &&
+	       route->n_queued < p->stream_end + route->n_undelivered;
+}
+
+static bool may_be_lost(const struct ring *r, const struct ring_pending *p,
+			const struct traffic *route)
+{
+	return p->is_early || p->is_relayed != ring_is_relayed(r) ||
+	       route->lost_ago_ms <= r->now_ms - p->sent_ms;
+}
+
+/* Get when to send p again, unless something happens until then. */
+static uint64_t repeat_ms(struct ring *r, struct ring_pending *p,
+			  const struct traffic *route, bool is_cheap)
+{
+	if (may_be_lost(r, p, route))
+		return p->sent_ms + REPEAT_MS;
+	if (is_undelivered(p, route)) {
+		if (route->is_stalled && r->log.status.is_fed)
+			return p->undelivered_ms + REPEAT_MS;
+		if (!route->is_stalled && !is_passed_over(r, p))
+			p->arrived_log_ms = ring_log_ms(r);
+		p->undelivered_ms = r->now_ms;
+	}
+	if (is_passed_over(r, p))
+		return p->undelivered_ms + REPEAT_MS;
+	uint64_t quiet_ms =
+		QUIET_MS + r->requests.window.base_ms + request_upload_ms(r, p);
+
+	return most(p->undelivered_ms, r->transit.moved_ms) +
+	       (is_cheap ? REPEAT_MS : quiet_ms);
+}
+
+/* Returns when to check again. */
+static uint64_t repeat_lost(struct ring *r, const struct traffic *route)
+{
+	bool is_cheap = request_bytes_in_flight(r) < MOVE_BYTES;
+	bool has_lost = false;
+	uint64_t next_ms = UINT64_MAX;
+
+	for (struct ring_pending *p = r->requests.first; p; p = p->next) {
+		if (!p->sent)
+			continue;
+		uint64_t at_ms = repeat_ms(r, p, route, is_cheap);
+
+		if (r->now_ms < at_ms) {
+			next_ms = least(next_ms, at_ms);
+		} else {
+			request_repeat(r, p);
+			has_lost = true;
+		}
+	}
+	if (has_lost)
+		log_on_silence(r);
+	return next_ms;
+}
+
+static void check_connections(struct ring *r)
+{
+	struct transit *t = &r->transit;
+	struct traffic route = ring_traffic(r, ring_next_hop(r));
+
+	measure_connections(r, &route);
+	if (t->n_moved >= MOVE_BYTES)
+		postpone_deadlines(r);
+	t->check_ms = r->now_ms + CHECK_MS;
+	if (!r->log.status.is_leader)
+		t->check_ms = least(t->check_ms, repeat_lost(r, &route));
+}
+
+void transit_run(struct ring *r)
+{
+	struct transit *t = &r->transit;
+
+	if (r->requests.first == NULL)
+		*t = (struct transit){0};
+	else if (t->check_ms == 0)
+		*t = (struct transit){.check_ms = r->now_ms + CHECK_MS};
+	else if (r->now_ms >= t->check_ms)
+		check_connections(r);
+	else if (t->n_moved >= MOVE_BYTES)
+		postpone_deadlines(r);
+}
+
+uint64_t transit_next_ms(const struct ring *r)
+{
+	if (r->requests.first == NULL)
+		return UINT64_MAX;
+	return r->transit.check_ms != 0 ? r->transit.check_ms
+					: r->now_ms + CHECK_MS;
+}
