@@ -32,7 +32,7 @@ static void recv_result(struct group *g, struct peer *p, struct raft_message *m)
 		if (a->last_log_index >= p->asked)
 			p->asked = 0;
 	} else {
-		group_net_land_all(p);
+		group_net_on_rejection(g, p, a);
 		if (a->rejected == p->copied) /* it has lost that copy */
 			p->copied = 0;
 	}

@@ -180,6 +180,28 @@ void group_net_land_all(struct peer *p)
 	p->sent = 0;
 	p->n_flights = 0;
 	p->flying = 0;
+	p->resent_ms = 0;
+}
+
+/* After a gap, p rejects each message that was already on its way. Only the first rejection
+ * may send the entries again. */
+static bool is_late_rejection(const struct group *g, const struct peer *p,
+			      const struct raft_append_entries_result *a)
+{
+	return p->resent_ms != 0 && a->last_log_index == p->resent_after &&
+	       a->rejected > p->resent_after &&
+	       (g->now_ms - p->resent_ms < PROBE_MS ||
+		group_net_has_backlog(g, &p->node));
+}
+
+void group_net_on_rejection(struct group *g, struct peer *p,
+			    const struct raft_append_entries_result *a)
+{
+	if (is_late_rejection(g, p, a))
+		return;
+	group_net_land_all(p);
+	p->resent_after = a->last_log_index;
+	p->resent_ms = g->now_ms;
 }
 
 void group_net_land(struct group *g, struct peer *p, uint64_t index)
@@ -297,8 +319,10 @@ static void send_frames(struct group *g, struct peer *p,
 	for (unsigned i = 0; i < a->n_entries; i += f->n_entries) {
 		unsigned n = frame_of(a, i, &bytes);
 
-		if (p->flying > 0 && p->flying + bytes > FLYING_MAX)
+		if (p->flying > 0 && p->flying + bytes > FLYING_MAX) {
+			libraft_resume_after(g, p, last_flying(p));
 			return;
+		}
 		if (i > 0)
 			f->prev_log_term = a->entries[i - 1].term;
 		f->prev_log_index = a->prev_log_index + i;
