@@ -661,6 +661,7 @@ static bool may_try_again(const struct ring *r, struct ring_pending *p)
 	       p->n_expiries++ < EXPIRIES_MAX;
 }
 
+/* A request that has overtaken others on its way shows nothing about their bytes. */
 static void measure_commit(struct ring *r, const struct ring_pending *p)
 {
 	const struct send_window_commit commit = {
@@ -668,7 +669,10 @@ static void measure_commit(struct ring *r, const struct ring_pending *p)
 		.took_ms = r->now_ms - p->tried_ms,
 		.timeout_ms = r->config.op_timeout_ms};
 
+	if (p != r->requests.first)
+		return;
 	send_window_on_commit(&r->requests.window, r->now_ms, &commit);
+	r->requests.busy_ms = r->now_ms;
 }
 
 void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
@@ -715,11 +719,13 @@ void request_mark_sent(struct ring *r, struct ring_pending *p,
 {
 	size_t n_in_flight = request_bytes_in_flight(r);
 
+	if (n_in_flight == 0)
+		r->requests.busy_ms = r->now_ms;
 	for (const struct ring_pending *q = p; q != end; q = q->next)
 		n_in_flight += q->tried ? 0 : request_bytes(q);
 	for (; p != end; p = p->next) {
 		if (!p->tried) {
-			p->tried_ms = r->now_ms;
+			p->tried_ms = r->requests.busy_ms;
 			p->n_in_flight = n_in_flight;
 		}
 		if (!p->is_repeated)

@@ -14,8 +14,10 @@ struct ring_pending {
 	struct ring_request *req; /* NULL: no caller waits any more */
 	uint64_t seq, deadline_ms;
 	uint64_t expires_ms; /* the deadline by the log's time; 0: unknown */
-	uint64_t tried_ms;   /* when it was first sent */
-	size_t n_in_flight;  /* bytes of requests, just after that */
+	/* The bytes in flight just after it was first sent, and since when they count as on their
+	 * way: earlier ones have made progress since the last result. */
+	size_t n_in_flight;
+	uint64_t tried_ms;
 	/* For transit.c, about its latest copy. */
 	uint64_t sent_ms;
 	uint64_t undelivered_ms; /* it had not arrived before this time */
@@ -64,7 +66,9 @@ struct requests {
 	size_t n_abandoned; /* pending requests without a waiting caller */
 	size_t n_taking;    /* operations that may take a key away */
 	struct send_window window;
-	bool stalled; /* one timed out, none was answered since */
+	uint64_t
+		busy_ms; /* the last result, or the end of the last idle time */
+	bool stalled;	 /* one timed out, none was answered since */
 };
 
 void request_submit(struct ring *r, struct ring_request *req);

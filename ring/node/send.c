@@ -131,32 +131,42 @@ static size_t window_used(const struct ring *r)
 	return n;
 }
 
-static bool is_window_full(const struct ring *r, size_t n_used)
+/* A request that is larger than the window is sent alone. */
+static bool fits_window(const struct ring *r, const struct ring_pending *p,
+			size_t n_used)
 {
-	return n_used >= send_window_bytes(&r->requests.window, r->now_ms);
+	return n_used == 0 ||
+	       n_used + request_bytes(p) <=
+		       send_window_bytes(&r->requests.window, r->now_ms);
+}
+
+/* Get the first request that has to wait for the window, or NULL. */
+static struct ring_pending *first_held(const struct ring *r)
+{
+	struct ring_pending *p = request_first_untried(r);
+
+	while (p != NULL && p->is_urgent)
+		p = p->next;
+	return p != NULL && !fits_window(r, p, window_used(r)) ? p : NULL;
 }
 
 static void expedite_small(struct ring *r)
 {
-	struct ring_pending *head =
-		NULL; /* the first one that keeps its place */
+	struct ring_pending *head = first_held(r), *next;
 	size_t n_urgent = 0;
 
-	if (!is_window_full(r, window_used(r)))
-		return;
-	for (struct ring_pending *p = r->requests.first, *next;
-	     p != NULL && n_urgent < URGENT_BYTES; p = next) {
+	for (struct ring_pending *p = r->requests.first;
+	     head != NULL && p != NULL && n_urgent < URGENT_BYTES; p = next) {
 		next = p->next;
 		if (!p->tried && !p->is_urgent && !p->keeps_order) {
 			p->keeps_order = request_bytes(p) > SMALL_BYTES ||
 					 !may_overtake_all(r, p);
 			if (!p->keeps_order)
-				request_expedite(r, p, head != NULL ? head : p);
+				request_expedite(r, p, head);
+			if (!p->keeps_order && p == head)
+				head = next;
 		}
-		if (p->is_urgent)
-			n_urgent += request_bytes(p);
-		else if (!p->tried && head == NULL)
-			head = p;
+		n_urgent += p->is_urgent ? request_bytes(p) : 0;
 	}
 }
 
@@ -178,7 +188,7 @@ static bool put_batch(struct ring *r, struct batch *batch)
 	for (; p != NULL && !p->sent && may_send(r, p, bytes, batch->n_ops);
 	     p = p->next) {
 		if (!p->tried && !p->is_urgent) {
-			if (is_window_full(r, n_used))
+			if (!fits_window(r, p, n_used))
 				break;
 			n_used += request_bytes(p);
 		}

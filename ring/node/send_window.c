@@ -3,8 +3,12 @@
 
 #include "gossip/base/util.h"
 
-#define GROWTH_MAX   4
-#define QUEUE_MIN_MS 250
+#define DELAY_MS   200
+#define DISTANT_MS 100 /* a longer base makes each round of growth expensive */
+#define SLACK_BYTES                                                            \
+	4096 /* for longer names, and small requests between notes */
+/* A connection drops what exceeds its queue of 4 MiB. */
+#define MAX_BYTES ((size_t)3968 << 10)
 
 size_t send_window_bytes(const struct send_window *w, uint64_t now_ms)
 {
@@ -13,32 +17,45 @@ size_t send_window_bytes(const struct send_window *w, uint64_t now_ms)
 		       : SEND_WINDOW_MIN_BYTES;
 }
 
-/* A distant cluster allows longer queues, or its window would grow too slowly. The last
- * bound matters if several nodes send, since each then counts the others' queues as part of
- * its base. */
-static uint64_t target_ms(const struct send_window *w, uint64_t timeout_ms)
+/* Get the limit of the delay. If several nodes send, each counts the others' bytes as part of
+ * its base, so the sum needs a bound too. */
+static uint64_t delay_max_ms(const struct send_window *w, uint64_t timeout_ms)
 {
-	uint64_t queue_ms =
-		least(most(2 * w->base_ms, QUEUE_MIN_MS), timeout_ms / 4);
+	uint64_t sum_ms = timeout_ms * 3 / 4;
 
-	return least(w->base_ms + queue_ms, timeout_ms * 3 / 4);
+	return least(most(w->base_ms, DELAY_MS),
+		     sum_ms - least(sum_ms, w->base_ms));
+}
+
+/* Get the most that n_bytes allow. A token bucket or a cache lets the first bytes pass too
+ * quickly, and a commit that sets the base shows nothing about additional bytes. */
+static size_t growth_max(const struct send_window *w, size_t n_bytes)
+{
+	size_t factor =
+		n_bytes > w->base_bytes && w->base_ms >= DISTANT_MS ? 4 : 2;
+
+	return least(factor * n_bytes + SLACK_BYTES, MAX_BYTES);
 }
 
 void send_window_on_commit(struct send_window *w, uint64_t now_ms,
 			   const struct send_window_commit *c)
 {
-	uint64_t took_ms = most(c->took_ms, 1);
-
-	if (c->n_bytes <= 2 * SEND_WINDOW_MIN_BYTES)
-		w->base_ms = took_ms;
-	uint64_t goal_ms = target_ms(w, c->timeout_ms);
-	size_t bytes =
-		c->n_bytes * least(goal_ms, GROWTH_MAX * took_ms) / took_ms;
+	if (c->n_bytes <= SEND_WINDOW_MIN_BYTES) {
+		w->base_bytes = c->n_bytes;
+		w->base_ms = c->took_ms;
+	}
+	uint64_t max_ms = delay_max_ms(w, c->timeout_ms);
+	uint64_t delay_ms = c->took_ms - least(c->took_ms, w->base_ms);
+	size_t bytes = growth_max(w, c->n_bytes);
 	size_t before = send_window_bytes(w, now_ms);
 
+	if (delay_ms > 0)
+		bytes = least(bytes,
+			      w->base_bytes + (c->n_bytes - w->base_bytes) *
+						      max_ms / delay_ms);
 	/* A fast commit of few bytes does not show that more would be slow. */
-	if (took_ms <= goal_ms && bytes < before)
+	if (delay_ms <= max_ms && bytes < before)
 		return;
-	w->bytes = took_ms <= goal_ms ? bytes : least(bytes, before);
+	w->bytes = delay_ms <= max_ms ? bytes : least(bytes, before);
 	w->measured_ms = now_ms;
 }

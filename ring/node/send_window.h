@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* How many bytes of requests a node may have in flight.
  *
- * If n bytes were committed in t ms, then k * n bytes need at most k * t ms, whether the
- * time went into a link, a disk or a distance. So each commit shows how many bytes can be
- * committed within a target time, and no bandwidth has to be assumed.
+ * The smallest window holds one note. No window can shorten a commit of that size, so its
+ * time is the base. Whatever a commit takes beyond that is caused by its additional bytes,
+ * whether they wait for a link or a disk. So each commit shows how many bytes keep that delay
+ * within a limit, and no bandwidth has to be assumed.
  *
- * The target is the time of a commit with the smallest window, which no window can shorten,
- * plus the time that requests may spend in queues. The window grows by a limited factor for
- * each commit, because a token bucket or a cache lets the first bytes pass too quickly.
+ * The limit is low, because a router may queue all these bytes, and heartbeats and lease
+ * renewals then wait behind them.
  *
  * A function of time and measurements: no I/O. */
 #ifndef RING_NODE_SEND_WINDOW_H
@@ -16,7 +16,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A request is sent while less than the window is in flight. So this admits two notes. */
 #define SEND_WINDOW_MIN_BYTES ((size_t)72 << 10)
 #define SEND_WINDOW_KEEP_MS   2000 /* a measurement is trusted for this long */
 
@@ -24,12 +23,15 @@
 struct send_window {
 	size_t bytes;
 	uint64_t measured_ms; /* when `bytes` was set */
-	uint64_t base_ms;     /* the latest commit with the smallest window */
+	/* The latest commit that fit into the smallest window. */
+	size_t base_bytes;
+	uint64_t base_ms;
 };
 
+/* n_bytes were committed within took_ms. */
 struct send_window_commit {
-	size_t n_bytes; /* in flight once the request was sent, including its own */
-	uint64_t took_ms;    /* from then until its result */
+	size_t n_bytes;
+	uint64_t took_ms;
 	uint64_t timeout_ms; /* of requests */
 };
 
