@@ -212,6 +212,15 @@ static uint64_t disk_takes(struct node *n, uint32_t which)
 	uint64_t now = world.sim.now_us;
 	uint64_t us = n->disk_us[which] / 2 + below(n->disk_us[which]);
 
+	if (which == 0 && world.disk_bandwidth != 0 && n->group != NULL) {
+		uint64_t bytes, entries;
+
+		group_given(n->group, &bytes, &entries);
+		if (bytes > n->n_flushed)
+			us += (bytes - n->n_flushed) * 1000000 /
+			      world.disk_bandwidth;
+		n->n_flushed = bytes;
+	}
 	return n->disk_hangs[which] > now ? n->disk_hangs[which] - now + us
 					  : us;
 }
@@ -368,6 +377,7 @@ static int open_ring(struct node *n, char *errmsg)
 		.on_log = on_log,
 		.wake = on_wake,
 		.send_now = on_send_now,
+		.traffic = net_traffic,
 		.has_worker = pools_work_on,
 		.has_workers = pools_are_busy,
 		.data = n};

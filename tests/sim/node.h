@@ -20,6 +20,7 @@
  *	node_reach.c  the time until all nodes know of a claim, and what it costs
  *	              the leader: `sim reach ...`
  *	node_detour.c a node that is cut off from the leader alone: `sim detour ...`
+ *	node_burst.c  large notes on slow links and disks: `sim burst`
  *
  * queue/queue.h adds the users of queues, and their checks.
  *
@@ -162,6 +163,9 @@ struct node {
 	struct numbers lives;	       /* that this machine has changed since */
 	uint64_t hash;		       /* of its machine, when last checked */
 	uint64_t n_messages, n_bytes;  /* on its streams, in and out */
+	uint64_t sending_us[2]; /* its link is busy until then: urgent, bulk */
+	uint64_t
+		n_flushed; /* bytes of the log that its disk has had time for */
 	bool is_member_posted;
 	int64_t wall_skew_us; /* with queues: how wrong its wall clock is */
 	uint64_t upgrade_us;  /* an upgrade waits until then; 0: none does */
@@ -215,7 +219,8 @@ struct event {
 struct parcel {
 	struct parcel *next;
 	uint64_t due_us;
-	uint32_t boot; /* of the sender */
+	uint64_t takes_us; /* on the sender's link */
+	uint32_t boot;	   /* of the sender */
 	struct gossip_id from, to;
 	size_t len;
 	uint8_t bytes[];
@@ -225,6 +230,7 @@ struct lane {
 	uint64_t key; /* from, to, bulk */
 	struct parcel *first, **last;
 	uint64_t last_us, used_us, paused_us, stalled_us;
+	uint64_t n_queued, lost_us; /* as in struct traffic */
 	uint32_t pause_ms;
 	struct gossip_id from; /* the sender whose newest boot was delivered: */
 	uint32_t boot;
@@ -316,6 +322,7 @@ struct world {
 	enum planted planted;
 	bool log;
 	bool has_queues;
+	bool is_slow; /* links and disks have a bandwidth, and notes are large */
 	bool is_elastic;   /* all nodes have --elastic, and a random --zone */
 	uint32_t grace_ms; /* the --restart-grace of all nodes */
 	bool reuses_names; /* queue/reuse.c replaces the other users of queues */
@@ -329,7 +336,10 @@ struct world {
 	struct lane *lanes;			/* those that were ever used */
 	bool cut[NODES_MAX + 1][NODES_MAX + 1]; /* by sender and receiver */
 	uint32_t delay_us, jitter_us, loss;	/* loss in millionths */
-	bool is_over;				/* no more faults */
+	/* Of each node's link and log disk, in bytes per second; 0: no limit. */
+	uint32_t bandwidth, disk_bandwidth;
+	uint64_t n_sent; /* bytes, on all streams */
+	bool is_over;	 /* no more faults */
 	uint64_t counts[EVENT_N];
 };
 
@@ -414,6 +424,9 @@ void net_tell(struct event *e);
 void net_obituary(struct event *e);
 void net_release(void *herald); /* one of its events is over */
 bool net_is_cut(uint32_t from, uint32_t to);
+void net_break_from(
+	const struct node *n); /* its outgoing connections are reset */
+struct traffic net_traffic(void *node, const struct gossip_id *id);
 void net_send(struct node *n, const struct ring_message *m,
 	      const uint8_t *bytes);
 

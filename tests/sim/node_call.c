@@ -9,12 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CALL_OPS  6
-#define CALLS_MAX 64
-#define LATE_MS	  250 /* the longest delay of an answer after its deadline */
-#define NAME_SIZE 24
-#define RCS	  64
-#define PROBE_MS  5000
+#define CALL_OPS   6
+#define CALLS_MAX  64
+#define LATE_MS	   250	/* the longest delay of an answer after its deadline */
+#define BUSY_BYTES 8192 /* with less traffic, no deadline is postponed */
+#define NAME_SIZE  24
+#define RCS	   64
+#define PROBE_MS   5000
 
 struct call {
 	struct ring_request req;
@@ -22,6 +23,7 @@ struct call {
 	char names[CALL_OPS][NAME_SIZE];
 	uint32_t node, serial;
 	uint64_t deadline_ms;  /* by the node's clock */
+	uint64_t n_bytes;      /* of the node, at the beginning */
 	struct effect *effect; /* NULL: refused at once */
 	bool is_probe;
 	struct call *next;
@@ -219,8 +221,12 @@ static void ask(struct node *n, struct call *c, size_t n_ops)
 	c->node = n->number;
 	c->serial = n->serial;
 	c->deadline_ms = now + world.plan.op_timeout_ms;
-	c->req = (struct ring_request){
-		.ops = c->ops, .n_ops = n_ops, .cb = on_answer, .data = c};
+	c->n_bytes = n->n_bytes;
+	c->req = (struct ring_request){.ops = c->ops,
+				       .n_ops = n_ops,
+				       .cb = on_answer,
+				       .data = c,
+				       .call = c};
 	c->next = calls;
 	calls = c;
 	n_calls++;
@@ -250,12 +256,13 @@ static void set_op(struct call *c, size_t i, enum ring_op_type type,
 	snprintf(c->names[i], NAME_SIZE, "%s", name);
 	c->ops[i] = (struct ring_op){
 		.type = type, .name = c->names[i], .uid = 1000, .gid = 1000};
-	if (type != RING_NOTE && !one_in(16))
+	if (type != RING_NOTE && !one_in(world.is_slow ? 3 : 16))
 		return;
 	if (type == RING_CLAIM || type == RING_SUBMIT || type == RING_NOTE) {
 		c->ops[i].note = note;
-		c->ops[i].note_len =
-			one_in(50) ? below(RING_NOTE_MAX + 1) : below(200);
+		c->ops[i].note_len = one_in(world.is_slow ? 2 : 50)
+					     ? below(RING_NOTE_MAX + 1)
+					     : below(200);
 	}
 }
 
@@ -377,6 +384,9 @@ void calls_check(void)
 
 		if (n->serial != c->serial)
 			broken("%s was never answered", c->names[0]);
+		if (c->req.pending != NULL &&
+		    (world.is_slow || n->n_bytes - c->n_bytes >= BUSY_BYTES))
+			late = c->req.pending->deadline_ms + LATE_MS;
 		if (n->state == NODE_UP && node_ms(n) > late &&
 		    world.sim.now_us - n->continued_us > LATE_MS * 1000u)
 			broken("%s: the call for %s hangs", n->name,

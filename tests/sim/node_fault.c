@@ -73,6 +73,10 @@ void faults_plan(void)
 	}
 	world.delay_us = ONE_OF(100, 500, 2000);
 	world.jitter_us = ONE_OF(0, 200, 3000);
+	if (world.is_slow) {
+		world.bandwidth = ONE_OF(250000, 625000, 2500000);
+		world.disk_bandwidth = ONE_OF(0, 5000000);
+	}
 }
 
 /* ---- Choice of a node ---- */

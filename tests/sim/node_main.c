@@ -10,7 +10,8 @@
  * queues (queue.h), upgrades and wrong wall clocks; --reuse does the same with
  * the users of queue/reuse.c; --live leaves a minority broken (queue/live.c),
  * and --lasting says how: hang, full, cut, crash or rare-crash.
- * --elastic gives the nodes zones, and lets them hand over their votes. */
+ * --elastic gives the nodes zones, and lets them hand over their votes. --slow limits
+ * the bandwidth of links and disks, and makes many notes large. */
 #include "tests/sim/node.h"
 
 #include <errno.h>
@@ -332,7 +333,7 @@ static int usage(void)
 	fputs("usage: sim nodes [--log] [--twice] [--break NAME] "
 	      "[--only FAMILY,...] [--fleet N] [--queues | --reuse | --live "
 	      "[--lasting FAULT]] "
-	      "[--grace] [--elastic] SEED[-SEED]...\n",
+	      "[--grace] [--elastic] [--slow] SEED[-SEED]...\n",
 	      stderr);
 	return 64;
 }
@@ -362,6 +363,8 @@ int nodes_main(int argc, char **argv)
 			world.has_queues = true;
 		else if (strcmp(argv[i], "--elastic") == 0)
 			world.is_elastic = true;
+		else if (strcmp(argv[i], "--slow") == 0)
+			world.is_slow = true;
 		else if (strcmp(argv[i], "--grace") == 0)
 			world.grace_ms = GRACE_MS;
 		else if (strcmp(argv[i], "--reuse") == 0)

@@ -3,7 +3,8 @@
  * order. Lost data is sent again by the kernel, and arrives late. A lane that
  * is cut stalls, and breaks after 5 s; one to a missing process breaks at once.
  * Messages in a broken lane are lost, as are those sent during the pause after
- * it, and the receiver is probed next.
+ * it, and the receiver is probed next. With a bandwidth, a node's messages leave one after
+ * the other, but urgent ones before bulk ones.
  *
  * Also the heralds: each sends what its daemon entrusted to it to all members
  * that the daemon knew at that time, repeatedly, until one answers. */
@@ -12,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
+
+#include "gossip/base/util.h"
 
 #define RTO_US	   200000  /* until TCP retransmits */
 #define USER_US	   5000000 /* until it gives up */
@@ -107,6 +110,7 @@ static void break_lane(uint32_t from, uint32_t to, bool bulk)
 	const struct node *n = &world.nodes[from];
 
 	drop_lane(l);
+	l->lost_us = world.sim.now_us;
 	l->used_us = 0;
 	l->pause_ms = l->pause_ms == 0		? PAUSE_MS
 		      : l->pause_ms < PAUSE_MAX ? 2 * l->pause_ms
@@ -129,9 +133,24 @@ static void post_lane(uint32_t from, uint32_t to, bool bulk, uint64_t in_us)
 		in_us);
 }
 
-static void append(struct lane *l, struct parcel *p)
+/* Get when p has left the link of n. */
+static uint64_t departure(struct node *n, struct parcel *p, bool bulk)
 {
-	uint64_t at = world.sim.now_us + delay();
+	uint64_t now = world.sim.now_us, *busy_us = n->sending_us;
+
+	if (world.bandwidth == 0)
+		return now;
+	p->takes_us = p->len * 1000000 / world.bandwidth;
+	if (!bulk && busy_us[1] > now)
+		busy_us[1] += p->takes_us;
+	busy_us[bulk] =
+		most(most(now, busy_us[0]), busy_us[bulk]) + p->takes_us;
+	return busy_us[bulk];
+}
+
+static void append(struct lane *l, struct parcel *p, uint64_t departure_us)
+{
+	uint64_t at = departure_us + delay();
 
 	for (uint64_t rto = RTO_US; is_lost() && rto < USER_US; rto *= 2)
 		at += rto;
@@ -154,8 +173,10 @@ void net_send(struct node *n, const struct ring_message *m,
 		return;
 	struct lane *l = make_lane(n->number, number, m->is_bulk);
 
-	if (world.sim.now_us < l->paused_us)
+	if (world.sim.now_us < l->paused_us) {
+		l->lost_us = world.sim.now_us;
 		return;
+	}
 	struct parcel *p = malloc(sizeof(*p) + m->len);
 
 	*p = (struct parcel){.boot = sim_node(&world.sim, n->number)->boot,
@@ -165,8 +186,63 @@ void net_send(struct node *n, const struct ring_message *m,
 	memcpy(p->bytes, bytes, m->len);
 	n->n_messages++;
 	n->n_bytes += m->len;
-	append(l, p);
+	world.n_sent += m->len;
+	l->n_queued += m->len;
+	append(l, p, departure(n, p, m->is_bulk));
 	post_lane(n->number, number, m->is_bulk, p->due_us - world.sim.now_us);
+}
+
+void net_break_from(const struct node *n)
+{
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++)
+		for (unsigned bulk = 0; bulk < 2; bulk++)
+			if (find_lane(n->number, i, bulk) != NULL)
+				break_lane(n->number, i, bulk);
+}
+
+/* Get how many bytes of p have reached the receiver's kernel. */
+static uint64_t n_arrived(const struct parcel *p)
+{
+	uint64_t now = world.sim.now_us;
+
+	if (p->due_us <= now)
+		return p->len;
+	if (p->due_us - now >= p->takes_us)
+		return 0;
+	return p->len - p->len * (p->due_us - now) / p->takes_us;
+}
+
+static void add_traffic(struct traffic *t, const struct lane *l, bool is_cut)
+{
+	if (l == NULL)
+		return;
+	t->n_queued += l->n_queued;
+	if (l->lost_us != 0)
+		t->lost_ago_ms = least(t->lost_ago_ms,
+				       (world.sim.now_us - l->lost_us) / 1000);
+	for (const struct parcel *p = l->first; p != NULL; p = p->next)
+		t->n_undelivered += p->len - (is_cut ? 0 : n_arrived(p));
+	t->is_stalled |= is_cut && l->first != NULL;
+}
+
+struct traffic net_traffic(void *node, const struct gossip_id *id)
+{
+	uint32_t self = ((const struct node *)node)->number,
+		 other = number_of(id);
+	struct traffic t = {.lost_ago_ms = UINT64_MAX};
+
+	if (other == 0)
+		return (struct traffic){0};
+	bool is_cut = net_is_cut(self, other) || net_is_cut(other, self);
+
+	for (unsigned bulk = 0; bulk < 2; bulk++) {
+		const struct lane *in = find_lane(other, self, bulk);
+
+		add_traffic(&t, find_lane(self, other, bulk), is_cut);
+		if (!is_cut && in != NULL && in->first != NULL)
+			t.n_arriving += n_arrived(in->first);
+	}
+	return t;
 }
 
 /* A packet of a former life is ignored once a newer life was heard. */
