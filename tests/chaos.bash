@@ -44,6 +44,7 @@
 #	split A,B C,D,E       nothing passes between the two sides
 #	loss P, copy P        of 1000 frames, P are lost or duplicated
 #	delay US              each frame is delayed
+#	rate KBIT             each node can send only so many kbit/s
 # K is a number, or L for the current leader of the log. Faults of a node that
 # is already down are skipped.
 # shellcheck disable=SC2034,SC2154 # they belong to the loaded files
@@ -134,7 +135,7 @@ plan() {
 			add(at, 100, only " " someone())
 			return
 		}
-		i = between(0, 38)
+		i = between(0, 40)
 		if (i < 3) add(at, between(100, 4000), "kill " someone())
 		else if (i < 4) add(at, between(100, 5000), "power " someone())
 		else if (i < 5) add(at, between(100, 5000), "older " someone())
@@ -161,6 +162,7 @@ plan() {
 			if (!lost++) add(at, between(100, 3000), "lose " someone())
 		} else if (i < 36) add(at, 100, "upgrade " someone())
 		else if (i < 38) add(at, between(300, 6000), "disk " someone())
+		else if (i < 40) add(at, between(2000, 8000), "rate " between(1000, 10000))
 		else for (k = 1; k <= nodes; k++) { # one after another
 			add(at, between(100, 500), "restart " k)
 			at += 1500
@@ -316,7 +318,7 @@ begin_fault() { # NUMBER FAULT ARG...
 	local n=$1 fault=$2 k=${3-} pid
 	shift 2
 	case $fault in
-	loss | copy) wire "$fault" "$1" && return ;;
+	loss | copy | rate) wire "$fault" "$1" && return ;;
 	delay) wire delay "$1" "$1" && return ;;
 	oneway | split) ;;
 	all)
@@ -413,7 +415,7 @@ ends() { # K SECONDS: its daemon was asked to end
 end_fault() { # NUMBER FAULT
 	local n=$1 fault=$2 k status=0
 	case $fault in
-	loss | copy) wire "$fault" 0 && return ;;
+	loss | copy | rate) wire "$fault" 0 && return ;;
 	delay) wire delay "$DELAY_US" 0 && return ;;
 	esac
 	if [ -n "${CUTS[$n]-}" ]; then

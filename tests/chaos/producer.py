@@ -24,7 +24,9 @@ LIBC, PR_SET_PDEATHSIG = ctypes.CDLL(None), 1
 
 
 def note_of(name):
-    return f"the whole note of {name}\n".encode()
+    """The notes of every tenth burst are large enough to fill a slow link."""
+    is_large = name.split("-")[2].endswith("9")
+    return f"the whole note of {name}\n".encode().ljust(60000 if is_large else 0, b".")
 
 
 def write_file(path, note, flags):
@@ -103,7 +105,7 @@ def fate_of(place, name):
     try:
         with open(f"{place}/keys/{name}", "rb") as file:
             note = file.read()
-        return "whole" if note == note_of(name) else f"damaged to {note}"
+        return "whole" if note == note_of(name) else f"damaged to {note[:80]}"
     except FileNotFoundError:
         return "lost"
 

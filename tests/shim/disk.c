@@ -6,6 +6,8 @@
  *
  *   ok               as the kernel does it; so is a file that is missing
  *   delay MS         so much later
+ *   rate KB          later by the time that the thread's writes since its last
+ *                    flush need at so many KB/s
  *   uneven           up to 30 ms later, and one time in a hundred half a second
  *   stuck            not before the file says something else
  *   error EIO        no flush, and this errno; also ENOSPC
@@ -49,6 +51,22 @@ static long uneven_ms(void)
 	return r % 100 == 0 ? 500 : r / 100 % 31;
 }
 
+/* Get how many bytes this thread has written since the last call. */
+static long n_new_bytes(void)
+{
+	static _Thread_local long n_before;
+	char text[256] = "";
+	int fd = open("/proc/thread-self/io", O_RDONLY | O_CLOEXEC);
+	long n = 0, before = n_before;
+
+	if (fd < 0 || read(fd, text, sizeof(text) - 1) < 0 ||
+	    sscanf(text, "rchar: %*d wchar: %ld", &n) != 1)
+		abort();
+	close(fd);
+	n_before = n;
+	return n - before;
+}
+
 /* 0, or the errno the caller gets instead of a flush. */
 static int before_flush(void)
 {
@@ -61,6 +79,10 @@ static int before_flush(void)
 		ask(word, arg);
 		if (strcmp(word, "error") == 0)
 			return strcmp(arg, "ENOSPC") == 0 ? ENOSPC : EIO;
+		if (strcmp(word, "rate") == 0) {
+			usleep((useconds_t)(n_new_bytes() * 1000 / atol(arg)));
+			return 0;
+		}
 		if (strcmp(word, "delay") == 0) {
 			if (waited_ms >= atol(arg))
 				return 0;

@@ -11,6 +11,8 @@
  *	udp K 0       drop all datagrams to and from K; udp K 1: forward them
  *	tcp K 0       likewise for streams
  *	delay US J    every frame takes US microseconds, and up to J more
+ *	rate KBIT     each host can send so many kbit/s, with a queue of 50 ms;
+ *	              0: no limit
  *	loss P        of 1000 frames P are lost
  *	copy P        of 1000 frames P are duplicated
  *	mtu BYTES     longer packets are lost, and nobody is told
@@ -40,6 +42,7 @@
 #define PORTS_MAX  32
 #define FRAME_MAX  2048
 #define FRAMES_MAX 65536 /* under way; more are lost */
+#define QUEUE_US   50000
 
 struct frame {
 	uint64_t at_us;
@@ -54,8 +57,10 @@ struct wire {
 	struct pollfd fds[PORTS_MAX + 1]; /* the last one is stdin */
 	bool cut[PORTS_MAX][PORTS_MAX];	  /* [from][to] */
 	bool no_udp[PORTS_MAX], no_tcp[PORTS_MAX];
-	unsigned delay_us, jitter_us, loss, copy, mtu;
-	struct heap frames; /* of struct frame * */
+	unsigned delay_us, jitter_us, loss, copy, mtu, kbit;
+	uint64_t busy_us[PORTS_MAX]; /* until then the host's link is in use */
+	uint64_t departure_us;	     /* of the frame that is being forwarded */
+	struct heap frames;	     /* of struct frame * */
 	uint64_t n_frames;
 	char line[256];
 	size_t n_line;
@@ -102,7 +107,7 @@ static void queue(struct wire *w, unsigned to, const uint8_t *bytes, size_t len)
 
 	if (f == NULL)
 		die("memory");
-	f->at_us = now_us() + w->delay_us;
+	f->at_us = w->departure_us + w->delay_us;
 	if (w->jitter_us > 0)
 		f->at_us += (unsigned)rand() % w->jitter_us;
 	f->order = w->n_frames++;
@@ -156,6 +161,21 @@ static void carry(struct wire *w, unsigned from, unsigned to,
 		queue(w, to, bytes, len);
 }
 
+/* Set departure_us for a frame. False: it is lost, because the queue is full. */
+static bool depart(struct wire *w, unsigned from, size_t len)
+{
+	uint64_t now = now_us(), *busy_us = &w->busy_us[from];
+
+	if (w->kbit == 0 || *busy_us < now)
+		*busy_us = now;
+	if (*busy_us > now + QUEUE_US)
+		return false;
+	if (w->kbit != 0)
+		*busy_us += len * 8000 / w->kbit;
+	w->departure_us = *busy_us;
+	return true;
+}
+
 static void receive(struct wire *w, unsigned from)
 {
 	uint8_t bytes[FRAME_MAX];
@@ -169,7 +189,8 @@ static void receive(struct wire *w, unsigned from)
 
 		if (len < ETH_HLEN)
 			return;
-		if (addr.sll_pkttype == PACKET_OUTGOING)
+		if (addr.sll_pkttype == PACKET_OUTGOING ||
+		    !depart(w, from, (size_t)len))
 			continue;
 		unsigned host = bytes[0] == 2 ? bytes[5] : 0;
 
@@ -246,6 +267,8 @@ static void obey(struct wire *w)
 		w->no_tcp[a - 1] = b == 0;
 	else if (sscanf(w->line, "delay %u %u", &a, &b) == 2)
 		w->delay_us = a, w->jitter_us = b;
+	else if (sscanf(w->line, "rate %u", &a) == 1)
+		w->kbit = a;
 	else if (sscanf(w->line, "loss %u", &a) == 1)
 		w->loss = a;
 	else if (sscanf(w->line, "copy %u", &a) == 1)
