@@ -160,7 +160,7 @@ room fs/cli ring/{ring,queues}.h fs/{text,cli/front} fs/ctl/{batch,record}.h fs/
 room fs/cli/wait "${verb[@]}"
 room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
-	fs/daemon/state/{location,repair}.h fs/daemon/upgrade/keyfile.h fs/batch/batch.h \
+	fs/daemon/state/{launch,location,repair}.h fs/daemon/upgrade/keyfile.h fs/batch/batch.h \
 	gossip/inquiry.h ring/ring.h
 room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/cli/front fs/batch/hosts
 room fs/cli/keys "${verb[@]}" fs/batch/batch.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spill.h

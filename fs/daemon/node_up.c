@@ -14,6 +14,7 @@
 #include "fs/cluster/cluster.h"
 #include "fs/daemon/config/changes.h"
 #include "fs/daemon/state/launch.h"
+#include "fs/daemon/upgrade/program.h"
 #include "fs/daemon/state/repair.h"
 #include "fs/log/log.h"
 #include "fs/daemon/kernel.h"
@@ -489,7 +490,7 @@ static void start_tree(struct node *n)
 	 * allows any other start. */
 	if (n->placeholder == NULL && !settle(n))
 		return;
-	launch_save(o);
+	launch_save(o, program_path());
 	/* Not earlier: until this node appears in the log, ring_settings() has
 	 * its own initial settings, not those in force. From now on, others can
 	 * join through this node. */

@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/sendfile.h>
@@ -12,6 +14,7 @@
 
 #include "fs/batch/hosts/workdir.h"
 #include "fs/cli/nodes.h"
+#include "fs/daemon/state/launch.h"
 #include "fs/daemon/state/repair.h"
 #include "fs/daemon/upgrade/keyfile.h"
 #include "gossip/base/db.h"
@@ -166,4 +169,44 @@ bool restart_is_safe(const char *dir, const json_t *status,
 	return is_intact &&
 	       keyfile_check_current(workdir_path(dir, "state/key"),
 				     workdir_path(dir, "mnt"), errmsg) == 0;
+}
+
+/* ---- The daemon's program ---- */
+
+/* Return whether another file has taken the place of the program of pid. */
+static bool was_program_replaced(pid_t pid)
+{
+	static const char suffix[] = " (deleted)";
+	const ssize_t suffix_len = sizeof(suffix) - 1;
+	char link[32], path[PATH_MAX] = "";
+
+	snprintf(link, sizeof(link), "/proc/%d/exe", (int)pid);
+	ssize_t len = readlink(link, path, sizeof(path) - 1) - suffix_len;
+
+	if (len <= 0 || strcmp(path + len, suffix) != 0)
+		return false;
+	path[len] = '\0';
+	return access(path, F_OK) == 0;
+}
+
+/* Older daemons do not record the path. /proc follows a move of their program, so it
+ * shows the original path only if the file was unlinked there. */
+bool restart_has_program(const char *dir, const json_t *status, pid_t pid)
+{
+	char state[PATH_MAX] = "";
+	struct launch l;
+
+	if (realpath(workdir_path(dir, "state"), state) == NULL)
+		return false;
+	launch_load(state, &l);
+	const char *path = l.field[LAUNCH_PROGRAM];
+	const char *version = l.field[LAUNCH_VERSION];
+	const bool is_recorded =
+		path != NULL && version != NULL &&
+		strcmp(version, nodes_word(status, "version")) == 0;
+	const bool has = is_recorded ? access(path, F_OK) == 0
+				     : was_program_replaced(pid);
+
+	launch_finish(&l);
+	return has;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks whether a running node of `up` would survive a restart.
+/* Checks whether a running node of `up` needs a restart, and would survive it.
  *
  * An upgrade normally makes this check, but a daemon whose program was deleted
  * refuses before it gets that far. The daemon has locked its databases, so this
@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "ring/ring.h" /* RING_ERRMSG_SIZE */
 
@@ -17,5 +18,9 @@
  * daemon's status/json, or NULL. The caller must hold the lock DIR/starting. */
 bool restart_is_safe(const char *dir, const json_t *status,
 		     char errmsg[RING_ERRMSG_SIZE]);
+
+/* Return whether the daemon pid is known to have a program at the path by which it was
+ * started. It can then be upgraded without a restart. */
+bool restart_has_program(const char *dir, const json_t *status, pid_t pid);
 
 #endif

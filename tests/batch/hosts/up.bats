@@ -267,6 +267,71 @@ make_old() {
 	[ "$(ann_on 1 ringfs list)" = k ]
 }
 
+@test "up stops no job of a daemon that refuses the upgrade during a long request" {
+	local job call
+	logins 2
+	make_old
+	as_ann ./old up n1 n2
+	echo ': >$1.begun; while [ -e hold ]; do sleep 0.2; done; echo finished' >task
+	ann_on 1 ./old serve report -- sh task handler 3>&- &
+	wait_for 30 ann_on 2 ./old call report .n1 </dev/null
+	rm handler.begun
+	: >hold
+	ann_on 1 ./old once nightly -- sh task job >job.out 3>&- &
+	job=$!
+	ann_on 2 ./old call report .n1 </dev/null >call.out 3>&- &
+	call=$!
+	wait_for 30 test -e job.begun -a -e handler.begun
+	run -1 as_ann ringfs up n1 n2
+	[[ $output == *"'n1': its node was not upgraded"*"continues as before"* ]]
+	rm hold
+	wait $job
+	wait $call
+	[ "$(cat job.out call.out | xargs)" = 'finished finished' ]
+	as_ann ringfs up n1 n2
+	[[ $(ann_on 1 ringfs status --json | jq -r .version) == [1-9]* ]]
+}
+
+# Start ./old on host 1, and set $STATE and $DAEMON. With `unrecorded`, the state
+# lacks the program's path, as in releases before 1.11.0.
+start_old() { # recorded|unrecorded
+	STATE=../../h1/home/ann/.local/state/ringfs-up/n1/state
+	ann_on 1 ringfs down
+	make_old
+	ann_on 1 ./old up :
+	DAEMON=$(<$STATE/lock)
+	[ "$1" = recorded ] || sed -zi '8,$d' $STATE/launch
+}
+
+@test "after a refused upgrade, up restarts a daemon only if its program's path is empty" {
+	local change
+	logins 1
+	ann_on 1 ringfs up :
+	for change in 'recorded mv old former' 'recorded rm old' 'unrecorded rm old'; do
+		start_old "${change%% *}"
+		${change#* }
+		install /bin/false old
+		run -1 ann_on 1 ringfs up :
+		[[ $output == *"its node was not upgraded"*"continues as before"* ]]
+		[ "$(<$STATE/lock)" = "$DAEMON" ]
+	done
+	for change in 'mv old former' 'rm old'; do
+		start_old unrecorded
+		$change
+		ann_on 1 ringfs up :
+		[ "$(<$STATE/lock)" != "$DAEMON" ]
+	done
+}
+
+@test "up moves a single node to another port although it refuses the upgrade" {
+	logins 1
+	cp ../bin/ringfs program
+	ann_on 1 ./program up :
+	install /bin/false program
+	ann_on 1 ringfs up --port 7500 :
+	ann_on 1 sh -c 'ringfs members | grep :7500'
+}
+
 @test "up upgrades an old node that has no quorum until the other hosts have started" {
 	logins 3
 	make_old
