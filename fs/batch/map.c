@@ -162,7 +162,13 @@ static bool has_new_option(void)
 	       batch.pool.slots.option != NULL || max_args != NULL ||
 	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
 	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL ||
-	       remote_has_hosts(&remote);
+	       remote_has_hosts(&remote) || remote.variables.n > 0;
+}
+
+/* With -S, the variables of --env select a work directory instead. */
+static bool do_variables_name_queue(void)
+{
+	return remote.variables.n > 0 && !remote_has_hosts(&remote);
 }
 
 /* ---- The command ---- */
@@ -328,8 +334,19 @@ static void check_command(const struct cli *c)
 	exit(status);
 }
 
+static void check_queue(const struct cli *c)
+{
+	if (do_variables_name_queue() && !batch.owns_queue)
+		cli_usage(c->verb,
+			  "--env needs -S if the queue is selected by -Q, "
+			  "RINGFS_QUEUE or the working directory");
+	check_command(c);
+}
+
 static char *name_queue(const struct cli *c)
 {
+	char variables[ID_SIZE] = "";
+
 	if (batch.pool.n_words == 0)
 		cli_usage(c->verb, "the command, or -Q, is missing");
 	char *dir = getcwd(NULL, 0);
@@ -338,9 +355,14 @@ static char *name_queue(const struct cli *c)
 		cli_usage(c->verb,
 			  "the working directory: %s; name a queue with -Q",
 			  strerror(errno));
+	if (do_variables_name_queue())
+		caller_digest_variables(c->verb, &remote, variables);
+	char *variant =
+		xasprintf("%s%s", n_retries == 0 ? "endless" : "", variables);
 	char *name = template_queue_name(&template, dir,
-					 n_retries == 0 ? "endless" : NULL);
+					 variant[0] != '\0' ? variant : NULL);
 
+	free(variant);
 	free(dir);
 	batch.owns_queue = true;
 	return name;
@@ -433,8 +455,9 @@ const struct cli_verb verb_map = {
 		"and print each item's complete output once. To add workers, "
 		"run the same command line or 'ringfs work -Q' on other "
 		"machines. Without CMD, only those workers run the items. "
-		"Without -Q, the queue is named after CMD, its arguments and "
-		"the working directory. The same goes for -Q '', because map "
+		"Without -Q, the queue is named after CMD, its arguments, "
+		"the working directory and the values of --env. The same goes "
+		"for -Q '', because map "
 		"never uses the top level. The queue sets the number of "
 		"attempts "
 		"for an item, 5 by default. An item fails if its output "
@@ -472,7 +495,7 @@ const struct cli_verb verb_map = {
 	.check = check,
 	.before_ring = prepare_host_or_run_on_hosts,
 	.no_ring = suggest_hosts,
-	.check_queue = check_command,
+	.check_queue = check_queue,
 	.advise = advice_for,
 	.prints_results = true,
 	.run = run,

@@ -244,3 +244,48 @@ make_job() { # LINE...
 		ran 5
 	done
 }
+
+@test "each value of --env has its own batch, and other variables do not matter" {
+	batch_node
+	make_job ': >began.$RATE' 'until [ -e began.1 ] && [ -e began.2 ]; do sleep 0.1; done' 'echo $1/$RATE'
+	local rate pids=() line=(-k -j1 ./job ::: a b c)
+	export SEED=7
+	for rate in 1 2; do
+		RATE=$rate spawn "$RINGFS_BIN" map -r --env RATE --env SEED "${line[@]}" >out.$rate
+		pids+=($!)
+	done
+	for rate in 1 2; do wait "${pids[rate - 1]}"; done
+	# Neither the order of the options nor an input on stdin changes the batch.
+	echo unused | RATE=1 OTHER=x ringfs map --env SEED --env RATE "${line[@]}" >out.again
+	ran 6
+	RATE=3 ringfs map -r --env RATE --env SEED "${line[@]}" >out.3
+	[ "$(cat out.{1,2,3,again} | xargs)" = 'a/1 b/1 c/1 a/2 b/2 c/2 a/3 b/3 c/3 a/1 b/1 c/1' ]
+	for rate in 4 5; do RATE=$rate ringfs map -r "${line[@]}" >out.$rate; done
+	cmp out.4 out.5
+}
+
+@test "with --env, a nested map has a batch for each outer item, and can be resumed" {
+	batch_node
+	export RINGFS_BIN
+	make_job '[ -e go ] || read -r _ <never' 'echo $SHOP/$1'
+	local line=(map -r -k -j2 -c 'SHOP={} "$RINGFS_BIN" map -r --env SHOP -k -j2 ./job ::: jan feb' ::: A B)
+	spawn "$RINGFS_BIN" "${line[@]}"
+	wait_for 30 ran 4
+	kill $!
+	wait $! || true
+	: >go
+	run -0 --separate-stderr ringfs "${line[@]}"
+	[ "$(xargs <<<"$output")" = 'A/jan A/feb B/jan B/feb' ]
+}
+
+@test "without -S, --env refuses a named queue and an unset variable, and creates no queue" {
+	batch_node
+	export RATE=1
+	run -64 ringfs map -Q q --env RATE echo ::: a
+	[[ $output == *"--env needs -S"* ]]
+	RINGFS_QUEUE=q run -64 ringfs map --env RATE echo ::: a
+	run -64 ringfs map --env UNSET echo ::: a
+	[[ $output == *"--env UNSET: no such variable"* ]]
+	[ -z "$(ls a/mnt/queues)" ]
+	run -0 ringfs map -Q '' --env RATE echo ::: a
+}

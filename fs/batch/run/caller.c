@@ -206,15 +206,26 @@ static int handle_io(const struct pollfd p[2])
 
 /* ---- The job ---- */
 
-static void add_variable(struct job *job, const char *name)
+static void add_variable(const char *verb, struct job *job, const char *name)
 {
 	if (getenv(name) == NULL || strchr(name, '=') != NULL)
-		cli_usage(caller.verb,
-			  "--env %s: no such variable is exported here", name);
+		cli_usage(verb, "--env %s: no such variable is exported here",
+			  name);
 	char *pair = xasprintf("%s=%s", name, getenv(name));
 
 	strings_add(&job->variables, pair, strlen(pair));
 	free(pair);
+}
+
+void caller_digest_variables(const char *verb, const struct remote *r,
+			     char out[ID_SIZE])
+{
+	struct job job = {0};
+
+	for (size_t i = 0; i < r->variables.n; i++)
+		add_variable(verb, &job, r->variables.words[i]);
+	job_digest_variables(&job, out);
+	job_finish(&job);
 }
 
 static void set_dir(struct job *job, const char *given)
@@ -240,7 +251,7 @@ static void make_job(struct job *job, const struct cli *c,
 	for (char *const *word = c->argv; *word != NULL; word++)
 		strings_add(&job->arguments, *word, strlen(*word));
 	for (size_t i = 0; i < r->variables.n; i++)
-		add_variable(job, r->variables.words[i]);
+		add_variable(c->verb, job, r->variables.words[i]);
 	for (size_t i = 0; i < r->base_files.n; i++)
 		basefile_add(c->verb, job, r->base_files.words[i]);
 }
@@ -418,11 +429,10 @@ bool caller_has_hosts(const struct cli *c, const struct remote *r)
 {
 	bool has_hosts = remote_has_hosts(r);
 
-	if (!has_hosts &&
-	    (r->base_files.n + r->variables.n + r->logins.port > 0 ||
-	     r->cwd != NULL || r->logins.ssh != NULL))
-		cli_usage(c->verb, "--workdir, --basefile, --env, --ssh and "
-				   "--port need -S");
+	if (!has_hosts && (r->base_files.n + r->logins.port > 0 ||
+			   r->cwd != NULL || r->logins.ssh != NULL))
+		cli_usage(c->verb,
+			  "--workdir, --basefile, --ssh and --port need -S");
 	if (!has_hosts && r->logins.outage_ms != 0)
 		cli_usage(c->verb, "--outage needs -S; for a mounted ring, see "
 				   "'ringfs mount --lease'");

@@ -153,7 +153,7 @@ has_no_job() { # K
 	[[ $output == *"cannot begin with a dash"* ]]
 	run -64 as_ann ringfs map -S 'n1;x' echo
 	run -64 as_ann ringfs map -S 0/n1 echo
-	run -64 as_ann ringfs map --env V echo
+	run -64 as_ann ringfs map --basefile items echo
 	printf '# mine\r\n2/n2 # two\r\n\r\n' >hosts
 	run -1 --separate-stderr as_ann ringfs map --sshloginfile hosts -k --tag --attempts 1 \
 		-- sh -c 'echo "$1"; echo err >&2; exit "$1"' sh <<<$'0\n3'
