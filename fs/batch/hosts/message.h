@@ -24,7 +24,7 @@
 #define WORK_FREE_MIB  64 /* free space needed to store output */
 #define COUNT_UNKNOWN  UINT_MAX
 /* Size of the body of FRAME_VIEW. All zeros means that no reader has sent one. */
-#define VIEW_BYTES 25
+#define VIEW_BYTES 26
 
 enum frame {
 	/* To the agent. */
@@ -92,6 +92,8 @@ enum frame {
 #define READ_RESUMED 1 /* this reader takes over from an earlier one */
 #define READ_FRESH   2 /* act as if --fresh had been given */
 #define READ_STOPPED 4 /* the last run was stopped, as by ^C */
+/* --fresh will stop the workers of a detached run, unless the batch is running. */
+#define READ_OLD_WORKERS 8
 
 enum goal {
 	GOAL_UP,

@@ -938,12 +938,25 @@ void plan_failed(struct plan *p, size_t host, const char *why,
 			: UINT64_MAX);
 }
 
+static bool has_kept_workers(const struct plan *p, size_t host)
+{
+	return is_in(p, host, PARTICIPATING) &&
+	       p->hosts[host].report.state == STATE_RUNNING &&
+	       !p->hosts[host].report.has_new_keeper;
+}
+
+bool plan_has_kept_workers(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (has_kept_workers(p, i))
+			return true;
+	return false;
+}
+
 void plan_stop_old_workers(struct plan *p)
 {
 	for (size_t i = 0; i < p->n_hosts; i++) {
-		if (!is_in(p, i, PARTICIPATING) ||
-		    p->hosts[i].report.state != STATE_RUNNING ||
-		    p->hosts[i].report.has_new_keeper)
+		if (!has_kept_workers(p, i))
 			continue;
 		p->hosts[i].old_workers = OLD_WORKERS_ASKED;
 		p->hosts[i].works = false;

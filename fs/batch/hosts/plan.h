@@ -190,6 +190,8 @@ void plan_failed(struct plan *p, size_t host, const char *why,
  * no item until plan_has_old_workers() is false. */
 void plan_stop_old_workers(struct plan *p);
 bool plan_has_old_workers(const struct plan *p);
+/* Return whether plan_stop_old_workers() would stop any. */
+bool plan_has_kept_workers(const struct plan *p);
 /* The reader has checked the queue, and workers may start. */
 void plan_admitted(struct plan *p);
 /* End this caller's part in the batch, for example with END_REMOVE or

@@ -28,7 +28,8 @@ struct finding {
 struct review {
 	struct tracker *tracker;
 	const struct paths *paths; /* NULL: files are not compared */
-	/* Set only is_fresh, retries_failed and began_us in this view. */
+	/* Set only is_fresh, retries_failed, began_us and had_old_workers in this
+	 * view. */
 	struct reuse_view view;
 	/* With `map -S`, saves the view in the invoking process or, after a
 	 * takeover, restores it from there; see run/batch.h. Otherwise NULL. */

@@ -69,6 +69,9 @@ struct reuse_view {
 	uint64_t ended_us;
 	/* The cluster's last token at a time when the batch was idle, or 0. */
 	uint64_t idle_token;
+	/* The queue had workers of a detached run, which `map -S --fresh` stops
+	 * unless is_running. */
+	bool had_old_workers;
 };
 
 /* Return the role of a per-item file, given its states before and after the

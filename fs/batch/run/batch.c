@@ -430,6 +430,20 @@ static void open_queue(struct map *m)
 	advance_phase(m, rc);
 }
 
+static void inspect_queue(struct map *m)
+{
+	const struct batch_caller *caller = m->batch->caller;
+	struct reuse_view *view = &m->results.review.view;
+
+	/* Count the workers first, because the caller stops them when it gets the view. */
+	view->had_old_workers = caller != NULL && caller->has_old_workers &&
+				!m->tracker.counts.lacks_workers;
+	int rc = review_read_initial_state(&m->results.review);
+
+	m->core.replaces_workers = view->had_old_workers && !view->is_running;
+	advance_phase(m, rc);
+}
+
 static void collect(struct map *m)
 {
 	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
@@ -460,7 +474,7 @@ static void perform(struct map *m, enum batch_action action)
 		open_queue(m);
 		break;
 	case BATCH_INSPECT:
-		advance_phase(m, review_read_initial_state(&m->results.review));
+		inspect_queue(m);
 		break;
 	case BATCH_REVIEW:
 		advance_phase(m, review_batch(&m->results.review));

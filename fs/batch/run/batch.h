@@ -53,8 +53,9 @@ struct batch_caller {
 	uint64_t (*pull)(struct flow *flow, const char *node,
 			 const struct bytes_in *location);
 	int fd;
-	bool is_resumed;  /* this reader takes over from an earlier one */
-	bool was_stopped; /* the previous run was stopped, as by ^C */
+	bool is_resumed;      /* this reader takes over from an earlier one */
+	bool was_stopped;     /* the previous run was stopped, as by ^C */
+	bool has_old_workers; /* see READ_OLD_WORKERS */
 };
 
 struct batch {

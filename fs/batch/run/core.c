@@ -98,8 +98,10 @@ static enum batch_action decide_guarding(struct batch_core *b)
 	if (b->guard.due_ms == 0)
 		b->guard.due_ms = f->now_ms + GUARD_MS;
 	bool is_due = f->now_ms >= b->guard.due_ms;
-	bool may_join = is_due && !f->counts->lacks_workers && !f->is_closed &&
-			!b->has_other_jobs;
+	bool has_workers = !f->counts->lacks_workers ||
+			   (b->replaces_workers && !b->config.drops_foreign);
+	bool may_join =
+		is_due && has_workers && !f->is_closed && !b->has_other_jobs;
 	bool may_refuse = is_due || (b->has_other_jobs && f->tasks->n > 0);
 	enum batch_notice notice =
 		b->has_other_jobs ? NOTICE_OTHER_JOBS : NOTICE_GUARDING;

@@ -147,6 +147,9 @@ struct batch_core {
 	/* The user has not named the queue, and it has unfinished jobs that no
 	 * `map` submitted. Set this in BATCH_OPEN and BATCH_COMPARE. */
 	bool has_other_jobs;
+	/* This run has stopped the queue's workers only to replace them, so its keys
+	 * are not abandoned. Set this in BATCH_INSPECT. */
+	bool replaces_workers;
 
 	/* Private to core.c. */
 	struct batch_facts facts;

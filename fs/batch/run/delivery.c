@@ -43,8 +43,11 @@ void delivery_begin(struct delivery *d, struct buf *body)
 	bool was_stopped =
 		!d->has_view && count_hosts(d->plan, STATE_PAUSED) >
 					count_hosts(d->plan, STATE_RUNNING);
+	bool has_old_workers = d->plan->may_start_over && !was_stopped &&
+			       plan_has_kept_workers(d->plan);
 
 	buf_u8(body, (is_resumed ? READ_RESUMED : 0) |
+			     (has_old_workers ? READ_OLD_WORKERS : 0) |
 			     (was_stopped ? READ_STOPPED : 0) |
 			     (d->starts_over ? READ_FRESH : 0));
 	buf_put(body, d->view, VIEW_BYTES);

@@ -71,12 +71,14 @@ static void share_view(struct reuse_view *view)
 		view->began_us = began_us - (uint64_t)view->skew_us;
 		view->ended_us = bytes_u64(&first);
 		view->idle_token = bytes_u64(&first);
+		view->had_old_workers = bytes_u8(&first) != 0;
 		return;
 	}
 	buf_u8(&b, view->is_running);
 	buf_u64(&b, view->began_us + (uint64_t)view->skew_us);
 	buf_u64(&b, view->ended_us);
 	buf_u64(&b, view->idle_token);
+	buf_u8(&b, view->had_old_workers);
 	put_frame(FRAME_VIEW, &b);
 }
 
@@ -143,7 +145,7 @@ static int run_reader(struct cli *c, struct batch *b)
 	static struct batch_caller caller = {
 		put_part,    end_result,    has_result, share_view,
 		send_status, read_receipts, warn,	pull,
-		-1,	     false,	    false};
+		-1,	     false,	    false,	false};
 	static struct input input = {.fd = STDIN_FILENO};
 	struct bytes_in length = bytes_in_of(request, 4);
 
@@ -155,6 +157,7 @@ static int run_reader(struct cli *c, struct batch *b)
 	caller.fd = wire.in;
 	caller.is_resumed = (request[0] & READ_RESUMED) != 0;
 	caller.was_stopped = (request[0] & READ_STOPPED) != 0;
+	caller.has_old_workers = (request[0] & READ_OLD_WORKERS) != 0;
 	b->is_fresh |= (request[0] & READ_FRESH) != 0;
 	input.verb = c->verb;
 	b->input = &input;

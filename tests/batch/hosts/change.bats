@@ -249,3 +249,42 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	wait $!
 	[ "$(<out)" = 'result of 1' ]
 }
+
+@test "--fresh repeats a detached run that ends between two logins, although its queue has another job" {
+	local queue=/home/ann/.local/state/ringfs-up/n1/mnt/queues/q
+	logins 2
+	make_job 1
+	cat >via <<-'EOF'
+		while [ "$1" = n2 ] && [ -e slow ]; do sleep 0.1; done
+		exec ssh "$1" sh
+	EOF
+	as_ann ringfs up n1 n2
+	local line=(--ssh 'sh via' -Q q -k -j2 ./job ::: 1 2)
+	start_as_ann /dev/null first ringfs map -S n1 "${line[@]}"
+	wait_for 60 has_lines 2 starts
+	hang_up $!
+	ann_on 1 ringfs submit -Q q --at +1h later
+	: >slow
+	start_as_ann /dev/null out ringfs map -S n1,n2 --fresh "${line[@]}"
+	wait_for 60 ann_on 1 sh -c 'grep -e --fresh /var/tmp/ringfs-*/job'
+	rm hold
+	wait_for 60 ann_on 1 ls $queue/done/{1,2}
+	rm slow
+	wait $! || fail "$(<out.err)"
+	[ "$(<out)" = "$(results 2)" ]
+	has_lines 4 starts
+}
+
+@test "--fresh with a shorter input does not run the items that a stopped run has left in a named queue" {
+	logins 1
+	make_job 1
+	as_ann ringfs up n1
+	start_as_ann /dev/null first ringfs map -S n1 -Q q -j1 ./job ::: 1 2
+	wait_for 60 has_lines 1 starts
+	wait_for 60 ann_on 1 sh -c 'ringfs list -Q q | grep -x 2'
+	signal_job TERM $!
+	wait $! || true
+	rm hold
+	run -78 as_ann ringfs map -S n1 -Q q --fresh ./job ::: 1
+	[ "$(wc -l <starts)" = 1 ]
+}
