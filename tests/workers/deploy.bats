@@ -126,6 +126,68 @@ ship_leaves_a_child() {
 	done
 }
 
+# Make `applets` a directory with BusyBox's tools, and `gnu` one without tools.
+make_toolsets() {
+	need busybox
+	mkdir gnu applets
+	busybox --install -s applets
+}
+
+@test "worker.sh fails a job that exits with 0 at its time limit, and stops its children" {
+	make_toolsets
+	cat >bin/ship <<-'EOT'
+		#!/bin/sh
+		[ "${1##*/}" = late ] || exit 0
+		sleep 600 &
+		trap 'wait; sleep 0.2; : >cleaned; exit 0' TERM
+		: >busy
+		wait
+	EOT
+	for tools in gnu applets; do
+		submit "$Q" quick
+		SHIP_TIMEOUT=10m PATH=$PWD/$tools:$PATH deploy 'test -e "$Q/done/quick"' process sh worker.sh
+		rm "$Q/done/quick"
+		for limit in 1 1.5s; do
+			submit "$Q" late
+			SHIP_TIMEOUT=$limit PATH=$PWD/$tools:$PATH deploy 'test -e "$Q/parked/late"' process sh worker.sh
+			# On a loaded machine, the limit can expire before the job has set its trap.
+			[ ! -e busy ] || [[ $(attribute "$Q" late error) == 'ship exited with status 124'* ]]
+			[ ! -e busy ] || rm cleaned
+			rm "$Q/parked/late"
+		done
+	done
+}
+
+@test "a stopped worker.sh lets its job clean up, and then kills the rest, with each toolset" {
+	make_toolsets
+	cat >bin/ship <<-'EOT'
+		#!/bin/sh
+		trap 'sleep 0.2; echo TERM >>signals; exit 0' TERM
+		sh -c 'trap "" TERM; echo $$ >busy; exec sleep 600' &
+		wait
+	EOT
+	submit "$Q" long
+	for tools in gnu applets; do
+		PATH=$PWD/$tools:$PATH deploy 'test -s busy' process sh worker.sh
+		wait_for 10 gone "$(<busy)"
+		wait_for 10 test -e "$Q/recover/long"
+		has_failures "$Q" long 0
+	done
+	[ "$(xargs <signals)" = 'TERM TERM' ]
+}
+
+@test "worker.sh exits on a SIGTERM that arrives just after it has forked a job" {
+	need dash busybox
+	submit "$Q" long
+	for shell in dash 'busybox sh'; do
+		# shellcheck disable=SC2086
+		deploy 'test -e busy' process env LD_PRELOAD="$TOOLS/../shim/slow_fork.so" \
+			RINGFS_FORKED=busy $shell worker.sh
+		wait_for 10 test -e "$Q/recover/long"
+		has_failures "$Q" long 0
+	done
+}
+
 @test "worker.py reports errors and survives deploys" {
 	need python3
 	check_worker 'CalledProcessError(7' python3 worker.py
