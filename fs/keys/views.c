@@ -321,6 +321,7 @@ static void open_offered(struct call *c)
 {
 	bool reads = (c->fi.flags & O_ACCMODE) == O_RDONLY;
 
+	worker_on_open(c->handle);
 	if (reads && ring_find_id(c->tree->ring, c->id) == NULL)
 		worker_open_late(c);
 	else

@@ -413,6 +413,47 @@ survives_restarts() { # DIR [OPTION]...
 	done
 }
 
+@test "a worker can lock its note after the thread that opened or took the key has ended" {
+	need python3
+	mkdir queues/q
+	cd queues/q
+	cat >"$T/pool.py" <<-'EOF'
+		import fcntl, os, subprocess, sys, threading, time
+
+		def in_thread(function):
+		    result = []
+		    thread = threading.Thread(target=lambda: result.append(function()))
+		    thread.start()
+		    thread.join()
+		    while os.path.exists(f"/proc/self/task/{thread.native_id}"):
+		        time.sleep(0.01)
+		    return result[0]
+
+		name, taker, scratch = sys.argv[1:]
+		fd = in_thread(lambda: os.open(name, os.O_RDONLY if "/" in name else os.O_RDWR))
+		if taker == "child":
+		    subprocess.run(["flock", "0"] if "/" in name else ["head", "-n1"], stdin=fd, check=True)
+		elif name != "next":
+		    in_thread(lambda: fcntl.flock(fd, fcntl.LOCK_EX) if "/" in name else os.read(fd, 4096))
+		path = os.getxattr("owned/k", "user.ring.path")
+		with open(path) as note:
+		    fcntl.flock(note, fcntl.LOCK_EX | fcntl.LOCK_NB)
+		open(f"{scratch}/locked", "w").close()
+		open(f"{scratch}/go").read()
+		os.unlink(path)
+	EOF
+	mkfifo "$T/go"
+	for how in {take,recover/k}:{thread,child} next:thread; do
+		touch submit/k
+		wait_for 10 test -e recover/k
+		spawn python3 "$T/pool.py" "${how%:*}" "${how#*:}" "$T"
+		wait_for 10 rm "$T/locked"
+		run -1 flock -n "$(attribute path owned/k)" true
+		: >"$T/go"
+		wait $!
+	done
+}
+
 @test "a job can lock its note if its worker was idle during an upgrade" {
 	wait_for 10 test -e take
 	exec 7<>take
