@@ -51,20 +51,21 @@ int quota_take(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
 		return 0;
 	const struct quota *q = find(t, uid);
 
-	if (!fits(q == NULL ? 0 : q->n_files, n_files, QUOTA_FILES) ||
+	if (!quota_has_files_left(t, uid, n_files) ||
 	    !fits(q == NULL ? 0 : q->n_bytes, n_bytes, QUOTA_BYTES) ||
-	    !fits(t->n_quota_files, n_files, QUOTA_ALL_FILES) ||
 	    !fits(t->n_quota_bytes, n_bytes, QUOTA_ALL_BYTES))
 		return -ENOSPC;
 	quota_keep(t, uid, n_files, n_bytes);
 	return 0;
 }
 
-size_t quota_n_files(const struct tree *t, uid_t uid)
+bool quota_has_files_left(const struct tree *t, uid_t uid, size_t n)
 {
 	const struct quota *q = find(t, uid);
 
-	return q != NULL ? q->n_files : 0;
+	return tree_is_owner(t, uid) ||
+	       (fits(q == NULL ? 0 : q->n_files, n, QUOTA_FILES) &&
+		fits(t->n_quota_files, n, QUOTA_ALL_FILES));
 }
 
 void quota_give(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)

@@ -27,8 +27,8 @@ int quota_take(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes);
  * allowed. */
 void quota_keep(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes);
 
-/* Return the number of open files that are counted for uid. */
-size_t quota_n_files(const struct tree *t, uid_t uid);
+/* Return whether uid could open n more files. */
+bool quota_has_files_left(const struct tree *t, uid_t uid, size_t n);
 
 /* Subtract files and bytes. */
 void quota_give(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes);
