@@ -9,6 +9,7 @@ struct ring;
 
 struct ring_replicas {
 	uint32_t n_diverged;
+	bool is_split; /* other nodes follow a fork of the log */
 	/* The diverged nodes and the remedy, or "". */
 	char reason[RING_ERRMSG_SIZE];
 };

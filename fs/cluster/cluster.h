@@ -19,7 +19,7 @@
  *	weight, vnodes, keys   decimal digits
  *	level                  "LEVEL BOOT": the highest feature level that it
  *			       understands, and the start that says so
- *	clock                  "ORIGIN BOOT": see cluster_say_clock()
+ *	clock                  "ORIGIN BOOT EPOCH": see cluster_say_clock()
  *	full                   "1 BOOT" while it cannot save values and events
  *	role                   voter, standby or client
  *	stall                  "CAUSE BOOT": an enum ring_stall
@@ -143,8 +143,10 @@ uint32_t cluster_say_workers(struct cluster *c, uint64_t now_ms, uint32_t n);
 /* Publish this node's wall clock, as the time at which the log's time was 0 by
  * that clock. All nodes know the log's time, so their origins differ as their
  * clocks do, and an origin changes only when its clock is set or drifts. log_ms is
- * the log's time at now_ms. */
-void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms);
+ * the log's time at now_ms. epoch is that of this node in the log (struct ring_node), by
+ * which others can tell if it has started in a fork. */
+void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms,
+		       uint64_t epoch);
 /* Stop comparing clocks, because this node's log is not that of the others. */
 void cluster_withdraw_clock(struct cluster *c);
 

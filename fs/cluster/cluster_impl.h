@@ -28,6 +28,7 @@ struct cluster {
 	uint64_t workers_ms;	/* when a new number is published; 0: none */
 	uint64_t say_ms;	/* earliest time of the next cluster_say() */
 	int64_t origin_ms;	/* of the clock, as published; 0: none yet */
+	uint64_t clock_epoch;	/* published with origin_ms */
 	uint64_t clock_look_ms; /* when the clock is looked at again */
 	bool is_watched;	/* on_member is called */
 	void (*close_cb)(void *data);

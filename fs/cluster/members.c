@@ -15,7 +15,7 @@
 #define PUBLISH_INTERVAL_MS 1000
 #define TAG_TRAIT_SIZE	    16
 #define LEVEL_SIZE	    32
-#define CLOCK_SIZE	    40
+#define CLOCK_SIZE	    56
 #define CLOCK_STEP_MS	    500 /* a smaller change of the clock is not published */
 #define CLOCK_MAX_MS	    ((int64_t)1 << 60)
 
@@ -107,8 +107,9 @@ static void read_clock_offset(const struct cluster *c,
 	int64_t origin_ms = strtoll(text, &end, 10);
 
 	out->has_clock = m->state == MEMBER_ALIVE && c->origin_ms != 0 &&
-			 *end == ' ' && strtoul(end, NULL, 10) == m->boot &&
+			 *end == ' ' && strtoul(end, &end, 10) == m->boot &&
 			 origin_ms > -CLOCK_MAX_MS && origin_ms < CLOCK_MAX_MS;
+	out->clock_epoch = strtoull(end, NULL, 10);
 	out->clock_ms = out->has_clock ? origin_ms - c->origin_ms : 0;
 }
 
@@ -278,7 +279,8 @@ uint32_t cluster_say_workers(struct cluster *c, uint64_t now_ms, uint32_t n)
 	return UINT32_MAX;
 }
 
-void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)
+void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms,
+		       uint64_t epoch)
 {
 	char text[CLOCK_SIZE];
 
@@ -288,13 +290,15 @@ void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)
 	int64_t origin_ms = (int64_t)(wall_us() / 1000) -
 			    (int64_t)(log_ms + (boot_ms() - now_ms));
 
-	if (llabs(origin_ms - c->origin_ms) < CLOCK_STEP_MS)
+	if (llabs(origin_ms - c->origin_ms) < CLOCK_STEP_MS &&
+	    epoch == c->clock_epoch)
 		return;
-	int n = snprintf(text, sizeof(text), "%" PRId64 " %" PRIu32, origin_ms,
-			 c->config.gossip.boot);
+	int n = snprintf(text, sizeof(text), "%" PRId64 " %" PRIu32 " %" PRIu64,
+			 origin_ms, c->config.gossip.boot, epoch);
 
 	gossip_say(c->gossip, "clock", text, (size_t)n);
 	c->origin_ms = origin_ms;
+	c->clock_epoch = epoch;
 }
 
 void cluster_withdraw_clock(struct cluster *c)

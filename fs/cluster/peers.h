@@ -96,6 +96,8 @@ struct peer {
 	/* By how much its wall clock is ahead of this node's. Only known of
 	 * members that are alive. */
 	int64_t clock_ms;
+	/* Its epoch in the log that it follows. Releases before 1.11.0 publish none. */
+	uint64_t clock_epoch;
 	bool has_clock;
 };
 

@@ -112,9 +112,10 @@ static bool has_abandoned_log(const struct node *n)
 static void say_clock(struct node *n, uint64_t run_ms)
 {
 	uint64_t log_ms = ring_log_ms(n->ring);
+	const struct ring_node *self = ring_node(n->ring, ring_self(n->ring));
 
-	if (log_ms != 0 && ring_is_shown(n->ring))
-		cluster_say_clock(n->cluster, run_ms, log_ms);
+	if (log_ms != 0 && self != NULL && ring_is_shown(n->ring))
+		cluster_say_clock(n->cluster, run_ms, log_ms, self->epoch);
 	else if (n->has_news && has_abandoned_log(n))
 		cluster_withdraw_clock(n->cluster);
 }

@@ -178,6 +178,10 @@ static uint64_t find_skew(const struct facts *f, const struct peer **behind,
 			  const struct peer **ahead)
 {
 	*behind = *ahead = NULL;
+	/* Clocks are published relative to the time of the log, and each fork has
+	 * its own. */
+	if (f->replicas.is_split)
+		return 0;
 	for (const struct peer *p = f->peers;
 	     p != NULL && p < f->peers + f->n_peers; p++) {
 		if (!p->has_clock)

@@ -57,6 +57,7 @@ static void describe_fork(const struct ring *r, struct ring_replicas *out)
 				   : NULL;
 
 	out->n_diverged = 1;
+	out->is_split = true;
 	(void)snprintf(
 		out->reason, sizeof(out->reason),
 		"the cluster has split after a state was rolled back: %.100s "

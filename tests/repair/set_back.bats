@@ -256,8 +256,8 @@ signal_nodes() { # SIGNAL ID...
 	has_note n2 precious
 }
 
-@test "holes 21: two leaders whose logs both had members keep serving, and report the fork" {
-	local id patient=(--op-timeout 30s) # A claim may have to wait for an election.
+# In the snapshot, n1 is the only voter, but has had another member.
+snapshot_sole_voter() {
 	hosts 3
 	member 1
 	member 2
@@ -265,6 +265,11 @@ signal_nodes() { # SIGNAL ID...
 	stop_node n2
 	wait_for 20 voters n1 1
 	snapshot n1
+}
+
+@test "holes 21: two leaders whose logs both had members keep serving, and report the fork" {
+	local id patient=(--op-timeout 30s) # A claim may have to wait for an election.
+	snapshot_sole_voter
 	back 2 "${patient[@]}"
 	member 3 "${patient[@]}"
 	for id in n2 n3; do wait_for 20 voters $id 3; done
@@ -293,6 +298,24 @@ signal_nodes() { # SIGNAL ID...
 	[[ $output == *'any changes that they lack'*'Keep the folder'* ]]
 	start_plain 1
 	is_whole precious
+}
+
+@test "a node that starts in a fork raises no clock_skew while the other part counts it as up" {
+	local id
+	MEMBER_ARGS=(--lease 60s)
+	snapshot_sole_voter
+	back 2
+	member 3
+	for id in n2 n3; do wait_for 20 voters $id 3; done
+	wait_for 40 compares_clocks n2 'n1 n2 n3'
+	sleep 3 # The time of the restored log is that far behind.
+	cut_power n1
+	set_back n1
+	start_plain 1
+	for id in n1 n2 n3; do wait_for 60 has_condition $id replicas_diverged; done
+	wait_for 40 compares_clocks n1 n1
+	wait_for 40 compares_clocks n2 'n2 n3'
+	run -1 grep 'clocks differ.*n1' "$(log_of n1)" "$(log_of n2)" "$(log_of n3)"
 }
 
 @test "holes 21: voters that start beside a fork with a new member elect their own leader" {

@@ -403,8 +403,14 @@ static void test_clocks(void)
 	check_has(&f, "index.html",
 		  "clocks differ: node2 is 101 s ahead of node1");
 	check_has(&f, "metrics.prom", "\nringfs_clock_skew_seconds 101.000\n");
+	f.replicas.is_split = true;
+	facts_put_clock_reason(&f, &reason);
+	check_int(reason.len, 0);
+	check_has(&f, "metrics.prom", "\nringfs_clock_skew_seconds 0.000\n");
 	free_facts(&f);
-	ok("clocks that differ by two seconds are named");
+	ok("clocks that differ by two seconds are named, unless the cluster "
+	   "has "
+	   "split");
 }
 
 int main(void)
