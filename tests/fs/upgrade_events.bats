@@ -27,6 +27,27 @@ local_teardown() {
 	output_is <<<'DELETE ends DELETE last'
 }
 
+@test "a watch in ctl reports a removal once, whether it happens before or during an upgrade" {
+	local queue fd readers=()
+	for queue in before during; do
+		ringfs queue -m "$(mnt n1)" $queue attempts=1
+		exec {fd}<>"$(mnt n1)/queues/$queue/ctl"
+		echo watch >&$fd
+		cat <&$fd >$queue 3>&- &
+		readers+=($!)
+		exec {fd}<&-
+		wait_for 10 grep -q ^counts $queue
+	done
+	ringfs queue -m "$(mnt n1)" --remove before
+	wait_for 10 grep -qx removed before
+	wait_for 10 test -d "$(mnt n2)/queues/during"
+	during_upgrade ringfs queue -m "$(mnt n2)" --remove during
+	wait_for 10 grep -qx removed during
+	stop_node n1
+	wait "${readers[@]}" || true
+	[ "$(grep -cx removed before during | xargs)" = 'before:1 during:1' ]
+}
+
 @test "jobs that are submitted or taken during an upgrade raise events in their queue" {
 	check_queue_events
 }
