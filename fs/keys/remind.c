@@ -69,6 +69,12 @@ void remind_on_change(struct tree *t, const struct ring_change *change)
 		remind_after(t, change->key->id, t->remind_ms);
 }
 
+/* Only `once --every` sets retain_s, on its runs and on their retirement markers. */
+bool remind_ignores(const struct ring_key *key)
+{
+	return ring_key_is_once(key) && ring_rare(key->extra)->retain_s != 0;
+}
+
 static bool may_have_watchers(const struct tree *t, uint32_t queue)
 {
 	return queue == RING_TOP || tree_known(t, queue, TREE_RECOVER) != NULL;
@@ -125,7 +131,8 @@ static void send_reminder(struct tree *t, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
-	if (key == NULL || !may_have_watchers(t, key->queue))
+	if (key == NULL || remind_ignores(key) ||
+	    !may_have_watchers(t, key->queue))
 		schedule_remove(&t->reminders->schedule, id);
 	else if (ring_shows(t->ring, key, RING_VIEW_RECOVER))
 		tree_repeat_in(t, key->queue, TREE_RECOVER, key->name);

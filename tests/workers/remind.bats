@@ -34,6 +34,14 @@ has_no_keys() {
 	[ -z "$(ls "$M/keys")" ]
 }
 
+has_creates() { # KEY N: at least so many
+	(($(grep -cx "$1 CREATE" events) >= $2))
+}
+
+has_level() {
+	(($(ringfs status --json | jq .level) >= 3))
+}
+
 has_repeats() { # KEY
 	[[ $(events_of "$1") == *'CREATE CLOSE_WRITE CREATE CLOSE_WRITE'* ]]
 }
@@ -68,6 +76,30 @@ has_repeats() { # KEY
 		wait_for 40 has_repeats $key
 	done
 	[ -z "$(events_of taken)" ]
+}
+
+@test "a run of once --every raises no CLOSE_WRITE and no reminders, unlike other keys" {
+	local alike=alike@2027-01-05_1d run
+	one_node --remind 1s
+	wait_for 20 has_level
+	listen recover
+	run -1 ringfs once --every 366d backup -- false
+	run=$(ls "$M/keys")
+	wait_for 20 has_events "$run" CREATE
+	wait_for 20 test -e "$M/recover/$run"
+	run -1 ringfs once single -- false
+	touch "$M/submit/$alike"
+	wait_for 20 has_creates single 4
+	wait_for 20 has_creates $alike 3
+	has_repeats single
+	has_repeats $alike
+	# One CREATE for the first attempt, and one for the retry.
+	[[ $(events_of "$run") =~ ^CREATE( CREATE)?$ ]]
+
+	ringfs history --retire backup
+	touch "$M/submit/last"
+	wait_for 20 has_repeats last
+	run ! grep '^backup@.*CLOSE_WRITE' events
 }
 
 @test "a watch on a persistent mount gets reminders from a daemon that adds --remind" {
