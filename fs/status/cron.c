@@ -31,7 +31,7 @@ struct cron_run {
 };
 
 struct cron_job {
-	struct cron_run *runs[2]; /* index: is_done; newest slot first */
+	struct cron_run *runs[2]; /* index: is_done; see newest_first() */
 	uint64_t last_success_s;
 	uint64_t renewed_ms; /* log time of this node's last renewal request */
 	uint32_t payer;	     /* user charged for the first run seen */
@@ -83,14 +83,27 @@ find_or_add_job(struct cron *c, const struct ring_key *key, struct slot *slot)
 	return job;
 }
 
+static uint64_t run_time_s(const struct cron_run *run)
+{
+	return slot_run_time_s(run->slot, run->created_s);
+}
+
+static int newest_first(const struct cron_run *a, const struct cron_run *b)
+{
+	uint64_t a_s = run_time_s(a), b_s = run_time_s(b);
+
+	if (a_s != b_s)
+		return a_s > b_s ? -1 : 1;
+	return (a->id < b->id) - (a->id > b->id);
+}
+
 /* Add run to its job's list, at its sorted position if is_in_order. The search is
- * short, because a new run usually has the newest slot. */
+ * short, because a new run is usually the newest. */
 static void insert_run(struct cron_run *run, bool is_in_order)
 {
 	struct cron_run **list = &run->job->runs[run->is_done], *at = *list;
 
-	while (is_in_order && at != NULL &&
-	       at->slot.begin_s > run->slot.begin_s)
+	while (is_in_order && at != NULL && newest_first(at, run) < 0)
 		at = at->next;
 	if (at != NULL)
 		DL_PREPEND_ELEM(*list, at, run);
@@ -182,12 +195,6 @@ static void index_view(struct cron *c, const struct ring *r, uint32_t queue,
 }
 
 /* The keys come in no order, so the lists are sorted afterwards. */
-static int newest_first(const struct cron_run *a, const struct cron_run *b)
-{
-	return (a->slot.begin_s < b->slot.begin_s) -
-	       (a->slot.begin_s > b->slot.begin_s);
-}
-
 static void sort_runs(struct cron_run **list)
 {
 	DL_SORT(*list, newest_first);
@@ -261,27 +268,29 @@ static struct slot effective_slot(const struct cron_run *run, uint64_t now_s)
 	return slot_at(run->created_s + every_s, every_s);
 }
 
-/* Return when the effective slot of run begins. Returns 0 if that is in the
+/* Return the time of run in its effective slot. Returns 0 if that is in the
  * future too: the leader's clock was also ahead, so the time of the run is
  * unknown. */
-static uint64_t effective_begin_s(const struct cron_run *run, uint64_t now_s)
+static uint64_t effective_time_s(const struct cron_run *run, uint64_t now_s)
 {
 	struct slot slot = effective_slot(run, now_s);
 
-	return slot_is_future(slot, now_s) ? 0 : slot.begin_s;
+	return slot_is_future(slot, now_s)
+		       ? 0
+		       : slot_run_time_s(slot, run->created_s);
 }
 
 static bool is_later(const struct cron_run *a, const struct cron_run *b,
 		     uint64_t now_s)
 {
-	uint64_t a_s = effective_begin_s(a, now_s);
-	uint64_t b_s = effective_begin_s(b, now_s);
+	uint64_t a_s = effective_time_s(a, now_s);
+	uint64_t b_s = effective_time_s(b, now_s);
 
 	return a_s != b_s ? a_s > b_s : a->id > b->id;
 }
 
-/* Return the run that determines the state of job. It is the one with the newest
- * slot, unless that slot lies in the future. */
+/* Return the run that determines the state of job. It is the newest one, unless
+ * its slot lies in the future. */
 static const struct cron_run *last_run(const struct cron_job *job,
 				       uint64_t now_s)
 {
@@ -315,12 +324,28 @@ static bool has_retirement_marker(const struct ring *r,
 	return is_valid;
 }
 
-/* Releases before 1.6.0 mark only the newest slot, even if it is in the future. */
+/* Return the slot of job that begins last. No slot begins after the time of its run, so
+ * the search is short. */
+static struct slot newest_slot(const struct cron_job *job)
+{
+	struct slot newest = newest_run(job)->slot;
+
+	for (size_t i = 0; i < 2; i++)
+		for (const struct cron_run *run = job->runs[i];
+		     run != NULL && run_time_s(run) > newest.begin_s;
+		     run = run->next)
+			if (run->slot.begin_s > newest.begin_s)
+				newest = run->slot;
+	return newest;
+}
+
+/* Older releases may have marked only the slot that begins last: those before 1.6.0
+ * even if it is in the future, and those before 1.11.0 after a change of the period. */
 static bool is_retired(const struct ring *r, const struct cron_job *job,
 		       const struct cron_run *last)
 {
 	return has_retirement_marker(r, job, last->slot, last) ||
-	       has_retirement_marker(r, job, newest_run(job)->slot, last);
+	       has_retirement_marker(r, job, newest_slot(job), last);
 }
 
 /* Count the runs that were skipped for overlap since the run `running` began. */

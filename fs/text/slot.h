@@ -44,6 +44,17 @@ static inline uint64_t slot_end_s(struct slot s)
 	return s.begin_s + s.every_s;
 }
 
+/* Return the time by which a job's runs are ordered: when the run of s was
+ * created, limited to s. Runs of one period are then in the order of their
+ * slots. The first run of a longer period follows the old ones, although its
+ * slot began before theirs. */
+static inline uint64_t slot_run_time_s(struct slot s, uint64_t created_s)
+{
+	if (created_s < s.begin_s)
+		return s.begin_s;
+	return created_s < slot_end_s(s) ? created_s : slot_end_s(s) - 1;
+}
+
 /* Return the `retain` time of a run. patience_s is how long the job may go
  * without a run before slots count as missed. A run is kept for its slot, that
  * time and one more slot, so that a miss can be detected. This also records

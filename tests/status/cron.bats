@@ -44,6 +44,7 @@ job_state() { ringfs history | awk -v name="$1" '$1 == name { print $4 }'; }
 }
 
 missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == $name).missed'; }
+is_missing() { (($(missed "$1") > 0)); }
 
 @test "a run with a clock in the future does not hide missed runs" {
 	batch_node
@@ -67,6 +68,40 @@ missed() { ringfs status --json | jq --arg name "$1" '.cron[] | select(.name == 
 	wait_for 10 is_missed stopped
 	ringfs history --retire stopped
 	ringfs status --check
+}
+
+results() { ringfs history --json "$1" | jq -r '.slots[] | "\(.every_s):\(.result)"' | uniq | xargs; }
+
+@test "after a change of --every, only the period of the latest run counts" {
+	local job
+	batch_node
+	for job in longer retired; do
+		ringfs once --every 1s --deadline 1h $job -- true
+		wait_for 10 is_missing $job
+		ringfs once --every 366d $job -- true
+	done
+	ringfs once --every 366d shorter -- true
+	ringfs once --every 1s --deadline 1h shorter -- true
+	wait_for 10 is_missing shorter
+	ringfs history --retire retired
+	for _ in running restarted; do
+		[ "$(job_state longer) $(job_state retired) $(job_state shorter)" = 'ok retired missed' ]
+		[ "$(results longer)" = '1:done 1:missed 31622400:done' ]
+		[ "$(results shorter)" = '31622400:done 1:done 1:missed' ]
+		stop_node a
+		start_node a
+	done
+	ringfs history --retire shorter
+	ringfs status --check
+}
+
+@test "a job stays retired if only its slot that begins last is marked, as by 1.10.0" {
+	batch_node
+	ringfs once --every 1s --deadline 1h job -- true
+	ringfs once --every 366d job -- true
+	ringfs history --retire job
+	rm "$M"/done/job@*_366d+end
+	[ "$(job_state job)" = retired ]
 }
 
 @test "a run with a clock in the future does not hide a run that hangs" {

@@ -183,7 +183,7 @@ static int add_run(struct report *r, const struct run *run)
 	return 0;
 }
 
-static int add_runs(struct report *r, const struct runs *runs)
+static int add_runs(struct report *r, struct runs *runs)
 {
 	static const char *const headings[] = {
 		"SLOT", "RESULT", "NODE", "BEGAN", "TOOK", "ATTEMPTS", "CAUSE"};
@@ -192,10 +192,11 @@ static int add_runs(struct report *r, const struct runs *runs)
 	r->table = (struct cli_table){.n_columns = 7, .left = 0x4f};
 	for (size_t i = 0; i < r->table.n_columns; i++)
 		cli_table_add(&r->table, headings[i]);
+	runs_sort_by_time(runs);
 	for (size_t i = 0; i < runs->n && rc == 0; i++) {
 		rc = add_run(r, &runs->all[i]);
 		add_missed(r, runs->all[i].slot,
-			   i + 1 < runs->n ? runs->all[i + 1].slot.begin_s
+			   i + 1 < runs->n ? runs->all[i + 1].time_s
 					   : UINT64_MAX);
 	}
 	return rc;
@@ -361,14 +362,17 @@ static int read_job(struct report *r)
 }
 
 /* Mark the job as retired. A daemon looks for the retirement marker under the slot that
- * it regards as the job's last. If the newest slot is in the future, releases before
- * 1.6.0 use that slot and later ones use r->last, so write a marker for both. */
+ * it regards as the job's last. If the newest slot is in the future, or the period
+ * has changed, older releases use that slot and later ones use r->last, so write a
+ * marker for both. */
 static int retire(const struct report *r, const struct runs *runs)
 {
 	struct slot newest = runs->all[runs->n - 1].slot;
 	int rc = runs_retire(runs->keys_dir, runs->job, newest, r->patience_s);
 
-	if (rc < 0 || r->last.every_s == 0 || r->last.begin_s >= newest.begin_s)
+	if (rc < 0 || r->last.every_s == 0 ||
+	    (r->last.begin_s == newest.begin_s &&
+	     r->last.every_s == newest.every_s))
 		return rc;
 	return runs_retire(runs->keys_dir, runs->job, r->last, r->patience_s);
 }

@@ -41,7 +41,7 @@ int runs_list(struct runs *runs, const char *folder)
 {
 	size_t n = 0, n_sorted = runs->n;
 	char **names = NULL;
-	struct run run;
+	struct run run = {0};
 	int rc = cli_list(runs->keys_dir, folder, &names, &n);
 
 	for (size_t i = 0; i < n; i++) {
@@ -61,8 +61,8 @@ int runs_list(struct runs *runs, const char *folder)
 }
 
 /* Return when the run of slot was created, or 0 if there is none. */
-static uint64_t creation_s(const char *keys_dir, const char *job,
-			   struct slot slot)
+static uint64_t creation_us(const char *keys_dir, const char *job,
+			    struct slot slot)
 {
 	char buffer[ITEM_NAME_SIZE], *item = slot_item(job, slot);
 	const char *name = item_name(item, buffer);
@@ -74,7 +74,33 @@ static uint64_t creation_s(const char *keys_dir, const char *job,
 	free(done);
 	free(unfinished);
 	free(item);
-	return exists ? (uint64_t)st.st_ctime : 0;
+	return exists ? (uint64_t)(st.st_ctime * 1000000 +
+				   st.st_ctim.tv_nsec / 1000)
+		      : 0;
+}
+
+static int compare_times(const void *a, const void *b)
+{
+	const struct run *x = a, *y = b;
+
+	if (x->time_s != y->time_s)
+		return x->time_s < y->time_s ? -1 : 1;
+	return (x->created_us > y->created_us) -
+	       (x->created_us < y->created_us);
+}
+
+void runs_sort_by_time(struct runs *runs)
+{
+	for (size_t i = 0; i < runs->n; i++) {
+		struct run *run = &runs->all[i];
+
+		run->created_us =
+			creation_us(runs->keys_dir, runs->job, run->slot);
+		run->time_s =
+			slot_run_time_s(run->slot, run->created_us / 1000000);
+	}
+	if (runs->n > 0)
+		qsort(runs->all, runs->n, sizeof(*runs->all), compare_times);
 }
 
 struct slot runs_choose_slot(const char *keys_dir, const char *job,
@@ -87,9 +113,9 @@ struct slot runs_choose_slot(const char *keys_dir, const char *job,
 		return utc;
 	/* Ignore errors: without a quorum, use this node's possibly stale state. */
 	(void)cli_catch_up(keys_dir);
-	uint64_t created_s = creation_s(keys_dir, job, utc);
+	uint64_t created_s = creation_us(keys_dir, job, utc) / 1000000;
 
-	if (creation_s(keys_dir, job, local) != 0 ||
+	if (creation_us(keys_dir, job, local) != 0 ||
 	    (created_s != 0 && slot_is_used_up(now_s, every_s, created_s)))
 		return local;
 	return utc;

@@ -10,7 +10,8 @@
 
 struct run {
 	struct slot slot;
-	char *name; /* the name of the run's key */
+	char *name;		     /* the name of the run's key */
+	uint64_t created_us, time_s; /* set by runs_sort_by_time() */
 };
 
 /* A list of the runs of one job. Initialize keys_dir and job, and zero the rest. */
@@ -25,6 +26,9 @@ void runs_finish(struct runs *runs);
 
 /* Add the job's runs that are in folder ("keys" or "done"), skipping duplicates. */
 int runs_list(struct runs *runs, const char *folder);
+
+/* Sort the runs by slot_run_time_s(). Do not call runs_list() afterwards. */
+void runs_sort_by_time(struct runs *runs);
 
 /* Return the slot in which a caller that started at now_s runs job. */
 struct slot runs_choose_slot(const char *keys_dir, const char *job,
