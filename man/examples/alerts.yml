@@ -153,20 +153,21 @@ groups:
             A key has waited {{ with $labels.queue }}in {{ . }}{{ else }}at the top level{{ end }}
             for {{ $value | humanizeDuration }}
       # The retries of one bad job can outnumber all other attempts, so at least five jobs
-      # must have ended or be waiting. The last five minutes show a recovery early.
+      # must have ended or be waiting. Failures stay in the window for 15 minutes, so
+      # `for` is that much longer than the half hour.
       - alert: RingfsAttemptsFail
         expr: >-
           group by (job, cluster, queue) (
             increase({__name__=~"ringfs_(queue|top_level)_failures_total"}[15m])
               > increase({__name__=~"ringfs_(queue|top_level)_succeeded_total"}[15m])
-            and increase({__name__=~"ringfs_(queue|top_level)_failures_total"}[5m])
-              >= increase({__name__=~"ringfs_(queue|top_level)_succeeded_total"}[5m])
             and increase({__name__=~"ringfs_(queue|top_level)_succeeded_total"}[15m])
               + clamp_min(delta({__name__=~"ringfs_(queue|top_level)_parked"}[15m]), 0)
               + max_over_time({__name__=~"ringfs_(queue|top_level)_retrying"}[15m])
               + max_over_time({__name__=~"ringfs_(queue|top_level)_waiting"}[15m]) >= 5
             unless on (job, cluster, instance) ringfs_writable == 0)
-        for: 30m
+          unless max by (job, cluster, queue) (ringfs_queue_paused
+            unless on (job, cluster, instance) ringfs_writable == 0) > 0
+        for: 45m
         labels: {severity: warning}
         annotations:
           summary: >-

@@ -352,8 +352,8 @@ tests:
       - {series: 'ringfs_top_level_retrying{instance="n1"}', values: 0x90}
       - {series: 'ringfs_top_level_waiting{instance="n1"}', values: 100x90}
     alert_rule_test:
-      - {eval_time: 29m, alertname: RingfsAttemptsFail, exp_alerts: []}
-      - eval_time: 45m
+      - {eval_time: 44m, alertname: RingfsAttemptsFail, exp_alerts: []}
+      - eval_time: 58m
         alertname: RingfsAttemptsFail
         exp_alerts:
           - exp_labels: {severity: warning, queue: flaky}
@@ -369,6 +369,29 @@ tests:
             exp_annotations:
               summary: Most attempts at the top level have failed for half an hour; ringfs top shows the errors
       - {eval_time: 80m, alertname: RingfsAttemptsFail, exp_alerts: []}
+  - name: most attempts fail, but not in every five minutes; another queue is paused while it fails
+    interval: 1m
+    input_series:
+      - series: ringfs_queue_failures_total{instance="n1",queue="uneven"}
+        values: 0+30x14 420x6 450+30x14 870x6 900+30x14 1320x6
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="uneven"}', values: 0+10x65}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="uneven"}', values: 0x65}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="uneven"}', values: 0x65}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="uneven"}', values: 0x65}
+      - {series: 'ringfs_queue_paused{instance="n1",queue="uneven"}', values: 0x65}
+      - {series: 'ringfs_queue_failures_total{instance="n1",queue="held"}', values: 0+30x44 1320x20}
+      - {series: 'ringfs_queue_succeeded_total{instance="n1",queue="held"}', values: 0x65}
+      - {series: 'ringfs_queue_parked{instance="n1",queue="held"}', values: 0x65}
+      - {series: 'ringfs_queue_retrying{instance="n1",queue="held"}', values: 0x65}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="held"}', values: 100x65}
+      - {series: 'ringfs_queue_paused{instance="n1",queue="held"}', values: 0x44 1x20}
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: RingfsAttemptsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: uneven}
+            exp_annotations:
+              summary: Most attempts in uneven have failed for half an hour; ringfs top shows the errors
   - name: one bad job, a minority of failures, a short outage and an isolated node raise no alert
     interval: 1m
     input_series:
@@ -400,5 +423,5 @@ tests:
       - {series: 'ringfs_writable{instance="n2"}', values: 0x90}
     alert_rule_test:
       - {eval_time: 33m, alertname: RingfsAttemptsFail, exp_alerts: []}
-      - {eval_time: 45m, alertname: RingfsAttemptsFail, exp_alerts: []}
+      - {eval_time: 50m, alertname: RingfsAttemptsFail, exp_alerts: []}
       - {eval_time: 80m, alertname: RingfsAttemptsFail, exp_alerts: []}
