@@ -93,6 +93,7 @@ make_root() { # NODE
 	block ringfs-recipes.7 'file: app-config.service' >"$root/$UNITS/app-config.service"
 	cat >"$root/$UNITS/app.service" <<-'E'
 		[Service]
+		ExecStartPre=sh -c 'while [ -e /run/slow ]; do sleep 0.1; done'
 		ExecStart=sleep infinity
 		ExecReload=sh -c 'cat /srv/ring/model/app.conf >>/run/reloads'
 		ExecReload=sh -c 'while [ -e /run/busy ]; do sleep 0.1; done'
@@ -156,6 +157,18 @@ check_change_during_reload() {
 	on n1 'echo second >/srv/ring/model/app.conf; rm /run/busy'
 	await n1 'grep -x second /run/reloads'
 	echo 'ok change during a reload'
+}
+
+# The change arrives while app starts. Three new sleeps prove a whole turn of the loop.
+check_change_during_start() {
+	on n1 'touch /run/slow; systemctl restart --no-block app'
+	await n1 'systemctl show -P SubState app | grep -x start-pre'
+	on n1 'echo third >/srv/ring/model/app.conf'
+	await n1 'pgrep -x sleep -P "$(systemctl show -P MainPID app-config)" >>/run/turns
+		[ "$(sort -u /run/turns | wc -l)" -ge 3 ]'
+	on n1 'rm /run/slow'
+	await n1 'grep -x third /run/reloads'
+	echo 'ok change during a start'
 }
 
 set_time_limit() { # OLD NEW
@@ -288,6 +301,7 @@ echo 'ok first job'
 
 for node in n2 n3; do on "$node" "systemctl stop $WORKER"; done
 check_change_during_reload
+check_change_during_start
 on n1 'systemctl enable --now app.path; mount --bind /srv/ring /mnt'
 check setup
 
