@@ -174,9 +174,21 @@ static int find_command(const char *name, char **found)
 	return rc;
 }
 
+bool proc_lacks_interpreter(const char *name, int rc)
+{
+	char *path = NULL;
+	bool lacks = rc == -ENOENT && find_command(name, &path) == 0;
+
+	free(path);
+	return lacks;
+}
+
 int proc_cannot_run(const char *verb, const char *name, int rc)
 {
-	cli_refused(verb, name, rc, "");
+	cli_refused(verb, name, rc,
+		    proc_lacks_interpreter(name, rc) ? " (" PROC_NO_INTERPRETER
+						       ")"
+						     : "");
 	return rc == -ENOENT ? PROC_NOT_FOUND : PROC_NOT_EXECUTABLE;
 }
 

@@ -56,6 +56,14 @@ int proc_start(struct proc *p, const struct proc_how *how);
 /* Convert a wait status into a shell's exit status: 128 + N for signal N. */
 int proc_exit_status(int status);
 
+#define PROC_NO_INTERPRETER                                                    \
+	"its interpreter does not exist; check its #! line, and that it has "  \
+	"no CRLF line ends"
+
+/* Return whether the start of the command name has failed, with rc, because its
+ * interpreter is missing. execve(2) gives the same error as for a missing file. */
+bool proc_lacks_interpreter(const char *name, int rc);
+
 /* Report that the command name could not be executed, for the reason rc < 0.
  * Returns the exit status, 126 or 127. */
 int proc_cannot_run(const char *verb, const char *name, int rc);

@@ -194,7 +194,8 @@ static void check_key_command(const struct cli_verb *v, struct cli *c)
 		c->n--;
 	}
 	if (c->n < 2)
-		cli_usage(c->verb, "the command is missing");
+		cli_usage(c->verb, "the command is missing; '%s' is %s",
+			  c->args[0], v->what);
 }
 
 static void check_arguments(const struct cli_verb *v, struct cli *c,

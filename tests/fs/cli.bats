@@ -180,6 +180,13 @@ $(try "$verb")" ]
 	run -64 ringfs umount --timeout 1x "$BATS_TEST_TMPDIR"
 }
 
+@test "if the command is missing, the message says what became of the only argument" {
+	for pair in once:key lead:election serve:command; do
+		run -64 ringfs "${pair%:*}" -- true
+		[[ $output == *"the command is missing; 'true' is the name of the ${pair#*:}"* ]]
+	done
+}
+
 @test "names that are invalid for a key are refused before looking for a ring" {
 	local verb long
 	long=$(printf 'k%.0s' {1..4097})

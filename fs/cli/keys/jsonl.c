@@ -248,6 +248,22 @@ static void flush_block(struct line *l)
 	l->block.len = 0;
 }
 
+/* Return advice for rejected text, if its first line begins a JSON array. */
+static const char *advise_on_array(struct span text)
+{
+	struct textfile f;
+
+	textfile_init(&f, text);
+	if (!textfile_next(&f))
+		return "";
+	struct span line = span_trim(f.line);
+
+	return span_take(&line, "[")
+		       ? "; --jsonl reads one object per line, not a JSON "
+			 "array; convert it with jq -c '.[]'"
+		       : "";
+}
+
 static void parse_line(struct line *l, struct span text)
 {
 	json_error_t error;
@@ -256,8 +272,9 @@ static void parse_line(struct line *l, struct span text)
 
 	l->object = json_line_parse(text, &l->raw_note, &error);
 	if (!json_is_object(l->object))
-		cli_usage(VERB, "%s, line %u: %s", l->file, l->number,
-			  l->object == NULL ? error.text : "must be an object");
+		cli_usage(VERB, "%s, line %u: %s%s", l->file, l->number,
+			  l->object == NULL ? error.text : "must be an object",
+			  advise_on_array(text));
 	l->key = *l->all->defaults;
 	if (l->block.len == 0)
 		buf_u32(&l->block, (uint32_t)l->all->n_files - 1);
@@ -300,6 +317,11 @@ static int parse_file(struct line *l, int fd)
 		/* Count trailing blank lines. */
 		l->number = n_before + f.number;
 	}
+	/* A large array can exceed the limit for a line. */
+	if (rc == -EFBIG)
+		cli_usage(VERB, "%s: %s%s", l->file, l->why,
+			  advise_on_array((struct span){reader.text.base,
+							reader.text.len}));
 	if (l->block.len > 0)
 		flush_block(l);
 	free(l->block.base);
@@ -333,7 +355,7 @@ void jsonl_read(struct jsonl *j, const char *path)
 	int rc = fd < 0 ? gossip_refuse(l.why, -EIO, "%s", strerror(errno))
 			: parse_file(&l, fd);
 
-	if (rc == -EFBIG || rc == -EILSEQ)
+	if (rc == -EILSEQ)
 		cli_usage(VERB, "%s: %s", l.file, l.why);
 	if (rc < 0) {
 		cli_say(VERB, "%s: %s", l.file, l.why);

@@ -278,19 +278,15 @@ static void warn(const struct loop *l, const char *line)
 
 static void explain_exec_error(const struct loop *l, int rc)
 {
-	char *path = proc_find_command(l->pool.command[0]);
 	char *shown = cli_printable(l->pool.command[0]);
-	char *line =
-		xasprintf("cannot run '%s': %s", shown,
-			  rc == -ENOENT && path != NULL
-				  ? "its interpreter does not exist; check its "
-				    "#! line, and that it has no CRLF line ends"
-				  : strerror(-rc));
+	char *line = xasprintf("cannot run '%s': %s", shown,
+			       proc_lacks_interpreter(l->pool.command[0], rc)
+				       ? PROC_NO_INTERPRETER
+				       : strerror(-rc));
 
 	warn(l, line);
 	free(line);
 	free(shown);
-	free(path);
 }
 
 /* Take no more keys if the program still cannot be started after the pool's

@@ -80,8 +80,12 @@ static int format_end_cause(const struct loop *l, const struct job *job,
 				WIFEXITED(status) ? WEXITSTATUS(status)
 						  : WTERMSIG(status));
 	char *shown = cli_printable(l->pool.command[0]);
-	int len = snprintf(out, WORK_ERROR_SIZE, "cannot run '%.64s': %.64s",
-			   shown, strerror(-job->error));
+	int len =
+		snprintf(out, WORK_ERROR_SIZE, "cannot run '%.64s': %.64s%s",
+			 shown, strerror(-job->error),
+			 proc_lacks_interpreter(l->pool.command[0], job->error)
+				 ? " (" PROC_NO_INTERPRETER ")"
+				 : "");
 
 	free(shown);
 	return len;
@@ -103,7 +107,7 @@ static int format_reason(const struct loop *l, const struct job *job,
 	n += snprintf(out + n, WORK_ERROR_SIZE - (size_t)n, " (%.40s=%.64s)",
 		      s->name, shown);
 	free(shown);
-	return n;
+	return n < WORK_ERROR_SIZE ? n : WORK_ERROR_SIZE - 1;
 }
 
 /* Copy the end of the command's stderr to out, without its NULs. */

@@ -225,6 +225,28 @@ worker_process() { # the third of the supervisor's processes
 	[[ $output == *"'more': No space left on device (there can be 4096 queues"* ]]
 }
 
+@test "submit --jsonl explains a JSON array, on one line or several, and of any size" {
+	local input
+	cd "$BATS_TEST_TMPDIR"
+	echo '[{"key": "a"}]' >line
+	jq . line >lines
+	printf '\xef\xbb\xbf\r\n [\r\n' >windows
+	seq 100000 | jq -sc 'map({key: tostring})' >large
+	for input in line lines windows large; do
+		run -64 ringfs submit -Q q --jsonl $input
+		[[ $output == *"$input"*"not a JSON array; convert it with jq -c '.[]'"* ]]
+	done
+	echo '{"key": "a", "after": [' >broken
+	echo 7 >number
+	jq -c '{key: "k", note: .}' large >long
+	for input in broken number long; do
+		run -64 ringfs submit -Q q --jsonl $input
+		[[ $output != *array* ]]
+	done
+	jq -c '.[]' lines | ringfs submit -Q q --jsonl -
+	[ -e "$M/queues/q/keys/a" ]
+}
+
 @test "submit --jsonl stores a non-string note verbatim" {
 	local note i=0
 	for note in '{"p":19.99, "n":12345678901234567890}' 1e999 -0.10 \

@@ -370,3 +370,30 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	start_node a
 	[ "$(<"$M/keys/k")" = saved ]
 }
+
+@test "each subcommand says that the interpreter of a script is missing, but only then" {
+	local hint="No such file or directory (its interpreter does not exist; check its #! line"
+	one_node
+	cd "$BATS_TEST_TMPDIR"
+	printf '#!/bin/sh\r\ntrue\r\n' >crlf
+	chmod +x crlf
+	for verb in once lead; do
+		run -127 ringfs $verb $verb -- ./crlf
+		[[ $output == *"'./crlf': $hint"* ]]
+		run -127 ringfs $verb $verb -- ./missing
+		[[ $output == *"'./missing': No such file or directory" ]]
+	done
+	ringfs submit -Q q k
+	PATH=$PWD:$PATH spawn "$RINGFS_BIN" work -Q q -- crlf 2>work.err
+	local worker=$!
+	wait_for 10 grep -F "'crlf': $hint" work.err
+	kill "$worker"
+	wait "$worker" || true
+
+	spawn "$RINGFS_BIN" serve job -- ./crlf 2>serve.err
+	local server=$!
+	is_explained() { cat "$M/call/job/k"; grep -F "'./crlf': $hint" serve.err; }
+	wait_for 10 is_explained
+	kill "$server" 2>/dev/null || true
+	wait "$server" || true
+}
