@@ -10,7 +10,9 @@
 #include "fs/log/log.h"
 #include "fs/vfs/quota.h"
 #include "fs/rpc/lines.h"
+#include "fs/vfs/save.h"
 #include "fs/vfs/turns.h"
+#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -438,6 +440,8 @@ static void take_room(void *tree, const struct talk_topic *topic)
 	quota_keep(tree, topic->uid, 0, TALK_ROOM);
 }
 
+#define TAG_ROUTES 1 /* handover field: see talks_save() */
+
 void talk_file_save_all(struct tree *t, struct buf *out)
 {
 	const struct talk_files *all = files_of(t);
@@ -460,7 +464,14 @@ void talk_file_save_all(struct tree *t, struct buf *out)
 		buf_u32(out, (uint32_t)-f->rc);
 		buf_u32(out, (uint32_t)-f->status);
 	}
-	talks_save(all->talks, id_of, out);
+	struct buf routes = {0};
+	struct buf fields = {0};
+
+	talks_save(all->talks, id_of, out, &routes);
+	if (routes.len > 0)
+		field_put(&fields, TAG_ROUTES, routes.base, routes.len);
+	free(routes.base);
+	tree_save_fields(t, &fields, out);
 }
 
 void talk_file_load_all(struct tree *t, struct bytes_in *in)
@@ -489,6 +500,12 @@ void talk_file_load_all(struct tree *t, struct bytes_in *in)
 	const struct talks_loading loading = {take_room, end_of, t};
 
 	talks_load(all->talks, in, &loading);
+	struct bytes_in fields = tree_load_fields(t, in);
+	struct field field;
+
+	while (field_next(&fields, &field))
+		if (field.tag == TAG_ROUTES)
+			talks_load_routes(all->talks, field.value);
 	talk_far_on_loaded(t);
 }
 

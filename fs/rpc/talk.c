@@ -963,8 +963,22 @@ static void save_talk(const struct talk *t, uint64_t asker, uint64_t handler,
 	save_pipe(&t->to[TALK_HANDLER], out);
 }
 
+/* The bits of a saved route, which is one byte for each conversation. */
+enum {
+	ROUTE_OWN_KEY = 1,
+	ROUTE_REROUTED = 2,
+	ROUTE_FALLEN_BACK = 4
+};
+
+static void save_route(const struct talk *t, struct buf *routes)
+{
+	buf_u8(routes, (t->is_for_own_key ? ROUTE_OWN_KEY : 0) |
+			       (t->was_rerouted ? ROUTE_REROUTED : 0) |
+			       (t->has_fallen_back ? ROUTE_FALLEN_BACK : 0));
+}
+
 void talks_save(const struct talks *ts, uint64_t (*id_of)(struct talk_end *e),
-		struct buf *out)
+		struct buf *out, struct buf *routes)
 {
 	const struct talk_desk *desk = ts->desks;
 	const struct talk *t;
@@ -982,6 +996,7 @@ void talks_save(const struct talks *ts, uint64_t (*id_of)(struct talk_end *e),
 		buf_u8(out, 1);
 		save_talk(t, asker != NULL ? id_of(asker) : 0,
 			  handler != NULL ? id_of(handler) : 0, out);
+		save_route(t, routes);
 	}
 	buf_u8(out, 0);
 }
@@ -1041,4 +1056,16 @@ void talks_load(struct talks *ts, struct bytes_in *in,
 	}
 	while (!in->bad && bytes_u8(in) == 1)
 		load_talk(ts, in, loading);
+}
+
+void talks_load_routes(struct talks *ts, struct bytes_in routes)
+{
+	for (struct talk *t = ts->talks; t != NULL && bytes_left(&routes) > 0;
+	     t = t->next_of_all) {
+		uint8_t route = bytes_u8(&routes);
+
+		t->is_for_own_key = route & ROUTE_OWN_KEY;
+		t->was_rerouted = route & ROUTE_REROUTED;
+		t->has_fallen_back = route & ROUTE_FALLEN_BACK;
+	}
 }

@@ -32,8 +32,8 @@
  * back until the asking node has allowed it to begin. So the asking node knows
  * whether the request may be repeated when the other node dies.
  *
- * This code knows nothing of files, keys and sockets, and reads no clock.
- * Thread: the loop. */
+ * This code knows nothing of files and sockets. It asks its router where a key
+ * is, and reads the clock only when it loads a saved state. Thread: the loop. */
 #ifndef FS_RPC_TALK_H
 #define FS_RPC_TALK_H
 
@@ -129,11 +129,13 @@ struct talk_end *talks_next(struct talks *ts);
 /* Append all conversations of this node to out. id_of() returns a number above
  * 0 for an end that is an open file, and 0 for a line to another node. A
  * request that another node has made is left out: that node repeats it. So is
- * the line by which a request waits at another node: it is sent there again. */
+ * the line by which a request waits at another node: it is sent there again.
+ *
+ * The format of out is fixed, so what talk_fall_back() needs goes to routes. */
 struct buf;
 struct bytes_in;
 void talks_save(const struct talks *ts, uint64_t (*id_of)(struct talk_end *e),
-		struct buf *out);
+		struct buf *out, struct buf *routes);
 
 struct talks_loading {
 	/* Called for each conversation, as on_over() is when it ends. */
@@ -145,6 +147,8 @@ struct talks_loading {
 /* Make the saved conversations again. ts must have a router. */
 void talks_load(struct talks *ts, struct bytes_in *in,
 		const struct talks_loading *loading);
+/* Call this next, with the routes of talks_save(). Releases before 1.11.0 save none. */
+void talks_load_routes(struct talks *ts, struct bytes_in routes);
 
 /* ---- The asking side ---- */
 

@@ -402,6 +402,16 @@ report_and_move() {
 	run ! grep one-way "$(log_of n2)"
 }
 
+@test "a job's one-way request also stays if its node is upgraded meanwhile" {
+	nodes 2
+	occupy_handler
+	report_and_move
+	wait_for 10 ringfs upgrade -m n2/mnt
+	echo >go
+	wait_for 10 grep -qx job runs
+	run ! grep one-way "$(log_of n2)"
+}
+
 @test "a job's one-way request goes to a handler of the key's next holder" {
 	nodes 2
 	serve n1 pay -- sh -c 'echo "$RINGFS_KEY" >>moved'
