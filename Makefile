@@ -62,7 +62,8 @@ $(RAFT): fs/packaging/raft | $O/deps-found
 $O/%.o: %.c Makefile $(RAFT) | $O/deps-found
 	@mkdir -p $(@D)
 	$(CC) $(XCFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
-$O/man/%: man/%.md man/to-roff.sh Makefile
+# A page quotes the headings of those to which it links.
+$O/man/%: man/%.md $(wildcard man/*.[1-8].md) man/to-roff.sh Makefile
 	@mkdir -p $(@D)
 	man/to-roff.sh $< $(VERSION) >$@.new && mv $@.new $@
 .PRECIOUS: $O/%.o

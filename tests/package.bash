@@ -105,6 +105,8 @@ on n1 "it has the licences of the libraries that it contains" '
 		find /usr/share/doc/ringfs /usr/share/licenses -ipath "*/licenses/*$library*" |
 			grep .
 	done'
+on n1 "a subcommand's name leads to its manual page" '
+	zcat -f /usr/share/man/man1/ringfs-submit.1* | grep "^.TH .*RINGFS-JOBS"'
 ((release < 13)) || {
 	cp "$(dirname "$0")/status/alerts_test.yml" "$D/n1/"
 	on n1 "the rules for Prometheus raise their alerts" '

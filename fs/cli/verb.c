@@ -67,6 +67,29 @@ static void put_queue_help(const struct cli_verb *v)
 		cmdline_put_text("Inside a job of a queue, -Q must be given.");
 }
 
+/* Return the manual page that describes the subcommand `name`. */
+static const char *manual_page(const char *name)
+{
+	static const struct {
+		const char *page, *verbs[12];
+	} pages[] = {
+		{"ringfs", {"umount", "up", "down", "help", "version"}},
+		{"ringfs-jobs",
+		 {"claim", "finish", "submit", "retry", "cancel", "wait",
+		  "queues", "queue", "list", "show", "output"}},
+		{"ringfs-run",
+		 {"once", "history", "lead", "serve", "call", "tail"}},
+		{"ringfs-work", {"work"}},
+		{"ringfs-map", {"map"}},
+	};
+
+	for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++)
+		for (size_t j = 0; pages[i].verbs[j] != NULL; j++)
+			if (strcmp(pages[i].verbs[j], name) == 0)
+				return pages[i].page;
+	return "ringfs-admin";
+}
+
 static void put_help(const struct cli_verb *v, const struct cmdline *line)
 {
 	bool finds = v->ring == CLI_ANY_RING;
@@ -108,6 +131,7 @@ static void put_help(const struct cli_verb *v, const struct cmdline *line)
 		      : "");
 	cmdline_put_text(status);
 	free(status);
+	printf("\nFor details, see %s(1).\n", manual_page(v->name));
 	puts("\nExamples:");
 	for (size_t i = 0; i < 3; i++)
 		printf("  %s\n", v->examples[i]);

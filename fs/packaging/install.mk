@@ -8,6 +8,7 @@ prefix ?= /usr/local
 # Directories may contain spaces. as_word hides them from make's functions, as_path brings
 # them back, and dest gives the place of a file in the form that the shell needs.
 SPACE := $(subst ,, )
+HASH := \#
 as_word = $(subst $(SPACE),?,$1)
 as_path = $(subst ?,$(SPACE),$1)
 dest = $(subst $(SPACE),\ ,$(DESTDIR)$1)
@@ -28,6 +29,12 @@ helperdir ?= $(if $(FOR_USER)$(filter /usr,$(prefix)),$(sbindir),$(realpath /sbi
 sleepdir ?= $(if $(FOR_USER),,/usr/lib/systemd/system-sleep)
 UNITS  = $(wildcard fs/packaging/units/*.service fs/packaging/units/*.socket)
 EXAMPLES = $(wildcard man/examples/*)
+# A subcommand that is a section of a page gets a link to it, as in
+# ringfs-submit.1:ringfs-jobs.1. A link must not hide a page, such as ringfs-queues(7).
+MAN_LINKS = $(shell for page in $(wildcard man/*.1.md); do name=$$(basename $$page .md); \
+	for verb in $$(sed -n 's/^$(HASH)\{3\} ringfs \([a-z-]*\)$$/\1/p' $$page); do \
+		set -- man/ringfs-$$verb.*.md; [ -e $$1 ] || echo ringfs-$$verb.1:$$name; \
+	done; done)
 HELPERS = $(call dest,$(sbindir)) $(call dest,$(helperdir))
 PROGRAM = $(call dest,$(bindir)/ringfs)
 STATIC = $(call dest,$(call as_path,$(dir $(call as_word,$(bindir))))lib/ringfs/ringfs-static)
@@ -56,6 +63,8 @@ install: all $(wildcard $O/ringfs-static)
 	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
 	for m in $(PAGES); do install -D -m 644 $$m \
 		$(MANDIR)/man$${m##*.}/$${m##*/} || exit; done
+	for l in $(if $(PAGES),$(MAN_LINKS)); do \
+		ln -sf $${l#*:} $(MANDIR)/man1/$${l%:*} || exit; done
 	for e in $(EXAMPLES); do install -D -m $$([ -x $$e ] && echo 755 || echo 644) \
 		$$e $(DOCDIR)/$${e#man/} || exit; done
 	install -D -m 644 fs/cli/ringfs.bash-completion $(COMPLETION)
@@ -75,6 +84,7 @@ uninstall:
 	for d in $(HELPERS); do h=$$d/mount.ringfs; \
 		[ "$$(readlink "$$h")" != '$(bindir)/ringfs' ] || rm "$$h"; done
 	for m in $(MAN); do rm -f $(MANDIR)/man$${m##*.}/$${m##*/}; done
+	for l in $(MAN_LINKS); do rm -f $(MANDIR)/man1/$${l%:*}; done
 	! cmp -s fs/packaging/units/ringfs.conf $(CONF) || rm $(CONF)
 # The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture.
 # This needs crossbuild-essential-arm64, pkgconf:arm64, and the libraries in

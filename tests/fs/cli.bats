@@ -71,6 +71,14 @@ without_rings() {
 	done
 }
 
+@test "the help of each subcommand names the page that describes it" {
+	local verb page
+	for verb in $VERBS; do
+		page=$(ringfs help "$verb" | sed -n 's/^For details, see \(.*\)(1)\.$/\1/p')
+		grep -qE "^### ringfs $verb$|^# ringfs-$verb\(1\)" "$ROOT/man/$page.1.md" || fail "$verb"
+	done
+}
+
 section() { # VERB: its own page, or else its section of another page
 	if [ -e "$ROOT/man/ringfs-$1.1.md" ]; then
 		cat "$ROOT/man/ringfs-$1.1.md"

@@ -208,6 +208,28 @@ pin_small_library() {
 	[ -z "$(find home ! -type d)" ]
 }
 
+@test "man finds each subcommand by its name, and no page is hidden" {
+	local verb page
+	need man lowdown
+	make_source
+	cp "$ROOT"/man/{*.[1-8].md,to-roff.sh} src/man/
+	$MAKE man
+	for _ in new again; do $MAKE install DESTDIR="$T/my root" prefix=/usr; done
+	export MANPATH="$T/my root/usr/share/man"
+	for verb in $(ringfs help | sed -n '/^Verbs:$/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
+		man "ringfs-$verb" >shown
+		# A page of another section that has this name refers to the subcommand's.
+		page=$(ringfs help "$verb" | sed -n 's/^For details, see \(.*\)\.$/\1/p')
+		grep -qiF "$page" shown || fail "$verb"
+	done
+	for page in src/build/man/*; do
+		page=${page##*/}
+		[[ $(man -w "${page%.*}") == "$MANPATH"/man?/"${page%.*}".? ]]
+	done
+	$MAKE uninstall DESTDIR="$T/my root" prefix=/usr
+	[ -z "$(find "my root" ! -type d)" ]
+}
+
 @test "the units follow prefix and sysconfdir, and not DESTDIR" {
 	make_source
 	$MAKE install DESTDIR="$T/root" prefix=/opt/ring sysconfdir=/etc/opt

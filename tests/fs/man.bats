@@ -220,3 +220,37 @@ anchors() { # FILE
 	done
 	((n > 0))
 }
+
+@test "in man(1), a link has a note with its page and heading, unless its text names them" {
+	need man lowdown
+	printf '%s\n' '# other(5) - a page' '## keys/K' '### The `path` of it' >other.5.md
+	cat >page.7.md <<-'EOT'
+		# page(7) - a page
+
+		## Here
+
+		See [a](other.5.md#keysk), [`b`](other.5.md#the-path-of-it), [c](other.5.md#keysk),
+		[other(5)](other.5.md), [d](other.5.md), [e](#here), [here](#here) and [f](examples/f.sh).
+
+		| nodes | voters | failures |
+		|---|---|---|
+		| 3 | three. | one |
+	EOT
+	"$MAN/to-roff.sh" page.7.md 0 >page.7
+	MANWIDTH=200 man -l page.7 | sed -n '/^HERE/,$p' | sed '$d' | awk 'NF { $1 = $1; print }' >shown
+	diff - shown <<-'EOT'
+		HERE
+		See a[1], b[2], c[1], other(5), d[3], e[4], here and f[5].
+		nodes: 3
+		voters: three.
+		failures: one
+		NOTES
+		1. other(5), "keys/K"
+		2. other(5), "The path of it"
+		3. other(5)
+		4. page(7), "Here"
+		5. examples/f.sh, in the documentation or the sources of ringfs
+	EOT
+	for page in "$MAN"/*.[1-8].md; do "$MAN/to-roff.sh" "$page" 0; done >all
+	run ! grep -E '\([1-8]\), (""|\\\(dq\\\(dq)' all
+}
