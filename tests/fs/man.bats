@@ -182,16 +182,51 @@ run_unit() { # UNIT COMMAND
 	"$RINGFS_BIN" show -m . bad | grep '^error.*no stamps'
 }
 
+# Runs the entries of the crontab on standard input whose command matches, as cron does:
+# with its environment, and up to an unescaped "%". /usr/local/bin stands for bin/.
+run_crontab() { # PATTERN
+	local line variables=(PATH=/usr/bin:/bin)
+	while read -r line; do
+		if [[ $line == PATH=* ]]; then
+			variables+=("${line//\/usr\/local\/bin/$HOME/bin}")
+		elif [[ $line == *$1* ]]; then
+			line=$(sed -E 's/^([^ ]+ +){5}//; s/([^\\])%.*/\1/; s/\\%/%/g' <<<"$line")
+			env "${variables[@]}" RINGFS="$HOME/ring" sh -c "$line" </dev/null || return
+		fi
+	done
+}
+
+@test "the crontab of ringfs-run(1) finds ringfs, and only one caller runs its pipeline" {
+	mount_ring
+	sed -n '/^### ringfs once/,/^- /s/^    \([P0-9*]\)/\1/p' "$MAN/ringfs-run.1.md" |
+		sed 's/--every 1d/--every 366d/' >entries
+	printf '#!/bin/sh\necho data\n' >bin/dump
+	printf '#!/bin/sh\necho "got $(cat)" >>uploads\n' >bin/upload
+	chmod +x bin/{dump,upload}
+	for _ in 1 2; do run_crontab '|' <entries; done
+	[ "$(<uploads)" = 'got data' ]
+}
+
+@test "run-parts runs the hourly backup of ringfs-operating(7)" {
+	need run-parts
+	mount_ring
+	mkdir hourly backups
+	awk '/\/etc\/cron.hourly/ { on = 1 } on && /^```/ { if (n++) exit; next } n' \
+		"$MAN/ringfs-operating.7.md" |
+		sed "s|/srv/ring|$HOME/ring|; s|/var/backups|$HOME/backups|" >hourly/ringfs
+	chmod +x hourly/ringfs
+	run-parts hourly
+	ringfs backup --verify backups/ringfs.??
+}
+
 @test "the monthly line of ringfs-recipes(7) runs its job once in each calendar month" {
 	mount_ring
-	# cron takes the command after five fields, and ends it at an unescaped "%".
-	line=$(examples "$MAN/ringfs-recipes.7.md" | sed -n '/^file crontab/{n;s/^text //p}' |
-		sed -E 's/^([^ ]+ +){5}//; s/([^\\])%.*/\1/; s/\\%/%/g')
+	examples "$MAN/ringfs-recipes.7.md" | sed -n '/^file crontab/,/^[^t]/s/^text //p' >entries
 	printf '#!/bin/sh\nexec %s -d "$TODAY" "$@"\n' "$(type -P date)" >bin/date
 	printf '#!/bin/sh\necho "$TODAY" >>ran\n' >bin/backup
 	chmod +x bin/{date,backup}
 	for day in 2027-02-01 2027-02-01 2027-03-01 2027-03-01 2028-03-01; do
-		TODAY=$day RINGFS=$HOME/ring sh -c "$line"
+		TODAY=$day run_crontab backup <entries
 	done
 	printf '%s\n' 2027-02-01 2027-03-01 2028-03-01 | diff - ran
 }
