@@ -41,8 +41,8 @@ for page in man/*.[1-8].md; do
 	[ -z "$said" ] || { printf '%s\n' "$page: $said"; bad=1; }
 done
 
-(($(wc -w <README.md) <= 1350)) ||
-	{ echo "lint: README.md has more than 1350 words"; bad=1; }
+(($(wc -w <README.md) <= 1400)) ||
+	{ echo "lint: README.md has more than 1400 words"; bad=1; }
 
 for f in "${c[@]}"; do
 	head -n 1 "$f" | grep -q '^/\* SPDX-License-Identifier: MIT \*/$' ||

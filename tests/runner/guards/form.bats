@@ -93,7 +93,7 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 	refused README.md 'a blank ' 'blanks at the end'
 	refused ring/README.md '999. A rule.' 'no test quotes holes 999'
 	refused man/ringfs.conf.5.md "\n$(printf 'x%.0s' {1..200})" ringfs.conf.5.md
-	refused README.md "$(yes word | head -n 1350)" '1350 words'
+	refused README.md "$(yes word | head -n 1400)" '1400 words'
 	sed -i 1d gossip/base/hash.c
 	run -1 tests/lint.bash
 	says 'no licence line'
