@@ -69,12 +69,6 @@ void remind_on_change(struct tree *t, const struct ring_change *change)
 		remind_after(t, change->key->id, t->remind_ms);
 }
 
-/* Only `once --every` sets retain_s, on its runs and on their retirement markers. */
-bool remind_ignores(const struct ring_key *key)
-{
-	return ring_key_is_once(key) && ring_rare(key->extra)->retain_s != 0;
-}
-
 static bool may_have_watchers(const struct tree *t, uint32_t queue)
 {
 	return queue == RING_TOP || tree_known(t, queue, TREE_RECOVER) != NULL;
@@ -131,7 +125,7 @@ static void send_reminder(struct tree *t, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
-	if (key == NULL || remind_ignores(key) ||
+	if (key == NULL || tree_is_cron_key(key) ||
 	    !may_have_watchers(t, key->queue))
 		schedule_remove(&t->reminders->schedule, id);
 	else if (ring_shows(t->ring, key, RING_VIEW_RECOVER))

@@ -9,10 +9,6 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Return whether key gets no reminders and no CLOSE_WRITE. A hot-folder script would
- * take the run of a cron job for its own work, and erase its history. */
-bool remind_ignores(const struct ring_key *key);
-
 /* Schedule another inotify event for the key id if taking it failed with a
  * temporary error. rc is the result of the take. */
 void remind_on_take(struct tree *t, uint64_t id, int rc);

@@ -76,6 +76,12 @@ bool tree_is_rewritten(const struct dir *d, uint32_t remind_ms)
 	       (d->flags & DIR_REMINDED && remind_ms != 0);
 }
 
+/* Only `once --every` sets retain_s, on its runs and on their retirement markers. */
+bool tree_is_cron_key(const struct ring_key *key)
+{
+	return ring_key_is_once(key) && ring_rare(key->extra)->retain_s != 0;
+}
+
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name)
 {

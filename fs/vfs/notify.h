@@ -27,6 +27,10 @@ void tree_repeat_in(struct tree *t, uint32_t queue, enum tree_dir d,
 /* Return whether each inotify CREATE or MODIFY event in d is followed by a
  * CLOSE_WRITE. remind_ms is the value of --remind. */
 bool tree_is_rewritten(const struct dir *d, uint32_t remind_ms);
+
+/* Return whether key belongs to `once --every`. Such a key gets no reminders and no
+ * CLOSE_WRITE, because a hot-folder script would run it and erase its history. */
+bool tree_is_cron_key(const struct ring_key *key);
 /* Cancel the queued inotify events for name in d. Call this when the kernel raises
  * an event for name itself. */
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
