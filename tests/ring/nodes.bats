@@ -61,6 +61,16 @@ setup() {
 	run -0 "$SIM" detour 12
 }
 
+@test "a burst of notes succeeds on slow links and disks, and crosses each link about once" {
+	for ((seed = 1; seed <= ${SEEDS:-30} * 4; seed++)); do
+		run -0 "$SIM" --seed $seed burst
+	done
+}
+
+@test "nothing acknowledged is lost on slow links and disks" {
+	run -0 nodes --slow "1-${SEEDS:-30}"
+}
+
 # The checks themselves: each of these faults is planted, and must be found.
 caught() { # NAME SENTENCE FAMILIES SEEDS
 	run -1 nodes --break "$1" --only "$3" "$4"

@@ -65,6 +65,7 @@ stage_virtual() {
 	part "nodes" one idle $SIM nodes "$FIRST-$(last_seed 5000)"
 	part "queues" one idle $SIM nodes --queues "$FIRST-$(last_seed 5000)"
 	part "liveness" one idle $SIM nodes --live "$FIRST-$(last_seed 1000)"
+	part "slow links" one idle $SIM nodes --slow "$FIRST-$(last_seed 1000)"
 	part "batches" one idle $SIM batch "$FIRST-$(last_seed 5000)"
 	part "reused names" one idle $SIM nodes --reuse "$FIRST-$(last_seed 1000)"
 	ROUNDS=100 part "virtual failovers" tap idle \

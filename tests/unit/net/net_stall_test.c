@@ -116,12 +116,39 @@ static void test_stalled_again(void)
 	   "messages, even if it stalls again");
 }
 
+static struct traffic traffic_of(const struct race *r)
+{
+	struct traffic t = {.lost_ago_ms = UINT64_MAX};
+
+	net_add_traffic(r->a->n, &r->b->addr, &r->b->id, GOSSIP_URGENT, &t);
+	return t;
+}
+
+static void test_traffic(void)
+{
+	struct race r = begin_race();
+	struct traffic t = traffic_of(&r);
+
+	check(t.n_queued == 1 + STALLED_BYTES, "a wrong position");
+	check(t.n_undelivered >= STALLED_BYTES && t.is_stalled, "no stall");
+	check(t.lost_ago_ms == UINT64_MAX, "a stall counts as a loss");
+	check(new_one_wins(&r), "the silent connection was kept");
+	await(traffic_of(&r).n_undelivered == 0);
+	t = traffic_of(&r);
+	check(t.lost_ago_ms != UINT64_MAX && !t.is_stalled, "no loss");
+	node_close(r.a);
+	node_close(r.b);
+	ok("a message is reported as undelivered, and as lost only when its "
+	   "connection is replaced");
+}
+
 int main(void)
 {
 	rig_start();
 	test_silent();
 	test_partly_acknowledged();
 	test_stalled_again();
+	test_traffic();
 	rig_finish();
 	return 0;
 }
