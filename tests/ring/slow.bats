@@ -133,7 +133,7 @@ sent_at_most() { # ID BEFORE BYTES
 	insist touch "$(mnt "$FOLLOWER")/keys/after"
 }
 
-@test "values cross a slow link about once" {
+@test "S10: values cross a slow link about once" {
 	three
 	wire rate 2000
 	before=$(n_sent "$LEADER")
