@@ -109,6 +109,8 @@ static void test_burst_without_heartbeat(void)
 	rig_make(1);
 	rig_add(false);
 	rig_join(1, false);
+	rig_write(&next_id, 1,
+		  64); /* two empty machines would be equal at once */
 	rig_wait_equal(5000);
 	rig.node[1].paused = rig.node[1].log_hangs = true;
 	rig_write(&next_id, 40, 64);
