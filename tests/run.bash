@@ -188,7 +188,7 @@ try_mount() {
 # Check that install creates exactly these files, and that uninstall removes
 # them.
 install_and_back() {
-	local root=$PWD/$LOG/root want
+	local root=$PWD/$LOG/root want verb
 	rm -rf "$root"
 	build DESTDIR="$root" prefix=/usr install || return
 	want=$(
@@ -208,6 +208,11 @@ install_and_back() {
 		for page in man/*.[1-8].md; do
 			page=${page%.md}
 			echo "usr/share/man/man${page##*.}/${page##*/}"
+		done
+		# Each subcommand has a page, or a link to one.
+		for verb in $(build/ringfs --help | sed -n '/^Verbs:/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
+			compgen -G "man/ringfs-$verb.*.md" >/dev/null ||
+				echo "usr/share/man/man1/ringfs-$verb.1"
 		done
 	)
 	diff <(sort <<<"$want") <(cd "$root" && find . ! -type d -printf '%P\n' |
