@@ -39,9 +39,9 @@
 #include "ring/ring_impl.h"
 
 #define NO_SUCH_TOKEN	    UINT64_MAX
-#define REFUSALS_MAX	    3 /* see may_be_withdrawn() */
-#define EXPIRIES_MAX	    3 /* see may_try_again() */
-#define OP_BYTES	    24 /* roughly, per operation, besides its name and note */
+#define REFUSALS_MAX	    3	/* see may_be_withdrawn() */
+#define EXPIRIES_MAX	    3	/* see request_on_answer() */
+#define OP_BYTES	    24	/* roughly, besides the name and note */
 #define UPLOAD_BYTES_PER_MS 500 /* 4 Mbit/s; see request_upload_ms() */
 
 /* ---- Answering ---- */
@@ -504,7 +504,6 @@ static bool adopt(struct ring *r, struct ring_request *req)
 		p->req = req;
 		set_deadline(r, p);
 		p->late = false;
-		p->n_expiries = 0;
 		p->is_adopted = true;
 		req->pending = p;
 		r->requests.n_abandoned--;
@@ -653,14 +652,6 @@ static bool must_ask_again(const struct ring *r, const struct ring_pending *p,
 	return misleads;
 }
 
-/* A copy of p has reached the log too late. Return whether the next one can be in time,
- * because p was adopted or postponed since. On a link that is too slow, none would be. */
-static bool may_try_again(const struct ring *r, struct ring_pending *p)
-{
-	return machine_now_ms(r->keys) <= p->expires_ms &&
-	       p->n_expiries++ < EXPIRIES_MAX;
-}
-
 /* A request that has overtaken others on its way shows nothing about their bytes. */
 static void measure_commit(struct ring *r, const struct ring_pending *p)
 {
@@ -684,8 +675,12 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 	p->is_repeated = false;
 	if (rc == -EAGAIN) /* too many answers are kept: the floor will rise */
 		return;
-	if (rc == -ETIMEDOUT && may_try_again(r, p))
+	if (rc == -ETIMEDOUT && machine_now_ms(r->keys) <= p->expires_ms) {
+		/* That copy was sent before p was adopted or postponed. On a link that is too
+		 * slow, every copy would be late. */
+		p->has_fixed_expiry |= ++p->n_expiries >= EXPIRIES_MAX;
 		return;
+	}
 	assert(rc != 0 || n == p->n_ops);
 	measure_commit(r, p);
 	unlink_pending(r, p);
@@ -777,7 +772,6 @@ void request_life_over(struct ring *r, bool is_known)
 static void time_out(struct ring *r, struct ring_pending *p)
 {
 	p->late = r->requests.stalled = true;
-	p->expires_ms = least(p->expires_ms, most(ring_log_ms(r), 1));
 	r->requests.window = (struct send_window){0};
 	if (p->req != NULL)
 		abandon(r, p, -ETIMEDOUT);

@@ -19,9 +19,8 @@
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
-#define SMALL_BYTES 4096 /* of a request that may overtake */
-#define URGENT_BYTES                                                           \
-	(32u << 10) /* of all that have done so, and have no result */
+#define SMALL_BYTES  4096  /* of a request that may overtake */
+#define URGENT_BYTES 32768 /* of all such requests in flight */
 
 static uint64_t floor_of(const struct ring *r)
 {
@@ -120,14 +119,18 @@ static bool may_overtake_all(const struct ring *r, const struct ring_pending *p)
 	return q == p;
 }
 
-/* Get the size of the requests in flight that count towards the window. */
+/* Get the size of the requests in flight that count towards the window. One that has timed
+ * out before its expiry fills it, or a barrier could overtake it on the other lane. */
 static size_t window_used(const struct ring *r)
 {
 	size_t n = 0;
 
 	for (const struct ring_pending *p = r->requests.first;
-	     p != NULL && p->tried; p = p->next)
+	     p != NULL && p->tried; p = p->next) {
+		if (p->late && request_upload_ms(r, p) > 0)
+			return SIZE_MAX / 2;
 		n += p->is_urgent ? 0 : request_bytes(p);
+	}
 	return n;
 }
 
