@@ -80,6 +80,8 @@ BATS_TEST_TMPDIR=$D
 . tests/bench/concurrent.bash
 # shellcheck source=tests/bench/failover.bash
 . tests/bench/failover.bash
+# shellcheck source=tests/bench/bandwidth.bash
+. tests/bench/bandwidth.bash
 
 clean_up() {
 	local pid left
@@ -143,17 +145,29 @@ follower_beside() { # PREFIX: prints its mount
 	mnt "$(follower_of "$(leader "${1}1")")"
 }
 
+# Member K of etcd is on host K, if there are hosts.
+etcd_ip() { # K
+	if [ -n "${HOSTS-}" ]; then echo "10.77.0.$1"; else echo 127.0.0.1; fi
+}
+
+etcd_host() { # K: prints the wrapper that runs a command there
+	[ -z "${HOSTS-}" ] || echo "nsenter --net=/run/netns/$(host_ns "$1")"
+}
+
 etcd_addr() { # K
-	echo "127.0.0.1:$((ETCD_PORT + $1))"
+	echo "$(etcd_ip "$1"):$((ETCD_PORT + $1))"
+}
+
+etcd_ctl() { # K ARG...
+	ETCDCTL_API=3 $(etcd_host "$1") etcdctl --endpoints "$(etcd_addr "$1")" "${@:2}"
 }
 
 etcd_peer() { # K
-	echo "e$1=http://127.0.0.1:$((ETCD_PORT + 3 + $1))"
+	echo "e$1=http://$(etcd_ip "$1"):$((ETCD_PORT + 3 + $1))"
 }
 
 etcd_is() { # K true|false: returns whether it leads, or does not
-	ETCDCTL_API=3 etcdctl --endpoints "$(etcd_addr "$1")" \
-		endpoint status 2>/dev/null |
+	etcd_ctl "$1" endpoint status 2>/dev/null |
 		awk -F', ' -v want="$2" '{ found = $5 == want }
 			END { exit !found }'
 }
@@ -164,7 +178,9 @@ start_etcd() {
 	command -v etcd >/dev/null && command -v etcdctl >/dev/null || return
 	peers=$(etcd_peer 1),$(etcd_peer 2),$(etcd_peer 3)
 	for k in 1 2 3; do
-		spawn ${ON-} nice -n -15 etcd --name "e$k" --data-dir "$D/etcd/$k" \
+		# shellcheck disable=SC2046 # a list of words
+		spawn $(etcd_host $k) ${ON-} nice -n -15 etcd \
+			--name "e$k" --data-dir "$D/etcd/$k" \
 			--listen-peer-urls "$(etcd_peer $k | cut -d= -f2)" \
 			--initial-advertise-peer-urls \
 			"$(etcd_peer $k | cut -d= -f2)" \
@@ -175,7 +191,7 @@ start_etcd() {
 		ETCD+=($!)
 	done
 	for k in 1 2 3; do
-		must wait_for 20 etcdctl --endpoints "$(etcd_addr $k)" put ready 1
+		must wait_for 20 etcd_ctl $k put ready 1
 	done
 	for k in 1 2 3; do
 		if etcd_is $k true; then
@@ -415,10 +431,10 @@ many() {
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 ON_ONE_RING=(serial batch isolated free_lock elect waiters events requests)
-ON_THEIR_OWN=(callers slow_callers producers handlers takers listing failover idle grow behind
-	work jobs_rate crowds latencies commands submissions large_notes large_outputs growth options
-	follower sessions fleet release_{claims,slow,files,script,queues,commands})
-ON_HOSTS=(slow_link release_failover kill script busy partition siege many)
+ON_THEIR_OWN=(callers slow_callers producers handlers takers listing failover idle grow
+	behind work jobs_rate crowds latencies commands submissions large_notes large_outputs growth
+	options follower sessions fleet release_{claims,slow,files,script,queues,commands})
+ON_HOSTS=(slow_link bandwidth release_failover kill script busy partition siege many)
 (($# > 0)) || set -- "${ON_ONE_RING[@]}" "${ON_THEIR_OWN[@]}" "${ON_HOSTS[@]}"
 trap clean_up EXIT
 trap 'exit 1' INT TERM
@@ -430,7 +446,7 @@ for part; do
 	isolated | waiters | requests) SPEED=1 ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
-	script | busy | partition | many | slow_link | release_failover) MANY+=("$part") ;;
+	script | busy | partition | many | slow_link | bandwidth | release_failover) MANY+=("$part") ;;
 	*)
 		[[ " ${ON_THEIR_OWN[*]} " == *" $part "* ]] || die "no part named $part"
 		ALONE+=("$part")

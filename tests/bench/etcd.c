@@ -8,12 +8,14 @@
  *                                     absent
  *   etcd many N CLIENTS ADDR:PORT...  calls per second: such puts, puts if the key
  *                                     exists, deletes; N of each, by CLIENTS at
- *                                     a time, each on its own connection */
+ *                                     a time, each on its own connection
+ *   etcd burst ADDR:PORT CLIENTS      how many fail if each puts 60 KB at once */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -26,6 +28,8 @@
 #define PREFACE	     "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 #define FRAME_HEADER 9
 #define FRAME_MAX    16384
+#define LARGE_VALUE  60000 /* fits the initial window of a connection */
+#define LARGE_PIECE  1000
 
 enum frame { /* RFC 9113, 6 */
 	DATA = 0,
@@ -316,6 +320,47 @@ static void delete_key(struct client *c, const char *key)
 		wrong("a delete was not done");
 }
 
+/* Begin a field of n bytes, where n takes three bytes as a varint. */
+static void put_large_field(struct bytes *b, uint8_t tag, size_t n)
+{
+	const uint8_t head[] = {tag, (uint8_t)(n | 0x80),
+				(uint8_t)(n >> 7 | 0x80), (uint8_t)(n >> 14)};
+
+	put(b, head, sizeof(head));
+}
+
+static atomic_size_t n_failed;
+
+/* TxnRequest{2: RequestOp{2: PutRequest{1: key, 2: value}}}. Unlike the answer to a
+ * plain put, that to a transaction has a field that answered() can check. */
+static void put_large(struct client *c, const char *key)
+{
+	struct bytes headers = {.n = 0}, body = {.n = 0}, out = {.n = 0};
+	size_t n_request = 2 + strlen(key) + 4 + LARGE_VALUE;
+
+	put_headers(&headers, "/etcdserverpb.KV/Txn");
+	put_u8(&body, 0); /* not compressed */
+	put_u32(&body, (uint32_t)n_request + 8);
+	put_large_field(&body, 0x12, n_request + 4);
+	put_large_field(&body, 0x12, n_request);
+	put_u8(&body, 0x0a);
+	put_text(&body, key, strlen(key));
+	put_large_field(&body, 0x12, LARGE_VALUE);
+	put_frame(&out, HEADERS, END_HEADERS, c->stream, &headers);
+	put_frame(&out, DATA, 0, c->stream, &body);
+	send_all(c, &out);
+	body.n = LARGE_PIECE;
+	memset(body.at, 'x', body.n);
+	for (size_t left = LARGE_VALUE / LARGE_PIECE; left > 0; left--) {
+		out.n = 0;
+		put_frame(&out, DATA, left == 1 ? END_STREAM : 0, c->stream,
+			  &body);
+		send_all(c, &out);
+	}
+	if (!answered(c))
+		n_failed++;
+}
+
 /* ---- The forms ---- */
 
 static int by_size(const void *a, const void *b)
@@ -405,6 +450,22 @@ static void many(size_t n, size_t n_clients, char *const *addrs, int n_addrs)
 	free(c);
 }
 
+static void burst(const char *addr, size_t n_clients)
+{
+	struct client *c = calloc(n_clients, sizeof(*c));
+
+	if (!c)
+		die("calloc");
+	for (size_t i = 0; i < n_clients; i++) {
+		c[i].addr = addr;
+		c[i].n = 1;
+		open_client(&c[i]);
+	}
+	rate_of(put_large, c, n_clients);
+	printf("%zu\n", (size_t)n_failed);
+	free(c);
+}
+
 int main(int argc, char **argv)
 {
 	if (argc == 4 && strcmp(argv[1], "serial") == 0 && atoi(argv[3]) > 0) {
@@ -413,6 +474,9 @@ int main(int argc, char **argv)
 		   atoi(argv[3]) > 0) {
 		many((size_t)atoi(argv[2]), (size_t)atoi(argv[3]), argv + 4,
 		     argc - 4);
+	} else if (argc == 4 && strcmp(argv[1], "burst") == 0 &&
+		   atoi(argv[3]) > 0) {
+		burst(argv[2], (size_t)atoi(argv[3]));
 	} else {
 		fprintf(stderr, "etcd: see the head of tests/bench/etcd.c\n");
 		return 64;
