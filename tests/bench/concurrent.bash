@@ -74,6 +74,7 @@ etcd_turn() {
 	sample "etcd claim" "$claim"
 	sample "etcd take" "$take"
 	sample "etcd finish" "$finish"
+	sample "etcd claim and finish" $((claim * finish / (claim + finish)))
 	sample "etcd take and finish" $((take * finish / (take + finish)))
 }
 
@@ -179,6 +180,35 @@ handlers() {
 	done
 	versus_etcd "slow disk: 64 handlers save checkpoints" checkpoint take
 	versus_etcd "slow disk: 64 handlers move keys to done/" "done" finish ">=0.8"
+	stop_etcd
+	stop_ring
+}
+
+# Operations that take one flush each on a slow disk, and their alternatives. The first
+# calls create the names that the turns use again.
+unshared() {
+	local i id form n=$((N_CONCURRENT / 10)) ON="$BENCH/delay 3" what="slow disk: 64 callers"
+	start_beside n
+	id=$(follower_of "$(leader n1)")
+	must start_etcd
+	claim_on "$id" k $((4 * n))
+	sample_callers first value $((4 * n)) "$id"
+	for form in topics relock; do sample_callers first $form $n "$id"; done
+	for ((i = 0; i < TURNS; i += 2)); do
+		for form in topic value-mv note-mv lock; do sample_callers plain $form $n "$id"; done
+		for form in topics value note relock; do
+			sample_callers plain $form $((4 * n)) "$id"
+		done
+		etcd_turn
+	done
+	versus "$what append to one topic" "plain topic" "etcd claim" /s etcd
+	versus "$what append to a topic each" "plain topics" "etcd claim" /s etcd
+	versus "$what rename values" "plain value-mv" "etcd take" /s etcd
+	versus "$what write values" "plain value" "etcd take" /s etcd
+	versus "$what rename notes" "plain note-mv" "etcd take" /s etcd
+	versus "$what write notes" "plain note" "etcd take" /s etcd
+	versus "$what lock new names" "plain lock" "etcd claim and finish" /s etcd
+	versus "$what lock existing names" "plain relock" "etcd claim and finish" /s etcd
 	stop_etcd
 	stop_ring
 }

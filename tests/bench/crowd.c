@@ -30,6 +30,11 @@
  * of the attempts of k1 to kN, like a handler with $RINGFS_NOTE: the first renames
  * a new note over that path, and the second renames the path to done/.
  *
+ * `note` writes to owned/k1 to kN, and `value` to those names in model/. `note-mv` and
+ * `value-mv` rename a scratch file instead. `topic` appends a line to one topic, and
+ * `topics` to one for each caller. `lock` locks and closes a new name in leaders/, and
+ * `relock` one name for each caller.
+ *
  * `worker-rm` and `worker-mv` are the worker of ringfs-programming(7), in a mount or
  * a queue. For each job, it opens and reads `take`, reads the note, removes the
  * job or moves it to done/, and closes `take`. */
@@ -48,6 +53,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -183,12 +189,17 @@ static void path_of(const struct caller *c, size_t job, const char *entry,
 			 c->target, job % strtoul(star + 1, NULL, 10), entry);
 }
 
-static void write_note(const char *path)
+static void write_text(const char *path, const char *text)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
 
-	if (fd < 0 || write(fd, NOTE, strlen(NOTE)) < 0 || close(fd) != 0)
+	if (fd < 0 || write(fd, text, strlen(text)) < 0 || close(fd) != 0)
 		die(path);
+}
+
+static void write_note(const char *path)
+{
+	write_text(path, NOTE);
 }
 
 static void submit_file(struct caller *c, size_t job)
@@ -284,6 +295,106 @@ static void cycle_key(struct caller *c, size_t job)
 
 	claim_key(c, unique);
 	finish_key(c, unique);
+}
+
+/* Writing the value that a name already has is not a change, so each run has its own. */
+static void write_new_text(const char *path)
+{
+	char text[sizeof(NOTE)];
+
+	snprintf(text, sizeof(text), "%0*d", (int)strlen(NOTE), run_id);
+	write_text(path, text);
+}
+
+static void write_in(const struct caller *c, const char *dir, size_t job)
+{
+	char path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	key_path(c, dir, job, path);
+	write_new_text(path);
+}
+
+static void rename_in(const struct caller *c, const char *dir, size_t job)
+{
+	char scratch[PATH_MAX], path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	snprintf(scratch, sizeof(scratch), "%s/%s/.k%zu", c->target, dir, job);
+	key_path(c, dir, job, path);
+	write_new_text(scratch);
+	if (rename(scratch, path) != 0)
+		die(path);
+}
+
+static void edit_note(struct caller *c, size_t job)
+{
+	write_in(c, "owned", job);
+}
+
+static void rename_note(struct caller *c, size_t job)
+{
+	rename_in(c, "owned", job);
+}
+
+static void write_value(struct caller *c, size_t job)
+{
+	write_in(c, "model", job);
+}
+
+static void rename_value(struct caller *c, size_t job)
+{
+	rename_in(c, "model", job);
+}
+
+static void append_event(struct caller *c, size_t topic)
+{
+	char path[PATH_MAX];
+
+	key_path(c, "events", topic, path);
+	c->fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+	if (c->fd < 0)
+		die(path);
+	say(c, NOTE "\n");
+	if (close(c->fd) != 0)
+		die(path);
+}
+
+static void append_to_one(struct caller *c, size_t job)
+{
+	if (job != LAST)
+		append_event(c, 0);
+}
+
+static void append_to_own(struct caller *c, size_t job)
+{
+	if (job != LAST)
+		append_event(c, c->number);
+}
+
+static void lock_name(const struct caller *c, size_t name)
+{
+	char path[PATH_MAX];
+
+	key_path(c, "leaders", name, path);
+	int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0644);
+
+	if (fd < 0 || flock(fd, LOCK_EX) != 0 || close(fd) != 0)
+		die(path);
+}
+
+static void lock_new(struct caller *c, size_t job)
+{
+	if (job != LAST)
+		lock_name(c, (size_t)run_id * n_jobs + job);
+}
+
+static void lock_own(struct caller *c, size_t job)
+{
+	if (job != LAST)
+		lock_name(c, c->number);
 }
 
 /* A handler is given its path, so all paths are looked up before the clock starts. */
@@ -604,6 +715,14 @@ static const struct form *form_named(const char *name)
 		{"ctl", NULL, claim_by_ctl},
 		{"checkpoint", find_attempts, save_checkpoint},
 		{"done", find_attempts, keep_attempt},
+		{"note", NULL, edit_note},
+		{"note-mv", NULL, rename_note},
+		{"value", NULL, write_value},
+		{"value-mv", NULL, rename_value},
+		{"topic", NULL, append_to_one},
+		{"topics", NULL, append_to_own},
+		{"lock", NULL, lock_new},
+		{"relock", NULL, lock_own},
 		{"worker-rm", NULL, work_and_remove},
 		{"worker-mv", NULL, work_and_move},
 	};
