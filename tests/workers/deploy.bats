@@ -176,6 +176,20 @@ make_toolsets() {
 	[ "$(xargs <signals)" = 'TERM TERM' ]
 }
 
+@test "worker.sh stops a job that has a process group of its own, with each toolset" {
+	make_toolsets
+	cat >bin/ship <<-'EOT'
+		#!/bin/sh
+		exec setsid sh -c 'echo $$ >busy; exec sleep 600'
+	EOT
+	submit "$Q" long
+	for tools in gnu applets; do
+		PATH=$PWD/$tools:$PATH deploy 'test -s busy' process sh worker.sh
+		wait_for 10 gone "$(<busy)"
+		wait_for 10 test -e "$Q/recover/long"
+	done
+}
+
 @test "worker.sh exits on a SIGTERM that arrives just after it has forked a job" {
 	need dash busybox
 	submit "$Q" long
