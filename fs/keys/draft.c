@@ -380,6 +380,13 @@ static void on_interrupted(void *data)
 	d->request.call = NULL;
 }
 
+/* Free the name now. The file stays open until all threads of the process have ended, and
+ * some may wait in close(2) behind a burst. A repetition would get EEXIST meanwhile. */
+static void on_writer_killed(struct call *c)
+{
+	set_error(c->handle->data, -ESTALE);
+}
+
 /* Reply to c once everything in d is committed. */
 static void commit_and_reply(struct draft *d, struct call *c, bool carries_data)
 {
@@ -397,6 +404,8 @@ static void commit_and_reply(struct draft *d, struct call *c, bool carries_data)
 	struct waiter *w = xcalloc(1, sizeof(*w));
 
 	*w = (struct waiter){.call = c, .carries_data = carries_data};
+	if (carries_data && c->handle != NULL)
+		c->on_killed = on_writer_killed;
 	LL_APPEND(d->waiting, w);
 	if (!d->is_in_flight)
 		send_changes(d);
