@@ -672,7 +672,7 @@ void request_on_answer(struct ring *r, struct ring_pending *p, int rc,
 	bool shown = false;
 
 	set_unsent(r, p);
-	p->is_repeated = false;
+	p->n_repeats = 0;
 	if (rc == -EAGAIN) /* too many answers are kept: the floor will rise */
 		return;
 	if (rc == -ETIMEDOUT && machine_now_ms(r->keys) <= p->expires_ms) {
@@ -723,10 +723,10 @@ void request_mark_sent(struct ring *r, struct ring_pending *p,
 			p->tried_ms = r->requests.busy_ms;
 			p->n_in_flight = n_in_flight;
 		}
-		if (!p->is_repeated)
+		if (request_has_chance(p))
 			p->arrived_log_ms = ring_log_ms(r);
 		p->sent = p->tried = true;
-		p->sent_ms = p->undelivered_ms = r->now_ms;
+		p->sent_ms = p->undelivered_ms = p->moving_ms = r->now_ms;
 		p->stream_end = 0;
 		p->is_relayed = ring_is_relayed(r);
 		p->is_early = !r->log.status.is_leader_ready;
@@ -738,15 +738,18 @@ void request_mark_sent(struct ring *r, struct ring_pending *p,
 /* There is another leader. What was sent may be lost, so it is sent again. */
 void request_unsend(struct ring *r)
 {
-	for (struct ring_pending *p = r->requests.first; p != NULL; p = p->next)
-		p->sent = p->last_of_batch = p->is_repeated = false;
+	for (struct ring_pending *p = r->requests.first; p != NULL;
+	     p = p->next) {
+		p->sent = p->last_of_batch = false;
+		p->n_repeats = 0;
+	}
 	r->requests.in_flight = 0;
 }
 
 void request_repeat(struct ring *r, struct ring_pending *p)
 {
 	set_unsent(r, p);
-	p->is_repeated = true;
+	p->n_repeats += request_has_chance(p);
 }
 
 void request_doubt(struct ring *r)

@@ -7,7 +7,8 @@
 #include "ring/machine/machine.h"
 #include "ring/node/send_window.h"
 
-#define GATHER_MS 2 /* see send.c */
+#define GATHER_MS	2 /* see send.c */
+#define REQUEST_CHANCES 2 /* see request_has_chance() */
 
 /* A request, from its submission until its answer is applied. */
 struct ring_pending {
@@ -21,12 +22,11 @@ struct ring_pending {
 	/* For transit.c, about its latest copy. */
 	uint64_t sent_ms;
 	uint64_t undelivered_ms; /* it had not arrived before this time */
+	uint64_t moving_ms;	 /* nor had its connection stalled */
 	uint64_t stream_end;	 /* traffic.n_queued after it; 0: not known */
 	bool is_relayed;	 /* see ring_is_relayed() */
 	bool is_early;		 /* the leader may not have been ready for it */
-	bool is_repeated;	 /* because an earlier one seemed lost */
-	/* The log's time when it should have reached the leader. Repeating it because it
-	 * seems lost does not change that. */
+	/* The log's time when it should have reached the leader; see request_has_chance(). */
 	uint64_t arrived_log_ms;
 
 	uint64_t corked_ms;    /* until then it waits for another request */
@@ -38,8 +38,9 @@ struct ring_pending {
 	bool is_urgent;	       /* see request_expedite() */
 	bool keeps_order;      /* it was found unable to overtake; see send.c */
 	bool has_fixed_expiry; /* see request_postpone() */
-	uint8_t n_expiries;    /* how often it reached the log too late */
-	uint8_t n_refusals;    /* see may_be_withdrawn() */
+	uint8_t n_repeats;  /* because it seemed lost, since its last result */
+	uint8_t n_expiries; /* how often it reached the log too late */
+	uint8_t n_refusals; /* see may_be_withdrawn() */
 	bool in_doubt;	    /* a store has replaced entries that may have held
 			     * its answer */
 	bool last_of_batch; /* when this one is answered, one message less is
@@ -107,6 +108,12 @@ bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 			   const struct ring_pending *except);
 void request_unsend(struct ring *r); /* there is another leader */
 void request_repeat(struct ring *r, struct ring_pending *p); /* it seems lost */
+/* Return whether the latest copy of p may postpone its deadline. A broken connection or a
+ * change of route costs a copy each, but a leader that drops all must cause a timeout. */
+static inline bool request_has_chance(const struct ring_pending *p)
+{
+	return p->n_repeats <= REQUEST_CHANCES;
+}
 /* Begin the timeout of p again. Its later copies also expire later, unless no caller waits
  * or has_fixed_expiry is set. */
 void request_postpone(const struct ring *r, struct ring_pending *p);

@@ -17,24 +17,37 @@ size_t send_window_bytes(const struct send_window *w, uint64_t now_ms)
 		       : SEND_WINDOW_MIN_BYTES;
 }
 
-/* Get the limit of the delay. If several nodes send, each counts the others' bytes as part of
- * its base, so the sum needs a bound too. */
-static uint64_t delay_max_ms(const struct send_window *w, uint64_t timeout_ms)
+/* Get the longest time that a commit should take. */
+static uint64_t total_max_ms(const struct send_window_commit *c)
 {
-	uint64_t sum_ms = timeout_ms * 3 / 4;
-
-	return least(most(w->base_ms, DELAY_MS),
-		     sum_ms - least(sum_ms, w->base_ms));
+	return c->timeout_ms * 3 / 4;
 }
 
-/* Get the most that n_bytes allow. A token bucket or a cache lets the first bytes pass too
- * quickly, and a commit that sets the base shows nothing about additional bytes. */
-static size_t growth_max(const struct send_window *w, size_t n_bytes)
+/* Get the limit of the delay. If several nodes send, each counts the others' bytes as part of
+ * its base, so the sum needs a bound too. */
+static uint64_t delay_max_ms(const struct send_window *w,
+			     const struct send_window_commit *c)
 {
-	size_t factor =
-		n_bytes > w->base_bytes && w->base_ms >= DISTANT_MS ? 4 : 2;
+	uint64_t left_ms = total_max_ms(c) - least(total_max_ms(c), w->base_ms);
 
-	return least(factor * n_bytes + SLACK_BYTES, MAX_BYTES);
+	return least(most(w->base_ms, DELAY_MS), left_ms);
+}
+
+/* Get the most that c allows. A token bucket or a cache lets the first bytes pass too quickly,
+ * and a commit that sets the base shows nothing about additional bytes. A fault can have
+ * prolonged the base, so faster growth must be safe even if all time went into the bytes. */
+static size_t growth_max(const struct send_window *w,
+			 const struct send_window_commit *c)
+{
+	size_t bytes = 2 * c->n_bytes;
+
+	if (c->n_bytes > w->base_bytes && w->base_ms >= DISTANT_MS) {
+		size_t safe =
+			c->n_bytes * total_max_ms(c) / most(c->took_ms, 1);
+
+		bytes = most(bytes, least(safe, 4 * c->n_bytes));
+	}
+	return least(bytes + SLACK_BYTES, MAX_BYTES);
 }
 
 void send_window_on_commit(struct send_window *w, uint64_t now_ms,
@@ -44,9 +57,9 @@ void send_window_on_commit(struct send_window *w, uint64_t now_ms,
 		w->base_bytes = c->n_bytes;
 		w->base_ms = c->took_ms;
 	}
-	uint64_t max_ms = delay_max_ms(w, c->timeout_ms);
+	uint64_t max_ms = delay_max_ms(w, c);
 	uint64_t delay_ms = c->took_ms - least(c->took_ms, w->base_ms);
-	size_t bytes = growth_max(w, c->n_bytes);
+	size_t bytes = growth_max(w, c);
 	size_t before = send_window_bytes(w, now_ms);
 
 	if (delay_ms > 0)

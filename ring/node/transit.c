@@ -23,22 +23,24 @@
 #define MOVE_BYTES (16u << 10)
 #define QUIET_MS   1000 /* a large commit can show no progress for this long */
 
+/* The connection reports only the first hop of a relayed request. */
 static bool is_passed_over(const struct ring *r, const struct ring_pending *p)
 {
+	uint64_t margin_ms = p->is_relayed ? QUIET_MS : REPEAT_MS;
+
 	return p->tried &&
-	       machine_now_ms(r->keys) > p->arrived_log_ms + REPEAT_MS;
+	       machine_now_ms(r->keys) > p->arrived_log_ms + margin_ms;
 }
 
 /* ---- Progress ---- */
 
-/* A copy is no progress, or a leader that drops every copy would never cause a timeout. */
-static bool has_copies(const struct ring *r)
+static bool have_all_chance(const struct ring *r)
 {
 	const struct ring_pending *p = r->requests.first;
 
-	while (p != NULL && !p->is_repeated)
+	while (p != NULL && request_has_chance(p))
 		p = p->next;
-	return p != NULL;
+	return p == NULL;
 }
 
 /* Get a number of bytes that falls while entries or requests cross this node's connections.
@@ -57,7 +59,7 @@ static int64_t n_remaining(const struct ring *r, const struct traffic *route)
 	}
 	if (ring_other_leader(r) == NULL)
 		return n;
-	if (!has_copies(r))
+	if (have_all_chance(r))
 		n += (int64_t)route->n_undelivered;
 	if (!s->is_receiving)
 		n -= (int64_t)ring_traffic(r,
@@ -117,7 +119,9 @@ static uint64_t repeat_ms(struct ring *r, struct ring_pending *p,
 		return p->sent_ms + REPEAT_MS;
 	if (is_undelivered(p, route)) {
 		if (route->is_stalled && r->log.status.is_fed)
-			return p->undelivered_ms + REPEAT_MS;
+			return p->moving_ms + REPEAT_MS;
+		if (!route->is_stalled)
+			p->moving_ms = r->now_ms;
 		if (!route->is_stalled && !is_passed_over(r, p))
 			p->arrived_log_ms = ring_log_ms(r);
 		p->undelivered_ms = r->now_ms;
@@ -135,7 +139,7 @@ static uint64_t repeat_ms(struct ring *r, struct ring_pending *p,
 static uint64_t repeat_lost(struct ring *r, const struct traffic *route)
 {
 	bool is_cheap = request_bytes_in_flight(r) < MOVE_BYTES;
-	bool has_lost = false;
+	bool has_failed = false; /* the present route */
 	uint64_t next_ms = UINT64_MAX;
 
 	for (struct ring_pending *p = r->requests.first; p; p = p->next) {
@@ -147,10 +151,10 @@ static uint64_t repeat_lost(struct ring *r, const struct traffic *route)
 			next_ms = least(next_ms, at_ms);
 		} else {
 			request_repeat(r, p);
-			has_lost = true;
+			has_failed |= p->is_relayed == ring_is_relayed(r);
 		}
 	}
-	if (has_lost)
+	if (has_failed)
 		log_on_silence(r);
 	return next_ms;
 }

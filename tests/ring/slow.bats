@@ -133,6 +133,18 @@ sent_at_most() { # ID BEFORE BYTES
 	insist touch "$(mnt "$FOLLOWER")/keys/after"
 }
 
+@test "a burst goes on through another node if the link to the leader is cut" {
+	three
+	wire rate 5000
+	burst "$Q/submit/k" 24 >"$T/results" 3>&- &
+	wait_for 20 has_whole "$Q/keys" 4
+	split "${FOLLOWER#n}" "${LEADER#n}"
+	before=$(n_sent "$FOLLOWER")
+	wait $!
+	all_succeed "$T/results" 24
+	sent_at_most "$FOLLOWER" "$before" $((24 * 2 * NOTE_BYTES * 3 / 2))
+}
+
 @test "S10: values cross a slow link about once" {
 	three
 	wire rate 2000
