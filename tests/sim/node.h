@@ -163,7 +163,7 @@ struct node {
 	struct numbers lives;	       /* that this machine has changed since */
 	uint64_t hash;		       /* of its machine, when last checked */
 	uint64_t n_messages, n_bytes;  /* on its streams, in and out */
-	uint64_t sending_us[2]; /* its link is busy until then: urgent, bulk */
+	uint64_t sending_us; /* its link has urgent messages until then */
 	uint64_t
 		n_flushed; /* bytes of the log that its disk has had time for */
 	bool is_member_posted;
@@ -230,6 +230,8 @@ struct lane {
 	uint64_t key; /* from, to, bulk */
 	struct parcel *first, **last;
 	uint64_t last_us, used_us, paused_us, stalled_us;
+	uint64_t
+		sending_us; /* if it is bulk: it has messages to send until then */
 	uint64_t n_queued, lost_us; /* as in struct traffic */
 	uint32_t pause_ms;
 	struct gossip_id from; /* the sender whose newest boot was delivered: */

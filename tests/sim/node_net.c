@@ -3,8 +3,8 @@
  * order. Lost data is sent again by the kernel, and arrives late. A lane that
  * is cut stalls, and breaks after 5 s; one to a missing process breaks at once.
  * Messages in a broken lane are lost, as are those sent during the pause after
- * it, and the receiver is probed next. With a bandwidth, a node's messages leave one after
- * the other, but urgent ones before bulk ones.
+ * it, and the receiver is probed next. With a bandwidth, urgent messages leave first,
+ * and the bulk lanes of a node share the rest.
  *
  * Also the heralds: each sends what its daemon entrusted to it to all members
  * that the daemon knew at that time, repeatedly, until one answers. */
@@ -19,6 +19,7 @@
 #define RTO_US	   200000  /* until TCP retransmits */
 #define USER_US	   5000000 /* until it gives up */
 #define IDLE_US	   60000000
+#define SHARED_US  1000000
 #define PAUSE_MS   100
 #define PAUSE_MAX  2000
 #define TELL_MS	   10000 /* fs/herald/child.c */
@@ -101,6 +102,7 @@ static void drop_lane(struct lane *l)
 	while (l->first != NULL)
 		drop_first(l);
 	l->stalled_us = 0;
+	l->sending_us = least(l->sending_us, world.sim.now_us);
 }
 
 /* The stream is gone, which its sender notices. */
@@ -133,19 +135,33 @@ static void post_lane(uint32_t from, uint32_t to, bool bulk, uint64_t in_us)
 		in_us);
 }
 
-/* Get when p has left the link of n. */
-static uint64_t departure(struct node *n, struct parcel *p, bool bulk)
+/* Count the bulk lanes of n that were in use lately, and the lane `own`. */
+static unsigned n_sharing(const struct node *n, const struct lane *own)
 {
-	uint64_t now = world.sim.now_us, *busy_us = n->sending_us;
+	unsigned count = 0;
+
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++) {
+		const struct lane *l = find_lane(n->number, i, true);
+
+		count += l == own || (l != NULL && l->sending_us + SHARED_US >
+							   world.sim.now_us);
+	}
+	return count;
+}
+
+/* Get when p has left the link of n. */
+static uint64_t departure(struct node *n, struct lane *l, struct parcel *p,
+			  bool bulk)
+{
+	uint64_t *busy_us = bulk ? &l->sending_us : &n->sending_us;
 
 	if (world.bandwidth == 0)
-		return now;
-	p->takes_us = p->len * 1000000 / world.bandwidth;
-	if (!bulk && busy_us[1] > now)
-		busy_us[1] += p->takes_us;
-	busy_us[bulk] =
-		most(most(now, busy_us[0]), busy_us[bulk]) + p->takes_us;
-	return busy_us[bulk];
+		return world.sim.now_us;
+	p->takes_us = p->len * 1000000 / world.bandwidth *
+		      (bulk ? n_sharing(n, l) : 1);
+	*busy_us = most(most(world.sim.now_us, n->sending_us), *busy_us) +
+		   p->takes_us;
+	return *busy_us;
 }
 
 static void append(struct lane *l, struct parcel *p, uint64_t departure_us)
@@ -188,7 +204,7 @@ void net_send(struct node *n, const struct ring_message *m,
 	n->n_bytes += m->len;
 	world.n_sent += m->len;
 	l->n_queued += m->len;
-	append(l, p, departure(n, p, m->is_bulk));
+	append(l, p, departure(n, l, p, m->is_bulk));
 	post_lane(n->number, number, m->is_bulk, p->due_us - world.sim.now_us);
 }
 

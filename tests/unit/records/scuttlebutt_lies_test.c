@@ -214,13 +214,15 @@ static void test_bad_messages(void)
 	sb_wire_put_record(&good, sb_own(r.node[0].sb[1])->first);
 	struct sb_stats before = stats(&r, 1, 1);
 	for (size_t len = 0; len < good.len; len++) {
-		struct sb_msg msg = {rig_id(5), bytes, len};
+		struct sb_msg msg = {
+			.from = rig_id(5), .bytes = bytes, .len = len};
 		int rc = sb_recv(r.node[1].sb[1], r.now_us, &msg, &out);
 		bool is_whole = len == SB_HEADER_BYTES; /* an empty delta */
 		check_int(rc, is_whole ? -ESTALE : -EBADMSG);
 	}
 	bytes[0] = 2;
-	struct sb_msg msg = {rig_id(5), bytes, good.len};
+	struct sb_msg msg = {
+		.from = rig_id(5), .bytes = bytes, .len = good.len};
 	check_int(sb_recv(r.node[1].sb[1], r.now_us, &msg, &out),
 		  -EPROTONOSUPPORT);
 	bytes[0] = SB_VERSION;
