@@ -251,13 +251,6 @@ size_t machine_window(const struct machine *k, uint32_t queue,
 	return n;
 }
 
-uint64_t machine_queue_version(const struct machine *k, uint32_t queue)
-{
-	const struct queue *q = queue_live(k, queue);
-
-	return q != NULL ? q->version : 0;
-}
-
 uint32_t machine_demand(const struct machine *k, uint32_t queue,
 			const struct machine_user *user)
 {

@@ -23,3 +23,24 @@ load ../helper
 	[ "$(grep ^DELETE events | grep -v urgent)" = 'DELETE 256' ]
 	kill $!
 }
+
+@test "an idle queue announces its keys after a pause and after a drain, beside other watched queues" {
+	need fuse inotifywait
+	cd "$BATS_TEST_TMPDIR"
+	start_node a
+	export RINGFS=$PWD/a/mnt
+	ringfs queue q paused=1
+	mkdir a/mnt/queues/other{1..20}
+	find a/mnt/queues >/dev/null
+	ringfs submit -Q q k
+	spawn inotifywait -m -e create,delete --format '%e %f' a/mnt/queues/q/recover >events 2>log-watch
+	wait_for 20 grep -q established log-watch
+	ringfs submit -Q other1 elsewhere
+	ringfs queue q paused=0
+	wait_for 20 grep -qx 'CREATE k' events
+	ringfs drain
+	wait_for 20 grep -qx 'DELETE k' events
+	ringfs resume
+	wait_for 20 eval '[ "$(xargs <events)" = "CREATE k DELETE k CREATE k" ]'
+	kill $!
+}

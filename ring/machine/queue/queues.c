@@ -61,7 +61,9 @@ struct queue *queue_next(const struct machine *k, const struct queue *q)
 
 void queue_touch(struct machine *k, struct queue *q)
 {
-	q->version++;
+	if (!q->is_changed)
+		ids_push(&k->changed_queues, q->pub.id);
+	q->is_changed = true;
 	if (q->is_touched)
 		return;
 	q->is_touched = true;
@@ -72,6 +74,18 @@ void queues_touch(struct machine *k)
 {
 	for (size_t i = 0; i < k->n_queues; i++)
 		queue_touch(k, k->queues[i]);
+}
+
+bool machine_pop_changed_queue(struct machine *k, uint32_t *queue)
+{
+	if (k->changed_queues.n == 0)
+		return false;
+	*queue = (uint32_t)k->changed_queues.at[--k->changed_queues.n];
+	struct queue *q = queue_at(k, *queue);
+
+	if (q != NULL)
+		q->is_changed = false;
+	return true;
 }
 
 void queue_note_activity(const struct machine *k, struct queue *q)
@@ -408,6 +422,7 @@ void queues_finish(struct machine *k)
 	free((void *)k->queues);
 	free_queue_contents(k, &k->top);
 	ids_finish(&k->touched);
+	ids_finish(&k->changed_queues);
 	ids_finish(&k->spread);
 }
 

@@ -812,6 +812,44 @@ static void test_every_run(bool is_top)
 	end("dependencies hold in every run, and discards are counted");
 }
 
+/* Take all reports of changed queues, and return how many were about q. */
+static int n_reports(void)
+{
+	uint32_t id = 0;
+	int n = 0;
+
+	while (machine_pop_changed_queue(g->k, &id))
+		n += id == q;
+	return n;
+}
+
+static void test_changed_queues(void)
+{
+	begin();
+	uint32_t idle = make("idle");
+
+	policy("rate", "1/s");
+	add("first");
+	add("second");
+	check_int(n_reports(), 1);
+	q = RING_TOP;
+	check_int(act(0, RING_CLAIM, "top"), 0);
+	make("other");
+	add("job");
+	q = idle;
+	check_int(n_reports(), 0);
+	want(0, 1);
+	check(!machine_may_start(g->k, q), "the rate allows a second start");
+	check_int(n_reports(), 1);
+	pass(100);
+	check_int(n_reports(), 0);
+	pass(1000);
+	check(machine_may_start(g->k, q), "the rate allows no start");
+	check_int(n_reports(), 1);
+	end("a queue is reported as changed only for its own keys and its "
+	    "rate");
+}
+
 int main(int argc, char **argv)
 {
 	seed = check_seed(argc, argv);
@@ -828,6 +866,7 @@ int main(int argc, char **argv)
 	test_fan_in();
 	test_history();
 	test_lives();
+	test_changed_queues();
 	begin();
 	make("r");
 	for (int i = 0; i < check_times(20000); i++)
