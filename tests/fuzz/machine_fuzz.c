@@ -153,13 +153,14 @@ static struct prefix *extend_prefix(uint64_t *hash, const struct step *step)
 }
 
 /* Return a number that nearly all effective steps change. */
-static uint64_t version_of(const struct machine *k)
+static uint64_t version_of(struct machine *k)
 {
-	uint64_t n = k->memory_mib + k->level + election_sum(k);
+	static uint64_t n_changes;
+	uint32_t queue = 0;
 
-	for (const struct queue *q = &k->top; q != NULL; q = queue_next(k, q))
-		n += q->version;
-	return n;
+	while (machine_pop_changed_queue(k, &queue))
+		n_changes++;
+	return n_changes + k->memory_mib + k->level + election_sum(k);
 }
 
 static void remove_idle_steps(struct script *s)

@@ -107,7 +107,9 @@ static void set_case(enum health_condition c, bool is_fault)
 		break;
 	case HEALTH_REPLICAS_DIVERGED:
 		f.replicas =
-			is_fault ? (struct ring_replicas){1, "node1 differs"}
+			is_fault ? (struct ring_replicas){.n_diverged = 1,
+							  .reason = "node1 "
+								    "differs"}
 				 : (struct ring_replicas){0};
 		break;
 	case HEALTH_NO_FAILOVER:
