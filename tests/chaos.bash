@@ -318,7 +318,8 @@ begin_fault() { # NUMBER FAULT ARG...
 	local n=$1 fault=$2 k=${3-} pid
 	shift 2
 	case $fault in
-	loss | copy | rate) wire "$fault" "$1" && return ;;
+	loss | copy) wire "$fault" "$1" && return ;;
+	rate) BEGAN[$n]=$(uptime_ns) && wire rate "$1" && return ;;
 	delay) wire delay "$1" "$1" && return ;;
 	oneway | split) ;;
 	all)
@@ -415,7 +416,11 @@ ends() { # K SECONDS: its daemon was asked to end
 end_fault() { # NUMBER FAULT
 	local n=$1 fault=$2 k status=0
 	case $fault in
-	loss | copy | rate) wire "$fault" 0 && return ;;
+	loss | copy) wire "$fault" 0 && return ;;
+	rate) # Calls may have waited for their turn all this time.
+		seq -f "${BEGAN[$n]} $(uptime_ns) n%g stall - 0 0 -" "$NODES" >>"$HISTORY"
+		wire rate 0 && return
+		;;
 	delay) wire delay "$DELAY_US" 0 && return ;;
 	esac
 	if [ -n "${CUTS[$n]-}" ]; then
