@@ -94,6 +94,7 @@ struct feed_reader {
 	uint64_t urgent_ms; /* when no other node answered it; 0: never */
 	uint64_t batch_ms;  /* if it is idle, no entries go before this time */
 	bool is_idle;
+	bool is_draining; /* earlier frames may still deliver what it asked for */
 };
 
 struct feed {

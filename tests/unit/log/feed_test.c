@@ -515,6 +515,37 @@ static void test_window(void)
 	   "there yet");
 }
 
+/* The reader has asked another feeder in between, or has missed a frame. */
+static void test_backlog(bool has_left)
+{
+	static const uint8_t bytes[60000];
+	struct tail t = {0};
+	struct feed f = {0};
+	struct feed_out out = {0};
+	struct feed_ask ask = {.is_urgent = true, .is_anew = true};
+	struct gossip_id reader = {.b = {1}};
+	const struct feed_log log = {
+		.tail = &t, .commit = 10, .last = 10, .last_term = 1};
+
+	tail_restart(&t, 1, 0);
+	for (uint64_t i = 1; i <= log.last; i++)
+		tail_put(&t, i, 1, 0, bytes, sizeof(bytes));
+	feed_on_sign(&f, 1000, &(struct feed_sign){.term = 1, .ms = 1}, true);
+	feed_on_ask(&f, 1000, &reader, 7, &ask, &log, &out);
+	check(feed_all(&f, &log) == log.last, "the first copy");
+	if (has_left)
+		feed_on_ask(&f, 1000, &reader, 7,
+			    &(struct feed_ask){.is_over = true}, &log, &out);
+	ask.has_backlog = true;
+	feed_on_ask(&f, 1000, &reader, 7, &ask, &log, &out);
+	check(feed_all(&f, &log) == 0, "a copy behind the backlog");
+	ask.has_backlog = ask.is_anew = false;
+	feed_on_ask(&f, 1000, &reader, 7, &ask, &log, &out);
+	check(feed_all(&f, &log) == log.last, "no copy after the backlog");
+	tail_finish(&t);
+	ok("entries are only sent again when the connection has drained");
+}
+
 /* Commit an entry each millisecond for 400 ms. Gives the number of frames. */
 static unsigned count_frames(bool is_idle, bool hurries, size_t len)
 {
@@ -669,6 +700,8 @@ int main(int argc, char **argv)
 	test_conflict();
 	test_large();
 	test_window();
+	test_backlog(false);
+	test_backlog(true);
 	test_idle();
 	test_full();
 	test_leader_alone();
