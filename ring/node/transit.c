@@ -6,10 +6,10 @@
  *
  *   the request                              is sent again
  *   may be lost with a connection            REPEAT_MS after it was sent
- *   went to a leader that was not ready      likewise
  *   is stalled, and there is another route   likewise, on that route
  *   is not yet delivered                     never
  *   is delivered, and was passed over        REPEAT_MS after its delivery
+ *   went to a leader that was not ready      likewise
  *   is delivered                             when the log has not moved for a while
  *
  * A request was passed over if this node has applied an entry that the leader made after the
@@ -107,7 +107,7 @@ static bool is_undelivered(struct ring_pending *p, const struct traffic *route)
 static bool may_be_lost(const struct ring *r, const struct ring_pending *p,
 			const struct traffic *route)
 {
-	return p->is_early || p->is_relayed != ring_is_relayed(r) ||
+	return p->is_relayed != ring_is_relayed(r) ||
 	       route->lost_ago_ms <= r->now_ms - p->sent_ms;
 }
 
@@ -126,7 +126,7 @@ static uint64_t repeat_ms(struct ring *r, struct ring_pending *p,
 			p->arrived_log_ms = ring_log_ms(r);
 		p->undelivered_ms = r->now_ms;
 	}
-	if (is_passed_over(r, p))
+	if (p->is_early || is_passed_over(r, p))
 		return p->undelivered_ms + REPEAT_MS;
 	uint64_t quiet_ms =
 		QUIET_MS + r->requests.window.base_ms + request_upload_ms(r, p);
