@@ -814,7 +814,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	bool log = world.log, has_queues = world.has_queues;
 	bool reuses_names = world.reuses_names;
 	bool checks_liveness = world.checks_liveness;
-	bool is_elastic = world.is_elastic;
+	bool is_elastic = world.is_elastic, is_slow = world.is_slow;
 	uint32_t grace_ms = world.grace_ms;
 	char dir[sizeof(world.dir)];
 
@@ -824,6 +824,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	world.planted = planted;
 	world.log = log;
 	world.is_elastic = is_elastic;
+	world.is_slow = is_slow;
 	world.grace_ms = grace_ms;
 	world.has_queues = has_queues;
 	world.reuses_names = reuses_names;

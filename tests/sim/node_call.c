@@ -9,13 +9,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CALL_OPS   6
-#define CALLS_MAX  64
-#define LATE_MS	   250	/* the longest delay of an answer after its deadline */
-#define BUSY_BYTES 8192 /* with less traffic, no deadline is postponed */
-#define NAME_SIZE  24
-#define RCS	   64
-#define PROBE_MS   5000
+#include "gossip/base/util.h"
+
+#define CALL_OPS  6
+#define CALLS_MAX 64
+#define LATE_MS	  250  /* the longest delay of an answer after its deadline */
+#define TURN_MS	  5000 /* the longest postponement of a deadline */
+/* With --slow, the leader can have 4 MB queued for each of four peers, at 250 KB/s. */
+#define SLOW_TURN_MS 64000
+#define NAME_SIZE    24
+#define RCS	     64
+#define PROBE_MS     5000
 
 struct call {
 	struct ring_request req;
@@ -23,7 +27,6 @@ struct call {
 	char names[CALL_OPS][NAME_SIZE];
 	uint32_t node, serial;
 	uint64_t deadline_ms;  /* by the node's clock */
-	uint64_t n_bytes;      /* of the node, at the beginning */
 	struct effect *effect; /* NULL: refused at once */
 	bool is_probe;
 	struct call *next;
@@ -221,7 +224,6 @@ static void ask(struct node *n, struct call *c, size_t n_ops)
 	c->node = n->number;
 	c->serial = n->serial;
 	c->deadline_ms = now + world.plan.op_timeout_ms;
-	c->n_bytes = n->n_bytes;
 	c->req = (struct ring_request){.ops = c->ops,
 				       .n_ops = n_ops,
 				       .cb = on_answer,
@@ -384,9 +386,10 @@ void calls_check(void)
 
 		if (n->serial != c->serial)
 			broken("%s was never answered", c->names[0]);
-		if (c->req.pending != NULL &&
-		    (world.is_slow || n->n_bytes - c->n_bytes >= BUSY_BYTES))
-			late = c->req.pending->deadline_ms + LATE_MS;
+		if (c->req.pending != NULL) /* It may wait for its turn. */
+			late = least(c->req.pending->deadline_ms + LATE_MS,
+				     late + (world.is_slow ? SLOW_TURN_MS
+							   : TURN_MS));
 		if (n->state == NODE_UP && node_ms(n) > late &&
 		    world.sim.now_us - n->continued_us > LATE_MS * 1000u)
 			broken("%s: the call for %s hangs", n->name,

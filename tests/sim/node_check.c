@@ -167,7 +167,7 @@ void __real_request_expedite(struct ring *r, struct ring_pending *p,
 void __wrap_request_expedite(struct ring *r, struct ring_pending *p,
 			     struct ring_pending *head);
 
-/* p and the requests that it overtakes exchange their numbers. The checks keep using their
+/* p and the requests that it overtakes exchange their numbers. Their effects keep the
  * old ones. */
 void __wrap_request_expedite(struct ring *r, struct ring_pending *p,
 			     struct ring_pending *head)
@@ -181,6 +181,7 @@ void __wrap_request_expedite(struct ring *r, struct ring_pending *p,
 
 		effect_numbered(node, boot, o->seq)->original = moved;
 		moved = displaced;
+		model_swap_requests(world.now, o->seq, p->seq);
 	}
 	__real_request_expedite(r, p, head);
 }
@@ -341,12 +342,8 @@ static void on_request(void *data, const struct machine_origin *o)
 			       (unsigned long long)history.index);
 		e->index = history.index;
 	}
-	struct machine_origin asked = *o;
-
-	if (e != NULL)
-		asked.seq = e->seq;
 	if (history.is_first)
-		model_on_request(&asked);
+		model_on_request(o);
 	history.request = e;
 	history.by_request = true;
 	m->events.on_request(m->events.data, o);

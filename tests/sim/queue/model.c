@@ -223,6 +223,27 @@ static struct intent intent_of(const struct ring_op *op)
 		.value = op->token};
 }
 
+static void add_request(struct known_request *a, const struct node *n,
+			uint64_t seq)
+{
+	a->origin = (struct request_id){id_of(n->number), n->ring->config.boot,
+					seq};
+	HASH_ADD(hh, model.asked, origin, sizeof(a->origin), a);
+}
+
+/* Remove a request from the table. Returns NULL if it is unknown. */
+static struct known_request *take_request(const struct node *n, uint64_t seq)
+{
+	const struct request_id wanted = {id_of(n->number),
+					  n->ring->config.boot, seq};
+	struct known_request *a;
+
+	HASH_FIND(hh, model.asked, &wanted, sizeof(wanted), a);
+	if (a != NULL)
+		HASH_DEL(model.asked, a);
+	return a;
+}
+
 void model_ask(struct node *n, struct ring_request *req)
 {
 	again_on_ask(n, &req->ops[0]);
@@ -242,9 +263,19 @@ void model_ask(struct node *n, struct ring_request *req)
 		return;
 	struct known_request *a = xcalloc(1, sizeof(*a));
 
-	a->origin = (struct request_id){id_of(n->number), e->boot, e->seq};
 	a->intent = intent;
-	HASH_ADD(hh, model.asked, origin, sizeof(a->origin), a);
+	add_request(a, n, req->pending->seq);
+}
+
+void model_swap_requests(const struct node *n, uint64_t seq, uint64_t other)
+{
+	struct known_request *a = take_request(n, seq);
+	struct known_request *b = take_request(n, other);
+
+	if (a != NULL)
+		add_request(a, n, other);
+	if (b != NULL)
+		add_request(b, n, seq);
 }
 
 static bool is_asked(const struct job *job, enum ring_op_type type)

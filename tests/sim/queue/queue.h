@@ -120,6 +120,8 @@ unsigned long model_n_starts(void);
 /* For the first machine that applies an entry, in this order. */
 void model_on_entry(const struct machine *k, const void *entry, size_t len);
 void model_on_request(const struct machine_origin *origin);
+/* Two requests of n have exchanged their numbers. */
+void model_swap_requests(const struct node *n, uint64_t seq, uint64_t other);
 void model_on_key(const struct ring_key *key, bool is_removed);
 void model_on_answer(void);
 void model_on_applied(void);
