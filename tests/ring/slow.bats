@@ -114,6 +114,7 @@ sent_at_most() { # ID BEFORE BYTES
 		touch "$(mnt "$OTHER")/keys/small$i"
 	done
 	wait $producer
+	sync "$(mnt "$OTHER")/status"
 	has_whole "$(mnt "$OTHER")/queues/q/keys" 33
 }
 
