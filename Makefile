@@ -108,7 +108,7 @@ Test (tests/README.md has all targets):
   check          the main tests
   check-all      all tests that need no other systems
   check-release  what a release must pass in addition to CI
-  check-systems  more kernels and Debians, the rpm, and booted machines
+  check-systems  more kernels and Debians, the rpm, arm64, and booted machines
   lint           check formatting, shell scripts and the manual
   tidy           run clang-tidy
   layers         check the dependencies between folders

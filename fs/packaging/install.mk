@@ -86,9 +86,8 @@ uninstall:
 	for m in $(MAN); do rm -f $(MANDIR)/man$${m##*.}/$${m##*/}; done
 	for l in $(MAN_LINKS); do rm -f $(MANDIR)/man1/$${l%:*}; done
 	! cmp -s fs/packaging/units/ringfs.conf $(CONF) || rm $(CONF)
-# The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture.
-# This needs crossbuild-essential-arm64, pkgconf:arm64, and the libraries in
-# fs/packaging/debian/control for arm64.
+# The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture;
+# ringfs-operating(7) says what that needs.
 deb: dsc
 	@echo "make: building the package, which may take a few minutes"
 	@fs/packaging/deb $(VERSION) $(ARCH)

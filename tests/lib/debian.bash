@@ -22,8 +22,8 @@ debian_mirror() { echo "${MIRROR:-$(configured_mirror Debian)}"; }
 
 # Use this machine's ways to reach the mirror.
 # The mounts of mmdebstrap are private, so that none stays if it is killed.
-bootstrap() { # 12|13|unstable FOLDER PACKAGE,...
-	local suite mirror f options=()
+bootstrap() { # 12|13|unstable FOLDER PACKAGE,... [OPTION...]
+	local suite mirror f options=("${@:4}")
 	suite=$(codename "$1") || return
 	mirror=$(debian_mirror)
 	for f in $(grep -l '^Acquire' /etc/apt/apt.conf.d/*); do

@@ -68,6 +68,7 @@ stage_systems() {
 	target "rpm" check-rpm
 	target "damage" check-damage
 	wait
+	target "arm64" check-arm64
 	target "machines" check-machines
 }
 

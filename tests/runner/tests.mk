@@ -175,6 +175,12 @@ check-kernels:
 	@fs/packaging/deps kernels
 	@$(MAKE) -s -j$$(nproc) all tools
 	@tests/system/kernels/run.bash $(KERNELS)
+# The package for arm64, on an emulated machine. PARTS: see tests/system/kernels/arm64.bash.
+.PHONY: check-arm64
+check-arm64:
+	@fs/packaging/deps arm64
+	@$(MAKE) -s -j$$(nproc) all tools
+	@tests/system/kernels/arm64.bash $(PARTS)
 # compose.yml and daemonset.yml under podman.
 .PHONY: check-containers
 check-containers:
@@ -206,7 +212,7 @@ check-compat:
 check-release:
 	@fs/packaging/deps release
 	@tests/runner/release.bash $(STAGES)
-# The remaining kernels and Debians, the rpm, and the booted machines.
+# The remaining kernels and Debians, the rpm, arm64, and the booted machines.
 check-systems:
 	@fs/packaging/deps systems
 	@tests/runner/release.bash systems

@@ -8,6 +8,7 @@
 #
 # The system is a temporary folder, with mounts and processes of its own: all three
 # are gone at the end, also after an interrupt. This needs root and mmdebstrap.
+# If RESULTS names a folder, the command can write to it, as /run/results.
 set -u
 cd "$(dirname "$0")/../.." || exit
 . tests/lib/debian.bash
@@ -54,6 +55,7 @@ within() { # COMMAND
 		mount --rbind /dev dev
 		mount -t tmpfs tmpfs dev/shm
 		mount -t tmpfs -o mode=755 tmpfs run
+		[ -z "${RESULTS-}" ] || mount --bind --mkdir "$RESULTS" run/results
 		mount --move . /
 		exec chroot . env -i HOME=/root STRICT=1 \
 			PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \

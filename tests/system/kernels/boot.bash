@@ -7,8 +7,10 @@
 # and x86-64.
 #
 # The guest sees the files of this machine, but its changes to them are discarded. It caches
-# them, so do not rebuild while it runs. It has no network, and no standard input.
+# them, so do not rebuild while it runs. It has no standard input.
 #
+# GUEST_ROOT    the folder that the guest sees instead of /; the kernel arm64 needs one
+# TAP           a tap device that becomes the guest's eth0; by default it has no network
 # RESULTS       a folder that the guest can write to, as /run/results
 # KERNEL_CACHE  where the kernels are kept; build/kernels/cache by default
 # ACCEL         kvm or tcg; by default KVM if it works
@@ -21,20 +23,17 @@ HERE=$(realpath "$(dirname "$0")")
 . "$HERE/packages.bash"
 
 LIBFAKETIME=/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1
-MODULES=(virtio_pci virtio_blk 9pnet_virtio 9p ext4 overlay fuse loop)
+MODULES=(virtio_pci virtio_blk 9pnet_virtio 9p ext4 overlay fuse loop ${TAP:+virtio_net})
 # The options after the first line make emulation faster. With random addresses, qemu
 # would translate the same code again for each process.
-BOOT=(console=ttyS0 quiet panic=-1
+BOOT=(quiet panic=-1
 	norandmaps mitigations=off init_on_alloc=0 cryptomgr.notests no_timer_check tsc=reliable
 	audit=0 cgroup_disable=memory hardened_usercopy=off transparent_hugepage=never)
 
 make_initrd() {
 	local root=$D/initramfs file n
 	install -D "$HERE/init.sh" "$root/init"
-	install -D "$(command -v busybox)" "$root/bin/busybox"
-	for file in $(ldd "$root/bin/busybox" 2>/dev/null | grep -o '/[^ ]*'); do
-		install -D "$file" "$root$file"
-	done
+	install -D "$KERNEL/busybox" "$root/bin/busybox"
 	mkdir "$root/modules"
 	modprobe -d "$KERNEL" -S "$(<"$KERNEL/release")" -C /dev/null -a --show-depends \
 		"${MODULES[@]}" | awk 'sub(/^insmod /, "") && !seen[$0]++ { print 100 + NR, $0 }' |
@@ -52,19 +51,34 @@ make_job() { # COMMAND...
 	EOT
 }
 
+# Set QEMU to the command that starts a machine for the kernel.
+choose_machine() { # KERNEL
+	if [ "$1" = arm64 ]; then
+		: "${GUEST_ROOT:?arm64.bash makes one}"
+		ACCEL=tcg
+		QEMU=(qemu-system-aarch64 -machine virt -cpu cortex-a76)
+		BOOT+=(console=ttyAMA0)
+	else
+		choose_accelerator "$KERNEL/vmlinuz"
+		QEMU=(qemu-system-x86_64 -machine q35 -cpu 'qemu64,+rdrand')
+		[ "$ACCEL" != kvm ] || QEMU[-1]=host
+		BOOT+=(console=ttyS0)
+	fi
+	[ -z "${TAP-}" ] || QEMU+=(-netdev "tap,id=net,ifname=$TAP,script=no,downscript=no"
+		-device 'virtio-net-pci,netdev=net,romfile=')
+}
+
 # An emulated processor is about 15 times slower than the host's. Its clocks are slowed
 # down too, so that leases and timeouts do not expire. The option -icount of qemu would
 # do the same, but takes much more processor time.
 start_guest() {
-	local share=local,security_model=none,multidevs=remap
-	local qemu=(qemu-system-x86_64 -accel kvm -cpu host)
-	[ "$ACCEL" = kvm ] || qemu=(env "LD_PRELOAD=$LIBFAKETIME" "FAKETIME=+0 x${CLOCK_RATE:-0.25}"
-		qemu-system-x86_64 -accel tcg -cpu 'qemu64,+rdrand')
-	timeout "${LIMIT:-7200}" "${qemu[@]}" -machine q35 -m 2048 \
+	local share=local,security_model=none,multidevs=remap clock=()
+	[ "$ACCEL" = kvm ] || clock=(env "LD_PRELOAD=$LIBFAKETIME" "FAKETIME=+0 x${CLOCK_RATE:-0.25}")
+	timeout "${LIMIT:-7200}" "${clock[@]}" "${QEMU[@]}" -accel "$ACCEL" -m 2048 \
 		-nodefaults -display none -no-reboot -serial "file:$D/console" \
 		-kernel "$KERNEL/vmlinuz" -initrd "$D/initrd" -append "${BOOT[*]}" \
 		-drive "file=$D/disk,format=raw,if=virtio,cache=unsafe" \
-		-virtfs "$share,mount_tag=host,path=/,readonly=on" \
+		-virtfs "$share,mount_tag=host,path=${GUEST_ROOT:-/},readonly=on" \
 		-virtfs "$share,mount_tag=modules,path=$KERNEL/lib/modules,readonly=on" \
 		-virtfs "$share,mount_tag=job,path=$D/job" \
 		-virtfs "$share,mount_tag=results,path=$RESULTS" </dev/null &
@@ -87,7 +101,7 @@ RESULTS=${RESULTS:-$D/results}
 trap clean_up EXIT
 trap 'exit 130' INT TERM HUP
 
-choose_accelerator "$KERNEL/vmlinuz"
+choose_machine "$1"
 make_initrd
 make_job "${@:2}"
 mkfs.ext4 -q -O ^has_journal "$D/disk" 16G >/dev/null

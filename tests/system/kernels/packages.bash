@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: MIT
 # Downloads Debian's kernels into $KERNEL_CACHE. The folder of a kernel has the files
-# vmlinuz and release, and the modules. Remove the cache to get newer kernels.
+# vmlinuz, release and busybox, and the modules. Remove the cache to get newer kernels.
 # shellcheck shell=bash
 
 KERNEL_CACHE=$(realpath -m "${KERNEL_CACHE:-${BASH_SOURCE[0]%/*}/../../../build/kernels/cache}")
 
-# For each kernel, its Debian release, and the first version that is too new.
+# For each kernel, its Debian release, the first version that is too new, and its flavour.
 # From 6.12.119 on, splice(2) bypasses the page cache of files with direct I/O again.
 declare -A KERNEL_SOURCES=(
-	[5.10]='bullseye 5.11'
-	[6.1]='bookworm 6.2'
-	[6.12-old]='trixie 6.12.119'
-	[6.12]='trixie 6.13'
+	[5.10]='bullseye 5.11 amd64'
+	[6.1]='bookworm 6.2 amd64'
+	[6.12-old]='trixie 6.12.119 amd64'
+	[6.12]='trixie 6.13 amd64'
+	[arm64]='trixie 6.13 arm64-16k'
 )
 
 kernel_names() { printf '%s\n' "${!KERNEL_SOURCES[@]}" | sort -V | xargs; }
@@ -21,10 +22,12 @@ check_kernel_name() { # NAME
 		{ echo "the kernels are: $(kernel_names)" >&2 && exit 64; }
 }
 
-# Run apt with the sources and lists in the current directory, not with the machine's.
+# Run apt with the sources and lists in the current directory, not with the machine's, for
+# the architecture of the kernel flavour $FLAVOUR.
 private_apt() { # get|cache ARG...
 	"apt-$1" -qq -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=- \
 		-o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD" \
+		-o "APT::Architecture=${FLAVOUR%-*}" -o "APT::Architectures=${FLAVOUR%-*}" \
 		-o Dir::State::Status=/dev/null -o APT::Sandbox::User=root "${@:2}"
 }
 
@@ -43,7 +46,7 @@ fetch_lists() { # SUITE
 releases_before() { # VERSION
 	{
 		private_apt cache pkgnames linux-image- |
-			sed -nE 's/^linux-image-([0-9.]+(-[0-9]+|\+deb[0-9.]+)-amd64)$/\1/p'
+			sed -nE "s/^linux-image-([0-9.]+(-[0-9]+|\+deb[0-9.]+)-$FLAVOUR)\$/\1/p"
 		echo "$1"
 	} | sort -V | sed "/^$1\$/,\$d" | tac
 }
@@ -61,14 +64,21 @@ unpack_kernel() { # RELEASE FOLDER
 	echo "$1" >"$2/release"
 }
 
+download_busybox() { # FOLDER
+	private_apt get download busybox-static
+	dpkg-deb -x busybox-static_*.deb busybox
+	mv "$(find busybox -path '*/bin/busybox')" "$1"
+}
+
 # The list of an old Debian release may name packages that have been removed.
 download_kernel() { # NAME
-	local suite too_new release
-	read -r suite too_new <<<"${KERNEL_SOURCES[$1]}"
+	local suite too_new release FLAVOUR
+	read -r suite too_new FLAVOUR <<<"${KERNEL_SOURCES[$1]}"
 	fetch_lists "$suite"
 	for release in $(releases_before "$too_new"); do
 		private_apt get download "linux-image-$release" || continue
 		unpack_kernel "$release" "$PWD/kernel"
+		download_busybox kernel
 		mv kernel "$KERNEL_CACHE/$1"
 		return
 	done
@@ -81,8 +91,8 @@ cache_kernel() ( # NAME
 	mkdir -p "$KERNEL_CACHE"
 	exec 9>"$folder.lock"
 	flock 9
-	[ ! -d "$folder" ] || return 0
-	rm -rf "$folder.new"
+	[ ! -e "$folder/busybox" ] || return 0
+	rm -rf "$folder" "$folder.new"
 	mkdir "$folder.new"
 	cd "$folder.new" || return
 	download_kernel "$1" >&2

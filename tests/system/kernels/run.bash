@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/system/kernels/run.bash [KERNEL...]
 #
-# Runs shell tests on each KERNEL, by default on all of packages.bash, with the programs
-# that were built on this machine. The logs stay in build/kernels/logs.
+# Runs shell tests on each KERNEL, by default on all for x86-64, with the programs that
+# were built on this machine. The logs stay in build/kernels/logs.
 #
 # LIST   a list in tests/runner/lists that selects the tests, instead of those below
 # FILES  with LIST, only the tests that are in these bats files
@@ -24,6 +24,7 @@ declare -A LISTS=(
 	[6.1]='kernels-changed yes'
 	[6.12-old]='kernels-reads'
 	[6.12]='kernels no'
+	[arm64]='kernels'
 )
 # The other checks run all tests on this machine, whose kernel may be the newest.
 ! printf '%s\n' 6.12 "$(uname -r)" | sort -CV || LISTS[6.12]=${LISTS[6.1]}
@@ -35,7 +36,7 @@ tests_on() { # KERNEL SHARED_COMMITS LIST...
 	tests/runner/select.bash "${@:3}" ${FILES:-$(bats_files)} >"$JOB_LOGS/tests" || return
 	export LIMIT=${LIMIT:-$((1800 + 60 * $(wc -l <"$JOB_LOGS/tests")))}
 	RESULTS=$JOB_LOGS "$HERE/boot.bash" "$1" env "SHARED_COMMITS=$2" bash -c '
-		echo "# Linux $(uname -rv)"
+		echo "# Linux $(uname -rvm), pages of $(getconf PAGESIZE) bytes"
 		tests/runner/parallel.bash "$0" /run/results </run/results/tests' "${JOBS:-3}"
 }
 
@@ -55,7 +56,7 @@ stop_jobs() {
 }
 
 # shellcheck disable=SC2046 # a list of words
-(($#)) || set -- $(kernel_names)
+(($#)) || set -- $(kernel_names | sed s/arm64//)
 for kernel; do check_kernel_name "$kernel"; done
 rm -rf "$LOG/tally"
 mkdir -p "$LOG/tally"
