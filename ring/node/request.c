@@ -13,7 +13,8 @@
  *   no answer:           sent to the leader again if it seems lost; the deadline
  *                        is postponed while it waits for its turn (transit.c)
  *   no leader for long, or deadline:
- *        not sent yet:   -EROFS, dropped
+ *        not sent yet:   -EROFS, dropped; if the window has held it back,
+ *                        only at the deadline
  *        sent:           at the deadline: -ETIMEDOUT; abandoned
  *   the log has failed:  as at the deadline, at once
  *   our life is over:    -EROFS; nothing of it can take effect any more, and
@@ -794,7 +795,8 @@ void request_run(struct ring *r)
 			p->deadline_ms;
 
 		next = p->next;
-		if (!p->tried && (due || hopeless)) {
+		if (!p->tried &&
+		    (due || failed || (hopeless && !p->was_held))) {
 			drop(r, p, -EROFS);
 			shown = true;
 		} else if (!p->late && (due || failed)) {

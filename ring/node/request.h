@@ -37,6 +37,7 @@ struct ring_pending {
 	bool is_adopted;       /* it was sent before its caller began */
 	bool is_urgent;	       /* see request_expedite() */
 	bool keeps_order;      /* it was found unable to overtake; see send.c */
+	bool was_held;	       /* it had to wait for the window; see send.c */
 	bool has_fixed_expiry; /* see request_postpone() */
 	uint8_t n_repeats;  /* because it seemed lost, since its last result */
 	uint8_t n_expiries; /* how often it reached the log too late */

@@ -153,6 +153,13 @@ static struct ring_pending *first_held(const struct ring *r)
 	return p != NULL && !fits_window(r, p, window_used(r)) ? p : NULL;
 }
 
+/* Without the window these would be in flight, so they too must survive a short outage. */
+static void mark_held(struct ring *r)
+{
+	for (struct ring_pending *p = first_held(r); p != NULL; p = p->next)
+		p->was_held = true;
+}
+
 static void expedite_small(struct ring *r)
 {
 	struct ring_pending *head = first_held(r), *next;
@@ -287,4 +294,5 @@ void send_run(struct ring *r)
 	while (*in_flight < IN_FLIGHT_MAX &&
 	       (leads ? propose_batch(r) : send_batch(r)))
 		expedite_small(r);
+	mark_held(r);
 }

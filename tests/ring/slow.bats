@@ -134,6 +134,20 @@ sent_at_most() { # ID BEFORE BYTES
 	insist touch "$(mnt "$FOLLOWER")/keys/after"
 }
 
+@test "notes that wait for their turn survive an outage that is shorter than the timeout" {
+	MEMBER_ARGS=(--preset wan --op-timeout 5m --lease 60s)
+	three
+	wire rate 2000
+	burst "$Q/submit/k" 40 >"$T/results" 3>&- &
+	wait_for 20 has_whole "$Q/keys" 4
+	kill -STOP "$(pid_of "$LEADER")" "$(pid_of "$OTHER")"
+	wait_for 30 is "$FOLLOWER" isolated
+	wire rate 0
+	kill -CONT "$(pid_of "$LEADER")" "$(pid_of "$OTHER")"
+	wait $!
+	all_succeed "$T/results" 40
+}
+
 @test "a burst goes on through another node if the link to the leader is cut" {
 	three
 	wire rate 5000
