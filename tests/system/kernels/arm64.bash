@@ -49,7 +49,8 @@ part_system() {
 	local tree=$GUEST_ROOT$PWD depends
 	depends=$(dpkg-deb -f "$OUT"/ringfs_*.deb Depends | sed 's/([^)]*)//g; s/ //g')
 	rm -rf "$GUEST_ROOT"
-	bootstrap 13 "$GUEST_ROOT" "?essential,$PACKAGES,$depends" --variant=extract --arch=arm64
+	bootstrap 13 "$GUEST_ROOT" "$PACKAGES,$depends" --include='?essential' --variant=extract \
+		--arch=arm64
 	configure_system
 	dpkg-deb -x "$OUT"/ringfs_*.deb "$OUT/package"
 	mkdir -p "$tree"
