@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The known members, and how many of our own records each is known to have. */
+#include <stdlib.h>
+
 #include "gossip/base/mem.h"
 #include "gossip/records/scuttlebutt_impl.h"
 
@@ -30,8 +32,10 @@ void sb_forget(struct sb *s, const struct gossip_id *id)
 {
 	struct sb_member *m = sb_find_member(s, id);
 
-	if (m != NULL)
-		*m = s->members[--s->n_members];
+	if (m == NULL)
+		return;
+	free(m->queued);
+	*m = s->members[--s->n_members];
 }
 
 void sb_note_acked(struct sb *s, const struct gossip_id *id, uint64_t version)
