@@ -160,6 +160,12 @@ static void mark_held(struct ring *r)
 		p->was_held = true;
 }
 
+/* A request with a fixed expiry cannot wait for its turn, whatever its size. */
+static bool is_small(const struct ring_pending *p)
+{
+	return request_bytes(p) <= SMALL_BYTES || p->has_fixed_expiry;
+}
+
 static void expedite_small(struct ring *r)
 {
 	struct ring_pending *head = first_held(r), *next;
@@ -169,8 +175,8 @@ static void expedite_small(struct ring *r)
 	     head != NULL && p != NULL && n_urgent < URGENT_BYTES; p = next) {
 		next = p->next;
 		if (!p->tried && !p->is_urgent && !p->keeps_order) {
-			p->keeps_order = request_bytes(p) > SMALL_BYTES ||
-					 !may_overtake_all(r, p);
+			p->keeps_order =
+				!is_small(p) || !may_overtake_all(r, p);
 			if (!p->keeps_order)
 				request_expedite(r, p, head);
 			if (!p->keeps_order && p == head)

@@ -102,6 +102,19 @@ sent_at_most() { # ID BEFORE BYTES
 	all_succeed "$T/results" 200
 }
 
+@test "finish --force of many keys overtakes their holder's waiting notes" {
+	three
+	ringfs claim -m "$(mnt "$FOLLOWER")" many{1..200}
+	wire rate 2000
+	burst "$Q/submit/k" 100 >"$T/results" 3>&- &
+	wait_for 20 has_whole "$Q/keys" 4
+	ringfs finish -m "$(mnt "$OTHER")" --force many{1..200}
+	[ -z "$(names "$OTHER" keys)" ]
+	wire rate 0
+	wait $!
+	all_succeed "$T/results" 100
+}
+
 @test "a batch that takes longer than the timeout to cross the link fails no other call" {
 	three
 	for ((i = 0; i < 33; i++)); do
