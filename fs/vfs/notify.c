@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "fs/text/slot.h"
 #include "fs/vfs/journal.h"
 
 void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d)
@@ -76,10 +77,11 @@ bool tree_is_rewritten(const struct dir *d, uint32_t remind_ms)
 	       (d->flags & DIR_REMINDED && remind_ms != 0);
 }
 
-/* Only `once --every` sets retain_s, on its runs and on their retirement markers. */
+/* A program can set retain_s through ctl, or use such a name, but `once --every` does both. */
 bool tree_is_cron_key(const struct ring_key *key)
 {
-	return ring_key_is_once(key) && ring_rare(key->extra)->retain_s != 0;
+	return ring_key_is_once(key) && ring_rare(key->extra)->retain_s != 0 &&
+	       slot_is_item(ring_key_item(key));
 }
 
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,

@@ -89,6 +89,11 @@ has_repeats() { # KEY
 	wait_for 20 test -e "$M/recover/$run"
 	run -1 ringfs once single -- false
 	touch "$M/submit/$alike"
+	exec {ctl}<>"$M/ctl"
+	printf 'records\nonce key=4:kept retain=4:3600\n' >&$ctl
+	cat <&$ctl
+	exec {ctl}>&-
+	wait_for 20 has_repeats kept
 	wait_for 20 has_creates single 4
 	wait_for 20 has_creates $alike 3
 	has_repeats single
