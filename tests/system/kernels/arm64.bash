@@ -13,6 +13,7 @@
 set -eu -o pipefail
 cd "$(dirname "$0")/../../.."
 . tests/lib/debian.bash
+. tests/system/kernels/packages.bash
 OUT=$PWD/build/arm64
 export GUEST_ROOT=$OUT/root
 PACKAGES=attr,bats,busybox,cpio,ed,inotify-tools,iproute2,jq,mawk,mount,patch,perl,procps
@@ -62,6 +63,7 @@ part_system() {
 part_kernel() { tests/system/kernels/run.bash arm64; }
 
 part_ring() {
+	cache_kernel arm64 # while there is a network
 	STRICT=1 PATIENCE=3 BATS_TEST_TIMEOUT=1200 \
 		unshare --mount --net bats --timing tests/system/kernels/arm64.bats
 }
