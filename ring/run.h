@@ -249,6 +249,9 @@ bool ring_has_disk(const struct ring *r);
  * ring_pass_on() may follow, before anything else is requested or run. */
 bool ring_is_at_rest(const struct ring *r);
 
+/* Return whether requests wait for their turn, because so many bytes are in flight. */
+bool ring_has_backlog(const struct ring *r);
+
 /* Append to out what the next process needs as ring_config.passed. Call
  * ring_close() next. */
 struct buf;

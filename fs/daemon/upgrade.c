@@ -4,7 +4,8 @@
  *	ASKED    the installed program runs with --check: could it take over?
  *		 If not, it is asked again, in the format of ringfs 1.0.0. It
  *		 allocates the disk space that its start needs
- *	READING  it could. This daemon checks the databases, which it has locked
+ *	READING  it could. This daemon checks the databases, which it has locked,
+ *		 and lets a burst of changes pass
  *	TRIED    they are intact. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
@@ -254,6 +255,9 @@ static void await_reading(struct node *n, uint64_t now_ms)
 	int values_rc = gossip_check_result(g);
 
 	if (rc == 0 && values_rc == 0) {
+		/* The pause is too short for a burst, and callers would notice a longer one. */
+		if (ring_has_backlog(n->ring) && now_ms < u->until_ms)
+			return;
 		u->step = TRIED;
 		u->until_ms = now_ms + REST_MS;
 		ring_yield(n->ring, now_ms, true);

@@ -153,6 +153,11 @@ static struct ring_pending *first_held(const struct ring *r)
 	return p != NULL && !fits_window(r, p, window_used(r)) ? p : NULL;
 }
 
+bool ring_has_backlog(const struct ring *r)
+{
+	return first_held(r) != NULL;
+}
+
 /* Without the window these would be in flight, so they too must survive a short outage. */
 static void mark_held(struct ring *r)
 {

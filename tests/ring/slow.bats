@@ -115,6 +115,22 @@ sent_at_most() { # ID BEFORE BYTES
 	all_succeed "$T/results" 100
 }
 
+@test "an upgrade waits for a burst that its pause could not hold" {
+	three
+	wire rate 2000
+	burst "$Q/submit/k" 60 >"$T/results" 3>&- &
+	writers=$!
+	wait_for 20 has_whole "$Q/keys" 2
+	spawn "$RINGFS_BIN" upgrade -m "$(mnt "$FOLLOWER")"
+	upgrade=$!
+	# At this rate, so many notes take longer than the pause may.
+	wait_for 20 has_whole "$Q/keys" $(($(n_whole "$Q/keys") + 3))
+	wire rate 0
+	wait $upgrade
+	wait $writers
+	all_succeed "$T/results" 60
+}
+
 @test "a batch that takes longer than the timeout to cross the link fails no other call" {
 	three
 	for ((i = 0; i < 33; i++)); do
