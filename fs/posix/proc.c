@@ -145,13 +145,12 @@ int proc_has_fatal_signal(pid_t tid)
 	proc_read(tid, "status", status, sizeof(status));
 	if (strstr(status, "\nCapInh:") == NULL) /* it follows the signals */
 		return -ESRCH;
-	uint64_t pending = signal_set(status, "\nSigPnd:") |
-			   signal_set(status, "\nShdPnd:");
-
 	harmless |= signal_set(status, "\nSigBlk:") |
 		    signal_set(status, "\nSigIgn:") |
 		    signal_set(status, "\nSigCgt:");
-	return (pending & ~harmless) != 0;
+	if (signal_set(status, "\nShdPnd:") & ~harmless)
+		return 2;
+	return (signal_set(status, "\nSigPnd:") & ~harmless) != 0;
 }
 
 /* /proc/TID/syscall reads "running" until the thread sleeps. The daemon may have

@@ -48,7 +48,8 @@ bool proc_is_user_thread(pid_t tid);
 char proc_state(pid_t tid);
 
 /* Return 1 if a pending signal will kill the thread tid, 0 if none will, or -ESRCH if
- * /proc does not show the thread. */
+ * /proc does not show the thread. The result is 2 if the signal was sent to the whole
+ * process: exit(3) also kills the other threads. */
 int proc_has_fatal_signal(pid_t tid);
 
 /* Read the start of /proc/TID/syscall into text, for a thread that waits for our reply.

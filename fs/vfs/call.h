@@ -75,7 +75,7 @@ struct call {
 	/* Private to interrupt.c. */
 	uint32_t interrupted_ms; /* from the first signal to the latest check */
 	struct kill_check *kill_check;
-	/* Called just before the wait ends because the caller was killed. May be NULL. */
+	/* Called just before the wait ends because the caller's process was killed. May be NULL. */
 	void (*on_killed)(struct call *c);
 
 	/* Private to call.c. */

@@ -48,7 +48,7 @@ static void on_inspected(void *kill_check, const void *payload)
 	c->kill_check = NULL;
 	if (!c->waits || c->req == NULL)
 		return;
-	if (rc > 0 && c->on_killed != NULL)
+	if (rc == 2 && c->on_killed != NULL)
 		c->on_killed(c);
 	if (rc > 0 || (rc < 0 && c->interrupted_ms >= SLOW_COMMIT_MS))
 		check.leave(c, c->is_revocable ? EINTR : ETIMEDOUT);
