@@ -253,3 +253,27 @@ only_one_secret_key_is_left() {
 	value_version_rises
 	interrupted_batches_resume
 }
+
+@test "a state of 1.11.0 opens with all its contents, and its queues work" {
+	state_opens 1.11.0
+	protection_holds
+	only_supervised_keys_are_reserved
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+	interrupted_batches_resume
+	only_one_secret_key_is_left
+}
+
+@test "a backup of 1.11.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.11.0
+	protection_holds
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+	interrupted_batches_resume
+}
