@@ -123,7 +123,7 @@ room fs/cluster ring/{ring,run}.h gossip/{gossip,line,inquiry,bootstrap}.h fs/lo
 # The tree. What a directory knows of the layers below it:
 below=(ring/{ring,absent,queues,replicas,shards}.h gossip/{gossip,line}.h fs/text fs/log/log.h
 	fs/cluster/{cluster,peers}.h fs/{vfs,posix})
-room fs/vfs ring/{ring,queues}.h fs/herald/herald.h fs/log/log.h
+room fs/vfs ring/{ring,queues}.h fs/text/slot.h fs/herald/herald.h fs/log/log.h
 room fs/posix ring/{ring,queues}.h fs/log/log.h fs/vfs
 room fs/workarounds ring/{ring,queues}.h fs/log/log.h fs/{vfs,posix}
 room fs/fuse ring/{ring,queues}.h fs/text/json.h fs/{vfs,posix} fs/workarounds/workarounds.h
