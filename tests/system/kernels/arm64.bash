@@ -40,6 +40,7 @@ configure_system() (
 	cp usr/share/base-passwd/passwd.master etc/passwd
 	cp usr/share/base-passwd/group.master etc/group
 	echo 127.0.0.1 localhost >etc/hosts
+	mkdir -p mnt srv
 	ln -s ../proc/self/mounts etc/mtab
 	ln -s mawk usr/bin/awk
 	ln -s vim.basic usr/bin/vim
