@@ -12,9 +12,10 @@
 
 size_t send_window_bytes(const struct send_window *w, uint64_t now_ms)
 {
-	return now_ms - w->measured_ms < SEND_WINDOW_KEEP_MS
-		       ? most(w->bytes, SEND_WINDOW_MIN_BYTES)
-		       : SEND_WINDOW_MIN_BYTES;
+	uint64_t n_halvings =
+		(now_ms - w->measured_ms) / SEND_WINDOW_HALF_LIFE_MS;
+
+	return most(w->bytes >> least(n_halvings, 31), SEND_WINDOW_MIN_BYTES);
 }
 
 /* Get the longest time that a commit should take. */

@@ -17,7 +17,8 @@
 #include <stdint.h>
 
 #define SEND_WINDOW_MIN_BYTES ((size_t)72 << 10)
-#define SEND_WINDOW_KEEP_MS   2000 /* a measurement is trusted for this long */
+/* Like an idle TCP connection's (RFC 2861), an unused window shrinks step by step. */
+#define SEND_WINDOW_HALF_LIFE_MS 2000
 
 /* Zeros are a window without measurements. */
 struct send_window {

@@ -88,10 +88,13 @@ static void test_small_commits(void)
 	commit(100, 1);
 	check(before > 1 && n_notes() == before,
 	      "a small commit has changed it");
-	for (unsigned i = 0; i < SEND_WINDOW_KEEP_MS; i++)
+	for (unsigned i = 0; i < SEND_WINDOW_HALF_LIFE_MS; i++)
+		commit(100, 1);
+	check_int(n_notes(), before / 2);
+	for (unsigned i = 0; i < 5 * SEND_WINDOW_HALF_LIFE_MS; i++)
 		commit(100, 1);
 	check(n_notes() == 1, "%zu notes", n_notes());
-	ok("small commits neither shrink the window nor keep it open");
+	ok("an unused window halves step by step, whatever small commits show");
 }
 
 int main(void)
