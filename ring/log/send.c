@@ -371,11 +371,31 @@ static void probe_flights(struct group *g, struct peer *p)
 		group_net_land_all(p);
 }
 
+/* Return whether a would take the bulk lane before p has acknowledged an index in this term.
+ * Without one, no heartbeat could overtake it, so p would start an election. Each new leader
+ * would then add its own copies to the backlog. */
+static bool needs_match_first(const struct group *g, const struct peer *p,
+			      const struct raft_append_entries *a)
+{
+	size_t bytes;
+
+	if (group_net_match(g, p) > 0 || a->prev_log_index == 0 ||
+	    p->copy != NULL)
+		return false;
+	frame_of(a, 0, &bytes);
+	return bytes > BULK_BYTES || uses_bulk(g, p);
+}
+
 static void append(struct group *g, struct peer *p,
 		   const struct raft_message *m)
 {
 	struct raft_message heartbeat = *m;
 
+	heartbeat.append_entries.n_entries = 0;
+	if (needs_match_first(g, p, &m->append_entries)) {
+		group_net_message(g, p, false, &heartbeat);
+		return;
+	}
 	if (p->flying > 0 && g->now_ms - p->flying_ms >= PROBE_MS)
 		probe_flights(g, p);
 	if (uses_bulk(g, p) && g->now_ms - p->keepalive_ms >= TICK_MS)
@@ -394,7 +414,6 @@ static void append(struct group *g, struct peer *p,
 		send_frames(g, p, &a);
 		return;
 	}
-	heartbeat.append_entries.n_entries = 0;
 	group_net_message(g, p, uses_bulk(g, p), &heartbeat);
 }
 

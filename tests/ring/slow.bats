@@ -47,6 +47,13 @@ burst() { # PREFIX N
 	EOF
 }
 
+batch_of() { # N: large jobs, for submit --jsonl
+	local i
+	for ((i = 0; i < $1; i++)); do
+		printf '{"key": "k%d", "note": "%*s"}\n' $i $NOTE_BYTES x
+	done
+}
+
 all_succeed() { # FILE N
 	[ "$(grep -cx ok "$1")" = "$2" ] || fail "$(sort "$1" | uniq -c)"
 }
@@ -131,11 +138,24 @@ sent_at_most() { # ID BEFORE BYTES
 	all_succeed "$T/results" 60
 }
 
+@test "a new leader stays while a large commit crosses the link to the other voter" {
+	three
+	batch_of 33 >"$T/jobs"
+	split "${OTHER#n}" "${LEADER#n} ${FOLLOWER#n}"
+	ringfs submit -m "$(mnt "$FOLLOWER")" -Q q --jsonl "$T/jobs"
+	crash_node "$LEADER"
+	stop_node "$OTHER"
+	wire rate 2000
+	heal
+	launch_again "${OTHER#n}" "${MEMBER_ARGS[@]}"
+	wait_for 60 has_whole "$(mnt "$OTHER")/queues/q/keys" 33
+	started "$OTHER"
+	insist touch "$(mnt "$OTHER")/keys/after"
+}
+
 @test "a batch that takes longer than the timeout to cross the link fails no other call" {
 	three
-	for ((i = 0; i < 33; i++)); do
-		printf '{"key": "k%d", "note": "%*s"}\n' $i $NOTE_BYTES x
-	done >"$T/jobs"
+	batch_of 33 >"$T/jobs"
 	wire rate 5000
 	spawn "$RINGFS_BIN" submit -m "$(mnt "$FOLLOWER")" -Q q --jsonl "$T/jobs"
 	producer=$!
