@@ -61,10 +61,27 @@ static void hear_leader(struct group *g)
 		g->tick_at_ms = g->now_ms; /* in this run, not in the next */
 }
 
+/* Return whether the current leader sent m in an earlier term. It would take a refusal for
+ * that of its new entries, and send those again. */
+static bool is_leaders_old_append(const struct group *g,
+				  const struct wire_message *m)
+{
+	const char *address;
+	raft_id leader;
+
+	libraft_leader(g, &leader, &address);
+	return m->from == leader && group_in_contact(g) &&
+	       m->raft.append_entries.term < raft_current_term(&g->raft);
+}
+
 static void dispatch(struct group *g, struct peer *p, struct wire_message *m)
 {
 	switch (m->kind) {
 	case RAFT_APPEND_ENTRIES:
+		if (is_leaders_old_append(g, m)) {
+			group_wire_finish(m);
+			break;
+		}
 		if (m->raft.append_entries.term >= raft_current_term(&g->raft))
 			hear_leader(g);
 		group_readers_sign(g, p, &m->sign);

@@ -6,6 +6,7 @@
 #include "tests/unit/log/group_rig.h"
 
 static uint64_t next_id = 1;
+static unsigned sender;		   /* of deliver(); node 0 leads */
 static struct group_status before; /* of node 1, when the partition began */
 static struct raft_append_entries_result answer; /* its latest */
 
@@ -24,6 +25,7 @@ static bool record_answer(unsigned from, unsigned to, bool bulk,
 
 static void make(void)
 {
+	sender = 0;
 	rig_make(3);
 	rig_write(&next_id, 3, 64);
 	rig_cut_off(1, true);
@@ -36,10 +38,11 @@ static void deliver(struct wire_message *m)
 {
 	struct buf b = {0};
 
-	m->from = group_server_id(rig.node[0].g);
+	m->from = group_server_id(rig.node[sender].g);
 	m->to = group_server_id(rig.node[1].g);
 	group_wire_encode(m, &b);
-	group_recv(rig.node[1].g, rig.now_ms, &rig.node[0].id, b.base, b.len);
+	group_recv(rig.node[1].g, rig.now_ms, &rig.node[sender].id, b.base,
+		   b.len);
 	free(b.base);
 }
 
@@ -119,9 +122,21 @@ static void test_late_pre_vote(void)
 	   "election");
 }
 
+static void test_old_term_of_leader(void)
+{
+	make();
+	send_entry(before.term, before.last, before.term);
+	answer = (struct raft_append_entries_result){0};
+	send_entry(before.term - 1, before.last, before.term - 1);
+	check_int(answer.term, 0);
+	rig_end();
+	ok("the leader gets no refusal of what it sent in an earlier term");
+}
+
 static void test_old_term(void)
 {
 	make();
+	sender = 2;
 	for (uint64_t index = 1; index <= before.last; index++) {
 		answer = (struct raft_append_entries_result){0};
 		send_entry(before.term - 1, index, before.term - 1);
@@ -273,7 +288,7 @@ static void body(uint64_t seed)
 		test_late_pre_vote,	 test_old_term,
 		test_refused_change,	 test_second_leader,
 		test_slow_copy,		 test_lost_entries,
-		test_late_rejection};
+		test_late_rejection,	 test_old_term_of_leader};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
