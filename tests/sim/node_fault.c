@@ -75,6 +75,9 @@ void faults_plan(void)
 	world.jitter_us = ONE_OF(0, 200, 3000);
 	if (world.is_slow) {
 		world.bandwidth = ONE_OF(250000, 625000, 2500000);
+		/* The lowest is less than ringfs requires, and too little for a large cluster. */
+		if (p->n_nodes > 3)
+			world.bandwidth = most(world.bandwidth, 625000);
 		world.disk_bandwidth = ONE_OF(0, 5000000);
 	}
 }
@@ -128,7 +131,7 @@ static bool all_ready(void)
 	return true;
 }
 
-/* True if every server of the configuration exists. */
+/* True if every server of the configuration exists, and all of them know of it. */
 static bool all_serve(void)
 {
 	const struct ring *r = world.nodes[1].ring;
@@ -139,7 +142,8 @@ static bool all_serve(void)
 
 		if (number == 0 || world.nodes[number].group == NULL ||
 		    group_server_id(world.nodes[number].group) !=
-			    r->log.servers[i].server)
+			    r->log.servers[i].server ||
+		    world.nodes[number].ring->log.n_voters < 3)
 			return false;
 		n += r->log.servers[i].role == RING_ROLE_VOTER;
 	}

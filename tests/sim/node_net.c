@@ -103,6 +103,8 @@ static void drop_lane(struct lane *l)
 		drop_first(l);
 	l->stalled_us = 0;
 	l->sending_us = least(l->sending_us, world.sim.now_us);
+	if (world.bandwidth > 0)
+		l->last_us = least(l->last_us, world.sim.now_us);
 }
 
 /* The stream is gone, which its sender notices. */
@@ -337,7 +339,7 @@ void net_on_continue(uint32_t node)
 }
 
 /* The kernel closes the process's sockets. Most of what it had sent still
- * arrives. A host without power neither sends nor receives. */
+ * arrives, but not the backlog of a slow link. A host without power neither sends nor receives. */
 void net_on_end(uint32_t node, enum end how)
 {
 	for (uint32_t i = 1; i <= world.plan.n_nodes; i++)
@@ -345,7 +347,8 @@ void net_on_end(uint32_t node, enum end how)
 			const struct lane *to = find_lane(i, node, bulk);
 			struct lane *from = find_lane(node, i, bulk);
 
-			if (one_in(2) && from != NULL)
+			if ((one_in(2) || (bulk && world.bandwidth > 0)) &&
+			    from != NULL)
 				drop_lane(from);
 			if (from != NULL)
 				from->used_us = from->paused_us = 0;
