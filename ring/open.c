@@ -214,6 +214,7 @@ static void ring_destroy(struct ring *r)
 	inbox_clear(r);
 	voters_destroy(r);
 	lives_destroy(r);
+	expire_destroy(r);
 	rebalance_reset(r);
 	life_destroy(r);
 	force_destroy(r);

@@ -10,6 +10,7 @@
  * end. Nothing else shortens the time, neither a death nor a proof: work that
  * was begun as a leader may go on without its node. */
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
 #define AGAIN_MS 100  /* after a proposal, successful or not */
@@ -20,25 +21,58 @@ void expire_again(struct ring *r)
 	r->expire_at_ms = 0;
 }
 
+/* When the term of a leader ends whose node has restarted. The lease counts from the
+ * latest restart, so a node in a crash loop would keep its term for ever. */
+struct term_end {
+	uint64_t term, over_ms;
+	struct term_end *next;
+};
+
+static void free_ends(struct term_end *end)
+{
+	for (struct term_end *next; end != NULL; end = next) {
+		next = end->next;
+		free(end);
+	}
+}
+
+void expire_destroy(struct ring *r)
+{
+	free_ends(r->term_ends);
+}
+
 /* Get the time from which c leads no more, if it is not heard again;
- * UINT64_MAX: its life is up. */
-static uint64_t over_ms(const struct ring *r, const struct ring_election *e,
+ * UINT64_MAX: its life is up. known are the ends from the previous look. */
+static uint64_t over_ms(struct ring *r, const struct term_end *known,
+			const struct ring_election *e,
 			const struct ring_candidate *c)
 {
 	const struct ring_node *n = machine_node(r->keys, c->node);
+	uint64_t at = lease_over_ms(r->life.lease, &n->id, c->boot, e->ttl_ms);
 
-	return lease_over_ms(r->life.lease, &n->id, c->boot, e->ttl_ms);
+	if (n->boot == c->boot || at == UINT64_MAX)
+		return at;
+	while (known != NULL && known->term != c->term)
+		known = known->next;
+	struct term_end *end = xmalloc(sizeof(*end));
+
+	*end = (struct term_end){
+		.term = c->term,
+		.over_ms = known != NULL ? least(known->over_ms, at) : at,
+		.next = r->term_ends};
+	r->term_ends = end;
+	return end->over_ms;
 }
 
 /* Add the terms of e that are over to b. Returns their number. */
-static size_t choose(struct ring *r, const struct ring_election *e,
-		     struct buf *b)
+static size_t choose(struct ring *r, const struct term_end *known,
+		     const struct ring_election *e, struct buf *b)
 {
 	const struct ring_candidate *c = e->candidates;
 	size_t n = 0;
 
 	for (; c != NULL && c->term != 0; c = c->next) {
-		uint64_t at = over_ms(r, e, c);
+		uint64_t at = over_ms(r, known, e, c);
 
 		if (at <= r->now_ms) {
 			machine_put_expire(b, e->id, c->term);
@@ -59,9 +93,13 @@ void expire_run(struct ring *r)
 	if (r->now_ms < r->expire_at_ms)
 		return;
 	r->expire_at_ms = r->now_ms + MOST_MS;
+	struct term_end *known = r->term_ends;
+
+	r->term_ends = NULL;
 	ring_begin_entry(r, &b);
 	while ((e = machine_next_election(r->keys, e)) != NULL)
-		n += choose(r, e, &b);
+		n += choose(r, known, e, &b);
+	free_ends(known);
 	if (n > 0)
 		r->expire_at_ms = r->now_ms + AGAIN_MS;
 	if (n == 0 || ring_propose(r, &b) != 0)

@@ -123,6 +123,7 @@ uint64_t voters_next_ms(const struct ring *r);
 void expire_again(struct ring *r); /* a life, or the leader, has changed */
 void expire_run(struct ring *r);
 uint64_t expire_next_ms(const struct ring *r);
+void expire_destroy(struct ring *r);
 
 void timer_run(struct ring *r);
 uint64_t timer_next_ms(const struct ring *r);

@@ -135,6 +135,22 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	ends "${LEAD[3]}" 143
 }
 
+@test "a node in a crash loop does not keep the lead from the others" {
+	cluster 3
+	first=$(others 3 "$(leader n1)" | head -n 1) second=$(leader n1)
+	lead "${first#n}" --ttl 8 web -- sh -c "$WAIT"
+	wait_for 20 grep -qx "$first" "$RAN"
+	lead "${second#n}" --ttl 8 web -- sh -c "$WAIT"
+	end=$((SECONDS + 40 * PATIENCE))
+	until grep -qx "$second" "$RAN"; do
+		((SECONDS < end)) || fail "$second does not lead"
+		crash_node "$first"
+		back "${first#n}"
+	done
+	kill "${LEAD[${second#n}]}"
+	wait_for 20 gone "${LEAD[${second#n}]}"
+}
+
 @test "a process of lead that is stopped costs no leadership" {
 	one_node
 	spawn "$RINGFS_BIN" lead --ttl 3 web -- sh -c "$WAIT"
