@@ -230,8 +230,8 @@ only_one_secret_key_is_left() {
 	interrupted_batches_resume
 }
 
-@test "a state of 1.10.0 opens with all its contents, and its queues work" {
-	state_opens 1.10.0
+recent_state_works() { # RELEASE: 1.10.0 or later
+	state_opens "$1"
 	protection_holds
 	only_supervised_keys_are_reserved
 	key_with_refused_checkpoint_runs
@@ -241,39 +241,31 @@ only_one_secret_key_is_left() {
 	value_version_rises
 	interrupted_batches_resume
 	only_one_secret_key_is_left
+}
+
+recent_backup_works() { # RELEASE: 1.10.0 or later
+	backup_opens "$1"
+	protection_holds
+	key_with_refused_checkpoint_runs
+	cron_jobs_keep_their_patience
+	policies_hold
+	only_uncancelled_incomplete_keys_are_replaced
+	value_version_rises
+	interrupted_batches_resume
+}
+
+@test "a state of 1.10.0 opens with all its contents, and its queues work" {
+	recent_state_works 1.10.0
 }
 
 @test "a backup of 1.10.0 is restored with all its contents, and its queues work" {
-	backup_opens 1.10.0
-	protection_holds
-	key_with_refused_checkpoint_runs
-	cron_jobs_keep_their_patience
-	policies_hold
-	only_uncancelled_incomplete_keys_are_replaced
-	value_version_rises
-	interrupted_batches_resume
+	recent_backup_works 1.10.0
 }
 
 @test "a state of 1.11.0 opens with all its contents, and its queues work" {
-	state_opens 1.11.0
-	protection_holds
-	only_supervised_keys_are_reserved
-	key_with_refused_checkpoint_runs
-	cron_jobs_keep_their_patience
-	policies_hold
-	only_uncancelled_incomplete_keys_are_replaced
-	value_version_rises
-	interrupted_batches_resume
-	only_one_secret_key_is_left
+	recent_state_works 1.11.0
 }
 
 @test "a backup of 1.11.0 is restored with all its contents, and its queues work" {
-	backup_opens 1.11.0
-	protection_holds
-	key_with_refused_checkpoint_runs
-	cron_jobs_keep_their_patience
-	policies_hold
-	only_uncancelled_incomplete_keys_are_replaced
-	value_version_rises
-	interrupted_batches_resume
+	recent_backup_works 1.11.0
 }
