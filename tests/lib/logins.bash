@@ -164,7 +164,7 @@ root_on() { # K COMMAND...
 # Start a command of ann's with these files. Its job is $!.
 start_as_ann() { # INPUT OUTPUT COMMAND...; stderr goes to OUTPUT.err
 	login "$CALLER" ann
-	env --default-signal=INT "${LOGIN[@]}" "${@:3}" <"$1" >"$2" 2>"$2.err" 3>&- &
+	env --default-signal=INT,HUP "${LOGIN[@]}" "${@:3}" <"$1" >"$2" 2>"$2.err" 3>&- &
 }
 
 signal_job() { # SIGNAL JOB: nsenter runs the command in a child
