@@ -36,7 +36,7 @@ local_setup() {
 		grep -vxE 'check-(all|kubernetes|release|systems)') \
 		<(grep ^make "$T/ran" | grep -oE 'check-[a-z]+' | sort -u)
 	. "$ROOT/tests/system/kernels/packages.bash"
-	[ "$(sed -n 's/.*KERNELS=//p' "$T/ran" | xargs -n 1 | sort -V | xargs)" = "$(kernel_names)" ]
+	[ "$(sed -n 's/.*KERNELS=//p' "$T/ran" | xargs -n 1 | sort -V | xargs)" = "$(x86_kernel_names)" ]
 }
 
 @test "no stage runs with an unknown name, uncommitted changes or a failed build" {

@@ -16,6 +16,7 @@ declare -A KERNEL_SOURCES=(
 )
 
 kernel_names() { printf '%s\n' "${!KERNEL_SOURCES[@]}" | sort -V | xargs; }
+x86_kernel_names() { kernel_names | sed 's/ arm64//'; }
 
 check_kernel_name() { # NAME
 	[[ -n $1 && -n ${KERNEL_SOURCES[$1]-} ]] ||

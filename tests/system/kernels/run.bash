@@ -56,7 +56,7 @@ stop_jobs() {
 }
 
 # shellcheck disable=SC2046 # a list of words
-(($#)) || set -- $(kernel_names | sed s/arm64//)
+(($#)) || set -- $(x86_kernel_names)
 for kernel; do check_kernel_name "$kernel"; done
 rm -rf "$LOG/tally"
 mkdir -p "$LOG/tally"
