@@ -124,18 +124,14 @@ sent_at_most() { # ID BEFORE BYTES
 
 @test "an upgrade waits for a burst that its pause could not hold" {
 	three
-	wire rate 2000
-	burst "$Q/submit/k" 60 >"$T/results" 3>&- &
-	writers=$!
-	wait_for 20 has_whole "$Q/keys" 2
-	spawn "$RINGFS_BIN" upgrade -m "$(mnt "$FOLLOWER")"
-	upgrade=$!
-	# At this rate, so many notes take longer than the pause may.
-	wait_for 20 has_whole "$Q/keys" $(($(n_whole "$Q/keys") + 3))
-	wire rate 0
-	wait $upgrade
-	wait $writers
-	all_succeed "$T/results" 60
+	M=$(mnt "$FOLLOWER")
+	ringfs claim -m "$M" k{0..13}
+	wire rate 5000
+	burst "$M/owned/k" 14 >"$T/results" 3>&- &
+	wait_for 20 has_whole "$(mnt "$LEADER")/keys" 1
+	ringfs upgrade -m "$M"
+	wait $!
+	all_succeed "$T/results" 14
 }
 
 @test "a new leader stays while a large commit crosses the link to the other voter" {
