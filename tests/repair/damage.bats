@@ -341,7 +341,9 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 @test "a node whose state is removed acknowledges nothing more, and its keys can be saved" {
 	one_node
 	ringfs submit precious
+	kill -STOP "$(pid_of a)" # or it may recreate its records during the removal
 	rm -r "$(state_dir a)"
+	kill -CONT "$(pid_of a)"
 	run ! ringfs submit late
 	run ! ringfs status --check
 	[[ $output == *' was removed'*'ringfs backup --stale FILE'* ]]
