@@ -52,8 +52,8 @@ guest() { # SCRIPT
 	return "$(<"$SHARED/status")"
 }
 
-start_arm() { # PROGRAM [ARG...]
-	guest "$1 mount -f --name arm --state /scratch/state --bind $ARM ${OPTIONS[*]} ${*:2} \
+start_arm() { # PROGRAM
+	guest "$1 mount -f --name arm --state /scratch/state --bind $ARM ${OPTIONS[*]} \
 		\$RINGFS >>arm.log 2>&1 & echo \$! >/scratch/pid"
 	wait_for 60 guest 'grep -x ready $RINGFS/status/state'
 }
