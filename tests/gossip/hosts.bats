@@ -58,3 +58,12 @@ pings() { # FROM TO [ARG...]
 	wait_for 10 gone "$pid"
 	cmp "$BATS_TEST_TMPDIR/sent" "$BATS_TEST_TMPDIR/got"
 }
+
+@test "a wire that is kept from running loses no frame" {
+	hosts 2
+	pings 1 2 # resolves the addresses
+	kill -STOP "$WIRE"
+	on 1 bash -c 'for _ in {1..2000}; do printf %1400s >/dev/udp/10.77.0.2/9; done'
+	kill -CONT "$WIRE"
+	wait_for 10 on 2 awk '/^Udp: [0-9]/ { print $3; exit $3 != 2000 }' /proc/net/snmp # NoPorts
+}

@@ -43,6 +43,9 @@
 #define FRAME_MAX  2048
 #define FRAMES_MAX 65536 /* under way; more are lost */
 #define QUEUE_US   50000
+/* Frames wait in a port while this program does not get the processor. The default
+ * buffer holds only 100 of them, and TCP does not repeat a reset that is lost. */
+#define PORT_BYTES (FRAMES_MAX * FRAME_MAX)
 
 struct frame {
 	uint64_t at_us;
@@ -217,10 +220,14 @@ static int open_port(const char *name)
 	struct sockaddr_ll addr = {.sll_family = AF_PACKET,
 				   .sll_protocol = htons(ETH_P_ALL),
 				   .sll_ifindex = (int)if_nametoindex(name)};
+	int size = PORT_BYTES;
 
 	if (fd < 0 || addr.sll_ifindex == 0 ||
 	    bind(fd, (struct sockaddr *)&addr, sizeof(addr)) != 0)
 		die(name);
+	/* The root of a user namespace may not exceed net.core.rmem_max. */
+	if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size)) < 0)
+		setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
 	return fd;
 }
 
