@@ -371,11 +371,15 @@ static bool may_have_reused_index(const struct group *g)
  * more than the log had at this start, so a higher index than this process has sent
  * proves a rollback. The last index would not do: a reverted leader adds new entries.
  *
+ * A rollback is harmless once the lost entries are committed here again. They need not be
+ * stored yet: they count in elections, and the node may already be up because of them.
+ *
  * The only voter has nobody to wait for; see is_fork(). */
 static void detect_rollback(struct group *g, const struct peer *p,
 			    uint64_t remembered_index)
 {
-	if (remembered_index <= most(g->timeline.known_index, own_index(g)))
+	if (remembered_index <=
+	    most(g->timeline.known_index, raft_commit_index(&g->raft)))
 		return;
 	g->timeline.known_index = remembered_index;
 	if (is_only_voter(g))

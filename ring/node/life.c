@@ -144,12 +144,25 @@ static bool is_our_life(const struct ring *r, uint32_t node)
 	       gossip_id_equal(&up.life, &r->life.random);
 }
 
+/* Return whether this process may have to give up its log before it is first up. It must not
+ * come up meanwhile, even if it applies its up: the daemon would mount, and then cannot
+ * replace the log. r->log.status may be outdated while applied entries are handled. */
+static bool may_give_up_log(const struct ring *r)
+{
+	struct group_status now;
+
+	if (r->life.epoch != 0)
+		return false;
+	group_status(r->group, &now);
+	return now.is_moved;
+}
+
 /* May this process act as n? Not while keys of a former life seem to be its own
  * (holes 31). */
 static bool may_be(const struct ring *r, const struct ring_node *n)
 {
 	return n != NULL && n->up && is_our_life(r, n->index) &&
-	       !ring_is_behind(r) &&
+	       !ring_is_behind(r) && !may_give_up_log(r) &&
 	       !machine_has_former_work(r->keys, n->index);
 }
 

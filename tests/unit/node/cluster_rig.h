@@ -92,6 +92,7 @@ static unsigned lose_percent, double_percent, delay_most_ms;
 static unsigned delay_least_ms, resend_percent;
 static bool is_distant;	    /* see ring_config */
 static bool is_elastic;	    /* see ring_config */
+static bool has_witness;    /* see ring_config */
 static uint32_t n_expected; /* ring_config.expect */
 static uint64_t net_seed = 1;
 static bool quiet_log = true;
@@ -496,6 +497,7 @@ static inline int try_start(int i, char *errmsg)
 				     .expect = n_expected,
 				     .join = h->join,
 				     .is_moved = h->is_moved,
+				     .has_witness = has_witness,
 				     .passed = h->passed.base,
 				     .passed_len = h->passed.len,
 				     .inline_jobs = true,

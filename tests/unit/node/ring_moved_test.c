@@ -108,6 +108,81 @@ static void test_renewed_after_up(void)
 	end_cluster();
 }
 
+static void set_cut(int a, int b, bool on)
+{
+	cut[a][b] = cut[b][a] = on;
+}
+
+/* Roll a follower back by n_keys claims that only the leader remembers it to have. The
+ * other follower then sends it those, and its own up, which its disk does not store yet.
+ * Returns the follower, which still has no contact with the leader. */
+static int refill_unnoticed(int n_keys)
+{
+	has_witness = true;
+	three();
+	const int l = leader(), f = (l + 1) % 3, other = (l + 2) % 3;
+	const uint32_t node = ring_self(hosts[f].ring);
+
+	save(f);
+	wait_until(10, all_ready(3), "ready");
+	set_cut(f, other, true);
+	for (int i = 0; i < n_keys; i++)
+		check_int(ask(l, RING_CLAIM, free_name(l, true)), 0);
+	run_for(3000);
+	kill_host(f);
+	put_back(f);
+	set_cut(f, other, false);
+	set_cut(f, l, true);
+	hosts[f].disk_busy_ms = UINT64_MAX;
+	start_host(f);
+	wait_until(5, ring_node(hosts[l].ring, node)->boot == hosts[f].boot,
+		   "its up is committed");
+	run_for(200);
+	check_int(leader(), l);
+	return f;
+}
+
+static void end_refill(int f)
+{
+	wait_until(10, is_ready(f), "it is filled: %s", status_of(f).reason);
+	check(!ring_is_reverted(hosts[f].ring), "it must exit");
+	wait_until(10, all_even(), "it has all keys");
+	end_cluster();
+	has_witness = false;
+}
+
+/* The daemon mounts once the node is up, and cannot give up its log after that. */
+static void test_up_after_rollback(void)
+{
+	const int f = refill_unnoticed(200);
+	const uint64_t up_index = status_of(leader()).index;
+
+	check_int(ring_self(hosts[f].ring), RING_NONE);
+	set_cut(f, leader(), false);
+	wait_until(5, status_of(f).is_moved, "the rollback is noticed");
+	hosts[f].disk_busy_ms = 0;
+	wait_until(5, status_of(f).is_refuted, "others go on");
+	check(status_of(f).index >= up_index, "it has applied its up");
+	check_int(ring_self(hosts[f].ring), RING_NONE);
+	check(!ring_is_reverted(hosts[f].ring), "it must exit");
+	give_up(f);
+	end_refill(f);
+	ok("a node does not come up after it has learned of a rollback");
+}
+
+static void test_up_before_rollback(void)
+{
+	const int f = refill_unnoticed(1);
+
+	check(ring_self(hosts[f].ring) != RING_NONE, "it is up");
+	set_cut(f, leader(), false);
+	run_for(3000);
+	check(!status_of(f).is_moved, "it lacks no entry");
+	hosts[f].disk_busy_ms = 0;
+	end_refill(f);
+	ok("a node that was refilled and is up goes on, also with a slow disk");
+}
+
 static void test_the_only_one(void)
 {
 	new_cluster(1, RING_CLAIMS_ANY);
@@ -215,9 +290,11 @@ static void test_three_moved(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_one_of_three, test_renewed_after_up, test_the_only_one,
-		test_one_of_two,   test_two_moved,	  test_three_moved,
-		test_old_majority};
+		test_one_of_three,	test_renewed_after_up,
+		test_the_only_one,	test_one_of_two,
+		test_two_moved,		test_three_moved,
+		test_old_majority,	test_up_after_rollback,
+		test_up_before_rollback};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
