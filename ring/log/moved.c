@@ -34,7 +34,7 @@
  * that was reverted with its memory does not even restart. Only others can tell. So
  * servers send each other their timelines (timeline.h) each second while these grow.
  * They also send them before they answer the first message after a silence, a message
- * of an election, or one that suggests a rollback:
+ * of an election, or one that suggests a rollback, and before they ask for a vote:
  *
  *   another one remembers that  the log counts as moved. If it has uncommitted
  *   this log was longer         entries that this process wrote as the leader, it
@@ -328,7 +328,7 @@ static struct timeline_server *place_of(struct group *g, uint64_t server)
 	return unused;
 }
 
-static uint64_t remembered(struct group *g, uint64_t server)
+uint64_t group_moved_remembered(struct group *g, uint64_t server)
 {
 	const struct timeline_server *s = place_of(g, server);
 
@@ -402,10 +402,10 @@ static bool needs_reminder(struct group *g, const struct peer *p,
 	switch (m->kind) {
 	case RAFT_APPEND_ENTRIES:
 		return m->raft.append_entries.leader_commit <
-		       remembered(g, p->server);
+		       group_moved_remembered(g, p->server);
 	case RAFT_APPEND_ENTRIES_RESULT:
 		return r->rejected != 0 &&
-		       r->last_log_index < remembered(g, p->server);
+		       r->last_log_index < group_moved_remembered(g, p->server);
 	case RAFT_REQUEST_VOTE:
 	case RAFT_REQUEST_VOTE_RESULT:
 		return true;
@@ -455,7 +455,7 @@ static void recv_timeline(struct group *g, struct peer *p,
 	}
 	detect_rollback(g, p, m->yours);
 	if (s != NULL && group_net_server(g, p->server) != NULL &&
-	    m->own > remembered(g, p->server)) {
+	    m->own > group_moved_remembered(g, p->server)) {
 		*s = (struct timeline_server){p->server, m->own};
 		g->timeline.has_changed = true;
 	}
@@ -563,9 +563,10 @@ bool group_moved_answer(struct group *g, const struct gossip_id *from,
 	if (!is_back && !is_asked && !needs_reminder(g, p, m) &&
 	    (!has_news || g->now_ms - p->shown_ms < SHOW_MS))
 		return false;
-	*out = (struct wire_timeline){.asks = is_back && !is_asked,
-				      .own = own_index(g),
-				      .yours = remembered(g, p->server)};
+	*out = (struct wire_timeline){
+		.asks = is_back && !is_asked,
+		.own = own_index(g),
+		.yours = group_moved_remembered(g, p->server)};
 	p->shown_ms = g->now_ms;
 	p->shown_index = out->own;
 	g->timeline.known_index = most(g->timeline.known_index, out->own);

@@ -69,6 +69,58 @@ void group_net_release(struct group *g)
 	}
 }
 
+/* Send b once all earlier votes are on disk. Takes b. */
+static void send_after_votes(struct group *g, const struct gossip_id *to,
+			     bool bulk, struct buf *b)
+{
+	if (g->n_votes_done < g->n_votes) {
+		hold(g, to, bulk, b);
+		return;
+	}
+	send_now(g, to, bulk, b);
+	free(b->base);
+}
+
+static struct buf encode_timeline(const struct group *g, uint64_t server,
+				  struct wire_timeline timeline)
+{
+	struct wire_message m = {.from = group_server_id(g),
+				 .to = server,
+				 .kind = WIRE_TIMELINE,
+				 .timeline = timeline};
+	struct buf terms = {0}, b = {0};
+
+	timeline_put_terms(&terms, &g->timeline.now.terms);
+	m.timeline.terms = terms.base;
+	m.timeline.len = terms.len;
+	group_wire_encode(&m, &b);
+	free(terms.base);
+	return b;
+}
+
+void group_net_timeline(struct group *g, const struct gossip_id *to,
+			uint64_t server, struct wire_timeline timeline)
+{
+	struct buf b = encode_timeline(g, server, timeline);
+
+	send_now(g, to, false, &b);
+	free(b.base);
+}
+
+/* p must learn of a rollback before it votes. It may be rolled back while the request is
+ * held, so the timeline is held with it. */
+static void remind_voter(struct group *g, const struct peer *p)
+{
+	const struct wire_timeline timeline = {
+		.yours = group_moved_remembered(g, p->server)};
+
+	if (timeline.yours == 0)
+		return;
+	struct buf b = encode_timeline(g, p->server, timeline);
+
+	send_after_votes(g, &p->node, false, &b);
+}
+
 static void post(struct group *g, const struct peer *p, bool bulk,
 		 const struct raft_message *m, bool is_notice)
 {
@@ -84,13 +136,10 @@ static void post(struct group *g, const struct peer *p, bool bulk,
 		.raft = *m};
 	struct buf b = {0};
 
+	if (m->type == RAFT_REQUEST_VOTE && !m->request_vote.pre_vote)
+		remind_voter(g, p);
 	group_wire_encode(&w, &b);
-	if (g->n_votes_done < g->n_votes) {
-		hold(g, &p->node, bulk, &b);
-		return;
-	}
-	send_now(g, &p->node, bulk, &b);
-	free(b.base);
+	send_after_votes(g, &p->node, bulk, &b);
 }
 
 void group_net_message(struct group *g, const struct peer *p, bool bulk,

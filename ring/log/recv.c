@@ -113,22 +113,6 @@ static void dispatch(struct group *g, struct peer *p, struct wire_message *m)
 	}
 }
 
-static void post_timeline(struct group *g, const struct gossip_id *node,
-			  uint64_t server, struct wire_timeline timeline)
-{
-	struct wire_message out = {.from = group_server_id(g),
-				   .to = server,
-				   .kind = WIRE_TIMELINE,
-				   .timeline = timeline};
-	struct buf terms = {0};
-
-	timeline_put_terms(&terms, &g->timeline.now.terms);
-	out.timeline.terms = terms.base;
-	out.timeline.len = terms.len;
-	group_net_post(g, node, false, &out);
-	free(terms.base);
-}
-
 /* The timeline must arrive before any answer to m does (moved.c). */
 static void send_timeline(struct group *g, const struct gossip_id *from,
 			  const struct wire_message *m)
@@ -138,14 +122,14 @@ static void send_timeline(struct group *g, const struct gossip_id *from,
 	if (!group_moved_answer(g, from, m, &timeline))
 		return;
 	g->is_urgent = true; /* An urgent answer would overtake it. */
-	post_timeline(g, from, m->from, timeline);
+	group_net_timeline(g, from, m->from, timeline);
 	g->is_urgent = false;
 }
 
 void group_probe(struct group *g, const struct gossip_id *node)
 {
 	if (g->config.has_witness)
-		post_timeline(g, node, 0, (struct wire_timeline){0});
+		group_net_timeline(g, node, 0, (struct wire_timeline){0});
 }
 
 void group_recv(struct group *g, uint64_t now_ms, const struct gossip_id *from,

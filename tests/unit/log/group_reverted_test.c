@@ -109,6 +109,39 @@ static void test_no_election(void)
 	ok("a reverted voter elects no leader that lacks committed entries");
 }
 
+/* Node 1 passes its pre-vote before node 2 is rolled back, and its disk delays the request
+ * for the vote. That request is then the first message that node 2 gets. */
+static void test_first_message(void)
+{
+	make(3);
+	rig_copy_state(2, "", "+");
+	rig_start(2, false);
+	write_remembered();
+	write_remembered();
+	rig.cut[0][2] = true; /* so that node 1 has the longer log */
+	rig_write(&next_id, 3, 64);
+	rig_run(100);
+	rig.node[1].log_hangs = true;
+	rig_kill(0);
+	const struct group *g = rig.node[1].g;
+
+	for (unsigned ms = 0; ms < WAIT_MS && !libraft_is_in_vote(g); ms++)
+		rig_turn();
+	check(libraft_is_in_vote(g), "node 1 asks for no vote");
+	rig_kill(2);
+	rig_run(100);
+	rig_copy_state(2, "+", "");
+	rig_start(2, false);
+	rig.node[1].log_hangs = false;
+	for (unsigned ms = 0; ms < 5000; ms++) {
+		rig_turn();
+		check(libraft_state(g) != RAFT_LEADER, "elected");
+	}
+	check_int(rig_status(2).n_rollbacks, 1);
+	rig_end();
+	ok("a voter learns of its rollback before it is asked for its vote");
+}
+
 static void test_two_voters(void)
 {
 	make(2);
@@ -209,8 +242,9 @@ static void test_healthy(void)
 static void body(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_follower,	 test_leader,	    test_no_election,
-		test_two_voters, test_reused_index, test_healthy};
+		test_follower,	   test_leader,	      test_no_election,
+		test_two_voters,   test_reused_index, test_healthy,
+		test_first_message};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
