@@ -246,6 +246,11 @@ struct gossip_config {
 	void *data;
 };
 
+/* Check that a node that is bound to a valid ADDR:PORT can join this address. 0, or
+ * -EINVAL with the reason in errmsg. */
+int gossip_check_join(const char *bound, const char *join,
+		      char errmsg[GOSSIP_ERRMSG_SIZE]);
+
 /* Make an idle instance. Reads the key file and DIR/gossip, and blocks
  * meanwhile; a damaged store is set aside, and the log says so. config is
  * copied or borrowed as its fields say.

@@ -108,31 +108,28 @@ static bool is_name_good(const char *name)
 
 /* A socket is of one family only, so nodes of different ones cannot hear each
  * other. */
-static int check_joins(const struct gossip_config *c, char *errmsg)
+int gossip_check_join(const char *bound, const char *join,
+		      char errmsg[GOSSIP_ERRMSG_SIZE])
 {
 	struct gossip_addr own, other;
 	char host[ADDRESS_HOST_SIZE];
 	uint16_t port;
 
-	address_parse(c->bound, &own);
-	for (size_t i = 0; i < c->n_joins; i++) {
-		if (address_split(c->joins[i], host, &port) != 0)
-			return gossip_refuse(
-				errmsg, -EINVAL,
-				"'%.200s' is not a valid address for --join: "
-				"it must be HOST:PORT, ADDR:PORT, or "
-				"[IPv6]:PORT",
-				c->joins[i]);
-		if (address_parse(c->joins[i], &other) == 0 &&
-		    net_addr_is_ipv4(&other) != net_addr_is_ipv4(&own))
-			return gossip_refuse(
-				errmsg, -EINVAL,
-				"'%.100s' cannot be joined from '%.100s': one "
-				"is IPv6, and the other is not; see --bind%s",
-				c->joins[i], c->bound,
-				net_addr_is_ipv4(&own) ? "; " GOSSIP_IPV6_HINT
-						       : "");
-	}
+	address_parse(bound, &own);
+	if (address_split(join, host, &port) != 0)
+		return gossip_refuse(
+			errmsg, -EINVAL,
+			"'%.200s' is not a valid address for --join: "
+			"it must be HOST:PORT, ADDR:PORT, or [IPv6]:PORT",
+			join);
+	if (address_parse(join, &other) == 0 &&
+	    net_addr_is_ipv4(&other) != net_addr_is_ipv4(&own))
+		return gossip_refuse(
+			errmsg, -EINVAL,
+			"'%.100s' cannot be joined from '%.100s': one "
+			"is IPv6, and the other is not; see --bind%s",
+			join, bound,
+			net_addr_is_ipv4(&own) ? "; " GOSSIP_IPV6_HINT : "");
 	return 0;
 }
 
@@ -170,7 +167,10 @@ static int check_config(const struct gossip_config *c, char *errmsg)
 			"--join has %zu entries, but may have at "
 			"most %d; one name can resolve to many machines",
 			c->n_joins, JOINS_MAX);
-	return check_joins(c, errmsg);
+	for (size_t i = 0; i < c->n_joins; i++)
+		if (gossip_check_join(c->bound, c->joins[i], errmsg) != 0)
+			return -EINVAL;
+	return 0;
 }
 
 static uint64_t draw_seed(void)

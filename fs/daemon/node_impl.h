@@ -303,6 +303,9 @@ char *node_advice(const struct options *o, enum state_remedy remedy,
 		  const char *sentence);
 /* Return whether the start has failed in a way that leads to an automatic repair. */
 bool node_will_repair(const struct node *n);
+/* Drop the addresses that a repair has recorded, but that this node cannot use. The last one
+ * stays, so that the start fails with the reason. */
+void node_drop_bad_joins(struct node *n);
 /* Get the members to join: after a repair its own list, else the options'. */
 char *const *node_joins(const struct node *n, size_t *n_joins);
 /* This is on_inquiry() of struct cluster_config. */

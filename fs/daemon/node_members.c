@@ -245,6 +245,7 @@ static enum gossip_seal seal_of(enum options_seal seal)
 
 int node_make_cluster(struct node *n, char *errmsg)
 {
+	node_drop_bad_joins(n);
 	const struct options *o = n->options;
 	const struct state *s = &n->state;
 	char *key = keyfile_path(o, s->dir);

@@ -83,6 +83,32 @@ bool node_will_repair(const struct node *n)
 	       autorepair_is_enabled(n->options);
 }
 
+static bool is_join_option(const struct options *o, const char *address)
+{
+	for (size_t i = 0; i < o->n_joins; i++)
+		if (strcmp(o->joins[i], address) == 0)
+			return true;
+	return false;
+}
+
+void node_drop_bad_joins(struct node *n)
+{
+	struct state_peers *p = &n->state.rejoin;
+	char errmsg[GOSSIP_ERRMSG_SIZE];
+
+	for (size_t i = p->n; i-- > 0 && p->n > 1;) {
+		char *address = p->addresses[i];
+
+		if (is_join_option(n->options, address) ||
+		    gossip_check_join(n->port.text, address, errmsg) == 0)
+			continue;
+		log_warning("ignoring an address from the last repair: %s",
+			    errmsg);
+		p->addresses[i] = p->addresses[--p->n];
+		free(address);
+	}
+}
+
 char *const *node_joins(const struct node *n, size_t *n_joins)
 {
 	const struct state_peers *rejoin = &n->state.rejoin;

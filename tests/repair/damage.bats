@@ -325,6 +325,18 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[ ! -e "$s/damaged-1" ]
 }
 
+@test "an unusable address in repair --join does not keep the node from rejoining" {
+	cluster 3
+	claim_noted n1 precious
+	stop_node n3
+	follow 0 3 "repair --state $(state_dir n3) --join 10.77.0.1:99999 --join '[::1]:7400'"
+	refused_start 3 --key-file "$(key_of n1)" --join '[::1]:7400'
+	[[ $output == *"mount: '[::1]:7400' cannot be joined"* ]]
+	back 3
+	is_whole precious
+	[ "$(grep -c 'ignoring an address from the last repair' "$(log_of n3)")" = 2 ]
+}
+
 @test "a backup is restored into a state whose repair has kept the values" {
 	cluster 3
 	claim_noted n2 precious
