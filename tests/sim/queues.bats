@@ -76,10 +76,17 @@ fleet() { # NODES [OPTION]...
 	EOF
 }
 
-# The checks themselves: each of these faults is planted, and must be found.
+# The checks themselves: each of these faults is planted, and must be found by the check
+# that prints SENTENCE. With some seeds, another check notices a side effect first.
 caught() { # NAME SENTENCE
-	run -1 queues --break "$1" --only kill 1-10
-	grep -qE "$2" <<<"$output" || fail "$1: $output"
+	local seed
+	for seed in {1..10}; do
+		run queues --break "$1" --only kill "$seed"
+		if [ "$status" = 1 ] && grep -qE "$2" <<<"$output"; then
+			return 0
+		fi
+	done
+	fail "$1: no seed gives '$2': $output"
 }
 
 @test "planted: the simulator detects keys that start out of order" {
