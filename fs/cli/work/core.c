@@ -509,9 +509,11 @@ static void on_settled(struct pool_core *c, struct pool_job *job, int rc,
 		return;
 	} else if (rc == 0) {
 		on_verdict_accepted(c, job, is_parked);
-	} else if (job->verdict == JOB_LET && job->state == JOB_SETTLES) {
+	} else if (job->verdict == JOB_LET &&
+		   (job->state == JOB_SETTLES || rc == -ENOENT)) {
 		job->has_stayed = true;
-		set_job_state(c, job, JOB_ENDED);
+		if (job->state == JOB_SETTLES)
+			set_job_state(c, job, JOB_ENDED);
 	} else if (rc == -ENOENT) { /* the attempt has already ended */
 		if (job->verdict == JOB_FINISH && job->n_tries == 0 &&
 		    !job->is_self_ended)

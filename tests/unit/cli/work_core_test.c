@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The prefetch depth, and a command that ends its own attempt, in virtual time. The
- * simulator runs the rest of the worker pool's core. */
+/* The prefetch depth, a command that ends its own attempt, and late replies, in virtual
+ * time. The simulator runs the rest of the worker pool's core. */
 #include <errno.h>
 
 #include "fs/cli/work/core.h"
@@ -94,6 +94,40 @@ static void test_restart(void)
 	ok("a key is not retaken after its command has ended the attempt");
 }
 
+/* The command is stopped, and the reply to its verdict follows a failed write. */
+static void reply_late(enum job_end end, int rc)
+{
+	take_key();
+	tell((struct pool_event){.kind = POOL_ON_STARTED});
+	tell((struct pool_event){POOL_ON_INTERRUPTED, .end = end});
+	tell((struct pool_event){.kind = POOL_ON_STOPPED});
+	tell((struct pool_event){.kind = POOL_ON_FLUSHED});
+	check_int(job.state, JOB_SETTLES);
+	tell((struct pool_event){POOL_ON_UNSURE, .rc = -ENOSPC});
+	tell((struct pool_event){POOL_ON_SETTLED, .rc = rc});
+	step(POOL_RETRY_MIN_MS);
+}
+
+static void test_late_reply(void)
+{
+	reply_late(JOB_MOVED, -ENOENT);
+	check_int(job.state, JOB_SETTLES);
+	check_int(job.verdict, JOB_RETURN);
+	tell((struct pool_event){POOL_ON_SETTLED, .rc = -ENOENT});
+	check_int(job.state, JOB_OVER);
+	pool_core_finish(&core);
+	ok("a key that need no longer move is given back, also after a failed "
+	   "write");
+
+	reply_late(JOB_MOVED, 0);
+	check_int(job.state, JOB_OVER);
+	pool_core_finish(&core);
+	reply_late(JOB_FAILED, -ENOENT);
+	check_int(job.state, JOB_OVER);
+	pool_core_finish(&core);
+	ok("other late replies end the job");
+}
+
 static size_t depth_after(uint64_t started_ms, uint64_t exited_ms)
 {
 	take_key();
@@ -125,5 +159,6 @@ int main(void)
 	test_exits();
 	test_stays();
 	test_restart();
+	test_late_reply();
 	return 0;
 }
