@@ -66,7 +66,7 @@ struct waiter {
 	struct queue_counts counts;
 	struct outcomes outcomes;
 	bool is_at_rest; /* for VERB_WAIT_ALL: only its tasks are left */
-	bool was_open;
+	bool was_open, has_read;
 
 	struct watch *watch; /* NULL in PHASE_OPEN: the daemon was upgraded */
 	struct text unread;
@@ -224,8 +224,11 @@ static void add_task(struct waiter *w, struct job *job)
 static void open_watch(struct waiter *w)
 {
 	make_watch(w);
-	if (w->verb == VERB_WAIT_ALL && !w->was_open)
+	/* A wait for all begins with the first watch from which it reads a record. */
+	if (w->verb == VERB_WAIT_ALL && !w->has_read) {
+		w->n_promises = 0;
 		list_keys(w, promise_any_success);
+	}
 	w->was_open = true;
 	w->flooded_us = 0;
 	w->phase = PHASE_OPEN;
@@ -258,6 +261,7 @@ static void read_records(struct waiter *w)
 	while (!one_in(30) && record_take(&rest, &r) == 1) {
 		struct span state = record_get(&r, "state");
 
+		w->has_read = true;
 		waiters.n_gaps += record_is(&r, "missed");
 		if (world.planted == PLANTED_ABSENT && state.len > 0 &&
 		    span_take(&state, "none"))
