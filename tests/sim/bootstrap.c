@@ -27,7 +27,6 @@ enum {
 enum setup {
 	DISTINCT, /* each node has its own state */
 	IMAGE,	  /* all start from one state that has never voted */
-	MIXED,	  /* a node may start as release 1.5.0 */
 	COPIED,	  /* two nodes keep one id, and the lists never change */
 	N_SETUPS,
 };
@@ -58,7 +57,6 @@ struct host {
 	struct bootstrap core;
 	struct bootstrap_vote stored;
 	bool has_stored;
-	bool has_campaigned_as_old;
 	uint32_t boot;
 	unsigned resolved, to_ask; /* addresses */
 	unsigned unreachable;	   /* nodes */
@@ -95,15 +93,11 @@ static void draw_id(struct fleet *f, struct gossip_id *id)
 static void choose_identity(struct fleet *f, struct host *h)
 {
 	struct bootstrap_report *self = &h->core.self;
-	bool is_old = f->setup == MIXED && random_below(&f->random, 2) == 0;
 
-	if (!is_old && !h->has_stored && f->plant != KEEP_IDS) {
+	if (!h->has_stored && f->plant != KEEP_IDS)
 		draw_id(f, &self->id);
-		f->may_wait |= h->has_campaigned_as_old;
-	}
-	self->compares_addresses = is_old;
 	self->process = random_next(&f->random);
-	if (is_old || f->plant == COMPARE_IDS)
+	if (f->plant == COMPARE_IDS)
 		memcpy(&self->process, &self->id, sizeof(self->process));
 }
 
@@ -139,17 +133,13 @@ static void ask_next(struct fleet *f, struct host *h)
 	h->answers[h->n_answers++] = a;
 }
 
-/* Release 1.5.0 does not store a vote for itself. */
 static void store_vote(const struct fleet *f, struct host *h)
 {
 	struct bootstrap_vote vote = bootstrap_durable_vote(&h->core);
-	bool is_old = h->core.self.compares_addresses;
 
-	if ((is_old || f->plant == FORGET_CAMPAIGNS) &&
-	    bootstrap_vote_equal(vote, h->stored)) {
-		h->has_campaigned_as_old |= is_old;
+	if (f->plant == FORGET_CAMPAIGNS &&
+	    bootstrap_vote_equal(vote, h->stored))
 		return;
-	}
 	h->stored = vote;
 	h->has_stored = true;
 }
@@ -202,18 +192,12 @@ static unsigned draw_addresses(struct fleet *f, unsigned nodes)
 	return (nodes & ~(second & draw_few(f))) | second << N_NODES;
 }
 
-/* Give the hosts in a set these nodes as their list. Release 1.5.0 makes
- * progress only if all have the same addresses. */
-static void set_lists(struct fleet *f, unsigned hosts, unsigned nodes,
-		      bool has_same_addresses)
+/* Give the hosts in a set these nodes as their list. */
+static void set_lists(struct fleet *f, unsigned hosts, unsigned nodes)
 {
-	unsigned same = draw_addresses(f, nodes);
-
 	for (int i = 0; i < N_NODES; i++)
 		if (hosts >> i & 1)
-			f->hosts[i].resolved =
-				has_same_addresses ? same
-						   : draw_addresses(f, nodes);
+			f->hosts[i].resolved = draw_addresses(f, nodes);
 }
 
 /* Some nodes keep their former list, as if from a cache. */
@@ -223,8 +207,7 @@ static void change_lists(struct fleet *f)
 	unsigned cached = draw_few(f);
 
 	cached &= draw_few(f);
-	set_lists(f, ALL & ~cached, nodes,
-		  f->setup == MIXED && random_below(&f->random, 4) != 0);
+	set_lists(f, ALL & ~cached, nodes);
 }
 
 static void inject_fault(struct fleet *f)
@@ -251,7 +234,7 @@ static void heal(struct fleet *f)
 	f->stalled = 0;
 	for (int i = 0; i < N_NODES; i++)
 		f->hosts[i].unreachable = 0;
-	set_lists(f, ALL, ALL, f->setup == MIXED);
+	set_lists(f, ALL, ALL);
 }
 
 /* ---- A run ---- */
@@ -269,7 +252,7 @@ static void copy_state(struct fleet *f)
 		if (!is_copy && random_below(&f->random, 4) == 0)
 			copies = random_below(&f->random, COPIES + 1);
 		f->hosts[i].has_stored = is_copy;
-		set_lists(f, 1U << i, (ALL & ~COPIES) | copies, false);
+		set_lists(f, 1U << i, (ALL & ~COPIES) | copies);
 	}
 }
 

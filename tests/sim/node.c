@@ -450,8 +450,7 @@ void node_start(struct node *n)
 	meet_others(n);
 	/* If the log lacks entries that were applied, a store may replace them. */
 	n->may_miscount = n->passed.len > 0 &&
-			  (n->may_miscount || ring_is_behind(n->ring) ||
-			   n->ring->views.is_unsure);
+			  (n->may_miscount || ring_is_behind(n->ring));
 	/* The keys at the start are not reported. An upgrade continues the counts. */
 	for (int v = 0; v < RING_N_VIEWS && n->passed.len == 0; v++)
 		n->shown[v] = check_shown(n, (enum ring_view)v);

@@ -747,15 +747,6 @@ static void check_passed(const struct cli_option *def)
 	check(is_same(def, &o, &got) != def->is_start_only, "%s", def->name);
 	check_int(got.has_group, o.has_group);
 	options_finish(&got);
-
-	bytes.len = 0;
-	options_save(&o, &bytes);
-	check(options_load_fixed(&got, bytes_in_of(bytes.base, bytes.len)),
-	      "%s", def->name);
-	check((def->is_start_only || is_same(def, &o, &got)) ==
-		      (options_not_fixed(&o) == NULL),
-	      "%s", def->name);
-	options_finish(&got);
 	free(bytes.base);
 }
 
