@@ -139,8 +139,6 @@ static void on_action(void *data, enum plan_action action, size_t i)
 			strstr(caller.plan.why, "failover") != NULL;
 	} else if (action == ACT_PRINT) {
 		bw_trace("map: %s: %s", host_at(i)->name, caller.hosts[i].why);
-	} else if (action == ACT_RECORD) {
-		bw_trace("map: records an obsolete run");
 	} else if (action == ACT_CONNECT) {
 		caller.links[i] = (struct connection){
 			.is_open = true,

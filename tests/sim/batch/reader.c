@@ -183,13 +183,7 @@ static size_t count_foreign(void)
 static void perform(enum batch_action action)
 {
 	switch (action) {
-	case BATCH_INSPECT:
-		frames_put(reader.wire, FRAME_VIEW, (uint8_t[VIEW_BYTES]){1},
-			   VIEW_BYTES);
-		batch_core_advance(&reader.core);
-		break;
 	case BATCH_OPEN:
-	case BATCH_REVIEW:
 		if (host_has_quorum(reader.host))
 			batch_core_advance(&reader.core);
 		break;
@@ -248,6 +242,7 @@ void sim_reader_start(struct host *h, struct frames *wire,
 	reader.wire = wire;
 	reader.core.config.has_command = true;
 	reader.losses.look_up = look_up;
+	reader.losses.may_rerun = true;
 	reader.facts.tasks = reader.outcomes.tasks = &reader.tasks;
 	reader.facts.counts = reader.outcomes.counts = &reader.counts;
 	reader.facts.may_act = true;

@@ -31,7 +31,6 @@ static struct world {
 	unsigned n_rings, n_said;
 	unsigned voters[64]; /* of each ring, as bits */
 	unsigned worked_in;  /* the ring in which a command has run last */
-	enum tombstone tombstones[64]; /* of each ring, on the caller's disk */
 	unsigned n_unfinished;
 } w;
 
@@ -64,7 +63,6 @@ static void report(size_t i)
 	if (h->ring != 0)
 		snprintf(r.own.ring, sizeof(r.own.ring), "%u", h->ring);
 	r.own.is_ready = h->runs && has_quorum(h->ring);
-	r.own.tombstone = w.tombstones[h->ring];
 	r.own.n_unfinished = w.n_unfinished;
 	for (size_t k = 0; k < N_MOST && h->ring != 0; k++) {
 		r.own.n_members += w.hosts[k].ring == h->ring;
@@ -83,26 +81,10 @@ static void check_start(size_t i)
 
 	/* Work that was done is given up only with a ring that is beyond help. */
 	if (p->start.replaces[0] != '\0' && w.hosts[i].ring == w.worked_in)
-		expect(!has_quorum(w.worked_in) ||
-		       w.tombstones[w.worked_in] != TOMBSTONE_NONE);
+		expect(!has_quorum(w.worked_in));
 	for (size_t k = 0; k < w.n && founds && w.plan.goal == GOAL_UP; k++)
 		expect(w.hosts[k].ring == 0);
 	expect(!founds || !p->start.is_client);
-}
-
-static void record(const struct plan_record *r)
-{
-	unsigned long ring = strtoul(r->ring, NULL, 10);
-
-	if (r->absent == NULL) {
-		w.tombstones[ring] = r->tombstone;
-		return;
-	}
-	unsigned old = w.hosts[r->absent[1] - '0'].ring;
-
-	expect(w.plan.may_start_over);
-	if (old != 0 && old != ring)
-		w.tombstones[old] = TOMBSTONE_DISCARDED;
 }
 
 static void on_action(void *data, enum plan_action action, size_t i)
@@ -110,10 +92,6 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	(void)data;
 	if (action == ACT_PRINT) {
 		w.n_said++;
-		return;
-	}
-	if (action == ACT_RECORD) {
-		record(&w.plan.record);
 		return;
 	}
 	struct host *h = &w.hosts[i];
@@ -292,7 +270,7 @@ static void test_stale_state(void)
 	power_off(victim);
 	deliver();
 	power_on(victim);
-	expect(w.hosts[victim].ring != 0 && w.tombstones[1] == TOMBSTONE_NONE);
+	expect(w.hosts[victim].ring != 0);
 	call(GOAL_BATCH, 3);
 	pass(30000);
 	check_works(PLAN_NOBODY);
@@ -309,62 +287,6 @@ static void test_minority_waits(void)
 	pass(400000);
 	expect(w.plan.is_over && w.plan.status == 69);
 	expect(w.n_rings == 1 && w.hosts[2].ring == 1);
-}
-
-static void test_fresh_starts_over(void)
-{
-	size_t n = 2 + below(2), n_dead = below((unsigned)n);
-
-	call(GOAL_BATCH, n);
-	pass(20000);
-	for (size_t i = 0; i < n_dead; i++)
-		power_off(i);
-	bool survives = has_quorum(1);
-
-	for (size_t i = 0; i < n; i++)
-		w.hosts[i].runs &= below(2) != 0;
-	call(GOAL_BATCH, n);
-	w.plan.may_start_over = true;
-	pass(60000);
-	expect(w.plan.reader != PLAN_NOBODY && w.n_rings == (survives ? 1 : 2));
-	for (size_t i = 0; i < n_dead; i++)
-		power_on(i);
-	pass(90000);
-	check_works(PLAN_NOBODY);
-
-	/* The results of this run are worth waiting for. */
-	for (size_t i = 0; i + 1 < n; i++)
-		power_off(i);
-	pass(60000);
-	expect(w.n_rings == (survives ? 1 : 2));
-}
-
-/* Host 0 alone ends a run. It is gone when the run's majority is used again. */
-static void test_obsolete_majority(void)
-{
-	bool discards = below(2) == 0;
-
-	call(GOAL_BATCH, 3);
-	pass(20000);
-	for (size_t i = 1; i < 3 && discards; i++)
-		power_off(i);
-	call(GOAL_BATCH, discards ? 1 + below(3) : 1);
-	w.plan.may_start_over = discards;
-	pass(60000);
-	if (!discards || below(2) == 0)
-		deliver();
-	power_off(0);
-	for (size_t i = 1; i < 3; i++) {
-		w.hosts[i].is_off = false;
-		w.hosts[i].runs = below(3) != 0;
-	}
-	w.n_unfinished = below(2);
-	bool has_new_items = !discards && has_quorum(1) && w.n_unfinished > 0;
-
-	call(GOAL_BATCH, 3);
-	pass(60000);
-	check_works(0);
-	expect((w.worked_in == 1) == has_new_items);
 }
 
 static void test_up_grows(void)
@@ -444,10 +366,6 @@ int main(int argc, char **argv)
 	repeat(test_stale_state, RUNS / 4,
 	       "a ring whose other voters have lost their state is replaced");
 	repeat(test_minority_waits, 10, "a minority bootstraps no second ring");
-	repeat(test_fresh_starts_over, RUNS / 4,
-	       "--fresh starts over only if the majority is gone");
-	repeat(test_obsolete_majority, RUNS / 2,
-	       "a run that was discarded or delivered is not resumed");
 	repeat(test_up_grows, RUNS / 4, "up adds hosts to its one ring");
 	repeat(test_up_leaves_out_the_blocked, 20,
 	       "an unreachable first host does not bootstrap the ring");
