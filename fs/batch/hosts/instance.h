@@ -6,8 +6,7 @@
  *   state, mnt  the daemon's state directory and mount point
  *   options     the options with which the daemon was started
  *   facts       the last known struct node_facts
- *   starting    a lock that is held while the node is being started
- *   state.check a temporary copy of the state (restart.h) */
+ *   starting    a lock that is held while the node is being started */
 #ifndef FS_BATCH_HOSTS_INSTANCE_H
 #define FS_BATCH_HOSTS_INSTANCE_H
 

@@ -124,7 +124,7 @@ static void put_record(struct text *out, const struct options *o,
 	free(program);
 }
 
-void launch_save(const struct options *o, const char *program)
+void launch_save(const struct options *o)
 {
 	struct text record = {0};
 	struct launch old;
@@ -135,7 +135,6 @@ void launch_save(const struct options *o, const char *program)
 	bool has_old = launch_load(o->state, &old);
 
 	put_record(&record, o, &old);
-	text_printf(&record, "%s%c%s%c", program, 0, VERSION, 0);
 	if (!has_old || record.len > RECORD_MAX ||
 	    memcmp(old.bytes, record.base, record.len) != 0)
 		state_replace_file(dir, "launch", record.base, record.len);

@@ -21,10 +21,7 @@ enum launch_field {
 	LAUNCH_KEY_FILE, /* the value of --key-file, or empty */
 	LAUNCH_INSECURE, /* "yes" with --insecure, else empty */
 	LAUNCH_DIR,	 /* the mountpoint; releases before 1.4.0 omit it */
-	/* The path at which an upgrade looks for the program, and the version that wrote
-	 * it. Releases before 1.11.0 omit both, and may leave outdated ones in place. */
-	LAUNCH_PROGRAM,
-	LAUNCH_VERSION,
+	/* A file of 1.11.0 has two more fields, which are ignored. */
 	LAUNCH_N_FIELDS
 };
 
@@ -41,9 +38,9 @@ bool launch_is_by_up(const char *state);
 char *launch_program(void);
 
 /* Write STATE/launch for this process. After an upgrade, the recorded mount options are
- * kept. Errors are ignored, because the file is used only for advice, for the
- * defaults of `repair`, and by `up`, which can do without it. */
-void launch_save(const struct options *o, const char *program);
+ * kept. Errors are ignored, because the file is used only for advice, and for the
+ * defaults of `repair`. */
+void launch_save(const struct options *o);
 
 /* Read STATE/launch into *out, and return whether it is valid. Call launch_finish() in
  * either case. */

@@ -218,53 +218,30 @@ make_old() {
 		segments=("../../h$k/home/ann/.local/state/ringfs-up/n$k/state/wal"/*.seg)
 		printf damaged | dd of="${segments[0]}" bs=1 seek=8200 conv=notrunc
 		run -1 as_ann ringfs up --port "${ports[k]}" n$k n3
-		[[ $output == *"its node was not restarted"*"backup --stale"* ]]
+		[[ $output == *"its node was not upgraded"*"backup --stale"* ]]
 		[[ $output == *"'n3': it cannot join"* && $output != *--remove* ]]
-		[ "$(ann_on $k ringfs list | wc -l)" = 200 ]
+		[ "$(ann_on $k ./old list | wc -l)" = 200 ]
 	done
 }
 
-@test "up restarts a local daemon whose program was deleted or moved" {
-	local dir=/home/ann/.local/state/ringfs-up/n1
+@test "up restarts no daemon that refuses the upgrade, and its advice keeps the data" {
+	local dir=/home/ann/.local/state/ringfs-up/n1 pid
 	logins 1
 	make_old
 	ann_on 1 ./old up :
-	ann_on 1 ringfs submit k
+	ann_on 1 ./old submit k
 	ann_on 1 sh -c "echo kept >$dir/mnt/model/name"
+	pid=$(<../../h1$dir/state/lock)
 	rm old
-	cp ../bin/ringfs new
-	ann_on 1 ./new up :
-	[[ $(ann_on 1 ringfs status --json | jq -r .version) == [1-9]* ]]
-	mv new moved
-	ann_on 1 ./moved up --port 7500 :
-	ann_on 1 grep '^address .*:7500$' $dir/mnt/peers/self
+	run -1 ann_on 1 ringfs up :
+	[[ $output == *"its node was not upgraded"*"'ringfs down'"* ]]
+	run -1 ann_on 1 ringfs up --port 7500 :
+	[ "$(<../../h1$dir/state/lock)" = "$pid" ]
+	ann_on 1 ringfs backup --stale saved
+	ann_on 1 ringfs down
+	ann_on 1 ringfs up :
 	[ "$(ann_on 1 ringfs list)" = k ]
 	[ "$(ann_on 1 cat $dir/mnt/model/name)" = kept ]
-	ann_on 1 test ! -e $dir/state.check
-}
-
-@test "up stops no daemon whose program was deleted, if a restart could lose something" {
-	local state=../../h1/home/ann/.local/state/ringfs-up/n1/state file pid
-	logins 1
-	make_old
-	ann_on 1 ./old up :
-	ann_on 1 ringfs submit k
-	ann_on 1 ringfs down # writes the databases
-	ann_on 1 ./old up :
-	rm old
-	pid=$(<$state/lock)
-	for file in store/keys.db gossip/records.db key; do
-		dd if=$state/$file of=saved bs=16 count=1
-		printf damaged | dd of=$state/$file conv=notrunc
-		run -1 ann_on 1 ringfs up :
-		[[ $output == *"its node was not restarted"*"backup --stale"* ]]
-		[ "$(<$state/lock)" = "$pid" ]
-		[ "$(ann_on 1 ringfs list)" = k ]
-		dd if=saved of=$state/$file conv=notrunc
-	done
-	ann_on 1 ringfs up :
-	[ "$(<$state/lock)" != "$pid" ]
-	[ "$(ann_on 1 ringfs list)" = k ]
 }
 
 @test "up stops no job of a daemon that refuses the upgrade during a long request" {
@@ -290,46 +267,6 @@ make_old() {
 	[ "$(cat job.out call.out | xargs)" = 'finished finished' ]
 	as_ann ringfs up n1 n2
 	[[ $(ann_on 1 ringfs status --json | jq -r .version) == [1-9]* ]]
-}
-
-# Start ./old on host 1, and set $STATE and $DAEMON. With `unrecorded`, the state
-# lacks the program's path, as in releases before 1.11.0.
-start_old() { # recorded|unrecorded
-	STATE=../../h1/home/ann/.local/state/ringfs-up/n1/state
-	ann_on 1 ringfs down
-	make_old
-	ann_on 1 ./old up :
-	DAEMON=$(<$STATE/lock)
-	[ "$1" = recorded ] || sed -zi '8,$d' $STATE/launch
-}
-
-@test "after a refused upgrade, up restarts a daemon only if its program's path is empty" {
-	local change
-	logins 1
-	ann_on 1 ringfs up :
-	for change in 'recorded mv old former' 'recorded rm old' 'unrecorded rm old'; do
-		start_old "${change%% *}"
-		${change#* }
-		install /bin/false old
-		run -1 ann_on 1 ringfs up :
-		[[ $output == *"its node was not upgraded"*"continues as before"* ]]
-		[ "$(<$STATE/lock)" = "$DAEMON" ]
-	done
-	for change in 'mv old former' 'rm old'; do
-		start_old unrecorded
-		$change
-		ann_on 1 ringfs up :
-		[ "$(<$STATE/lock)" != "$DAEMON" ]
-	done
-}
-
-@test "up moves a single node to another port although it refuses the upgrade" {
-	logins 1
-	cp ../bin/ringfs program
-	ann_on 1 ./program up :
-	install /bin/false program
-	ann_on 1 ringfs up --port 7500 :
-	ann_on 1 sh -c 'ringfs members | grep :7500'
 }
 
 @test "up upgrades an old node that has no quorum until the other hosts have started" {
