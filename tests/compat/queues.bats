@@ -24,11 +24,10 @@ use_queues() { # COMMAND PREFIX
 	[ "$(ringfs output -Q "$q" second)" = "out second" ]
 	run -0 --separate-stderr ringfs map -k -- echo "$2" <<<$'a\nb'
 	output_is <<<"$2 a"$'\n'"$2 b"
-	ringfs once --every 366d "$2" -- true
-	((OLD_LEVEL < 4)) || use_groups "$2-groups"
+	use_groups "$2-groups"
 }
 
-# Features of level 4: groups, and a key that is submitted again while it runs.
+# Groups, and a key that is submitted again while it runs.
 use_groups() { # QUEUE
 	ringfs queue "$1" group_limit=1
 	ringfs submit -Q "$1" --group g --note 1 update
@@ -55,6 +54,7 @@ contents() {
 	need getfattr
 	alone "$OLD"
 	use_queues "$OLD" stored
+	"$OLD" once --every 366d stored -- true
 	fill_store n1
 	use_queues "$OLD" logged
 	contents >before
@@ -68,8 +68,6 @@ contents() {
 	crash_node n1
 	alone "$NEW"
 	contents | diff before -
-	run -0 --separate-stderr ringfs map -k -- echo stored <<<$'a\nb'
-	[[ $stderr == *'2 of the results'* ]]
 	ringfs once --every 366d stored -- false
 	stop_node n1
 
@@ -78,13 +76,27 @@ contents() {
 	diff <(grep -v history before) <(contents | grep -v history)
 }
 
-@test "short: the old client works with the current daemon, and the current client with the old daemon" {
+@test "short: the old client works with the current daemon" {
 	alone "$NEW"
 	use_queues "$OLD" old
-	stop_node n1
-	rm -r n1/state
+}
+
+@test "short: subcommands refuse the old daemon and change nothing, except those that an upgrade needs" {
+	local command
 	alone "$OLD"
-	use_queues "$NEW" new
+	"$OLD" submit -Q q k
+	for command in 'submit k' 'submit -Q new k' 'claim k' 'finish -Q q k' 'cancel -Q q k' list \
+		'wait -Q q k' 'work -Q q --once -- true' 'once k -- true' 'lead db -- true' \
+		'map -- echo ::: a' 'queue new' members top drain leave; do
+		run -78 ringfs $command </dev/null
+		[[ $output == *"the daemon runs version 1."*"'ringfs upgrade'"* ]]
+	done
+	[ "$(cd "$M" && echo queues/* queues/q/keys/* && ls keys)" = 'queues/q queues/q/keys/k' ]
+	ringfs status
+	ringfs status --check
+	ringfs backup saved
+	upgrade_to n1 "$NEW"
+	[ "$(ringfs list -Q q)" = k ]
 }
 
 @test "short: a rolling upgrade keeps a batch running, and the replicas equal" {
@@ -102,9 +114,7 @@ contents() {
 	RINGFS=$(mnt n2) use_queues "$NEW" new
 	RINGFS=$(mnt n3) use_queues "$OLD" old
 	wait_for 10 agree n1 n2 n3
-	upgrade_to n1 "$OLD"
 	upgrade_to n3 "$NEW"
-	upgrade_to n1 "$NEW"
 	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
 	wait_for 10 agree n1 n2 n3
 
@@ -121,18 +131,13 @@ contents() {
 	q=$RINGFS/queues/q
 	insist ringfs submit -Q q --note old parked discarded
 	ringfs cancel -Q q parked
-	if ((OLD_LEVEL < 5)); then
-		run ! cp <(echo new) "$q/parked/parked"
-		[ "$(<"$q/parked/parked")" = old ]
-	else
-		cp <(echo new) "$q/parked/parked"
-		[ "$(<"$q/parked/parked")" = new ]
-	fi
+	cp <(echo new) "$q/parked/parked"
+	[ "$(<"$q/parked/parked")" = new ]
 	rm "$q/keys/discarded"
 	{ echo one && echo two; } >"$q/submit/discarded"
 	ringfs retry -Q q parked
 	run -1 ringfs work -Q q --once --attempts 1 --timeout 1ms -- sleep 300
-	ringfs claim -m "$(mnt n1)" held
+	"$OLD" claim -m "$(mnt n1)" held
 	wait_for 10 test -e "$RINGFS/keys/held"
 	ringfs finish --force held
 	wait_for 10 agree n1 n2

@@ -69,3 +69,13 @@ is_replaced() {
 	as n3 back 3
 	wait_for 20 is_healed n1 n2 n3
 }
+
+# The copy of the program reports no conditions, like the daemons before 1.5.0.
+@test "short: status does not call a daemon healthy that reports no conditions" {
+	need perl
+	perl -0777 -pe 's/conditions(?=["\0])/conditionz/g' "$OLD" | install /dev/stdin mute
+	alone mute
+	run -78 ringfs status
+	[ "${lines[0]}" = unknown ]
+	run -3 ringfs status --check
+}

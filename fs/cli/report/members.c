@@ -154,6 +154,7 @@ const struct cli_verb verb_members = {
 		     "ringfs members --tag role=web --json | "
 		     "jq -r '.nodes[].name'"},
 	.ring = CLI_ANY_RING,
+	.administers = true,
 	.check = check,
 	.run = run,
 };

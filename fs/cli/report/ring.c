@@ -188,6 +188,7 @@ const struct cli_verb verb_ring = {
 		     "ringfs ring --json | jq '.nodes[] | select(.share > "
 		     "50)'"},
 	.ring = CLI_ANY_RING,
+	.administers = true,
 	.most = CLI_MANY,
 	.check = check,
 	.run = run,

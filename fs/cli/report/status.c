@@ -386,6 +386,36 @@ static int show_metrics(const struct cli *c)
 	return rc == 0 ? EX_OK : rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
 }
 
+/* Daemons before 1.5.0 report no conditions, which must not look like good health. */
+static int show_without_health(const struct cli *c, json_t *document)
+{
+	if (for_nagios) {
+		puts("RINGFS UNKNOWN: the daemon is too old to report its "
+		     "health");
+		return CHECK_UNKNOWN;
+	}
+	if (json)
+		show_json(document, "unknown");
+	else
+		show_text(document, "unknown", c->m.dir);
+	cli_say(c->verb, "the daemon is too old to report its health; see "
+			 "ringfs-upgrade(7)");
+	return EX_CONFIG;
+}
+
+static int show_with_health(const struct cli *c, json_t *document)
+{
+	const char *word = nodes_word(document, "word");
+
+	if (for_nagios)
+		return show_check(document);
+	if (json)
+		show_json(document, word);
+	else
+		show_text(document, word, c->m.dir);
+	return status_of_word(word);
+}
+
 static int run(struct cli *c)
 {
 	if (for_prometheus)
@@ -399,13 +429,9 @@ static int run(struct cli *c)
 	if (status != EX_OK)
 		return status;
 	conditions_derive(document);
-	const char *word = nodes_word(document, "word");
-
-	status = for_nagios ? show_check(document) : status_of_word(word);
-	if (json)
-		show_json(document, word);
-	else if (!for_nagios)
-		show_text(document, word, c->m.dir);
+	status = json_object_get(document, "conditions") != NULL
+			 ? show_with_health(c, document)
+			 : show_without_health(c, document);
 	json_decref(document);
 	return status;
 }
@@ -456,6 +482,7 @@ const struct cli_verb verb_status = {
 	.examples = {"ringfs status", "ringfs status --check",
 		     "ringfs status -m /srv/ring --json | jq .keys"},
 	.ring = CLI_ANY_RING,
+	.takes_old_daemon = true,
 	.main = run_for_monitor_or_user,
 	.check = check,
 	.run = run,

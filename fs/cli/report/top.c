@@ -169,14 +169,13 @@ static void put_totals(const json_t *document, bool has_done, struct text *out)
 		text_puts(out, "but it has warnings: see ATTENTION above\n");
 }
 
-/* Add the top level to rows if it is in use. It has no state before 1.7.0. */
+/* Add the top level to rows if it is in use. */
 static void add_top_level(const json_t *document, json_t *rows)
 {
 	json_t *top = json_object_get(document, "top_level");
 
-	if (json_object_get(top, "state") != NULL &&
-	    (nodes_number(top, "keys") + nodes_number(top, "workers") > 0 ||
-	     json_number_value(json_object_get(top, "rate")) > 0)) {
+	if (nodes_number(top, "keys") + nodes_number(top, "workers") > 0 ||
+	    json_number_value(json_object_get(top, "rate")) > 0) {
 		top = json_copy(top);
 		json_object_set_new(top, "name", json_string("/"));
 		json_array_append_new(rows, top);
@@ -557,6 +556,7 @@ const struct cli_verb verb_top = {
 	.examples = {"ringfs top", "ringfs top -d 5 -m /srv/ring",
 		     "watch -d ringfs top -n 1"},
 	.ring = CLI_ANY_RING,
+	.administers = true,
 	.before_ring = watch_batches,
 	.run = run,
 };
