@@ -80,7 +80,7 @@ submit_mismatched() { # USER DIR NAME ITEM
 	[ "$(as bob ringfs work -Q open --once -- echo 2>said | xargs)" = "s/b s/c" ]
 	grep "does not match" said
 	[[ $(attribute queues/open/parked/s_a error) == *--unsafe-items* ]]
-	as ann ringfs list -Q open --state failed | as ann ringfs retry -Q open -
+	as ann ringfs list -Q open --state parked | as ann ringfs retry -Q open -
 	[ "$(as ann ringfs work -Q open --once -- echo)" = s/a ]
 	as ann ringfs retry -Q open s_a
 	[ "$(as bob ringfs work -Q open --once --unsafe-items -- echo)" = s/a ]

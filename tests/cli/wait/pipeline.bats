@@ -72,12 +72,13 @@ submit_book() { # CHAPTERS
 		ringfs submit -Q "$queue" job
 		ringfs cancel -Q "$queue" job
 	done
-	for command in retry "list --state parked" "list --state failed"; do
+	for command in retry "list --state parked"; do
 		ringfs $command >out 2>err
 		[ ! -s out ]
 		grep -F ": 'mail' (1), 'ocr' (1);" err
 	done
-	[ "$(ringfs list -Q mail --state failed 2>&1)" = job ]
+	[ "$(ringfs list -Q mail --state parked 2>&1)" = job ]
+	run -64 ringfs list -Q mail --state failed
 	run -64 ringfs retry --all-queues job
 	run -64 ringfs retry --all-queues -Q mail
 	run -1 ringfs retry job
