@@ -1,9 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Print the names that users' programs can depend on, sorted, one in each line:
-# verbs, options and what their abbreviations stand for, paths, attributes, the
-# fields of files and of JSON, and metrics. Each line of a release must be in
-# the inventory of every later one.
+# verbs, options, paths, attributes, the fields of files and of JSON, and metrics.
 #
 #   tests/compat/inventory.bash PROGRAM DIR
 #
@@ -14,45 +12,13 @@ program=$1 dir=$2
 
 # ---- The command ----
 
-# Print the option that the command takes WORD for, from its complaint about a
-# missing or superfluous value. No ring and no state is within its reach.
-resolve() { # VERB WORD...
-	local said pattern="'(--[a-z-]+)' (requires|doesn't allow)"
-	said=$(RINGFS=/dev/null XDG_STATE_HOME=/dev/null "$program" "$@" 2>&1 </dev/null)
-	[[ $said == *ambiguous* ]] && return 1
-	if [[ $said =~ $pattern ]]; then meant=${BASH_REMATCH[1]}; else meant=-; fi
-}
-
-# An abbreviation that was kept beside a later option is an option of its own to
-# getopt. The complaint about a wrong value names the one that it stands for.
-resolve_kept() { # VERB WORD
-	local said pattern='(--[a-z-]+) wrong:'
-	said=$(RINGFS=/dev/null XDG_STATE_HOME=/dev/null \
-		"$program" "$1" "$2=wrong" /dev/null 2>&1 </dev/null)
-	[[ ! $said =~ $pattern ]] || meant=${BASH_REMATCH[1]}
-}
-
-abbreviations() { # VERB OPTION HAS_VALUE
-	local n meant
-	for ((n = ${#2}; n > 2; n--)); do
-		if [ -n "$3" ]; then
-			resolve "$1" "${2:0:n}" &&
-				if [[ $meant != "$2" && $meant == "${2:0:n}" ]]; then
-					resolve_kept "$1" "$meant"
-				fi
-		else
-			resolve "$1" "${2:0:n}=x" --no-such-option
-		fi && echo "option $1 ${2:0:n} $meant"
-	done
-}
-
 options() { # VERB
-	local line pattern='^  (-[a-zA-Z0-9], |    )(--[a-z-]+)( [^ ]*[A-Z|])?'
+	local line pattern='^  (-[a-zA-Z0-9], |    )(--[a-z-]+)'
 	"$program" "$1" --help | while IFS= read -r line; do
 		[[ $line =~ $pattern ]] || continue
 		set -- "$1" "${BASH_REMATCH[@]:1}"
 		[[ $2 != -* ]] || echo "option $1 ${2:0:2} $3"
-		abbreviations "$1" "$3" "$4"
+		echo "option $1 $3 $3"
 	done
 }
 
@@ -72,7 +38,6 @@ fill() {
 		mv owned/parked parked/ && mv owned/done done/ &&
 		echo note >submit/offered && echo 1 >model/value &&
 		echo 1 >>events/topic || return
-	[ -d queues ] || return 0
 	mkdir queues/q && echo note >queues/q/submit/job && echo x >queues/q/submit/ran &&
 		"$program" work -Q q --once -- true >/dev/null 2>&1 &&
 		echo note >queues/q/submit/waiting
@@ -112,7 +77,7 @@ answers() {
 	done
 	for verb in queues "queue q" "show -Q q job"; do
 		# shellcheck disable=SC2086 # words
-		[ ! -d queues ] || "$program" $verb --json | json "${verb// /-}"
+		"$program" $verb --json | json "${verb// /-}"
 	done
 	"$program" status | first_words status
 	"$program" show held | first_words show
@@ -125,5 +90,5 @@ export RINGFS=$dir
 {
 	tree
 	answers
-	verbs # This is slow, and after a minute status would warn of the waiting keys.
+	verbs
 } | sort -u

@@ -183,12 +183,12 @@ uneven_cluster() {
 	listing n1 | lasting | diff -u <(lasting listing) -
 }
 
-@test "a state that 1.0.0 has refused is migrated all the same" {
+@test "a state that a release has refused is migrated all the same" {
 	old start_node n1
 	fill n1 ""
 	listing n1 >listing
 	stop_node n1
-	run -78 "$("$ROOT/tests/compat/release.bash" 1.0.0)" mount -f \
+	run -78 "$("$ROOT/tests/compat/release.bash" latest)" mount -f \
 		--state n1/state --bind 127.0.0.1:0 n1/mnt
 	migrate n1
 	start_node n1

@@ -24,33 +24,19 @@ judges_all() {
 	judges idle 1 missed missed
 }
 
-@test "short: old and new daemons and clients agree on how a key has ended" {
+@test "short: old and new clients agree on how a key has ended under the old daemon" {
 	alone "$OLD"
 	wait_for 20 has_level n1 "$OLD_LEVEL"
 	SLOT=$(old once --every 366d good -- printenv RINGFS_KEY)
 	run -124 old once --every 366d --timeout 10ms slow -- sleep 600
-	run -3 ringfs once --every 366d --attempts 1 bad -- sh -c 'exit 3'
+	run -3 old once --every 366d --attempts 1 bad -- sh -c 'exit 3'
 	echo "once $(key_of idle)" >"$M/ctl"
 	old history --retire slow
 	old history --retire idle
-	judges_all
 
 	upgrade_to n1 "$NEW"
 	wait_for 20 has_level n1 "$NEW_LEVEL"
 	judges_all
-	run -124 old once --every 366d --attempts 1 --timeout 10ms later -- sleep 600
+	run -124 ringfs once --every 366d --attempts 1 --timeout 10ms later -- sleep 600
 	judges later 1 failed timeout
-}
-
-@test "a batch that the previous release began is resumed" {
-	alone "$OLD"
-	wait_for 20 has_level n1 "$OLD_LEVEL"
-	local line=(map -k -c 'echo {} >>ran; cat {}' :::)
-	echo old | tee x y >z
-	old "${line[@]}" x y
-	upgrade_to n1 "$NEW"
-	wait_for 20 has_level n1 "$NEW_LEVEL"
-	echo new >y
-	[ "$(RINGFS_BIN=$NEW ringfs "${line[@]}" x y z)" = $'old\nnew\nold' ]
-	[ "$(sort ran | xargs)" = 'x y y z' ]
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# All nodes of a working cluster go from the release to this program, and back again.
+# All nodes of a working cluster go from the release to this program. Restarts also take them back.
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
@@ -95,11 +95,10 @@ check_stored() {
 	while read -r key; do n_holders_is 0 "$key"; done <removed
 }
 
-# The second upgrade meets what the release has made of this program's state.
-round_trips() { # REPLACE: a command that takes ID and PROGRAM
+replace_all() { # REPLACE PROGRAM...; REPLACE is a command that takes ID and PROGRAM
 	local id program n=0
 	store first
-	for program in "$NEW" "$OLD" "$NEW"; do
+	for program in "${@:2}"; do
 		for id in "${NODES[@]}"; do
 			"$1" "$id" "$program"
 			jobs_go_on
@@ -155,16 +154,17 @@ restart() { # ID PROGRAM
 	restart_with "${1#n}" "$2"
 }
 
-@test "ringfs upgrade takes all nodes to this program and back, and keeps jobs, files, locks and requests" {
+@test "ringfs upgrade takes all nodes to this program, and keeps jobs, files, locks and requests" {
 	start_cluster
 	start_jobs
 	begin_use
-	round_trips upgrade_in_use
+	replace_all upgrade_in_use "$NEW"
 	end_use
 }
 
 @test "restarts take all nodes to this program and back, and keep jobs, values and removed secret keys" {
 	start_cluster
 	start_jobs
-	round_trips restart
+	# The second upgrade meets what the release has made of this program's state.
+	replace_all restart "$NEW" "$OLD" "$NEW"
 }

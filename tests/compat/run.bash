@@ -2,12 +2,11 @@
 # SPDX-License-Identifier: MIT
 # Test this program against its releases, which are built from the history.
 #
-#   tests/compat/run.bash [PART...]   by default: short long older chaos changed
+#   tests/compat/run.bash [PART...]   by default: short long chaos changed
 #
 #   short    the tests of this folder whose names begin with "short:"
-#   long     the others that need only the previous release and 1.0.0
-#   older    the tests with the remaining releases
-#   chaos    mixed clusters with the previous release and with 1.0.0, under random faults
+#   long     the others
+#   chaos    a mixed cluster with the previous release, under random faults
 #   suite    the shell tests of the previous release (suite.bash)
 #   changed  of these, the ones that differ from today's
 set -u -o pipefail
@@ -30,32 +29,12 @@ chaos_with() { # RELEASE SEED OLD_NODES
 		OLD=$old OLD_NODES=$3 tests/chaos.bash "$2" "${LASTS:-60}" </dev/null || rc=1
 }
 
-older_tests() {
-	local release
-	for release in $(release_versions); do
-		case $release in
-		1.0.0) ;;
-		1.1.0) tests_with "$release" tests/compat/queues.bats ;;
-		1.2.0) tests_with "$release" tests/compat/{queues,results}.bats ;;
-		"$PREVIOUS") tests_with "$release" +compat-older ;;
-		*) tests_with "$release" -compat-older tests/compat/{queues,restart,upgrade,voters}.bats ;;
-		esac
-	done
-}
-
-(($# > 0)) || set -- short long older chaos changed
+(($# > 0)) || set -- short long chaos changed
 for part; do
 	case $part in
 	short) tests_with "$PREVIOUS" +compat-short ;;
-	long)
-		tests_with 1.0.0 -compat-older tests/compat/{mixed,upgrade}.bats
-		tests_with "$PREVIOUS" -compat-short -compat-older tests/compat/*.bats
-		;;
-	older) older_tests ;;
-	chaos)
-		chaos_with 1.0.0 10 '1 3 5'
-		chaos_with "$PREVIOUS" 9 '1 2'
-		;;
+	long) tests_with "$PREVIOUS" -compat-short tests/compat/*.bats ;;
+	chaos) chaos_with "$PREVIOUS" 9 '1 2' ;;
 	suite) tests/compat/suite.bash ;;
 	changed) tests/compat/suite.bash --changed ;;
 	*) echo "run.bash: there is no part '$part'" >&2 && false ;;

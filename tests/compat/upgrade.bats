@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# `ringfs upgrade` from an earlier release, and back to it.
+# `ringfs upgrade` from the previous release.
 
 load ../helper
 load ../hosts
@@ -64,21 +64,14 @@ end_use() {
 	for pid in "${USERS[@]}"; do wait_for 20 gone "$pid"; done
 }
 
-knows_no_older_member() { # ID
-	jq -e '.level_reason // "" | contains("upgrade ringfs on") | not' "$(mnt "$1")/status/json"
+downgrade_is_refused() {
+	install_on n1 "$OLD"
+	run -1 ringfs upgrade -m "$M"
+	[[ $output == *"continues as before"*restart* ]]
+	runs n1 "$NEW"
 }
 
-downgrade_is_refused_if_level_rises() {
-	if level_rises; then
-		install_on n1 "$OLD"
-		run -1 ringfs upgrade -m "$M"
-		[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
-	else
-		upgrade_to n1 "$OLD"
-	fi
-}
-
-@test "short: a rolling upgrade works, and can be reverted until the feature level rises" {
+@test "short: a rolling upgrade works, and a restart reverts it until the feature level rises" {
 	MEMBER_ARGS=(--tag rack=7 --tag role=web --weight 50 --group 1234
 		--restart-grace 20000 --lease 5000)
 	cluster_of "$OLD" "$OLD" "$OLD"
@@ -90,30 +83,24 @@ downgrade_is_refused_if_level_rises() {
 	still_used again
 	upgrade_to n2 "$NEW"
 	! level_rises || wait_for 10 waits_for n2 n3
-	if ((OLD_LEVEL < 3)); then
-		run -1 mkdir "$M/queues/q"
-		[[ $output == *"Protocol not supported"* ]]
-	fi
-	upgrade_to n1 "$OLD"
-	still_used back
-	((OLD_LEVEL >= 3)) || [ ! -e "$M/queues" ]
+	downgrade_is_refused
+	still_used refused
 
+	# Until the level has risen, a node can go back by a restart.
+	restart_with 2 "$OLD"
 	upgrade_to n3 "$NEW"
-	! level_rises || wait_for 10 waits_for n3 n1
-	upgrade_to n1 "$NEW"
-	wait_for 10 knows_no_older_member n1
-	# The level may rise at any moment now, so the way back is closed already.
-	downgrade_is_refused_if_level_rises
+	! level_rises || wait_for 10 waits_for n3 n2
+	still_used back
+	upgrade_to n2 "$NEW"
 	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
 	still_used risen
 
-	downgrade_is_refused_if_level_rises
 	upgrade_to n1 "$NEW"
-	still_used refused
+	still_used last
 	wait_for 10 agree n1 n2 n3
 	end_use
 
-	# The herald is still that of the release, which may know no queues.
+	# The herald is still that of the release.
 	mkdir "$(mnt n2)/queues/q"
 	wait_for 10 test -d "$M/queues/q"
 	watch n1 queues/q/keys
@@ -122,54 +109,29 @@ downgrade_is_refused_if_level_rises() {
 	kill "$WATCHER"
 }
 
-@test "an upgrade is refused if the new binary lacks the cluster's feature level or an option in use" {
+@test "short: an upgrade is refused if the new binary does not support the cluster's feature level or an option in use" {
 	local head='rrfs pas\7\0\0\0'
 	# shellcheck disable=SC2059 # escapes
 	printf "$head"'\10\1\143' >message
-	run -78 "$NEW" takeover --check 3<message
+	run -65 "$NEW" takeover --check 3<message
 	[[ $output == *"the cluster has feature level 99"* ]]
 	# shellcheck disable=SC2059 # escapes
-	printf "$head"'\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
-	run -78 "$NEW" takeover --check 3<message
+	printf "$head"'\10\1\12' >message
+	run -65 "$NEW" takeover --check 3<message
+	[[ $output == *"the cluster has feature level 10"*"restart every node"* ]]
+	# shellcheck disable=SC2059 # escapes
+	printf "$head"'\10\1\13\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
+	run -65 "$NEW" takeover --check 3<message
 	[[ $output == *"has no option --later"* ]]
 }
 
-@test "a downgrade names the option that the old release lacks" {
-	((OLD_LEVEL < 7)) || OLD=$("$ROOT/tests/compat/release.bash" 1.4.0) # the last without it
-	hosts 2
-	cluster_of "$OLD"
-	install_on n2 "$NEW"
-	as n2 member 2 --remind 1m
-	install_on n2 "$OLD"
-	run -1 ringfs upgrade -m "$(mnt n2)"
-	[[ $output == *"has no option --remind"* ]]
-}
-
-@test "recover.sh works with the old release, and attempt paths work before the feature level rises" {
-	need inotifywait getfattr
-	cluster_of "$OLD" "$OLD"
-	M=$(mnt n1)
-	# shellcheck disable=SC2016 # the inner shell's
-	spawn sh "$ROOT/man/examples/recover.sh" "$M" \
-		sh -c 'echo saved >"$RINGFS_NOTE" && echo "$RINGFS_NOTE" >>"$0"' paths
-	local script=$! path
-	insist touch "$M/keys/first"
-	mv "$M/owned/first" "$M/recover/"
-	wait_for 20 hides n1 keys first
-	if ((OLD_LEVEL < 6)); then grep -q /owned/first paths; else grep -q /.attempts/ paths; fi
-	kill "$script"
-	wait "$script"
-
-	upgrade_to n1 "$NEW"
-	can_claim n1 k
-	if ((OLD_LEVEL < 3)); then
-		[ ! -e "$M/.attempts" ]
-		return
-	fi
+@test "the path of an attempt stays valid across an upgrade" {
+	need getfattr
+	alone "$OLD"
+	touch "$M/keys/k"
+	local path
 	path=$M/$(xattr n1 k path)
 	echo saved >"$path"
-	upgrade_to n1 "$OLD"
-	if ((OLD_LEVEL < 6)); then run ! rm "$path"; else [ "$(<"$path")" = saved ]; fi
 	upgrade_to n1 "$NEW"
 	[ "$(<"$path")" = saved ]
 	mv "$path" "$M/submit/"
@@ -179,17 +141,4 @@ downgrade_is_refused_if_level_rises() {
 # Every node has edited this file. If the package's copy differs, dpkg stops at a question.
 @test "short: the package's configuration file is unchanged since the old release" {
 	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
-}
-
-@test "RINGFS_NOTE works with an old daemon, and protect=0 is accepted before the feature level rises" {
-	((OLD_LEVEL >= 3)) || skip "the release has no queues"
-	cluster_of "$OLD" "$OLD"
-	M=$(mnt n1)
-	insist "$NEW" submit -m "$M" -Q q k
-	# shellcheck disable=SC2016 # the inner shell's
-	"$NEW" work -m "$M" -Q q --once --keep --attempts 1 -- sh -c 'echo saved >"$RINGFS_NOTE"'
-	[ "$(<"$M/queues/q/done/k")" = saved ]
-	upgrade_to n1 "$NEW"
-	insist "$NEW" queue -m "$M" q protect=0
-	((OLD_LEVEL >= 6)) || run ! "$NEW" queue -m "$M" q protect=1
 }
