@@ -2,8 +2,7 @@
 /* A session of ctl: an open file through which records (fs/ctl/record.h) go in
  * both directions. A write does not wait for a commit. A read waits until there
  * is a record, so one thread copies what it reads into a pipe. The client does not
- * poll the file itself: poll(2) ignores its timeout while the daemon hangs, and
- * older daemons always report the file as readable.
+ * poll the file itself: poll(2) ignores its timeout while the daemon hangs.
  *
  * Functions that return int give 0 or a negative errno. Thread: the main one. */
 #ifndef FS_CLI_CHANNEL_H
@@ -42,7 +41,7 @@ int channel_receive(struct channel *s,
 		    void *data);
 
 /* Send the records that request a listing to DIR/ctl, and call on_key for each key of
- * the reply. An older daemon refuses the request, and an upgrade aborts the reply. */
+ * the reply. An upgrade aborts the reply. */
 int channel_list(const char *dir, const char *request,
 		 void (*on_key)(void *data, const struct record *r),
 		 void *data);

@@ -34,8 +34,7 @@ void events_finish(struct events *events);
 
 bool event_is(const struct event *e, const char *outcome);
 
-/* Read the verdict on the key at path, below dir_fd. If the daemon is too old to
- * report one, the ring's rules are applied here. 0 or a negative errno. */
+/* Read the verdict on the key at path, below dir_fd. 0 or a negative errno. */
 int events_read_verdict(int dir_fd, const char *path, struct ring_verdict *out);
 
 /* Parse the name of a cause, of len bytes, as reported for an unfinished key.

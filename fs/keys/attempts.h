@@ -36,7 +36,7 @@ uint64_t attempts_first_token_of(const struct tree *t,
 				 const struct ring_key *key);
 
 /* Add the path of the current attempt of key, relative to the root of its queue.
- * Returns false if owned/ does not list the key, or the feature level is too low. */
+ * Returns false if owned/ does not list the key. */
 bool attempts_put_path(const struct tree *t, const struct ring_key *key,
 		       struct text *out);
 

@@ -61,7 +61,7 @@ bool takers_are_files_enabled(const struct tree *t);
  * `next`. */
 bool takers_have_file_requests(const struct tree *t);
 
-/* Callbacks for the struct dir of `take`. They run at every feature level. */
+/* Callbacks for the struct dir of `take`. */
 void takers_on_change(struct tree *t, const struct ring_change *change);
 uint64_t takers_tick(struct tree *t, uint64_t now_ms);
 void takers_on_hold(struct tree *t);

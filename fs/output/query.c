@@ -209,7 +209,7 @@ static void on_interrupted(void *data)
 }
 
 /* Return whether one node has sent all answers, and put_answer() would change
- * none of them. Older releases leave out the node's name. */
+ * none of them. */
 static bool can_forward(const struct read *r)
 {
 	if (r->parts == NULL)

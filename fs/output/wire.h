@@ -45,8 +45,7 @@ enum output_verb {
 #define OUTPUT_QUERIES_MAX 128 /* in one write */
 /* The maximum size of all answers to one write. */
 #define OUTPUT_READ_BYTES (512u << 10)
-/* The maximum data size of one append. A daemon of an older release refuses more than
- * OUTPUT_PIECE_BYTES with EINVAL. */
+/* The maximum data size of one append. */
 #define OUTPUT_APPEND_BYTES (512u << 10)
 
 enum output_stream {

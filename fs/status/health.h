@@ -3,8 +3,7 @@
  *
  * A condition is active while redundancy is reduced or work needs a person, and
  * it must end by itself when the cluster has healed. The daemon evaluates the
- * table on its own facts (conditions.c). For an older daemon, the command
- * evaluates it on status/json (fs/cli/conditions.c). No I/O, and no clock. */
+ * table on its own facts (conditions.c). No I/O, and no clock. */
 #ifndef FS_STATUS_HEALTH_H
 #define FS_STATUS_HEALTH_H
 

@@ -436,7 +436,7 @@ static void save(struct tree *t, struct buf *out)
 	tree_save_fields(t, &fields, out);
 }
 
-/* Announce what has changed during the upgrade. Releases before 1.7.0 save nothing. */
+/* Announce what has changed during the upgrade. */
 static void load(struct tree *t, struct bytes_in *in)
 {
 	struct bytes_in fields = tree_load_fields(t, in);

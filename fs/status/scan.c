@@ -71,8 +71,7 @@ static void count_top(const struct facts *f, const struct ring *r,
 	}
 }
 
-/* A member publishes its number with a delay, and not at all before 1.7.0.
- * The log always has its busy workers. */
+/* A member publishes its number with a delay. The log always has its busy workers. */
 static uint64_t count_top_workers(const struct facts *f, const struct ring *r)
 {
 	uint64_t n = 0;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* One-word health summaries of the members, for `ringfs status`.
  *
- * The daemon includes them in its status files. Older daemons do not, so the
- * command derives them from status/json. The arguments are therefore strings
- * from that file. Pure. */
+ * The daemon and the command both derive them, so the arguments are the strings of
+ * status/json. Pure. */
 #ifndef FS_STATUS_WORD_H
 #define FS_STATUS_WORD_H
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The saved data is the id and the length of each log, a zero, and then tagged fields.
- * Releases up to 1.8.0 neither write nor read the fields. */
+/* The saved data is the id and the length of each log, a zero, and then tagged fields. */
 #include "fs/values/events_passed.h"
 
 #include <stdlib.h>

@@ -10,9 +10,8 @@ void tree_load_text(struct text *x, struct bytes_in *in);
 void tree_save_time(const struct timespec *time, struct buf *out);
 void tree_load_time(struct timespec *time, struct bytes_in *in);
 
-/* Room for what ringfs 1.0.0 does not save: a chunk of tagged fields. It is
- * lost on the way back to that program, and empty when it comes from there.
- * Saving takes the bytes of fields. */
+/* A chunk of tagged fields, at the end of an item. It is empty if the previous
+ * program has saved none. Saving takes the bytes of fields. */
 void tree_save_fields(const struct tree *t, struct buf *fields,
 		      struct buf *out);
 struct bytes_in tree_load_fields(const struct tree *t, struct bytes_in *in);

@@ -397,17 +397,13 @@ void last_file_load(struct tree *t, struct bytes_in *in)
 		r->is_exclusive = bytes_u8(&f.value) != 0;
 		r->is_copy = bytes_u8(&f.value) != 0;
 		r->until_ms = bytes_u64(&f.value);
-		if (bytes_left(&f.value) > 0) { /* since 1.4.0 */
-			r->has_private_umask = bytes_u8(&f.value) != 0;
-			r->stage = bytes_u8(&f.value);
-			r->handle = bytes_u64(&f.value);
-			r->is_empty = bytes_u8(&f.value) != 0;
-			r->is_certain_copy = bytes_u8(&f.value) != 0;
-		}
-		if (bytes_left(&f.value) > 0) /* since 1.5.0 */
-			r->is_examined = bytes_u8(&f.value) != 0;
-		if (bytes_left(&f.value) > 0) /* since 1.9.0 */
-			r->is_open = bytes_u8(&f.value) != 0;
+		r->has_private_umask = bytes_u8(&f.value) != 0;
+		r->stage = bytes_u8(&f.value);
+		r->handle = bytes_u64(&f.value);
+		r->is_empty = bytes_u8(&f.value) != 0;
+		r->is_certain_copy = bytes_u8(&f.value) != 0;
+		r->is_examined = bytes_u8(&f.value) != 0;
+		r->is_open = bytes_u8(&f.value) != 0;
 		in->bad |= f.value.bad;
 	}
 }

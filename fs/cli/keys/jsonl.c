@@ -338,8 +338,7 @@ void jsonl_init(struct jsonl *j, const struct new_key *defaults,
 		.defaults = defaults, .names = names, .is_queued = is_queued};
 	spill_init(&j->lines, VERB);
 	j->lines.tail_bytes = MEMORY_BYTES;
-	/* If no temporary file can be used, buffer this much in memory, so that
-	 * all input that release 1.1.0 accepted still works. */
+	/* If no temporary file can be used, buffer this much in memory. */
 	j->lines.fallback_bytes = 4 * (size_t)NAMES_LIST_BYTES_MAX;
 }
 

@@ -24,8 +24,7 @@
  * A "gap" is a period whose reports are lost, because the daemon exited or sent
  * `missed`. A key removed during a gap leaves no trace, but the state machine counts
  * each queue's discarded keys. A "span" is a period in which this count is known and
- * constant. So a key that disappears within one span was finished, not discarded. There
- * is no count below feature level 4. */
+ * constant. So a key that disappears within one span was finished, not discarded. */
 #ifndef FS_CLI_WAIT_OUTCOMES_H
 #define FS_CLI_WAIT_OUTCOMES_H
 
@@ -39,13 +38,12 @@
 struct queue_counts {
 	bool are_known;
 	bool lacks_workers, is_paused;
-	bool has_open_batch; /* always false with an older daemon */
+	bool has_open_batch;
 	uint64_t n_left, n_failed, n_done, n_retrying;
 };
 
 /* The state machine's count of the discarded keys of a queue. */
 struct discards {
-	bool is_counted;
 	/* Changes if the cluster is restored or the queue is recreated. Counts from
 	 * different series cannot be compared. */
 	uint64_t series;

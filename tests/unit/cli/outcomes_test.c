@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The tracker's core, with the records that the simulator does not make: those
- * of a name with two lives, of another log, and of older releases. */
+ * of a name with two lives, and of another log. */
 #include "fs/cli/wait/outcomes.h"
 
 #include "gossip/base/util.h"
@@ -42,8 +42,7 @@ static void hear(const char *line)
 	free(copy);
 }
 
-#define SEEN	 "answer key=k state=pending life=7 series=1 discards=3"
-#define SEEN_OLD "answer key=k state=pending"
+#define SEEN "answer key=k state=pending life=7 series=1 discards=3"
 
 static void test_keys(void)
 {
@@ -73,13 +72,6 @@ static void test_keys(void)
 		 OUTCOME_FAILED},
 		{{SEEN, SEEN, "changed key=k state=finished life=6"},
 		 OUTCOME_PENDING},
-		{{SEEN_OLD, "answer key=k state=none"}, OUTCOME_UNKNOWN},
-		{{SEEN_OLD, "answer key=k state=done"}, OUTCOME_SUCCEEDED},
-		{{SEEN_OLD, SEEN_OLD, "changed key=k state=finished"},
-		 OUTCOME_SUCCEEDED},
-		{{"answer key=k state=pending life=7 series=1",
-		  "answer key=k state=none series=1 discards=0"},
-		 OUTCOME_UNKNOWN},
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -143,7 +135,6 @@ static bool is_queue_done(const char *first, bool has_gap, const char *last)
 static void test_queue(void)
 {
 	const char *counted = "counts left=1 series=1 discards=3";
-	const char *uncounted = "counts left=1 series=1";
 
 	check(is_queue_done(counted, true, "counts series=1 discards=3"),
 	      "the same count");
@@ -151,14 +142,6 @@ static void test_queue(void)
 	      "a discard");
 	check(!is_queue_done(counted, true, "counts series=2 discards=3"),
 	      "another log");
-	check(is_queue_done(uncounted, false, "counts series=1 discards=0"),
-	      "the level rises");
-	check(!is_queue_done(uncounted, true, "counts series=1 discards=0"),
-	      "it rises in a gap");
-	check(is_queue_done("counts left=1", false, "counts left=0"),
-	      "an old daemon");
-	check(!is_queue_done("counts left=1", true, "counts left=0"),
-	      "it restarts");
 	ok("a queue has succeeded only if no discard can have been missed");
 }
 

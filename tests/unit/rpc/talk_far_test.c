@@ -22,7 +22,6 @@ static struct talk_end askers[MOST];
 static struct gossip_line *lines[MOST];
 static unsigned n_askers, n_lines, n_sent;
 static int route = 1; /* the result of talk_route() */
-static bool is_lease_extended;
 static uint64_t deadline_ms;
 
 /* ---- In the place of the network ---- */
@@ -91,12 +90,6 @@ int talk_route(struct tree *t, const char *key, struct gossip_id *id)
 	(void)key;
 	*id = other;
 	return route;
-}
-
-bool talk_has_extended_lease(const struct tree *t)
-{
-	(void)t;
-	return is_lease_extended;
 }
 
 uint64_t talk_upgrade_deadline_ms(const struct tree *t)
@@ -189,9 +182,9 @@ static void test_free_lines(void)
 	ok("all of them are sent in the end");
 }
 
-/* Queue more requests than are sent at once. Then close their lines with the first
- * len bytes of CLOSING, and lose the route. Return how many requests still wait. */
-static unsigned count_waiting(const char *key, bool is_upgrade, size_t len)
+/* Queue more requests than are sent at once. Then close their lines with CLOSING,
+ * and lose the route. Return how many requests still wait. */
+static unsigned count_waiting(const char *key, bool is_upgrade)
 {
 	const uint8_t closing[] = {TALK_CLOSING, is_upgrade};
 	unsigned n = 0;
@@ -200,7 +193,7 @@ static unsigned count_waiting(const char *key, bool is_upgrade, size_t len)
 		ask("job", key);
 	route = -EHOSTUNREACH;
 	for (unsigned i = 0; i < n_lines; i++)
-		lines[i]->on_heard(lines[i], closing, len);
+		lines[i]->on_heard(lines[i], closing, sizeof(closing));
 	for (unsigned i = 0; i < MOST; i++)
 		talk_far_tick(&tree, UINT64_MAX - 1);
 	for (unsigned i = 0; i < n_askers; i++)
@@ -213,18 +206,14 @@ static unsigned count_waiting(const char *key, bool is_upgrade, size_t len)
 static void test_upgrade(void)
 {
 	deadline_ms = UINT64_MAX;
-	check_int(count_waiting(".n2", true, 2), 2 * AHEAD);
+	check_int(count_waiting(".n2", true), 2 * AHEAD);
 	ok("requests wait for an upgrade, also those that were held");
-	check_int(count_waiting("q/k", true, 2), 0);
+	check_int(count_waiting("q/k", true), 0);
 	ok("they do not wait for a job that has ended");
-	check_int(count_waiting(".n2", true, 1), 0);
-	is_lease_extended = true;
-	check_int(count_waiting(".n2", true, 1), 2 * AHEAD);
-	ok("extended leases announce the upgrade of an older release");
-	check_int(count_waiting(".n2", false, 2), 0);
+	check_int(count_waiting(".n2", false), 0);
 	ok("requests do not wait for a node that stops");
 	deadline_ms = boot_ms();
-	check_int(count_waiting(".n2", true, 2), 0);
+	check_int(count_waiting(".n2", true), 0);
 	ok("they do not wait beyond the lease");
 }
 
