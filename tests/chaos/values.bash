@@ -32,8 +32,6 @@ revert_records() { # K
 	note_lost_values "$1" "${COPIED[$1]-0}"
 }
 
-# Releases up to 1.7.0 can lose values.
 values_survive() { # MOUNT...
-	[ -n "${OLD-}" ] ||
-		wait_for 60 "$HERE/chaos/values.py" check "$D/values" "${@/%//model}"
+	wait_for 60 "$HERE/chaos/values.py" check "$D/values" "${@/%//model}"
 }

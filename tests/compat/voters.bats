@@ -75,7 +75,7 @@ is_replaced() {
 	need perl
 	perl -0777 -pe 's/conditions(?=["\0])/conditionz/g' "$OLD" | install /dev/stdin mute
 	alone mute
-	run -78 ringfs status
+	run -78 --separate-stderr ringfs status
 	[ "${lines[0]}" = unknown ]
 	run -3 ringfs status --check
 }

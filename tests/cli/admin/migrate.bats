@@ -180,15 +180,3 @@ is_whole() {
 	LD_LIBRARY_PATH=$PWD/lib run -69 ringfs migrate --state n1/state
 	[[ $output == *"install LMDB"* ]]
 }
-
-@test "the JSON field claims and the abbreviations work --on and mount --ke still work" {
-	need jq
-	ringfs keygen >ring.key
-	chmod 600 ring.key
-	one_node --new --ke ring.key --claims owner
-	[ ! -e a/state/key ]
-	[ "$(jq -r .claims "$M/status/json")" = owner ]
-	offer job
-	ringfs work --on -- true
-	[ ! -e "$M/keys/job" ]
-}

@@ -91,10 +91,12 @@ worker_process() { # the third of the supervisor's processes
 	[ -z "$(ls "$M/keys")$(ls "$M/queues")" ]
 }
 
-@test "claim, route, finish and retry work in a queue, and old option abbreviations still work" {
+@test "claim, route, finish and retry work in a queue, and only an unambiguous option may be abbreviated" {
 	ringfs claim -Q q k
-	run -1 ringfs claim -Q q --q k
+	run -1 ringfs claim -Q q --qui k
 	[ -z "$output" ]
+	run -64 ringfs claim -Q q --q k
+	[[ $output == *ambiguous* ]]
 	run -1 ringfs claim --que q k
 	[[ $output == *"(held by a)" ]]
 	[ "$(ringfs route -Q q k)" = a ]
@@ -102,7 +104,7 @@ worker_process() { # the third of the supervisor's processes
 	[ -e "$Q/done/k" ]
 	ringfs retry -Q q k
 	counts waiting 1
-	run -0 ringfs work --h
+	run -0 ringfs work --hel
 	[[ $output == Usage:* ]]
 }
 
@@ -276,11 +278,12 @@ worker_process() { # the third of the supervisor's processes
 	[[ $(ringfs queue q) == *100/m* ]]
 }
 
-@test "a second -Q replaces the first, with a warning" {
-	run -0 ringfs submit -Q high -Q low k
-	[[ $output == *"warning: --queue is given twice"* ]]
-	[ "$(ringfs list -Q low -Q low 2>&1)" = k ]
-	[ ! -e "$M/queues/high" ]
+@test "a second -Q is refused, unless it names the same queue" {
+	run -64 ringfs submit -Q high -Q low k
+	[[ $output == *"--queue is given twice, as 'high' and 'low'"* ]]
+	[ "$(ls "$M/queues")" = q ]
+	ringfs submit -Q low -Q low k
+	[ "$(ringfs list -Q low)" = k ]
 }
 
 @test "a -Q that lacks its value is refused and makes no queue" {
