@@ -370,7 +370,7 @@ int gossip_value_set(struct gossip *g, const char *name, const void *bytes,
 /* True if the disk accepts writes. */
 bool gossip_value_room(const struct gossip *g);
 /* Name the payer (base/share.h) of the values, topics, events and removals that
- * follow. Releases before 1.2.0 refuse those that have one. */
+ * follow. */
 void gossip_set_payer(struct gossip *g, uint32_t payer);
 /* Return whether a value of len bytes would leave half of the room free, and be
  * within the share of that payer. */

@@ -2,8 +2,8 @@
 /* Passes the bootstrap list to swim/listed.c, which pings its addresses.
  *
  * Only a few of the members with the same list send those pings. To find each other,
- * members publish the hash of their list as a trait. Members with another list, or of
- * an earlier release, would not ping these addresses. */
+ * members publish the hash of their list as a trait. Members with another list would not
+ * ping these addresses. */
 #include "gossip/bootstrap.h"
 #include "gossip/gossip_impl.h"
 

@@ -322,14 +322,6 @@ void gossip_members_keys(struct gossip *g, const struct gossip_id *id)
 		hear_keys(g, &trait);
 }
 
-uint64_t gossip_members_keys_us(const struct gossip *g,
-				const struct gossip_id *id)
-{
-	const struct peer *p = find_shown(g, id);
-
-	return p != NULL ? p->keys_us : 0;
-}
-
 static void forget_everywhere(struct gossip *g, const struct gossip_id *id)
 {
 	for (unsigned i = 0; i < N_CHANNELS; i++) {
@@ -490,10 +482,8 @@ void gossip_members_trait(void *data, const struct trait *trait)
 		return; /* loaded from disk, or our own first traits */
 	if (trait->key_len == strlen(WORD_KEYS) &&
 	    memcmp(trait->key, WORD_KEYS, trait->key_len) == 0 &&
-	    is_member(g, trait->id)) {
+	    is_member(g, trait->id))
 		hear_keys(g, trait);
-		shown_of(g, trait->id)->keys_us = boot_us();
-	}
 	gossip_members_touch(g, trait->id, true);
 }
 

@@ -114,7 +114,7 @@ static void test_keys(void)
 	rig_end();
 }
 
-/* Deliver a request to add a key. A negative count is left out, as older releases do. */
+/* Deliver a request to add a key. A negative count is left out. */
 static void receive_add(struct node *n, const struct seal_key *key, int count)
 {
 	uint8_t bytes[64];
@@ -179,9 +179,10 @@ static void test_removal_lasts(void)
 		check_int(gossip_key_remove(nodes[2].g, id), 0);
 		wait_for_keys(3, 1);
 	}
+	ok("a removed key can be added again");
 	receive_add(&nodes[0], &key, -1);
-	check_int(n_keys(&nodes[0], NULL), 2);
-	ok("a removed key can be added again, also by an older release");
+	check_int(n_keys(&nodes[0], NULL), 1);
+	ok("a request without the number of removals is ignored");
 	rig_end();
 }
 
@@ -208,7 +209,7 @@ static void add_and_remove(char text[GOSSIP_KEYFILE_SIZE], struct seal_key *key)
 	wait_for(n_keys_seen(&nodes[0], &nodes[1]) == 1, "a to see that");
 }
 
-/* Give b the key like an older release, which obeys every request to remove it. */
+/* Give b the key without a request to keep it, as after a restart with an old key file. */
 static void put_on_b(const char *text)
 {
 	uint64_t id;
@@ -218,7 +219,7 @@ static void put_on_b(const char *text)
 	wait_for(n_keys_seen(&nodes[0], &nodes[1]) == 2, "a to see the key");
 }
 
-static void test_add_on_older_release(void)
+static void test_return_of_removed_key(void)
 {
 	char text[GOSSIP_KEYFILE_SIZE];
 	struct seal_key key;
@@ -228,17 +229,6 @@ static void test_add_on_older_release(void)
 	put_on_b(text);
 	wait_for_keys(3, 1);
 	ok("a removed key that returns without a request is removed again");
-
-	add_and_remove(text, &key);
-	put_on_b(text);
-	gossip_keys_repeat(nodes[0].g);
-	receive_add(&nodes[0], &key, -1);
-	check_int(gossip_send(nodes[0].g, &nodes[1].id, GOSSIP_URGENT, "hi", 2),
-		  0);
-	wait_for(wrote(&nodes[1], "from a: hi\n"), "a's earlier messages");
-	check_int(n_keys(&nodes[1], NULL), 2);
-	ok("a removal is not repeated while a request to add the key is under "
-	   "way");
 	rig_end();
 }
 
@@ -400,7 +390,7 @@ int main(void)
 	rig_begin();
 	test_keys();
 	test_removal_lasts();
-	test_add_on_older_release();
+	test_return_of_removed_key();
 	test_by_hand_after_removal();
 	test_by_hand();
 	test_keys_in_the_clear();
