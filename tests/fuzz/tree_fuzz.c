@@ -572,7 +572,7 @@ static void (*const steps[])(struct fuzz *z) = {
 	do_drain,   do_forgetful, do_interrupt, do_talk,
 };
 
-/* Open `take`, or poll or read any open file. The first open raises the feature level. */
+/* Open `take`, or poll or read any open file. */
 static void do_take(struct fuzz *z)
 {
 	static const uint32_t flags[] = {O_RDWR, O_RDWR | O_NONBLOCK, O_RDONLY,
@@ -588,7 +588,6 @@ static void do_take(struct fuzz *z)
 	} else if (f != NULL && how % 3 == 2) {
 		rig_pread(r, f, how, 0);
 	} else {
-		r->ring->level = RING_TAKE_FILE_LEVEL;
 		if (rig_lookup(r, FUSE_ROOT_ID, "take") != 0)
 			return;
 		uint64_t ino = r->entry.nodeid;

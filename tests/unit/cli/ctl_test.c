@@ -20,13 +20,9 @@ static struct cli_mount mount;
 /* Return whether the message about rc has the reason in it. */
 static bool is_told(int rc, const char *reason)
 {
-	int fd = openat(mount.fd, "status/reason", O_WRONLY | O_CREAT | O_TRUNC,
-			0600);
 	int said = memfd_create("said", 0), former = dup(STDERR_FILENO);
 	char line[512] = "";
 
-	dprintf(fd, "%s\n", reason);
-	close(fd);
 	dup2(said, STDERR_FILENO);
 	ctl_refused(&mount, "claim", "k", rc);
 	dup2(former, STDERR_FILENO);
@@ -35,22 +31,6 @@ static bool is_told(int rc, const char *reason)
 	close(said);
 	check(strstr(line, strerror(-rc)) != NULL, "%s", line);
 	return strstr(line, reason) != NULL;
-}
-
-static void test_reasons(void)
-{
-	const char *memory = "this node serves; keys take 1 of 1 MiB of memory";
-	const char *store = "this node serves, but the store's disk is full";
-
-	check(is_told(-EROFS, "this node is draining"), "draining");
-	check(is_told(-ENOSPC, memory), "memory");
-	check(is_told(-ENOSPC, store), "store");
-	ok("a refusal comes with its reason");
-	check(!is_told(-EROFS, "this node serves"), "EROFS");
-	check(!is_told(-EAGAIN, "this node serves"), "EAGAIN");
-	check(!is_told(-ENOSPC, "this node serves; with two nodes"), "ENOSPC");
-	check(!is_told(-EROFS, memory), "memory");
-	ok("a node that serves again has no reason for a refusal");
 }
 
 /* Return whether the message about rc has a sentence with that code. */
@@ -75,8 +55,9 @@ static void test_codes(void)
 	check(is_told_by(-ENOSPC, "memory"), "memory");
 	check(is_told_by(-ENOSPC, "store-full"), "store");
 	check(is_told_by(-EROFS, "draining"), "draining");
+	check(!is_told_by(-EAGAIN, "serves"), "serves, and EAGAIN");
 	check(is_told_by(-EAGAIN, "later"), "a code of a later daemon");
-	ok("if the daemon has a code, that decides, whatever its sentence is");
+	ok("the daemon's code decides whether a refusal comes with its reason");
 }
 
 static bool is_disk(const char *code)
@@ -127,11 +108,9 @@ int main(void)
 	mount = (struct cli_mount){.dir = dir, .fd = open(dir, O_PATH)};
 	mount.keys_fd = mount.fd;
 	check_int(mkdirat(mount.fd, "status", 0700), 0);
-	test_reasons();
 	test_codes();
 	test_disks();
 	test_level();
-	unlinkat(mount.fd, "status/reason", 0);
 	unlinkat(mount.fd, "status", AT_REMOVEDIR);
 	check_int(rmdir(dir), 0);
 	return 0;

@@ -44,7 +44,6 @@ static struct rig *with_attempt(struct path *p, enum ring_state state)
 	struct rig *r = rig_create_ready();
 	uint64_t id = fake_key(r->ring, "k", state, 0, "note");
 
-	r->ring->level = RING_LEVEL_1_4;
 	snprintf(p->name, sizeof(p->name), ATTEMPT_NAME_FORMAT, id, id);
 	p->attempts = look_up(r, r->dirs[ROOT], ATTEMPTS_DIR);
 	p->dir = look_up(r, p->attempts, p->name);

@@ -13,7 +13,6 @@ static struct rig *with_offers(void)
 {
 	struct rig *r = rig_create_ready();
 
-	r->ring->level = RING_TAKE_FILE_LEVEL;
 	r->ring->status.is_shown = true;
 	r->slow = true;
 	fake_key(r->ring, "old", RING_OFFERED, 0, "");

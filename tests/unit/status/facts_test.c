@@ -33,7 +33,7 @@ static void test_one_line(void)
 	is(&f, "limits",
 	   "name_bytes 255\nnote_bytes 65536\nbatch_ops 200000\n"
 	   "restart_grace_ms 0\npersistent 0\nshared_commits 0\n"
-	   "reserve_ms 0\nmemory_mib 4096\n"
+	   "reserve_ms 6000\nmemory_mib 4096\n"
 	   "memory_used_mib 1\nqueues 4096\n"
 	   "elections 4096\ncandidates 65536\nleader_value_bytes 1024\n"
 	   "value_bytes 65536\nvalues_mib 192\nnode_values_mib 64\n"

@@ -50,7 +50,6 @@ struct ring {
 	bool done;
 	bool brief; /* others finish new keys before the answer */
 	/* 1 by default, because the arguments of operations are ignored. */
-	unsigned level;
 
 	struct ring_key *keys[FAKE_KEYS];
 	size_t n_keys;
@@ -476,7 +475,6 @@ static inline struct ring *fake_create_ring(void)
 					 .epoch = 1,
 					 .n_voters = 3};
 	r->last_token = 100;
-	r->level = 1;
 	fake_elections_init(&r->elections);
 	return r;
 }

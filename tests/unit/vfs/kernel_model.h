@@ -114,7 +114,6 @@ static inline void kernel_name_attempt(struct kernel *k)
 {
 	const struct ring_key *key = fake_get(k->rig->ring, "k");
 
-	k->rig->ring->level = RING_LEVEL;
 	if (key == NULL)
 		return;
 	k->id = key->id;
