@@ -77,8 +77,7 @@ struct ring_verdict ring_judge(const struct ring_evidence *e);
 bool ring_key_is_closed(const struct ring_key *key);
 
 /* Return whether key has used up its attempts since its last success, and is
- * pending only because it was resubmitted. Always false below feature level
- * 5. */
+ * pending only because it was resubmitted. */
 bool ring_key_is_failing(const struct ring_key *key);
 
 /* Return whether a key with this cause may have crashed its worker or node, and

@@ -122,6 +122,8 @@ struct members {
 /* Record the state of a node. Returns whether it has changed. */
 bool member_set(struct ring *r, const struct gossip_id *id,
 		enum member_state state);
+/* Return whether a node, which may be this one, is known to support ring_floor(). */
+bool member_supports_floor(const struct ring *r, const struct gossip_id *id);
 void member_set_level(struct ring *r, const struct gossip_id *id,
 		      unsigned level);
 const struct member *member_find(const struct ring *r,

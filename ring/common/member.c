@@ -48,6 +48,13 @@ bool member_set(struct ring *r, const struct gossip_id *id,
 	return true;
 }
 
+bool member_supports_floor(const struct ring *r, const struct gossip_id *id)
+{
+	const struct member *m = member_find(r, id);
+
+	return ring_is_self(r, id) || (m != NULL && m->level >= ring_floor(r));
+}
+
 void member_set_level(struct ring *r, const struct gossip_id *id,
 		      unsigned level)
 {

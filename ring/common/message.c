@@ -226,18 +226,17 @@ void message_put_limits(struct buf *b, const struct message_limits *limits)
 	buf_u32(b, limits->n_submissions);
 }
 
-struct message_limits message_get_limits(struct bytes_in body)
+int message_get_limits(struct bytes_in body, struct message_limits *out)
 {
-	struct message_limits limits = {.last_token = UINT64_MAX};
 	size_t len = bytes_left(&body) % MESSAGE_LIFE_BYTES;
 
 	if (len != 2 * sizeof(uint64_t) + sizeof(uint32_t))
-		return limits;
+		return -EBADMSG;
 	body.at += bytes_left(&body) - len;
-	limits.expires_ms = bytes_u64(&body);
-	limits.last_token = bytes_u64(&body);
-	limits.n_submissions = bytes_u32(&body);
-	return limits;
+	out->expires_ms = bytes_u64(&body);
+	out->last_token = bytes_u64(&body);
+	out->n_submissions = bytes_u32(&body);
+	return 0;
 }
 
 /* A later release may know more causes. */

@@ -28,9 +28,9 @@ enum message_kind {
 	MESSAGE_LEAVE,
 	MESSAGE_DENIAL, /* body: see message_next_life() */
 	MESSAGE_RELAY,	/* another node's items, on their way to the leader */
-	MESSAGE_STALLS, /* releases before 1.4.0 drop this kind and the next */
+	MESSAGE_STALLS,
 	MESSAGE_CAUSE,
-	MESSAGE_AUDIT, /* releases before 1.5.0 drop this kind and the next */
+	MESSAGE_AUDIT,
 	MESSAGE_HASH,
 	MESSAGE_N_KINDS
 };
@@ -129,7 +129,7 @@ void message_put_life(struct buf *b, const struct message_life *life);
 bool message_next_life(struct bytes_in *body, struct message_life *out);
 
 /* The end of a MESSAGE_FINISH, which makes it harmless if it is delayed. It must
- * stay shorter than a life, so that releases before 1.3.0 ignore it. */
+ * stay shorter than a life, because it is found by its length. */
 struct message_limits {
 	uint64_t expires_ms; /* the sender's deadline in log time; 0: none */
 	uint64_t last_token; /* the highest token that the sender knows */
@@ -137,8 +137,8 @@ struct message_limits {
 	uint32_t n_submissions;
 };
 void message_put_limits(struct buf *b, const struct message_limits *limits);
-/* If body has no limits, the result allows everything. */
-struct message_limits message_get_limits(struct bytes_in body);
+/* 0, or -EBADMSG if body does not end with limits. */
+int message_get_limits(struct bytes_in body, struct message_limits *out);
 
 /* The leader's report of the servers that do not store the log (stalls.c). */
 #define MESSAGE_STALLS_MAX 16

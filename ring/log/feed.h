@@ -67,7 +67,7 @@ struct feed_ask {
 	bool is_anew;	/* send all from there on, whatever was sent */
 	bool is_urgent; /* no other node answers it */
 	bool is_over;	/* it has another feeder now */
-	bool is_idle;	/* from feature level 4 on */
+	bool is_idle;	/* nobody on the reader waits for the log */
 	/* Set by the feeder: earlier entries are still on their way to the reader. */
 	bool has_backlog;
 };

@@ -371,7 +371,6 @@ static int open_ring(struct node *n, char *errmsg)
 		.restart_grace_ms = world.grace_ms,
 		.join = n->has_joined,
 		.has_witness = true,
-		.level = world_level(),
 		.passed = n->passed.base,
 		.passed_len = n->passed.len,
 		.on_log = on_log,

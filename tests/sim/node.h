@@ -301,7 +301,7 @@ enum planted {
 	PLANTED_ABSENT,	    /* a key that is gone has succeeded */
 	PLANTED_RERUN,	    /* a retry forgets the dependencies */
 	PLANTED_UNWATCHED,  /* commands of a pool outlast the lease */
-	PLANTED_UNRESERVED, /* restarts reserve keys as at feature level 5 */
+	PLANTED_UNRESERVED, /* a restart does not reserve the keys of a pool */
 	PLANTED_OVERDUE, /* commands outlast the reservations of their keys */
 	PLANTED_HURRIED, /* or are stopped 3.5 s after a new daemon is ready */
 	PLANTED_HASTY,	 /* a command has ended with its first process */
@@ -347,14 +347,10 @@ struct world {
 
 extern struct world world;
 
-/* Get the feature level of all nodes. Late operations are rejected by other means
- * at level 4, so half of the seeds test that. */
-static inline unsigned world_level(void)
+/* Return whether n has applied the first entry of the cluster. */
+static inline bool has_founding(const struct node *n)
 {
-	if (world.planted == PLANTED_UNRESERVED)
-		return RING_LEVEL_1_3;
-	return world.reuses_names && world.seed % 2 == 0 ? RING_LEVEL_1_2
-							 : RING_LEVEL;
+	return ring_level(n->ring) >= RING_LEVEL_MIN;
 }
 
 static inline uint32_t below(uint32_t n)

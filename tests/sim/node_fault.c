@@ -514,7 +514,6 @@ void faults_begin(void)
 	}
 	if (!world.checks_liveness)
 		post((struct event){.kind = EVENT_CALL}, SECOND);
-	/* Queues need the time in which the feature level rises. */
 	post((struct event){.kind = EVENT_FAULT},
 	     (world.has_queues ? 8 : 4) * SECOND);
 }

@@ -15,8 +15,8 @@ static void tell(struct node *n, uint32_t other, const struct gossip_id *id,
 		*id, state == MEMBER_FORGOTTEN ? 0 : (uint8_t)(state + 1)};
 	say("%s SWIM: %u is %s", n->name, other, names[state]);
 	ring_member(n->ring, node_ms(n), id, state);
-	if (world.has_queues && state != MEMBER_FORGOTTEN)
-		ring_member_level(n->ring, id, world_level());
+	if (state != MEMBER_FORGOTTEN)
+		ring_member_level(n->ring, id, RING_LEVEL);
 }
 
 /* Report what SWIM believes of node i, if it differs from what was reported. */

@@ -60,6 +60,20 @@ layers_tree() {
 	says 'may look into struct raft'
 }
 
+@test "the layer check rejects a comparison with an old feature level outside the state machine" {
+	local line
+	layers_tree
+	for line in 'level < RING_LEVEL_1_3' 'machine_level(r->keys) >= 7' 'status.level < 11' \
+		'#define PLANTED_LEVEL 9' 'level < RING_LEVEL_MIN'; do
+		echo "$line" >ring/node/planted.h
+		run -1 tests/layers.bash
+		says ring/node/planted.h
+		mv ring/node/planted.h ring/machine
+	done
+	echo 'machine_level(r->keys) >= 12' >ring/node/planted.h
+	run -0 tests/layers.bash
+}
+
 # ---- Lint ----
 
 # One file of each kind. The tests that quote rules are reduced to their names.

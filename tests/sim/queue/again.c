@@ -82,7 +82,7 @@ void again_act(struct node *n, const struct ring_queue *q)
 {
 	struct job *job = draw_job(q->id);
 
-	if (job == NULL || ring_level(n->ring) < RING_LEVEL_1_2)
+	if (job == NULL)
 		return;
 	struct resubmission *r = xcalloc(1, sizeof(*r));
 

@@ -560,9 +560,8 @@ static void on_ready(struct job *job, bool is_new)
 
 static void on_resubmitted(struct job *job)
 {
-	bool reserves = (is_running(job) || job->is_restarting) &&
-			is_ordered(job) &&
-			machine_level(model.machine) >= RING_LEVEL_1_3;
+	bool reserves =
+		(is_running(job) || job->is_restarting) && is_ordered(job);
 
 	job->again.place = reserves ? model.request_place : 0;
 }

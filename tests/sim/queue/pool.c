@@ -320,6 +320,9 @@ static struct ask *add_ask(struct sim_pool *p, struct ring_op op)
 {
 	struct ask *a = xcalloc(1, sizeof(*a));
 
+	if (world.planted == PLANTED_UNRESERVED)
+		op.args.is_unsupervised =
+			op.type == RING_TAKE || op.type == RING_NEXT;
 	*a = (struct ask){.op = op, .pool = p};
 	DL_APPEND(p->asks, a);
 	return a;

@@ -113,12 +113,11 @@ static int16_t draw_priority(void)
 }
 
 /* A fault that is planted elsewhere is found sooner without groups. */
-static bool has_groups(const struct node *n)
+static bool has_groups(void)
 {
-	return ring_level(n->ring) >= RING_LEVEL_1_2 &&
-	       (world.planted == PLANTED_NONE ||
-		(world.planted >= PLANTED_TURNS &&
-		 world.planted <= PLANTED_STALL));
+	return world.planted == PLANTED_NONE ||
+	       (world.planted >= PLANTED_TURNS &&
+		world.planted <= PLANTED_STALL);
 }
 
 static struct ring_bytes group_name(uint8_t group)
@@ -169,7 +168,7 @@ static void submit(struct node *n, const struct ring_queue *q, bool is_shard)
 		args->is_complete = n_ops > 1 || !one_in(4);
 		if (one_in(3))
 			args->priority = job->priority = draw_priority();
-		if (has_groups(n) && strcmp(q->name, names[QUEUE_B]) != 0)
+		if (has_groups() && strcmp(q->name, names[QUEUE_B]) != 0)
 			job->group = (uint8_t)below(JOB_GROUPS);
 		args->group = group_name(job->group);
 		if (one_in(5))
@@ -217,7 +216,7 @@ static bool set_planted_policy(struct node *n, const struct ring_queue *q)
 		is_rate ? RING_POLICY_GROUP_RATE : RING_POLICY_GROUP_LIMIT;
 
 	if (world.planted < PLANTED_CROWD || world.planted > PLANTED_STALL ||
-	    !has_groups(n) || !one_in(4))
+	    !has_groups() || !one_in(4))
 		return false;
 	set_policy(n, q, p,
 		   is_rate ? ring_pair(1, 1000)
@@ -229,7 +228,7 @@ static void change_policy(struct node *n, const struct ring_queue *q)
 {
 	bool lifts = one_in(2);
 
-	if (has_groups(n) && world.planted == PLANTED_NONE && one_in(2)) {
+	if (has_groups() && world.planted == PLANTED_NONE && one_in(2)) {
 		change_group_policy(n, q);
 		return;
 	}
@@ -269,7 +268,7 @@ static void change_key(struct node *n, const struct job *job)
 		op.type = RING_CANCEL;
 	} else if (one_in(6)) {
 		op.type = RING_FINISH;
-	} else if (has_groups(n) && one_in(4)) {
+	} else if (has_groups() && one_in(4)) {
 		op.args.sets = RING_SETS_GROUP;
 		op.args.group = group_name((uint8_t)below(JOB_GROUPS));
 	} else if (one_in(2)) {
@@ -338,7 +337,7 @@ static void on_any_node(void (*action)(struct node *n))
 	struct node *n = &world.nodes[1 + below(world.plan.n_nodes)];
 
 	if (n->state != NODE_UP || n->upgrade_us != 0 ||
-	    ring_is_behind(n->ring) || ring_level(n->ring) < RING_QUEUES_LEVEL)
+	    ring_is_behind(n->ring) || !has_founding(n))
 		return;
 	world.now = n;
 	ring_check(n->ring, node_ms(n));

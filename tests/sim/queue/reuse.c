@@ -5,8 +5,8 @@
  *
  * Once a resubmission or a retry is acknowledged, the key must not disappear
  * before it is done. A producer must not overwrite the note of a resubmission, or
- * park a key whose submission has ended. From feature level 10 on, a submission that gets
- * EEXIST or replaces a key counts as acknowledged too. */
+ * park a key whose submission has ended. A submission that gets EEXIST or replaces a key
+ * counts as acknowledged too. */
 #include "tests/sim/queue/reuse.h"
 
 #include <errno.h>
@@ -33,7 +33,6 @@ struct name {
 struct producer {
 	uint64_t boot, first_token;
 	bool is_waiting;
-	bool is_promised;  /* the feature level lets it rely on EEXIST */
 	struct ring_op op; /* its id is 0 until the key exists */
 	struct ring_request req;
 };
@@ -119,7 +118,7 @@ static void on_produced(struct ring_request *req)
 		op->id = op->got_id;
 		p->first_token = op->got_token;
 	}
-	if (op->type == RING_SUBMIT && p->is_promised &&
+	if (op->type == RING_SUBMIT &&
 	    (rc == -EEXIST || (rc == 0 && op->got_token != op->got_id)))
 		acknowledge(op);
 	if (op->type == RING_SUBMIT || op->type == RING_NOTE) {
@@ -154,7 +153,6 @@ static void produce(struct node *n, uint32_t queue)
 			op->id != 0 && world.planted != PLANTED_UNFENCED};
 	p->boot = n->ring->config.boot;
 	p->is_waiting = true;
-	p->is_promised = ring_level(n->ring) >= RING_REPEATED_SUBMISSION_LEVEL;
 	p->req = (struct ring_request){
 		.ops = op, .n_ops = 1, .cb = on_produced, .data = p};
 	work_ask(n, &p->req);
@@ -246,7 +244,7 @@ void reuse_run(void)
 		return;
 	post((struct event){.kind = EVENT_PRODUCE}, 1 + below(STEP_US));
 	if (n->state != NODE_UP || n->upgrade_us != 0 ||
-	    ring_is_behind(n->ring) || ring_level(n->ring) < RING_LEVEL_1_2)
+	    ring_is_behind(n->ring) || !has_founding(n))
 		return;
 	world.now = n;
 	ring_check(n->ring, node_ms(n));
@@ -258,8 +256,7 @@ void reuse_run(void)
 
 void reuse_print(void)
 {
-	printf("# level %u: %lu acknowledged, %lu withdrawn, %lu late "
+	printf("# %lu acknowledged, %lu withdrawn, %lu late "
 	       "withdrawals rejected\n",
-	       world_level(), reuse.n_acknowledged, reuse.n_withdrawn,
-	       reuse.n_rejected);
+	       reuse.n_acknowledged, reuse.n_withdrawn, reuse.n_rejected);
 }

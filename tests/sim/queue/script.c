@@ -141,8 +141,6 @@ static void begin(uint64_t seed, uint32_t n_nodes)
 	struct ring_op op = {.type = RING_MAKE_QUEUE, .name = QUEUE};
 
 	reach_begin(seed, n_nodes);
-	while (ring_level(any_ready()->ring) < RING_QUEUES_LEVEL)
-		run_ms(100);
 	commit(&op, 1);
 	story.queue = (uint32_t)op.got_id;
 	story.has_begun = true;

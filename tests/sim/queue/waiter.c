@@ -574,7 +574,7 @@ static void disturb(struct waiter **place)
 	struct node *n = &world.nodes[1 + below(world.plan.n_nodes)];
 	const struct waiter *w = *place;
 
-	if (!is_there(n) || ring_level(n->ring) < RING_LEVEL_1_2)
+	if (!is_there(n) || !has_founding(n))
 		return;
 	enter(n);
 	if (w == NULL)

@@ -107,33 +107,10 @@ static void test_store(void)
 	rig_free(g);
 }
 
-/* The leader and status read these; no state hash covers them. */
-static void test_queries(unsigned level)
-{
-	struct rig *g = rig_new(RING_CLAIMS_ANY, 1);
-	struct ring_memory memory;
-
-	entry(g);
-	machine_put_level(&g->e, level, machine_settings(g->k));
-	check_int(apply(g), 0);
-	machine_set_slice(g->k, 1);
-	for (char name[] = "a"; name[0] <= 'z'; name[0]++)
-		check_int(op(g, 0, RING_CLAIM, name), 0);
-	check_int(machine_steps_needed(g->k) > 1, level >= RING_LEVEL_1_2);
-	machine_memory(g->k, &memory);
-	check_int(memory.shared < memory.limit, level >= RING_LEVEL_1_2);
-	ok("level %u: incremental key moves and the memory reserve apply only "
-	   "from level 4 on",
-	   level);
-	rig_free(g);
-}
-
 int main(void)
 {
 	test_refusals();
 	test_unknown();
 	test_store();
-	test_queries(RING_LEVEL_1_2 - 1);
-	test_queries(RING_LEVEL_1_2);
 	return 0;
 }

@@ -17,6 +17,7 @@
 
 #include "gossip/base/mem.h"
 #include "ring/machine/machine.h"
+#include "ring/machine/old_levels.h"
 #include "ring/machine/placement.h"
 #include "tests/unit/check.h"
 

@@ -12,6 +12,7 @@
 #include "gossip/base/mem.h"
 #include "ring/disk/store.h"
 #include "ring/machine/machine.h"
+#include "ring/machine/old_levels.h"
 #include "tests/unit/scratch.h"
 
 #define MIB	(UINT64_C(1) << 20)

@@ -61,6 +61,7 @@ struct host {
 	bool is_moved;	       /* see ring_config */
 	struct gossip_id life; /* see ring_config */
 	bool has_workers;      /* see ring_config */
+	unsigned level;	       /* see ring_config */
 	bool woken;
 	uint64_t disk_busy_ms;		  /* its disk does nothing until then */
 	uint64_t unreached_ms[HOSTS_MAX]; /* since when; 0: it is reached */
@@ -97,7 +98,7 @@ static uint32_t n_expected; /* ring_config.expect */
 static uint64_t net_seed = 1;
 static bool quiet_log = true;
 static uint32_t op_timeout_ms = 2000; /* see ring_config */
-static unsigned known_level;	      /* see ring_config */
+static unsigned known_level;	      /* for the next new_cluster() */
 static uint32_t slice;		      /* see ring_config */
 static uint32_t handover_ms;	      /* for the next new_cluster(); 0: never */
 /* If set, it changes the settings of the next new_cluster(). */
@@ -250,6 +251,11 @@ static inline void say(struct host *h, int of, bool dead)
 	h->due_ms = 0;
 }
 
+static inline unsigned level_of(int host)
+{
+	return hosts[host].level != 0 ? hosts[host].level : RING_LEVEL;
+}
+
 static inline void play_swim(void)
 {
 	uint64_t now = now_ms();
@@ -264,6 +270,8 @@ static inline void play_swim(void)
 			if (answers(i, j)) {
 				h->unreached_ms[j] = 0;
 				say(h, j, false);
+				ring_member_level(h->ring, &hosts[j].id,
+						  level_of(j));
 			} else if (h->unreached_ms[j] == 0) {
 				h->unreached_ms[j] = now;
 			} else if (h->said[j] &&
@@ -502,7 +510,7 @@ static inline int try_start(int i, char *errmsg)
 				     .passed_len = h->passed.len,
 				     .inline_jobs = true,
 				     .slice = slice,
-				     .level = known_level,
+				     .level = h->level,
 				     .on_log = on_log,
 				     .wake = on_wake,
 				     .has_workers = has_workers,
@@ -614,6 +622,7 @@ static inline void new_cluster(int n, enum ring_claims claims)
 		*h = (struct host){.index = i,
 				   .settings = unset,
 				   .join = i > 0,
+				   .level = known_level,
 				   .cluster = 42,
 				   .id = {{(uint8_t)(i + 1), 7}}};
 		snprintf(h->name, sizeof(h->name), "n%d", i);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Operations that arrive after their key was resubmitted, retried or replaced
- * (holes 35), at feature level 4 and at the highest level.
+ * (holes 35), at each feature level at which a cluster serves.
  *
  * ring_cluster_late_test [SEED]; ONLY=N runs one test. */
 #include "tests/unit/node/cluster_rig.h"
@@ -109,8 +109,6 @@ static void test_edited(void)
 {
 	const struct ring_args producer = {.is_producer = 1};
 
-	if (known_level < RING_LEVEL_1_3)
-		return;
 	cluster();
 	check_int(ask(slow, RING_SUBMIT, "k"), 0);
 	check_int(ask(slow, RING_PARK, "k"), 0);
@@ -135,11 +133,6 @@ static void test_new_owner(void)
 	ring_drain(hosts[other].ring, now_ms(), true);
 	wait_until(1, key_on(slow, a.name)->token != token, "a new token");
 	hosts[slow].deaf_kind = 0;
-	if (known_level < RING_LEVEL_1_3) {
-		check_int(await(&a), -EAGAIN);
-		a.done = false;
-		submit(slow, &a);
-	}
 	check_int(await(&a), 0);
 	ok("a submission is completed although its ring owner has changed");
 	end_cluster();
@@ -157,12 +150,10 @@ static void test_removal(void)
 	begin(slow, &a, RING_FINISH, "k");
 	resubmit("k");
 	hosts[slow].deaf_kind = 0;
-	if (known_level >= RING_LEVEL_1_3) {
-		check_int(await(&a), -ENOENT);
-		begin(slow, &a, RING_FINISH, "k");
-	}
+	check_int(await(&a), -ENOENT);
+	begin(slow, &a, RING_FINISH, "k");
 	check_int(await(&a), 0);
-	ok("from level 5 on, a delayed removal misses a newer submission");
+	ok("a delayed removal misses a newer submission");
 	end_cluster();
 }
 
@@ -405,8 +396,6 @@ static void test_force_one_step(void)
 {
 	struct asked a;
 
-	if (known_level < RING_LEVEL_1_3)
-		return;
 	cluster();
 	check_int(ask(other, RING_CLAIM, "k"), 0);
 	check_int(ask(other, RING_CANCEL, "k"), 0);
@@ -450,8 +439,6 @@ static void test_repeat_elsewhere(void)
 	struct asked again = {
 		.op = {.type = RING_SUBMIT, .name = "k", .args = partial}};
 
-	if (known_level < RING_REPEATED_SUBMISSION_LEVEL)
-		return;
 	cluster();
 	check_int(ask_with(slow, RING_SUBMIT, "k", partial), 0);
 	check_int(ask_with(other, RING_SUBMIT, "k", partial), -EEXIST);
@@ -484,7 +471,7 @@ static void all(uint64_t seed)
 		test_force_one_step,	test_repeat,
 		test_abandoned_note,	test_repeat_elsewhere};
 
-	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
+	for (known_level = RING_LEVEL_MIN; known_level <= RING_LEVEL;
 	     known_level++)
 		run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }

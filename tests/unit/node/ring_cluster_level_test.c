@@ -1,40 +1,26 @@
 /* SPDX-License-Identifier: MIT */
-/* The feature level of several rings: when it rises, and what waits for it. */
-#include "ring/run.h"
-
-/* What each host understands, by the first byte of its id; 0: everything. */
-static unsigned levels[UINT8_MAX + 1];
-
-static int open_at_level(const struct ring_config *config, uint64_t now_ms,
-			 struct ring **out, char *errmsg)
-{
-	struct ring_config at_level = *config;
-
-	at_level.level = levels[config->id.b[0]];
-	return ring_open(&at_level, now_ms, out, errmsg);
-}
-
-#define ring_open open_at_level
+/* The feature level of several rings: when it rises, what waits for it, and how a log
+ * below RING_LEVEL_MIN is opened. */
 #include "tests/unit/node/cluster_rig.h"
 
-#define LONG_MS 15000 /* longer than the leader ever waits */
+#include "ring/machine/machine.h"
 
-/* Play gossip: tell all rings what host i understands. */
-static void publish(int i, unsigned level)
+enum {
+	LONG_MS = 15000, /* longer than the leader ever waits */
+	OLD_LEVEL = 4,	 /* that of ringfs 1.2.0 */
+};
+
+static void start_at(int i, unsigned level)
 {
-	for (int to = 0; to < HOSTS_MAX; to++)
-		if (hosts[to].ring != NULL)
-			ring_member_level(hosts[to].ring, &hosts[i].id, level);
+	hosts[i].level = level;
+	start_host(i);
 }
 
 static void restart_at(int i, unsigned level)
 {
 	kill_host(i);
-	levels[i + 1] = level;
-	start_host(i);
+	start_at(i, level);
 	wait_until(20, all_ready(3), "ready: %s", status_of(i).reason);
-	for (int of = 0; of < 3; of++)
-		publish(of, levels[of + 1]);
 }
 
 static bool all_at(unsigned level)
@@ -45,32 +31,22 @@ static bool all_at(unsigned level)
 	return true;
 }
 
-static int claim_flagged(int host)
+static void cluster_at(unsigned level)
 {
-	struct asked a = {.op = {.type = RING_CLAIM,
-				 .name = "flagged",
-				 .args.flags = RING_FLAG_ONCE}};
-
-	submit(host, &a);
-	wait_until(5, a.done, "an answer");
-	return a.rc;
-}
-
-static void old_cluster(void)
-{
-	levels[1] = levels[2] = levels[3] = 1;
+	known_level = level;
 	new_cluster(3, RING_CLAIMS_ANY);
+	wait_until(20, status_of(0).n_voters == 3 && all_even(), "voters");
 }
+
+/* ---- From RING_LEVEL_MIN on ---- */
 
 static void test_new(void)
 {
-	new_cluster(3, RING_CLAIMS_ANY);
+	cluster_at(RING_LEVEL);
 	check(all_at(RING_LEVEL), "the highest level");
-	check_int(claim_flagged(follower()), 0);
 	ok("holes 32: a new cluster begins at the highest feature level");
 
-	levels[4] = 1;
-	start_host(3);
+	start_at(3, RING_LEVEL - 1);
 	run_for(LONG_MS);
 	check_int(status_of(3).health, RING_JOINING);
 	check(all_ready(3), "the others serve");
@@ -81,39 +57,67 @@ static void test_new(void)
 
 static void test_rolling(void)
 {
-	old_cluster();
-	restart_at(0, 2);
-	restart_at(1, 2);
+	cluster_at(RING_LEVEL_MIN);
+	restart_at(0, RING_LEVEL);
+	restart_at(1, RING_LEVEL);
 	run_for(LONG_MS);
-	check(all_at(1), "one member is old");
-	uint64_t index = status_of(0).index;
-
-	check_int(claim_flagged(0), -EPROTONOSUPPORT);
-	check_int(status_of(0).index, index);
-	ok("holes 32: a request that needs a higher level is refused, and is "
-	   "not logged");
-
-	restart_at(2, 2);
-	wait_until(5, all_at(2), "the level rises");
-	check_int(claim_flagged(follower()), 0);
-	restart_at(leader(), 2);
-	wait_until(5, all_even() && all_at(2), "the level stays");
+	check(all_at(RING_LEVEL_MIN), "one member is old");
+	check_int(ask(0, RING_CLAIM, "k"), 0);
+	restart_at(2, RING_LEVEL);
+	wait_until(5, all_at(RING_LEVEL), "the level rises");
+	restart_at(leader(), RING_LEVEL);
+	wait_until(5, all_even() && all_at(RING_LEVEL), "the level stays");
 	ok("holes 32: the feature level rises once every member supports it");
 	end_cluster();
 }
 
-static void test_dead(void)
+static int submit_batch_item(void)
 {
-	old_cluster();
-	restart_at(0, 2);
-	restart_at(1, 2);
-	kill_host(2);
+	struct asked a = {.op = {.type = RING_SUBMIT,
+				 .name = "item",
+				 .args.is_batch_item = 1}};
+
+	submit(0, &a);
+	wait_until(5, a.done, "an answer");
+	return a.rc;
+}
+
+static void test_refused(void)
+{
+	const struct ring_args args = {.is_batch_item = 1};
+	const unsigned needed = machine_op_level(RING_SUBMIT, &args);
+
+	cluster_at(needed - 1);
 	run_for(LONG_MS);
-	check(all_at(1), "a dead member counts");
+	const uint64_t index = status_of(0).index;
+
+	check_int(submit_batch_item(), -EPROTONOSUPPORT);
+	check_int(status_of(0).index, index);
+	end_cluster();
+	cluster_at(needed);
+	check_int(submit_batch_item(), 0);
+	ok("holes 32: a request that needs a higher level is refused, and is "
+	   "not logged");
+	end_cluster();
+}
+
+static void forget_last(void)
+{
 	for (int i = 0; i < 2; i++)
 		ring_member(hosts[i].ring, now_ms(), &hosts[2].id,
 			    MEMBER_FORGOTTEN);
-	wait_until(5, all_at(2), "the level rises");
+}
+
+static void test_dead(void)
+{
+	cluster_at(RING_LEVEL_MIN);
+	restart_at(0, RING_LEVEL);
+	restart_at(1, RING_LEVEL);
+	kill_host(2);
+	run_for(LONG_MS);
+	check(all_at(RING_LEVEL_MIN), "a dead member counts");
+	forget_last();
+	wait_until(5, all_at(RING_LEVEL), "the level rises");
 	ok("holes 32: a dead member holds the level back until it is "
 	   "forgotten");
 	end_cluster();
@@ -121,25 +125,147 @@ static void test_dead(void)
 
 static void test_way_back(void)
 {
-	old_cluster();
-	for (int i = 0; i < 3; i++)
-		restart_at(i, 2);
-	int back = follower();
-
+	cluster_at(RING_LEVEL_MIN);
+	restart_at(0, RING_LEVEL);
+	restart_at(1, RING_LEVEL);
+	while (leader() == 2)
+		restart_at(2, RING_LEVEL_MIN);
+	hosts[2].level = RING_LEVEL; /* only what gossip reports */
 	run_for(1000);
-	check(all_at(1), "not at once");
-	publish(back, 1);
+	check(all_at(RING_LEVEL_MIN), "not at once");
+	hosts[2].level = RING_LEVEL_MIN;
 	run_for(LONG_MS);
-	check(all_at(1), "a member has gone back");
+	check(all_at(RING_LEVEL_MIN), "a member has gone back");
 	ok("holes 32: a late report of a downgraded member keeps the level "
 	   "from rising");
 	end_cluster();
 }
 
+/* ---- Below RING_LEVEL_MIN ---- */
+
+static void old_cluster(void)
+{
+	cluster_at(OLD_LEVEL);
+	check_int(ask(0, RING_CLAIM, "old"), 0);
+	wait_until(5, all_even(), "all have the key");
+}
+
+/* Run for ms. The nodes of this release must not be up in a log of OLD_LEVEL. */
+static void run_checking_floor(uint64_t ms)
+{
+	for (uint64_t until = now_ms() + ms; now_ms() < until; turn())
+		for (int i = 0; i < HOSTS_MAX; i++) {
+			const struct ring *r = hosts[i].ring;
+
+			if (r == NULL || ring_level(r) != OLD_LEVEL)
+				continue;
+			for (uint32_t j = 0; j < HOSTS_MAX; j++) {
+				const struct ring_node *n = ring_node(r, j);
+				const struct host *h =
+					n != NULL ? &hosts[host_of(&n->id)]
+						  : NULL;
+
+				check(h == NULL || h->level == OLD_LEVEL ||
+					      !n->up || n->boot != h->boot,
+				      "%s is up at the old level", h->name);
+			}
+		}
+}
+
+static bool serves_old_key(int i)
+{
+	return is_ready(i) && ring_find(hosts[i].ring, "old") != NULL;
+}
+
+static void test_floor(void)
+{
+	old_cluster();
+	end_cluster();
+	start_at(0, RING_LEVEL);
+	run_checking_floor(LONG_MS);
+	check(strstr(status_of(0).reason, "no leader") != NULL, "%s",
+	      status_of(0).reason);
+	start_at(1, RING_LEVEL);
+	run_checking_floor(LONG_MS);
+	check(serves_old_key(0) && serves_old_key(1), "%s",
+	      status_of(0).reason);
+	ok("holes 32: a majority replays an old log, and raises its level "
+	   "before it serves");
+
+	start_at(2, RING_LEVEL);
+	wait_until(20, serves_old_key(2) && all_at(RING_LEVEL), "it follows");
+	start_at(3, RING_LEVEL);
+	run_checking_floor(LONG_MS);
+	check(serves_old_key(3) && all_at(RING_LEVEL), "%s",
+	      status_of(3).reason);
+	ok("holes 32: a node joins a cluster whose log begins below the floor");
+	end_cluster();
+}
+
+static void test_floor_rolling(void)
+{
+	old_cluster();
+	kill_host(0);
+	start_at(0, RING_LEVEL);
+	run_checking_floor(LONG_MS);
+	check(all_at(OLD_LEVEL) && is_ready(1) && is_ready(2), "the old serve");
+	check_int(ask(1, RING_CLAIM, "later"), 0);
+	run_for(LONG_MS);
+	check(ring_find(hosts[0].ring, "later") == NULL, "it ignores the old");
+	check(strstr(status_of(0).reason, "feature level 4") != NULL, "%s",
+	      status_of(0).reason);
+	ok("holes 32: a node ignores members below the floor, and says so");
+
+	kill_host(1);
+	start_at(1, RING_LEVEL);
+	wait_until(20, serves_old_key(0) && serves_old_key(1), "a majority");
+	check(ring_find(hosts[0].ring, "later") != NULL, "nothing is lost");
+	kill_host(2);
+	run_for(LONG_MS);
+	check(all_at(RING_LEVEL_MIN), "the old member holds the rest back");
+	forget_last();
+	wait_until(5, all_at(RING_LEVEL), "the level rises");
+	ok("holes 32: an old member holds back only the levels above the "
+	   "floor");
+	end_cluster();
+}
+
+static void test_floor_join(void)
+{
+	old_cluster();
+	start_at(3, RING_LEVEL);
+	run_checking_floor(LONG_MS);
+	check_int(status_of(3).health, RING_JOINING);
+	check(all_ready(3), "the old nodes serve");
+	ok("holes 32: an empty node does not come up in a cluster below the "
+	   "floor");
+	end_cluster();
+}
+
+/* The new node starts first, so it is likely to win the election. */
+static void test_floor_minority(void)
+{
+	for (int round = 0; round < 8; round++) {
+		old_cluster();
+		end_cluster();
+		start_at(0, RING_LEVEL);
+		run_for(1000);
+		start_host(1);
+		start_host(2);
+		run_checking_floor(LONG_MS);
+		check(is_ready(1) && ring_level(hosts[1].ring) == OLD_LEVEL,
+		      "the old nodes serve at their level");
+		end_cluster();
+	}
+	ok("holes 32: a minority of new nodes does not raise the level");
+}
+
 static void all(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_new, test_rolling, test_dead,
-					      test_way_back};
+	static void (*const tests[])(void) = {
+		test_new,	    test_rolling,    test_refused,
+		test_dead,	    test_way_back,   test_floor,
+		test_floor_rolling, test_floor_join, test_floor_minority};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }

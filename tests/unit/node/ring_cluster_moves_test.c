@@ -9,8 +9,7 @@ enum {
 	HANDOVER_MS = 1000,
 	NAMES = 40,
 	MANY_KEYS = 120,
-	/* To move one of these in each run outlasts a lease. */
-	KEYS_FOR_LEASE = 3 * LEASE_MS,
+	CLAIMS_MAX = 4 * MANY_KEYS, /* for claim_many() */
 };
 
 static size_t n_in(int host, enum ring_view view)
@@ -168,8 +167,8 @@ static void test_end_work(void)
 
 static size_t claim_many(int host, size_t n)
 {
-	static struct ring_op ops[KEYS_FOR_LEASE];
-	static char names[KEYS_FOR_LEASE][16];
+	static struct ring_op ops[CLAIMS_MAX];
+	static char names[CLAIMS_MAX][16];
 	struct asked a = {0};
 
 	for (size_t i = 0; i < n; i++) {
@@ -225,8 +224,6 @@ static size_t lose_many(int n_dead, size_t n_keys)
 			n_left = n - before;
 		turn();
 	}
-	check(n_keys < KEYS_FOR_LEASE || now_ms() - begin_ms > LEASE_MS,
-	      "it has outlasted a lease");
 	wait_until(5, a.done, "the claim");
 	check_int(a.rc, 0);
 	end_cluster();
@@ -239,12 +236,6 @@ static void test_many(void)
 	ok("holes 31: while many keys move, claims are committed");
 	check(lose_many(2, MANY_KEYS) > MANY_KEYS, "the claim has waited");
 	ok("holes 31: the same if two nodes die together");
-	known_level = RING_LEVEL_1_2 - 1;
-	lose_many(1, KEYS_FOR_LEASE);
-	lose_many(2, KEYS_FOR_LEASE);
-	known_level = 0;
-	ok("holes 31: at the level before, claims wait, but leases are "
-	   "renewed");
 }
 
 static void test_backlog(void)

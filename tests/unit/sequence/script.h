@@ -14,6 +14,7 @@
 #define TESTS_UNIT_SEQUENCE_SCRIPT_H
 
 #include "ring/machine/machine.h"
+#include "ring/machine/old_levels.h"
 
 #define SCRIPT_STEPS  64
 #define SCRIPT_NODES  5
