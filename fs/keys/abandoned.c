@@ -185,12 +185,14 @@ static bool is_being_changed(struct tree *t, const struct ring_key *key)
  * are ignored, because those users cannot be working on the key. */
 static bool is_locked(const struct tree *t, const struct ring_key *key)
 {
-	const uint64_t ino = tree_ino_of(TREE_KEYS, key->id);
+	const uint64_t locks[] = {tree_ino_of(TREE_KEYS, key->id),
+				  tree_ino_of(TREE_ATTEMPT, key->id)};
 	const struct handle *h = NULL;
 
-	while ((h = tree_lock_next_holder(t, ino, h)) != NULL)
-		if (!h->is_reader)
-			return true;
+	for (size_t i = 0; i < sizeof(locks) / sizeof(locks[0]); i++)
+		while ((h = tree_lock_next_holder(t, locks[i], h)) != NULL)
+			if (!h->is_reader)
+				return true;
 	return false;
 }
 
@@ -362,7 +364,8 @@ void abandoned_on_change(struct tree *t, const struct ring_change *change)
 void abandoned_on_unlock(struct tree *t, const struct handle *h, uint64_t ino)
 {
 	if (t->recover_after_ms != 0 && !t->draining && !h->is_reader &&
-	    tree_dir_of(t, ino) == t->dirs[TREE_KEYS])
+	    (tree_dir_of(t, ino) == t->dirs[TREE_KEYS] ||
+	     tree_dir_of(t, ino) == t->dirs[TREE_ATTEMPT]))
 		restart_timer(t, RULE_RECOVER_AFTER, tree_node(t, ino).id);
 }
 

@@ -33,6 +33,9 @@ lock() { # FILE [OPTION]: the pid of its holder is in $!
 	touch "$M/keys/shared"
 	lock "$M/keys/shared" -s
 	holders+=($!)
+	touch "$M/keys/attempt"
+	lock "$M/$(getfattr --absolute-names --only-values -n user.ring.path "$M/owned/attempt")"
+	holders+=($!)
 	echo >"$M/queues/q/submit/job"
 	spawn "$RINGFS_BIN" work -Q q --once -- sh -c 'until [ -e go ]; do sleep 0.1; done'
 	worker=$!
@@ -41,14 +44,14 @@ lock() { # FILE [OPTION]: the pid of its holder is in $!
 	echo half >"$M/keys/idle"
 	# shellcheck disable=SC2016
 	wait_for 20 sh -c 'touch -c "$0/owned/touched"; test -e "$0/recover/idle"' "$M"
-	[ "$(names a owned | xargs)" = 'exclusive shared touched' ]
+	[ "$(names a owned | xargs)" = 'attempt exclusive shared touched' ]
 	[ "$(names a queues/q/owned)" = job ]
 	[ "$(<"$M/recover/idle") $(xattr a idle attempts)" = 'half 1' ]
 	[[ $(xattr a idle error) == *abandoned* ]]
 	# The unlock restarts the time, so this key expires no later than they do.
 	touch "$M/keys/marker" go
 	kill -KILL "${holders[@]}"
-	wait_for 20 hides a owned shared
+	wait_for 20 eval 'hides a owned shared || hides a owned attempt'
 	hides a owned marker
 	wait_for 20 shows a recover exclusive
 	wait "$worker"
