@@ -119,19 +119,3 @@ bool slot_parse(const char *job, const char *name, struct slot *out)
 	free(item);
 	return is_its;
 }
-
-bool slot_is_item(const char *item)
-{
-	const char *at = strrchr(item, '@');
-	char suffix[SLOT_SUFFIX_MAX + 1];
-	struct slot slot;
-
-	if (at == NULL)
-		return false;
-	(void)snprintf(suffix, sizeof(suffix), "%s", at + 1);
-	char *marker = strstr(suffix, SLOT_RETIRED);
-
-	if (marker != NULL)
-		*marker = '\0';
-	return parse_suffix(suffix, &slot);
-}

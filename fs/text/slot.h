@@ -98,7 +98,4 @@ char *slot_retirement(const char *job, struct slot s);
 /* If name is the key of one of job's slots, set *out and return true. */
 bool slot_parse(const char *job, const char *name, struct slot *out);
 
-/* Return whether item is that of a slot or of a retirement marker, of any job. */
-bool slot_is_item(const char *item);
-
 #endif

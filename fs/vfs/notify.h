@@ -11,6 +11,14 @@
 #include "fs/herald/herald.h"
 #include "fs/vfs/dir.h"
 
+/* Return the bit set of views whose directories may list key and raise events for it.
+ * The ring offers a key of `once` like any other, but recover/ omits it, because a
+ * recovery script would run it as a job of its own. */
+unsigned tree_views_for(const struct ring_key *key);
+/* Return whether the directory of view has key. */
+bool tree_shows(const struct tree *t, const struct ring_key *key,
+		enum ring_view view);
+
 /* Update the mtime of directory d, because its listing has changed. */
 void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d);
 /* Queue the inotify event `what` for name in the directory d of queue. The herald
@@ -28,9 +36,6 @@ void tree_repeat_in(struct tree *t, uint32_t queue, enum tree_dir d,
  * CLOSE_WRITE. remind_ms is the value of --remind. */
 bool tree_is_rewritten(const struct dir *d, uint32_t remind_ms);
 
-/* Return whether key belongs to `once --every`. Such a key gets no reminders and no
- * CLOSE_WRITE, because a hot-folder script would run it and erase its history. */
-bool tree_is_cron_key(const struct ring_key *key);
 /* Cancel the queued inotify events for name in d. Call this when the kernel raises
  * an event for name itself. */
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,

@@ -274,8 +274,7 @@ except KeyboardInterrupt: os._exit(1)'
 @test "take at the top level works alongside mv and flock, and skips the keys of once" {
 	start
 	cd "$M"
-	run -1 ringfs once only-once -- false
-	wait_for 10 test -e recover/only-once
+	echo once only-once >ctl
 	submit . first moved locked last
 	exec 7<>take 8<>take
 	read -r job <&7
@@ -285,7 +284,7 @@ except KeyboardInterrupt: os._exit(1)'
 	flock 9
 	read -r job <&8
 	[[ $job == */last ]]
-	[ "$(ls recover)" = only-once ]
+	[ "$(attribute . only-once state)" = offered ]
 	exec 9<&- 9<>take
 	read -r job <&9
 	[[ $job == */locked ]]

@@ -22,6 +22,10 @@ ends() { # K STATUS
 	((status == $2)) || fail "n$1: status $status, not $2: $(cat "$BATS_TEST_TMPDIR/err$1")"
 }
 
+is_offered() { # ID KEY
+	[ "$(xattr "$1" "$2" state)" = offered ]
+}
+
 # shellcheck disable=SC2016
 NOTE='echo "$RINGFS_NODE" >>"$RAN"'
 # shellcheck disable=SC2016
@@ -93,7 +97,7 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 	[ -z "$(ls "$M/keys")" ]
 	run -127 ringfs once k -- sh -c no-such-command
 	[ "$(getfattr --absolute-names --only-values -n user.ring.attempts \
-		"$M/recover/k")" = 0 ] # offered at once, and no failure
+		"$M/keys/k")" = 0 ] # no failure
 	run -64 ringfs once k
 	run -64 ringfs once k --
 	run -64 ringfs once '' -- true
@@ -107,7 +111,48 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 	status=0
 	wait $! || status=$?
 	((status == 143))
-	wait_for 10 test -e "$M/recover/k"
+	wait_for 10 is_offered a k
+}
+
+@test "recover/ neither lists nor announces the keys of once, which an operator can still end" {
+	need inotifywait
+	local dir name in=() alike=alike@2027-01-05_1d
+	one_node --remind 1s
+	ringfs queue / backoff=0
+	ringfs queue q backoff=0
+	wait_for 10 has_announced "$M"
+	for dir in "$M" "$M/queues/q"; do
+		name=$BATS_TEST_TMPDIR/${dir##*/}
+		spawn inotifywait -m -e create,close_write,modify,delete --format %f "$dir/recover" \
+			>"$name.events" 2>"$name.errors"
+		local watcher=$!
+		wait_for 10 grep -q established "$name.errors"
+		run -1 ringfs once "${in[@]}" --every 366d backup -- false
+		run -1 ringfs once "${in[@]}" single -- false
+		touch "$dir/submit/$alike"
+		# Wait for a reminder, which the earlier keys would have had, too.
+		wait_for 20 eval '(($(wc -l <"$name.events") > 3))'
+		kill $watcher
+		[ "$(sort -u "$name.events")" = $alike ]
+		[ "$(ls "$dir/recover")" = $alike ]
+		[ ! -e "$dir/recover/single" ]
+		ringfs list "${in[@]}" | grep -q single
+		ringfs history "${in[@]}" backup | grep -q failed
+		ringfs finish "${in[@]}" --keep single
+		ringfs history "${in[@]}" --retire backup
+		[ "$(ls "$dir/keys")" = $alike ]
+		in=(-Q q)
+	done
+}
+
+@test "once does not look up recover/, which is how the daemon recognizes a recovery script" {
+	need strace
+	one_node
+	local trace=(env ASAN_OPTIONS=detect_leaks=0 strace -f -A -o "$BATS_TEST_TMPDIR/calls" -e trace=%file)
+	run -3 "${trace[@]}" "$RINGFS_BIN" once --every 366d k -- sh -c 'exit 3'
+	"${trace[@]}" "$RINGFS_BIN" once --every 366d k -- true
+	grep -q "$M/keys/k@" "$BATS_TEST_TMPDIR/calls"
+	run -1 grep -E '[/"]recover[/"]' "$BATS_TEST_TMPDIR/calls"
 }
 
 @test "on three nodes at the same time, it runs once, and all callers end when it is done" {
@@ -136,7 +181,7 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 			job -- sh -c "$NOTE"
 		once $k job -- sh -c "$NOTE"
 	done
-	wait_for 10 shows "$owner" recover job
+	wait_for 10 is_offered "$owner" job
 	once "${owner#n}" job -- sh -c "$NOTE"
 	for k in 1 2 3; do ends $k 0; done
 	[ "$(<"$RAN")" = "$owner" ]

@@ -143,10 +143,14 @@ NOTE='echo "$RINGFS_KEY $RINGFS_NODE" >>"$RAN"'
 	at n1 show backup-1 | grep -x 'reason submitted'
 }
 
+is_offered_to() { # ID KEY HOLDER: as seen on ID; HOLDER is empty for all nodes
+	[ "$(xattr "$1" "$2" holder) $(xattr "$1" "$2" state)" = "$3 offered" ]
+}
+
 waits_at() { # ID KEY: and it still does when workers would have moved it
-	wait_for 10 shows "$1" recover "$2"
+	wait_for 10 is_offered_to "$1" "$2" "$1"
 	sleep 1.5
-	[ "$(xattr "$1" "$2" holder) $(xattr "$1" "$2" state)" = "$1 offered" ]
+	is_offered_to "$1" "$2" "$1"
 }
 
 @test "a key of 'ringfs once' that failed, lost its node or was retried waits for the next call, with a warning" {
@@ -154,7 +158,7 @@ waits_at() { # ID KEY: and it still does when workers would have moved it
 	job=$(key_of_node n2 job-)
 	for k in 1 2; do work_at n$k -- sh -c 'echo work >>"$RAN"'; done
 	run -3 at n3 once "$job" -- sh -c 'exit 3'
-	for k in 1 2 3; do wait_for 10 shows n$k recover "$job"; done
+	for k in 1 2 3; do wait_for 10 is_offered_to n$k "$job" ""; done
 	sleep 1.5 # workers would have taken it
 	[ "$(xattr n3 "$job" state)" = offered ]
 	run -1 at n1 status --check

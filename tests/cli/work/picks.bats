@@ -58,23 +58,53 @@ work_until_settled() {
 	output_is <<<"ringfs: work: --attempts 20 has no effect: this ring parks a key after 5 (--max-attempts)"
 }
 
+# During the backoff of a key of `once`, take-at fails with ENOENT instead.
+is_past_backoff() { # KEY
+	[[ $(bash -c 'echo "take-at $1 $2" >"$0"' "$M/ctl" "$(fact "$1" token)" "$1" 2>&1) == *busy ]]
+}
+
+reply_to() { # RECORD: prints the word of its reply from the session on descriptor 7
+	local word
+	echo "$1" >&7
+	while read -r word _ <&7; do
+		[[ $word != @(key|missed) ]] || break
+	done
+	echo "$word"
+}
+
+@test "a session gets a key of 'ringfs once' only by a take that is marked, and has its token" {
+	one_node
+	mkdir "$M/queues/q"
+	for dir in "$M" "$M/queues/q"; do
+		echo once k >"$dir/ctl"
+		token=$(getfattr --absolute-names --only-values -n user.ring.token "$dir/keys/k")
+		exec 7<>"$dir/ctl"
+		echo worker >&7
+		[ "$(reply_to 'take key=1:k')" = missed ]
+		[ "$(reply_to 'take key=1:k once=1:1 token=6:999999')" = missed ]
+		[ "$(reply_to "take key=1:k once=1:1 token=${#token}:$token")" = key ]
+		run -1 flock -n "$dir/owned/k" true
+		exec 7<&-
+	done
+}
+
 @test "no worker takes a key of 'ringfs once', even after that process or its daemon was killed" {
 	one_node
 	spawn "$RINGFS_BIN" once job -- sleep 100 2>"$BATS_TEST_TMPDIR/said"
 	wait_for 10 test -e "$M/owned/job"
 	kill -KILL $!
 	wait_for 10 grep -q "'job': once was killed" "$BATS_TEST_TMPDIR/said"
-	wait_for 10 test -e "$M/recover/job"
+	wait_for 10 is_past_backoff job
 	crash_node a
 	start_node a
-	wait_for 10 test -e "$M/recover/job" # after the rest of its backoff
-	offer other
+	wait_for 10 is_past_backoff job
+	offer other picked
+	ringfs work --once --only '[jp]*' -- sh -c 'echo "$1" >>"$RAN"' work
 	ringfs work --once -- sh -c 'echo "$1" >>"$RAN"' work
-	[ "$(<"$RAN")" = other ]
+	[ "$(xargs <"$RAN")" = "picked other" ]
 	run -1 flock "$M/recover/job" true
 	[ -z "$output" ]
 	run -1 mv "$M/recover/job" "$M/owned/"
-	[[ $output == *"Device or resource busy" ]] || fail "$output"
 	run ! bash -c 'echo "take-at $1 job" >"$0"' "$M/ctl" "$(fact job token)"
 	[[ $output == *"Device or resource busy" ]] || fail "$output"
 	[ "$(fact job once)" = 1 ]
