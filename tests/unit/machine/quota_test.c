@@ -77,15 +77,15 @@ static uint32_t make_finished_batch(uint32_t uid)
 	return q;
 }
 
-static void test_owners_queues(unsigned level, unsigned n_left)
+static void test_owners_queues(uint32_t owner, unsigned level, unsigned n_left)
 {
 	world_begin(level, RING_KEEP_S, 1);
-	w.owner = MOUNT_OWNER;
-	make_queues(MOUNT_OWNER, RING_QUEUES_MAX - 10);
+	w.owner = owner;
+	make_queues(owner, RING_QUEUES_MAX - 10);
 	snapshot();
 	check_int(make_queues(1000, 20), n_left);
-	world_end(named("at level %u, an owner's queues leave %u to users",
-			level, n_left));
+	world_end(named("at level %u, the queues of owner %u leave %u to users",
+			level, owner, n_left));
 }
 
 static void test_half_of_queues(void)
@@ -109,8 +109,10 @@ static void run(uint64_t seed)
 	test_backlog(0);
 	test_backlog(MOUNT_OWNER);
 	test_half();
-	test_owners_queues(10, 0);
-	test_owners_queues(RING_LEVEL, 10);
+	test_owners_queues(0, 10, 0);
+	test_owners_queues(0, RING_LEVEL, 10);
+	test_owners_queues(MOUNT_OWNER, 10, 0);
+	test_owners_queues(MOUNT_OWNER, RING_LEVEL, 10);
 	test_half_of_queues();
 }
 

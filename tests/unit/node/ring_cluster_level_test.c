@@ -242,22 +242,33 @@ static void test_floor_join(void)
 	end_cluster();
 }
 
-/* The new node starts first, so it is likely to win the election. */
 static void test_floor_minority(void)
 {
-	for (int round = 0; round < 8; round++) {
-		old_cluster();
-		end_cluster();
-		start_at(0, RING_LEVEL);
-		run_for(1000);
-		start_host(1);
-		start_host(2);
-		run_checking_floor(LONG_MS);
-		check(is_ready(1) && ring_level(hosts[1].ring) == OLD_LEVEL,
-		      "the old nodes serve at their level");
-		end_cluster();
-	}
-	ok("holes 32: a minority of new nodes does not raise the level");
+	old_cluster();
+	kill_host(2); /* so that it cannot be elected */
+	wait_until(20, all_ready(3) && leader() >= 0, "two nodes serve");
+	check_int(ask(0, RING_CLAIM, "later"), 0);
+	wait_until(5, all_even(), "both have the key");
+	end_cluster();
+	start_at(0, RING_LEVEL);
+	start_host(2);
+	run_checking_floor(LONG_MS);
+	check_int(ring_level(hosts[0].ring), OLD_LEVEL);
+
+	kill_host(2);
+	run_for(LONG_MS);
+	check(strstr(status_of(0).reason, "no leader") != NULL, "%s",
+	      status_of(0).reason);
+	ok("holes 32: an old log is not blamed while the other nodes are down");
+
+	kill_host(0);
+	start_host(1);
+	start_host(2);
+	wait_until(20, all_ready(3), "the old nodes serve");
+	check(all_at(OLD_LEVEL), "the level has stayed");
+	ok("holes 32: a leader that old voters have elected does not raise the "
+	   "level");
+	end_cluster();
 }
 
 static void all(uint64_t seed)
