@@ -24,6 +24,9 @@ enum {
 	 * this long. */
 	STALL_MS = 2 * TICK_MS,
 	SLICE = 1024, /* keys examined in one turn of the loop */
+	/* Activity this soon after a claim or a take counts as part of it. So
+	 * touch(1) and a first note need no record. */
+	BEGIN_MS = 500,
 };
 
 enum rule {
@@ -41,7 +44,20 @@ struct timer {
 	UT_hash_handle hh;
 };
 
+/* The latest activity of a held key, if it has had any since its beginning. */
+struct activity {
+	uint64_t id;
+	uint64_t at_ms; /* boot time */
+	UT_hash_handle hh;
+};
+
 struct abandoned {
+	struct activity *activities; /* by id */
+	/* Boot time of the start, or of the last tick at which the node refused writes.
+	 * Without timers there may be long gaps between ticks, so idle times do not use
+	 * active_time_ms(). */
+	uint64_t writable_ms;
+
 	struct timer *by_id[N_RULES];
 	struct heap timers; /* of pointers, earliest first */
 
@@ -101,12 +117,17 @@ static void remove_timer(struct abandoned *a, enum rule rule, uint64_t id)
 	free(timer);
 }
 
+static bool is_held_here(const struct tree *t, const struct ring_key *key)
+{
+	return key != NULL && ring_key_is_running(key) &&
+	       key->holder == ring_self(t->ring);
+}
+
 /* Return how long key may be idle under rule, or 0 if the rule does not apply. */
 static uint64_t idle_limit_ms(const struct tree *t, enum rule rule,
 			      const struct ring_key *key)
 {
-	if (key == NULL || !ring_key_is_running(key) ||
-	    key->holder != ring_self(t->ring))
+	if (!is_held_here(t, key))
 		return 0;
 	return rule == RULE_HEARTBEAT ? ring_rare(key->extra)->heartbeat_ms
 				      : t->recover_after_ms;
@@ -134,7 +155,7 @@ static void restart_timer(struct tree *t, enum rule rule, uint64_t id)
 	heap_push(&a->timers, &earliest_first, (const void *)&timer);
 }
 
-void abandoned_on_activity(struct tree *t, uint64_t id)
+static void restart_timers(struct tree *t, uint64_t id)
 {
 	for (enum rule rule = 0; rule < N_RULES; rule++)
 		restart_timer(t, rule, id);
@@ -163,7 +184,7 @@ static void start_inherited_timers(struct tree *t)
 	if (!a->has_listed)
 		list_inherited_keys(a, t->ring);
 	for (size_t i = 0; i < SLICE && a->n_inherited > 0; i++)
-		abandoned_on_activity(t, a->inherited[--a->n_inherited]);
+		restart_timers(t, a->inherited[--a->n_inherited]);
 	if (a->n_inherited == 0) {
 		free(a->inherited);
 		a->inherited = NULL;
@@ -196,17 +217,16 @@ static bool is_locked(const struct tree *t, const struct ring_key *key)
 	return false;
 }
 
-static bool is_abandoned(struct tree *t, const struct timer *timer,
+static bool is_abandoned(struct tree *t, enum rule rule,
 			 const struct ring_key *key)
 {
-	if (key == NULL || key->token != timer->token ||
-	    !ring_shows(t->ring, key, RING_VIEW_OWNED) ||
+	if (!ring_shows(t->ring, key, RING_VIEW_OWNED) ||
 	    is_being_changed(t, key))
 		return false;
 	bool is_for_worker =
 		key->flags & RING_FLAG_DISPATCHED || worker_has_key(t, key);
 
-	if (timer->rule == RULE_RECOVER_AFTER)
+	if (rule == RULE_RECOVER_AFTER)
 		return !is_for_worker && !is_locked(t, key);
 	/* A key that is reserved for a worker cannot miss a heartbeat before the
 	 * worker has started on it. */
@@ -287,7 +307,8 @@ static void handle_due_timer(struct tree *t, struct timer *timer)
 			     (const void *)&timer);
 		return;
 	}
-	if (is_abandoned(t, timer, key)) {
+	if (key != NULL && key->token == timer->token &&
+	    is_abandoned(t, timer->rule, key)) {
 		r->ops = xgrown(r->ops, r->n_ops, &a->cap_ops, sizeof(*r->ops));
 		r->ops[r->n_ops++] = make_give_back_op(timer->rule, key);
 	}
@@ -327,17 +348,76 @@ static void advance_timers(struct tree *t, uint64_t now_ms)
 		start_inherited_timers(t);
 	/* With a full disk, writes and touches are refused, too. */
 	if (!status.is_shown || !status.has_quorum ||
-	    status.health == RING_FULL)
+	    status.health == RING_FULL) {
 		a->outage_ms = a->elapsed_ms;
+		a->writable_ms = now_ms;
+	}
 	if (has_due_work(t))
 		expire_timers(t, now_ms);
 }
 
+/* ---- Idle times ---- */
+
+static uint64_t held_ms(const struct tree *t, const struct ring_key *key)
+{
+	uint64_t log_ms = ring_log_ms(t->ring);
+
+	return log_ms - least(key->since_ms, log_ms);
+}
+
+static struct activity *find_activity(const struct abandoned *a, uint64_t id)
+{
+	struct activity *last = NULL;
+
+	HASH_FIND(hh, a->activities, &id, sizeof(id), last);
+	return last;
+}
+
+/* Record that the key id is active now, or forget it if it is not held here. */
+static void record_activity(struct tree *t, uint64_t id)
+{
+	struct abandoned *a = t->abandoned;
+	const struct ring_key *key = ring_find_id(t->ring, id);
+	struct activity *last = find_activity(a, id);
+
+	if (!is_held_here(t, key) || held_ms(t, key) < BEGIN_MS) {
+		if (last != NULL)
+			HASH_DEL(a->activities, last);
+		free(last);
+		return;
+	}
+	if (last == NULL) {
+		last = xcalloc(1, sizeof(*last));
+		last->id = id;
+		HASH_ADD(hh, a->activities, id, sizeof(last->id), last);
+	}
+	last->at_ms = boot_ms();
+}
+
+uint64_t abandoned_idle_ms(struct tree *t, const struct ring_key *key)
+{
+	const struct abandoned *a = t->abandoned;
+	const struct activity *last = find_activity(a, key->id);
+	uint64_t since_ms =
+		most(a->writable_ms, last != NULL ? last->at_ms : 0);
+
+	return is_abandoned(t, RULE_RECOVER_AFTER, key)
+		       ? least(boot_ms() - since_ms, held_ms(t, key))
+		       : 0;
+}
+
 /* ---- Callbacks of owned/ ---- */
+
+void abandoned_on_activity(struct tree *t, uint64_t id)
+{
+	record_activity(t, id);
+	restart_timers(t, id);
+}
 
 void abandoned_init(struct tree *t)
 {
 	t->abandoned = xcalloc(1, sizeof(*t->abandoned));
+	t->abandoned->writable_ms = boot_ms();
 }
 
 void abandoned_finish(struct tree *t)
@@ -346,6 +426,7 @@ void abandoned_finish(struct tree *t)
 
 	for (enum rule rule = 0; rule < N_RULES; rule++)
 		HASH_FREE_ALL(a->by_id[rule]);
+	HASH_FREE_ALL(a->activities);
 	heap_finish(&a->timers);
 	free(a->request.ops);
 	free(a->inherited);
@@ -363,10 +444,12 @@ void abandoned_on_change(struct tree *t, const struct ring_change *change)
 
 void abandoned_on_unlock(struct tree *t, const struct handle *h, uint64_t ino)
 {
-	if (t->recover_after_ms != 0 && !t->draining && !h->is_reader &&
-	    (tree_dir_of(t, ino) == t->dirs[TREE_KEYS] ||
-	     tree_dir_of(t, ino) == t->dirs[TREE_ATTEMPT]))
-		restart_timer(t, RULE_RECOVER_AFTER, tree_node(t, ino).id);
+	if (t->draining || h->is_reader ||
+	    (tree_dir_of(t, ino) != t->dirs[TREE_KEYS] &&
+	     tree_dir_of(t, ino) != t->dirs[TREE_ATTEMPT]))
+		return;
+	record_activity(t, tree_node(t, ino).id);
+	restart_timer(t, RULE_RECOVER_AFTER, tree_node(t, ino).id);
 }
 
 uint64_t abandoned_tick(struct tree *t, uint64_t now_ms)

@@ -204,6 +204,11 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 				: (uint32_t)least(due_ms - now_ms, UINT32_MAX);
 }
 
+bool tree_has_listener(const struct tree *t)
+{
+	return t->has_had_taker || tree_is_looked_up(t, RING_TOP, TREE_RECOVER);
+}
+
 void tree_count_idle_worker(struct tree *t, int n)
 {
 	bool had_workers = t->n_waiting > 0;

@@ -101,10 +101,10 @@ static void test_ctl(void)
 	ok("each look-up of ctl has a node of its own, and the same number");
 }
 
-static unsigned workers_when_open(struct rig *r, uint32_t uid)
+static unsigned workers_when_open(struct rig *r, uint32_t uid, uint32_t flags)
 {
 	r->uid = uid;
-	check_int(rig_opendir(r, r->dirs[RECOVER]), 0);
+	check_int(rig_opendir_with(r, r->dirs[RECOVER], flags), 0);
 	unsigned n = r->tree->n_waiting;
 
 	rig_release(r, &r->file, FUSE_RELEASEDIR);
@@ -116,8 +116,9 @@ static void test_idle_stranger(void)
 {
 	struct rig *r = rig_create_ready();
 
-	check_int(workers_when_open(r, RIG_OWNER), 1);
-	check_int(workers_when_open(r, 2000), 0);
+	check_int(workers_when_open(r, RIG_OWNER, O_RDONLY), 1);
+	check_int(workers_when_open(r, RIG_OWNER, O_RDONLY | O_DIRECTORY), 0);
+	check_int(workers_when_open(r, 2000, O_RDONLY), 0);
 	rig_destroy(r);
 	ok("a stranger who has recover open is no worker, and gets no work "
 	   "sent "

@@ -114,11 +114,16 @@ static inline int rig_open(struct rig *r, uint64_t ino, uint32_t flags)
 	return rig_send(r);
 }
 
-static inline int rig_opendir(struct rig *r, uint64_t ino)
+static inline int rig_opendir_with(struct rig *r, uint64_t ino, uint32_t flags)
 {
-	struct fuse_open_in in = {.flags = O_RDONLY | O_DIRECTORY};
+	struct fuse_open_in in = {.flags = flags};
 
 	return rig_ask(r, FUSE_OPENDIR, ino, &in, sizeof(in), NULL);
+}
+
+static inline int rig_opendir(struct rig *r, uint64_t ino)
+{
+	return rig_opendir_with(r, ino, O_RDONLY | O_DIRECTORY);
 }
 
 static inline int rig_read_at(struct rig *r, const struct rig_file *f,
