@@ -279,6 +279,16 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 NULL,
 		 "This node cannot send inotify events. Look for the cause in "
 		 "'status/log'. Remove it, or restart the daemon."},
+	[HEALTH_KEYS_UNATTENDED] =
+		{"keys_unattended", HEALTH_WARNING, HEALTH_OF_NODE,
+		 "unattended_reason", NULL,
+		 "A key in this node's 'owned/' has no worker or lock, and has "
+		 "not been written or touched for a long time. If its program "
+		 "has died, run 'mv owned/KEY recover/' in the mount or the "
+		 "queue's directory; '--recover-after' does that "
+		 "automatically. If keys are kept on purpose, run 'ringfs "
+		 "queue QUEUE unattended=none', or set a longer time. For the "
+		 "top level, QUEUE is '/'."},
 	[HEALTH_MEMORY_FULL] =
 		{"memory_full", HEALTH_WARNING, HEALTH_OF_CLUSTER,
 		 "memory_reason", NULL,

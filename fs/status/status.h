@@ -10,6 +10,7 @@
 
 #include "fs/status/facts.h"
 #include "fs/status/health_log.h"
+#include "fs/status/unattended.h"
 
 struct gossip_id;
 struct peer;
@@ -26,6 +27,7 @@ struct status {
 	struct rates rates;
 	struct cron cron;
 	struct overdue overdue;
+	struct unattended unattended;
 	uint64_t renew_ms;	 /* when the cron jobs are next looked at */
 	struct trend memory;	 /* that is pinned */
 	bool events_owed;	 /* a change has not been announced yet */

@@ -167,7 +167,8 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 					    "events_reason",
 					    "bootstrap_reason",
 					    "replica_reason",
-					    "age_reason"};
+					    "age_reason",
+					    "unattended_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);

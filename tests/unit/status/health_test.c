@@ -71,6 +71,19 @@ static void set_overdue(bool is_fault)
 	f.overdue = &keys;
 }
 
+static void set_unattended(bool is_fault)
+{
+	static const struct ring_queue top = {.id = RING_TOP, .name = ""};
+	static union {
+		struct ring_key key;
+		char room[sizeof(struct ring_key) + 2];
+	} idle;
+
+	idle.key.name[0] = 'k';
+	f.unattended[0] = (struct facts_idle_key){&idle.key, &top, 3600};
+	f.n_unattended = is_fault;
+}
+
 static void set_memory(bool is_fault)
 {
 	static const struct ring_queue top = {.id = RING_TOP, .name = ""};
@@ -144,6 +157,9 @@ static void set_case(enum health_condition c, bool is_fault)
 	case HEALTH_NO_EVENTS:
 		f.herald.pid = 0; /* it is being replaced */
 		f.herald.is_failing = is_fault;
+		break;
+	case HEALTH_KEYS_UNATTENDED:
+		set_unattended(is_fault);
 		break;
 	case HEALTH_MEMORY_FULL:
 		set_memory(is_fault);
