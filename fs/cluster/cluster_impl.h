@@ -26,6 +26,8 @@ struct cluster {
 	bool is_full;		/* as published */
 	uint32_t n_workers;	/* as published */
 	uint64_t workers_ms;	/* when a new number is published; 0: none */
+	bool has_listener;	/* as published */
+	uint64_t listener_ms;	/* when that is published; 0: not planned */
 	uint64_t say_ms;	/* earliest time of the next cluster_say() */
 	int64_t origin_ms;	/* of the clock, as published; 0: none yet */
 	uint64_t clock_epoch;	/* published with origin_ms */
