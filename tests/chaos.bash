@@ -153,7 +153,7 @@ plan() {
 		else if (i < 26) add(at, between(1000, 5000), "delay " between(1000, 60000))
 		else if (i < 27) add(at, 0, "herald " someone())
 		else if (i < 28) add(at, between(500, 5000), "freeze " someone())
-		else if (i < 30) add(at, between(500, 6000), "late " someone())
+		else if (i < 30) add(at, between(500, 4000), "late " someone())
 		else if (i < 31) add(at, between(100, 3000), "all")
 		else if (i < 32) add(at, between(1000, 5000), "copy " between(50, 500))
 		else if (i < 33) {
@@ -262,7 +262,7 @@ watch_node() { # K
 
 launch() { # K [still]: with its state, if any; still: its mount may still exist
 	local k=$1 args=()
-	[ -n "${2-}" ] || detach "$(mnt "n$k")"
+	[ -n "${2-}" ] || keeps_mount "n$k" || detach "$(mnt "n$k")"
 	copy_records "$k"
 	mapfile -t args < <(join_args "$k")
 	ON="nsenter --net=/run/netns/$(host_ns "$k")" BIND=$(addr "$k") \
@@ -738,7 +738,7 @@ finish() {
 	((${#RUNS[@]} == 0)) || kill -KILL "${RUNS[@]}" 2>/dev/null
 	siege_ends
 	end_last_events "${!LAST_EVENT_WATCHERS[@]}"
-	stop_nodes || rc=1
+	unmount_nodes || rc=1
 	hosts_gone
 	# An old herald tells the other nodes for ten seconds of its daemon's end.
 	for pid in "${HERALDS[@]}"; do wait_for 15 gone "$pid"; done

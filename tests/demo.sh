@@ -168,7 +168,7 @@ mapfile -t ports < <(free_ports)
 for k in 1 2 3; do configure $k; done
 
 say "Three nodes, all on this machine, mount one ring."
-run 'for n in n1 n2 n3; do ringfs mount --persistent --config $n.conf $n; done'
+run 'for n in n1 n2 n3; do ringfs mount --config $n.conf $n; done'
 wait_for 10 "three voters" grep -qx 'voters 3' "$D/n1/status/quorum"
 
 say "n3 claims four orders and records its progress. Nobody else can claim them."
@@ -191,7 +191,7 @@ say "All four orders were finished $took ms later."
 run 'ringfs ring -m n1'
 
 say "n3 is back. Now a batch: the same command on each node."
-run 'ringfs mount --persistent --config n3.conf n3'
+run 'ringfs mount --config n3.conf n3'
 for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -j1 -k -- square > $id.out"; done
 wait_for 20 "n3 works on the batch" n3_has_a_result
 

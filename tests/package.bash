@@ -171,7 +171,8 @@ on n2 "a ring that is stopped stays so, and its services wait" '
 	systemctl stop ringfs
 	until [ "$(tries)" -ge 2 ]; do sleep 0.1; done
 	[ "$(systemctl is-active ringfs)" = inactive ]
-	[ -z "$(grep " /srv/ring " /proc/mounts)" ]
+	df /srv/ring
+	ls /srv/ring 2>&1 | grep "not connected"
 	systemctl start ringfs
 	until systemctl is-active ringfs-serve@where; do sleep 0.1; done'
 on n2 "one command gives a queue a worker that is not root" '
@@ -215,9 +216,7 @@ on n1 "an upgrade interrupts nobody" '
 	[ "/proc/$(cat /var/lib/ringfs/lock)/exe" -ef /usr/bin/ringfs ]
 	while [ -n "$(ls /srv/ring/keys)" ]; do sleep 0.1; done
 	[ "$pids" = "$(systemctl show -P MainPID ringfs ringfs-work@convert)" ]'
-on n1 "a persistent mount outlives a crash, and a restart of the service" '
-	echo "persistent = yes" >>/etc/ringfs.conf
-	systemctl restart ringfs
+on n1 "the mount outlives a crash, and a restart of the service" '
 	holder=$(systemctl show -P MainPID ringfs-holder)
 	[ "$holder" != 0 ]
 	cd /srv/ring/keys

@@ -342,8 +342,8 @@ stage_other_bats() {
 	{
 		part "build plain" one build CC=gcc plain &&
 			TMPDIR=$MEMORY part "plain bats" tap real_tests build/plain "$CPUS" +plain
-		PERSISTENT=1 TMPDIR=$MEMORY part "persistent bats" tap \
-			real_tests build "$CPUS" +persistent
+		PERSISTENT=no TMPDIR=$MEMORY part "not-persistent bats" tap \
+			real_tests build "$CPUS" +not-persistent
 		SHARED_COMMITS=no TMPDIR=$MEMORY part "separate bats" tap \
 			real_tests build "$CPUS" +separate
 	} &

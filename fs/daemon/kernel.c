@@ -40,7 +40,7 @@ int kernel_check(char errmsg[RING_ERRMSG_SIZE])
 	    is_under_valgrind())
 		return 0;
 	snprintf(errmsg, RING_ERRMSG_SIZE,
-		 "ringfs needs Linux 5.3 or later, and a container must allow "
+		 "ringfs needs Linux 5.14 or later, and a container must allow "
 		 "its system calls: pidfd_open: %s",
 		 strerror(errno));
 	return EX_CONFIG;

@@ -155,8 +155,7 @@ static int get_attributes(const struct fuse_in_header *in, struct text *out)
 
 static int get_statfs(struct text *out)
 {
-	const struct fuse_statfs_out reply = {
-		.st = {.bsize = 4096, .namelen = NAME_MAX}};
+	const struct fuse_statfs_out reply = raw_empty_statfs();
 
 	text_add(out, (const char *)&reply, sizeof(reply));
 	return 0;

@@ -62,7 +62,7 @@ spec:
                 [ -s $state/key ] && { [ -e $state/wal ] || [ -e $state/rejoin ] ||
                   grep -qs '^cluster 0*[1-9a-f]' $state/identity; } ||
                   install -m 600 /key/key $state/key
-                ringfs mount -f --group 7400 --persistent --elastic \
+                ringfs mount -f --group 7400 --elastic \
                   --new --expect 3 --join ringfs:7400 /srv/ring &
                 wait $!
                 status=$?

@@ -121,7 +121,7 @@ start_ring() { # N
 }
 
 stop_ring() {
-	must stop_nodes
+	must unmount_nodes
 	rm -rf "${D:?}"/[mnos][0-9]*
 }
 
@@ -219,7 +219,6 @@ lose_cut() { split "${1#n}" "$(siblings "$1" | tr -d n | tr '\n' ' ')"; }
 # A clean restart ends the node's streak of crashes. Otherwise it would soon count as
 # flapping, and have no share of the keys when it is killed again.
 regain_kill() {
-	detach "$(mnt "n$1")"
 	back "$1" && stop_node "n$1" && back "$1"
 }
 

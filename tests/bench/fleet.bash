@@ -194,7 +194,7 @@ lose_many() {
 		claim_on "c$N_FLEET-$k" "lost-$k-" 4
 	done
 	last_create $((4 * N_KILLED)) recover kill_all "${lost[@]}"
-	for k in "${lost[@]}"; do detach "$(mnt "$k")"; done
+	for k in "${lost[@]}"; do detach_now "$(mnt "$k")"; done
 	names=$(find "$D/c$N_FLEET"-*/mnt/recover -name 'lost-*' -printf '%f\n')
 	[ "$(wc -l <<<"$names") $(sort -u <<<"$names" | wc -l)" = \
 		"$((4 * N_KILLED)) $((4 * N_KILLED))" ] ||
@@ -212,6 +212,6 @@ fleet() {
 	spread
 	compare_jobs
 	lose_many
-	must stop_nodes
+	must unmount_nodes
 	rm -rf "${D:?}"/c*-* "$D/spent" "$FLEET_STATES"
 }

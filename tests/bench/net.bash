@@ -26,19 +26,18 @@ declare -A PID RESULT
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 
 stop_all() {
-	local k
+	local k m
 	for k in "${!PID[@]}"; do kill "${PID[$k]}" 2>/dev/null; done
 	for k in "${!PID[@]}"; do wait "${PID[$k]}" 2>/dev/null; done
 	PID=()
-}
-
-clean_up() {
-	local m
-	stop_all
-	hosts_gone
 	for m in "$BATS_TEST_TMPDIR"/*/mnt; do
 		! grep -q " $m " /proc/self/mounts || fusermount3 -uz "$m"
 	done
+}
+
+clean_up() {
+	stop_all
+	hosts_gone
 	rm -rf "$BATS_TEST_TMPDIR"
 }
 trap clean_up EXIT

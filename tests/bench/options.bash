@@ -1,29 +1,27 @@
 # SPDX-License-Identifier: MIT
-# What --persistent and --recover-after cost, and how soon they recover a key, for
+# What a persistent mount and --recover-after cost, and how soon they recover a key, for
 # cluster.bash.
 # shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
 N_RECOVERIES=${N_RECOVERIES:-5}
 
 stop_options() {
-	local dir
-	must stop_nodes
-	for dir in $(mounts); do must ringfs umount "$dir"; done
+	must unmount_nodes
 	rm -rf "${D:?}"/[npr][123]
 }
 
 # Three clusters run side by side.
 claims_with_options() {
 	local i prefix
-	start_beside n
-	start_beside p --persistent
+	start_beside n -o persistent=no
+	start_beside p
 	start_beside r --recover-after 1h
 	for ((i = 0; i < 21; i++)); do
 		for prefix in n p r; do
 			sample $prefix "$(claim_and_finish "$(follower_beside $prefix)" 100)"
 		done
 	done
-	versus "claim and finish on a follower, with --persistent" p n us "without" "<=1.1"
-	versus "the same with --recover-after" r n us "without" "<=1.1"
+	versus "claim and finish on a follower, with a persistent mount" p n us "without" "<=1.1"
+	versus "the same with --recover-after" r p us "without" "<=1.1"
 	stop_options
 }
 
@@ -59,8 +57,7 @@ killed_applications() {
 restart_daemon() { # ID KEY [OPTION...]
 	must touch "$(mnt "$1")/keys/$2"
 	sleep 0.3
-	kill_node "$1"
-	(($# > 2)) || detach "$(mnt "$1")"
+	crash_node "$1"
 	sleep "0.$((RANDOM % 9 + 1))" # not in step with the script's own pauses
 	until_stamp "restart $1" launch_node "$1" "${@:3}"
 	must wait_for 10 test ! -e "$(mnt "$1")/keys/$2"
@@ -68,17 +65,17 @@ restart_daemon() { # ID KEY [OPTION...]
 
 restarted_daemons() {
 	local i id
-	must start_node n1
-	must start_node p1 --persistent
+	must start_node n1 -o persistent=no
+	must start_node p1
 	for id in n1 p1; do
 		start_script $SCRIPT "$(mnt $id)" bash -c "$STAMP" "$D/stamps"
 	done
 	for ((i = 0; i < N_RECOVERIES; i++)); do
-		restart_daemon p1 "k$i" --persistent
-		restart_daemon n1 "k$i"
+		restart_daemon p1 "k$i"
+		restart_daemon n1 "k$i" -o persistent=no
 	done
 	stop_scripts
-	versus "from a daemon restart to that handler, one node with --persistent" \
+	versus "from a daemon restart to that handler, one node with a persistent mount" \
 		"restart p1" "restart n1" ms "a node without it"
 	stop_options
 }

@@ -171,6 +171,7 @@ kill_node() { # NUMBER
 	kill -KILL "${PEERS[$1]}"
 	wait "${PEERS[$1]}" 2>/dev/null
 	unset "PEERS[$1]"
+	fusermount3 -uz "$D/mnt$1"
 	until (($(keys_of "n$1") == 0)); do sleep 0.2; done
 }
 

@@ -55,7 +55,7 @@ work() {
 	echo "  $took s for $N_WORK keys of $each ms; best possible $best s"
 	kill "${CREW[@]}"
 	wait "${CREW[@]}"
-	must stop_nodes
+	must unmount_nodes
 	rm -rf "${D:?}"/w[123]
 }
 

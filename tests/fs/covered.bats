@@ -19,13 +19,20 @@ cover() {
 	: >a/mnt/foreign
 }
 
+# Unlike SIGTERM, this makes the daemon unmount.
+interrupt() {
+	kill -INT "$(pid_of a)"
+	exits_with 0 "$(pid_of a)"
+	rm a.pid
+}
+
 @test "a stopping daemon leaves a filesystem that covers its mount, and can start again" {
 	cover
-	stop_node a
+	interrupt
 	[ -e a/mnt/foreign ]
 	umount a/mnt
 	start_node a
-	stop_node a
+	interrupt
 	run ! is_mounted "$PWD/a/mnt"
 }
 
@@ -33,7 +40,7 @@ cover() {
 	umount -l a/mnt
 	cover
 	ringfs upgrade -m box
-	stop_node a
+	interrupt
 	[ -e a/mnt/foreign ]
 }
 
@@ -43,6 +50,6 @@ cover() {
 	grep -q ^no_events box/status/health
 	umount -l a/mnt
 	wait_for 20 eval '! grep -q ^no_events box/status/health'
-	stop_node a
+	interrupt
 	run ! is_mounted "$PWD/a/mnt"
 }

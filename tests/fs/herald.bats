@@ -296,7 +296,7 @@ announced() {
 	once_each parked CREATE <<<k
 }
 
-@test "UNMOUNT and IGNORED: at umount, and when the daemon is killed" {
+@test "UNMOUNT and IGNORED: at umount, and with persistent=no when the daemon is killed" {
 	local dirs=(keys owned recover release parked submit peers status)
 	watch "${dirs[@]}"
 	ringfs umount "$M"
@@ -305,7 +305,7 @@ announced() {
 		wait_for 10 heard "$d" IGNORED
 	done
 	wait "$(pid_of a)"
-	start_node a
+	start_node a -o persistent=no
 	watch "${dirs[@]}"
 	kill_node a
 	for d in "${dirs[@]}"; do wait_for 10 heard "$d" IGNORED; done

@@ -227,14 +227,14 @@ ends_soon() { # PID SIGNAL
 }
 
 # Starts a node that sees a kernel which aborts slow requests: in a mount
-# namespace of its own, the settings are replaced.
+# namespace of its own, the settings are replaced. Nobody could unmount there later.
 start_impatient() { # DEFAULT MOST, both in seconds
 	mkdir -p b/mnt settings/fuse
 	echo "$1" >settings/fuse/default_request_timeout
 	echo "$2" >settings/fuse/max_request_timeout
 	spawn unshare --mount --propagation private sh -c '
 		mount --bind settings /proc/sys/fs && exec "$@"' - \
-		"$RINGFS_BIN" mount -f --state "$PWD/b/state" --name b \
+		"$RINGFS_BIN" mount -f -o persistent=no --state "$PWD/b/state" --name b \
 		--bind 127.0.0.1:0 "$PWD/b/mnt" </dev/null >>"$(log_of b)" 2>&1
 	echo $! >b.pid
 	wait_for 10 inside grep -qx ready b/mnt/status/state

@@ -94,8 +94,8 @@ all_threads_use() { # LOG
 	wait_for 10 all_threads_use "$S/log"
 }
 
-@test "TERM unmounts and ends with status 0, and so does INT" {
-	start_node a
+@test "with persistent=no, TERM unmounts and ends with status 0, and INT always does" {
+	start_node a -o persistent=no
 	stop_node a
 	run -0 mounts
 	output_is <<<""
@@ -103,6 +103,7 @@ all_threads_use() { # LOG
 	kill -INT "$(pid_of a)"
 	wait "$(pid_of a)"
 	rm "$BATS_TEST_TMPDIR/a.pid"
+	run -1 is_mounted "$M"
 }
 
 @test "HUP reopens the log, and ends the mount only if its terminal is gone" {
@@ -125,8 +126,8 @@ all_threads_use() { # LOG
 	run -1 is_mounted "$M"
 }
 
-@test "TERM ends a mount that is in use, and open files then answer with an error" {
-	start_node a
+@test "with persistent=no, TERM ends a mount that is in use" {
+	start_node a -o persistent=no
 	touch "$M/keys/k"
 	spawn bash -c 'cd "$1"/keys && exec 5<k && read -rt 20 <>"$2"' - \
 		"$M" "$BATS_TEST_TMPDIR/watchdog"
@@ -189,7 +190,7 @@ all_threads_use() { # LOG
 
 @test "files that were written while a node was down do not keep it down" {
 	one_node
-	stop_node a
+	unmount_node a
 	mkdir -p "$M/submit" "$M/../other/submit"
 	echo lost >"$M/submit/k"
 	refuses 78 empty -- -f --state "$M/../state" "$M/../other"
@@ -197,7 +198,7 @@ all_threads_use() { # LOG
 	start_node a
 	grep 'warning.*hidden' "$(log_of a)"
 	[ -z "$(ls "$M/keys")" ]
-	stop_node a
+	unmount_node a
 	[ "$(cat "$M/submit/k")" = lost ]
 }
 
@@ -214,7 +215,7 @@ all_threads_use() { # LOG
 }
 
 @test "the next start detaches a dead mount" {
-	start_node a
+	start_node a -o persistent=no
 	touch "$M/keys/k"
 	herald=$(herald_of a)
 	kill -KILL "$herald" # it would detach the mount, and may be restarted
@@ -224,15 +225,15 @@ all_threads_use() { # LOG
 	[ "$(mounts | wc -l)" = 1 ]
 }
 
-@test "after kill -9 the herald detaches the dead mount" {
-	start_node a
+@test "with persistent=no, the herald detaches the dead mount after kill -9" {
+	start_node a -o persistent=no
 	kill_node a
 	wait_for 5 eval "! is_mounted '$M'"
 }
 
-@test "a daemon that is killed as soon as it has mounted leaves no dead mount, either" {
+@test "with persistent=no, a daemon that is killed as soon as it has mounted leaves no dead mount" {
 	local pid table=
-	launch_node a
+	launch_node a -o persistent=no
 	pid=$(pid_of a)
 	until [[ $table == *" $M "* ]]; do # is_mounted would take too long
 		read -rd '' table </proc/self/mountinfo || true

@@ -5,14 +5,19 @@
 load ../helper
 load ../gossip/members
 
-# Two stopped voters with one job. The arguments are for a.
+# Two stopped voters with one job.
 stopped_pair() {
-	one_node "$@"
+	one_node
 	join_node b a
 	wait_for 10 grep -x 'voters 2' a/mnt/status/quorum
 	ringfs submit --queue q job
 	A=$(address a) B=$(address b)
 	stop_nodes
+}
+
+unmounted_pair() {
+	stopped_pair
+	detach_kept_mounts
 }
 
 is_waiting() { # ID
@@ -24,7 +29,7 @@ status_says() { # TEXT
 }
 
 @test "--no-wait shows no empty queue before the quorum, and then serves on the same mount" {
-	stopped_pair
+	unmounted_pair
 	BIND=$A launch_node a --no-wait
 	is_waiting a
 	device=$(stat -c %d "$M")
@@ -56,7 +61,7 @@ status_says() { # TEXT
 	one_node
 	A=$(address a)
 	stop_node a
-	launch_node b --no-wait --persistent --join "$A" --key-file a/state/key
+	launch_node b --no-wait --join "$A" --key-file a/state/key
 	is_waiting b
 	grep -F "$A" b/mnt/status/reason
 	BIND=$A start_node a
@@ -65,21 +70,21 @@ status_says() { # TEXT
 	thread=$(grep -lx ringfs-log "/proc/$(pid_of b)"/task/*/comm)
 	[ -z "$(find "${thread%comm}fd" -lname /dev/fuse)" ]
 	stop_node b
-	start_node b --no-wait --persistent --key-file a/state/key
+	start_node b --no-wait --key-file a/state/key
 	grep 'adopted the mount' "$(log_of b)"
 	ringfs umount b/mnt
 }
 
-@test "umount, SIGTERM and SIGKILL each remove a mount that is waiting for its cluster" {
-	stopped_pair
+@test "umount and SIGTERM remove a mount that is waiting for its cluster, and so does SIGKILL with persistent=no" {
+	unmounted_pair
 	ringfs mount --no-wait --name a --state a/state --bind "$A" "$M"
 	run -78 ringfs mount --state other --bind 127.0.0.1:0 "$M"
 	ringfs umount "$M"
-	launch_node a --no-wait --persistent
+	launch_node a --no-wait
 	is_waiting a
 	stop_node a
 	run ! is_mounted "$M"
-	launch_node a --no-wait
+	launch_node a --no-wait -o persistent=no
 	is_waiting a
 	kill_node a
 	wait_for 10 status_says 'no ringfs is mounted'
@@ -114,10 +119,10 @@ status_says() { # TEXT
 
 @test "a rejected node reports the reason through its persistent mount, and umount stops it" {
 	one_node
-	join_node b a --client --persistent
+	join_node b a --client
 	A=$(address a)
 	stop_nodes
-	ringfs mount --no-wait --persistent --join "$A" --key-file a/state/key \
+	ringfs mount --no-wait --join "$A" --key-file a/state/key \
 		--name c --state state --bind 127.0.0.1:0 --vnodes 16 b/mnt
 	pid=$(<state/lock)
 	BIND=$A start_node a
@@ -131,7 +136,7 @@ status_says() { # TEXT
 	for id in b c; do join_node $id a; done
 	for id in a b; do wait_for 10 grep -x 'tolerates 1' $id/mnt/status/quorum; done
 	A=$(address a) B=$(address b)
-	stop_nodes
+	unmount_nodes
 	BIND=$A launch_node a --no-wait
 	BIND=$B start_node b
 	started a
@@ -140,9 +145,9 @@ status_says() { # TEXT
 }
 
 @test "without --no-wait, status distinguishes a waiting daemon from a dead one" {
-	stopped_pair --persistent
+	stopped_pair
 	status_says 'the daemon is dead'
-	launch_node a --persistent
+	launch_node a
 	wait_for 10 status_says 'the daemon is still starting: .'
 	run -69 ringfs list
 	says 'the daemon is still starting: '
@@ -152,7 +157,7 @@ status_says() { # TEXT
 }
 
 @test "status names a different secret key as the reason for waiting" {
-	stopped_pair
+	unmounted_pair
 	rm b/state/key
 	ringfs keygen b/state/key
 	BIND=$A launch_node a --no-wait
@@ -167,9 +172,9 @@ check_says() { # TEXT
 }
 
 @test "status --check says on standard output why a daemon does not serve" {
-	stopped_pair --persistent
+	stopped_pair
 	check_says 'the daemon is dead'
-	BIND=$A launch_node a --persistent
+	BIND=$A launch_node a
 	wait_for 20 check_says 'the daemon is still starting: .'
 	rm b/state/key
 	ringfs keygen b/state/key
@@ -178,11 +183,11 @@ check_says() { # TEXT
 	detach_now "$M"
 }
 
-script_waits_for_quorum() { # ARG...: for a
+script_waits_for_quorum() { # unmounted_pair | stopped_pair
 	need inotifywait getfattr pgrep
-	stopped_pair "$@"
-	BIND=$A launch_node a --no-wait "$@"
-	[ $# != 0 ] || is_waiting a
+	$1
+	BIND=$A launch_node a --no-wait
+	[ "$1" = stopped_pair ] || is_waiting a
 	spawn "$ROOT/man/examples/recover.sh" "$M/queues/q" touch
 	local script=$!
 	wait_for 10 pgrep -P $script -x sleep
@@ -195,10 +200,9 @@ script_waits_for_quorum() { # ARG...: for a
 }
 
 @test "recover.sh waits for the quorum after --no-wait" {
-	script_waits_for_quorum
+	script_waits_for_quorum unmounted_pair
 }
 
-@test "recover.sh waits for the quorum after --no-wait on a persistent mount" {
-	script_waits_for_quorum --persistent
-	ringfs umount "$M"
+@test "recover.sh waits for the quorum after --no-wait on the mount of an earlier daemon" {
+	script_waits_for_quorum stopped_pair
 }

@@ -205,7 +205,7 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 }
 
 @test "a key is parked when it was given back max_attempts times" {
-	stop_node a
+	unmount_node a
 	rm -r "$BATS_TEST_TMPDIR/a"
 	start_node a --max-attempts 1
 	touch "$M/keys/k"

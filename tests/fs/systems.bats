@@ -32,9 +32,9 @@ setting() { # UNIT NAME
 	sed -n "s/^$2=//p" "$ROOT/fs/packaging/units/$1.service"
 }
 
-@test "on Linux 5.3 a change by another node raises an event, and a crash leaves no mount" {
+@test "on Linux 5.3 a change by another node raises an event, and with persistent=no a crash leaves no mount" {
 	need root inotifywait
-	ON=$OLD_KERNEL start_node a
+	ON=$OLD_KERNEL start_node a -o persistent=no
 	join_node b a
 	spawn inotifywait -m -e create --format %f "$M/keys" >events 2>watching
 	watcher=$!
@@ -64,7 +64,7 @@ setting() { # UNIT NAME
 	need root
 	RINGFS_NO_PIDFD=1 run -78 marked $OLD_KERNEL "$RINGFS_BIN" mount --state "$S" \
 		--bind 127.0.0.1:0 "$M"
-	[[ $output == *"needs Linux 5.3 or later"*pidfd_open* ]] || fail "$output"
+	[[ $output == *"needs Linux 5.14 or later"*pidfd_open* ]] || fail "$output"
 	[ ! -e "$S" ]
 }
 

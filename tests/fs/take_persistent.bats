@@ -13,7 +13,7 @@ local_setup() {
 
 @test "a killed daemon ends reads, polls and attempts, despite a restart grace" {
 	local i blocked=() polling=()
-	one_node --persistent --restart-grace 600000
+	one_node --restart-grace 600000
 	make_roots
 	for i in 0 1; do
 		submit "${ROOTS[i]}" k
@@ -31,7 +31,7 @@ local_setup() {
 		exits_with 1 "${polling[i]}"
 		[ ! -e "${ROOTS[i]}/take" ]
 	done
-	start_node a --persistent --restart-grace 600000
+	start_node a --restart-grace 600000
 	for i in 0 1; do
 		start_reader "${ROOTS[i]}" "new$i"
 		wait_for 30 has_read "new$i" k

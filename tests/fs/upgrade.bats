@@ -20,7 +20,7 @@ local_setup() {
 local_teardown() {
 	cd /
 	[ -n "${DISK-}" ] || return 0
-	stop_nodes || true # before the disk goes
+	unmount_nodes || true # before the disk goes
 	umount "$DISK" || umount -l "$DISK"
 }
 
@@ -304,9 +304,9 @@ upgrade() {
 }
 
 # The node ends between the old program and the new one.
-ends_during() { # STATUS COMMAND
+ends_during() { # STATUS COMMAND [OPTION...]
 	local rc=0
-	one_node
+	one_node "${@:3}"
 	cat >other <<-EOT
 		#!/bin/sh
 		[ "\$2" = --check ] || $2
@@ -318,15 +318,26 @@ ends_during() { # STATUS COMMAND
 	wait "$(pid_of a)" || rc=$?
 	((rc == $1)) || fail "exit status $rc"
 	rm a.pid
-	! is_mounted "$M"
 }
 
-@test "a node that is stopped during it is unmounted" {
+@test "a node that is stopped during it keeps its mount" {
 	ends_during 0 "kill \$\$"
+	df "$M" | grep -F "$M"
 }
 
-@test "a node that cannot start again after all is unmounted" {
-	ends_during 78 "rm $PWD/a/state/key"
+@test "with persistent=no, a node that is stopped during it is unmounted" {
+	ends_during 0 "kill \$\$" -o persistent=no
+	run ! is_mounted "$M"
+}
+
+@test "a node that is interrupted during it is unmounted" {
+	ends_during 0 "kill -INT \$\$"
+	run ! is_mounted "$M"
+}
+
+@test "with persistent=no, a node that cannot start again after all is unmounted" {
+	ends_during 78 "rm $PWD/a/state/key" -o persistent=no
+	run ! is_mounted "$M"
 }
 
 @test "a daemon that is killed after it is replaced as ever" {

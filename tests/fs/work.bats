@@ -178,7 +178,7 @@ STUBBORN='trap "" TERM; echo "$1" >>"$RAN"; while :; do read -rt 9 _ <>"$GO"; do
 }
 
 @test "the ring's own max-attempts also parks, with a message" {
-	stop_node a
+	unmount_node a
 	rm -r "$BATS_TEST_TMPDIR/a"
 	start_node a --max-attempts 1
 	submit k

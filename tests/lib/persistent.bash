@@ -22,7 +22,7 @@ has_holder_but() { # PID: another holder has the mount
 # Start node a as a container would. End it with kill_node.
 start_in_pid_namespace() {
 	: >"$(log_of a)"
-	ON='unshare --pid --mount-proc --kill-child' launch_node a --persistent
+	ON='unshare --pid --mount-proc --kill-child' launch_node a
 	wait_for 20 grep -q 'serves the ring' "$(log_of a)"
 }
 

@@ -126,6 +126,6 @@ nothing_is_set_aside() {
 	is_whole precious
 	[ "$(echo n3/state/damaged-*)" = n3/state/damaged-1 ]
 	[ "$(grep -c 'repaired the state' log/n3)" = 1 ]
-	stop_node n3
+	unmount_node n3
 	umount n3/state
 }

@@ -249,7 +249,7 @@ start_daemon() {
 	on 8 sh -c "podman run -d --name daemon --hostname daemon --network none \
 		$(advice '--device ') $(advice '-v /srv:/srv:rshared') $(advice '--pid ') \
 		$(advice '-v /run/ringfs') -v state:/var/lib/ringfs \
-		ringfs:local mount -f --allow-other --persistent --bind 127.0.0.1:7400 /srv/ring"
+		ringfs:local mount -f --allow-other --bind 127.0.0.1:7400 /srv/ring"
 	eventually on 8 grep -x ready /srv/ring/status/state
 }
 
@@ -258,7 +258,7 @@ early_container_gets_mount() {
 	on 8 mkdir /srv/ring
 	start_application early "$(advice '-v /srv:/srv:rslave')"
 	start_application wrong '-v /srv/ring:/srv/ring'
-	on 8 "$D/src/built/ringfs-static" mount --allow-other --persistent \
+	on 8 "$D/src/built/ringfs-static" mount --allow-other \
 		--state /var/lib/ringfs --bind 127.0.0.1:7400 /srv/ring
 	inside early 'touch /srv/ring/keys/k'
 	on 8 rm /srv/ring/owned/k

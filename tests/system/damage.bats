@@ -170,7 +170,6 @@ sweep() { # N STOP: damages the last of N nodes, after the function STOP has end
 }
 
 @test "with the recommended options, one of three nodes needs no command" {
-	export PERSISTENT=1
 	RECOMMENDED=1 sweep 3 crash_node
 }
 

@@ -68,7 +68,7 @@ reclaim() {
 local_teardown() {
 	local dir
 	[ -e cgroups ] || return 0
-	stop_nodes
+	unmount_nodes
 	[ ! -e disk.img ] || umount -l c/state
 	for dir in $(sort -u cgroups); do retry_on EBUSY,ENOTEMPTY rmdir "$dir"; done
 }

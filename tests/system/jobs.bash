@@ -348,7 +348,7 @@ clean_up() {
 	trap - EXIT
 	touch enough
 	kill "${LOOPS[@]}" "$PRODUCER" 2>/dev/null
-	stop_nodes || failed=1
+	unmount_nodes || failed=1
 	hosts_gone
 	nothing_left || failed=1
 	logs_are_clean || failed=1

@@ -21,8 +21,8 @@ write_table() {
 	printf 'load ../../tests/%s\n' helper lib/batch cli/run/overlap
 	for way in "${WAYS[@]}"; do
 		for grace in "${GRACES[@]}"; do
-			for persistent in '' ' --persistent'; do
-				[[ $way != *holders* || -n $persistent ]] || continue
+			for persistent in '' ' -o persistent=no'; do
+				[[ $way != *holders* || -z $persistent ]] || continue
 				options="--restart-grace $grace$persistent"
 				printf '@test "%s" {\n\tcheck_no_overlap "%s" %s\n}\n' \
 					"$way: $options" "$way" "$options"

@@ -13,12 +13,11 @@ load ../lib/transcript
 local_setup() {
 	need fuse inotifywait getfattr
 	cd "$BATS_TEST_TMPDIR" || return
-	MEMBER_ARGS=(--persistent)
 }
 
 restart_member() { # K
 	kill_node "n$1"
-	back "$1" --persistent
+	back "$1"
 }
 
 # The guide's order.sh stops before it ships, until the file KEY.go exists.
@@ -93,7 +92,7 @@ write_order_script() {
 		wait_for 20 gone "$WORKER"
 		wait_for 20 gone "$first"
 		heal
-		[ $lost = application ] || back 3 --persistent
+		[ $lost = application ] || back 3
 	done
 	[ -z "$(names n1 keys)" ]
 }
@@ -146,7 +145,7 @@ offers() { # ID N
 	kill_node n3
 	kill $waiter
 	wait_for 10 gone $waiter
-	back 3 --persistent
+	back 3
 	spawn sh -c 'exec sleep 600 <n2/mnt/recover'
 	insist ringfs submit -m n1/mnt key-{13..24}
 	wait_for 20 offers n2 24
@@ -155,7 +154,7 @@ offers() { # ID N
 # With this lease, polling it would not notice the restart.
 @test "work, once and lead stop their commands, however fast the daemon is back" {
 	for verb in 'work' 'once job' 'lead name'; do
-		one_node --persistent --lease 60s
+		one_node --lease 60s
 		[ "$verb" != work ] || offer k
 		rm -f pid
 		# shellcheck disable=SC2086 # two words
@@ -163,7 +162,7 @@ offers() { # ID N
 		subcommand=$!
 		wait_for 10 test -e pid
 		kill_node a
-		start_node a --persistent --lease 60s
+		start_node a --lease 60s
 		wait_for 10 gone "$(<pid)"
 		wait_for 10 gone $subcommand
 		stop_node a
@@ -172,7 +171,7 @@ offers() { # ID N
 
 @test "with --restart-grace, a command survives restarts and keeps its path" {
 	for queue in '' q; do
-		one_node --persistent --restart-grace 60s
+		one_node --restart-grace 60s
 		dir=$M${queue:+/queues/$queue}
 		rm -f runs go
 		ringfs submit -Q "$queue" k
@@ -182,7 +181,7 @@ offers() { # ID N
 		wait_for 10 test -e runs
 		for stop in kill_node stop_node; do
 			$stop a
-			start_node a --persistent --restart-grace 60s
+			start_node a --restart-grace 60s
 			wait_for 20 test -e "$dir/owned/k"
 		done
 		wait_for 10 sh -c 'test -e "$0/$(getfattr --only-values -n user.ring.path "$0/owned/k")"' "$dir"
@@ -196,7 +195,7 @@ offers() { # ID N
 }
 
 @test "wait and tail go on after a restart" {
-	one_node --persistent
+	one_node
 	ringfs submit -Q q k
 	echo before >>"$M/events/log"
 	spawn "$RINGFS_BIN" tail -n 1 log >tailed
@@ -205,7 +204,7 @@ offers() { # ID N
 	wait_for 10 grep -q before tailed
 	wait_for 10 sh -c 'ls -l /proc/*/fd 2>/dev/null | grep -qF "$0"' "$M/queues/q/ctl"
 	kill_node a
-	start_node a --persistent
+	start_node a
 	ringfs work -Q q --once -- true
 	echo after >>"$M/events/log"
 	exits_with 0 $waiter

@@ -24,9 +24,3 @@ load ../lib/readme
 	start_node a "${options[@]}"
 	wait_for 20 has_seen 'recover/ CREATE order'
 }
-
-@test "each mount in the README and the demo is persistent" {
-	cd "$ROOT"
-	{ tests/demo.sh --by-hand; cat tests/demo.sh; } | grep 'ringfs mount' >"$BATS_TEST_TMPDIR/mounts"
-	run -1 grep -v -e --persistent "$BATS_TEST_TMPDIR/mounts"
-}

@@ -497,7 +497,6 @@ static int check_together(const struct parse *p, struct options *o)
 		      "owns nothing";
 	if (o->is_client)
 		o->weight = 0;
-	o->shares_by_default = !is_given(p, "shared-commits");
 	/* In a file, the option may have been left from an earlier restore. If
 	 * the state is lost then, the key must keep the node from founding a
 	 * second cluster (holes 22). */

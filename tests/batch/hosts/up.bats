@@ -49,6 +49,33 @@ make_old() {
 	output_is <<</tmp/m
 }
 
+@test "up restarts a node that has crashed, on the same mount; down removes it, even if it is busy" {
+	local mount=/home/ann/.local/state/ringfs-up/n1/mnt
+	logins 1
+	ann_on 1 ringfs up
+	device=$(ann_on 1 stat -c %d $mount)
+	for next in up down; do
+		ann_on 1 sh -c "kill -KILL \$(cat $mount/../state/lock)"
+		wait_for 10 eval '! ann_on 1 ringfs status'
+		ann_on 1 ringfs $next
+		[ $next = down ] || [ "$(ann_on 1 stat -c %d $mount/keys)" = "$device" ]
+	done
+	run -1 ann_on 1 grep ringfs /proc/mounts
+	ann_on 1 ringfs up
+	ann_on 1 sh -c "cd $mount/keys && ringfs down"
+	run -1 ann_on 1 grep ringfs /proc/mounts
+	wait_for 10 eval '! ann_on 1 sh -c "grep ringfs /proc/[0-9]*/comm"'
+}
+
+@test "up fails for another ring whose daemon is dead, and starts no node" {
+	logins 1
+	ann_on 1 sh -c 'mkdir /tmp/m && ringfs mount --state /tmp/s --bind 127.0.0.1:0 /tmp/m'
+	ann_on 1 sh -c 'kill $(cat /tmp/s/lock) && flock /tmp/s/lock true'
+	run -69 ann_on 1 ringfs up
+	[[ $output == *"'/tmp/m'"*'the daemon is dead'* ]]
+	ann_on 1 test ! -e /home/ann/.local/state/ringfs-up
+}
+
 @test "a repeated up restarts stopped nodes and adds new hosts, with a shared home directory" {
 	BEFORE_SSHD=([1]='mount --bind /mnt/home /home')
 	BEFORE_SSHD[2]=${BEFORE_SSHD[1]} BEFORE_SSHD[3]=${BEFORE_SSHD[1]}

@@ -147,7 +147,8 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	batch_node --restart-grace 6s
 	on_day 1 start first once -Q q --every 1d job -- sh -c "$HOLD"
 	wait_for 10 ran 1
-	crash_node a
+	kill_node a
+	detach_now "$M"
 	kill -KILL "${PID[first]}"
 	wait_for 20 eval '[ -z "$(ours)" ]'
 	start_node a

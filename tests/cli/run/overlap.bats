@@ -15,7 +15,7 @@ load overlap
 }
 
 @test "no overlap if a daemon is killed whose herald has never seen the mount" {
-	check_no_overlap 'cover replace-herald kill' --persistent
+	check_no_overlap 'cover replace-herald kill'
 }
 
 @test "no overlap with a restart grace that is shorter than the lease" {

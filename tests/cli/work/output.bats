@@ -226,7 +226,7 @@ is_small() {
 	mount -o remount,size=200m a/state
 	run_script l 'echo kept'
 	prints kept l
-	stop_node a
+	unmount_node a
 	umount a/state
 }
 

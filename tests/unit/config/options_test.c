@@ -95,6 +95,7 @@ static void defaults(void)
 	check(!o.is_new && !o.is_client, "new, client");
 	check_int(o.log_level, LOG_LEVEL_INFO);
 	check(!o.log_json, "json");
+	check(o.is_persistent && o.shares_commits, "persistent, shared");
 	ok("missing options have the documented defaults");
 
 	unsetenv("XDG_STATE_HOME");
@@ -721,8 +722,8 @@ static void parse_changed(const struct cli_option *def,
 			  const struct options *usual)
 {
 	static const char *const values[] = {
-		"yes", "128",	"1h",	 "127.0.0.1:1", "a=b",
-		"wan", "owner", "debug", "json",	NULL};
+		"yes",	 "128",	  "1h",	  "127.0.0.1:1", "a=b", "wan",
+		"owner", "debug", "json", "no",		 NULL};
 	char word[128];
 
 	for (size_t i = 0;; i++) {
