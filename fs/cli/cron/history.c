@@ -363,8 +363,8 @@ static int read_job(struct report *r)
 
 /* Mark the job as retired. A daemon looks for the retirement marker under the slot that
  * it regards as the job's last. If the newest slot is in the future, or the period
- * has changed, older releases use that slot and later ones use r->last, so write a
- * marker for both. */
+ * has changed, that slot is r->last. The newest slot can become the last one later, so
+ * write a marker for both. */
 static int retire(const struct report *r, const struct runs *runs)
 {
 	struct slot newest = runs->all[runs->n - 1].slot;

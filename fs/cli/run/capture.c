@@ -97,7 +97,7 @@ struct captures {
 	/* Quick commands in a row, up to QUICK_SERIES. */
 	unsigned n_quick;
 	unsigned n_wide;	  /* open pipes with is_wide */
-	bool needs_short_appends; /* an old daemon or kernel gave EINVAL */
+	bool needs_short_appends; /* the kernel has split a long write */
 	/* The answer to OUTPUT_MAY_START, and when to ask again. */
 	bool is_batch;
 	enum captures_pause pause;
@@ -525,7 +525,7 @@ static void ask_may_start(struct captures *all, uint64_t now_ms)
 				     : CAPTURES_NO_PAUSE;
 	if (rc == 0 || rc == -ENOENT || all->pause != CAPTURES_NO_PAUSE)
 		all->is_batch = rc != -ENOENT;
-	else /* the daemon is gone, or of an older release */
+	else /* the daemon is gone */
 		fd_close(&all->ctl);
 	if (all->pause != CAPTURES_NO_PAUSE)
 		all->ask_ms = now_ms + PAUSE_MS;

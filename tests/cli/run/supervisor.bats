@@ -354,7 +354,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	wait_for 10 family_is_gone
 	ends 143
 	kill -CONT "$(pid_of a)"
-	wait_for 10 test -e "$M/recover/k"
+	wait_for 10 eval 'ringfs show k | grep -qx "state offered"'
 }
 
 @test "daemon shutdown stops the commands of a suspended subcommand while they can still write notes" {

@@ -69,7 +69,7 @@ ran() { # N: returns whether N commands were started
 	echo hangs >items
 	for verb in work map; do
 		: >ran
-		ringfs submit -Q $verb hangs
+		[ $verb = map ] || ringfs submit -Q $verb hangs
 		ringfs submit -Q next $verb
 		first=(work)
 		[ $verb = work ] || first=(map -a items)

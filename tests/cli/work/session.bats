@@ -10,14 +10,14 @@ load ../../ring/commands
 load ../../lib/take
 load ../../lib/session
 
-@test "work uses a session, unless it has --only" {
+@test "work uses a session, also with --only" {
 	one_node
 	submit "$M" a b
 	start_work a --only a -- sh -c "$HOLD"
 	wait_for 10 ran 1
 	start_work a -- sh -c "$HOLD"
 	wait_for 20 ran 2
-	is_held_by a recover/a
+	is_held_by a ctl
 	is_held_by b ctl
 	end_commands a b
 	stop_work
