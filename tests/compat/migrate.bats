@@ -89,7 +89,7 @@ same_as_old() { # NAME
 	keep "$1" n1
 	migrate n1
 	start_node n1
-	listing n1 | diff -u listing -
+	wait_for 20 matches_listing n1
 }
 
 @test "the migrated state of a killed node has what the old program would show" {

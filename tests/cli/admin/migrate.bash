@@ -30,6 +30,14 @@ listing() { # ID
 	EOF
 }
 
+# Compare the keys of a node with the file `listing`. A key that was taken is reserved for some
+# seconds after the restart, and is then offered with a new token.
+matches_listing() { # ID
+	# shellcheck disable=SC2016 # a program for awk
+	local masked='$NF == "restart" { $6 = "-" } 1'
+	listing "$1" | awk "$masked" | diff -u <(awk "$masked" listing) -
+}
+
 # Keep of a listing what does not depend on the order in which nodes come up.
 lasting() {
 	awk '{ print $1, $2, $3, $4, $5 == "parked" ? $6 : "" }' "$@"

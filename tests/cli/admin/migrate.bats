@@ -32,7 +32,7 @@ mount_is_refused() { # TEXT
 
 is_whole() {
 	start_node n1
-	listing n1 | diff -u listing -
+	wait_for 20 matches_listing n1
 }
 
 @test "mount leaves an old state unchanged, and advises ringfs migrate" {
