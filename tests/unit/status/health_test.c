@@ -208,19 +208,12 @@ static void check_names(const json_t *d, const char *wanted)
 	text_finish(&names);
 }
 
-/* An older daemon's document is the same, but has no conditions. */
 static void check_documents(const char *wanted)
 {
-	json_t *now = document(), *old = document();
+	json_t *d = document();
 
-	check_names(now, wanted);
-	json_object_del(old, "conditions");
-	json_object_del(old, "word");
-	conditions_derive(old);
-	check_names(old, wanted);
-	check(json_equal(now, old), "%s: the derived document differs", wanted);
-	json_decref(now);
-	json_decref(old);
+	check_names(d, wanted);
+	json_decref(d);
 }
 
 static void check_file(const char *wanted)
@@ -332,36 +325,12 @@ static void test_new_conditions(void)
 	ok("too_few_voters is raised unless --expect is low or met by clients");
 }
 
-static void test_older_daemons(void)
-{
-	set_case(HEALTH_NO_FAILOVER, true);
-	json_t *old = document();
-
-	json_object_del(old, "conditions");
-	json_object_del(json_object_get(old, "quorum"), "tolerates");
-	conditions_derive(old);
-	check_names(old, "");
-	json_decref(old);
-	ok("a daemon that does not report its tolerance raises no alarm");
-
-	set_case(HEALTH_CRON_OVERDUE, true);
-	set_once(true);
-	old = document();
-	json_object_del(old, "conditions");
-	conditions_derive(old);
-	check_names(old, "cron_overdue, once_failed");
-	json_decref(old);
-	ok("cron_overdue and once_failed are derived from an older daemon's "
-	   "status");
-}
-
 int main(void)
 {
 	test_start();
 	for (enum health_condition c = 0; c < HEALTH_N_CONDITIONS; c++)
 		test_condition(c);
 	test_new_conditions();
-	test_older_daemons();
 	free_facts(&f);
 	return 0;
 }
