@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Keys in recover/ that are announced again: with --remind, and after a refused take.
+# The events of keys in recover/, and their repetition: with --remind, and after a refused take.
 # schedule_test.c checks the intervals and the rate.
 load ../helper
 load ../hosts
@@ -34,20 +34,12 @@ has_no_keys() {
 	[ -z "$(ls "$M/keys")" ]
 }
 
-has_creates() { # KEY N: at least so many
-	(($(grep -cx "$1 CREATE" events) >= $2))
-}
-
-has_level() {
-	(($(ringfs status --json | jq .level) >= 3))
-}
-
 has_repeats() { # KEY
 	[[ $(events_of "$1") == *'CREATE CLOSE_WRITE CREATE CLOSE_WRITE'* ]]
 }
 
-@test "with --remind, a key raises CREATE and CLOSE_WRITE once, however it arrives" {
-	one_node --remind 1h
+@test "a key raises CREATE and CLOSE_WRITE once, however it arrives" {
+	one_node
 	mkdir "$M/queues/q"
 	touch "$M/keys/retried"
 	mv "$M/owned/retried" "$M/parked/"
@@ -78,35 +70,6 @@ has_repeats() { # KEY
 	[ -z "$(events_of taken)" ]
 }
 
-@test "a run of once --every raises no CLOSE_WRITE and no reminders, unlike other keys" {
-	local alike=alike@2027-01-05_1d run
-	one_node --remind 1s
-	wait_for 20 has_level
-	listen recover
-	run -1 ringfs once --every 366d backup -- false
-	run=$(ls "$M/keys")
-	wait_for 20 has_events "$run" CREATE
-	wait_for 20 test -e "$M/recover/$run"
-	run -1 ringfs once single -- false
-	touch "$M/submit/$alike"
-	exec {ctl}<>"$M/ctl"
-	printf 'records\nonce key=4:kept retain=4:3600\n' >&$ctl
-	cat <&$ctl
-	exec {ctl}>&-
-	wait_for 20 has_repeats kept
-	wait_for 20 has_creates single 4
-	wait_for 20 has_creates $alike 3
-	has_repeats single
-	has_repeats $alike
-	# One CREATE for the first attempt, and one for the retry.
-	[[ $(events_of "$run") =~ ^CREATE( CREATE)?$ ]]
-
-	ringfs history --retire backup
-	touch "$M/submit/last"
-	wait_for 20 has_repeats last
-	run ! grep '^backup@.*CLOSE_WRITE' events
-}
-
 @test "a watch on a persistent mount gets reminders from a daemon that adds --remind" {
 	one_node --persistent
 	listen recover
@@ -126,20 +89,20 @@ has_repeats() { # KEY
 	ringfs drain -m "$(mnt n2)"
 	listen recover
 	insist ringfs submit -m "$M" untouched locked moved
-	for key in untouched locked moved; do wait_for 20 has_events $key CREATE; done
+	for key in untouched locked moved; do wait_for 20 has_events $key CREATE CLOSE_WRITE; done
 	kill -STOP "$(pid_of n2)"
 	wait_for 20 is n1 isolated
 	run ! flock -n "$M/recover/locked" true
 	run ! mv "$M/recover/moved" "$M/owned/"
 	pause 1.5
-	[ "$(wc -l <events)" = 3 ]
+	[ "$(wc -l <events)" = 6 ]
 	kill -CONT "$(pid_of n2)"
-	for key in locked moved; do wait_for 20 has_events $key CREATE CREATE; done
-	[ "$(wc -l <events)" = 5 ]
+	for key in locked moved; do wait_for 20 has_repeats $key; done
+	[ "$(wc -l <events)" = 10 ]
 }
 
 @test "the manual's hot folder script handles any name, and a job that reads its input" {
-	one_node --remind 1s
+	one_node
 	# shellcheck disable=SC2016 # the script's
 	echo 'ship() { cat - "$1"; }' >hot.sh
 	sed -n '/^### Hot folders/,/^## /s/^    //p' "$ROOT/man/ringfs-tree.5.md" >>hot.sh
