@@ -96,11 +96,11 @@ free_ports() { # three that nobody listens at just now
 	done
 }
 
-# The loop of README.md, for any mount as its working directory, and the commands.
+# The script of README.md, and the commands.
 make_worker() {
 	mkdir "$D/bin"
 	ln -s "$RINGFS_BIN" "$D/bin/ringfs"
-	sed -n '/^    while sleep/,/^    done$/ { s/^    //; s|n1/||g; p; }' README.md >"$D/loop"
+	sed -n '/^    inotifywait -m/,/^    done$/ s/^    //p' README.md >"$D/loop"
 	cat >"$D/bin/ship" <<-'EOT'
 		#!/bin/sh
 		echo "${PWD##*/} resumes $1: $(cat "owned/$1")"

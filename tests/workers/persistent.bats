@@ -121,8 +121,8 @@ check_loop() { # SCRIPT that uses the mount n1
 	done
 }
 
-@test "the README's loop finds old and retried keys, and survives a failing handler and restarts" {
-	sed -n '/^    while sleep/,/^    done/p' "$ROOT/README.md" >loop
+@test "the guide's loop finds old and retried keys, and survives a failing handler and restarts" {
+	sed -n '/^    while sleep/,/^    done/p' "$ROOT/man/ringfs-guide.7.md" >loop
 	check_loop loop
 }
 

@@ -11,16 +11,12 @@ load ../lib/readme
 	play_readme
 }
 
-@test "a watcher survives a restart with the options that the README names for it" {
+@test "a watcher survives a restart on a mount without options" {
 	need fuse inotifywait
-	# shellcheck disable=SC2016 # Markdown
-	mapfile -t options < <(tr '\n' ' ' <"$ROOT/README.md" |
-		grep -oP '`inotifywait -m` script needs.*?\. ' | grep -oP '`\K--[a-z]+' |
-		sed 's/--remind/&=1s/')
-	one_node "${options[@]}"
+	one_node
 	watch_dirs recover
 	touch "$M/keys/order"
 	kill_node a
-	start_node a "${options[@]}"
+	start_node a
 	wait_for 20 has_seen 'recover/ CREATE order'
 }

@@ -42,7 +42,7 @@ prepare() { # SECONDS
 	LIMIT=$1
 	{ printf '#!/bin/sh\nkey=${1##*/}\n' && cat; } | install /dev/stdin bin/ship
 	cp "$examples"/{recover,worker}.sh .
-	sed -n "/^    while sleep/,/^    done/ { s/ 10m / $1 /; p; }" "$ROOT/README.md" >loop
+	sed -n "/^    while sleep/,/^    done/ { s/ 10m / $1 /; p; }" "$ROOT/man/ringfs-guide.7.md" >loop
 	sed "s/10 \* 60/$1/; s/print.*# your work/ship(job)/" \
 		"$BATS_TEST_DIRNAME/ship.py" "$examples/worker.py" >worker.py
 	sed "s/10 \* 60/$1/; s|console.*// your work|await ship(job, signal);|" \
@@ -114,7 +114,7 @@ hung_job() {
 }
 
 failed_job() {
-	# As the README says, a background process would keep the key of its loop.
+	# As the guide says, a background process would keep the key of its loop.
 	[ "$RECIPE" != loop ] || touch bad.alone
 	submit n1 bad good
 	start
@@ -184,7 +184,7 @@ stopped_worker() {
 	for_each_recipe stopped_worker
 }
 
-@test "the README's loop gets its first key from a node without workers" {
+@test "the guide's loop gets its first key from a node without workers" {
 	prepare 600 <<<:
 	join_node b a
 	retry_on EROFS,ETIMEDOUT sh -c 'echo offer k >b/mnt/ctl'
