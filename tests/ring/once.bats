@@ -136,6 +136,7 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 		[ "$(sort -u "$name.events")" = $alike ]
 		[ "$(ls "$dir/recover")" = $alike ]
 		[ ! -e "$dir/recover/single" ]
+		[ "$(<"$M/status/recovering")" = 1 ]
 		ringfs list "${in[@]}" | grep -q single
 		ringfs history "${in[@]}" backup | grep -q failed
 		ringfs finish "${in[@]}" --keep single
@@ -143,6 +144,21 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 		[ "$(ls "$dir/keys")" = $alike ]
 		in=(-Q q)
 	done
+}
+
+@test "status/recovering does not count a key of once, also after an upgrade and a restart" {
+	one_node
+	echo once job >"$M/ctl"
+	offer k
+	[ "$(<"$M/status/recovering")" = 1 ]
+	ringfs upgrade
+	[ "$(<"$M/status/recovering")" = 1 ]
+	kill_node a
+	start_node a
+	wait_for 10 shows a recover k
+	[ "$(<"$M/status/recovering")" = 1 ]
+	ringfs once job -- true
+	[ "$(<"$M/status/recovering")" = 1 ]
 }
 
 @test "once does not look up recover/, which is how the daemon recognizes a recovery script" {

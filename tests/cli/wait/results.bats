@@ -73,7 +73,7 @@ by_signal() { create && run -138 cron -- sh -c 'kill -USR1 $$'; }
 by_timeout() { create && run -124 q once --every 366d --timeout 10ms job -- sh -c 'read -r _ <>never'; }
 by_cancelled() { create && q cancel "$K"; }
 by_interrupted() { create && hold && q cancel "$K" && ends held 143; }
-by_parked() { create && mv "$DIR/recover/$K" "$DIR/parked/"; }
+by_parked() { create && echo "park-at $(attribute "$K" token) $K" >"$DIR/ctl"; }
 by_retired() { by_timeout && q history --retire job; }
 by_replaced() { by_error && in_slot 1 cron -- true; }
 by_abandoned() { create && q history --retire job; }
