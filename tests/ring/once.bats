@@ -146,6 +146,23 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 	done
 }
 
+@test "a caller that cannot take its key in a queue commits no take, and runs when it can" {
+	need strace
+	one_node
+	ringfs queue q paused=1
+	spawn env ASAN_OPTIONS=detect_leaks=0 strace -f -o "$BATS_TEST_TMPDIR/calls" -e trace=write \
+		"$RINGFS_BIN" once -Q q job -- sh -c "$NOTE"
+	local caller=$! index
+	has_asked() { (($(grep -c '"take key' "$BATS_TEST_TMPDIR/calls") >= $1)); }
+	wait_for 10 has_asked 3
+	index=$(<"$M/status/index")
+	wait_for 20 has_asked 23
+	(($(<"$M/status/index") < index + 10))
+	ringfs queue q paused=0
+	wait $caller
+	ran 1
+}
+
 @test "status/recovering does not count a key of once, also after an upgrade and a restart" {
 	one_node
 	echo once job >"$M/ctl"

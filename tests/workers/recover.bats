@@ -132,6 +132,14 @@ read_only() { # ARG...: runs ringfs on a read-only view of $M
 	done
 	[ ! -e "$BATS_TEST_TMPDIR/ran" ]
 	read_only once finished -- false
+
+	spawn "$RINGFS_BIN" once -m "$M" running -- sleep 600
+	local holder=$!
+	wait_for 10 test -e "$M/owned/running"
+	run -1 read_only once --no-wait running -- false
+	[ -z "$output" ]
+	kill $holder
+	wait $holder || true
 }
 
 is_alone() { # PROCESS_GROUP: none of its processes runs
