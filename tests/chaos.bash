@@ -246,10 +246,14 @@ is_old_node() { # K
 	[[ " ${OLD_NODES-} " == *" $1 "* ]]
 }
 
+program_of() { # K
+	if is_old_node "$1"; then echo "$OLD"; else echo "$RINGFS_BIN"; fi
+}
+
 on_disk() { # K COMMAND...: the daemon that it starts uses that disk
 	local k=$1 RINGFS_BIN=$RINGFS_BIN
 	shift
-	! is_old_node "$k" || RINGFS_BIN=$OLD
+	RINGFS_BIN=$(program_of "$k")
 	disk "$k" "$DISK"
 	RINGFS_DISK=$D/disk.$k LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 "$@"
@@ -328,8 +332,7 @@ begin_fault() { # NUMBER FAULT ARG...
 		;;
 	*)
 		[ "$k" != L ] || k=$(leader_now) || return
-		# An old node would hand over to its own release. Up to 1.8.0, that can
-		# fail if another node removes an open value.
+		# An old node would hand over to its own release.
 		[ "$fault" != upgrade ] || k=$(next_new_node "$k") || return
 		[ -n "${UP[$k]-}" ] && [ -z "${STOPPED[$k]-}" ] || return
 		TARGET[$n]=$k
@@ -387,7 +390,7 @@ begin_fault() { # NUMBER FAULT ARG...
 		STOPPED[$k]=$n
 		;;
 	leave)
-		ringfs leave --timeout 10 -m "$(mnt "n$k")" \
+		RINGFS_BIN=$(program_of "$k") ringfs leave --timeout 10 -m "$(mnt "n$k")" \
 			>"$D/log/leave-$n" 2>&1 &
 		LEAVES[$n]=$!
 		STOPPED[$k]=$n
@@ -619,8 +622,8 @@ begin_work() {
 	insist touch "$(mnt n1)/leaders/chaos" || broken "the lock cannot be created"
 	insist setfattr -n user.ring.ttl -v 3 "$(mnt n1)/leaders/chaos" ||
 		broken "the lock has no ttl"
-	[ -n "${OLD-}" ] || begin_producers # their guarantee needs feature level 10
-	[ -n "${OLD-}" ] || begin_requests  # releases up to 1.8.0 can cut them
+	begin_producers
+	begin_requests
 	for ((k = 1; k <= NODES; k++)); do
 		spawn "$TOOLS/history" run "n$k" "$(mnt "n$k")" "$HISTORY" \
 			$((SEED * 10 + k)) "$KEYS" "$THREADS" \
@@ -697,22 +700,12 @@ compare() {
 	values_survive "${mounts[@]}" || broken "a value is lost"
 	one_led || broken "two led at a time, or nobody ever"
 	"$TOOLS/history_check" --bound-ms "${BOUND_MS:-$((4000 * PATIENCE))}" \
-		--away "$D/away" --old "${OLD_NODES-}" "$HISTORY" || broken "the history is wrong"
-	[ -n "${OLD-}" ] || check_producers
-	[ -n "${OLD-}" ] || check_requests
+		--away "$D/away" "$HISTORY" || broken "the history is wrong"
+	check_producers
+	check_requests
 	tell_all
 	wait_for 60 timeout -s KILL 20 "$TOOLS/history" clean "${mounts[@]}" ||
 		broken "not every key can be finished"
-}
-
-# A node that lost its state retires when its successor has its name. The releases
-# up to 1.5.0 report it until it is forgotten.
-is_healed_after_remedy() { # ID...
-	local file
-	for file in "$(mnt n1)"/peers/n[1-9]~*; do
-		[ -z "${OLD-}" ] || ! grep -qsx 'state dead' "$file" || rm "$file"
-	done
-	is_healed "$@"
 }
 
 # No condition is left after the faults, and a lasting fault raises one. A node is
@@ -720,7 +713,7 @@ is_healed_after_remedy() { # ID...
 check_health() {
 	local id ids ACCEPTED="member_flapping ${SIEGE:+foreign_cluster}"
 	mapfile -t ids < <(others "$NODES" none)
-	wait_for 30 is_healed_after_remedy "${ids[@]}" ||
+	wait_for 30 is_healed "${ids[@]}" ||
 		broken "a condition is left" || return
 	power_off "$NODES"
 	for id in "${ids[@]:0:NODES-1}"; do

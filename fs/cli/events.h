@@ -37,11 +37,6 @@ bool event_is(const struct event *e, const char *outcome);
 /* Read the verdict on the key at path, below dir_fd. 0 or a negative errno. */
 int events_read_verdict(int dir_fd, const char *path, struct ring_verdict *out);
 
-/* Parse the name of a cause, of len bytes, as reported for an unfinished key.
- * If there is none, as with an older daemon, derive the cause from the key's
- * error text. */
-enum ring_cause events_cause(const char *name, size_t len, const char *error);
-
 /* Append the start time of e in UTC, or its duration, such as 1.25s. */
 void event_put_began(const struct event *e, struct text *out);
 void event_put_took(const struct event *e, struct text *out);

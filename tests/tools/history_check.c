@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* history_check [--bound-ms MS] [--late-ms MS] [--away FILE] [--old NODES] FILE:
+/* history_check [--bound-ms MS] [--late-ms MS] [--away FILE] FILE:
  * checks whether callers could have got all these answers. The status is 0, or 1 with
  * a line for each contradiction.
  *
@@ -21,7 +21,7 @@
  *	stall            the machine was too busy to run the node's callers
  *
  * and --away has lines NODE BEGIN END: the times when n<NODE> had no daemon
- * that could answer. --old has the numbers of the nodes that run an earlier release.
+ * that could answer.
  *
  * Rules:
  *	1 lives        claims and finishes of a key alternate in some order that
@@ -105,7 +105,6 @@ static size_t n_aways;
 static unsigned n_bad;
 static uint64_t bound_ns = UINT64_C(4000000000);
 static uint64_t late_ns = UINT64_C(30000000000);
-static const char *old_nodes = "";
 static bool shares_commits; /* SHARED_COMMITS is not "no" */
 
 static void *grow(void *base, size_t n, size_t size)
@@ -476,8 +475,7 @@ static void find_restores(struct op *of, size_t n)
 		const struct op *last = last_success(of, i);
 
 		op->may_restore = last != NULL && last->what == FINISH &&
-				  (may_discard(of, n, last) ||
-				   strstr(old_nodes, op->node + 1) != NULL);
+				  may_discard(of, n, last);
 	}
 }
 
@@ -814,14 +812,12 @@ int main(int argc, char **argv)
 			late_ns = strtoull(argv[i + 1], NULL, 10) * 1000000;
 		else if (strcmp(argv[i], "--away") == 0)
 			read_away(argv[i + 1]);
-		else if (strcmp(argv[i], "--old") == 0)
-			old_nodes = argv[i + 1];
 		else
 			break;
 	}
 	if (i != argc - 1) {
 		fputs("Usage: history_check [--bound-ms MS] [--late-ms MS] "
-		      "[--away FILE] [--old NODES] FILE\n",
+		      "[--away FILE] FILE\n",
 		      stderr);
 		return 64;
 	}
