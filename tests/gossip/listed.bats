@@ -14,7 +14,7 @@ destroy_listed() {
 	boot 4 --client
 	one_cluster 1 2 3 4
 	for i in 1 2 3; do
-		stop_node n$i
+		unmount_node n$i
 		rm -r n$i/state*
 		retry_on EBUSY,EROFS,ETIMEDOUT ringfs forget -m n4/mnt n$i
 	done

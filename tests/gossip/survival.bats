@@ -167,7 +167,7 @@ upgrades_without_warning() { # ID
 	spawn "$RINGFS_BIN" tail -n 1 -m n2/mnt t >got
 	reader=$!
 	wait_for 10 grep -qx before got
-	stop_nodes
+	unmount_nodes
 	launch_again 2 --client --no-wait
 	wait_for 10 test -e n2/mnt/status/state
 	pause 1 # tail looks several times

@@ -166,7 +166,7 @@ warns_of_removal() {
 	# The environment and the cgroup are those that systemd gives a main process.
 	# shellcheck disable=SC2016 # the inner shell's
 	spawn unshare -m sh -c 'mount --bind cgroup /proc/$$/cgroup &&
-		SYSTEMD_EXEC_PID=$$ exec "$0" mount -f --state state --bind 127.0.0.1:0 mnt' \
+		SYSTEMD_EXEC_PID=$$ exec "$0" mount -f -o persistent=no --state state --bind 127.0.0.1:0 mnt' \
 		"$RINGFS_BIN" 2>"$(log_of a)"
 	echo $! >a.pid
 	wait_for 20 grep -qx ready "/proc/$!/root$PWD/mnt/status/state"

@@ -68,6 +68,7 @@ hangs() { # COMMAND...
 }
 
 @test "holes 13: a herald that comes late does not detach the next mount" {
+	PERSISTENT=no # the herald of a persistent mount detaches nothing
 	start_node a
 	touch "$(mnt a)/keys/k"
 	old=$(herald_of a)
@@ -83,6 +84,7 @@ hangs() { # COMMAND...
 }
 
 @test "holes 13: whoever mounts or detaches locks the mount point" {
+	PERSISTENT=no
 	start_node a
 	old=$(herald_of a)
 	kill -STOP "$old"

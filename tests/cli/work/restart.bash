@@ -44,6 +44,7 @@ freeze() {
 # b waits. The first run ignores SIGTERM, and the second fails if it overlaps.
 check_unseen_mount() { # PROGRAM
 	need root unshare
+	local PERSISTENT=no # so that the restart makes a new mount
 	three_nodes --restart-grace 10s
 	ringfs submit -Q q k
 	mkdir box
