@@ -55,7 +55,7 @@ mount_ring() { # a node n1 for the examples
 	play ringfs.1
 }
 
-@test "the line for fstab in ringfs(1) mounts" {
+@test "the line for fstab in ringfs(1) mounts, and adopts its mount after a crash" {
 	need mount
 	mkdir ring
 	examples "$MAN/ringfs.1.md" | sed -n '/^file fstab/,/^[^t]/s/^text //p' |
@@ -67,6 +67,12 @@ mount_ring() { # a node n1 for the examples
 	is_mounted "$HOME/ring"
 	# Otherwise `mount -a` would mount it again.
 	[ "$(findmnt -no SOURCE "$HOME/ring")" = "$what" ]
+	wait_for 20 grep -q 'serves the ring' state/log
+	daemon=$(<state/lock)
+	kill -KILL "$daemon"
+	wait_for 10 gone "$daemon"
+	bin/mount.ringfs "$what" "$where" -o "$options,bind=127.0.0.1:0" 3>&-
+	wait_for 20 grep -q 'adopted the mount' state/log
 }
 
 # Runs a unit as systemd would, except for the paths.
