@@ -108,7 +108,7 @@ hangs() { # COMMAND...
 
 @test "holes 13: the herald does not inherit the lock on the state" {
 	start_node a
-	run ! bash -c 'ls -l /proc/$1/fd | grep "$2/state"' - "$(herald_of a)" \
+	run ! bash -c 'ls -l /proc/$1/fd | grep "$2/state/lock"' - "$(herald_of a)" \
 		"$BATS_TEST_TMPDIR/a"
 }
 
