@@ -82,12 +82,39 @@ static void test_attempt(void)
 	world_end("a late operation of an attempt that has ended is rejected");
 }
 
+static void test_restarted_offer(unsigned level, int expected)
+{
+	begin_at(level);
+	check_int(act(RING_TOP, RING_CLAIM, "k"), 0);
+	restart();
+	const struct ring_key before = *key(RING_TOP, "k");
+
+	check_int(before.state, RING_OFFERED);
+	check_int(before.reason, RING_RESTART);
+	check_int(act(RING_TOP, RING_NOTE, "k"), -ENOENT);
+	check_int(edit(RING_TOP, 1), expected);
+	snapshot();
+	const struct ring_key *after = key(RING_TOP, "k");
+
+	check_int(after->note_len, expected == 0 ? 3 : 0);
+	check_int(after->state, RING_OFFERED);
+	check_int(after->reason, RING_RESTART);
+	check_int(after->token, before.token);
+	check_int(act(RING_TOP, RING_TAKE, "k"), 0);
+	check_int(edit(RING_TOP, 1), -EBUSY);
+	world_end(expected == 0 ? "a key that a restart has offered accepts an "
+				  "edit from its node"
+				: "below level 12, it refuses the edit");
+}
+
 static void run(uint64_t seed)
 {
 	(void)seed;
 	test_states();
 	test_late();
 	test_attempt();
+	test_restarted_offer(RING_OFFER_NOTE_LEVEL, 0);
+	test_restarted_offer(RING_OFFER_NOTE_LEVEL - 1, -EBUSY);
 }
 
 int main(void)
