@@ -16,8 +16,7 @@
  * vim also deletes files on request, so its unlink never just hides the name. If it is
  * part of a save (vim.h), it fails, and vim goes on to write the file in place.
  *
- * A plain claim at the top level is not a job: these tools finish it and claim it
- * again. Thread: the loop. */
+ * Thread: the loop. */
 #ifndef FS_WORKAROUNDS_REPLACE_H
 #define FS_WORKAROUNDS_REPLACE_H
 
@@ -34,11 +33,6 @@ bool replace_in_place(const struct call *c);
  * returns true if it has taken over c, and false if c needs the normal handling. */
 bool replace_unlink(struct call *c);
 bool replace_create(struct call *c);
-
-/* Return whether the rename c moves the job key aside as a backup, as `sed -i.bak`
- * and `cp -b` do. That must be refused, because it would finish the job. */
-bool replace_moves_to_backup(const struct call *c, const struct ring_key *key,
-			     const char *new_name);
 
 /* Return whether c creates the file with which vim tests that a directory is writable. */
 bool replace_is_vim_probe(const struct call *c);

@@ -4,8 +4,8 @@
  * This is the fallback for programs that replace.h does not recognize. Their unlink
  * has really ended the job, so it is submitted again from a copy, with its owner and
  * attributes. Its history is lost, and its dependents have seen it end. A create
- * in keys/ is a claim, on which its caller may rely; there the job comes back only if
- * the claim is refused.
+ * in keys/ or owned/ is a claim, on which its caller may rely; there the job comes back
+ * only if the claim is refused.
  *
  * The unlink and the create must have the same thread id and user id. Outside our pid
  * namespace, only the user id can be compared. This grants no new right, because a user
@@ -16,10 +16,14 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Copy the waiting or parked job that the unlink c is about to remove. The copy can
- * be used only after undo_confirm() has reported the success of c. */
+/* Copy the job that the unlink c is about to remove. The copy can be used only after
+ * undo_confirm() has reported the success of c. */
 void undo_prepare(const struct call *c);
 void undo_confirm(const struct call *c);
+
+/* Return whether c creates a file, or renames one, in the place of a job that its caller
+ * has just removed. */
+bool undo_follows_unlink(const struct call *c);
 
 /* If the caller of the create c has just removed a job of that name, restore the job
  * with its old note and return true. c then fails with the negative errno refusal, or

@@ -187,6 +187,7 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	for change in 'echo new >owned/$k' ': >owned/.b; mv owned/.b owned/$k' 'mv owned/$k parked/' \
 		'mv owned/$k recover/; retry_on ENOENT,EROFS mv recover/$k owned/'; do
 		k=k$((++n))
+		touch "keys/$k"
 		exec 7>owned/.a
 		mv owned/.a "owned/$k"
 		eval "$change"
@@ -301,7 +302,6 @@ survives_restarts() { # DIR [OPTION]...
 		paths+=("$M/$P")
 	done
 	cd /
-	wait_for 10 test -e "$M/take" # At this feature level, .attempts is cached.
 	[ -d "$M/.attempts" ]
 	kill -STOP "$(pid_of a)"
 	for path in "${paths[@]}"; do

@@ -109,7 +109,7 @@ count() { # DIR EVENT NAME
 	watch owned keys
 	for writer in a b c; do
 		for i in {1..100}; do
-			: >"$M/owned/$writer$i"
+			: >"$M/keys/$writer$i"
 			echo "finish $writer$i" >"$M/ctl"
 			echo "claim $writer$i" >"$M/ctl"
 			echo "finish $writer$i" >"$M/ctl"
@@ -127,13 +127,13 @@ count() { # DIR EVENT NAME
 
 @test "a key made by a rename is announced once in each directory" {
 	watch keys owned
-	echo note >"$M/owned/.new"
-	mv "$M/owned/.new" "$M/owned/new"
-	wait_for 10 heard keys CREATE new
-	heard owned MOVED_TO new
-	touch "$M/owned/end"
-	wait_for 10 heard keys CREATE end
-	heard owned CREATE end
+	echo note >"$M/keys/.new"
+	mv "$M/keys/.new" "$M/keys/new"
+	wait_for 10 heard owned CREATE new
+	heard keys MOVED_TO new
+	touch "$M/keys/end"
+	wait_for 10 heard owned CREATE end
+	heard keys CREATE end
 	[ "$(grep -c ' CREATE new$' "$EVENTS")" = 1 ]
 	[ "$(grep -c ' CREATE end$' "$EVENTS")" = 2 ]
 }

@@ -52,7 +52,7 @@ calls() { # PROGRAM [ARG...]
 		fails "ENOENT", sub { stat "$d/$fits" };
 		fails "ENOENT", sub { unlink "$d/$fits" };
 	}
-	sysopen my $f, "owned/$fits", O_CREAT | O_EXCL | O_WRONLY or die $!;
+	sysopen my $f, "keys/$fits", O_CREAT | O_EXCL | O_WRONLY or die $!;
 	fails "ENAMETOOLONG", sub { rename "owned/$fits", "owned/$long" };
 	is "its size", -s "keys/$fits", 0;
 	is "removed", unlink("keys/$fits"), 1;'
@@ -72,7 +72,7 @@ calls() { # PROGRAM [ARG...]
 	is "read", <$g>, "note";'
 }
 
-@test "O_TRUNC empties a note in owned, and touches none in keys" {
+@test "O_TRUNC empties a note in owned with the first change, and touches none in keys" {
 	calls '
 	sysopen my $f, "keys/k", O_CREAT | O_WRONLY or die $!;
 	syswrite $f, "note";
@@ -81,7 +81,7 @@ calls() { # PROGRAM [ARG...]
 	fails "EEXIST", sub { truncate "keys/k", 0 };
 	is "kept", slurp("keys/k"), "note";
 	sysopen my $g, "owned/k", O_WRONLY | O_TRUNC or die $!;
-	is "empty at once", -s "keys/k", 0;
+	is "not yet", slurp("keys/k"), "note";
 	truncate $g, 3 or die $!;
 	is "filled up", slurp("keys/k"), "\0" x 3;
 	fails "EFBIG", sub { truncate "owned/k", 65537 };
@@ -90,7 +90,7 @@ calls() { # PROGRAM [ARG...]
 
 @test "writes go where the offset says, and with O_APPEND to the end" {
 	calls '
-	sysopen my $f, "owned/k", O_CREAT | O_RDWR or die $!;
+	sysopen my $f, "keys/k", O_CREAT | O_RDWR or die $!;
 	sysopen my $a, "owned/k", O_WRONLY | O_APPEND or die $!;
 	syswrite $f, "abc";
 	syswrite $a, "de";
@@ -170,7 +170,7 @@ calls() { # PROGRAM [ARG...]
 	sysseek $f, 0, SEEK_SET;
 	fails "ESTALE", sub { sysread $f, my $x, 4 };
 	fails "ESTALE", sub { syswrite $f, "x" };
-	sysopen my $new, "owned/k", O_CREAT | O_EXCL | O_RDWR or die $!;
+	sysopen my $new, "keys/k", O_CREAT | O_EXCL | O_RDWR or die $!;
 	fails "ESTALE", sub { syswrite $f, "x" };
 	is "the new life", -s "keys/k", 0;
 
@@ -223,7 +223,7 @@ calls() { # PROGRAM [ARG...]
 
 @test "a lock is the open file's: shared by fork and dup, and by nobody else" {
 	calls '
-	sysopen my $f, "owned/k", O_CREAT | O_RDWR or die $!;
+	sysopen my $f, "keys/k", O_CREAT | O_RDWR or die $!;
 	sysopen my $other, "owned/k", O_RDONLY or die $!;
 	flock $f, LOCK_EX or die $!;
 	fails "EWOULDBLOCK", sub { flock $other, LOCK_EX | LOCK_NB };
@@ -240,7 +240,7 @@ calls() { # PROGRAM [ARG...]
 
 @test "record locks are refused, and a descriptor's flags can be changed" {
 	calls '
-	sysopen my $f, "owned/k", O_CREAT | O_RDWR or die $!;
+	sysopen my $f, "keys/k", O_CREAT | O_RDWR or die $!;
 	my $lock = pack "s! s! x![l!] l! l! i x![l!]", F_WRLCK, SEEK_SET, 0, 0, 0;
 	fails "ENOLCK", sub { fcntl $f, F_SETLK, $lock };
 	fails "ENOLCK", sub { fcntl $f, F_GETLK, $lock };
@@ -254,6 +254,8 @@ calls() { # PROGRAM [ARG...]
 @test "a watcher hears one program's calls in their order, a rename as a pair" {
 	need inotifywait
 	local heard=$BATS_TEST_TMPDIR/heard
+	touch keys/k
+	wait_for 10 has_announced "$M"
 	spawn inotifywait -m -e create,modify,close_write,moved_from,moved_to,delete \
 		--format '%e %f' owned parked >"$heard" 2>"$heard.ready"
 	local watcher=$!
@@ -269,7 +271,6 @@ calls() { # PROGRAM [ARG...]
 	wait "$watcher" || true
 	run -0 cat "$heard"
 	output_is <<-'EOT'
-		CREATE k
 		MODIFY k
 		CLOSE_WRITE,CLOSE k
 		MOVED_FROM k

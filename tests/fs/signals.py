@@ -80,7 +80,7 @@ EVERYWHERE = [
     ("", lambda: ("close", written("submit/g", NEW, "x")), WAITS, has("keys/g", "x")),
     ("", lambda: write(os.open("owned/a", O_WRONLY | O_APPEND), "xy"), WAITS, has("owned/a", "xy")),
     ("", lambda: ("truncate", "owned/a", ctypes.c_long(1)), WAITS, has("owned/a", "x")),
-    ("", lambda: ("open", "owned/a", O_WRONLY | O_TRUNC), WAITS, has("owned/a", "''")),
+    ("", lambda: write(os.open("owned/a", O_WRONLY | O_TRUNC), "z"), WAITS, has("owned/a", "z")),
     ("", lambda: ("rename", "owned/a", "parked/a"), WAITS, "test -e parked/a"),
     ("", lambda: ("rename", "parked/a", "recover/a"), WAITS, "test ! -e parked/a"),
     ("", lambda: ("unlink", "keys/d"), WAITS, "test ! -e keys/d"),

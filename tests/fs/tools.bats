@@ -63,14 +63,16 @@ refused() { # STATUS COMMAND...
 	[ "$(<"$M/keys/k")" = mine ]
 }
 
-@test "cp into owned replaces the note of a key that is held, or claims one" {
+@test "cp into owned replaces the note of a key that is held, and claims none" {
 	echo mine >"$M/keys/k"
 	before=$(token k)
 	cp -p file "$M/owned/k"
 	cmp file "$M/keys/k"
 	[ "$(token k)" = "$before" ]
-	cp -p file "$M/owned/other"
-	cmp file "$M/keys/other"
+	refused 1 cp -p file "$M/owned/other" <<-EOT
+		cp: cannot create regular file '$M/owned/other': Operation not permitted
+	EOT
+	[ ! -e "$M/keys/other" ]
 }
 
 @test "cp -a out of the mount keeps notes, times and attributes" {
@@ -90,7 +92,7 @@ refused() { # STATUS COMMAND...
 	cmp file "$M/recover/job"
 }
 
-@test "mv from elsewhere into keys and owned claims, into submit submits" {
+@test "mv from elsewhere into keys claims, into submit submits, and into owned makes no key" {
 	cp file one
 	cp file two
 	mv one "$M/keys/"
@@ -101,13 +103,14 @@ refused() { # STATUS COMMAND...
 	[ ! -e one ]
 	[ ! -e two ]
 	cp file three
-	mv three "$M/owned/k"
-	cmp file "$M/keys/k"
+	run -1 mv three "$M/owned/k"
+	cmp file three
+	[ ! -e "$M/keys/k" ]
 }
 
 @test "mv within the mount renames only what the tree allows" {
 	echo mine >"$M/keys/k"
-	for to in keys/other keys/ recover/other status/ submit/ owned/.k; do
+	for to in keys/other keys/ recover/other status/ submit/ owned/.k owned/other; do
 		run -1 mv "$M/owned/k" "$M/$to"
 		[[ $output == *": Operation not permitted" ]] ||
 			fail "mv owned/k $to: $output"
@@ -129,7 +132,7 @@ refused() { # STATUS COMMAND...
 @test "mv takes a key out of the mount and back without a complaint" {
 	touch "$M/keys/k"
 	mv "$M/owned/k" . # with its attributes, which cannot be set in a ring
-	run -0 mv k "$M/owned/"
+	run -0 mv k "$M/keys/"
 	output_is <<<""
 }
 
@@ -193,7 +196,8 @@ refused() { # STATUS COMMAND...
 	perl -pi -e s/song/tale/ "$M/owned/k"
 	[ "$(<"$M/keys/k")" = "a tale" ]
 	diff -u "$M/owned/k" file >changes || true
-	patch -s "$M/owned/k" changes
+	patch -s -o "$M/owned/.k" "$M/owned/k" changes
+	mv "$M/owned/.k" "$M/owned/k"
 	cmp file "$M/keys/k"
 	mkdir in
 	echo sent >in/k
@@ -214,9 +218,11 @@ refused() { # STATUS COMMAND...
 	[ -z "$(find "$M" -name '.*')" ]
 }
 
-# Tools that remove the old file first, and so claim the key anew.
+# Tools that remove the old file first.
 @test "mv, install, tar -x and cp --remove-destination leave the key here, with a new note" {
 	tar -cf file.tar file
+	touch "$M/keys/file"
+	before=$(token file)
 	for command in "mv copy $M/owned/file" "install copy $M/owned/file" \
 		"tar -xf file.tar -C $M/owned" \
 		"cp --remove-destination copy $M/owned/file"; do
@@ -224,17 +230,15 @@ refused() { # STATUS COMMAND...
 		cp file copy
 		$command
 		cmp file "$M/keys/file" || fail "$command"
+		[ "$(token file)" = "$before" ]
 		run -0 names owned
 		output_is <<<file
 	done
 }
 
-@test "vim with a backup, sed -i.old and mv within owned preserve the note of the key" {
+@test "a backup of vim or sed -i.old in owned does not become a key" {
 	echo "a note" >"$M/keys/k"
-	sed -i.old s/note/song/ "$M/owned/k"
-	[ "$(<"$M/keys/k")" = "a song" ]
-	[ "$(<"$M/keys/k.old")" = "a note" ]
-	mv "$M/owned/k.old" "$M/owned/k"
+	run -4 sed -i.old s/note/song/ "$M/owned/k"
 	[ "$(<"$M/keys/k")" = "a note" ]
 	if command -v vim >/dev/null; then
 		vim -es -u NONE -c 'set nocp backupskip= backupcopy=auto' \
@@ -327,7 +331,7 @@ refused() { # STATUS COMMAND...
 	diff followed - <<<$'one\ntwo'
 }
 
-@test "ed, and vim if installed, edit a note in owned, and are refused in keys" {
+@test "ed, and vim if installed, edit a note in owned, and ed is refused in keys" {
 	need ed
 	local before
 	echo "a note" >"$M/keys/k"
@@ -341,7 +345,6 @@ refused() { # STATUS COMMAND...
 		vim -es -u NONE -c s/song/tale/ -c wq "$M/owned/k" </dev/null
 		[ "$(<"$M/keys/k")" = "a tale" ]
 		echo "a song" >"$M/owned/k"
-		vim -es -u NONE -c s/song/lie/ -c wq "$M/keys/k" </dev/null || true
 	fi
 	[ "$(<"$M/keys/k")" = "a song" ]
 	[ "$(token k)" = "$before" ]
@@ -487,7 +490,7 @@ refused() { # STATUS COMMAND...
 	[ "$(<n)" = 8 ]
 }
 
-@test "only tools that remove a file, or replace it by removing it, finish a key" {
+@test "tools that overwrite a file in keys do not finish its key" {
 	echo mine >"$M/keys/k"
 	cp file k
 	tar -cf k.tar k
@@ -511,12 +514,12 @@ refused() { # STATUS COMMAND...
 		[ "$(token k)" = "$before" ] || fail "finished by: $command"
 		[ "$(<"$M/owned/k")" = mine ] || fail "changed by: $command"
 	done
-	# These begin with an unlink, like rm: the key gets another life, with
-	# another token.
+	# These begin with an unlink, like rm, but replace only the note.
 	for command in "install k $M/keys" "cp -f k $M/keys" \
 		"cp --remove-destination k $M/keys" "tar -xf k.tar -C $M/keys"; do
-		before=$(token k)
+		echo mine >"$M/owned/k"
 		$command
-		[ "$(token k)" != "$before" ] || fail "not finished by: $command"
+		[ "$(token k)" = "$before" ] || fail "finished by: $command"
+		cmp k "$M/owned/k"
 	done
 }

@@ -87,7 +87,7 @@ owner_of() { # FILE
 
 @test "a stranger who has locked a key does not keep the daemon from stopping" {
 	start_node a --allow-other
-	touch "$M/owned/k"
+	touch "$M/keys/k"
 	spawn setpriv --reuid "$STRANGER" --regid "$STRANGER" --clear-groups \
 		flock "$M/owned/k" sleep 100
 	local locker=$!
@@ -281,18 +281,18 @@ park-at $token k3"
 	echo memory 1 >"$M/ctl"
 	grep -qx "memory_mib 1" "$M/status/limits"
 	refused 1 "No space left on device" as_member "$MEMBER" bash -c '
-		for i in {1..9}; do cp note "$0/owned/k$i" || exit; done' "$M"
+		for i in {1..9}; do cp note "$0/keys/k$i" || exit; done' "$M"
 	[[ $(<"$M/status/reason") == *"user $MEMBER, "*" could not add more"* ]]
 	seq 200 >names
 	run -71 as_member "$MEMBER" ./ringfs submit -m "$M" - <names
 	[[ $output == *"No space left on device (this node serves; keys take "* ]]
-	as_member "$COLLEAGUE" cp note "$M/owned/hers"
-	cp note "$M/owned/roots"
+	as_member "$COLLEAGUE" cp note "$M/keys/hers"
+	cp note "$M/keys/roots"
 	as_member "$MEMBER" mv "$M/owned/k1" "$M/done/"
 	as_member "$MEMBER" mv "$M/owned/k2" "$M/recover/"
 	as_member "$MEMBER" rm "$M/done/k1"
 	[ "$(<"$M/status/reason")" = "this node serves" ]
-	as_member "$MEMBER" cp note "$M/owned/k1"
+	as_member "$MEMBER" cp note "$M/keys/k1"
 	stop_node a
 	start_node a --group "$GROUP"
 	grep -qx "memory_mib 1" "$M/status/limits"

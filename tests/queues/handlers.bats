@@ -21,26 +21,6 @@ load ../lib/batch
 	wait "${PID[w]}"
 }
 
-@test "renaming one key over another is logged at a limited rate, unlike other renames" {
-	batch_node
-	cd "$M/owned"
-	touch old
-	mv old session
-	echo 0 >.tmp
-	mv .tmp session
-	cd "$BATS_TEST_TMPDIR"
-	run -1 grep renamed "$M/status/log"
-	for i in {1..20}; do
-		echo "$i" >"$M/owned/session.tmp"
-		mv "$M/owned/session.tmp" "$M/owned/session"
-	done
-	grep "user $UID renamed 1 key over another: owned/session (mv, pid.*with a dot" "$M/status/log"
-	stop_node a
-	grep -oP 'renamed \K[0-9]+' "$(log_of a)" >counts
-	[ "$(($(paste -sd+ counts)))" = 20 ]
-	(($(wc -l <counts) < 20))
-}
-
 @test "claims of names that another node keeps finishing fail only with EEXIST" {
 	batch_node
 	join_node b a

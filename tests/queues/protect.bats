@@ -59,8 +59,7 @@ refused() { # COMMAND...
 	[ "$(<"$Q/owned/k")" = "one two three" ]
 
 	touch "$Q/keys/claim" "$Q/submit/.scratch"
-	mv "$Q/owned/claim" "$Q/owned/renamed"
-	rm "$Q/owned/renamed" "$Q/submit/.scratch"
+	rm "$Q/owned/claim" "$Q/submit/.scratch"
 	[ "$(ls "$Q/keys")" = k ]
 }
 

@@ -279,8 +279,7 @@ is_full_for() { # USER FILE
 	is_full_for ann "$other/events/more"
 	as ann rm "$other/events/her-1"
 	as ann touch "$other/events/more"
-	# From feature level 6 on, one of her own unused elections makes room.
-	wait_for 20 jq -e '.level >= 6' "$other/status/json"
+	# One of her own unused elections makes room.
 	as ann touch "$other/leaders/more"
 	[ "$(ls "$other/leaders" | wc -l)" = 1025 ]
 	[ -e "$other/leaders/his" ]
@@ -384,7 +383,7 @@ declare -gA WAYS=(
 	[flock]='flock -n "$RINGFS/queues/$1/recover/new" true'
 	[mv]='cd "$RINGFS/queues/$1" && mv recover/new owned/ && mv owned/new recover/'
 	[claim]='ringfs claim -Q $1 $2 && ringfs finish -Q $1 $2'
-	[touch]='touch "$RINGFS/queues/$1/owned/$2" && rm "$RINGFS/queues/$1/owned/$2"'
+	[touch]='touch "$RINGFS/queues/$1/keys/$2" && rm "$RINGFS/queues/$1/owned/$2"'
 	[once]='ringfs once -Q $1 $2 -- true'
 	[scratch]='grep -q payroll "$RINGFS/queues/$1/submit/.hers"'
 	[rename]='cd "$RINGFS/queues/$1/submit" && echo x >.$2 && grep -q x .$2 && mv .$2 $2'
@@ -560,7 +559,6 @@ may() { # USER QUEUE WAY...: these, and no others
 @test "names in a private queue appear nowhere that other users can read" {
 	need perl getfattr
 	local q=$M/queues/hr
-	retry_on EPROTONOSUPPORT,EROFS as root ringfs queue open protect=0 # Feature level 6 has been reached.
 	as ann mkdir -m 1700 "$q"
 	as ann ringfs submit -Q hr MARKER-removed MARKER-replaced
 	as ann ringfs cancel -Q hr MARKER-replaced

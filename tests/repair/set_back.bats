@@ -171,6 +171,7 @@ fork() {
 @test "holes 21: a log with keys that the cluster has lost is kept even after the other logs were compacted" {
 	fork
 	head -c 60000 /dev/zero >"$BATS_TEST_TMPDIR/note"
+	[ -e "$(mnt n2)/owned/later" ] || can_claim n2 later
 	for i in {1..150}; do
 		insist cp "$BATS_TEST_TMPDIR/note" "$(mnt n2)/owned/later"
 	done

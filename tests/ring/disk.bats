@@ -127,6 +127,7 @@ can_claim() {
 	(($(ls "$M/owned" | wc -l) > 100)) || fail "it is full too early"
 	rm "$M"/owned/*
 	for i in {1..100}; do # each may be refused until the room is given back
+		wait_for 10 touch "$M/keys/g$i"
 		wait_for 10 cp "$BATS_TEST_TMPDIR/note" "$M/owned/g$i"
 	done
 }

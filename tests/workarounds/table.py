@@ -3,8 +3,9 @@
 
 Usage: table.py ROOT DIRECTORY..., where ROOT is a mountpoint or a queue.
 
-table.txt says which tools succeed, by directory and by the state of the key. A tool
-that succeeds must change only the note, and one that fails must change nothing.
+table.txt says which tools succeed, by directory and by the state of the key; "top" means
+only at the top level. A tool that succeeds must change only the note, and one that fails
+must change nothing.
 """
 import os
 import shutil
@@ -12,6 +13,7 @@ import subprocess
 import sys
 
 ROOT = sys.argv[1]
+SUCCESSES = ("ok", "top") if os.path.isdir(f"{ROOT}/queues") else ("ok",)
 OLD, NEW = "wrong\n", "right\n"
 # By default, vim makes no backups below /tmp.
 VIM = ["vim", "-N", "-u", "NONE", "-i", "NONE", "-es", "-c", "set backupskip=",
@@ -49,6 +51,9 @@ def write(path, text):
 
 def prepare(name, state):
     if state == "none":
+        return
+    if state == "claimed":
+        write(f"{ROOT}/keys/{name}", OLD)
         return
     with open(f"{ROOT}/ctl", "r+b", buffering=0) as ctl:
         ctl.write(f"records\nsubmit key={len(name)}:{name} "
@@ -105,4 +110,4 @@ assert rows, "no such directory in table.txt"
 for directory, state, *cells in rows:
     for tool, cell in zip(header[2:], cells):
         succeeded = try_tool(tool, directory.rstrip("/"), state)
-        assert succeeded == (cell == "ok"), (directory, state, tool, succeeded)
+        assert succeeded == (cell in SUCCESSES), (directory, state, tool, succeeded)

@@ -119,9 +119,12 @@ static void test_truncation(void)
 	check(r->len == 6 && memcmp(r->bytes, "he\0\0\0z", 6) == 0, "a hole");
 	rig_close(r, &f);
 	f = open_in(r, OWNED, "k", O_WRONLY | O_TRUNC);
-	note_is(r, "");
+	check_int(fake_get(r->ring, "k")->note_len, 6);
 	rig_close(r, &f);
+	note_is(r, "");
 	before = r->ring->n_submitted;
+	f = open_in(r, OWNED, "k", O_WRONLY | O_TRUNC);
+	rig_close(r, &f);
 	f = open_in(r, OWNED, "k", O_WRONLY | O_TRUNC);
 	check_int(r->ring->n_submitted, before);
 	check_int(rig_pwrite(r, &f, "", 0, 0), 0);

@@ -102,30 +102,25 @@ static void test_onto_key(void)
 	   "note");
 }
 
-/* sed -i: sedXXXX onto K; its backup: K onto a free name. */
-static void test_key_onto_key(void)
+static void test_no_key_in_owned(void)
 {
 	struct rig *r = rig_create_ready();
 	uint64_t life = fake_key(r->ring, "k", RING_HELD, 0, "old");
 
-	check_int(save(r, OWNED, "sedAB", "new"), 0);
-	check_int(move(r, OWNED, "sedAB", OWNED, "k"), 0);
-	note_is(r, "k", life, "new");
-	check_int(r->ring->n_keys, 1);
-	check_int(move(r, OWNED, "k", OWNED, "k~"), 0);
-	note_is(r, "k~", 0, "new");
-	check_int(r->ring->n_keys, 1);
+	fake_key(r->ring, "other", RING_HELD, 0, "new");
+	check_int(move(r, OWNED, "other", OWNED, "k"), EPERM);
+	check_int(move(r, OWNED, "k", OWNED, "k~"), EPERM);
 	check_int(move(r, OWNED, "gone", OWNED, "k"), ENOENT);
-	fake_key(r->ring, "theirs", RING_HELD, 1, "");
-	check_int(move(r, OWNED, "k~", OWNED, "theirs"), EEXIST);
-	note_is(r, "k~", 0, "new");
+	check_int(save(r, OWNED, ".new", "new"), 0);
+	check_int(move(r, OWNED, ".new", OWNED, "new"), EPERM);
+	check_int(r->ring->n_keys, 2);
 	rig_become_member(r);
 	check_int(save(r, OWNED, ".his", "lie"), 0);
-	check_int(move(r, OWNED, ".his", OWNED, "k~"), EPERM);
+	check_int(move(r, OWNED, ".his", OWNED, "k"), EPERM);
 	r->uid = RIG_OWNER;
+	note_is(r, "k", life, "old");
 	rig_destroy(r);
-	ok("a key that is renamed over another one passes on its note, and is "
-	   "finished");
+	ok("a rename in owned/ neither makes nor finishes a key");
 }
 
 /* The note arrives too late, or not at all: the source must still exist. */
@@ -134,21 +129,18 @@ static void test_refused(void)
 	struct rig *r = rig_create_ready();
 
 	fake_key(r->ring, "k", RING_HELD, 0, "old");
-	fake_key(r->ring, "tmp", RING_HELD, 0, "new");
 	check_int(save(r, OWNED, ".k", "new"), 0);
 	r->ring->refuse = -EROFS;
-	check_int(move(r, OWNED, "tmp", OWNED, "k"), EROFS);
 	check_int(move(r, OWNED, ".k", OWNED, "k"), EROFS);
 	r->ring->refuse = 0;
 	r->slow = true;
-	check_int(move(r, OWNED, "tmp", OWNED, "k"), RIG_WAITS);
+	check_int(move(r, OWNED, ".k", OWNED, "k"), RIG_WAITS);
 	uint64_t unique = r->unique;
 
 	fake_end(r->ring, "k");
 	rig_turn(r);
 	check_int(rig_error(r, unique), ENOENT);
 	r->slow = false;
-	note_is(r, "tmp", 0, "new");
 	check(rig_has(r, OWNED, ".k"), "it stays");
 	rig_destroy(r);
 	ok("a rename that fails loses nothing");
@@ -250,10 +242,10 @@ static void test_touch(void)
 	note_is(r, "k", 0, "note");
 	size_t n = r->ring->n_submitted;
 
-	check_int(rig_create(r, r->dirs[OWNED], "new", O_WRONLY), 0);
+	check_int(rig_create(r, r->dirs[KEYS], "new", O_WRONLY), 0);
 	struct rig_file f = r->file;
 
-	check_int(rig_touch(r, f.ino), 0);
+	check_int(rig_touch(r, rig_ino(r, OWNED, "new")), 0);
 	check_int(r->ring->n_submitted, n + 1);
 	rig_close(r, &f);
 	rig_destroy(r);
@@ -264,7 +256,7 @@ int main(void)
 {
 	test_file();
 	test_onto_key();
-	test_key_onto_key();
+	test_no_key_in_owned();
 	test_refused();
 	test_room();
 	test_shrunk();

@@ -222,7 +222,7 @@ static inline int fake_create(struct ring *r, const struct ring_op *op)
 		key->state = RING_OFFERED;
 		key->reason = RING_SUBMITTED;
 		key->holder = owner;
-		key->submitting = 1;
+		key->submitting = !op->args.is_complete;
 	}
 	fake_set_note(key, op->note, op->note_len);
 	fake_tell(r, (struct ring_change){.key = key,
@@ -244,6 +244,8 @@ static inline bool fake_may(const struct ring *r, const struct ring_key *key,
 		return key->submitting;
 	case RING_NOTE:
 		return works || key->submitting;
+	case RING_EDIT:
+		return offered || key->state == RING_PARKED;
 	case RING_TAKE:
 		return offered;
 	case RING_GIVE:
@@ -272,6 +274,7 @@ static inline void fake_change(struct ring *r, struct ring_key *key,
 		key->submitting = 0;
 		break;
 	case RING_NOTE:
+	case RING_EDIT:
 		fake_set_note(key, op->note, op->note_len);
 		key->note_us = r->now_us;
 		break;
@@ -308,7 +311,8 @@ static inline void fake_change(struct ring *r, struct ring_key *key,
 	fake_tell(r, (struct ring_change){.key = key,
 					  .before = before,
 					  .after = fake_views(r, key),
-					  .note = op->type == RING_NOTE});
+					  .note = op->type == RING_NOTE ||
+						  op->type == RING_EDIT});
 }
 
 static inline int fake_op(struct ring *r, const struct ring_op *op,
@@ -323,7 +327,7 @@ static inline int fake_op(struct ring *r, const struct ring_op *op,
 		r->memory_mib = op->token;
 		return op->token == 0 ? -EINVAL : 0;
 	}
-	if (op->type >= RING_ELECT) {
+	if (op->type >= RING_ELECT && op->type != RING_EDIT) {
 		rc = fake_election_op(&r->elections, (int)r->self, op);
 		answer->got_id = r->elections.answer.id;
 		answer->got_token = r->elections.answer.token;
@@ -332,7 +336,7 @@ static inline int fake_op(struct ring *r, const struct ring_op *op,
 
 	assert(op->name[0] != '\0' && strlen(op->name) <= RING_NAME_MAX &&
 	       op->note_len <= RING_NOTE_MAX && op->type > 0 &&
-	       op->type < RING_N_OPS);
+	       (op->type < RING_N_OPS || op->type == RING_EDIT));
 	if (op->type == RING_CLAIM || op->type == RING_SUBMIT) {
 		rc = fake_create(r, op);
 		at = fake_at(r, op->name);

@@ -132,12 +132,6 @@ static int write_note(struct rig *r)
 	return rig_pwrite(r, &file, "new note", 8, 0);
 }
 
-static int truncate_open(struct rig *r)
-{
-	/* By node id: a lookup would be another request. */
-	return rig_open(r, file.ino, O_WRONLY | O_TRUNC);
-}
-
 static int truncate_path(struct rig *r)
 {
 	return rig_resize(r, file.ino, 1, NULL);
@@ -180,7 +174,6 @@ static const struct act acts[] = {
 	{"write in owned", write_note, open_owned, ESTALE, PLAIN},
 	{"write in keys", write_note, open_made, ESTALE, PLAIN},
 	{"write in submit", write_note, open_submitted, ESTALE, PLAIN},
-	{"> owned/K", truncate_open, open_owned, ENOENT, OPENS},
 	{"truncate", truncate_path, open_owned, ENOENT, PLAIN},
 	{"ftruncate", truncate_file, open_owned, ESTALE, PLAIN},
 	{"sync status", sync_dir, open_dir, 0, PLAIN},

@@ -27,16 +27,16 @@ static const struct row rows[] = {
 	 EEXIST, EEXIST, 0, EPERM, EPERM, 0},
 	{KEYS, "parked", "note", true, 0, 0, EEXIST, EEXIST,
 	 EEXIST, EEXIST, 0, EPERM, EPERM, 0},
-	{OWNED, "held", "note", true, 0, 0, 0, 0,
+	{OWNED, "held", "note", true, EPERM, EPERM, 0, 0,
 	 0, 0, 0, 0, EPERM, 0},
-	{OWNED, "releasing", "note", true, 0, 0, 0, 0,
+	{OWNED, "releasing", "note", true, EPERM, EPERM, 0, 0,
 	 0, 0, 0, 0, EPERM, 0},
-	{RECOVER, "offered", "note", true, EPERM, EPERM, EPERM, EPERM,
-	 EPERM, EPERM, 0, EPERM, EPERM, 0},
+	{RECOVER, "offered", "note", true, EPERM, EPERM, 0, 0,
+	 0, 0, 0, 0, EPERM, 0},
 	{RELEASE, "releasing", "two\n", true, EPERM, EPERM, EPERM, EPERM,
 	 EPERM, EPERM, EPERM, EPERM, EPERM, 0},
-	{PARKED, "parked", "note", true, EPERM, EPERM, EPERM, EPERM,
-	 EPERM, EPERM, 0, EPERM, EPERM, 0},
+	{PARKED, "parked", "note", true, EPERM, EPERM, 0, 0,
+	 0, 0, 0, 0, EPERM, 0},
 	{DONE, "done", "note", true, EPERM, EPERM, EPERM, EPERM,
 	 EPERM, EPERM, 0, EPERM, EPERM, 0},
 	{PEERS, "two", NULL, true, EPERM, EPERM, EPERM, EPERM,
@@ -431,10 +431,8 @@ static void try_move(const struct move *m, enum rig_dir to)
 	int want = m->to[to];
 	int error;
 
-	if (m->from != OWNED || to != OWNED) {
-		error = rig_rename(r, from, m->entry, r->dirs[to], "other");
-		check(error == EPERM, "as another: %s", strerror(error));
-	}
+	error = rig_rename(r, from, m->entry, r->dirs[to], "other");
+	check(error == EPERM, "as another: %s", strerror(error));
 	error = rig_rename2(r, from, m->entry, r->dirs[to], RENAME_EXCHANGE);
 	check(error == EINVAL || error == EPERM, "exchange: %d", error);
 	error = rig_rename(r, from, m->entry, r->dirs[to], m->entry);
