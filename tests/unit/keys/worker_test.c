@@ -10,7 +10,6 @@ enum {
 	SHARED = F_RDLCK,
 	UNLOCK = F_UNLCK,
 	GRACE_MS = 100,
-	RESERVED_MS = 5000,
 	ANSWER_MS = 45, /* the ring may still answer */
 	AGAIN_MS = 100, /* after a refusal */
 };
@@ -214,26 +213,18 @@ static void test_gone(void)
 	   "failure");
 }
 
-static void test_reserved(void)
+static void test_shared(void)
 {
 	struct rig *r = with_offer();
 	struct rig_file a = open_key(r, RECOVER, "k");
 
 	check_int(flock_of(r, &a, SHARED), 0);
-	pass(r, RESERVED_MS - 1);
-	check(is(r, RING_HELD), "reserved");
+	check(is(r, RING_OFFERED), "a reader takes nothing");
 	check_int(flock_of(r, &a, EXCLUSIVE), 0);
-	pass(r, 2 * RESERVED_MS);
-	check(is(r, RING_HELD), "he works on it");
-	check_int(flock_of(r, &a, SHARED), 0);
-	pass(r, RESERVED_MS);
-	check(is(r, RING_OFFERED), "he is stopped");
-	check_int(fake_get(r->ring, "k")->attempts, 0);
-	check_int(flock_of(r, &a, EXCLUSIVE), 0);
-	check(is(r, RING_HELD), "taken anew");
+	check(is(r, RING_HELD), "the conversion takes it");
 	rig_close(r, &a);
 	rig_destroy(r);
-	ok("a reserved key on which nobody begins to work is offered again");
+	ok("a shared lock takes a key only when it becomes exclusive");
 }
 
 /* ---- Refusals ---- */
@@ -483,7 +474,7 @@ int main(void)
 	test_moved_on();
 	test_interrupted();
 	test_gone();
-	test_reserved();
+	test_shared();
 	test_has_workers();
 	test_refused();
 	test_give_repeated();
