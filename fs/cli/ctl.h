@@ -38,10 +38,7 @@ int ctl_name_all(struct cli *c, const char *folder);
 /* Begin a record (fs/ctl/record.h) about the item key. */
 void ctl_add_key(struct text *records, const char *word, const char *key);
 
-/* Send a batch to DIR/ctl, and return its first result. ctl_ask_one() releases
- * ask. ctl_tell() adds the line that announces records; -EINVAL: the daemon
- * knows none. */
-int ctl_ask_one(const char *dir, struct text *ask);
+/* Send one record to DIR/ctl, and return its result. */
 int ctl_tell(const char *dir, const struct text *record);
 
 /* Write ask to ctl and read the reply into answer. 0 or a negative errno. */

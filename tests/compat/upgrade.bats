@@ -87,7 +87,7 @@ downgrade_is_refused() {
 	still_used refused
 
 	# Until the level has risen, a node can go back by a restart.
-	restart_with 2 "$OLD"
+	restart_with 2 "$OLD" 7>&- 8<&-
 	upgrade_to n3 "$NEW"
 	! level_rises || wait_for 10 waits_for n3 n2
 	still_used back

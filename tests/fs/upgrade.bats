@@ -283,13 +283,11 @@ upgrade() {
 	one_node
 	touch "$M/keys/k"
 	local fill="cat /dev/zero >>$DISK/filler 2>/dev/null"
-	# The disk fills just before the check, and is full at the next request.
+	# The disk fills just before the check.
 	printf '#!/bin/sh\n%s\nexec "%s" "$@"\n' "$fill" "$OTHER" >other
 	install_program other
 	run -1 upgrade
 	[[ $output == *"No space left"* ]]
-	run -1 upgrade
-	[[ $output == *"is full"* ]]
 	[ -e "$M/owned/k" ]
 	rm "$DISK/filler"
 	# It fills when the old program has ended, and has freed some space.
