@@ -6,17 +6,6 @@
 
 #include "fs/keys/attempts.h"
 
-int outcome_parse_fingerprint(const struct record *r, struct ring_op *op)
-{
-	struct span line = record_get(r, "fingerprint");
-
-	if (line.len > RING_FILES_MAX ||
-	    (line.len > 0 && memchr(line.at, '\n', line.len) != NULL))
-		return -EINVAL;
-	op->args.fingerprint = (struct ring_bytes){line.at, line.len};
-	return 0;
-}
-
 int outcome_parse(const struct record *r, struct ring_op *op)
 {
 	struct span status = record_get(r, "status");
@@ -39,11 +28,8 @@ int outcome_parse(const struct record *r, struct ring_op *op)
 	    cause > RING_CAUSE_WORKER_DIED ||
 	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
 		return -EINVAL;
-	if (outcome_parse_fingerprint(r, op) < 0)
-		return -EINVAL;
 	if (record_number(r, "running") != 0)
 		attempts_require_running(op);
-	op->args.changed_files = record_number(r, "changed");
 	op->args.outcome = (uint8_t)outcome;
 	op->args.cause = (uint8_t)cause;
 	op->args.blame = (uint8_t)blame;

@@ -10,7 +10,4 @@
  * -EINVAL. */
 int outcome_parse(const struct record *r, struct ring_op *op);
 
-/* Like outcome_parse(), but parse only the field `fingerprint`. */
-int outcome_parse_fingerprint(const struct record *r, struct ring_op *op);
-
 #endif

@@ -123,13 +123,19 @@ static bool is_abandoned(const struct queue *q)
 	       q->pub.n_waiting + q->pub.n_parked == q->pub.n_keys;
 }
 
+/* Return whether q is to be removed once it has been inactive for long enough. */
+static bool is_expiring(const struct queue *q)
+{
+	return (q->pub.is_batch || q->pub.expires) && is_abandoned(q) &&
+	       q->pub.n_done == 0;
+}
+
 uint64_t done_batch_due_ms(const struct queue *q)
 {
 	uint64_t keep_ms = q->pub.policy[RING_POLICY_KEEP] * SECOND_MS;
 
 	if (q->is_removed ||
-	    !(q->pub.is_batch ? is_abandoned(q) && q->pub.n_done == 0
-			      : q->pub.is_undelivered))
+	    !(is_expiring(q) || (!q->pub.is_batch && q->pub.is_undelivered)))
 		return UINT64_MAX;
 	if (q->pub.is_undelivered && keep_ms < UNDELIVERED_MS)
 		keep_ms = UNDELIVERED_MS;
@@ -152,7 +158,7 @@ void done_expire_batch(struct machine *k, struct queue *q, size_t most)
 {
 	if (done_batch_due_ms(q) > k->now_ms)
 		return;
-	if (q->pub.is_batch) {
+	if (is_expiring(q)) {
 		remove_batch(k, q, most);
 		return;
 	}

@@ -110,8 +110,10 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 		key->flags &= RING_FLAG_ONCE;
 	key->queue = op->args.queue;
 	key->is_batch_item = op->args.is_batch_item;
-	if (key->queue != RING_TOP)
+	if (key->queue != RING_TOP) {
 		queue_of(k, key)->newest = key->id;
+		queue_of(k, key)->pub.expires &= key->is_batch_item != 0;
+	}
 	return key;
 }
 
