@@ -27,6 +27,11 @@ finds() { # BUG MESSAGE
 	finds patient 'does not finish'
 }
 
+@test "planted: the simulator detects old results without --resume, and a refusal of the run's own items" {
+	finds unchecked 'is used without --resume'
+	finds unconfirmed 'own item'
+}
+
 @test "planted: the simulator detects a batch that starts without a slow third host, or goes on after ^C" {
 	finds rash 'but no host has failed'
 	finds runaway 'after the batch was stopped'

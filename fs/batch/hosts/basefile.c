@@ -132,8 +132,7 @@ static void record_for_cleanup(const char *workdir, const char *path,
 	free(entry);
 }
 
-/* Write a base file to fd, and close fd. Keep the original's mtime, because a
- * different one would invalidate earlier results. */
+/* Write a base file to fd, with the original's mtime, and close fd. */
 static int write_temp_file(int fd, const struct text *bytes)
 {
 	struct bytes_in head = bytes_in_of(bytes->base, FILE_HEAD_BYTES);
@@ -161,10 +160,12 @@ static int install_file(const char *workdir, const char *temp_path,
 	int rc = fd < 0 ? -errno : close(fd);
 
 	if (rc == 0 && link(temp_path, path) < 0) {
-		if (errno == EEXIST && access(former, F_OK) < 0)
-			rc = -EEXIST;
-		else if (is_shared(former))
+		bool exists = errno == EEXIST;
+
+		if (is_shared(former))
 			rc = -EBUSY;
+		else if (exists && access(former, F_OK) < 0)
+			rc = -EEXIST;
 		else if (rename(temp_path, path) < 0)
 			rc = -errno;
 	}

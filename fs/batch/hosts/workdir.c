@@ -309,6 +309,13 @@ int workdir_run(const char *const *argv, struct text *stderr_text)
 	return workdir_wait_child(pid, ends[0], stderr_text);
 }
 
+void workdir_remove_queue(const char *mount_dir, const char *queue)
+{
+	workdir_run((const char *[]){"ringfs", "queue", "--remove", "--force",
+				     "-m", mount_dir, "--", queue, NULL},
+		    NULL);
+}
+
 const char *workdir_last_line(struct text *stderr_text)
 {
 	while (stderr_text->len > 0 &&

@@ -252,6 +252,9 @@ static void obey(size_t i, enum frame type, struct bytes_in body)
 	case FRAME_ITEMS:
 		sim_reader_feed(body);
 		break;
+	case FRAME_RECEIVED:
+		sim_reader_receive(body);
+		break;
 	case FRAME_REOPEN:
 		if (!host_has_quorum(h))
 			break;
@@ -325,7 +328,7 @@ void sim_caller_start(size_t n_hosts)
 int sim_caller_tick(void)
 {
 	struct plan *p = &caller.plan;
-	struct buf items = {0};
+	struct buf items = {0}, receipt = {0};
 	char item[24];
 
 	while (caller.tasks.n < N_ITEMS && bw_below(caller.delay + 1) == 0) {
@@ -341,6 +344,11 @@ int sim_caller_tick(void)
 				    &items))
 		frames_put_buf(&caller.links[p->reader].down, FRAME_ITEMS,
 			       &items);
+	if (p->reader != PLAN_NOBODY &&
+	    delivery_put_next_receipt(&caller.delivery, FLOW_ALL, bw.now_ms,
+				      &receipt))
+		frames_put_buf(&caller.links[p->reader].down, FRAME_RECEIVED,
+			       &receipt);
 	if (bw.planted == PLANTED_USURPER)
 		p->resume_ms = 0;
 	for (size_t i = 0; bw.planted == PLANTED_RASH && i < p->n_hosts; i++)

@@ -176,7 +176,8 @@ static void start_command(struct host *h, size_t i)
 	item->is_excused = false;
 	h->cluster->keys[i] = (struct model_key){
 		KEY_RUNNING, h, ++item->n_runs,
-		bw.now_ms + bw_below(bw_below(3) == 0 ? 60000 : 4000)};
+		bw.now_ms + bw_below(bw_below(3) == 0 ? 60000 : 4000),
+		h->cluster->keys[i].submitter};
 }
 
 static void work(struct host *h)

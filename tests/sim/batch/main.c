@@ -2,7 +2,8 @@
 /* sim batch [--trace] [--break BUG] SEED[-SEED]
  *
  * Each seed runs one batch through random faults. Its user repeats the command
- * until it finishes. Exits with 1 at the first failed check (world.h). */
+ * until it finishes, and at times forgets --resume. Exits with 1 at the first failed
+ * check (world.h). */
 #include "tests/sim/batch/main.h"
 
 #include <inttypes.h>
@@ -157,6 +158,7 @@ static bool tick_user(void)
 {
 	if (!user.has_caller && bw.now_ms >= user.start_ms) {
 		user.has_caller = true;
+		bw.resumes = bw_below(3) != 0;
 		sim_caller_start(user.n_hosts);
 	}
 	int status = user.has_caller ? sim_caller_tick() : -1;
@@ -201,8 +203,9 @@ static void run_seed(uint64_t seed)
 static bool plant(const char *name)
 {
 	static const char *const names[N_PLANTED] = {
-		"none",	   "forgetful", "splice", "early",  "hasty",
-		"patient", "usurper",	"rash",	  "runaway"};
+		"none",	   "forgetful", "splice",     "early",
+		"hasty",   "patient",	"usurper",    "rash",
+		"runaway", "unchecked", "unconfirmed"};
 
 	for (bw.planted = 0; bw.planted < N_PLANTED; bw.planted++)
 		if (strcmp(name, names[bw.planted]) == 0)
@@ -241,8 +244,9 @@ int batch_main(int argc, char **argv)
 	}
 	printf("# %u callers, %u readers, %u torn results, %u deferred "
 	       "fetches, %u lost outputs, %u repeated runs, %u blind starts, "
-	       "%u closed queues, %u starts without failover\n",
+	       "%u closed queues, %u starts without failover, %u refusals\n",
 	       t->n_callers, t->n_readers, t->n_torn, t->n_deferred, t->n_lost,
-	       t->n_repeats, t->n_blind, t->n_closed, t->n_without_failover);
+	       t->n_repeats, t->n_blind, t->n_closed, t->n_without_failover,
+	       t->n_refusals);
 	return 0;
 }

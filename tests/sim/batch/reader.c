@@ -64,6 +64,7 @@ static void catch_up(void)
 
 		reader.keys[i] = *key;
 		reader.counts.n_left += key_is_unfinished(key);
+		reader.counts.n_done += key->state == KEY_ENDED;
 		reader.counts.lacks_workers &= key->state != KEY_RUNNING;
 		if (had_ended != (key->state == KEY_ENDED))
 			tell_state("changed", i);
@@ -164,6 +165,12 @@ static void enqueue(enum task_stage stage, unsigned state)
 		struct model_key *key =
 			&reader.host->cluster->keys[task->number];
 
+		if (key->state == KEY_ABSENT)
+			key->submitter = batch_totals.n_callers;
+		if (!bw.resumes && key->submitter != batch_totals.n_callers)
+			bw_fail("item %u of an earlier run is used without "
+				"--resume",
+				task->number);
 		if (key->state == state)
 			key->state = KEY_WAITING;
 		tasks_move(&reader.tasks, task, TASK_UNKNOWN);
@@ -180,12 +187,31 @@ static size_t count_foreign(void)
 	return n;
 }
 
+static void check_input(void)
+{
+	const struct model_key *keys = reader.host->cluster->keys;
+
+	for (size_t i = 0; i < N_ITEMS; i++) {
+		if (keys[i].state == KEY_ABSENT)
+			continue;
+		if (keys[i].submitter == batch_totals.n_callers)
+			bw_fail("the caller's own item %zu is refused", i);
+		reader.facts.has_error = true;
+	}
+	batch_totals.n_refusals += reader.facts.has_error;
+	if (!reader.facts.has_error)
+		batch_core_checked(&reader.core);
+}
+
 static void perform(enum batch_action action)
 {
 	switch (action) {
 	case BATCH_OPEN:
 		if (host_has_quorum(reader.host))
-			batch_core_advance(&reader.core);
+			batch_core_opened(&reader.core, OPENED_FREE);
+		break;
+	case BATCH_CHECK:
+		check_input();
 		break;
 	case BATCH_COMPARE:
 		batch_core_compared(&reader.core, count_foreign());
@@ -195,7 +221,7 @@ static void perform(enum batch_action action)
 	case BATCH_RENEW:
 		batch_core_renewed(&reader.core, 3600, bw.now_ms);
 		break;
-	case BATCH_REOPEN:
+	case BATCH_REPORT_REVIEW:
 		reader.host->cluster->is_reviewed = true;
 		put(FRAME_REVIEWED);
 		break;
@@ -220,7 +246,10 @@ static void perform(enum batch_action action)
 			   1);
 		break;
 	case BATCH_EXIT:
-		sim_reader_exit(reader.host, reader.facts.n_failed > 0);
+		sim_reader_exit(reader.host,
+				reader.facts.has_error
+					? EX_CONFIG
+					: reader.facts.n_failed > 0);
 		break;
 	case BATCH_WAIT:
 		reader.due_ms = batch_core_due(&reader.core);
@@ -241,8 +270,11 @@ void sim_reader_start(struct host *h, struct frames *wire,
 	reader.host = h;
 	reader.wire = wire;
 	reader.core.config.has_command = true;
+	reader.core.config.refuses_existing =
+		!bw.resumes && (request.at[0] & READ_REVIEWED) == 0 &&
+		bw.planted != PLANTED_UNCHECKED;
+	reader.facts.awaits_caller = bw.planted != PLANTED_UNCONFIRMED;
 	reader.losses.look_up = look_up;
-	reader.losses.may_rerun = true;
 	reader.facts.tasks = reader.outcomes.tasks = &reader.tasks;
 	reader.facts.counts = reader.outcomes.counts = &reader.counts;
 	reader.facts.may_act = true;
@@ -265,6 +297,14 @@ void sim_reader_feed(struct bytes_in items)
 		tasks_add(&reader.tasks, item, TASK_NEW);
 		bytes_take(&items, strlen(item) + 1);
 	}
+}
+
+void sim_reader_receive(struct bytes_in receipt)
+{
+	if (reader.host == NULL || receipt.at[bytes_left(&receipt) - 1] == 0)
+		return;
+	reader.facts.awaits_caller = false;
+	reader.due_ms = 0;
 }
 
 void sim_reader_tick(void)

@@ -20,7 +20,10 @@
  *    only after a warning, and never early unless there was a fault.
  * 7. After a host with a quorum has ended its part in a paused batch, no command
  *    starts until the user runs `map` again. A closed queue stays closed until a
- *    reader has reviewed it. */
+ *    reader has reviewed it.
+ * 8. Without --resume, an input is refused only if an earlier caller has submitted
+ *    one of its items. Then no item is added, and no result is printed that is
+ *    older than the caller. */
 #ifndef TESTS_SIM_BATCH_WORLD_H
 #define TESTS_SIM_BATCH_WORLD_H
 
@@ -47,6 +50,8 @@ enum planted {
 	PLANTED_USURPER,   /* a new cluster never yields to an earlier one */
 	PLANTED_RASH,	   /* a slow login counts as failed */
 	PLANTED_RUNAWAY,   /* the queue is never closed */
+	PLANTED_UNCHECKED, /* items are submitted before the input is checked */
+	PLANTED_UNCONFIRMED, /* or before the caller knows of the check */
 	N_PLANTED
 };
 
@@ -60,6 +65,7 @@ struct model_key {
 	struct host *host; /* of the latest run */
 	unsigned run;	   /* counts the runs of the item in all clusters */
 	uint64_t end_ms;
+	unsigned submitter; /* the number of the caller */
 };
 
 /* The sets have a bit for each host. */
@@ -100,6 +106,7 @@ extern struct batch_world {
 	enum planted planted;
 	bool is_traced;
 	bool has_blind_start, has_fault;
+	bool resumes;	   /* the current caller has --resume */
 	uint64_t ready_ms; /* see host_is_ready() */
 	struct host hosts[N_HOSTS_MAX];
 	size_t n_hosts, n_clusters;
@@ -110,7 +117,7 @@ extern struct batch_world {
 /* Of all seeds. They show that the interesting cases occur. */
 extern struct batch_totals {
 	unsigned n_callers, n_readers, n_torn, n_deferred, n_lost, n_repeats,
-		n_blind, n_closed, n_without_failover;
+		n_blind, n_closed, n_without_failover, n_refusals;
 } batch_totals;
 
 static inline uint32_t bw_below(size_t n)
@@ -150,6 +157,7 @@ void result_of(uint32_t item, unsigned run, char out[RESULT_SIZE]);
 void sim_reader_start(struct host *h, struct frames *wire,
 		      struct bytes_in request);
 void sim_reader_feed(struct bytes_in items);
+void sim_reader_receive(struct bytes_in receipt);
 void sim_reader_tick(void);
 /* End the reader with this exit status, if it runs on h. */
 void sim_reader_exit(const struct host *h, uint8_t status);

@@ -31,7 +31,6 @@ static struct world {
 	unsigned n_rings, n_said;
 	unsigned voters[64]; /* of each ring, as bits */
 	unsigned worked_in;  /* the ring in which a command has run last */
-	unsigned n_unfinished;
 } w;
 
 static uint64_t seed;
@@ -63,7 +62,7 @@ static void report(size_t i)
 	if (h->ring != 0)
 		snprintf(r.own.ring, sizeof(r.own.ring), "%u", h->ring);
 	r.own.is_ready = h->runs && has_quorum(h->ring);
-	r.own.n_unfinished = w.n_unfinished;
+	r.state = h->ring != 0 ? STATE_PAUSED : STATE_NEW;
 	for (size_t k = 0; k < N_MOST && h->ring != 0; k++) {
 		r.own.n_members += w.hosts[k].ring == h->ring;
 		if ((w.voters[h->ring] >> k & 1) != 0)
@@ -289,6 +288,51 @@ static void test_minority_waits(void)
 	expect(w.n_rings == 1 && w.hosts[2].ring == 1);
 }
 
+static void test_fresh_starts_over(void)
+{
+	size_t n = 2 + below(2), n_dead = below((unsigned)n);
+
+	call(GOAL_BATCH, n);
+	pass(20000);
+	for (size_t i = 0; i < n_dead; i++)
+		power_off(i);
+	bool survives = has_quorum(1);
+
+	for (size_t i = 0; i < n; i++)
+		w.hosts[i].runs &= below(2) != 0;
+	call(GOAL_BATCH, n);
+	w.plan.may_start_over = true;
+	pass(60000);
+	expect(w.plan.reader != PLAN_NOBODY && w.n_rings == (survives ? 1 : 2));
+	for (size_t i = 0; i < n_dead; i++)
+		power_on(i);
+	pass(90000);
+	check_works(PLAN_NOBODY);
+
+	/* The results of this run are worth waiting for. */
+	for (size_t i = 0; i + 1 < n; i++)
+		power_off(i);
+	pass(60000);
+	expect(w.n_rings == (survives ? 1 : 2));
+}
+
+static void test_missing_batch(void)
+{
+	bool exists = below(2) == 0, is_one_off = below(2) == 0;
+
+	if (exists) {
+		call(GOAL_BATCH, 3);
+		pass(20000);
+	}
+	if (is_one_off)
+		power_off(below(3));
+	call(GOAL_BATCH, 3);
+	w.plan.must_exist = true;
+	pass(60000);
+	expect(w.n_rings == exists && w.plan.is_over == !exists);
+	expect(exists || w.plan.status == (is_one_off ? 69 : 64));
+}
+
 static void test_up_grows(void)
 {
 	size_t n = 1 + below(2);
@@ -366,6 +410,10 @@ int main(int argc, char **argv)
 	repeat(test_stale_state, RUNS / 4,
 	       "a ring whose other voters have lost their state is replaced");
 	repeat(test_minority_waits, 10, "a minority bootstraps no second ring");
+	repeat(test_fresh_starts_over, RUNS / 4,
+	       "--fresh starts over only if the majority is gone");
+	repeat(test_missing_batch, RUNS / 4,
+	       "--resume=BATCH bootstraps no ring");
 	repeat(test_up_grows, RUNS / 4, "up adds hosts to its one ring");
 	repeat(test_up_leaves_out_the_blocked, 20,
 	       "an unreachable first host does not bootstrap the ring");
