@@ -192,7 +192,7 @@ run 'ringfs ring -m n1'
 
 say "n3 is back. Now a batch: the same command on each node."
 run 'ringfs mount --config n3.conf n3'
-for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -j1 -k -- square > $id.out"; done
+for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -Q run1 --resume -j1 -k -- square > $id.out"; done
 wait_for 20 "n3 works on the batch" n3_has_a_result
 
 say "n3 dies again, and the results on its disk are unreachable."

@@ -79,7 +79,7 @@ abandon() {
 	small_node
 	{ echo 1-10M && seq -f '%g-1M' 2 22; } >m.in
 	touch hold-1 fail-1
-	TMPDIR=$SMALL start m map -j2 -k -- sh -c "$JOB"
+	TMPDIR=$SMALL start m map -j2 --attempts 2 -k -- sh -c "$JOB"
 	wait_for 30 grep -q 'pausing new commands' m.err
 	rm hold-1
 	ends m 0
@@ -107,7 +107,7 @@ abandon() {
 	run ! grep pausing err
 	ringfs output -Q plain 12 | cmp - <(head -c 1M /dev/zero)
 	ringfs map -- sh -c "$JOB" ::: other-3M | cmp - <(expected <<<other-3M)
-	start m map -Q q -k -- sh -c "$JOB"
+	start m map -Q q --resume -k -- sh -c "$JOB"
 	ends m 0
 	expected <m.in | cmp - m.out
 	ran 13
@@ -170,7 +170,7 @@ abandon() {
 	ringfs map -Q q -- sh -c "$JOB" ::: a-1
 	echo unread-9M >m.in
 	abandon
-	ringfs map -Q q <<<a-1
+	ringfs map -Q q --resume <<<a-1
 	echo b-10M >other.in
 	start other map -Q other -- sh -c "$JOB"
 	ends other 1 60

@@ -37,7 +37,7 @@ worker_of() { # NAME: the process that starts the commands
 	find scans -name '*.tif' | tee m.in | xargs -d '\n' -n 1 ./ocr >serial 2>/dev/null || true
 	mkdir "$M/queues/ocr"
 	ringfs queue ocr attempts=8 backoff=10ms..50ms
-	line=(map -Q ocr -j2 -k --timeout 1s -- ./ocr)
+	line=(map -Q ocr --resume -j2 -k --timeout 1s -- ./ocr)
 
 	echo $((n / 4)) >gate
 	start m "${line[@]}"
@@ -68,13 +68,13 @@ worker_of() { # NAME: the process that starts the commands
 	ends b 0
 }
 
-@test "the same map command on three machines runs each item once, and each prints all results" {
+@test "the same map -Q --resume on three machines runs each item once, and each prints all results" {
 	local id
 	three_nodes
 	for id in a b c; do
 		seq 30 >$id.in
 		# No command ends before each node has begun one.
-		start $id map -m $id/mnt -j1 -k -- sh -c '
+		start $id map -m $id/mnt -Q q --resume -j1 -k -- sh -c '
 			echo $RINGFS_NODE >>ran
 			until [ $(sort -u ran | wc -l) = 3 ]; do sleep 0.05; done
 			echo $0'
@@ -94,7 +94,7 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 	seq 5 >list
 	ringfs map -m c/mnt -Q q -- sh -c "$LONG" <list
 	crash_node c
-	run -0 --separate-stderr ringfs map -k -Q q -- sh -c "$LONG" <list
+	run -0 --separate-stderr ringfs map -k -Q q --resume -- sh -c "$LONG" <list
 	output_is < <(seq -f '%600g a' 5)
 }
 
@@ -108,7 +108,7 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 	done
 	ends m 1
 	[ "$(grep -c "'k' had finished, but runs again" m.err)" = 3 ]
-	[[ $(tail -n 1 m.err) == "ringfs: map: 'k': "*output* ]]
+	[[ $(tail -n 2 m.err) == "ringfs: map: 'k': "*output* ]]
 }
 
 @test "the items of a node with a full output disk run on other nodes" {
@@ -122,7 +122,7 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 	seq 3 >list
 	ringfs submit -Q q - <list
 	ringfs work -m b/mnt -Q q --once -- sh -c "$LONG"
-	run -0 --separate-stderr ringfs map -k -Q q -- sh -c "$LONG" <list
+	run -0 --separate-stderr ringfs map -k -Q q --resume -- sh -c "$LONG" <list
 	stop_node b
 	umount full
 	output_is < <(seq -f '%600g a' 3)
@@ -138,7 +138,7 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 	stop_node c
 	wait_for 20 grep -qx isolated "$M/status/state"
 	seq 3 >m.in
-	start m map -Q q -k -- echo
+	start m map -Q q --resume -k -- echo
 	wait_for 20 grep -q 'trying again' m.err
 	launch_node b
 	started b

@@ -53,30 +53,31 @@ dry() { # ARG...
 	[[ $stderr == *'item 2: {} is used in shell arithmetic'* ]]
 }
 
-@test "::: lists the items, except where release 1.1.0 would read them from stdin or -a" {
+@test "::: begins a list, whatever stdin is" {
 	batch_node
 	run -0 ringfs map -k echo ::: a b </dev/null
 	output_is <<<$'a\nb'
-	run -0 ringfs map -k -r echo new ::: a b <<<c
-	output_is <<<$'new a\nnew b'
-	run -0 --separate-stderr ringfs map echo ::: a b <<<c
-	output_is <<<'::: a b c'
-	[[ $stderr == *'::: is an argument'* ]]
-	run -64 ringfs map echo ::: a b < <(:)
-	[[ $output == *'add -r or </dev/null' ]]
-	run -0 --separate-stderr dry -a <(echo c) echo ::: a
-	output_is <<<"echo ':::' a c"
+	run -0 ringfs map -k echo ::: a b < <(:)
+	output_is <<<$'a\nb'
+	local word
+	while read -r word; do ringfs map -k echo "$word" ::: a b; done <<<$'1\n2' >out
+	[ "$(xargs <out)" = '1 a 1 b 2 a 2 b' ]
+	run -64 dry -a <(echo c) echo ::: a
+	[[ $output == *'-a and ::: cannot be combined'* ]]
 }
 
-@test "a placeholder that no option enables stays literal, with one warning" {
-	batch_node
-	run -0 --separate-stderr ringfs map -k echo '{1}' '{%}' <<<$'a\nb'
-	output_is <<<$'{1} {%} a\n{1} {%} b'
-	[ "$stderr" = 'ringfs: map: warning: {1} is plain text without :::, --colsep or --csv' ]
-	run -0 dry echo '{#}' ::: a
-	[[ $output == *'{#} is plain text here'* ]]
-	run -0 dry sh -c 'echo ${1}' sh ::: a
-	output_is <<<"sh -c 'echo \${1}' sh a"
+@test "a placeholder of GNU parallel that means nothing here is refused, unless -I is given" {
+	local word
+	for word in '{#}' '{%}' '{1}' '{-1}' '{-2/.}' '{= s/a/b/ =}'; do
+		run -64 dry echo "out.$word" <<<a
+		[[ $output == *"$word is not a placeholder"*-I* ]]
+		run -64 dry -c "echo {} >out.$word" <<<a
+		run -0 dry -I @ echo "$word" <<<a
+	done
+	run -0 dry grep -E 'a{2}' <<<a
+	[[ $output == *'warning: {2} is plain text'* ]]
+	run -0 dry sh -c 'echo ${1} ${#}' sh <<<a
+	output_is <<<"sh -c 'echo \${1} \${#}' sh a"
 }
 
 @test "a line that lacks a column is reported, and the other lines still run" {
@@ -136,7 +137,7 @@ dry() { # ARG...
 	[[ $output == *'each command gets one item'* ]]
 	run -64 ringfs map --unheard-of echo
 	[[ $output == *'-c SCRIPT'* ]]
-	run -0 dry --job 2 --retr 2 --max 2 --n echo < <(printf 'a\0\0b\0')
+	run -0 dry -0 echo < <(printf 'a\0\0b\0')
 	[[ $output == *'item 2 is empty'*$'echo a\necho b' ]]
 }
 
@@ -154,7 +155,7 @@ dry() { # ARG...
 	EOT
 	chmod +x train
 	for id in a b c; do
-		HOST=$id start $id map -m $id/mnt -k --slots CUDA_VISIBLE_DEVICES=0,1 \
+		HOST=$id start $id map -m $id/mnt -Q sweep --resume -k --slots CUDA_VISIBLE_DEVICES=0,1 \
 			-c './train --lr {1} --seed {2} | tail -1' ::: 0.1 0.01 ::: 1 2 3
 	done
 	for id in a b c; do
@@ -164,12 +165,15 @@ dry() { # ARG...
 	[ "$(sort ran | xargs)" = 'a-0 a-1 b-0 b-1 c-0 c-1' ]
 }
 
-@test "--retry-failed needs input, and reports the number of failed items outside that input" {
+@test "--retry-failed needs a batch, and reports the number of failed items outside that input" {
 	local line=(map --attempts 1 -c 'exit $(({} * ${BAD-0}))')
 	batch_node
 	BAD=1 run -1 ringfs "${line[@]}" --joblog jobs.tsv ::: 0 1 2
-	run -64 ringfs "${line[@]}" --retry-failed --joblog jobs.tsv </dev/null
+	local resume
+	resume=$(resume_option <<<"$output")
+	run -64 ringfs "${line[@]}" --retry-failed --joblog jobs.tsv ::: 1
 	[ "$(wc -l <jobs.tsv)" = 4 ]
+	line+=("$resume")
 	run -64 ringfs "${line[@]}" --retry-failed < <(:)
 	[[ $output == *'were not retried; their number is 2'* ]]
 	run -0 ringfs "${line[@]}" --retry-failed ::: 1
@@ -177,13 +181,6 @@ dry() { # ARG...
 	run -0 ringfs "${line[@]}" --retry-failed ::: 2
 	run -0 ringfs "${line[@]}" --retry-failed < <(:)
 	[ -z "$output" ]
-}
-
-@test "a run that expands {%} reuses no results of a run in which {%} was literal" {
-	batch_node
-	run -0 ringfs map -r echo '{%}' ::: a
-	run -0 ringfs map --slots GPU=7 echo '{%}' ::: a
-	output_is <<<'7 a'
 }
 
 @test "--joblog overwrites neither items nor results, and shows a script as --dry-run does" {
@@ -202,23 +199,15 @@ dry() { # ARG...
 	done
 }
 
-@test "a repeated -c or -a is refused, or gets a warning where 1.1.0 accepted it" {
+@test "a repeated -c or -a is refused" {
 	run -64 dry -c 'echo 1' -c 'echo 2' ::: a
 	[[ $output == *'--command is given twice'* ]]
-	run -64 dry -a <(echo a) -a <(echo b) echo
+	run -64 ringfs map -a <(echo a) -a <(echo b) echo
 	[[ $output == *':::: A B'* ]]
-	batch_node
-	run -0 --separate-stderr ringfs map -a <(echo a) -a <(echo b) echo
-	output_is <<<b
-	[[ $stderr == *'only the last -a counts'* ]]
 }
 
-@test "placeholders and separators that only GNU parallel supports are reported" {
+@test "braces that are not placeholders stay text, and a regular expression is refused as a separator" {
 	local word
-	for word in '{-1}' '{-2/.}' '{= s/a/b/ =}'; do
-		run -0 dry echo "x$word" ::: a
-		[[ $output == *"$word is plain text here"* ]]
-	done
 	run -0 --separate-stderr dry echo '{-1..1}' '{=}' '{-}' ::: a
 	[ -z "$stderr" ]
 	for word in ' +' ', *' '[,;]' '\t+'; do

@@ -14,7 +14,7 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	crash_node c
 	sync a/mnt/status
 	printf '%s\n' 1000 1 >list
-	spawn "$RINGFS_BIN" map -m a/mnt -Q q -a list -- "${JOB[@]}" >second 2>err
+	spawn "$RINGFS_BIN" map -m a/mnt -Q q --resume -a list -- "${JOB[@]}" >second 2>err
 	local map=$!
 	# The short output is replicated, and is fetched after the long one.
 	wait_for 30 test -s second
@@ -25,7 +25,7 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	run ! grep 'runs again' err
 
 	crash_node c
-	ringfs map -m a/mnt -Q q -k -a list -- "${JOB[@]}" 2>err | cmp - first
+	ringfs map -m a/mnt -Q q --resume -k -a list -- "${JOB[@]}" 2>err | cmp - first
 	grep "'1000' had finished, but runs again: .* on c, which is down" err
 	[ "$(sed 1,2d ran)" = 1000 ]
 }
@@ -68,7 +68,7 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	kill "${PID[m]}"
 	ends m 143
 
-	run -1 ringfs map -Q q -- sh -c 'echo >>ran; exit 3' <m.in
+	run -1 ringfs map -Q q --resume -- sh -c 'echo >>ran; exit 3' <m.in
 	[ "$(wc -l <ran)" = 4 ]
 	[[ $output == *'(4 attempts)'* ]]
 	[[ $output != *interrupted* ]]
@@ -108,16 +108,6 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	kill "${PID[b]}" "${PID[c]}"
 	ends b 0
 	ends c 0
-}
-
-@test "map --fresh says to resume without that option" {
-	batch_node
-	seq 2 >m.in
-	start m map --fresh -j1 -- sh -c '[ $0 = 1 ] || read -r _ <>never; echo $0'
-	wait_for 30 test -s m.out
-	kill "${PID[m]}"
-	ends m 143
-	grep 'run the same command without --fresh to resume' m.err
 }
 
 # Start a node whose clock is ahead by as many seconds as the file `leap` has bytes. The
@@ -183,33 +173,35 @@ leaping_node() {
 	done
 }
 
-@test "the advice to drop the items works for a queue whose name needs quotes" {
-	batch_node
-	local queue=$'it\'s\tq'
+# Leave an unfinished item in QUEUE, and let another input be refused because of it.
+leave_item() { # QUEUE
 	echo 1 >m.in
-	start m map -Q "$queue" -c 'echo >>ran; cat never'
+	start m map -Q "$1" -c 'echo >>ran; cat never'
 	wait_for 30 ran 1
 	kill -INT "${PID[m]}"
 	ends m 130
+	start m map -Q "$1" echo ::: 2
+	ends m 78
+}
+
+@test "the advice to drop the items works for a queue whose name needs quotes" {
+	batch_node
+	local queue=$'it\'s\tq'
+	leave_item "$queue"
 	eval "$(sed -n 's/.*to drop them: //p' m.err)"
 	[ "$(ringfs list -Q "$queue" --state parked)" = 1 ]
 }
 
-@test "-Q '' derives a queue, as the help says" {
+@test "-Q '' is the same as no -Q" {
 	batch_node
 	run -0 ringfs map -Q '' -c 'echo $RINGFS_QUEUE' ::: 1
 	[[ $output == echo-* ]]
-	ringfs map --help | xargs -d '\n' | grep -F "The same goes for -Q ''"
 }
 
 @test "the advice works in sh for a queue whose name has no control character" {
 	batch_node
 	local queue=$'it\'s caf\xe9'
-	echo 1 >m.in
-	start m map -Q "$queue" -c 'echo >>ran; cat never'
-	wait_for 30 ran 1
-	kill -INT "${PID[m]}"
-	ends m 130
+	leave_item "$queue"
 	sh -c "$(LC_ALL=C sed -n 's/.*to drop them: ringfs/"$0"/p' m.err)" "$RINGFS_BIN"
 	[ "$(ringfs list -Q "$queue" --state parked)" = 1 ]
 }

@@ -35,28 +35,13 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	run -127 ringfs map -- {} <<<true
 }
 
-@test "repeating a map command reuses its results, and a different command does not" {
-	batch_node
-	run -0 ringfs map -k -- sh -c "$ECHO" <<<$'a\nb'
-	run -0 --separate-stderr ringfs map -k -- sh -c "$ECHO" <<<$'b\nc\na'
-	output_is < <(printf 'out %s\n' b c a)
-	[[ $stderr == *'2 of the results were there already'* ]]
-	ran 3
-	run -0 ringfs map -- sh -c 'echo other' <<<a
-	output_is <<<other
-	ringfs map -Q same -- echo first <<<a
-	run -0 --separate-stderr ringfs map -k -Q same -- echo second <<<$'a\nb'
-	output_is <<<$'first a\nsecond b'
-	[[ $stderr == *'not run'*--fresh* ]]
-}
-
 @test "map handles empty input, blank lines, duplicate items and invalid items" {
 	batch_node
 	run -0 ringfs map -- echo </dev/null
 	[ -z "$output" ]
 	run -0 --separate-stderr ringfs map -k -- echo <<<$'a\r\n\n \nb\na'
-	output_is <<<$'a\nb'
-	[[ $stderr == *'repeated items count once: 1 left out' ]]
+	output_is <<<$'a\nb\na'
+	[ -z "$stderr" ]
 	run -64 --separate-stderr ringfs map -k -- echo < <(printf 'a\n%04097d\n%0100000d\nb' 1 2)
 	output_is <<<$'a\nb'
 	[[ $stderr == *'line 2: '*'longer than 4096 bytes'*'line 3: '* ]]
@@ -134,7 +119,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	counts q waiting 2
 }
 
-@test "after ^C, the same command resumes the batch, and no attempt counts as failed" {
+@test "after ^C, --resume continues the batch, and no attempt counts as failed" {
 	batch_node
 	seq 4 >m.in
 	local line=(map -j1 -k -Q q -- sh -c '[ $0 != 3 -o -e go ] || { touch go; read -r _ <>never; }; '"$ECHO")
@@ -142,9 +127,9 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	wait_for 10 test -e go
 	kill -INT "${PID[m]}"
 	ends m 130
-	[[ $(<m.err) == *"interrupted, with "[2-4]" left"*"cancel --all -Q 'q'" ]]
+	[[ $(<m.err) == *'interrupted; to resume, repeat the command with --resume' ]]
 	ringfs show -Q q 3 | grep -x 'attempts 0'
-	run -0 --separate-stderr ringfs "${line[@]}" <m.in
+	run -0 --separate-stderr ringfs map --resume "${line[@]:1}" <m.in
 	output_is < <(seq -f 'out %g' 4)
 	ran 4
 }
@@ -171,20 +156,11 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ringfs submit -Q q 1 2
 	mkfifo m.in
 	exec {feed}<>m.in
-	start m map -k -Q q -- echo {feed}>&-
+	start m map -k -Q q --resume -- echo {feed}>&-
 	printf '1\n2\n' >&"$feed"
 	wait_for 10 grep -qx 2 m.out
 	exec {feed}>&-
 	ends m 0
-}
-
-@test "map does not reuse results from another working directory" {
-	batch_node
-	mkdir one two
-	echo 1 >one/f
-	echo 2 >two/f
-	[ "$(cd one && ringfs map -- cat <<<f)" = 1 ]
-	[ "$(cd two && ringfs map -- cat <<<f)" = 2 ]
 }
 
 @test "map explains a missing shell, missing workers, and an item that exceeds --timeout elsewhere" {
@@ -197,7 +173,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	wait_for 10 grep -q 'waiting for workers' m.err
 	exec {held}<>"$M/queues/q/next"
 	echo a >n.in
-	start n map -Q q --timeout 1ms -- true {held}>&-
+	start n map -Q q --resume --timeout 1ms -- true {held}>&-
 	wait_for 20 grep -q 'longer than --timeout' n.err
 	kill -TERM "${PID[m]}" "${PID[n]}"
 	ends m 143
@@ -215,7 +191,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	wait_for 10 ran 2
 	kill -TSTP -- "-${PID[m]}"
 	: >go
-	start n map -Q q -k -- sh -c "$command"
+	start n map -Q q --resume -k -- sh -c "$command"
 	ends n 0
 	kill -CONT -- "-${PID[m]}"
 	ends m 0
@@ -296,7 +272,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ringfs queue q keep=1h
 	ringfs map -Q q -k -- sh -c "$ECHO" <<<$'a\nb'
 	rm "$M/queues/q/done/a"
-	run -0 --separate-stderr ringfs map -Q q -k -- sh -c "$ECHO" <<<$'a\nb'
+	run -0 --separate-stderr ringfs map -Q q --resume -k -- sh -c "$ECHO" <<<$'a\nb'
 	output_is <<<$'out a\nout b'
 	ran 3
 }
@@ -327,7 +303,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	RINGFS_TEST=$BATS_TEST_TMPDIR run -1 script -qefc \
 		"$RINGFS_BIN map -Q q --attempts 1 -a list -- sh job" screen </dev/null 3>&-
 	[[ $output == *'[#############.......] 1 of 3 done, 1 failed'* ]]
-	[[ $output == *'2 done, 1 failed'*'ringfs show -Q '*'ringfs retry -Q '* ]]
+	[[ $output == *'2 done, 1 failed'*'ringfs show -Q '*'--resume --retry-failed'* ]]
 }
 
 @test "map uses little memory for a large number of items" {
@@ -341,8 +317,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	sanitized || ((peak < 16000 + n * 80 / 1024))
 	ringfs cancel -Q q --all --timeout 1h
 	ends m 1 $((30 + n / 2000))
-	# On a slow machine, map has also said that it lacks workers.
-	[ "$(grep -cv "waiting for workers" m.err)" = "$n" ]
+	[ "$(grep -c "it was cancelled" m.err)" = "$n" ]
 }
 
 has_spooled() { # BYTES: a temporary file of ours has so many
@@ -380,7 +355,6 @@ has_spooled() { # BYTES: a temporary file of ours has so many
 	awk -F'\t' -v now="$EPOCHSECONDS" \
 		'NR > 1 && ($2 != "a" || $3 < now - 60 || $3 > now + 1 || $4 <= 0 || $4 > 60) { exit 1 }' ours
 	run -1 ringfs map -k --attempts 1 --joblog +ours -a list ./job
-	diff <(sed -n 2,5p ours) <(sed 1,5d ours)
+	diff <(sed -n 2,5p ours | cut -f1,5-) <(sed 1,5d ours | cut -f1,5-)
 	run -71 ringfs map --joblog missing/log -a list ./job
-	run -0 ringfs map --job 1 --retr 1 echo <<<a
 }

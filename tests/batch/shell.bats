@@ -50,7 +50,7 @@ dry() { # ARG...
 	[ ! -s warnings ]
 }
 
-@test "--shell bash reports failures, and does not reuse the results of another shell" {
+@test "--shell bash reports failures, and sets \$0" {
 	batch_node
 	run -1 ringfs map --shell bash --attempts 1 -c 'ls {} &>out' ::: missing
 	grep -q missing out
@@ -164,35 +164,14 @@ dry() { # ARG...
 	EOF
 }
 
-@test "nested maps share results only if no function has an outer item" {
+@test "nested maps with the same command each run their items" {
 	batch_node
 	export RINGFS_BIN
-	local inner='export -f f; "$RINGFS_BIN" map -r --shell bash -I @ -c "f @" ::: 1'
-	run -0 ringfs map -r -k -j1 --shell bash -c 'f() { echo {}$1; }; '"$inner" ::: A B
-	[ "$(grep -v ^ringfs: <<<"$output" | xargs)" = "A1 B1" ]
-	run -0 ringfs map -r -j1 --shell bash -c ': {}; f() { echo $1 >>ran; }; '"$inner" ::: A B
-	[ "$(<ran)" = 1 ]
-}
-
-@test "nested maps share a step that calls no function with an outer item" {
-	batch_node
-	export RINGFS_BIN
-	local outer inner='"$RINGFS_BIN" map -r --shell bash -I @ -c "echo @ >>ran" ::: 1'
-	for outer in ': {} {} {} {} {} {} {} {} {} {}' 'f() { echo {}; }; export -f f'; do
-		: >ran
-		run -0 ringfs map -r -j1 --shell bash -c "$outer; $inner" ::: A B
-		[ "$(<ran)" = 1 ]
-	done
-}
-
-@test "a nested map keeps the queue of 1.9.0 if it replaces no outer item" {
-	batch_node
-	export RINGFS_BIN
-	run -0 ringfs map -r -k -j1 --shell bash -c 'f() { echo {}/$1; }; export -f f
-		"$RINGFS_BIN" map -r --shell bash -c f ::: {}1' ::: A B
-	[ "$(xargs <<<"$output")" = "A/A1 B/B1" ]
-	local queues=(a/mnt/queues/*)
-	[ ${#queues[@]} = 2 ]
+	local inner='export -f f; "$RINGFS_BIN" map --shell bash -I @ -c "f @" ::: 1'
+	run -0 ringfs map -k -j2 --shell bash -c 'f() { echo {}$1; }; '"$inner" ::: A B
+	output_is <<<$'A1\nB1'
+	run -0 ringfs map -j1 --shell bash -c ': {}; f() { echo $1 >>ran; }; '"$inner" ::: A B
+	ran 2
 }
 
 @test "a script can have 1,300 placeholders" {

@@ -28,8 +28,6 @@ dry() { # ARG...
 		run -0 dry --csv --header p '{a}' <<<"$table"
 		[ -z "$output" ]
 	done
-	run -0 ringfs map --he
-	[[ $output == Usage:* ]]
 }
 
 @test "an unknown or ambiguous column name is refused" {

@@ -17,10 +17,11 @@ make_job() { # INTERPRETER
 	make_job $'/bin/sh\r'
 	run -127 timeout 100 "$RINGFS_BIN" map -Q q -j4 --attempts 1 ./job <items
 	(($(grep -c "cannot run './job'.*CRLF" <<<"$output") == 1))
+	[[ $output == *'repeat the command with --resume' ]]
 	make_job "$PWD/items"
-	run -126 ringfs map -Q q --attempts 1 ./job <items
+	run -126 ringfs map -Q q --resume --attempts 1 ./job <items
 	make_job /bin/sh
-	run -0 ringfs map -Q q -k --attempts 1 ./job <items
+	run -0 ringfs map -Q q --resume -k --attempts 1 ./job <items
 	output_is <items
 }
 
@@ -31,7 +32,7 @@ make_job() { # INTERPRETER
 	ringfs submit -Q q 1
 	start w work -Q q -- sh -c 'echo $0 | tee -a ran; [ $0 != 1 ] || read -r _ <never'
 	wait_for 30 ran 1
-	start m map -Q q -k ./job
+	start m map -Q q --resume -k ./job
 	wait_for 30 grep 'this worker stops' m.err
 	pause 4 # longer than map waits without workers
 	echo >never
@@ -68,7 +69,7 @@ was_returned() { # KEY TOKEN
 	token=$(getfattr --only-values -n user.ring.token "$M/queues/q/keys/1")
 	echo 1 >m.in
 	{
-		start m map -Q q --attempts 1 ./job 8>&-
+		start m map -Q q --resume --attempts 1 ./job 8>&-
 		wait_for 30 was_returned 1 "$token"
 	} 8>>job
 	ends m 0

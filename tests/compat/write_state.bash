@@ -63,7 +63,8 @@ fill_queue() { # NAME
 fill_batch() { # NAME
 	local q
 	echo "$1" >"$1.in"
-	ringfs map cp {} "$1.out" ::: "$1.in"
+	# Only a batch that has failed stays.
+	ringfs map --attempts 1 cp {} "$1.out" ::: "$1.in" missing || (($? == 1))
 	for q in "$M"/queues/cp-*; do ringfs queue "${q##*/}" keep=3650d; done
 }
 

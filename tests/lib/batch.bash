@@ -95,3 +95,7 @@ is_idle() { # NAME
 counts() { # QUEUE FILE N: in the queue's status/
 	(($(<"$M/queues/$1/status/$2") == $3))
 }
+
+resume_option() { # the last one in what map has printed, on stdin
+	grep -oE -- '--resume=[^ ;]+' | tail -n 1
+}

@@ -253,7 +253,7 @@ note_is() { # TEXT
 	note_is old
 	rm "$Q/keys/k"
 	for _ in 1 2; do
-		echo item | ringfs map -Q q -- sh -c 'echo "$0" >>runs'
+		echo item | ringfs map -Q q --resume -- sh -c 'echo "$0" >>runs'
 	done
 	[ "$(grep -c item runs)" = 1 ]
 	ringfs queue q closed=1

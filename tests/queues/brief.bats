@@ -28,7 +28,7 @@ has_output() { # ITEM [ARG...]: both streams, as PRINT has made them
 	cmp <(tail -c +499 b/mnt/queues/q/output/512-0) <(head -c 512 data | tail -c 14)
 	run -75 ringfs output -Q q --stderr 500-13
 	run -75 ringfs output -Q q 513-0
-	ringfs map -Q q -k -a list -- sh -c "$PRINT" >second 2>err
+	ringfs map -Q q --resume -k -a list -- sh -c "$PRINT" >second 2>err
 	grep -a 'of 1 of the items, .* standard error is lost' err
 	cmp first second
 	[ "$(sed 1,6d ran)" = 513-0 ]

@@ -85,7 +85,7 @@ checks() { # STATUS
 	finish_jobs q 1 40
 	mkfifo batch.in
 	exec {input}<>batch.in
-	start batch map -Q q -- echo {input}>&-
+	start batch map -Q q --resume -- echo {input}>&-
 	echo item >&$input
 	wait_for 20 grep -q item batch.out
 	seq -f j%.0f 41 60 >names
@@ -102,7 +102,7 @@ checks() { # STATUS
 	run -71 ringfs map -a items -c 'echo ${#1}'
 	(($(grep -c 'stopped, so the output is incomplete' <<<"$output") == 1))
 	echo memory 4 >"$M/ctl"
-	ringfs map -a items -c 'echo ${#1}' >out
+	ringfs map "$(resume_option <<<"$output")" -a items -c 'echo ${#1}' >out
 	[ "$(uniq -c out | xargs)" = '400 3000' ]
 }
 
@@ -145,7 +145,8 @@ checks() { # STATUS
 @test "idle batches share one status row, and their queues are removed when keep expires" {
 	small_node
 	local i
-	for i in 1 2 3; do echo x | ringfs map -- echo $i; done
+	for i in 1 2 3; do run -1 ringfs map test $i = ::: $i other; done
+	ringfs queue named limit=1
 	echo x | ringfs map -Q named -- echo
 	wait_for 10 grep -qx 'ringfs_queue_done{queue="map/\*"} 3' "$M/status/metrics.prom"
 	run -0 grep ^ringfs_queue_done "$M/status/metrics.prom"

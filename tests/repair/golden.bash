@@ -17,7 +17,7 @@ contents() ( # RELEASE
 		getfattr -m "ring\.($keys|$queues|ttl|version)$" -e text -d "${root[@]}" queues/* \
 			queues/*/{keys,done}/* keys/* leaders/* "${values[@]}" |
 			awk '/^# file/ { file = $3; next } NF { print file, $0 }'
-		[ "$1" = 1.2.0 ] || {
+		[[ $1 == 1.2.0 || $1 != 1.* ]] || {
 			getfattr --only-values -n user.ring queues/cp-*/done/*
 			getfattr --only-values -n user.ring.activity queues/cp-*
 		} | grep '^fingerprint '

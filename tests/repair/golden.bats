@@ -105,7 +105,7 @@ value_version_rises() {
 interrupted_batches_resume() {
 	local q
 	for q in stored logged; do
-		[ "$(RINGFS_QUEUE=$q-interrupted ringfs map echo <<<item)" = item ]
+		[ "$(ringfs map -Q $q-interrupted --resume echo <<<item)" = item ]
 	done
 }
 

@@ -26,7 +26,7 @@ has_only_files() { # K
 	start_as_ann items first ringfs map -S n1,n2 -j1 -k -- ./job
 	wait_for 60 has_lines 2 starts
 	hang_up $!
-	start_as_ann items out ringfs map -S n3,n2,n1 -j2 --joblog log -k -- ./job
+	start_as_ann items out ringfs map "$(resume_on 1)" -S n3,n2,n1 -j2 --joblog log -k -- ./job
 	wait_for 60 has_lines 6 starts
 	wait_for 60 knows_three_voters 2
 	rm hold
@@ -44,7 +44,7 @@ has_only_files() { # K
 	start_as_ann items first ringfs map -S n1 -j3 --attempts 1 -k -c "$script"
 	wait_for 60 has_lines 3 starts
 	hang_up $!
-	start_as_ann items out ringfs map -S n1 -j1 --attempts 1 -k -c "$script"
+	start_as_ann items out ringfs map "$(resume_on 1)" -S n1 -j1 --attempts 1 -k -c "$script"
 	wait_for 60 has_limit 1 1
 	sleep 1 # a worker never acts on a limit that it read longer ago
 	rm hold
@@ -94,28 +94,92 @@ has_only_files() { # K
 	rmdir there
 }
 
-@test "a changed --basefile replaces a detached batch, and is refused while its caller is connected" {
+@test "--resume with a changed --basefile restarts a detached batch, and is refused while its caller is connected" {
 	logins 1
 	make_job 2
 	mkdir -m 777 there
 	echo 'v=$(cat word); cd ..; ./job $1 >/dev/null; echo $v' >script
 	echo old >word
-	local line=(ringfs map -S n1 -j1 -k --workdir there --basefile script --basefile word sh script ::: 1 2)
-	start_as_ann /dev/null first "${line[@]}"
+	local line=(-S n1 -j1 -k --workdir there --basefile script --basefile word sh script ::: 1 2)
+	start_as_ann /dev/null first ringfs map "${line[@]}"
 	wait_for 60 has_lines 2 starts
+	line=(ringfs map "$(resume_on 1)" "${line[@]}")
 	echo new >word
 	run -75 as_ann "${line[@]}"
 	[[ $output == *'another map is running this batch, and --basefile differs'* ]]
 	[ "$(<there/word)" = old ]
 	hang_up $!
 	start_as_ann /dev/null out "${line[@]}"
-	wait_for 60 has_lines 4 starts
-	grep -q 'basefile has changed.*commands are stopped, and all items run again' out.err
+	wait_for 60 has_lines 3 starts
+	grep -q 'basefile has changed.*commands are stopped' out.err
 	rm hold
 	wait $!
-	[ "$(<out)" = $'new\nnew' ]
+	[ "$(<out)" = $'old\nnew' ]
 	rmdir there
 	are_bare 1
+}
+
+@test "a batch that is stopped, or has finished without its caller, does not hold its --basefile" {
+	logins 1
+	mkdir -m 777 there
+	local signal line=(-S n1 --workdir there --basefile word -c '(cd .. && ./job {} >/dev/null); cat word' ::: 1)
+	for signal in INT KILL; do
+		make_job 1
+		echo old >word
+		start_as_ann /dev/null first ringfs map "${line[@]}"
+		wait_for 60 has_lines 1 starts
+		signal_job $signal $!
+		wait $! || true
+		rm hold
+		if [ $signal = INT ]; then
+			[ -z "$(ls -A there)" ]
+		else
+			wait_for 60 ann_on 1 sh -c 'ls /var/tmp/*/mnt/queues/*/done/1'
+		fi
+		local resume
+		resume=$(resume_on 1)
+		echo new >word
+		run -0 as_ann ringfs map "${line[@]}"
+		output_is <<<new
+		echo old >word
+		run -0 --separate-stderr as_ann ringfs map "$resume" "${line[@]}"
+		output_is <<<old
+	done
+	rmdir there
+	are_bare 1
+}
+
+@test "a run with another command does not stop a named batch that runs detached, unless it has --fresh" {
+	logins 1
+	make_job 1
+	start_as_ann /dev/null first ringfs map -S n1 -Q q ./job ::: 1
+	wait_for 60 has_lines 1 starts
+	hang_up $!
+	run -78 as_ann ringfs map -S n1 -Q q echo ::: 2
+	[[ $output == *'the command differs'*--resume*--fresh* ]]
+	run -78 as_ann ringfs map -S n1 -Q q --resume echo ::: 1
+	run -78 as_ann ringfs map -S n1 -Q q ./job ::: 1
+	[[ $output == *"already has '1'"* ]]
+	root_on 1 pgrep -x job
+	[ "$(wc -l <starts)" = 1 ]
+	run -0 --separate-stderr as_ann ringfs map -S n1 -Q q --fresh echo new ::: 1
+	output_is <<<'new 1'
+	are_bare 1
+}
+
+@test "the workers of a detached batch reserve its named queue in the ring of up" {
+	logins 1
+	make_job 1
+	as_ann ringfs up n1
+	start_as_ann /dev/null first ringfs map -S n1 -Q q -j1 ./job ::: 1
+	wait_for 60 has_lines 1 starts
+	hang_up $!
+	run -78 ann_on 1 ringfs map -Q q echo ::: 2
+	[[ $output == *'another command is working'* ]]
+	rm hold
+	run -0 --separate-stderr as_ann ringfs map -S n1 -Q q --resume ./job ::: 1
+	results 1 | output_is
+	run -0 ann_on 1 ringfs map -Q q echo ::: 2
 }
 
 @test "a change of --slots restarts the running commands with a message, and keeps the results" {
@@ -126,36 +190,36 @@ has_only_files() { # K
 	wait_for 60 has_lines 1 first
 	wait_for 60 has_lines 2 starts
 	hang_up $!
-	start_as_ann /dev/null out ringfs map -S n1 --slots GPU=b "${rest[@]}"
+	start_as_ann /dev/null out ringfs map "$(resume_on 1)" -S n1 --slots GPU=b "${rest[@]}"
 	wait_for 60 has_lines 3 starts
 	rm hold
 	wait $!
-	grep -q 'slots has changed.*commands are stopped.*--fresh' out.err
+	grep -q 'slots has changed.*commands are stopped' out.err
 	[ "$(<out)" = $'a\nb' ]
 }
 
-fail_twice_and_retry() { # HOSTS CHECK...
+fail_and_retry() { # HOSTS CHECK...
 	echo 'echo $1 >>starts; [ $1 != 2 ] || [ -e fixed ] && echo $1' >script
-	local line=(ringfs map -S "$1" -j1 -k --attempts 1 sh script ::: 1 2 3)
-	run -1 as_ann "${line[@]}"
-	run -1 as_ann "${line[@]}"
+	local line=(-S "$1" -j1 -k --attempts 1 sh script ::: 1 2 3)
+	run -1 as_ann ringfs map "${line[@]}"
 	wait_for 30 "${@:2}"
 	touch fixed
-	run -0 --separate-stderr as_ann sh -c "$(grep -o 'ringfs map --retry-failed.*' <<<"$output")"
+	# shellcheck disable=SC2046 # two options
+	run -0 --separate-stderr as_ann ringfs map $(grep -oE -- '--resume=[^;]+' <<<"$output") "${line[@]}"
 	seq 3 | output_is
-	[ "$(sort starts | xargs)" = "1 1 2 2 2 3 3" ]
+	[ "$(sort starts | xargs)" = "1 2 2 3" ]
 }
 
-@test "a batch with failures is kept without a process, and only --retry-failed reuses it" {
+@test "a batch with failures is kept without a process, and the printed options retry it" {
 	logins 3
-	fail_twice_and_retry n1,n2,n3 has_only_files 2
+	fail_and_retry n1,n2,n3 has_only_files 2
 	are_bare 1 2 3
 }
 
-@test "in the ring of up, too, only --retry-failed reuses a batch with failures" {
+@test "in the ring of up, too, the printed options retry a batch with failures" {
 	logins 1
 	as_ann ringfs up n1
-	fail_twice_and_retry n1 true
+	fail_and_retry n1 true
 }
 
 @test "a batch kept for --retry-failed retains its files and port until its keep time ends" {
@@ -195,7 +259,7 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	start_as_ann /dev/null first env MODEL=old ringfs map -j1 "${line[@]}"
 	wait_for 60 has_lines 1 starts
 	hang_up $!
-	start_as_ann /dev/null out env MODEL=new ringfs map -j2 "${line[@]}"
+	start_as_ann /dev/null out env MODEL=new ringfs map "$(resume_on 1)" -j2 "${line[@]}"
 	wait_for 60 has_lines 2 starts
 	rm hold
 	wait $!
@@ -203,76 +267,20 @@ fail_twice_and_retry() { # HOSTS CHECK...
 	[ "$(wc -l <starts)" = 3 ]
 }
 
-@test "--fresh uses the new environment if the detached run ends between two logins" {
+@test "--fresh stops the commands of a detached named batch, and uses the new environment" {
 	logins 2
 	make_job 1
-	cat >via <<-'EOF'
-		while [ "$1" = n2 ] && [ -e slow ]; do sleep 0.1; done
-		exec ssh "$1" env "MODEL=$MODEL" sh
-	EOF
-	local line=(-S 'n1,n2' --ssh 'sh via' -j1 -c './job {} >/dev/null; echo $MODEL' ::: 1 2)
+	echo 'exec ssh "$1" env "MODEL=$MODEL" sh' >via
+	local line=(-S 'n1,n2' -Q q --ssh 'sh via' -j1 -c './job {} >/dev/null; echo $MODEL' ::: 1 2)
 	start_as_ann /dev/null first env MODEL=old ringfs map "${line[@]}"
 	wait_for 60 has_lines 2 starts
 	hang_up $!
-	: >slow
 	start_as_ann /dev/null out env MODEL=new ringfs map --fresh "${line[@]}"
-	wait_for 60 ann_on 1 sh -c 'grep -e --fresh /var/tmp/ringfs-*/job'
-	rm hold
-	ann_on 1 sh -c 'cd /var/tmp/ringfs-*/mnt/queues/*/ && /var/tmp/ringfs-*/ringfs wait 1 2'
-	: >hold
-	rm slow
 	wait_for 60 has_lines 4 starts
 	rm hold
 	wait $!
 	[ "$(xargs <out)" = 'new new' ]
-	[ "$(wc -l <starts)" = 4 ]
-}
-
-@test "--fresh repeats a detached run although its queue has another unfinished job" {
-	logins 1
-	CALLER=1
-	make_job 1
-	as_ann ringfs up
-	start_as_ann /dev/null first ringfs map -S : -Q q ./job ::: 1
-	wait_for 60 has_lines 1 starts
-	hang_up $!
-	rm hold
-	as_ann ringfs wait -Q q 1
-	as_ann ringfs submit -Q q --at +1h 2
-	# While its input is open, map waits for workers that are slow to start.
-	mkfifo items
-	start_as_ann items out ringfs map --fresh -S : -Q q ./job
-	{
-		echo 1
-		wait_for 20 has_lines 2 starts
-	} >items
-	wait $!
-	[ "$(<out)" = 'result of 1' ]
-}
-
-@test "--fresh repeats a detached run that ends between two logins, although its queue has another job" {
-	local queue=/home/ann/.local/state/ringfs-up/n1/mnt/queues/q
-	logins 2
-	make_job 1
-	cat >via <<-'EOF'
-		while [ "$1" = n2 ] && [ -e slow ]; do sleep 0.1; done
-		exec ssh "$1" sh
-	EOF
-	as_ann ringfs up n1 n2
-	local line=(--ssh 'sh via' -Q q -k -j2 ./job ::: 1 2)
-	start_as_ann /dev/null first ringfs map -S n1 "${line[@]}"
-	wait_for 60 has_lines 2 starts
-	hang_up $!
-	ann_on 1 ringfs submit -Q q --at +1h later
-	: >slow
-	start_as_ann /dev/null out ringfs map -S n1,n2 --fresh "${line[@]}"
-	wait_for 60 ann_on 1 sh -c 'grep -e --fresh /var/tmp/ringfs-*/job'
-	rm hold
-	wait_for 60 ann_on 1 ls $queue/done/{1,2}
-	rm slow
-	wait $! || fail "$(<out.err)"
-	[ "$(<out)" = "$(results 2)" ]
-	has_lines 4 starts
+	grep -e '--fresh stops the commands' out.err
 }
 
 @test "--fresh with a shorter input does not run the items that a stopped run has left in a named queue" {

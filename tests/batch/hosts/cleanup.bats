@@ -24,7 +24,7 @@ has_no_batch() { # HOST
 	signal_job KILL $JOB
 	wait $JOB || true
 	rm hold
-	run -0 --separate-stderr as_ann ringfs map -S n2 -j1 -k -- ./job ::: 1 2 3
+	run -0 --separate-stderr as_ann ringfs map "$(resume_on 1)" -S n2 -j1 -k -- ./job ::: 1 2 3
 	results 3 | output_is
 	wait_for 60 has_no_batch n1
 

@@ -36,6 +36,12 @@ drop_batch() { # with the command that map has suggested on stdin
 	as_ann sh -c "$(grep -o 'ringfs down .*')"
 }
 
+resume_on() { # K: print the option that resumes the only batch on that host
+	local dirs=("$BATS_TEST_TMPDIR/h$1"/var-tmp/ringfs-*-????????????)
+	[[ ${#dirs[@]} == 1 && -d ${dirs[0]} ]] || fail "n$1 has these batches: ${dirs[*]}"
+	echo "--resume=${dirs[0]##*-}"
+}
+
 results() { # N
 	seq -f 'result of %g' "$1"
 }

@@ -65,7 +65,7 @@ hang_up() { # JOB
 	release 4 5 6
 	wait_for 60 has_lines 12 starts
 
-	start_as_ann items second ringfs map -S n1,n2,n3,n4 "${args[@]}"
+	start_as_ann items second ringfs map "$(resume_on 1)" -S n1,n2,n3,n4 "${args[@]}"
 	job=$!
 	wait_for 60 has_lines 14 starts
 	wait_for 60 has_lines 1800 second
@@ -94,7 +94,7 @@ hang_up() { # JOB
 	make_long_job
 	seq 4 >items
 	release 1
-	start_as_ann items first env --default-signal=HUP ringfs map -S n1 -j1 -k -- ./job
+	start_as_ann items first env --default-signal=HUP ringfs map -Q q --resume -S n1 -j1 -k -- ./job
 	local job=$!
 	wait_for 60 has_lines 2 starts
 	hang_up $job
@@ -105,7 +105,7 @@ hang_up() { # JOB
 		exec ssh "$@"
 	EOF
 	rm go/1
-	start_as_ann items second ringfs map -S n1,n2 --ssh ./flaky-ssh -j1 -k -- ./job
+	start_as_ann items second ringfs map -Q q --resume -S n1,n2 --ssh ./flaky-ssh -j1 -k -- ./job
 	job=$!
 	wait_for 60 works_on 2
 	release n1
@@ -120,26 +120,22 @@ hang_up() { # JOB
 	are_bare 1 2
 }
 
-@test "map -S reports a barred slot, and explains how to resume after --fresh and what a retry repeats" {
+@test "map -S reports a barred slot, and explains how to resume after --fresh" {
 	logins 1
 	seq 6 >items
 	# shellcheck disable=SC2016 # the command's own variable
-	start_as_ann items out ringfs map -S n1 --fresh --slots G=0,bad -c \
+	start_as_ann items out ringfs map -S n1 --attempts 5 --slots G=0,bad -c \
 		'[ $G = 0 ] || { touch tried{}; echo no device >&2; exit 3; }
 		until [ -e tried6 ]; do sleep 0.1; done'
 	wait $!
 	[ "$(grep -c "'n1': G=bad: commands fail .*no device" out.err)" = 1 ]
 
-	start_as_ann items out ringfs map -S n1 --fresh -c 'touch begun{}; sleep 1000'
+	start_as_ann items out ringfs map -S n1 -Q q --fresh -c 'touch begun{}; sleep 1000'
 	local job=$!
 	wait_for 60 test -e begun1
 	signal_job INT $job
 	wait $job || (($? == 130))
-	grep 'without --fresh to resume' out.err
-
-	start_as_ann items out ringfs map -S n1 --attempts 1 -- false
-	wait $! || (($? == 1))
-	grep 'a retry also repeats any item whose output' out.err
+	grep -e '--resume instead of --fresh' out.err
 }
 
 @test "a new reader does not repeat the report of an interruption" {
@@ -160,5 +156,5 @@ hang_up() { # JOB
 	wait $job
 	long_results 3 | cmp - out
 	[ "$(grep -c 'was interrupted on n2' out.err)" = 1 ]
-	run ! grep -E 'reused|out of date' out.err
+	run ! grep -E 'were there already' out.err
 }

@@ -42,14 +42,17 @@ has_no_job() { # K
 	run ! cmp -s first serial
 	cmp -n "$(wc -c <first)" first serial
 	exec {k}<>gate
-	as_ann sh -c "$line >all.txt"
+	as_ann sh -c "${line/ -k / -k $(resume_on 2) } >all.txt"
 	cmp all.txt serial
 	are_bare 2 3 4
 
 	boot 1
 	run ! is_bare 1
+	local old
+	old=$(resume_on 1)
 	as_ann sh -c "${line/\'\*.tif\'/\'* 1.tif\'}" >one
 	[ "$(<one)" = "scans/page 1.tif: 1" ]
+	as_ann ringfs down --batch "${old#*=}" n1
 	are_bare 1 2 3
 }
 
@@ -89,9 +92,11 @@ has_no_job() { # K
 	((status == 130))
 	has_no_job 1
 	has_no_job 2
-	grep -q 'run the same command again to resume; to drop it: ringfs down --batch' out.err
+	grep -q 'repeat the command with --resume=job-.*; to drop it: ringfs down --batch' out.err
+	local resume
+	resume=$(grep -oE -- '--resume=[^;]+' out.err)
 
-	start_as_ann items out ringfs map -S 1/n1,2/n2,1/n3 -k -- ./job
+	start_as_ann items out ringfs map "$resume" -S 1/n1,2/n2,1/n3 -k -- ./job
 	job=$!
 	wait_for 60 works_on 3
 	signal_job KILL $job
@@ -99,7 +104,7 @@ has_no_job() { # K
 	rm hold
 	wait_for 60 ann_on 1 sh -c '[ "$(ls /var/tmp/ringfs-*/mnt/queues/*/done | wc -l)" = 12 ]'
 	cp starts before
-	run -0 --separate-stderr as_ann ringfs map -S 1/n1,2/n2,1/n3 -k -- ./job <items
+	run -0 --separate-stderr as_ann ringfs map "$resume" -S 1/n1,2/n2,1/n3 -k -- ./job <items
 	results 12 | output_is
 	cmp starts before
 	are_bare 1 2 3
@@ -263,7 +268,7 @@ has_no_job() { # K
 	signal_job KILL $job
 	wait $job || true
 	rm hold
-	run -0 --separate-stderr as_ann ringfs map -S n1 -- ./probe <items
+	run -0 --separate-stderr as_ann ringfs map -S n1 "$(resume_on 1)" -- ./probe <items
 	printf 'result of 1\n%s\nCapEff:\t0000000000000000\n' "$ANN" | output_is
 	has_lines 1 starts
 	run ! has_lines 2 starts
@@ -272,7 +277,7 @@ has_no_job() { # K
 	are_bare 1
 }
 
-@test "after map -S is killed at any step, a second run prints all results and cleans up" {
+@test "after map -S is killed at any step, a second run with -Q and --resume prints all results and cleans up" {
 	need strace
 	logins 3
 	seq 20 >items
@@ -280,8 +285,8 @@ has_no_job() { # K
 	# First while the program is sent, then at a request. slow/steps.bats has all.
 	for n in $((1 + RANDOM % 60)) $((4 + RANDOM % 25)); do
 		echo "killed at write $n"
-		run killed_at $n ringfs map -S n1,n2,n3 -k -- echo <items
-		as_ann ringfs map -S n1,n2,n3 -k -- echo <items | cmp - items
+		run killed_at $n ringfs map -S n1,n2,n3 -Q q --resume -k -- echo <items
+		as_ann ringfs map -S n1,n2,n3 -Q q --resume -k -- echo <items | cmp - items
 		are_bare 1 2 3
 		install_on 1 2 3
 	done
@@ -308,11 +313,11 @@ has_no_job() { # K
 	signal_job KILL $job
 	wait $job || true
 	run -141 --separate-stderr as_ann bash -o pipefail -c \
-		'ringfs map -S n1 -j1 -k -- ./job <items | head -n 1'
+		"ringfs map -S n1 $(resume_on 1) -j1 -k -- ./job <items | head -n 1"
 	results 1 | output_is
 	has_no_job 1
 	rm hold
-	as_ann ringfs map -S n1 -j1 -k -- ./job <items | cmp - <(results 2)
+	as_ann ringfs map -S n1 "$(resume_on 1)" -j1 -k -- ./job <items | cmp - <(results 2)
 	are_bare 1
 }
 
@@ -417,14 +422,14 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 @test "--basefile replaces and removes only what the batch has made, also in a directory that hosts share" {
 	logins 2
 	mkdir -m 777 there bin
-	local line=(ringfs map -S "n1,n2" --workdir there --basefile bin/s --retry-failed --attempts 1 -- sh bin/s)
+	local line=(ringfs map -S "n1,n2" --workdir there --basefile bin/s -Q q --retry-failed --attempts 1 -- sh bin/s)
 	echo 'echo first; false' >bin/s
 	run -1 as_ann "${line[@]}" <<<1
 	[[ $output == first* && ! -e there/bin ]]
 	echo 'echo second' >bin/s
 	run -0 --separate-stderr as_ann "${line[@]}" <<<1
 	output_is <<<second
-	[[ $stderr == *'--basefile has changed'* && $stderr != *'another file'* ]]
+	[[ $stderr != *'another file'* ]]
 	rmdir there
 
 	# The user's own copy has the same contents and time.
@@ -464,7 +469,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	are_bare 1 2
 }
 
-@test "hosts keep working while map is suspended behind a jump host, and detect a changed file" {
+@test "hosts keep working while map is suspended behind a jump host" {
 	logins 3
 	make_job 1
 	split 4 "2 3"
@@ -480,15 +485,6 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	kill -CONT $job # nsenter has stopped with its child, and passes this on
 	wait $job
 	results 6 | cmp - out
-
-	# The caller has no such files.
-	local line=(ringfs map -S n1 -k --retry-failed --attempts 1 -c 'cat {}' ::: /tmp/a /tmp/b)
-	ann_on 1 sh -c 'echo old >/tmp/a'
-	run -1 as_ann "${line[@]}"
-	ann_on 1 sh -c 'echo new | tee /tmp/a >/tmp/b'
-	run -0 --separate-stderr as_ann "${line[@]}"
-	output_is <<<$'new\nnew'
-	ann_on 1 rm /tmp/a /tmp/b
 	are_bare 1 2 3
 }
 

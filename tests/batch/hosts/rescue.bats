@@ -10,7 +10,7 @@ load jobs
 	logins 2
 	make_job 1
 	seq 4 >items
-	start_as_ann items out ringfs map -S n1,n2 -j1 -k -- ./job
+	start_as_ann items out ringfs map -S n1,n2 -Q q -j1 -k -- ./job
 	local job=$!
 	wait_for 60 works_on 1
 	wait_for 60 works_on 2
@@ -18,7 +18,7 @@ load jobs
 	wait $job || true
 	halt_host 1
 	rm hold
-	run -0 --separate-stderr as_ann ringfs map -S n1,n2 --fresh -j1 -k -- ./job <items
+	run -0 --separate-stderr as_ann ringfs map -S n1,n2 -Q q --fresh -j1 -k -- ./job <items
 	results 4 | output_is
 	[[ $stderr == *"starting over"* ]]
 	boot 1
@@ -26,7 +26,7 @@ load jobs
 	are_bare 1 2
 }
 
-@test "--fresh leaves a ring of up that has lost its majority" {
+@test "a new batch does not use a ring of up that has lost its majority" {
 	logins 2
 	as_ann ringfs up n1 n2
 	make_job 1
@@ -38,6 +38,7 @@ load jobs
 	wait $job || true
 	halt_host 1
 	rm hold
+	wait_for 60 ann_on 2 grep -vx ready /home/ann/.local/state/ringfs-up/n2/mnt/status/state
 	run -0 --separate-stderr as_ann ringfs map -S n2 --fresh -j1 -k -- ./job <items
 	results 4 | output_is
 	ann_on 2 test -e /home/ann/.local/state/ringfs-up/n2/state/identity
@@ -86,7 +87,7 @@ is_listed() { # HOSTS PATTERN
 
 	command=$(as_ann ringfs queues -S n2 --json | jq -r '.batches[0].command')
 	rm hold
-	run -1 as_ann sh -c "$command"
+	run -1 as_ann sh -c "${command/ map / map $(resume_on 2) }"
 	[ "$(wc -l <starts)" = 5 ]
 	is_listed n1,n2 ' failed 2 0 1 4 of 5 done'
 	halt_host 2
@@ -115,11 +116,11 @@ is_listed() { # HOSTS PATTERN
 }
 
 # Start ./job on three hosts for six items, and kill the caller.
-detach_batch() { # FIRST [OPTION...]
+detach_batch() { # FIRST
 	logins 3
 	make_job "$1"
 	seq 6 >items
-	start_as_ann items out ringfs map -S n1,n2,n3 -j2 -k "${@:2}" -- ./job
+	start_as_ann items out ringfs map -S n1,n2,n3 -j2 -k -- ./job
 	local job=$! k
 	wait_for 60 has_lines 6 starts
 	for k in 1 2 3; do wait_for 60 has_recorded_voters $k; done
@@ -131,164 +132,11 @@ has_recorded_voters() { # K
 	ann_on "$1" sh -c '[ "$(grep -aoh "n[123]" /var/tmp/*/facts | sort -u | wc -l)" = 3 ]'
 }
 
-batch_has() { # FILTER
-	as_ann ringfs queues -S n1,n2,n3 --json | jq -e ".batches[0] | $1"
-}
-
-@test "a run that --fresh discarded is not resumed when a majority of its hosts returns" {
-	need strace
-	detach_batch 6
-	local line=(-S 'n1,n2,n3' -j2 -k --attempts 1 -- ./job)
-	halt_host 1
-	halt_host 2
-	rm hold
-	echo 'echo new; [ $1 != 6 ] || [ -e fixed ]' >>job
-	run -1 as_ann strace -y -o syncs -e trace=fsync -E ASAN_OPTIONS=detect_leaks=0 \
-		ringfs map --fresh "${line[@]}" <items
-	grep '/ringfs-map>) *= 0' syncs # the record of this survives a power loss
-	[[ $output == *'ringfs down --batch '*' n1 n2 n3' ]]
-	boot 1
-	boot 2
-	touch fixed
-	: >starts
-	as_ann ringfs map --retry-failed "${line[@]}" <items >out
-	results 6 | sed 'a new' | cmp - out
-	[ "$(cut -d ' ' -f 1 starts)" = 6 ]
-}
-
-@test "a discarded run is not resumed after the new run has succeeded" {
-	detach_batch 6
-	local line=(-S 'n1,n2,n3' -j2 -k -- ./job)
-	wait_for 60 batch_has '.done == 5'
-	halt_host 1
-	halt_host 2
-	rm hold
-	as_ann ringfs map --fresh "${line[@]}" <items 2>err
-	run -1 drop_batch <err
-	as_ann ringfs queues -S n3 --json | jq -e '.batches == []'
-	boot 1
-	boot 2
-	: >starts
-	# A caller on another machine has only the note on n3, which answers last.
-	make_via
-	echo n3 >slow
-	as_ann env XDG_STATE_HOME=/nowhere ringfs map --ssh 'sh via' "${line[@]}" <items >out
-	results 6 | cmp - out
-	[ "$(wc -l <starts)" = 6 ]
-	are_bare 1 2 3
-}
-
-# Run the batch on HOSTS, and check that no result is reused.
-runs_all_items() { # HOSTS [OPTION...]
-	: >starts
-	as_ann ringfs map -S "$@" -j2 -k -- ./job <items >out 2>err
-	results 6 | cmp - out
-	[ "$(wc -l <starts)" = 6 ]
-}
-
-@test "a discarded run is not resumed when only its own hosts answer" {
-	detach_batch 6
-	wait_for 60 batch_has '.done == 5'
-	halt_host 1
-	halt_host 2
-	rm hold
-	as_ann ringfs map -S n1,n2,n3 --fresh -j2 -k -- ./job <items
-	halt_host 3
-	boot 1
-	boot 2
-	runs_all_items n1,n2,n3
-	grep 'discarded in its absence' err
-	are_bare 1 2
-}
-
-@test "a discarded run is not resumed when the ring of up returns" {
-	logins 2
-	as_ann ringfs up n1 n2
-	make_job 6
-	seq 6 >items
-	start_as_ann items out ringfs map -S n1,n2 -j2 -k -- ./job
-	local job=$!
-	wait_for 60 has_lines 5 out
-	signal_job KILL $job
-	wait $job || true
-	halt_host 1
-	rm hold
-	run -0 as_ann ringfs map -S n2 --fresh -j2 -k -- ./job <items
-	[[ $output == *'ringfs down --batch '*' n1'* ]]
-	boot 1
-	as_ann ringfs up n1 n2
-	runs_all_items n1,n2
-	wait_for 60 ann_on 1 sh -c 'cd ~/.local/state/ringfs-up/n1/mnt/queues && [ -z "$(ls)" ]'
-}
-
-@test "--retry-failed does not resume a failed run that was discarded" {
-	logins 2
-	make_job 9
-	seq 3 >items
-	echo 'until [ "$(cut -d " " -f 2 starts | sort -u | wc -l)" = 2 ] || [ -e fixed ]; do sleep 0.2; done' >>job
-	echo 'cat version; [ $1 != 3 ] || [ -e fixed ]' >>job
-	local line=(-j1 -k --attempts 1 -- ./job)
-	echo old >version
-	run -1 as_ann ringfs map -S n1,n2 "${line[@]}" <items
-	echo new >version
-	run -1 as_ann ringfs map -S n2 "${line[@]}" <items
-	touch fixed
-	: >starts
-	as_ann ringfs map -S n1,n2 --retry-failed "${line[@]}" <items >out
-	results 3 | sed 'a new' | cmp - out
-	[ "$(cut -d ' ' -f 1 starts)" = 3 ]
-}
-
-@test "a failed batch in the ring of up starts over, even if the only host that ran it logs in slowly" {
-	logins 3
-	as_ann ringfs up n1 n2 n3
-	make_job 9
-	make_via
-	seq 6 >items
-	echo '[ $1 != 6 ] || [ -e fixed ]' >>job
-	run -1 as_ann ringfs map -S n1 --attempts 1 -- ./job <items
-	touch fixed
-	echo n1 >slow
-	runs_all_items n1,n2,n3 --ssh 'sh via'
-}
-
-@test "--fresh on a spare host discards the run of the absent hosts in -S, and of no others" {
-	logins 2
-	make_job 6
-	seq 6 >items
-	start_as_ann items out ringfs map -S n1 -j2 -k -- ./job
-	local job=$!
-	wait_for 60 has_lines 5 out
-	signal_job KILL $job
-	wait $job || true
-	as_ann ringfs map -S n2 --fresh -j2 -k -- ./job <<<1
-	start_as_ann items again ringfs map -S n1 --fresh -j2 -k -- ./job
-	job=$!
-	wait_for 60 has_lines 5 again
-	grep 'warning: the batch is still running' again.err
-	signal_job KILL $job
-	wait $job || true
-	halt_host 1
-	rm hold
-	runs_all_items n1,n2 --fresh
-	boot 1
-	runs_all_items n1,n2
-}
-
-@test "a completed run is not reused from a majority of hosts that -S omitted during cleanup" {
-	detach_batch 1
-	rm hold
-	as_ann ringfs map -S n1 -j2 -k -- ./job <items
-	runs_all_items n2,n3
-	are_bare 1 2 3
-}
-
 @test "map names the hosts that it could not clean up because -S leaves them out" {
 	detach_batch 1
 	rm hold
-	as_ann env HOME=/ ringfs map -S n1 -j2 -k -- ./job <items >out 2>err
+	as_ann ringfs map "$(resume_on 1)" -S n1 -j2 -k -- ./job <items >out 2>err
 	results 6 | cmp - out
-	grep 'warning: cannot record.*no writable HOME' err
 	run -1 grep 'add them to -S' err
 	drop_batch <err
 	are_bare 1 2 3
@@ -298,18 +146,8 @@ runs_all_items() { # HOSTS [OPTION...]
 	detach_batch 1
 	halt_host 1
 	boot 1
-	start_as_ann items again ringfs map -S n1 -j2 -k -- ./job
+	start_as_ann items again ringfs map "$(resume_on 1)" -S n1 -j2 -k -- ./job
 	wait_for 60 grep -E 'these hosts: n[23] n[23];.*add them to -S' again.err
-}
-
-@test "--fresh says that it discards the results of a detached run" {
-	detach_batch 1 --fresh
-	run -1 grep discarded out.err
-	rm hold
-	wait_for 60 batch_has '.done == 6'
-	run -0 as_ann ringfs map -S n1,n2,n3 -j2 -k --fresh -- ./job <items
-	[[ $output == *'detached run are discarded'* ]]
-	has_lines 12 starts
 }
 
 @test "a full disk on the caller's machine stops no command" {
@@ -318,7 +156,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	echo 'until grep -q "^2 " starts; do sleep 0.2; done' >>job
 	run -71 as_ann sh -c 'ringfs map -S n1 -j2 -k ./job ::: 1 2 >/dev/full'
 	rm hold
-	as_ann ringfs map -S n1 -j2 -k ./job ::: 1 2 >out
+	as_ann ringfs map "$(resume_on 1)" -S n1 -j2 -k ./job ::: 1 2 >out
 	results 2 | cmp - out
 	[ "$(wc -l <starts)" = 2 ]
 }

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: MIT
 # The table of second runs of `map`. A row is a place, a way in which the first run
-# ends, and a change. The second run must print what a shell loop prints. It gets
-# --fresh or --retry-failed only where ringfs-map(1) asks for them.
+# ends, and a change. The second run must print what a shell loop prints. It runs
+# every item, unless the change is to add the options that resume the first run.
 # Load this after lib/logins.bash.
 # shellcheck shell=bash disable=SC2016,SC2034 # the commands' variables; the table
 
 PLACES=(mount local ssh up)
 ENDINGS=(success failure halt pipe INT TERM HUP KILL)
-CHANGES=(nothing variable path library program argument input output more fewer)
+CHANGES=(nothing resume variable path library program input output more fewer)
 
 # The program prints everything that can change. Items after the first wait while the
 # file `hold` exists, the third also while `hold.3` does, and fail while `fail` does.
@@ -38,7 +38,7 @@ prepare_place() { # PLACE
 
 prepare_files() {
 	local item
-	MODEL=old TOOLS=old ARGUMENT=old
+	MODEL=old TOOLS=old
 	write_program old old
 	write_program new new
 	echo old >library
@@ -50,7 +50,7 @@ prepare_files() {
 set_command() { # [OPTION...]
 	ENVIRONMENT=(env "MODEL=$MODEL" "PATH=/mnt/work/$TOOLS:/mnt/bin:/usr/bin:/bin")
 	MAP=("${ENVIRONMENT[@]}" ringfs map -k -j1 --attempts 1 "${OPTIONS[@]}" "$@"
-		-- tool "$ARGUMENT" {} {}.out)
+		-- tool word {} {}.out)
 }
 
 has_finished_detached() {
@@ -93,12 +93,19 @@ run_first() { # PLACE ENDING
 	failure | halt)
 		: >fail
 		run -1 as_ann "${MAP[@]}" <items
-		OPTIONS+=(--retry-failed)
 		;;
 	pipe) end_by_pipe ;;
 	*) end_by_signal "$@" ;;
 	esac
 	rm -f fail hold hold.3
+}
+
+first_batch() { # PLACE
+	if [ "$1" = mount ]; then
+		ann_on 1 sh -c 'ls ~/.local/state/ringfs-up/n1/mnt/queues'
+	else
+		as_ann ringfs queues "${OPTIONS[@]}" --json | jq -r '.batches[].id'
+	fi
 }
 
 apply_change() { # CHANGE
@@ -107,17 +114,10 @@ apply_change() { # CHANGE
 	path) TOOLS=new ;;
 	library) echo new >library ;;
 	program) write_program old edited ;;
-	argument) ARGUMENT=new ;;
 	input) echo edited >./1 ;;
 	output) rm 1.out ;;
 	more) seq 4 >items ;;
 	fewer) seq 2 >items ;;
-	esac
-	case $1 in
-	variable | path | library | fewer)
-		[[ ${OPTIONS[*]} != *--retry-failed ]] || unset 'OPTIONS[-1]'
-		OPTIONS+=(--fresh)
-		;;
 	esac
 }
 
@@ -126,16 +126,17 @@ check_second_run() { # PLACE ENDING CHANGE
 	prepare_files
 	run_first "$1" "$2"
 	apply_change "$3"
-	set_command
-	as_ann "${MAP[@]}" <items >second
-	# The first item's result is reused, unless -S repeats a batch that has ended.
-	if [[ $3 == nothing || $3 == more ]]; then
-		local n_runs=1
-		[[ $1 == mount || $2 != success ]] || n_runs=2
-		[ "$(grep -cx 1 starts)" = $n_runs ]
+	local n_runs=2
+	if [[ $3 == resume && $2 != success ]]; then
+		n_runs=1
+		set_command "--resume=$(first_batch "$1")" --retry-failed
+	else
+		set_command
 	fi
+	as_ann "${MAP[@]}" <items >second
+	[ "$(grep -cx 1 starts)" = $n_runs ]
 	as_ann "${ENVIRONMENT[@]}" sh -c \
-		'while read -r item; do tool "$0" "$item" /dev/null; done' "$ARGUMENT" <items >loop
+		'while read -r item; do tool word "$item" /dev/null; done' <items >loop
 	diff -u loop second
 	xargs -I{} cat {}.out <items | diff -u loop -
 }

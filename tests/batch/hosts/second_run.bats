@@ -6,15 +6,15 @@ load ../../hosts
 load ../../lib/logins
 load second_run
 
-@test "after ^C, --fresh uses the new PATH" {
+@test "after ^C, a second run uses the new PATH" {
 	check_second_run local INT path
 }
 
-@test "after a detached run, --fresh uses the new login's variables" {
+@test "after a detached run, a second run uses the new login's variables" {
 	check_second_run ssh KILL variable
 }
 
-@test "after --halt in a ring of up, --fresh uses the new variables" {
+@test "after --halt in a ring of up, a second run uses the new variables" {
 	check_second_run up halt variable
 }
 
@@ -22,15 +22,15 @@ load second_run
 	check_second_run local pipe program
 }
 
-@test "after a failure, --retry-failed keeps results and runs added items" {
-	check_second_run local failure more
+@test "after a failure, --retry-failed keeps the other results" {
+	check_second_run local failure resume
 }
 
 @test "after a success on a mount, an edited input runs again" {
 	check_second_run mount success input
 }
 
-@test "after SIGTERM on a mount, --fresh drops the items that are left" {
+@test "after SIGTERM on a mount, a second run does not run the items that are left" {
 	check_second_run mount TERM fewer
 }
 

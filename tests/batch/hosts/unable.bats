@@ -13,6 +13,7 @@ load jobs
 	seq 6 >items
 	run -127 as_ann timeout 100 "${line[@]}" <items
 	(($(grep -c "'n1': cannot run './job'" <<<"$output") == 1))
+	line=(ringfs map "$(resume_on 1)" "${line[@]:2}")
 	ann_on 2 ln -s /bin/sh /tmp/sh
 	start_as_ann items out "${line[@]}"
 	job=$!

@@ -291,7 +291,7 @@ go_on() { # NAME...
 	run -71 bash -c '"$RINGFS_BIN" output -Q q k >&-'
 	run ! bash -c '"$RINGFS_BIN" backup - >&-'
 	run -0 bash -c '"$RINGFS_BIN" map true <<<k >&-'
-	[ "$(ringfs map -Q q echo <<<k)" = k ]
+	[ "$(ringfs map -Q q --resume echo <<<k)" = k ]
 }
 
 @test "a repeated note or time gets a warning, and a date after @ is refused" {

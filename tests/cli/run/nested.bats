@@ -30,7 +30,7 @@ INNER='echo "real $1"; echo "$1.part" | "$0" map -- echo inner'
 	export RINGFS_BIN
 	run -0 --separate-stderr ringfs map -j1 -k --timeout 20s --attempts 1 -- ./walk <<<$'a\nb'
 	output_is <<<$'a\naa\nb\nbb'
-	(($(ringfs queues --json | jq '[.. | .name? // empty] | length') == 2))
+	[ -z "$(ls "$M/queues")" ]
 }
 
 @test "inside a job, work and once need -Q, and submit uses the job's queue" {

@@ -31,7 +31,7 @@ local_teardown() {
 }
 
 # Without it, --fresh would silently fall back to reading each file in done/.
-@test "a ctl listing includes each key's token, which map --fresh needs to remove a result" {
+@test "a ctl listing includes each key's token" {
 	local ctl record token
 	ringfs map -Q q true <<<a
 	token=$(getfattr --only-values -n user.ring.token "$M/queues/q/done/a")

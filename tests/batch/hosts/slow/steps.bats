@@ -30,8 +30,8 @@ makes_one_ring() { # COMMAND...
 	as_ann ringfs down --remove n1 n2 n3
 }
 
-@test "after map -S is killed at any step, the same command prints all results and cleans up" {
-	at_each_step prints_all ringfs map -S n1,n2,n3 -k -- echo
+@test "after map -S -Q --resume is killed at any step, the same command prints all results and cleans up" {
+	at_each_step prints_all ringfs map -S n1,n2,n3 -Q q --resume -k -- echo
 }
 
 @test "after up is killed at any step, the same command creates exactly one ring" {
