@@ -32,7 +32,6 @@ void tree_post_status(struct tree *t, uint32_t queue);
 /* Raise an inotify CREATE event for name in d, even if one was raised before. */
 void tree_repeat_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name);
-bool tree_is_rewritten(const struct dir *d, uint32_t remind_ms);
 /* Return whether the kernel may know the directory d of queue. */
 bool tree_is_looked_up(const struct tree *t, uint32_t queue, enum tree_dir d);
 

@@ -104,7 +104,7 @@ void tree_destroy(struct tree *t)
 	free(t);
 }
 
-void tree_herald_dirs(const struct dir *const *dirs, uint32_t remind_ms,
+void tree_herald_dirs(const struct dir *const *dirs,
 		      struct herald_config *config)
 {
 	for (size_t i = 0; i < TREE_N_DIRS; i++) {
@@ -118,7 +118,7 @@ void tree_herald_dirs(const struct dir *const *dirs, uint32_t remind_ms,
 			config->best_effort |= (size_t)1 << i;
 		if (flags & DIR_DELAYED)
 			config->delayed |= (size_t)1 << i;
-		if (tree_is_rewritten(dirs[i], remind_ms))
+		if (flags & DIR_REWRITTEN)
 			config->rewritten |= (size_t)1 << i;
 	}
 }

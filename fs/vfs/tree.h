@@ -84,7 +84,7 @@ void tree_set_mount(struct tree *t, struct fuse_session *session, dev_t device);
 /* Fill in which directories the herald announces, and how, by index in the
  * table. */
 struct herald_config;
-void tree_herald_dirs(const struct dir *const *dirs, uint32_t remind_ms,
+void tree_herald_dirs(const struct dir *const *dirs,
 		      struct herald_config *config);
 
 /* Called for events of the ring. */

@@ -145,7 +145,7 @@ announced() {
 @test "CREATE: a submitted key is announced in keys and recover, and nowhere else" {
 	watch -a keys recover owned
 	batch submit <<<k
-	wait_for 10 heard recover CREATE k
+	wait_for 10 heard recover CLOSE_WRITE k
 	all_is_said
 	run -0 sort "$EVENTS"
 	output_is <<-EOT
@@ -153,7 +153,10 @@ announced() {
 		mark CLOSE_WRITE 1
 		mark CREATE 1
 		mark OPEN 1
+		recover CLOSE_WRITE k
 		recover CREATE k
+		recover MODIFY k
+		recover OPEN k
 		watching
 	EOT
 }
@@ -258,6 +261,8 @@ announced() {
 		parked MOVED_TO k cookie
 		parked MOVED_FROM k cookie
 		recover MOVED_TO k cookie
+		recover CREATE k
+		recover MODIFY k
 	EOT
 }
 
@@ -275,6 +280,7 @@ announced() {
 		recover MOVED_TO k cookie
 		recover DELETE k
 		recover CREATE k
+		recover MODIFY k
 	EOT
 }
 

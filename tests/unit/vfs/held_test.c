@@ -122,7 +122,7 @@ static void test_late_size(void)
 	fake_key(r->ring, "k", RING_PARKED, RING_NONE, "note");
 	uint64_t ino = rig_ino(r, PARKED, "k");
 
-	tree_herald_dirs(daemon_dirs, 0, &config);
+	tree_herald_dirs(daemon_dirs, &config);
 	check_int(herald_make(&config, &herald), 0);
 	r->tree->herald = herald;
 	herald_post(herald, TREE_PARKED, "k", HERALD_MODIFY);
