@@ -347,7 +347,7 @@ survives_restarts() { # DIR [OPTION]...
 	wait $! || true
 }
 
-@test "owned/K stays locked by its worker, and a claimed key has one lock for both paths" {
+@test "owned/K stays locked by its worker, and the path of a claimed key has its own lock, too" {
 	offer k
 	exec 7<recover/k
 	flock -n 7
@@ -360,8 +360,14 @@ survives_restarts() { # DIR [OPTION]...
 	touch keys/claimed
 	exec 7<owned/claimed
 	flock -n 7
-	run -1 flock -n "$(attribute path owned/claimed)" true
+	P=$(attribute path owned/claimed)
+	exec 8<"$P"
+	flock -n 8
+	ringfs upgrade
+	run -1 flock -n "$P" true
 	exec 7<&-
+	flock -n owned/claimed true
+	exec 8<&-
 }
 
 @test "a wait for the lock of a job's note ends with the attempt" {
@@ -381,7 +387,7 @@ survives_restarts() { # DIR [OPTION]...
 	exec 7<&- 8<&-
 }
 
-@test "the path of an attempt is locked for everyone but its job, also after an upgrade" {
+@test "a job's worker is seen on owned/K by everybody, and never on the path, also after an upgrade" {
 	install /dev/stdin "$T/job" <<-'EOF'
 		#!/bin/sh
 		echo "$RINGFS_NOTE" >"$0.path"
@@ -404,135 +410,13 @@ survives_restarts() { # DIR [OPTION]...
 		esac
 		local worker=$!
 		wait_for 10 test -s "$T/job.path"
-		run -1 flock -n "$(<"$T/job.path")" true
+		flock -n "$(<"$T/job.path")" true
+		run -1 flock -n "owned/$kind" true
 		ringfs upgrade
-		run -1 flock -n "$(<"$T/job.path")" true
+		flock -n "$(<"$T/job.path")" true
+		run -1 flock -n "owned/$kind" true
 		echo >"$T/job.go"
 		wait $worker
 		rm "$T/job.locked" "$T/job.path"
 	done
-}
-
-@test "a worker can lock its note after the thread that opened or took the key has ended" {
-	need python3
-	mkdir queues/q
-	cd queues/q
-	cat >"$T/pool.py" <<-'EOF'
-		import fcntl, os, subprocess, sys, threading, time
-
-		def in_thread(function):
-		    result = []
-		    thread = threading.Thread(target=lambda: result.append(function()))
-		    thread.start()
-		    thread.join()
-		    while os.path.exists(f"/proc/self/task/{thread.native_id}"):
-		        time.sleep(0.01)
-		    return result[0]
-
-		name, taker, scratch = sys.argv[1:]
-		fd = in_thread(lambda: os.open(name, os.O_RDONLY if "/" in name else os.O_RDWR))
-		if taker == "child":
-		    subprocess.run(["flock", "0"] if "/" in name else ["head", "-n1"], stdin=fd, check=True)
-		elif name != "next":
-		    in_thread(lambda: fcntl.flock(fd, fcntl.LOCK_EX) if "/" in name else os.read(fd, 4096))
-		path = os.getxattr("owned/k", "user.ring.path")
-		with open(path) as note:
-		    fcntl.flock(note, fcntl.LOCK_EX | fcntl.LOCK_NB)
-		open(f"{scratch}/locked", "w").close()
-		open(f"{scratch}/go").read()
-		os.unlink(path)
-	EOF
-	mkfifo "$T/go"
-	for how in {take,recover/k}:{thread,child} next:thread; do
-		touch submit/k
-		wait_for 10 test -e recover/k
-		spawn python3 "$T/pool.py" "${how%:*}" "${how#*:}" "$T"
-		wait_for 10 rm "$T/locked"
-		run -1 flock -n "$(attribute path owned/k)" true
-		: >"$T/go"
-		wait $!
-	done
-}
-
-@test "a job can lock its note if its worker was idle during an upgrade" {
-	wait_for 10 test -e take
-	exec 7<>take
-	ringfs upgrade
-	offer k
-	job=$(head -n 1 <&7)
-	flock -n "$job" true
-	exec 7<&-
-}
-
-# Take the key k of DIR through descriptor 7, and set $P to the path of its attempt.
-take_through() { # DIR FILE
-	touch "$1/submit/k"
-	case $2 in
-	take) exec 7<>"$1/take" && read -r _ <&7 ;;
-	next) exec 7<>"$1/next" ;;
-	*) wait_for 10 test -e "$1/$2" && exec 7<"$1/$2" && flock -n 7 ;;
-	esac
-	P=$1/$(attribute path "$1/owned/k")
-}
-
-@test "a dispatcher sees the lock of the job to which it has left its file" {
-	wait_for 10 mkdir queues/q
-	mkfifo "$T/go"
-	local way job
-	for way in .:take .:recover/k queues/q:take queues/q:next; do
-		take_through "${way%:*}" "${way#*:}"
-		flock -n "$P" true 7<&-
-		spawn sh -c 'read -r _ <"$0" && flock -n "$1" true 7<&- && rm "$1"' "$T/go" "$P"
-		job=$!
-		exec 7<&-
-		run -1 flock -n "$P" true
-		ringfs upgrade
-		run -1 flock -n "$P" true
-		echo >"$T/go"
-		wait $job
-	done
-}
-
-@test "a dispatcher sees that lock although it has the take of another ring open" {
-	cd "$T"
-	start_node other
-	wait_for 10 mkdir "$M/queues/q"
-	wait_for 10 mkdir other/mnt/queues/q
-	[ "$(stat -c %i "$M/queues/q/take")" = "$(stat -c %i other/mnt/queues/q/take)" ]
-	mkfifo go
-	take_through "$M/queues/q" take
-	spawn sh -c 'read -r _ <go && flock -n "$0" true 7<&- && rm "$0"' "$P"
-	local job=$!
-	exec 7<>other/mnt/queues/q/take
-	run -1 flock -n "$P" true
-	exec 7<&-
-	echo >go
-	wait $job
-}
-
-@test "a job sees the lock of another job of its worker" {
-	install /dev/stdin "$T/job" <<-'EOF'
-		#!/bin/sh
-		[ "$1" = prober ] || { echo "$RINGFS_NOTE" >"$0.path"; read -r _ <"$0.go"; exit; }
-		read -r other <"$0.path"
-		flock -n "$other" true
-		echo $? >"$0.status"
-		echo >"$0.go"
-	EOF
-	mkfifo "$T"/job.{path,go}
-	offer busy
-	offer prober
-	spawn "$RINGFS_BIN" work -j 2 -- "$T/job"
-	wait_for 10 test -s "$T/job.status"
-	[ "$(<"$T/job.status")" = 1 ]
-	kill $!
-	wait $!
-}
-
-@test "a job can lock its note without its environment, and around or within another job" {
-	wait_for 10 test -e take
-	ringfs once bare -- sh -c 'exec env -i flock -n "$RINGFS_NOTE" true'
-	ringfs once outer -- sh -c '"$0" once inner -- flock -n "$RINGFS_NOTE" true' "$RINGFS_BIN"
-	offer k
-	ringfs once worker -- sh -c 'exec 7<>take; read -r job <&7; flock -n "$job" true && rm "$job"'
 }
