@@ -199,7 +199,9 @@ count() { # DIR EVENT NAME
 	run -1 rm "$M/status/state"
 }
 
-@test "watchers are told of the unmount when the daemon is killed" {
+@test "watchers are told of the unmount when a daemon with persistent=no is killed" {
+	stop_node a
+	start_node a -o persistent=no
 	watch recover
 	crash_node a
 	wait_for 10 heard recover UNMOUNT,ISDIR ""

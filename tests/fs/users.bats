@@ -20,6 +20,8 @@ local_setup() {
 
 local_teardown() {
 	cd /
+	# Only the daemons can remove their mounts from a namespace that they have to themselves.
+	((${#WHERE[@]} == 0)) || cat "$BATS_TEST_TMPDIR"/*.pid | xargs -r kill -INT || true
 }
 
 WHERE=() # what enters the mount's namespace, if it has one of its own
