@@ -107,7 +107,7 @@ owner_of() { # FILE
 	install -m 755 "$RINGFS_BIN" ringfs
 	refused 77 "Permission denied" as "$STRANGER" \
 		timeout 60 ./ringfs once -m "$M" new -- true
-	refused 77 "Operation not permitted" as "$STRANGER" \
+	refused 77 "Permission denied" as "$STRANGER" \
 		timeout 60 ./ringfs once -m "$M" k -- true
 	refused 77 "Permission denied" as "$STRANGER" \
 		timeout 60 ./ringfs work -m "$M" -- true
