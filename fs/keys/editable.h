@@ -6,7 +6,7 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Create a scratch file if c creates a program's temporary file, or fail with EPERM. */
+/* Create a scratch file if c creates a program's temporary file, or else fail. */
 void editable_create_temporary(struct call *c);
 fuse_ino_t editable_lookup_temporary(struct tree *t, const struct node *at,
 				     const char *name, pid_t tid);

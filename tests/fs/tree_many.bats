@@ -79,6 +79,9 @@ offered_to_owner() { # KEY
 	split "1 2" 3
 	wait_for 10 inherited k n1 n2
 	heir=$(heir_of k n1 n2)
+	run -1 bash -c 'echo late >"$1"' - "$(mnt n3)/owned/k"
+	[[ $output == *'Read-only file system' ]]
+	echo saved >"$(mnt "$heir")/recover/k"
 	mv "$(mnt "$heir")/recover/k" "$(mnt "$heir")/owned/"
 	heal
 	wait_for 15 is n3 ready
@@ -90,7 +93,9 @@ offered_to_owner() { # KEY
 	run -1 "$RINGFS_BIN" finish -m "$(mnt n3)" --token "$old" k
 	run -1 rm "$(mnt n3)/keys/k"
 	[[ $output == *'Object is remote' ]]
-	[ "$(<"$(mnt "$heir")/owned/k")" = half ]
+	run -1 bash -c 'echo late >"$1"' - "$(mnt n3)/owned/k"
+	[[ $output == *'Operation not permitted' ]]
+	[ "$(<"$(mnt "$heir")/owned/k")" = saved ]
 	# With the new token the heir can; the old one is refused there, too.
 	run -1 "$RINGFS_BIN" finish -m "$(mnt "$heir")" --token "$old" k
 	"$RINGFS_BIN" finish -m "$(mnt "$heir")" \
