@@ -387,9 +387,8 @@ announced() {
 @test "announced names are different files, even if nobody has looked them up" {
 	printf '%s\n' a b | batch claim
 	nothing_is_owed
-	perl -e 'rename($ARGV[0], $ARGV[1]) or die $!' "$M/owned/a" "$M/owned/b"
-	[ ! -e "$M/owned/a" ]
-	[ -e "$M/owned/b" ]
+	run ! perl -e 'rename($ARGV[0], $ARGV[1]) or die $!' "$M/owned/a" "$M/owned/b"
+	[[ $output == 'Operation not permitted'* ]] # so the daemon was asked
 }
 
 @test "the first use of an announced name takes one lookup" {
