@@ -7,11 +7,11 @@
 LAST_EVENT_DIRS=(owned recover release parked)
 declare -gA LAST_EVENT_WATCHERS=()
 
-# Watch the mount of a node from now on, or from when it exists. Call it after each start.
+# Watch the mount of a node from now on, or from when its daemon serves it. Call it after each start.
 watch_last_events() { # ID
 	end_last_events "$1"
 	# shellcheck disable=SC2016 # the inner shell's
-	spawn sh -c 'until [ -e "$0/owned" ]; do sleep 0.2; done
+	spawn sh -c 'until cat "$0/status/state" >/dev/null; do sleep 0.2; done
 		exec inotifywait -qm -e create,delete,move --format "%e %w%f" "$@"' \
 		"$(mnt "$1")" "${LAST_EVENT_DIRS[@]/#/$(mnt "$1")/}" \
 		>"$BATS_TEST_TMPDIR/events-$1" 2>/dev/null
