@@ -42,7 +42,7 @@ reports() { # LINE...
 	ringfs queue / unattended=1s
 	ringfs queue q unattended=1s
 	ringfs submit -Q q by-work
-	spawn ringfs work -Q q -- sleep 1000
+	spawn ringfs work -Q q -- sh -c 'exec sleep 1000'
 	worker=$!
 	wait_for 20 test -e "$M/queues/q/owned/by-work"
 	ringfs submit by-take

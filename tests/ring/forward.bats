@@ -1,0 +1,114 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Offers leave a node where no process has looked up recover/. The times and the choice of
+# the receiver are tested in ring_cluster_forward_test.c.
+#
+# A test must not look into the recover/ of such a node. To show that a key stays, it waits
+# until a younger key has left another node.
+load ../helper
+load ../hosts
+load ../cluster
+
+local_setup() {
+	need fuse inotifywait getfattr
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+offer_to() { # ID KEY
+	insist sh -c "echo offer $2 >$1/mnt/ctl"
+}
+
+is_offered_to() { # ID KEY
+	[ "$(xattr n1 "$2" holder)" = "$1" ]
+}
+
+@test "each offer of a node without a script goes to one node with a script" {
+	cluster 3
+	watch n1 recover
+	watchers=("$WATCHER")
+	watch n2 recover
+	watchers+=("$WATCHER")
+	for key in a b c d; do offer_to n3 $key; done
+	export RINGFS=$PWD/n3/mnt
+	ls n3/mnt
+	df n3/mnt
+	ringfs status --check
+	ringfs top -n 1
+	ringfs list -l
+	ringfs show a
+	ringfs route a
+	ringfs queue /
+	ringfs history
+	ringfs backup file
+	ringfs once job -- true
+	ringfs lead service -- true
+	ringfs claim claimed
+	mv n3/mnt/{owned,parked}/claimed
+	ringfs retry claimed
+	ringfs finish --force claimed
+	ringfs submit --at +1h later
+	run ! ringfs wait --timeout 100ms later
+	ringfs cancel later
+	ringfs submit -Q q job
+	ringfs work -Q q --once -- true
+	ringfs upgrade
+	wait_for 60 heard n1 'recover CREATE' 2
+	wait_for 60 heard n2 'recover CREATE' 2
+	inherited 'a b c d' n1 n2 n3
+	kill "${watchers[@]}"
+}
+
+@test "a node keeps its offers after an upgrade or a restart under its watcher" {
+	MEMBER_ARGS=(--persistent --restart-grace 1m)
+	cluster 4
+	watch n1 recover
+	watchers=("$WATCHER")
+	watch n2 recover
+	watchers+=("$WATCHER")
+	watch n3 recover
+	watchers+=("$WATCHER")
+	offer_to n2 upgraded
+	offer_to n3 restarted
+	ringfs upgrade -m n2/mnt
+	kill_node n3
+	back 3 "${MEMBER_ARGS[@]}"
+	for key in a b c; do offer_to n4 $key; done
+	for id in n1 n2 n3; do wait_for 60 heard $id 'recover CREATE [abc]$' 1; done
+	is_offered_to n2 upgraded
+	is_offered_to n3 restarted
+	kill "${watchers[@]}"
+}
+
+@test "a node with a busy worker keeps its offers, and gets those of others" {
+	cluster 3
+	offer_to n1 first
+	exec {take}<>n1/mnt/take
+	read -r <&$take
+	offer_to n2 second
+	spawn ringfs work -m n2/mnt -- sh -c 'exec sleep 1000'
+	worker=$!
+	wait_for 20 shows n2 owned second
+	ringfs upgrade -m n1/mnt
+	pause 2 # A take makes its node attract offers for 1.5 s.
+	for key in a b; do offer_to n3 $key; done
+	wait_for 60 eval '[ "$({ xattr n1 a holder && echo && xattr n1 b holder; } | sort | xargs)" = "n1 n2" ]'
+	exec {take}<&-
+	kill "$worker"
+	wait "$worker" || true
+}
+
+@test "a slow listing is not an idle worker, unlike a shell's redirection" {
+	need perl
+	cluster 3
+	watch n1 recover
+	offer_to n1 running
+	spawn perl -e '$| = 1; opendir my $d, shift or die; print "open\n"; sleep' n2/mnt/recover >listing
+	lister=$!
+	wait_for 20 grep -q open listing
+	pause 2 # An idle worker attracts keys after 0.1 s.
+	is_offered_to n1 running
+	exec {dir}<n3/mnt/recover
+	wait_for 20 shows n3 recover running
+	exec {dir}<&-
+	kill "$WATCHER" "$lister"
+}
