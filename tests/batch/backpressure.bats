@@ -113,6 +113,18 @@ abandon() {
 	ran 13
 }
 
+@test "runs whose reader has quit keep no space from later ones" {
+	small_tmpdir 20m
+	small_node
+	local i
+	for i in 1 2; do
+		# shellcheck disable=SC2094 # the reader waits for the message
+		TMPDIR=$SMALL ringfs map -j2 -- sh -c "$JOB" ::: {1..40}-1M 2>"err$i" |
+			wait_for 60 grep -qs 'pausing new commands' "err$i"
+	done
+	ringfs map -j1 -- sh -c "$JOB" ::: large-10M | cmp - <(expected <<<large-10M)
+}
+
 @test "uncollected results of an abandoned batch do not block a new batch in the same queue" {
 	small_node
 	echo old-9M >m.in

@@ -21,6 +21,7 @@
 
 static struct {
 	atomic_bool is_held;
+	pid_t holder; /* its children do not release the reservation */
 	char *dir;
 	char *renewal, *release; /* values of user.ring.batch */
 	int renew_ms;
@@ -69,6 +70,7 @@ int named_reserve(const struct cli *c, const struct batch *b)
 	reservation.renewal = xasprintf("renew %.16s", digest);
 	reservation.release = xasprintf("release %.16s", digest);
 	reservation.renew_ms = (int)least(RENEW_MS + hosts_ms, RENEW_MAX_MS);
+	reservation.holder = getpid();
 	reservation.is_held = true;
 	rc = apart_start(&thread, renew, NULL);
 	if (rc < 0)
@@ -79,6 +81,7 @@ int named_reserve(const struct cli *c, const struct batch *b)
 
 void named_release(void)
 {
-	if (atomic_exchange(&reservation.is_held, false))
+	if (reservation.holder == getpid() &&
+	    atomic_exchange(&reservation.is_held, false))
 		(void)mark_write(reservation.dir, reservation.release);
 }
