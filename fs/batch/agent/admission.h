@@ -25,4 +25,11 @@ struct admission {
  * or why the job was refused; that message may point into stderr_text. */
 const char *admission_run(struct admission *a, struct text *stderr_text);
 
+/* For --resume=BATCH, look for the batch's queue in the ring of the node in node_dir,
+ * which must be ready. That finds a batch of which this host has no job: one that ran
+ * on other hosts of `up`, or that a release before 1.3.0 has paused. Sets
+ * report->has_queue, or CONFLICT_QUEUE if the user has given only the batch's ID. */
+void admission_find_queue(const char *workdir, const char *node_dir,
+			  const struct job *job, struct report *report);
+
 #endif

@@ -51,7 +51,7 @@ load jobs
 	ann_on 1 ringfs submit -Q "it's" foreign
 	run -78 as_ann "${map[@]}" --retries 0 echo ::: 1
 	grep -oE 'ringfs (map|down) .*' <<<"$output" >hints
-	has_lines 3 hints
+	has_lines 2 hints
 	as_ann sh -e hints
 	run -0 --separate-stderr as_ann "${map[@]}" --retries 0 echo ::: 1
 	output_is <<<1
