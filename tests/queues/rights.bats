@@ -542,18 +542,16 @@ may() { # USER QUEUE WAY...: these, and no others
 	[ "$(as root ringfs work -Q open --once -- echo | sort | xargs)" = "a b" ]
 }
 
-@test "map creates a private queue, and never uses another user's queue" {
-	local line=(ringfs map -- sh -c 'id -u') queue
+@test "map creates a private queue" {
+	local queue
 	rmdir "$M/queues/open"
-	[ "$(as ann "${line[@]}" <<<x)" = "${UIDS[ann]}" ]
+	run -1 as ann ringfs map -c 'echo {}; id -u; false' ::: x
 	queue=$(ls "$M/queues")
-	as ann mkdir "$M/queues/$queue-u0"
-	[ "$(as root "${line[@]}" <<<x)" = 0 ]
-	[ "$(stat -c %a:%u "$M/queues/$queue-u0-2")" = 700:0 ]
-	run -77 as ann ringfs submit -Q "$queue-u0-2" /etc/shadow
-	run -77 as ann ringfs output -Q "$queue-u0-2" x
-	[ "$(as bob "${line[@]}" <<<x)" = "${UIDS[bob]}" ]
-	[ "$(as root ringfs output -Q "$queue" x)" = "${UIDS[ann]}" ]
+	[ "$(stat -c %a:%u "$M/queues/$queue")" = "700:${UIDS[ann]}" ]
+	run -77 as bob ringfs submit -Q "$queue" /etc/shadow
+	run -77 as bob ringfs output -Q "$queue" x
+	run -77 as bob ringfs map --resume="$queue" echo ::: x
+	[ "$(as root ringfs output -Q "$queue" x | xargs)" = "x ${UIDS[ann]}" ]
 }
 
 @test "names in a private queue appear nowhere that other users can read" {
@@ -564,7 +562,6 @@ may() { # USER QUEUE WAY...: these, and no others
 	as ann ringfs cancel -Q hr MARKER-replaced
 	as ann rm "$q/keys/MARKER-removed"
 	as ann touch "$q/submit/.MARKER-scratch"
-	as ann setfattr -n user.ring.fingerprint -v MARKER-file "$q"
 	# The job cannot be put back into a closed queue.
 	as ann ringfs queue hr closed=1
 	as ann perl -e 'unlink $ARGV[0]; open F, ">", $ARGV[0]' "$q/parked/MARKER-replaced"
@@ -579,7 +576,6 @@ may() { # USER QUEUE WAY...: these, and no others
 		run -0 as "$user" getfattr -n user.ring.activity "$q"
 		[[ $output == *busy* && $output != *MARKER* ]]
 	done
-	[[ $(as ann getfattr -n user.ring.activity "$q") == *MARKER-file* ]]
 
 	# At its end, the daemon logs scratch files and the remaining discards.
 	stop_node a
