@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <libgen.h>
 #include <inttypes.h>
 #include <linux/magic.h>
 #include <sys/vfs.h>
@@ -214,6 +215,17 @@ char *standing_state(void)
 	free(dir);
 	free(workdir);
 	return state;
+}
+
+bool standing_mounts_at(const char *dir)
+{
+	char *state = standing_state();
+	char *mountpoint = state != NULL ? mounter_path(dirname(state)) : NULL;
+	const bool is = mountpoint != NULL && strcmp(mountpoint, dir) == 0;
+
+	free(mountpoint);
+	free(state);
+	return is;
 }
 
 /* ---- Warnings ---- */

@@ -24,6 +24,9 @@ struct text;
 char *standing_dir(const char *workdir, const char *up_workdir,
 		   const char *login);
 
+/* Return whether dir is the mount point of this user's standing node on this host. */
+bool standing_mounts_at(const char *dir);
+
 /* Append warnings to out, one per line, before a node starts in dir: its state
  * is gone, is in a temporary directory, or was created under another
  * hostname. */
