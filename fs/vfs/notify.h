@@ -53,6 +53,9 @@ void tree_journal_queue(struct tree *t, const char *name);
 /* Journal the directories in the root of queue. */
 void tree_journal_root(struct tree *t, uint32_t queue);
 
+/* Record that a process other than the herald has used the directory `at`. */
+void tree_note_use(struct tree *t, const struct node *at);
+
 /* Add n, which may be negative, to the kernel's lookup count for `at`. */
 void tree_known_add(struct tree *t, const struct node *at, int64_t n);
 /* Save and restore the lookup counts across an upgrade. */

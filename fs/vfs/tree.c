@@ -206,7 +206,12 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 
 bool tree_has_listener(const struct tree *t)
 {
-	return t->has_had_taker || tree_is_looked_up(t, RING_TOP, TREE_RECOVER);
+	return t->has_listener;
+}
+
+bool tree_may_have_listener(const struct tree *t)
+{
+	return t->has_listener || tree_is_looked_up(t, RING_TOP, TREE_RECOVER);
 }
 
 void tree_count_idle_worker(struct tree *t, int n)

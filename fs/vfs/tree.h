@@ -103,9 +103,11 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms);
 /* A worker of the top level begins (n = 1) or ends (n = -1) its wait for a key. */
 void tree_count_idle_worker(struct tree *t, int n);
 
-/* Return whether a process might notice an offer of the top level: recover/ has been
- * looked up, or a worker has asked for a key. */
+/* Return whether a process is known to have used the top-level recover/, or to have
+ * asked for a top-level key. */
 bool tree_has_listener(const struct tree *t);
+/* The same, but also true if that is unknown, as after an upgrade from 1.x. */
+bool tree_may_have_listener(const struct tree *t);
 
 /* While this is on, begin nothing that an upgrade could not save. */
 void tree_hold(struct tree *t, bool on);

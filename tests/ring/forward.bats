@@ -5,6 +5,7 @@
 #
 # A test must not look into the recover/ of such a node. To show that a key stays, it waits
 # until a younger key has left another node.
+# shellcheck disable=SC2016 # evaluated later
 load ../helper
 load ../hosts
 load ../cluster
@@ -52,8 +53,8 @@ is_offered_to() { # ID KEY
 	ringfs submit -Q q job
 	ringfs work -Q q --once -- true
 	ringfs upgrade
-	wait_for 60 heard n1 'recover CREATE' 2
-	wait_for 60 heard n2 'recover CREATE' 2
+	wait_for 60 heard n1 'recover CREATE [abcd]$' 2
+	wait_for 60 heard n2 'recover CREATE [abcd]$' 2
 	inherited 'a b c d' n1 n2 n3
 	kill "${watchers[@]}"
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
 # The policy `unattended` and the condition keys_unattended.
+# shellcheck disable=SC2016 # evaluated later
 load ../helper
 load ../hosts
 load ../cluster

@@ -1,0 +1,24 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Offers around an upgrade from a release that may not pass on which directories were looked up.
+
+# shellcheck disable=SC2016 # evaluated later
+load ../helper
+load ../hosts
+load ../cluster
+load compat
+
+@test "an upgraded node keeps the offers of its watcher, and gets no others without one" {
+	cluster_of "$OLD" "$OLD" "$OLD" "$NEW" "$NEW"
+	watch n2 recover
+	insist sh -c 'echo offer kept >n2/mnt/ctl'
+	((OLD_LEVEL >= 12)) || run -78 "$NEW" queue -m n4/mnt / unattended=none
+	for id in n1 n2 n3; do upgrade_to $id "$NEW"; done
+	wait_for 20 has_level n4 "$NEW_LEVEL"
+	ls n3/mnt/recover
+	for key in a b c; do insist sh -c "echo offer $key >n4/mnt/ctl"; done
+	wait_for 60 eval '[ "$(names n3 recover | xargs)" = "a b c" ]'
+	[ "$(xattr n1 kept holder)" = n2 ]
+	wait_for 10 agree n1 n2 n3 n4
+	kill "$WATCHER"
+}
