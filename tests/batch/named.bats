@@ -176,7 +176,7 @@ node_and_job() {
 	ringfs cancel -Q job other
 	run -1 ringfs map -Q failed false ::: a
 	wait_for 30 test ! -e "$M/queues/dated" -a ! -e "$M/queues/failed"
-	[ "$(ls "$M/queues" | xargs)" = 'job mine plain policy' ]
+	[ "$(cd "$M/queues" && echo *)" = 'job mine plain policy' ]
 }
 
 @test "--fresh waits for the commands of a killed map, even if they ignore SIGTERM" {
