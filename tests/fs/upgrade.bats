@@ -346,11 +346,11 @@ ends_during() { # STATUS COMMAND [OPTION...]
 	touch "$M/keys/k"
 	upgrade
 	kill_node a
-	wait_for 10 eval '! is_mounted "$M"'
+	is_mounted "$M"
+	run ! touch "$M/keys/other"
 	start_node a
 	wait_for 10 test -e "$M/recover/k"
 }
-
 
 ask() { # NAME: until somebody serves it
 	until printf '%s\nrest\n' "$1" |

@@ -64,7 +64,7 @@ start() { # COMMAND...
 	mkdir -p plain/recover
 	touch plain/recover/stray
 	start "$ROOT/man/examples/recover.sh" plain touch ran
-	wait_for 10 grep -q user.ring.token log/workers
+	wait_for 10 grep -q user.ring.path log/workers
 	[ ! -e ran ]
 }
 
