@@ -80,6 +80,24 @@ miss_stop() { # COMMAND...
 	done
 }
 
+@test "--fresh prints no result of a host that missed ^C, and returns while it waits" {
+	logins 3
+	make_via
+	make_job 1
+	seq 9 >items
+	local job line=(--ssh 'sh via' -S 'n1,n2,n3' -Q q -j1 -k -- ./job)
+	miss_stop ringfs map "${line[@]}"
+	: >starts
+	echo n3 >dead
+	start_as_ann items out ringfs map --fresh "${line[@]}"
+	job=$!
+	wait_for 60 grep -e '--fresh waits' out.err
+	heal
+	wait $job
+	results 9 | cmp - out
+	cut -d ' ' -f 1 starts | sort | cmp - items
+}
+
 @test "--fresh waits for stopped commands that ignore SIGTERM, also in a named queue of a ring of up" {
 	logins 1
 	# shellcheck disable=SC2034 # for logins.bash
