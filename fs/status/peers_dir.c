@@ -433,13 +433,13 @@ static void save(struct tree *t, struct buf *out)
 	struct buf fields = {0};
 
 	peers_save(dir_of(t)->table, &fields);
-	tree_save_fields(t, &fields, out);
+	tree_save_fields(&fields, out);
 }
 
 /* Announce what has changed during the upgrade. */
 static void load(struct tree *t, struct bytes_in *in)
 {
-	struct bytes_in fields = tree_load_fields(t, in);
+	struct bytes_in fields = tree_load_fields(in);
 
 	if (bytes_left(&fields) == 0)
 		return;

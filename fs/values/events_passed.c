@@ -91,7 +91,7 @@ void event_logs_save(struct tree *t, struct buf *out)
 	put_open_logs(t, true, &room, &fields);
 	/* Another node may remove these before the next program has loaded them. */
 	put_open_logs(t, false, &room, &fields);
-	tree_save_fields(t, &fields, out);
+	tree_save_fields(&fields, out);
 }
 
 /* ---- Loading ---- */
@@ -162,7 +162,7 @@ void event_logs_load(struct tree *t, struct bytes_in *in)
 
 	while (bytes_u64(in) != 0)
 		bytes_u64(in);
-	struct bytes_in fields = tree_load_fields(t, in);
+	struct bytes_in fields = tree_load_fields(in);
 
 	if (t->cluster == NULL || in->bad)
 		return;

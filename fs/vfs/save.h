@@ -12,8 +12,7 @@ void tree_load_time(struct timespec *time, struct bytes_in *in);
 
 /* A chunk of tagged fields, at the end of an item. It is empty if the previous
  * program has saved none. Saving takes the bytes of fields. */
-void tree_save_fields(const struct tree *t, struct buf *fields,
-		      struct buf *out);
-struct bytes_in tree_load_fields(const struct tree *t, struct bytes_in *in);
+void tree_save_fields(struct buf *fields, struct buf *out);
+struct bytes_in tree_load_fields(struct bytes_in *in);
 
 #endif
