@@ -58,6 +58,7 @@ static struct rig *stocked(void)
 {
 	struct rig *r = rig_create_ready();
 
+	r->ring->status.is_shown = true;
 	fake_key(r->ring, "held", RING_HELD, 0, "note");
 	fake_key(r->ring, "offered", RING_OFFERED, 0, "note");
 	fake_key(r->ring, "releasing", RING_RELEASING, 0, "note");
@@ -547,6 +548,8 @@ static void test_isolated(void)
 			     "offered"),
 		  ENOENT);
 	check_int(rig_getattr(r, ino), 0);
+	r->ring->status.is_shown = false;
+	check_int(rig_create(r, r->dirs[OWNED], "held", O_WRONLY), EROFS);
 	rig_destroy(r);
 	ok("hidden keys are in no lookup and listing, and cannot be removed or "
 	   "renamed");
