@@ -102,9 +102,10 @@ const char *cli_why_disconnected(void)
 		why = service_why_no_daemon(found_dir);
 	return why != NULL ? why
 			   : "the daemon is dead, or still starting in another "
-			     "network namespace; if it is dead, start its "
-			     "service, or if it has none, mount again with "
-			     "the same options";
+			     "network namespace; if it is dead, start it "
+			     "as before, with its service, 'ringfs up' or "
+			     "'ringfs mount'; or remove this mount with "
+			     "'ringfs umount'";
 }
 
 int cli_refused(const char *verb, const char *key, int rc, const char *hint)

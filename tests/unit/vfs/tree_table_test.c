@@ -550,6 +550,11 @@ static void test_isolated(void)
 	check_int(rig_getattr(r, ino), 0);
 	r->ring->status.is_shown = false;
 	check_int(rig_create(r, r->dirs[OWNED], "held", O_WRONLY), EROFS);
+	/* The lease returns between a lookup and its create. */
+	r->ring->status.is_shown = true;
+	for (size_t i = 0; i < r->ring->n_keys; i++)
+		r->ring->keys[i]->hidden = 0;
+	check_int(rig_create(r, r->dirs[OWNED], "held", O_WRONLY), ESTALE);
 	rig_destroy(r);
 	ok("hidden keys are in no lookup and listing, and cannot be removed or "
 	   "renamed");
