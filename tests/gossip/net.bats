@@ -261,7 +261,7 @@ start_unbound() { # K [ARG...]
 	printf 'mount --bind names /etc/hosts && exec "$@"\n' >named
 	ON="nsenter --net=/run/netns/$(host_ns 2) unshare --mount sh named" \
 		BIND=0.0.0.0:7400 launch_node n2 --join both:7400 \
-		--key-file "$(key_of n1)"
+		--key-file "$(key_of n1)" -o persistent=no # no process outside could unmount
 	wait_for 20 sees n1 n2 alive
 	# It is resolved after 1, 3 and 7 seconds.
 	for names in ba ab ba ab; do
