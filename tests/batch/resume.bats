@@ -64,6 +64,7 @@ n_queues() {
 	resume=$(resume_option <m.err)
 	wait_for 30 counts "${resume#*=}" workers 0
 	run -78 ringfs map "$resume" ./job ::: 1
+	run -78 ringfs map "$resume" ./job </dev/null
 	: >ran
 	run -0 --separate-stderr ringfs map -k -j1 "$resume" ./job <m.in
 	seq 3 | output_is
@@ -90,6 +91,12 @@ n_queues() {
 	output_is <<<$'a\nbad\nb'
 	ran 4
 	(($(n_queues) == 0))
+}
+
+@test "the advice after a failed run with --fresh replaces that option" {
+	batch_node
+	run -1 ringfs map --fresh false ::: a
+	[[ $output == *' --retry-failed instead of --fresh'* ]]
 }
 
 @test "--resume needs a batch, and takes no other queue for one" {

@@ -214,7 +214,7 @@ miss_stop() { # COMMAND...
 	seq 3 >items
 	stop_after_first ringfs map "${line[@]}"
 	resume=$(resume_on 1)
-	as_ann ringfs map "$resume" "${line[@]}" < <(:)
+	run -78 as_ann ringfs map "$resume" "${line[@]}" < <(:)
 	runs '2 3' 3 "$resume" "${line[@]}"
 	are_bare 1
 }

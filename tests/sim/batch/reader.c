@@ -270,6 +270,7 @@ void sim_reader_start(struct host *h, struct frames *wire,
 	reader.host = h;
 	reader.wire = wire;
 	reader.core.config.has_command = true;
+	reader.core.config.resumes = bw.resumes;
 	reader.core.config.refuses_existing =
 		!bw.resumes && (request.at[0] & READ_REVIEWED) == 0 &&
 		bw.planted != PLANTED_UNCHECKED;
