@@ -57,6 +57,8 @@ replace_job() { # OLD NEW: in the queue q, through n2
 
 check_queue_events() {
 	mkdir "$(mnt n2)/queues/q"
+	# Keys that wait at the first lookup would be announced to the watcher.
+	wait_for 10 test -d "$(mnt n1)/queues/q/recover"
 	echo note | tee "$(mnt n2)"/queues/q/submit/{taken,stays}
 	wait_for 10 shows n1 queues/q/recover stays
 	wait_for 10 shows n1 queues/q/recover taken
