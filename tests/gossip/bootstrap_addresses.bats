@@ -7,7 +7,8 @@ load members
 load ../hosts
 load bootstrap
 
-# Start node N, whose /etc/hosts is the file hosts.N. ON may name its host.
+# Start node N, whose /etc/hosts is the file hosts.N. ON may name its host. A holder would
+# keep its mount namespace, which nothing else can reach.
 boot_named() { # N [ARG...]
 	need root unshare
 	echo 'hosts: files' >nsswitch.conf
@@ -17,7 +18,7 @@ boot_named() { # N [ARG...]
 		RESOLV_MULTI=on exec "\$@"
 	EOF
 	ON="${ON-} unshare --mount sh named.$1" BIND=${BIND:-$NET.$1:7411} \
-		launch_node "n$1" --config conf --no-wait "${@:2}"
+		launch_node "n$1" --config conf --no-wait -o persistent=no "${@:2}"
 }
 
 boot_on_host() { # K [ARG...]: the node listens on all addresses
