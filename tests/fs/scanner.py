@@ -102,6 +102,7 @@ scan_late("finished")
 scan_gone("submit/.renamed", lambda path: os.rename(path, "submit/renamed"))
 finish("renamed")
 scan_gone("keys/claimed")
+open("keys/held", "x").close()
 scan_gone("owned/held")
 if sys.argv[2] == ".":
     scan_gone("model/value")

@@ -98,7 +98,7 @@ start_under_hidepid() { # CAP...
 			exec setpriv --bounding-set=-all${capabilities,,} "\$@"
 	EOT
 	chmod a+x "$BATS_RUN_TMPDIR"
-	ON="unshare -m sh hidden" launch_node a --group 23456
+	ON="unshare -m sh hidden" launch_node a --group 23456 -o persistent=no
 	INSIDE=(nsenter -m -t "$(pid_of a)")
 	wait_for 20 "${INSIDE[@]}" grep -x ready "$M/status/state"
 	MEMBER=("${INSIDE[@]}" setpriv --reuid 12346 --regid 12346 --groups 23456)

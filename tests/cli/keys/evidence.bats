@@ -294,11 +294,13 @@ go_on() { # NAME...
 	[ "$(ringfs map -Q q --resume echo <<<k)" = k ]
 }
 
-@test "a repeated note or time gets a warning, and a date after @ is refused" {
+@test "a second note or time, and a date after @, are refused" {
 	batch_node
-	run -0 ringfs submit --note a --at +1h --note b --at +2h k
-	[[ $output == *'--note is given twice'*'--at is given twice'* ]]
-	[ "$(<"$M/keys/k")" = b ]
+	run -64 ringfs submit --note a --note b k
+	[[ $output == *'--note is given twice'* ]]
+	run -64 ringfs submit --at +1h --at +2h k
+	[[ $output == *'--at is given twice'* ]]
+	[ ! -e "$M/keys/k" ]
 	run -0 ringfs submit --note a --note a --at @1 same
 	[ -z "$output" ]
 	run -64 ringfs submit --at @20261227 date

@@ -207,16 +207,17 @@ static void add_and_remove(char text[GOSSIP_KEYFILE_SIZE], struct seal_key *key)
 	check_int(gossip_key_remove(nodes[0].g, id), 0);
 	wait_for_keys(3, 1);
 	wait_for(n_keys_seen(&nodes[0], &nodes[1]) == 1, "a to see that");
+	wait_for(n_keys_seen(&nodes[1], &nodes[0]) == 1, "b to see that");
 }
 
-/* Give b the key without a request to keep it, as after a restart with an old key file. */
-static void put_on_b(const char *text)
+/* Give n the key without a request to keep it, as after a restart with an old key file. */
+static void put_on(struct node *n, const char *text)
 {
 	uint64_t id;
 
-	check_int(gossip_key_add(nodes[1].g, text, true, &id), 0);
-	nodes[1].g->n_wishes = 0;
-	wait_for(n_keys_seen(&nodes[0], &nodes[1]) == 2, "a to see the key");
+	check_int(gossip_key_add(n->g, text, true, &id), 0);
+	n->g->n_wishes = 0;
+	check_int(n_keys(n, NULL), 2);
 }
 
 static void test_return_of_removed_key(void)
@@ -226,7 +227,7 @@ static void test_return_of_removed_key(void)
 
 	rig_cluster(3);
 	add_and_remove(text, &key);
-	put_on_b(text);
+	put_on(&nodes[1], text);
 	wait_for_keys(3, 1);
 	ok("a removed key that returns without a request is removed again");
 	rig_end();
@@ -241,7 +242,7 @@ static void test_by_hand_after_removal(void)
 	rig_cluster(3);
 	add_and_remove(text, &key);
 	check_int(gossip_key_add(nodes[1].g, text, true, &id), 0);
-	receive_add(&nodes[2], &key, -1); /* c has it without a command */
+	put_on(&nodes[2], text);
 	wait_for(n_keys(&nodes[2], NULL) == 1, "a to repeat the removal");
 	check_int(gossip_key_use(nodes[1].g, id), -EBUSY);
 	rig_run(2500); /* by now a key that is passed on would be there */

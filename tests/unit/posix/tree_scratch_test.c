@@ -107,6 +107,7 @@ static void test_no_key_in_owned(void)
 	struct rig *r = rig_create_ready();
 	uint64_t life = fake_key(r->ring, "k", RING_HELD, 0, "old");
 
+	r->ring->status.is_shown = true;
 	fake_key(r->ring, "other", RING_HELD, 0, "new");
 	check_int(move(r, OWNED, "other", OWNED, "k"), EPERM);
 	check_int(move(r, OWNED, "k", OWNED, "k~"), EPERM);
