@@ -15,6 +15,8 @@
 /* A journal is due for rewriting when it exceeds twice its initial size plus this
  * many bytes. */
 #define SLACK_BYTES ((size_t)64 << 10)
+/* A corked journal is written when it has collected this much. */
+#define CORK_BYTES ((size_t)64 << 10)
 
 void journal_init(struct journal *j, const struct buf *head)
 {
@@ -65,7 +67,22 @@ void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
 	buf_u8(&j->bytes, (uint8_t)len);
 	buf_put(&j->bytes, name, len);
 	buf_u64(&j->bytes, value);
-	if (j->fd >= 0)
+	if (j->fd >= 0 && (!j->is_corked || j->bytes.len >= CORK_BYTES))
+		write_buffered(j);
+}
+
+void journal_cork(struct journal *j)
+{
+	if (j != NULL)
+		j->is_corked = true;
+}
+
+void journal_uncork(struct journal *j)
+{
+	if (j == NULL)
+		return;
+	j->is_corked = false;
+	if (j->fd >= 0 && j->bytes.len > 0)
 		write_buffered(j);
 }
 

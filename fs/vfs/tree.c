@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "fs/vfs/errand.h"
+#include "fs/vfs/journal.h"
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/late_size.h"
 #include "fs/vfs/sharing.h"
@@ -123,7 +124,7 @@ void tree_herald_dirs(const struct dir *const *dirs,
 	}
 }
 
-void tree_on_change(struct tree *t, const struct ring_change *change)
+static void on_change(struct tree *t, const struct ring_change *change)
 {
 	const unsigned owned = 1u << RING_VIEW_OWNED;
 
@@ -135,6 +136,15 @@ void tree_on_change(struct tree *t, const struct ring_change *change)
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_change != NULL)
 			t->dirs[i]->on_change(t, change);
+}
+
+void tree_on_changes(struct tree *t, const struct ring_change *changes,
+		     size_t n)
+{
+	journal_cork(t->journal);
+	for (size_t i = 0; i < n; i++)
+		on_change(t, &changes[i]);
+	journal_uncork(t->journal);
 }
 
 void tree_on_queue(struct tree *t, const struct ring_queue_change *change)

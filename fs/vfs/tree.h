@@ -88,7 +88,8 @@ void tree_herald_dirs(const struct dir *const *dirs,
 		      struct herald_config *config);
 
 /* Called for events of the ring. */
-void tree_on_change(struct tree *t, const struct ring_change *change);
+void tree_on_changes(struct tree *t, const struct ring_change *changes,
+		     size_t n);
 void tree_on_queue(struct tree *t, const struct ring_queue_change *change);
 void tree_on_status(struct tree *t);
 void tree_on_election(struct tree *t,

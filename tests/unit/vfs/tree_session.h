@@ -415,7 +415,7 @@ static inline int rig_getattr(struct rig *r, uint64_t ino)
 
 static inline void rig_on_change(void *tree, const struct ring_change *change)
 {
-	tree_on_change(tree, change);
+	tree_on_changes(tree, change, 1);
 }
 
 static inline void rig_on_election(void *tree, const struct ring_election *e,
