@@ -68,7 +68,7 @@ check_jobs() {
 
 n_holders_is() { # N KEY_ID: of a secret key
 	local id
-	[ "$(for id in "${NODES[@]}"; do ringfs keys -m "$id/mnt"; done | grep -c "$2")" = "$1" ]
+	[ "$(for id in "${NODES[@]}"; do "$OLD" keys -m "$id/mnt"; done | grep -c "$2")" = "$1" ]
 }
 
 # Store a value and an event, and add and remove a secret key.
@@ -78,9 +78,9 @@ store() { # WORD
 	echo "$1" >>n2/mnt/events/log
 	echo "$1" >>words
 	ringfs keygen "$1.key"
-	key=$(ringfs keys add -m n1/mnt "$1.key")
+	key=$("$OLD" keys add -m n1/mnt "$1.key")
 	wait_for 20 n_holders_is 3 "$key"
-	ringfs keys remove -m n2/mnt "$key"
+	"$OLD" keys remove -m n2/mnt "$key"
 	wait_for 20 n_holders_is 0 "$key"
 	echo "$key" >>removed
 }
