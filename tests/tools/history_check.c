@@ -758,6 +758,22 @@ static bool may_be_told(const struct op *op)
 	}
 }
 
+/* A thread whose change was cut off by the death of its daemon can get ENOTCONN once more,
+ * from the next daemon (fs/vfs/sharing.c). The history does not name threads. */
+static bool follows_cut_change(const struct op *op)
+{
+	for (size_t i = 0; op->err == ENOTCONN && i < n_ops; i++) {
+		const struct op *cut = &ops[i];
+
+		if (cut->err == ENOTCONN && cut->what <= GIVE &&
+		    cut->end <= op->begin && op->begin - cut->end <= bound_ns &&
+		    strcmp(cut->node, op->node) == 0 &&
+		    strcmp(cut->key, op->key) == 0 && was_away(cut))
+			return true;
+	}
+	return false;
+}
+
 static void check_times(void)
 {
 	for (size_t i = 0; i < n_ops; i++) {
@@ -767,7 +783,7 @@ static void check_times(void)
 			bad("7: it hangs", op, NULL);
 		else if (was_away(op))
 			continue;
-		else if (!may_be_told(op))
+		else if (!may_be_told(op) && !follows_cut_change(op))
 			bad("7: nothing that the tree may say", op, NULL);
 		else if (op->what != INCOMPLETE &&
 			 op->end - op->begin > bound_ns &&
