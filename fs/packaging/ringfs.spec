@@ -6,7 +6,7 @@
 # the machine's own, because only it can look up hosts and groups in all places that
 # /etc/nsswitch.conf names.
 Name:           ringfs
-Version:        1.11.0
+Version:        2.0.0
 Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
 License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND OLDAP-2.8 AND Zlib}
@@ -108,6 +108,9 @@ getent passwd ringfs >/dev/null ||
 %dir %attr(700, root, root) %{_sharedstatedir}/ringfs
 
 %changelog
+* Tue Jan 05 2027 The ringfs authors <maintainers@ringfs.example> - 2.0.0-1
+- See CHANGES.md.
+
 * Mon Jan 04 2027 The ringfs authors <maintainers@ringfs.example> - 1.11.0-1
 - See CHANGES.md.
 
