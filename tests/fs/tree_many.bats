@@ -55,9 +55,9 @@ offered_to_owner() { # KEY
 	run -1 rm "$(mnt n2)/keys/k"
 	[[ $output == *'Object is remote' ]]
 	run -1 "$RINGFS_BIN" finish -m "$(mnt n2)" k
-	[[ $output == *'Object is remote (held by n1); '*--force ]]
+	[[ $output == *'Object is remote (held by n1); '*'--force, which does not keep'* ]]
 	run -1 "$RINGFS_BIN" finish -m "$(mnt n2)" --token "$token" k
-	[[ $output == *'Object is remote (held by n1); '*--force ]]
+	[[ $output == *'Object is remote (held by n1); '*'--force, which does not keep'* ]]
 	run -1 mv "$(mnt n2)/owned/k" "$(mnt n2)/recover/"
 	[[ $output == *'No such file'* ]]
 	run -1 mv "$(mnt n2)/keys/k" "$(mnt n2)/owned/"

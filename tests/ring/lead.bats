@@ -91,7 +91,7 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	ringfs drain
 	run -75 ringfs claim k
 	run -75 ringfs lead web -- true
-	[[ $output == *"this node drains)" ]]
+	[[ $output == *"this node drains or stops)" ]]
 }
 
 @test "TERM ends the command, and what it has left behind, and the next one leads" {
