@@ -10,6 +10,12 @@
 #define GATHER_MS	2 /* see send.c */
 #define REQUEST_CHANCES 2 /* see request_has_chance() */
 
+/* The life that an operation means, and its place in its request. */
+struct op_place {
+	uint64_t id;
+	size_t at;
+};
+
 /* A request, from its submission until its answer is applied. */
 struct ring_pending {
 	struct ring_request *req; /* NULL: no caller waits any more */
@@ -78,6 +84,10 @@ void request_abandon(struct ring *r, struct ring_request *req);
 /* Check a new request. If it cannot be accepted just now, answer it and return
  * false. */
 bool request_accept(struct ring *r, struct ring_request *req);
+bool request_needs_higher_level(const struct ring *r,
+				const struct ring_pending *p);
+struct ring_pending *request_copy(const struct ring *r,
+				  struct ring_request *req);
 /* Answer req. A request without a cb belongs to a part of the ring, which
  * checks is_answered itself. */
 void request_answer(struct ring *r, struct ring_request *req, int rc);
@@ -107,6 +117,8 @@ void request_hide_all(struct ring *r); /* ... and all other such keys */
  * key? */
 bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 			   const struct ring_pending *except);
+void request_set_deadline(const struct ring *r, struct ring_pending *p);
+void request_set_unsent(struct ring *r, struct ring_pending *p);
 void request_unsend(struct ring *r); /* there is another leader */
 void request_repeat(struct ring *r, struct ring_pending *p); /* it seems lost */
 /* Return whether the latest copy of p may postpone its deadline. A broken connection or a

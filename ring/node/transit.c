@@ -19,9 +19,111 @@
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
-#define CHECK_MS   100 /* between two checks of the connections */
-#define MOVE_BYTES (16u << 10)
-#define QUIET_MS   1000 /* a large commit can show no progress for this long */
+#define CHECK_MS	    100 /* between two checks of the connections */
+#define MOVE_BYTES	    (16u << 10)
+#define QUIET_MS	    1000 /* a large commit can show no progress for this long */
+#define OP_BYTES	    24	/* roughly, besides the name and note */
+#define UPLOAD_BYTES_PER_MS 500 /* 4 Mbit/s; see request_upload_ms() */
+
+/* ---- Sizes and deadlines ---- */
+
+size_t request_bytes(const struct ring_pending *p)
+{
+	return ITEM_BYTES + p->n_ops * OP_BYTES + p->bytes;
+}
+
+size_t request_bytes_in_flight(const struct ring *r)
+{
+	size_t n = 0;
+
+	for (const struct ring_pending *p = r->requests.first;
+	     p != NULL && p->tried; p = p->next)
+		n += request_bytes(p);
+	return n;
+}
+
+/* A request is one message, and its expiry is at the beginning of that. So the expiry cannot
+ * follow the progress of the upload, and must allow for the slowest supported link. */
+uint64_t request_upload_ms(const struct ring *r, const struct ring_pending *p)
+{
+	uint64_t ms = request_bytes(p) / UPLOAD_BYTES_PER_MS;
+
+	return ms - least(ms, r->config.op_timeout_ms / 2);
+}
+
+/* Set the deadline, by the clock of the log, too: a request that no caller
+ * waits for any more is not carried out later, however long it was on its
+ * way. */
+void request_set_deadline(const struct ring *r, struct ring_pending *p)
+{
+	uint64_t log_ms = ring_log_ms(r);
+	uint64_t ms = r->config.op_timeout_ms + request_upload_ms(r, p);
+
+	p->deadline_ms = r->now_ms + ms;
+	p->expires_ms = log_ms != 0 ? log_ms + ms : 0;
+}
+
+void request_postpone(const struct ring *r, struct ring_pending *p)
+{
+	uint64_t expires_ms = p->expires_ms;
+
+	request_set_deadline(r, p);
+	if (p->req == NULL || p->has_fixed_expiry)
+		p->expires_ms = expires_ms;
+}
+
+/* ---- Sending ---- */
+
+/* A message is no longer in flight when all of it was answered. An entry is in
+ * flight until it is applied: propose.c counts those. */
+void request_set_unsent(struct ring *r, struct ring_pending *p)
+{
+	r->requests.in_flight -= p->last_of_batch;
+	p->last_of_batch = p->sent = false;
+}
+
+void request_mark_sent(struct ring *r, struct ring_pending *p,
+		       const struct ring_pending *end, bool is_message)
+{
+	size_t n_in_flight = request_bytes_in_flight(r);
+
+	if (n_in_flight == 0)
+		r->requests.busy_ms = r->now_ms;
+	for (const struct ring_pending *q = p; q != end; q = q->next)
+		n_in_flight += q->tried ? 0 : request_bytes(q);
+	for (; p != end; p = p->next) {
+		if (!p->tried) {
+			p->tried_ms = r->requests.busy_ms;
+			p->n_in_flight = n_in_flight;
+		}
+		if (request_has_chance(p))
+			p->arrived_log_ms = ring_log_ms(r);
+		p->sent = p->tried = true;
+		p->sent_ms = p->undelivered_ms = p->moving_ms = r->now_ms;
+		p->stream_end = 0;
+		p->is_relayed = ring_is_relayed(r);
+		p->is_early = !r->log.status.is_leader_ready;
+		p->last_of_batch = is_message && p->next == end;
+	}
+	r->requests.in_flight += is_message;
+}
+
+/* There is another leader. What was sent may be lost, so it is sent again. */
+void request_unsend(struct ring *r)
+{
+	for (struct ring_pending *p = r->requests.first; p != NULL;
+	     p = p->next) {
+		p->sent = p->last_of_batch = false;
+		p->n_repeats = 0;
+	}
+	r->requests.in_flight = 0;
+}
+
+void request_repeat(struct ring *r, struct ring_pending *p)
+{
+	request_set_unsent(r, p);
+	p->n_repeats += request_has_chance(p);
+}
 
 /* The connection reports only the first hop of a relayed request. */
 static bool is_passed_over(const struct ring *r, const struct ring_pending *p)

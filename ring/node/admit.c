@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT */
+/* Decides whether this node accepts a new request. */
+#include <assert.h>
+#include <errno.h>
+
+#include "ring/ring_impl.h"
+
+/* Does req bring new work? That is what a node refuses first. */
+static bool adds_work(const struct ring *r, const struct ring_request *req)
+{
+	for (size_t i = 0; i < req->n_ops; i++)
+		if (machine_op_is(req->ops[i].type, OP_CREATES) ||
+		    (req->ops[i].type == RING_TAKE && r->life.is_stopping))
+			return true;
+	return false;
+}
+
+/* What is submitted on a node that drains is work for the others. */
+static bool claims(const struct ring_request *req)
+{
+	for (size_t i = 0; i < req->n_ops; i++)
+		if (req->ops[i].type == RING_CLAIM)
+			return true;
+	return false;
+}
+
+/* Say why req cannot be accepted just now; 0 if it can. */
+static int refusal(const struct ring *r, const struct ring_request *req)
+{
+	switch (ring_health(r)) {
+	case RING_JOINING:
+		if (!r->views.has_shown || adds_work(r, req))
+			return -EAGAIN;
+		break;
+	case RING_DRAINING:
+		if (r->leave.is_leaving ? adds_work(r, req) : claims(req))
+			return -EROFS;
+		break;
+	case RING_STOPPING:
+		if (adds_work(r, req))
+			return -EROFS;
+		break;
+	case RING_ISOLATED:
+	case RING_FAILED:
+		return -EROFS;
+	case RING_FULL:
+	case RING_READY:
+		break;
+	}
+	return ring_has_room(r, req) ? 0 : -ENOSPC;
+}
+
+bool request_accept(struct ring *r, struct ring_request *req)
+{
+	assert(req->n_ops >= 1 && req->n_ops <= RING_OPS_MAX);
+	int rc = refusal(r, req);
+	req->is_answered = false;
+	for (size_t i = 0; rc == -ENOSPC && i < req->n_ops; i++)
+		if (req->ops[i].type == RING_NOTE)
+			refusals_record(r, &req->ops[i],
+					request_key(r, &req->ops[i]));
+	if (rc != 0)
+		request_answer(r, req, rc);
+	return rc == 0;
+}
+
+/* A node of an older release would stop at an operation or argument that it does not know,
+ * so such a request must not reach the log. */
+bool request_needs_higher_level(const struct ring *r,
+				const struct ring_pending *p)
+{
+	const unsigned level = machine_level(r->keys);
+
+	for (size_t i = 0; level < RING_LEVEL && i < p->n_ops; i++)
+		if (machine_op_level(p->ops[i].type, &p->ops[i].args) > level ||
+		    (p->ops[i].type == RING_SET_POLICY &&
+		     p->ops[i].id < RING_N_POLICIES &&
+		     ring_policy_level((enum ring_policy)p->ops[i].id) > level))
+			return true;
+	return false;
+}
