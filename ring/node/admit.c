@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 /* Decides whether this node accepts a new request. */
-#include <assert.h>
 #include <errno.h>
 
 #include "ring/ring_impl.h"
@@ -24,8 +23,7 @@ static bool claims(const struct ring_request *req)
 	return false;
 }
 
-/* Say why req cannot be accepted just now; 0 if it can. */
-static int refusal(const struct ring *r, const struct ring_request *req)
+int request_refusal(const struct ring *r, const struct ring_request *req)
 {
 	switch (ring_health(r)) {
 	case RING_JOINING:
@@ -48,20 +46,6 @@ static int refusal(const struct ring *r, const struct ring_request *req)
 		break;
 	}
 	return ring_has_room(r, req) ? 0 : -ENOSPC;
-}
-
-bool request_accept(struct ring *r, struct ring_request *req)
-{
-	assert(req->n_ops >= 1 && req->n_ops <= RING_OPS_MAX);
-	int rc = refusal(r, req);
-	req->is_answered = false;
-	for (size_t i = 0; rc == -ENOSPC && i < req->n_ops; i++)
-		if (req->ops[i].type == RING_NOTE)
-			refusals_record(r, &req->ops[i],
-					request_key(r, &req->ops[i]));
-	if (rc != 0)
-		request_answer(r, req, rc);
-	return rc == 0;
 }
 
 /* A node of an older release would stop at an operation or argument that it does not know,

@@ -84,6 +84,8 @@ void request_abandon(struct ring *r, struct ring_request *req);
 /* Check a new request. If it cannot be accepted just now, answer it and return
  * false. */
 bool request_accept(struct ring *r, struct ring_request *req);
+/* Return why req cannot be accepted just now, or 0. */
+int request_refusal(const struct ring *r, const struct ring_request *req);
 bool request_needs_higher_level(const struct ring *r,
 				const struct ring_pending *p);
 struct ring_pending *request_copy(const struct ring *r,
