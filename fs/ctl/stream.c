@@ -141,6 +141,8 @@ static void reply_with_output(struct stream *s, struct call *c)
 	}
 	call_reply_bytes(c, output->base + s->at, n);
 	s->at += n;
+	if (s->form->on_read != NULL)
+		s->form->on_read(s);
 	if (s->at < output->len - s->at)
 		return;
 	memmove(output->base, output->base + s->at, output->len - s->at);

@@ -28,6 +28,8 @@ struct stream_form {
 	/* Alternative to write(): handle one record. On error, the write fails
 	 * and its remaining records are dropped. */
 	int (*take)(struct stream *s, const struct record *r);
+	/* Called after output was read. May be NULL. */
+	void (*on_read)(struct stream *s);
 	/* Called at the last close, just before s is freed. */
 	void (*end)(struct stream *s);
 

@@ -8,8 +8,8 @@
 
 extern const struct stream_form watch_form;
 
-/* Run watch_tick() for all watches. Call this in each loop iteration. Returns the
- * deadline for the next call. */
-uint64_t watches_tick(uint64_t now_ms);
+/* Run watch_tick() for the watches that need it, so that idle ones cost nothing. Call
+ * this in each loop iteration. Returns the deadline for the next call. */
+uint64_t watches_tick(const struct ring *ring, uint64_t now_ms);
 
 #endif

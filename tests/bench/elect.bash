@@ -184,7 +184,22 @@ elect() {
 		"$(hand_over ring 10 kill)" ms "<=100"
 }
 
+# Each idle `ringfs wait` only asks every 5 s whether its daemon still answers.
+many_waits() {
+	local k pids=()
+	must ringfs submit -m "$(mnt n1)" -Q waits k
+	for ((k = 0; k < N_ELECT; k++)); do
+		spawn "$RINGFS_BIN" wait -m "$(mnt n1)" -Q waits k 2>/dev/null
+		pids+=($!)
+	done
+	sleep 5
+	limit "processor time while $N_ELECT wait for a job" "$(busy_percent 5)" % "<=5"
+	must ringfs work -m "$(mnt n1)" -Q waits --once -- true
+	for k in "${pids[@]}"; do must wait "$k"; done
+}
+
 waiters() {
+	many_waits
 	many_waiters
 	many_elections
 }
