@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "fs/election/elect.h"
+#include "fs/vfs/sharing.h"
 #include "gossip/base/util.h"
 
 static int lookup(struct tree *t, const struct node *at, const char *name,
@@ -44,6 +45,15 @@ static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 
 /* ---- Making and removing ---- */
 
+/* The kernel raises the event for the creation by c. A caller that has shared its commit
+ * can return late, so correct that event if the election is gone again. */
+static void leave_event_to_kernel(const struct call *c)
+{
+	tree_forget(c->tree, TREE_LEADERS, c->name);
+	if (c->id != 0 && ring_election(c->tree->ring, c->name) == NULL)
+		tree_post(c->tree, TREE_LEADERS, c->name, HERALD_DELETE);
+}
+
 /* Handle the result of a creation. flock(1) opens the file with O_CREAT. If
  * another caller has just made the election, open that one, because a new lookup
  * might find it removed again. If the ring cannot be written, flock(2) must
@@ -57,27 +67,30 @@ static void on_made(struct call *c, int rc)
 		rc = 0;
 	if (rc != 0 && reads && rc != -EEXIST && rc != -EINVAL)
 		rc = 0;
-	else
+	else if (lookup(c->tree, NULL, c->name, &c->id) != 0)
 		c->id = c->op.got_id;
-	if (rc == 0)
-		tree_forget(c->tree, TREE_LEADERS, c->name);
+	if (rc == 0 && c->req != NULL)
+		leave_event_to_kernel(c);
 	if (rc == 0 && c->handle != NULL)
 		elect_open(c->tree, c->handle, c->id,
 			   c->id != 0 ? c->name : NULL);
 	call_reply(c, rc);
 }
 
-static void make_election(struct call *c, void (*done)(struct call *c, int rc))
+static void set_op_to_make(struct call *c)
 {
 	c->op.type = RING_ELECT;
 	c->op.uid = c->uid;
 	c->op.as_owner = call_may_administer(c) == 0;
-	call_commit(c, done);
 }
 
 static void create(struct call *c)
 {
-	make_election(c, on_made);
+	set_op_to_make(c);
+	if (c->what == CALL_CREATE)
+		sharing_commit(c, on_made);
+	else
+		call_commit(c, on_made);
 }
 
 static void on_removed(struct call *c, int rc)
@@ -249,22 +262,41 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	}
 	text_add(&c->note, name, strlen(name) + 1); /* outlives the open file */
 	c->op.name = c->note.base;
-	make_election(c, on_remade);
+	set_op_to_make(c);
+	call_commit(c, on_remade);
 }
 
 /* ---- Events of the ring ---- */
 
+/* Return the caller that has submitted name in a shared commit, or NULL. It holds
+ * no directory lock that would keep the herald from repeating its event. */
+static struct call *find_sharing_creator(struct tree *t, const char *name)
+{
+	for (struct call *c = call_waiting(t, name); c != NULL; c = c->next)
+		if (c->retry != NULL && c->request.ops != NULL &&
+		    c->dir->which == TREE_LEADERS && strcmp(c->name, name) == 0)
+			return c;
+	return NULL;
+}
+
 static void on_election(struct tree *t,
 			const struct ring_election_change *change)
 {
+	const char *name = change->election->name;
 	enum herald_what what = HERALD_MODIFY;
+	struct call *creator = NULL;
 
-	if (change->news == RING_ELECTION_MADE)
+	if (change->news == RING_ELECTION_MADE) {
 		what = HERALD_CREATE;
-	else if (change->news == RING_ELECTION_REMOVED ||
-		 change->news == RING_ELECTION_EVICTED)
+		creator = find_sharing_creator(t, name);
+	} else if (change->news == RING_ELECTION_REMOVED ||
+		   change->news == RING_ELECTION_EVICTED) {
 		what = HERALD_DELETE;
-	tree_post(t, TREE_LEADERS, change->election->name, what);
+	}
+	if (creator != NULL)
+		creator->owes_create = true;
+	else
+		tree_post(t, TREE_LEADERS, name, what);
 	elect_on_election(t, change);
 }
 

@@ -78,6 +78,10 @@ struct call {
 	/* Called just before the wait ends because the caller's process was killed. May be NULL. */
 	void (*on_killed)(struct call *c);
 
+	/* The kernel is to announce c->name in c->dir, which is no view. If the call
+	 * fails, the herald does. */
+	bool owes_create;
+
 	/* Private to call.c. */
 	unsigned heard_creates, heard_deletes, heard_modifies;
 	struct ring_op op; /* filled in by the handler, for call_commit() */

@@ -72,6 +72,11 @@ static inline bool is_in_attempt(const struct call *c)
 	return c->dir->which == TREE_ATTEMPT;
 }
 
+static inline bool is_election(const struct call *c)
+{
+	return c->dir->which == TREE_LEADERS;
+}
+
 struct retry *retry_find(const struct tree *t, pid_t tid);
 
 /* End the call of r, if any, and free r. During a shutdown, r stays in the

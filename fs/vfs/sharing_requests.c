@@ -154,8 +154,17 @@ static void replay_original_lookup(fuse_req_t req, const struct retry *r,
 
 static bool is_key_directory(const struct dir *d)
 {
-	return d != NULL && (d->flags & DIR_VIEW || d->which == TREE_ATTEMPT ||
-			     d->which == TREE_SUBMIT);
+	return d != NULL &&
+	       (d->flags & DIR_VIEW || d->which == TREE_ATTEMPT ||
+		d->which == TREE_SUBMIT || d->which == TREE_LEADERS);
+}
+
+/* Return whether another caller has made the election of r first. The kernel must then
+ * see that file. It opens it, or reports EEXIST, and raises no second event. */
+static bool has_lost_election_race(const struct retry *r)
+{
+	return r->state == DECIDED && r->rc == -EEXIST && r->call != NULL &&
+	       is_election(r->call);
 }
 
 /* Fail the lookups of a retry from the previous daemon with ENOTCONN. Returns
@@ -184,6 +193,10 @@ static bool on_retry_lookup(fuse_req_t req, struct retry *r, fuse_ino_t parent,
 
 	if (r->state == INHERITED)
 		return fail_inherited_lookup(req, r, parent, name);
+	if (parent == r->change.ino && has_lost_election_race(r)) {
+		retry_remove(t, r);
+		return false;
+	}
 	if (r->state == PREPARED && !retry_are_dirs_cached(r->call)) {
 		/* The queue was removed, or has become private. */
 		retry_remove(t, r);
