@@ -101,7 +101,7 @@ on n1 "it installs, and starts nothing" '
 	[ "$(systemctl is-active ringfs)" = inactive ]
 	[ "$(stat -c %a /var/lib/ringfs)" = 700 ]'
 on n1 "it has the licences of the libraries that it contains" '
-	for library in fuse raft uthash xxhash libc6 SOURCES; do
+	for library in fuse raft unistring uthash xxhash libc6 SOURCES; do
 		find /usr/share/doc/ringfs /usr/share/licenses -ipath "*/licenses/*$library*" |
 			grep .
 	done'

@@ -54,6 +54,11 @@ bool names_is_line_end(struct span rest)
 	return span_take(&rest, "\n") && rest.len == 0;
 }
 
+static bool is_only_line_end(struct span name)
+{
+	return names_is_line_end(name) || (name.len == 1 && name.at[0] == '\r');
+}
+
 static void add_nul_separated(struct names *l, const char *verb,
 			      struct span list)
 {
@@ -64,6 +69,12 @@ static void add_nul_separated(struct names *l, const char *verb,
 
 		if (names_is_line_end(list))
 			break;
+		if (is_only_line_end(name))
+			cli_usage(verb,
+				  "standard input, name %u is only a line end; "
+				  "if the list is UTF-16 without a byte order "
+				  "mark, save it as UTF-8",
+				  number);
 		add_checked_name(l, verb, name, "name", number);
 		if (doubted == 0 && looks_like_lines(l->names[l->n - 1]))
 			doubted = number;

@@ -276,7 +276,8 @@ static char *next_record(struct batch *b, size_t *len)
 }
 
 /* At the beginning of a whole batch: check for a bare verb that is followed by
- * names. 0; -EINVAL if these are in UTF-16. */
+ * names. 0; -EINVAL if the verb is a line, and the names begin with the mark of UTF-16,
+ * or one of them is only a newline, as in UTF-16 without a mark. */
 static int read_header(struct batch *b)
 {
 	size_t len, nul_len;
@@ -295,7 +296,12 @@ static int read_header(struct batch *b)
 	b->named = true;
 	b->verb = verb->verb;
 	step_over(b, start, len);
-	return is_line && textfile_is_wide(unread(b)) ? -EINVAL : 0;
+	struct span names = unread(b);
+
+	if (is_line && (textfile_has_utf16_mark(names) ||
+			memmem(names.at, names.len, "\0\n\0", 3) != NULL))
+		return -EINVAL;
+	return 0;
 }
 
 /* Parse a decimal number above 0 and the space after it. Returns what

@@ -9,11 +9,12 @@ Name:           ringfs
 Version:        2.0.0
 Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
-License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND OLDAP-2.8 AND Zlib}
+License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND (LGPL-3.0-or-later OR GPL-2.0-or-later) AND OLDAP-2.8 AND Zlib}
 Source0:        %{name}-%{version}.tar.gz
 
 BuildRequires:  gcc
 BuildRequires:  libcsv-devel
+BuildRequires:  libunistring-devel
 BuildRequires:  lowdown
 BuildRequires:  make
 BuildRequires:  pkgconfig
@@ -49,7 +50,7 @@ or for each piece of work.
 
 %build
 %make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
-	%{?bundled:LIBS="build/raft/libraft.a $(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson csv) -lm"}
+	%{?bundled:LIBS="build/raft/libraft.a $(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson csv unistring) -lm"}
 cp build/raft/LICENSE LICENSE.libraft
 # `ringfs up` sends this one to other machines.
 %{?bundled:%make_build CFLAGS="%{optflags}" build/ringfs-static}

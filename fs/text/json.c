@@ -6,15 +6,7 @@
 
 bool json_is_utf8(const char *bytes, size_t n)
 {
-	const unsigned char *p = (const unsigned char *)bytes;
-
-	for (size_t i = 0; i < n;) {
-		size_t len = utf8_length(p + i, n - i);
-		if (len == 0)
-			return false;
-		i += len;
-	}
-	return true;
+	return utf8_is_valid(bytes, n);
 }
 
 /* Add the character at p, which is len bytes long or invalid, escaped. */

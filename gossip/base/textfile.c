@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 #include "gossip/base/textfile.h"
 
+#include <byteswap.h>
 #include <errno.h>
 #include <stdint.h>
 #include <string.h>
 #include <unistd.h>
+#include <unistr.h>
 
 #include "gossip/base/util.h"
 
 #define UTF8_BOM       "\xef\xbb\xbf"
+#define UTF16_BOM      0xfeff
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define DOS_END	       "\x1a"
 #define PART_BYTES     (256u << 10)
@@ -80,21 +83,12 @@ char *span_copy(struct span s)
 
 /* ---- Lines ---- */
 
-/* Return whether CR separates the lines: text has no LF, and at least two CRs. A single
- * CR is more likely part of a name. */
-static bool has_cr_lines(struct span text)
-{
-	if (text.len == 0 || memchr(text.at, '\n', text.len) != NULL)
-		return false;
-	return memchr(text.at, '\r', text.len) !=
-	       memrchr(text.at, '\r', text.len);
-}
-
 void textfile_init(struct textfile *f, struct span text)
 {
+	bool has_lf = text.len > 0 && memchr(text.at, '\n', text.len) != NULL;
+
 	drop_suffix(&text, DOS_END);
-	*f = (struct textfile){.rest = text,
-			       .line_end = has_cr_lines(text) ? '\r' : '\n'};
+	*f = (struct textfile){.rest = text, .line_end = has_lf ? '\n' : '\r'};
 }
 
 bool textfile_next(struct textfile *f)
@@ -124,7 +118,7 @@ struct span textfile_clean(struct span raw)
 const char *textfile_flaw(struct span line)
 {
 	if (memchr(line.at, '\0', line.len) != NULL)
-		return "has a NUL byte";
+		return TEXTFILE_HAS_NUL;
 	if (memchr(line.at, '\r', line.len) != NULL)
 		return "has a carriage return before its end";
 	return NULL;
@@ -132,78 +126,9 @@ const char *textfile_flaw(struct span line)
 
 /* ---- UTF-16 ---- */
 
-static bool has_utf16_bom(struct span text)
+bool textfile_has_utf16_mark(struct span text)
 {
 	return span_take(&text, "\xff\xfe") || span_take(&text, "\xfe\xff");
-}
-
-/* Return whether text is UTF-16 with a byte order mark. A list of file names may begin
- * with the same two bytes by chance. Text counts as such a list if it has no NUL and
- * ends in LF, or if its length is odd and it ends in NUL. */
-static bool is_marked_utf16(struct span text)
-{
-	if (!has_utf16_bom(text))
-		return false;
-	if (memchr(text.at, '\0', text.len) == NULL)
-		return text.at[text.len - 1] != '\n';
-	return text.len % 2 == 0 || text.at[text.len - 1] != '\0';
-}
-
-/* Return whether text looks like UTF-16 without a byte order mark: it has a 16-bit
- * newline, and over 40% of its bytes are NUL. It would otherwise be misread as a
- * NUL-separated list of one-letter names. */
-static bool is_unmarked_utf16(struct span text)
-{
-	size_t n_nuls = 0;
-
-	if (text.len % 2 != 0 ||
-	    (memmem(text.at, text.len, "\0\n\0", 3) == NULL))
-		return false;
-	for (size_t i = 0; i < text.len; i++)
-		n_nuls += text.at[i] == '\0';
-	return n_nuls * 5 > text.len * 2;
-}
-
-bool textfile_is_wide(struct span text)
-{
-	return is_marked_utf16(text) || is_unmarked_utf16(text);
-}
-
-/* Consume and return one UTF-16 code unit. Returns 0 if fewer than two bytes are left. */
-static uint32_t take_unit(struct span *s, bool is_big_endian)
-{
-	const unsigned char *p = (const unsigned char *)s->at;
-
-	if (s->len < 2)
-		return 0;
-	*s = span_after(*s, 2);
-	return (uint32_t)p[!is_big_endian] << 8 | p[is_big_endian];
-}
-
-/* Consume and return one code point. Returns 0 if it is NUL or invalid (RFC 2781, 2.2). */
-static uint32_t take_character(struct span *s, bool is_big_endian)
-{
-	uint32_t high = take_unit(s, is_big_endian);
-
-	if (high < 0xd800 || high > 0xdfff)
-		return high;
-	uint32_t low = take_unit(s, is_big_endian);
-	if (high > 0xdbff || low < 0xdc00 || low > 0xdfff)
-		return 0;
-	return 0x10000 + ((high & 0x3ff) << 10 | (low & 0x3ff));
-}
-
-static void add_utf8(struct text *out, uint32_t c)
-{
-	static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
-	unsigned n_more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
-	unsigned char byte = (unsigned char)(first[n_more] | c >> 6 * n_more);
-
-	text_add(out, &byte, 1);
-	while (n_more-- > 0) {
-		byte = 0x80 | (c >> 6 * n_more & 0x3f);
-		text_add(out, &byte, 1);
-	}
 }
 
 /* Return an empty buffer that is large enough for any small file. realloc(3) could
@@ -219,29 +144,34 @@ static void wipe(struct text *x)
 	text_finish(x);
 }
 
-/* Convert x from UTF-16 to UTF-8. iconv(3) is not used, because it loads modules that a
- * static build cannot rely on. */
-static int convert_utf16(struct text *x, char why[GOSSIP_ERRMSG_SIZE])
+/* iconv(3) would load modules, which the static program cannot do. */
+int textfile_decode(struct text *x, char why[GOSSIP_ERRMSG_SIZE])
 {
-	struct span rest = {x->base + 2, x->len - 2};
-	bool is_big_endian = x->base[0] == '\xfe';
-	struct text utf8 = alloc_buffer();
-	unsigned line = 1;
-	uint32_t c = 1;
+	if (!textfile_has_utf16_mark((struct span){x->base, x->len}))
+		return 0;
+	uint16_t *units = (void *)x->base;
+	size_t n_units = x->len / 2;
+	/* A unit gives at most 3 bytes. With room for them and a final NUL, no buffer
+	 * is reallocated, which could leave a copy of a secret. */
+	struct text utf8 = {.base = xmalloc(3 * n_units), .cap = 3 * n_units};
+	size_t len = utf8.cap;
 
-	while (rest.len > 0 &&
-	       (c = take_character(&rest, is_big_endian)) != 0) {
-		add_utf8(&utf8, c);
-		line += c == '\n';
-	}
+	if (units[0] != UTF16_BOM)
+		for (size_t i = 0; i < n_units; i++)
+			units[i] = bswap_16(units[i]);
+	bool is_valid = x->len % 2 == 0 &&
+			u16_to_u8(units + 1, n_units - 1, (uint8_t *)utf8.base,
+				  &len) != NULL &&
+			memchr(utf8.base, '\0', len) == NULL;
+
+	utf8.len = len;
 	wipe(x);
 	*x = utf8;
-	if (c != 0)
+	if (is_valid)
 		return 0;
 	return gossip_refuse(why, -EILSEQ,
-			     "begins like UTF-16, but line %u is not; save it "
-			     "as UTF-8",
-			     line);
+			     "has the byte order mark of UTF-16, but is not "
+			     "UTF-16 text; save it as UTF-8");
 }
 
 /* ---- Reading ---- */
@@ -264,13 +194,16 @@ static size_t len_before_line_end(const char *at, size_t n)
 	return n;
 }
 
-/* Update t with the bytes that were added to x since the last call. Returns 0, or
+/* Update the tally with the bytes that were read since the last call. Returns 0, or
  * -EFBIG if a limit is exceeded. */
-static int check_limits(const struct text *x,
-			const struct textfile_limits *limits,
-			struct textfile_tally *t, char why[GOSSIP_ERRMSG_SIZE])
+static int check_limits(struct textfile_reader *r, char why[GOSSIP_ERRMSG_SIZE])
 {
-	bool nul_ends = !has_utf16_bom((struct span){x->base, x->len});
+	const struct textfile_limits *limits = r->limits;
+	const struct text *x = &r->text;
+	struct textfile_tally *t = &r->tally;
+	bool nul_ends =
+		r->is_verbatim ||
+		!textfile_has_utf16_mark((struct span){x->base, x->len});
 
 	for (size_t n = 0; t->n_bytes < x->len; t->n_bytes += n) {
 		char c = x->base[t->n_bytes];
@@ -303,8 +236,9 @@ static int check_limits(const struct text *x,
 static size_t whole_lines_len(const struct text *x)
 {
 	struct span text = {x->base, x->len};
-	const char *end =
-		has_utf16_bom(text) ? NULL : memrchr(text.at, '\n', text.len);
+	const char *end = textfile_has_utf16_mark(text)
+				  ? NULL
+				  : memrchr(text.at, '\n', text.len);
 
 	return end != NULL ? (size_t)(end + 1 - text.at) : 0;
 }
@@ -327,7 +261,7 @@ static int read_with_limits(struct textfile_reader *r, size_t enough,
 		r->is_over = n == 0;
 		if (n > 0) {
 			text_add(&r->text, piece, (size_t)n);
-			rc = check_limits(&r->text, r->limits, &r->tally, why);
+			rc = check_limits(r, why);
 		} else if (n < 0 && errno != EINTR) {
 			rc = gossip_refuse(why, -errno, "%s", strerror(errno));
 		}
@@ -340,15 +274,8 @@ static int read_text(struct textfile_reader *r, size_t enough,
 		     char why[GOSSIP_ERRMSG_SIZE])
 {
 	int rc = read_with_limits(r, enough, why);
-	struct span text = {r->text.base, r->text.len};
 
-	if (rc == 0 && is_marked_utf16(text))
-		return convert_utf16(&r->text, why);
-	if (rc == 0 && is_unmarked_utf16(text))
-		return gossip_refuse(why, -EILSEQ,
-				     "looks like UTF-16 without a byte order "
-				     "mark; save it as UTF-8");
-	return rc;
+	return rc != 0 || r->is_verbatim ? rc : textfile_decode(&r->text, why);
 }
 
 int textfile_read_part(struct textfile_reader *r, struct span *out,
@@ -368,11 +295,10 @@ int textfile_read_part(struct textfile_reader *r, struct span *out,
 	return rc < 0 ? rc : 1;
 }
 
-int textfile_read(int fd, const struct textfile_limits *limits,
-		  struct text *out, char why[GOSSIP_ERRMSG_SIZE])
+static int read_whole(struct textfile_reader r, struct text *out,
+		      char why[GOSSIP_ERRMSG_SIZE])
 {
-	struct textfile_reader r = {
-		.fd = fd, .limits = limits, .text = alloc_buffer()};
+	r.text = alloc_buffer();
 	int rc = read_text(&r, SIZE_MAX, why);
 
 	*out = r.text;
@@ -383,4 +309,21 @@ int textfile_read(int fd, const struct textfile_limits *limits,
 	text_add(out, "", 1);
 	out->len--;
 	return 0;
+}
+
+int textfile_read(int fd, const struct textfile_limits *limits,
+		  struct text *out, char why[GOSSIP_ERRMSG_SIZE])
+{
+	struct textfile_reader r = {.fd = fd, .limits = limits};
+
+	return read_whole(r, out, why);
+}
+
+int textfile_read_bytes(int fd, const struct textfile_limits *limits,
+			struct text *out, char why[GOSSIP_ERRMSG_SIZE])
+{
+	struct textfile_reader r = {
+		.fd = fd, .limits = limits, .is_verbatim = true};
+
+	return read_whole(r, out, why);
 }

@@ -5,7 +5,7 @@
  * - Text that begins with the byte order mark of UTF-16 is converted to UTF-8. All
  *   other bytes are left as they are.
  * - A line ends with LF. Carriage returns before it are not part of the line. In a text
- *   with no LF but several CRs, CR ends the lines. The last line needs no terminator.
+ *   without any LF, CR ends the lines. The last line needs no terminator.
  * - A byte order mark at the beginning of a line is dropped: after cat(1), any line may
  *   have one. So is the Ctrl-Z with which DOS ends a file.
  * - Lines of nothing but blanks are skipped. A blank is a space, a tab, a vertical tab,
@@ -42,11 +42,14 @@ struct textfile_limits {
  *
  * out must be empty. It receives the NUL-terminated text, which text_finish() releases.
  *
- * Returns 0, -EFBIG if a limit is exceeded, -EILSEQ for UTF-16 that is invalid or has
- * no byte order mark, or the error of read(2). After an error, why has a message and
- * out is empty. */
+ * Returns 0, -EFBIG if a limit is exceeded, the error of textfile_decode(), or that of
+ * read(2). After an error, why has a message and out is empty. */
 int textfile_read(int fd, const struct textfile_limits *limits,
 		  struct text *out, char why[GOSSIP_ERRMSG_SIZE]);
+
+/* Like textfile_read(), but never convert UTF-16. */
+int textfile_read_bytes(int fd, const struct textfile_limits *limits,
+			struct text *out, char why[GOSSIP_ERRMSG_SIZE]);
 
 struct textfile_tally {
 	size_t n_bytes;
@@ -62,6 +65,7 @@ struct textfile_reader {
 	struct text text;
 	size_t n_given; /* bytes of text returned by the last call */
 	struct textfile_tally tally;
+	bool is_verbatim; /* a byte order mark has no meaning */
 	bool is_over;
 };
 
@@ -72,9 +76,12 @@ struct textfile_reader {
 int textfile_read_part(struct textfile_reader *r, struct span *out,
 		       char why[GOSSIP_ERRMSG_SIZE]);
 
-/* Return whether text looks like UTF-16 or UTF-32, for a reader that does not
- * convert it. */
-bool textfile_is_wide(struct span text);
+/* Return whether text begins with a byte order mark of UTF-16. */
+bool textfile_has_utf16_mark(struct span text);
+
+/* If x, a whole file, begins with such a mark, convert it to UTF-8. Returns 0, or
+ * -EILSEQ with a message in why if it is not valid UTF-16 or has a NUL character. */
+int textfile_decode(struct text *x, char why[GOSSIP_ERRMSG_SIZE]);
 
 /* ---- Lines ---- */
 
@@ -95,8 +102,10 @@ bool textfile_next(struct textfile *f);
 /* Return a raw line without its byte order mark and its carriage returns. */
 struct span textfile_clean(struct span raw);
 
+#define TEXTFILE_HAS_NUL "has a NUL byte (UTF-16 needs a byte order mark)"
+
 /* Check a line from textfile_clean(). Returns NULL if it is valid text, or else a
- * reason such as "has a NUL byte". */
+ * reason such as TEXTFILE_HAS_NUL. */
 const char *textfile_flaw(struct span line);
 
 /* ---- Words ---- */

@@ -5,32 +5,21 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
+#include <unistr.h>
+
+/* Return whether the n bytes are valid UTF-8. */
+static inline bool utf8_is_valid(const char *bytes, size_t n)
+{
+	return n == 0 || u8_check((const uint8_t *)bytes, n) == NULL;
+}
 
 /* Get the length of the UTF-8 sequence that begins at p, where n bytes are
  * left. An invalid sequence has length 0. */
 static inline size_t utf8_length(const unsigned char *p, size_t n)
 {
-	static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
-	size_t len = p[0] < 0x80	     ? 1
-		     : (p[0] & 0xe0) == 0xc0 ? 2
-		     : (p[0] & 0xf0) == 0xe0 ? 3
-		     : (p[0] & 0xf8) == 0xf0 ? 4
-					     : 0;
+	int len = p[0] < 0x80 ? 1 : u8_mblen(p, n);
 
-	if (len <= 1)
-		return len;
-	if (len > n)
-		return 0;
-	uint32_t c = p[0] & (0x7fU >> len);
-	for (size_t i = 1; i < len; i++) {
-		if ((p[i] & 0xc0) != 0x80)
-			return 0;
-		c = c << 6 | (p[i] & 0x3f);
-	}
-	if (c < lowest[len] || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff))
-		return 0;
-	return len;
+	return len > 0 ? (size_t)len : 0;
 }
 
 /* Return whether the valid sequence at p is a control character: C0, DEL or C1. */

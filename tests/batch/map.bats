@@ -51,12 +51,12 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	run -64 ringfs map --halt soon -- echo <<<a
 }
 
-@test "CR line ends, UTF-16 and trailing blanks in the input are reported" {
+@test "a CR inside a line, UTF-16 without a mark and trailing blanks are reported" {
 	batch_node
-	run -64 ringfs map -- sh -c "$ECHO" < <(printf 'a\rb\r')
+	run -64 ringfs map -- sh -c "$ECHO" < <(printf 'a\rb\n')
 	[[ $output == *'line 1: '*'carriage return'* ]]
-	run -64 ringfs map -- sh -c "$ECHO" < <(printf '\xff\xfea\0b\0\n\0')
-	[[ $output == *'UTF-16'* && $output != *-0* ]]
+	run -64 ringfs map -- sh -c "$ECHO" < <(printf 'a\0b\0\n\0')
+	[[ $output == *'UTF-16 needs a byte order mark'* ]]
 	ran 0
 	run -0 --separate-stderr ringfs map -k -a - -- printf '[%s]' <<<$'a\nb \nc '
 	[ "$output" = '[a][b ][c ]' ]

@@ -100,14 +100,25 @@ dry() { # ARG...
 	output_is <<<'p a b'
 }
 
-@test "-a accepts the encodings and line ends that :::: does" {
-	local list
-	for list in 'a\rb\r' 'a\r\nb\r\n\x1a' '\xff\xfea\0\n\0b\0' '\xfe\xff\0a\0\r\0b\0\r'; do
-		run -0 dry -a <(printf %b "$list") p
-		output_is <<<$'p a\np b'
+@test "standard input, -a and :::: accept the same encodings and line ends" {
+	local list source
+	for list in 'a\rb\r' 'a\rb' 'a\r\nb\r\n\x1a' '\xff\xfea\0\n\0b\0' '\xfe\xff\0a\0\r\0b\0\r'; do
+		printf %b "$list" >list
+		for source in p '-a list p' 'p :::: list'; do
+			# shellcheck disable=SC2086 # a list of words
+			run -0 dry $source <list
+			output_is <<<$'p a\np b'
+		done
 	done
 	dry -a <(seq 40000 | iconv -t UTF-16) p | cmp - <(seq -f 'p %g' 40000)
 	run -64 dry -a <(printf '\xff\xfea\0b') p
+}
+
+@test "with -0, a list that begins like UTF-16 is not converted" {
+	printf '\xff\xfeab\0cd\0' >list
+	dry -0 p <list >from-stdin
+	dry -0 p :::: list | cmp - from-stdin
+	[ "$(tail -1 from-stdin)" = 'p cd' ]
 }
 
 # Decoding the name again at each colon would take hours.

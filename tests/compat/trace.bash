@@ -21,7 +21,8 @@ make -s $generator >&2
 [ "$old/replay" -nt tests/compat/replay.c ] ||
 	find "$old"/ring/{machine,settings} "$old/gossip/base" -name '*.c' ! -name dump.c -exec \
 		${CC:-cc} -w -D_GNU_SOURCE -I"$old" -I/usr/include/uthash -o "$old/replay" \
-		-Wl,--no-as-needed -lxxhash -lsodium -lsqlite3 -luv tests/compat/replay.c {} +
+		-Wl,--no-as-needed -lxxhash -lsodium -lsqlite3 -lunistring -luv \
+		tests/compat/replay.c {} +
 for seed; do
 	sum=$($generator "${level:-1}" "$seed" | "$old/replay") ||
 		{ echo "trace.bash: seed $seed has failed" >&2 && exit 1; }

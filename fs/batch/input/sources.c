@@ -132,7 +132,7 @@ static char choose_delimiter(const struct sources *s,
 static void add_table(const struct sources *s, struct source *source,
 		      struct span text)
 {
-	char why[GOSSIP_ERRMSG_SIZE] = "it has a NUL byte";
+	char why[GOSSIP_ERRMSG_SIZE] = "it " TEXTFILE_HAS_NUL;
 
 	if (memchr(text.at, '\0', text.len) != NULL ||
 	    sheet_read(text, choose_delimiter(s, source, text), add_row, source,
@@ -187,9 +187,14 @@ static void load_file(const struct sources *s, struct source *source)
 			  : open(source->path, O_RDONLY | O_CLOEXEC);
 	char why[GOSSIP_ERRMSG_SIZE];
 	struct text text = {0};
-	int rc = fd < 0 ? gossip_refuse(why, -EIO, "%s", strerror(errno))
-			: textfile_read(fd, &limits, &text, why);
+	int rc = 0;
 
+	if (fd < 0)
+		rc = gossip_refuse(why, -EIO, "%s", strerror(errno));
+	else if (s->is_nul_separated)
+		rc = textfile_read_bytes(fd, &limits, &text, why);
+	else
+		rc = textfile_read(fd, &limits, &text, why);
 	if (fd < 0 || rc < 0) {
 		cli_say(s->verb, "%s: %s", sources_name(source), why);
 		exit(rc == -EFBIG || rc == -EILSEQ ? EX_USAGE : EX_OSERR);

@@ -54,12 +54,10 @@ static bool is_plain_string(struct span value)
 		return false;
 	while (i + BLOCK_BYTES <= end && is_plain_block(p + i))
 		i += BLOCK_BYTES;
-	for (size_t n = 0; i < end; i += n) {
-		n = utf8_length(p + i, end - i);
-		if (n == 0 || p[i] < ' ' || p[i] == '"' || p[i] == '\\')
+	for (size_t k = i; k < end; k++)
+		if (p[k] < ' ' || p[k] == '"' || p[k] == '\\')
 			return false;
-	}
-	return true;
+	return utf8_is_valid(value.at + i, end - i);
 }
 
 /* Return whether the quoted member name is "note", which may be written with

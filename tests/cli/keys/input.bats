@@ -32,11 +32,12 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	local b=$'b \xc3\xa4\xe2\x82\xac\xf0\x9f\x90\x98' list
 	printf 'a\r\n%s\r\n' "$b" >crlf
 	printf 'a\r%s\r' "$b" >cr
+	printf 'a\r%s' "$b" >one-cr
 	printf '%sa\n%s%s' "$BOM" "$BOM" "$b" >boms
 	printf '\na\n \t\n%s\n\n\x1a' "$b" >blanks
 	utf16 LE <crlf >le
 	utf16 BE <crlf >be
-	for list in crlf cr boms blanks le be; do
+	for list in crlf cr one-cr boms blanks le be; do
 		run -0 ringfs claim - <"$list"
 		[ -z "$output" ]
 		keys_are a "$b"
@@ -56,7 +57,7 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 
 @test "NUL-separated names are used verbatim" {
 	one_node
-	printf '%s\0' $'\xff\xfe' $'a\r' "${BOM}b" ' ' | ringfs claim -
+	printf '%s\0' $'a\r' $'\xff\xfe' "${BOM}b" ' ' | ringfs claim -
 	keys_are $'\xff\xfe' $'a\r' "${BOM}b" ' '
 }
 
@@ -77,10 +78,16 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	[[ $output == *'line 3 is longer than 4096 bytes'* ]]
 	run -64 ringfs submit - <<<$'a\nb\rc'
 	[[ $output == *'line 2 has a carriage return before its end'* ]]
-	run -64 ringfs submit - < <(printf 'a\nb\n' | iconv -t UTF-16LE)
-	[[ $output == *'UTF-16 without a byte order mark'* ]]
-	run -64 ringfs submit - < <(printf 'a\nbc' | utf16 LE | head -c -1)
-	[[ $output == *'begins like UTF-16, but line 2 is not'* ]]
+	local list
+	for list in 'a\0\n\0' 'a\0\r\0' 'a\0\r\n\0b\0'; do
+		run -64 ringfs submit - < <(printf %b "$list")
+		[[ $output == *'name 2 is only a line end'*'UTF-16 without a byte order mark'* ]]
+	done
+	# Half a unit, half a surrogate pair, and UTF-32.
+	for list in 'a\0b' 'a\0\x3d\xd8b\0' '\0\0a\0\0\0'; do
+		run -64 ringfs submit - < <(printf %b "\xff\xfe$list")
+		[[ $output == *'is not UTF-16 text'* ]]
+	done
 	run -64 ringfs submit --note-file - - <<<a
 	[[ $output == *'cannot be both the note and the list'* ]]
 	run -64 ringfs submit --note-file /dev/stdin - < <(echo a)

@@ -29,7 +29,7 @@ part_package() {
 		${recipe:?the manual has no recipe}
 		cp build/ringfs_*_arm64.deb /run/results
 		cd build/deb/ringfs
-		make -s -j$(nproc) tools BUNDLED=fuse3 \
+		make -s -j$(nproc) tools BUNDLED='fuse3 unistring' \
 			CC=aarch64-linux-gnu-gcc PKG_CONFIG=aarch64-linux-gnu-pkg-config
 		cp -r --parents build/tests/{tools,shim} /run/results"
 }

@@ -103,6 +103,8 @@ static void test_saved_lines(void)
 	      "claim 0 a;claim 0   EINVAL;claim 0 b;");
 	reads(true, "claim a\r\n\r\nclaim b\r\n", "claim 0 a;claim 0 b;");
 	reads(true, "claim\n\xff\xfek\0\n\0", "EINVAL");
+	reads(true, "claim\nj\0k\0\n\0", "EINVAL");
+	reads(true, "claim\nj\0k\0", "claim 0 j;claim 0 k;");
 	reads(true, "claim\0a\r\0" BOM "b\0 \0",
 	      "claim 0 a\r;claim 0 " BOM "b;claim 0  ;");
 	ok("lines are read as their editor showed them; NUL keeps names exact");
