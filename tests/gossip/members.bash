@@ -50,8 +50,8 @@ refuses() { # STATUS ID [ARG...]
 	local status=$1 id=$2
 	shift 2
 	mkdir -p "$id/mnt"
-	run "-$status" ringfs mount -f --state "$id/state" --name "$id" \
-		--bind 127.0.0.1:0 "$@" "$id/mnt"
+	mount_options --state "$id/state" --name "$id" --bind 127.0.0.1:0 "$@"
+	run "-$status" ringfs mount -f "${MOUNT_OPTIONS[@]}" "$id/mnt"
 }
 
 says() { # PART: of $output

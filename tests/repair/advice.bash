@@ -15,9 +15,9 @@ segment() { # ID
 refused_start() { # K [ARG...]
 	local k=$1
 	shift
+	mount_options --state "$(state_dir "n$k")" --name "n$k" --bind "$(addr "$k")" "$@"
 	run -78 on "$k" env RINGFS_TEST="$BATS_TEST_TMPDIR" timeout 40 \
-		"$RINGFS_BIN" mount -f --state "$(state_dir "n$k")" --name "n$k" \
-		--bind "$(addr "$k")" "$@" "$(mnt "n$k")"
+		"$RINGFS_BIN" mount -f "${MOUNT_OPTIONS[@]}" "$(mnt "n$k")"
 }
 
 # Print the command that $output ends a line with.

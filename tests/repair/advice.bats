@@ -10,9 +10,9 @@ load advice
 refused_as() { # STATUS ID PATTERN [ARG...]
 	mkdir -p "$BATS_TEST_TMPDIR/$2"
 	[ -n "${AT-}" ] || mkdir -p "$(mnt "$2")"
+	mount_options --state "$(state_dir "$2")" --name "$2" --bind 127.0.0.1:0 "${@:4}"
 	run "-$1" env RINGFS_TEST="$BATS_TEST_TMPDIR" timeout 100 "$RINGFS_BIN" mount -f \
-		--state "$(state_dir "$2")" --name "$2" --bind 127.0.0.1:0 "${@:4}" \
-		"${AT:-$(mnt "$2")}"
+		"${MOUNT_OPTIONS[@]}" "${AT:-$(mnt "$2")}"
 	# shellcheck disable=SC2053 # a pattern
 	[[ $output == *$3* ]] || fail "$output"
 }

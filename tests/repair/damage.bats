@@ -329,12 +329,16 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	cluster 3
 	claim_noted n1 precious
 	stop_node n3
-	follow 0 3 "repair --state $(state_dir n3) --join 10.77.0.1:99999 --join '[::1]:7400'"
+	for address in 10.77.0.1:99999 10.77.0.1:0 '10.77.0.1:7400 x'; do
+		run -64 on 3 "$RINGFS_BIN" repair --state "$(state_dir n3)" --join "$address"
+		[ ! -e "$(state_dir n3)/damaged-1" ]
+	done
+	follow 0 3 "repair --state $(state_dir n3) --join '[::1]:7400'"
 	refused_start 3 --key-file "$(key_of n1)" --join '[::1]:7400'
 	[[ $output == *"mount: '[::1]:7400' cannot be joined"* ]]
 	back 3
 	is_whole precious
-	[ "$(grep -c 'ignoring an address from the last repair' "$(log_of n3)")" = 2 ]
+	[ "$(grep -c 'ignoring an address from the last repair' "$(log_of n3)")" = 1 ]
 }
 
 @test "a backup is restored into a state whose repair has kept the values" {

@@ -36,9 +36,9 @@ refused_start() { # STATUS K ID [ARG...]
 	local status=$1 k=$2 id=$3
 	shift 3
 	mkdir -p "$(mnt "$id")"
+	mount_options --state "$(state_dir "$id")" --name "$id" --bind "$(addr "$k")" "$@"
 	run "-$status" on "$k" env RINGFS_TEST="$BATS_TEST_TMPDIR" timeout 40 \
-		"$RINGFS_BIN" mount -f --state "$(state_dir "$id")" \
-		--name "$id" --bind "$(addr "$k")" "$@" "$(mnt "$id")"
+		"$RINGFS_BIN" mount -f "${MOUNT_OPTIONS[@]}" "$(mnt "$id")"
 }
 
 @test "a voter whose state was moved is filled again, and votes as a new server" {

@@ -465,6 +465,16 @@ static int repair(struct repair *r)
 		       : finish_repair(r);
 }
 
+static void check_joins(const struct cli *c)
+{
+	char why[RING_ERRMSG_SIZE];
+
+	for (size_t i = 0; i < joins.n; i++)
+		if (options_check_join(joins.words[i], why) < 0)
+			cli_usage(c->verb, "--join %s: %s", joins.words[i],
+				  why);
+}
+
 static int run(struct cli *c)
 {
 	char errmsg[RING_ERRMSG_SIZE];
@@ -507,5 +517,6 @@ const struct cli_verb verb_repair = {
 	.examples = {"ringfs repair && systemctl start ringfs",
 		     "ringfs repair --dry-run --state /var/lib/ringfs",
 		     "ringfs repair --join 127.0.0.1:7400"},
+	.check = check_joins,
 	.run = run,
 };

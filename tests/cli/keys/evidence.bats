@@ -294,6 +294,21 @@ go_on() { # NAME...
 	[ "$(ringfs map -Q q --resume echo <<<k)" = k ]
 }
 
+@test "an option that takes one value refuses a second one, in every subcommand" {
+	batch_node
+	for words in 'work -j 1 -j 2' 'work --timeout 1 --timeout 2' 'map -j 1 -P 2' \
+		'map --halt 1 --halt 2' 'map --ssh a --ssh b' 'once --attempts 1 --attempts 2' \
+		'lead --ttl 5 --ttl 6' 'tail -n 1 -n 2' 'status -m a -m b' 'wait --timeout 1 --timeout 2' \
+		'repair --state a --state b' 'mount --state a --state b' 'mount --config a --config b'; do
+		# shellcheck disable=SC2086 # several words
+		run -64 ringfs $words
+		[[ $output == *' is given twice, as '* ]]
+	done
+	run -64 ringfs map --attempts 1 --retries 2 echo ::: a
+	run -0 ringfs map -k -k -j 1 -P 1 --attempts 2 --retries 2 echo ::: a
+	ringfs list --state parked --state done
+}
+
 @test "a second note or time, and a date after @, are refused" {
 	batch_node
 	run -64 ringfs submit --note a --note b k

@@ -630,8 +630,12 @@ complete_line() { # WORD...
 		ringfs queue q "backoff=${pair% *}"
 		ringfs queue q | grep -Fx "backoff ${pair#* }"
 	done
-	run -0 ringfs queue attempts=25 backoff=1s
-	[[ $output == *"warning: 'attempts=25' is used as the name of the queue"* ]]
+	run -64 ringfs queue q attempts=2 attempts=3
+	run -0 ringfs queue q attempts=2 attempts=2
+	run -64 ringfs queue attempts=25 backoff=1s
+	[[ $output == *"'attempts=25' is a setting"* ]]
+	mkdir "$M/queues/attempts=25"
+	ringfs queue attempts=25 backoff=1s
 	run -0 ringfs queue --remove attempts=25
 	[ -z "$output" ]
 	for name in attempts tenant=7; do

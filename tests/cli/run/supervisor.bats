@@ -326,6 +326,61 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	done
 }
 
+@test "without a terminal, a signal to the group of once or lead reaches the command only through the watchdog" {
+	one_node
+	for verb in once lead; do
+		start_verb "$verb" 'echo $$ >"$RAN.pids"; '"$LISTENER"
+		SCRIPT=$LISTENER watchdog=$(child_of "$VERB")
+		wait_for 10 has_said listens
+		kill -STOP "$VERB" "$watchdog"
+		kill -USR1 -- "-$VERB"
+		kill -USR2 "$(<"$RAN.pids")"
+		wait_for 10 has_said "command USR2"
+		run ! has_said "command USR1"
+		kill -CONT "$watchdog" "$VERB"
+		wait_for 10 has_said "command USR1"
+		end_command
+	done
+}
+
+@test "without a terminal, a job of once that signals its own group is judged by its status" {
+	one_node
+	run -0 setsid -w "$RINGFS_BIN" once good -- bash -c 'trap : TERM; sleep 600 & kill 0'
+	[ -e "$M/done/good" ]
+	run -143 setsid -w "$RINGFS_BIN" once bad -- sh -c 'kill 0; exec sleep 600'
+	[ ! -e "$M/done/bad" ]
+}
+
+@test "a command starts with the default action for SIGPIPE, and other signals stay ignored" {
+	one_node
+	# The mask has bit 0 for SIGHUP, and bit 12 for SIGPIPE.
+	local report=(bash -c 'echo $((0x$(sed -n "s/^SigIgn:\t//p" /proc/$$/status) & 0x1001)) >>"$RAN"')
+	ignoring() { (trap '' HUP PIPE && exec "$RINGFS_BIN" "$@"); }
+	ringfs submit k
+	ignoring work --once -- "${report[@]}"
+	ignoring once j -- "${report[@]}"
+	ignoring lead l -- "${report[@]}"
+	ignoring map -- "${report[@]}" ::: item
+	spawn sh -c 'trap "" HUP PIPE; exec "$@"' sh "$RINGFS_BIN" serve s -- "${report[@]}"
+	VERB=$!
+	wait_for 10 eval 'ringfs call s k </dev/null'
+	kill "$VERB"
+	ends 0
+	[ "$(xargs <"$RAN")" = '1 1 1 1 1' ]
+}
+
+@test "once, lead and serve need -- after the name" {
+	one_node
+	for verb in once lead serve; do
+		run -64 ringfs "$verb" -- touch "$RAN.never"
+		[[ $output == *"expected -- after 'touch'"* ]]
+		run -64 ringfs "$verb" k touch "$RAN.never"
+	done
+	[ ! -e "$RAN.never" ]
+	ringfs once -- -k -- sh -c 'echo "$0" >"$RAN"' --
+	[ "$(<"$RAN")" = -- ]
+}
+
 @test "once and work run their commands when the user has no inotify instance left" {
 	need root unshare
 	one_node --allow-other

@@ -149,7 +149,9 @@ static void every_option(void)
 	check_int(o.group, 12345);
 	ok("every option sets its value");
 
-	check_int(PARSE("--weight=1", "--weight=2", "mnt"), 0);
+	check_int(PARSE("--weight=1", "--weight=2", "mnt"), 64);
+	check_int(PARSE("--weight=2", "--weight=2", "mnt"), 0);
+	check_int(PARSE("-o", "weight=1", "-o", "weight=2", "mnt"), 0);
 	check_int(o.weight, 2);
 	check_int(PARSE("--", "-mnt"), 0);
 	check(strstr(o.mountpoint, "/-mnt") != NULL, "%s", o.mountpoint);
