@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "fs/posix/creator.h"
 #include "fs/posix/mapping.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
@@ -218,6 +219,13 @@ static struct call *call_on(fuse_req_t req, enum call_what what,
 	return c;
 }
 
+static bool is_stale(fuse_req_t req, const struct node *n)
+{
+	return n->files != NULL && n->files->is_stale != NULL &&
+	       n->files->is_stale(fuse_req_userdata(req), n->id,
+				  fuse_req_ctx(req)->pid);
+}
+
 /* A daemon that hangs must not block `ls -l` in the mount point's parent. */
 static double dir_attr_timeout(fuse_ino_t ino)
 {
@@ -249,15 +257,19 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 		   n.in->hides(t, ino, fuse_req_ctx(req)->pid)) {
 		fuse_reply_err(req, ENOENT);
 		return;
-	} else if (tree_attr(t, n.in, n.id, &st) != 0) {
+	} else if (is_stale(req, &n) || tree_attr(t, n.in, n.id, &st) != 0) {
 		caller_reply_error(req, ESTALE);
 		return;
 	} else if (n.files->get_size != NULL) {
 		n.files->get_size(call_on(req, CALL_ATTR, &n, NULL));
 		return;
 	}
+	/* With a cached entry, cached attributes would answer stat(2) without us. */
+	bool may_cache = !n.ghost && n.files->is_stale == NULL;
+
 	pages_reply_getattr(req, ino, &st,
-			    n.ghost ? 0 : tree_attr_timeout(n.in), fi != NULL);
+			    may_cache ? tree_attr_timeout(n.in) : 0,
+			    fi != NULL);
 }
 
 /* rsync and tar set mode and times of directories that they have written to.
@@ -275,7 +287,22 @@ static void setattr_dir(fuse_req_t req, const struct node *n)
 	fuse_reply_attr(req, &st, DIR_ATTR_S);
 }
 
-/* Valid replies: attr; err EPERM, ENOENT, EROFS and the files'. */
+/* The attributes are not stored, so the creator's change succeeds even if the job has ended. */
+static void setattr_stale(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
+			  int to_set)
+{
+	struct stat result;
+
+	if (creator_may_set(req, ino, st, to_set) != CREATOR_ALLOWED) {
+		caller_reply_error(req, ESTALE);
+		return;
+	}
+	tree_attr_default(fuse_req_userdata(req), &result);
+	result.st_uid = fuse_req_ctx(req)->uid;
+	pages_reply_setattr(req, ino, &result);
+}
+
+/* Valid replies: attr; err EPERM, ENOENT, EROFS, ESTALE and the files'. */
 static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st,
 		       int to_set, struct fuse_file_info *fi)
 {
@@ -284,6 +311,10 @@ static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st,
 
 	if (!admit(req, (struct request){REQUEST_SETATTR, .ino = ino}))
 		return;
+	if (is_stale(req, &n)) {
+		setattr_stale(req, ino, st, to_set);
+		return;
+	}
 	/* What is open for writing may also be truncated. */
 	int error = fi != NULL ? 0 : permit_setattr(req, &n, st, to_set);
 
@@ -300,13 +331,15 @@ static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st,
 }
 
 /* The kernel asks this for access(2) and chdir(2). Valid replies: err 0,
- * EACCES. */
+ * EACCES, ESTALE. */
 static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
 	struct node n = tree_node(fuse_req_userdata(req), ino);
 
 	if (admit(req, (struct request){REQUEST_ACCESS, ino, .flags = mask}))
-		fuse_reply_err(req, permit(req, &n, (unsigned)mask));
+		fuse_reply_err(req, is_stale(req, &n)
+					    ? ESTALE
+					    : permit(req, &n, (unsigned)mask));
 }
 
 /* Valid replies: readlink; err EINVAL, ENOENT. */
@@ -396,6 +429,20 @@ static void open_file(fuse_req_t req, const struct node *n,
 		open_rendered(c);
 }
 
+/* Make the kernel look up the name again. It does so only once, so a writer's lookup must
+ * not find another file that is about to become stale. */
+static void open_stale(fuse_req_t req, const struct node *n,
+		       const struct fuse_file_info *fi)
+{
+	struct call *c = call_on(req, CALL_OPEN, n, NULL);
+
+	if (for_writing(fi->flags))
+		caller_of(c->tree, c->pid)->reopens_draft = true;
+	else
+		c->reply_error = scanner_open_or_fail;
+	call_reply(c, -ESTALE);
+}
+
 /* Valid replies: open; err EPERM, EROFS, ENOENT, ENOSPC and the files'. After
  * ESTALE the kernel would look up the name and repeat the request, so no key may
  * reply that. */
@@ -410,6 +457,8 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	if (n.ghost || n.root || n.files == NULL) {
 		fuse_reply_err(req, ENOENT);
+	} else if (is_stale(req, &n)) {
+		open_stale(req, &n, fi);
 	} else if ((error = permit(req, &n, rights_for(fi->flags))) != 0) {
 		fuse_reply_err(req, error);
 	} else if (t->draining && for_writing(fi->flags)) {

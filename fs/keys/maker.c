@@ -13,8 +13,9 @@
 struct maker {
 	uint64_t id;
 	pid_t tid;
-	bool is_open; /* after an upgrade, set before n_files is counted */
-	bool is_torn; /* see maker_set_torn() */
+	bool is_open;  /* after an upgrade, set before n_files is counted */
+	bool is_torn;  /* see maker_set_torn() */
+	bool is_found; /* see maker_set_found() */
 	/* A failed producer may still have its file open when the key is replaced. */
 	unsigned n_files;
 	uint64_t until_ms;	   /* if not open */
@@ -77,7 +78,7 @@ struct maker *maker_add(struct tree *t, uint64_t id, pid_t tid)
 	}
 	m->tid = tid;
 	m->is_open = true;
-	m->is_torn = false;
+	m->is_torn = m->is_found = false;
 	m->n_files++;
 	return m;
 }
@@ -112,6 +113,21 @@ bool maker_is_intact(struct tree *t, uint64_t id)
 	const struct maker *m = find(t, id);
 
 	return m != NULL && !m->is_torn;
+}
+
+void maker_set_found(struct tree *t, uint64_t id)
+{
+	struct maker *m = find(t, id);
+
+	if (m != NULL)
+		m->is_found = true;
+}
+
+bool maker_is_known_to(struct tree *t, uint64_t id, pid_t tid)
+{
+	const struct maker *m = find(t, id);
+
+	return m != NULL && (m->is_found || m->tid == tid);
 }
 
 static enum maker_state state_of(const struct maker *m)

@@ -4,7 +4,7 @@
  *
  * The kernel sends no handle with a change of times or mode. So the caller that
  * may change those of a new key is recognized by its thread (ringfs-tree.5).
- * install(1) sets the mode by path after closing the file. Thread: the loop. */
+ * Thread: the loop. */
 #ifndef FS_KEYS_MAKER_H
 #define FS_KEYS_MAKER_H
 
@@ -23,6 +23,11 @@ void maker_forget(struct tree *t, uint64_t id);
 void maker_set_torn(struct tree *t, uint64_t id, bool is_torn);
 /* Return whether id has a maker that is not marked as torn. */
 bool maker_is_intact(struct tree *t, uint64_t id);
+
+/* Record that a lookup in submit/ has found id, which ends the caching of its entry. */
+void maker_set_found(struct tree *t, uint64_t id);
+/* Return whether id has a maker that is the thread tid, or was found by a lookup. */
+bool maker_is_known_to(struct tree *t, uint64_t id, pid_t tid);
 
 enum maker_state {
 	MAKER_NONE,

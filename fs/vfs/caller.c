@@ -47,7 +47,6 @@ static void free_caller(struct caller *c)
 	assert(c->retry == NULL);
 	free(c->late_name);
 	free(c->tool);
-	free(c->probing);
 	free(c);
 }
 

@@ -46,9 +46,8 @@ struct caller {
 	uint64_t draft_number, draft_ms;
 	bool reopens_draft;
 
-	/* For workarounds/. They are freed with the record. */
+	/* For workarounds/. It is freed with the record. */
 	struct tool *tool;
-	struct probing *probing;
 
 	UT_hash_handle hh; /* in tree->callers */
 };

@@ -5,8 +5,6 @@
 #include <string.h>
 
 #include "fs/vfs/inspector.h"
-#include "fs/workarounds/last_file.h"
-#include "fs/workarounds/probes.h"
 #include "fs/workarounds/program.h"
 #include "fs/workarounds/replace.h"
 
@@ -35,7 +33,7 @@ static int error_after_inspection(const struct held *h, const struct query *q)
 {
 	const struct tree *t = fuse_req_userdata(h->req);
 
-	if (q->is_complete || !q->who.wants_program)
+	if (q->is_complete)
 		return 0;
 	if (t->draining)
 		return EROFS;
@@ -71,26 +69,7 @@ static bool needs_program(struct tree *t, const struct request *r, pid_t tid)
 	if (r->type == REQUEST_SETATTR || r->type == REQUEST_RENAME ||
 	    r->type == REQUEST_MKDIR || r->type == REQUEST_RMDIR)
 		return false;
-	return replace_needs_program(t, r, tid) ||
-	       last_file_needs_program(t, r, tid);
-}
-
-/* Return whether the reply to r may depend on which system call its caller is in.
- * Reading that from /proc is slow, and only LOOKUP and GETATTR in submit/ need it. */
-static bool depends_on_system_call(const struct tree *t,
-				   const struct request *r)
-{
-	const struct node n = tree_node(t, r->ino);
-
-	if (r->type == REQUEST_LOOKUP)
-		return n.dir == t->dirs[TREE_SUBMIT];
-	return r->type == REQUEST_GETATTR && n.in == t->dirs[TREE_SUBMIT];
-}
-
-static bool is_submit_lookup(const struct tree *t, const struct request *r)
-{
-	return r->type == REQUEST_LOOKUP && r->name[0] != '.' &&
-	       depends_on_system_call(t, r);
+	return replace_needs_program(t, r, tid);
 }
 
 bool identify_defers(fuse_req_t req, const struct request *r)
@@ -99,20 +78,11 @@ bool identify_defers(fuse_req_t req, const struct request *r)
 	const struct fuse_ctx *caller = fuse_req_ctx(req);
 
 	if (caller->pid == 0 || program_is_current(caller->pid) ||
-	    (r->name != NULL && strlen(r->name) > RING_NAME_MAX))
+	    (r->name != NULL && strlen(r->name) > RING_NAME_MAX) ||
+	    !needs_program(t, r, caller->pid))
 		return false;
-	bool is_optional = !needs_program(t, r, caller->pid);
-
-	if (is_optional &&
-	    !(is_submit_lookup(t, r) && probes_take_inspection(t, caller->pid)))
-		return false;
-	const struct query q = {
-		.who = {.tid = caller->pid,
-			.wants_program = !is_optional,
-			.wants_system_call = depends_on_system_call(t, r),
-			.system_call = -EACCES},
-		.is_change = is_change(r),
-	};
+	const struct query q = {.who.tid = caller->pid,
+				.is_change = is_change(r)};
 
 	inspector_ask(held_create(req), &q, sizeof(q), inspect, on_inspected);
 	return true;

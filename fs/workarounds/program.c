@@ -1,21 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/workarounds/program.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "fs/posix/proc.h"
 #include "fs/workarounds/tar.h"
-
-#ifndef SYS_openat2 /* since Linux 5.6 */
-#define SYS_openat2 437
-#endif
 
 /* The buffer size, in bytes, for the command line or environment of a process. */
 #define STRINGS_SIZE 32768
@@ -128,43 +122,10 @@ bool program_creates_link_placeholder(pid_t tid, mode_t mode, int flags)
 	       proc_name(tid, name) && strcmp(name, "tar") == 0;
 }
 
-/* text has the arguments of system_call, in which the thread tid is blocked. */
-static bool needs_free_name(pid_t tid, long system_call, const char *text)
-{
-	switch (system_call) {
-#ifdef SYS_open
-	case SYS_open:
-		return proc_argument(text, 2) & O_EXCL;
-	case SYS_mknod:
-#endif
-	case SYS_mknodat:
-		return true;
-	case SYS_openat:
-		return proc_argument(text, 3) & O_EXCL;
-	case SYS_openat2: /* struct open_how begins with the flags */
-		return proc_peek(tid, proc_argument(text, 3)) & O_EXCL;
-	case SYS_renameat2:
-		return proc_argument(text, 5) & RENAME_NOREPLACE;
-	default:
-		return false;
-	}
-}
-
 void program_inspect(struct identity *who)
 {
-	const unsigned wait_ms = 25;
-	char text[256] = "";
-
-	if (who->wants_program) {
-		who->program = identify(who->tid);
-		who->start_time = proc_stat(who->tid, PROC_START_TIME);
-	}
-	who->system_call = who->wants_system_call
-				   ? proc_system_call(who->tid, wait_ms, text,
-						      sizeof(text))
-				   : -EACCES;
-	who->needs_free_name =
-		needs_free_name(who->tid, who->system_call, text);
+	who->program = identify(who->tid);
+	who->start_time = proc_stat(who->tid, PROC_START_TIME);
 }
 
 void program_set_current(const struct identity *who)
@@ -180,52 +141,6 @@ bool program_is_current(pid_t tid)
 enum program program_of(pid_t tid)
 {
 	return program_is_current(tid) ? current->program : PROGRAM_OTHER;
-}
-
-bool program_may_set_attributes(pid_t tid, bool if_unknown)
-{
-	switch (program_is_current(tid) ? current->system_call : -EACCES) {
-	case -EACCES:
-		return if_unknown;
-	case -ETIMEDOUT:
-#ifdef SYS_chmod
-	case SYS_chmod:
-	case SYS_chown:
-	case SYS_lchown:
-#endif
-#ifdef SYS_utimensat_time64
-	case SYS_utimensat_time64:
-#endif
-	case SYS_fchmodat:
-	case SYS_fchownat:
-	case SYS_setxattr:
-	case SYS_utimensat:
-		return true;
-	default:
-		return false;
-	}
-}
-
-bool program_gets_attributes(pid_t tid)
-{
-	switch (program_is_current(tid) ? current->system_call : -EACCES) {
-#ifdef SYS_stat
-	case SYS_stat:
-	case SYS_lstat:
-#endif
-#ifdef SYS_newfstatat
-	case SYS_newfstatat:
-#endif
-	case SYS_statx:
-		return true;
-	default:
-		return false;
-	}
-}
-
-bool program_needs_free_name(pid_t tid)
-{
-	return program_is_current(tid) && current->needs_free_name;
 }
 
 uint64_t program_start_time(pid_t tid)

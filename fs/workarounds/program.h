@@ -32,15 +32,11 @@ bool program_creates_link_placeholder(pid_t tid, mode_t mode, int flags);
 /* The result of an inspection of a thread that waits for our reply. */
 struct identity {
 	pid_t tid;
-	bool wants_program, wants_system_call;
-	bool needs_free_name;
 	enum program program;
 	uint64_t start_time;
-	long system_call;
 };
 
-/* Read from /proc what who->wants_program and who->wants_system_call ask for. Thread: a
- * helper (vfs/inspector.h). */
+/* Identify the thread who->tid from /proc. Thread: a helper (vfs/inspector.h). */
 void program_inspect(struct identity *who);
 
 /* Set the identity of the caller whose request is being handled, or clear it with NULL.
@@ -54,15 +50,5 @@ enum program program_of(pid_t tid);
 /* Return the start time of the thread tid in clock ticks, or 0. It distinguishes
  * threads with the same id. */
 uint64_t program_start_time(pid_t tid);
-
-/* Return whether the thread tid, which waits for our reply, is in a system call that
- * sets a file's mode, owner, times or attributes. Seeing that needs the right to
- * trace the thread; without it, the result is if_unknown. */
-bool program_may_set_attributes(pid_t tid, bool if_unknown);
-/* Return whether the thread tid is known to be in stat(2), or a variant of it. */
-bool program_gets_attributes(pid_t tid);
-/* Return whether the thread tid is known to be in a call that fails with EEXIST if its
- * lookup succeeds, such as open(2) with O_EXCL. */
-bool program_needs_free_name(pid_t tid);
 
 #endif

@@ -39,7 +39,7 @@ stop_tracing() {
 	trace_daemon -f -e trace=%file,kcmp
 	echo note >"$Q/submit/shell"
 	perl -e 'open F, ">$ARGV[0]"; close F; select undef, undef, undef, 0.1;
-		chmod 0644, $ARGV[0]' "$M/submit/copied"
+		open F, $ARGV[0]' "$Q/submit/reopened"
 	run -137 perl -e 'open F, ">$ARGV[0]"; syswrite F, "half"; kill 9, $$' "$Q/submit/half"
 	tar -c K | tar -x -C "$Q/parked"
 	stop_tracing

@@ -71,7 +71,6 @@ def scan_late(name):
 def submit_beside_scanned(name):
     """With again=1, another producer gets its own file."""
     with open(f"submit/{name}", "wb") as first, open(first.name, "wb") as second:
-        assert not os.path.exists(first.name)
         for f in first, second:
             os.close(os.open(f"/proc/self/fd/{f.fileno()}", os.O_RDONLY))
         assert submit(name).wait() == 0

@@ -90,15 +90,22 @@ keys_are_finished() {
 	[ ! -e "$M/keys/failed" ]
 }
 
-# Each way to submit exits with status 0, and submits the whole note.
+# Return whether ringfs-special(7) says that this copy can complain about its closed file.
+is_known_error() { # COMMAND ROOT
+	[[ $1 == 'cp -'* && $(cp --version 2>&1) == *uutils* ]] ||
+		[[ $2 == */again && $status == 0 && $output == *"can't preserve"* ]]
+}
+
+# Each way to submit reports no error, and submits the whole note.
 jobs_are_submitted() { # ROOT
 	local how n=0
 	# shellcheck disable=SC2016  # the inner shell's
 	for how in 'cat note >"$1"' 'cp note "$1"' 'cp -p note "$1"' 'cp -a note "$1"' \
 		'install -m 644 note "$1"' 'cp note moved && mv moved "$1"'; do
 		n=$((n + 1))
-		run -0 sh -c "$how" sh "$1/submit/job$n"
-		[ -z "$output" ] || fail "$how into $1: $output"
+		run sh -c "$how" sh "$1/submit/job$n"
+		is_known_error "$how" "$1" || [[ $status == 0 && -z $output ]] ||
+			fail "$how into $1: $status: $output"
 		wait_for 10 test -e "$1/recover/job$n"
 		holds "$1/recover/job$n" note
 	done
@@ -143,7 +150,7 @@ test_recover_script() {
 	cp note "$M/submit/before"
 	start_worker sh "$ROOT/man/examples/recover.sh" "$M" sh job
 	wait_for 20 test ! -e "$M/keys/before"
-	cp -a note "$M/submit/after"
+	cp note "$M/submit/after"
 	wait_for 20 test ! -e "$M/keys/after"
 	echo half >>note
 	cmp note notes.before

@@ -91,14 +91,13 @@ local_teardown() {
 	done
 }
 
-@test "a producer gets and sets the times of its closed file without a commit" {
+@test "a producer sets the times of its closed file without a commit" {
 	need python3
 	one_node --op-timeout 30s
 	read -r before _ <"$M/status/hash"
 	python3 -c 'import os, sys
 with open(sys.argv[1], "w") as f: f.write("note")
 for _ in range(100):
-    os.path.exists(sys.argv[1])
     os.utime(sys.argv[1], (1, 1))' "$M/submit/k"
 	read -r after _ <"$M/status/hash"
 	((after > before && after < before + 50))

@@ -30,7 +30,7 @@ load ../lib/toolsets
 	test_readme
 }
 
-@test "a copy can set its mode, owner and times after its job has finished" {
+@test "a copy can set its mode, owner and times while its job waits, and leaves its name free" {
 	need python3
 	one_node
 	mkdir "$M/queues/q"
