@@ -39,7 +39,7 @@ struct net_limits {
 	unsigned hear_ms;    /* without a word the sender counts as gone */
 	unsigned last_ms;    /* for the peer to close after the last frame */
 	unsigned former_ms;  /* for streams from before net_reseal() */
-	unsigned ask_ms;     /* for a question, in total */
+	unsigned ask_ms;     /* for a question's proof, and for its answer */
 	unsigned linger_ms;  /* for queues to empty in net_close() */
 	unsigned pause_min_ms, pause_max_ms; /* after a failed connection */
 	unsigned accept_ms; /* until the next accept, if descriptors ran out */

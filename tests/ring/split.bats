@@ -381,3 +381,13 @@ held_at() { # ID KEY HOLDER: as ID knows it
 	crash_node "$old"
 	wait_for 60 claim_soon "$(others 3 "$old" | head -n 1)" further
 }
+
+@test "a node joins over a round trip of 700 ms" {
+	MEMBER_ARGS=(--preset wan --op-timeout 10s)
+	hosts 2
+	member 1
+	wire delay 350000 0
+	launch_member 2
+	wait_for 60 is n2 ready
+	can_claim n2 far
+}
