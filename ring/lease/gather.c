@@ -227,7 +227,8 @@ static bool must_tell(const struct lease *l)
 }
 
 /* Send copies of this node's own renewal by other routes, if the last ones were
- * not granted; and one to the leader itself, if that must learn the word. */
+ * not granted; and one to the leader itself, if that must learn the word, or if
+ * this node lags too far to use a grant for several nodes. */
 static void send_copies(struct lease *l, const struct gossip_id *way)
 {
 	const struct gossip_id *leader = &l->raft.leader;
@@ -239,7 +240,7 @@ static void send_copies(struct lease *l, const struct gossip_id *way)
 	}
 	if (!lease_same(way, way_parent(l)))
 		send_own(l, way_parent(l));
-	if (!is_told && (must_tell(l) || l->n_missed > 1))
+	if (!is_told && (must_tell(l) || l->n_missed > 1 || hold_lags(l)))
 		send_own(l, leader);
 	send_by_relays(l, l->n_missed);
 }

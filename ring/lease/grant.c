@@ -50,12 +50,17 @@ static void asked_clear(struct lease *l)
 /* Write the nodes that are granted a lease. They must be up now, not just when
  * they asked, and no change of them may be proposed: their end may have been
  * proposed since (1). Nodes that are about to change leave gaps, so one range
- * that was asked for may be granted as several. */
-static void put_granted(struct lease *l, const struct asked *a,
-			struct buf *lives)
+ * that was asked for may be granted as several.
+ *
+ * Returns the index that the holders must have applied (hold.c). A range also
+ * covers nodes that are down or forgotten, so only a grant for one node can name
+ * less than the last change of all lives. */
+static uint64_t put_granted(struct lease *l, const struct asked *a,
+			    struct buf *lives)
 {
 	struct bytes_in in = bytes_in_of(a->lives, a->lives_len);
 	struct lease_lives range;
+	uint64_t changed = 0;
 
 	while (lease_next_lives(&in, &range)) {
 		const struct row *first = NULL, *last = NULL;
@@ -70,6 +75,8 @@ static void put_granted(struct lease *l, const struct asked *a,
 			if (row->is_up && !row->is_changing) {
 				row->base_ms =
 					most(row->base_ms, a->received_ms);
+				changed = changed == 0 ? row->life.epoch
+						       : l->changed;
 				first = first != NULL ? first : row;
 				last = row;
 			} else if (row->is_up && first != NULL) {
@@ -81,6 +88,7 @@ static void put_granted(struct lease *l, const struct asked *a,
 		if (first != NULL)
 			lease_put_lives(lives, &first->life.id, &last->life.id);
 	}
+	return changed;
 }
 
 static uint32_t duration_ms(const struct lease *l)
@@ -96,13 +104,12 @@ static void answer(struct lease *l, const struct asked *a, uint64_t round)
 	uint64_t next_ms =
 		l->renew_ms > l->now_ms ? l->renew_ms - l->now_ms : 0;
 	struct buf lives = {0};
-
-	put_granted(l, a, &lives);
+	const uint64_t changed = put_granted(l, a, &lives);
 	const struct lease_packet p = {.kind = LEASE_GRANT,
 				       .number = a->number,
 				       .round = round,
 				       .term = l->raft.term,
-				       .changed = l->changed,
+				       .changed = changed,
 				       .applied = l->raft.applied,
 				       .duration_ms = duration_ms(l),
 				       .next_ms = (uint32_t)next_ms,

@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /* This node's lease, and its confirmations as a voter.
  *
- * A grant covers many nodes. It names the last change of lives that the leader
- * had applied, and is for all nodes in it that were up by then. If this node's
- * life ended or began with one of the latest changes, and the node has not
- * applied them yet, it could take a grant for another of its lives as its own.
- * So a grant counts only when those changes are applied here.
+ * Invariant: a node holds a lease only for the life that was up at the leader,
+ * with no end proposed, when the leader made the grant. The leader ends that life
+ * only after the lease, or on proof of death (ends.c).
+ *
+ * A grant names nodes, not lives. But it also names a log index, `changed`. For
+ * each node that it covers, the leader has applied no up or down after that
+ * index. The grant counts only if this life began by then, and is still up here
+ * when that index is applied. So it is the life that the leader knows.
+ *
+ * A grant for several nodes names the last up or down of any node, which a
+ * lagging node may not apply in time. Such a node also renews alone (gather.c). A
+ * grant for one node names that node's own up, so it counts at once.
  *
  * A node that had no lease for a while may have missed a part of the log, and
  * would show offers that others have taken since. So a lease that begins, or
@@ -86,6 +93,11 @@ static void take_next(struct lease *l)
 		l->granted_ms = next.sent_ms;
 }
 
+bool hold_lags(const struct lease *l)
+{
+	return l->awaited > l->raft.applied;
+}
+
 /* Of two grants that wait for changes, the one that waits for the earlier
  * change is kept. */
 bool hold_on_grant(struct lease *l, const struct sent *sent,
@@ -97,6 +109,7 @@ bool hold_on_grant(struct lease *l, const struct sent *sent,
 	if (sent->epoch == 0 || sent->epoch != l->epoch ||
 	    sent->epoch > p->changed || !names_self(l, p))
 		return false;
+	l->awaited = most(l->awaited, p->changed);
 	if (l->next.epoch == l->epoch && l->next_changed < p->changed &&
 	    l->now_ms < l->next.until_ms)
 		return true;

@@ -185,7 +185,8 @@ struct lease {
 	uint64_t epoch;		/* of this life; 0: it is not up */
 	struct held held, next; /* next counts once next_changed is applied */
 	uint64_t next_changed;
-	uint64_t granted_ms;	    /* when the last granted renewal was sent */
+	uint64_t awaited;    /* the highest index that a grant has required */
+	uint64_t granted_ms; /* when the last granted renewal was sent */
 	uint64_t log_ms, log_at_ms; /* the log's time, and ours at that time */
 	uint64_t log_term;	    /* term of the leader that told it */
 	bool word;		    /* see lease_set_word() */
@@ -310,6 +311,8 @@ void leader_on_confirmed(struct lease *l, const struct gossip_id *from,
 /* ---- hold.c ---- */
 
 bool hold_may_renew(const struct lease *l);
+/* Return whether a grant has required an entry that is not applied here yet. */
+bool hold_lags(const struct lease *l);
 /* True: the grant covers this node, too. */
 bool hold_on_grant(struct lease *l, const struct sent *sent,
 		   const struct lease_packet *p);

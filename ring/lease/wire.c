@@ -26,7 +26,7 @@
  *          a grant, the round that allowed it
  * word     what the sender wants its leader to know: see lease_set_word()
  * changed  index in the log: the grant is for nodes that have applied it, and
- *          were up by then
+ *          were up by then; see hold.c
  * applied  index of the last entry that the leader had applied
  * next_ms  when the next renewal is to be sent, so that all come together
  * log_ms   the log's time when the message was sent

@@ -24,6 +24,7 @@ struct node {
 	struct lease_life life;
 	unsigned long n_messages, n_bytes; /* sent and received */
 	unsigned n_changes;
+	bool lags; /* it applies no entry */
 	uint8_t obituary[64];
 	size_t obituary_len;
 };
@@ -130,7 +131,7 @@ static void set_raft(uint64_t term)
 				       .voters = voters,
 				       .n_voters = VOTERS};
 
-		if (nodes[i].l == NULL)
+		if (nodes[i].l == NULL || nodes[i].lags)
 			continue;
 		lease_set_raft(nodes[i].l, now, &r);
 		lease_tick(nodes[i].l, now, &nodes[i].out);
@@ -143,9 +144,10 @@ static void apply_downs(void)
 {
 	index_++;
 	for (unsigned i = 0; i < n_nodes; i++)
-		for (unsigned j = 0; j < n_downs && nodes[i].l != NULL; j++)
-			lease_on_down(nodes[i].l, now, &downs[j].id,
-				      &nodes[i].out);
+		for (unsigned j = 0; j < n_downs; j++)
+			if (nodes[i].l != NULL && !nodes[i].lags)
+				lease_on_down(nodes[i].l, now, &downs[j].id,
+					      &nodes[i].out);
 	set_raft(1);
 }
 
@@ -250,6 +252,31 @@ static unsigned busiest(void)
 	return best;
 }
 
+/* Every third node lags, and so does the busiest relay, while a node leaves. */
+static void some_lag(void)
+{
+	const unsigned leaver = n_nodes - 1;
+
+	no_changes();
+	for (unsigned i = 1; i < leaver; i++)
+		nodes[i].lags =
+			i % 3 == 0 || (n_nodes > VOTERS && i == busiest());
+	kill_node(leaver);
+	downs[0].id = nodes[leaver].life.id;
+	n_downs = 1;
+	apply_downs();
+	play(5 * LEASE);
+	all_held();
+	for (unsigned i = 0; i < n_nodes; i++)
+		nodes[i].lags = false;
+	apply_downs();
+	n_downs = 0;
+	play(LEASE);
+	ok("holes 1: %u nodes: those that lag keep their leases when another "
+	   "one goes down",
+	   n_nodes);
+}
+
 static void parent_dies(void)
 {
 	unsigned dead = busiest();
@@ -316,6 +343,10 @@ static void fleet(unsigned n)
 		rack_dies();
 	}
 	leader_changes();
+	end();
+	begin(n);
+	some_lag();
+	idle();
 	end();
 }
 

@@ -3,7 +3,8 @@
  * Of raft, only what matters is simulated: terms, votes, a log that majorities
  * commit, and deposed leaders that do not know it. Messages are lost, late or
  * doubled; connections fail in one direction; nodes are stopped, killed and
- * started again; heralds report deaths; suspicions are wrong.
+ * started again; heralds report deaths; suspicions are wrong; logs lag; a copy of
+ * a node's state comes up on another machine, while the node still runs.
  *
  * After every event: no node is inside its lease, by its own clock, unless the
  * log says that it is up in that epoch. When the trouble is over, all that live
@@ -16,6 +17,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "gossip/base/util.h"
 #include "tests/unit/check.h"
 #include "tests/unit/lease/lease_sim.h"
 
@@ -322,12 +324,33 @@ static void join(unsigned i)
 		return;
 	}
 	rc = lease_may_come_up(l->l, clock_ms(l), &n->life);
-	demand(rc != -ESTALE, "there are no copies here");
+	demand(rc != -ESTALE || n->copy_boot > n->life.boot, "it has no copy");
 	if (rc == 0 && chance(5))
 		lease_entry_void(l->l, clock_ms(l), &n->life.id);
 	else if (rc == 0)
 		propose((unsigned)n->leader,
 			(struct entry){.type = UP, .node = i, .life = n->life});
+}
+
+/* Only the original renews, so it gets grants that are meant for the copy. */
+static void join_copy(unsigned i)
+{
+	struct node *n = &nodes[i];
+	struct lease_life copy = {.id = n->life.id,
+				  .boot = most(n->life.boot, n->copy_boot) + 1};
+
+	for (unsigned j = 0; j < n_nodes; j++) {
+		struct node *l = &nodes[j];
+
+		if (j == i || !is_running(j) || !truth[i].is_up ||
+		    lease_may_come_up(l->l, clock_ms(l), &copy) != 0)
+			continue;
+		say("a copy of %u comes up", i);
+		n->copy_boot = copy.boot;
+		n->lag_us = now + below(4 * lease_us);
+		propose(j, (struct entry){.type = UP, .node = i, .life = copy});
+		return;
+	}
 }
 
 static void step(void)
@@ -347,6 +370,8 @@ static void step(void)
 			if (j != i)
 				suspect(i, j);
 		join(i);
+		if (!is_calm && chance(2))
+			join_copy(i);
 	}
 	push((struct event){.type = STEP}, now + 1 + below(lease_us / 30));
 }
@@ -360,7 +385,7 @@ static void start(unsigned i)
 	struct node *n = &nodes[i];
 	struct lease_config config;
 
-	n->life.boot++;
+	n->life.boot = most(n->life.boot, n->copy_boot) + 1;
 	n->life.epoch = 0;
 	n->life.id.b[0] = (uint8_t)(i + 1);
 	n->life.life.b[0] = (uint8_t)n->life.boot;
@@ -490,8 +515,9 @@ static void invariant(void)
 		struct node *n = &nodes[i];
 
 		stats.checks++;
+		/* Commands use the lease even before the node has caught up. */
 		if (n->l == NULL || n->hides ||
-		    !lease_is_held(n->l, clock_ms(n)))
+		    clock_ms(n) >= lease_until_ms(n->l))
 			continue;
 		stats.held++;
 		demand(truth[i].is_up && truth[i].life.boot == n->life.boot &&
@@ -575,6 +601,9 @@ static void calm_down(void)
 			nodes[i].stopped = false;
 			unpark(i);
 		}
+		if (nodes[i].l != NULL &&
+		    nodes[i].copy_boot > nodes[i].life.boot)
+			kill_node(i);
 		if (nodes[i].l == NULL && chance(60))
 			start(i);
 	}

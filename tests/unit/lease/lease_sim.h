@@ -45,7 +45,8 @@ struct node {
 	int64_t offset_us, ppm;
 	uint64_t tick_us; /* the next one; ignore earlier ones */
 	bool stopped;
-	bool hides; /* it has asked to leave */
+	bool hides;	    /* it has asked to leave */
+	uint64_t copy_boot; /* the last one that a copy of its state has used */
 	uint8_t obituary[MSG_MAX];
 	size_t obituary_len;
 	/* Raft: */

@@ -129,6 +129,33 @@ static void hole_1(void)
 	ok("holes 1: it shows nothing before it has a lease for its new epoch");
 }
 
+/* Node 2 applies none of the ups and downs. */
+static void hole_1_lags(void)
+{
+	world(4);
+	nodes[3].stopped = true;
+	apply_down(0, 3);
+	play(4 * LEASE);
+	check(held(2), "it waits for the down of another node");
+	check_int(nodes[2].n_changes, 0);
+	ok("holes 1: a node that lags keeps its lease when another goes down");
+
+	struct lease_life copy = nodes[2].life;
+
+	nodes[3].stopped = false;
+	isolate(2, true);
+	play(2 * LEASE);
+	copy.boot++;
+	copy.epoch = 30;
+	lease_on_up(nodes[0].l, now, &copy, &nodes[0].out);
+	applied(0, copy.epoch);
+	isolate(2, false);
+	play(4 * LEASE);
+	check_int(lease_until_ms(nodes[2].l) > now, false);
+	ok("holes 1: a node that lags takes no grant for a newer life of its "
+	   "own");
+}
+
 /* Node 2 is cut off for that long. The others apply more of the log, before the
  * cut, during it, and after it. */
 static void cut_off(uint64_t ms)
@@ -660,6 +687,7 @@ int main(void)
 	leader_is_found();
 	rounds_are_shared();
 	hole_1();
+	hole_1_lags();
 	hole_1_returns();
 	hole_1_proposed();
 	hole_2(false);
