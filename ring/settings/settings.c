@@ -141,13 +141,13 @@ int ring_setting_parse(size_t i, const char *text, uint32_t *value,
 
 	if (form == NUMBER || form == POWER)
 		return parse_number(i, text, value, why);
-	if (form == CLAIMS && strcmp(text, "any") == 0)
+	if (form == CLAIMS && strcasecmp(text, "any") == 0)
 		*value = RING_CLAIMS_ANY;
-	else if (form == CLAIMS && strcmp(text, "owner") == 0)
+	else if (form == CLAIMS && strcasecmp(text, "owner") == 0)
 		*value = RING_CLAIMS_OWNER;
 	else if (form == CLAIMS)
 		return gossip_refuse(why, -EINVAL, "must be owner or any");
-	else if (form == SECONDS && strcmp(text, "never") == 0)
+	else if (form == SECONDS && strcasecmp(text, "never") == 0)
 		*value = 0;
 	else
 		return parse_duration(&rules[i], text, value, why);

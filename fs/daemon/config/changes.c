@@ -18,8 +18,7 @@ void changes_add_entry(struct text *record, const struct config_entry *e)
 	struct span value = e->value;
 
 	for (size_t i = 0; i < e->name.len; i++)
-		text_add(record, e->name.at[i] == '_' ? "-" : &e->name.at[i],
-			 1);
+		text_printf(record, "%c", config_fold_name(e->name.at[i]));
 	if (!config_unquote(&value))
 		value = e->value;
 	text_printf(record, "=%.*s\n", (int)value.len, value.at);

@@ -176,3 +176,8 @@ int config_read(const char *path, config_cb on_entry, void *data)
 	text_finish(&text);
 	return rc;
 }
+
+char config_fold_name(char c)
+{
+	return (char)(c == '_' ? '-' : tolower((unsigned char)c));
+}

@@ -33,4 +33,7 @@ const char *config_take_quote(struct span *s);
  * not closed at the end of value. */
 bool config_unquote(struct span *value);
 
+/* Return a character of an option's name as the table of options has it. */
+char config_fold_name(char c);
+
 #endif

@@ -54,11 +54,11 @@ static int usage(void)
 	return cmdline_hint("mount");
 }
 
-/* -o and the file also accept underscores: allow_other is allow-other. */
+/* -o and the file also accept underscores and capitals: Allow_Other is allow-other. */
 static bool same_name(const char *given, const char *name)
 {
 	for (; *given != '\0' && *name != '\0'; given++, name++)
-		if (*given != *name && !(*given == '_' && *name == '-'))
+		if (config_fold_name(*given) != *name)
 			return false;
 	return *given == *name;
 }

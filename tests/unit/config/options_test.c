@@ -560,6 +560,13 @@ static void saved_config(void)
 	check_int(strlen(o.tags[0]), 256);
 	ok("quotes, comments and line ends are not part of a value");
 
+	accept_config(
+		"NAME = N1\nOp_Timeout = 50\nLog-Level = notice\n"
+		"log-format = JSON\nclaims = Any\nhandover-timeout = Never\n");
+	check_str(o.name, "N1");
+	check(o.op_timeout_ms == 50 && o.log_json, "other values");
+	ok("the case of names, and of values from a list, is ignored");
+
 	accept_config("allow-other = true\nclient = ON\nnew = Yes\n"
 		      "foreground = 0\ninsecure = False\n");
 	check(o.allow_other && o.is_client && o.is_new && !o.foreground,
