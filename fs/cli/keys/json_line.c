@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "fs/cli/keys/json_stream.h"
 #include "gossip/base/text.h"
 #include "gossip/base/utf8.h"
 
@@ -17,19 +18,9 @@
  * Any other token counts as one byte. */
 static size_t token_len(struct span s)
 {
-	if (s.at[0] != '"')
-		return 1;
-	for (const char *end = s.at;;) {
-		size_t n_backslashes = 0;
+	size_t n = s.at[0] == '"' ? json_stream_string_len(s) : 1;
 
-		end = memchr(end + 1, '"', (size_t)(s.at + s.len - end - 1));
-		if (end == NULL)
-			return s.len;
-		while (*(end - 1 - n_backslashes) == '\\')
-			n_backslashes++;
-		if (n_backslashes % 2 == 0)
-			return (size_t)(end + 1 - s.at);
-	}
+	return n > 0 ? n : s.len;
 }
 
 /* Return whether BLOCK_BYTES at p are ASCII that needs no escape. The loop has no
@@ -60,18 +51,28 @@ static bool is_plain_string(struct span value)
 	return utf8_is_valid(value.at + i, end - i);
 }
 
-/* Return whether the quoted member name is "note", which may be written with
- * escapes. */
+/* Return whether the quoted member name is "note", in any case. It may be
+ * written with escapes. */
 static bool is_note_name(struct span name)
 {
 	if (memchr(name.at, '\\', name.len) == NULL)
-		return span_take(&name, "\"note\"");
+		return name.len == strlen("\"note\"") &&
+		       strncasecmp(name.at, "\"note\"", name.len) == 0;
 	json_t *string = json_loadb(name.at, name.len, JSON_DECODE_ANY, NULL);
 	bool is_note = json_string_length(string) == strlen("note") &&
-		       strcmp(json_string_value(string), "note") == 0;
+		       strcasecmp(json_string_value(string), "note") == 0;
 
 	json_decref(string);
 	return is_note;
+}
+
+static struct span trim_whitespace(struct span s)
+{
+	while (s.len > 0 && isspace((unsigned char)s.at[0]))
+		s = span_after(s, 1);
+	while (s.len > 0 && isspace((unsigned char)s.at[s.len - 1]))
+		s.len--;
+	return s;
 }
 
 /* Return the value of the member "note" of line; empty if there is none. */
@@ -86,7 +87,7 @@ static struct span find_note(struct span line)
 
 		n = token_len(span_after(line, i));
 		if (depth == 1 && value != NULL && (c == ',' || c == '}'))
-			return span_trim((struct span){
+			return trim_whitespace((struct span){
 				value, (size_t)(line.at + i - value)});
 		if (c == '"')
 			name = (struct span){line.at + i, n};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Parses a line of `submit --jsonl`, and keeps its note as it is written. Pure. */
+/* Parses an object of `submit --jsonl`, and keeps its note as it is written. Pure. */
 #ifndef FS_CLI_KEYS_JSON_LINE_H
 #define FS_CLI_KEYS_JSON_LINE_H
 

@@ -20,15 +20,17 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/keys/json_line.h"
+#include "fs/cli/keys/json_stream.h"
 #include "fs/cli/names.h"
 #include "gossip/base/buf.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 #include "fs/text/item.h"
 
-#define VERB	       "submit"
-#define LINE_BYTES_MAX (1 << 20) /* fits a note that consists of escapes */
-#define BLOCK_BYTES    (256 << 10)
+#define VERB "submit"
+/* Leaves room for 10,000,000 objects with a line for each member. */
+#define LINES_MAX   100000000
+#define BLOCK_BYTES (256 << 10)
 /* Buffered lines beyond this size go to a temporary file. */
 #define MEMORY_BYTES (64 << 20)
 
@@ -43,7 +45,7 @@ enum {
 	VALUE_END
 };
 
-/* One input line. The pointers in `key` are borrowed from the JSON object or
+/* One object of the input, numbered by its first line. The pointers in `key` are borrowed from the JSON object or
  * the buffered block, from this struct, and from the defaults. */
 struct line {
 	struct jsonl *all;
@@ -54,11 +56,13 @@ struct line {
 	char why[GOSSIP_ERRMSG_SIZE];
 
 	/* Used only while parsing. */
-	json_t *object;	      /* the parsed line */
-	struct span raw_note; /* the note, if it needs no decoding */
-	json_t *numbers;      /* owns the strings that get_name() makes */
-	struct text text;     /* scratch buffer for an attribute's value */
-	struct buf block;     /* the block to which values are appended */
+	size_t n_objects;	    /* of this file, so far */
+	bool has_member[VALUE_END]; /* by tag */
+	json_t *object;		    /* the parsed line */
+	struct span raw_note;	    /* the note, if it needs no decoding */
+	json_t *numbers;	    /* owns the strings that get_name() makes */
+	struct text text; /* scratch buffer for an attribute's value */
+	struct buf block; /* the block to which values are appended */
 };
 
 static void put_value(struct line *l, unsigned tag, const char *bytes, size_t n)
@@ -138,6 +142,10 @@ static const char *format_attribute(struct line *l, enum attribute_kind kind,
 		text_printf(text, "%.0f", json_is_true(value) ? 1 : n);
 		return NULL;
 	case KIND_PRIORITY:
+		if (s != NULL) {
+			text_puts(text, s);
+			return NULL;
+		}
 		if (!json_is_number(value) || n < -RING_PRIORITY_MAX ||
 		    n > RING_PRIORITY_MAX || n != (int)n)
 			return "must be a whole number from -1000 to 1000";
@@ -153,7 +161,7 @@ static const char *format_attribute(struct line *l, enum attribute_kind kind,
 		if (json_is_number(value))
 			text_printf(text, "@%.6f", n);
 		else /* "?" forces an error; "" would mean no start time. */
-			text_puts(text, s != NULL && s[0] != '\0' ? s : "?");
+			text_puts(text, s != NULL ? s : "?");
 		return NULL;
 	default:
 		if (s == NULL)
@@ -169,6 +177,10 @@ static const char *read_attribute(struct line *l, const struct attribute *a,
 {
 	struct text *text = &l->text;
 
+	/* Converters from CSV write an empty cell like this. For a name, it means none. */
+	if ((a->kind == KIND_TIME || a->kind == KIND_PRIORITY) &&
+	    json_is_string(value) && json_string_length(value) == 0)
+		return NULL;
 	text->len = 0;
 	const char *flaw = format_attribute(l, a->kind, value, text);
 
@@ -219,24 +231,44 @@ static const char *read_after(struct line *l, const json_t *value)
 			    : adder_afters_flaw(l->after, l->key.n_after);
 }
 
+/* Return the tag of the member with this name, in any case, or VALUE_END. */
+static unsigned find_member(const char *name)
+{
+	static const char *const others[] = {[VALUE_KEY] = "key",
+					     [VALUE_NOTE] = "note",
+					     [VALUE_AFTER] = "after"};
+
+	for (unsigned tag = 0; tag <= VALUE_AFTER; tag++) {
+		const char *known = others[tag];
+
+		if (tag < N_ATTRIBUTES &&
+		    attribute_table[tag].kind != KIND_NONE)
+			known = attribute_table[tag].name;
+		if (known != NULL && strcasecmp(known, name) == 0)
+			return tag;
+	}
+	return VALUE_END;
+}
+
 static const char *read_member(struct line *l, const char *name,
 			       const json_t *value)
 {
-	static const struct {
-		const char *name;
-		const char *(*read)(struct line *l, const json_t *value);
-	} members[] = {{"key", read_key_member},
-		       {"note", read_note_member},
-		       {"after", read_after}};
-	const struct attribute *a = attribute_find(name);
+	unsigned tag = find_member(name);
 
-	if (a != NULL && a->kind != KIND_NONE)
-		return json_is_null(value) ? NULL : read_attribute(l, a, value);
-	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
-		if (strcmp(members[i].name, name) == 0)
-			return json_is_null(value) ? NULL
-						   : members[i].read(l, value);
-	return "is not " JSONL_MEMBERS " or after";
+	if (tag == VALUE_END)
+		return "is not " JSONL_MEMBERS " or after";
+	if (l->has_member[tag])
+		return "is given twice, since case is ignored";
+	l->has_member[tag] = true;
+	if (json_is_null(value))
+		return NULL;
+	if (tag == VALUE_KEY)
+		return read_key_member(l, value);
+	if (tag == VALUE_NOTE)
+		return read_note_member(l, value);
+	return tag == VALUE_AFTER
+		       ? read_after(l, value)
+		       : read_attribute(l, &attribute_table[tag], value);
 }
 
 /* ---- Into the spill buffer ---- */
@@ -248,33 +280,27 @@ static void flush_block(struct line *l)
 	l->block.len = 0;
 }
 
-/* Return advice for rejected text, if its first line begins a JSON array. */
-static const char *advise_on_array(struct span text)
+static void refuse_if(const char *flaw, const struct line *l, unsigned number)
 {
-	struct textfile f;
-
-	textfile_init(&f, text);
-	if (!textfile_next(&f))
-		return "";
-	struct span line = span_trim(f.line);
-
-	return span_take(&line, "[")
-		       ? "; --jsonl reads one object per line, not a JSON "
-			 "array; convert it with jq -c '.[]'"
-		       : "";
+	if (flaw != NULL)
+		cli_usage(VERB, "%s, line %u: %s", l->file, number, flaw);
 }
 
-static void parse_line(struct line *l, struct span text)
+static void on_object(void *data, struct span text, unsigned number)
 {
+	struct line *l = data;
 	json_error_t error;
 	const json_t *value = NULL;
 	const char *name = NULL;
 
+	_Static_assert(NAMES_LIST_MAX == 10000000, "see the message");
+	if (++l->n_objects > NAMES_LIST_MAX)
+		refuse_if("the limit is 10,000,000 objects", l, number);
 	l->object = json_line_parse(text, &l->raw_note, &error);
-	if (!json_is_object(l->object))
-		cli_usage(VERB, "%s, line %u: %s%s", l->file, l->number,
-			  l->object == NULL ? error.text : "must be an object",
-			  advise_on_array(text));
+	if (l->object == NULL)
+		refuse_if(error.text, l, number);
+	l->number = number;
+	memset(l->has_member, 0, sizeof(l->has_member));
 	l->key = *l->all->defaults;
 	if (l->block.len == 0)
 		buf_u32(&l->block, (uint32_t)l->all->n_files - 1);
@@ -287,8 +313,7 @@ static void parse_line(struct line *l, struct span text)
 			refuse_member(l, name, flaw);
 	}
 	if (l->key.item == NULL)
-		cli_usage(VERB, "%s, line %u: \"key\" is missing", l->file,
-			  l->number);
+		refuse_if("\"key\" is missing", l, number);
 	buf_u8(&l->block, VALUE_END);
 	if (l->block.len >= BLOCK_BYTES)
 		flush_block(l);
@@ -300,28 +325,27 @@ static void parse_line(struct line *l, struct span text)
 static int parse_file(struct line *l, int fd)
 {
 	static const struct textfile_limits limits = {
-		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, LINE_BYTES_MAX};
+		.max_bytes = NAMES_LIST_BYTES_MAX, .max_lines = LINES_MAX};
 	struct textfile_reader reader = {.fd = fd, .limits = &limits};
+	struct json_stream stream = {.on_object = on_object, .data = l};
+	unsigned n_before = 0;
+	const char *flaw = NULL;
 	struct textfile f;
 	struct span part;
 	int rc = 0;
 
 	l->numbers = json_array();
-	while ((rc = textfile_read_part(&reader, &part, l->why)) == 1) {
-		unsigned n_before = l->number;
-
-		for (textfile_init(&f, part); textfile_next(&f);) {
-			l->number = n_before + f.number;
-			parse_line(l, f.line);
-		}
-		/* Count trailing blank lines. */
-		l->number = n_before + f.number;
+	while (flaw == NULL &&
+	       (rc = textfile_read_part(&reader, &part, l->why)) == 1) {
+		for (textfile_init(&f, part);
+		     flaw == NULL && textfile_next(&f);)
+			flaw = json_stream_add(&stream, f.line,
+					       n_before + f.number);
+		n_before += f.number;
 	}
-	/* A large array can exceed the limit for a line. */
-	if (rc == -EFBIG)
-		cli_usage(VERB, "%s: %s%s", l->file, l->why,
-			  advise_on_array((struct span){reader.text.base,
-							reader.text.len}));
+	if (flaw == NULL && rc == 0)
+		flaw = json_stream_finish(&stream);
+	refuse_if(flaw, l, stream.line);
 	if (l->block.len > 0)
 		flush_block(l);
 	free(l->block.base);
@@ -354,7 +378,7 @@ void jsonl_read(struct jsonl *j, const char *path)
 	int rc = fd < 0 ? gossip_refuse(l.why, -EIO, "%s", strerror(errno))
 			: parse_file(&l, fd);
 
-	if (rc == -EILSEQ)
+	if (rc == -EILSEQ || rc == -EFBIG)
 		cli_usage(VERB, "%s: %s", l.file, l.why);
 	if (rc < 0) {
 		cli_say(VERB, "%s: %s", l.file, l.why);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Keys to submit, as JSON Lines: one object per line, with the members key,
+/* Keys to submit, as JSON objects (json_stream.h) with the members key,
  * note, after, and the attributes that can be given (ringfs.1).
  * Thread: the main one. */
 #ifndef FS_CLI_KEYS_JSONL_H

@@ -227,26 +227,32 @@ worker_process() { # the third of the supervisor's processes
 	[[ $output == *"'more': No space left on device (there can be 4096 queues"* ]]
 }
 
-@test "submit --jsonl explains a JSON array, on one line or several, and of any size" {
+@test "submit --jsonl reads arrays, objects of several lines, and fields as converters write them" {
 	local input
 	cd "$BATS_TEST_TMPDIR"
-	echo '[{"key": "a"}]' >line
+	echo '[{"key": "a"}, {"key": "b", "priority": 5}] []' >array
+	jq . array >pretty-array
+	jq '.[]' array | sed 's/$/\r/' >objects
+	echo '{"Key": "a", "at": "", "priority": ""}{"KEY": "b", "Priority": "5"}' >converted
+	for input in array pretty-array objects converted; do
+		ringfs submit -Q $input --priority 1 --jsonl $input
+		[ "$(ringfs list -Q $input | xargs)" = 'b a' ]
+		[ "$(getfattr --only-values -n user.ring.priority "$M/queues/$input/keys/a")" = 1 ]
+	done
+	local note=$'{\n\n  "n": [1.10, 12345678901234567890, "]}"]\n }'
+	ringfs submit -Q q --jsonl - <<<$'[{"key": "k", "Note":\n'"$note"$'\n}]'
+	cmp "$M/queues/q/keys/k" <(printf %s "$note")
+}
+
+@test "submit --jsonl limits the size of an object, and not that of an array" {
+	cd "$BATS_TEST_TMPDIR"
+	seq 40 | jq -sc --arg note "$(printf %60000s '')" 'map({key: ., $note})' >line
 	jq . line >lines
-	printf '\xef\xbb\xbf\r\n [\r\n' >windows
-	seq 100000 | jq -sc 'map({key: tostring})' >large
-	for input in line lines windows large; do
-		run -64 ringfs submit -Q q --jsonl $input
-		[[ $output == *"$input"*"not a JSON array; convert it with jq -c '.[]'"* ]]
-	done
-	echo '{"key": "a", "after": [' >broken
-	echo 7 >number
-	jq -c '{key: "k", note: .}' large >long
-	for input in broken number long; do
-		run -64 ringfs submit -Q q --jsonl $input
-		[[ $output != *array* ]]
-	done
-	jq -c '.[]' lines | ringfs submit -Q q --jsonl -
-	[ -e "$M/queues/q/keys/a" ]
+	ringfs submit -Q line --jsonl line
+	ringfs submit -Q lines --jsonl lines
+	[ "$(cat "$M"/queues/{line,lines}/keys/* | wc -c)" = 4800000 ]
+	run -64 ringfs submit -Q q --jsonl - < <(echo && echo '{"key": "a", "after": [' && yes '"b",')
+	[[ $output == *'line 2: the object does not end within 1 MiB'* ]]
 }
 
 @test "submit --jsonl stores a non-string note verbatim" {
@@ -298,10 +304,13 @@ worker_process() { # the third of the supervisor's processes
 
 @test "submit reports an invalid line or option, and creates nothing" {
 	local line
-	for line in '{"key": "b"' '[]' '{}' '{"key": 1.5}' '{"key": ""}' \
+	for line in '{"key": "b"' '[7]' '{}' '{"key": 1.5}' '{"key": ""}' \
 		'{"key": "b", "at": 20261227}' '{"key": "b", "at": "2036-12-27-09:00"}' \
 		'{"key": "b", "prio": 1}' '{"key": "b", "priority": 1001}' \
 		'{"key": "b", "at": "soon"}' '{"key": "b", "after": [1]}' \
+		'{"key": "b", "Key": "c"}' '{"key": "b", "priority": "high"}' \
+		'{"key": "b", "after": ""}' '[{"key": "b"}' '[{"key": "b"},]' '[[{"key": "b"}]]' \
+		'[{"key": "b"} {"key": "c"}]' '{"key": "b"},' $'{"key": "b", "note": ["\n"]}' \
 		'{"key": "b", "key": "c"}' '{"key": "b", "priority": 1.5}' \
 		'{"key": "b", "after": "nope"}' '{"key": "b", "after": ["a", "b"]}' \
 		'{"key": "b", "after": "q/a"}' '{"key": "b", "after": "queue:/"}' \
