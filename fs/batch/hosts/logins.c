@@ -13,6 +13,25 @@
 #define JOBS_MAX   1024
 #define FILE_BYTES (1 << 20)
 
+/* Return whether the brackets of host, if any, enclose an IPv6 address. Others, as in
+ * node[01-04], are the ranges and sections of other programs. */
+static bool has_valid_brackets(const char *host)
+{
+	const char *open = host + strcspn(host, "[]");
+
+	if (*open == '\0')
+		return true;
+	const char *end =
+		open + 1 + strspn(open + 1, "0123456789abcdefABCDEF:.");
+
+	if (*end == '%')
+		end += strcspn(end, "[]");
+	return *open == '[' &&
+	       (open == host || strchr("@/", open[-1]) != NULL) &&
+	       *end == ']' && memchr(open, ':', (size_t)(end - open)) != NULL &&
+	       strpbrk(end + 1, "[]") == NULL;
+}
+
 /* Return why host is not a valid name, or NULL. Shell syntax is rejected,
  * because ssh may pass the name to a shell in a ProxyCommand. */
 static const char *check_host_name(const char *host)
@@ -28,10 +47,15 @@ static const char *check_host_name(const char *host)
 		    strchr("._-+@:%/[]", *c) == NULL)
 			return "this is not a host name; options for ssh go "
 			       "into --ssh 'ssh OPTION...'";
+	if (!has_valid_brackets(host))
+		return "brackets are only for an IPv6 address; name each host, "
+		       "without ranges or sections";
 	return NULL;
 }
 
-static void add_login(struct logins *l, const char *verb, struct span word)
+/* Messages begin with `where`. */
+static void add_login(struct logins *l, const char *verb, const char *where,
+		      struct span word)
 {
 	char *text = span_copy(span_trim(word));
 	size_t n_digits = strspn(text, "0123456789");
@@ -48,7 +72,7 @@ static void add_login(struct logins *l, const char *verb, struct span word)
 	if (i == LOGINS_MAX)
 		error = "the limit is 1024 hosts";
 	if (error != NULL)
-		cli_usage(verb, "'%s': %s", text, error);
+		cli_usage(verb, "%s'%s': %s", where, text, error);
 	if (i < l->n) {
 		cli_say(verb, "'%s' is named twice, and counts once", host);
 	} else {
@@ -63,10 +87,31 @@ void logins_add(struct logins *l, const char *verb, const char *list)
 	for (const char *at = list;; at++) {
 		size_t len = strcspn(at, ",\n");
 
-		add_login(l, verb, (struct span){at, len});
+		add_login(l, verb, "", (struct span){at, len});
 		at += len;
 		if (at[0] == '\0' || at[1] == '\0')
 			return;
+	}
+}
+
+/* Add the hosts of a line without its comment. A spreadsheet pads rows with empty cells,
+ * which in many languages it separates with semicolons. */
+static void add_line(struct logins *l, const char *verb, const char *where,
+		     struct span rest)
+{
+	for (rest = span_trim(rest);
+	     rest.len > 0 && rest.at[rest.len - 1] == ';';
+	     rest = span_trim(rest))
+		rest.len--;
+	while (rest.len > 0) {
+		const char *comma = memchr(rest.at, ',', rest.len);
+		struct span cell = {rest.at, comma != NULL
+						     ? (size_t)(comma - rest.at)
+						     : rest.len};
+
+		if (span_trim(cell).len > 0)
+			add_login(l, verb, where, cell);
+		rest = span_after(rest, cell.len + (comma != NULL));
 	}
 }
 
@@ -86,12 +131,13 @@ void logins_add_file(struct logins *l, const char *verb, const char *path)
 		if (textfile_flaw(f.line) != NULL)
 			cli_usage(verb, "%s: line %u %s", path, f.number,
 				  textfile_flaw(f.line));
-		f.line.len = least(f.line.len, strcspn(f.line.at, "#"));
-		char *list = span_copy(span_trim(f.line));
+		const char *comment = memchr(f.line.at, '#', f.line.len);
+		char *where = xasprintf("%s, line %u: ", path, f.number);
 
-		if (list[0] != '\0')
-			logins_add(l, verb, list);
-		free(list);
+		if (comment != NULL)
+			f.line.len = (size_t)(comment - f.line.at);
+		add_line(l, verb, where, f.line);
+		free(where);
 	}
 	text_finish(&text);
 	if (l->n == 0)
