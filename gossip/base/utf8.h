@@ -28,4 +28,8 @@ static inline bool utf8_is_control(const unsigned char *p)
 	return p[0] < ' ' || p[0] == 0x7f || (p[0] == 0xc2 && p[1] < 0xa0);
 }
 
+/* If the n bytes begin with prefix, ignoring case, return the length of that beginning.
+ * Otherwise return 0. Invalid bytes match only themselves. */
+size_t utf8_caseless_prefix(const char *bytes, size_t n, const char *prefix);
+
 #endif

@@ -41,7 +41,7 @@ dry() { # ARG...
 	run -0 --separate-stderr dry --csv --header -c "jq '{x}' {a}" <<<$'a\n1'
 	output_is <<<"jq '{x}' 1"
 	local word table=$'id,Dose (mg),mg/kg\n1,2,3'
-	for word in '{dose (mg)}' '{Dsoe (mg)}' '{Dose(mg)}' "'{mg/Kg}'" '{Dose (mg)} {ID}'; do
+	for word in '{Dsoe (mg)}' '{Dose(mg)}' "'{mg/Kgs}'"; do
 		run -64 dry --csv --header p "$word" <<<"$table"
 		[[ $output == *'is not a column'* ]]
 	done
@@ -71,9 +71,7 @@ dry() { # ARG...
 		My title;\na;b\n1;2@line 1 has text only in its first column
 		a,b\r1,2\r3,4,5@line 3 has 3 columns, but line 1 has 2
 	EOT
-	run -64 dry --csv --header p <<<$'a,b\n1,2\n\xef\xbb\xbf"a",b'
-	[[ $output == *'line 3 repeats the header'* ]]
-	run -0 dry --csv --header p <<<$'a, b\n1, 2'
+	run -0 dry --csv --header p <<<$'a,b\n1, 2'
 	[[ $output == *'line 2 has a cell that begins or ends with a blank'* ]]
 	run -0 dry -C , p <<<$'a,b\nc'
 	[[ $output == *'line 2 has 1 column, but line 1 has 2'* ]]
@@ -83,6 +81,108 @@ dry() { # ARG...
 	[[ $output == *'line 2 is not UTF-8'* ]]
 	run -0 dry --csv p <<<$'a,\nb,1'
 	output_is <<<$'p a \'\'\np b 1'
+}
+
+@test "a table gives the same commands however it was saved or typed" {
+	local table
+	while read -r table; do
+		run -0 --separate-stderr dry --csv --header p '{id}' '{name}' '{}' < <(printf %b "$table")
+		output_is <<<$'p 1 Ann \'1 Ann\'\np 2 Bob \'2 Bob\''
+	done <<-'EOT'
+		ID,NAME\n1,Ann\n2,Bob\n
+		Patients\n\nid,name\n1,Ann\n2,Bob\n
+		Patients;\r\n;\r\nid;name\r\n1;Ann\r\n2;Bob\r\n
+		# exported\r# by hand\rId\tName\r1\tAnn\r2\tBob
+		Name\nid,name\n1,Ann\n2,Bob\n
+		id, name\n1, "Ann"\n2 ,Bob \n
+		id | name\n1  | Ann\n2  | Bob\n
+		id,name\n1,Ann,\n2,Bob,\n
+		id,name,\n1,Ann\n2,Bob\n
+		id,name,,\n1,Ann,,\n2,Bob,,\n
+		id,name\n1,Ann\n\xef\xbb\xbf"id",name\n2,Bob\n
+	EOT
+	run -0 --separate-stderr dry -C , --header p '{name}' '{}' <<<$'Title\nID, NAME\n1, Ann,\nID, NAME'
+	output_is <<<"p Ann '1,Ann'"
+	[[ $stderr == *'the header is line 2; the rows above it are skipped' ]]
+	run -0 --separate-stderr dry -C , --header p '{b}' '{c}' \
+		:::: <(printf 'Title\na, b\n1, x y') <(printf 'Title\nc,d\n3,4')
+	output_is <<<"p 'x y' 3"
+}
+
+@test "a right table keeps its meaning" {
+	local table expected
+	while IFS=@ read -r table expected; do
+		run -0 --separate-stderr dry --csv --header p '{x}' < <(printf %b "$table")
+		[ "${lines[*]}" = "$expected" ] || fail "$table: $output"
+	done <<-'EOT'
+		a,x\r\n1,pw \r\n2, \r\n@p 'pw ' p ' '
+		"a"," x"\n1, 2\n@p ' 2'
+		a, x\n1, " 2 "\n@p ' 2 '
+		x\nhello\nx\n@p hello p x
+		x\na;b\nc;d\n@p 'a;b' p 'c;d'
+		x\ncat|dog\n@p 'cat|dog'
+		a,X\n1,b|x|c\n@p 'b|x|c'
+		a,x\n1,x\n@p x
+		a,x\n1,\n2,\n@p '' p ''
+		a,x\n--,--\n@p --
+		a,x\r"1\n2",3\r@p 3
+	EOT
+	run -0 dry --csv p '{1}' <<<$'cat|dog\nred|blue'
+	output_is <<<$'p \'cat|dog\'\np \'red|blue\''
+	run -0 dry --csv --header p '{4}' :::: <(printf 'a,b,\n1,2,') ::: x
+	output_is <<<'p x'
+}
+
+@test "an ambiguous table is refused with its cause" {
+	local table message
+	while IFS=@ read -r table message; do
+		run -64 --separate-stderr dry --csv --header p '{x}' < <(printf %b "$table")
+		[[ -z $output && $stderr == *"$message"* ]] || fail "$table: $stderr"
+	done <<-'EOT'
+		1,Ann\nid,x\n2,Bob\n@line 2 looks like the header
+		ann\nx\nzoe\n@line 2 looks like the header
+		x\nid;x\n1;2\n@both line 1 and line 2 could be the header
+		id,x,comment\n1,2,\n2,2,5,\n@line 3 has 4 columns
+		id,x\n1,2,3\n@line 2 has 3 columns
+		One,\nid,x\n1,2\nTwo,\nid,x\n3,4\n@line 4 is above a repetition of the header
+		| id | x |\n|---|:-:|\n| 1 | 2 |\n@line 2 has only dashes
+		x\ntmp/a\rthesis\n@line 2 has a carriage return before its end
+	EOT
+	run -64 dry --csv p <<<$'type\ntext/html;q=1\ntext/plain;q=2'
+	[[ $output == *"line 1 has no ';', but most rows do"*--colsep* ]]
+}
+
+@test "the case of names is ignored only if none matches exactly" {
+	run -0 dry --csv --header -c "echo {año} '{file/}'" <<<$'AÑO,FILE\n1,in/a'
+	[ "$(sh <<<"$output")" = '1 a' ]
+	local script
+	for script in "jq '{name}' {File}" 'echo {File} $(basename {name})' 'ssh me@{name} {File}' \
+		"jq '{name}' {1}" 'echo {file} {FILE}'; do
+		run -64 dry --csv --header -c "$script" <<<$'File,Name\nu.json,Ann'
+		[[ $output == *'differs only in case from the column'* ]]
+	done
+	run -0 dry --csv --header -c "jq '{ name }' {File} \${name}" <<<$'File,Name\nu.json,Ann'
+	run -0 dry --csv --header p '{a}' '{A}' <<<$'a,A\n1,2'
+	output_is <<<'p 1 2'
+	run -64 dry --csv --header p '{id}' <<<$'ID,Id\n1,2'
+	[[ $output == *'several columns are named'* ]]
+}
+
+@test "a file of hosts may have empty cells, and its errors name the line" {
+	printf '#!/bin/sh\necho "$1" >>asked; echo "Permission denied (publickey)." >&2; exit 255\n' >login
+	chmod +x login
+	local list
+	for list in 'a,,\n,,\n,b, ,\n' 'a;;\r\n;;\r\nb; ; # spare\r\n' 'a\rb'; do
+		: >asked
+		run ! ringfs queues --sshloginfile <(printf %b "$list") --ssh ./login
+		[ "$(sort -u asked | xargs)" = 'a b' ]
+	done
+	run ! ringfs queues --sshloginfile <(echo 'ssh://me@[::1]:22') --ssh ./login
+	grep -F '[::1]' asked
+	for list in 'node[01-02,05]' 'node[01:05]' '[gpu]' '[gpu:children]' ';b' 'b slots=2'; do
+		run -64 ringfs queues --sshloginfile <(printf 'a\n%s\n' "$list") --ssh ./login
+		[[ $output == *', line 2: '* ]]
+	done
 }
 
 @test "a quote inside an unquoted cell is text" {

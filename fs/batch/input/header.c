@@ -7,6 +7,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/text/quote.h"
+#include "gossip/base/utf8.h"
 
 #define NORMALIZED_SIZE 128 /* longer names are truncated for comparison */
 
@@ -27,15 +28,19 @@ static bool is_letter(char c)
 	return isalpha((unsigned char)c) || c == '_' || (unsigned char)c > 0x7f;
 }
 
+/* {print} is an awk program, not a column name. */
+static bool is_awk_print(const char *at)
+{
+	return strncmp(at, "{print}", 7) == 0 || strncmp(at, "{print ", 7) == 0;
+}
+
 /* `at` points to a '{'. Return the length of the {name} that begins there, or 0
  * if the text does not look like one. */
 static size_t placeholder_len(const char *at)
 {
 	size_t n = 1;
 
-	/* {print} is an awk program, not a column name. */
-	if (!is_letter(at[1]) || strncmp(at, "{print}", 7) == 0 ||
-	    strncmp(at, "{print ", 7) == 0)
+	if (!is_letter(at[1]) || is_awk_print(at))
 		return 0;
 	while (is_letter(at[n]) || isdigit((unsigned char)at[n]) ||
 	       at[n] == '-' || at[n] == ' ')
@@ -162,41 +167,162 @@ static bool update_context(struct context *c, char ch)
 	return c->is_quoted || c->has_backslash || c->depth > 0;
 }
 
+/* Steps through the opening braces of a text. Set `text`, and zero the rest. */
+struct braces {
+	const char *text;
+	const char *at;	  /* the current brace */
+	struct span rest; /* what is left to search */
+	struct context context;
+	bool may_be_code;
+	bool has_prefix; /* as in curl's %{name}, or in {{name}} */
+};
+
+static bool next_brace(struct braces *b)
+{
+	if (b->rest.at == NULL)
+		b->rest = (struct span){b->text, strlen(b->text)};
+	while (b->rest.len > 0) {
+		int before = b->rest.at > b->text ? b->rest.at[-1] : ' ';
+
+		b->at = b->rest.at;
+		b->rest = span_after(b->rest, 1);
+		b->may_be_code = update_context(&b->context, *b->at);
+		b->has_prefix = strchr("%@^\\{", before) != NULL;
+		if (*b->at == '{' && before != '$')
+			return true;
+	}
+	return false;
+}
+
+/* If the current brace begins a placeholder, step over it and return true. */
+static bool take_placeholder(struct braces *b, struct placeholder_syntax syntax,
+			     bool ignores_case, struct placeholder *out)
+{
+	struct span rest = {b->at, b->rest.len + 1};
+
+	syntax.ignores_case = ignores_case;
+	if (!placeholder_take(&syntax, &rest, out))
+		return false;
+	b->rest = rest;
+	return true;
+}
+
+static bool is_certain(const struct braces *b)
+{
+	return !b->may_be_code && !b->has_prefix && !is_awk_print(b->at);
+}
+
+static void match_text(const struct row *names, const char *text,
+		       struct header_matches *out)
+{
+	struct placeholder_syntax syntax = {.has_columns = true,
+					    .names = *names};
+	struct placeholder m;
+
+	for (struct braces b = {.text = text}; next_brace(&b);) {
+		bool is_exact = take_placeholder(&b, syntax, false, &m);
+
+		if ((is_exact || take_placeholder(&b, syntax, true, &m)) &&
+		    m.is_named) {
+			out->n_names++;
+			out->n_exact += is_exact;
+			out->n_certain += is_certain(&b);
+		}
+	}
+}
+
+struct header_matches header_match(const struct header_command *command,
+				   const struct row *row)
+{
+	struct header_matches matches = {0};
+	struct row names = {0};
+
+	for (size_t i = 0; i < row->n; i++)
+		row_add_column(&names, row_trimmed(row, i));
+	for (size_t i = 0; i < command->n; i++)
+		match_text(&names, command->texts[i], &matches);
+	row_finish(&names);
+	return matches;
+}
+
+bool header_has_certain_name(const struct header_command *command)
+{
+	for (size_t i = 0; i < command->n; i++)
+		for (struct braces b = {.text = command->texts[i]};
+		     next_brace(&b);)
+			if (is_certain(&b) && placeholder_len(b.at) > 0)
+				return true;
+	return false;
+}
+
+/* Respell all names that differ only in case from the one with which text begins, so
+ * that header_check() refuses it if there are several. */
+static void respell(struct row *names, const char *name, const char *text)
+{
+	size_t len = utf8_caseless_prefix(text, strlen(text), name);
+
+	for (size_t i = 0; i < names->n; i++)
+		if (utf8_caseless_prefix(text, len, names->columns[i]) == len) {
+			free(names->columns[i]);
+			names->columns[i] = span_copy((struct span){text, len});
+		}
+}
+
+void header_adopt_case(const struct header_command *command, struct row *names)
+{
+	struct placeholder_syntax syntax = {.has_columns = true,
+					    .names = *names};
+	struct header_matches matches = header_match(command, names);
+	struct placeholder m;
+
+	if (matches.n_exact > 0 || matches.n_certain == 0)
+		return;
+	for (size_t i = 0; i < command->n; i++)
+		for (struct braces b = {.text = command->texts[i]};
+		     next_brace(&b);)
+			if (take_placeholder(&b, syntax, true, &m) &&
+			    m.is_named)
+				respell(names, names->columns[m.column - 1],
+					b.at + 1);
+}
+
+static _Noreturn void refuse_case(const char *verb, const struct braces *b,
+				  const char *name)
+{
+	cli_usage(
+		verb,
+		"%.*s differs only in case from the column '%.200s'; use that "
+		"spelling, or if it is code, add a space after the brace",
+		(int)(b->rest.at - b->at), b->at, name);
+}
+
 void header_check(const char *verb, const struct placeholder_syntax *syntax,
 		  const char *text)
 {
-	struct context context = {0};
-	const char *end = text + strlen(text);
+	const struct row *names = &syntax->names;
+	struct placeholder m;
 
 	if (syntax->replacement != NULL)
 		return;
-	for (const char *at = text; *at != '\0'; at++) {
-		struct span rest = {at, (size_t)(end - at)};
-		int before = at > text ? at[-1] : ' ';
-		struct placeholder m;
-
-		bool may_be_code = update_context(&context, *at);
-
-		if (*at != '{' || before == '$')
-			continue;
-		if (placeholder_take(syntax, &rest, &m)) {
+	for (struct braces b = {.text = text}; next_brace(&b);) {
+		if (take_placeholder(&b, *syntax, false, &m)) {
 			if (m.is_named)
-				check_unique(verb, &syntax->names, m.column);
+				check_unique(verb, names, m.column);
 			else if (m.column > 0)
-				warn_of_numeric_name(verb, &syntax->names,
-						     m.column);
-			at = rest.at - 1;
-		} else if (strchr("%@^\\{", before) != NULL) {
+				warn_of_numeric_name(verb, names, m.column);
+		} else if (take_placeholder(&b, *syntax, true, &m)) {
+			refuse_case(verb, &b, names->columns[m.column - 1]);
+		} else if (b.has_prefix) {
 			continue;
-		} else if (is_mistyped_name(&syntax->names, at)) {
-			report_unknown(verb, &syntax->names, at, false);
-		} else if (placeholder_len(at) > 0 && syntax->names.n > 0) {
-			report_unknown(verb, &syntax->names, at, may_be_code);
-		} else if (placeholder_len(at) > 0 && !may_be_code) {
+		} else if (is_mistyped_name(names, b.at)) {
+			report_unknown(verb, names, b.at, false);
+		} else if (placeholder_len(b.at) > 0 && names->n > 0) {
+			report_unknown(verb, names, b.at, b.may_be_code);
+		} else if (placeholder_len(b.at) > 0 && !b.may_be_code) {
 			cli_say(verb,
 				"warning: %.*s stays plain text; to name "
 				"columns, add --header",
-				(int)placeholder_len(at), at);
+				(int)placeholder_len(b.at), b.at);
 		}
 	}
 }

@@ -9,8 +9,33 @@
  * because they never see the header row. */
 #define HEADER_VARIABLE "RINGFS_MAP_HEADER"
 
+/* The texts in which {name} can occur: the words of the command, or its script. */
+struct header_command {
+	const char *const *texts;
+	size_t n;
+};
+
+/* Counts of the placeholders that name a column. */
+struct header_matches {
+	size_t n_names;	  /* ignoring case */
+	size_t n_exact;	  /* those of them that have the column's case */
+	size_t n_certain; /* those of them that cannot be code, as for awk */
+};
+
+/* Match command with the cells of row, without their surrounding blanks. */
+struct header_matches header_match(const struct header_command *command,
+				   const struct row *row);
+
+/* Return whether command has a {name} that cannot be code. */
+bool header_has_certain_name(const struct header_command *command);
+
+/* If no placeholder matches one of names exactly, give the names the case that they have
+ * in command. Braces that could all be code do not change the names. */
+void header_adopt_case(const struct header_command *command, struct row *names);
+
 /* Check an argument or a script. Exits with status 64 if it has a {name} that
- * matches no column, or several. Without a header, such a name gets a warning. */
+ * matches no column, or several, or differs from one only in case. Without a header,
+ * such a name gets a warning. */
 void header_check(const char *verb, const struct placeholder_syntax *syntax,
 		  const char *text);
 

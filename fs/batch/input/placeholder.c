@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "gossip/base/utf8.h"
+
 #define COLUMN_DIGITS_MAX 4 /* an item is too short to have 10,000 columns */
 
 static unsigned take_column(struct span *rest)
@@ -34,11 +36,22 @@ static bool take_part(struct span *rest, enum placeholder_part *part)
 	return false;
 }
 
+static bool take_word(struct span *s, const char *word, bool ignores_case)
+{
+	if (!ignores_case)
+		return span_take(s, word);
+	size_t n = utf8_caseless_prefix(s->at, s->len, word);
+
+	*s = span_after(*s, n);
+	return n > 0;
+}
+
 /* If s begins with a column name and the end of a placeholder, set *rest to the
  * text after them. The longest name wins, so that {No.} can mean "No.". */
-static bool take_name(const struct row *names, struct span s, struct span *rest,
-		      struct placeholder *out)
+static bool take_name(const struct placeholder_syntax *syntax, struct span s,
+		      struct span *rest, struct placeholder *out)
 {
+	const struct row *names = &syntax->names;
 	size_t longest = 0;
 
 	for (unsigned i = 0; i < names->n; i++) {
@@ -46,7 +59,8 @@ static bool take_name(const struct row *names, struct span s, struct span *rest,
 		struct placeholder m = {.column = i + 1, .is_named = true};
 		struct span after = s;
 
-		if (strlen(name) > longest && span_take(&after, name) &&
+		if (strlen(name) > longest &&
+		    take_word(&after, name, syntax->ignores_case) &&
 		    take_part(&after, &m.part)) {
 			longest = strlen(name);
 			*rest = after;
@@ -74,11 +88,11 @@ bool placeholder_take(const struct placeholder_syntax *syntax,
 
 	out->column = syntax->has_columns ? take_column(&s) : 0;
 	if (!take_part(&s, &out->part))
-		return take_name(&syntax->names, inside, rest, out);
+		return take_name(syntax, inside, rest, out);
 	*rest = s;
 	/* A number beyond the last column, such as {2024}, may be a column's name. */
 	if (out->column > syntax->names.n)
-		take_name(&syntax->names, inside, rest, out);
+		take_name(syntax, inside, rest, out);
 	return true;
 }
 

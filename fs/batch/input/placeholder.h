@@ -12,8 +12,9 @@ struct placeholder_syntax {
 	/* With -I, the only placeholder; it expands to the item. */
 	const char *replacement;
 	bool has_columns, has_slot;
-	struct row names; /* column names from --header; may be empty */
-	bool is_bash;	  /* the surrounding script is run by bash */
+	struct row names;  /* column names from --header; may be empty */
+	bool ignores_case; /* in those names */
+	bool is_bash;	   /* the surrounding script is run by bash */
 };
 
 enum placeholder_part {

@@ -27,6 +27,15 @@ bool row_is_shell_safe(struct span s)
 	return is_plain;
 }
 
+size_t row_n_filled(const struct row *r)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < r->n; i++)
+		n += row_trimmed(r, i).len > 0;
+	return n;
+}
+
 void row_add_column(struct row *r, struct span column)
 {
 	r->columns = xgrown(r->columns, r->n, &r->cap, sizeof(*r->columns));

@@ -33,6 +33,15 @@ void row_put_word(struct text *out, struct span word);
 void row_init(struct row *r, const struct row_format *f, const char *item);
 void row_finish(struct row *r);
 
+/* Return column i without blanks at either end. */
+static inline struct span row_trimmed(const struct row *r, size_t i)
+{
+	return span_trim((struct span){r->columns[i], strlen(r->columns[i])});
+}
+
+/* Return the number of columns that are not blank. */
+size_t row_n_filled(const struct row *r);
+
 /* Append a copy of column to r->columns. */
 void row_add_column(struct row *r, struct span column);
 

@@ -8,6 +8,11 @@
 /* Maximum warnings about rows of unequal length, for each file. */
 #define SHAPE_WARNINGS_MAX 5
 
+/* Remove from a loaded file what its header, the value with the given index, shows not
+ * to be data: the rows above it, its repetitions, padding, and empty cells at the end.
+ * Exits with status 64 if a row could be data or not. */
+void shape_clean(const struct sources *s, struct source *source, size_t header);
+
 /* Report title rows and rows of unequal length in a loaded file. With --header
  * this exits with status 64. Otherwise it warns, as they may be intended. */
 void shape_check(const struct sources *s, const struct source *source);

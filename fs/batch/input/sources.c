@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/batch/input/header_row.h"
 #include "fs/batch/input/shape.h"
 #include "fs/batch/input/sheet.h"
 #include "fs/cli/names.h"
@@ -132,11 +133,21 @@ static char choose_delimiter(const struct sources *s,
 static void add_table(const struct sources *s, struct source *source,
 		      struct span text)
 {
-	char why[GOSSIP_ERRMSG_SIZE] = "it " TEXTFILE_HAS_NUL;
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct sheet sheet;
 
-	if (memchr(text.at, '\0', text.len) != NULL ||
-	    sheet_read(text, choose_delimiter(s, source, text), add_row, source,
-		       why) < 0)
+	if (memchr(text.at, '\0', text.len) != NULL)
+		cli_usage(s->verb, "%s: it " TEXTFILE_HAS_NUL,
+			  sources_name(source));
+	sheet_init(&sheet, text, choose_delimiter(s, source, text));
+	bool is_given = sheet.delimiter != '\0';
+
+	if (s->has_header && source->path != NULL)
+		header_row_choose_format(s, source, &sheet);
+	source->has_detected_bars = !is_given && sheet.delimiter == '|';
+	if ((sheet.delimiter == '\0' &&
+	     sheet_guess_delimiter(&sheet, SHEET_DELIMITERS, why) < 0) ||
+	    sheet_read(&sheet, add_row, source, why) < 0)
 		cli_usage(s->verb, "%s: %s", sources_name(source), why);
 	check_encoding(s, source, text);
 }
@@ -271,6 +282,8 @@ static void load(struct sources *s, struct source *source)
 		load_file(s, source);
 	else
 		load_list(s, source);
+	if (source->path != NULL && s->has_header && source->n > 0)
+		shape_clean(s, source, header_row_find(s, source));
 	if (source->path != NULL && (s->is_csv || s->separator != NULL))
 		shape_check(s, source);
 	if (s->has_header && source->n > 0)
@@ -293,6 +306,7 @@ void sources_load(struct sources *s, uint64_t max_items)
 				max_items);
 		s->n_left *= source->n;
 	}
+	header_adopt_case(&s->command, &s->names);
 }
 
 /* ---- Combining ---- */

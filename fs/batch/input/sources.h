@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "fs/batch/input/row.h"
+#include "fs/batch/input/header.h"
 
 struct source {
 	const char *path;  /* the file, "-" for stdin, or NULL for a ::: list */
@@ -17,18 +17,20 @@ struct source {
 	struct text values; /* the loaded values, each NUL-terminated */
 	unsigned *lines;    /* the line number of each value */
 	size_t n, cap;
+	bool has_detected_bars; /* as its separator */
 	/* The current value's index, and its offset in `values`. */
 	size_t index, at;
 };
 
-/* Set the members up to has_header, and zero the rest. */
+/* Set the members up to command, and zero the rest. */
 struct sources {
 	const char *verb;
 	bool is_nul_separated; /* values in files end with a NUL */
 	bool is_csv;	       /* --csv */
 	char delimiter;	       /* the CSV separator; 0: detect it */
 	const char *separator; /* --colsep without --csv, or NULL */
-	bool has_header; /* the first row of each file names its columns */
+	bool has_header;       /* a row of each file names its columns */
+	struct header_command command; /* shows which row that is */
 
 	struct row names; /* with has_header: the names of all columns */
 	struct source *all;
@@ -58,6 +60,20 @@ static inline const char *sources_name(const struct source *source)
 static inline bool sources_are_quoted(const struct sources *s)
 {
 	return s->n > 1 || s->is_csv;
+}
+
+/* Split one of the loaded values into its columns. row_finish() releases r. */
+static inline void sources_split(const struct sources *s, const char *value,
+				 struct row *r)
+{
+	struct row_format format = {sources_are_quoted(s), s->separator};
+
+	row_init(r, &format, value);
+}
+
+static inline const char *sources_next_value(const char *value)
+{
+	return value + strlen(value) + 1;
 }
 
 /* Read all sources. Prints a message and exits if a source is invalid, or if
