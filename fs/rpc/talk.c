@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/rpc/talk.h"
+#include "fs/rpc/talk_impl.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/base/buf.h"
-#include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
-#include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -17,133 +14,6 @@
 /* Handlers that may get the same request, if they leave without looking or are
  * killed. */
 #define MAX_GIVEN 3
-
-/* One direction of a conversation: data that one side has written, and the
- * other has not read yet. */
-struct pipe {
-	struct text text;
-	size_t at;     /* beginning of the unread part */
-	bool is_kept;  /* keep short texts, to be read again */
-	bool is_cut;   /* some of the read part was dropped */
-	bool is_whole; /* the writer has declared it complete */
-	int rc;	       /* how it ended, after the text; 0: it has not */
-	bool is_deaf;  /* it is not read any more ... */
-	int refusal;   /* ... and writing fails with this; 0: it succeeds */
-
-	bool is_pinned; /* see talk_pin() */
-	size_t peak;	/* greatest length after a stall; see talk_stall() */
-};
-
-struct talk {
-	struct talks *all;
-	struct talk_topic topic;
-	struct talk_end *ends[2];
-	struct pipe to[2]; /* the input of each side */
-	bool has_begun, has_answered, is_placed, is_held_back, is_repeatable;
-	bool wants_placed;
-	bool is_stalled;		    /* see talk_stall() */
-	uint64_t stall_ms;		    /* when that begins; 0: never */
-	bool was_rerouted, has_fallen_back; /* see talk_fall_back() */
-	bool is_for_own_key; /* its caller's node held the key when it asked */
-	unsigned n_given;
-
-	/* The following is used while it waits at a desk. */
-	struct talk_desk *desk; /* NULL: it does not wait */
-	uint64_t round;
-	struct talk *prev, *next;
-
-	struct talk *prev_of_all, *next_of_all;
-};
-
-/* A command that is served. */
-struct talk_desk {
-	char *cmd;
-	struct talk_end *seats; /* handlers that wait for a request */
-	size_t n_handlers;	/* these, and those with a request */
-	uint64_t until_ms;	/* kept until then without handlers */
-	struct talk *queue;	/* requests that wait, by round */
-	size_t n_queue;
-	uint64_t round; /* round of the last request handed out */
-	UT_hash_handle hh;
-};
-
-struct talks {
-	struct talk_desk *desks;
-	struct talk_end *news;
-	struct talk *talks;	    /* all conversations, oldest first */
-	bool holds_keys, holds_all; /* see talks_hold() */
-	uint64_t stall_ms;	    /* no stall begins earlier */
-	const struct talks_router *router;
-	void (*on_over)(void *data, const struct talk_topic *topic);
-	void *data;
-};
-
-/* ---- Pipes ---- */
-
-/* Bytes that are kept, so that they can be read again. */
-#define KEPT (64 << 10)
-
-/* Return the number of unread bytes. */
-static size_t pipe_waiting(const struct pipe *p)
-{
-	return p->text.len - p->at;
-}
-
-/* Return whether n more bytes fit, or would not be stored. */
-static bool pipe_has_room(const struct pipe *p, size_t n)
-{
-	size_t used = p->is_pinned ? p->text.len : pipe_waiting(p);
-
-	return p->is_whole || p->is_deaf || used == 0 || used + n <= TALK_ROOM;
-}
-
-/* Drop the whole text. */
-static void pipe_drop(struct pipe *p)
-{
-	text_finish(&p->text);
-	p->at = 0;
-	p->is_cut = true;
-}
-
-/* Return whether the whole text is there, and will be kept. */
-static bool pipe_is_kept(const struct pipe *p)
-{
-	return p->is_whole && p->is_kept && !p->is_cut && p->text.len <= KEPT;
-}
-
-/* Drop the part that was read, if it need not be kept, because n more bytes are
- * coming. */
-static void pipe_make_room(struct pipe *p, size_t n)
-{
-	if (p->at == 0 || p->is_pinned ||
-	    (p->is_kept && !p->is_cut && p->text.len + n <= KEPT))
-		return;
-	p->text.len -= p->at;
-	memmove(p->text.base, p->text.base + p->at, p->text.len);
-	p->at = 0;
-	p->is_cut = true;
-}
-
-/* Stop reading. Later writes fail with rc; if it is 0, they succeed. */
-static void pipe_deafen(struct pipe *p, int rc)
-{
-	pipe_drop(p);
-	p->is_deaf = true;
-	p->refusal = rc;
-}
-
-/* End the text because of rc. */
-static void pipe_end(struct pipe *p, int rc)
-{
-	if (p->is_whole || p->rc != 0)
-		return;
-	if (rc == 0)
-		p->is_whole = true;
-	else
-		p->rc = rc;
-	if (rc == -ECONNRESET)
-		pipe_drop(p);
-}
 
 /* ---- News ---- */
 
@@ -185,9 +55,7 @@ static bool is_same(const struct talk_topic *a, const struct talk_topic *b)
 	return a->uid == b->uid && strcmp(a->from, b->from) == 0;
 }
 
-/* Queue t. Users take turns: a user's next request is placed one round
- * later. */
-static void talk_queue(struct talk_desk *desk, struct talk *t)
+void talk_queue(struct talk_desk *desk, struct talk *t)
 {
 	struct talk *q, *before = NULL;
 
@@ -257,7 +125,7 @@ static bool is_local(const struct talk *t)
 	       ts->router->is_unheld(ts->data, t->topic.key);
 }
 
-static void forward(struct talk *t)
+void talk_forward(struct talk *t)
 {
 	struct talk_end asker = {.talk = t, .side = TALK_ASKER};
 
@@ -277,7 +145,7 @@ static bool reroute(struct talk *t)
 	} else {
 		queue_remove(t);
 		t->was_rerouted = true;
-		forward(t);
+		talk_forward(t);
 	}
 	return true;
 }
@@ -292,8 +160,7 @@ static struct talk_desk *desk_find(const struct talks *ts, const char *cmd)
 	return desk;
 }
 
-/* Return the desk of cmd, which is made if there is none. */
-static struct talk_desk *talk_desk_make(struct talks *ts, const char *cmd)
+struct talk_desk *talk_desk_make(struct talks *ts, const char *cmd)
 {
 	struct talk_desk *desk = desk_find(ts, cmd);
 
@@ -907,165 +774,4 @@ void talk_leave(struct talk_end *e, int rc, uint64_t now_ms)
 	if (t->desk != NULL && rc != 0)
 		queue_remove(t); /* nobody waits for the answer any more */
 	free_if_over(t);
-}
-
-/* ---- Checkpoint for an upgrade ----
- *
- * Handlers that wait for a request are not saved: their open(2) is repeated. */
-
-static void save_pipe(const struct pipe *p, struct buf *out)
-{
-	buf_chunk(out, p->text.base, p->text.len);
-	buf_u64(out, p->at);
-	buf_u8(out, p->is_kept);
-	buf_u8(out, p->is_cut);
-	buf_u8(out, p->is_whole);
-	buf_u8(out, p->is_deaf);
-	buf_u32(out, (uint32_t)-p->rc);
-	buf_u32(out, (uint32_t)-p->refusal);
-}
-
-static void load_pipe(struct pipe *p, struct bytes_in *in)
-{
-	struct bytes_in text = bytes_chunk(in);
-	size_t n = bytes_left(&text);
-
-	text_add(&p->text, bytes_take(&text, n), n);
-	p->at = (size_t)bytes_u64(in);
-	p->is_kept = bytes_u8(in) != 0;
-	p->is_cut = bytes_u8(in) != 0;
-	p->is_whole = bytes_u8(in) != 0;
-	p->is_deaf = bytes_u8(in) != 0;
-	p->rc = -(int)bytes_u32(in);
-	p->refusal = -(int)bytes_u32(in);
-	in->bad |= p->at > p->text.len;
-}
-
-static void save_talk(const struct talk *t, uint64_t asker, uint64_t handler,
-		      struct buf *out)
-{
-	bool is_far = t->ends[TALK_HANDLER] != NULL && handler == 0;
-
-	buf_u64(out, asker);
-	buf_u64(out, handler);
-	buf_u8(out, is_far);
-	buf_u8(out, t->desk != NULL);
-	buf_string(out, t->topic.cmd);
-	buf_string(out, t->topic.key);
-	buf_string(out, t->topic.from);
-	buf_u32(out, t->topic.uid);
-	buf_u8(out, t->has_begun);
-	buf_u8(out, t->has_answered);
-	buf_u8(out, t->is_placed && !is_far);
-	buf_u8(out, t->is_repeatable);
-	buf_u32(out, t->n_given);
-	save_pipe(&t->to[TALK_ASKER], out);
-	save_pipe(&t->to[TALK_HANDLER], out);
-}
-
-/* The bits of a saved route, which is one byte for each conversation. */
-enum {
-	ROUTE_OWN_KEY = 1,
-	ROUTE_REROUTED = 2,
-	ROUTE_FALLEN_BACK = 4
-};
-
-static void save_route(const struct talk *t, struct buf *routes)
-{
-	buf_u8(routes, (t->is_for_own_key ? ROUTE_OWN_KEY : 0) |
-			       (t->was_rerouted ? ROUTE_REROUTED : 0) |
-			       (t->has_fallen_back ? ROUTE_FALLEN_BACK : 0));
-}
-
-void talks_save(const struct talks *ts, uint64_t (*id_of)(struct talk_end *e),
-		struct buf *out, struct buf *routes)
-{
-	const struct talk_desk *desk = ts->desks;
-	const struct talk *t;
-
-	buf_u32(out, HASH_COUNT(desk));
-	for (; desk != NULL; desk = desk->hh.next)
-		buf_string(out, desk->cmd);
-	DL_FOREACH2(ts->talks, t, next_of_all)
-	{
-		struct talk_end *asker = t->ends[TALK_ASKER];
-		struct talk_end *handler = t->ends[TALK_HANDLER];
-
-		if (asker != NULL && id_of(asker) == 0)
-			continue; /* the other node repeats the request */
-		buf_u8(out, 1);
-		save_talk(t, asker != NULL ? id_of(asker) : 0,
-			  handler != NULL ? id_of(handler) : 0, out);
-		save_route(t, routes);
-	}
-	buf_u8(out, 0);
-}
-
-static void join(struct talk *t, struct talk_end *e, enum talk_side side)
-{
-	if (e == NULL)
-		return;
-	e->side = side;
-	e->talk = t;
-	t->ends[side] = e;
-	if (side == TALK_ASKER)
-		return;
-	e->desk = talk_desk_make(t->all, t->topic.cmd);
-	e->desk->n_handlers++;
-}
-
-static void load_talk(struct talks *ts, struct bytes_in *in,
-		      const struct talks_loading *l)
-{
-	struct talk *t = xcalloc(1, sizeof(*t));
-	uint64_t asker = bytes_u64(in), handler = bytes_u64(in);
-	bool is_far = bytes_u8(in) != 0, waits = bytes_u8(in) != 0;
-
-	t->all = ts;
-	t->topic.cmd = buf_string_of(in);
-	t->topic.key = buf_string_of(in);
-	t->topic.from = buf_string_of(in);
-	t->topic.uid = bytes_u32(in);
-	l->take(l->data, &t->topic);
-	t->has_begun = bytes_u8(in) != 0;
-	t->has_answered = bytes_u8(in) != 0;
-	t->is_placed = bytes_u8(in) != 0;
-	t->is_repeatable = bytes_u8(in) != 0;
-	t->n_given = bytes_u32(in);
-	load_pipe(&t->to[TALK_ASKER], in);
-	load_pipe(&t->to[TALK_HANDLER], in);
-	DL_APPEND2(ts->talks, t, prev_of_all, next_of_all);
-	join(t, asker != 0 ? l->end_of(l->data, asker) : NULL, TALK_ASKER);
-	join(t, handler != 0 ? l->end_of(l->data, handler) : NULL,
-	     TALK_HANDLER);
-	if (waits)
-		talk_queue(talk_desk_make(ts, t->topic.cmd), t);
-	if (is_far)
-		forward(t);
-}
-
-/* Keep the desks for a moment, because their handlers are about to return. */
-void talks_load(struct talks *ts, struct bytes_in *in,
-		const struct talks_loading *loading)
-{
-	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
-		char *cmd = buf_string_of(in);
-
-		talk_desk_make(ts, cmd)->until_ms = boot_ms() + TALK_PAUSE_MS;
-		free(cmd);
-	}
-	while (!in->bad && bytes_u8(in) == 1)
-		load_talk(ts, in, loading);
-}
-
-void talks_load_routes(struct talks *ts, struct bytes_in routes)
-{
-	for (struct talk *t = ts->talks; t != NULL && bytes_left(&routes) > 0;
-	     t = t->next_of_all) {
-		uint8_t route = bytes_u8(&routes);
-
-		t->is_for_own_key = route & ROUTE_OWN_KEY;
-		t->was_rerouted = route & ROUTE_REROUTED;
-		t->has_fallen_back = route & ROUTE_FALLEN_BACK;
-	}
 }

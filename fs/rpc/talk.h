@@ -74,7 +74,7 @@ struct talk_end {
 	struct talk *talk; /* NULL: none yet, or none any more */
 	void (*on_news)(struct talk_end *e); /* used with talks_next() */
 
-	/* Private to talk.c. */
+	/* Private to talk.c and talk_passed.c. */
 	enum talk_side side;
 	struct talk_desk *desk; /* of a handler */
 	bool sits, has_news;
