@@ -40,8 +40,9 @@ struct talk_file {
 	bool is_over;	/* the answer was read completely, or refused */
 	size_t n_asked; /* size of the request in bytes */
 
-	/* For serve/: reported by the last close. */
-	int status;
+	/* For serve/. */
+	int status;   /* reported by the last close */
+	pid_t opener; /* the process that waited for the request; 0: unknown */
 
 	/* Private to file.c. */
 	uint64_t id;

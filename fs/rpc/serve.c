@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/posix/closer.h"
+#include "fs/posix/proc.h"
 #include "fs/rpc/file.h"
 #include "fs/rpc/lines.h"
 #include "gossip/base/util.h"
@@ -52,6 +54,7 @@ static void serve_open(struct call *c)
 	} else if (access == O_WRONLY) {
 		call_reply(c, -EPERM);
 	} else {
+		f->opener = proc_process_of(c->pid);
 		if (f->end.desk == NULL)
 			talk_sit(talk_file_talks(c->tree), &f->end, f->cmd);
 		talk_file_do(f, c, &open_step, NULL);
@@ -87,6 +90,33 @@ static void serve_write(struct call *c, const char *bytes, size_t n, off_t off)
 	(void)n;
 	(void)off;
 	talk_file_do(c->handle->data, c, &write_step, bytes);
+}
+
+/* ---- Closing ---- */
+
+/* An inspection that was abandoned may have missed a kill. */
+static void on_opener_inspected(struct call *c, const struct closer *closer)
+{
+	struct talk_file *f = c->handle->data;
+	bool is_unknown = closer->stage == CLOSER_ABANDONED;
+
+	if (closer->signo != 0 || is_unknown)
+		f->status = -ECONNRESET;
+	call_reply(c, is_unknown ? -EAGAIN : 0);
+}
+
+/* Fail the answer if the opener closes the file because it was killed. Its children do
+ * not count: a handler may kill them, and still answer. Valid replies: err 0, EAGAIN. */
+static void serve_flush(struct call *c)
+{
+	const struct talk_file *f = c->handle->data;
+	const struct closer closer = {.call = c, .done = on_opener_inspected};
+
+	if (f != NULL && f->end.talk != NULL && f->status == 0 &&
+	    f->opener != 0 && proc_process_of(c->pid) == f->opener)
+		closer_inspect(&closer, 1);
+	else
+		call_reply(c, 0);
 }
 
 static void serve_release(struct tree *t, struct handle *h)
@@ -208,6 +238,7 @@ static const struct files serve_files = {
 	.read = serve_read,
 	.write = serve_write,
 	.setattr = xattr_accept,
+	.flush = serve_flush,
 	.release = serve_release,
 	.save = talk_file_save,
 	.load = talk_file_load,

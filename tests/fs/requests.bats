@@ -137,6 +137,38 @@ sleeps() { # PID
 	wait_for 5 grep -qx k answer
 }
 
+# Let SCRIPT answer one request on descriptor 3. The caller must exit with STATUS.
+answered_by() { # STATUS SCRIPT
+	local name=h$((++SERIAL))
+	spawn sh -c 'exec 3<>"$M/serve/$0"; cat <&3; '"$2" "$name" 2>/dev/null
+	asked() {
+		if cat "$M/call/$name/k" &>said; then echo 0; else echo $?; fi >status
+		! grep -q 'not supported' said
+	}
+	wait_for 10 asked
+	output=$(<said)
+	[ "$(<status)" = "$1" ] || fail "$2: status $(<status): $output"
+}
+
+@test "a response fails if the process that opened the file is killed" {
+	for end in 'kill -KILL $$' 'kill $$' 'sleep 0.2 & kill -KILL $$'; do
+		answered_by 1 "printf half >&3; $end"
+		[[ $output == *'Connection reset by peer' ]]
+	done
+}
+
+@test "a response is whole without a status, if only a child is killed, or after the close" {
+	for script in 'echo whole >&3; exit 1' 'yes whole | head -n 1 >&3' \
+		'sh -c "kill -KILL \$\$"; echo whole >&3' 'echo whole >&3; exec 3>&-; kill -KILL $$'; do
+		answered_by 0 "$script"
+		[ "$output" = whole ]
+	done
+}
+
+@test "a response fails if its handler is killed after an upgrade" {
+	answered_by 1 'printf half >&3; "$RINGFS_BIN" upgrade 3>&- >/dev/null && kill -KILL $$'
+}
+
 @test "R4: if a handler reports a failure, the caller gets an error after its output" {
 	spawn bash -c 'exec 3<>"$M/serve/half"; cat <&3; echo half >&3
 		setfattr -n user.ring.status -v 3 /dev/fd/3'

@@ -364,19 +364,16 @@ batch() { # batch from standard input; prints the answers
 	output_is <<<$'ok k1\nENOENT k9\nok k2'
 }
 
-@test "a program that truncates ctl gets an error if it closes a batch without reading it" {
+@test "a program that opens ctl read-write to truncate or append cannot write a batch" {
 	need perl
-	perl -e '($ctl, $ringfs) = @ARGV;
-		for ("claim a\n", "claim\na\n") {
-			open F, "+>", $ctl and syswrite F, $_ or die $!;
-			!close F and $!{EINVAL} or die "no error for $_";
-		}
-		open F, "+>", $ctl or die $!;
-		fork or exit !(syswrite F, "claim b\n" and close F);
-		wait; $? == 0 and <F> eq "ok b\n" and close F or die "with a child: $!";
-		open F, "+>", $ctl and syswrite F, "claim c\n" or die $!;
-		system $ringfs, "upgrade" and die;
-		!close F and $!{EINVAL} or die "no error after an upgrade"' "$M/ctl" "$RINGFS_BIN"
+	perl -e '$ctl = shift;
+		for $mode ("+>", "+>>") { for ("claim a\n", "claim\na\n") {
+			open F, $mode, $ctl or die $!;
+			!syswrite F, $_ and $!{EINVAL} or die "no error for $mode $_";
+		} }
+		open F, "+>", $ctl and syswrite F, "watch\n" or die "a stream: $!";
+		open F, "+<", $ctl and syswrite F, "claim b\n" or die $!;
+		<F> eq "ok b\n" and close F or die "a batch: $!"' "$M/ctl"
 	[ "$(ls "$M/keys")" = b ]
 }
 
