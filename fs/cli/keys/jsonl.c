@@ -33,6 +33,7 @@
 #define BLOCK_BYTES (256 << 10)
 /* Buffered lines beyond this size go to a temporary file. */
 #define MEMORY_BYTES (64 << 20)
+#define BAD_PRIORITY "must be a whole number from -1000 to 1000"
 
 /* Tags of buffered values. Lower tags are those of enum attribute_id. */
 enum {
@@ -138,7 +139,7 @@ static const char *format_attribute(struct line *l, enum attribute_kind kind,
 	switch (kind) {
 	case KIND_FLAG:
 		if (!json_is_boolean(value) && !json_is_integer(value))
-			return "must be true or false";
+			return "must be true or false, without quotes";
 		text_printf(text, "%.0f", json_is_true(value) ? 1 : n);
 		return NULL;
 	case KIND_PRIORITY:
@@ -148,7 +149,7 @@ static const char *format_attribute(struct line *l, enum attribute_kind kind,
 		}
 		if (!json_is_number(value) || n < -RING_PRIORITY_MAX ||
 		    n > RING_PRIORITY_MAX || n != (int)n)
-			return "must be a whole number from -1000 to 1000";
+			return BAD_PRIORITY;
 		text_printf(text, "%d", (int)n);
 		return NULL;
 	case KIND_TIME:
@@ -188,7 +189,7 @@ static const char *read_attribute(struct line *l, const struct attribute *a,
 		return flaw;
 	if (attribute_parse(a, (struct span){text->base, text->len},
 			    &l->key.args, l->why) < 0)
-		return l->why;
+		return a->kind == KIND_PRIORITY ? BAD_PRIORITY : l->why;
 	put_value(l, a->id, text->base, text->len);
 	if (!attribute_is_set(a, &l->key.args))
 		return NULL;
