@@ -30,6 +30,8 @@ enum ring_obstacle_kind {
 	RING_OBSTACLE_CANCELLED,
 	/* It is a shard that keeps failing. */
 	RING_OBSTACLE_FAILING,
+	/* It is a job whose attempts keep losing their node's lease. */
+	RING_OBSTACLE_LEASE,
 	/* It is one of several jobs that have failed since the last success. */
 	RING_OBSTACLE_OUTAGE,
 };

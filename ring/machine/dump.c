@@ -160,4 +160,5 @@ void machine_reset_for_new_cluster(struct machine *k,
 	remove_election_candidates(k);
 	remove_all_nodes(k);
 	k->level = RING_LEVEL; /* as in any new cluster */
+	done_review_all(k);
 }

@@ -148,6 +148,7 @@ static void raise_level(struct machine *k, const struct item *item)
 		return;
 	ring_settings_add(&k->settings, &item->settings, k->level);
 	k->level = item->level;
+	done_review_all(k);
 }
 
 /* Does an entry with these items fit? Settings come once, before anything else.

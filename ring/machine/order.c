@@ -45,11 +45,14 @@ uint64_t order_asked_us(const struct ring_key *key)
 		       : UINT64_MAX;
 }
 
-static uint64_t sort_value_of(enum order order, const struct ring_key *key)
+static uint64_t sort_value_of(const struct sort_context *s,
+			      const struct ring_key *key)
 {
-	if (order == ORDER_SINCE)
-		return order_since_ms(key);
-	return order == ORDER_AT ? key_at_us(key) : key->place;
+	if (s->list.order != ORDER_SINCE)
+		return s->list.order == ORDER_AT ? key_at_us(key) : key->place;
+	return ring_key_is_once(key) && done_is_permanent(s->k, key)
+		       ? UINT64_MAX
+		       : order_since_ms(key);
 }
 
 static bool is_before(const void *item_a, const void *item_b, const void *data)
@@ -67,8 +70,8 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 	 * a join moves cost O(1) each. */
 	if (s->list.order == ORDER_ASKED)
 		return order_asked_us(a) < order_asked_us(b);
-	uint64_t rank_a = sort_value_of(s->list.order, a);
-	uint64_t rank_b = sort_value_of(s->list.order, b);
+	uint64_t rank_a = sort_value_of(s, a);
+	uint64_t rank_b = sort_value_of(s, b);
 
 	if (s->list.order == ORDER_TURN && a->priority != b->priority)
 		return a->priority > b->priority;
@@ -96,6 +99,17 @@ void order_settle(const struct machine *k, struct list list,
 	if (list.order != ORDER_NONE)
 		heap_replace(&heap, &order, slot_of(key)->pos[list.kind],
 			     &key->id);
+}
+
+/* Insert the keys again, in place. Most are in order, and so cost one comparison. */
+void order_rebuild(const struct machine *k, struct list list)
+{
+	uint32_t n = list.ids->n;
+
+	for (uint32_t i = 0; i < n; i++) {
+		list.ids->n = i + 1;
+		order_settle(k, list, machine_find_id(k, list.ids->at[i]));
+	}
 }
 
 struct ring_key *order_first(const struct machine *k, const struct ids *list)

@@ -218,7 +218,8 @@ static void put_tail(struct buf *b, const struct machine *k)
 	}
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
 		if (k->top.pub.policy[p] !=
-		    ring_policy_default(p, &k->settings))
+			    ring_policy_default(p, &k->settings) ||
+		    (p == RING_POLICY_KEEP && k->top.has_keep))
 			field_put_number(b, policy_tag(p),
 					 k->top.pub.policy[p]);
 }
@@ -571,6 +572,7 @@ static bool get_policy(struct bytes_in *r, struct field f, struct machine *k)
 		if (f.tag != policy_tag(p) || !ring_policy_is_at_top(p))
 			continue;
 		k->top.pub.policy[p] = field_number(r, f, UINT64_MAX);
+		k->top.has_keep |= p == RING_POLICY_KEEP;
 		return ring_policy_is_valid(p, k->top.pub.policy[p]);
 	}
 	return false;
@@ -695,6 +697,7 @@ int machine_load_end(struct machine *k)
 	int rc = bad_unless(k->n_loaded == k->loaded_keys &&
 			    (k->started || k->n_loaded == 0));
 
+	done_review_all(k);
 	table_reserve(&k->by_id, k->n_loaded);
 	table_reserve(&k->by_name, k->n_loaded);
 	for (size_t i = 0; rc == 0 && i < k->n_loaded; i++) {

@@ -3,12 +3,14 @@
  * state machine, so any node can answer. */
 #include "ring/machine/machine_impl.h"
 
+#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 #include "ring/machine/queue/depend_impl.h"
 
-#define SAMPLE_KEYS 1024  /* waiting keys to examine, on all nodes together */
-#define LOOKUPS_MAX 32768 /* running keys and dependencies, for one answer */
-#define RESERVED_MS 5000 /* a worker starts or returns a key within this time */
+#define SAMPLE_KEYS  1024  /* waiting keys to examine, on all nodes together */
+#define LOOKUPS_MAX  32768 /* running keys and dependencies, for one answer */
+#define RESERVED_MS  5000 /* a worker starts or returns a key within this time */
+#define LEASE_LOSSES 3	  /* in a row; fewer are probably separate accidents */
 
 struct search {
 	const struct machine *k;
@@ -229,21 +231,78 @@ static void check_shard(struct search *s, const struct ring_key *key)
 				staffing_waits_since_us(s->q, key, s->now_us));
 }
 
-/* While a shard runs, it may have recovered, so only the time up to its last failure
+/* The failed attempts at the end of a key's history. */
+struct streak_of_failures {
+	unsigned n;
+	uint64_t first_us; /* when the first one ended */
+};
+
+/* While key runs, it may have recovered, so only the time up to its last failure
  * counts. A streak that fills the history has no known start, and is always reported. */
+static void record_streak(struct search *s, enum ring_obstacle_kind kind,
+			  const struct ring_key *key,
+			  struct streak_of_failures streak)
+{
+	if (ring_key_is_running(key))
+		streak.first_us +=
+			s->now_us - least(last_ended_us(key), s->now_us);
+	else if (key->backoff_ms == 0 && key->state != RING_OFFERED)
+		return;
+	record_obstacle(s, kind, key,
+			streak.n < RING_HISTORY_MAX - 1 ? streak.first_us : 0);
+}
+
 static void check_failures(struct search *s, const struct ring_key *key)
 {
-	uint64_t first_us = 0;
-	unsigned n = fail_shard_streak(key, s->now_ms, &first_us);
-	bool is_running = ring_key_is_running(key);
+	struct streak_of_failures streak = {0};
 
-	if (n < 2 ||
-	    (!is_running && key->backoff_ms == 0 && key->state != RING_OFFERED))
+	streak.n = fail_streak(s->k, key, s->now_ms, &streak.first_us);
+	if (streak.n >= 2)
+		record_streak(s, RING_OBSTACLE_FAILING, key, streak);
+}
+
+static bool has_lost_lease(const struct ring_attempt *attempt)
+{
+	const struct ring_evidence e = {.history = attempt, .n_history = 1};
+
+	return ring_judge(&e).cause == RING_CAUSE_LEASE_LOST;
+}
+
+/* A lost lease uses up no attempt, so such a job is never parked. It has recovered once
+ * it has run for a minute longer than twice the longest attempt that it has lost. */
+static void check_lease_losses(struct search *s, const struct ring_key *key)
+{
+	struct streak_of_failures streak = {0};
+	uint64_t longest_us = 0;
+
+	if (key->cause != RING_CAUSE_LEASE_LOST || key->extra == NULL)
 		return;
-	if (is_running)
-		first_us += s->now_us - least(last_ended_us(key), s->now_us);
-	record_obstacle(s, RING_OBSTACLE_FAILING, key,
-			n < RING_HISTORY_MAX - 1 ? first_us : 0);
+	for (size_t i = key->extra->n_history; i-- > 0; streak.n++) {
+		const struct ring_attempt *a = &key->extra->history[i];
+
+		if (!has_lost_lease(a))
+			break;
+		streak.first_us = a->ended_us;
+		longest_us = most(longest_us, a->ended_us - least(a->began_us,
+								  a->ended_us));
+	}
+	bool has_recovered =
+		ring_key_is_running(key) &&
+		s->now_ms >= key->since_ms + MINUTE_MS + 2 * longest_us / 1000;
+
+	if (streak.n >= LEASE_LOSSES && !has_recovered)
+		record_streak(s, RING_OBSTACLE_LEASE, key, streak);
+}
+
+/* The list of all keys begins with old ones, which are the most likely to have run. */
+static void check_jobs(struct search *s)
+{
+	if (s->q->pub.n_failed == 0 || queue_is_spread(s->q) ||
+	    ring_queue_is_halted(&s->q->pub))
+		return;
+	check_list(s, &s->q->stages[STAGE_BACKOFF], SAMPLE_KEYS,
+		   check_lease_losses);
+	check_list(s, &s->q->all, SAMPLE_KEYS, check_lease_losses);
 }
 
 /* Return false if key waits for its backoff while a worker may be idle. The log does
@@ -396,6 +455,7 @@ struct ring_obstacle machine_queue_obstacle(const struct machine *k,
 		check_queue(&s);
 	if (k->n_cancelled > 0)
 		check_blocked_keys(&s);
+	check_jobs(&s);
 	check_outage(&s);
 	return s.found;
 }

@@ -206,6 +206,41 @@ static void test_failing_shard(int n, uint32_t backoff_ms)
 	world_end("a shard that keeps failing is stuck until it has recovered");
 }
 
+static void end_attempt(uint32_t q, enum ring_cause cause, const char *why)
+{
+	check_int(act(q, RING_TAKE, "k"), 0);
+	pass(40 * SECOND_MS);
+	check_int(ask(q, (struct ring_op){.type = RING_GIVE,
+					  .name = "k",
+					  .note = why,
+					  .note_len = (uint32_t)strlen(why),
+					  .args.cause = cause}),
+		  0);
+	pass(20 * SECOND_MS);
+}
+
+static void test_lost_leases(bool is_top)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 16);
+	uint32_t q = is_top ? RING_TOP : make_queue("q");
+
+	pass(HOUR_MS);
+	check_int(submit(q, "k", 0), 0);
+	end_attempt(q, RING_CAUSE_FAILURE, "failed");
+	for (int i = 0; i < 3; i++) {
+		check_int(obstacle(w.k, q).kind, RING_OBSTACLE_NONE);
+		end_attempt(q, RING_CAUSE_LEASE_LOST, RING_ERROR_LEASE);
+	}
+	snapshot();
+	check_int(obstacle(w.twin, q).kind, RING_OBSTACLE_LEASE);
+	check_int(act(q, RING_TAKE, "k"), 0);
+	pass(MINUTE_MS);
+	check_int(obstacle(w.k, q).kind, RING_OBSTACLE_LEASE);
+	check_never_stuck(q);
+	world_end("a job that keeps losing its lease is stuck until it "
+		  "recovers");
+}
+
 static void test_returned_shard(void)
 {
 	uint32_t q = begin_shards();
@@ -296,6 +331,8 @@ static void run(uint64_t seed)
 	test_failing_shard(2, HOUR_MS);
 	test_failing_shard(4, 25 * SECOND_MS);
 	test_failing_shard(RING_HISTORY_MAX - 1, SECOND_MS);
+	test_lost_leases(false);
+	test_lost_leases(true);
 	test_returned_shard();
 	test_last_attempts(true);
 	test_last_attempts(false);

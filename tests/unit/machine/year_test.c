@@ -42,13 +42,23 @@ static void run_application(unsigned hour)
 	}
 }
 
+static int run_slot(uint32_t q, const char *name)
+{
+	int rc = ask(q, (struct ring_op){.type = RING_CLAIM,
+					 .name = name,
+					 .args.flags = RING_FLAG_ONCE,
+					 .args.retain_s = 2 * 3600});
+
+	return rc != 0 ? rc : act(q, RING_KEEP, name);
+}
+
 /* A machine that comes late must find that the run is done. */
 static void run_cron(unsigned hour)
 {
-	check_int(run_once(RING_TOP, named("hourly@%u", hour)), 0);
-	check_int(run_once(app, named("sweep@%u", hour)), 0);
+	check_int(run_slot(RING_TOP, named("hourly@%u", hour)), 0);
+	check_int(run_slot(app, named("sweep@%u", hour)), 0);
 	if (hour >= 6 * 24)
-		check_int(run_once(app, named("sweep@%u", hour - 6 * 24)),
+		check_int(run_slot(app, named("sweep@%u", hour - 6 * 24)),
 			  -EEXIST);
 }
 
