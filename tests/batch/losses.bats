@@ -118,59 +118,41 @@ leaping_node() {
 		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 batch_node
 }
 
-@test "map says once how to cancel an item that long runs keep from being parked" {
+@test "an item that always fails after over an hour is parked after its attempts" {
 	leaping_node
-	# The item is the number of runs that fail. Each of them takes over an hour.
 	install /dev/stdin job <<-'EOF'
 		#!/bin/sh
 		echo >>ran
-		[ "$(wc -l <ran)" -le "$1" ] || exec $2
 		# The command may start before the start of its attempt is committed. Each
 		# step commits, and is shorter than the lease of a single node.
 		for step in 1 2 3 4 5 6 7 8; do
 			touch "$RINGFS_MOUNT/submit/$RINGFS_TOKEN-$step"
 			truncate -s +925 leap
 		done
-		exit 1
+		[ "$(wc -l <ran)" -gt 3 ]
 	EOF
-	ringfs queue q attempts=4 backoff=0
-	run -0 ringfs map -Q q --attempts 3 ./job {} true <<<3
-	[ -z "$output" ]
-	: >ran
-	echo 6 >m.in
-	start m map -Q q ./job {} 'cat never'
-	wait_for 60 ran 7
-	wait_for 30 grep "'6' has failed 5 times" m.err
-	eval "$(grep -o 'ringfs cancel .*' m.err)"
-	ends m 1
-	[ "$(grep -c 'has failed' m.err)" = 1 ]
+	ringfs queue q attempts=3 backoff=0
+	run -1 ringfs map -Q q ./job ::: item
+	ran 3
+	[ -e "$M/queues/q/parked/item" ]
 }
 
-@test "the advice to cancel an item works for any item and queue" {
+@test "once remembers a success beyond the default keep, until keep is set" {
 	leaping_node
-	# The first three runs fail after more than an hour.
-	install /dev/stdin job <<-'EOF'
-		#!/bin/sh
-		echo >>ran
-		[ "$(wc -l <ran)" -le 3 ] || exec cat never
-		for step in 1 2 3 4; do
-			truncate -s +925 leap
-			touch "$RINGFS_MOUNT/submit/$RINGFS_TOKEN-$step"
-		done
-		exit 1
-	EOF
-	local item queue=$'it\'s\tq'
-	ringfs queue "$queue" attempts=2 backoff=0
-	for item in $'a\tb\'\\n\xe9\n' - $'a/\tb'; do
-		: >ran
-		rm -f m.err
-		printf '%s\0' "$item" >m.in
-		start m map -0 -Q "$queue" ./job
-		wait_for 60 ran 4
-		wait_for 30 grep -a 'to give up on it' m.err
-		eval "$(LC_ALL=C sed -n 's/.*to give up on it: //p' m.err)" </dev/null
-		ends m 1
+	ringfs once migrate -- sh -c 'echo >>ran'
+	ringfs claim order
+	ringfs finish --keep order
+	for _ in {1..8}; do
+		truncate -s +86400 leap
+		wait_for 30 eval 'ringfs claim tick && ringfs finish tick'
 	done
+	wait_for 30 test ! -e "$M/done/order"
+	ringfs once migrate -- sh -c 'echo >>ran'
+	ran 1
+	ringfs queue / keep=7d
+	wait_for 30 test ! -e "$M/done/migrate"
+	ringfs once migrate -- sh -c 'echo >>ran'
+	ran 2
 }
 
 # Leave an unfinished item in QUEUE, and let another input be refused because of it.

@@ -68,10 +68,6 @@ struct outcomes {
 	void (*on_interrupted)(void *data, const struct task *task,
 			       const char *node, enum ring_cause cause,
 			       uint64_t ended_us /* 0: unknown */);
-	/* Called for a pending task that has failed n_failures times, if the last
-	 * attempt has reset its count of failures. May be NULL. */
-	void (*on_count_reset)(void *data, struct task *task,
-			       uint64_t n_failures);
 	void *data;
 
 	/* Private to outcomes.c. */

@@ -324,13 +324,20 @@ go_on() { # NAME...
 	[ ! -e "$M/keys/date" ]
 }
 
-@test "finish --force warns that a running key of the top level will count as a success" {
+@test "finish --force discards a running job of the top level, but not a claim" {
 	batch_node
 	ringfs submit k
 	ringfs claim claimed
 	start w work --once -- sh -c 'echo >>ran; read -r _ <never'
 	wait_for 10 ran 1
+	ringfs submit -Q later --after /k after-job
+	ringfs submit -Q later --after /claimed after-claim
+	start waiter wait k
+	wait_for 10 is_idle waiter
 	run -0 ringfs finish --force k claimed
-	[[ $output == *"'k' is being worked on"* && $output != *claimed* ]]
+	[ -z "$output" ]
 	ends w 1
+	ends waiter 1
+	[ "$(ringfs work -Q later --once -- echo)" = after-claim ]
+	[ -e "$M/queues/later/parked/after-job" ]
 }

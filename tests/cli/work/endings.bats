@@ -101,3 +101,30 @@ is_lost_with() { # ROOT FIELDS COMMAND
 		done
 	done
 }
+
+@test "the daemon gives back a key whose release was called off, without a failure" {
+	start_ring
+	ringfs submit k
+	open_session 1
+	wait_for 10 shows a owned k
+	send_about k begin
+	send_about k let
+	wait_for 10 shows a recover k
+	exec 8>&-
+	[ "$(attribute "$M" k attempts)" = 0 ]
+	[ "$(attribute "$M" k error)" = 'its release was called off' ]
+}
+
+@test "once does not run a command again that has moved its key to submit/" {
+	start_ring
+	local queue
+	for queue in '' q; do
+		: >"$RAN"
+		run -75 ringfs once -Q "$queue" k -- sh -c 'echo >>"$RAN"
+			[ "$(wc -l <"$RAN")" -gt 1 ] || mv "$RINGFS_NOTE" "$0/submit/"' "$M${queue:+/queues/$queue}"
+		[[ $output == *'moved to submit/'* ]]
+		ran 1
+		ringfs once -Q "$queue" k -- sh -c 'echo >>"$RAN"'
+		ran 2
+	done
+}

@@ -640,6 +640,20 @@ static void check_return(const struct job *job, const struct ring_key *key)
 		broken("%s loses its place with its worker", job->name);
 }
 
+/* A lost lease uses up no attempt, unless there is only one. */
+static void check_attempts(struct job *job, const struct ring_key *key)
+{
+	const struct ring_queue *q =
+		machine_queue_id(model.machine, key->queue);
+
+	if (is_asked(job, RING_GIVE) && key->attempts > job->n_failed &&
+	    model.intent->args.cause == RING_CAUSE_LEASE_LOST &&
+	    q->policy[RING_POLICY_ATTEMPTS] != 1 &&
+	    machine_level(model.machine) > RING_LEVEL_MIN)
+		broken("%s is charged an attempt for a lost lease", job->name);
+	job->n_failed = key->attempts;
+}
+
 static void take_over(struct job *job, const struct ring_key *key,
 		      bool is_removed)
 {
@@ -676,6 +690,7 @@ void model_on_key(const struct ring_key *key, bool is_removed)
 	}
 	again_on_key(job, key, is_removed, model.intent);
 	check_return(job, key);
+	check_attempts(job, key);
 	note_fate(job, key, is_removed);
 	if (is_removed)
 		on_removed(job);

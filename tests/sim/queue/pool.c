@@ -430,6 +430,15 @@ static void hear_verdict(struct sim_pool *p, const struct ask *a, int rc)
 	struct pool_job *job = pool_job_by_token(&p->core, a->op.token);
 	const struct ring_key *key = ring_find_id(p->node->ring, a->op.id);
 
+	/* The daemon gives back a key whose release was called off. */
+	if (a->op.type == RING_LET && rc == -ENOENT && key != NULL &&
+	    key_of(p, job_of(key), a->op.token) != NULL) {
+		struct ask *errand =
+			add_ask(p, op_on(job_of(key), key->token, RING_GIVE));
+
+		errand->is_orphan = errand->is_errand = true;
+		errand->op.args.is_excused = true;
+	}
 	if (job != NULL)
 		TELL(p, POOL_ON_SETTLED, .job = job, .rc = rc,
 		     .is_parked = key != NULL && key->state == RING_PARKED);
@@ -580,6 +589,7 @@ static void settle(struct sim_pool *p, struct task *t, enum job_verdict verdict)
 		[JOB_PARK] = RING_PARK,	    [JOB_DECLINE] = RING_GIVE,
 		[JOB_RETURN] = RING_RETURN, [JOB_LET] = RING_LET};
 	struct ring_op op = op_on(t->job, t->core.token, types[verdict]);
+	bool is_cut_off = t->core.end == JOB_CUT_OFF;
 
 	if (verdict == JOB_FINISH && !t->has_succeeded)
 		broken("%s is finished, and its command has not succeeded",
@@ -589,7 +599,8 @@ static void settle(struct sim_pool *p, struct task *t, enum job_verdict verdict)
 	if (verdict == JOB_GIVE || verdict == JOB_PARK) {
 		op.args.outcome = RING_OUTCOME_FAILED;
 		op.args.blame = (uint8_t)t->core.blame;
-		op.note = "failed";
+		op.note = is_cut_off ? RING_ERROR_LEASE : "failed";
+		op.args.cause = is_cut_off ? RING_CAUSE_LEASE_LOST : 0;
 		op.note_len = (uint32_t)strlen(op.note);
 	}
 	op.args.is_spent = verdict == JOB_PARK && p->core.config.attempts > 1;

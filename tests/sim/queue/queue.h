@@ -65,6 +65,7 @@ struct job {
 	bool is_restarting; /* its command may have outlived its daemon */
 	bool has_succeeded; /* and was not retried since */
 	unsigned n_successes, n_parks;
+	unsigned n_failed; /* the count in its key */
 	bool was_given_up; /* cancelled or discarded */
 	bool was_parked;
 	bool is_due;	  /* a leader's clock has reached at_us */

@@ -111,21 +111,15 @@ static void reply_late(enum job_end end, int rc)
 static void test_late_reply(void)
 {
 	reply_late(JOB_MOVED, -ENOENT);
-	check_int(job.state, JOB_SETTLES);
-	check_int(job.verdict, JOB_RETURN);
-	tell((struct pool_event){POOL_ON_SETTLED, .rc = -ENOENT});
 	check_int(job.state, JOB_OVER);
 	pool_core_finish(&core);
-	ok("a key that need no longer move is given back, also after a failed "
-	   "write");
-
 	reply_late(JOB_MOVED, 0);
 	check_int(job.state, JOB_OVER);
 	pool_core_finish(&core);
 	reply_late(JOB_FAILED, -ENOENT);
 	check_int(job.state, JOB_OVER);
 	pool_core_finish(&core);
-	ok("other late replies end the job");
+	ok("a late reply ends the job");
 }
 
 static size_t depth_after(uint64_t started_ms, uint64_t exited_ms)
