@@ -324,6 +324,26 @@ go_on() { # NAME...
 	[ ! -e "$M/keys/date" ]
 }
 
+@test "rm keys/K discards a top-level job that nobody has attempted" {
+	batch_node
+	local key
+	ringfs submit dropped script returned
+	ringfs claim recovered
+	mv "$M/owned/recovered" "$M/recover/"
+	ringfs cancel returned
+	ringfs retry returned
+	for key in dropped script returned recovered; do
+		ringfs submit -Q later --after /$key after-$key
+		wait_for 10 test -e "$M/recover/$key"
+	done
+	start waiter wait dropped
+	wait_for 10 is_idle waiter
+	rm "$M"/keys/{dropped,returned,recovered} "$M/recover/script"
+	ends waiter 1
+	[ "$(ringfs work -Q later --once -- echo | sort | xargs)" = 'after-recovered after-script' ]
+	[ "$(ringfs list -Q later --state parked | sort | xargs)" = 'after-dropped after-returned' ]
+}
+
 @test "finish --force discards a running job of the top level, but not a claim" {
 	batch_node
 	ringfs submit k
