@@ -5,14 +5,17 @@
  * A batch that fits into one request is one part. The parts of a larger one are
  * slices, each of which takes a node only a few milliseconds.
  *
- * A user has at most N_PARTS full parts under way, or as much in smaller ones;
+ * A job has one part under way at a time. Two requests can overtake each other on their way
+ * to the leader, or when one is repeated, and the items must take effect in order.
+ *
+ * A user has at most two full parts under way, or as much in smaller ones;
  * if the user has several jobs, they take turns. So a caller with a single key
- * waits for no more than N_PARTS full parts of each other user, and many small
+ * waits for no more than two full parts of each other user, and many small
  * batches share a commit. The result of a part is recorded in each of its
  * items. After a failure the next part is sent all the same, because it
  * concerns other names.
  *
- * A job that loses its call can be paused. Its parts under way are completed, but it
+ * A job that loses its call can be paused. Its part under way is completed, but it
  * sends no more, because permissions can only be checked for a caller that waits.
  *
  * Thread: the loop. */
@@ -27,18 +30,11 @@ struct sender;
 
 /* A request to the ring, for some items of a job. */
 struct job_part {
-	struct job *job;
 	struct batch_item *items;
 	size_t n_items;
 	size_t load;	     /* what it counts for in its user's limit */
 	struct ring_op *ops; /* NULL: not under way */
 	struct ring_request request;
-};
-
-/* Full parts that a user may have under way: while one is applied, the next is being
- * written to disk. */
-enum {
-	N_PARTS = 2
 };
 
 struct job {
@@ -56,8 +52,7 @@ struct job {
 	bool carried_out;  /* at least one part was */
 	int refusal; /* error of a part; an unknown outcome has priority */
 	void (*done)(struct job *job);
-	size_t n_open; /* parts under way */
-	struct job_part parts[N_PARTS];
+	struct job_part part;
 	struct sender *sender;
 	bool has_more, waits, is_cancelled;
 	struct job *prev, *next; /* list of the sender's jobs that have more */
