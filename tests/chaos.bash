@@ -550,6 +550,7 @@ play() {
 build_cluster() {
 	local k
 	hosts $((NODES + 1)) # the last one is for the attacker
+	use_cubic
 	# A network does not wait for a processor while the nodes are busy.
 	renice -n -20 -p "$WIRE" >/dev/null || return
 	wire delay "$DELAY_US" 0

@@ -83,6 +83,15 @@ hosts() { # N
 	wire_said
 }
 
+# Let new TCP connections use cubic, the default of most distributions, whatever this machine's
+# default is. It fills the queue of a slow link, which bbr avoids.
+use_cubic() {
+	local k
+	for ((k = 1; k <= HOSTS; k++)); do
+		on "$k" ip route change 10.77.0.0/24 dev eth0 src "10.77.0.$k" congctl cubic || return
+	done
+}
+
 wire_said() {
 	local answer
 	read -rt 15 answer <&"$WIRE_OUT"

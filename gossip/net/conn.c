@@ -41,10 +41,13 @@
 #include "gossip/base/mem.h"
 #include "gossip/base/util.h"
 #include "gossip/net/net_impl.h"
+#include "gossip/net/rtt.h"
 
 #include <utlist.h>
 
-#define ROOM_BYTES	(32u << 10) /* limit of seal's output buffer */
+#define ROOM_BYTES (32u << 10) /* limit of seal's output buffer */
+#define PIECE_MIN_BYTES                                                        \
+	(4u << 10) /* a full window is not refilled in smaller steps */
 #define REFUSED_FORM	255
 #define REFUSED_VERSION 1
 #define LATE_MS		20
@@ -133,6 +136,7 @@ void net_conn_close(struct net_conn *c, int rc)
 	hang_up(c);
 	uv_close((uv_handle_t *)&c->tcp, on_conn_closed);
 	uv_close((uv_handle_t *)&c->timer, on_conn_closed);
+	uv_close((uv_handle_t *)&c->window_timer, on_conn_closed);
 	c->kind->on_closing(c);
 }
 
@@ -277,6 +281,42 @@ size_t net_conn_room(const struct net_conn *c)
 	seal_stream_out(c->seal, &len);
 	return len < room && !c->has_said_last && !c->is_closing ? room - len
 								 : 0;
+}
+
+static void on_window_time(uv_timer_t *timer)
+{
+	net_conn_pump(timer->data);
+}
+
+static void measure_window(struct net_conn *c, uint64_t now_ms)
+{
+	uint64_t n_open = least(net_conn_n_unacknowledged(c), c->n_written);
+	uv_os_fd_t fd = -1;
+
+	uv_fileno((uv_handle_t *)&c->tcp, &fd);
+	bulk_window_measure(&c->window, now_ms, c->n_written - n_open,
+			    net_least_rtt_ms(fd));
+}
+
+size_t net_conn_window(struct net_conn *c, size_t n_wanted)
+{
+	uint64_t now_ms = uv_now(c->n->config.loop);
+	unsigned n_links = c->n->n_bulk_links;
+	size_t n_sealed;
+
+	seal_stream_out(c->seal, &n_sealed);
+	uint64_t n_sent = c->n_written + n_sealed;
+
+	if (bulk_window_room(&c->window, now_ms, n_sent, n_links) >= n_wanted)
+		return n_wanted;
+	measure_window(c, now_ms);
+	size_t room = bulk_window_room(&c->window, now_ms, n_sent, n_links);
+
+	if (room >= least(n_wanted, PIECE_MIN_BYTES))
+		return least(room, n_wanted);
+	uv_timer_start(&c->window_timer, on_window_time,
+		       bulk_window_wait_ms(&c->window, now_ms), 0);
+	return 0;
 }
 
 static void say_frame(struct net_conn *c, const void *body, size_t len,
@@ -522,8 +562,9 @@ struct net_conn *net_conn_create(struct net *n, const struct net_kind *kind)
 	c->since_ms = uv_now(n->config.loop);
 	uv_tcp_init(n->config.loop, &c->tcp);
 	uv_timer_init(n->config.loop, &c->timer);
-	c->tcp.data = c->timer.data = c;
-	c->n_open = 2;
+	uv_timer_init(n->config.loop, &c->window_timer);
+	c->tcp.data = c->timer.data = c->window_timer.data = c;
+	c->n_open = 3;
 	c->next = n->conns;
 	c->prev = &n->conns;
 	if (c->next != NULL)

@@ -178,6 +178,7 @@ static uint64_t hash_address(const struct gossip_addr *addr)
 static void free_link(struct net *n, struct net_link *l)
 {
 	assert(l->conn == NULL && l->first == NULL);
+	n->n_bulk_links -= l->lane == GOSSIP_BULK;
 	index_remove(&n->links, hash_address(&l->to), l);
 	free(l);
 }
@@ -242,12 +243,19 @@ static void link_on_proof(struct net_conn *c)
 	tell(l, true);
 }
 
-static void say_piece(struct net_conn *c)
+/* Returns false if the piece has to wait for the window. A net that is closing cannot wait. */
+static bool say_piece(struct net_conn *c)
 {
 	struct net_link *l = c->link;
 	const struct message *m = l->first;
 	size_t left = m->len - l->at;
 	size_t len = left < NET_PIECE_MAX ? left : NET_PIECE_MAX;
+
+	if (l->lane == GOSSIP_BULK && len > 0 && !c->n->is_closing) {
+		len = net_conn_window(c, len);
+		if (len == 0)
+			return false;
+	}
 	struct net_message piece = {m->topic, m->bytes + l->at, len};
 	unsigned flags = (l->at == 0 ? NET_PIECE_FIRST : 0) |
 			 (len == left ? NET_PIECE_LAST : 0);
@@ -256,6 +264,7 @@ static void say_piece(struct net_conn *c)
 	l->at += len;
 	if (len == left)
 		pop(l);
+	return true;
 }
 
 static void say_last(struct net_conn *c)
@@ -271,7 +280,8 @@ static void link_fill(struct net_conn *c)
 
 	while (net_conn_room(c) > 0 && l->first != NULL &&
 	       (l->at > 0 || !c->is_former))
-		say_piece(c);
+		if (!say_piece(c))
+			break;
 	bool is_done = c->is_former || (c->n->is_closing && l->first == NULL);
 	if (is_done && l->at == 0 && !c->has_said_last)
 		say_last(c);
@@ -442,6 +452,7 @@ static struct net_link *make_link(struct net *n, const struct gossip_addr *to,
 	l->expect = *expect;
 	l->lane = lane;
 	l->last = &l->first;
+	n->n_bulk_links += lane == GOSSIP_BULK;
 	index_put(&n->links, hash_address(to), l);
 	return l;
 }

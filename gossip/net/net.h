@@ -23,6 +23,8 @@
  *	conn.c      a connection: its seal, its buffers, its end
  *	tcp.c       what it asks of TCP
  *	link.c      outgoing streams and their queues
+ *	bulk_window.c  how much a bulk stream may have under way
+ *	rtt.c       the round trip of a connection
  *	in.c        incoming streams: accepting, strangers
  *	hosts.h     members' hosts, whose connections have priority
  *	ask.c       questions in the lobby

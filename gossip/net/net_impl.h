@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "gossip/base/index.h"
+#include "gossip/net/bulk_window.h"
 #include "gossip/net/frame.h"
 #include "gossip/net/hosts.h"
 #include "gossip/net/net.h"
@@ -96,6 +97,8 @@ struct net_conn {
 	struct net_conn *next, **prev; /* in net.conns */
 	uv_tcp_t tcp;
 	uv_timer_t timer;
+	uv_timer_t window_timer; /* active while the window is full */
+	struct bulk_window window;
 	uv_connect_t connect;
 	unsigned n_open;
 	struct seal *s;		  /* the seal that it uses */
@@ -146,7 +149,7 @@ struct net {
 	unsigned n_open; /* handles and connections */
 	bool has_udp, has_door, is_door_open, is_closing;
 	struct net_conn *conns;
-	unsigned n_in, n_strangers, n_asks, n_lines;
+	unsigned n_in, n_strangers, n_asks, n_lines, n_bulk_links;
 	/* Connections that have more to send in the next turn of the loop. */
 	uv_idle_t more; /* active: there are some */
 	struct net_conn *with_more;
@@ -209,6 +212,9 @@ void net_conn_take(struct net_conn *c, int fd);
 void net_conn_wait(struct net_conn *c, unsigned ms);
 /* Get how many bytes should be sent now. One message may exceed that. */
 size_t net_conn_room(const struct net_conn *c);
+/* Get how many of n_wanted bytes the bulk window allows now. After 0, fill() is called again
+ * later. */
+size_t net_conn_window(struct net_conn *c, size_t n_wanted);
 /* Send a piece of a message; is_last: nothing follows it. */
 void net_conn_say(struct net_conn *c, const struct net_message *m,
 		  unsigned flags, bool is_last);

@@ -91,6 +91,7 @@ bandwidth() {
 	local k what="20 Mbit/s: claim and finish on a follower"
 	forget_samples
 	OLD_BIN=$(optimized_release) || exit
+	must use_cubic
 	start_release_on_hosts
 	must start_etcd
 	shape_links add tbf rate 20mbit burst 32k latency 50ms

@@ -17,6 +17,7 @@ local_setup() {
 # Start three nodes whose disks obey $T/disk. Sets LEADER, FOLLOWER, OTHER and Q.
 three() {
 	hosts 3
+	use_cubic
 	RINGFS_DISK=$T/disk LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 cluster 3
 	LEADER=$(leader n1)
@@ -161,6 +162,43 @@ sent_at_most() { # ID BEFORE BYTES
 	wait $producer
 	sync "$(mnt "$OTHER")/status"
 	has_whole "$(mnt "$OTHER")/queues/q/keys" 33
+}
+
+@test "a batch is applied in order, although its short last part could overtake the others" {
+	three
+	M=$(mnt "$FOLLOWER")
+	wire rate 20000
+	for round in 1 2 3; do
+		producers=()
+		for group in {a,b,c}$round; do
+			seq -f "$group-%04g" 4120 >"$T/$group"
+			"$RINGFS_BIN" submit -m "$M" -Q q --group "$group" --note "$(printf %200s x)" - \
+				<"$T/$group" 3>&- &
+			producers+=($!)
+		done
+		for pid in "${producers[@]}"; do wait "$pid"; done
+		for group in {a,b,c}$round; do
+			ringfs list -m "$M" -Q q --group "$group" | cmp - "$T/$group"
+		done
+	done
+}
+
+@test "a batch does not fill the deep queue of a router" {
+	hosts 5
+	use_cubic
+	cluster 5
+	LEADER=$(leader n1)
+	M=$(mnt "$LEADER")
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT mkdir -p "$M/queues/q"
+	batch_of 33 >"$T/jobs"
+	wire queue 5000
+	wire rate 5000
+	ringfs submit -m "$M" -Q q --jsonl "$T/jobs"
+	for id in $(others 5 "$LEADER"); do
+		wait_for 60 has_whole "$(mnt "$id")/queues/q/keys" 33
+	done
+	# This link sends so many bytes in half a second.
+	wire peak "${LEADER#n}" 312500
 }
 
 @test "notes that wait for their turn fail if the quorum is lost" {

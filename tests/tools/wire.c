@@ -11,8 +11,9 @@
  *	udp K 0       drop all datagrams to and from K; udp K 1: forward them
  *	tcp K 0       likewise for streams
  *	delay US J    every frame takes US microseconds, and up to J more
- *	rate KBIT     each host can send so many kbit/s, with a queue of 50 ms;
- *	              0: no limit
+ *	rate KBIT     each host can send so many kbit/s; 0: no limit
+ *	queue MS      the length of the queue of such a link; at first 50 ms
+ *	peak K BYTES  answer "ok" only if the queue of K has never been longer
  *	loss P        of 1000 frames P are lost
  *	copy P        of 1000 frames P are duplicated
  *	mtu BYTES     longer packets are lost, and nobody is told
@@ -42,7 +43,7 @@
 #define PORTS_MAX  32
 #define FRAME_MAX  2048
 #define FRAMES_MAX 65536 /* under way; more are lost */
-#define QUEUE_US   50000
+#define QUEUE_MS   50
 /* Frames wait in a port while this program does not get the processor. The default
  * buffer holds only 100 of them, and TCP does not repeat a reset that is lost. */
 #define PORT_BYTES (FRAMES_MAX * FRAME_MAX)
@@ -60,10 +61,11 @@ struct wire {
 	struct pollfd fds[PORTS_MAX + 1]; /* the last one is stdin */
 	bool cut[PORTS_MAX][PORTS_MAX];	  /* [from][to] */
 	bool no_udp[PORTS_MAX], no_tcp[PORTS_MAX];
-	unsigned delay_us, jitter_us, loss, copy, mtu, kbit;
+	unsigned delay_us, jitter_us, loss, copy, mtu, kbit, queue_ms;
 	uint64_t busy_us[PORTS_MAX]; /* until then the host's link is in use */
-	uint64_t departure_us;	     /* of the frame that is being forwarded */
-	struct heap frames;	     /* of struct frame * */
+	uint64_t peak_bytes[PORTS_MAX]; /* in the queue of the host's link */
+	uint64_t departure_us; /* of the frame that is being forwarded */
+	struct heap frames;    /* of struct frame * */
 	uint64_t n_frames;
 	char line[256];
 	size_t n_line;
@@ -171,10 +173,12 @@ static bool depart(struct wire *w, unsigned from, size_t len)
 
 	if (w->kbit == 0 || *busy_us < now)
 		*busy_us = now;
-	if (*busy_us > now + QUEUE_US)
+	if (*busy_us > now + (uint64_t)w->queue_ms * 1000)
 		return false;
 	if (w->kbit != 0)
 		*busy_us += len * 8000 / w->kbit;
+	if ((*busy_us - now) * w->kbit / 8000 > w->peak_bytes[from])
+		w->peak_bytes[from] = (*busy_us - now) * w->kbit / 8000;
 	w->departure_us = *busy_us;
 	return true;
 }
@@ -276,13 +280,22 @@ static void obey(struct wire *w)
 		w->delay_us = a, w->jitter_us = b;
 	else if (sscanf(w->line, "rate %u", &a) == 1)
 		w->kbit = a;
+	else if (sscanf(w->line, "queue %u", &a) == 1)
+		w->queue_ms = a;
 	else if (sscanf(w->line, "loss %u", &a) == 1)
 		w->loss = a;
 	else if (sscanf(w->line, "copy %u", &a) == 1)
 		w->copy = a;
 	else if (sscanf(w->line, "mtu %u", &a) == 1)
 		w->mtu = a;
-	else {
+	else if (sscanf(w->line, "peak %u %u", &a, &b) == 2 && a >= 1 &&
+		 a <= w->n) {
+		if (w->peak_bytes[a - 1] > b) {
+			printf("%llu bytes were queued\n",
+			       (unsigned long long)w->peak_bytes[a - 1]);
+			return;
+		}
+	} else {
 		puts("no such command");
 		return;
 	}
@@ -324,6 +337,7 @@ int main(int argc, char **argv)
 		return make_plain(argv[2]);
 	w.n = argc == 3 ? (unsigned)atoi(argv[2]) : 0;
 	w.mtu = FRAME_MAX;
+	w.queue_ms = QUEUE_MS;
 	if (w.n < 1 || w.n > PORTS_MAX) {
 		fputs("Usage: wire PREFIX N | wire --plain NAME\n", stderr);
 		return 64;
