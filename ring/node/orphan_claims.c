@@ -36,9 +36,10 @@ bool orphan_adopt(struct ring *r, struct ring_request *req)
 		    strcmp(p->ops[0].name, req->ops[0].name) != 0 ||
 		    p->ops[0].uid != req->ops[0].uid)
 			continue;
+		const struct transit_view view = delivery_view(r);
+
 		p->req = req;
-		request_set_deadline(r, p);
-		p->late = false;
+		transit_adopt(&p->transit, &view);
 		p->is_adopted = true;
 		req->pending = p;
 		r->requests.n_abandoned--;
@@ -53,7 +54,8 @@ bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 	if (key->claimer != r->life.self)
 		return false;
 	for (const struct ring_pending *p = r->requests.first; p; p = p->next)
-		for (size_t i = 0; p != except && p->tried && i < p->n_ops; i++)
+		for (size_t i = 0;
+		     p != except && request_was_sent(p) && i < p->n_ops; i++)
 			if (machine_op_is(p->ops[i].type, OP_CREATES) &&
 			    p->ops[i].args.queue == key->queue &&
 			    strcmp(p->ops[i].name, key->name) == 0)

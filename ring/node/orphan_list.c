@@ -95,7 +95,7 @@ bool orphan_blocks(const struct ring *r, const struct ring_pending *p)
 	const struct ring_pending *sent =
 		r->requests.n_abandoned > 0 ? r->requests.first : NULL;
 
-	for (; sent != NULL && sent->tried; sent = sent->next)
+	for (; sent != NULL && request_was_sent(sent); sent = sent->next)
 		if (may_become_orphan(sent) &&
 		    may_create(p, sent->ops, sent->n_ops))
 			return true;

@@ -6,9 +6,9 @@
 
 #include "ring/machine/machine.h"
 #include "ring/node/send_window.h"
+#include "ring/node/transit.h"
 
-#define GATHER_MS	2 /* see send.c */
-#define REQUEST_CHANCES 2 /* see request_has_chance() */
+#define GATHER_MS 2 /* see send.c */
 
 /* The life that an operation means, and its place in its request. */
 struct op_place {
@@ -19,34 +19,17 @@ struct op_place {
 /* A request, from its submission until its answer is applied. */
 struct ring_pending {
 	struct ring_request *req; /* NULL: no caller waits any more */
-	uint64_t seq, deadline_ms;
-	uint64_t expires_ms; /* the deadline by the log's time; 0: unknown */
+	uint64_t seq;
+	struct transit_request transit;
 	/* The bytes in flight just after it was first sent, and since when they count as on their
 	 * way: earlier ones have made progress since the last result. */
 	size_t n_in_flight;
 	uint64_t tried_ms;
-	/* For transit.c, about its latest copy. */
-	uint64_t sent_ms;
-	uint64_t undelivered_ms; /* it had not arrived before this time */
-	uint64_t moving_ms;	 /* nor had its connection stalled */
-	uint64_t stream_end;	 /* traffic.n_queued after it; 0: not known */
-	bool is_relayed;	 /* see ring_is_relayed() */
-	bool is_early;		 /* the leader may not have been ready for it */
-	/* The log's time when it should have reached the leader; see request_has_chance(). */
-	uint64_t arrived_log_ms;
-
-	uint64_t corked_ms;    /* until then it waits for another request */
-	bool sent;	       /* to the present leader, or proposed by it, in
-			     * this term */
-	bool tried;	       /* in some term: it may be in the log */
-	bool late;	       /* the deadline has passed */
-	bool is_adopted;       /* it was sent before its caller began */
-	bool is_urgent;	       /* see request_expedite() */
-	bool keeps_order;      /* it was found unable to overtake; see send.c */
-	bool was_held;	       /* it had to wait for the window; see send.c */
-	bool has_fixed_expiry; /* see request_postpone() */
-	uint8_t n_repeats;  /* because it seemed lost, since its last result */
-	uint8_t n_expiries; /* how often it reached the log too late */
+	/* It cannot overtake while requests.n_ended is below this; see send.c. */
+	uint64_t keeps_order_until;
+	uint64_t corked_ms; /* until then it waits for another request */
+	bool is_adopted;    /* it was sent before its caller began */
+	bool is_urgent;	    /* see request_expedite() */
 	uint8_t n_refusals; /* see may_be_withdrawn() */
 	bool in_doubt;	    /* a store has replaced entries that may have held
 			     * its answer */
@@ -67,6 +50,7 @@ struct requests {
 	struct refusal *refusals; /* by the id of the key; see refusals.c */
 	size_t n_refusals_kept;	  /* when they were last pruned */
 	uint64_t next_seq;
+	uint64_t n_ended;   /* requests that have left the list so far */
 	uint64_t latest_ms; /* when the newest one was submitted */
 	uint64_t gather_ms; /* until then, send.c gathers requests */
 	uint64_t send_ms;   /* when those that it holds back are due */
@@ -78,6 +62,12 @@ struct requests {
 		busy_ms; /* the last result, or the end of the last idle time */
 	bool stalled;	 /* one timed out, none was answered since */
 };
+
+/* Return whether p may be in the log. Such requests are a prefix of the list. */
+static inline bool request_was_sent(const struct ring_pending *p)
+{
+	return transit_was_sent(&p->transit);
+}
 
 void request_submit(struct ring *r, struct ring_request *req);
 void request_abandon(struct ring *r, struct ring_request *req);
@@ -119,29 +109,6 @@ void request_hide_all(struct ring *r); /* ... and all other such keys */
  * key? */
 bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 			   const struct ring_pending *except);
-void request_set_deadline(const struct ring *r, struct ring_pending *p);
-void request_set_unsent(struct ring *r, struct ring_pending *p);
-void request_unsend(struct ring *r); /* there is another leader */
-void request_repeat(struct ring *r, struct ring_pending *p); /* it seems lost */
-/* Return whether the latest copy of p may postpone its deadline. A broken connection or a
- * change of route costs a copy each, but a leader that drops all must cause a timeout. */
-static inline bool request_has_chance(const struct ring_pending *p)
-{
-	return p->n_repeats <= REQUEST_CHANCES;
-}
-/* Begin the timeout of p again. Its later copies also expire later, unless no caller waits
- * or has_fixed_expiry is set. */
-void request_postpone(const struct ring *r, struct ring_pending *p);
-/* Get the time that p has in addition to op_timeout_ms, because it is so large. */
-uint64_t request_upload_ms(const struct ring *r, const struct ring_pending *p);
-/* Estimate the size of p in a message or an entry. */
-size_t request_bytes(const struct ring_pending *p);
-/* Get the size of all requests that were sent, and have no result. */
-size_t request_bytes_in_flight(const struct ring *r);
-/* The requests from p up to, but not including, end were sent to the leader
- * (is_message) or proposed in an entry. */
-void request_mark_sent(struct ring *r, struct ring_pending *p,
-		       const struct ring_pending *end, bool is_message);
 /* This node's life is over: fail all pending requests. is_known: the log showed
  * the end itself, so unanswered requests had no effect. Otherwise (a store was
  * loaded) they may have had one. */

@@ -58,7 +58,7 @@ static bool may_send(const struct ring *r, const struct ring_pending *p,
 		     size_t entry_bytes, size_t entry_ops)
 {
 	return p->seq < floor_of(r) + MACHINE_WINDOW &&
-	       (p->tried ||
+	       (request_was_sent(p) ||
 		(!orphan_blocks(r, p) && !follows_abandoned_note(r, p))) &&
 	       (entry_bytes == 0 || (entry_bytes + p->bytes < ENTRY_BYTES &&
 				     entry_ops + p->n_ops <= RING_OPS_MAX));
@@ -73,7 +73,7 @@ static void put_request(struct ring *r, struct buf *b,
 					.epoch = self->epoch,
 					.seq = p->seq,
 					.floor = floor_of(r),
-					.expires_ms = p->expires_ms};
+					.expires_ms = p->transit.expires_ms};
 
 	machine_put_request(b, &origin, p->ops, p->n_ops);
 }
@@ -82,7 +82,7 @@ static struct ring_pending *first_waiting(const struct ring *r)
 {
 	struct ring_pending *p = r->requests.first;
 
-	while (p != NULL && p->sent)
+	while (p != NULL && transit_is_under_way(&p->transit))
 		p = p->next;
 	return p;
 }
@@ -104,7 +104,7 @@ static bool may_overtake(const struct ring_pending *p,
 {
 	if (q->req == NULL)
 		return false;
-	if (!q->tried && !q->is_urgent &&
+	if (!request_was_sent(q) && !q->is_urgent &&
 	    (q->req->call == NULL || q->req->call == p->req->call))
 		return false;
 	return q->is_urgent || !shares_name(p, q);
@@ -126,10 +126,11 @@ static size_t window_used(const struct ring *r)
 	size_t n = 0;
 
 	for (const struct ring_pending *p = r->requests.first;
-	     p != NULL && p->tried; p = p->next) {
-		if (p->late && request_upload_ms(r, p) > 0)
+	     p != NULL && request_was_sent(p); p = p->next) {
+		if (transit_is_late(&p->transit) &&
+		    transit_upload_ms(&p->transit, r->config.op_timeout_ms) > 0)
 			return SIZE_MAX / 2;
-		n += p->is_urgent ? 0 : request_bytes(p);
+		n += p->is_urgent ? 0 : p->transit.n_bytes;
 	}
 	return n;
 }
@@ -139,7 +140,7 @@ static bool fits_window(const struct ring *r, const struct ring_pending *p,
 			size_t n_used)
 {
 	return n_used == 0 ||
-	       n_used + request_bytes(p) <=
+	       n_used + p->transit.n_bytes <=
 		       send_window_bytes(&r->requests.window, r->now_ms);
 }
 
@@ -158,17 +159,28 @@ bool ring_has_backlog(const struct ring *r)
 	return first_held(r) != NULL;
 }
 
-/* Without the window these would be in flight, so they too must survive a short outage. */
 static void mark_held(struct ring *r)
 {
 	for (struct ring_pending *p = first_held(r); p != NULL; p = p->next)
-		p->was_held = true;
+		transit_on_held(&p->transit);
 }
 
 /* A request with a fixed expiry cannot wait for its turn, whatever its size. */
 static bool is_small(const struct ring_pending *p)
 {
-	return request_bytes(p) <= SMALL_BYTES || p->has_fixed_expiry;
+	return p->transit.n_bytes <= SMALL_BYTES || p->transit.has_fixed_expiry;
+}
+
+/* Return whether the unsent request p may overtake all others. That check is expensive, so a
+ * refusal is remembered until a request has ended. */
+static bool may_expedite(const struct ring *r, struct ring_pending *p)
+{
+	if (!is_small(p) || r->requests.n_ended < p->keeps_order_until)
+		return false;
+	if (may_overtake_all(r, p))
+		return true;
+	p->keeps_order_until = r->requests.n_ended + 1;
+	return false;
 }
 
 static void expedite_small(struct ring *r)
@@ -179,15 +191,13 @@ static void expedite_small(struct ring *r)
 	for (struct ring_pending *p = r->requests.first;
 	     head != NULL && p != NULL && n_urgent < URGENT_BYTES; p = next) {
 		next = p->next;
-		if (!p->tried && !p->is_urgent && !p->keeps_order) {
-			p->keeps_order =
-				!is_small(p) || !may_overtake_all(r, p);
-			if (!p->keeps_order)
-				request_expedite(r, p, head);
-			if (!p->keeps_order && p == head)
+		if (!request_was_sent(p) && !p->is_urgent &&
+		    may_expedite(r, p)) {
+			request_expedite(r, p, head);
+			if (p == head)
 				head = next;
 		}
-		n_urgent += p->is_urgent ? request_bytes(p) : 0;
+		n_urgent += p->is_urgent ? p->transit.n_bytes : 0;
 	}
 }
 
@@ -206,12 +216,13 @@ static bool put_batch(struct ring *r, struct batch *batch)
 	size_t n_used = window_used(r);
 
 	batch->first = batch->end = p;
-	for (; p != NULL && !p->sent && may_send(r, p, bytes, batch->n_ops);
+	for (; p != NULL && !transit_is_under_way(&p->transit) &&
+	       may_send(r, p, bytes, batch->n_ops);
 	     p = p->next) {
-		if (!p->tried && !p->is_urgent) {
+		if (!request_was_sent(p) && !p->is_urgent) {
 			if (!fits_window(r, p, n_used))
 				break;
-			n_used += request_bytes(p);
+			n_used += p->transit.n_bytes;
 		}
 		put_request(r, batch->b, p);
 		bytes += p->bytes + ITEM_BYTES;
@@ -250,7 +261,7 @@ static bool propose_batch(struct ring *r)
 		return false;
 	}
 	inbox_drop(r, n);
-	request_mark_sent(r, batch.first, batch.end, false);
+	delivery_on_sent(r, batch.first, batch.end, false);
 	gather_behind(r, &batch, r->log.in_flight);
 	return true;
 }
@@ -261,7 +272,7 @@ static bool send_batch(struct ring *r)
 	struct batch batch = {.b = &b};
 
 	if (put_batch(r, &batch)) {
-		request_mark_sent(r, batch.first, batch.end, true);
+		delivery_on_sent(r, batch.first, batch.end, true);
 		ring_send_items(r, &b);
 		gather_behind(r, &batch, r->requests.in_flight);
 	}

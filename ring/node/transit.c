@@ -1,297 +1,214 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides whether a request without a result is lost, or only slow.
- *
- * A copy of a slow request would queue behind the original, and delay everything else. So
- * the connection is asked what has become of it:
- *
- *   the request                              is sent again
- *   may be lost with a connection            REPEAT_MS after it was sent
- *   is stalled, and there is another route   likewise, on that route
- *   is not yet delivered                     never
- *   is delivered, and was passed over        REPEAT_MS after its delivery
- *   went to a leader that was not ready      likewise
- *   is delivered                             when the log has not moved for a while
- *
- * A request was passed over if this node has applied an entry that the leader made after the
- * request must have reached it. Otherwise the request waits for its turn, and its timeout
- * begins again whenever the log moves. The log moves if MOVE_BYTES of it are applied here, or
- * cross a connection of this node. A lost quorum stops both. */
+#include "ring/node/transit.h"
+
+#include <assert.h>
+#include <errno.h>
+
 #include "gossip/base/util.h"
-#include "ring/ring_impl.h"
 
-#define CHECK_MS	    100 /* between two checks of the connections */
-#define MOVE_BYTES	    (16u << 10)
 #define QUIET_MS	    1000 /* a large commit can show no progress for this long */
-#define OP_BYTES	    24	/* roughly, besides the name and note */
-#define UPLOAD_BYTES_PER_MS 500 /* 4 Mbit/s; see request_upload_ms() */
+#define UPLOAD_BYTES_PER_MS 500 /* 4 Mbit/s; see transit_upload_ms() */
+#define CHANCES		    2	/* see transit_has_chance() */
+#define EXPIRIES_MAX	    3	/* see transit_on_result() */
 
-/* ---- Sizes and deadlines ---- */
-
-size_t request_bytes(const struct ring_pending *p)
+bool transit_has_chance(const struct transit_request *t)
 {
-	return ITEM_BYTES + p->n_ops * OP_BYTES + p->bytes;
-}
-
-size_t request_bytes_in_flight(const struct ring *r)
-{
-	size_t n = 0;
-
-	for (const struct ring_pending *p = r->requests.first;
-	     p != NULL && p->tried; p = p->next)
-		n += request_bytes(p);
-	return n;
-}
-
-/* A request is one message, and its expiry is at the beginning of that. So the expiry cannot
- * follow the progress of the upload, and must allow for the slowest supported link. */
-uint64_t request_upload_ms(const struct ring *r, const struct ring_pending *p)
-{
-	uint64_t ms = request_bytes(p) / UPLOAD_BYTES_PER_MS;
-
-	return ms - least(ms, r->config.op_timeout_ms / 2);
-}
-
-/* Set the deadline, by the clock of the log, too: a request that no caller
- * waits for any more is not carried out later, however long it was on its
- * way. */
-void request_set_deadline(const struct ring *r, struct ring_pending *p)
-{
-	uint64_t log_ms = ring_log_ms(r);
-	uint64_t ms = r->config.op_timeout_ms + request_upload_ms(r, p);
-
-	p->deadline_ms = r->now_ms + ms;
-	p->expires_ms = log_ms != 0 ? log_ms + ms : 0;
-}
-
-void request_postpone(const struct ring *r, struct ring_pending *p)
-{
-	uint64_t expires_ms = p->expires_ms;
-
-	request_set_deadline(r, p);
-	if (p->req == NULL || p->has_fixed_expiry)
-		p->expires_ms = expires_ms;
-}
-
-/* ---- Sending ---- */
-
-/* A message is no longer in flight when all of it was answered. An entry is in
- * flight until it is applied: propose.c counts those. */
-void request_set_unsent(struct ring *r, struct ring_pending *p)
-{
-	r->requests.in_flight -= p->last_of_batch;
-	p->last_of_batch = p->sent = false;
-}
-
-void request_mark_sent(struct ring *r, struct ring_pending *p,
-		       const struct ring_pending *end, bool is_message)
-{
-	size_t n_in_flight = request_bytes_in_flight(r);
-
-	if (n_in_flight == 0)
-		r->requests.busy_ms = r->now_ms;
-	for (const struct ring_pending *q = p; q != end; q = q->next)
-		n_in_flight += q->tried ? 0 : request_bytes(q);
-	for (; p != end; p = p->next) {
-		if (!p->tried) {
-			p->tried_ms = r->requests.busy_ms;
-			p->n_in_flight = n_in_flight;
-		}
-		if (request_has_chance(p))
-			p->arrived_log_ms = ring_log_ms(r);
-		p->sent = p->tried = true;
-		p->sent_ms = p->undelivered_ms = p->moving_ms = r->now_ms;
-		p->stream_end = 0;
-		p->is_relayed = ring_is_relayed(r);
-		p->is_early = !r->log.status.is_leader_ready;
-		p->last_of_batch = is_message && p->next == end;
-	}
-	r->requests.in_flight += is_message;
-}
-
-/* There is another leader. What was sent may be lost, so it is sent again. */
-void request_unsend(struct ring *r)
-{
-	for (struct ring_pending *p = r->requests.first; p != NULL;
-	     p = p->next) {
-		p->sent = p->last_of_batch = false;
-		p->n_repeats = 0;
-	}
-	r->requests.in_flight = 0;
-}
-
-void request_repeat(struct ring *r, struct ring_pending *p)
-{
-	request_set_unsent(r, p);
-	p->n_repeats += request_has_chance(p);
+	return t->n_repeats <= CHANCES;
 }
 
 /* The connection reports only the first hop of a relayed request. */
-static bool is_passed_over(const struct ring *r, const struct ring_pending *p)
+static bool is_passed_over(const struct transit_request *t,
+			   const struct transit_view *v)
 {
-	uint64_t margin_ms = p->is_relayed ? QUIET_MS : REPEAT_MS;
+	uint64_t margin_ms = t->is_relayed ? QUIET_MS : TRANSIT_REPEAT_MS;
 
-	return p->tried &&
-	       machine_now_ms(r->keys) > p->arrived_log_ms + margin_ms;
+	assert(transit_was_sent(t));
+	return v->applied_ms > t->arrived_log_ms + margin_ms;
 }
 
-/* ---- Progress ---- */
+/* ---- Deadlines ---- */
 
-static bool have_all_chance(const struct ring *r)
+/* A request is one message, and its expiry is at the beginning of that. So the expiry cannot
+ * follow the progress of the upload, and must allow for the slowest supported link. */
+uint64_t transit_upload_ms(const struct transit_request *t, uint64_t timeout_ms)
 {
-	const struct ring_pending *p = r->requests.first;
+	uint64_t ms = t->n_bytes / UPLOAD_BYTES_PER_MS;
 
-	while (p != NULL && request_has_chance(p))
-		p = p->next;
-	return p == NULL;
+	return ms - least(ms, timeout_ms / 2);
 }
 
-/* Get a number of bytes that falls while entries or requests cross this node's connections.
- * Snapshots do not count, because they can take minutes. */
-static int64_t n_remaining(const struct ring *r, const struct traffic *route)
+/* The expiry keeps the log from executing a request after its caller has given up. If the
+ * log's time is unknown, an earlier expiry is safer than none. */
+static void restart_timeout(struct transit_request *t,
+			    const struct transit_view *v, bool moves_expiry)
 {
-	const struct group_status *s = &r->log.status;
-	int64_t n = 0;
+	uint64_t ms = v->timeout_ms + transit_upload_ms(t, v->timeout_ms);
 
-	for (size_t i = 0; s->is_leader && i < r->log.n_servers; i++) {
-		const struct group_server *server = &r->log.servers[i];
+	t->deadline_ms = v->now_ms + ms;
+	if (moves_expiry && v->log_ms != 0)
+		t->expires_ms = v->log_ms + ms;
+}
 
-		if (server->role == RING_ROLE_VOTER && server->awaits_entries)
-			n += (int64_t)ring_traffic(r, &server->node)
-				     .n_undelivered;
+void transit_begin(struct transit_request *t, const struct transit_view *v,
+		   size_t n_bytes)
+{
+	*t = (struct transit_request){.state = TRANSIT_WAITING,
+				      .n_bytes = n_bytes};
+	restart_timeout(t, v, true);
+}
+
+void transit_adopt(struct transit_request *t, const struct transit_view *v)
+{
+	assert(transit_was_sent(t));
+	restart_timeout(t, v, true);
+}
+
+void transit_fix_expiry(struct transit_request *t, uint64_t expires_ms)
+{
+	assert(!transit_was_sent(t));
+	t->has_fixed_expiry = true;
+	if (expires_ms != 0)
+		t->expires_ms = expires_ms;
+}
+
+void transit_on_moved(struct transit_request *t, const struct transit_view *v,
+		      const struct transit_request *oldest, bool has_caller)
+{
+	assert(transit_was_sent(oldest) || !transit_was_sent(t));
+	bool is_stuck = transit_was_sent(t)
+				? transit_is_late(t) || is_passed_over(t, v)
+				: transit_is_late(oldest);
+
+	if (!is_stuck)
+		restart_timeout(t, v, has_caller && !t->has_fixed_expiry);
+}
+
+bool transit_time_out(struct transit_request *t, const struct transit_view *v,
+		      enum transit_outlook outlook)
+{
+	uint64_t due_ms = t->deadline_ms;
+
+	if (transit_is_late(t))
+		return false;
+	/* Without a leader, size is no reason to wait longer. A held request would be in flight
+	 * without the window, so it survives a short outage as a sent one does. */
+	if (outlook == TRANSIT_LEADERLESS)
+		due_ms -= transit_upload_ms(t, v->timeout_ms);
+	if (outlook == TRANSIT_LOG_FAILED ||
+	    (outlook == TRANSIT_LEADERLESS && t->state == TRANSIT_WAITING))
+		due_ms = 0;
+	if (v->now_ms < due_ms)
+		return false;
+	if (transit_was_sent(t))
+		t->deadline_ms = UINT64_MAX;
+	return true;
+}
+
+/* ---- Events ---- */
+
+void transit_on_held(struct transit_request *t)
+{
+	assert(!transit_was_sent(t));
+	t->state = TRANSIT_HELD;
+}
+
+void transit_on_sent(struct transit_request *t, const struct transit_view *v)
+{
+	assert(!transit_is_under_way(t));
+	if (transit_has_chance(t))
+		t->arrived_log_ms = v->log_ms;
+	t->state = TRANSIT_SENT;
+	t->sent_ms = t->undelivered_ms = t->moving_ms = v->now_ms;
+	t->stream_end = 0;
+	t->is_relayed = v->is_relayed;
+	t->is_early = !v->is_leader_ready;
+}
+
+void transit_on_new_leader(struct transit_request *t)
+{
+	if (transit_was_sent(t))
+		t->state = TRANSIT_LOST;
+	t->n_repeats = 0;
+}
+
+bool transit_on_result(struct transit_request *t, const struct transit_view *v,
+		       int rc)
+{
+	assert(transit_was_sent(t));
+	t->state = TRANSIT_LOST;
+	t->n_repeats = 0;
+	if (rc == -ETIMEDOUT && v->applied_ms <= t->expires_ms) {
+		/* That copy was sent before t was adopted or postponed. On a link that is too
+		 * slow, every copy would be late. */
+		t->has_fixed_expiry |= ++t->n_expiries >= EXPIRIES_MAX;
+		return false;
 	}
-	if (ring_other_leader(r) == NULL)
-		return n;
-	if (have_all_chance(r))
-		n += (int64_t)route->n_undelivered;
-	if (!s->is_receiving)
-		n -= (int64_t)ring_traffic(r,
-					   s->is_fed ? &s->feeder : &s->leader)
-			     .n_arriving;
-	return n;
+	return rc !=
+	       -EAGAIN; /* too many answers are kept: the floor will rise */
 }
 
-static void measure_connections(struct ring *r, const struct traffic *route)
+void transit_reuse(struct transit_request *t)
 {
-	struct transit *t = &r->transit;
-	int64_t n = n_remaining(r, route);
-
-	if (n < t->n_remaining)
-		t->n_moved += (uint64_t)(t->n_remaining - n);
-	t->n_remaining = n;
-}
-
-static void postpone_deadlines(struct ring *r)
-{
-	r->transit.n_moved = 0;
-	r->transit.moved_ms = r->now_ms;
-	for (struct ring_pending *p = r->requests.first; p != NULL; p = p->next)
-		if (!p->late && !is_passed_over(r, p))
-			request_postpone(r, p);
-}
-
-void transit_on_applied(struct ring *r, size_t n_bytes)
-{
-	r->transit.n_moved += n_bytes;
+	assert(t->state == TRANSIT_LOST && !transit_is_late(t));
+	t->state = TRANSIT_WAITING;
 }
 
 /* ---- Repeating ---- */
 
-/* Return whether the connection has yet to deliver p. Its position in the stream is only
- * recorded at the first check, so that a fast request costs nothing. */
-static bool is_undelivered(struct ring_pending *p, const struct traffic *route)
+/* The position of t in the stream is only recorded at the first check, so that a fast request
+ * costs nothing. */
+static void follow_delivery(struct transit_request *t,
+			    const struct transit_view *v,
+			    const struct traffic *traffic)
 {
-	if (p->stream_end == 0)
-		p->stream_end = route->n_queued;
-	return route->n_undelivered > 0 &&
-	       route->n_queued < p->stream_end + route->n_undelivered;
-}
-
-static bool may_be_lost(const struct ring *r, const struct ring_pending *p,
-			const struct traffic *route)
-{
-	return p->is_relayed != ring_is_relayed(r) ||
-	       route->lost_ago_ms <= r->now_ms - p->sent_ms;
-}
-
-/* Get when to send p again, unless something happens until then. */
-static uint64_t repeat_ms(struct ring *r, struct ring_pending *p,
-			  const struct traffic *route, bool is_cheap)
-{
-	if (may_be_lost(r, p, route))
-		return p->sent_ms + REPEAT_MS;
-	if (is_undelivered(p, route)) {
-		if (route->is_stalled && r->log.status.is_fed)
-			return p->moving_ms + REPEAT_MS;
-		if (!route->is_stalled)
-			p->moving_ms = r->now_ms;
-		if (!route->is_stalled && !is_passed_over(r, p))
-			p->arrived_log_ms = ring_log_ms(r);
-		p->undelivered_ms = r->now_ms;
+	if (t->stream_end == 0)
+		t->stream_end = traffic->n_queued;
+	if (traffic->n_undelivered == 0 ||
+	    traffic->n_queued >= t->stream_end + traffic->n_undelivered) {
+		t->state = TRANSIT_DELIVERED;
+		return;
 	}
-	if (p->is_early || is_passed_over(r, p))
-		return p->undelivered_ms + REPEAT_MS;
-	uint64_t quiet_ms =
-		QUIET_MS + r->requests.window.base_ms + request_upload_ms(r, p);
-
-	return most(p->undelivered_ms, r->transit.moved_ms) +
-	       (is_cheap ? REPEAT_MS : quiet_ms);
+	t->undelivered_ms = v->now_ms;
+	if (traffic->is_stalled)
+		return;
+	t->moving_ms = v->now_ms;
+	if (!is_passed_over(t, v))
+		t->arrived_log_ms = v->log_ms;
 }
 
-/* Returns when to check again. */
-static uint64_t repeat_lost(struct ring *r, const struct traffic *route)
+/* Get when to send t again, unless something happens until then. */
+static uint64_t repeat_ms(struct transit_request *t,
+			  const struct transit_view *v,
+			  const struct transit_route *route)
 {
-	bool is_cheap = request_bytes_in_flight(r) < MOVE_BYTES;
-	bool has_failed = false; /* the present route */
-	uint64_t next_ms = UINT64_MAX;
+	if (t->is_relayed != v->is_relayed ||
+	    route->traffic.lost_ago_ms <= v->now_ms - t->sent_ms)
+		return t->sent_ms + TRANSIT_REPEAT_MS;
+	if (t->state == TRANSIT_SENT)
+		follow_delivery(t, v, &route->traffic);
+	if (t->state == TRANSIT_SENT && route->traffic.is_stalled &&
+	    v->has_detour)
+		return t->moving_ms + TRANSIT_REPEAT_MS;
+	if (t->is_early || is_passed_over(t, v))
+		return t->undelivered_ms + TRANSIT_REPEAT_MS;
+	uint64_t since_ms = most(t->undelivered_ms, route->moved_ms);
 
-	for (struct ring_pending *p = r->requests.first; p; p = p->next) {
-		if (!p->sent)
-			continue;
-		uint64_t at_ms = repeat_ms(r, p, route, is_cheap);
-
-		if (r->now_ms < at_ms) {
-			next_ms = least(next_ms, at_ms);
-		} else {
-			request_repeat(r, p);
-			has_failed |= p->is_relayed == ring_is_relayed(r);
-		}
-	}
-	if (has_failed)
-		log_on_silence(r);
-	return next_ms;
+	/* A needless copy of few bytes costs little. */
+	if (route->n_in_flight < TRANSIT_MOVE_BYTES)
+		return since_ms + TRANSIT_REPEAT_MS;
+	return since_ms + QUIET_MS + route->commit_ms +
+	       transit_upload_ms(t, v->timeout_ms);
 }
 
-static void check_connections(struct ring *r)
+uint64_t transit_check(struct transit_request *t, const struct transit_view *v,
+		       const struct transit_route *route)
 {
-	struct transit *t = &r->transit;
-	struct traffic route = ring_traffic(r, ring_next_hop(r));
+	assert(transit_is_under_way(t));
+	uint64_t at_ms = repeat_ms(t, v, route);
 
-	measure_connections(r, &route);
-	if (t->n_moved >= MOVE_BYTES)
-		postpone_deadlines(r);
-	t->check_ms = r->now_ms + CHECK_MS;
-	if (!r->log.status.is_leader)
-		t->check_ms = least(t->check_ms, repeat_lost(r, &route));
-}
-
-void transit_run(struct ring *r)
-{
-	struct transit *t = &r->transit;
-
-	if (r->requests.first == NULL)
-		*t = (struct transit){0};
-	else if (t->check_ms == 0)
-		*t = (struct transit){.check_ms = r->now_ms + CHECK_MS};
-	else if (r->now_ms >= t->check_ms)
-		check_connections(r);
-	else if (t->n_moved >= MOVE_BYTES)
-		postpone_deadlines(r);
-}
-
-uint64_t transit_next_ms(const struct ring *r)
-{
-	if (r->requests.first == NULL)
-		return UINT64_MAX;
-	return r->transit.check_ms != 0 ? r->transit.check_ms
-					: r->now_ms + CHECK_MS;
+	if (v->now_ms < at_ms)
+		return at_ms;
+	t->state = TRANSIT_LOST;
+	t->n_repeats += transit_has_chance(t);
+	return UINT64_MAX;
 }

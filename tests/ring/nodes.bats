@@ -67,6 +67,21 @@ setup() {
 	done
 }
 
+flow() { # SCENARIO: see tests/sim/node_flow.c
+	local seed
+	for ((seed = 1; seed <= ${SEEDS:-30} / 5; seed++)); do
+		run -0 "$SIM" --seed $seed flow "$1"
+	done
+}
+
+@test "all calls end on a node that cannot send large messages, although the log is busy" {
+	flow lose-large
+}
+
+@test "an interrupted call does not keep small calls behind a burst" {
+	flow interrupt
+}
+
 @test "nothing acknowledged is lost on slow links and disks" {
 	run -0 nodes --slow "1-${SEEDS:-30}"
 }

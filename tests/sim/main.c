@@ -7,6 +7,7 @@
  * sim [--seed N] reach ...		see node_reach.c
  * sim [--seed N] detour ...		see node_detour.c
  * sim [--seed N] burst		see node_burst.c
+ * sim [--seed N] flow ...		see node_flow.c
  * sim [--seed N] stall ...		see node_stall.c
  * sim [--seed N] voters ...		see node_voters.c
  * sim [--seed N] bootstrap ...	see bootstrap.c
@@ -21,6 +22,7 @@
 #include "tests/sim/batch/main.h"
 #include "tests/sim/bootstrap.h"
 #include "tests/sim/node_burst.h"
+#include "tests/sim/node_flow.h"
 #include "tests/sim/node_stall.h"
 #include "tests/sim/node_voters.h"
 #include "tests/sim/queue/queue.h"
@@ -39,6 +41,7 @@ static int usage(void)
 	      "       sim [--seed N] reach ...\n"
 	      "       sim [--seed N] detour ...\n"
 	      "       sim [--seed N] burst\n"
+	      "       sim [--seed N] flow ...\n"
 	      "       sim [--seed N] stall ...\n"
 	      "       sim [--seed N] voters ...\n"
 	      "       sim [--seed N] bootstrap ...\n"
@@ -86,6 +89,8 @@ int main(int argc, char **argv)
 		return detour_main(seed, argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "burst") == 0)
 		return burst_main(seed, argc - 1);
+	if (argc > 1 && strcmp(argv[1], "flow") == 0)
+		return flow_main(seed, argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "stall") == 0)
 		return stall_main(seed, argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "voters") == 0)

@@ -387,7 +387,8 @@ void calls_check(void)
 		if (n->serial != c->serial)
 			broken("%s was never answered", c->names[0]);
 		if (c->req.pending != NULL) /* It may wait for its turn. */
-			late = least(c->req.pending->deadline_ms + LATE_MS,
+			late = least(c->req.pending->transit.deadline_ms +
+					     LATE_MS,
 				     late + (world.is_slow ? SLOW_TURN_MS
 							   : TURN_MS));
 		if (n->state == NODE_UP && node_ms(n) > late &&

@@ -263,6 +263,12 @@ static void spoil_links(void)
 	world.loss = ONE_OF(0, 10000, 100000);
 	say("links: delay %u us, jitter %u us, loss %u", world.delay_us,
 	    world.jitter_us, world.loss);
+	if (world.is_slow && one_in(3)) {
+		struct node *n = any();
+
+		say("%s loses large packets", n->name);
+		n->loses_large = true;
+	}
 	net_set();
 	end_in(ACT_LINK, 0, soon());
 }
@@ -460,6 +466,8 @@ static void end_fault(const struct event *e)
 		world.delay_us = 500;
 		world.jitter_us = 200;
 		world.loss = 0;
+		for (uint32_t i = 1; i <= world.plan.n_nodes; i++)
+			world.nodes[i].loses_large = false;
 		net_set();
 		break;
 	case ACT_DISK:

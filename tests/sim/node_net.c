@@ -4,7 +4,8 @@
  * is cut stalls, and breaks after 5 s; one to a missing process breaks at once.
  * Messages in a broken lane are lost, as are those sent during the pause after
  * it, and the receiver is probed next. With a bandwidth, urgent messages leave first,
- * and the bulk lanes of a node share the rest.
+ * and the bulk lanes of a node share the rest. If a node loses large packets, each of its
+ * lanes stalls at the first large message.
  *
  * Also the heralds: each sends what its daemon entrusted to it to all members
  * that the daemon knew at that time, repeatedly, until one answers. */
@@ -16,15 +17,16 @@
 
 #include "gossip/base/util.h"
 
-#define RTO_US	   200000  /* until TCP retransmits */
-#define USER_US	   5000000 /* until it gives up */
-#define IDLE_US	   60000000
-#define SHARED_US  1000000
-#define PAUSE_MS   100
-#define PAUSE_MAX  2000
-#define TELL_MS	   10000 /* fs/herald/child.c */
-#define TELL_FIRST 20
-#define TELL_LAST  500
+#define RTO_US	    200000  /* until TCP retransmits */
+#define USER_US	    5000000 /* until it gives up */
+#define IDLE_US	    60000000
+#define SHARED_US   1000000
+#define LARGE_BYTES 1100
+#define PAUSE_MS    100
+#define PAUSE_MAX   2000
+#define TELL_MS	    10000 /* fs/herald/child.c */
+#define TELL_FIRST  20
+#define TELL_LAST   500
 
 bool net_is_cut(uint32_t from, uint32_t to)
 {
@@ -85,6 +87,13 @@ static struct lane *make_lane(uint32_t from, uint32_t to, bool bulk)
 	l->last = &l->first;
 	HASH_ADD(hh, world.lanes, key, sizeof(l->key), l);
 	return l;
+}
+
+static bool is_blocked(uint32_t from, uint32_t to, const struct lane *l)
+{
+	return net_is_cut(from, to) || net_is_cut(to, from) ||
+	       (world.nodes[from].loses_large && l != NULL &&
+		l->first != NULL && l->first->len > LARGE_BYTES);
 }
 
 static void drop_first(struct lane *l)
@@ -251,13 +260,13 @@ struct traffic net_traffic(void *node, const struct gossip_id *id)
 
 	if (other == 0)
 		return (struct traffic){0};
-	bool is_cut = net_is_cut(self, other) || net_is_cut(other, self);
-
 	for (unsigned bulk = 0; bulk < 2; bulk++) {
 		const struct lane *in = find_lane(other, self, bulk);
+		const struct lane *out = find_lane(self, other, bulk);
 
-		add_traffic(&t, find_lane(self, other, bulk), is_cut);
-		if (!is_cut && in != NULL && in->first != NULL)
+		add_traffic(&t, out, is_blocked(self, other, out));
+		if (in != NULL && in->first != NULL &&
+		    !is_blocked(other, self, in))
 			t.n_arriving += n_arrived(in->first);
 	}
 	return t;
@@ -307,7 +316,7 @@ void net_deliver(uint32_t from, uint32_t to, bool bulk)
 
 	if (l->first == NULL || l->first->due_us > now)
 		return; /* belongs to a lane that broke */
-	if (net_is_cut(from, to) || net_is_cut(to, from)) {
+	if (is_blocked(from, to, l)) {
 		if (l->stalled_us == 0)
 			l->stalled_us = now;
 		if (now - l->stalled_us > USER_US)
@@ -323,8 +332,13 @@ void net_deliver(uint32_t from, uint32_t to, bool bulk)
 		return; /* net_on_continue() delivers it */
 	else
 		while (l->first != NULL && l->first->due_us <= now &&
-		       n->state == NODE_UP)
+		       n->state == NODE_UP) {
+			if (is_blocked(from, to, l)) {
+				post_lane(from, to, bulk, 0);
+				return;
+			}
 			hand_over(n, from, l);
+		}
 }
 
 void net_on_continue(uint32_t node)
