@@ -15,10 +15,18 @@ enum permit_rights {
 
 /* To change the names in a directory needs PERMIT_WRITE. */
 int permit(fuse_req_t req, const struct node *n, unsigned rights);
-/* Only by the mode of a queue, if that is private. The right to search it is
- * always needed, and rights may be 0. The mount's owner has all rights. */
+/* Return whether the mount has a group, and the caller is neither a member, nor
+ * root, nor the mount's owner. Such a user sees only health and counts. */
+bool permit_is_outsider(fuse_req_t req);
+/* To use the keys of a queue, or of the top level: only by the mount's group, and
+ * by the mode of a private queue. The right to search that is always needed, and
+ * rights may be 0. The mount's owner has all rights. */
 int permit_queue(fuse_req_t req, uint32_t queue, unsigned rights);
-/* The same, for the queue that n is or is in. permit() includes this. */
+/* The same for the directory d of queue, or for NULL its root. Some directories
+ * do not need the mount's group: see tree_is_for_group(). */
+int permit_dir(fuse_req_t req, const struct dir *d, uint32_t queue,
+	       unsigned rights);
+/* The same, for the directory that n is or is in. permit() includes this. */
 int permit_within(fuse_req_t req, const struct node *n, unsigned rights);
 /* To take or claim a key there. Who may only submit must not be able to finish
  * the keys of others, or to fill the queue's limit. 0 or EPERM. */

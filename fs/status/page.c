@@ -560,7 +560,8 @@ void facts_page(const struct facts *f, struct text *out)
 	put_key_table(f, out, "Running", &f->worked_on);
 	put_key_table(f, out, "Waiting at the top level", &f->waiting);
 	put_elections(f, out);
-	put_log_lines(out);
+	if (!f->is_redacted)
+		put_log_lines(out);
 	text_puts(out, "<p><small>ringfs ");
 	facts_put_xml(out, f->version, 0);
 	text_puts(out, "</small></html>\n");

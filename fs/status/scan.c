@@ -162,11 +162,11 @@ static void gather_queue(const struct facts *f, const struct ring *r,
 			least(out->notes_s, age_s(q->stripped_us, now_us));
 	out->is_folded = q->is_batch && out->n_workers == 0;
 	out->bars.n = ring_bars(r, q->id, out->bars.at, FACTS_BARS);
-	/* Hide a private queue's errors, which quote the command's stderr. */
-	if (f->is_shared && ring_queue_is_private(q))
+	/* Errors quote the command's stderr. */
+	if (facts_hides(f, ring_queue_is_private(q)))
 		for (size_t i = 0; i < FACTS_BARS; i++)
-			out->bars.at[i].error = "the queue is private";
-	if (!f->is_shared || !ring_queue_is_private(q))
+			out->bars.at[i].error = "the error is private";
+	else
 		out->n_groups = ring_groups(r, q->id, out->groups);
 }
 
@@ -224,7 +224,7 @@ void facts_gather_queues(struct facts *f, const struct ring *r)
 /* ---- Lists of keys ---- */
 
 /* Ranks a key for a list. The lowest ranks are listed, and UINT64_MAX excludes
- * the key. All users read the same lists, so a shared mount omits private queues. */
+ * the key. */
 typedef uint64_t rank_fn(const struct ring *r, const struct ring_key *key);
 
 struct scan {
@@ -232,7 +232,7 @@ struct scan {
 	struct facts_rows *rows;
 	rank_fn *rank_of;
 	size_t n_all; /* keys in all the lists that will be examined */
-	bool is_shared;
+	const struct facts *facts;
 	uint64_t ranks[FACTS_ROWS];
 };
 
@@ -245,8 +245,8 @@ static void insert_by_rank(struct scan *s, const struct ring_key *key)
 	while (at > 0 && rank < s->ranks[at - 1])
 		at--;
 	if (at == FACTS_ROWS || rank == UINT64_MAX ||
-	    (s->is_shared &&
-	     ring_queue_is_private(ring_queue_id(s->ring, key->queue))))
+	    facts_hides(s->facts, ring_queue_is_private(
+					  ring_queue_id(s->ring, key->queue))))
 		return;
 	rows->n += rows->n < FACTS_ROWS;
 	for (size_t i = rows->n - 1; i > at; i--) {
@@ -316,11 +316,7 @@ static uint64_t last_failed_first(const struct ring *r,
 
 static void list_running(struct facts *f, const struct ring *r)
 {
-	struct scan s = {r,
-			 &f->worked_on,
-			 oldest_first,
-			 f->totals.running,
-			 f->is_shared,
+	struct scan s = {r,  &f->worked_on, oldest_first, f->totals.running, f,
 			 {0}};
 
 	f->worked_on.n_all = s.n_all;
@@ -335,12 +331,8 @@ static void list_running(struct facts *f, const struct ring *r)
 
 static void list_waiting(struct facts *f, const struct ring *r)
 {
-	struct scan s = {r,
-			 &f->waiting,
-			 oldest_first,
-			 f->top.counts.waiting,
-			 f->is_shared,
-			 {0}};
+	struct scan s = {r, &f->waiting, oldest_first, f->top.counts.waiting,
+			 f, {0}};
 
 	f->waiting.n_all = s.n_all;
 	sample_view(&s, RING_TOP, RING_VIEW_RECOVER, RING_NONE);
@@ -351,9 +343,8 @@ static void list_waiting(struct facts *f, const struct ring *r)
 
 static void list_parked(struct facts *f, const struct ring *r)
 {
-	struct scan s = {
-		r,  &f->failed, cancelled_last, f->totals.parked, f->is_shared,
-		{0}};
+	struct scan s = {r, &f->failed, cancelled_last, f->totals.parked,
+			 f, {0}};
 
 	f->failed.n_all = s.n_all;
 	sample_view(&s, RING_TOP, RING_VIEW_PARKED, RING_NONE);
@@ -366,12 +357,8 @@ static void list_parked(struct facts *f, const struct ring *r)
  * and of the queues that have had a failure. */
 static void list_retrying(struct facts *f, const struct ring *r)
 {
-	struct scan s = {r,
-			 &f->retrying,
-			 last_failed_first,
-			 f->top.counts.keys,
-			 f->is_shared,
-			 {0}};
+	struct scan s = {r, &f->retrying, last_failed_first, f->top.counts.keys,
+			 f, {0}};
 
 	for (size_t i = 0; i < f->n_queues; i++)
 		if (f->queues[i].queue->n_failed > 0)

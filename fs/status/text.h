@@ -8,6 +8,9 @@
  * that were current when its name was looked up, and many open files cost no
  * more than one.
  *
+ * A file that can name keys has a second, redacted text with its own node id, for
+ * users outside the mount's group.
+ *
  * Files whose changes are announced keep their node id, because watchers of
  * another node would get no more events. Thread: the loop. */
 #ifndef FS_STATUS_TEXT_H
@@ -31,6 +34,11 @@ void status_text_changed(struct tree *t, const char *name);
 /* For struct dir: find the current id of name. 0 or -ENOENT. */
 int status_text_lookup(struct tree *t, const struct node *at, const char *name,
 		       uint64_t *id);
+
+/* For struct dir: answer the lookup req with the redacted text of id, if the caller
+ * may not read the full one. Returns whether it was answered. */
+bool status_text_redacts(fuse_req_t req, const struct node *at,
+			 const char *name, uint64_t id);
 
 extern const struct files status_text_files;
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "fs/vfs/entries.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/journal.h"
 #include "fs/vfs/inspector.h"
@@ -69,6 +70,8 @@ struct tree *tree_create(const struct tree_config *config)
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->init != NULL)
 			t->dirs[i]->init(t);
+	if (config->inherits_mount && t->is_shared)
+		entries_renew_all(t);
 	return t;
 }
 
@@ -92,12 +95,14 @@ void tree_destroy(struct tree *t)
 		handle_free(t, t->handles);
 	tree_lock_finish(t);
 	turns_finish(t);
+	entries_finish(t);
 	tree_known_finish(t);
 	generation_finish(&t->generation);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->finish != NULL)
 			t->dirs[i]->finish(t);
 	caller_finish(t);
+	free(t->groups);
 	free(t->upgrade);
 	free(t->address);
 	free(t->version);
@@ -149,6 +154,11 @@ void tree_on_changes(struct tree *t, const struct ring_change *changes,
 
 void tree_on_queue(struct tree *t, const struct ring_queue_change *change)
 {
+	const struct ring_queue *q = ring_queue_id(t->ring, change->id);
+
+	if (change->news == RING_QUEUE_CHANGED && t->is_shared &&
+	    ring_queue_is_private(q))
+		entries_renew(t, change->id);
 	tree_journal_queue(t, change->name);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_queue != NULL)
@@ -202,6 +212,7 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 	late_size_tick(t);
 	due_ms = least(due_ms, sharing_tick(t, now_ms));
 	due_ms = least(due_ms, turns_tick(t, now_ms));
+	due_ms = least(due_ms, entries_tick(t, now_ms));
 	due_ms = least(due_ms, errand_tick(t, now_ms));
 	due_ms = least(due_ms, trim_tick(&t->trim, n_events(t),
 					 ring_log_dropped(t->ring), now_ms));

@@ -34,7 +34,7 @@ begin_use() {
 options_seen() {
 	jq -c '[.mountpoint, .address, .limits.restart_grace_ms,
 		(.nodes[] | select(.self) | .name, .weight)]' "$M/status/json"
-	stat -c '%g %a' "$M/keys"
+	stat -c '%g %a' "$M/queues"
 }
 
 has_tags() {
@@ -123,6 +123,23 @@ downgrade_is_refused() {
 	printf "$head"'\10\1\13\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
 	run -65 "$NEW" takeover --check 3<message
 	[[ $output == *"has no option --later"* ]]
+}
+
+watch_is_denied() { # DIR
+	[[ $(setpriv --reuid 12345 --regid 12345 --clear-groups \
+		inotifywait -t 1 "$M/$1" 2>&1) == *"Permission denied"* ]]
+}
+
+@test "short: after an upgrade, users outside the group cannot watch what the kernel has cached" {
+	need root setpriv inotifywait
+	chmod a+x "$BATS_RUN_TMPDIR"
+	alone "$OLD" --group 1234
+	insist mkdir "$M/queues/q"
+	local dir dirs=(keys submit model call queues/q/{keys,submit})
+	for dir in "${dirs[@]}"; do ls "$M/$dir"; done
+	run ! watch_is_denied keys
+	upgrade_to n1 "$NEW"
+	for dir in "${dirs[@]}"; do wait_for 10 watch_is_denied "$dir"; done
 }
 
 @test "the path of an attempt stays valid across an upgrade" {

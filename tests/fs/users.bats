@@ -144,7 +144,7 @@ owner_of() { # FILE
 		setfattr -n user.ring.token -v 1 "$M/keys/k"
 }
 
-@test "directories are 0755, with --group 0775 and owned by the group, never sticky" {
+@test "directories are 0755, with --group 0770 and owned by the group, never sticky" {
 	start_node a --allow-other
 	for d in keys owned recover release parked submit; do
 		[ "$(stat -c %a:%u:%g "$M/$d")" = 755:0:0 ]
@@ -155,7 +155,7 @@ owner_of() { # FILE
 	stop_node a
 	start_node a --group "$GROUP"
 	for d in keys owned recover release parked submit; do
-		[ "$(stat -c %a:%u:%g "$M/$d")" = "775:0:$GROUP" ]
+		[ "$(stat -c %a:%u:%g "$M/$d")" = "770:0:$GROUP" ]
 	done
 	[ "$(stat -c %a "$M/status")" = 755 ]
 	[ "$(stat -c %a:%u:%g "$M/ctl")" = "664:0:$GROUP" ]
@@ -431,7 +431,7 @@ park-at $token k3"
 	wait_for 10 eval '[ "$(owner_of "$M/model/moved")" = "0:$GROUP" ]'
 	[ "$(stat -c %a "$M/model/moved")" = 664 ]
 	[ "$(stat -c %Y "$M/model/moved")" != 1 ]
-	refused 1 "Operation not permitted" as "$STRANGER" chmod 666 "$M/model/moved"
+	refused 1 "Permission denied" as "$STRANGER" chmod 666 "$M/model/moved"
 }
 
 @test "a writer is shown as the owner of a value, and gains no rights by it" {
@@ -636,31 +636,35 @@ can_own() {
 	[ ! -e victim ]
 }
 
-# Lock and unlock KEY as a stranger, and return whether it was given back.
+# Lock and unlock KEY as a reader, and return whether it was given back.
 is_recovered_despite_lock() { # KEY
-	as $STRANGER sh -c 'flock -s 0 <"$0"' "$M/keys/$1" || true
+	as_member $COLLEAGUE sh -c 'flock -s 0 <"$0"' "$M/keys/$1" || true
 	is_listed recover "$1"
 }
 
 @test "--recover-after counts the locks of all who may take keys, but not those of a reader" {
 	start_node a --group $GROUP --recover-after 3s
+	local mount=$M M=$M/queues/q
+	mkdir -m 700 "$M"
+	chgrp $MEMBER "$M"
+	chmod 775 "$M"
 	mkfifo -m 666 gate
 	hold() { # UID KEY
-		spawn setpriv --reuid "$1" --regid "$1" --clear-groups \
+		spawn setpriv --reuid "$1" --regid "$1" --groups $GROUP \
 			sh -c 'exec <"$0"; flock -s 0 && echo locked && exec sleep 600' "$M/owned/$2" >"$1.$2"
 		holders+=($!)
 		wait_for 10 test -s "$1.$2"
 	}
 	as_member $MEMBER touch "$M/keys/used"
-	hold $STRANGER used
+	hold $COLLEAGUE used
 	hold $MEMBER used
 	touch "$M/keys/by-root"
 	spawn as_member $MEMBER sh -c 'exec <"$0"; flock 0 && echo locked && read -r _ <>"$1"' \
 		"$M/owned/by-root" "$PWD/gate" >member
 	wait_for 10 test -s member
 	as_member $MEMBER touch "$M/keys/read"
-	hold $STRANGER read
-	ringfs upgrade
+	hold $COLLEAGUE read
+	ringfs upgrade -m "$mount"
 	wait_for 20 is_recovered_despite_lock read
 	[ "$(names owned | xargs)" = 'by-root used' ]
 	echo >gate

@@ -99,21 +99,66 @@ submit_mismatched() { # USER DIR NAME ITEM
 	run -77 as bob ringfs list -Q first
 }
 
-@test "mode 1700 makes a queue private, also through chmod, and no other mode does" {
+@test "mkdir enforces a mode that withholds reading, unless a umask withholds it only from others" {
 	need busybox
 	local mode q=$M/queues
-	as ann busybox mkdir -m 1700 "$q/pay"
-	as ann touch "$q/pay/submit/k"
-	run -77 as bob ringfs list -Q pay
-	as ann chmod 777 "$q/pay"
-	as bob ringfs list -Q pay
-	as ann chmod 1700 "$q/pay"
-	run -77 as bob ringfs list -Q pay
-	for mode in 700 1750 1770 3700; do
-		as ann busybox mkdir -m $mode "$q/$mode"
-		run ! as bob chmod 1700 "$q/$mode"
-		as bob touch "$q/$mode/submit/k"
+	for mode in 700 1700 750 730 770; do
+		as ann sh -c 'umask 022; mkdir -m $0 "$1/$0"' $mode "$q"
+		[ "$(stat -c %a:%g "$q/$mode")" = "${mode: -3}:${UIDS[ann]}" ]
+		as ann touch "$q/$mode/submit/k"
+		run -77 as bob ringfs list -Q $mode
 	done
+	as ann busybox mkdir -m 700 "$q/busybox"
+	run -77 as bob ringfs list -Q busybox
+	for mode in 000 002 007 022 027 077; do
+		as ann sh -c 'umask $0; mkdir "$1/u$0"' $mode "$q"
+		[ $mode = 077 ] || as bob touch "$q/u$mode/submit/k"
+	done
+	run -77 as bob ringfs list -Q u077
+}
+
+@test "chmod and chgrp protect an open queue, also from inotify" {
+	need inotifywait
+	local q=$M/queues
+	as ann mkdir "$q"/{closed,readable,team}
+	as bob ls "$q"/closed/{keys,submit}
+	run ! as bob chmod 700 "$q/closed"
+	as ann chmod go-rwx "$q/closed"
+	run -77 as bob ringfs list -Q closed
+	wait_for 10 eval '[[ $(as bob inotifywait -t 1 "$q/closed/submit" 2>&1) == *denied* ]]'
+	run -1 as bob inotifywait -t 1 "$q/closed/keys"
+
+	as ann chmod 750 "$q/readable"
+	[ "$(stat -c %a:%g "$q/readable")" = "750:$GROUP" ]
+	as bob ringfs list -Q readable
+	run -77 as bob ringfs submit -Q readable k
+
+	as ann chgrp $TEAM "$q/team"
+	as ann chmod o-rwx "$q/team"
+	as cat ringfs submit -Q team k
+	run -77 as bob ringfs list -Q team
+}
+
+@test "a chmod that keeps the group's permissions does not end its workers" {
+	as bob ringfs work -Q open -- true 3>&- &
+	local worker=$!
+	wait_for 20 grep -qx 1 "$M/queues/open/status/workers"
+	chmod o-rwx "$M/queues/open"
+	as ann ringfs submit -Q open k
+	as ann ringfs wait -Q open k
+	chmod 700 "$M/queues/open"
+	as root ringfs submit -Q open last
+	exits_with 77 $worker
+}
+
+@test "subcommands create open queues under any umask, and their commands keep it" {
+	local name
+	umask 077
+	as root ringfs submit -Q submit k
+	as root ringfs queue queue limit=3
+	[ "$(as root ringfs once -Q once k -- sh -c umask)" = 0077 ]
+	as root ringfs map -Q map true ::: k
+	for name in submit queue once map; do as bob ringfs submit -Q $name other; done
 }
 
 @test "a public key does not reveal the name of its private dependency" {
@@ -426,12 +471,12 @@ may() { # USER QUEUE WAY...: these, and no others
 	[ "$has" = "$want" ] || fail "$1 in $2 may: $has; expected: $want"
 }
 
-@test "each kind of user has the expected permissions in an open queue, whose mode is ignored" {
-	as ann mkdir -m 700 "$M/queues/q"
+@test "each kind of user has the expected permissions in an open queue" {
+	as ann mkdir "$M/queues/q"
 	fill q
-	as ann chmod 700 "$M/queues/q"
+	as ann chmod 755 "$M/queues/q"
 	may bob q $READ $ADD $TAKE
-	may stranger q $READ
+	may stranger q history # the name of a cron job is a label of the metrics
 }
 
 @test "each kind of user has the expected permissions in a private queue" {
@@ -557,7 +602,7 @@ may() { # USER QUEUE WAY...: these, and no others
 @test "names in a private queue appear nowhere that other users can read" {
 	need perl getfattr
 	local q=$M/queues/hr
-	as ann mkdir -m 1700 "$q"
+	as ann mkdir -m 700 "$q"
 	as ann ringfs submit -Q hr MARKER-removed MARKER-replaced
 	as ann ringfs cancel -Q hr MARKER-replaced
 	as ann rm "$q/keys/MARKER-removed"
@@ -568,7 +613,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	wait_for 10 grep -q "user ${UIDS[ann]} discarded.*(private).*hr" "$M/status/log"
 	wait_for 10 grep -q '(private).*cannot be restored' "$M/status/log"
 
-	as stranger grep -q '(private)' "$M/status/index.html"
+	as bob grep -q '(private)' "$M/status/index.html"
 	local user
 	for user in bob stranger; do
 		run as "$user" grep -rs MARKER "$M/status" "$M/peers" "$q"

@@ -10,7 +10,8 @@
  * ring has further rules, and other errors for them.) Who, what and where are
  * random. Root runs it; the last user is also the mount's --group.
  *
- * There is one exception. Values and logs ignore changes of mode, owner and times,
+ * There are two exceptions. Users outside the group can use only the root and status/.
+ * Values and logs ignore changes of mode, owner and times,
  * and must accept them from exactly those who may write the file in DIR. */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,6 +23,7 @@
 #include <sys/fsuid.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
@@ -65,6 +67,16 @@ static struct person anybody(void)
 		if (any(4) == 0)
 			p.groups[p.n_groups++] = ids[i];
 	return p;
+}
+
+static bool is_kept_out(const struct person *p, const char *place)
+{
+	bool is_member = p->uid == 0 || p->gid == ids[N_IDS - 1];
+
+	for (size_t i = 0; i < p->n_groups; i++)
+		is_member |= p->groups[i] == ids[N_IDS - 1];
+	return !is_member && place[0] != '\0' &&
+	       strncmp(place, "status", strlen("status")) != 0;
 }
 
 /* The file system sees these ids; everything else stays root's. */
@@ -286,6 +298,20 @@ static bool is_refusal(int error)
 	return error == EACCES || error == EPERM;
 }
 
+/* Return 0 or the errno. Use a new process, because the daemon remembers the groups of a
+ * thread for a moment. */
+static int try_in_child(size_t deed, const char *path, unsigned x)
+{
+	pid_t pid = fork();
+	int status = 0;
+
+	if (pid == 0)
+		_exit(deeds[deed].try(path, x) == 0 ? 0 : errno);
+	if (pid < 0 || waitpid(pid, &status, 0) != pid || !WIFEXITED(status))
+		die("fork");
+	return WEXITSTATUS(status);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct person root;
@@ -326,8 +352,10 @@ int main(int argc, char **argv)
 		become(&p);
 		bool ignores = is_ignored(place, deeds[d].try);
 		int rc = (ignores ? try_write : deeds[d].try)("copy", x);
-		int there = rc == 0 ? 0 : errno;
-		int here = deeds[d].try(path, x) == 0 ? 0 : errno;
+		int there = is_kept_out(&p, place) ? EACCES
+			    : rc == 0		   ? 0
+						   : errno;
+		int here = try_in_child(d, path, x);
 		n_refused += is_refusal(there);
 		bool is_allowed = ignores ? here == 0 : here != EACCES;
 		if (is_refusal(there) ? here != 0 : is_allowed)

@@ -29,7 +29,7 @@ static struct {
 
 void named_create(const struct cli *c)
 {
-	if (mkdir(c->m.keys_dir, 0777) == 0)
+	if (cli_queue_make(&c->m, false) == 0)
 		(void)mark_queue(c->m.keys_dir, "created");
 }
 

@@ -14,7 +14,8 @@
 struct held_dir {
 	uint64_t id;
 	uint64_t n_refs; /* the kernel's lookup count */
-	bool is_private, is_looked_up;
+	bool is_private, is_for_group, is_looked_up;
+	gid_t group;	      /* valid if is_for_group */
 	uid_t owner;	      /* valid if is_private */
 	uint64_t listable_ms; /* may be listed until this boot_ms() */
 	UT_hash_handle hh, name_hh;
@@ -50,6 +51,9 @@ static void load_owner_or_refs(void *all, const struct journal_record *r)
 	if (d != NULL && r->kind == JOURNAL_PRIVATE) {
 		d->is_private = true;
 		d->owner = (uid_t)(r->value - 1);
+	} else if (d != NULL && r->kind == JOURNAL_GROUP) {
+		d->is_for_group = true;
+		d->group = (gid_t)(r->value - 1);
 	} else if (d != NULL) {
 		d->n_refs = r->value;
 	}
@@ -60,6 +64,7 @@ void held_dirs_init(struct held_dirs *all, struct bytes_in records)
 	*all = (struct held_dirs){0};
 	journal_replay(records, JOURNAL_NAME, load_name, all);
 	journal_replay(records, JOURNAL_PRIVATE, load_owner_or_refs, all);
+	journal_replay(records, JOURNAL_GROUP, load_owner_or_refs, all);
 	journal_replay(records, JOURNAL_DIRECTORY, load_owner_or_refs, all);
 }
 
@@ -71,16 +76,23 @@ void held_dirs_finish(struct held_dirs *all, struct journal *j)
 				    d->n_refs);
 	HASH_CLEAR(name_hh, all->by_name);
 	HASH_FREE_ALL(all->by_id);
+	free(all->groups);
 }
 
-static bool may_search(const struct held_dir *d, uid_t uid)
+static bool may_look_up(struct held_dirs *all, const struct held_dir *d,
+			struct groups_caller who)
 {
-	return d == NULL || !d->is_private || uid == d->owner || uid == 0 ||
-	       uid == geteuid();
+	const struct held_dir *parent = find_dir(all, d->parent);
+
+	if (who.uid == 0 || who.uid == geteuid())
+		return true;
+	if (parent != NULL && parent->is_private && who.uid != parent->owner)
+		return false;
+	return !d->is_for_group || groups_include(&all->groups, who, d->group);
 }
 
 uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
-			   const char *name, uid_t uid)
+			   const char *name, struct groups_caller who)
 {
 	struct held_dir *d = NULL;
 	struct buf key = {0};
@@ -89,7 +101,7 @@ uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
 	buf_put(&key, name, strlen(name));
 	HASH_FIND(name_hh, all->by_name, key.base, key.len, d);
 	free(key.base);
-	if (d == NULL || !may_search(find_dir(all, parent), uid))
+	if (d == NULL || !may_look_up(all, d, who))
 		return 0;
 	d->n_refs++;
 	d->is_looked_up = true;

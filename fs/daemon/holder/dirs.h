@@ -6,10 +6,12 @@
 #include <limits.h>
 #include <sys/types.h>
 
+#include "fs/posix/groups.h"
 #include "fs/vfs/journal.h"
 
 struct held_dirs {
 	struct held_dir *by_id, *by_name;
+	struct groups *groups;
 };
 
 void held_dirs_init(struct held_dirs *all, struct bytes_in records);
@@ -17,9 +19,9 @@ void held_dirs_init(struct held_dirs *all, struct bytes_in records);
 void held_dirs_finish(struct held_dirs *all, struct journal *j);
 
 /* Count a lookup of name in parent, and return its node id. 0: there is no such
- * directory, or parent is private and uid owns neither it nor the mount. */
+ * directory, or who may not look it up, and so must not watch it. */
 uint64_t held_dirs_look_up(struct held_dirs *all, uint64_t parent,
-			   const char *name, uid_t uid);
+			   const char *name, struct groups_caller who);
 
 /* Allow listing the directory id until the time until_ms (see boot_ms()), and
  * check whether that is still allowed. */
