@@ -75,7 +75,7 @@ static void create_in(fuse_req_t req, const struct node *n, const char *name,
 		fi != NULL ? handle_make(req, files, 0, fi->flags) : NULL;
 
 	if (fi != NULL && h == NULL) {
-		fuse_reply_err(req, ENOSPC);
+		fuse_reply_err(req, EMFILE);
 		return;
 	}
 	struct call *c =
@@ -414,7 +414,7 @@ static void open_file(fuse_req_t req, const struct node *n,
 	struct handle *h = handle_make(req, n->files, n->id, fi->flags);
 
 	if (h == NULL) {
-		fuse_reply_err(req, ENOSPC);
+		fuse_reply_err(req, EMFILE);
 		return;
 	}
 	struct call *c = call_on(req, CALL_OPEN, n, fi);
@@ -443,7 +443,7 @@ static void open_stale(fuse_req_t req, const struct node *n,
 	call_reply(c, -ESTALE);
 }
 
-/* Valid replies: open; err EPERM, EROFS, ENOENT, ENOSPC and the files'. After
+/* Valid replies: open; err EPERM, EROFS, ENOENT, EMFILE and the files'. After
  * ESTALE the kernel would look up the name and repeat the request, so no key may
  * reply that. */
 static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

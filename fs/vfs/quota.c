@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fs/log/log.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -45,16 +46,35 @@ void quota_keep(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
 	t->n_quota_bytes += n_bytes;
 }
 
+/* Log which limit is reached, because the caller gets only an errno. */
+static int refuse(uid_t uid, bool is_own, int own_limit, int all_limit,
+		  const char *what)
+{
+	if (is_own)
+		log_warning("user %u has reached the limit of %d %s",
+			    (unsigned)uid, own_limit, what);
+	else
+		log_warning("the users other than root and the mount owner "
+			    "have together reached the limit of %d %s",
+			    all_limit, what);
+	return -ENOSPC;
+}
+
 int quota_take(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
 {
 	if (tree_is_owner(t, uid))
 		return 0;
 	const struct quota *q = find(t, uid);
+	bool has_files = fits(q == NULL ? 0 : q->n_files, n_files, QUOTA_FILES);
+	bool has_bytes = fits(q == NULL ? 0 : q->n_bytes, n_bytes, QUOTA_BYTES);
 
-	if (!quota_has_files_left(t, uid, n_files) ||
-	    !fits(q == NULL ? 0 : q->n_bytes, n_bytes, QUOTA_BYTES) ||
-	    !fits(t->n_quota_bytes, n_bytes, QUOTA_ALL_BYTES))
-		return -ENOSPC;
+	if (!quota_has_files_left(t, uid, n_files))
+		return refuse(uid, !has_files, QUOTA_FILES, QUOTA_ALL_FILES,
+			      "open files");
+	if (!has_bytes || !fits(t->n_quota_bytes, n_bytes, QUOTA_ALL_BYTES))
+		return refuse(uid, !has_bytes, QUOTA_BYTES >> 20,
+			      QUOTA_ALL_BYTES >> 20,
+			      "MiB of buffered contents and requests");
 	quota_keep(t, uid, n_files, n_bytes);
 	return 0;
 }

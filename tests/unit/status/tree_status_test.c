@@ -137,9 +137,9 @@ static void test_many_files(void)
 		files[i] = r->file;
 		fake_end(r->ring, "k0");
 	}
-	check_int(rig_open(r, rig_ino(r, STATUS, "json"), O_RDONLY), ENOSPC);
-	check_int(rig_opendir(r, r->dirs[KEYS]), ENOSPC);
-	check_int(rig_create(r, r->dirs[KEYS], "new", O_WRONLY), ENOSPC);
+	check_int(rig_open(r, rig_ino(r, STATUS, "json"), O_RDONLY), EMFILE);
+	check_int(rig_opendir(r, r->dirs[KEYS]), EMFILE);
+	check_int(rig_create(r, r->dirs[KEYS], "new", O_WRONLY), EMFILE);
 	check_int(r->ring->n_keys, 0);
 	r->uid = 3000;
 	check_int(rig_cat(r, rig_ino(r, STATUS, "json")), 0);
@@ -165,7 +165,7 @@ static void test_many_uids(void)
 		files[i] = r->file;
 	}
 	r->uid++;
-	check_int(rig_open(r, ino, O_RDONLY), ENOSPC);
+	check_int(rig_open(r, ino, O_RDONLY), EMFILE);
 	r->uid = RIG_OWNER;
 	check_int(rig_cat(r, ino), 0);
 	for (unsigned i = 0; i < QUOTA_ALL_FILES; i++)
