@@ -460,17 +460,21 @@ int cli_check_keep(const char *verb, const struct cli_mount *m)
 {
 	if (cli_keep_s(m) != 0)
 		return EX_OK;
-	if (m->queue == NULL)
+	if (m->queue == NULL) {
 		cli_say(verb,
 			"this cluster does not keep finished keys%s; "
 			"try: ringfs queue / keep=1d",
 			read_default_keep_s(m) == 0
 				? ": it was started with --keep 0"
 				: "");
-	else
-		cli_say(verb,
-			"the queue does not keep finished keys; try: ringfs "
-			"queue '%s' keep=1d",
-			m->queue);
+		return EX_CONFIG;
+	}
+	char *queue = quote_argument_string(m->queue);
+
+	cli_say(verb,
+		"the queue does not keep finished keys; try: ringfs queue "
+		"%s%s keep=1d",
+		m->queue[0] == '-' ? "-- " : "", queue);
+	free(queue);
 	return EX_CONFIG;
 }

@@ -219,10 +219,12 @@ static void say_or_queue(const struct text *x)
 }
 
 /* Call this with the lock. */
-static void say_line(int level, const char *line)
+static void say_line(int level, const char *message)
 {
 	struct text kept = {0}, journal = {0};
+	char *line = xstrdup(message);
 
+	quote_hide_secrets(line, false);
 	if (the_log.json)
 		add_json(&kept, level, line);
 	else
@@ -239,6 +241,7 @@ static void say_line(int level, const char *line)
 	}
 	text_finish(&kept);
 	text_finish(&journal);
+	free(line);
 }
 
 /* Log the number of repetitions of lines whose time is over. Call this with the

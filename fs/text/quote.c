@@ -71,6 +71,69 @@ void quote_escaped_for_shell(struct text *out, const char *word)
 	text_puts(out, "'");
 }
 
+void quote_argument(struct text *out, const char *word)
+{
+	char *shown = quote_string(word);
+
+	if (strcmp(shown, word) != 0)
+		quote_escaped_for_shell(out, word);
+	else
+		quote_for_shell(out, word);
+	free(shown);
+}
+
+char *quote_argument_string(const char *word)
+{
+	struct text out = {0};
+
+	quote_argument(&out, word);
+	text_add(&out, "", 1);
+	return out.base;
+}
+
+/* A line of a key file is "ringfs-key-1 BASE64= CHECK" (gossip/seal/seal.h). */
+#define SECRET_PREFIX "ringfs-key-"
+#define SECRET_LEN    43 /* without the '=' */
+#define BASE64                                                                 \
+	"abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ+/"
+
+/* Skip blanks and quotes, also those that quote_add() has escaped. */
+static char *skip_separators(char *at)
+{
+	for (;;) {
+		at += strspn(at, " \t\r\n'\"");
+		if (strncmp(at, "\\x0", strlen("\\x0")) != 0 || at[3] == '\0')
+			return at;
+		at += strlen("\\x09");
+	}
+}
+
+void quote_hide_secrets(char *message, bool also_bare)
+{
+	for (char *at = message; (at = strstr(at, SECRET_PREFIX)) != NULL;) {
+		at += strlen(SECRET_PREFIX);
+		char *blank = at + strspn(at, "0123456789");
+		char *key = skip_separators(blank);
+
+		if (blank > at && key > blank)
+			memset(key, '*', strspn(key, BASE64));
+	}
+	for (char *at = message; also_bare && *at != '\0';) {
+		size_t n = strspn(at, BASE64);
+
+		if (n >= SECRET_LEN && at[n] == '=')
+			memset(at + n - SECRET_LEN, '*', SECRET_LEN);
+		at += n > 0 ? n : 1;
+	}
+}
+
+/* These subcommands take key files, and no names of keys. */
+static bool takes_secrets(const char *verb)
+{
+	return strcmp(verb, "mount") == 0 || strcmp(verb, "repair") == 0 ||
+	       strcmp(verb, "keys") == 0;
+}
+
 /* JOURNAL_STREAM has the device and inode of the journal's stream
  * (systemd.exec(5)). Compare them, because stderr may have been redirected. */
 bool quote_is_journal(void)
@@ -90,6 +153,7 @@ void quote_vsay(const char *verb, const char *format, va_list args)
 	char *message = NULL;
 
 	mem_check(vasprintf(&message, format, args) < 0 ? NULL : message);
+	quote_hide_secrets(message, takes_secrets(verb));
 	char *quoted = quote_string(message);
 	fprintf(stderr, "%sringfs: %s: %s\n", quote_is_journal() ? "<3>" : "",
 		verb, quoted);

@@ -23,7 +23,19 @@ void quote_for_shell(struct text *out, const char *word);
 /* The same as $'...', in printable ASCII without a bar. dash does not know this form. */
 void quote_escaped_for_shell(struct text *out, const char *word);
 
-/* Print "ringfs: VERB: " and the quoted message as one line on stderr. */
+/* Append word as an argument of a command that a message suggests. Unlike the result
+ * of quote_for_shell(), it is still the same word after quote_add(). */
+void quote_argument(struct text *out, const char *word);
+/* The same, as a new string. free() releases it. */
+char *quote_argument_string(const char *word);
+
+/* Overwrite the secret keys in message with asterisks: what follows the first word of
+ * a key file's line. If the message is not about names that users choose, pass
+ * also_bare, to cover anything else that has the form of a secret key. */
+void quote_hide_secrets(char *message, bool also_bare);
+
+/* Print "ringfs: VERB: " and the quoted message as one line on stderr, without
+ * secret keys. */
 void quote_vsay(const char *verb, const char *format, va_list args)
 	__attribute__((format(printf, 2, 0)));
 void quote_say(const char *verb, const char *format, ...)

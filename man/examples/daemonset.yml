@@ -1,6 +1,6 @@
 # A node of the ring on each of at least three machines, at /srv/ring for the machine
 # and its pods. See ringfs-containers(7), and worker.yml for a pod that uses it.
-#   kubectl create secret generic ringfs --from-literal=key="$(ringfs keygen)" &&
+#   ringfs keygen | kubectl create secret generic ringfs --from-file=key=/dev/stdin &&
 #     kubectl apply -f daemonset.yml
 # After correcting a wrong Secret, delete the pods that are not ready.
 apiVersion: v1

@@ -255,7 +255,7 @@ completes() { # ANSWERS WORD...
 
 @test "completion knows the keys of the selected ring" {
 	touch "$M/keys/order-1" "$M/keys/order 2" "$M/keys/other" "$M/keys/-dash"
-	wait_for 10 completes $'order 2\norder-1' show order
+	wait_for 10 completes $'order-1\norder\\ 2' show order
 	wait_for 10 completes other finish oth
 	wait_for 10 completes -dash finish -- -d
 	run -0 completions claim o

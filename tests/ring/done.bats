@@ -57,8 +57,8 @@ refuses() { # DIR KEY, on n2
 	touch "$M/keys/k"
 	mv "$M/owned/k" "$M/done/"
 	run -0 ringfs finish --force -m "$M" k none
-	output_is <<-'EOT'
-		ringfs: finish: 'k': it is done already; 'rm done/k' frees the name
+	output_is <<-EOT
+		ringfs: finish: 'k': it is done already; to free the name: rm $M/done/k
 		ringfs: finish: 'none': there is no such key; that counts as finished
 	EOT
 	rm "$M/done/k"

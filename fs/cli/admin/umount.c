@@ -23,6 +23,7 @@
 
 #include "fs/daemon/mount/mountpoint.h"
 #include "fs/daemon/mount/mounts.h"
+#include "fs/text/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -174,11 +175,14 @@ static int explain(const char *dir, const struct cli_daemon *d,
 		 * daemon unmount by itself. */
 		if (say_all_who(dir, d->pid) == 0 && cli_daemon_stop(d) == 0)
 			return 0;
+		char *quoted = quote_argument_string(dir);
+
 		cli_say("umount",
 			"'%s': target is busy; close the files and shells "
 			"inside and unmount any mounts below it, or: "
 			"fusermount3 -uz %s",
-			dir, dir);
+			dir, quoted);
+		free(quoted);
 		return 1;
 	}
 	cli_say("umount", "'%s': %s", dir, said);

@@ -63,9 +63,15 @@ static void put_dependencies(const struct cli_mount *m, const char *path,
 
 	cli_read_xattr(m->keys_fd, path, "after", &after);
 	text_puts(out, after.len > 0 ? "the success of " : "other keys");
-	for (char *rest = after.base; after.len > 0 && rest != NULL; n++) {
-		const char *one = strsep(&rest, "\n");
+	/* If a name has a newline, each name ends with a NUL. */
+	bool has_nuls = after.len > 0 && after.base[after.len - 1] == '\0';
 
+	for (size_t at = 0; at < after.len; n++) {
+		char *one = after.base + at;
+		size_t len = has_nuls ? strlen(one) : strcspn(one, "\n");
+
+		one[len] = '\0';
+		at += len + 1;
 		if (n >= NAMED_MAX)
 			continue;
 		text_puts(out, n > 0 ? ", " : "");
