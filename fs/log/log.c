@@ -71,7 +71,7 @@ void log_set(enum log_level level, bool json)
 int log_level_of(const char *word)
 {
 	for (int i = LOG_LEVEL_ERROR; i <= LOG_LEVEL_DEBUG; i++)
-		if (strcmp(word, level_names[i]) == 0)
+		if (strcasecmp(word, level_names[i]) == 0)
 			return i;
 	return -1;
 }

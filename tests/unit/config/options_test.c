@@ -561,7 +561,7 @@ static void saved_config(void)
 	ok("quotes, comments and line ends are not part of a value");
 
 	accept_config(
-		"NAME = N1\nOp_Timeout = 50\nLog-Level = notice\n"
+		"NAME = N1\nOp_Timeout = 50\nLog-Level = NOTICE\n"
 		"log-format = JSON\nclaims = Any\nhandover-timeout = Never\n");
 	check_str(o.name, "N1");
 	check(o.op_timeout_ms == 50 && o.log_json, "other values");
