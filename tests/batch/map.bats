@@ -222,7 +222,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ringfs cancel -Q q a
 	ends m 1
 	[ "$(<m.out)" = 'out a' ]
-	ringfs retry -Q q
+	ringfs retry -Q q a
 	start o output -f -Q q a
 	ringfs once k -- true
 	run -65 ringfs output k

@@ -238,7 +238,7 @@ follower_turn() {
 	seq "$N_CHANGED" >"$D/in"
 	sync_during submit submit -Q q - <"$D/in"
 	sync_during "cancel --all" cancel -Q q --all
-	sync_during "retry" retry -Q q
+	sync_during "retry" retry -Q q - <"$D/in"
 	sync_during "queue --remove" queue --remove --force q
 	stop_ring
 }

@@ -100,7 +100,7 @@ stall_verbs() { # WHERE DIR [OPTION...]
 	stall "submit, $1" to_all submit "${@:3}" --note "$(printf %0100d 0)"
 	stall "cancel --all, $1" verb cancel "${@:3}" --all
 	stall "listings and status, $1" look_at_all "$2"
-	stall "retry, $1" verb retry "${@:3}"
+	stall "retry, $1" to_all retry "${@:3}"
 }
 
 stalls_queue() {

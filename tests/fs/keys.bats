@@ -101,10 +101,10 @@ index() { # of the log: each commit raises it
 	wait_for 10 test -e "$M/recover/b"
 	ringfs retry - </dev/null # an empty list does not mean all of them
 	[ "$(ls "$M/parked" | wc -l)" = 3 ]
-	ringfs retry
+	ringfs retry --all
 	[ -z "$(ls "$M/parked")" ]
 	wait_for 10 test -e "$M/recover/d e"
-	ringfs retry # there are none, so nothing happens
+	ringfs retry --all # there are none, so nothing happens
 	run -1 ringfs retry b
 }
 
@@ -112,6 +112,6 @@ index() { # of the log: each commit raises it
 	kill -STOP "$(pid_of a)" # or it starts another herald
 	kill -KILL "$(herald_of a)"
 	kill_node a
-	run -69 ringfs retry
+	run -69 ringfs retry --all
 	detach "$M"
 }

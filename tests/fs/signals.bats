@@ -81,7 +81,7 @@ waits_despite_usr1() { # PID
 	run -0 with_stops "$RINGFS_BIN" list --queue new
 	((${#lines[@]} == 5000))
 	with_stops "$RINGFS_BIN" cancel --queue new 1
-	with_stops "$RINGFS_BIN" retry --queue new
+	with_stops "$RINGFS_BIN" retry --queue new 1
 	[ ! -e queues/new/parked/1 ]
 	with_stops "$RINGFS_BIN" queue new paused=1
 	with_stops "$RINGFS_BIN" lead election -- true

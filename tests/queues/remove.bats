@@ -102,7 +102,7 @@ load ../lib/batch
 	kill -STOP "$(herald_of a)"
 	ringfs cancel -Q q --all
 	counts q parked 2000
-	ringfs retry -Q q
+	ringfs list -Q q --state parked | ringfs retry -Q q -
 	counts q waiting 2000
 	ringfs queue q --remove --force
 	local waiting

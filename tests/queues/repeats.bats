@@ -167,7 +167,7 @@ under_signals() { # PATH CODE
 		run -137 bash -c 'exec 7>submit/open; echo half >&7
 			"$0" cancel k open 7>&- && kill -9 $$' "$RINGFS_BIN"
 		ringfs submit --ignore-existing --note whole k open
-		run -1 ringfs retry
+		run -1 ringfs retry --all
 		[ "$(echo parked/*)" = 'parked/k parked/open' ]
 	done
 }

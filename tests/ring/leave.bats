@@ -240,7 +240,7 @@ held_somewhere() { # KEY: as n1 knows it
 	ringfs submit -m "$(mnt n1)" k2
 	ringfs finish --force -m "$(mnt n3)" k2
 	mv "$(mnt n1)/owned/parked" "$(mnt n1)/parked/"
-	ringfs retry -m "$(mnt n3)"
+	ringfs retry -m "$(mnt n3)" --all
 	ringfs once -m "$(mnt n1)" job -- true
 	ringfs once --no-wait -m "$(mnt n3)" job -- false
 	wire delay 0 0

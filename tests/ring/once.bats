@@ -84,7 +84,7 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 		ringfs: once: 'k': the command ended with status 3; given back
 		ringfs: once: 'k': the command ended with status 3; parked
 	EOT
-	ringfs retry
+	ringfs retry --all
 	# shellcheck disable=SC2016 # it fails once more, and then not
 	ringfs once k -- sh -c "$NOTE"'; [ $(wc -l <"$RAN") = 4 ]' 2>/dev/null
 	[ -e "$M/done/k" ]

@@ -177,7 +177,7 @@ batch_of_one() { # ID VERB KEY
 	can_claim n1 meanwhile
 	run -75 "$RINGFS_BIN" status -m "$(mnt n3)"
 	[[ ${lines[0]} == isolated* ]]
-	for verb in 'claim k' 'submit k' 'finish n3-1' retry 'retry k' 'call any k' \
+	for verb in 'claim k' 'submit k' 'finish n3-1' 'retry --all' 'retry k' 'call any k' \
 		'lead any -- true' 'once --no-wait any -- true' 'work --once true'; do
 		# shellcheck disable=SC2086
 		RINGFS=$(mnt n3) run -75 "$RINGFS_BIN" $verb </dev/null

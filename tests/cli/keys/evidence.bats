@@ -90,17 +90,60 @@ go_on() { # NAME...
 	done
 }
 
+park_all() { # QUEUE: submit the keys on stdin, and park them as a user would
+	ringfs submit -Q "$1" --again -
+	{
+		echo records >&8
+		ringfs list -Q "$1" --state waiting | awk '{ print "park key=" length ":" $0 }' >&8
+		cat <&8 >/dev/null
+	} 8<>"$M/queues/$1/ctl"
+	counts "$1" waiting 0
+}
+
+@test "retry needs a selection, and --all skips cancelled jobs" {
+	batch_node
+	ringfs submit -Q q failed cancelled
+	ringfs cancel -Q q cancelled
+	run -1 ringfs work -Q q --once --attempts 1 -- false
+	run -64 ringfs retry -Q q
+	run -64 ringfs retry -Q q --all failed
+	: | ringfs retry -Q q -
+	counts q parked 2
+	run -0 ringfs retry -Q q --all
+	[[ $output == *"1 cancelled key stays parked in 'q'"* ]]
+	run -0 ringfs retry --all-queues
+	[ "$(ls "$M/queues/q/parked")" = cancelled ]
+	ringfs list -Q q --state parked --error cancelled | ringfs retry -Q q -
+	counts q parked 0
+}
+
+@test "a job whose dependency was discarded is retried only by name" {
+	batch_node
+	ringfs submit -Q q copy
+	ringfs submit -Q q --after copy delete{1..12}
+	rm "$M/queues/q/keys/copy"
+	wait_for 10 counts q parked 12
+	run -1 ringfs retry -Q q --all
+	[[ $output == *'a dependency has not succeeded'*'2 more keys'* ]]
+	run -1 ringfs retry --all-queues
+	counts q parked 12
+	ringfs submit -Q q copy
+	setfattr -n user.ring.after -v copy "$M/queues/q/parked/delete2"
+	ringfs retry -Q q delete1 delete2
+	[ "$(ringfs list -Q q --state blocked)" = delete2 ]
+	counts q waiting 2
+}
+
 # The listing of a stopped verb gets old: meanwhile another has retried the keys,
 # and they are done.
-@test "retry without arguments skips keys that were finished after it listed them" {
+@test "retry --all skips keys that were finished after it listed them" {
 	batch_node
 	seq 5000 >keys
-	ringfs submit -Q q - <keys
-	ringfs cancel -Q q --all
+	park_all q <keys
 	ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/../shim/listed.so \
-		start late retry -Q q
+		start late retry -Q q --all
 	wait_for 10 grep -q '^State:.T' "/proc/${PID[late]}/status"
-	ringfs retry -Q q
+	ringfs retry -Q q --all
 	counts q waiting 5000
 	ringfs finish -Q q --keep - <keys
 	ringfs retry -Q q 1
@@ -111,14 +154,13 @@ go_on() { # NAME...
 	counts q "done" 4999
 }
 
-@test "retry without arguments reports a lost quorum once, and counts the refused keys" {
+@test "retry --all reports a lost quorum once, and counts the refused keys" {
 	batch_node
 	join_node b a
 	wait_for 20 grep -qx 'voters 2' "$M/status/quorum"
-	seq 50 | ringfs submit -Q q -
-	ringfs cancel -Q q --all
+	seq 50 | park_all q
 	ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/../shim/listed.so \
-		start late retry -Q q
+		start late retry -Q q --all
 	wait_for 10 grep -q '^State:.T' "/proc/${PID[late]}/status"
 	kill -STOP "$(pid_of b)"
 	wait_for 20 grep -qx isolated "$M/status/state"
@@ -212,10 +254,9 @@ go_on() { # NAME...
 	done
 }
 
-@test "retry without arguments leaves a key with an incomplete note parked" {
+@test "retry --all leaves a key with an incomplete note parked" {
 	batch_node
-	ringfs submit -Q q whole
-	ringfs cancel -Q q whole
+	echo whole | park_all q
 	mkfifo written
 	spawn bash -c 'exec >"$1"; echo half; echo >written; read -r _ <>never' _ "$M/queues/q/submit/half"
 	local producer=$!
@@ -226,11 +267,10 @@ go_on() { # NAME...
 	batch_node
 	wait_for 10 counts q parked 2
 	for _ in few many; do
-		run -1 ringfs retry -Q q
+		run -1 ringfs retry -Q q --all
 		[[ $output == *"'half': its note may be incomplete"* ]]
 		[ "$(ls "$M/queues/q/parked")" = half ]
-		seq 200 | ringfs submit -Q q --again -
-		ringfs cancel -Q q --all
+		seq 200 | park_all q
 	done
 	seq 200 | ringfs retry -Q q - whole
 	ringfs retry -Q q half
@@ -306,7 +346,7 @@ go_on() { # NAME...
 	done
 	run -64 ringfs map --attempts 1 --retries 2 echo ::: a
 	run -0 ringfs map -k -k -j 1 -P 1 --attempts 2 --retries 2 echo ::: a
-	ringfs list --state parked --state done
+	ringfs list --state parked --state "done"
 }
 
 @test "a second note or time, and a date after @, are refused" {

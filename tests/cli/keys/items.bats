@@ -29,7 +29,7 @@ load ../../lib/batch
 	ringfs retry - <<<"$item"
 	ringfs cancel "$item"
 	[ -e "$M/parked/$name" ]
-	ringfs retry
+	ringfs retry "$item"
 	run -0 ringfs work --once -- echo
 	output_is <<<"$item"
 	run -3 ringfs once "$item" -- sh -c 'echo "$RINGFS_ITEM"; exit 3'
@@ -100,9 +100,9 @@ load ../../lib/batch
 	run -1 ringfs work -Q q --once --attempts 1 -- sh -c 'echo no >&2; echo paper >&2; exit 3'
 	run -0 ringfs show -Q q k
 	[[ $output == *$'\nstderr no\nstderr paper' ]]
-	ringfs retry -Q q
+	ringfs retry -Q q --all
 	run -1 ringfs work -Q q --once --attempts 1 -- sh -c 'kill -9 $$'
-	ringfs retry -Q q
+	ringfs retry -Q q --all
 	ringfs work -Q q --once -- true
 	run -0 ringfs show -Q q --json k
 	run -0 jq -c '.history[] | [.event, .attempt, .node, .status // .signal]' <<<"$output"

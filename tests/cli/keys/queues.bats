@@ -417,7 +417,7 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 	[ "$(grep -c "'first/one'" <<<"$output")" = 3 ]
 	run -1 ringfs wait -Q q
 	ringfs cancel -Q q --all
-	ringfs retry -Q q
+	ringfs list -Q q --state parked | ringfs retry -Q q -
 	counts blocked 9000
 }
 
@@ -468,7 +468,7 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 	ringfs submit -Q q k
 	run -1 ringfs work -Q q --once -- sh -c 'sleep 60'
 	[ "$(fact k error)" = "the command ran out of time" ]
-	ringfs retry -Q q
+	ringfs retry -Q q --all
 	ringfs work -Q q --once --timeout 1m -- sh -c 'sleep 0.3'
 }
 

@@ -70,9 +70,9 @@ submit_book() { # CHAPTERS
 @test "retry and list name the queues with failed jobs, and --all-queues retries them" {
 	for queue in mail ocr; do
 		ringfs submit -Q "$queue" job
-		ringfs cancel -Q "$queue" job
+		run -1 ringfs work -Q "$queue" --once --attempts 1 -- false
 	done
-	for command in retry "list --state parked"; do
+	for command in "retry --all" "list --state parked"; do
 		ringfs $command >out 2>err
 		[ ! -s out ]
 		grep -F ": 'mail' (1), 'ocr' (1);" err
@@ -85,7 +85,7 @@ submit_book() { # CHAPTERS
 	[[ $output == *"'mail' (1)"* ]]
 	ringfs retry --all-queues
 	[ "$(ringfs list --all-queues --state waiting)" = $'mail\tjob\nocr\tjob' ]
-	[ -z "$(ringfs retry 2>&1)" ]
+	[ -z "$(ringfs retry --all 2>&1)" ]
 }
 
 @test "submit --ignore-existing leaves duplicates unchanged, and reports other errors" {

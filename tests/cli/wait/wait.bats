@@ -153,7 +153,7 @@ is_asleep() { # NAME
 	output_is <<<"ringfs: wait: 'a/runs': it was cancelled"
 	kill -TERM "${PID[worker]}"
 	ends worker 0
-	ringfs retry -Q q
+	ringfs retry -Q q a/runs waits
 	ringfs work -Q q --once -- true
 	ringfs wait -Q q
 }
