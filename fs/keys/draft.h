@@ -10,8 +10,8 @@
  * the old note after the create. */
 bool draft_replaces_note(const struct call *c);
 
-/* Callbacks for the struct dir of submit/. If the name is free, draft_create() replies
- * without a commit. */
+/* Callbacks for the struct dir of submit/. Unless it expects a refusal, draft_create()
+ * replies without a commit. */
 void draft_create(struct call *c);
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid);

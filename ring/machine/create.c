@@ -4,6 +4,7 @@
 #include "ring/machine/act.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "ring/machine/placement.h"
 
@@ -194,4 +195,33 @@ int create_op(struct act *a)
 	act_set_fingerprint(a);
 	schedule_end(k, a->key, &was, op->note_len > 0 || was.existed);
 	return 0;
+}
+
+int machine_check_submission(struct machine *k, const struct ring_op *op)
+{
+	const struct entry_op entry = {.type = RING_SUBMIT,
+				       .name = op->name,
+				       .name_len = strlen(op->name),
+				       .uid = op->uid,
+				       .as_owner = op->as_owner,
+				       .args = op->args};
+	const struct queue *q = queue_live(k, op->args.queue);
+	int rc = name_check(entry.name, entry.name_len);
+
+	if (rc != 0 || q == NULL)
+		return rc != 0 ? rc : -ENOENT;
+	const struct act a = {.k = k,
+			      .op = &entry,
+			      .key = machine_find_in(k, q->pub.id, entry.name,
+						     entry.name_len)};
+
+	if (a.key != NULL && !done_is_over(k, a.key)) {
+		if (!is_again(&a, q) && !replaces(&a))
+			return -EEXIST;
+		if (is_again(&a, q) && !may_submit_again(&a))
+			return -EPERM;
+	}
+	if (q->pub.policy[RING_POLICY_CLOSED] != 0)
+		return -EROFS;
+	return memory_fits_new_key(k, &entry) ? 0 : -ENOSPC;
 }

@@ -48,6 +48,14 @@ int request_refusal(const struct ring *r, const struct ring_request *req)
 	return ring_has_room(r, req) ? 0 : -ENOSPC;
 }
 
+int ring_check_submission(const struct ring *r, struct ring_op *op)
+{
+	int rc = request_refusal(r,
+				 &(struct ring_request){.ops = op, .n_ops = 1});
+
+	return rc != 0 ? rc : machine_check_submission(r->keys, op);
+}
+
 /* A node of an older release would stop at an operation or argument that it does not know,
  * so such a request must not reach the log. */
 bool request_needs_higher_level(const struct ring *r,
