@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "fs/election/elect.h"
+#include "fs/vfs/quota.h"
 #include "fs/vfs/sharing.h"
 #include "gossip/base/util.h"
 
@@ -63,6 +64,9 @@ static void on_made(struct call *c, int rc)
 	bool reads =
 		c->what == CALL_CREATE && (c->fi.flags & O_ACCMODE) == O_RDONLY;
 
+	if (c->op.rc == -ENOSPC)
+		quota_log_refusal(c->tree, c->uid, RING_ELECTIONS_MAX,
+				  "elections");
 	if (rc == -EEXIST && c->what == CALL_CREATE && !(c->fi.flags & O_EXCL))
 		rc = 0;
 	if (rc != 0 && reads && rc != -EEXIST && rc != -EINVAL)

@@ -88,6 +88,19 @@ bool quota_has_files_left(const struct tree *t, uid_t uid, size_t n)
 		fits(t->n_quota_files, n, QUOTA_ALL_FILES));
 }
 
+void quota_log_refusal(const struct tree *t, uid_t uid, unsigned limit,
+		       const char *what)
+{
+	if (tree_is_owner(t, uid))
+		log_warning("the limit of %u %s is reached; remove unused ones",
+			    limit, what);
+	else
+		log_warning("user %u has reached the limit of %u %s for each "
+			    "user, or of %u for all users but root and the "
+			    "mount owner; remove unused ones",
+			    (unsigned)uid, limit / 4, what, limit / 2);
+}
+
 void quota_give(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
 {
 	struct quota *q = tree_is_owner(t, uid) ? NULL : find(t, uid);

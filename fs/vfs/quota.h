@@ -30,6 +30,11 @@ void quota_keep(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes);
 /* Return whether uid could open n more files. */
 bool quota_has_files_left(const struct tree *t, uid_t uid, size_t n);
 
+/* Log that the cluster has refused uid, because it has room for only `limit` of `what`,
+ * or because of that user's share. The caller gets just ENOSPC. */
+void quota_log_refusal(const struct tree *t, uid_t uid, unsigned limit,
+		       const char *what);
+
 /* Subtract files and bytes. */
 void quota_give(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes);
 

@@ -290,7 +290,15 @@ submit_mismatched() { # USER DIR NAME ITEM
 @test "one member can make only a quarter of the queues" {
 	run -1 as ann mkdir "$M"/queues/q{1..1025}
 	[[ $output == *q1025*"No space left on device" && ${#lines[@]} == 1 ]]
+	grep "user ${UIDS[ann]} has reached the limit of 1024 queues" "$M/status/log"
 	as bob mkdir "$M/queues/his"
+}
+
+@test "the limit on a member's open files is named" {
+	ulimit -n 2000
+	run ! as ann perl -e 'open $f[$_], "<", $ARGV[0] or die "$_: $!\n" for 1 .. 1100' "$M/status/state"
+	[ "$output" = "1025: Too many open files" ]
+	grep "user ${UIDS[ann]} has reached the limit of 1024 open files" "$M/status/log"
 }
 
 # Make files $2-1 ... $2-$3 in a directory, side by side, as each waits for the disk.
