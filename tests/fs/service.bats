@@ -93,12 +93,15 @@ with_holder() { # ACTIVE_STATE DIR
 @test "the service's group has write access, unless the configuration names another group" {
 	need fuse root
 	RINGFS_MOUNT_GROUP=daemon one_node --allow-other
-	[ "$(stat -c '%G %a' "$M/keys")" = 'daemon 775' ]
+	[ "$(stat -c '%G %a' "$M/keys")" = 'daemon 770' ]
 	stop_node a
 	RINGFS_MOUNT_GROUP=daemon one_node --group bin
 	[ "$(stat -c %G "$M/keys")" = bin ]
 	stop_node a
 	RINGFS_MOUNT_GROUP=no-such-group one_node --allow-other
+	[ "$(stat -c '%g %a' "$M/keys")" = '65535 770' ]
+	stop_node a
+	RINGFS_MOUNT_GROUP='' one_node --allow-other
 	[ "$(stat -c '%G %a' "$M/keys")" = 'root 755' ]
 }
 

@@ -408,15 +408,18 @@ static int default_state(struct options *o)
 }
 
 /* The service names the package's group in the environment: an option in its
- * unit would override the configuration, and fail if there is no such group. */
+ * unit would override the configuration, and fail if there is no such group.
+ * Without that group, as after `make install`, the mount must not become public. */
 static void default_group(struct options *o)
 {
 	const char *name = getenv("RINGFS_MOUNT_GROUP");
-	const struct group *g = name != NULL ? getgrnam(name) : NULL;
 
-	if (g == NULL)
+	if (name == NULL || name[0] == '\0')
 		return;
-	o->group = g->gr_gid;
+	const struct group *g = getgrnam(name);
+
+	/* No group has the id 65535, which was -1 in 16 bits. */
+	o->group = g != NULL ? g->gr_gid : UINT16_MAX;
 	o->has_group = true;
 }
 
