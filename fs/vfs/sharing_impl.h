@@ -84,8 +84,12 @@ struct retry *retry_find(const struct tree *t, pid_t tid);
 void retry_remove(struct tree *t, struct retry *r);
 
 /* Return whether the kernel caches the dentries of keys/, owned/ and so on in the
- * queue of c. Only then does a LOOKUP of such a directory indicate a retry. They
- * are cached if every user may search them. */
+ * queue of c. Only then does a LOOKUP of such a directory prove a retry. They
+ * are cached if every user may search them.
+ *
+ * On a mount with a group they never are, but this returns true, or the packaged service
+ * would share no commits. The LOOKUP can then mislead only if the retry has failed before
+ * it reached the mount. The change is made, as for a caller that is killed. */
 bool retry_are_dirs_cached(const struct call *c);
 
 /* Submit the change of r, and leave `lookup` unanswered until it is committed. If
