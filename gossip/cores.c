@@ -91,6 +91,16 @@ void gossip_channel_tick(struct gossip *g, struct channel *c, uint64_t now_us)
 	gossip_channel_done(g, c);
 }
 
+void gossip_values_fetch(struct gossip *g, const struct gossip_id *from)
+{
+	struct channel *c = &g->channels[CHANNEL_MODEL];
+
+	if (g->phase != PHASE_MEMBER || g->is_closing)
+		return;
+	sb_fetch(c->sb, boot_us(), from, &g->sb_out);
+	gossip_channel_done(g, c);
+}
+
 void gossip_traits_done(struct gossip *g)
 {
 	if (g->phase == PHASE_MEMBER)

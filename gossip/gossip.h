@@ -53,6 +53,7 @@
 #include "gossip/base/member.h"
 #include "gossip/base/traffic.h"
 #include "gossip/base/util.h"
+#include "gossip/base/values_version.h"
 #include "gossip/line.h"
 
 #define GOSSIP_VALUE_MAX  (64u << 10)
@@ -372,9 +373,27 @@ bool gossip_value_room(const struct gossip *g);
 /* Name the payer (base/share.h) of the values, topics, events and removals that
  * follow. */
 void gossip_set_payer(struct gossip *g, uint32_t payer);
+/* Return whether the limits for all values leave room for this one. */
+bool gossip_value_fits(const struct gossip *g, const char *name, size_t len);
 /* Return whether a value of len bytes would leave half of the room free, and be
  * within the share of that payer. */
 bool gossip_value_is_fair(const struct gossip *g, size_t len);
+
+/* Get a version that includes this member's changes so far, and send them as soon as they
+ * are on disk. Removals keep their delay. A new name with a leading dot is included only
+ * after its own delay. */
+struct values_version gossip_values_name(struct gossip *g);
+/* Return whether that version of another member has arrived. If not, the next
+ * gossip_values_fetch() asks for it. */
+bool gossip_values_want(struct gossip *g, const struct gossip_id *writer,
+			struct values_version version);
+/* Return whether a member has sent only a part of its values so far. */
+bool gossip_values_are_arriving(const struct gossip *g);
+/* Call on_value now for the changes that have arrived, not in the next turn of the loop.
+ * Returns false if g is closing. */
+bool gossip_values_tell(struct gossip *g);
+/* Ask a member for the values that are missing here. NULL: any member. */
+void gossip_values_fetch(struct gossip *g, const struct gossip_id *from);
 
 /* ---- Events: delivered to each member at most once ----
  *
