@@ -90,6 +90,17 @@ static void answer(struct machine *k, const struct machine_origin *origin,
 				    row != NULL ? row->n : 0);
 }
 
+/* This counts even if the operation is refused. Requests can overtake each other. */
+static void record_values(struct machine *k, uint32_t node,
+			  struct values_version values)
+{
+	struct ring_node *n = &node_at(k, node)->pub;
+
+	if (k->level >= RING_VALUES_LEVEL && values.number > 0 &&
+	    values_version_is_newer(values, n->values))
+		n->values = values;
+}
+
 static struct row *request_run(struct machine *k, const struct item *item,
 			       uint32_t node, struct bytes_in *r)
 {
@@ -106,6 +117,7 @@ static struct row *request_run(struct machine *k, const struct item *item,
 		struct entry_op op;
 
 		entry_op(r, &op);
+		record_values(k, node, op.args.values);
 		machine_op(k, node, &op, &row->answers[i]);
 	}
 	row_insert(k, node, row);

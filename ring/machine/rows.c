@@ -20,7 +20,8 @@
  *           | is_client u8 | flags u8 | floor u64 | name_len u8 | name
  *   flags   1: it drains; 2 times enum ring_disk; 8: voting (entry.c) follows the
  *           name; 16: then a streak (flapping.c) follows; 32: then the last job
- *           follows, as ready_us u64 | ended_ms u64
+ *           follows, as ready_us u64 | ended_ms u64; 64: then the version of its
+ *           values follows, as life u64 | number u64
  *   rows    per node: n_rows u32 | n_rows times: as row_put() has it
  *   elections  as election_put()
  *
@@ -42,6 +43,7 @@
 #define NODE_VOTING  8U	 /* a flag */
 #define NODE_STREAK  16U /* a flag */
 #define NODE_JOB     32U /* a flag */
+#define NODE_VALUES  64U /* a flag */
 #define ROW_BYTES    (8 + 4)
 #define ANSWER_BYTES (4 + 8 + 8)
 
@@ -90,6 +92,7 @@ static void put_node(struct buf *b, const struct node *n)
 	bool has_voting = entry_has_voting(&n->pub.voting);
 	bool has_streak = n->streak.n_crashes > 0;
 	bool has_job = n->last_job.ended_ms > 0;
+	bool has_values = n->pub.values.number > 0;
 
 	buf_put(b, n->pub.id.b, sizeof(n->pub.id.b));
 	buf_u32(b, n->pub.index);
@@ -106,7 +109,8 @@ static void put_node(struct buf *b, const struct node *n)
 	buf_u8(b, (uint8_t)(n->pub.is_draining | n->pub.disk << 1 |
 			    (has_voting ? NODE_VOTING : 0) |
 			    (has_streak ? NODE_STREAK : 0) |
-			    (has_job ? NODE_JOB : 0)));
+			    (has_job ? NODE_JOB : 0) |
+			    (has_values ? NODE_VALUES : 0)));
 	buf_u64(b, n->floor);
 	buf_u8(b, (uint8_t)len);
 	buf_put(b, n->pub.name, len);
@@ -117,6 +121,10 @@ static void put_node(struct buf *b, const struct node *n)
 	if (has_job) {
 		buf_u64(b, n->last_job.ready_us);
 		buf_u64(b, n->last_job.ended_ms);
+	}
+	if (has_values) {
+		buf_u64(b, n->pub.values.life);
+		buf_u64(b, n->pub.values.number);
 	}
 }
 
@@ -455,6 +463,13 @@ static bool get_last_job(struct bytes_in *r, struct last_job *job)
 	return !r->bad && job->ended_ms > 0;
 }
 
+static bool get_values(struct bytes_in *r, struct values_version *values)
+{
+	values->life = bytes_u64(r);
+	values->number = bytes_u64(r);
+	return !r->bad && values->number > 0;
+}
+
 static int get_node(struct bytes_in *r, struct machine *k)
 {
 	const uint8_t *id = bytes_take(r, sizeof(struct gossip_id));
@@ -484,8 +499,10 @@ static int get_node(struct bytes_in *r, struct machine *k)
 	if ((flags & NODE_VOTING) != 0)
 		pub.voting = entry_get_voting(r);
 	bool has_streak = flags & NODE_STREAK, has_job = flags & NODE_JOB;
+	bool has_values = flags & NODE_VALUES;
 
-	flags &= (uint8_t) ~(NODE_VOTING | NODE_STREAK | NODE_JOB);
+	flags &=
+		(uint8_t) ~(NODE_VOTING | NODE_STREAK | NODE_JOB | NODE_VALUES);
 	if (r->bad || name_check(name, len) != 0 || floor == 0 || up > 1 ||
 	    is_client > 1 || flags >> 1 > RING_DISK_FULL ||
 	    down_ms > k->now_ms || pub.index % MACHINE_NODES_MAX != k->n_nodes)
@@ -507,7 +524,8 @@ static int get_node(struct bytes_in *r, struct machine *k)
 	memcpy(n->host, host, sizeof(n->host));
 	n->floor = floor;
 	return bad_unless((!has_streak || flapping_get(r, n)) &&
-			  (!has_job || get_last_job(r, &n->last_job)));
+			  (!has_job || get_last_job(r, &n->last_job)) &&
+			  (!has_values || get_values(r, &n->pub.values)));
 }
 
 static int get_row(struct bytes_in *r, struct machine *k, uint32_t node)

@@ -72,6 +72,27 @@ static int by_life(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
+/* Name the version of this node's values, until the log has it. One request would not be
+ * enough, because it can be lost or overtaken. */
+static void name_values(const struct ring *r, struct ring_op *op)
+{
+	const struct ring_node *self = machine_node(r->keys, r->life.self);
+
+	if (self == NULL || r->config.name_values == NULL)
+		return;
+	struct values_version version = r->config.name_values(r->config.data);
+
+	if (values_version_is_newer(version, self->values))
+		op->args.values = version;
+}
+
+/* Leave out the optional arguments that the cluster's feature level does not have yet. */
+static void omit_newer_args(const struct ring *r, struct ring_args *args)
+{
+	if (machine_level(r->keys) < RING_VALUES_LEVEL)
+		args->values = (struct values_version){0};
+}
+
 /* Copy req: its names and notes are the caller's again when ring_submit
  * returns. */
 struct ring_pending *request_copy(const struct ring *r,
@@ -107,6 +128,9 @@ struct ring_pending *request_copy(const struct ring *r,
 		if (op->args.first_token == op->id)
 			op->args.first_token = 0;
 		refusals_annotate(r, op);
+		if (i == 0)
+			name_values(r, op);
+		omit_newer_args(r, &op->args);
 		copy_bytes(&op->args.after, &at);
 		copy_bytes(&op->args.item, &at);
 		copy_bytes(&op->args.group, &at);
