@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Scratch files: names with a leading dot, in every writable directory.
+/* Scratch files: names with a leading dot, in every writable directory but model/.
  *
  * rsync, editors and shells make such files next to the file that they are
  * about to replace. They exist only in the memory of this node, are not shown

@@ -1,44 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /* model/: values that all nodes know. A value is what one open file has written
- * until it was closed: nobody sees a part of it, and the close returns when it
- * is on disk.
+ * until it was closed (copy.h): nobody sees a part of it, and the close returns when
+ * it is on disk.
  *
- *	OPEN, CREATE   the handle gets a copy of the value, empty with O_TRUNC
- *	WRITE          changes the copy. If this fails, the copy is incomplete:
- *	               it never becomes the value, and every later write fails
- *	FLUSH          at each close: a copy that was changed becomes the value
- *	RELEASE        at the last close: a copy that was only truncated becomes
- *	               the value. Not earlier, because `echo x > K` has a FLUSH
- *	               before its WRITE
- *
- * fstat(2) names no open file, so all readers of a node id get the same size. When a
- * scratch file replaces an open value, the value therefore gets another node id. Its
+ * All readers of a node id share the size that the kernel has cached. When a temporary
+ * file with a dot replaces an open value, the value therefore gets another node id. Its
  * inode number and its locks stay. Other changes must keep the node id, or inotify
  * watches on the file would end. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <utlist.h>
 
+#include "fs/values/awaited.h"
+#include "fs/values/copy.h"
 #include "fs/values/kept.h"
-#include "fs/values/values.h"
 #include "gossip/base/util.h"
 
-/* The data of an open file. Its copy is the handle's text. */
-struct draft {
-	struct value *value;
-	bool is_maker, is_written, is_cut;
-	int error; /* of the write that failed; 0: none */
-	const struct handle *handle;
-	bool is_final; /* its copy is the last value of its node id */
-	struct draft *prev, *next;
-};
-
 /* Return the newest file of v that is open for reading by this node id, or NULL. */
-static struct draft *find_reader(const struct value *v, uint64_t id)
+static struct copy *find_reader(const struct value *v, uint64_t id)
 {
-	struct draft *d = v->drafts;
+	struct copy *d = v->copies;
 
 	while (d != NULL && (d->handle->id != id ||
 			     (d->handle->flags & O_ACCMODE) == O_WRONLY))
@@ -86,9 +68,9 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 		len = v->copy_len;
 		st->st_nlink = 0;
 	}
-	const struct draft *d = id != values_node_id(v) || !values_is_shown(v)
-					? find_reader(v, id)
-					: NULL;
+	const struct copy *d = id != values_node_id(v) || !values_is_shown(v)
+				       ? find_reader(v, id)
+				       : NULL;
 
 	if (d != NULL)
 		len = d->handle->text.len;
@@ -104,37 +86,10 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 /* ---- Open files ---- */
 
-static void count_open(struct value *v, const struct handle *h)
+static struct copy *begin_copy(struct call *c, struct value *v)
 {
-	struct draft *d = h->data;
-
-	d->handle = h;
-	DL_PREPEND(v->drafts, d);
-	if ((h->flags & O_ACCMODE) != O_RDONLY)
-		v->writer = h;
-}
-
-static struct draft *begin_draft(struct call *c, struct value *v)
-{
-	struct draft *d = xcalloc(1, sizeof(*d));
-
-	d->value = v;
 	v->copy_len = 0;
-	c->handle->data = d;
-	count_open(v, c->handle);
-	return d;
-}
-
-static int take_text(struct call *c, struct value *v)
-{
-	size_t len;
-	const void *bytes = values_text(c->tree, v, &len);
-	int rc = handle_charge(c->tree, c->handle, len);
-
-	if (rc == 0)
-		text_add(&c->handle->text, bytes, len);
-	v->copy_len = c->handle->text.len;
-	return rc;
+	return copy_create(v, c->handle);
 }
 
 /* Open a node id for reading that a rename has replaced since the lookup. All its
@@ -142,12 +97,12 @@ static int take_text(struct call *c, struct value *v)
  * the kernel repeats a lookup only once. */
 static int open_replaced(struct call *c, struct value *v)
 {
-	const struct draft *other = find_reader(v, c->id);
+	const struct copy *other = find_reader(v, c->id);
 	struct handle *h = c->handle;
 
-	begin_draft(c, v)->is_final = true;
+	begin_copy(c, v)->is_final = true;
 	if (other == NULL || !other->is_final)
-		return take_text(c, v);
+		return copy_fill(c->tree, h->data);
 	text_add(&h->text, other->handle->text.base, other->handle->text.len);
 	return handle_charge(c->tree, h, h->text.len);
 }
@@ -169,80 +124,13 @@ static void open_value(struct call *c)
 		rc = -ESTALE;
 	else if (writes && !gossip_value_room(cluster_gossip(c->tree->cluster)))
 		rc = -ENOSPC;
-	else
-		begin_draft(c, v)->is_cut = cuts;
-	if (rc == 0 && !cuts)
-		rc = take_text(c, v);
-	call_reply(c, rc);
-}
-
-/* Truncate the copy, or extend it with zeros. */
-static int resize(struct tree *t, struct handle *h, uint64_t len)
-{
-	static const char zeros[4096];
-	struct draft *d = h->data;
-	struct text *x = &h->text;
-
-	if (len > GOSSIP_VALUE_MAX)
-		return -EFBIG;
-	int rc = handle_charge(t, h, (size_t)len);
-	while (rc == 0 && x->len < len)
-		text_add(x, zeros,
-			 len - x->len < sizeof(zeros) ? len - x->len
-						      : sizeof(zeros));
+	else if (cuts)
+		rc = values_check_room(c->tree, c->uid, v->name, 0);
 	if (rc == 0)
-		d->value->copy_len = x->len = (size_t)len;
-	return rc;
-}
-
-static void write_value(struct call *c, const char *bytes, size_t n, off_t off)
-{
-	struct handle *h = c->handle;
-	struct draft *d = h->data;
-	uint64_t at = h->flags & O_APPEND ? h->text.len : (uint64_t)off;
-
-	if (d->error == 0 &&
-	    !gossip_value_room(cluster_gossip(c->tree->cluster)))
-		d->error = -ENOSPC;
-	if (d->error == 0 && at + n > h->text.len)
-		d->error = resize(c->tree, h, at + n);
-	if (d->error == 0 && n > 0)
-		memcpy(h->text.base + at, bytes, n);
-	d->is_written |= d->error == 0;
-	call_reply(c, d->error);
-}
-
-/* Make the copy the value. If the name was removed in the meantime, it stays
- * removed. */
-static int commit(struct tree *t, struct handle *h, uint64_t *ticket)
-{
-	struct draft *d = h->data;
-
-	*ticket = 0;
-	d->is_written = d->is_cut = false;
-	if (d->value->name == NULL || d->error != 0)
-		return 0;
-	int rc = values_check_room(t, h->uid, h->text.len);
-
-	return rc != 0 ? rc
-		       : values_set(t, d->value, h->text.base, h->text.len,
-				    ticket);
-}
-
-static void flush_value(struct call *c)
-{
-	struct draft *d = c->handle->data;
-	uint64_t ticket = 0, rest_ms = 0;
-	int rc = 0;
-
-	if (d != NULL && d->is_written) {
-		rc = commit(c->tree, c->handle, &ticket);
-		rest_ms = values_rest_ms(d->value);
-	}
-	if (rc != 0)
-		call_reply(c, rc);
-	else
-		kept_wait(c, ticket, rest_ms, call_reply);
+		begin_copy(c, v)->is_cut = cuts;
+	if (rc == 0 && !cuts)
+		rc = copy_fill(c->tree, c->handle->data);
+	call_reply(c, rc);
 }
 
 /* Remove the name of a new file that never got a value. */
@@ -256,34 +144,36 @@ static void unmake(struct tree *t, const struct value *v)
 
 static void release(struct tree *t, struct handle *h)
 {
-	struct draft *d = h->data;
-	uint64_t ticket;
+	struct copy *d = h->data;
 
 	if (d == NULL)
 		return;
-	/* When draining, the file was not closed by its program: ignore an
-	 * incomplete value. */
-	if ((d->is_written || d->is_cut) && !t->draining)
-		commit(t, h, &ticket); /* nobody waits for the ticket */
-	if (d->value->writer == h)
-		d->value->writer = NULL;
-	DL_DELETE(d->value->drafts, d);
-	d->value->n_makers -= d->is_maker;
-	unmake(t, d->value);
-	values_tidy(t, d->value);
-	free(d);
+	struct value *v = d->value;
+
+	copy_destroy(t, d);
+	unmake(t, v);
+	values_tidy(t, v);
 }
 
 /* All node ids of a value share one lock. */
 static int lock_value(struct tree *t, const struct handle *h, uint64_t *ino,
 		      uint64_t *version)
 {
-	const struct draft *d = h->data;
+	const struct copy *d = h->data;
 
 	(void)t;
 	*ino = tree_ino_of(TREE_MODEL, d->value->id);
 	*version = 0;
 	return 0;
+}
+
+/* A program that reads a value under its lock expects what the last holder has left. */
+static int on_locked(struct tree *t, struct handle *h)
+{
+	int rc = copy_renew(t, h->data);
+
+	pages_on_renewal(t, h);
+	return rc;
 }
 
 /* Handle truncate(2), which uses a path. */
@@ -297,7 +187,7 @@ static void cut_value(struct call *c, uint64_t len)
 	if (rc == 0 && len > GOSSIP_VALUE_MAX)
 		rc = -EFBIG;
 	if (rc == 0)
-		rc = values_check_room(c->tree, c->uid, (size_t)len);
+		rc = values_check_room(c->tree, c->uid, v->name, (size_t)len);
 	if (rc == 0) {
 		char *bytes = xcalloc(1, (size_t)len + 1);
 		const void *text = values_text(c->tree, v, &was);
@@ -317,16 +207,14 @@ static void cut_value(struct call *c, uint64_t len)
  * install and rsync make them. */
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
-	struct draft *d = c->handle != NULL ? c->handle->data : NULL;
+	struct copy *d = c->handle != NULL ? c->handle->data : NULL;
 
 	if (!(to_set & FUSE_SET_ATTR_SIZE)) {
 		call_reply(c, 0);
 	} else if (d == NULL) {
 		cut_value(c, (uint64_t)st->st_size);
 	} else {
-		d->is_cut = true;
-		call_reply(c,
-			   resize(c->tree, c->handle, (uint64_t)st->st_size));
+		call_reply(c, copy_truncate(c, (uint64_t)st->st_size));
 	}
 }
 
@@ -346,7 +234,7 @@ static void create(struct call *c)
 	else if (values_is_shown(v) && c->fi.flags & O_EXCL)
 		rc = -EEXIST;
 	else
-		rc = values_check_room(t, c->uid, 0);
+		rc = values_check_room(t, c->uid, c->name, 0);
 	if (rc != 0) {
 		call_reply(c, rc);
 		return;
@@ -357,13 +245,14 @@ static void create(struct call *c)
 		rc = v->is_set ? -EEXIST : values_set(t, v, "", 0, &ticket);
 		values_tidy(t, v);
 	} else {
-		struct draft *d = begin_draft(c, v);
+		struct copy *d = begin_copy(c, v);
 
-		d->is_cut = !v->is_set || c->fi.flags & O_TRUNC;
+		d->is_cut = c->fi.flags & O_TRUNC;
+		d->is_new = !v->is_set;
 		d->is_maker = true;
 		v->n_makers++;
-		if (!d->is_cut) /* another node was faster */
-			rc = take_text(c, v);
+		if (!d->is_cut) /* another node may have been faster */
+			rc = copy_fill(t, d);
 		values_touch(t, v);
 	}
 	if (rc == 0)
@@ -391,48 +280,13 @@ static void unlink_value(struct call *c)
 	call_reply(c, rc);
 }
 
-/* Rename a value within model/. An existing value of the new name is replaced
- * by the same change. */
-static void move(struct call *c, const char *new_name)
-{
-	struct tree *t = c->tree;
-	struct value *v = values_find(t, c->name);
-	uint64_t ticket = 0, removed;
-	size_t len;
-	int rc = values_is_shown(v) ? 0 : -ENOENT;
-
-	if (rc == 0 && v->is_set) {
-		const void *text = values_text(t, v, &len);
-		void *bytes =
-			memcpy(xmalloc(len + 1), len > 0 ? text : "", len);
-
-		rc = values_check_room(t, c->uid, len);
-		if (rc == 0)
-			rc = gossip_value_set(cluster_gossip(t->cluster),
-					      new_name, bytes, len, &ticket);
-		if (rc == 0)
-			gossip_value_set(cluster_gossip(t->cluster), c->name,
-					 NULL, 0, &removed);
-		free(bytes);
-	}
-	if (rc != 0) {
-		call_reply(c, rc);
-		return;
-	}
-	values_rename(t, v, new_name);
-	values_touch(t, v);
-	tree_forget(t, TREE_MODEL, c->name);
-	tree_forget(t, TREE_MODEL, new_name);
-	kept_wait(c, ticket, values_rest_ms(v), call_reply);
-}
-
 /* Call this before a rename replaces v. */
 static void mark_final(struct tree *t, const struct value *v)
 {
 	size_t len;
 	const void *bytes = values_text(t, v, &len);
 
-	for (struct draft *d = v->drafts; d != NULL; d = d->next) {
+	for (struct copy *d = v->copies; d != NULL; d = d->next) {
 		const struct handle *h = d->handle;
 
 		if (h->id != values_node_id(v) ||
@@ -452,25 +306,102 @@ static void renew_node_id(struct value *v)
 		v->revision++;
 }
 
-/* A scratch file was renamed to c->name: its contents become the value. */
-static void receive(struct call *c)
+/* Replace the value called name, as a temporary file does. *rest_ms: as returned by
+ * values_rest_ms(). */
+static int replace(const struct call *c, const char *name,
+		   const struct text *text, uint64_t *ticket, uint64_t *rest_ms)
 {
-	struct value *v = values_add(c->tree, c->name);
-	uint64_t ticket = 0, rest_ms = values_rest_ms(v);
-	int rc = values_check_room(c->tree, c->uid, c->note.len);
+	struct value *v = values_add(c->tree, name);
+	int rc = values_check_room(c->tree, c->uid, name, text->len);
 
+	*rest_ms = values_rest_ms(v);
 	mark_final(c->tree, v);
 	if (rc == 0)
-		rc = values_set(c->tree, v, c->note.base, c->note.len, &ticket);
-	if (rc == 0)
+		rc = values_set(c->tree, v, text->base, text->len, ticket);
+	if (rc == 0) {
 		renew_node_id(v);
+		tree_forget(c->tree, TREE_MODEL, name);
+	}
 	values_tidy(c->tree, v);
-	if (rc != 0) {
+	return rc;
+}
+
+/* A scratch file of another directory was renamed to c->name. */
+static void receive(struct call *c)
+{
+	uint64_t ticket = 0, rest_ms = 0;
+	int rc = replace(c, c->name, &c->note, &ticket, &rest_ms);
+
+	if (rc != 0)
 		tree_received(c, rc);
+	else
+		kept_wait(c, ticket, rest_ms, tree_received);
+}
+
+/* Get what a rename of v moves. That includes the writes of its open files, or the value
+ * that it replaces would be empty until they are closed. */
+static int get_moved(struct tree *t, struct value *v, struct text *text)
+{
+	uint64_t ticket = 0; /* that of the rename is later */
+	size_t len = 0;
+	int rc = 0;
+
+	for (struct copy *d = v->copies; d != NULL && rc == 0; d = d->next)
+		rc = d->error != 0 ? d->error : copy_commit(t, d, &ticket);
+	const void *bytes = values_text(t, v, &len);
+
+	text_add(text, bytes, len);
+	return rc == 0 && !v->is_set ? -ENOENT : rc;
+}
+
+/* Return whether a rename moves only the contents of v, so that the target keeps its
+ * locks. A file that can still be written must itself become the target. */
+static bool is_temporary(const struct value *v)
+{
+	const struct copy *d = v->copies;
+
+	while (d != NULL && (d->handle->flags & O_ACCMODE) == O_RDONLY)
+		d = d->next;
+	return v->name[0] == '.' && d == NULL;
+}
+
+/* Rename a value within model/. An existing value of the new name is replaced
+ * by the same change. */
+static void move(struct call *c, const char *new_name)
+{
+	struct tree *t = c->tree;
+	struct value *v = values_find(t, c->name);
+	struct text text = {0};
+	uint64_t ticket = 0, removed = 0, rest_ms = 0;
+	int rc = values_is_shown(v) ? get_moved(t, v, &text) : -ENOENT;
+
+	if (rc == 0 && is_temporary(v)) {
+		rc = replace(c, new_name, &text, &ticket, &rest_ms);
+		if (rc == 0)
+			values_remove(t, v);
+	} else if (rc == 0) {
+		rc = values_check_room(t, c->uid, new_name, text.len);
+		if (rc == 0)
+			rc = gossip_value_set(cluster_gossip(t->cluster),
+					      new_name,
+					      text.len > 0 ? text.base : "",
+					      text.len, &ticket);
+		if (rc == 0) {
+			values_rename(t, v, new_name);
+			values_touch(t, v);
+			tree_forget(t, TREE_MODEL, new_name);
+			rest_ms = values_rest_ms(v);
+		}
+	}
+	text_finish(&text);
+	if (rc != 0) {
+		call_reply(c, rc);
 		return;
 	}
-	tree_forget(c->tree, TREE_MODEL, c->name);
-	kept_wait(c, ticket, rest_ms, tree_received);
+	gossip_value_set(cluster_gossip(t->cluster), c->name, NULL, 0,
+			 &removed);
+	tree_forget(t, TREE_MODEL, c->name);
+	kept_wait(c, ticket, rest_ms, call_reply);
 }
 
 /* ---- Events of the cluster ---- */
@@ -488,6 +419,7 @@ void tree_on_value(struct tree *t, const char *name)
 	if (v == NULL)
 		v = values_add(t, name);
 	v->is_set = is_set;
+	v->n_changes++;
 	values_touch(t, v);
 	if (is_set)
 		tree_post(t, TREE_MODEL, name,
@@ -498,36 +430,6 @@ void tree_on_value(struct tree *t, const char *name)
 }
 
 /* ---- Takeover by another process ---- */
-
-static void save(struct tree *t, const struct handle *h, struct buf *out)
-{
-	const struct draft *d = h->data;
-
-	(void)t;
-	buf_u64(out, d->value->id);
-	buf_u8(out, d->is_maker);
-	buf_u8(out, d->is_written);
-	buf_u8(out, d->is_cut);
-	buf_u8(out, (uint8_t)-d->error);
-}
-
-static void load(struct tree *t, struct handle *h, struct bytes_in *in)
-{
-	struct value *v = values_find_id(t, bytes_u64(in));
-
-	in->bad |= v == NULL;
-	if (v == NULL)
-		return;
-	struct draft *d = h->data = xcalloc(1, sizeof(*d));
-
-	d->value = v;
-	d->is_maker = bytes_u8(in) != 0;
-	d->is_written = bytes_u8(in) != 0;
-	d->is_cut = bytes_u8(in) != 0;
-	d->error = -(int)bytes_u8(in);
-	count_open(v, h);
-	v->n_makers += d->is_maker;
-}
 
 /* Apply and announce what other nodes changed during the upgrade. */
 static void catch_up(struct tree *t)
@@ -580,16 +482,30 @@ static int xattr(fuse_req_t req, uint64_t id, const char *name,
 	return 0;
 }
 
+static uint64_t tick(struct tree *t, uint64_t now_ms)
+{
+	uint64_t due_ms = awaited_tick(t, now_ms);
+
+	return least(due_ms, kept_tick(t, now_ms));
+}
+
+static void finish(struct tree *t)
+{
+	awaited_finish(t);
+	values_finish(t);
+}
+
 static const struct files value_files = {
 	.attr = attr,
 	.open = open_value,
-	.write = write_value,
-	.flush = flush_value,
+	.write = copy_write,
+	.flush = copy_flush,
 	.setattr = set_attr,
 	.lock = lock_value,
+	.on_locked = on_locked,
 	.release = release,
-	.save = save,
-	.load = load,
+	.save = copy_save,
+	.load = copy_load,
 	.xattr_names = xattr_names,
 	.xattr = xattr,
 };
@@ -599,6 +515,7 @@ const struct dir dir_model = {
 	.name = "model",
 	.flags = DIR_WRITABLE | DIR_SHARED | DIR_HERALDED | DIR_REWRITTEN,
 	.files = &value_files,
+	.defers_read = awaited_defers,
 	.lookup = lookup,
 	.list = list,
 	.name_of = name_of,
@@ -606,9 +523,9 @@ const struct dir dir_model = {
 	.unlink = unlink_value,
 	.move = move,
 	.receive = receive,
-	.on_flush = kept_tick,
+	.on_flush = tick,
 	.init = values_init,
-	.finish = values_finish,
+	.finish = finish,
 	.save = values_save,
 	.load = values_load,
 	.on_loaded = catch_up,

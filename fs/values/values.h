@@ -19,12 +19,13 @@ struct value {
 	uint8_t revision; /* changes when a rename replaces it while it is open */
 	char *name;	  /* NULL: removed here, but still open */
 	struct timespec mtime;
-	uint64_t changed_ms;  /* by a program here */
-	uint64_t busy_ms;     /* it has changed all the time since then */
-	bool is_set;	      /* it has a value */
-	size_t copy_len;      /* of the draft that was opened or resized last */
-	struct draft *drafts; /* its open files, newest first */
-	unsigned n_makers;    /* how many of these have made the name */
+	uint64_t changed_ms; /* by a program here */
+	uint64_t busy_ms;    /* it has changed all the time since then */
+	bool is_set;	     /* it has a value */
+	uint64_t n_changes;  /* since this program started */
+	size_t copy_len;     /* of the copy that was opened or resized last */
+	struct copy *copies; /* its open files, newest first */
+	unsigned n_makers;   /* how many of these have made the name */
 	/* The one that was opened for writing last; NULL once it is closed. */
 	const struct handle *writer;
 	uint64_t saved_version; /* before the last upgrade; 0: it had none */
@@ -63,9 +64,10 @@ const void *values_text(struct tree *t, const struct value *v, size_t *len);
  * uid. */
 struct gossip *values_writer(const struct tree *t, uid_t uid);
 
-/* Check that uid may set a value of len bytes, and make him the writer of what
+/* Check that uid may set name to a value of len bytes, and make him the writer of what
  * follows. Root and the mount's owner need keep to no share. 0; -ENOSPC. */
-int values_check_room(const struct tree *t, uid_t uid, size_t len);
+int values_check_room(const struct tree *t, uid_t uid, const char *name,
+		      size_t len);
 
 /* Set v to these bytes. 0 or a negative errno. ticket as in gossip. */
 int values_set(struct tree *t, struct value *v, const void *bytes, size_t len,
@@ -79,6 +81,9 @@ uint64_t values_rest_ms(struct value *v);
 
 /* Return the version of the value called name, or 0 if it has none. */
 uint64_t values_version(const struct tree *t, const char *name);
+
+/* Get the data of awaited.c, which is NULL until the first request. */
+struct awaited **values_awaited(struct tree *t);
 
 /* The finish(), save() and load() of model/. */
 void values_finish(struct tree *t);

@@ -48,6 +48,8 @@ struct call {
 	/* For call_wait(). */
 	bool may_repeat; /* it is safe to repeat after an upgrade */
 	bool is_long;	 /* a signal ends the wait at once */
+	/* Despite may_repeat, a handled signal does not end the wait. */
+	bool outlasts_signals;
 	/* A handled signal may end the current wait, as it does with may_repeat. */
 	bool is_interruptible;
 	/* The wait is for a barrier, or a new key that call_leave() withdraws. */

@@ -25,6 +25,9 @@ struct caller {
 	uint64_t shared_ms;
 	bool is_producer;
 
+	/* For pages.c: the file whose GETATTR will follow the thread's lookup, or 0. */
+	fuse_ino_t looked_up;
+
 	/* For fuse/rename.c: the key that the thread looked up last. */
 	struct found_key {
 		fuse_ino_t dir;	  /* 0: none */

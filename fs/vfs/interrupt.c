@@ -75,7 +75,7 @@ uint32_t interrupt_grace_ms(const struct call *c)
 void interrupt_handle(struct call *c, interrupt_leave_cb leave)
 {
 	c->interrupted_ms = held_interrupted_ms(c->held);
-	if (c->may_repeat || c->is_interruptible ||
+	if ((c->may_repeat && !c->outlasts_signals) || c->is_interruptible ||
 	    (c->is_revocable && c->interrupted_ms >= SLOW_COMMIT_MS)) {
 		leave(c, EINTR);
 		return;

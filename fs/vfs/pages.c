@@ -166,6 +166,17 @@ static bool has_pages(const struct cached_inode *inode)
 	return inode->readers != NULL && inode->readers->has_pages;
 }
 
+/* Return whether the thread tid has just looked up ino, and forget that. */
+static bool take_lookup(const struct tree *t, pid_t tid, fuse_ino_t ino)
+{
+	struct caller *caller = caller_find(t, tid);
+
+	if (caller == NULL || caller->looked_up != ino)
+		return false;
+	caller->looked_up = 0;
+	return true;
+}
+
 /* ---- Opening and closing ---- */
 
 static void add_reader(struct cached_inode *inode, struct handle *h,
@@ -260,20 +271,21 @@ static void init_cached_size(const struct call *c, off_t size)
 		invalidate_attributes(c->tree, h->ino);
 }
 
-/* Handle an open of an inode that already has readers. If the size may have
+/* Handle new contents of h, whose inode already has readers. If the size may have
  * changed, invalidate the cached attributes, so that the next fstat(2) corrects
  * it. */
-static void invalidate_size_if_changed(const struct call *c, off_t size)
+static void invalidate_size_if_changed(const struct tree *t,
+				       const struct handle *h, off_t size)
 {
-	struct cached_inode *inode = c->handle->reader->inode;
+	struct cached_inode *inode = h->reader->inode;
 
 	if (inode->certainty != SIZE_CHANGED &&
 	    (size == inode->size || size == UNKNOWN_SIZE))
 		return;
-	invalidate_attributes(c->tree, c->handle->ino);
+	invalidate_attributes(t, h->ino);
 	inode->certainty = SIZE_SETTLED;
 	for (struct page_reader *r = inode->readers; r != NULL; r = r->next)
-		r->may_have_old_size = r != c->handle->reader;
+		r->may_have_old_size = r != h->reader;
 }
 
 void pages_open(const struct call *c)
@@ -288,6 +300,7 @@ void pages_open(const struct call *c)
 		record_sent_size(h->ino, 0);
 	if (h->flags & O_TRUNC)
 		pages_on_write(c->tree, h->ino, 0);
+	take_lookup(c->tree, c->pid, h->ino);
 	if ((h->flags & O_ACCMODE) == O_WRONLY || is_exempt_dir(n.in))
 		return;
 	struct cached_inode *inode = find_inode(c->tree, h->ino);
@@ -302,7 +315,20 @@ void pages_open(const struct call *c)
 	if (inode->readers == h->reader)
 		init_cached_size(c, size);
 	else
-		invalidate_size_if_changed(c, size);
+		invalidate_size_if_changed(c->tree, h, size);
+}
+
+void pages_on_renewal(struct tree *t, const struct handle *h)
+{
+	if (h->reader == NULL || h->ino == 0)
+		return;
+	uint64_t before = h->reader->version;
+	off_t size = measure_contents(t, h, &h->reader->version);
+
+	if (h->reader->version == before)
+		return;
+	h->reader->inode->refuses_splice |= h->reader->has_pages;
+	invalidate_size_if_changed(t, h, size);
 }
 
 void pages_inherit(struct tree *t, struct handle *h)
@@ -555,16 +581,33 @@ static bool needs_getattr(const struct cached_inode *inode)
 	return inode != NULL && inode->certainty == SIZE_SETTLED;
 }
 
+/* Return whether a reader of inode has a snapshot of another size. */
+static bool has_other_snapshot(const struct cached_inode *inode, off_t size)
+{
+	if (inode == NULL || inode->contents != CONTENTS_SNAPSHOT)
+		return false;
+	const struct page_reader *r = inode->readers;
+
+	while (r != NULL && (off_t)r->handle->text.len == size)
+		r = r->next;
+	return r != NULL;
+}
+
 int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 {
 	struct cached_inode *inode = find_inode(fuse_req_userdata(req), e->ino);
 	struct fuse_entry_param cached = *e;
+	pid_t tid = fuse_req_ctx(req)->pid;
 
 	cached.attr.st_size = is_take_file(fuse_req_userdata(req), e->ino)
 				      ? TAKE_SIZE
 				      : size_to_cache(inode, e->attr.st_size);
 	if (cached.attr.st_size != e->attr.st_size || needs_getattr(inode))
 		cached.attr_timeout = 0;
+	if (has_other_snapshot(inode, e->attr.st_size)) {
+		caller_of(fuse_req_userdata(req), tid)->looked_up = e->ino;
+		cached.attr_timeout = 0;
+	}
 	if (range_slot(e->ino)->ino != e->ino)
 		*range_slot(e->ino) =
 			(struct size_range){e->ino, ENDLESS_SIZE, 0};
@@ -601,11 +644,29 @@ static bool accept_getattr_size(struct cached_inode *inode, off_t size,
 	return true;
 }
 
+/* Choose the size for an fstat(2) by the thread tid, which names no open file. It covers
+ * the snapshot that the thread has opened last, and the later ones, which other threads may
+ * have opened for it. If it has opened none, it may have inherited any. */
+static off_t size_for_thread(const struct cached_inode *inode, off_t size,
+			     pid_t tid)
+{
+	for (struct page_reader *r = inode->readers; r != NULL; r = r->next) {
+		off_t len = (off_t)r->handle->text.len;
+
+		if (r->opener == tid || len > size)
+			size = len;
+	}
+	return size;
+}
+
 int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
-			double timeout_s, bool is_seek)
+			double timeout_s, const struct fuse_file_info *fi)
 {
 	const struct tree *t = fuse_req_userdata(req);
 	struct cached_inode *inode = find_inode(t, ino);
+	pid_t tid = fuse_req_ctx(req)->pid;
+	bool is_seek = fi != NULL, is_by_path = take_lookup(t, tid, ino);
+	struct stat shown = *st;
 
 	/* stat(2) returns the attributes in the reply even if invalidate_attributes()
 	 * keeps them out of the cache. */
@@ -614,10 +675,21 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 			invalidate_attributes(t, ino);
 		return fuse_reply_attr(req, st, 0);
 	}
+	if (has_other_snapshot(inode, st->st_size)) {
+		const struct handle *h =
+			is_seek ? handle_find(t, fi->fh) : NULL;
+
+		if (h != NULL && h->reader != NULL)
+			shown.st_size = (off_t)h->text.len;
+		else if (!is_seek && !is_by_path)
+			shown.st_size =
+				size_for_thread(inode, st->st_size, tid);
+		timeout_s = 0;
+	}
 	if (inode != NULL &&
-	    !accept_getattr_size(inode, st->st_size, fuse_req_ctx(req)->pid,
-				 is_seek))
+	    !accept_getattr_size(inode, shown.st_size, tid, is_seek))
 		invalidate_attributes(t, ino);
-	record_sent_size(ino, st->st_size);
-	return fuse_reply_attr(req, st, needs_getattr(inode) ? 0 : timeout_s);
+	record_sent_size(ino, shown.st_size);
+	return fuse_reply_attr(req, &shown,
+			       needs_getattr(inode) ? 0 : timeout_s);
 }

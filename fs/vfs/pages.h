@@ -16,6 +16,10 @@
  *     stat(2) still shows it.
  *  4. The last close removes the pages from the cache.
  *
+ * Some programs read only as many bytes as fstat(2) or lseek(2) reports. So if open files
+ * have their own copies of the contents, those calls get a size that covers the copy.
+ * stat(2) gets the current size; it is recognized by the lookup that precedes it.
+ *
  * A page fault has no fallback, and SIGBUS would kill the program. So a process
  * that has or may have mapped the file gets its pages in any case, and rule 3 does
  * not count them. Where splice(2) bypasses the cache (posix/mapping.h), every request
@@ -44,6 +48,8 @@ void pages_open(const struct call *c);
 /* Register h, which was opened before an upgrade. The state of its page cache is
  * unknown, so splices from it fail. */
 void pages_inherit(struct tree *t, struct handle *h);
+/* Call this when the text of h may have been replaced by newer contents. */
+void pages_on_renewal(struct tree *t, const struct handle *h);
 void pages_close(struct tree *t, struct handle *h);
 
 /* Return whether a READ request fills the page cache, as for mmap(2) or splice(2).
@@ -89,12 +95,12 @@ bool pages_continue_read(const struct call *c, bool is_sequential);
 void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end);
 
 /* Wrappers for fuse_reply_entry() and fuse_reply_attr() that keep the kernel's
- * cached size safe for current readers. Use them for any file that may be open. Set
- * is_seek if the GETATTR has a file handle, as for lseek(2), which uses the cached
+ * cached size safe for current readers. Use them for any file that may be open. fi is
+ * NULL unless the GETATTR has a file handle, as for lseek(2), which uses the cached
  * size and not the reply. */
 int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e);
 int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st);
 int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
-			double timeout_s, bool is_seek);
+			double timeout_s, const struct fuse_file_info *fi);
 
 #endif

@@ -197,9 +197,9 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	done
 }
 
-@test "writes to a scratch file fail once it has become a job or a value" {
+@test "writes to a scratch file fail once it has become a job" {
 	mkdir queues/q
-	for target in submit/n queues/q/submit/o model/p; do
+	for target in submit/n queues/q/submit/o; do
 		dir=${target%/*}
 		exec 7>"$dir/.a"
 		exec 8<>"$dir/.a"

@@ -468,9 +468,10 @@ def renames():
     for value in (b"workers = 1000", b"workers = 8", b"", LONG):
         rename_to("model/value", value)
         readers[value] = plain("model/value")()
-    first = readers[b"workers = 1000"]
-    expect(not is_locked("model/value"), "a value is locked by nobody")
-    fcntl.flock(first, fcntl.LOCK_EX)
+        if len(readers) == 1:  # a later lock would renew its copy
+            first = readers[value]
+            expect(not is_locked("model/value"), "a value is locked by nobody")
+            fcntl.flock(first, fcntl.LOCK_EX)
     rename_to("model/value", b"last")
     with descriptor(f"/proc/self/fd/{first}") as f:
         expect(sized(f.fileno()) == (14, b"workers = 1000"), "a late open gets another value")

@@ -345,8 +345,8 @@ park-at $token k3"
 	refused 28 "No space left on device" as_member "$MEMBER" perl -e '
 		for (1 .. 5000) {
 			open my $f, ">", "$ARGV[0]/model/$_" or die "perl: $!\n";
-			syswrite $f, "x" x 65536;
-			close $f or die "perl: $!\n";
+			syswrite $f, "x" x 65536 or die "perl: $!\n";
+			close $f or die "only the close has failed\n";
 		}' "$M"
 	echo value >"$M/model/roots"
 	as_member "$MEMBER" perl -e '

@@ -35,9 +35,9 @@ static unsigned ids[N_IDS]; /* root, and the users */
 /* The entries of the ring that are tried. Names with a dot are scratch files,
  * whose mode and owner change all the time. */
 static const char *const places[] = {
-	"",	   "keys",	  "owned",    "status",	      "model",
-	"keys/.a", "keys/.b",	  "model/.c", "keys/k1",      "owned/k2",
-	"keys/k1", "model/value", "ctl",      "status/state", "events/topic",
+	"",	   "keys",	  "owned",     "status",       "model",
+	"keys/.a", "keys/.b",	  "events/.c", "keys/k1",      "owned/k2",
+	"keys/k1", "model/value", "ctl",       "status/state", "events/topic",
 };
 
 static _Noreturn void die(const char *what)

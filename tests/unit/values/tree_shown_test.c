@@ -5,6 +5,7 @@
 #include "tests/unit/vfs/tree_rig.h"
 
 #include "fs/cluster/cluster.h"
+#include "tests/unit/values/fake_versions.h"
 
 static char value[64];
 static size_t value_len;
@@ -59,6 +60,14 @@ void gossip_set_payer(struct gossip *c, uint32_t payer)
 {
 	(void)c;
 	(void)payer;
+}
+
+bool gossip_value_fits(const struct gossip *c, const char *name, size_t len)
+{
+	(void)c;
+	(void)name;
+	(void)len;
+	return true;
 }
 
 bool gossip_value_is_fair(const struct gossip *c, size_t len)

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "fs/cluster/cluster.h"
+#include "tests/unit/values/fake_versions.h"
 
 struct gossip {
 	/* Set by the test. */
@@ -73,6 +74,14 @@ void gossip_set_payer(struct gossip *c, uint32_t payer)
 {
 	(void)c;
 	(void)payer;
+}
+
+bool gossip_value_fits(const struct gossip *c, const char *name, size_t len)
+{
+	(void)c;
+	(void)name;
+	(void)len;
+	return true;
 }
 
 bool gossip_value_is_fair(const struct gossip *c, size_t len)

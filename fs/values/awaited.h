@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+/* Makes readers of model/ wait for the values that were written before a commit.
+ *
+ * Commits and values travel separately, so a lock or a job can overtake a value. But a
+ * node's commit names the version of its values (struct ring_node). A request that reads
+ * model/ waits until this node has the versions that its log has named by then.
+ *
+ * A version can be lost with its node. So the wait ends after --op-timeout, and nobody
+ * waits for that version again. Thread: the loop. */
+#ifndef FS_VALUES_AWAITED_H
+#define FS_VALUES_AWAITED_H
+
+#include "fs/vfs/vfs.h"
+
+/* Return true if req must wait. It is then dispatched again later. */
+bool awaited_defers(fuse_req_t req);
+/* The same for a call that has changed nothing yet. Takes c if it returns true. */
+bool awaited_defers_call(struct call *c);
+
+/* Call this once per turn of the loop. Returns when the next call is due. */
+uint64_t awaited_tick(struct tree *t, uint64_t now_ms);
+void awaited_finish(struct tree *t);
+
+#endif

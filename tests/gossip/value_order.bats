@@ -1,0 +1,170 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The next holder of a lock, and the worker of a job, see the values that were written before.
+#
+# A removal is sent only after half a second, so a reader that does not wait misses it.
+# shellcheck disable=SC2016 # the scripts are for inner shells
+
+load ../helper
+load ../hosts
+load ../cluster
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+	MEMBER_ARGS=(--op-timeout 30s)
+}
+
+local_teardown() {
+	cd /
+}
+
+locked() { # ID COMMAND...: in model/
+	(cd "$1/mnt/model" && flock ../leaders/lock "${@:2}")
+}
+
+shared() { # NAME...: values of n1 that n2 has too
+	local name
+	for name; do echo old >"n1/mnt/model/$name"; done
+	for name; do wait_for 10 test -e "n2/mnt/model/$name"; done
+}
+
+@test "the next holder of a lock sees new, changed and removed values" {
+	local i
+	cluster 3
+	for i in {1..10}; do
+		locked n1 sh -c 'echo "$0" >"new$0"; echo "$0" >same' "$i"
+		[ "$(locked n2 cat "new$i" same)" = "$i"$'\n'"$i" ]
+	done
+	locked n1 rm new1
+	locked n2 test ! -e new1
+	locked n1 mv new2 renamed
+	run -0 locked n3 sh -c 'echo *'
+	[[ $output == *renamed* && $output != *new2* ]]
+}
+
+@test "appends of two nodes under a lock add up, also through files that stay open" {
+	local i
+	cluster 3
+	shared log
+	exec 7>>n1/mnt/model/log 8>>n2/mnt/model/log
+	for i in {1..10}; do
+		locked n1 sh -c 'echo a >>log; echo b >&7'
+		# The commit names a removal too, so the values come late.
+		shared "gone$i"
+		locked n1 sh -c 'rm "$0"; echo c >&7' "gone$i"
+		locked n2 sh -c 'echo d >&8'
+	done
+	exec 7>&- 8>&-
+	[ "$(locked n3 cat log | wc -l)" = 41 ]
+}
+
+@test "the worker of a job sees the value that was written before its submission" {
+	local i
+	cluster 3
+	mkdir n1/mnt/queues/q
+	spawn "$RINGFS_BIN" work -m n2/mnt -Q q -- sh -c 'cat "n2/mnt/model/$0" >>seen || echo missing >>seen'
+	local worker=$!
+	for i in {1..10}; do
+		echo there >"n1/mnt/model/input$i"
+		ringfs submit -m n1/mnt -Q q "input$i"
+	done
+	ringfs wait -m n1/mnt -Q q
+	kill "$worker"
+	wait "$worker" || true
+	[ "$(sort -u seen)" = there ]
+}
+
+@test "commits do not show other nodes the gap in which a value is replaced" {
+	local i n_slow=0 begin
+	cluster 3
+	shared k
+	watch n2 model
+	for i in {1..10}; do
+		begin=${EPOCHREALTIME/./}
+		rm n1/mnt/model/k
+		can_claim n1 "k$i"
+		echo "$i" >n1/mnt/model/k
+		# Other nodes do see a gap of half a second.
+		((${EPOCHREALTIME/./} - begin < 500000)) || n_slow=$((n_slow + 1))
+		locked n1 true
+		[ "$(locked n2 cat k)" = "$i" ]
+	done
+	wait_for 10 has_announced n2/mnt
+	(($(grep -c ^DELETE n2.events) <= n_slow))
+}
+
+# Without datagrams, n2 follows the log but asks for no values.
+waits_for_datagrams() { # TEXT: the value k
+	insist sync n2/mnt/status
+	spawn cat n2/mnt/model/k >got
+	READER=$!
+	wait_for 10 grep -q request_wait_answer "/proc/$READER/wchan"
+	"${@:2}"
+	wire udp 2 1
+	wait "$READER"
+	[ "$(<got)" = "$1" ]
+}
+
+write_unseen() { # TEXT
+	wire udp 2 0
+	echo "$1" >n1/mnt/model/k
+}
+
+@test "a reader waits across its node's upgrade, and despite signals that it handles" {
+	cluster 3
+	shared k
+	write_unseen new
+	can_claim n1 key
+	waits_for_datagrams new ringfs upgrade -m n2/mnt
+	write_unseen newer
+	can_claim n1 other
+	insist sync n2/mnt/status
+	spawn perl -e '$SIG{USR1} = sub {}; open F, $ARGV[0] or die $!; print <F>' \
+		n2/mnt/model/k >got
+	local reader=$!
+	wait_for 10 grep -q request_wait_answer "/proc/$reader/wchan"
+	kill -USR1 "$reader"
+	pause 0.3 # longer than an interruptible request would wait
+	wire udp 2 1
+	wait "$reader"
+	[ "$(<got)" = newer ]
+}
+
+@test "a commit names the values that were written before an upgrade or a restart" {
+	cluster 3
+	shared k
+	write_unseen upgraded
+	ringfs upgrade -m n1/mnt
+	can_claim n1 key
+	waits_for_datagrams upgraded true
+	write_unseen restarted
+	crash_node n1
+	back 1 "${MEMBER_ARGS[@]}"
+	can_claim n1 other
+	waits_for_datagrams restarted true
+}
+
+@test "a node that gets the log as a snapshot waits for the values too" {
+	cluster 3
+	shared k
+	stop_node n2
+	write_unseen new
+	can_claim n1 key
+	trim_log "$(leader n1)" rewrite_note
+	back 2 "${MEMBER_ARGS[@]}"
+	waits_for_datagrams new true
+}
+
+@test "values that do not arrive delay one read, and no write or commit" {
+	MEMBER_ARGS=(--op-timeout 2s)
+	cluster 3
+	shared k
+	write_unseen new
+	can_claim n1 key
+	insist sync n2/mnt/status
+	[ "$(<n2/mnt/model/k)" = old ]
+	for _ in {1..100}; do [ "$(<n2/mnt/model/k)" = old ]; done
+	echo mine >n2/mnt/model/other
+	can_claim n2 other
+}
