@@ -350,7 +350,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 		submit . k
 		run -1 as 1 'read -r job <>take'
 		[[ $output == *'Permission denied'* ]]
-		as 1 'cat take'
+		run -1 as 1 'cat take'
 		as 23456 '{ read -r job && [ -O "$job" ] && rm "$job"; } <>take'
 		has_no_keys .
 	done
@@ -360,7 +360,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 	need root setpriv
 	start --group 23456
 	Q=$M/queues/private
-	mkdir -m 1700 "$Q"
+	mkdir -m 700 "$Q"
 	chgrp 23456 "$Q"
 	chmod 770 "$Q"
 	cd "$Q"
