@@ -268,7 +268,8 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 	bool may_cache = !n.ghost && n.files->is_stale == NULL;
 
 	pages_reply_getattr(req, ino, &st,
-			    may_cache ? tree_attr_timeout(n.in) : 0, fi);
+			    may_cache ? tree_attr_timeout(n.in) : 0,
+			    fi != NULL ? handle_find(t, fi->fh) : NULL);
 }
 
 /* rsync and tar set mode and times of directories that they have written to.

@@ -660,12 +660,12 @@ static off_t size_for_thread(const struct cached_inode *inode, off_t size,
 }
 
 int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
-			double timeout_s, const struct fuse_file_info *fi)
+			double timeout_s, const struct handle *h)
 {
 	const struct tree *t = fuse_req_userdata(req);
 	struct cached_inode *inode = find_inode(t, ino);
 	pid_t tid = fuse_req_ctx(req)->pid;
-	bool is_seek = fi != NULL, is_by_path = take_lookup(t, tid, ino);
+	bool is_seek = h != NULL, is_by_path = take_lookup(t, tid, ino);
 	struct stat shown = *st;
 
 	/* stat(2) returns the attributes in the reply even if invalidate_attributes()
@@ -676,10 +676,7 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 		return fuse_reply_attr(req, st, 0);
 	}
 	if (has_other_snapshot(inode, st->st_size)) {
-		const struct handle *h =
-			is_seek ? handle_find(t, fi->fh) : NULL;
-
-		if (h != NULL && h->reader != NULL)
+		if (is_seek && h->reader != NULL)
 			shown.st_size = (off_t)h->text.len;
 		else if (!is_seek && !is_by_path)
 			shown.st_size =

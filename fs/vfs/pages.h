@@ -95,12 +95,12 @@ bool pages_continue_read(const struct call *c, bool is_sequential);
 void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end);
 
 /* Wrappers for fuse_reply_entry() and fuse_reply_attr() that keep the kernel's
- * cached size safe for current readers. Use them for any file that may be open. fi is
+ * cached size safe for current readers. Use them for any file that may be open. h is
  * NULL unless the GETATTR has a file handle, as for lseek(2), which uses the cached
  * size and not the reply. */
 int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e);
 int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st);
 int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
-			double timeout_s, const struct fuse_file_info *fi);
+			double timeout_s, const struct handle *h);
 
 #endif
