@@ -109,6 +109,38 @@ downgrade_is_refused() {
 	kill "$WATCHER"
 }
 
+@test "short: open values survive an upgrade, and commits work beside the release" {
+	cluster_of "$OLD" "$OLD" "$OLD"
+	M=$(mnt n1)
+	echo start >"$M/model/log"
+	# Only this process writes, because the release sets a value at every close.
+	mkfifo go
+	# shellcheck disable=SC2016 # perl's
+	spawn perl -e 'chdir $ARGV[0] or die;
+		open LOG, ">>", "log" or die; open TMP, ">", ".tmp" or die;
+		syswrite $_, "half " for *LOG, *TMP;
+		open GO, "<", $ARGV[1] or die; <GO>;
+		syswrite $_, "whole\n" or die for *LOG, *TMP;
+		close $_ or die for *LOG, *TMP;
+		rename ".tmp", "moved" or die' "$M/model" "$PWD/go"
+	local writer=$!
+	exec 7>go
+	upgrade_to n1 "$NEW" 7>&-
+	exec 7>&-
+	wait "$writer"
+	echo secret >"$M/model/.env"
+	can_claim n1 key
+	wait_for 10 grep -qx 'half whole' "$(mnt n2)/model/moved"
+	[ "$(<"$(mnt n2)/model/log")" = $'start\nhalf whole' ]
+
+	upgrade_to n2 "$NEW"
+	upgrade_to n3 "$NEW"
+	for id in n1 n2; do wait_for 20 has_level $id "$NEW_LEVEL"; done
+	wait_for 60 grep -qx secret "$(mnt n2)/model/.env"
+	flock "$M/leaders/lock" rm "$M/model/log"
+	flock "$(mnt n2)/leaders/lock" test ! -e "$(mnt n2)/model/log"
+}
+
 @test "short: an upgrade is refused if the new binary does not support the cluster's feature level or an option in use" {
 	local head='rrfs pas\7\0\0\0'
 	# shellcheck disable=SC2059 # escapes
