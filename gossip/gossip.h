@@ -84,6 +84,7 @@ struct gossip_log {
 	const char *topic; /* borrowed until the next turn; NULL: the topic is
 			 * gone, and the log is only held for a reader */
 	bool is_former;
+	bool is_dropped;  /* it is only held, and its text was not kept */
 	const char *text; /* borrowed until the next turn; only grows */
 	size_t len;
 	uint64_t changed_us; /* wall clock */
@@ -409,9 +410,10 @@ bool gossip_log_get(const struct gossip *g, uint64_t id,
 /* Get the next log: from cursor 0 until false. */
 bool gossip_log_next(const struct gossip *g, size_t *cursor,
 		     struct gossip_log *out);
-/* Keep an existing log in memory while somebody reads it. */
-void gossip_log_hold(struct gossip *g, uint64_t id);
-void gossip_log_release(struct gossip *g, uint64_t id);
+/* Keep an existing log in memory while somebody has it open. A reader of a former log
+ * also delays the next rotation. Pass the same `reads` to both functions. */
+void gossip_log_hold(struct gossip *g, uint64_t id, bool reads);
+void gossip_log_release(struct gossip *g, uint64_t id, bool reads);
 /* Add a copy of saved as a removed log, unless its id exists. The caller must then
  * hold it. This is for logs that were open before an upgrade. */
 void gossip_log_restore(struct gossip *g, const struct gossip_log *saved);

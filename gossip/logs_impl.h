@@ -12,8 +12,10 @@ struct log {
 	uint64_t id;
 	struct text text;
 	uint64_t changed_us;
-	unsigned n_held;  /* references from gossip_log_hold() */
-	struct log *next; /* in logs.held */
+	size_t n_dropped; /* the length of text, if that was freed to save memory */
+	unsigned n_held;    /* references from gossip_log_hold() */
+	unsigned n_readers; /* those of them that read */
+	struct log *next;   /* in logs.held */
 };
 
 /* A topic has a current log ("now") and a rotated one ("former"). */
@@ -24,6 +26,8 @@ struct topic {
 	uint64_t n_now, n_former;   /* the line counts after those edits */
 	/* sb_transfer() when the last line was added to each log. */
 	uint64_t now_transfer, former_transfer;
+	/* The bytes that each log got while its rotation waited. */
+	size_t now_excess, former_excess;
 	uint64_t due_us; /* when the rate limit allows the next local event */
 	struct topic *next;
 };
@@ -54,6 +58,7 @@ struct logs {
 	struct index by_name; /* all topics that are not deleted */
 	struct log *held;
 	size_t n_bytes; /* memory used by pending edits */
+	size_t excess;	/* the sum for all logs; see struct topic */
 	uint64_t last_id;
 	struct edit *first, **last;
 	/* The first edit that is not in a disk batch yet. */

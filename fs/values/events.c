@@ -103,17 +103,31 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 /* ---- Reading the current contents ---- */
 
+/* An error ends tail(1), even with -F. So a read at the end of a dropped log succeeds.
+ * Valid replies: buf; err ESTALE. */
 static void read_log(struct call *c)
 {
 	struct gossip_log log;
-	struct text text = {0};
 
-	if (gossip_log_get(cluster_gossip(c->tree->cluster), c->handle->id,
-			   &log)) {
-		text.base = (char *)(uintptr_t)log.text;
-		text.len = log.len;
-	}
-	call_reply_slice(c, &text);
+	if (!gossip_log_get(cluster_gossip(c->tree->cluster), c->handle->id,
+			    &log) ||
+	    (log.is_dropped && (uint64_t)c->offset < log.len))
+		call_reply(c, -ESTALE);
+	else
+		call_reply_slice(
+			c, &(struct text){.base = (char *)(uintptr_t)log.text,
+					  .len = log.len});
+}
+
+static bool reads(const struct handle *h)
+{
+	return (h->flags & O_ACCMODE) != O_WRONLY;
+}
+
+static void hold_log(struct tree *t, struct handle *h, uint64_t id)
+{
+	gossip_log_hold(cluster_gossip(t->cluster), id, reads(h));
+	h->is_held = true;
 }
 
 /* ---- Writing ---- */
@@ -154,10 +168,8 @@ static void open_log(struct call *c)
 		rc = -ENOSPC;
 	else if (writes)
 		begin_writer(c, log.topic);
-	if (rc == 0) {
-		gossip_log_hold(cluster_gossip(c->tree->cluster), c->id);
-		c->handle->is_held = true;
-	}
+	if (rc == 0)
+		hold_log(c->tree, c->handle, c->id);
 	call_reply(c, rc);
 }
 
@@ -250,7 +262,7 @@ static void release(struct tree *t, struct handle *h)
 		gossip_keep(cluster_gossip(t->cluster));
 	}
 	if (h->is_held && !t->draining)
-		gossip_log_release(cluster_gossip(t->cluster), h->id);
+		gossip_log_release(cluster_gossip(t->cluster), h->id, reads(h));
 	free(w);
 }
 
@@ -262,8 +274,7 @@ static void on_made(struct call *c, int rc)
 		rc = lookup(c->tree, NULL, c->name, &c->id);
 	if (rc == 0 && c->handle != NULL) {
 		c->handle->id = c->id;
-		gossip_log_hold(cluster_gossip(c->tree->cluster), c->id);
-		c->handle->is_held = true;
+		hold_log(c->tree, c->handle, c->id);
 	}
 	if (rc == 0)
 		tree_forget(c->tree, TREE_EVENTS, c->name);
@@ -389,7 +400,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	h->is_held = h->is_held &&
 		     gossip_log_get(cluster_gossip(t->cluster), h->id, &log);
 	if (h->is_held)
-		gossip_log_hold(cluster_gossip(t->cluster), h->id);
+		hold_log(t, h, h->id);
 	if (bytes_u8(in) == 0)
 		return;
 	struct writer *w = h->data = xcalloc(1, sizeof(*w));

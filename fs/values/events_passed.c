@@ -11,8 +11,10 @@
 #include "gossip/base/util.h"
 
 enum tag {
-	TAG_TOPIC = 1,	 /* the id of its newest log, and its name */
-	TAG_OPEN_LOG = 2 /* the id, the time of the last change, and the text */
+	TAG_TOPIC = 1, /* the id of its newest log, and its name */
+	TAG_OPEN_LOG =
+		2, /* the id, the time of the last change, and the text */
+	TAG_DROPPED_LOG = 3 /* the same, with the length instead of the text */
 };
 
 /* ---- Saving ---- */
@@ -33,8 +35,13 @@ static void put_open_log(const struct gossip_log *log, struct buf *fields)
 
 	buf_u64(&item, log->id);
 	buf_u64(&item, log->changed_us);
-	buf_chunk(&item, log->text, log->len);
-	field_put_nested(fields, TAG_OPEN_LOG, &item);
+	if (log->is_dropped)
+		buf_u64(&item, log->len);
+	else
+		buf_chunk(&item, log->text, log->len);
+	field_put_nested(fields,
+			 log->is_dropped ? TAG_DROPPED_LOG : TAG_OPEN_LOG,
+			 &item);
 	free(item.base);
 }
 
@@ -52,7 +59,8 @@ static uint64_t *list_open_logs(const struct tree *t, size_t *n)
 	return ids;
 }
 
-/* Copy the open logs that are removed, or those that are not, if they fit in *room. */
+/* Save the open logs that are removed, or those that are not. Drop each text that does
+ * not fit in *room. */
 static void put_open_logs(const struct tree *t, bool are_removed, size_t *room,
 			  struct buf *fields)
 {
@@ -63,11 +71,12 @@ static void put_open_logs(const struct tree *t, bool are_removed, size_t *room,
 	for (size_t i = 0; i < n; i++) {
 		if (i > 0 && ids[i] == ids[i - 1])
 			continue;
-		if (gossip_log_get(cluster_gossip(t->cluster), ids[i], &log) &&
-		    (log.topic == NULL) == are_removed && log.len <= *room) {
-			put_open_log(&log, fields);
-			*room -= log.len;
-		}
+		if (!gossip_log_get(cluster_gossip(t->cluster), ids[i], &log) ||
+		    (log.topic == NULL) != are_removed)
+			continue;
+		log.is_dropped |= log.len > *room;
+		put_open_log(&log, fields);
+		*room -= log.is_dropped ? 0 : log.len;
 	}
 	free(ids);
 }
@@ -110,15 +119,20 @@ static void announce_if_removed(struct tree *t, struct bytes_in *in)
 	free(topic);
 }
 
-static void restore_open_log(struct tree *t, struct bytes_in *in)
+static void restore_open_log(struct tree *t, struct bytes_in *in,
+			     bool is_dropped)
 {
-	struct gossip_log log = {.id = bytes_u64(in)};
+	struct gossip_log log = {.id = bytes_u64(in), .is_dropped = is_dropped};
 
 	log.changed_us = bytes_u64(in);
-	const struct bytes_in text = bytes_chunk(in);
+	if (is_dropped) {
+		log.len = bytes_u64(in);
+	} else {
+		const struct bytes_in text = bytes_chunk(in);
 
-	log.text = (const char *)text.at;
-	log.len = bytes_left(&text);
+		log.text = (const char *)text.at;
+		log.len = bytes_left(&text);
+	}
 	if (!in->bad)
 		gossip_log_restore(cluster_gossip(t->cluster), &log);
 }
@@ -170,8 +184,8 @@ void event_logs_load(struct tree *t, struct bytes_in *in)
 	for (struct field f; field_next(&fields, &f);) {
 		if (f.tag == TAG_TOPIC)
 			announce_if_removed(t, &f.value);
-		else if (f.tag == TAG_OPEN_LOG)
-			restore_open_log(t, &f.value);
+		else if (f.tag == TAG_OPEN_LOG || f.tag == TAG_DROPPED_LOG)
+			restore_open_log(t, &f.value, f.tag == TAG_DROPPED_LOG);
 		in->bad |= f.value.bad;
 	}
 	announce_additions(t, lengths);

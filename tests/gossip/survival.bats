@@ -150,6 +150,24 @@ upgrades_without_warning() { # ID
 	sort n2/mnt/events/t* | cmp - want
 }
 
+@test "S8: a restarted node drops no events until it has heard whether the limit was raised" {
+	voter_and_client
+	touch n1/mnt/events/{raised,same}
+	setfattr -n user.ring.retain -v 20 n1/mnt/events/{raised,same}
+	seq 30 | tee -a n1/mnt/events/raised >>n1/mnt/events/same
+	wait_for 10 grep -qx 30 n2/mnt/events/raised
+	stop_node n1
+	setfattr -n user.ring.retain -v 1000 n2/mnt/events/raised
+	stop_node n2
+	back 1
+	seq 31 70 | tee -a n1/mnt/events/raised >>n1/mnt/events/same
+	back 2 --client
+	rotates() { echo more >>n1/mnt/events/same && ! grep -qx 1 n1/mnt/events/same.1; }
+	wait_for 20 rotates
+	echo 71 >>n1/mnt/events/raised
+	cat n1/mnt/events/raised{.1,} | cmp - <(seq 71)
+}
+
 @test "S8: events from another node rotate a log at its limit" {
 	voter_and_client
 	touch n1/mnt/events/t

@@ -354,9 +354,29 @@ static void test_transfer(void)
 	begin_transfer(&r);
 	r.node[1].side = 1;
 	rig_run(&r, 10000);
+	rig_forget(&r, 0);
+	rig_run(&r, 2000);
 	check_int(n_events(&r, 1, "t"), EVENTS_RETAIN);
 	rig_finish(&r);
-	ok("S8: the known limit applies if the sender falls silent");
+	ok("S8: the known limit applies if no other member is left");
+}
+
+/* Node 1 has been cut off in a transfer. It must keep what it has, and get the rest. */
+static void check_resumes(struct rig *r, size_t n_before)
+{
+	const struct sb *sb = r->node[1].sb[1];
+	uint64_t number = sb_transfer(sb);
+
+	check(n_before > EVENTS_RETAIN, "only %zu have arrived", n_before);
+	rig_run(r, 10000);
+	emit(r, 1, "t", "newer");
+	check(number != 0 && sb_transfer(sb) == number, "the transfer ended");
+	check_int(n_events(r, 1, "t"), n_before + 1);
+	r->node[1].side = 0;
+	rig_run(r, 3000);
+	check_int(n_events(r, 1, "t"), 5001);
+	check_int(sb_transfer(sb), 0);
+	rig_finish(r);
 }
 
 static void test_resumed_transfer(void)
@@ -364,18 +384,28 @@ static void test_resumed_transfer(void)
 	struct rig r;
 
 	begin_transfer(&r);
-	const struct sb *sb = events_sb(r.node[1].events);
-	uint64_t number = sb_transfer(sb);
-
 	r.node[1].side = 1;
-	rig_run(&r, 10000);
-	check_int(sb_transfer(sb), 0);
-	r.node[1].side = 0;
-	for (int i = 0; i < 10000 && sb_transfer(sb) == 0; i++)
-		rig_run(&r, 1);
-	check(number != 0 && sb_transfer(sb) == number, "it is a new transfer");
+	rig_run(&r, 100);
+	check_resumes(&r, n_events(&r, 1, "t"));
+	ok("S8: a transfer that stalls drops nothing, despite newer events");
+
+	begin_transfer(&r);
+	r.node[1].side = 1;
+	size_t n = n_events(&r, 1, "t");
+
+	r.node[1].has_stale_events = true;
+	rig_restart(&r, 1);
+	check_resumes(&r, n);
+	ok("S8: a transfer continues after a restart");
+
+	start(&r, 3);
+	for (unsigned i = 0; i < r.n; i++)
+		sb_set_stale(r.node[i].sb[1], true);
+	rig_run(&r, 5000);
+	for (unsigned i = 0; i < r.n; i++)
+		check_int(sb_transfer(r.node[i].sb[1]), 0);
 	rig_finish(&r);
-	ok("S8: a transfer that breaks off continues under its number");
+	ok("S8: members that restart together apply their limits again");
 }
 
 /* ---- Restarting ---- */

@@ -98,20 +98,21 @@ bool gossip_log_next(const struct gossip *c, size_t *cursor,
 	return (*cursor)++ == 0 && gossip_log_get(c, event_log.id, out);
 }
 
-void gossip_log_hold(struct gossip *c, uint64_t id)
+void gossip_log_hold(struct gossip *c, uint64_t id, bool reads)
 {
 	(void)c;
+	(void)reads;
 	check_int(id, event_log.id);
 }
 
 void gossip_log_restore(struct gossip *c, const struct gossip_log *saved)
 {
-	gossip_log_hold(c, saved->id);
+	gossip_log_hold(c, saved->id, true);
 }
 
-void gossip_log_release(struct gossip *c, uint64_t id)
+void gossip_log_release(struct gossip *c, uint64_t id, bool reads)
 {
-	gossip_log_hold(c, id);
+	gossip_log_hold(c, id, reads);
 }
 
 int gossip_topic_make(struct gossip *c, const char *topic, uint32_t retain)

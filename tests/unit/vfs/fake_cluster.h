@@ -111,10 +111,11 @@ bool gossip_log_next(const struct gossip *c, size_t *cursor,
 	return gossip_log_get(c, ++*cursor, out);
 }
 
-void gossip_log_hold(struct gossip *c, uint64_t id)
+void gossip_log_hold(struct gossip *c, uint64_t id, bool reads)
 {
 	(void)c;
 	(void)id;
+	(void)reads;
 }
 
 void gossip_log_restore(struct gossip *c, const struct gossip_log *saved)
@@ -123,10 +124,11 @@ void gossip_log_restore(struct gossip *c, const struct gossip_log *saved)
 	(void)saved;
 }
 
-void gossip_log_release(struct gossip *c, uint64_t id)
+void gossip_log_release(struct gossip *c, uint64_t id, bool reads)
 {
 	(void)c;
 	(void)id;
+	(void)reads;
 }
 
 int gossip_topic_make(struct gossip *c, const char *topic, uint32_t retain)
