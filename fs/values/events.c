@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "fs/cluster/cluster.h"
+#include "fs/log/log.h"
 #include "fs/values/events_passed.h"
 #include "fs/values/kept.h"
 #include "fs/values/values.h"
@@ -184,6 +185,21 @@ static int check_room(const struct tree *t, uid_t uid, const char *topic,
 		       : -ENOSPC;
 }
 
+/* Return rc, the result of a change of topic, after logging a limit that it has reached. */
+static int log_limit(const struct tree *t, uid_t uid, const char *topic, int rc)
+{
+	struct gossip_log log;
+
+	_Static_assert(GOSSIP_TOPICS_MAX == 4096, "see the message");
+	if (rc != -ENOSPC)
+		return rc;
+	return values_log_limit(
+		t, uid, rc,
+		gossip_log_find(cluster_gossip(t->cluster), topic, false, &log)
+			? "192 MiB of events, from 24576 runs of a daemon"
+			: "4096 topics, with 192 MiB of events");
+}
+
 static int add_event(struct tree *t, struct handle *h)
 {
 	struct writer *w = h->data;
@@ -195,7 +211,7 @@ static int add_event(struct tree *t, struct handle *h)
 				      &w->not_before_us);
 
 	h->text.len = 0;
-	return rc;
+	return log_limit(t, h->uid, w->topic, rc);
 }
 
 /* Take bytes up to the end of the line, or all of them if there is none.
@@ -285,9 +301,10 @@ static int make_topic(const struct call *c)
 {
 	int rc = check_room(c->tree, c->uid, c->name, 0);
 
-	return rc != 0 ? rc
-		       : gossip_topic_make(cluster_gossip(c->tree->cluster),
-					   c->name, 0);
+	if (rc == 0)
+		rc = gossip_topic_make(cluster_gossip(c->tree->cluster),
+				       c->name, 0);
+	return log_limit(c->tree, c->uid, c->name, rc);
 }
 
 static void create(struct call *c)
@@ -360,6 +377,9 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	uint64_t n = xattr_number(value, len);
 	int rc = 0;
 
+	if (strcmp(c->name, retain) == 0 && n > GOSSIP_RETAIN_MAX)
+		log_warning("%s was not set, because its limit is %d lines",
+			    retain, GOSSIP_RETAIN_MAX);
 	if (strcmp(c->name, retain) != 0)
 		rc = -EOPNOTSUPP;
 	else if (n == 0 || n > GOSSIP_RETAIN_MAX)

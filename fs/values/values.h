@@ -90,4 +90,9 @@ void values_finish(struct tree *t);
 void values_save(struct tree *t, struct buf *out);
 void values_load(struct tree *t, struct bytes_in *in);
 
+/* Return rc. If it is -ENOSPC although the disk has room, log that uid has reached one
+ * of `limits`, a phrase that lists them. */
+int values_log_limit(const struct tree *t, uid_t uid, int rc,
+		     const char *limits);
+
 #endif

@@ -330,6 +330,7 @@ is_full_for() { # USER FILE
 		as bob touch "$other/$dir/his"
 	done
 	is_full_for ann "$other/events/more"
+	grep "user ${UIDS[ann]} has reached the limit of 4096 topics.*a quarter" "$other/status/log"
 	as ann rm "$other/events/her-1"
 	as ann touch "$other/events/more"
 	# One of her own unused elections makes room.
@@ -342,12 +343,13 @@ is_full_for() { # USER FILE
 	run ! as ann perl -e '
 		for (1 .. 1000) {
 			open my $f, ">", "$ARGV[0]/model/$_" or die "$!\n";
-			syswrite $f, "x" x 65536;
+			syswrite $f, "x" x 65536 or die "$!\n";
 			close $f or die "$!\n";
 		}' "$M"
 	[ "$output" = "No space left on device" ]
 	[ "$(cat "$M/model/255" | wc -c)" = 65536 ]
 	[ ! -e "$M/model/257" ]
+	grep 'reached the limit of 192 MiB of values' "$M/status/log"
 	stop_node a
 	start_node a --group "$GROUP" --allow-other
 	wait_for 20 test -e "$M/queues/open"
@@ -369,6 +371,9 @@ is_full_for() { # USER FILE
 		}' "$M/events/hers"
 	[ "$output" = "No space left on device" ]
 	(($(stat -c %s "$M/events/hers") > 45 << 20))
+	grep 'reached the limit of 192 MiB of events' "$M/status/log"
+	run ! setfattr -n user.ring.retain -v 100001 "$M/events/hers"
+	grep 'user.ring.retain .* 100000 lines' "$M/status/log"
 	head -n 1 "$M/events/hers" | as bob tee "$M/events/his" >/dev/null
 }
 
