@@ -364,13 +364,18 @@ char *cli_path_in(const char *folder, const char *key)
 	return xasprintf("%s/%s", folder, item_name(key, room));
 }
 
+/* An incomplete key is only in parked/. Any other parked key stays in keys/ if it is retried. */
 char *cli_key_path(int dir_fd, const char *key)
 {
-	char *done = cli_path_in("done", key);
+	static const char *const folders[] = {"done", "keys", "parked"};
 
-	if (faccessat(dir_fd, done, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-		return done;
-	free(done);
+	for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
+		char *path = cli_path_in(folders[i], key);
+
+		if (faccessat(dir_fd, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+			return path;
+		free(path);
+	}
 	return cli_path_in("keys", key);
 }
 

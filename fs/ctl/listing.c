@@ -147,11 +147,11 @@ static const struct ring_key *find_listable(const struct listing *l,
 	    ring_queue_is_private(ring_queue_id(r, key->queue)) &&
 	    !permit_key(l->stream->tree, key, l->stream->uid))
 		return NULL;
-	return ring_shows(r, key,
-			  key->state == RING_DONE ? RING_VIEW_DONE
-						  : RING_VIEW_KEYS)
-		       ? key
-		       : NULL;
+	enum ring_view view = key->state == RING_DONE	  ? RING_VIEW_DONE
+			      : key->state == RING_PARKED ? RING_VIEW_PARKED
+							  : RING_VIEW_KEYS;
+
+	return ring_shows(r, key, view) ? key : NULL;
 }
 
 static void add_ids(struct listing *l, const uint64_t *ids, size_t n)

@@ -31,8 +31,8 @@ void facts_count(struct facts_events *e, const struct ring_change *change)
 	if (change->removed)
 		return;
 	if (come & BIT(RING_VIEW_KEYS)) {
-		e->claims +=
-			key->reason == RING_CLAIMED && key->token == key->id;
+		e->claims += key->reason == RING_CLAIMED &&
+			     key->token == ring_key_first_token(key);
 		e->submits += key->reason == RING_SUBMITTED;
 	}
 	e->parks += (come & BIT(RING_VIEW_PARKED)) != 0;

@@ -106,22 +106,27 @@ static bool is_repeated_submission(const struct act *a)
 	       a->op->type == RING_SUBMIT && ring_key_is_incomplete(a->key);
 }
 
+/* An empty key has nothing that another user could destroy, and must not block its name. */
 static bool replaces(const struct act *a)
 {
 	const struct ring_args *args = &a->op->args;
 
-	return is_repeated_submission(a) && ring_key_is_replaceable(a->key) &&
-	       !args->is_exclusive && !(args->flags & RING_FLAG_ONCE) &&
-	       may_submit_again(a);
+	if (!ring_key_is_replaceable(a->key))
+		return false;
+	if (a->k->level >= RING_FAILED_CREATOR_LEVEL)
+		return a->key->note_len == 0 || may_submit_again(a);
+	return is_repeated_submission(a) && !args->is_exclusive &&
+	       !(args->flags & RING_FLAG_ONCE) && may_submit_again(a);
 }
 
-/* A producer concludes from EEXIST that its job exists, so the key must not be withdrawn
- * afterwards. */
+/* Up to 1.11.0, a failed producer removes its key, unless is_promised records that another
+ * producer has got EEXIST for it. */
 static int refuse_duplicate(struct act *a)
 {
 	struct machine_was was;
 
-	if (is_repeated_submission(a) &&
+	if (a->k->level < RING_FAILED_CREATOR_LEVEL &&
+	    is_repeated_submission(a) &&
 	    !ring_rare(a->key->extra)->is_promised) {
 		key_begin(a->k, a->key, &was);
 		extra_rare_of(a->key)->is_promised = true;
@@ -140,10 +145,14 @@ static void begin_replacement(struct act *a, struct machine_was *was)
 	struct ring_rare *rare = extra_rare_of(key);
 
 	rare->replaced_token = key->token = ++a->k->token;
-	rare->is_promised = true;
+	rare->is_promised = a->k->level < RING_FAILED_CREATOR_LEVEL;
 	rare->retain_s = 0;
 	extra_set_error(a->k, key, RING_CAUSE_NONE, NULL, 0);
 	key_set_creator(a->k, key, a->node, a->op);
+	if (a->k->level < RING_FAILED_CREATOR_LEVEL)
+		return;
+	key->flags |= a->op->args.flags & RING_FLAG_ONCE;
+	key->is_batch_item = a->op->args.is_batch_item;
 }
 
 /* Claim or submit a key. These are the two operations that make a life. */

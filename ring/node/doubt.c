@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Keys that came with another node's store, and may have been made by a request
  * of ours that has no answer yet. They are hidden until it has one: if its caller
- * no longer waits, the key is finished, and that must not happen to a key that
+ * no longer waits, the key is parked, and that must not happen to a key that
  * was shown (holes 24).
  *
  * All requests that may have made such a key have a lower number than

@@ -63,30 +63,33 @@ bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 	return false;
 }
 
-/* True for a claim, and for a submission that will not be completed. */
+/* True for a claim, and for a submission that will not be completed. A claim that its request
+ * has offered is complete. */
 bool request_is_unwanted(const struct ring *r, const struct ring_pending *p,
 			 size_t i, const struct machine_answer *a)
 {
 	const struct ring_op *op = &p->ops[i];
 	const struct ring_key *key = machine_find_id(r->keys, a->id);
 
-	if (p->req != NULL || a->rc != 0)
+	if (p->req != NULL || a->rc != 0 || key == NULL)
 		return false;
-	return op->type == RING_CLAIM ||
-	       (op->type == RING_SUBMIT && !op->args.is_complete &&
-		key != NULL && key->submitting);
+	if (op->type == RING_CLAIM)
+		return ring_key_is_running(key) && key->token == a->token;
+	return op->type == RING_SUBMIT && !op->args.is_complete &&
+	       key->submitting;
 }
 
 /* Get the operation that undoes operation i of p, whose caller has not learned
- * the result. A claimed key is finished. A taken key is given back, or nobody
- * would work on it. 0: there is nothing to undo. */
+ * the result. A new key is parked, not removed, because another caller may have got
+ * EEXIST for it. A taken key is given back, or nobody would work on it.
+ * 0: there is nothing to undo. */
 static enum ring_op_type undo_of(const struct ring *r,
 				 const struct ring_pending *p, size_t i,
 				 const struct machine_answer *a)
 {
 	if (a->rc == 0 && p->ops[i].type == RING_TAKE)
 		return RING_RETURN;
-	return request_is_unwanted(r, p, i, a) ? RING_FINISH : 0;
+	return request_is_unwanted(r, p, i, a) ? RING_PARK : 0;
 }
 
 /* Undo what p, for which no caller waits, has claimed or taken. This overwrites its
@@ -108,9 +111,7 @@ void orphan_undo(struct ring *r, struct ring_pending *p,
 				.as_owner = true,
 				.args.is_producer = withdraws,
 				.args.first_token = withdraws ? a[i].token : 0,
-				.args.is_implicit = p->ops[i].type == RING_TAKE,
-				.args.n_submissions =
-					p->ops[i].type == RING_CLAIM,
+				.args.is_implicit = 1,
 			};
 	}
 	if (n > 0)
@@ -149,8 +150,8 @@ bool orphan_must_repeat(const struct ring *r, const struct ring_op *op,
 /* Return whether the submission op was refused because of an empty one that another node
  * may be withdrawing. If its producer was killed inside open(2), that node can send the
  * withdrawal only after the key is committed, and the producer's repetition can be faster.
- * The refusal has made the key stay, so the withdrawal parks it, and asking again replaces
- * it. Each refusal takes a commit, so the wait adapts to the speed of the cluster. */
+ * The withdrawal parks the key, and asking again replaces it.
+ * Each refusal takes a commit, so the wait adapts to the speed of the cluster. */
 static bool may_be_withdrawn(const struct ring *r, const struct ring_op *op,
 			     const struct machine_answer *a)
 {

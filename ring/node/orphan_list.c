@@ -2,7 +2,7 @@
 /* The operations that orphan.c has yet to commit, and the requests that wait for them.
  *
  * A caller whose create has failed is likely to repeat it, and must not get EEXIST for a key
- * that is about to vanish. So its request is not sent before the withdrawal is committed. The
+ * that is about to be parked. So its request is not sent before the withdrawal is committed. The
  * requests behind it wait too, to keep their order; only withdrawals overtake them. */
 #include "ring/node/orphan_list.h"
 
@@ -37,7 +37,7 @@ void orphan_add(struct ring *r, const struct ring_op *ops, size_t n)
 
 		o->ops[i] = ops[i];
 		o->ops[i].name = xstrdup(ops[i].name);
-		o->withdraws |= ops[i].type == RING_FINISH;
+		o->withdraws |= ops[i].type == RING_PARK;
 		if (key != NULL)
 			key->hidden |= HIDDEN_ABANDONED;
 	}
@@ -45,15 +45,15 @@ void orphan_add(struct ring *r, const struct ring_op *ops, size_t n)
 
 void orphan_withdraw(struct ring *r, uint64_t id, uint64_t first_token)
 {
-	struct ring_op op = {.type = RING_FINISH,
+	struct ring_op op = {.type = RING_PARK,
 			     .id = id,
 			     .as_owner = true,
 			     .args.is_producer = 1,
+			     .args.is_implicit = 1,
 			     .args.first_token = first_token};
 	const struct ring_key *key = orphan_submission(r, &op);
 
-	if (key == NULL || key->hidden & HIDDEN_ABANDONED ||
-	    (!key->submitting && ring_rare(key->extra)->is_promised))
+	if (key == NULL || key->hidden & HIDDEN_ABANDONED || !key->submitting)
 		return;
 	op.name = key->name;
 	orphan_add(r, &op, 1);
@@ -63,7 +63,7 @@ bool orphan_is_withdrawing(const struct ring *r, uint64_t id)
 {
 	for (const struct orphan *o = r->orphans; o != NULL; o = o->next)
 		for (size_t i = 0; i < o->n_ops; i++)
-			if (o->ops[i].id == id && o->ops[i].type == RING_FINISH)
+			if (o->ops[i].id == id && o->ops[i].type == RING_PARK)
 				return true;
 	return false;
 }

@@ -126,7 +126,7 @@ for _ in range(100):
 	for place in . queues/q; do
 		cd "$M/$place"
 		for command in 'cp parked/k submit/k' 'cp -a parked/k submit/k' \
-			'sed s/x/y/ parked/k >submit/k' 'exec 7>submit/k; cat keys/k >&7' \
+			'sed s/x/y/ parked/k >submit/k' 'exec 7>submit/k; cat parked/k >&7' \
 			'{ /bin/true; cat parked/k | cat; } >submit/k' 'perl -e "$COPY" parked/k' \
 			'{ "$0" upgrade >&2; cat parked/k; } >submit/k'; do
 			park_incomplete

@@ -36,6 +36,7 @@ lists() { # DIR NAME...
 			$child = fork or sleep 50; close F or die; kill 9, $child; wait'
 		wait_for 10 lists keys whole
 		wait_for 10 test -e recover/whole
+		for key in hole half child; do wait_for 10 test -e parked/$key; done
 	done
 }
 
@@ -65,7 +66,7 @@ lists() { # DIR NAME...
 		run -0 bash -c '{ echo A; env --default-signal=PIPE yes | head -0; } >submit/pipe 2>&1'
 		wait_for 10 lists parked half child upgrade
 		wait_for 10 lists recover aside pipe
-		run -1 ringfs retry
+		run -1 ringfs retry --all
 		[[ $output == *"'half': its note may be incomplete"* ]]
 	done
 }

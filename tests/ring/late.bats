@@ -61,8 +61,8 @@ result_is() { # PLACE NAME ERRNO
 	insist ringfs cancel -m "$(mnt n1)" again retried
 
 	heal
-	# All withdrawals are repeated together. Those that hit no newer job still work.
-	for place in "${PLACES[@]}"; do wait_for 30 hides n1 "$place/keys" alone; done
+	# A node shows its keys again when its withdrawals have ended.
+	for place in "${PLACES[@]}"; do wait_for 30 shows n3 "$place/parked" alone; done
 	wait_for 20 sync "$(mnt n3)/status"
 	for place in "${PLACES[@]}"; do
 		[ "$(<"$(mnt n3)/$place/keys/again")" = new ]

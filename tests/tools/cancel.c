@@ -267,7 +267,7 @@ static bool is_settled(const struct worker *w, unsigned key, bool tell)
 	bool there = access(path_of(w, "keys", key), F_OK) == 0;
 	bool held = access(path_of(w, "owned", key), F_OK) == 0 ||
 		    access(path_of(w, "recover", key), F_OK) == 0 ||
-		    access(path_of(w, "parked", key), F_OK) == 0;
+		    (there && access(path_of(w, "parked", key), F_OK) == 0);
 	enum where where = (enum where)w->where[key];
 	bool ok = there == held &&
 		  (where == UNKNOWN || there == (where == PRESENT));
@@ -291,6 +291,7 @@ static bool check_keys(const struct worker *w)
 		while (!is_settled(w, key, false) && now_us() < end)
 			usleep(10000);
 		ok = is_settled(w, key, true) && ok;
+		unlink(path_of(w, "parked", key)); /* it may be incomplete */
 		if (unlink(path_of(w, "keys", key)) != 0 && errno != ENOENT) {
 			perror(path_of(w, "keys", key));
 			ok = false;

@@ -701,7 +701,10 @@ static int last(void)
 		char path[PATH_MAX], key[NAME_SIZE], text[NOTE_SIZE + 1] = "";
 
 		snprintf(key, sizeof(key), "k%u", i);
-		path_of("keys", key, path);
+		path_of("parked", key,
+			path); /* keys/ lacks an incomplete key */
+		if (stat(path, &st) != 0)
+			path_of("keys", key, path);
 		struct op *op = begin(&w, "last", key);
 		int fd = open(path, O_RDONLY | O_CLOEXEC);
 		int err = errno;

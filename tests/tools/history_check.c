@@ -28,7 +28,7 @@
  *	               agrees with time. Those with an unknown outcome may have
  *	               taken effect later, or never: a claim within --late-ms,
  *	               a finish only on a life that it can have seen. A life
- *	               that began by an unknown claim may end by itself. A submission
+ *	               that began by an unknown claim may end by itself. A new life
  *	               may replace an incomplete one. A refused claim may restore a
  *	               key that its thread has discarded, but not one that it has
  *	               finished.
@@ -348,8 +348,7 @@ static void follow(struct lives *l, uint64_t now)
 			bool begins = begins_life(&l->ops[l->open[o]]);
 
 			if (begins == (way.life == ABSENT) ||
-			    (l->ops[l->open[o]].what == SUBMIT &&
-			     is_incomplete(l, way.life)))
+			    (begins && is_incomplete(l, way.life)))
 				add_way(l, (struct way){way.done | bit,
 							begins ? l->open[o]
 							       : ABSENT,

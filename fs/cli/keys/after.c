@@ -187,6 +187,7 @@ static bool exists_in_queue(struct after_names *n, const char *prefix,
 		return key->exists;
 	if (++queue->n_lookups == LOOKUPS_MAX)
 		queue->is_listed = cache_listing(n, prefix, "keys") &&
+				   cache_listing(n, prefix, "parked") &&
 				   cache_listing(n, prefix, "done");
 	if (!key->is_known)
 		query_existence(n, key);

@@ -32,9 +32,53 @@ static void begin_at(unsigned level, uint32_t uid)
 	check_int(open_submission(), 0);
 }
 
-static void test_withdrawal(void)
+static int withdraw(uint64_t first_token)
 {
-	begin_at(RING_LEVEL, 0);
+	return ask_with(RING_PARK,
+			(struct ring_args){.is_producer = 1,
+					   .is_implicit = 1,
+					   .first_token = first_token});
+}
+
+static void test_withdrawal(unsigned level)
+{
+	begin_at(level, 0);
+	check_int(withdraw(0), 0);
+	check(ring_key_is_replaceable(key(place, "k")), "it is parked");
+	snapshot();
+	check_int(withdraw(0), -ENOENT);
+	check_int(open_submission(), 0);
+	check_int(withdraw(0), -ENOENT);
+	world_end("a withdrawal parks the key, and spares its replacement");
+}
+
+static void test_abandoned_claim(unsigned level)
+{
+	bool is_new = level >= RING_FAILED_CREATOR_LEVEL;
+
+	begin_at(level, 1000);
+	check_int(act(place, RING_CLAIM, "c"), 0);
+	check_int(ask(place, (struct ring_op){.type = RING_PARK,
+					      .name = "c",
+					      .args.is_implicit = 1}),
+		  0);
+	check_int(key(place, "c")->state, RING_PARKED);
+	snapshot();
+	w.uid = 1001;
+	check_int(act(place, RING_CLAIM, "c"), is_new ? 0 : -EEXIST);
+	check_int(key(place, "c")->state, is_new ? RING_HELD : RING_PARKED);
+	snapshot();
+	if (is_new) {
+		check_int(act(place, RING_PARK, "c"), 0);
+		check_int(act(place, RING_CLAIM, "c"), -EEXIST);
+	}
+	world_end("from level 12, a claim replaces an abandoned one, but not "
+		  "one that its holder has parked");
+}
+
+static void test_old_withdrawal(void)
+{
+	begin_at(RING_FAILED_CREATOR_LEVEL - 1, 0);
 	check_int(act(place, RING_CLAIM, "k"), -EEXIST);
 	check_int(as_producer(RING_FINISH, 0), 0);
 	check(key(place, "k") == NULL, "no submission has met it");
@@ -47,7 +91,8 @@ static void test_withdrawal(void)
 	check(ring_key_is_replaceable(key(place, "k")), "it is parked");
 	snapshot();
 	check_int(act(place, RING_FINISH, "k"), 0);
-	world_end("a withdrawal parks a key only if a submission has met it");
+	world_end("a withdrawal by 1.11.0 parks a key only if a submission has "
+		  "met it");
 }
 
 static void test_replacement(void)
@@ -91,14 +136,18 @@ static void test_replacement(void)
 static void test_refusals(void)
 {
 	begin_at(RING_LEVEL, 1000);
+	check_int(ask(place, (struct ring_op){.type = RING_NOTE,
+					      .name = "k",
+					      .note = "half",
+					      .note_len = 4,
+					      .args.flags = RING_FLAG_PARTIAL}),
+		  0);
 	restart();
 	w.uid = 1001;
+	check_int(act(place, RING_CLAIM, "k"), -EEXIST);
 	check_int(open_submission(), -EEXIST);
 	w.uid = 1000;
 	check_int(as_producer(RING_FINISH, 0), -ENOENT);
-	check_int(act(place, RING_CLAIM, "k"), -EEXIST);
-	check_int(ask_with(RING_SUBMIT, (struct ring_args){.is_exclusive = 1}),
-		  -EEXIST);
 	check_int(ask_with(RING_SUBMIT, (struct ring_args){.after = {"x", 2}}),
 		  -ESRCH);
 	check(ring_key_is_replaceable(key(place, "k")), "it is unchanged");
@@ -109,7 +158,7 @@ static void test_refusals(void)
 	check_int(submit(place, "k", 0), 0);
 	check_int(act(place, RING_PARK, "k"), 0);
 	check_int(open_submission(), -EEXIST);
-	world_end("another user's key, an edited key and a whole key are not "
+	world_end("another user's note, an edited key and a whole key are not "
 		  "replaced");
 }
 
@@ -155,7 +204,12 @@ static void run(uint64_t seed)
 	(void)seed;
 	for (int i = 0; i < 2; i++) {
 		is_at_top = i == 0;
-		test_withdrawal();
+		for (unsigned level = RING_LEVEL_MIN; level <= RING_LEVEL;
+		     level++) {
+			test_withdrawal(level);
+			test_abandoned_claim(level);
+		}
+		test_old_withdrawal();
 		test_replacement();
 		test_refusals();
 		test_older_level();

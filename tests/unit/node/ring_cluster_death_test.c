@@ -482,9 +482,9 @@ static void test_doubt(void)
 	   "at once");
 	memset(cut, 0, sizeof(cut));
 	wait_until(5, is_ready(one), "%s", status_of(one).reason);
-	wait_until(5, ring_find(hosts[l].ring, "doubt") == NULL, "finished");
+	wait_until(5, shows(l, "doubt", RING_VIEW_PARKED), "parked");
 	check_int(hosts[one].shown[RING_VIEW_OWNED], 0);
-	ok("holes 24: a claim that nobody waits for is finished when the node "
+	ok("holes 24: a claim that nobody waits for is parked when the node "
 	   "hears of it");
 
 	begin(one, &a, RING_CLAIM, "intr");

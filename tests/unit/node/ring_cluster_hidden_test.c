@@ -119,7 +119,7 @@ static void fill_log(int host)
 /* A node claims a name twice, and hears no answers. The first claim is refused,
  * since another node holds the key; the second one succeeds after that node has
  * finished it. Nobody waits for it any more when the node gets a store that has
- * the key, and then both answers: so the key is finished, and never shown. */
+ * the key, and then both answers: so the key is parked, and never shown in keys/. */
 static void test_doubt(void)
 {
 	struct asked a, b;
@@ -142,7 +142,7 @@ static void test_doubt(void)
 	      "the second one succeeded");
 	fill_log(l);
 	deafen(one, false);
-	while (ring_find(hosts[l].ring, "k") != NULL) {
+	while (!shows(l, "k", RING_VIEW_PARKED)) {
 		check(!shows(one, "k", RING_VIEW_KEYS), "nobody waits for it");
 		turn();
 	}

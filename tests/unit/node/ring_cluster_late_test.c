@@ -157,14 +157,13 @@ static void test_removal(void)
 	end_cluster();
 }
 
-/* The caller of a request that claims and offers a key is interrupted, and the
- * operation that undoes this is delayed beyond its first deadline. */
+/* The caller of a claim is interrupted, and the operation that undoes it is delayed beyond
+ * its first deadline. */
 static void test_undo(void)
 {
-	struct ring_op ops[] = {{.type = RING_CLAIM, .name = "k"},
-				{.type = RING_RETURN, .name = "k"}};
+	struct ring_op op = {.type = RING_CLAIM, .name = "k"};
 	struct asked a = {
-		.req = {.ops = ops, .n_ops = 2, .cb = on_asked, .data = &a}};
+		.req = {.ops = &op, .n_ops = 1, .cb = on_asked, .data = &a}};
 
 	cluster();
 	ring_submit(hosts[slow].ring, now_ms(), &a.req);
@@ -177,6 +176,7 @@ static void test_undo(void)
 	hosts[slow].deaf_kind = 0;
 	run_for(3000);
 	check_int(ring_key_n_submissions(key_on(head, "k")), 2);
+	check_int(key_on(head, "k")->state, RING_OFFERED);
 	ok("undoing an interrupted claim does not remove a newer submission");
 	end_cluster();
 }
@@ -199,7 +199,6 @@ static void repeat_interrupted(enum ring_op_type type, const char *name)
 	check_int(await(&behind), -EEXIST);
 	settle();
 	check_int(key_on(head, name)->note_len, 1);
-	check(!ring_rare(key_on(head, name)->extra)->is_promised, "not marked");
 }
 
 /* Submit name and other in one batch, and then interrupt an earlier claim of name. */
@@ -226,21 +225,27 @@ static void test_repeat(void)
 	struct asked a;
 
 	cluster();
-	repeat_interrupted(RING_CLAIM, "claimed");
 	repeat_interrupted(RING_SUBMIT, "k");
 
 	/* Now the withdrawal begins after the second submission was sent. */
-	uint64_t id = key_on(slow, "k")->id;
+	const struct ring_key *key = key_on(slow, "k");
+	uint64_t id = key->id, first_token = ring_key_first_token(key);
 
 	begin(slow, &a, RING_SUBMIT, "k");
 	run_ring(&hosts[slow]);
-	ring_withdraw(hosts[slow].ring, id, id);
+	ring_withdraw(hosts[slow].ring, id, first_token);
 	check(ring_find(hosts[slow].ring, "k") == NULL, "it is hidden at once");
 	check_int(await(&a), 0);
 	settle();
 	check(key_on(slow, "k")->submitting, "the second submission stays");
-	check_int(submit_behind_claim("x", "claimed"), 0);
-	check_int(submit_behind_claim("y", "new"), -EAGAIN);
+	if (known_level >= RING_FAILED_CREATOR_LEVEL) {
+		repeat_interrupted(RING_CLAIM, "claimed");
+		check_int(submit_behind_claim("x", "claimed"), 0);
+		check_int(submit_behind_claim("y", "new"), -EAGAIN);
+	} else { /* the claim is parked like a whole key, and not lost */
+		check_int(submit_behind_claim("x", "k"), -EEXIST);
+		check_int(key_on(head, "x")->state, RING_PARKED);
+	}
 	ok("holes 24: a create that meets its node's withdrawal succeeds");
 	end_cluster();
 }

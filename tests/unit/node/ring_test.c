@@ -240,7 +240,6 @@ static void test_abandon(void)
 {
 	struct ring *r = open_ready();
 	struct ask a, b;
-	int before = n_changes;
 
 	start(r, &a, RING_CLAIM, "d"); /* interrupted before it is sent */
 	ring_abandon(r, &a.req);
@@ -254,8 +253,11 @@ static void test_abandon(void)
 	finish(r, &a);
 	check_int(a.req.rc, -EINTR);
 	check_int(ask(r, RING_CLAIM, "other"), 0); /* wait a little */
-	check(ring_find(r, "d") == NULL, "shown");
-	check_int(n_changes, before + 1); /* only for "other" */
+	while (!in_view(r, "d", RING_VIEW_PARKED)) {
+		check(ring_find(r, "d") == NULL, "shown");
+		check_int(ask(r, RING_NOTE, "other"), 0);
+	}
+	check(!in_view(r, "d", RING_VIEW_KEYS), "its name is not free");
 
 	start(r, &a, RING_CLAIM, "e"); /* when repeated, it is the same claim */
 	run_ring(r);
@@ -280,7 +282,7 @@ static void test_abandon(void)
 	check_int(ask(r, RING_FINISH, "e"), 0);
 	check_int(ask(r, RING_FINISH, "other"), 0);
 	ring_close(r);
-	ok("holes 24: an abandoned claim is never shown; it is finished, or "
+	ok("holes 24: an abandoned claim is never held; it is parked, or "
 	   "adopted by another");
 }
 
