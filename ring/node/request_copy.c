@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ring/node/kept_note.h"
 #include "ring/ring_impl.h"
 
 static size_t copy_size(const struct ring_op *ops, size_t n)
@@ -98,7 +99,8 @@ static void omit_newer_args(const struct ring *r, struct ring_args *args)
 struct ring_pending *request_copy(const struct ring *r,
 				  struct ring_request *req)
 {
-	size_t bytes = copy_size(req->ops, req->n_ops);
+	uint32_t kept_len = kept_note_len(r, &req->ops[0]);
+	size_t bytes = copy_size(req->ops, req->n_ops) - kept_len;
 	struct ring_pending *p = xmalloc(
 		sizeof(*p) +
 		req->n_ops * (sizeof(*p->ops) + sizeof(*p->by_life)) + bytes);
@@ -119,6 +121,11 @@ struct ring_pending *request_copy(const struct ring *r,
 		p->by_life[i] = (struct op_place){op->id, i};
 		op->name = memcpy(at, op->name, len);
 		at += len;
+		if (i == 0 && kept_len > 0) {
+			op->args.kept_len = kept_len;
+			op->note = (const char *)op->note + kept_len;
+			op->note_len -= kept_len;
+		}
 		if (op->note_len > 0) {
 			op->note = memcpy(at, op->note, op->note_len);
 			at += op->note_len;

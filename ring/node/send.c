@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "gossip/base/util.h"
+#include "ring/node/kept_note.h"
 #include "ring/ring_impl.h"
 
 #define SMALL_BYTES  4096  /* of a request that may overtake */
@@ -59,7 +60,8 @@ static bool may_send(const struct ring *r, const struct ring_pending *p,
 {
 	return p->seq < floor_of(r) + MACHINE_WINDOW &&
 	       (request_was_sent(p) ||
-		(!orphan_blocks(r, p) && !follows_abandoned_note(r, p))) &&
+		(!orphan_blocks(r, p) && !follows_abandoned_note(r, p) &&
+		 !kept_note_blocks(r, p))) &&
 	       (entry_bytes == 0 || (entry_bytes + p->bytes < ENTRY_BYTES &&
 				     entry_ops + p->n_ops <= RING_OPS_MAX));
 }

@@ -41,6 +41,33 @@ static void test_states(void)
 	world_end("an edit keeps the key's place, and is refused once it runs");
 }
 
+static int append(uint32_t q, uint32_t kept_len, uint32_t len)
+{
+	return ask(q, (struct ring_op){.type = RING_NOTE,
+				       .name = "k",
+				       .note = filler,
+				       .note_len = len,
+				       .args.kept_len = kept_len});
+}
+
+static void test_kept_note(void)
+{
+	uint32_t q = begin_at(RING_LEVEL);
+
+	check_int(submit(q, "k", 0), 0);
+	check_int(edit(q, 1), 0);
+	check_int(act(q, RING_TAKE, "k"), 0);
+	check_int(append(q, 4, 0), -EINVAL);
+	check_int(append(q, 3, RING_NOTE_MAX - 2), -EFBIG);
+	check_int(append(q, 2, RING_NOTE_MAX - 2), 0);
+	check_int(key(q, "k")->note_len, RING_NOTE_MAX);
+	snapshot();
+	check_int(append(q, 2, 0), 0);
+	check_int(key(q, "k")->note_len, 2);
+	check(memcmp(key(q, "k")->note, "ne", 2) == 0, "its start is kept");
+	world_end("a write keeps no more than the note has, and than may fit");
+}
+
 static void test_late(void)
 {
 	const struct ring_args producer = {.is_producer = 1};
@@ -112,6 +139,7 @@ static void run(uint64_t seed)
 	(void)seed;
 	test_states();
 	test_late();
+	test_kept_note();
 	test_attempt();
 	test_restarted_offer(RING_OFFER_NOTE_LEVEL, 0);
 	test_restarted_offer(RING_OFFER_NOTE_LEVEL - 1, -EBUSY);

@@ -6,6 +6,7 @@
 #include "tests/unit/node/cluster_rig.h"
 
 #include "ring/common/message.h"
+#include "ring/ring_impl.h"
 
 /* The leader, the follower whose operations are late, and the other follower. */
 static int head, slow, other;
@@ -100,7 +101,8 @@ static void test_producer(void)
 		check(shows(slow, name, RING_VIEW_OWNED), "it is not hidden");
 		check_int(await(&a), -ENOENT);
 	}
-	check_int(ask_with(slow, RING_FINISH, "alone", producer), 0);
+	check_int(ask_with(slow, RING_PARK, "alone", producer), -ENOENT);
+	check(shows(slow, "alone", RING_VIEW_PARKED), "it stays parked");
 	ok("holes 35: a late producer affects only its own submission");
 	end_cluster();
 }
@@ -454,14 +456,69 @@ static void test_repeat_elsewhere(void)
 	uint64_t id = key->id, token = key->token;
 
 	submit(head, &again);
-	wait_until(5, ring_rare(key_on(head, "k")->extra)->is_promised,
-		   "a refusal");
+	wait_until(5, again.req.pending->n_refusals > 0, "a refusal");
 	ring_withdraw(hosts[slow].ring, id, token);
 	hosts[slow].due_ms = 0;
 	check_int(await(&again), 0);
 	check_int(key_on(head, "k")->claimer, ring_self(hosts[head].ring));
 	ok("a repetition that overtakes the withdrawal of its first try "
 	   "succeeds");
+	end_cluster();
+}
+
+/* Begin to give the key k a note of len equal bytes. */
+static void begin_fill(struct asked *a, char byte, uint32_t len)
+{
+	char note[2000];
+
+	memset(note, byte, len);
+	*a = (struct asked){.op = {.type = RING_NOTE,
+				   .name = "k",
+				   .id = key_on(slow, "k")->id,
+				   .token = key_on(slow, "k")->token,
+				   .note = note,
+				   .note_len = len}};
+	submit(slow, a);
+	run_ring(&hosts[slow]);
+}
+
+static void check_note(char byte, uint32_t len)
+{
+	settle();
+	const struct ring_key *key = key_on(head, "k");
+
+	check_int(key->note_len, len);
+	for (uint32_t i = 0; i < len; i++)
+		check_int(key->note[i], byte);
+}
+
+static void test_kept_note(void)
+{
+	struct asked first, second;
+
+	cluster();
+	check_int(ask(slow, RING_CLAIM, "k"), 0);
+	begin_fill(&first, 'a', 1000);
+	check_int(await(&first), 0);
+
+	/* The second write equals the committed note, but not the one that it replaces. */
+	begin_fill(&first, 'b', 1000);
+	begin_fill(&second, 'a', 1000);
+	check_int(await(&second), 0);
+	check_note('a', 1000);
+
+	partition(true);
+	begin_fill(&first, 'a', 2000);
+	check_int(first.req.pending->ops[0].args.kept_len,
+		  known_level >= RING_KEPT_NOTE_LEVEL ? 1000 : 0);
+	run_for(20);
+	partition(false);
+	begin_fill(&second, 'c', 300);
+	check_int(await(&first), 0);
+	check_int(await(&second), 0);
+	if (known_level >= RING_KEPT_NOTE_LEVEL)
+		check_note('c', 300);
+	ok("a write that keeps the start of a note finds that start unchanged");
 	end_cluster();
 }
 
@@ -474,7 +531,8 @@ static void all(uint64_t seed)
 		test_force_new_attempt, test_edited,
 		test_force_resubmitted, test_force_running,
 		test_force_one_step,	test_repeat,
-		test_abandoned_note,	test_repeat_elsewhere};
+		test_abandoned_note,	test_repeat_elsewhere,
+		test_kept_note};
 
 	for (known_level = RING_LEVEL_MIN; known_level <= RING_LEVEL;
 	     known_level++)
