@@ -298,6 +298,7 @@ $(try mount)" ]
 	run -64 --separate-stderr "$helper" ring mnt -s -o rw,nosuch=1,weight=x
 	[ "${stderr%%$'\n'*}" = "ringfs: mount: -o weight=x: must be 0 to 10000" ]
 	run -0 "$helper" ring mnt -f -n -v -o rw,noauto # -f: fake
+	run -64 "$helper" ring mnt -f -o weight=1 -o noauto
 	run -71 --separate-stderr "$helper" ring mnt -N /nonexistent
 	[[ $stderr == "ringfs: mount: cannot enter namespace '/nonexistent': "* ]]
 }

@@ -112,6 +112,12 @@ int cli_mount_helper(int argc, char **argv)
 			return EX_USAGE;
 		fake |= c == 'f';
 		is_sloppy |= c == 's';
+		if (c == 'o' && text != NULL) {
+			fputs("ringfs: mount: -o is given twice; separate the "
+			      "options with commas\n",
+			      stderr);
+			return EX_USAGE;
+		}
 		if (c == 'o')
 			text = optarg;
 		if (c == 'N')
