@@ -99,7 +99,7 @@ waits_for_datagrams() { # TEXT: the value k
 	insist sync n2/mnt/status
 	spawn cat n2/mnt/model/k >got
 	READER=$!
-	wait_for 10 grep -q request_wait_answer "/proc/$READER/wchan"
+	wait_for 10 in_request "$READER"
 	"${@:2}"
 	wire udp 2 1
 	wait "$READER"
@@ -123,7 +123,7 @@ write_unseen() { # TEXT
 	spawn perl -e '$SIG{USR1} = sub {}; open F, $ARGV[0] or die $!; print <F>' \
 		n2/mnt/model/k >got
 	local reader=$!
-	wait_for 10 grep -q request_wait_answer "/proc/$reader/wchan"
+	wait_for 10 in_request "$reader"
 	kill -USR1 "$reader"
 	pause 0.3 # longer than an interruptible request would wait
 	wire udp 2 1
