@@ -258,7 +258,7 @@ static void test_directories(void)
 		check_int(r->attr.uid, RIG_OWNER);
 		check_int(r->attr.ino, r->dirs[d]);
 		check_int(rig_unlink(r, r->dirs[d], "nothing"),
-			  writable && d != SUBMIT ? ENOENT : EPERM);
+			  writable ? ENOENT : EPERM);
 	}
 	for (int d = 0; d < ROOT; d++)
 		for (int e = 0; e < d; e++)
