@@ -122,6 +122,11 @@ abandon() { # COMMAND...
 		[[ $output == *retried*incomplete* ]]
 		ringfs submit --after retried next
 		run -1 ringfs retry --all
+		ringfs submit whole
+		ringfs cancel whole
+		run -1 bash -c '"$0" list --state parked | "$0" retry -' "$RINGFS_BIN"
+		[[ $output == *"'retried': its note may be incomplete"* ]]
+		[ ! -e parked/whole ]
 		is_only_parked retried
 		ringfs retry retried
 		[ "$(<keys/retried)" = half ]
