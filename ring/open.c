@@ -166,6 +166,7 @@ static int open_group(struct ring *r, bool started)
 				      .create = !started && !r->config.join,
 				      .join = r->config.join,
 				      .is_moved = r->config.is_moved,
+				      .is_rebooted = r->config.is_rebooted,
 				      .has_witness = r->config.has_witness,
 				      .is_distant = r->config.is_distant,
 				      .apply = on_apply,

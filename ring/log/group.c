@@ -221,6 +221,7 @@ void group_tick(struct group *g, uint64_t now_ms)
 		g->tick_at_ms = g->now_ms + tick_interval(g);
 		group_roles_check_disk(g);
 		group_check_lag(g);
+		group_moved_tick(g);
 		g->is_ticking = true;
 		if (!g->failed)
 			group_election_tick_library(g);

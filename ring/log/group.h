@@ -50,6 +50,7 @@ struct group_config {
 	bool create, join;
 	uint32_t generation; /* for a log that is created */
 	bool is_moved;	     /* the log may be a copy: see group_status */
+	bool is_rebooted;    /* its disk may have been reverted: see moved.c */
 	bool has_witness;    /* as in struct wal_config */
 	bool is_distant;     /* messages between servers take long */
 
@@ -188,8 +189,9 @@ struct group_status {
 	bool copy_full; /* no room for the last snapshot that was sent to it */
 	bool is_store_damaged; /* or the log: the node could not restart */
 	bool is_receiving;     /* a snapshot is being received */
-	bool is_moved;	 /* the log may be a copy: mute, until all agree */
-	bool is_refuted; /* the others go on without it: give it up */
+	bool is_moved;	  /* the log may be a copy: mute, until all agree */
+	bool is_rebooted; /* is_moved is set only because of a reboot */
+	bool is_refuted;  /* the others go on without it: give it up */
 	/* How often is_moved was set because another server remembers a longer log. */
 	uint32_t n_rollbacks;
 	bool is_unusable; /* it may have reused an index after a rollback */

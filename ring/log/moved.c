@@ -25,13 +25,25 @@
  * have voted in the candidate's term, but in no later one, or some voter would have
  * refused. So this server votes again from the next term on.
  *
+ * A voter whose log conflicts with the candidate's ignores it, and can never follow
+ * it (see below). The candidate needs no consent from it, only a majority.
+ *
+ * A disk may have been reverted to an image whenever its machine has booted. So after
+ * a reboot, a voter or standby waits like a moved one, with two differences:
+ *
+ *   a leader is heard for 2 s   the log is kept. The server votes as if it already had
+ *                               all that this leader has committed
+ *   a minute has passed         it goes on, and votes by its own log alone. Nothing
+ *                               tells a voter that is lost from one that is late, and
+ *                               the cluster must return without a person
+ *
  * A log that begins with a seed (seed.h) counts as moved when a leader turns out
  * to have an older seed. Each server of a converted cluster has made its own,
  * of entries that may never have been committed, and no leader can take back a
  * part of a snapshot.
  *
  * A disk that was set back to a snapshot is in its old place, and a virtual machine
- * that was reverted with its memory does not even restart. Only others can tell. So
+ * that was reverted with its memory does not even restart. Only others can prove it. So
  * servers send each other their timelines (timeline.h) each second while these grow.
  * They also send them before they answer the first message after a silence, a message
  * of an election, or one that suggests a rollback, and before they ask for a vote:
@@ -39,6 +51,10 @@
  *   another one remembers that  the log counts as moved. If it has uncommitted
  *   this log was longer         entries that this process wrote as the leader, it
  *                               is never used again
+ *   another one has committed   a reverted voter has elected a leader that lacked
+ *   entries in whose place      them. If no entry of that leader is known to be
+ *   this log has later terms    committed, this server is overruled: it does not
+ *                               campaign, and votes as if it had the other's entries
  *   the two have forked         it is too late: a majority has committed without
  *                               entries that were acknowledged. Neither takes
  *                               anything from the other. If that one leads, and
@@ -58,6 +74,7 @@
 
 #define HEARD_MS       1000 /* after a longer break, a leader is heard anew */
 #define REFUTED_MS     2000
+#define REBOOT_MS      60000	  /* the longest wait after a reboot */
 #define GRANT_TIMEOUTS 4	  /* election timeouts for which a yes counts */
 #define FORKED_TERM    UINT64_MAX /* a fork's terms do not compare with ours */
 #define ABSENT_MS      3000	  /* followers hear each other more often */
@@ -78,35 +95,66 @@ static bool votes(const struct group *g, uint64_t server)
 	return s != NULL && s->role == RAFT_VOTER;
 }
 
-static bool has_granted(const struct group *g, uint64_t server)
+static bool is_recent(const struct group *g, uint64_t at_ms)
 {
-	const struct peer *p = group_net_peer(g, server);
+	return g->now_ms - at_ms <= GRANT_TIMEOUTS * group_election_ms(g);
+}
 
+static bool has_granted(const struct group *g, const struct peer *p)
+{
 	return p != NULL && p->granted_index != 0 &&
 	       p->granted_index == libraft_last_index(g) &&
-	       g->now_ms - p->granted_ms <=
-		       GRANT_TIMEOUTS * group_election_ms(g);
+	       is_recent(g, p->granted_ms);
+}
+
+/* Return whether p runs, but answers no request for a vote because its log conflicts
+ * with ours. */
+static bool ignores_us(const struct group *g, const struct peer *p)
+{
+	return p != NULL && p->conflict_ms != 0 && is_recent(g, p->seen_ms) &&
+	       !is_recent(g, most(p->conflict_ms, p->granted_ms));
 }
 
 bool group_moved_has_all(const struct group *g)
 {
 	const struct raft_configuration *c = libraft_servers(g);
+	unsigned n_granted = 0, n_ignoring = 0;
 
-	for (unsigned i = 0; i < c->n; i++)
-		if (c->servers[i].role == RAFT_VOTER &&
-		    c->servers[i].id != group_server_id(g) &&
-		    !has_granted(g, c->servers[i].id))
+	for (unsigned i = 0; i < c->n; i++) {
+		const struct peer *p = group_net_peer(g, c->servers[i].id);
+
+		if (c->servers[i].role != RAFT_VOTER)
+			continue;
+		if (c->servers[i].id == group_server_id(g) || has_granted(g, p))
+			n_granted++;
+		else if (ignores_us(g, p))
+			n_ignoring++;
+		else
 			return false;
-	return votes(g, group_server_id(g));
+	}
+	return votes(g, group_server_id(g)) && n_granted > n_ignoring;
+}
+
+bool group_moved_is_rebooted(const struct group *g)
+{
+	return g->is_moved && g->reboot_until_ms != 0;
+}
+
+/* There is evidence that the log is outdated, so this wait has no time limit. */
+static void distrust_log(struct group *g)
+{
+	g->is_moved = true;
+	g->reboot_until_ms = 0;
 }
 
 static void go_on(struct group *g, const char *why)
 {
+	if (!group_moved_is_rebooted(g))
+		group_say(g, 5,
+			  "this node uses its state although it was moved or "
+			  "copied, because %s",
+			  why);
 	g->is_moved = false;
-	group_say(g, 5,
-		  "this node uses its state although it was moved or copied, "
-		  "because %s",
-		  why);
 }
 
 static bool is_only_voter(const struct group *g)
@@ -121,7 +169,15 @@ static bool is_only_voter(const struct group *g)
 
 void group_moved_open(struct group *g)
 {
+	const struct raft_server *self =
+		group_net_server(g, group_server_id(g));
+
 	g->is_moved = g->config.is_moved && libraft_servers(g)->n > 0;
+	/* The image of a standby may be older than its promotion. */
+	if (g->config.is_rebooted && !g->is_moved && self != NULL) {
+		g->is_moved = true;
+		g->reboot_until_ms = g->now_ms + REBOOT_MS;
+	}
 	g->moved_heard_ms = NEVER;
 	g->timeline.known_index = libraft_last_index(g);
 	g->is_forked = g->timeline.now.is_forked && group_is_alone(g);
@@ -129,21 +185,60 @@ void group_moved_open(struct group *g)
 		go_on(g, "it is the only voter");
 }
 
+void group_moved_tick(struct group *g)
+{
+	if (g->reboot_until_ms == 0 || g->now_ms < g->reboot_until_ms)
+		return;
+	if (g->is_moved)
+		group_say(g, 4,
+			  "a minute after a reboot, this node has neither "
+			  "heard a leader nor reached all voters; it votes "
+			  "again, and assumes that its disk was not reverted");
+	g->is_moved = false;
+	g->reboot_until_ms = 0;
+	g->moved_choice.last_log_term = g->moved_choice.last_log_index = 0;
+}
+
+static bool ends_before(const struct raft_request_vote *v, uint64_t term,
+			uint64_t index)
+{
+	return v->last_log_term != term ? v->last_log_term < term
+					: v->last_log_index < index;
+}
+
 /* Could a vote for this candidate contradict what the original has promised? */
 static bool is_barred(const struct group *g, const struct raft_request_vote *v)
 {
 	const struct raft_request_vote *chosen = &g->moved_choice;
 
-	if (!v->pre_vote && v->term <= chosen->term)
-		return true;
-	return v->last_log_term != chosen->last_log_term
-		       ? v->last_log_term < chosen->last_log_term
-		       : v->last_log_index < chosen->last_log_index;
+	return (!v->pre_vote && v->term <= chosen->term) ||
+	       ends_before(v, chosen->last_log_term, chosen->last_log_index);
+}
+
+/* Return whether this log, as far as index, has a later term than the committed entry
+ * at the end of t. Then it lacks that entry. */
+static bool overwrites(const struct group *g, uint64_t index,
+		       const struct timeline_term *t)
+{
+	return t->term != 0 &&
+	       libraft_term_at(g, least(index, t->last)) > t->term;
+}
+
+/* The rest of this log can never be committed without a fork, so its votes need not
+ * protect it. */
+static bool is_overruled(const struct group *g)
+{
+	const struct timeline_term *t = &g->timeline.overruling;
+
+	return overwrites(g, libraft_last_index(g), t) &&
+	       !overwrites(g, raft_commit_index(&g->raft), t) &&
+	       timeline_newest(&g->timeline.now.terms).term <= t->term;
 }
 
 bool group_moved_sends(const struct group *g, const struct raft_message *m)
 {
-	if (m->type == RAFT_REQUEST_VOTE && is_barred(g, &m->request_vote))
+	if (m->type == RAFT_REQUEST_VOTE &&
+	    (is_barred(g, &m->request_vote) || is_overruled(g)))
 		return false;
 	if (!g->is_moved)
 		return true;
@@ -166,11 +261,31 @@ static void hear_leader(struct group *g, const struct peer *p, uint64_t term)
 	g->moved_leader = p->server;
 }
 
-bool group_moved_is_refuted(const struct group *g)
+/* Return whether a leader has kept its majority while this server was mute. */
+static bool is_led_without_us(const struct group *g)
 {
 	return g->is_moved && g->moved_heard_ms != NEVER &&
 	       g->moved_term != FORKED_TERM &&
 	       g->moved_heard_ms - g->moved_since_ms >= REFUTED_MS;
+}
+
+bool group_moved_is_refuted(const struct group *g)
+{
+	return is_led_without_us(g) && !group_moved_is_rebooted(g);
+}
+
+/* If the leader fails before it has committed in its term, no candidate may meet this
+ * choice. So the time limit applies to it, too. */
+static void follow_after_reboot(struct group *g,
+				const struct raft_append_entries *a)
+{
+	if (!is_led_without_us(g) || !group_moved_is_rebooted(g))
+		return;
+	g->moved_choice =
+		(struct raft_request_vote){.term = a->term,
+					   .last_log_term = a->term,
+					   .last_log_index = a->leader_commit};
+	g->is_moved = false;
 }
 
 /* A candidate never returns to the pre-vote. So its request is answered as one, and
@@ -180,8 +295,10 @@ static bool takes_vote(struct group *g, const struct peer *p,
 {
 	struct raft_request_vote *v = &m->raft.request_vote;
 
+	/* The library knows no leader, and would help to depose the one that is heard. */
 	if (v->pre_vote)
-		return true;
+		return g->moved_heard_ms == NEVER ||
+		       g->now_ms - g->moved_heard_ms >= group_election_ms(g);
 	libraft_enter_term(g, p, v->term);
 	if (m->by_all && votes(g, p->server)) {
 		g->moved_choice = *v;
@@ -386,7 +503,7 @@ static void detect_rollback(struct group *g, const struct peer *p,
 		return;
 	g->timeline.n_rollbacks++;
 	g->timeline.is_unusable |= may_have_reused_index(g);
-	g->is_moved = true;
+	distrust_log(g);
 	if (libraft_state(g) == RAFT_LEADER || libraft_is_in_vote(g))
 		libraft_enter_term(g, p, raft_current_term(&g->raft) + 1);
 }
@@ -430,6 +547,25 @@ static bool is_fork(const struct group *g, const struct wire_timeline *m)
 	       (is_ahead && group_is_alone(g) && !libraft_is_changing(g));
 }
 
+/* Return whether p has committed an entry that this log would overwrite. */
+static bool note_overruling(struct group *g, const struct peer *p,
+			    const struct wire_timeline *m)
+{
+	struct bytes_in in = bytes_in_of(m->terms, m->len);
+	struct timeline_terms terms;
+
+	timeline_get_terms(&in, &terms);
+	const struct timeline_term newest = timeline_newest(&terms);
+
+	if (!overwrites(g, libraft_last_index(g), &newest))
+		return false;
+	if (votes(g, p->server))
+		g->timeline.overruling = newest;
+	if (is_overruled(g) && libraft_is_in_vote(g))
+		libraft_enter_term(g, p, raft_current_term(&g->raft) + 1);
+	return true;
+}
+
 static void note_rival(struct group *g, uint64_t server,
 		       const struct gossip_id *node)
 {
@@ -448,8 +584,13 @@ static void recv_timeline(struct group *g, struct peer *p,
 			  const struct wire_timeline *m)
 {
 	struct timeline_server *s = place_of(g, p->server);
+	const bool has_forked = is_fork(g, m);
 
-	if (is_fork(g, m)) {
+	if (!has_forked && !note_overruling(g, p, m))
+		p->conflict_ms = 0;
+	else if (p->conflict_ms == 0)
+		p->conflict_ms = g->now_ms;
+	if (has_forked) {
 		note_fork(g, p);
 		return;
 	}
@@ -593,6 +734,10 @@ bool group_moved_recv(struct group *g, const struct gossip_id *from,
 		return is_timeline;
 	if (is_timeline)
 		recv_timeline(g, p, &m->timeline);
+	/* A former leader whose entries conflicted may have been overruled since. */
+	if (m->kind == RAFT_REQUEST_VOTE_RESULT && p->conflict_ms == 0 &&
+	    m->raft.request_vote_result.vote_granted)
+		p->is_forked = false;
 	/* A feeder's entries are the leader's, and group_moved_takes() has them. */
 	if (!p->is_forked || m->kind >= WIRE_ASK)
 		return is_timeline;
@@ -631,14 +776,15 @@ static bool is_forked_leader(struct group *g, const struct peer *leader,
 	return true;
 }
 
-bool group_moved_takes(struct group *g, struct peer *p, struct wire_message *m)
+static bool filter_message(struct group *g, struct peer *p,
+			   struct wire_message *m)
 {
 	if (g->timeline.is_unusable || is_forked_leader(g, p, m) ||
 	    libraft_is_second_leader(g, m))
 		return false;
 	note_grant(g, p, m);
 	if (contradicts_seed(g, m))
-		g->is_moved = true;
+		distrust_log(g);
 	/* The library refuses an empty log, but still learns the term. */
 	if (m->kind == RAFT_REQUEST_VOTE &&
 	    is_barred(g, &m->raft.request_vote)) {
@@ -651,7 +797,8 @@ bool group_moved_takes(struct group *g, struct peer *p, struct wire_message *m)
 	switch (m->kind) {
 	case RAFT_APPEND_ENTRIES:
 		hear_leader(g, p, m->raft.append_entries.term);
-		return false;
+		follow_after_reboot(g, &m->raft.append_entries);
+		return !g->is_moved;
 	case RAFT_INSTALL_SNAPSHOT:
 		hear_leader(g, p, m->raft.install_snapshot.term);
 		return false;
@@ -664,4 +811,22 @@ bool group_moved_takes(struct group *g, struct peer *p, struct wire_message *m)
 	default:
 		return false;
 	}
+}
+
+bool group_moved_takes(struct group *g, struct peer *p, struct wire_message *m)
+{
+	const struct timeline_term *t = &g->timeline.overruling;
+	struct raft_request_vote *v = &m->raft.request_vote;
+
+	if (m->kind == RAFT_REQUEST_VOTE_RESULT && is_overruled(g))
+		return false;
+	if (!filter_message(g, p, m))
+		return false;
+	/* The library compares the candidate's log with the whole of ours. */
+	if (m->kind == RAFT_REQUEST_VOTE && is_overruled(g) &&
+	    !ends_before(v, t->term, t->last)) {
+		v->last_log_index = libraft_last_index(g);
+		v->last_log_term = libraft_term_at(g, v->last_log_index);
+	}
+	return true;
 }

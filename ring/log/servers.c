@@ -89,6 +89,7 @@ void group_roles_status(const struct group *g, struct group_status *out)
 	out->is_changing = libraft_is_changing(g);
 	out->is_receiving = g->arrival != NULL || libraft_is_installing(g);
 	out->is_moved = g->is_moved;
+	out->is_rebooted = group_moved_is_rebooted(g);
 	out->is_refuted = group_moved_is_refuted(g);
 	out->n_rollbacks = g->timeline.n_rollbacks;
 	out->is_unusable = g->timeline.is_unusable;

@@ -73,6 +73,58 @@ fork() {
 	is_whole precious
 }
 
+reboot() { # ID...: of nodes that are off
+	local id
+	for id; do
+		cmp "$(state_dir "$id")/kernel" /proc/sys/kernel/random/boot_id
+		cat /proc/sys/kernel/random/uuid >"$(state_dir "$id")/kernel"
+	done
+}
+
+@test "holes 21: after a reboot, a reverted voter and a lagging one wait for the third" {
+	cluster 3
+	stop_node n2
+	snapshot n3
+	claim_noted n1 precious
+	cut_power n1 n3
+	set_back n3
+	reboot n1 n2 n3
+	launch_again 2
+	launch_again 3
+	wait_for 20 grep -q 'after a reboot.*1 of 3 voters is unreachable' "$(log_of n3)"
+	back 1
+	started n2
+	started n3
+	is_whole precious
+}
+
+@test "a voter that reboots beside a leader keeps its log" {
+	cluster 3
+	server=$(basename "$(state_dir n3)"/flushed-* | cut -d - -f 2)
+	cut_power n3
+	reboot n3
+	back 3
+	claim_noted n3 later
+	is_whole later
+	compgen -G "$(state_dir n3)/flushed-$server-*"
+	cmp "$(state_dir n3)/kernel" /proc/sys/kernel/random/boot_id
+}
+
+# A mount in the background has a time limit, which is shorter than this wait.
+@test "a cluster that has lost a machine in a power cut returns by itself" {
+	cluster 3
+	claim_noted n1 precious
+	cut_power n1 n2 n3
+	reboot n2 n3
+	launch_again 2
+	on 3 "$RINGFS_BIN" mount --state "$(state_dir n3)" --name n3 --bind "$(addr 3)" \
+		--key-file "$(key_of n1)" "$(mnt n3)" 3>&-
+	started n2
+	wait_for 20 has_note n3 precious
+	ringfs umount "$(mnt n3)"
+	grep -q 'a minute after a reboot' "$(log_of n2)"
+}
+
 @test "holes 21: a voter that was rolled back while there is a leader gets the log again" {
 	cluster 3
 	snapshot n3

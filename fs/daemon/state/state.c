@@ -331,6 +331,38 @@ bool state_was_moved(const struct opening *o)
 	return !read_place(o, &was) || !location_is_same(&was, &is);
 }
 
+/* Returns the length, or 0 if the kernel does not tell. */
+static size_t read_boot_id(char out[FILE_MAX])
+{
+	size_t len = 0;
+	int rc = state_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id",
+				 out, &len);
+
+	return rc == 0 ? len : 0;
+}
+
+static bool has_boot_id(int dir_fd)
+{
+	char was[FILE_MAX], is[FILE_MAX];
+	size_t len = 0;
+
+	return state_read_file(dir_fd, "kernel", was, &len) == 0 &&
+	       len == read_boot_id(is) && memcmp(was, is, len) == 0;
+}
+
+void state_trust_disk(struct state *s)
+{
+	char id[FILE_MAX];
+	int fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	s->is_rebooted = false;
+	if (fd < 0)
+		return;
+	if (!has_boot_id(fd))
+		state_replace_file(fd, "kernel", id, read_boot_id(id));
+	close(fd);
+}
+
 int state_settle(struct state *s, char errmsg[RING_ERRMSG_SIZE])
 {
 	struct opening o = {.dir = s->dir, .errmsg = errmsg};
@@ -349,6 +381,7 @@ int state_settle(struct state *s, char errmsg[RING_ERRMSG_SIZE])
 	if (rc < 0)
 		rc = state_refuse_file(&o, rc, "place");
 	s->is_moved = false;
+	state_trust_disk(s);
 	if (rc == 0 && s->is_founder) {
 		s->is_founder = false;
 		rc = state_write_identity(&o, s);
@@ -452,6 +485,7 @@ int state_open(const char *dir, const struct state_wish *wish,
 			    "only this node had may be lost",
 			    dir);
 	out->is_moved = state_was_moved(&o);
+	out->is_rebooted = state_has(&o, "kernel") && !has_boot_id(o.fd);
 	if (rc == 0) {
 		out->dir = xstrdup(dir);
 		state_guard(&o, out);

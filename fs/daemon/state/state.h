@@ -8,6 +8,7 @@
  *                 the first entry; check
  * DIR/place       flat-keyed: files, machine, check: where the state was when
  *                 it was last known to be good; see state_settle()
+ * DIR/kernel      the kernel's boot_id when the state was last known to be good
  * DIR/copied      there was a newer life of this node: the state is unusable
  * DIR/left        the node has left by force: only recover-quorum may use it
  * DIR/restored    the cluster was founded from a backup (restore.c)
@@ -76,7 +77,8 @@ struct state {
 	bool has_joined; /* the cluster was made by other nodes */
 	bool has_gossip; /* this node has talked to others before */
 	bool is_moved;	 /* it is at another place: maybe a copy, or outdated */
-	bool is_restored;	   /* this start has filled it from a backup */
+	bool is_rebooted; /* the machine has booted since state_trust_disk() */
+	bool is_restored; /* this start has filled it from a backup */
 	struct state_peers rejoin; /* after a repair: the members to join */
 	enum state_remedy remedy;  /* for the last error */
 };
@@ -126,6 +128,10 @@ int state_look(const char *dir, struct state *out,
  * is_moved is set. It is not set if DIR/place is missing: a user who is sure
  * that there is no other copy may remove that file. 0, or as above. */
 int state_settle(struct state *s, char errmsg[RING_ERRMSG_SIZE]);
+/* Record that no later start has to doubt the disk until the machine boots again, and
+ * clear is_rebooted. state_settle() does this too. A failure, as on a full disk, is
+ * ignored. A state without DIR/kernel does not count as rebooted. */
+void state_trust_disk(struct state *s);
 /* Remove the log, so that the other nodes fill a new one. The ring must not be
  * open. 0, or as above. */
 int state_renew(struct state *s, char errmsg[RING_ERRMSG_SIZE]);

@@ -40,7 +40,7 @@ struct rig_node {
 	uint64_t tick_ms, log_ms, store_ms; /* when due; idle: UINT64_MAX */
 	unsigned log_delay, store_delay;    /* at most, in ms per batch */
 	bool paused, log_hangs, store_hangs;
-	bool is_moved; /* at its next start */
+	bool is_moved, is_rebooted; /* at its next start */
 	unsigned n_resets;
 	size_t sent_bytes, sent_bulk; /* in bytes, to all nodes */
 };
@@ -75,6 +75,7 @@ static struct {
 	void (*send_now)(void *data, const struct gossip_id *to, bool bulk,
 			 const void *bytes, size_t len);
 	bool is_verbose;
+	bool may_fork; /* nodes may apply different entries */
 	bool has_readers, is_distant, has_witness;
 	bool threads; /* real disks and time; set before rig_make() */
 	int in_disk;  /* the node whose disk is working now, or -1 */
@@ -97,7 +98,8 @@ static inline int rig_apply(void *data, uint64_t index, const void *bytes,
 	check(index > m->applied, "entry %llu again after %llu",
 	      (unsigned long long)index, (unsigned long long)m->applied);
 	check(len >= 8 && index < RIG_HISTORY, "entry");
-	check(rig.history[index] == 0 || rig.history[index] == hash,
+	check(rig.history[index] == 0 || rig.history[index] == hash ||
+		      rig.may_fork,
 	      "node %td has another entry %llu", node - rig.node,
 	      (unsigned long long)index);
 	rig.history[index] = hash;
@@ -313,6 +315,7 @@ static inline int rig_open(unsigned i, bool create)
 				      .create = create,
 				      .join = !create,
 				      .is_moved = node->is_moved,
+				      .is_rebooted = node->is_rebooted,
 				      .is_distant = rig.is_distant,
 				      .has_witness = rig.has_witness,
 				      .apply = rig_apply,

@@ -119,10 +119,36 @@ static void moved(void)
 	   "one");
 }
 
+static bool is_rebooted(void)
+{
+	struct state s;
+
+	check_int(open_state(&s), 0);
+	bool rebooted = s.is_rebooted;
+
+	state_close(&s);
+	return rebooted;
+}
+
+static void rebooted(void)
+{
+	check(!is_rebooted(), "a state that has never served");
+	settle();
+	check(!is_rebooted(), "a restart");
+	write_file("kernel", "another\n", 8);
+	check(is_rebooted(), "another boot");
+	check(is_rebooted(), "a start that has not served");
+	settle();
+	check(!is_rebooted(), "it has served since");
+	remove_state();
+	ok("a state is rebooted until its node has served under this kernel");
+}
+
 int main(void)
 {
 	state_rig_begin();
 	moved();
+	rebooted();
 	state_rig_end();
 	return 0;
 }
