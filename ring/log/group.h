@@ -27,6 +27,7 @@
 
 #include "gossip/base/buf.h"
 #include "ring/disk/store.h"
+#include "ring/disk/timeline.h"
 #include "ring/ring.h"
 
 /* The term of a seed (seed/seed.h). In every other log only entry 1 has this term,
@@ -310,6 +311,10 @@ struct group_log {
 	uint64_t server; /* its raft id */
 	uint32_t generation;
 	bool is_forked; /* as in group_status; needs has_witness */
+	/* The newest entry that is known to be committed; zeros: none is. */
+	uint64_t committed_index, committed_term;
+	/* The terms of the newest entries, committed or not, as far as they are known. */
+	struct timeline_terms terms;
 	struct group_server *servers; /* of the last configuration */
 	size_t n_servers;
 };

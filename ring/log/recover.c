@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "gossip/base/mem.h"
+#include "ring/disk/witness.h"
 
 static void put_servers(const struct raft_configuration *c,
 			struct group_log *out)
@@ -29,19 +30,57 @@ static void put_servers(const struct raft_configuration *c,
 	}
 }
 
+/* Get the last entry in the store, or zeros. */
+static struct libraft_place last_stored(const struct group *g)
+{
+	struct raft_snapshot s = {0};
+	bool replaced;
+
+	if (g->meta.snapshot.len == 0 ||
+	    group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0)
+		return (struct libraft_place){0};
+	raft_configuration_close(&s.configuration);
+	return (struct libraft_place){s.index, s.term};
+}
+
 /* Get the term of the last entry. It may be only in the store. */
 static uint64_t last_term(const struct group *g)
 {
 	const struct wal_found *f = &g->found;
-	struct raft_snapshot s = {0};
-	bool replaced;
 
-	if (f->n_entries > 0)
-		return f->entry[f->n_entries - 1].term;
-	if (group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0)
-		return 0;
-	raft_configuration_close(&s.configuration);
-	return s.term;
+	return f->n_entries > 0 ? f->entry[f->n_entries - 1].term
+				: last_stored(g).term;
+}
+
+/* Seeds differ between servers, so their term says nothing. */
+static void add_if_newer(struct timeline_terms *h, uint64_t index,
+			 uint64_t term)
+{
+	const struct timeline_term newest = timeline_newest(h);
+
+	if (term > SEED_TERM && term >= newest.term && index > newest.last)
+		timeline_add(h, index, term);
+}
+
+/* The witness may lack its newest entries, or all of them, after a power failure. */
+static void put_terms(const struct group *g, struct group_log *out)
+{
+	const struct wal_found *f = &g->found;
+	const struct libraft_place stored = last_stored(g);
+	struct timeline witnessed;
+
+	witness_find_timeline(g->dir, &witnessed);
+	if (witnessed.generation == f->generation)
+		out->terms = witnessed.terms;
+	size_t i = 0;
+
+	for (; i < f->n_entries && f->entry[i].index <= stored.index; i++)
+		add_if_newer(&out->terms, f->entry[i].index, f->entry[i].term);
+	add_if_newer(&out->terms, stored.index, stored.term);
+	out->committed_index = timeline_newest(&out->terms).last;
+	out->committed_term = timeline_newest(&out->terms).term;
+	for (; i < f->n_entries; i++)
+		add_if_newer(&out->terms, f->entry[i].index, f->entry[i].term);
 }
 
 /* Apply the rest of the log. An entry that cannot be applied was never
@@ -89,6 +128,7 @@ static int look(struct group *g, struct group_log *out, char *errmsg)
 		return rc;
 	}
 	put_servers(&c, out);
+	put_terms(g, out);
 	raft_configuration_close(&c);
 	return 0;
 }

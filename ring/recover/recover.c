@@ -132,6 +132,17 @@ static void put_longest_command(const struct machine *keys,
 	snprintf(out->commands_cause, sizeof(out->commands_cause), "%s", name);
 }
 
+static void put_terms(const struct group_log *log, struct ring_log *out)
+{
+	_Static_assert(RING_LOG_TERMS == TIMELINE_TERMS, "all terms must fit");
+	out->committed = (struct ring_log_place){log->committed_term,
+						 log->committed_index};
+	out->n_terms = log->terms.n;
+	for (size_t i = 0; i < out->n_terms; i++)
+		out->terms[i] = (struct ring_log_place){log->terms.at[i].term,
+							log->terms.at[i].first};
+}
+
 static void put_log(const struct machine *keys, const struct group_log *log,
 		    const struct group_config *config, struct ring_log *out)
 {
@@ -142,6 +153,7 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 	out->boot = self != NULL ? self->boot : 0;
 	out->index = log->index;
 	out->term = log->term;
+	put_terms(log, out);
 	out->branch = (struct ring_branch){.is_known = true,
 					   .is_forked = log->is_forked,
 					   .generation = log->generation};

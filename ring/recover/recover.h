@@ -27,9 +27,21 @@ struct ring_branch {
 /* Get that from the witness, for a log that cannot be read. */
 struct ring_branch ring_witnessed_branch(const char *dir);
 
+#define RING_LOG_TERMS 64
+
+/* An entry of the log. */
+struct ring_log_place {
+	uint64_t term, index;
+};
+
 /* What a node's own log says. */
 struct ring_log {
 	uint64_t index, term; /* of the last entry: to compare survivors */
+	/* The newest entry that is known to be committed; zeros: none is. */
+	struct ring_log_place committed;
+	/* The first known entry of each of the newest terms, the oldest first. */
+	struct ring_log_place terms[RING_LOG_TERMS];
+	size_t n_terms;
 	uint64_t written_us;  /* wall clock time of the last write to the log */
 	uint64_t boot;	      /* the last start of this node that came up */
 	uint32_t n_recoveries;

@@ -73,6 +73,47 @@ fork() {
 	is_whole precious
 }
 
+# By the advice of recover-quorum, does A lack what B has committed?
+is_ruled_out() { # A B
+	local committed
+	run -1 ringfs recover-quorum --state "$(state_dir "$2")"
+	committed=$(sed -n 's/^committed: //p' <<<"$output")
+	run -1 ringfs recover-quorum --state "$(state_dir "$1")"
+	awk -F '[:,] ' -v term="${committed% *}" -v at="${committed#* }" '
+		/^term and index/ {
+			split($2, e, " ")
+			lacks = e[1] < term || (e[1] == term && e[2] < at)
+		}
+		/^first of each term/ {
+			for (i = 2; i <= NF; i++)
+				if (split($i, e, " ") && e[1] > term && e[2] <= at) lacks = 1
+		}
+		END { print lacks ? "yes" : "no" }' <<<"$output"
+}
+
+@test "holes 21: recover-quorum rules out a node of a later term that lacks committed changes" {
+	fork
+	for i in {1..20}; do claim_noted n2 "more-$i"; done
+	stop_node n2
+	[ "$(is_ruled_out n2 n1)" = yes ]
+	[ "$(is_ruled_out n1 n2)" = yes ]
+	# The log alone shows it, too.
+	rm "$(state_dir n2)"/flushed-*
+	[ "$(is_ruled_out n2 n1)" = yes ]
+}
+
+@test "recover-quorum rules out no node of a later term that has all changes" {
+	cluster 3
+	claim_noted n1 early
+	old=$(leader n1)
+	stop_node "$old"
+	next=$(others 3 "$old" | head -n 1)
+	claim_noted "$next" later
+	stop_node "$next"
+	[ "$(is_ruled_out "$next" "$old")" = no ]
+	[ "$(is_ruled_out "$old" "$next")" = yes ]
+}
+
 reboot() { # ID...: of nodes that are off
 	local id
 	for id; do

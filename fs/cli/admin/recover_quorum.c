@@ -96,11 +96,23 @@ static void show_server(const struct ring_server *s)
 	       s->n_keys, s->is_self ? "stays (this node)" : "is dropped");
 }
 
+static void show_terms(const struct ring_log *log)
+{
+	printf("committed: %" PRIu64 " %" PRIu64 "\n", log->committed.term,
+	       log->committed.index);
+	printf("first of each term:");
+	for (size_t i = 0; i < log->n_terms; i++)
+		printf("%s %" PRIu64 " %" PRIu64, i > 0 ? "," : "",
+		       log->terms[i].term, log->terms[i].index);
+	putchar('\n');
+}
+
 static void show(const struct state *s, const struct ring_log *log)
 {
 	printf("state: %s\n", s->dir);
 	printf("term and index: %" PRIu64 " %" PRIu64 "\n", log->term,
 	       log->index);
+	show_terms(log);
 	show_time(log->written_us);
 	printf("generation: %" PRIu32 "\n", log->n_recoveries);
 	printf("keys: %zu\n", log->n_keys);
@@ -123,8 +135,11 @@ static void show_way(void)
 	fputs("ringfs: recover-quorum: nothing was changed. Only when a "
 	      "majority of these voters will never come back:\n"
 	      "1. Stop every node that is left.\n"
-	      "2. Run this on each, and compare 'term and index': the highest "
-	      "term wins, among equal ones the highest index.\n"
+	      "2. Run this on each. Rule out a node that lacks what another "
+	      "has 'committed': its 'term and index' is lower, or its 'first "
+	      "of each term' has a higher term without a higher index. Of the "
+	      "rest, the highest 'term and index' wins; compare the terms "
+	      "first. If none is left, see ringfs-recovery(7).\n"
 	      "3. On that ONE node, run it with "
 	      "--yes-lose-what-only-they-had. Operations that were "
 	      "acknowledged but are not in its log are lost. Then start it.\n"
@@ -271,9 +286,8 @@ const struct cli_verb verb_recover_quorum = {
 		 "lost, although they were acknowledged. Without "
 		 "--yes-lose-what-only-they-had, the command only prints what "
 		 "the log contains, and changes nothing.\n\n"
-		 "Do this on only ONE of the remaining nodes: the one with the "
-		 "highest term, and among equal terms the one with the highest "
-		 "index. Stop all other remaining nodes. When the recovered "
+		 "Do this on only ONE of the remaining nodes; the dry run says "
+		 "how to choose it. Stop all other remaining nodes. When the recovered "
 		 "node is ready, run 'ringfs repair' on each of them, and "
 		 "start them.",
 	.options = options,
@@ -283,7 +297,7 @@ const struct cli_verb verb_recover_quorum = {
 		  "running, or the state is damaged or missing.",
 	.examples = {"ringfs recover-quorum --state /var/lib/ringfs",
 		     "ssh n2 ringfs recover-quorum --state /var/lib/ringfs | "
-		     "grep '^term'",
+		     "grep -E '^(term|committed|first)'",
 		     "ringfs recover-quorum --state DIR "
 		     "--yes-lose-what-only-they-had"},
 	.check = check,
