@@ -42,8 +42,8 @@ struct ring_log {
 	/* The first known entry of each of the newest terms, the oldest first. */
 	struct ring_log_place terms[RING_LOG_TERMS];
 	size_t n_terms;
-	uint64_t written_us;  /* wall clock time of the last write to the log */
-	uint64_t boot;	      /* the last start of this node that came up */
+	uint64_t written_us; /* wall clock time of the last write to the log */
+	uint64_t boot;	     /* the last start of this node that came up */
 	uint32_t n_recoveries;
 	struct ring_branch branch;
 	uint32_t lease_ms; /* no node shows what it holds for longer */

@@ -287,7 +287,8 @@ const struct cli_verb verb_recover_quorum = {
 		 "--yes-lose-what-only-they-had, the command only prints what "
 		 "the log contains, and changes nothing.\n\n"
 		 "Do this on only ONE of the remaining nodes; the dry run says "
-		 "how to choose it. Stop all other remaining nodes. When the recovered "
+		 "how to choose it. Stop all other remaining nodes. When the "
+		 "recovered "
 		 "node is ready, run 'ringfs repair' on each of them, and "
 		 "start them.",
 	.options = options,

@@ -90,9 +90,9 @@ static inline bool exists(const char *name)
 
 static inline void remove_state(void)
 {
-	static const char *const names[] = {"lock",	    "identity", "boot",
-					    "identity.new", "boot.new", "wal",
-					    "key",	    "place"};
+	static const char *const names[] = {
+		"lock", "identity", "boot",  "identity.new", "boot.new",
+		"wal",	"key",	    "place", "kernel"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		unlink(path_of(names[i]));
