@@ -41,7 +41,6 @@
 #include "gossip/base/mem.h"
 #include "gossip/base/util.h"
 #include "gossip/net/net_impl.h"
-#include "gossip/net/rtt.h"
 
 #include <utlist.h>
 
@@ -295,7 +294,7 @@ static void measure_window(struct net_conn *c, uint64_t now_ms)
 
 	uv_fileno((uv_handle_t *)&c->tcp, &fd);
 	bulk_window_measure(&c->window, now_ms, c->n_written - n_open,
-			    net_least_rtt_ms(fd));
+			    tcp_path_of(fd));
 }
 
 size_t net_conn_window(struct net_conn *c, size_t n_wanted)

@@ -24,7 +24,7 @@
  *	tcp.c       what it asks of TCP
  *	link.c      outgoing streams and their queues
  *	bulk_window.c  how much a bulk stream may have under way
- *	rtt.c       the round trip of a connection
+ *	tcp_path.c  what TCP has measured of a connection's path
  *	in.c        incoming streams: accepting, strangers
  *	hosts.h     members' hosts, whose connections have priority
  *	ask.c       questions in the lobby

@@ -41,7 +41,8 @@ static void serve(struct link *l, uint64_t bytes_per_ms)
 	l->acks[now_ms % HISTORY_MS] = 0;
 	if (now_ms < l->due_ms)
 		return;
-	bulk_window_measure(&l->window, now_ms, l->n_acked, rtt_ms);
+	bulk_window_measure(&l->window, now_ms, l->n_acked,
+			    (struct tcp_path){.rtt_ms = rtt_ms});
 	size_t room = bulk_window_room(&l->window, now_ms, l->n_sent, n_links);
 
 	for (size_t n; room > 0; room -= n) {
@@ -116,10 +117,28 @@ static void test_idle(void)
 	ok("an unused window shrinks");
 }
 
+static size_t room_on(uint32_t path_ms, uint32_t queue_ms)
+{
+	struct bulk_window w = {0};
+
+	bulk_window_measure(&w, now_ms, 0,
+			    (struct tcp_path){path_ms, queue_ms, 1 << 20});
+	return bulk_window_room(&w, now_ms + 1000, 0, 2);
+}
+
+static void test_congestion_window(void)
+{
+	check_int(room_on(150, 5), 3 << 19);
+	check_int(room_on(150, 80), 64 << 10);
+	check_int(room_on(1, 5), 64 << 10);
+	ok("TCP's window applies only on a distant path without a queue");
+}
+
 int main(void)
 {
 	test_slow_link();
 	test_fast_link();
 	test_idle();
+	test_congestion_window();
 	return 0;
 }
