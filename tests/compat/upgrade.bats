@@ -141,6 +141,30 @@ downgrade_is_refused() {
 	flock "$(mnt n2)/leaders/lock" test ! -e "$(mnt n2)/model/log"
 }
 
+@test "short: open submissions survive an upgrade, and a failed one is parked beside the release" {
+	cluster_of "$OLD" "$OLD" "$OLD"
+	M=$(mnt n1)
+	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT mkdir -p "$M/queues/q"
+	cp /dev/null "$M/submit/closed"
+	exec 7>"$M/submit/open" 8>"$M/queues/q/submit/open"
+	seq 200 >note
+	cat note >&7
+	cat note >&8
+	upgrade_to n1 "$NEW" 7>&- 8>&-
+	echo end | tee -a note >&7
+	echo end >&8
+	exec 7>&- 8>&-
+	for place in . queues/q; do
+		wait_for 10 cmp note "$(mnt n2)/$place/keys/open"
+		# shellcheck disable=SC2016 # the inner shell's
+		run -137 bash -c 'exec >"$0"; echo half; kill -9 $$' "$M/$place/submit/killed"
+		wait_for 10 test -e "$(mnt n2)/$place/parked/killed"
+		echo whole >"$M/$place/submit/killed"
+		wait_for 10 grep -qx whole "$(mnt n2)/$place/keys/killed"
+	done
+	wait_for 20 agree n1 n2 n3
+}
+
 @test "short: an upgrade is refused if the new binary does not support the cluster's feature level or an option in use" {
 	local head='rrfs pas\7\0\0\0'
 	# shellcheck disable=SC2059 # escapes

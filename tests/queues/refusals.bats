@@ -10,7 +10,6 @@ load ../cluster
 
 local_setup() {
 	need fuse
-	T=$BATS_TEST_TMPDIR
 	export LC_ALL=C
 }
 
@@ -32,7 +31,7 @@ is_refused() { # PATH MESSAGE
 @test "an empty submission fails if the memory is full, and raises the alarm" {
 	one_node
 	retry_on EPROTONOSUPPORT,EROFS mkdir "$M/queues/q"
-	ringfs submit -Q q --note "$(printf %60000s)" k{1..20}
+	ringfs submit -Q q --note "$(printf %60000s x)" k{1..20}
 	echo memory 1 >"$M/ctl"
 	is_refused "$M/queues/q/submit/new" 'No space left on device'
 	wait_for 10 eval 'ringfs status --check | grep -q memory'

@@ -340,7 +340,11 @@ static void test_submit(void)
 	check(!rig_has(r, RECOVER, "rmine"), "another's");
 	check_int(rig_mknod(r, r->dirs[SUBMIT], "whole", S_IFREG), 0);
 	check(rig_has(r, RECOVER, "whole"), "nothing will be closed");
-	check_int(rig_unlink(r, r->dirs[SUBMIT], "mine"), EPERM);
+	check_int(rig_create(r, r->dirs[SUBMIT], "open", O_WRONLY), 0);
+	f = r->file;
+	check_int(rig_unlink(r, r->dirs[SUBMIT], "open"), EPERM);
+	check_int(rig_unlink(r, r->dirs[SUBMIT], "absent"), ENOENT);
+	rig_close(r, &f);
 	rig_destroy(r);
 	ok("a submission is visible at once, and offered at the last close");
 }
