@@ -93,7 +93,6 @@ char *quote_argument_string(const char *word)
 
 /* A line of a key file is "ringfs-key-1 BASE64= CHECK" (gossip/seal/seal.h). */
 #define SECRET_PREFIX "ringfs-key-"
-#define SECRET_LEN    43 /* without the '=' */
 #define BASE64                                                                 \
 	"abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ+/"
 
@@ -121,8 +120,9 @@ void quote_hide_secrets(char *message, bool also_bare)
 	for (char *at = message; also_bare && *at != '\0';) {
 		size_t n = strspn(at, BASE64);
 
-		if (n >= SECRET_LEN && at[n] == '=')
-			memset(at + n - SECRET_LEN, '*', SECRET_LEN);
+		if (n >= QUOTE_SECRET_LEN && at[n] == '=')
+			memset(at + n - QUOTE_SECRET_LEN, '*',
+			       QUOTE_SECRET_LEN);
 		at += n > 0 ? n : 1;
 	}
 }

@@ -29,6 +29,8 @@ void quote_argument(struct text *out, const char *word);
 /* The same, as a new string. free() releases it. */
 char *quote_argument_string(const char *word);
 
+#define QUOTE_SECRET_LEN 43 /* of a secret key in base64, without its '=' */
+
 /* Overwrite the secret keys in message with asterisks: what follows the first word of
  * a key file's line. If the message is not about names that users choose, pass
  * also_bare, to cover anything else that has the form of a secret key. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/daemon/config/changes.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/daemon/config/options_impl.h"
 #include "gossip/base/util.h"
 
 #define RECORD_MAX (2 << 20) /* bytes; a configuration has at most 1 MiB */
@@ -80,10 +82,16 @@ static void add_missing_names(const char *these, const char *those,
 	}
 }
 
+/* All users can read the result, and an unknown name may be a misplaced secret key. */
 static int on_entry(void *record, const struct config_entry *e,
 		    char why[GOSSIP_ERRMSG_SIZE])
 {
-	why[0] = '\0';
+	char *name = span_copy(e->name);
+	bool is_known = options_is_name(name);
+
+	free(name);
+	if (!is_known)
+		return gossip_refuse(why, -EINVAL, "unknown option");
 	changes_add_entry(record, e);
 	return 0;
 }
@@ -104,7 +112,8 @@ static char *list_changed_options(const char *path, const char *before)
 	add_missing_names(before, now.base, &names);
 	if (rc != 0)
 		result = xstrdup("possibly all of them, since the "
-				 "configuration file cannot be read");
+				 "configuration file cannot be read or has an "
+				 "error, which would also prevent a restart");
 	else if (names.len > comma)
 		result = xasprintf("%.*s",
 				   (int)least(names.len - 2 * comma, NAMES_MAX),

@@ -74,6 +74,11 @@ static size_t def_of(const char *given)
 	return i;
 }
 
+bool options_is_name(const char *name)
+{
+	return def_of(name) != options_n_defs;
+}
+
 /* Return the option that was probably meant by an unknown name, or NULL. */
 static const char *similar_name(const char *given)
 {
@@ -241,6 +246,11 @@ static int put_entry(struct parse *p, const char *name,
 	struct span value = e->value;
 	size_t i = def_of(name);
 
+	/* A secret key ends with '=', so a line with one parses as a long name. */
+	if (i == options_n_defs && strlen(name) >= QUOTE_SECRET_LEN)
+		return gossip_refuse(why, -EINVAL,
+				     "unknown option; a secret key belongs in "
+				     "a file of its own, named by key-file");
 	if (i == options_n_defs && similar_name(name) != NULL)
 		return gossip_refuse(why, -EINVAL,
 				     "%s: unknown option; did you mean '%s'?",

@@ -31,6 +31,8 @@ extern const struct cli_option options_defs[];
 extern const size_t options_n_defs;
 extern struct options options_parsed;
 
+bool options_is_name(const char *name);
+
 /* The options of the command line alone. */
 enum {
 	OPTIONS_O,

@@ -42,6 +42,23 @@ refuses_discreetly() { # ARG...: of ringfs
 	[[ $output == *"$SECRET"* ]]
 }
 
+@test "a secret key on a line of the configuration appears in no message or status file" {
+	local line
+	ringfs keygen key
+	line=$(grep -v '^#' key)
+	SECRET=$(cut -d ' ' -f 2 <<<"$line")
+	echo 'weight = 2' >conf
+	one_node --config "$PWD/conf"
+	mkdir mnt
+	for line in "$line" "$SECRET" "key-file $SECRET"; do
+		echo "$line" >conf
+		refuses_discreetly mount --state state --config conf mnt
+		ringfs upgrade >said 2>&1
+		grep -q 'would also prevent a restart' said
+		run -1 grep -iF -- "${SECRET:12:20}" said "$M"/status/{upgrade,log,json,index.html}
+	done
+}
+
 @test "the examples of backup create only private files" {
 	one_node
 	mkdir bin out
