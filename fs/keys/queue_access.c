@@ -75,9 +75,18 @@ static struct ring_op queue_op(struct call *c, enum ring_op_type type,
 	return c->op;
 }
 
+/* `mkdir -m 750` is a mkdir(2) and a chmod(2) under some umasks, and only a mkdir(2) under
+ * others. Both must give the same group. */
+static bool is_from_creator(const struct call *c)
+{
+	const struct caller *caller = caller_find(c->tree, c->pid);
+
+	return caller != NULL && caller->made_queue == c->queue;
+}
+
 /* Return whether a asks for something that q, which is not private, cannot enforce. If
- * so, complete a with what stat(2) has shown for q. Unless a gives the group some access,
- * the group becomes the creator's, as with the policy `private`. */
+ * so, complete a with what stat(2) has shown for q. Unless a gives the group some access
+ * after the creation, the group becomes the creator's, as with the policy `private`. */
 static bool needs_privacy(struct access_change *a, const struct ring_queue *q)
 {
 	const struct tree *t = a->call->tree;
@@ -88,7 +97,7 @@ static bool needs_privacy(struct access_change *a, const struct ring_queue *q)
 	    (a->gid == RING_NONE || a->gid == t->gid))
 		return false;
 	a->mode = mode;
-	if (a->gid == RING_NONE && mode & S_IRWXG)
+	if (a->gid == RING_NONE && mode & S_IRWXG && !is_from_creator(a->call))
 		a->gid = t->gid;
 	return true;
 }

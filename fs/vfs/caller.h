@@ -49,6 +49,9 @@ struct caller {
 	uint64_t draft_number, draft_ms;
 	bool reopens_draft;
 
+	/* For keys/queue_access.c: the queue that the thread made last, or 0. */
+	uint32_t made_queue;
+
 	/* For workarounds/. It is freed with the record. */
 	struct tool *tool;
 

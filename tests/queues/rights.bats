@@ -108,6 +108,10 @@ submit_mismatched() { # USER DIR NAME ITEM
 		as ann touch "$q/$mode/submit/k"
 		run -77 as bob ringfs list -Q $mode
 	done
+	for mode in 007 027 077; do
+		as ann sh -c 'umask $0; mkdir -m 770 "$1/m$0"' $mode "$q"
+		[ "$(stat -c %a:%g "$q/m$mode")" = "770:${UIDS[ann]}" ]
+	done
 	as ann busybox mkdir -m 700 "$q/busybox"
 	run -77 as bob ringfs list -Q busybox
 	for mode in 000 002 007 022 027 077; do
