@@ -30,6 +30,16 @@ dry() { # ARG...
 	done
 }
 
+@test "a second header in another order or case is refused, and rows of its length are not" {
+	local row
+	for row in name,id ID,Name; do
+		run -64 dry --csv --header p '{id}' <<<$'id,name\n1,a\n'"$row"$'\nb,2'
+		[[ $output == *'line 3 has the names of the header in another order or case'* ]]
+	done
+	run -0 dry --csv --header p '{id}' <<<$'id,name\n12,name\nname,12'
+	output_is <<<$'p 12\np name'
+}
+
 @test "an unknown or ambiguous column name is refused" {
 	run -64 dry --csv --header p '{dsoe}' <<<$'id,dose\n1,2'
 	[[ $output == *'{dsoe} is not a column; the header has: id dose' ]]

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sysexits.h>
 
 #include "fs/cli/cli.h"
@@ -123,6 +124,33 @@ static void check_padding(const struct sources *s, const struct source *source)
 
 /* ---- Removing what is not data ---- */
 
+static bool has_cell(const struct row *r, const char *name)
+{
+	for (size_t i = 0; i < r->n; i++)
+		if (strcasecmp(r->columns[i], name) == 0)
+			return true;
+	return false;
+}
+
+/* Return whether value has the cells of header, in any order or case. */
+static bool resembles_header(const struct sources *s, const char *header,
+			     const char *value)
+{
+	struct row names, cells;
+
+	if (strlen(header) != strlen(value))
+		return false;
+	sources_split(s, header, &names);
+	sources_split(s, value, &cells);
+	bool has_all = names.n == cells.n;
+
+	for (size_t i = 0; has_all && i < names.n; i++)
+		has_all = has_cell(&cells, names.columns[i]);
+	row_finish(&names);
+	row_finish(&cells);
+	return has_all;
+}
+
 /* Remove the rows above the header, and its repetitions. */
 static void drop_rows(const struct sources *s, struct source *source,
 		      size_t header)
@@ -141,6 +169,13 @@ static void drop_rows(const struct sources *s, struct source *source,
 
 		if (i == header || !has_columns ||
 		    strcmp(value, source->values.base) != 0) {
+			if (i > header && has_columns &&
+			    resembles_header(s, source->values.base, value))
+				report_row(
+					s, source, i,
+					"has the names of the header in "
+					"another "
+					"order or case; split the table there");
 			previous = memmove(end, value, size);
 			end += size;
 			source->lines[n_kept++] = source->lines[i];
