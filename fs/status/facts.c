@@ -582,6 +582,9 @@ void facts_put_argument(struct text *out, const char *s)
 
 	if (s[strspn(s, plain)] == '\0')
 		text_puts(out, s);
+	else if (facts_is_clean(s) && strchr(s, '\'') != NULL &&
+		 strchr(s, '|') == NULL)
+		quote_for_shell(out, s); /* dash lacks $'...' */
 	else
 		facts_put_quoted(out, s);
 }

@@ -63,6 +63,17 @@ local_teardown() {
 	[ ! -e ran ]
 }
 
+@test "the remedy of a condition works in a POSIX shell for a name with a quote" {
+	local name="o'q \$x" advice
+	ringfs queue "$name" patience=1s
+	ringfs submit -Q "$name" k
+	wait_for 20 grep -q patience=none "$M/status/health"
+	advice=$(grep -o 'ringfs queue .* patience=none' "$M/status/health")
+	sh -ec "$advice"
+	[ "$(ls "$M/queues")" = "$name" ]
+	ringfs queue "$name" | grep -qx 'patience none'
+}
+
 @test "a dependency with a newline in its name is one key" {
 	ringfs submit -Q q a b
 	ringfs claim -Q q $'a\nb'
