@@ -9,6 +9,10 @@
 #include <unistd.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
+
+/* A disk that is slower than this counts as hanging (rule 16). */
+#define FLUSH_MAX_MS 1000
 
 struct append_job {
 	struct disk_job job;
@@ -24,7 +28,29 @@ struct vote_job {
 	struct disk_job job;
 	struct group *g;
 	uint64_t term, vote;
+	uint64_t posted_ms;
 };
+
+/* Record the flush that has completed a job. The jobs of one flush end at the same time,
+ * and a job that waited began when the previous flush ended. */
+static void note_flush(struct group *g, uint64_t posted_ms)
+{
+	struct flushes *f = &g->flushes;
+
+	if (f->ended_ms == g->now_ms && posted_ms < g->now_ms)
+		return;
+	uint64_t ms =
+		least(g->now_ms - most(posted_ms, f->ended_ms), FLUSH_MAX_MS);
+
+	/* Until there are three, the first one stands in. */
+	if (f->ended_ms == 0)
+		f->ms[0] = ms;
+	f->ms[2] = f->ms[1];
+	f->ms[1] = f->ms[0];
+	f->ms[0] = ms;
+	f->ended_ms = g->now_ms;
+	libraft_set_election_timeout(g);
+}
 
 int group_io_with_room(struct group *g, int (*op)(struct disk_job *job),
 		       struct disk_job *job)
@@ -82,6 +108,7 @@ static void append_done(struct disk_job *job)
 		return;
 	}
 	pace_add(&g->writes, g->now_ms - a->posted_ms);
+	note_flush(g, a->posted_ms);
 	a->req->cb(a->req, job->rc == 0 && !g->failed ? 0 : RAFT_CANCELED);
 	free(a);
 }
@@ -96,6 +123,7 @@ int group_io_append(struct raft_io *io, struct raft_io_append *req,
 	 * end. */
 	uint64_t first = raft_last_index(&g->raft) + 1 - n;
 
+	group_io_post_vote(g);
 	req->cb = cb;
 	*a = (struct append_job){
 		.job = {.work = append_work, .done = append_done},
@@ -162,6 +190,7 @@ static void vote_done(struct disk_job *job)
 	struct group *g = v->g;
 	int rc = job->rc;
 
+	note_flush(g, v->posted_ms);
 	free(v);
 	if (g->closing)
 		return;
@@ -175,22 +204,34 @@ static void vote_done(struct disk_job *job)
 /* Write term and vote, behind everything that was posted before (rule 15). A
  * failure makes the server mute. What was written already is not written again:
  * that would be the term without its vote first, and a crash before the vote
- * follows would forget a vote that was given. */
+ * follows would forget a vote that was given.
+ *
+ * The library sets a term and then the vote in it. So the job waits for
+ * group_io_post_vote(), and both take one flush. */
 static int post_vote(struct group *g, uint64_t term, uint64_t vote)
 {
 	if (term == g->last_term && vote == g->last_vote)
 		return 0;
 	g->last_term = term;
 	g->last_vote = vote;
-	g->n_votes++;
+	g->n_votes += !g->has_unposted_vote;
+	g->has_unposted_vote = true;
+	return 0;
+}
+
+void group_io_post_vote(struct group *g)
+{
+	if (!g->has_unposted_vote)
+		return;
+	g->has_unposted_vote = false;
 	struct vote_job *v = xcalloc(1, sizeof(*v));
 
 	*v = (struct vote_job){.job = {.work = vote_work, .done = vote_done},
 			       .g = g,
-			       .term = term,
-			       .vote = vote};
+			       .term = g->last_term,
+			       .vote = g->last_vote,
+			       .posted_ms = g->now_ms};
 	disk_post(g->log_disk, &v->job);
-	return 0;
 }
 
 int group_io_set_term(struct raft_io *io, raft_term term)
@@ -212,6 +253,7 @@ int group_io_set_vote(struct raft_io *io, raft_id server)
 void group_io_begin_term(struct group *g)
 {
 	post_vote(g, g->last_term + 1, g->found.server);
+	group_io_post_vote(g);
 }
 
 /* ---- Does the disk answer? ---- */

@@ -63,11 +63,15 @@ static bool is_fast_election_active(const struct group *g, uint64_t at_ms)
 
 /* Return when the leader times out, counted from its last message or the start
  * of the term, whichever is later. Relayed messages do not count, because a
- * leader that reaches a majority only through relays cannot commit. */
+ * leader that reaches a majority only through relays cannot commit. Heartbeats
+ * need no flush, but the first one of a term waits for the votes. */
 static uint64_t leader_deadline_ms(const struct group *g)
 {
-	return most(g->feed.direct_at_ms, g->election.term_ms) +
-	       leader_timeout_ms(g);
+	uint64_t first_ms =
+		most(leader_timeout_ms(g), VOTE_FLUSHES * group_flush_ms(g));
+
+	return most(g->feed.direct_at_ms + leader_timeout_ms(g),
+		    g->election.term_ms + first_ms);
 }
 
 /* Make libraft's election timer expire now. */
@@ -252,6 +256,9 @@ void group_election_tick_library(struct group *g)
 		quorum_ms =
 			least(most(g->lease_ms / QUORUM_DIVISOR, ELECTION_MS),
 			      quorum_ms);
+	/* libraft also gives up a transfer after that time. */
+	if (libraft_is_transferring(g))
+		quorum_ms = most(quorum_ms, VOTE_FLUSHES * group_flush_ms(g));
 	libraft_tick_leader(g, quorum_ms);
 	if (libraft_state(g) == RAFT_LEADER || next == NULL)
 		return;

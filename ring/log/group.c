@@ -132,6 +132,7 @@ void group_after(struct group *g)
 	group_io_prepare(g);
 	check_full(g);
 	group_moved_keep(g);
+	group_io_post_vote(g);
 }
 
 /* ---- The functions of group.h ---- */
@@ -271,6 +272,7 @@ void group_status(const struct group *g, struct group_status *out)
 		.dropped_bytes = g->tail.end_before,
 		.n_entries = g->n_entries,
 		.n_syncs = g->n_syncs,
+		.flush_ms = group_flush_ms(g),
 		.errmsg = g->errmsg};
 	group_roles_status(g, out);
 }

@@ -219,6 +219,7 @@ struct group_status {
 	bool has_voted;	      /* in this term */
 	uint32_t n_voters;
 	uint64_t log_bytes, n_entries, n_syncs;
+	uint64_t flush_ms;	/* of the log, at present; at most a second */
 	uint64_t dropped_bytes; /* see ring_log_dropped() */
 	const char *errmsg;
 };

@@ -79,6 +79,8 @@ void delivery_on_new_leader(struct ring *r)
 	     p = p->next) {
 		end_flight(r, p);
 		transit_on_new_leader(&p->transit);
+		transit_on_election(&p->transit, ring_election_flush_ms(r),
+				    p->req != NULL);
 	}
 	assert(r->requests.in_flight == 0);
 }

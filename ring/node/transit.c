@@ -83,6 +83,17 @@ void transit_on_moved(struct transit_request *t, const struct transit_view *v,
 		restart_timeout(t, v, has_caller && !t->has_fixed_expiry);
 }
 
+void transit_on_election(struct transit_request *t, uint64_t flush_ms,
+			 bool has_caller)
+{
+	if (t->has_met_election || transit_is_late(t))
+		return;
+	t->has_met_election = true;
+	t->deadline_ms += flush_ms;
+	if (has_caller && !t->has_fixed_expiry && t->expires_ms != 0)
+		t->expires_ms += flush_ms;
+}
+
 bool transit_time_out(struct transit_request *t, const struct transit_view *v,
 		      enum transit_outlook outlook)
 {

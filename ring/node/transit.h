@@ -55,6 +55,7 @@ struct transit_request {
 	uint64_t deadline_ms;
 	uint64_t expires_ms; /* the deadline by the log's time; 0: unknown */
 	bool has_fixed_expiry;
+	bool has_met_election; /* see transit_on_election() */
 	uint8_t n_repeats;  /* because it seemed lost, since its last result */
 	uint8_t n_expiries; /* how often it reached the log too late */
 
@@ -123,6 +124,10 @@ void transit_reuse(struct transit_request *t);
 void transit_on_held(struct transit_request *t);
 void transit_on_sent(struct transit_request *t, const struct transit_view *v);
 void transit_on_new_leader(struct transit_request *t);
+/* The leader changes, and slow disks add flush_ms to that. Postpone the deadline by as much,
+ * but only once. The expiry is postponed only if a caller waits. */
+void transit_on_election(struct transit_request *t, uint64_t flush_ms,
+			 bool has_caller);
 /* The log has answered a copy of t with rc. Returns false if t must be sent again. */
 bool transit_on_result(struct transit_request *t, const struct transit_view *v,
 		       int rc);

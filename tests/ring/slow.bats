@@ -276,3 +276,59 @@ sent_at_most() { # ID BEFORE BYTES
 	wait $job
 	wait $web
 }
+
+# Claim keys until $T/end exists. Errors go to $T/errors.
+keep_claiming() { # ID
+	local i
+	for ((i = 0; ; i++)); do
+		[ ! -e "$T/end" ] || break
+		touch "$(mnt "$1")/keys/$1-$i" 2>>"$T/errors" || sleep 0.2
+	done
+}
+
+start_callers() { # ID...: returns when the nodes have measured their disks
+	local id
+	CALLERS=()
+	for id; do
+		keep_claiming "$id" 3>&- &
+		CALLERS+=($!)
+	done
+	for id; do wait_for 30 test -e "$(mnt "$id")/keys/$id-3"; done
+}
+
+is_led_by_another() { # ID
+	[[ $(leader "$1") == @("$FOLLOWER"|"$OTHER") ]]
+}
+
+end_callers() {
+	touch "$T/end"
+	wait "${CALLERS[@]}"
+	set_disks ok
+	[ ! -s "$T/errors" ] || fail "$(<"$T/errors")"
+}
+
+@test "the leader's upgrade on slow disks fails no call, and stops no job" {
+	MEMBER_ARGS=()
+	three
+	# shellcheck disable=SC2016 # the inner shell's
+	spawn "$RINGFS_BIN" once -m "$(mnt "$OTHER")" job -- \
+		sh -c 'echo run >>"$0"; until [ -e "$1" ]; do sleep 0.1; done' "$T/runs" "$T/end"
+	job=$!
+	wait_for 20 test -e "$T/runs"
+	set_disks 'delay 300'
+	start_callers "$LEADER" "$FOLLOWER" "$OTHER"
+	ringfs upgrade -m "$(mnt "$LEADER")"
+	end_callers
+	wait $job
+	[ "$(<"$T/runs")" = run ]
+}
+
+@test "an election on slow disks fails no call" {
+	three
+	set_disks 'delay 400'
+	start_callers "$FOLLOWER" "$OTHER"
+	kill -STOP "$(pid_of "$LEADER")"
+	wait_for 30 is_led_by_another "$FOLLOWER"
+	kill -CONT "$(pid_of "$LEADER")"
+	end_callers
+}

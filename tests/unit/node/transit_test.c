@@ -144,6 +144,22 @@ static void test_delivered(void)
 	ok("a new leader gets the sent requests again");
 }
 
+static void test_election(void)
+{
+	begin_sent(100, true);
+	const struct transit_request was = first;
+
+	transit_on_election(&first, 2400, true);
+	transit_on_election(&first, 2400, true);
+	check_int(first.deadline_ms, was.deadline_ms + 2400);
+	check_int(first.expires_ms, was.expires_ms + 2400);
+	first = was;
+	transit_on_election(&first, 2400, false);
+	check_int(first.expires_ms, was.expires_ms);
+	ok("the flushes of one election postpone a deadline, and the expiry if "
+	   "a caller waits");
+}
+
 static void test_bound(void)
 {
 	begin_sent(NOTE_BYTES, true);
@@ -239,6 +255,7 @@ int main(void)
 {
 	test_undelivered();
 	test_delivered();
+	test_election();
 	test_bound();
 	test_outlook();
 	test_expiry();
