@@ -32,6 +32,8 @@ enum message_kind {
 	MESSAGE_CAUSE,
 	MESSAGE_AUDIT,
 	MESSAGE_HASH,
+	MESSAGE_PAUSE, /* these two have no body; see leader/laggards.c */
+	MESSAGE_RESUME,
 	MESSAGE_N_KINDS
 };
 

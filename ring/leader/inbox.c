@@ -67,6 +67,8 @@ void inbox_push(struct ring *r, const struct message_item *item)
 	*r->inbox.tail = i;
 	r->inbox.tail = &i->next;
 	group_expect(r->group, r->now_ms, &i->origin.id);
+	if (i->len > SEND_WINDOW_SMALL_BYTES)
+		laggards_on_large(r, &i->origin.id);
 }
 
 size_t inbox_peek(const struct ring *r, struct buf *b, size_t max_bytes,
@@ -109,5 +111,6 @@ void inbox_clear(struct ring *r)
 	while (r->inbox.first != NULL)
 		inbox_drop(r, 1);
 	forget_proposed(r, UINT64_MAX);
+	laggards_clear(r);
 	assert(r->inbox.bytes == 0);
 }

@@ -37,6 +37,34 @@ size_t inbox_peek(const struct ring *r, struct buf *b, size_t max_bytes,
 void inbox_drop(struct ring *r, size_t n);
 void inbox_clear(struct ring *r);
 
+/* ---- laggards.c ---- */
+
+/* A node that has lately sent large requests. */
+struct large_sender {
+	struct gossip_id node;
+	uint64_t seen_ms; /* when the last one came */
+	uint64_t told_ms; /* when is_paused was last sent to the node */
+	bool is_paused;
+};
+
+/* When a server last stored something, or did not lag. */
+struct server_progress {
+	uint64_t server, steps, at_ms;
+};
+
+struct laggards {
+	struct server_progress *progress; /* in the order of log.servers */
+	size_t n_progress;
+	bool is_pausing;
+	struct large_sender *senders;
+	size_t n_senders, cap_senders;
+};
+
+void laggards_on_large(struct ring *r, const struct gossip_id *node);
+void laggards_run(struct ring *r);
+uint64_t laggards_next_ms(const struct ring *r); /* UINT64_MAX: none */
+void laggards_clear(struct ring *r);
+
 /* ---- lives.c ---- */
 
 /* A node that asks to come up, until it is up. */

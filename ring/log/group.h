@@ -244,6 +244,11 @@ uint64_t group_server_id(const struct group *g);
 size_t group_servers(const struct group *g, struct group_server *out,
 		     size_t max);
 
+/* Count the bytes of the committed entries behind the index after, up to last. UINT64_MAX: a
+ * snapshot has replaced some of them. */
+uint64_t group_committed_bytes(const struct group *g, uint64_t after,
+			       uint64_t last);
+
 /* Get a hash of the voters at a log index. Returns false if that entry is not applied
  * yet, or if a later snapshot has replaced those voters. */
 bool group_hash_voters(const struct group *g, uint64_t index, uint64_t *out);

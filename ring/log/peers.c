@@ -3,6 +3,7 @@
 #include "ring/log/group_impl.h"
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
 #define PEERS_MAX 64
 
@@ -110,4 +111,16 @@ bool group_lacks_room(const struct group *g)
 		n_ready += !is_low && (is_self || group_net_hears(g, p));
 	}
 	return n_low > 0 && n_ready <= n_voters / 2;
+}
+
+uint64_t group_committed_bytes(const struct group *g, uint64_t after,
+			       uint64_t last)
+{
+	last = least(last, raft_commit_index((struct raft *)&g->raft));
+	if (after >= last)
+		return 0;
+	if (tail_at(&g->tail, after + 1) == NULL ||
+	    tail_at(&g->tail, last) == NULL)
+		return UINT64_MAX;
+	return tail_bytes(&g->tail, after, last);
 }

@@ -13,15 +13,15 @@
  * way, until its cork_ms has passed or another request must be sent.
  *
  * The bytes in flight are limited too (send_window.h). While the window is full, small requests
- * have an allowance of their own, and overtake the others if no caller can notice that. */
+ * have an allowance of their own, and overtake the others if no caller can notice that. The same
+ * holds while the leader has paused the window. */
 #include <stdlib.h>
 
 #include "gossip/base/util.h"
 #include "ring/node/kept_note.h"
 #include "ring/ring_impl.h"
 
-#define SMALL_BYTES  4096  /* of a request that may overtake */
-#define URGENT_BYTES 32768 /* of all such requests in flight */
+#define URGENT_BYTES 32768 /* of all requests in flight that have overtaken */
 
 static uint64_t floor_of(const struct ring *r)
 {
@@ -137,10 +137,20 @@ static size_t window_used(const struct ring *r)
 	return n;
 }
 
+/* A request with a fixed expiry cannot wait for its turn, whatever its size. */
+static bool is_small(const struct ring_pending *p)
+{
+	return p->transit.n_bytes <= SEND_WINDOW_SMALL_BYTES ||
+	       p->transit.has_fixed_expiry;
+}
+
 /* A request that is larger than the window is sent alone. */
 static bool fits_window(const struct ring *r, const struct ring_pending *p,
 			size_t n_used)
 {
+	if (!is_small(p) &&
+	    r->now_ms < send_window_paused_until(&r->requests.window))
+		return false;
 	return n_used == 0 ||
 	       n_used + p->transit.n_bytes <=
 		       send_window_bytes(&r->requests.window, r->now_ms);
@@ -161,23 +171,35 @@ bool ring_has_backlog(const struct ring *r)
 	return first_held(r) != NULL;
 }
 
-static void mark_held(struct ring *r)
+/* The leader pauses the window only while the log moves on a voter that lags. That says
+ * nothing about the requests that were sent. */
+static void postpone_paused(struct ring *r, struct ring_pending *p)
 {
-	for (struct ring_pending *p = first_held(r); p != NULL; p = p->next)
-		transit_on_held(&p->transit);
+	const struct transit_view view = delivery_view(r);
+
+	for (; p != NULL; p = p->next)
+		transit_on_moved(&p->transit, &view,
+				 &r->requests.first->transit, true);
 }
 
-/* A request with a fixed expiry cannot wait for its turn, whatever its size. */
-static bool is_small(const struct ring_pending *p)
+static void mark_held(struct ring *r)
 {
-	return p->transit.n_bytes <= SMALL_BYTES || p->transit.has_fixed_expiry;
+	uint64_t until_ms = send_window_paused_until(&r->requests.window);
+	struct ring_pending *p = first_held(r);
+
+	if (p != NULL && r->now_ms < until_ms) {
+		r->requests.send_ms = until_ms;
+		postpone_paused(r, p);
+	}
+	for (; p != NULL; p = p->next)
+		transit_on_held(&p->transit);
 }
 
 /* Return whether the unsent request p may overtake all others. That check is expensive, so a
  * refusal is remembered until a request has ended. */
 static bool may_expedite(const struct ring *r, struct ring_pending *p)
 {
-	if (!is_small(p) || r->requests.n_ended < p->keeps_order_until)
+	if (r->requests.n_ended < p->keeps_order_until)
 		return false;
 	if (may_overtake_all(r, p))
 		return true;
@@ -193,11 +215,14 @@ static void expedite_small(struct ring *r)
 	for (struct ring_pending *p = r->requests.first;
 	     head != NULL && p != NULL && n_urgent < URGENT_BYTES; p = next) {
 		next = p->next;
-		if (!request_was_sent(p) && !p->is_urgent &&
-		    may_expedite(r, p)) {
-			request_expedite(r, p, head);
-			if (p == head)
-				head = next;
+		if (!request_was_sent(p) && !p->is_urgent && is_small(p)) {
+			if (may_expedite(r, p)) {
+				request_expedite(r, p, head);
+				head = p == head ? next : head;
+			} else {
+				/* A slow server must not delay a small request. */
+				send_window_let_pass(&r->requests.window);
+			}
 		}
 		n_urgent += p->is_urgent ? p->transit.n_bytes : 0;
 	}
@@ -225,6 +250,10 @@ static bool put_batch(struct ring *r, struct batch *batch)
 			if (!fits_window(r, p, n_used))
 				break;
 			n_used += p->transit.n_bytes;
+			if (!is_small(p))
+				send_window_on_large(&r->requests.window,
+						     r->now_ms,
+						     p->transit.n_bytes);
 		}
 		put_request(r, batch->b, p);
 		bytes += p->bytes + ITEM_BYTES;
@@ -293,6 +322,15 @@ static uint64_t corked_until(const struct ring *r)
 	return until_ms == UINT64_MAX ? 0 : until_ms;
 }
 
+void send_on_pause(struct ring *r, const struct gossip_id *from, bool is_paused)
+{
+	const struct gossip_id *leader = ring_other_leader(r);
+
+	if (leader != NULL && gossip_id_equal(leader, from))
+		send_window_set_paused(&r->requests.window, r->now_ms,
+				       is_paused);
+}
+
 void send_run(struct ring *r)
 {
 	struct requests *all = &r->requests;
@@ -302,6 +340,9 @@ void send_run(struct ring *r)
 	all->send_ms = UINT64_MAX;
 	if (!leads && (!r->life.is_up || ring_other_leader(r) == NULL))
 		return;
+	if (leads)
+		send_window_set_paused(&all->window, r->now_ms,
+				       r->laggards.is_pausing);
 	expedite_small(r);
 	const struct ring_pending *first = first_waiting(r);
 

@@ -9,6 +9,11 @@
 	4096 /* for longer names, and small requests between notes */
 /* A connection drops what exceeds its queue of 4 MiB. */
 #define MAX_BYTES ((size_t)3968 << 10)
+/* A longer pause shrinks the window. With less, a server's round trip and flush alone would
+ * shrink it; with more, the calls on a slow node would wait longer. */
+#define PAUSE_TARGET_MS 400
+/* A twentieth of the slowest supported link. So a single note hardly waits for a pause. */
+#define TRICKLE_BYTES_PER_MS 32
 
 size_t send_window_bytes(const struct send_window *w, uint64_t now_ms)
 {
@@ -72,4 +77,33 @@ void send_window_on_commit(struct send_window *w, uint64_t now_ms,
 		return;
 	w->bytes = delay_ms <= max_ms ? bytes : least(bytes, before);
 	w->measured_ms = now_ms;
+}
+
+void send_window_set_paused(struct send_window *w, uint64_t now_ms,
+			    bool is_paused)
+{
+	if (now_ms >= w->paused_until_ms)
+		w->paused_since_ms = now_ms;
+	w->paused_until_ms = is_paused ? now_ms + SEND_WINDOW_PAUSE_MS : 0;
+	uint64_t paused_ms = now_ms - w->paused_since_ms;
+
+	if (!is_paused && paused_ms > PAUSE_TARGET_MS)
+		w->bytes = w->bytes * PAUSE_TARGET_MS / paused_ms;
+}
+
+uint64_t send_window_paused_until(const struct send_window *w)
+{
+	return least(w->paused_until_ms, w->trickle_ms);
+}
+
+void send_window_on_large(struct send_window *w, uint64_t now_ms,
+			  size_t n_bytes)
+{
+	w->trickle_ms = now_ms + least(n_bytes / TRICKLE_BYTES_PER_MS,
+				       SEND_WINDOW_WAIT_MAX_MS);
+}
+
+void send_window_let_pass(struct send_window *w)
+{
+	w->trickle_ms = 0;
 }

@@ -82,6 +82,19 @@ flow() { # SCENARIO: see tests/sim/node_flow.c
 	flow interrupt
 }
 
+@test "a slow node stays writable during a burst, and delays no small call of another" {
+	flow slow-node
+}
+
+@test "a node that hangs, or whose disk hangs, does not slow a burst" {
+	flow hung-node
+	flow hung-disk
+}
+
+@test "a node catches up after an absence while a burst goes on" {
+	flow absence
+}
+
 @test "nothing acknowledged is lost on slow links and disks" {
 	run -0 nodes --slow "1-${SEEDS:-30}"
 }

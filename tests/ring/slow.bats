@@ -183,22 +183,33 @@ sent_at_most() { # ID BEFORE BYTES
 	done
 }
 
+@test "a burst does not leave a slow node behind" {
+	three
+	wire downlink "${OTHER#n}" 5000
+	for round in 1 2 3 4; do
+		burst "$Q/submit/k$round-" 32 >>"$T/results"
+	done
+	has_whole "$(mnt "$OTHER")/queues/q/keys" 64
+	all_succeed "$T/results" 128
+	touch "$(mnt "$OTHER")/keys/small"
+}
+
 @test "a batch does not fill the deep queue of a router" {
 	hosts 5
 	use_cubic
 	cluster 5
-	LEADER=$(leader n1)
-	M=$(mnt "$LEADER")
+	sender=$(leader n1)
+	M=$(mnt "$sender")
 	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT mkdir -p "$M/queues/q"
 	batch_of 33 >"$T/jobs"
 	wire queue 5000
 	wire rate 5000
 	ringfs submit -m "$M" -Q q --jsonl "$T/jobs"
-	for id in $(others 5 "$LEADER"); do
+	for id in $(others 5 "$sender"); do
 		wait_for 60 has_whole "$(mnt "$id")/queues/q/keys" 33
 	done
 	# This link sends so many bytes in half a second.
-	wire peak "${LEADER#n}" 312500
+	wire peak "${sender#n}" 312500
 }
 
 @test "notes that wait for their turn fail if the quorum is lost" {

@@ -164,6 +164,8 @@ struct node {
 	uint64_t hash;		       /* of its machine, when last checked */
 	uint64_t n_messages, n_bytes;  /* on its streams, in and out */
 	uint64_t sending_us; /* its link has urgent messages until then */
+	uint32_t
+		downlink; /* bytes per second of each bulk lane to it; 0: no limit */
 	bool loses_large; /* its link drops the large packets that it sends */
 	uint64_t
 		n_flushed; /* bytes of the log that its disk has had time for */

@@ -15,10 +15,11 @@
 
 #define MS	   UINT64_C(1000)
 #define SECOND	   (1000 * MS)
-#define TIMEOUT_MS 2000 /* the daemon's default */
-#define NOTE_BYTES 60000
+#define TIMEOUT_MS 2000		 /* the daemon's default */
+#define NOTE_BYTES RING_NOTE_MAX /* so that a single note takes the bulk lane */
 #define N_WRITERS  32
 #define SLOW_LINK  625000 /* bytes per second: the slowest that is supported */
+#define FAST_LINK  25000000
 
 struct caller {
 	struct node *node; /* NULL: it makes no more calls */
@@ -123,6 +124,26 @@ static void check_caller(const struct caller *c, const char *who,
 		       longest_ms(c));
 }
 
+/* Run, and return how many bytes per second the writers have committed meanwhile. */
+static uint64_t run_burst(const struct caller *writers, uint64_t us)
+{
+	uint64_t n_done = 0;
+
+	for (unsigned i = 0; i < N_WRITERS; i++)
+		n_done -= writers[i].n_done;
+	run_for(us);
+	for (unsigned i = 0; i < N_WRITERS; i++) {
+		n_done += writers[i].n_done;
+		check_caller(&writers[i], "a writer", 60000);
+	}
+	return n_done * NOTE_BYTES * SECOND / us;
+}
+
+static struct node *any_writer(void)
+{
+	return one_in(2) ? leader : follower;
+}
+
 /* ---- Scenarios ---- */
 
 /* All calls on a node that cannot send large messages end, although the log keeps moving. */
@@ -162,12 +183,93 @@ static void interrupt(void)
 	check_caller(small, "a small caller", 2000);
 }
 
+/* A burst runs at the speed of a slow node, which stays writable. Small calls of the other
+ * nodes are as fast as ever. */
+static void slow_node(void)
+{
+	world.bandwidth = FAST_LINK;
+	victim->downlink = SLOW_LINK * (one_in(2) ? 1 : 4);
+	struct node *writer = any_writer();
+	const struct caller *writers = add_writers(writer);
+	const struct caller *slow = add_caller(victim, 0, 200 * MS);
+	const struct caller *beside = add_caller(writer, 0, 50 * MS);
+	const struct caller *other =
+		add_caller(writer == leader ? follower : leader, 0, 50 * MS);
+	uint64_t rate = run_burst(writers, 20 * SECOND);
+
+	printf("%" PRIu64 " of %u B/s; the longest calls took %" PRIu64
+	       " ms on the slow node, and %" PRIu64 " ms elsewhere\n",
+	       rate, victim->downlink, longest_ms(slow),
+	       most(longest_ms(beside), longest_ms(other)));
+	check_caller(slow, "the slow node", 4000);
+	check_caller(beside, "the writing node", 300);
+	check_caller(other, "a third node", 300);
+	if (rate < victim->downlink * 8 / 10)
+		broken("the burst is slower than the slow node");
+}
+
+/* A node that hangs or dies does not slow a burst, after a second. */
+static void lose_node(void (*fault)(struct node *n))
+{
+	world.bandwidth = FAST_LINK / 2;
+	const struct caller *writers = add_writers(any_writer());
+	uint64_t before = run_burst(writers, SECOND);
+
+	fault(victim);
+	run_for(1200 * MS);
+	uint64_t after = run_burst(writers, 3 * SECOND);
+
+	printf("%" PRIu64 " B/s before, %" PRIu64 " B/s after\n", before,
+	       after);
+	if (after < before * 9 / 10)
+		broken("%s slows the burst", victim->name);
+}
+
+static void hang_disk(struct node *n)
+{
+	n->disk_hangs[0] = n->disk_hangs[1] = world.sim.now_us + 600 * SECOND;
+}
+
+static void hung_disk(void)
+{
+	lose_node(hang_disk);
+}
+
+static void hung_node(void)
+{
+	lose_node(node_stop);
+}
+
+/* A node catches up after an absence, although the burst goes on. Either all links are slow,
+ * or only its own. */
+static void absence(void)
+{
+	world.bandwidth = one_in(2) ? SLOW_LINK : FAST_LINK / 5;
+	victim->downlink = SLOW_LINK;
+	const struct caller *writers = add_writers(any_writer());
+
+	run_for(2 * SECOND);
+	node_stop(victim);
+	victim->is_dark = true;
+	net_set();
+	run_for(2 * SECOND + below(4000) * MS);
+	victim->is_dark = false;
+	net_set();
+	node_continue(victim);
+	run_burst(writers, 20 * SECOND);
+	const struct caller *returned = add_caller(victim, 0, 200 * MS);
+
+	run_burst(writers, 10 * SECOND);
+	check_caller(returned, "the returned node", 4000);
+}
+
 static const struct scenario {
 	const char *name;
 	void (*run)(void);
 } scenarios[] = {
-	{"lose-large", lose_large},
-	{"interrupt", interrupt},
+	{"lose-large", lose_large}, {"interrupt", interrupt},
+	{"slow-node", slow_node},   {"hung-disk", hung_disk},
+	{"hung-node", hung_node},   {"absence", absence},
 };
 
 static void begin(uint64_t seed)

@@ -166,10 +166,14 @@ static uint64_t departure(struct node *n, struct lane *l, struct parcel *p,
 {
 	uint64_t *busy_us = bulk ? &l->sending_us : &n->sending_us;
 
+	uint32_t downlink = world.nodes[number_of(&p->to)].downlink;
+
 	if (world.bandwidth == 0)
 		return world.sim.now_us;
 	p->takes_us = p->len * 1000000 / world.bandwidth *
 		      (bulk ? n_sharing(n, l) : 1);
+	if (bulk && downlink != 0)
+		p->takes_us = most(p->takes_us, p->len * 1000000 / downlink);
 	*busy_us = most(most(world.sim.now_us, n->sending_us), *busy_us) +
 		   p->takes_us;
 	return *busy_us;

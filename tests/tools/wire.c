@@ -12,6 +12,7 @@
  *	tcp K 0       likewise for streams
  *	delay US J    every frame takes US microseconds, and up to J more
  *	rate KBIT     each host can send so many kbit/s; 0: no limit
+ *	downlink K KBIT  host K can receive so many kbit/s
  *	queue MS      the length of the queue of such a link; at first 50 ms
  *	peak K BYTES  answer "ok" only if the queue of K has never been longer
  *	loss P        of 1000 frames P are lost
@@ -63,7 +64,9 @@ struct wire {
 	bool no_udp[PORTS_MAX], no_tcp[PORTS_MAX];
 	unsigned delay_us, jitter_us, loss, copy, mtu, kbit, queue_ms;
 	uint64_t busy_us[PORTS_MAX]; /* until then the host's link is in use */
-	uint64_t peak_bytes[PORTS_MAX]; /* in the queue of the host's link */
+	unsigned downlink_kbit[PORTS_MAX];
+	uint64_t receiving_us[PORTS_MAX]; /* like busy_us, for the downlink */
+	uint64_t peak_bytes[PORTS_MAX];	  /* in the queue of the host's link */
 	uint64_t departure_us; /* of the frame that is being forwarded */
 	struct heap frames;    /* of struct frame * */
 	uint64_t n_frames;
@@ -106,13 +109,19 @@ static uint64_t first_us(const struct wire *w)
 
 static void queue(struct wire *w, unsigned to, const uint8_t *bytes, size_t len)
 {
-	if (w->frames.n == FRAMES_MAX)
+	uint64_t at_us = w->departure_us, *busy_us = &w->receiving_us[to];
+
+	if (w->frames.n == FRAMES_MAX ||
+	    *busy_us > at_us + (uint64_t)w->queue_ms * 1000)
 		return;
+	if (w->downlink_kbit[to] != 0)
+		at_us = *busy_us = (*busy_us > at_us ? *busy_us : at_us) +
+				   len * 8000 / w->downlink_kbit[to];
 	struct frame *f = malloc(sizeof(*f) + len);
 
 	if (f == NULL)
 		die("memory");
-	f->at_us = w->departure_us + w->delay_us;
+	f->at_us = at_us + w->delay_us;
 	if (w->jitter_us > 0)
 		f->at_us += (unsigned)rand() % w->jitter_us;
 	f->order = w->n_frames++;
@@ -280,6 +289,9 @@ static void obey(struct wire *w)
 		w->delay_us = a, w->jitter_us = b;
 	else if (sscanf(w->line, "rate %u", &a) == 1)
 		w->kbit = a;
+	else if (sscanf(w->line, "downlink %u %u", &a, &b) == 2 && a >= 1 &&
+		 a <= w->n)
+		w->downlink_kbit[a - 1] = b;
 	else if (sscanf(w->line, "queue %u", &a) == 1)
 		w->queue_ms = a;
 	else if (sscanf(w->line, "loss %u", &a) == 1)

@@ -97,6 +97,41 @@ static void test_small_commits(void)
 	ok("an unused window halves step by step, whatever small commits show");
 }
 
+static void pause_for(uint64_t ms)
+{
+	for (uint64_t end_ms = now_ms + ms; now_ms < end_ms; now_ms += 100)
+		send_window_set_paused(&window, now_ms, true);
+	send_window_set_paused(&window, now_ms, false);
+}
+
+static void test_pause(void)
+{
+	begin();
+	run(20, 1, 100000);
+	size_t before = window.bytes;
+
+	pause_for(300);
+	check_int(window.bytes, before);
+	pause_for(1600);
+	check_int(window.bytes, before / 4);
+	ok("only a long pause shrinks the window");
+
+	send_window_on_large(&window, now_ms, NOTE_BYTES);
+	check(send_window_paused_until(&window) <= now_ms, "it is paused");
+	send_window_set_paused(&window, now_ms, true);
+	check_int(send_window_paused_until(&window),
+		  now_ms + SEND_WINDOW_PAUSE_MS);
+	ok("a pause ends unless it is renewed");
+
+	uint64_t begin_ms = now_ms;
+
+	send_window_on_large(&window, now_ms, 2 << 20);
+	for (; now_ms < send_window_paused_until(&window); now_ms += 100)
+		send_window_set_paused(&window, now_ms, true);
+	check_int(now_ms - begin_ms, SEND_WINDOW_WAIT_MAX_MS);
+	ok("large requests trickle through an endless pause");
+}
+
 int main(void)
 {
 	test_slow_link();
@@ -104,5 +139,6 @@ int main(void)
 	test_slower_disk();
 	test_slower_link();
 	test_small_commits();
+	test_pause();
 	return 0;
 }
