@@ -455,6 +455,8 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (!admit(req,
 		   (struct request){REQUEST_OPEN, ino, .flags = fi->flags}))
 		return;
+	if (for_writing(fi->flags))
+		creator_on_reopen(req, ino);
 	if (n.ghost || n.root || n.files == NULL) {
 		fuse_reply_err(req, ENOENT);
 	} else if (is_stale(req, &n)) {

@@ -16,6 +16,7 @@ enum {
 
 struct creator {
 	fuse_ino_t ino;
+	fuse_ino_t copy_ino; /* see creator_copy(); or 0 */
 	pid_t tid;
 	uid_t uid;
 	struct timespec created; /* wall-clock time */
@@ -77,14 +78,31 @@ fuse_ino_t creator_key_ino(uint64_t id)
 
 void creator_copy(struct tree *t, fuse_ino_t ino, fuse_ino_t new_ino)
 {
-	const struct creator *r = find_creator(t, ino);
+	struct creator *r = find_creator(t, ino);
 
 	if (r == NULL)
 		return;
 	struct creator copy = *r;
 
+	r->copy_ino = new_ino;
 	copy.ino = new_ino;
 	put_creator(t, copy);
+}
+
+void creator_on_reopen(fuse_req_t req, fuse_ino_t ino)
+{
+	struct tree *t = fuse_req_userdata(req);
+	const struct fuse_ctx *caller = fuse_req_ctx(req);
+	struct creator *r = find_creator(t, ino);
+
+	if (r == NULL || r->tid != caller->pid || r->uid != caller->uid)
+		return;
+	fuse_ino_t copy_ino = r->copy_ino;
+
+	remove_creator(t, r);
+	r = find_creator(t, copy_ino);
+	if (r != NULL)
+		remove_creator(t, r);
 }
 
 static enum creator_right right_to_time(const struct creator *r,

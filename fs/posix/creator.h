@@ -20,6 +20,10 @@ fuse_ino_t creator_key_ino(uint64_t id);
 /* Give the creator of ino, if it has one, the same rights to new_ino. */
 void creator_copy(struct tree *t, fuse_ino_t ino, fuse_ino_t new_ino);
 
+/* Call this when req opens ino for writing, which in submit/ is a second submission. If its
+ * caller counts as the creator, its rights end: touch(1) would set the times, and succeed. */
+void creator_on_reopen(fuse_req_t req, fuse_ino_t ino);
+
 enum creator_right {
 	CREATOR_REFUSED,
 	/* The new time is the whole second of the create. BusyBox sets that for a copy, but so
