@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/log/log.h"
 #include "fs/values/values.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
@@ -82,6 +83,9 @@ static void abandon(struct tree *t, const struct wanted *w)
 			 a);
 	}
 	a->version = w->version;
+	log_warning("the latest values of %s have not arrived within "
+		    "--op-timeout; readers of model/ get older ones",
+		    tree_node_name(t, w->node));
 }
 
 /* The log remembers a node for longer than gossip does. The last version of a forgotten

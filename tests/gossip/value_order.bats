@@ -139,10 +139,14 @@ write_unseen() { # TEXT
 	can_claim n1 key
 	waits_for_datagrams upgraded true
 	write_unseen restarted
+	local herald
+	herald=$(herald_of n1)
 	crash_node n1
 	back 1 "${MEMBER_ARGS[@]}"
 	can_claim n1 other
 	waits_for_datagrams restarted true
+	# It repeats its report of the crash until n2 has answered.
+	wait_for 15 gone "$herald"
 }
 
 @test "a node that gets the log as a snapshot waits for the values too" {
@@ -164,6 +168,7 @@ write_unseen() { # TEXT
 	can_claim n1 key
 	insist sync n2/mnt/status
 	[ "$(<n2/mnt/model/k)" = old ]
+	wait_for 10 grep -q 'values of n1 have not arrived' n2/mnt/status/log
 	for _ in {1..100}; do [ "$(<n2/mnt/model/k)" = old ]; done
 	echo mine >n2/mnt/model/other
 	can_claim n2 other
