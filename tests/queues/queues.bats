@@ -569,7 +569,7 @@ upgrade() {
 
 # ---- Users ----
 
-@test "members of the group submit and work, others only read" {
+@test "members of the group submit and work, others cannot even read" {
 	need root setpriv
 	chmod a+x "$BATS_RUN_TMPDIR"
 	one_queue --group 23456 --allow-other
@@ -583,7 +583,7 @@ upgrade() {
 	as 12346 23456 'mkdir ../r && setfattr -n user.ring.paused -v 1 ../r && rmdir ../r'
 	as 12346 23456 'echo note >submit/k && setfattr -n user.ring.priority -v 1 keys/k'
 	refused 'not permitted' as 12347 23456 'setfattr -n user.ring.priority -v 2 keys/k'
-	[ "$(as 12345 1 'cat keys/k')" = note ]
+	refused 'Permission denied' as 12345 1 'cat keys/k'
 	as 12347 23456 'exec 7<>next && mv owned/k done/'
 	refused 'No space' as 12346 23456 'exec 7<>ctl; printf "worker\nwant n=4:4000\n" | cat >&7'
 }

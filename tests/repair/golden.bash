@@ -12,14 +12,19 @@ contents() ( # RELEASE
 	[[ $1 == 1.[2-7].0 ]] || queues+='|timeout' values=(model/{stored,logged})
 	shopt -s nullglob
 	cd "$M" || exit
+	# A key that a new submission would replace is only in parked/. 1.x had it in keys/.
+	local file incomplete=()
+	for file in queues/*/parked/*; do
+		[ -e "${file/parked/keys}" ] || incomplete+=("$file")
+	done
 	{
-		grep -r '' queues/*/{keys,done} keys model events
+		grep -r '' queues/*/{keys,done} keys model events "${incomplete[@]}"
 		getfattr -m "ring\.($keys|$queues|ttl|version)$" -e text -d "${root[@]}" queues/* \
-			queues/*/{keys,done}/* keys/* leaders/* "${values[@]}" |
+			queues/*/{keys,done}/* keys/* leaders/* "${values[@]}" "${incomplete[@]}" |
 			awk '/^# file/ { file = $3; next } NF { print file, $0 }'
 		[[ $1 == 1.2.0 || $1 != 1.* ]] || {
 			getfattr --only-values -n user.ring queues/cp-*/done/*
 			getfattr --only-values -n user.ring.activity queues/cp-*
 		} | grep '^fingerprint '
-	} | grep -v -- '-running/keys/.* user' | sort
+	} | sed 's|^\(queues/[^/]*\)/parked/|\1/keys/|' | grep -v -- '-running/keys/.* user' | sort
 )

@@ -90,7 +90,7 @@ cannot_be() { # RULE WHAT, and a history: that rule refuses it, once
 	EOT
 }
 
-@test "only a submission may replace a key, and only an incomplete one" {
+@test "a submission or claim may replace a key, but only an incomplete one" {
 	may_be "incomplete" <<-'EOT'
 		n1 submit k 1 2
 		n1 incomplete k 1 9 4
@@ -100,7 +100,7 @@ cannot_be() { # RULE WHAT, and a history: that rule refuses it, once
 		n1 submit k 1 2
 		n2 submit k 5 6
 	EOT
-	cannot_be 1 "a claim" <<-'EOT'
+	may_be "a claim" <<-'EOT'
 		n1 submit k 1 2
 		n1 incomplete k 1 9 4
 		n2 claim k 5 6
