@@ -87,7 +87,7 @@ static int on_entry(void *record, const struct config_entry *e,
 		    char why[GOSSIP_ERRMSG_SIZE])
 {
 	char *name = span_copy(e->name);
-	bool is_known = options_is_name(name);
+	bool is_known = options_def_of(name) != options_n_defs;
 
 	free(name);
 	if (!is_known)

@@ -54,31 +54,6 @@ static int usage(void)
 	return cmdline_hint("mount");
 }
 
-/* -o and the file also accept underscores and capitals: Allow_Other is allow-other. */
-static bool same_name(const char *given, const char *name)
-{
-	for (; *given != '\0' && *name != '\0'; given++, name++)
-		if (config_fold_name(*given) != *name)
-			return false;
-	return *given == *name;
-}
-
-static size_t def_of(const char *given)
-{
-	size_t i = 0;
-
-	while (i < options_n_defs && !same_name(given, options_defs[i].name) &&
-	       !(options_defs[i].alias &&
-		 same_name(given, options_defs[i].alias)))
-		i++;
-	return i;
-}
-
-bool options_is_name(const char *name)
-{
-	return def_of(name) != options_n_defs;
-}
-
 /* Return the option that was probably meant by an unknown name, or NULL. */
 static const char *similar_name(const char *given)
 {
@@ -191,7 +166,7 @@ static int put_mount_option(struct parse *p, char *name)
 		}
 		return 0;
 	}
-	size_t i = def_of(name);
+	size_t i = options_def_of(name);
 	const char *needed = options_defs[i].value;
 
 	if (i < options_n_defs &&
@@ -244,7 +219,7 @@ static int put_entry(struct parse *p, const char *name,
 		     const struct config_entry *e, char why[WHY_SIZE])
 {
 	struct span value = e->value;
-	size_t i = def_of(name);
+	size_t i = options_def_of(name);
 
 	/* A secret key ends with '=', so a line with one parses as a long name. */
 	if (i == options_n_defs && strlen(name) >= QUOTE_SECRET_LEN)
@@ -383,7 +358,7 @@ static int default_name(void)
 	char host[HOST_NAME_MAX + 1] = "", why[WHY_SIZE];
 
 	gethostname(host, sizeof(host) - 1);
-	if (cmdline_set(&options_defs[def_of("name")], host, why) == 0)
+	if (cmdline_set(&options_defs[options_def_of("name")], host, why) == 0)
 		return 0;
 	quote_say("mount", "the host name '%s' %s; use --name", host, why);
 	return EX_CONFIG;
@@ -445,7 +420,7 @@ static char *make_record(const struct parse *p)
 
 static void spell_option(struct text *out, const char *name, const char *value)
 {
-	const size_t i = def_of(name);
+	const size_t i = options_def_of(name);
 	/* Only -o can give a flag the value "no". */
 	const bool is_flag =
 		i < options_n_defs && options_defs[i].value == NULL;
@@ -476,10 +451,12 @@ static char *spell(const struct parse *p, const struct options *o,
 	for (size_t i = 0; i < options_n_defs; i++) {
 		const struct given *g = &p->given[i];
 		const bool is_path = options_defs[i].data_suffix != NULL;
-		const bool is_list = i == def_of("join") || i == def_of("new");
+		const bool is_list = i == options_def_of("join") ||
+				     i == options_def_of("new");
 
 		if (g->source < weakest || is_path ||
-		    (is_list && !keeps_list) || i == def_of("foreground"))
+		    (is_list && !keeps_list) ||
+		    i == options_def_of("foreground"))
 			continue;
 		for (size_t k = 0; k < g->n; k++)
 			spell_option(&out, options_defs[i].name,
@@ -491,7 +468,7 @@ static char *spell(const struct parse *p, const struct options *o,
 
 static bool is_given(const struct parse *p, const char *name)
 {
-	return p->given[def_of(name)].source != NOT_GIVEN;
+	return p->given[options_def_of(name)].source != NOT_GIVEN;
 }
 
 /* Refuse options that contradict each other. */
@@ -513,7 +490,8 @@ static int check_together(const struct parse *p, struct options *o)
 	/* In a file, the option may have been left from an earlier restore. If
 	 * the state is lost then, the key must keep the node from founding a
 	 * second cluster (holes 22). */
-	o->must_restore = p->given[def_of("restore")].source == FROM_FLAG;
+	o->must_restore =
+		p->given[options_def_of("restore")].source == FROM_FLAG;
 	if (o->must_restore && o->n_joins == 0)
 		o->is_new = true;
 	if (why == NULL)

@@ -31,7 +31,8 @@ extern const struct cli_option options_defs[];
 extern const size_t options_n_defs;
 extern struct options options_parsed;
 
-bool options_is_name(const char *name);
+/* Return the index of an option's name or alias, or options_n_defs. */
+size_t options_def_of(const char *given);
 
 /* The options of the command line alone. */
 enum {
