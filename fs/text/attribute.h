@@ -14,6 +14,7 @@ enum attribute_trait {
 	IS_SUMMED = 4,	 /* included in the summary attribute user.ring */
 	IS_OPTIONAL = 8, /* ENODATA instead of ENOENT if the key is gone */
 	IS_QUEUED = 16,	 /* can be set only for a key in a queue */
+	IS_TIME = 32, /* seconds since 1970; a date in `show` on a terminal */
 };
 
 /* The syntax of a value. An empty time or name means that it is unset. */
@@ -46,8 +47,8 @@ enum attribute_kind {
 	SHOWN(REASON, "reason", LISTED, IS_SUMMED) \
 	SHOWN(FROM, "from", LISTED, IS_NAME | IS_SUMMED) \
 	SHOWN(ATTEMPTS, "attempts", LISTED, IS_NUMBER | IS_SUMMED) \
-	SHOWN(SINCE, "since", LISTED, IS_NUMBER | IS_SUMMED) \
-	SHOWN(CLAIMED, "claimed", LISTED, IS_NUMBER | IS_SUMMED) \
+	SHOWN(SINCE, "since", LISTED, IS_TIME | IS_SUMMED) \
+	SHOWN(CLAIMED, "claimed", LISTED, IS_TIME | IS_SUMMED) \
 	SHOWN(ID, "id", UNLISTED, IS_SUMMED) \
 	SHOWN(ATTEMPT, "attempt", UNLISTED, IS_SUMMED) \
 	SHOWN(RESULT, "result", LISTED, IS_SUMMED | IS_OPTIONAL) \
@@ -61,7 +62,7 @@ enum attribute_kind {
 	      PRIORITY, priority, RING_SETS_PRIORITY, 3, "N", \
 	      "in a queue, keys with a higher N start first, -1000 to 1000 " \
 	      "(default: 0)") \
-	GIVEN(AT, "at", LISTED, IS_SUMMED | IS_OPTIONAL, \
+	GIVEN(AT, "at", LISTED, IS_TIME | IS_SUMMED | IS_OPTIONAL, \
 	      TIME, at_us, RING_SETS_AT, 3, "WHEN", \
 	      "start no earlier than +10m, 2027-01-05T03:00Z, '2027-01-05 " \
 	      "03:00' (local) or @SECONDS") \
@@ -77,7 +78,7 @@ enum attribute_kind {
 	      "key runs again with that note or a newer one") \
 	SHOWN(SUBMISSION, "submission", UNLISTED, \
 	      IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
-	SHOWN(READY, "ready", LISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
+	SHOWN(READY, "ready", LISTED, IS_TIME | IS_SUMMED | IS_OPTIONAL) \
 	SHOWN(AFTER, "after", LISTED, IS_OPTIONAL) \
 	SHOWN(CANCELLED, "cancelled", LISTED, \
 	      IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \

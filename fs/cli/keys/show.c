@@ -15,6 +15,7 @@
 #include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
 #include "fs/text/attribute.h"
+#include "fs/text/date.h"
 #include "fs/text/item.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -44,9 +45,31 @@ static bool has_trait(const char *name, enum attribute_trait trait)
 	return a != NULL && a->traits & trait;
 }
 
+/* Add a time that is given as SECONDS or @SECONDS since 1970. A terminal gets a
+ * date. In JSON, the first form is a number. name need not be an attribute. */
+static void put_time(struct shown *s, const char *name, const char *value)
+{
+	time_t seconds = (time_t)strtoll(value + (value[0] == '@'), NULL, 10);
+	char date[DATE_SIZE];
+
+	if (json) {
+		json_t *number = json_loads(value, JSON_DECODE_ANY, NULL);
+
+		json_object_set_new(s->object, name,
+				    number != NULL ? number
+						   : json_string(value));
+	} else {
+		text_printf(&s->out, "%s %s\n", name,
+			    isatty(STDOUT_FILENO) ? date_format(seconds, date)
+						  : value);
+	}
+}
+
 static void put_fact(struct shown *s, const char *name, const char *value)
 {
-	if (!json) {
+	if (has_trait(name, IS_TIME)) {
+		put_time(s, name, value);
+	} else if (!json) {
 		char *safe = cli_printable(value);
 		text_printf(&s->out, "%s %s\n", name, safe);
 		free(safe);
@@ -289,7 +312,9 @@ const struct cli_verb verb_show = {
 		 "holds a running key, hint says how to release it. The "
 		 "'history' lines list the submission and the attempts, and "
 		 "the 'stderr' lines show the errors of the last failed "
-		 "command. The note is not included: read it in keys/K, or use "
+		 "command. On a terminal, times are dates in UTC; otherwise "
+		 "they are seconds since 1970. "
+		 "The note is not included: read it in keys/K, or use "
 		 "--json. In JSON, text that is not valid UTF-8 is "
 		 "percent-encoded, and NAME_encoded is true.",
 	.options = options,

@@ -7,6 +7,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/keys/adder.h"
+#include "fs/text/date.h"
 #include "fs/text/item.h"
 #include "gossip/base/textfile.h"
 
@@ -30,14 +31,11 @@ static void put_delay(int dir_fd, const char *path, struct text *out)
 {
 	time_t ready = (time_t)read_number_xattr(dir_fd, path, "ready");
 	bool is_asked = (time_t)read_number_xattr(dir_fd, path, "at") == ready;
-	char date[32] = "";
-	struct tm tm;
+	char date[DATE_SIZE];
 
-	if (gmtime_r(&ready, &tm) != NULL)
-		strftime(date, sizeof(date), "%FT%TZ", &tm);
 	text_printf(out, "%s, %s",
 		    is_asked ? "its start time" : "the end of its back-off",
-		    date);
+		    date_format(ready, date));
 }
 
 /* Describe one dependency, of the form K, Q/K or Q/. Show a key's item instead

@@ -8,6 +8,7 @@
 #include <sysexits.h>
 #include <time.h>
 
+#include "fs/text/date.h"
 #include "gossip/base/text.h"
 
 static bool json;
@@ -23,15 +24,9 @@ static void add_since(struct cli_table *t, const json_t *node)
 {
 	time_t since =
 		(time_t)json_number_value(json_object_get(node, "since"));
-	struct tm tm;
-	char text[32];
+	char date[DATE_SIZE];
 
-	if (since == 0 || gmtime_r(&since, &tm) == NULL) {
-		cli_table_add(t, "-");
-		return;
-	}
-	strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
-	cli_table_add(t, text);
+	cli_table_add(t, date_format(since, date));
 }
 
 /* A member that has not published its facts yet has no such number. */

@@ -16,6 +16,7 @@
 
 #include "fs/status/health.h"
 #include "fs/status/word.h"
+#include "fs/text/date.h"
 #include "fs/text/suggest.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -91,12 +92,10 @@ static void show_tolerated(const json_t *document)
 static void show_last_repair(const json_t *document)
 {
 	time_t when = (time_t)nodes_number(document, "last_repair");
-	char date[32];
-	struct tm tm;
+	char date[DATE_SIZE];
 
-	if (when > 0 && gmtime_r(&when, &tm) != NULL &&
-	    strftime(date, sizeof(date), "%FT%TZ", &tm) > 0)
-		printf("last_repair %s\n", date);
+	if (when > 0)
+		printf("last_repair %s\n", date_format(when, date));
 }
 
 static void show_leads(const json_t *document)

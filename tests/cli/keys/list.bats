@@ -5,6 +5,7 @@
 
 load ../../helper
 load ../../lib/batch
+load ../../lib/verbs
 
 LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 
@@ -105,6 +106,20 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 	[ -z "$output" ]
 	[ "$(grep -o 'where it is.*' <<<"$stderr" | sort)" = \
 		"where it is offered: -Q 'first'"$'\n'"where it is parked: -Q 'second'" ]
+}
+
+@test "show prints dates on a terminal, and seconds elsewhere" {
+	batch_node
+	ringfs submit -Q q --at @4102444800 k
+	run -0 in_terminal 'show -Q q k' </dev/null
+	[[ $output == *$'\nat 2100-01-01T00:00:00Z'* ]]
+	[[ $output == *$'\nready 2100-01-01T00:00:00Z'* ]]
+	[[ $output =~ since\ [0-9-]{10}T[0-9:]{8}Z ]]
+	[[ ! $output =~ [0-9]{10} ]]
+	run -0 ringfs show -Q q k
+	[[ $output == *$'\nready 4102444800'* ]]
+	run -0 in_terminal 'show --json -Q q k' </dev/null
+	jq -e '.ready == 4102444800 and (.at | startswith("@4102444800"))' <<<"$output"
 }
 
 @test "top fits 80 columns, ends on q, and restores the terminal" {
