@@ -288,20 +288,18 @@ sent_at_most() { # ID BEFORE BYTES
 	wait $web
 }
 
-# Claim keys until $T/end exists. Errors go to $T/errors.
+# Start a process that claims keys until $T/end exists. Errors go to $T/errors.
 keep_claiming() { # ID
-	local i
-	for ((i = 0; ; i++)); do
-		[ ! -e "$T/end" ] || break
-		touch "$(mnt "$1")/keys/$1-$i" 2>>"$T/errors" || sleep 0.2
-	done
+	# shellcheck disable=SC2016 # the inner shell's
+	spawn bash -c 'i=0; until [ -e "$1/end" ]; do touch "$0-$((i++))" || sleep 0.2; done' \
+		"$(mnt "$1")/keys/$1" "$T" 2>>"$T/errors"
 }
 
 start_callers() { # ID...: returns when the nodes have measured their disks
 	local id
 	CALLERS=()
 	for id; do
-		keep_claiming "$id" 3>&- &
+		keep_claiming "$id"
 		CALLERS+=($!)
 	done
 	for id; do wait_for 30 test -e "$(mnt "$id")/keys/$id-3"; done
