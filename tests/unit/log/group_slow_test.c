@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Elections on disks whose flushes take up to 600 ms (holes 33).
+/* Elections on disks whose flushes take up to 900 ms (holes 33).
  *
  * group_slow_test [SEED] */
 #include "tests/unit/log/group_rig.h"
 
 #define WAIT_MS	 20000
-#define N_ROUNDS 20
+#define N_ROUNDS 100
 
 static uint64_t next_id = 1;
 
@@ -25,7 +25,7 @@ static void test_transfer(void)
 
 	rig_make(3);
 	for (unsigned i = 0; i < rig.n; i++)
-		rig.node[i].log_delay = 600;
+		rig.node[i].log_delay = 900;
 	for (unsigned round = 0; round < N_ROUNDS; round++) {
 		run_and_write(3000);
 		const unsigned old = rig_wait_leader(WAIT_MS);
