@@ -334,7 +334,7 @@ end_callers() {
 
 @test "an election on slow disks fails no call" {
 	three
-	set_disks 'delay 400'
+	set_disks 'delay 800'
 	start_callers "$FOLLOWER" "$OTHER"
 	kill -STOP "$(pid_of "$LEADER")"
 	wait_for 30 is_led_by_another "$FOLLOWER"
