@@ -104,7 +104,8 @@ use_values_later() { # DIR
 	echo >resume
 	wait "$user"
 	wait_for 10 grep -qx new "$(mnt n2)/model/written"
-	[ "$(xargs <"$(mnt n2)/model/written")" = 'written read new' ]
+	# An append adds to the current value, and the old one was removed.
+	[ "$(xargs <"$(mnt n2)/model/written")" = 'read new' ]
 }
 
 @test "topics that are removed during an upgrade raise DELETE, and open logs stay readable" {
