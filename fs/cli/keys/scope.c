@@ -47,34 +47,59 @@ int scope_each_queue(const struct cli_mount *m,
 	return rc == -ENOENT ? 0 : rc;
 }
 
-struct parked_queues {
+/* The queues that have keys in certain states. */
+struct mention {
+	const char *const *states; /* files of status/; ends with NULL */
 	struct text names;
 	size_t n;
 };
 
-static int add_if_parked(void *data, const struct cli_mount *queue)
+static int add_if_used(void *data, const struct cli_mount *queue)
 {
-	struct parked_queues *m = data;
-	long long n = cli_read_number(queue->keys_fd, "status/parked");
+	struct mention *m = data;
+	long long n = 0;
 
-	if (queue->queue != NULL && n > 0 && ++m->n <= NAMED_MAX)
+	for (size_t i = 0; queue->queue != NULL && m->states[i] != NULL; i++) {
+		char *path = xasprintf("status/%s", m->states[i]);
+		long long count = cli_read_number(queue->keys_fd, path);
+
+		n += count > 0 ? count : 0;
+		free(path);
+	}
+	if (n > 0 && ++m->n <= NAMED_MAX)
 		text_printf(&m->names, "%s'%s' (%lld)", m->n > 1 ? ", " : "",
 			    queue->queue, n);
 	return 0;
 }
 
-void scope_mention_parked(const struct cli *c)
+static void mention(const struct cli *c, const char *const *states,
+		    const char *sentence)
 {
-	struct parked_queues m = {0};
+	struct mention m = {.states = states};
 
 	if (c->m.queue == NULL)
-		(void)scope_each_queue(&c->m, add_if_parked, &m);
+		(void)scope_each_queue(&c->m, add_if_used, &m);
 	if (m.n > NAMED_MAX)
 		text_printf(&m.names, " and %zu more", m.n - NAMED_MAX);
 	if (m.n > 0)
 		cli_say(c->verb,
-			"these queues have parked keys: %.*s; use -Q QUEUE or "
-			"--all-queues to %s them",
-			(int)m.names.len, m.names.base, c->verb);
+			"%s: %.*s; use -Q QUEUE or --all-queues to %s them",
+			sentence, (int)m.names.len, m.names.base, c->verb);
 	text_finish(&m.names);
+}
+
+void scope_mention_parked(const struct cli *c)
+{
+	static const char *const states[] = {"parked", NULL};
+
+	mention(c, states, "these queues have parked keys");
+}
+
+void scope_mention_unfinished(const struct cli *c)
+{
+	static const char *const states[] = {"waiting", "delayed", "blocked",
+					     "running", "parked",  NULL};
+
+	mention(c, states,
+		"the top level has no unfinished keys, but these queues do");
 }

@@ -15,4 +15,7 @@ int scope_each_queue(const struct cli_mount *m,
 /* If no queue was selected, print to stderr which queues have parked keys. */
 void scope_mention_parked(const struct cli *c);
 
+/* The same for unfinished keys, as a remark that the top level is empty. */
+void scope_mention_unfinished(const struct cli *c);
+
 #endif

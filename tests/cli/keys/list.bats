@@ -108,6 +108,24 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 		"where it is offered: -Q 'first'"$'\n'"where it is parked: -Q 'second'" ]
 }
 
+@test "on a terminal, list names the queues with keys if the top level is empty" {
+	batch_node
+	ringfs queue idle attempts=1
+	run -0 in_terminal list </dev/null
+	[ -z "$output" ]
+	ringfs submit -Q mail a b
+	ringfs submit -Q mail --at +1h c
+	run -0 in_terminal list </dev/null
+	[[ $output == *"the top level has no unfinished keys, but these queues do: 'mail' (3); use -Q QUEUE"* ]]
+	run -0 ringfs list
+	[ -z "$output" ]
+	run -0 in_terminal 'list -Q idle' </dev/null
+	[ -z "$output" ]
+	ringfs submit k
+	run -0 in_terminal 'list --match other' </dev/null
+	[ -z "$output" ]
+}
+
 @test "show prints dates on a terminal, and seconds elsewhere" {
 	batch_node
 	ringfs submit -Q q --at @4102444800 k
