@@ -46,7 +46,7 @@ is_ok() { # ID
 # except those in $ACCEPTED. Conditions of the work are not looked at.
 is_healed() { # ID...
 	local id name args=()
-	for name in keys_stuck cron_overdue keys_parked once_failed ${ACCEPTED-}; do
+	for name in keys_stuck cron_overdue keys_parked once_failed service_failing ${ACCEPTED-}; do
 		args+=(--ignore "$name")
 	done
 	for id; do

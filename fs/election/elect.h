@@ -46,6 +46,12 @@ void elect_load(struct tree *t, struct handle *h, struct bytes_in *in);
  * the ring's. */
 void elect_write(struct call *c, const char *bytes, size_t n);
 
+/* Record that the command of this node's leader in term has exited with status. The ring
+ * learns of it when that leader resigns. 0; -ESTALE: e has no such leader on this node;
+ * -EPERM: the leader is another user's. */
+int elect_set_exit(const struct call *c, const struct ring_election *e,
+		   uint64_t term, uint8_t status);
+
 /* Return the term in which the file leads, or 0. */
 uint64_t elect_term_of(const struct handle *h);
 

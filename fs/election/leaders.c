@@ -2,6 +2,7 @@
 /* leaders/: elections. The caller that has the lock of a file leads; there is
  * one leader at a time in the whole cluster. The contents say who leads, in
  * which term, and who waits. */
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -249,12 +250,39 @@ static void on_remade(struct call *c, int rc)
 		call_reply(c, rc);
 }
 
+/* Set user.ring.exit to "TERM STATUS". setxattr(2) does not tell which open file it is
+ * called for, so the term identifies the leader. */
+static int set_exit(const struct call *c, const struct ring_election *e,
+		    const char *value, size_t len)
+{
+	char text[sizeof("18446744073709551615 255")] = "";
+	char *end = NULL;
+
+	if (len == 0 || len >= sizeof(text))
+		return -EINVAL;
+	memcpy(text, value, len);
+	uint64_t term = strtoull(text, &end, 10);
+
+	if (!isdigit((unsigned char)text[0]) || end[0] != ' ' ||
+	    !isdigit((unsigned char)end[1]))
+		return -EINVAL;
+	unsigned long status = strtoul(end, &end, 10);
+
+	if (end != text + len || status > UINT8_MAX)
+		return -EINVAL;
+	return elect_set_exit(c, e, term, (uint8_t)status);
+}
+
 static void set_xattr(struct call *c, const char *value, size_t len)
 {
 	const struct ring_election *e = elect_find(c->tree, c->id);
 	const char *name = elect_name_of(c->tree, c->id);
 	bool is_ttl = strcmp(c->name, ttl) == 0;
 
+	if (strcmp(c->name, "user.ring.exit") == 0) {
+		call_reply(c, set_exit(c, e, value, len));
+		return;
+	}
 	if (!is_ttl && strcmp(c->name, seats) != 0) {
 		call_reply(c, -EOPNOTSUPP);
 		return;

@@ -111,6 +111,9 @@ void facts_finish(struct facts *f)
 	free(f->queues);
 	free(f->crons);
 	f->crons = NULL;
+	free(f->services);
+	f->services = NULL;
+	f->n_services = 0;
 	free(f->nodes);
 	free(f->owners);
 	free(f->peers);

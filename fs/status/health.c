@@ -332,6 +332,11 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 has_failed_once,
 		 "A command of 'ringfs once' has failed, and no caller retries "
 		 "it. Run it again, or give it up."},
+	[HEALTH_SERVICE_FAILING] =
+		{"service_failing", HEALTH_WARNING, HEALTH_OF_WORK,
+		 "service_reason", NULL,
+		 "The command of 'ringfs lead' keeps failing. Look for the "
+		 "cause in the service's own log, and repair it."},
 };
 
 const struct health_row *health_find(const char *name)

@@ -438,6 +438,19 @@ static void put_crons(const struct facts *f, struct text *out)
 	}
 }
 
+static void put_services(const struct facts *f, struct text *out)
+{
+	if (f->n_services > 0)
+		head(out, "election_failures", "gauge",
+		     "Consecutive failures of the command of ringfs lead.");
+	for (size_t i = 0; i < f->n_services; i++) {
+		text_puts(out, "ringfs_election_failures{election=\"");
+		put_users_label(out, f->services[i].name);
+		text_printf(out, "\"} %" PRIu32 "\n",
+			    f->services[i].n_failures);
+	}
+}
+
 void facts_metrics(const struct facts *f, struct text *out)
 {
 	put_status(f, out);
@@ -459,6 +472,7 @@ void facts_metrics(const struct facts *f, struct text *out)
 	      "Memory that keys may take on each node.");
 	gauge(out, "elections", f->n_elections, "Elections of the cluster.");
 	gauge(out, "elections_led", f->n_leads, "Elections this node leads.");
+	put_services(f, out);
 	put_list(f, out, facts_list_events);
 	put_list(f, out, facts_list_herald);
 	if (!f->has_gossip)

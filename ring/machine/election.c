@@ -16,7 +16,10 @@
  *
  * From feature level 6 on, a new election that finds no room evicts those that
  * have been unused for longest. Only an election without candidates and with the
- * default settings is evicted, so making it again loses nothing. */
+ * default settings is evicted, so making it again loses at most its count of failures.
+ *
+ * A leader that resigns may report how its command has exited. The election counts
+ * consecutive failures, on whichever nodes they happen. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -29,7 +32,8 @@
 #include "gossip/base/mem.h"
 #include "gossip/base/share.h"
 
-#define HAS_PAYER 0x8000u /* in a number of a record */
+#define HAS_PAYER    0x8000u /* in a number of a record */
+#define HAS_FAILURES 0x4000U /* in the number of seats */
 
 /* The key under which a candidate is found. No process uses a number twice. */
 struct stand {
@@ -93,11 +97,14 @@ static struct candidate *find_stand(const struct machine *k, uint32_t node,
 /* ---- Records, and their sum ----
  *
  *   election   id u64 | ttl_ms u32 | n_seats u32 | payer | name_len u8 | name
+ *              | failures
  *   candidate  place u64 | number u64 | boot u64 | node u32 | term u64
  *              | since_us u64 | value_len u16 | payer | value
- *   payer      u32, only if the number before it has the bit HAS_PAYER */
+ *   payer      u32, only if the number before it has the bit HAS_PAYER
+ *   failures   n u32 | last_us u64 | status u8, only if n_seats has the bit
+ *              HAS_FAILURES (RING_LEADER_EXIT_LEVEL) */
 
-_Static_assert(RING_SEATS_MOST < HAS_PAYER && RING_VALUE_MAX < HAS_PAYER,
+_Static_assert(RING_SEATS_MOST < HAS_FAILURES && RING_VALUE_MAX < HAS_PAYER,
 	       "the bit is free");
 
 static uint32_t bit_of(uint32_t payer)
@@ -112,11 +119,17 @@ static void put_election(struct buf *b, const struct ring_election *e)
 
 	buf_u64(b, e->id);
 	buf_u32(b, e->ttl_ms);
-	buf_u32(b, e->n_seats | bit_of(payer));
+	buf_u32(b, e->n_seats | bit_of(payer) |
+			   (e->failures.n > 0 ? HAS_FAILURES : 0));
 	if (payer != SHARE_NO_PAYER)
 		buf_u32(b, payer);
 	buf_u8(b, (uint8_t)len);
 	buf_put(b, e->name, len);
+	if (e->failures.n == 0)
+		return;
+	buf_u32(b, e->failures.n);
+	buf_u64(b, e->failures.last_us);
+	buf_u8(b, e->failures.status);
 }
 
 static void put_candidate(struct buf *b, const struct ring_candidate *c)
@@ -144,6 +157,21 @@ static uint32_t get_payer(struct bytes_in *r, uint32_t *number)
 	return has_payer ? bytes_u32(r) : SHARE_NO_PAYER;
 }
 
+/* Read the failures, if *n_seats says that there are any, and clear that bit. */
+static struct ring_failures get_failures(struct bytes_in *r, uint32_t *n_seats)
+{
+	struct ring_failures failures = {0};
+
+	if (!(*n_seats & HAS_FAILURES))
+		return failures;
+	*n_seats &= ~HAS_FAILURES;
+	failures.n = bytes_u32(r);
+	failures.last_us = bytes_u64(r);
+	failures.status = bytes_u8(r);
+	r->bad |= failures.n == 0;
+	return failures;
+}
+
 static void sum_election(struct machine *k, struct election *e)
 {
 	k->elections->sum -= e->sum;
@@ -161,6 +189,49 @@ static void sum_candidate(struct machine *k, struct candidate *c)
 	c->sum = XXH3_64bits_withSeed(k->scratch.base, k->scratch.len,
 				      c->of->pub.id);
 	k->elections->sum += c->sum;
+}
+
+/* ---- Failures ---- */
+
+static bool is_stable(const struct ring_candidate *leader, uint64_t now_us)
+{
+	return now_us >= leader->since_us + RING_STABLE_TERM_US;
+}
+
+uint32_t ring_election_failures(const struct ring_election *e, uint64_t now_us)
+{
+	uint64_t last_us = e->failures.last_us;
+	/* The last failure is in the future if a clock was set back. */
+	uint64_t age_us =
+		now_us > last_us ? now_us - last_us : last_us - now_us;
+
+	if (e->failures.n == 0 || age_us >= RING_FAILURES_EXPIRE_US)
+		return 0;
+	for (const struct ring_candidate *c = e->candidates;
+	     c != NULL && c->term != 0; c = c->next)
+		if (c->since_us >= last_us && is_stable(c, now_us))
+			return 0;
+	return e->failures.n;
+}
+
+/* Update the failures for the end of a term. args: those of the leader's RING_RESIGN, or
+ * NULL. A term without an exit status is neither a success nor a failure. */
+static void count_term(struct machine *k, const struct candidate *leader,
+		       const struct ring_args *args)
+{
+	struct ring_election *e = &leader->of->pub;
+	bool has_exited = args != NULL && args->has_exited;
+
+	if (ring_election_failures(e, k->wall_us) == 0 ||
+	    is_stable(&leader->pub, k->wall_us) ||
+	    (has_exited && args->status == 0))
+		e->failures = (struct ring_failures){0};
+	if (has_exited && args->status != 0)
+		e->failures = (struct ring_failures){
+			.last_us = k->wall_us,
+			.n = e->failures.n + (e->failures.n < UINT32_MAX),
+			.status = (uint8_t)args->status};
+	sum_election(k, leader->of);
 }
 
 /* ---- Changes ---- */
@@ -508,6 +579,8 @@ static int run(struct machine *k, uint32_t node, const struct entry_op *op,
 		return -ENOENT;
 	if (op->type == RING_VALUE)
 		return op_value(k, c, op);
+	if (c->pub.term != 0)
+		count_term(k, c, &op->args);
 	candidate_remove(k, c);
 	return 0;
 }
@@ -539,8 +612,10 @@ void election_expire(struct machine *k, const struct item *item)
 		return;
 	const struct ring_node *n = &node_at(k, c->node)->pub;
 
-	if (!n->up || n->boot != c->boot)
-		candidate_remove(k, slot(c));
+	if (n->up && n->boot == c->boot)
+		return;
+	count_term(k, slot(c), NULL);
+	candidate_remove(k, slot(c));
 }
 
 /* ---- Reading ---- */
@@ -653,6 +728,7 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 	uint32_t payer = get_payer(r, &n_seats);
 	size_t len = bytes_u8(r);
 	const char *name = (const char *)bytes_take(r, len);
+	struct ring_failures failures = get_failures(r, &n_seats);
 	uint32_t n = bytes_u32(r);
 
 	if (r->bad || name_check(name, len) != 0 || id == 0 || id > k->token ||
@@ -663,6 +739,7 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 
 	e->pub.ttl_ms = ttl_ms;
 	e->pub.n_seats = n_seats;
+	e->pub.failures = failures;
 	sum_election(k, e);
 	for (uint32_t i = 0; i < n; i++)
 		if (!get_candidate(r, k, e))

@@ -92,6 +92,8 @@ static void omit_newer_args(const struct ring *r, struct ring_args *args)
 {
 	if (machine_level(r->keys) < RING_VALUES_LEVEL)
 		args->values = (struct values_version){0};
+	if (machine_level(r->keys) < RING_LEADER_EXIT_LEVEL)
+		args->has_exited = 0;
 }
 
 /* Copy req: its names and notes are the caller's again when ring_submit

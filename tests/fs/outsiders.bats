@@ -109,7 +109,10 @@ has_condition() { # NAME
 	spawn "$RINGFS_BIN" lead --value secret-value web -- sleep 100
 	OURS=$!
 	wait_for 10 grep -q secret-value "$M/leaders/web"
-	for path in keys_overdue keys_unattended once_failed; do
+	for _ in 1 2 3; do
+		run -42 ringfs lead shop -- sh -c 'echo secret-crash >&2; exit 42'
+	done
+	for path in keys_overdue keys_unattended once_failed service_failing; do
 		wait_for 20 has_condition $path
 	done
 	for path in status/{json,index.html,health,log} queues/mail/status/json; do
@@ -121,6 +124,9 @@ has_condition() { # NAME
 	outsider ringfs top >>listing
 	outsider ringfs queues >>listing
 	run -1 grep secret- listing
+	member grep -q 'shop has failed 3 times in a row, last with status 42' "$M/status/health"
+	grep -q 'shop has failed 3 times in a row' listing
+	run -1 grep 'status 42' listing
 
 	run -1 outsider ringfs status --check
 	[[ $output == *keys_parked* && $output == *report* && $output != *secret-* ]]

@@ -297,3 +297,55 @@ TERM_AND_WAIT='echo "$RINGFS_TERM" >>"$RAN"; read -r _ <>"$GO"'
 	echo >"$GO"
 	ends "${LEAD[1]}" 0
 }
+
+has_failures() { # ID N: of the election web
+	grep -qx "ringfs_election_failures{election=\"web\"} $2" "$(mnt "$1")/status/metrics.prom"
+}
+
+is_vacant() { # ID
+	grep -qx 'leader ' "$(mnt "$1")/leaders/web"
+}
+
+@test "three failures in a row, on any nodes, raise a warning that outlasts a restart, but not a success" {
+	cluster 3
+	run -3 ringfs lead -m "$(mnt n1)" web -- sh -c 'exit 3'
+	run -137 ringfs lead -m "$(mnt n2)" web -- sh -c 'kill -KILL $$'
+	wait_for 10 has_failures n3 2
+	run ! grep service_failing "$(mnt n3)/status/health"
+	run -4 ringfs lead -m "$(mnt n1)" web -- sh -c 'exit 4'
+	wait_for 10 has_failures n3 3
+	run -1 ringfs status --check -m "$(mnt n3)"
+	[[ $output == *'the service web has failed 3 times in a row, last with status 4'* ]]
+	stop_node n3
+	back 3
+	wait_for 20 has_failures n3 3
+	ringfs lead -m "$(mnt n2)" web -- true
+	wait_for 10 ringfs status --check -m "$(mnt n3)"
+}
+
+@test "a service that is stopped has neither failed nor succeeded" {
+	one_node
+	run -1 ringfs lead web -- false
+	for status in 0 7; do
+		rm -f "$RAN"
+		spawn "$RINGFS_BIN" lead web -- sh -c "trap 'exit $status' TERM; echo >>\"\$RAN\"; sleep 50 & wait"
+		wait_for 10 ran 1
+		kill "$!"
+		ends "$!" "$status"
+	done
+	run -143 ringfs lead web -- sh -c 'kill $$'
+	wait_for 10 is_vacant a
+	has_failures a 1
+}
+
+@test "user.ring.exit takes the term of a leader and an exit status" {
+	one_node
+	# shellcheck disable=SC2016
+	run -0 flock "$M/leaders/web" sh -c '
+		term=$(sed -n "s/^term //p" "$0")
+		for value in "" x "$term" "$term 256" "$term -1" "$term 1x" "0 1" "1$term 1" "$term 9"; do
+			setfattr -n user.ring.exit -v "\"$value\"" "$0" 2>&1 | sed "s/.*: //"
+		done | uniq -c | xargs' "$M/leaders/web"
+	output_is <<<'6 Invalid argument 2 Stale file handle'
+	wait_for 10 has_failures a 1
+}

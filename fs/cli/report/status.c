@@ -162,6 +162,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 					    "memory_reason",
 					    "worker_reason",
 					    "cron_reason",
+					    "service_reason",
 					    "voter_reason",
 					    "events_reason",
 					    "bootstrap_reason",

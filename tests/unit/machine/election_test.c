@@ -415,6 +415,97 @@ static void test_eviction(void)
 	ok("the election that was unused for longest makes room");
 }
 
+#define STOPPED (-1) /* the term ends without an exit status */
+
+static int resign_with(struct rig *g, int node, uint64_t number, int status)
+{
+	struct ring_op o = {
+		.type = RING_RESIGN,
+		.name = "",
+		.id = election,
+		.token = number,
+		.args = {.has_exited = status != STOPPED,
+			 .status = (int16_t)(status > 0 ? status : 0)}};
+
+	return ask(g, node, &o);
+}
+
+static uint32_t failures_after(const struct rig *g, uint64_t seconds)
+{
+	return ring_election_failures(machine_election(g->k, "e", 1),
+				      g->wall + seconds * 1000000);
+}
+
+/* Lead for some seconds, and return the number of failures afterwards. */
+static uint32_t run_term(struct rig *g, int node, uint64_t seconds, int status)
+{
+	check_int(ask_seat(g, node, RING_STAND, 1), 0);
+	g->wall += seconds * 1000000;
+	check_int(resign_with(g, node, 1, status), 0);
+	return failures_after(g, 0);
+}
+
+static struct rig *with_counting_election(void)
+{
+	struct rig *g = with_election();
+
+	entry(g);
+	machine_put_level(&g->e, RING_LEADER_EXIT_LEVEL,
+			  machine_settings(g->k));
+	check_int(apply(g), 0);
+	return g;
+}
+
+static void test_failures(void)
+{
+	struct rig *g = with_counting_election();
+
+	check_int(run_term(g, 0, 0, 3), 1);
+	check_int(run_term(g, 1, 59, 3), 2);
+	check_int(run_term(g, 2, 0, STOPPED), 2);
+	check_int(run_term(g, 2, 0, 139), 3);
+	check_int(resign_with(g, 2, 1, 139), -ENOENT); /* a repetition */
+	struct machine *copy = copy_of(g);
+	const struct ring_election *e = machine_election(copy, "e", 1);
+
+	check_int(ring_election_failures(e, g->wall), 3);
+	check_int(e->failures.status, 139);
+	check_int(e->n_seats, 1);
+	check(machine_hash(copy) == machine_hash(g->k), "a copy is the same");
+	machine_destroy(copy);
+	check_int(ask_seat(g, 0, RING_STAND, 1), 0);
+	check_int(ask_seat(g, 1, RING_STAND, 1), -EINPROGRESS);
+	check_int(resign_with(g, 1, 1, 0), 0); /* it has never led */
+	check_int(failures_after(g, 59), 3);
+	check_int(failures_after(g, 60), 0);
+	check_int(resign_with(g, 0, 1, 0), 0);
+	check_int(failures_after(g, 0), 0);
+	rig_free(g);
+	ok("failures add up across nodes and snapshots, until a success");
+}
+
+static void test_failures_end(void)
+{
+	struct rig *g = with_counting_election();
+
+	check_int(run_term(g, 0, 0, 1), 1);
+	check_int(run_term(g, 0, 60, 1), 1);
+	check_int(run_term(g, 0, 60, STOPPED), 0);
+	check_int(run_term(g, 0, 0, 1), 1);
+	check_int(failures_after(g, 599), 1);
+	check_int(failures_after(g, 600), 0);
+	g->wall += RING_FAILURES_EXPIRE_US;
+	check_int(run_term(g, 0, 0, 1), 1);
+
+	check_int(ask_seat(g, 0, RING_SET_SEATS, 2), 0);
+	check_int(ask_seat(g, 1, RING_STAND, 1), 0);
+	g->wall += RING_STABLE_TERM_US;
+	for (uint32_t i = 1; i <= 3; i++) /* beside a stable leader */
+		check_int(run_term(g, 0, 0, 1), i);
+	rig_free(g);
+	ok("a minute of running, or ten without a failure, ends the series");
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
@@ -428,5 +519,7 @@ int main(int argc, char **argv)
 	test_member_shares();
 	test_no_eviction();
 	test_eviction();
+	test_failures();
+	test_failures_end();
 	return 0;
 }

@@ -101,6 +101,41 @@ static void test_refused(void)
 	end_cluster();
 }
 
+static int ask_election(struct ring_op op)
+{
+	struct asked a = {.op = op};
+
+	submit(0, &a);
+	wait_until(5, a.done, "an answer");
+	return a.rc;
+}
+
+static void check_exit_at(unsigned level, uint32_t n_failures)
+{
+	cluster_at(level);
+	run_for(LONG_MS);
+	check_int(ask(0, RING_ELECT, "web"), 0);
+	struct ring_op op = {.type = RING_STAND,
+			     .name = "",
+			     .id = ring_election(hosts[0].ring, "web")->id,
+			     .token = 1};
+
+	check_int(ask_election(op), 0);
+	op.type = RING_RESIGN;
+	op.args = (struct ring_args){.has_exited = 1, .status = 3};
+	check_int(ask_election(op), 0);
+	check_int(ring_election(hosts[0].ring, "web")->n_candidates, 0);
+	check_int(ring_election(hosts[0].ring, "web")->failures.n, n_failures);
+	end_cluster();
+}
+
+static void test_exit(void)
+{
+	check_exit_at(RING_LEADER_EXIT_LEVEL - 1, 0);
+	check_exit_at(RING_LEADER_EXIT_LEVEL, 1);
+	ok("a leader resigns, and its failure counts only if the level allows");
+}
+
 static void forget_last(void)
 {
 	for (int i = 0; i < 2; i++)
@@ -276,7 +311,8 @@ static void all(uint64_t seed)
 	static void (*const tests[])(void) = {
 		test_new,	    test_rolling,    test_refused,
 		test_dead,	    test_way_back,   test_floor,
-		test_floor_rolling, test_floor_join, test_floor_minority};
+		test_floor_rolling, test_floor_join, test_floor_minority,
+		test_exit};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }

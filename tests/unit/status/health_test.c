@@ -63,6 +63,14 @@ static void set_once(bool is_fault)
 	f.failures[0] = (struct cron_failure){.name = "job", .queue = ""};
 }
 
+static void set_service(bool is_fault)
+{
+	f.services = xcalloc(1, sizeof(*f.services));
+	f.n_services = 1;
+	f.services[0] = (struct facts_service){
+		.name = "web", .n_failures = 2 + is_fault, .status = 1};
+}
+
 static void set_overdue(bool is_fault)
 {
 	static struct overdue_keys keys = {.at = {{.item = "k", .age_s = 60}}};
@@ -179,6 +187,9 @@ static void set_case(enum health_condition c, bool is_fault)
 		break;
 	case HEALTH_ONCE_FAILED:
 		set_once(is_fault);
+		break;
+	case HEALTH_SERVICE_FAILING:
+		set_service(is_fault);
 		break;
 	case HEALTH_N_CONDITIONS:
 		break;
