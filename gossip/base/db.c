@@ -56,7 +56,13 @@ int db_err(sqlite3 *db, int rc)
 
 int db_run(sqlite3 *db, const char *sql)
 {
-	return db_err(db, sqlite3_exec(db, sql, NULL, NULL, NULL));
+	errno = 0;
+	int rc = sqlite3_exec(db, sql, NULL, NULL, NULL);
+
+	/* SQLite does not record the errno of a failed commit. */
+	if ((rc & 0xff) == SQLITE_IOERR && (errno == ENOSPC || errno == EDQUOT))
+		return -ENOSPC;
+	return db_err(db, rc);
 }
 
 /* ---- Failures that say nothing about the file ----

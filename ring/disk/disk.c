@@ -211,7 +211,7 @@ static bool end_worker(struct disk *d, const struct timespec *until)
 {
 	if (d->config.inline_jobs)
 		return true;
-	if (pthread_timedjoin_np(d->thread, NULL, until) == 0)
+	if (pthread_clockjoin_np(d->thread, NULL, CLOCK_MONOTONIC, until) == 0)
 		return true;
 	pthread_mutex_lock(&d->lock);
 	d->left_behind = true;

@@ -120,7 +120,8 @@ void store_copy_discard(struct store *s); /* takes s */
 
 /* Put copy in the place of s, permanently: after a crash at any step, one of
  * the two is there, complete. Takes copy. The next store_write() or
- * store_reader_open() opens its file. 0 or -errno. */
+ * store_reader_open() opens its file. 0 or -errno. After -ENOSPC, call again
+ * with NULL for copy. */
 int store_swap(struct store *s, const char *dir, struct store *copy);
 
 #endif

@@ -86,6 +86,38 @@ void store_dir_tidy(const char *dir)
 	store_dir_remove(old);
 }
 
+/* Return the result of a step that has failed with rc. Only a step that was undone
+ * can be repeated when the disk has room. */
+static int failed_step(int rc, bool is_undone)
+{
+	if (rc != -ENOSPC && rc != -EDQUOT)
+		return rc;
+	return is_undone ? -ENOSPC : -EIO;
+}
+
+/* Move `store` to `aside`, and `from` to `store`. */
+static int replace_in_steps(const char *from, const char *store,
+			    const char *aside)
+{
+	if (rename(store, aside) != 0)
+		return failed_step(-errno, true);
+	if (rename(from, store) == 0)
+		return 0;
+	int rc = -errno;
+
+	return failed_step(rc, rename(aside, store) == 0);
+}
+
+/* Exchange `from` and `store`, if the file system can. */
+static int replace(const char *from, const char *store, const char *aside)
+{
+	if (renameat2(AT_FDCWD, from, AT_FDCWD, store, RENAME_EXCHANGE) == 0)
+		return 0;
+	return errno == EINVAL || errno == ENOSYS
+		       ? replace_in_steps(from, store, aside)
+		       : failed_step(-errno, true);
+}
+
 int store_dir_swap(const char *dir)
 {
 	char store[STORE_PATH_SIZE], copy[STORE_PATH_SIZE],
@@ -95,13 +127,17 @@ int store_dir_swap(const char *dir)
 	name_in(store, dir, "store");
 	name_in(copy, dir, "store.copy");
 	name_in(old, dir, "store.old");
-	if (renameat2(AT_FDCWD, copy, AT_FDCWD, store, RENAME_EXCHANGE) != 0) {
-		if (errno != EINVAL && errno != ENOSYS)
-			return -errno;
-		if (rename(store, old) != 0 || rename(copy, store) != 0)
-			return -errno;
-	}
+	rc = replace(copy, store, old);
+	if (rc != 0)
+		return rc;
 	rc = store_dir_flush(dir);
+	if (rc == -ENOSPC || rc == -EDQUOT) {
+		int undone = access(old, F_OK) == 0
+				     ? replace_in_steps(old, store, copy)
+				     : replace(copy, store, old);
+
+		return failed_step(rc, undone == 0);
+	}
 	if (rc != 0)
 		return rc;
 	store_dir_remove(copy);

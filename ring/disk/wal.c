@@ -19,7 +19,11 @@
  *
  * After a failed write or flush it is unknown what is on disk: the kernel may
  * have dropped the pages, and report success the next time. From then on the
- * log refuses everything. */
+ * log refuses everything.
+ *
+ * The exception is a full disk, because on a copy-on-write file system every
+ * step needs space. The repeated call then writes again all that was not flushed,
+ * so no flush is trusted for data that was written before a failed one. */
 #include "ring/disk/wal_impl.h"
 
 #include <assert.h>
@@ -35,12 +39,20 @@
 
 #define BATCH_KEEP (1u << 20) /* a larger buffer is released after use */
 
-/* Make the log refuse everything from now on. -ENOSPC becomes -EIO, since
- * callers take -ENOSPC for an error that changed nothing. */
+/* Make the log refuse everything from now on, unless the disk is only full. */
 static int lose(struct wal *w, int rc)
 {
-	w->failed = true;
-	return rc == -ENOSPC ? -EIO : rc;
+	w->failed |= rc != -ENOSPC;
+	return rc;
+}
+
+static void empty_buffer(struct buf *b)
+{
+	if (b->cap > BATCH_KEEP) {
+		free(b->base);
+		*b = (struct buf){0};
+	}
+	b->len = 0;
 }
 
 void wal_moved(struct wal *w)
@@ -66,11 +78,19 @@ int wal_sync(struct wal *w)
 		return -EIO;
 	if (w->flushed == w->seq - 1)
 		return 0;
-	int rc = wal_file_flush(w->fd);
+	int rc = 0;
+
+	if (w->must_rewrite)
+		rc = wal_file_write(w->fd, w->unflushed.base, w->unflushed.len,
+				    w->offset - w->unflushed.len);
+	if (rc == 0)
+		rc = wal_file_flush(w->fd);
 	if (rc == 0 && is_removed(w->fd))
 		rc = -ENOENT;
+	w->must_rewrite = rc != 0;
 	if (rc != 0)
 		return lose(w, rc);
+	empty_buffer(&w->unflushed);
 	w->flushed = w->seq - 1;
 	witness_note(&w->witness, w->flushed);
 	return 0;
@@ -107,16 +127,18 @@ static void seal_batch(struct wal *w, uint32_t count)
 
 static int write_batch(struct wal *w)
 {
-	size_t n = w->batch.len;
+	static const uint8_t zeros[WAL_ALIGN];
+	size_t n = w->batch.len, padding = -n % WAL_ALIGN;
 	int rc = wal_file_write(w->fd, w->batch.base, n, w->offset);
 
-	if (w->batch.cap > BATCH_KEEP) {
-		free(w->batch.base);
-		w->batch = (struct buf){0};
+	if (rc == 0) {
+		buf_put(&w->unflushed, w->batch.base, n);
+		buf_put(&w->unflushed, zeros, padding);
 	}
+	empty_buffer(&w->batch);
 	if (rc != 0)
 		return lose(w, rc);
-	w->offset += (n + WAL_ALIGN - 1) & ~(size_t)(WAL_ALIGN - 1);
+	w->offset += n + padding;
 	assert(w->offset <= w->now.bytes);
 	wal_moved(w);
 	w->seq++;
@@ -160,12 +182,15 @@ int wal_begin_segment(struct wal *w, int fd, const char *name,
 	if (rc == 0)
 		rc = wal_file_flush(fd);
 	if (rc != 0)
-		return rc == -ENOSPC ? -EIO : rc;
+		return rc;
 	wal_file_name(numbered, s->number);
 	if (renameat(w->dirfd, name, w->dirfd, numbered) != 0)
-		return -errno; /* -ENOSPC: the folder is full */
+		return wal_file_error();
 	rc = wal_file_flush_dir(w->dirfd);
-	return rc == -ENOSPC ? -EIO : rc;
+	/* Undo the rename, so that the next attempt has a change to flush. */
+	if (rc == -ENOSPC && renameat(w->dirfd, numbered, w->dirfd, name) != 0)
+		return -EIO;
+	return rc;
 }
 
 static int make_spare(struct wal *w)
@@ -184,15 +209,20 @@ static int make_spare(struct wal *w)
 /* Step 4: close the current segment. */
 static int close_segment(struct wal *w)
 {
-	wal_batch_begin(&w->batch);
-	wal_put_closed(&w->batch, w->now.number + 1);
-	seal_batch(w, 1);
-	int rc = write_batch(w);
-	return rc == 0 ? wal_sync(w) : rc;
+	if (!w->is_closed) {
+		wal_batch_begin(&w->batch);
+		wal_put_closed(&w->batch, w->next.number);
+		seal_batch(w, 1);
+		int rc = write_batch(w);
+		if (rc != 0)
+			return rc;
+		w->is_closed = true;
+	}
+	return wal_sync(w);
 }
 
-/* Steps 3 to 5: continue in the file called name. */
-static int enter_segment(struct wal *w, const char *name, int fd, size_t bytes)
+/* Step 3: make the file called name the next segment. Takes fd on success. */
+static int begin_next(struct wal *w, const char *name, int fd, size_t bytes)
 {
 	struct wal_segment s = {
 		.number = w->now.number + 1,
@@ -201,30 +231,45 @@ static int enter_segment(struct wal *w, const char *name, int fd, size_t bytes)
 	};
 	int rc = wal_begin_segment(w, fd, name, &s, w->seq + 1);
 
-	if (rc == -ENOSPC)
-		return rc;
 	if (rc != 0)
 		return lose(w, rc);
-	rc = close_segment(w);
+	w->next = s;
+	w->next_fd = fd;
+	w->next_restarts = w->restarting;
+	return 0;
+}
+
+static bool has_next(const struct wal *w)
+{
+	return w->next.number != 0;
+}
+
+/* Steps 4 and 5: continue in the next segment. */
+static int enter_next(struct wal *w)
+{
+	int rc = close_segment(w);
+
 	if (rc != 0)
 		return rc;
 	w->old = xrealloc(w->old, (w->n_old + 1) * sizeof(*w->old));
 	w->old[w->n_old++] = w->now;
 	close(w->fd);
-	w->fd = fd;
-	w->now = s;
+	w->fd = w->next_fd;
+	w->now = w->next;
+	w->next = (struct wal_segment){0};
+	w->is_closed = false;
 	w->offset = WAL_BLOCK;
 	wal_moved(w);
 	return 0;
 }
 
-static int enter_spare(struct wal *w)
+static int begin_spare(struct wal *w)
 {
 	int rc = make_spare(w);
 
 	if (rc != 0)
-		return rc == -ENOSPC ? rc : lose(w, rc);
-	rc = enter_segment(w, "spare", w->spare_fd, w->segment_bytes);
+		return lose(w, rc);
+	rc = begin_next(w, "spare", w->spare_fd, w->segment_bytes);
 	if (rc != 0)
 		return rc;
 	w->spare_fd = -1;
@@ -234,7 +279,7 @@ static int enter_spare(struct wal *w)
 
 /* Begin a segment for one batch that does not fit into a segment of the usual
  * size. */
-static int enter_large(struct wal *w, size_t batch)
+static int begin_large(struct wal *w, size_t batch)
 {
 	size_t bytes = WAL_BLOCK + batch + WAL_CLOSE + WAL_BLOCK - 1;
 	int fd;
@@ -242,8 +287,8 @@ static int enter_large(struct wal *w, size_t batch)
 	bytes -= bytes % WAL_BLOCK;
 	int rc = wal_file_make(w->dirfd, "large", bytes, &fd);
 	if (rc != 0)
-		return rc == -ENOSPC ? rc : lose(w, rc);
-	rc = enter_segment(w, "large", fd, bytes);
+		return lose(w, rc);
+	rc = begin_next(w, "large", fd, bytes);
 	if (rc != 0) {
 		close(fd);
 		/* It may have been renamed to its number. */
@@ -254,19 +299,36 @@ static int enter_large(struct wal *w, size_t batch)
 	return 0;
 }
 
+/* Steps 2 to 5, for a batch of this size. If a full disk has interrupted step 4,
+ * continue there. The caller holds the lock. */
+static int change_segment(struct wal *w, size_t batch)
+{
+	int rc = 0;
+
+	if (!has_next(w))
+		rc = batch <= w->segment_bytes - WAL_BLOCK - WAL_CLOSE
+			     ? begin_spare(w)
+			     : begin_large(w, batch);
+	return rc == 0 ? enter_next(w) : rc;
+}
+
+static bool fits(const struct wal *w, size_t batch)
+{
+	return !has_next(w) && batch <= w->now.bytes - w->offset - WAL_CLOSE;
+}
+
 /* Make room for a batch of this size. */
 static int reserve(struct wal *w, size_t batch)
 {
-	if (batch <= w->now.bytes - w->offset - WAL_CLOSE)
+	if (fits(w, batch))
 		return 0;
 	int rc = wal_sync(w);
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(&w->lock);
-	if (batch <= w->segment_bytes - WAL_BLOCK - WAL_CLOSE)
-		rc = enter_spare(w);
-	else
-		rc = enter_large(w, batch);
+	/* The first segment may have been begun for a smaller batch. */
+	while (rc == 0 && !fits(w, batch))
+		rc = change_segment(w, batch);
 	pthread_mutex_unlock(&w->lock);
 	return rc;
 }
@@ -296,7 +358,7 @@ static int restart(struct wal *w, uint64_t first)
 	w->last = first - 1;
 	w->now.lowest = UINT64_MAX; /* no entry counts any more */
 	w->restarting = true;
-	int rc = enter_spare(w);
+	int rc = change_segment(w, 0);
 
 	w->restarting = false;
 	if (rc != 0) {
@@ -321,7 +383,10 @@ int wal_restart(struct wal *w, uint64_t first)
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(&w->lock);
-	rc = restart(w, first);
+	if (has_next(w) && !w->next_restarts)
+		rc = enter_next(w);
+	if (rc == 0)
+		rc = restart(w, first);
 	pthread_mutex_unlock(&w->lock);
 	return rc;
 }
@@ -467,12 +532,15 @@ void wal_close(struct wal *w)
 		witness_close(&w->witness, w->flushed);
 	if (w->spare_fd >= 0)
 		close(w->spare_fd);
+	if (has_next(w))
+		close(w->next_fd);
 	if (w->fd >= 0)
 		close(w->fd);
 	if (w->dirfd >= 0)
 		close(w->dirfd);
 	pthread_mutex_destroy(&w->lock);
 	free(w->batch.base);
+	free(w->unflushed.base);
 	free(w->old);
 	free(w);
 }

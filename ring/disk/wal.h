@@ -3,8 +3,8 @@
  *
  * A segment is a file dir/wal/NNNNNNNNNNNNNNNN.seg (its number in hex, from 1).
  * It is filled with zeros and flushed before it is used. So an append costs one
- * flush: it allocates no block and changes no file size. wal_format.c describes
- * the format field by field.
+ * flush: it changes no file size, and allocates no block unless the file system
+ * copies on write. wal_format.c describes the format field by field.
  *
  * One append is one batch, the unit that a crash may tear. A batch that did not
  * reach the disk complete and was not flushed is cut off: nobody had been told
@@ -112,14 +112,15 @@ bool wal_owner(const char *dir, struct gossip_id *cluster,
  * wal_sync().
  *
  * 0
- * -ENOSPC     there is no room and no spare segment, or an earlier entry did
- *             not fit. Nothing was written; call again when there is room
+ * -ENOSPC     the disk is full, or an earlier entry did not fit. Nothing was
+ *             appended, but a part may be on disk, as after a crash. So either
+ *             repeat the same call when there is room, or append nothing more
  * -EMSGSIZE   more than 1 GiB; nothing was written
  * -EIO, ...   what is on disk is unknown: stop. All later calls give -EIO */
 int wal_append(struct wal *w, const struct wal_entry *entries, size_t n);
 
 /* Record term and vote, as a batch of its own. Errors, and the need for a
- * flush, are as in wal_append. */
+ * flush, are as in wal_append, except that any call may follow -ENOSPC. */
 int wal_set_vote(struct wal *w, uint64_t term, uint64_t vote);
 
 /* A generation is the number of recoveries, followed by random bits: if
@@ -135,11 +136,12 @@ int wal_recover(struct wal *w, const struct wal_entry *entry,
 /* Begin the log anew at index first, after a snapshot has replaced it: the
  * entries before first no longer count; term and vote do. On disk when this
  * returns 0. After a crash the log is either as it was or begun anew. Errors as
- * in wal_append; -ENOSPC: the log is as it was, call again. */
+ * in wal_append. */
 int wal_restart(struct wal *w, uint64_t first);
 
 /* Flush what was appended: with one fdatasync, or none if there is nothing to
- * flush. 0 or -EIO, ...: stop. -ENOENT: the log was removed. */
+ * flush. 0; -ENOSPC: it may not be on disk, call again when there is room;
+ * -EIO, ...: stop; -ENOENT: the log was removed. */
 int wal_sync(struct wal *w);
 
 /* Return whether somebody has deleted a segment before the current one. */

@@ -10,6 +10,11 @@
 
 static uint8_t zeros[1 << 16];
 
+int wal_file_error(void)
+{
+	return errno == EDQUOT ? -ENOSPC : -errno;
+}
+
 void wal_file_name(char name[WAL_NAME_SIZE], uint64_t number)
 {
 	snprintf(name, WAL_NAME_SIZE, "%016" PRIx64 ".seg", number);
@@ -45,7 +50,7 @@ int wal_file_write(int fd, const void *bytes, size_t n, size_t offset)
 		if (put < 0 && errno == EINTR)
 			continue;
 		if (put < 0)
-			return -errno;
+			return wal_file_error();
 		if (put == 0)
 			return -EIO;
 		from += put;
@@ -76,7 +81,7 @@ int wal_file_flush(int fd)
 	do
 		rc = fdatasync(fd);
 	while (rc != 0 && errno == EINTR);
-	return rc == 0 ? 0 : -errno;
+	return rc == 0 ? 0 : wal_file_error();
 }
 
 int wal_file_flush_dir(int dirfd)
@@ -86,7 +91,7 @@ int wal_file_flush_dir(int dirfd)
 	do
 		rc = fsync(dirfd);
 	while (rc != 0 && errno == EINTR);
-	return rc == 0 ? 0 : -errno;
+	return rc == 0 ? 0 : wal_file_error();
 }
 
 int wal_file_make(int dirfd, const char *name, size_t bytes, int *out)
@@ -95,7 +100,7 @@ int wal_file_make(int dirfd, const char *name, size_t bytes, int *out)
 	int fd = openat(dirfd, name, flags, 0600);
 
 	if (fd < 0)
-		return -errno;
+		return wal_file_error();
 	/* Write real zeros instead of calling fallocate(): an append into an
 	 * unwritten extent would have to convert it, which costs a journal
 	 * commit. */
@@ -105,7 +110,7 @@ int wal_file_make(int dirfd, const char *name, size_t bytes, int *out)
 	if (rc != 0) {
 		close(fd);
 		unlinkat(dirfd, name, 0);
-		return rc == -EDQUOT ? -ENOSPC : rc;
+		return rc;
 	}
 	*out = fd;
 	return 0;

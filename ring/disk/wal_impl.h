@@ -91,6 +91,7 @@ bool wal_is_zero(const uint8_t *at, size_t n);
 
 /* ---- wal_file.c: each function does all its work, or fails ---- */
 
+int wal_file_error(void); /* -errno, with -ENOSPC for an exceeded quota */
 void wal_file_name(char name[WAL_NAME_SIZE], uint64_t number);
 int wal_file_read(int fd, void *bytes, size_t n, size_t offset);
 int wal_file_write(int fd, const void *bytes, size_t n, size_t offset);
@@ -125,7 +126,14 @@ struct wal {
 	uint64_t last;		/* the last index */
 	uint64_t term, vote;
 	uint32_t generation;
-	struct buf batch; /* the one being written */
+	struct buf batch;     /* the one being written */
+	struct buf unflushed; /* a copy of the batches behind `flushed` */
+	bool must_rewrite;    /* their flush has found the disk full */
+	struct wal_segment
+		next; /* begun, but not entered; or its number is 0 */
+	int next_fd;
+	bool next_restarts; /* its header begins the log anew */
+	bool is_closed;	    /* the closing batch of `now` is written */
 	struct witness witness;
 
 	/* Used by both workers. The lock is held while files are made or

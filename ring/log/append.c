@@ -52,29 +52,39 @@ static void note_flush(struct group *g, uint64_t posted_ms)
 	libraft_set_election_timeout(g);
 }
 
-int group_io_with_room(struct group *g, int (*op)(struct disk_job *job),
-		       struct disk_job *job)
+int group_io_retry_full(struct group *g, const struct disk *worker,
+			int (*op)(void *data), void *data)
 {
+	bool has_waited = false;
 	int rc;
 
-	/* A dropped write may have replaced entries. A later one would then follow
-	 * the old entries, and make them look committed. */
-	if (g->has_dropped_write)
-		return -ENOSPC;
-	while ((rc = op(job)) == -ENOSPC && !disk_is_closing(g->log_disk) &&
+	while ((rc = op(data)) == -ENOSPC && !disk_is_closing(worker) &&
 	       !g->config.inline_jobs) {
 		if (!atomic_exchange(&g->log_full, true))
 			g->config.wake(g->config.data);
+		has_waited = true;
 		usleep(100 * 1000);
 	}
-	g->has_dropped_write = rc == -ENOSPC;
-	if (atomic_exchange(&g->log_full, false) &&
-	    !disk_is_closing(g->log_disk))
+	if (has_waited && atomic_exchange(&g->log_full, false) &&
+	    !disk_is_closing(worker))
 		g->config.wake(g->config.data);
 	return rc;
 }
 
-static int append_once(struct disk_job *job)
+int group_io_with_room(struct group *g, int (*op)(void *job),
+		       struct disk_job *job)
+{
+	/* A dropped write may have replaced entries. A later one would then follow
+	 * the old entries, and make them look committed. */
+	if (g->has_dropped_write)
+		return -ENOSPC;
+	int rc = group_io_retry_full(g, g->log_disk, op, job);
+
+	g->has_dropped_write = rc == -ENOSPC;
+	return rc;
+}
+
+static int append_once(void *job)
 {
 	struct append_job *a = (struct append_job *)job;
 
@@ -172,7 +182,7 @@ void group_io_give_up_appends(struct group *g)
 
 /* ---- Terms and votes ---- */
 
-static int vote_once(struct disk_job *job)
+static int vote_once(void *job)
 {
 	struct vote_job *v = (struct vote_job *)job;
 
@@ -258,6 +268,11 @@ void group_io_begin_term(struct group *g)
 
 /* ---- Does the disk answer? ---- */
 
+static int try_work(struct disk_job *job)
+{
+	return vote_once(job);
+}
+
 static void try_done(struct disk_job *job)
 {
 	((struct vote_job *)job)->g->is_trying_disk = false;
@@ -272,7 +287,7 @@ void group_try_disk(struct group *g)
 	g->is_trying_disk = true;
 	struct vote_job *v = xcalloc(1, sizeof(*v));
 
-	*v = (struct vote_job){.job = {.work = vote_once, .done = try_done},
+	*v = (struct vote_job){.job = {.work = try_work, .done = try_done},
 			       .g = g,
 			       .term = g->last_term,
 			       .vote = g->last_vote};

@@ -417,14 +417,11 @@ void group_install_try(struct group *g)
 		give_up(a, WIRE_DONE);
 }
 
-static int swap_work(struct disk_job *job)
+static int swap_once(void *group)
 {
-	struct install_job *i = (struct install_job *)job;
-	struct group *g = i->g;
+	struct group *g = group;
 	struct store *copy = g->copy;
 
-	i->machine = g->copy_machine;
-	g->copy_machine = NULL;
 	g->copy = NULL;
 	pthread_mutex_lock(&g->store_files_lock);
 	int rc = store_swap(g->store, g->dir, copy);
@@ -434,7 +431,17 @@ static int swap_work(struct disk_job *job)
 	return rc;
 }
 
-static int restart_once(struct disk_job *job)
+static int swap_work(struct disk_job *job)
+{
+	struct install_job *i = (struct install_job *)job;
+	struct group *g = i->g;
+
+	i->machine = g->copy_machine;
+	g->copy_machine = NULL;
+	return group_io_retry_full(g, g->store_disk, swap_once, g);
+}
+
+static int restart_once(void *job)
 {
 	struct install_job *i = (struct install_job *)job;
 

@@ -214,6 +214,11 @@ static int peek_log(const struct group *g,
 	return 0;
 }
 
+static int flush_once(void *wal)
+{
+	return wal_sync(wal);
+}
+
 static int flush_log(void *data)
 {
 	struct group *g = data;
@@ -221,7 +226,7 @@ static int flush_log(void *data)
 	if (g->wal == NULL) /* closed, and flushed by that */
 		return 0;
 	g->n_syncs++;
-	int rc = wal_sync(g->wal);
+	int rc = group_io_retry_full(g, g->log_disk, flush_once, g->wal);
 
 	if (rc == 0 && wal_has_lost_segment(g->wal))
 		rc = -ENOENT;
@@ -299,7 +304,7 @@ static bool end_workers(struct group *g)
 {
 	struct timespec until;
 
-	clock_gettime(CLOCK_REALTIME, &until);
+	clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_sec += CLOSE_SECONDS;
 	post_close(g, g->store_disk, close_store_work);
 	bool ended = disk_destroy(g->store_disk, &until);

@@ -21,16 +21,17 @@ local_teardown() {
 	done
 }
 
-small_disk() { # SIZE [ID]: an ext4 of its own for the state of that node
-	local dir=$BATS_TEST_TMPDIR/${2-a}/state
-	need loop mkfs.ext4
+small_disk() { # SIZE [ID [TYPE]]: a file system of its own for the state of that node
+	local dir=$BATS_TEST_TMPDIR/${2-a}/state type=${3-ext4} options=()
+	need loop "mkfs.$type"
+	[ "$type" != ext4 ] || options=(-m 0)
 	mkdir -p "$dir"
 	truncate -s "$1" "$dir.image"
-	mkfs.ext4 -q -m 0 "$dir.image"
+	"mkfs.$type" -q "${options[@]}" "$dir.image"
 	mount -o loop "$dir.image" "$dir"
 	DISKS+=("$dir")
 	chmod 700 "$dir"
-	rmdir "$dir/lost+found"
+	rm -df "$dir/lost+found"
 }
 
 fill() { # all that is left of the disk but what root could still take
@@ -113,6 +114,47 @@ can_claim() {
 	wait_for 10 can_claim
 	[ "$(<"$M/status/writable")" = 1 ]
 	[ "$(<"$M/status/state")" = ready ]
+}
+
+# The node says that its disk is full, and after COMMAND it goes on. Nothing is lost.
+survives_full_disk() { # COMMAND...
+	wait_for 20 eval '! touch "$M/keys/k$EPOCHREALTIME" && grep -qx 0 "$M/status/writable"'
+	grep -E 'full|space' "$M/status/reason"
+	"$@"
+	wait_for 20 eval 'echo after >"$M/keys/after$EPOCHREALTIME"'
+	echo last >"$M/keys/last"
+	kill_node a
+	start_node a
+	wait_for 20 grep -qx first "$M/keys/first"
+	grep -qx last "$M/keys/last"
+}
+
+free_disk() {
+	kill "$FILLER"
+	wait "$FILLER" || true
+	rm "$S/filler"
+	sync -f "$S"
+}
+
+@test "on btrfs, where overwriting needs space, a node goes on when a full disk has room again" {
+	small_disk 256M a btrfs
+	start_node a
+	echo first >"$M/keys/first"
+	fill
+	# Each overwrite frees a block, so keep taking what is left.
+	spawn perl -e 'open F, ">>", shift; while (1) { syswrite F, "x" x 4096 or select undef, undef, undef, 0.01 }' "$S/filler"
+	FILLER=$!
+	survives_full_disk free_disk
+}
+
+@test "a node goes on after flushes that have found the disk full" {
+	local disk=$BATS_TEST_TMPDIR/disk
+	ON="env LD_PRELOAD=$TOOLS/../shim/disk.so RINGFS_DISK=$disk
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0" start_node a
+	echo first >"$M/keys/first"
+	echo error ENOSPC >"$disk"
+	run ! touch "$M/keys/unflushed"
+	survives_full_disk rm "$disk"
 }
 
 @test "if the keys themselves fill the disk, they can be finished, and then there is room" {

@@ -23,7 +23,8 @@ static char errmsg[RING_ERRMSG_SIZE];
 static struct {
 	unsigned at, n; /* the call that fails, from 1; calls so far */
 	int err;
-	bool half; /* write only half of the bytes instead */
+	bool half;     /* write only half of the bytes instead */
+	int dir_error; /* of every fsync() */
 } fault;
 
 static bool strikes(void)
@@ -78,7 +79,10 @@ int fdatasync(int fd)
 
 int fsync(int fd)
 {
-	return fdatasync(fd);
+	if (fault.dir_error == 0)
+		return fdatasync(fd);
+	errno = fault.dir_error;
+	return -1;
 }
 
 /* ---- The store as it should be ---- */
@@ -346,7 +350,9 @@ static bool fail_at(unsigned at, int err, bool half)
 	bool struck = fault.n >= at;
 	fault.at = 0;
 	if (rc != 0) {
-		check(rc == -EIO || rc == -ENOSPC, "%d", rc);
+		check(rc == -ENOSPC ||
+			      (rc == -EIO && err != ENOSPC && err != EDQUOT),
+		      "call %u: %d", at, rc);
 		rc = compare(s, &before);
 		check(rc == 0 || rc == -EIO, "%d", rc);
 		check_int(store_write(s, &b), 0);
@@ -366,6 +372,51 @@ static bool fail_at(unsigned at, int err, bool half)
 	return struck;
 }
 
+/* Receive a copy of s, and return it. */
+static struct store *receive_copy(struct store *s)
+{
+	struct store_batch b = {0};
+	struct store_census census;
+	struct store_reader *r;
+	struct store *copy;
+
+	check_int(store_reader_open(s, &r), 0);
+	check_int(store_reader_metas(r, &b, &census), 0);
+	check_int(store_reader_next(r, SIZE_MAX, &b), 0);
+	store_reader_close(r);
+	check_int(store_copy_open(dir, &copy), 0);
+	check_int(store_write(copy, &b), 0);
+	check_int(store_copy_seal(copy, &census), 0);
+	store_batch_finish(&b);
+	return copy;
+}
+
+static void test_full_swap(void)
+{
+	static struct model m, copied;
+
+	scratch_make(dir, "swap", 0);
+	struct store *s = open_store();
+
+	write_some(s, &m, 100);
+	copy_model(&copied, &m);
+	struct store *copy = receive_copy(s);
+
+	write_some(s, &m, 100);
+	fault.dir_error = ENOSPC;
+	check_int(store_swap(s, dir, copy), -ENOSPC);
+	fault.dir_error = 0;
+	check_int(store_swap(s, dir, NULL), 0);
+	store_close(s);
+	s = open_store();
+	check_int(compare(s, &copied), 0);
+	store_close(s);
+	scratch_remove(dir);
+	finish(&m);
+	finish(&copied);
+	ok("a swap that finds the disk full can be repeated");
+}
+
 static void test_errors(void)
 {
 	unsigned n = 0;
@@ -373,6 +424,8 @@ static void test_errors(void)
 	while (fail_at(++n, EIO, false))
 		;
 	for (unsigned at = 1; fail_at(at, ENOSPC, false); at++)
+		;
+	for (unsigned at = 1; fail_at(at, EDQUOT, false); at++)
 		;
 	for (unsigned at = 1; fail_at(at, 0, true); at++)
 		;
@@ -625,6 +678,7 @@ static void body(uint64_t given)
 	test_refusal();
 	test_full_disk();
 	test_errors();
+	test_full_swap();
 	test_flips();
 	test_short_files();
 	test_other_format();

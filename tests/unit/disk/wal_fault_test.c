@@ -137,6 +137,20 @@ static void forget_sectors(int fd)
 	n_sectors = keep;
 }
 
+/* After a failed flush, the kernel may drop the pages that it could not write. */
+static void drop_sectors(int fd)
+{
+	struct stat st;
+
+	check_int(fstat(fd, &st), 0);
+	for (size_t i = n_sectors; i-- > 0;)
+		if (sectors[i].ino == st.st_ino)
+			syscall(SYS_pwrite64, fd, sectors[i].was, sectors[i].n,
+				sectors[i].at);
+	forget_sectors(fd);
+	errno = fault.err;
+}
+
 static void remember_change(int dirfd, const char *from, const char *to)
 {
 	struct change *c = &changes[n_changes++];
@@ -164,17 +178,21 @@ ssize_t pwrite(int fd, const void *bytes, size_t n, off_t at)
 			return -1;
 		n = (n + 1) / 2;
 	}
-	if (fault.mode == FAULT_CRASH && n <= 5000) /* not a new file's zeros */
+	/* Not a new file's zeros. */
+	if ((fault.mode == FAULT_CRASH || fault.mode == FAULT_FAIL) &&
+	    n <= 5000)
 		remember_sectors(fd, n, at);
 	return syscall(SYS_pwrite64, fd, bytes, n, at);
 }
 
 int fdatasync(int fd)
 {
-	if (strikes(fault.mode == FAULT_INTR))
+	if (strikes(fault.mode == FAULT_INTR)) {
+		if (fault.mode == FAULT_FAIL && fault.err != EIO)
+			drop_sectors(fd);
 		return -1;
-	if (fault.mode == FAULT_CRASH)
-		forget_sectors(fd);
+	}
+	forget_sectors(fd);
 	return 0; /* it makes no difference here, and takes time */
 }
 
@@ -459,6 +477,8 @@ static void begin(const char *name)
 
 static void set_fault(enum fault_mode mode, unsigned at, int err)
 {
+	while (n_sectors > 0)
+		close(sectors[--n_sectors].fd);
 	fault.mode = mode;
 	fault.at = at;
 	fault.n = 0;
@@ -475,8 +495,11 @@ static unsigned fail_each_call(int err)
 	do {
 		begin("fault");
 		set_fault(FAULT_FAIL, ++at, err);
-		if (run(&p) != 0)
-			n_ended++;
+		int rc = run(&p);
+
+		check(rc == 0 || err == EIO || p.begun == 0,
+		      "call %u: a full disk has ended the log", at);
+		n_ended += rc != 0;
 		unsigned n = fault.n;
 		set_fault(FAULT_NONE, 0, 0);
 		if (n < at)
@@ -491,10 +514,13 @@ static void test_errors(void)
 {
 	unsigned n = fail_each_call(EIO);
 
-	fail_each_call(ENOSPC);
 	ok("if one of %u calls fails, flushed entries are kept, and the log "
 	   "takes no more",
 	   n);
+	fail_each_call(ENOSPC);
+	fail_each_call(EDQUOT);
+	ok("if any call finds the disk full, the log goes on and loses "
+	   "nothing");
 }
 
 static void test_interrupted(void)
