@@ -157,7 +157,9 @@ static void on_answer(void *data, int rc, enum seal_reason reason,
 	end_request(a->inquiry);
 }
 
-static bool resolve(const char *text, struct gossip_addr *out)
+/* Store up to max addresses, and return their number. A node that does not run has no
+ * address of its own, so those of both families count. */
+static unsigned resolve(const char *text, struct gossip_addr *out, unsigned max)
 {
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
 	char host[ADDRESS_HOST_SIZE];
@@ -165,23 +167,22 @@ static bool resolve(const char *text, struct gossip_addr *out)
 	uint16_t port;
 
 	if (address_parse(text, out) == 0)
-		return true;
+		return 1;
 	if (address_split(text, host, &port) != 0 ||
 	    getaddrinfo(host, NULL, &hints, &found) != 0)
-		return false;
-	bool is_found = net_addr_from(found->ai_addr, out);
+		return 0;
+	unsigned n = address_list(found, port, out, max);
 
-	out->port = port;
 	freeaddrinfo(found);
-	return is_found;
+	return n;
 }
 
 static void query_all(const struct gossip_config *config, struct seal *seal,
 		      struct gossip_reply *replies)
 {
-	struct request requests[GOSSIP_INQUIRY_MAX];
-	struct gossip_addr to[GOSSIP_INQUIRY_MAX];
-	bool is_found[GOSSIP_INQUIRY_MAX];
+	struct request requests[GOSSIP_REPLIES_MAX];
+	struct gossip_addr to[GOSSIP_REPLIES_MAX];
+	unsigned n = 0;
 	uint8_t question[LOBBY_QUESTION_MAX];
 	size_t len = gossip_lobby_put_question(config, question);
 	struct gossip_addr dummy;
@@ -189,14 +190,22 @@ static void query_all(const struct gossip_config *config, struct seal *seal,
 
 	/* Resolve names before the loop's clock starts, so that slow DNS does not use
 	 * up the timeout of the requests. */
-	for (size_t i = 0; i < config->n_joins; i++)
-		is_found[i] = resolve(config->joins[i], &to[i]);
+	for (size_t i = 0; i < config->n_joins; i++) {
+		/* Leave room for one address of each later entry. */
+		unsigned n_later = (unsigned)(config->n_joins - 1 - i);
+		unsigned end = n + resolve(config->joins[i], &to[n],
+					   GOSSIP_REPLIES_MAX - n - n_later);
+
+		while (n < end)
+			replies[n++].join = i;
+	}
 	if (uv_loop_init(&loop) != 0)
 		return;
 	struct inquiry q = {.n_pending = 1,
 			    .net = net_create(&(struct net_config){
 				    .loop = &loop,
 				    .lobby = seal,
+				    .n_asks = GOSSIP_REPLIES_MAX,
 				    .on_packet = on_message,
 				    .on_message = on_message,
 				    .on_ask = on_ask,
@@ -207,9 +216,7 @@ static void query_all(const struct gossip_config *config, struct seal *seal,
 	 * so a dummy address will do. */
 	address_parse("127.0.0.1:9", &dummy);
 	net_set_self(q.net, &dummy);
-	for (size_t i = 0; i < config->n_joins; i++) {
-		if (!is_found[i])
-			continue;
+	for (unsigned i = 0; i < n; i++) {
 		requests[i] = (struct request){&q, &replies[i]};
 		q.n_pending++;
 		net_ask(q.net, &to[i], question, len, on_answer, &requests[i]);
@@ -220,7 +227,7 @@ static void query_all(const struct gossip_config *config, struct seal *seal,
 }
 
 int gossip_inquire(const struct gossip_config *config,
-		   struct gossip_reply *replies,
+		   struct gossip_reply replies[GOSSIP_REPLIES_MAX],
 		   char errmsg[GOSSIP_ERRMSG_SIZE])
 {
 	const bool is_clear = config->seal == GOSSIP_CLEAR;
@@ -228,12 +235,12 @@ int gossip_inquire(const struct gossip_config *config,
 	size_t n_keys = 0;
 
 	assert(config->n_joins <= GOSSIP_INQUIRY_MAX);
-	memset(replies, 0, config->n_joins * sizeof(*replies));
+	memset(replies, 0, GOSSIP_REPLIES_MAX * sizeof(*replies));
 	struct seal *seal = seal_create(&(struct seal_config){
 		.self = config->self,
 		.boot = 1,
 		.mode = is_clear ? SEAL_OFF : SEAL_REQUIRED,
-		.peers_max = GOSSIP_INQUIRY_MAX});
+		.peers_max = GOSSIP_REPLIES_MAX});
 
 	if (seal == NULL)
 		return gossip_refuse(errmsg, -EIO,

@@ -6,7 +6,8 @@
 
 #include "gossip/gossip.h"
 
-#define GOSSIP_INQUIRY_MAX 32 /* addresses in one inquiry */
+#define GOSSIP_INQUIRY_MAX 32  /* addresses or names in one inquiry */
+#define GOSSIP_REPLIES_MAX 256 /* addresses to which those may resolve */
 
 /* Call on_member with the addresses of up to GOSSIP_INQUIRY_MAX members in DIR/gossip,
  * the most recently seen first. A file that is missing or damaged gives fewer, or none.
@@ -35,19 +36,20 @@ enum gossip_reply_kind {
 
 struct gossip_reply {
 	enum gossip_reply_kind kind;
+	size_t join; /* the index in config->joins that led to this address */
 	struct gossip_id cluster; /* zeros: unknown */
 	uint8_t answer[GOSSIP_HELLO_MAX];
 	size_t len;
 };
 
-/* Send config->hello to each of the at most GOSSIP_INQUIRY_MAX addresses in
+/* Send config->hello to all addresses of the at most GOSSIP_INQUIRY_MAX entries of
  * config->joins, and wait up to two seconds for the replies. The only other members of
  * config that are used are self, version, key_file and seal.
  *
- * replies receives one element for each address. Returns 0, or a negative errno with
+ * replies receives one element for each address, and the rest is silent. Returns 0, or a negative errno with
  * errmsg if the key file is unusable or libsodium cannot be initialized. */
 int gossip_inquire(const struct gossip_config *config,
-		   struct gossip_reply *replies,
+		   struct gossip_reply replies[GOSSIP_REPLIES_MAX],
 		   char errmsg[GOSSIP_ERRMSG_SIZE]);
 
 #endif

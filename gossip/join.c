@@ -239,18 +239,17 @@ static bool has_address(const struct join *j, const struct gossip_addr *addr)
 	return false;
 }
 
-static void add_address(const struct gossip *g, struct join *j,
-			const struct sockaddr *sa)
+/* Replace the addresses of j. The old ones may belong to other hosts by now. */
+static void set_addresses(const struct gossip *g, struct join *j,
+			  const struct addrinfo *found)
 {
-	struct gossip_addr addr;
+	unsigned n = address_list(found, j->port, j->addrs, RESOLVED_MAX);
 
-	if (j->n_addrs == RESOLVED_MAX || !net_addr_from(sa, &addr))
-		return;
-	addr.port = j->port;
-	if (is_own_name(g, &addr))
-		j->is_own_name = true;
-	else if (!has_address(j, &addr))
-		j->addrs[j->n_addrs++] = addr;
+	j->n_addrs = 0;
+	for (unsigned i = 0; i < n; i++)
+		if (!is_own_name(g, &j->addrs[i]))
+			j->addrs[j->n_addrs++] = j->addrs[i];
+	j->is_own_name = j->n_addrs < n;
 }
 
 /* True if the name leads to an address that it did not lead to before. Their
@@ -293,13 +292,8 @@ static void on_resolved(uv_getaddrinfo_t *req, int status,
 		gossip_later(g);
 		return;
 	}
-	if (status == 0) {
-		/* The old addresses may belong to other hosts by now. */
-		j->n_addrs = 0;
-		j->is_own_name = false;
-	}
-	for (struct addrinfo *a = found; a != NULL; a = a->ai_next)
-		add_address(g, j, a->ai_addr);
+	if (status == 0)
+		set_addresses(g, j, found);
 	uv_freeaddrinfo(found);
 	keep_order(j, &before);
 	if (status != 0 && j->wait_us == RESOLVE_US)

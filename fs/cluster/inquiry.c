@@ -57,8 +57,8 @@ static bool keep_best_reply(const struct inquiry *q,
 {
 	bool is_proving = false, is_alive = false;
 
-	for (size_t i = 0; i < q->n; i++) {
-		struct inquiry_result r = {.who = i};
+	for (size_t i = 0; i < GOSSIP_REPLIES_MAX; i++) {
+		struct inquiry_result r = {.who = replies[i].join};
 
 		r.verdict = classify_reply(q, &replies[i], &r.report);
 		r.has_generation = r.report.n_voters > 0 &&
@@ -88,7 +88,8 @@ int inquiry_run(const struct inquiry *q, struct inquiry_result *out,
 			      .level = RING_LEVEL,
 			      .is_inquiry = true,
 			      .about = q->node};
-	struct gossip_reply *replies = xcalloc(q->n + 1, sizeof(*replies));
+	struct gossip_reply *replies =
+		xcalloc(GOSSIP_REPLIES_MAX, sizeof(*replies));
 	uint8_t bytes[HELLO_MAX + HELLO_TAIL_MAX];
 	int n_rounds = ROUNDS;
 	int rc = 0;

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -63,6 +64,24 @@ int address_parse(const char *text, struct gossip_addr *out)
 	memset(out->ip, 0, 10);
 	memset(out->ip + 10, 0xff, 2);
 	return inet_pton(AF_INET, host, out->ip + 12) == 1 ? 0 : -EINVAL;
+}
+
+unsigned address_list(const struct addrinfo *found, uint16_t port,
+		      struct gossip_addr *out, unsigned max)
+{
+	unsigned n = 0;
+
+	for (; found != NULL && n < max; found = found->ai_next) {
+		unsigned first = 0;
+
+		if (!net_addr_from(found->ai_addr, &out[n]))
+			continue;
+		out[n].port = port;
+		while (!gossip_addr_equal(&out[first], &out[n]))
+			first++;
+		n += first == n;
+	}
+	return n;
 }
 
 int address_towards(const struct gossip_addr *to, struct gossip_addr *own)

@@ -67,6 +67,7 @@ struct net *net_create(const struct net_config *config)
 	       config->on_log != NULL && config->lobby != NULL);
 	n->config = *config;
 	n->limits = limits;
+	n->limits.n_asks = (unsigned)most(limits.n_asks, config->n_asks);
 	n->limits.n_in = n->limits.n_links = streams_max();
 	n->tcp_fd = -1;
 	uv_timer_init(config->loop, &n->late);

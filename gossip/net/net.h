@@ -77,6 +77,7 @@ struct net_config {
 	int udp_fd, tcp_fd; /* taken by net_start */
 	struct seal *seal;  /* the cluster's; borrowed. NULL: not known yet */
 	struct seal *lobby; /* for no cluster; borrowed */
+	unsigned n_asks;    /* net_ask() calls at a time, if more than usual */
 
 	/* A packet or message arrived. bytes are borrowed for the call, which
 	 * may call net_send() and net_packet(), but not net_close(). */
