@@ -120,13 +120,14 @@ static void sleep_until(uint64_t due_ms)
 
 		if (now_ms >= end_ms)
 			return;
-		clock_gettime(CLOCK_REALTIME, &until);
+		clock_gettime(CLOCK_MONOTONIC, &until);
 		uint64_t ns =
 			(uint64_t)until.tv_nsec + (end_ms - now_ms) * 1000000;
 
 		until.tv_sec += (time_t)(ns / 1000000000);
 		until.tv_nsec = (long)(ns % 1000000000);
-		sem_timedwait(&silence.shared->changed, &until);
+		sem_clockwait(&silence.shared->changed, CLOCK_MONOTONIC,
+			      &until);
 	}
 }
 
