@@ -9,7 +9,8 @@
 #define FS_DAEMON_SDNOTIFY_H
 
 /* Send state, which has one assignment per line ("READY=1\nSTATUS=3 alive",
- * "STOPPING=1").
+ * "STOPPING=1"). If the receiver's queue is full and state begins with READY=1, a
+ * thread sends that line when there is room.
  *
  * 0, also if NOTIFY_SOCKET is unset or empty; -EINVAL (neither a path nor '@'),
  * -ENAMETOOLONG, -ENOENT, -ECONNREFUSED (nobody listens), -EAGAIN (the

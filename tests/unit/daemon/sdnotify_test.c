@@ -2,6 +2,7 @@
 #include "fs/daemon/sdnotify.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -100,9 +101,19 @@ static void test_full(const char *path)
 	for (int i = 0; i < 100000 && rc == 0; i++)
 		rc = sdnotify("STATUS=busy");
 	check_int(rc, -EAGAIN);
+	check_int(sdnotify("READY=1\nSTATUS=serving"), 0);
+	ok("a manager that does not read does not block us");
+
+	for (char got[32] = ""; strcmp(got, "READY=1") != 0;) {
+		struct pollfd p = {.fd = fd, .events = POLLIN};
+
+		check_int(poll(&p, 1, 60000), 1);
+		memset(got, 0, sizeof(got));
+		check(recv(fd, got, sizeof(got) - 1, 0) > 0, "a datagram");
+	}
 	close(fd);
 	unlink(path);
-	ok("a manager that does not read does not block us");
+	ok("it gets READY=1 when it reads again");
 }
 
 int main(void)
