@@ -184,3 +184,67 @@ start_confined() { # ID CAP...
 	[ "$(grep -c 'docker compose' compose.yml)" = \
 		"$(grep -c 'docker compose -f man/examples/compose.yml ' compose.yml)" ]
 }
+
+@test "on a kernel that does not list children, no command starts" {
+	local verb
+	one_node
+	for verb in 'lead e' 'once k' work; do
+		run -78 env LD_PRELOAD="$TOOLS/../shim/no_children.so" \
+			ASAN_OPTIONS="$ASAN_OPTIONS:verify_asan_link_order=0" \
+			"$RINGFS_BIN" $verb -- touch ran
+		[[ $output == *CONFIG_PROC_CHILDREN* ]]
+	done
+	[ ! -e ran ]
+	ringfs once k -- touch ran
+	[ -e ran ]
+}
+
+@test "where /proc/loadavg is the host's, a note that a child still writes is parked after a crash" {
+	need root unshare nsenter python3
+	echo '0.10 0.10 0.10 1/300 1' >loadavg
+	echo 'mount --bind loadavg /proc/loadavg && exec "$@"' >covered
+	ON="unshare --mount --propagation slave sh covered" launch_node a -o persistent=no
+	wait_for 10 nsenter -t "$(pid_of a)" -m grep -qx ready "$M/status/state"
+	spawn nsenter -t "$(pid_of a)" -m --wdns="$PWD" python3 -c '
+import subprocess, sys
+with open(sys.argv[1], "w") as f:
+    print("first half", file=f, flush=True)
+    child = subprocess.Popen(["sh", "-c", "until [ -e go ]; do sleep 0.1; done"], stdout=f)
+open("closed", "w").close()
+child.wait()' "$M/submit/k"
+	wait_for 10 test -e closed
+	nsenter -t "$(pid_of a)" -m touch "$M/keys/later"
+	kill_node a
+	touch go
+	start_node a
+	wait_for 20 test -e "$M/parked/k" -o -e "$M/recover/k"
+	[ -e "$M/parked/k" ]
+}
+
+mount_overlay() {
+	mount -t overlay none -o lowerdir=image,upperdir=disk/upper,workdir=disk/work,xino=off "$S"
+}
+
+@test "on an overlay of two file systems, a state is at the same place after a reboot" {
+	local number
+	need root
+	mkdir -p image disk "$S"
+	mount -t tmpfs none image
+	mount -t tmpfs none disk
+	mkdir -m 700 disk/{upper,work}
+	mount_overlay
+	start_node a
+	unmount_node a
+	cp "$S/place" before
+	number=$(stat -c %i "$S/wal")
+	umount "$S"
+	mount_overlay
+	mkdir "$S"/other{1..9} # the overlay numbers directories as it meets them
+	start_node a
+	unmount_node a
+	cp "$S/place" after
+	stat -c %i "$S/wal" >number
+	umount "$S" image disk
+	[ "$(<number)" != "$number" ]
+	cmp before after
+}

@@ -95,6 +95,11 @@ static void add_children(struct proc_tree *t, size_t parent)
 	closedir(tasks);
 }
 
+bool proc_tree_is_available(void)
+{
+	return access("/proc/thread-self/children", F_OK) == 0;
+}
+
 void proc_tree_read_children(struct proc_tree *t)
 {
 	t->n = 0;

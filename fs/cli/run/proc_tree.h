@@ -30,6 +30,9 @@ struct proc_tree {
 	bool has_gaps; /* a child or grandchild may be missing */
 };
 
+/* Return whether this kernel lists children. If not, every tree is empty. */
+bool proc_tree_is_available(void);
+
 /* Fill t with this process and its descendants. t must be zeroed before its
  * first use. A process whose parent exits during the scan may be missed. */
 void proc_tree_read(struct proc_tree *t);

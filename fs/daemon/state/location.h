@@ -7,7 +7,8 @@
  * directory or the lock is not the original one. A state that was renamed, or
  * mounted elsewhere, is still the same. The clone of a whole disk is only
  * detected by the machine's id, if it has one. Device numbers are useless,
- * because they change whenever a machine boots. Thread: any. Blocks. */
+ * because they change whenever a machine boots. So do the inode numbers of
+ * directories on an overlay of two file systems. Thread: any. Blocks. */
 #ifndef FS_DAEMON_STATE_LOCATION_H
 #define FS_DAEMON_STATE_LOCATION_H
 
@@ -17,12 +18,15 @@
 struct location {
 	uint64_t files;	  /* hash of DIR/lock and the directory DIR/wal */
 	uint64_t machine; /* hash of machine-id(5); 0: there is none */
+	/* `files` covers the inode number of wal/ only if that is stable. This is
+	 * the other variant, which may have been stored earlier. */
+	uint64_t other_files;
 };
 
 void location_look(int dir_fd, struct location *out);
 
-/* Return whether a and b are the same place. An unknown machine equals any
- * other. */
-bool location_is_same(const struct location *a, const struct location *b);
+/* Return whether `was`, a stored location, is the same place as `is`, a result of
+ * location_look(). An unknown machine equals any other. */
+bool location_is_same(const struct location *was, const struct location *is);
 
 #endif

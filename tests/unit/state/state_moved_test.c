@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <xxhash.h>
 
+#include "fs/daemon/state/location.h"
 #include "tests/unit/state/state_rig.h"
 
 static bool is_moved(void)
@@ -59,6 +60,16 @@ static void copy_file(const char *name)
 	write_file(name, bytes, n);
 }
 
+static uint64_t other_files(void)
+{
+	int fd = open(dir, O_RDONLY | O_DIRECTORY);
+	struct location here;
+
+	location_look(fd, &here);
+	close(fd);
+	return here.other_files;
+}
+
 static void moved(void)
 {
 	char away[128];
@@ -96,6 +107,8 @@ static void moved(void)
 	check_int(is_moved(), is_known);
 	write_place(files, "0000000000000000");
 	check(!is_moved(), "a machine without a name is any");
+	write_place(other_files(), "0000000000000000");
+	check(!is_moved(), "the hash with or without the inode number of wal/");
 	write_place(files + 1, "0000000000000000");
 	check(is_moved(), "other files");
 	write_file("place", "files", 5);
