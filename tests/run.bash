@@ -197,7 +197,8 @@ install_and_back() {
 		echo usr/share/bash-completion/completions/ringfs
 		echo etc/ringfs.conf
 		echo usr/lib/systemd/system-sleep/ringfs
-		[ ! -e build/ringfs-static ] || echo usr/lib/ringfs/ringfs-static
+		[[ ! -e build/ringfs-static && ! -e build/ringfs-to-install ]] ||
+			echo usr/lib/ringfs/ringfs-static
 		[ ! -e build/licenses ] || (cd build && printf 'usr/share/doc/ringfs/%s\n' licenses/*)
 		for unit in fs/packaging/units/*.{service,socket}; do
 			echo "usr/lib/systemd/system/${unit##*/}"

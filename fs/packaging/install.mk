@@ -52,11 +52,16 @@ UNSAFE = $(strip $(foreach c,' " ` \ $$ & | ; < > * ? [ ( ),$(findstring $c,$(DE
 	 $(helperdir) $(sleepdir))))
 check_dirs = $(if $(UNSAFE),$(error the directories to install in must not contain $(UNSAFE)))
 
-# The static program, if it was built, is the one that is sent to other hosts.
+# The static program is the one that is sent to other hosts. Without `make static`, it is
+# built under another name, so that installing does not change what $O/ringfs sends.
+BUILT_STATIC = $(or $(wildcard $O/ringfs-static),$O/ringfs-to-install)
 install: all $(wildcard $O/ringfs-static)
 	$(check_dirs)
 	install -D -m 755 $O/ringfs $(PROGRAM)
-	[ ! -e $O/ringfs-static ] || install -D -m 755 $O/ringfs-static $(STATIC)
+	rm -f $(STATIC)
+	@$(MAKE) -s $(BUILT_STATIC) >/dev/null 2>&1 || { rm -f $O/ringfs-to-install; echo \
+		"make: 'make static' fails, so hosts of 'map -S' need the libraries of this machine"; }
+	[ ! -e $(BUILT_STATIC) ] || install -D -m 755 $(BUILT_STATIC) $(STATIC)
 	[ ! -e $O/licenses ] || install -D -m 644 -t $(DOCDIR)/licenses $O/licenses/*
 	for d in $(HELPERS); do mkdir -p "$$d" && \
 		ln -sf '$(bindir)/ringfs' "$$d/mount.ringfs" || exit; done

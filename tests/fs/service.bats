@@ -26,6 +26,8 @@ with_service() { # ACTIVE_STATE UNIT_FILE_STATE ARG...
 	run -69 with_service failed disabled claim k
 	[[ $output == *'has failed'*journalctl* ]]
 	run -69 with_service inactive disabled claim k
+	[[ $output == *'start the service with: systemctl enable --now ringfs '* ]]
+	run -69 with_service active enabled claim k
 	[[ $output == *'start one with: ringfs up' ]]
 }
 

@@ -44,5 +44,7 @@ const char *service_why_no_ring(void);
 /* Likewise for the mount at dir, which has no daemon. NULL unless that is the
  * service's persistent mount, or a bind mount of it. */
 const char *service_why_no_daemon(const char *dir);
+/* Return whether the package's service is installed, but does not run. */
+bool service_is_inactive(void);
 
 #endif

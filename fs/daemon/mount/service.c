@@ -81,6 +81,16 @@ static const char *why_not_running(bool has_mount)
 	return NULL;
 }
 
+bool service_is_inactive(void)
+{
+	char unit[] = "ringfs.service";
+	char answer[ANSWER_SIZE] = "";
+
+	ask_systemd(unit, answer);
+	return strstr(answer, "LoadState=loaded\n") != NULL &&
+	       strstr(answer, "ActiveState=inactive\n") != NULL;
+}
+
 const char *service_why_no_ring(void)
 {
 	return why_not_running(false);
