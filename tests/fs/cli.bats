@@ -291,16 +291,17 @@ $(try mount)" ]
 @test "when called as mount.ringfs, it behaves as mount(8) expects" {
 	local helper=$BATS_TEST_TMPDIR/mount.ringfs
 	ln -s "$RINGFS_BIN" "$helper"
-	run -64 --separate-stderr "$helper"
+	run -1 --separate-stderr "$helper"
 	[[ $stderr == "Usage: mount.ringfs SOURCE DIR "* ]]
-	run -64 --separate-stderr "$helper" ring mnt -o rw,nosuch=1
+	run -1 --separate-stderr "$helper" ring mnt -o rw,nosuch=1
 	[ "${stderr%%$'\n'*}" = "ringfs: mount: -o nosuch: unknown option" ]
-	run -64 --separate-stderr "$helper" ring mnt -s -o rw,nosuch=1,weight=x
+	run -1 --separate-stderr "$helper" ring mnt -s -o rw,nosuch=1,weight=x
 	[ "${stderr%%$'\n'*}" = "ringfs: mount: -o weight=x: must be 0 to 10000" ]
 	run -0 "$helper" ring mnt -f -n -v -o rw,noauto # -f: fake
-	run -64 "$helper" ring mnt -f -o weight=1 -o noauto
-	run -71 --separate-stderr "$helper" ring mnt -N /nonexistent
+	run -1 "$helper" ring mnt -f -o weight=1 -o noauto
+	run -32 --separate-stderr "$helper" ring mnt -N /nonexistent
 	[[ $stderr == "ringfs: mount: cannot enter namespace '/nonexistent': "* ]]
+	run -32 "$helper" ring /nonexistent -o "state=$BATS_TEST_TMPDIR/state"
 }
 
 @test "the static program looks up names without the machine's modules" {

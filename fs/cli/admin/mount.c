@@ -99,7 +99,7 @@ static void warn_of_dropped_group(const char *dir, char *passed)
 	endmntent(fstab);
 }
 
-int cli_mount_helper(int argc, char **argv)
+static int run_helper(int argc, char **argv)
 {
 	/* At most: mount --sloppy -o OPTIONS --source SOURCE -- DIR. */
 	char *args[9], verb[] = "mount", sloppy[] = "--sloppy", o[] = "-o";
@@ -147,6 +147,21 @@ int cli_mount_helper(int argc, char **argv)
 	args[n++] = argv[optind + 1];
 	args[n] = NULL;
 	return fake ? EX_OK : mount_as((char[]){"ringfs"}, n, args);
+}
+
+/* mount(8) exits with our status, which it defines as a set of bits. Every status of
+ * sysexits.h has the bit for "some mount succeeded". */
+int cli_mount_helper(int argc, char **argv)
+{
+	enum {
+		INCORRECT_INVOCATION = 1,
+		MOUNT_FAILURE = 32
+	};
+	int status = run_helper(argc, argv);
+
+	if (status == EX_OK)
+		return EX_OK;
+	return status == EX_USAGE ? INCORRECT_INVOCATION : MOUNT_FAILURE;
 }
 
 const struct cli_verb verb_mount = {
