@@ -5,7 +5,6 @@
 
 load ../../helper
 load ../../lib/batch
-load ../../lib/verbs
 
 LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 
@@ -108,35 +107,41 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 		"where it is offered: -Q 'first'"$'\n'"where it is parked: -Q 'second'" ]
 }
 
+on_terminal() { # WORD...: arguments of ringfs that need no quoting
+	SHELL=/bin/sh script -qec "'$RINGFS_BIN' $*" /dev/null </dev/null 3>&-
+}
+
 @test "on a terminal, list names the queues with keys if the top level is empty" {
+	need script
 	batch_node
 	ringfs queue idle attempts=1
-	run -0 in_terminal list </dev/null
+	run -0 on_terminal list
 	[ -z "$output" ]
 	ringfs submit -Q mail a b
 	ringfs submit -Q mail --at +1h c
-	run -0 in_terminal list </dev/null
+	run -0 on_terminal list
 	[[ $output == *"the top level has no unfinished keys, but these queues do: 'mail' (3); use -Q QUEUE"* ]]
 	run -0 ringfs list
 	[ -z "$output" ]
-	run -0 in_terminal 'list -Q idle' </dev/null
+	run -0 on_terminal list -Q idle
 	[ -z "$output" ]
 	ringfs submit k
-	run -0 in_terminal 'list --match other' </dev/null
+	run -0 on_terminal list --match other
 	[ -z "$output" ]
 }
 
 @test "show prints dates on a terminal, and seconds elsewhere" {
+	need script
 	batch_node
 	ringfs submit -Q q --at @4102444800 k
-	run -0 in_terminal 'show -Q q k' </dev/null
+	run -0 on_terminal show -Q q k
 	[[ $output == *$'\nat 2100-01-01T00:00:00Z'* ]]
 	[[ $output == *$'\nready 2100-01-01T00:00:00Z'* ]]
 	[[ $output =~ since\ [0-9-]{10}T[0-9:]{8}Z ]]
 	[[ ! $output =~ [0-9]{10} ]]
 	run -0 ringfs show -Q q k
 	[[ $output == *$'\nready 4102444800'* ]]
-	run -0 in_terminal 'show --json -Q q k' </dev/null
+	run -0 on_terminal show --json -Q q k
 	jq -e '.ready == 4102444800 and (.at | startswith("@4102444800"))' <<<"$output"
 }
 
