@@ -83,7 +83,9 @@ static void add_progress(struct cli_table *t, const json_t *queue, double rate)
 	} else {
 		text_printf(&cell, "%lld of %lld done", done,
 			    done + n_unfinished_keys(queue));
-		if (running > 0)
+		/* The rate does not tell when delayed or blocked keys start. */
+		if (running > 0 && nodes_number(queue, "delayed") == 0 &&
+		    nodes_number(queue, "blocked") == 0)
 			progress_put_left(left, rate, &cell);
 	}
 	cli_table_printf(t, "%.*s", (int)cell.len, cell.base);

@@ -28,10 +28,14 @@ void progress_sample(struct progress *p, long long finishes, uint64_t now_ms)
 void progress_read(struct progress *p, const json_t *document, uint64_t now_ms)
 {
 	const json_t *events = json_object_get(document, "events");
+	/* A queue's document has its counts itself. */
+	const json_t *top = json_object_get(document, "top_level");
 
 	progress_sample(p, nodes_number(events, "finishes"), now_ms);
 	p->left = nodes_number(document, "keys") -
 		  nodes_number(document, "parked");
+	p->has_delayed =
+		nodes_number(top != NULL ? top : document, "delayed") > 0;
 }
 
 void progress_put_left(long long left, double rate, struct text *out)
@@ -54,5 +58,6 @@ void progress_put(const struct progress *p, struct text *out)
 	if (p->rate < 0 || p->left == 0)
 		return;
 	text_printf(out, ", %.1f a second", p->rate);
-	progress_put_left(p->left, p->rate, out);
+	if (!p->has_delayed)
+		progress_put_left(p->left, p->rate, out);
 }

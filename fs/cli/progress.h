@@ -18,6 +18,7 @@ struct progress {
 	long long left;	    /* unfinished and not parked */
 	long long finishes; /* the daemon's counter */
 	double rate;	    /* finishes per second; negative: not known yet */
+	bool has_delayed;   /* so the time that is left is unknown */
 	uint64_t read_ms;   /* time of the last reading; 0: none yet */
 };
 

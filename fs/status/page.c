@@ -184,7 +184,9 @@ static void put_progress(const struct facts_queue *q, struct text *out)
 		    "<progress value=%" PRIu64 " max=%" PRIu64
 		    "></progress> %" PRIu64 " of %" PRIu64 " %s",
 		    n, all, n, all, q->is_spread ? "run" : "done");
-	if (!q->is_spread && q->counts.running > 0 && q->rate > 0)
+	/* The rate does not tell when delayed or blocked keys start. */
+	if (!q->is_spread && q->counts.running > 0 && q->rate > 0 &&
+	    q->counts.delayed + q->counts.blocked == 0)
 		text_printf(out, ", %s left",
 			    duration_round((double)left / q->rate, time));
 }

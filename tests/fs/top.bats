@@ -310,15 +310,48 @@ type_it() {
 	wait_for 20 type_it
 }
 
-@test "a small terminal shows the nodes, and one count of finished keys for each queue" {
+top_at() { # ROWS: one frame on a terminal of 80 columns, as plain text
+	TERM=xterm SHELL=/bin/sh script -qec "stty cols 80 rows $1; '$RINGFS_BIN' top -n 1" \
+		/dev/null </dev/null | sed -E 's/\x1b\[[?0-9]*[A-Za-z]//g; s/\r//'
+}
+
+@test "a small terminal shows running and failed jobs before the nodes, and one count of finished keys for each queue" {
 	need script
 	touch "$M/keys/k"{1..8}
 	rm "$M/keys/k1"
 	mv "$M/owned/k"{2..4} "$M/parked/"
-	for queue in q{1..6}; do ringfs submit -Q "$queue" --group g k; done
-	TERM=xterm SHELL=/bin/sh run -0 script -qec \
-		"stty cols 80 rows 24; '$RINGFS_BIN' top -n 1" /dev/null </dev/null
-	grep -E 'a +4096 +100\.00 ' <<<"$output"
+	for queue in q{1..6}; do ringfs submit -Q "$queue" --group g k l; done
+	ringfs submit flaky
+	run ringfs work --once --attempts 2 -- sh -c 'printf "%0200d" 0 >&2; exit 1'
+	run -0 top_at 24
+	[[ $output == *'OLDEST RUNNING'*' k5'$'\n'*$'\nPARKED '*' flaky: '* ]]
+	[[ $output != *VNODES* ]]
 	grep -E '/ .* of [0-9]+ done' <<<"$output"
 	[[ ${output%%QUEUE*} != *' done'* ]]
+	run -0 top_at 80
+	[[ $output == *q6*' k8'$'\n'*$'\nPARKED '*VNODES*'LARGEST GROUPS'*EVENTS* ]]
+	[[ $output != *' more)'* ]]
+}
+
+@test "no time left is given while a job is delayed" {
+	local queue
+	for queue in prompt late; do
+		ringfs submit -Q "$queue" k{1..5}
+		ringfs work -Q "$queue" --once -- true
+		ringfs claim -Q "$queue" long
+	done
+	ringfs submit -Q late --at +1h reminder
+	wait_for 20 eval 'ringfs top | grep "^prompt .* left$"'
+	wait_for 20 jq -e '.rate > 0' "$M/queues/late/status/json"
+	ringfs top | grep '^late .* 5 of 7 done$'
+	grep -F '5 of 6 done, ' "$M/status/index.html"
+	run ! grep -F '5 of 7 done, ' "$M/status/index.html"
+
+	touch "$M/keys/k"{1..9}
+	ringfs submit --at +1h reminder
+	spawn "$RINGFS_BIN" top -n 2 -d 1 >"$BATS_TEST_TMPDIR/frames"
+	wait_for 10 grep -q '^0 of 10 done$' "$BATS_TEST_TMPDIR/frames"
+	rm "$M/keys/k"{1..3}
+	wait "$!"
+	grep -E '^[0-3] of 10 done, [0-9.]+ a second$' "$BATS_TEST_TMPDIR/frames"
 }

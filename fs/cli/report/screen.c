@@ -63,8 +63,10 @@ static size_t fitting_bytes(struct span line, size_t width)
 	return n;
 }
 
-/* Draw line, wrapped at width, on at most n_rows rows. Returns the number of rows used. */
-static size_t draw_line(struct span line, size_t width, size_t n_rows)
+/* Wrap line at width, on at most n_rows rows, and draw them if is_drawn is set. Returns
+ * the number of rows used. */
+static size_t wrap_line(struct span line, size_t width, size_t n_rows,
+			bool is_drawn)
 {
 	size_t i = 0;
 
@@ -74,10 +76,34 @@ static size_t draw_line(struct span line, size_t width, size_t n_rows)
 
 		/* Clear the row before printing. Clearing afterwards would erase a
 		 * character in the last column. */
-		printf("\033[K%s%.*s\n", indent, (int)n, line.at);
+		if (is_drawn)
+			printf("\033[K%s%.*s\n", indent, (int)n, line.at);
 		line = span_trim(span_after(line, n));
 	}
 	return i;
+}
+
+/* Remove the first line from rest, and return it without its newline. */
+static struct span take_line(struct span *rest)
+{
+	const char *end = memchr(rest->at, '\n', rest->len);
+	struct span line = {rest->at,
+			    end != NULL ? (size_t)(end - rest->at) : rest->len};
+
+	*rest = span_after(*rest, line.len + (end != NULL));
+	return line;
+}
+
+size_t screen_height(const struct text *text, bool is_summary)
+{
+	const size_t width = screen_columns();
+	struct span rest = {text->base, text->len};
+	size_t n_rows = 0;
+
+	while (rest.len > 0)
+		n_rows += wrap_line(take_line(&rest), width,
+				    is_summary ? SIZE_MAX : LINE_ROWS, false);
+	return n_rows;
 }
 
 /* Clearing row by row, and the rest of the screen at the end, avoids flicker. Automatic
@@ -92,14 +118,12 @@ void screen_draw(const struct text *frame)
 
 	printf("\033[?7l\033[H");
 	while (rest.len > 0 && n_rows > 0) {
-		const char *end = memchr(rest.at, '\n', rest.len);
-		size_t n = end != NULL ? (size_t)(end - rest.at) : rest.len;
+		struct span line = take_line(&rest);
 
-		if (n == 0)
+		if (line.len == 0)
 			line_rows = LINE_ROWS;
-		n_rows -= draw_line((struct span){rest.at, n}, size.ws_col,
-				    least(line_rows, n_rows));
-		rest = span_after(rest, n + (end != NULL));
+		n_rows -= wrap_line(line, size.ws_col, least(line_rows, n_rows),
+				    true);
 	}
 	printf("\033[J\033[?7h");
 	(void)fflush(stdout); /* the caller checks ferror() */

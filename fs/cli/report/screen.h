@@ -20,6 +20,9 @@ size_t screen_columns(void);
  * below the bottom of the screen are omitted. */
 void screen_draw(const struct text *frame);
 
+/* Return how many rows screen_draw() needs for text, which is a summary or later lines. */
+size_t screen_height(const struct text *text, bool is_summary);
+
 /* Wait up to ms, and return whether the user asked to quit: with a signal in
  * `ends`, which must be blocked, or by pressing q if has_keys is set. */
 bool screen_await_end(const sigset_t *ends, uint64_t ms, bool has_keys);

@@ -21,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/text/date.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/queues.h"
@@ -54,11 +55,30 @@ static void put_leads(const json_t *document, struct text *out)
 	}
 }
 
-static void put_state(const json_t *document, const char *dir, bool has_done,
-		      struct text *out)
+/* Add a line with the counts of the top level. A screen omits it if only queues have keys. */
+static void put_counts(const json_t *document, bool is_screen, struct text *out)
 {
 	static const char *const counts[] = {"keys", "owned", "recovering",
 					     "releasing", "parked"};
+	bool has_queues =
+		json_array_size(json_object_get(document, "queues")) > 0;
+
+	if (is_screen && has_queues && nodes_number(document, "keys") == 0 &&
+	    json_array_size(json_object_get(document, "leads")) == 0)
+		return;
+	if (has_queues)
+		text_puts(out, "outside queues: ");
+	for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+		text_printf(out, "%s%s %lld", i ? ", " : "", counts[i],
+			    nodes_number(document, counts[i]));
+	if (!is_screen)
+		text_printf(out, ", done %lld", nodes_number(document, "done"));
+	put_leads(document, out);
+	text_puts(out, "\n");
+}
+
+static void put_state(const json_t *document, const char *dir, struct text *out)
+{
 	const json_t *conditions = json_object_get(document, "conditions");
 	char *at = cli_printable(dir);
 
@@ -81,15 +101,6 @@ static void put_state(const json_t *document, const char *dir, bool has_done,
 	text_printf(out, "node %s, leader %s, mount %s\n",
 		    nodes_word(document, "name"),
 		    nodes_word(document, "leader"), at);
-	if (json_array_size(json_object_get(document, "queues")) > 0)
-		text_puts(out, "outside queues: ");
-	for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
-		text_printf(out, "%s%s %lld", i ? ", " : "", counts[i],
-			    nodes_number(document, counts[i]));
-	if (has_done)
-		text_printf(out, ", done %lld", nodes_number(document, "done"));
-	put_leads(document, out);
-	text_puts(out, "\n");
 	free(at);
 }
 
@@ -115,8 +126,9 @@ static bool is_top_unused(const json_t *document)
 	return json_array_size(json_object_get(document, "queues")) > 0;
 }
 
-static void put_events(const struct readings *r, struct text *out)
+static void put_events(const struct readings *r, size_t most, struct text *out)
 {
+	(void)most; /* the table has a fixed size */
 	struct cli_table t = {.n_columns = N_EVENTS + 1,
 			      .left = 1,
 			      .expendable = {8, 4, 6, 7}};
@@ -182,11 +194,11 @@ static void add_top_level(const json_t *document, json_t *rows)
 	}
 }
 
-static void put_queues(const json_t *document, size_t most, struct text *out)
+static void put_queues(const struct readings *r, size_t most, struct text *out)
 {
-	json_t *rows = overview_fold_batches(document);
+	json_t *rows = overview_fold_batches(r->now);
 
-	add_top_level(document, rows);
+	add_top_level(r->now, rows);
 	if (json_array_size(rows) > 0) {
 		overview_put_queues(rows, most, out);
 		text_puts(out, "\n");
@@ -194,9 +206,9 @@ static void put_queues(const json_t *document, size_t most, struct text *out)
 	json_decref(rows);
 }
 
-static void put_shards(const json_t *document, size_t most, struct text *out)
+static void put_shards(const struct readings *r, size_t most, struct text *out)
 {
-	const json_t *queues = json_object_get(document, "queues"), *queue;
+	const json_t *queues = json_object_get(r->now, "queues"), *queue;
 	size_t i, n_spread = 0;
 
 	json_array_foreach(queues, i, queue)
@@ -211,13 +223,12 @@ static void put_shards(const json_t *document, size_t most, struct text *out)
 }
 
 /* Add the table of the nodes, cut off after `most` of them. */
-static void put_first_nodes(const json_t *document, size_t most,
-			    struct text *out)
+static void put_nodes(const struct readings *r, size_t most, struct text *out)
 {
 	size_t end = out->len;
 	size_t n_lines = 0;
 
-	nodes_put_shares(document, out);
+	nodes_put_shares(r->now, out);
 	for (size_t i = end; i < out->len; i++)
 		if (out->base[i] == '\n' && n_lines++ <= most)
 			end = i + 1;
@@ -236,8 +247,9 @@ static void add_name(struct cli_table *t, const json_t *named)
 }
 
 /* Add at most so many groups: the largest of each queue, then the second. */
-static void put_groups(const json_t *queues, size_t most, struct text *out)
+static void put_groups(const struct readings *r, size_t most, struct text *out)
 {
+	const json_t *queues = json_object_get(r->now, "queues");
 	struct cli_table t = {.n_columns = 4, .left = 3U << 2};
 	size_t n = 0;
 
@@ -284,12 +296,9 @@ static char *item_of(const json_t *key)
 static void add_since(struct cli_table *t, const json_t *key)
 {
 	time_t since = (time_t)json_number_value(json_object_get(key, "since"));
-	char when[32];
-	struct tm tm;
+	char date[DATE_SIZE];
 
-	gmtime_r(&since, &tm);
-	strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &tm);
-	cli_table_add(t, when);
+	cli_table_add(t, date_format(since, date));
 }
 
 /* Add the first most keys of a list, each on a line with its error. */
@@ -321,8 +330,20 @@ static void put_failed(const json_t *keys, const char *title, size_t most,
 	text_puts(out, "\n");
 }
 
+static void put_parked(const struct readings *r, size_t most, struct text *out)
+{
+	put_failed(json_object_get(r->now, "parked_keys"), "PARKED", most, out);
+}
+
+static void put_retrying(const struct readings *r, size_t most,
+			 struct text *out)
+{
+	put_failed(json_object_get(r->now, "retrying_keys"),
+		   "FAILED, TO BE RETRIED", most, out);
+}
+
 /* The item is the last column, because it may be long. */
-static void put_running(const json_t *document, struct text *out)
+static void put_running_keys(const json_t *keys, size_t most, struct text *out)
 {
 	static const char *const titles[] = {
 		"SINCE", "TOKEN", "ATTEMPTS",	   "REASON",
@@ -331,15 +352,13 @@ static void put_running(const json_t *document, struct text *out)
 	struct cli_table t = {.n_columns = 7,
 			      .left = 1U | 0xfU << 3,
 			      .expendable = {1, 3, 2}};
-	const json_t *keys = json_object_get(document, "running_keys"), *key;
-	size_t i;
 
 	if (keys == NULL)
 		return;
-	for (i = 0; i < t.n_columns; i++)
+	for (size_t i = 0; i < t.n_columns; i++)
 		cli_table_add(&t, titles[i]);
-	json_array_foreach(keys, i, key)
-	{
+	for (size_t i = 0; i < least(json_array_size(keys), most); i++) {
+		const json_t *key = json_array_get(keys, i);
 		char *item = item_of(key);
 
 		add_since(&t, key);
@@ -350,9 +369,82 @@ static void put_running(const json_t *document, struct text *out)
 		cli_table_add(&t, item);
 		free(item);
 	}
-	text_puts(out, "\n");
 	cli_table_put(&t, out);
 	cli_table_finish(&t);
+}
+
+static void put_running(const struct readings *r, size_t most, struct text *out)
+{
+	const json_t *keys = json_object_get(r->now, "running_keys");
+
+	if (json_array_size(keys) == 0)
+		return;
+	put_running_keys(keys, most, out);
+	text_puts(out, "\n");
+}
+
+/* ---- Layout ---- */
+
+static void put_all_tables(const struct readings *r, struct text *out)
+{
+	put_queues(r, SIZE_MAX, out);
+	put_shards(r, SIZE_MAX, out);
+	put_groups(r, SIZE_MAX, out);
+	put_parked(r, SIZE_MAX, out);
+	put_retrying(r, SIZE_MAX, out);
+	put_events(r, SIZE_MAX, out);
+	nodes_put_shares(r->now, out);
+	text_puts(out, "\n");
+	put_running_keys(json_object_get(r->now, "running_keys"), SIZE_MAX,
+			 out);
+}
+
+/* A table on the screen. put() adds up to `most` entries and an empty line, or nothing. */
+struct section {
+	void (*put)(const struct readings *r, size_t most, struct text *out);
+	size_t most;
+	size_t height; /* rows that it takes with that many entries */
+};
+
+/* Give each section one more entry in turn, up to `most`, as long as that fits in the
+ * *n_free rows. */
+static void grow_sections(const struct readings *r, struct section *sections,
+			  size_t n, size_t most, size_t *n_free)
+{
+	for (size_t round = 0; round < most; round++)
+		for (struct section *s = sections; s < sections + n; s++) {
+			struct text text = {0};
+
+			s->put(r, s->most + 1, &text);
+			size_t height = screen_height(&text, false);
+
+			text_finish(&text);
+			if (height > s->height + *n_free)
+				continue;
+			*n_free = *n_free + s->height - height;
+			s->height = height;
+			s->most++;
+		}
+}
+
+/* Fill the screen below the summary, which out contains. The tables of the jobs get their
+ * first entries before the others get any room. */
+static void put_fitting_tables(const struct readings *r, struct text *out)
+{
+	struct section sections[] = {{.put = put_queues}, {.put = put_running},
+				     {.put = put_parked}, {.put = put_retrying},
+				     {.put = put_shards}, {.put = put_nodes},
+				     {.put = put_groups}, {.put = put_events}};
+	const size_t n = sizeof(sections) / sizeof(sections[0]), n_of_jobs = 4;
+	/* The last row is never drawn, so the last empty line can be there. */
+	const size_t n_rows = screen_rows();
+	size_t n_free = n_rows - least(n_rows, screen_height(out, true));
+
+	grow_sections(r, sections, n_of_jobs, n_rows / 5 + 1, &n_free);
+	grow_sections(r, sections, n, n_rows, &n_free);
+	for (size_t i = 0; i < n; i++)
+		if (sections[i].most > 0)
+			sections[i].put(r, sections[i].most, out);
 }
 
 /* ---- Frames ---- */
@@ -366,30 +458,6 @@ struct top {
 	unsigned n_shown;
 	int survey_status; /* with -S */
 };
-
-/* On a screen, each table has a limited number of rows, and the nodes come early,
- * because the last tables may not fit. */
-static void put_tables(const struct readings *r, bool is_screen,
-		       struct text *out)
-{
-	size_t most = is_screen ? screen_rows() / 5 + 1 : SIZE_MAX;
-
-	put_queues(r->now, most, out);
-	if (is_screen)
-		put_first_nodes(r->now, screen_rows() / 3, out);
-	put_shards(r->now, most, out);
-	put_groups(json_object_get(r->now, "queues"), most, out);
-	put_failed(json_object_get(r->now, "parked_keys"), "PARKED",
-		   most / 2 + 1, out);
-	put_failed(json_object_get(r->now, "retrying_keys"),
-		   "FAILED, TO BE RETRIED", most / 2 + 1, out);
-	put_events(r, out);
-	if (is_screen)
-		out->len--; /* the next table begins with its own empty line */
-	else
-		nodes_put_shares(r->now, out);
-	put_running(r->now, out);
-}
 
 /* Takes frame. */
 static void print_frame(struct top *t, struct text *frame)
@@ -423,7 +491,8 @@ static int show_frame(struct top *t)
 	cli_table_fit(t->screen ? screen_columns() : 0);
 	/* A screen counts finished keys only in the table of the queues. Other output
 	 * also has the counts of the summary, which scripts may read. */
-	put_state(now, t->mount.dir, !t->screen, &frame);
+	put_state(now, t->mount.dir, &frame);
+	put_counts(now, t->screen, &frame);
 	progress_read(&t->progress, now, now_ms);
 	if (!t->screen)
 		progress_put(&t->progress, &frame);
@@ -431,7 +500,10 @@ static int show_frame(struct top *t)
 		text_puts(&frame, "\n");
 	put_totals(now, !t->screen, &frame);
 	text_puts(&frame, "\n");
-	put_tables(r, t->screen, &frame);
+	if (t->screen)
+		put_fitting_tables(r, &frame);
+	else
+		put_all_tables(r, &frame);
 	print_frame(t, &frame);
 	return EX_OK;
 }
@@ -470,8 +542,7 @@ static int next_frame_of_batches(struct top *t)
 		t->survey_status = survey_read(&survey);
 	json_t *parked = keys_of_batches("parked_keys");
 	json_t *retrying = keys_of_batches("retrying_keys");
-	json_t *running = json_pack("{s:o}", "running_keys",
-				    keys_of_batches("running_keys"));
+	json_t *running = keys_of_batches("running_keys");
 
 	for (size_t i = 0; i < json_array_size(survey.errors); i++) {
 		char *line = cli_printable(
@@ -485,8 +556,7 @@ static int next_frame_of_batches(struct top *t)
 	text_puts(&frame, "\n");
 	put_failed(parked, "PARKED", most, &frame);
 	put_failed(retrying, "FAILED, TO BE RETRIED", most, &frame);
-	frame.len--; /* the next table begins with its own empty line */
-	put_running(running, &frame);
+	put_running_keys(running, SIZE_MAX, &frame);
 	print_frame(t, &frame);
 	json_decref(parked);
 	json_decref(retrying);
@@ -546,9 +616,9 @@ const struct cli_verb verb_top = {
 	.summary = "show a live overview of the cluster",
 	.usage = "[OPTION]...",
 	.about = "Show an overview of the cluster: health, key counts, the "
-		 "progress of each queue, shards per node, failures and their "
-		 "causes, the top-level event rate, the nodes, and the "
-		 "longest-running keys. On a terminal the overview is "
+		 "progress of each queue, the longest-running keys, failures "
+		 "and their causes, shards per node, the nodes, and the "
+		 "top-level event rate. On a terminal as much as fits is "
 		 "refreshed until you press q; otherwise it is printed once.",
 	.options = options,
 	.status = "0 success, or stopped by q, INT or TERM; 1 some hosts of -S "
