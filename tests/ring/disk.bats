@@ -140,10 +140,13 @@ free_disk() {
 	small_disk 256M a btrfs
 	start_node a
 	echo first >"$M/keys/first"
+	touch "$M"/keys/done{1..200}
 	fill
 	# Each overwrite frees a block, so keep taking what is left.
 	spawn perl -e 'open F, ">>", shift; while (1) { syswrite F, "x" x 4096 or select undef, undef, undef, 0.01 }' "$S/filler"
 	FILLER=$!
+	# Keys can be finished until the log itself cannot be written.
+	run ! bash -c 'for key; do rm "$key" || exit; sleep 0.05; done' - "$M"/keys/done*
 	survives_full_disk free_disk
 }
 
