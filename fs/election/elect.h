@@ -5,6 +5,7 @@
  *                   -> waits -> leads -> 0
  *                   -> EWOULDBLOCK, ENOLCK, ESTALE
  *   ... -> EINTR: a signal. The place is kept for GRACE_MS, for the same file
+ *   ... -> ETIMEDOUT: the kernel's request timeout is near. The same applies
  *   LOCK_UN, or the last close: stands no more, and the next one leads
  *
  * After each change, the state of an open file is derived anew by comparing it
@@ -35,7 +36,7 @@ const char *elect_removed_name(const struct tree *t, uint64_t id);
 const struct ring_election *elect_find(const struct tree *t, uint64_t file);
 
 /* For struct files. Replies: 0, EWOULDBLOCK, EINTR, ESTALE (it led, and does so
- * no more), and ENOLCK (everything else). */
+ * no more), ETIMEDOUT (ask again), and ENOLCK (everything else). */
 void elect_flock(struct call *c, int op);
 void elect_release(struct tree *t, struct handle *h);
 void elect_save(struct tree *t, const struct handle *h, struct buf *out);

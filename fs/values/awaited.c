@@ -11,6 +11,9 @@
 #include "gossip/base/util.h"
 
 /* The pause between two requests for the missing values doubles in this range. */
+/* A reader goes on with the values that are here this long before its call would fail. */
+#define LIMIT_MARGIN_MS 500
+
 #define FETCH_MIN_MS 10
 #define FETCH_MAX_MS 320
 
@@ -176,6 +179,7 @@ static struct reader *make_reader(struct tree *t)
 static void begin_wait(struct reader *r, struct call *c)
 {
 	r->call = c;
+	r->until_ms = least(r->until_ms, c->held->limit_ms - LIMIT_MARGIN_MS);
 	DL_APPEND(awaited_of(c->tree)->readers, r);
 	c->may_repeat = c->outlasts_signals = true;
 	c->drained = ENOTCONN;

@@ -61,8 +61,8 @@ struct call {
 	 * gets their count instead of EINTR. */
 	size_t n_written;
 	uint64_t limit_ms; /* deadline of the wait, or 0 */
-	int expired;	   /* errno to reply at the deadline */
-	int drained;	   /* errno if the mount ends; 0: ETIMEDOUT */
+	int expired; /* errno at that or held.h's deadline; 0: ETIMEDOUT */
+	int drained; /* errno if the mount ends; 0: ETIMEDOUT */
 
 	/* The key directories (bits 1 << enum ring_view) in which the kernel itself
 	 * raises a CREATE, DELETE or MODIFY inotify event if this call succeeds.
@@ -157,7 +157,7 @@ void call_confirm_key(fuse_req_t req, const struct node *at, const char *name,
 		      uint64_t id);
 
 /* Leave c unanswered until call_go_on(), for handlers that submit their own ring
- * requests. c->limit_ms, an unmount or some signals (interrupt.h) cancel the wait: the
+ * requests. A deadline, an unmount or some signals (interrupt.h) cancel the wait: the
  * kernel gets an error, c->req becomes NULL, and left(data) is called once to abandon
  * those requests. left() may free c. During an unmount, this happens before
  * call_wait() returns. */

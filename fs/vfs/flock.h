@@ -34,9 +34,6 @@ void tree_lock_drain(struct tree *t);
  * Call tree_wait_end() even then. */
 bool tree_wait_begin(struct tree *t, uid_t uid);
 void tree_wait_end(struct tree *t, uid_t uid);
-/* Return the deadline for a call that starts waiting now, given the kernel's
- * request timeout. */
-uint64_t tree_wait_until(const struct tree *t);
 
 /* Return whether h has an exclusive local lock. */
 bool tree_lock_is_held(const struct handle *h);

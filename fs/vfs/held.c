@@ -2,6 +2,7 @@
 #include "fs/vfs/held.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -18,7 +19,7 @@
  * request is still unanswered when the handler returns. */
 struct dispatch {
 	const struct fuse_buf *message;
-	uint64_t signal_ms; /* carried over by held_redispatch() */
+	uint64_t signal_ms, limit_ms; /* carried over by held_redispatch() */
 	bool was_held;
 	struct held *held; /* NULL again after its reply */
 	struct dispatch *outer;
@@ -30,7 +31,47 @@ static struct {
 	struct held *oldest;
 	struct heap waiting; /* struct held pointers, ordered by due_ms */
 	unsigned n_ending;
+	uint64_t longest_ms; /* for which a request may be held; 0: no limit */
+	bool is_handed_over;
 } requests;
+
+/* ---- The kernel's timeout ---- */
+
+/* Read a timeout in seconds; 0 if it is not set, or this kernel does not have it. */
+static uint64_t read_seconds(const char *path)
+{
+	FILE *file = fopen(path, "re");
+	char text[32] = "";
+
+	if (file == NULL)
+		return 0;
+	bool has_text = fgets(text, sizeof(text), file) != NULL;
+
+	(void)fclose(file);
+	return has_text ? strtoull(text, NULL, 10) : 0;
+}
+
+/* The kernel aborts the whole mount when a request takes too long, so stay well below. */
+void held_read_timeout(void)
+{
+	uint64_t usual =
+		read_seconds("/proc/sys/fs/fuse/default_request_timeout");
+	uint64_t max = read_seconds("/proc/sys/fs/fuse/max_request_timeout");
+
+	if (usual == 0 || (max != 0 && max < usual))
+		usual = max;
+	requests.longest_ms = usual * 1000 / 4 * 3;
+}
+
+/* Return the limit of a request that arrives now. One that was handed over may have used
+ * three quarters of the timeout, and gets half of the rest. */
+static uint64_t new_limit_ms(void)
+{
+	if (requests.longest_ms == 0)
+		return UINT64_MAX;
+	return boot_ms() +
+	       requests.longest_ms / (requests.is_handed_over ? 6 : 1);
+}
 
 /* ---- States ---- */
 
@@ -52,7 +93,8 @@ static const struct heap_order by_due = {sizeof(void *), is_due_before,
 
 static uint64_t deadline_of(const struct held *h)
 {
-	return h->wait.until_ms != 0 ? h->wait.until_ms : UINT64_MAX;
+	return h->wait.until_ms != 0 ? least(h->wait.until_ms, h->limit_ms)
+				     : h->limit_ms;
 }
 
 static uint64_t wait_end_ms(const struct held *h)
@@ -99,8 +141,10 @@ struct held *held_create(fuse_req_t req)
 	struct held *h = xmalloc(sizeof(*h));
 
 	assert(d != NULL && !d->was_held);
-	*h = (struct held){
-		.req = req, .message = *d->message, .signal_ms = d->signal_ms};
+	*h = (struct held){.req = req,
+			   .message = *d->message,
+			   .signal_ms = d->signal_ms,
+			   .limit_ms = d->limit_ms};
 	d->was_held = true;
 	d->held = h;
 	DL_APPEND2(requests.oldest, h, older, newer);
@@ -135,9 +179,11 @@ void held_fail(struct held *h, int error)
 	held_release(h);
 }
 
-static void dispatch(const struct fuse_buf *message, uint64_t signal_ms)
+static void dispatch(const struct fuse_buf *message, uint64_t signal_ms,
+		     uint64_t limit_ms)
 {
-	struct dispatch d = {message, signal_ms, .outer = requests.dispatch};
+	struct dispatch d = {message, signal_ms, limit_ms,
+			     .outer = requests.dispatch};
 
 	requests.dispatch = &d;
 	fuse_session_process_buf(requests.session, message);
@@ -150,18 +196,19 @@ static void dispatch(const struct fuse_buf *message, uint64_t signal_ms)
 void held_dispatch(struct fuse_session *session, const struct fuse_buf *message)
 {
 	requests.session = session;
-	dispatch(message, 0);
+	dispatch(message, 0, new_limit_ms());
 }
 
 void held_redispatch(struct held *h)
 {
 	const struct fuse_buf message = h->message;
 	uint64_t signal_ms = h->signal_ms;
+	uint64_t limit_ms = h->limit_ms;
 
 	fuse_reply_none(h->req); /* dispatch() creates a new request */
 	void *copy = free_except_message(h);
 
-	dispatch(&message, signal_ms);
+	dispatch(&message, signal_ms, limit_ms);
 	free(copy);
 }
 
@@ -217,9 +264,11 @@ uint32_t held_interrupted_ms(const struct held *h)
 
 bool held_is_overdue(void)
 {
-	uint64_t signal_ms = requests.dispatch->signal_ms;
+	const struct dispatch *d = requests.dispatch;
+	uint64_t now_ms = boot_ms();
 
-	return signal_ms != 0 && boot_ms() >= signal_ms + HELD_GRACE_MS;
+	return now_ms >= d->limit_ms ||
+	       (d->signal_ms != 0 && now_ms >= d->signal_ms + HELD_GRACE_MS);
 }
 
 static struct held *earliest_waiter(void)
@@ -268,6 +317,11 @@ bool held_is_busy(void)
 		    (!h->wait.may_repeat || held_is_interrupted(h)))
 			return true;
 	return false;
+}
+
+void held_set_handed_over(bool is_handed_over)
+{
+	requests.is_handed_over = is_handed_over;
 }
 
 void held_save(struct buf *out)

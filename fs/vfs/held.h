@@ -9,6 +9,9 @@
  *   held_create() -> ACTIVE -- held_wait() --> WAITING -- signal, deadline, --> ENDING
  *                           <- held_resume() -            or shutdown
  *
+ * If the kernel has a request timeout, every wait also has a deadline before that
+ * (fuse 9). It counts from the arrival of the request, however many waits follow.
+ *
  * Every request ends with one call of held_release(), held_fail() or held_redispatch().
  *
  * A process has one FUSE session, and so one set of requests. Thread: the loop. */
@@ -46,6 +49,7 @@ struct held_wait {
 struct held {
 	fuse_req_t req;
 	struct held_wait wait; /* the current or most recent wait */
+	uint64_t limit_ms;     /* no wait goes beyond this; UINT64_MAX: none */
 
 	/* Private. */
 	enum held_state {
@@ -92,10 +96,13 @@ static inline bool held_is_interrupted(const struct held *h)
 uint32_t held_interrupted_ms(const struct held *h);
 
 /* Return whether the request being dispatched was interrupted at least
- * HELD_GRACE_MS ago, and so must not wait again. */
+ * HELD_GRACE_MS ago, or is close to the kernel's timeout, and so must not wait again. */
 bool held_is_overdue(void);
 
 /* ---- All requests ---- */
+
+/* Read the kernel's request timeout. Call this before the first request. */
+void held_read_timeout(void);
 
 /* Pass a message from /dev/fuse to libfuse, which calls its handler. */
 void held_dispatch(struct fuse_session *session,
@@ -118,5 +125,9 @@ bool held_is_busy(void);
 /* Serialize the kernel's messages of all held requests for an upgrade: a u32 count,
  * then each message with its length, oldest first. */
 void held_save(struct buf *out);
+
+/* Say whether the next messages come from held_save(). They may be old already, so they
+ * get only a small part of the kernel's timeout. */
+void held_set_handed_over(bool is_handed_over);
 
 #endif

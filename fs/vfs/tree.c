@@ -52,6 +52,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->recover_after_ms = config->recover_after_ms;
 	t->remind_ms = config->remind_ms;
 	clock_gettime(CLOCK_REALTIME, &t->started);
+	held_read_timeout();
 	t->last_handle = t->last_serial = t->first_id = config->first_id;
 	t->generation.number = (uint32_t)config->first_id;
 	t->dirs = config->dirs;

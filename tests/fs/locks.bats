@@ -228,14 +228,15 @@ ends_soon() { # PID SIGNAL
 
 # Starts a node that sees a kernel which aborts slow requests: in a mount
 # namespace of its own, the settings are replaced. Nobody could unmount there later.
-start_impatient() { # DEFAULT MOST, both in seconds
+start_impatient() { # DEFAULT MOST [ARG...]: seconds; $SHIM is preloaded
 	mkdir -p b/mnt settings/fuse
 	echo "$1" >settings/fuse/default_request_timeout
 	echo "$2" >settings/fuse/max_request_timeout
 	spawn unshare --mount --propagation private sh -c '
+		export LD_PRELOAD=$SHIM ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0
 		mount --bind settings /proc/sys/fs && exec "$@"' - \
 		"$RINGFS_BIN" mount -f -o persistent=no --state "$PWD/b/state" --name b \
-		--bind 127.0.0.1:0 "$PWD/b/mnt" </dev/null >>"$(log_of b)" 2>&1
+		--bind 127.0.0.1:0 "${@:3}" "$PWD/b/mnt" </dev/null >>"$(log_of b)" 2>&1
 	echo $! >b.pid
 	wait_for 10 inside grep -qx ready b/mnt/status/state
 }
@@ -251,6 +252,36 @@ inside() {
 	run -1 inside bash -c 'exec 7<>b/mnt/queues/q/next'
 	[[ $output == *"temporarily unavailable"* ]]
 	wait_for 10 inside grep -qx 0 b/mnt/queues/q/status/workers
+}
+
+@test "where the kernel limits the time of requests, a call that waits for its commit ends before" {
+	need root unshare nsenter
+	SHIM=$TOOLS/../shim/disk.so RINGFS_DISK=$PWD/disk start_impatient 4 0 \
+		--op-timeout 60s --lease 300s
+	inside touch b/mnt/keys/quick
+	echo delay 12000 >disk # the claim would succeed after that
+	run -1 inside touch b/mnt/keys/slow
+	rm disk
+	[[ $output == *"timed out"* ]]
+	wait_for 10 inside touch b/mnt/keys/later
+}
+
+@test "where the kernel limits the time of requests, lead waits for longer, and keeps its place" {
+	local name pids=()
+	need root unshare nsenter
+	start_impatient 2 0
+	mkfifo b.held
+	for name in first second third; do
+		spawn inside "$RINGFS_BIN" lead -m b/mnt --value $name e -- \
+			sh -c "echo $name >>order; [ $name != first ] || read -r _ <b.held"
+		pids+=($!)
+		wait_for 10 inside awk '/^(leader|waiting)/ { n += NF - 1 } END { exit n < '${#pids[@]}' }' b/mnt/leaders/e
+	done
+	sleep 4 # negative control
+	echo >b.held
+	wait "${pids[1]}"
+	wait "${pids[2]}"
+	[ "$(xargs <order)" = "first second third" ]
 }
 
 @test "where the kernel limits the time of requests, a wait ends before: No locks available" {
