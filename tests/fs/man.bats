@@ -115,6 +115,8 @@ run_unit() { # UNIT COMMAND
 	wait_for 10 mkdir ring/queues/q
 	"$RINGFS_BIN" once -m ring --every 1d job -- true
 	wait_for 10 grep -q ringfs_cron ring/status/metrics.prom
+	run -1 "$RINGFS_BIN" lead -m ring web -- false
+	wait_for 10 grep -q ringfs_election_failures ring/status/metrics.prom
 	for name in $(grep -ohE 'ringfs_[a-z_]+' "$MAN"/examples/* | sort -u); do
 		grep -q "^# TYPE $name " ring/status/metrics.prom || fail "$name"
 	done

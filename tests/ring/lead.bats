@@ -349,3 +349,13 @@ is_vacant() { # ID
 	output_is <<<'6 Invalid argument 2 Stale file handle'
 	wait_for 10 has_failures a 1
 }
+
+@test "an exit status that is set before an upgrade counts after it" {
+	one_node
+	exec 8<>"$M/leaders/web"
+	flock 8
+	setfattr -n user.ring.exit -v "$(sed -n 's/^term //p' "$M/leaders/web") 5" "$M/leaders/web"
+	ringfs upgrade 8>&-
+	exec 8>&-
+	wait_for 10 has_failures a 1
+}
