@@ -26,7 +26,7 @@ outcome() { # DIR INPUT LINE
 # Each row on standard input has the input as a format of printf, the arguments of
 # TOOL, and those of map if they differ.
 compare() { # TOOL
-	local input theirs ours n=0
+	local input theirs ours attempts n=0
 	need parallel
 	batch_node
 	mkdir bin
@@ -41,7 +41,9 @@ compare() { # TOOL
 	while IFS=@ read -r input theirs ours; do
 		n=$((n + 1))
 		(outcome want$n "$input" "$1 $theirs") >want
-		(outcome got$n "$input" "ringfs map -k --attempts 1 ${ours:-$theirs}") >got
+		attempts='--attempts 1'
+		[[ $theirs != --retries* ]] || attempts=
+		(outcome got$n "$input" "ringfs map -k $attempts ${ours:-$theirs}") >got
 		grep -qv '^status 1' want || fail "$theirs: $(<want$n/stderr)"
 		diff -u want got || fail "$theirs: $(<got$n/stderr)"
 	done

@@ -27,7 +27,7 @@ table() {
 		interrupted failed    cancelled   failed  failed  parked  1    0     0      1
 		parked      failed    parked      failed  failed  blocked 1    1     0      1
 		dependency  failed    dependency  failed  -       blocked 1    1     0      1
-		incomplete  failed    incomplete  failed  -       blocked 1    1     0      1
+		incomplete  failed    incomplete  -       -       blocked 1    1     0      1
 		retired     failed    timeout     failed  retired parked  1    0     1      1
 		replaced    failed    failure     failed  ok      parked  1    0     1      1
 		abandoned   skipped   missed      missed  retired parked  1    0     1      1
@@ -115,7 +115,13 @@ by_dead_node() {
 
 status_of() { "$@" >&2 && echo 0 || echo $?; }
 or_dash() { grep . || echo -; }
-attribute() { getfattr --only-values -n "user.ring.$2" "$DIR"/{keys,done}/"$1" 2>/dev/null | or_dash; }
+
+attribute() { # KEY NAME
+	local in=keys
+	[ -e "$DIR/keys/$1" ] || in=parked
+	getfattr --only-values -n "user.ring.$2" "$DIR"/{"$in",done}/"$1" 2>/dev/null | or_dash
+}
+
 verdict() { jq -rs '.[0] | "\(.result // "-") \(.cause // "-")"'; }
 
 expect() { # WHAT WANTED GOT
@@ -136,6 +142,7 @@ expect() { # WHAT WANTED GOT
 		expect getfattr "$result $cause" "$(attribute "$K" result) $(attribute "$K" cause)"
 		expect show "$result $cause" "$(q show --json "$K" | verdict)"
 		expect list "$result $cause" "$(q list --json --state all --match "$K" | verdict)"
+		[ "$slot" != - ] || cause=- # an incomplete key is no run: `once` replaces it
 		expect 'history NAME' "$slot $cause" "$(q history --json job |
 			jq --arg k "$K" '.slots[] | select("job@\(.slot)_366d" == $k)' | verdict)"
 		expect history "$job" "$(q history | awk '$1 == "job" { print $4 }' | or_dash)"

@@ -118,13 +118,14 @@ static void test_parts(void)
 	struct rig_file f = begin(r);
 	uint64_t unique = r->unique;
 
-	check_int(r->ring->n_submitted, before + 2); /* not all at once */
+	check_int(r->ring->n_submitted, before + 1); /* one at a time */
 	fake_answer(r->ring);
-	check_int(r->ring->n_submitted, before + 3);
+	check_int(r->ring->n_submitted, before + 2);
 	check(is_there(r, 0) && !is_there(r, 1), "one part");
 	fake_answer(r->ring);
-	check_int(r->ring->n_submitted, before + 4);
+	check_int(r->ring->n_submitted, before + 3);
 	fake_answer(r->ring);
+	check_int(r->ring->n_submitted, before + 4);
 	check_int(rig_error(r, unique), RIG_WAITS);
 	fake_answer(r->ring);
 	check_int(rig_error(r, unique), 0);
@@ -142,11 +143,12 @@ static void test_parts(void)
 static struct rig_file begin_throttled(struct rig *r)
 {
 	struct rig_file f = begin(r);
+
+	fake_answer(r->ring);
 	size_t before = r->ring->n_submitted;
 
 	n_waiting_threads = 1;
 	loop_cpu_us += 1000;
-	fake_answer(r->ring);
 	fake_answer(r->ring);
 	check_int(tree_flush(r->tree, r->boot_ms), 1);
 	check_int(r->ring->n_submitted, before);
@@ -214,8 +216,8 @@ static size_t n_commits(size_t n)
 static void test_slices(void)
 {
 	check_int(n_commits(4096), 1);
-	check_int(n_commits(4097), 9);
-	ok("holes 31: a batch is one commit, or goes in slices of 512");
+	check_int(n_commits(4097), 5);
+	ok("holes 31: a batch is one commit, or goes in slices of 1024");
 }
 
 /* Batches of short names take far more memory than their text. */
@@ -279,32 +281,33 @@ static void test_turns(void)
 {
 	struct rig *r = rig_create_ready();
 	size_t before = r->ring->n_submitted;
-	struct rig_file f[3];
-	uint64_t unique[3];
+	struct rig_file f[4];
+	uint64_t unique[4];
 
-	for (int i = 0; i < 3; i++) {
-		if (i == 2)
+	for (int i = 0; i < 4; i++) {
+		if (i == 3)
 			rig_become_member(r);
 		f[i] = begin(r);
 		unique[i] = r->unique;
 	}
-	check_int(r->ring->n_submitted, before + 4); /* two of each user */
-	for (int i = 0; i < 4; i++)
+	check_int(r->ring->n_submitted,
+		  before + 3); /* at most two of each user */
+	for (int i = 0; i < 3; i++)
 		fake_answer(r->ring);
-	check_int(r->ring->n_submitted, before + 8);
-	for (int i = 0; i < 4; i++)
+	check_int(r->ring->n_submitted, before + 6);
+	for (int i = 0; i < 9; i++)
 		fake_answer(r->ring);
 	check_int(rig_error(r, unique[0]), RIG_WAITS);
 	check_int(rig_error(r, unique[1]), RIG_WAITS);
-	check_int(rig_error(r, unique[2]), 0);
-	rig_interrupt(r, unique[1]); /* between its turns */
+	check_int(rig_error(r, unique[3]), 0);
+	rig_interrupt(r, unique[2]); /* between its turns */
 	r->boot_ms += 45;
 	tree_flush(r->tree, r->boot_ms);
-	check_int(rig_error(r, unique[1]), EINTR);
+	check_int(rig_error(r, unique[2]), EINTR);
 	rig_turn(r);
 	check_int(rig_error(r, unique[0]), 0);
 	r->slow = false;
-	for (int i = 0; i < 3; i++)
+	for (int i = 0; i < 4; i++)
 		rig_close(r, &f[i]);
 	rig_destroy(r);
 	ok("the batches of one user take turns, so that others do not wait for "
@@ -384,7 +387,7 @@ static void test_interrupted(void)
 	check_int(rig_error(r, unique), EINTR);
 	rig_close(r, &f); /* before the ring has answered */
 	rig_turn(r);
-	check_int(r->ring->n_submitted, before + 3);
+	check_int(r->ring->n_submitted, before + 2);
 	check(is_there(r, 0) && !is_there(r, 1) && !is_there(r, 2) &&
 		      !is_there(r, 3),
 	      "what was done stays, the rest is not done");
@@ -392,7 +395,7 @@ static void test_interrupted(void)
 	ok("after a signal during a batch, the answered parts remain done");
 }
 
-/* Begin a batch, and interrupt its read while two parts are under way. */
+/* Begin a batch, and interrupt its read while a part is under way. */
 static struct rig_file begin_paused(struct rig *r)
 {
 	struct rig_file f = begin(r);
@@ -407,14 +410,14 @@ static struct rig_file begin_paused(struct rig *r)
 
 static void test_continued(void)
 {
-	for (int n_answered = 0; n_answered <= 2; n_answered++) {
+	for (int n_answered = 0; n_answered <= 1; n_answered++) {
 		struct rig *r = rig_create_ready();
 		struct rig_file f = begin_paused(r);
 
 		for (int i = 0; i < n_answered; i++)
 			fake_answer(r->ring);
 		check_int(r->tree->dirs[TREE_CTL]->is_busy(r->tree),
-			  n_answered < 2);
+			  n_answered < 1);
 		check_int(rig_pread(r, &f, 65536, 0), RIG_WAITS);
 		rig_turn(r);
 		answers_are(r, &f,
@@ -454,7 +457,7 @@ static void test_drained(void)
 	tree_drain(r->tree);
 	check_int(rig_error(r, unique), ETIMEDOUT);
 	rig_turn(r);
-	check_int(r->ring->n_submitted, before + 3);
+	check_int(r->ring->n_submitted, before + 2);
 	r->slow = false;
 	rig_close(r, &f);
 	rig_destroy(r);
