@@ -67,6 +67,7 @@ static void on_use(void *data, struct machine *machine)
 	else
 		machine_destroy(r->keys);
 	r->keys = machine;
+	key_ends_on_loaded(r);
 	if (r->is_open)
 		applied_replaced(r);
 }

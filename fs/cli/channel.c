@@ -154,7 +154,7 @@ int channel_receive(struct channel *s,
 }
 
 struct list_reader {
-	void (*on_key)(void *data, const struct record *r);
+	void (*on_record)(void *data, const struct record *r);
 	void *data;
 	bool is_over;
 };
@@ -163,15 +163,17 @@ static void on_list_record(void *data, const struct record *r)
 {
 	struct list_reader *l = data;
 
-	l->is_over |= record_is(r, "end");
-	if (record_is(r, "key"))
-		l->on_key(l->data, r);
+	if (record_is(r, "end"))
+		l->is_over = true;
+	else
+		l->on_record(l->data, r);
 }
 
-int channel_list(const char *dir, const char *request,
-		 void (*on_key)(void *data, const struct record *r), void *data)
+int channel_ask(const char *dir, const char *request, uint64_t end_ms,
+		void (*on_record)(void *data, const struct record *r),
+		void *data)
 {
-	struct list_reader l = {.on_key = on_key, .data = data};
+	struct list_reader l = {.on_record = on_record, .data = data};
 	struct channel ctl = CHANNEL_CLOSED;
 	struct text records = {0};
 	int rc = channel_open(&ctl, dir, "list\n");
@@ -181,9 +183,22 @@ int channel_list(const char *dir, const char *request,
 		rc = channel_send(&ctl, &records);
 	text_finish(&records);
 	while (rc == 0 && !l.is_over) {
-		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1, -1);
+		uint64_t now_ms = boot_ms();
+
+		if (now_ms >= end_ms) {
+			rc = -ETIMEDOUT;
+			break;
+		}
+		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1,
+		     (int)least(end_ms - now_ms, INT32_MAX));
 		rc = channel_receive(&ctl, on_list_record, &l);
 	}
 	channel_close(&ctl);
 	return l.is_over ? 0 : rc;
+}
+
+int channel_list(const char *dir, const char *request,
+		 void (*on_key)(void *data, const struct record *r), void *data)
+{
+	return channel_ask(dir, request, UINT64_MAX, on_key, data);
 }

@@ -46,4 +46,10 @@ int channel_list(const char *dir, const char *request,
 		 void (*on_key)(void *data, const struct record *r),
 		 void *data);
 
+/* Like channel_list(), but for a reply that has records besides `key`. Returns -ETIMEDOUT
+ * when boot_ms() reaches end_ms. */
+int channel_ask(const char *dir, const char *request, uint64_t end_ms,
+		void (*on_record)(void *data, const struct record *r),
+		void *data);
+
 #endif

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/ctl/ends.h"
 #include "fs/ctl/throttle.h"
 #include "fs/posix/permit.h"
 #include "fs/text/item.h"
@@ -57,6 +58,7 @@ struct listing {
 	uint64_t *ids; /* those from n_sorted on are not in the heap yet */
 	size_t n_ids, n_sorted;
 	struct heap heap;
+	struct ended_lookup *lookup; /* for the request `ends`, or NULL */
 	struct listing *prev, *next;
 };
 
@@ -225,19 +227,6 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 		record_add_string(out, "error", ring_key_error(key));
 }
 
-/* Return the item only if it maps to the key's name. Listings are piped into other
- * subcommands, where any other item would select a different key. */
-static const char *item_or_key_name(const struct ring_key *key)
-{
-	const char *item = ring_key_item(key);
-	char buffer[ITEM_NAME_SIZE];
-
-	return item != key->name &&
-			       strcmp(item_name(item, buffer), key->name) == 0
-		       ? item
-		       : key->name;
-}
-
 static void send_step(struct listing *l)
 {
 	struct text *out = stream_output(l->stream);
@@ -256,7 +245,8 @@ static void send_step(struct listing *l)
 			tree_queue_name(l->stream->tree, key->queue);
 
 		text_puts(out, "key");
-		record_add_string(out, "item", item_or_key_name(key));
+		record_add_string(out, "item",
+				  item_or_name(ring_key_item(key), key->name));
 		if (key->queue != l->stream->queue)
 			record_add_string(out, "queue",
 					  queue != NULL ? queue : "");
@@ -364,12 +354,17 @@ static int handle_request(struct stream *s, const struct record *r)
 {
 	struct listing *l = s->data;
 	bool wants_dependents = record_is(r, "dependents");
+	bool is_single = record_is(r, "keys") || record_is(r, "ends");
 
 	if (l->phase != PHASE_IDLE || parse_states(r) == 0 ||
-	    (!wants_dependents && (!record_is(r, "keys") || l->search != NULL)))
+	    (!wants_dependents && (!is_single || l->search != NULL)))
 		return -EINVAL;
 	if (ring_queue_id(l->stream->tree->ring, l->stream->queue) == NULL)
 		return -ENOENT;
+	if (record_is(r, "ends")) {
+		l->phase = PHASE_DONE;
+		return ends_begin(s, r, &l->lookup);
+	}
 	l->states = parse_states(r);
 	l->has_details = record_number(r, "details") != 0;
 	int rc = wants_dependents ? select_dependents(l, r) : select_keys(l);
@@ -399,6 +394,7 @@ static void end_listing(struct stream *s)
 	assert(listings != NULL);
 	DL_DELETE(listings, l);
 	end_search(l);
+	ended_lookup_end(l->lookup);
 	heap_finish(&l->heap);
 	free(l->ids);
 	free(l);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The form `list` of ctl (ringfs-ctl.5): the keys of one queue, in the order in
- * which they will start.
+ * which they will start. ends.h answers the request for ended keys.
  *
  *   IDLE ---> SEARCHING (only for dependents) ---> SORTING ---> SENDING ---> DONE
  *

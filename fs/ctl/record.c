@@ -165,3 +165,14 @@ void record_add_number(struct text *out, const char *name, uint64_t number)
 
 	record_add(out, name, digits, (size_t)(buffer + DIGITS_MAX - digits));
 }
+
+void record_copy(const struct record *r, const char *name, char *out,
+		 size_t size)
+{
+	struct span value = record_get(r, name);
+	size_t n = value.len < size ? value.len : size - 1;
+
+	if (n > 0)
+		memcpy(out, value.at, n);
+	out[n] = '\0';
+}

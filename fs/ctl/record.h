@@ -36,6 +36,10 @@ bool record_next(struct span *fields, const char *name, struct span *value);
 /* Return the value of the first field with this name, or {NULL, 0}. */
 struct span record_get(const struct record *r, const char *name);
 
+/* Copy the named field to out as a string, truncated to size. A missing one is empty. */
+void record_copy(const struct record *r, const char *name, char *out,
+		 size_t size);
+
 /* Return the named field as a number, or 0 if it is missing or not a number. */
 uint64_t record_number(const struct record *r, const char *name);
 

@@ -19,4 +19,8 @@ bool tree_has_worker(struct tree *t, const struct ring_key *key);
  * open. */
 uint32_t tree_n_idle_workers(const struct tree *t);
 
+/* Let ctl answer from the record of ended keys, which must outlive t. */
+struct ended;
+void dir_ctl_set_ended(struct tree *t, struct ended *ended);
+
 #endif

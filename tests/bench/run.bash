@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot backlog grouped
+# Parts: durable read herald memory batch beside keys snapshot backlog grouped ended
 #        endure release stalls_queue stalls_after stalls_chain stalls_top stalls_nodes stalls_start
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
@@ -477,6 +477,42 @@ beside() {
 	echo "names per second, claimed and finished, the last time: $rates"
 }
 
+# The files of ended keys are full just before the second rotation.
+fill_ended() {
+	local i=0 size=0
+	until [ -e "$D/state/ended.old" ] && ((size > 30 << 20)); do
+		add_many claim "$D/mnt" 20000 "a-key-of-$((++i))-bytes-"
+		add_many finish "$D/mnt" 20000 "a-key-of-$i-bytes-"
+		size=$(stat -c %s "$D/state/ended")
+	done
+}
+
+# The memory is measured after a restart and the same lookups, with the files and
+# without them, so that both daemons have the same log.
+ended() {
+	local show=("$RINGFS_BIN" show -m "$D/mnt") gone=a-key-of-1-bytes-0 full
+	fresh_node
+	fill_ended
+	stop_node
+	start_node
+	claim_many 1 held
+	node_rests
+	"${show[@]}" $gone >/dev/null || die "the oldest end is missing"
+	row "show an ended key, with full files" "$("$METER" run 21 "${show[@]}" $gone)" \
+		"$("$METER" run 21 "${show[@]}" held0)" ms "show of an existing key"
+	node_rests
+	full=$(rss)
+	stop_node
+	rm "$D"/state/ended{,.old}
+	start_node
+	add_many claim "$D/mnt" 1 gone
+	add_many finish "$D/mnt" 1 gone
+	"$METER" run 21 "${show[@]}" gone0 >/dev/null 2>&1
+	node_rests
+	row "memory with full files of ended keys" "$(quotient "$full" 1024)" \
+		"$(quotient "$(rss)" 1024)" MiB "without the files"
+}
+
 [ -c /dev/fuse ] || die "/dev/fuse is missing"
 [ -x "$RINGFS_BIN" ] && [ -x "$METER" ] || die "run it as 'make bench'"
 trap clean_up EXIT
@@ -485,10 +521,10 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read ls herald memory batch beside keys snapshot \
-	backlog grouped stalls_{queue,after,chain,top,nodes,start} endure release
+	backlog grouped ended stalls_{queue,after,chain,top,nodes,start} endure release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot | backlog | grouped | endure | release) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | grouped | ended | endure | release) $part ;;
 	stalls_queue | stalls_after | stalls_chain | stalls_top | stalls_nodes | stalls_start) $part ;;
 	read) reading ;;
 	ls) long_listing ;;

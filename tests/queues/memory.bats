@@ -125,7 +125,7 @@ checks() { # STATUS
 	kill -CONT "${PID[good]}"
 	ends good 0
 	run -1 ringfs wait -Q app bad
-	run ! ringfs wait -Q app good # nothing proves it any more
+	ringfs wait -Q app good # from the record of ended keys
 	seq 5 | ringfs map -Q app -k -- sh -c 'echo >>ran; echo "$0"' >second
 	cmp first second
 	ran 10

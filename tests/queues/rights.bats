@@ -488,6 +488,27 @@ may() { # USER QUEUE WAY...: these, and no others
 	[ "$has" = "$want" ] || fail "$1 in $2 may: $has; expected: $want"
 }
 
+@test "ended keys are as private as their queue, also after its name is reused" {
+	reads() { # USER OPTION...: prints all that the user learns of the key
+		as "$1" sh -c 'for verb in show history wait; do ringfs $verb "$@" k; done
+			ringfs history --since 1h "$@"' - "${@:2}" 2>&1 || true
+	}
+	as ann ringfs queue q private=1
+	local queue
+	for queue in '' '-Q q'; do
+		as ann ringfs submit $queue k
+		run -1 as ann ringfs work $queue --once --attempts 1 -- sh -c 'echo payroll >&2; exit 3'
+		as ann rm "$M/${queue:+queues/q/}parked/k"
+		[[ $(reads ann $queue) == *payroll* ]]
+		[[ $(reads stranger $queue) != *@(payroll|discarded)* ]]
+	done
+	[[ $(reads bob) == *payroll* ]]
+	[[ $(reads bob -Q q) != *@(payroll|discarded)* ]]
+	as ann ringfs queue --remove q
+	as bob ringfs queue q private=1
+	[[ $(reads bob -Q q) != *@(payroll|discarded)* ]]
+}
+
 @test "each kind of user has the expected permissions in an open queue" {
 	as ann mkdir "$M/queues/q"
 	fill q

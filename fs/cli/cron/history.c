@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* history: list the time slots of a `once --every` job, with the result of each. A slot
  * without a key is listed as missed, unless it is so old that its key may have expired
- * under the `keep` policy. */
+ * under the `keep` policy. past_ends.c lists the ends of other keys. */
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "fs/cli/cron/past_ends.h"
 #include "fs/cli/cron/runs.h"
 #include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
@@ -20,9 +21,31 @@
 #define MISSED_ROWS_MAX 100
 
 static bool json, retires;
+static uint64_t since_us; /* 0: --since was not given */
+
+static int set_since(const struct cli_option *o, const char *value, char *why)
+{
+	static const struct duration_rule rule = {.bare_ms = SECOND_MS,
+						  .max_ms = 3650 * DAY_MS};
+	uint64_t now_us = wall_us(), ago_ms = 0;
+
+	(void)o;
+	if (duration_parse(value, &rule, &ago_ms, why) == 0)
+		since_us = now_us - least(now_us, ago_ms * 1000);
+	else if (value[0] == '+' ||
+		 instant_parse(value, now_us, &since_us, why) != 0)
+		return gossip_refuse(why, -EINVAL,
+				     "must be a duration such as 12h, or a "
+				     "time such as 2027-01-05T03:00");
+	since_us = most(since_us, 1);
+	return 0;
+}
 
 static const struct cli_option options[] = {
 	{"json", .flag = &json, .help = "print one JSON document"},
+	{"since", .value = "TIME", .set = set_since,
+	 .help = "list the keys that have ended in the last TIME, or since a "
+		 "date"},
 	{"retire", .flag = &retires,
 	 .help = "mark NAME as retired, so that it is not reported as missed"},
 	{0}};
@@ -326,6 +349,8 @@ static void check(const struct cli *c)
 {
 	if (retires && c->n_given == 0)
 		cli_usage(c->verb, "--retire needs the name of a job");
+	if (retires && since_us != 0)
+		cli_usage(c->verb, "--retire cannot be used with --since");
 }
 
 static bool is_job_named(const json_t *job, const struct cli *c)
@@ -377,8 +402,18 @@ static int retire(const struct report *r, const struct runs *runs)
 	return runs_retire(runs->keys_dir, runs->job, r->last, r->patience_s);
 }
 
+static int list_ends_since(const struct cli *c)
+{
+	int rc = cli_catch_up(c->m.dir);
+
+	return rc < 0 ? cli_refused(c->verb, c->m.dir, rc, "")
+		      : past_ends_print(c, since_us, json);
+}
+
 static int run(struct cli *c)
 {
+	if (since_us != 0)
+		return list_ends_since(c);
 	if (c->n_given == 0)
 		return list_jobs(c);
 	struct runs runs = {.keys_dir = c->m.keys_dir, .job = c->args[0]};
@@ -405,6 +440,8 @@ static int run(struct cli *c)
 				       "queue's creator, the mount's owner and "
 				       "root may retire a job)"
 				     : "");
+	} else if (runs.n == 0 && !retires) {
+		status = past_ends_print(c, 0, json);
 	} else if (runs.n == 0) {
 		cli_say(c->verb, "'%s': no run of 'once --every' is on record",
 			runs.job);
@@ -420,19 +457,25 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_history = {
 	.name = "history",
-	.summary = "list the jobs of 'once --every', or the runs of one",
+	.summary = "list ended keys, or the runs of 'once --every'",
 	.usage = "[OPTION]... [NAME]",
-	.about = "List the time slots of the job NAME, from the first that is "
-		 "remembered until now, in UTC. A slot is done, failed, "
-		 "running or waiting; skipped, because the previous run was "
-		 "still in progress; or missed, because no machine started it "
-		 "in time. The other columns describe the slot's last attempt. "
-		 "For the attempts of any other key, use 'ringfs show'.\n"
-		 "Without NAME, list the jobs of all queues, or of the queue "
-		 "given with -Q.",
+	.about =
+		"List how the keys called NAME have ended, or with --since, "
+		"all keys of the queue or the top level. Each node remembers "
+		"up to seven days, and reports the gaps in its record.\n"
+		"If NAME is a job of 'once --every', list its time slots "
+		"instead, from the first that is "
+		"remembered until now, in UTC. A slot is done, failed, "
+		"running or waiting; skipped, because the previous run was "
+		"still in progress; or missed, because no machine started it "
+		"in time. The other columns describe the slot's last attempt.\n"
+		"Without NAME and --since, list those "
+		"jobs of all queues, or of the queue "
+		"given with -Q.",
 	.options = options,
-	.status = "0 success; 1 no run is remembered; 75 try again (no quorum)",
-	.examples = {"ringfs history",
+	.status = "0 success; 1 no run or end of NAME is remembered; 75 try "
+		  "again (no quorum)",
+	.examples = {"ringfs history -Q ocr --since 12h",
 		     "ringfs history -Q cron backup | grep -w failed",
 		     "ringfs history --json sync | jq -r '.slots[-1].result'"},
 	.ring = CLI_ANY_RING,

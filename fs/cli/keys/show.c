@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 #include "fs/cli/ctl.h"
+#include "fs/cli/ended_keys.h"
 #include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
 #include "fs/text/attribute.h"
@@ -252,6 +254,107 @@ static int gather(struct shown *s, const struct cli_mount *m)
 	return rc;
 }
 
+/* ---- A key that is gone ---- */
+
+struct newest_end {
+	struct ended_key key;
+	struct ended_gap gap;
+	bool has_key, exists;
+	bool has_gap; /* after key */
+};
+
+static void keep_end(void *data, const struct ended_key *key)
+{
+	struct newest_end *e = data;
+
+	e->key = *key;
+	e->has_key = true;
+	e->has_gap = false;
+}
+
+static void keep_gap(void *data, struct ended_gap gap)
+{
+	struct newest_end *e = data;
+
+	e->gap = gap;
+	e->has_gap = true;
+}
+
+static void keep_existence(void *data, const char *name)
+{
+	(void)name;
+	((struct newest_end *)data)->exists = true;
+}
+
+static void put_end_time(struct shown *s, const char *name, uint64_t us)
+{
+	char *value =
+		xasprintf("%" PRIu64 ".%06" PRIu64, us / 1000000, us % 1000000);
+
+	if (us != 0)
+		put_time(s, name, value);
+	free(value);
+}
+
+static void put_ended_key(struct shown *s, const struct ended_key *key,
+			  const char *queue)
+{
+	char *attempts = xasprintf("%" PRIu64, key->n_attempts);
+	const char *const facts[][2] = {
+		{"key", key->item},    {"queue", queue},
+		{"state", key->state}, {"result", key->result},
+		{"cause", key->cause}, {"node", key->node},
+		{"group", key->group}, {"attempts", attempts},
+		{"error", key->error}};
+
+	for (size_t i = 0; i < sizeof(facts) / sizeof(facts[0]); i++)
+		if (facts[i][1] != NULL && facts[i][1][0] != '\0')
+			put_fact(s, facts[i][0], facts[i][1]);
+	put_end_time(s, "claimed", key->claimed_us);
+	put_end_time(s, "began", key->began_us);
+	put_end_time(s, "since", key->ended_us);
+	put_end_time(s, "ended", key->ended_us);
+	free(attempts);
+}
+
+/* Collect the facts of the key's newest end. Returns -ENOENT if there is none. */
+static int gather_end(struct shown *s, const struct cli *c)
+{
+	struct newest_end e = {0};
+	struct ended_query q = {.on_end = keep_end,
+				.on_gap = keep_gap,
+				.on_exists = keep_existence,
+				.data = &e};
+
+	ended_keys_select(&q, s->key);
+	int rc = ended_keys_read(c->m.keys_dir, &q);
+
+	if (rc < 0 || e.exists)
+		return rc < 0 ? rc : gather(s, &c->m);
+	if (e.has_gap) {
+		struct text gap = {0};
+
+		ended_keys_put_gap(e.gap, &gap);
+		cli_say(c->verb, "%.*s%s", (int)gap.len, gap.base,
+			e.has_key ? ", in which a later key of this name may "
+				    "have ended"
+				  : "");
+		text_finish(&gap);
+	}
+	if (!e.has_key)
+		return -ENOENT;
+	text_finish(&s->out);
+	json_object_clear(s->object);
+	put_ended_key(s, &e.key, c->m.queue);
+	if (e.has_gap && json)
+		json_object_set_new(s->object, "gap_after", json_true());
+	else if (e.has_gap)
+		text_puts(&s->out, "gap_after 1\n");
+	return 0;
+}
+
+/* ---- The subcommand ---- */
+
 /* Whoever names no queue may not know which one has the key. */
 static void say_queues(const struct cli *c, const char *key)
 {
@@ -282,8 +385,11 @@ static int run(struct cli *c)
 	int rc = gather(&s, &c->m);
 
 	/* Another node may have added the key a moment ago. */
-	if (rc == -ENOENT && cli_catch_up(c->m.dir) == 0)
+	if (rc == -ENOENT && cli_catch_up(c->m.dir) == 0) {
 		rc = gather(&s, &c->m);
+		if (rc == -ENOENT)
+			rc = gather_end(&s, c);
+	}
 	if (rc == 0 && json)
 		nodes_print(json_incref(s.object));
 	else if (rc == 0)
@@ -316,9 +422,11 @@ const struct cli_verb verb_show = {
 		 "they are seconds since 1970. "
 		 "The note is not included: read it in keys/K, or use "
 		 "--json. In JSON, text that is not valid UTF-8 is "
-		 "percent-encoded, and NAME_encoded is true.",
+		 "percent-encoded, and NAME_encoded is true.\n"
+		 "If K is gone, show how the last key of this name has ended; "
+		 "the line 'ended' then gives the time.",
 	.options = options,
-	.status = "0 success; 1 there is no such key",
+	.status = "0 success; 1 there is no such key, and no record of one",
 	.examples = {"ringfs show order-42",
 		     "ringfs show order-42 | sed -n 's/^token //p'",
 		     "ringfs show --json order-42 | jq -r .holder"},

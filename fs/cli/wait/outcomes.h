@@ -17,7 +17,7 @@
  *   pending, but the task's submission succeeded    SUCCEEDED, if is_by_submission
  *   pending, but the task's submission failed       FAILED, if is_by_submission
  *   parked, stuck, discarded, skipped               FAILED
- *   no key, and the key was never seen              MISSING
+ *   no key, and the key was never seen              MISSING; `wait` then uses recall.h
  *   no key or a new incarnation, in the same span   SUCCEEDED
  *   no key or a new incarnation, in a later span    UNKNOWN
  *

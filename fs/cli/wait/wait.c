@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "fs/cli/wait/recall.h"
 #include "gossip/base/util.h"
 
 static uint64_t timeout_ms;
@@ -61,7 +62,8 @@ static int run(struct cli *c)
 	tracker_init(&t, c);
 	t.outcomes.is_by_submission = c->n_given > 0;
 	tracker_add(&t, c->args, c->n);
-	bool is_late = (c->n_given == 0 && !wait_for_queue(&t, end_ms)) ||
+	bool is_late = !(c->n_given == 0 ? wait_for_queue(&t, end_ms)
+					 : recall_missing_keys(&t, end_ms)) ||
 		       !tracker_await(&t, end_ms);
 	int status = t.status != 0 ? t.status : tracker_report_failures(&t);
 
@@ -80,7 +82,9 @@ const struct cli_verb verb_wait = {
 	.about = "Wait until each K, or without K every key of the queue, has "
 		 "succeeded or can make no more progress: it is parked, or "
 		 "waits for a parked key. Each key that has not succeeded gets "
-		 "a line on stderr, with the cause.\n"
+		 "a line on stderr, with the cause. For a K that is "
+		 "gone, the result is that of the last key of this name, from "
+		 "this node's record of ended keys.\n"
 		 "A terminal shows the progress. The command survives a "
 		 "restart or an upgrade of the daemon.",
 	.options = options,

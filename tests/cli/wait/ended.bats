@@ -1,0 +1,216 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The record of ended keys, as show, history and wait report it.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../../helper
+load ../../lib/batch
+load ../../lib/ended
+
+@test "show, history and wait report keys that were finished, discarded or kept" {
+	batch_node
+	ringfs submit -Q q in/good bad
+	run -1 ringfs work -Q q --once --attempts 1 -- sh -c '[ $0 != bad ] || { echo no paper >&2; exit 3; }'
+	rm "$M/queues/q/parked/bad"
+	[ "$(ends -Q q in/good)" = done:succeeded ]
+	rm "$M"/queues/q/done/*
+	[ "$(ends -Q q in/good)" = done:succeeded ]
+	run -0 ringfs wait -Q q in/good
+	[[ $output == "ringfs: wait: 'in/good': it succeeded at 2"*Z ]]
+	run -1 ringfs wait -Q q bad
+	[[ $output == *"'bad': it was discarded at "*"no paper)" ]]
+	ringfs show -Q q --json bad | jq -e '.state == "discarded" and .result == "failed" and
+		.cause == "failure" and .node == "a" and .attempts == 1 and .claimed <= .began and
+		.began <= .ended and (.error | endswith("no paper"))'
+	ringfs history -Q q --since 1h | grep -E 'Z succeeded +a +[0-9.]+s +1 in/good$'
+	[ "$(ends -Q q --since 2020-01-01)" = 'done:succeeded discarded:failed' ]
+	[ -z "$(ends -Q q --since @4000000000)$(ends --since 1h)" ]
+	run -64 ringfs history --since soon
+	for verb in wait show history; do run -1 ringfs $verb bad; done
+	[ "$(stat -c %a a/state/ended)" = 600 ]
+}
+
+@test "only the newest end counts, and an existing key comes first" {
+	batch_node
+	succeed k waits
+	discard k
+	run -1 ringfs wait k
+	succeed k
+	ringfs wait k
+	[ "$(ends k)" = 'finished:succeeded discarded:failed finished:succeeded' ]
+	ringfs submit waits
+	run -124 ringfs wait --timeout 300ms waits
+	[ "$(ringfs show --json waits | jq -r .result)" = pending ]
+	rm "$M/keys/waits"
+	run -1 ringfs wait waits
+}
+
+@test "once, map and --after ignore the record" {
+	batch_node
+	succeed k
+	run ! ringfs submit --after k later
+	[ "$(ringfs once k -- echo ran)" = ran ]
+	ringfs queue q limit=1
+	ringfs claim -Q q item
+	ringfs finish -Q q item
+	[ "$(ringfs map -Q q -- echo <<<item)" = item ]
+}
+
+@test "a queue does not inherit the ends of a former queue with its name" {
+	batch_node
+	ringfs queue q private=1
+	ringfs claim -Q q k
+	ringfs finish -Q q k
+	ringfs wait -Q q k
+	ringfs queue --remove q
+	ringfs queue q limit=1
+	run -1 ringfs wait -Q q k
+	[ -z "$(ends -Q q --since 1h)" ]
+}
+
+@test "restarts, kills and an upgrade neither repeat an end nor leave a gap" {
+	batch_node
+	seq 20000 >names
+	succeed - <names
+	stop_node a
+	start_node a
+	succeed killed
+	crash_node a
+	start_node a
+	succeed upgraded
+	ringfs upgrade
+	[ "$(ringfs history --json --since 1h | jq -c '[(.ends | length), .gaps]')" = '[20002,[]]' ]
+	ringfs wait killed upgraded
+	run -0 ringfs wait - <names
+	[[ $output == *'19990 more had succeeded'* ]]
+}
+
+@test "a restart at a snapshot continues the record" {
+	batch_node
+	succeed k
+	pass_snapshot a
+	stop_node a
+	start_node a
+	ringfs wait k
+	[ "$(ends k)" = finished:succeeded ]
+}
+
+@test "a torn last block is recorded again from the log" {
+	batch_node
+	succeed k
+	ringfs wait k
+	discard k
+	run -1 ringfs wait k
+	crash_node a
+	truncate -s -5 a/state/ended
+	start_node a
+	run -1 ringfs wait k
+	[ "$(ends k)" = 'finished:succeeded discarded:failed' ]
+	[ "$(ringfs history --json k | jq -c .gaps)" = '[]' ]
+}
+
+@test "a lost tail that the log no longer has is a gap" {
+	batch_node
+	succeed k
+	ringfs wait k
+	cp a/state/ended saved
+	discard k
+	pass_snapshot a
+	crash_node a
+	cp saved a/state/ended
+	start_node a
+	is_unknown k
+	ringfs show --json k | jq -e .gap_after
+}
+
+@test "damage, and a file that is truncated or deleted under the daemon, are gaps" {
+	batch_node
+	succeed k
+	ringfs wait k
+	cp a/state/ended saved
+	discard k
+	run -1 ringfs wait k
+	flip a/state/ended $(($(stat -c %s a/state/ended) - 3))
+	is_unknown k
+	cp saved a/state/ended
+	is_unknown k
+	rm a/state/ended
+	is_unknown k
+}
+
+@test "a node that receives a snapshot reports a gap" {
+	batch_node
+	join_node b a --client
+	succeed k
+	ringfs wait -m b/mnt k
+	stop_node b
+	discard k
+	pass_snapshot a
+	join_node b a --client
+	RINGFS=$PWD/b/mnt is_unknown k
+	run -1 ringfs wait k
+	[[ $output == *'was discarded'* ]]
+}
+
+@test "nothing is recorded while the disk is low, and that is a gap" {
+	need root
+	mkdir -p a/state
+	mount -t tmpfs -o size=200m,mode=700 none a/state
+	batch_node
+	succeed k
+	ringfs wait k
+	fallocate -l $(($(df --output=avail -B1 a/state | tail -n 1) - (50 << 20))) a/state/filler
+	local size
+	size=$(stat -c %s a/state/ended)
+	discard k
+	run -1 ringfs wait k
+	[[ $output == *'has a gap'*'until now' ]]
+	[ "$(stat -c %s a/state/ended)" = "$size" ]
+	rm a/state/filler
+	is_unknown k
+	unmount_node a
+	umount -l a/state
+}
+
+@test "a backup has no record, and the record of another log is not continued" {
+	batch_node
+	ringfs backup saved
+	succeed k
+	ringfs wait k
+	start_node b --restore saved
+	export RINGFS=$PWD/b/mnt
+	run -1 ringfs wait k
+	stop_node b
+	cp a/state/ended b/state/ended
+	start_node b
+	is_unknown k
+}
+
+@test "a state that is rolled back behind its record leaves a gap" {
+	batch_node
+	stop_node a
+	cp -a a/state saved
+	start_node a
+	succeed k
+	stop_node a
+	rm -r a/state/{wal,store,flushed-*}
+	cp -a saved/{wal,store,flushed-*} a/state/
+	start_node a
+	is_unknown k
+}
+
+@test "the files are rotated at 32 MiB, and the loss of the oldest ends is reported" {
+	batch_node
+	succeed first
+	local round
+	for round in 1 2 3 4 5 6; do
+		seq -f "$round/%03990.0f" 3000 >names
+		ringfs submit - <names
+		ringfs finish --force - <names
+	done
+	succeed last
+	ringfs wait last
+	(($(stat -c %s a/state/ended) <= 32 << 20 && $(stat -c %s a/state/ended.old) <= 32 << 20))
+	is_unknown first
+	ringfs history --json --since 1h | jq -e '.gaps[0].from == null and (.gaps | length) == 1'
+}
