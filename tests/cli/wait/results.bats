@@ -9,6 +9,9 @@ load ../../helper
 load ../../lib/batch
 load ../../lib/remedy
 
+# What `show` says of the keys that are gone, from the record of ended keys.
+declare -gA GONE=([discarded]='failed -' [forced]='failed failure' [aborted]='failed -')
+
 # result and cause are what the attributes, `show` and `list` say. slot and job are
 # from `history`. wait, check, cancel and once are exit statuses. after is the state
 # of a key that depends on $K. A dash stands for none, or for a question that would
@@ -140,7 +143,7 @@ expect() { # WHAT WANTED GOT
 		"by_$Q"
 		[ "$wait" = - ] || expect wait "$wait" "$(status_of q wait "$K")"
 		expect getfattr "$result $cause" "$(attribute "$K" result) $(attribute "$K" cause)"
-		expect show "$result $cause" "$(q show --json "$K" | verdict)"
+		expect show "${GONE[$Q]-$result $cause}" "$(q show --json "$K" | verdict)"
 		expect list "$result $cause" "$(q list --json --state all --match "$K" | verdict)"
 		[ "$slot" != - ] || cause=- # an incomplete key is no run: `once` replaces it
 		expect 'history NAME' "$slot $cause" "$(q history --json job |
