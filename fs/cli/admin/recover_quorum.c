@@ -297,8 +297,7 @@ const struct cli_verb verb_recover_quorum = {
 		  "system error; 77 permission denied; 78 the daemon is "
 		  "running, or the state is damaged or missing.",
 	.examples = {"ringfs recover-quorum --state /var/lib/ringfs",
-		     "ssh n2 ringfs recover-quorum --state /var/lib/ringfs | "
-		     "grep -E '^(term|committed|first)'",
+		     "ssh n2 ringfs recover-quorum --state /var/lib/ringfs",
 		     "ringfs recover-quorum --state DIR "
 		     "--yes-lose-what-only-they-had"},
 	.check = check,

@@ -251,7 +251,7 @@ static void levels(void)
 	check_int(log_level_of("notice"), LOG_LEVEL_NOTICE);
 	check_int(log_level_of("info"), LOG_LEVEL_INFO);
 	check_int(log_level_of("debug"), LOG_LEVEL_DEBUG);
-	check_int(log_level_of("Debug"), -1);
+	check_int(log_level_of("Debug"), LOG_LEVEL_DEBUG);
 	check_int(log_level_of(""), -1);
 	ok("levels have names");
 }
