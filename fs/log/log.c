@@ -23,6 +23,7 @@
 #include "fs/text/json.h"
 #include "fs/text/quote.h"
 #include "gossip/base/apart.h"
+#include "gossip/base/thread.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -369,8 +370,6 @@ void log_begin(void)
 
 void log_end(void)
 {
-	struct timespec until;
-
 	pthread_mutex_lock(&the_log.lock);
 	bool had_writer = the_log.has_writer;
 	say_repeats(UINT64_MAX);
@@ -379,9 +378,7 @@ void log_end(void)
 	pthread_mutex_unlock(&the_log.lock);
 	if (!had_writer)
 		return;
-	clock_gettime(CLOCK_REALTIME, &until);
-	until.tv_sec += END_S;
-	if (pthread_timedjoin_np(the_log.writer, NULL, &until) != 0) {
+	if (!thread_join_until(the_log.writer, boot_ms() + END_S * 1000)) {
 		pthread_detach(the_log.writer);
 		return;
 	}

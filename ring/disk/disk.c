@@ -10,6 +10,7 @@
 
 #include "gossip/base/load.h"
 #include "gossip/base/mem.h"
+#include "gossip/base/thread.h"
 
 #define YIELD_MS 4 /* the longest sleep of disk_yield() */
 
@@ -207,11 +208,11 @@ void disk_abandon(struct disk *d)
 }
 
 /* Join the worker's thread. False: the worker is stuck, and was left behind. */
-static bool end_worker(struct disk *d, const struct timespec *until)
+static bool end_worker(struct disk *d, uint64_t until_ms)
 {
 	if (d->config.inline_jobs)
 		return true;
-	if (pthread_clockjoin_np(d->thread, NULL, CLOCK_MONOTONIC, until) == 0)
+	if (thread_join_until(d->thread, until_ms))
 		return true;
 	pthread_mutex_lock(&d->lock);
 	d->left_behind = true;
@@ -220,7 +221,7 @@ static bool end_worker(struct disk *d, const struct timespec *until)
 	return false;
 }
 
-bool disk_destroy(struct disk *d, const struct timespec *until)
+bool disk_destroy(struct disk *d, uint64_t until_ms)
 {
 	pthread_mutex_lock(&d->lock);
 	d->closing = true;
@@ -228,7 +229,7 @@ bool disk_destroy(struct disk *d, const struct timespec *until)
 	pthread_mutex_unlock(&d->lock);
 	if (d->config.inline_jobs)
 		disk_step(d);
-	if (!end_worker(d, until))
+	if (!end_worker(d, until_ms))
 		return false;
 	disk_take(d);
 	release(d);

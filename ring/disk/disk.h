@@ -21,7 +21,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <time.h>
+#include <stdint.h>
 
 struct disk;
 
@@ -69,9 +69,9 @@ bool disk_is_closing(const struct disk *d);
 void disk_yield(struct disk *d);
 
 /* Let the worker do what is posted, end it, and run the last done()s. Release
- * d. If the worker is still stuck at the time until (CLOCK_MONOTONIC), leave it
+ * d. If the worker is still stuck at the time until_ms (boot_ms()), leave it
  * behind: false is returned, d stays allocated, and none of the caller's
  * functions is called any more. */
-bool disk_destroy(struct disk *d, const struct timespec *until);
+bool disk_destroy(struct disk *d, uint64_t until_ms);
 
 #endif

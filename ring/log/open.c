@@ -302,16 +302,14 @@ static void post_close(struct group *g, struct disk *d,
  * with what it uses. */
 static bool end_workers(struct group *g)
 {
-	struct timespec until;
+	uint64_t until_ms = boot_ms() + CLOSE_SECONDS * UINT64_C(1000);
 
-	clock_gettime(CLOCK_MONOTONIC, &until);
-	until.tv_sec += CLOSE_SECONDS;
 	post_close(g, g->store_disk, close_store_work);
-	bool ended = disk_destroy(g->store_disk, &until);
+	bool ended = disk_destroy(g->store_disk, until_ms);
 
 	if (ended)
 		post_close(g, g->log_disk, close_wal_work);
-	return disk_destroy(g->log_disk, &until) && ended;
+	return disk_destroy(g->log_disk, until_ms) && ended;
 }
 
 static void release(struct group *g)

@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "gossip/base/load.h"
+#include "gossip/base/util.h"
 #include "ring/disk/disk.h"
 #include "tests/unit/check.h"
 
@@ -76,9 +77,7 @@ static void test_at(int wanted_nice)
 		check_int(n_samples > 1, n_waiting > 0);
 	}
 	run(yield_until_closing);
-	const struct timespec until = {.tv_sec = time(NULL) + 60};
-
-	check_int(disk_destroy(disk, &until), true);
+	check_int(disk_destroy(disk, boot_ms() + 60000), true);
 	check_int(nice_after, nice);
 	check_int(n_samples, 0);
 	sem_destroy(&finished);
