@@ -151,15 +151,19 @@ reboot() { # ID...: of nodes that are off
 	cmp "$(state_dir n3)/kernel" /proc/sys/kernel/random/boot_id
 }
 
-# A mount in the background has a time limit, which is shorter than this wait.
+# A mount in the background has a time limit. It must outlast the minute of a voter that
+# has booted later.
 @test "a cluster that has lost a machine in a power cut returns by itself" {
 	cluster 3
 	claim_noted n1 precious
 	cut_power n1 n2 n3
 	reboot n2 n3
-	launch_again 2
 	on 3 "$RINGFS_BIN" mount --state "$(state_dir n3)" --name n3 --bind "$(addr 3)" \
-		--key-file "$(key_of n1)" "$(mnt n3)" 3>&-
+		--key-file "$(key_of n1)" "$(mnt n3)" 3>&- &
+	local mount=$!
+	pause 25
+	launch_again 2
+	wait "$mount"
 	started n2
 	wait_for 20 has_note n3 precious
 	ringfs umount "$(mnt n3)"
