@@ -52,6 +52,14 @@ static bool is_selected(const struct ended_search *s,
 	       (s->n_names == 0 || has_name(s, end->name));
 }
 
+/* A search of the raw bytes is several times as fast as decoding each end. */
+static bool may_have_name(const struct ended_search *s, struct bytes_in ends)
+{
+	return s->n_names != 1 ||
+	       memmem(ends.at, bytes_left(&ends), s->names[0],
+		      strlen(s->names[0]) + 1) != NULL;
+}
+
 void ended_search_block(struct ended_search *s, const struct ended_block *b,
 			struct text *out)
 {
@@ -60,7 +68,10 @@ void ended_search_block(struct ended_search *s, const struct ended_block *b,
 
 	if (has_gap && b->after_us >= s->since_us)
 		s->put_gap(s->wall_us, b->after_us, out);
-	for (struct bytes_in in = b->ends; !in.bad && bytes_left(&in) > 0;) {
+	struct bytes_in in =
+		may_have_name(s, b->ends) ? b->ends : (struct bytes_in){0};
+
+	while (!in.bad && bytes_left(&in) > 0) {
 		struct ring_end end;
 		struct bytes_in details = ended_get_name(&in, &end);
 

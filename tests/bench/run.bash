@@ -487,30 +487,38 @@ fill_ended() {
 	done
 }
 
-# The memory is measured after a restart and the same lookups, with the files and
-# without them, so that both daemons have the same log.
+time_show() { # KEY: prints the median, in milliseconds
+	"$METER" run 21 "$RINGFS_BIN" show -m "$D/mnt" "$1"
+}
+
+# A daemon's memory depends on the log that it has read. So both daemons start from
+# the same state, one without the files, and do the same lookups.
 ended() {
-	local show=("$RINGFS_BIN" show -m "$D/mnt") gone=a-key-of-1-bytes-0 full
+	local kind
 	fresh_node
 	fill_ended
 	stop_node
-	start_node
-	claim_many 1 held
-	node_rests
-	"${show[@]}" $gone >/dev/null || die "the oldest end is missing"
-	row "show an ended key, with full files" "$("$METER" run 21 "${show[@]}" $gone)" \
-		"$("$METER" run 21 "${show[@]}" held0)" ms "show of an existing key"
-	node_rests
-	full=$(rss)
-	stop_node
-	rm "$D"/state/ended{,.old}
-	start_node
-	add_many claim "$D/mnt" 1 gone
-	add_many finish "$D/mnt" 1 gone
-	"$METER" run 21 "${show[@]}" gone0 >/dev/null 2>&1
-	node_rests
-	row "memory with full files of ended keys" "$(quotient "$full" 1024)" \
-		"$(quotient "$(rss)" 1024)" MiB "without the files"
+	cp -a "$D/state" "$D/filled"
+	for kind in full empty; do
+		start_node
+		claim_many 2 k
+		add_many finish "$D/mnt" 1 k
+		node_rests
+		"$RINGFS_BIN" show -m "$D/mnt" k0 >/dev/null || die "the end is missing"
+		sample "gone $kind" "$(time_show k0)"
+		sample "held $kind" "$(time_show k1)"
+		node_rests
+		sample "rss $kind" "$(quotient "$(rss)" 1024)"
+		stop_node
+		rm -rf "$D/state"
+		cp -a "$D/filled" "$D/state"
+		rm "$D"/state/ended{,.old}
+	done
+	rm -r "$D/filled"
+	versus "show an ended key, with full files" "gone full" "held full" ms \
+		"show of an existing key"
+	versus "memory with full files of ended keys" "rss full" "rss empty" MiB \
+		"a node without the files"
 }
 
 [ -c /dev/fuse ] || die "/dev/fuse is missing"
