@@ -494,19 +494,19 @@ time_show() { # KEY: prints the median, in milliseconds
 # A daemon's memory depends on the log that it has read. So both daemons start from
 # the same state, one without the files, and do the same lookups.
 ended() {
-	local kind
+	local kind name=a-key-of-the-last-day-
 	fresh_node
 	fill_ended
 	stop_node
 	cp -a "$D/state" "$D/filled"
 	for kind in full empty; do
 		start_node
-		claim_many 2 k
-		add_many finish "$D/mnt" 1 k
+		claim_many 2 $name
+		add_many finish "$D/mnt" 1 $name
 		node_rests
-		"$RINGFS_BIN" show -m "$D/mnt" k0 >/dev/null || die "the end is missing"
-		sample "gone $kind" "$(time_show k0)"
-		sample "held $kind" "$(time_show k1)"
+		"$RINGFS_BIN" show -m "$D/mnt" ${name}0 >/dev/null || die "the end is missing"
+		sample "gone $kind" "$(time_show ${name}0)"
+		sample "held $kind" "$(time_show ${name}1)"
 		node_rests
 		sample "rss $kind" "$(quotient "$(rss)" 1024)"
 		stop_node
