@@ -85,6 +85,8 @@ static void set_last_attempt(const struct machine *k,
 	}
 	const struct ring_node *known = NULL;
 
+	if (end->kind == RING_END_DISCARDED && end->n_attempts == 0)
+		node = RING_NONE; /* it was only offered there */
 	if (node != RING_NONE)
 		known = node >= RING_FORMER ? machine_former_node(k, node)
 					    : machine_node(k, node);

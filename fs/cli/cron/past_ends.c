@@ -16,6 +16,7 @@
 struct ends_printer {
 	const struct cli *c;
 	bool is_json;
+	bool exists; /* the named key */
 	size_t n_ends;
 	json_t *gaps;
 	struct text out;
@@ -113,6 +114,44 @@ static void print_gap(void *data, struct ended_gap gap)
 	text_finish(&sentence);
 }
 
+static void note_existing_key(void *data, const char *name)
+{
+	(void)name;
+	((struct ends_printer *)data)->exists = true;
+}
+
+static void count_name(void *n, const char *name)
+{
+	(void)name;
+	++*(size_t *)n;
+}
+
+/* The list lacks the keys that have not ended, and with them most failures. */
+static void say_what_is_omitted(const struct ends_printer *p, bool has_since)
+{
+	const struct cli *c = p->c;
+	size_t n_parked = 0;
+
+	if (p->exists)
+		cli_say(c->verb,
+			"'%s': a key of this name exists, and has not ended; "
+			"'ringfs show' has its attempts",
+			c->args[0]);
+	else if (c->n_given > 0 && has_since && p->n_ends == 0)
+		cli_say(c->verb,
+			"'%s': no key of this name has ended since then; for a "
+			"job of 'once --every', leave out --since",
+			c->args[0]);
+	else if (c->n_given == 0 &&
+		 cli_visit(c->m.keys_dir, "parked", count_name, &n_parked) ==
+			 0 &&
+		 n_parked > 0)
+		cli_say(c->verb,
+			"parked keys have not ended; 'ringfs list --state "
+			"parked' lists the %zu that there are",
+			n_parked);
+}
+
 int past_ends_print(const struct cli *c, uint64_t since_us, bool is_json)
 {
 	struct ends_printer p = {
@@ -120,6 +159,7 @@ int past_ends_print(const struct cli *c, uint64_t since_us, bool is_json)
 	struct ended_query q = {.since_us = since_us,
 				.on_end = print_end,
 				.on_gap = print_gap,
+				.on_exists = note_existing_key,
 				.data = &p};
 	int status = EX_OK;
 
@@ -144,6 +184,8 @@ int past_ends_print(const struct cli *c, uint64_t since_us, bool is_json)
 		text_puts(&p.out, "}\n");
 	}
 	flush_ends(&p);
+	if (rc == 0 && !is_json)
+		say_what_is_omitted(&p, since_us != 0);
 	text_finish(&p.out);
 	json_decref(p.gaps);
 	return status;

@@ -385,8 +385,10 @@ static int run(struct cli *c)
 	int rc = gather(&s, &c->m);
 
 	/* Another node may have added the key a moment ago. */
-	if (rc == -ENOENT && cli_catch_up(c->m.dir) == 0) {
-		rc = gather(&s, &c->m);
+	if (rc == -ENOENT) {
+		rc = cli_catch_up(c->m.dir);
+		if (rc == 0)
+			rc = gather(&s, &c->m);
 		if (rc == -ENOENT)
 			rc = gather_end(&s, c);
 	}
@@ -426,7 +428,8 @@ const struct cli_verb verb_show = {
 		 "If K is gone, show how the last key of this name has ended; "
 		 "the line 'ended' then gives the time.",
 	.options = options,
-	.status = "0 success; 1 there is no such key, and no record of one",
+	.status = "0 success; 1 there is no such key, and no record of one; 75 "
+		  "this node does not have the key, and has no quorum",
 	.examples = {"ringfs show order-42",
 		     "ringfs show order-42 | sed -n 's/^token //p'",
 		     "ringfs show --json order-42 | jq -r .holder"},

@@ -45,6 +45,35 @@ load ../../lib/ended
 	run -1 ringfs wait waits
 }
 
+@test "history says what it omits, and names no node for a job that never ran" {
+	batch_node
+	succeed k
+	run -0 ringfs history k
+	[[ $output != *'has not ended'* ]]
+	run -0 ringfs history --since 1h
+	[[ $output != *parked* ]]
+	ringfs claim k
+	mv "$M/owned/k" "$M/parked/"
+	run -0 ringfs history k
+	[[ $output == *succeeded*'exists, and has not ended'* ]]
+	run -0 ringfs history --since 1h
+	[[ $output == *'--state parked'* ]]
+	ringfs submit unwanted
+	ringfs finish --force unwanted
+	[ "$(ringfs history --json unwanted | jq -r '.ends[0] | .state + .node')" = discarded ]
+}
+
+@test "without a quorum, show does not deny a key" {
+	batch_node
+	join_node b a
+	join_node c a
+	wait_for 20 grep -qx 'voters 3' "$M/status/quorum"
+	succeed k
+	kill_node b
+	kill_node c
+	run -75 ringfs show k
+}
+
 @test "once, map and --after ignore the record" {
 	batch_node
 	succeed k
