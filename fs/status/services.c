@@ -48,6 +48,5 @@ void facts_put_service_reason(const struct facts *f, struct text *out)
 			text_printf(out, ", last with status %u", s->status);
 	}
 	if (n > SERVICES_NAMED)
-		text_printf(out, "; %zu more services keep failing",
-			    n - SERVICES_NAMED);
+		text_printf(out, "; and %zu more", n - SERVICES_NAMED);
 }

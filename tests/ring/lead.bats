@@ -334,6 +334,7 @@ is_vacant() { # ID
 		ends "$!" "$status"
 	done
 	run -143 ringfs lead web -- sh -c 'kill $$'
+	run -129 ringfs lead web -- sh -c 'kill -HUP $$'
 	wait_for 10 is_vacant a
 	has_failures a 1
 }
