@@ -128,11 +128,12 @@ on n1 "mount(8) mounts it by a line in fstab" '
 	[ "$(stat -c %G /mnt/ring/keys)" = adm ]
 	grep -x "address 127.0.0.1:7401" /mnt/ring/peers/self
 	ringfs umount /mnt/ring'
-on n1 "it starts, and everybody sees the ring" '
+on n1 "it starts, and other users see its health, but no keys" '
 	systemctl enable --now ringfs
 	ringfs status
 	[ "$(stat -c %a /var/lib/ringfs/key)" = 600 ]
-	su -s /bin/sh nobody -c "ls /srv/ring/keys"'
+	su -s /bin/sh nobody -c "ringfs status --check"
+	su -s /bin/sh nobody -c "ls /srv/ring/keys" 2>&1 | grep "Permission denied"'
 on n2 "it installs" '$INSTALL'
 cp "$D/n1/var/lib/ringfs/key" "$D/n2/var/lib/ringfs/"
 on n2 "it joins, although the machine gets its address late" '
