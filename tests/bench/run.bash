@@ -491,6 +491,14 @@ time_show() { # KEY: prints the median, in milliseconds
 	"$METER" run 21 "$RINGFS_BIN" show -m "$D/mnt" "$1"
 }
 
+longest_claim_beside_show() { # KEY: in milliseconds
+	rm -f "$D/over"
+	longest_of by_ring &
+	"$METER" run 200 "$RINGFS_BIN" show -m "$D/mnt" "$1" >/dev/null
+	touch "$D/over"
+	wait $!
+}
+
 # A daemon's memory depends on the log that it has read. So both daemons start from
 # the same state, one without the files, and do the same lookups.
 ended() {
@@ -509,6 +517,7 @@ ended() {
 		sample "held $kind" "$(time_show ${name}1)"
 		node_rests
 		sample "rss $kind" "$(quotient "$(rss)" 1024)"
+		sample "claim $kind" "$(longest_claim_beside_show ${name}0)"
 		stop_node
 		rm -rf "$D/state"
 		cp -a "$D/filled" "$D/state"
@@ -517,6 +526,8 @@ ended() {
 	rm -r "$D/filled"
 	versus "show an ended key, with full files" "gone full" "held full" ms \
 		"show of an existing key"
+	versus "longest claim beside such lookups" "claim full" "claim empty" ms \
+		"a node without the files"
 	versus "memory with full files of ended keys" "rss full" "rss empty" MiB \
 		"a node without the files"
 }
