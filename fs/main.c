@@ -100,9 +100,8 @@ static const struct cli_verb *find_verb(const char *name)
 	return r->verb;
 }
 
-/* The bash completion parses this text. Between the heading "Verbs:" and the
- * next empty line, each line indented by two spaces is a subcommand. Keep the
- * heading, because installed copies depend on it. */
+/* The bash completion parses this text. Between the heading "Subcommands:" and
+ * the next empty line, each line indented by two spaces is a subcommand. */
 static void list_verbs(FILE *out)
 {
 	static const char *const titles[N_SECTIONS] = {
@@ -114,7 +113,7 @@ static void list_verbs(FILE *out)
 	      "Each unit of work is a file, called a key. Create the file to\n"
 	      "claim the key, write progress to it, and remove it when done.\n"
 	      "\n"
-	      "Verbs:\n",
+	      "Subcommands:\n",
 	      out);
 	for (const struct row *r = rows; r->verb != NULL; r++) {
 		if (r == rows || r->section != r[-1].section)

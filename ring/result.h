@@ -87,7 +87,7 @@ bool ring_cause_is_crash(enum ring_cause cause);
 /* A shard never ends, so its earlier failures stop counting once it has run this long. */
 #define RING_SHARD_STABLE_MS 60000
 
-/* Name a result or a cause as in ringfs-attributes(5).
+/* Name a result or a cause as in ringfs-tree(5).
  * RING_CAUSE_NONE gives NULL. */
 const char *ring_result_name(enum ring_result result);
 const char *ring_cause_name(enum ring_cause cause);

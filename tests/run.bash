@@ -210,9 +210,14 @@ install_and_back() {
 			page=${page%.md}
 			echo "usr/share/man/man${page##*.}/${page##*/}"
 		done
+		for page in {mount.ringfs.8,ringfs.conf.5} \
+			ringfs-{attributes.5,mount.1,queues.7,recipes.7,run.1,special.7,upgrade.7}; do
+			echo "usr/share/man/man${page##*.}/$page"
+		done
 		# Each subcommand has a page, or a link to one.
-		for verb in $(build/ringfs --help | sed -n '/^Verbs:/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
-			compgen -G "man/ringfs-$verb.*.md" >/dev/null ||
+		for verb in $(build/ringfs --help | sed -n '/^Subcommands:/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
+			[[ $verb == queues || $verb == upgrade ]] ||
+				compgen -G "man/ringfs-$verb.*.md" >/dev/null ||
 				echo "usr/share/man/man1/ringfs-$verb.1"
 		done
 	)

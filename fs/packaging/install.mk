@@ -29,12 +29,20 @@ helperdir ?= $(if $(FOR_USER)$(filter /usr,$(prefix)),$(sbindir),$(realpath /sbi
 sleepdir ?= $(if $(FOR_USER),,/usr/lib/systemd/system-sleep)
 UNITS  = $(wildcard fs/packaging/units/*.service fs/packaging/units/*.socket)
 EXAMPLES = $(wildcard man/examples/*)
+# Other names of pages, as LINK:PAGE.
+MAN_ALIASES = mount.ringfs.8:ringfs-mount.8 ringfs.conf.5:ringfs-mount.8 \
+	ringfs-attributes.5:ringfs-tree.5 ringfs-queues.7:ringfs-queue.5 \
+	ringfs-recipes.7:ringfs-programming.7 ringfs-run.1:ringfs-work.1 \
+	ringfs-special.7:ringfs-limits.7 ringfs-upgrade.7:ringfs-operating.7
 # A subcommand that is a section of a page gets a link to it, as in
-# ringfs-submit.1:ringfs-jobs.1. A link must not hide a page, such as ringfs-queues(7).
-MAN_LINKS = $(shell for page in $(wildcard man/*.1.md); do name=$$(basename $$page .md); \
+# ringfs-submit.1:ringfs-jobs.1, unless that would hide another page, such as ringfs-queue(5).
+VERB_LINKS = $(shell for page in $(wildcard man/*.[1-8].md); do name=$$(basename $$page .md); \
 	for verb in $$(sed -n 's/^$(HASH)\{3\} ringfs \([a-z-]*\)$$/\1/p' $$page); do \
-		set -- man/ringfs-$$verb.*.md; [ -e $$1 ] || echo ringfs-$$verb.1:$$name; \
+		echo ringfs-$$verb.1:$$name; \
 	done; done)
+HIDING_LINKS = $(foreach name,$(notdir $(MAN)) $(MAN_ALIASES), \
+	$(basename $(firstword $(subst :, ,$(name)))).1:%)
+MAN_LINKS = $(MAN_ALIASES) $(filter-out $(HIDING_LINKS),$(VERB_LINKS)) ringfs-mount.1:ringfs-mount.8
 HELPERS = $(call dest,$(sbindir)) $(call dest,$(helperdir))
 PROGRAM = $(call dest,$(bindir)/ringfs)
 STATIC = $(call dest,$(call as_path,$(dir $(call as_word,$(bindir))))lib/ringfs/ringfs-static)
@@ -68,8 +76,8 @@ install: all $(wildcard $O/ringfs-static)
 	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
 	for m in $(PAGES); do install -D -m 644 $$m \
 		$(MANDIR)/man$${m##*.}/$${m##*/} || exit; done
-	for l in $(if $(PAGES),$(MAN_LINKS)); do \
-		ln -sf $${l#*:} $(MANDIR)/man1/$${l%:*} || exit; done
+	for l in $(if $(PAGES),$(MAN_LINKS)); do link=$${l%:*} page=$${l#*:}; \
+		ln -sf ../man$${page##*.}/$$page $(MANDIR)/man$${link##*.}/$$link || exit; done
 	for e in $(EXAMPLES); do install -D -m $$([ -x $$e ] && echo 755 || echo 644) \
 		$$e $(DOCDIR)/$${e#man/} || exit; done
 	install -D -m 644 fs/cli/ringfs.bash-completion $(COMPLETION)
@@ -89,7 +97,7 @@ uninstall:
 	for d in $(HELPERS); do h=$$d/mount.ringfs; \
 		[ "$$(readlink "$$h")" != '$(bindir)/ringfs' ] || rm "$$h"; done
 	for m in $(MAN); do rm -f $(MANDIR)/man$${m##*.}/$${m##*/}; done
-	for l in $(MAN_LINKS); do rm -f $(MANDIR)/man1/$${l%:*}; done
+	for l in $(MAN_LINKS); do link=$${l%:*}; rm -f $(MANDIR)/man$${link##*.}/$$link; done
 	! cmp -s fs/packaging/units/ringfs.conf $(CONF) || rm $(CONF)
 # The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture;
 # ringfs-operating(7) says what that needs.

@@ -60,8 +60,7 @@ cp build/raft/LICENSE LICENSE.libraft
 	sleepdir=%{_unitdir}-sleep EXAMPLES=
 rm -rf %{buildroot}%{_prefix}/share/doc/ringfs/licenses
 ln -sf ../bin/ringfs %{buildroot}%{_sbindir}/mount.ringfs
-install -d %{buildroot}%{_mandir}/man8 %{buildroot}%{_sharedstatedir}/ringfs
-ln -s ../man1/ringfs.1 %{buildroot}%{_mandir}/man8/mount.ringfs.8
+install -d %{buildroot}%{_sharedstatedir}/ringfs
 install -D -p -m 644 fs/packaging/debian/updatedb.conf \
 	%{buildroot}%{_unitdir}/plocate-updatedb.service.d/ringfs.conf
 %{?bundled:install -D -s -t %{buildroot}%{_prefix}/lib/ringfs build/ringfs-static}

@@ -5,7 +5,7 @@
 load ../helper
 
 # In the order of `ringfs help`.
-VERBS=$("$RINGFS_BIN" help | sed -n '/^Verbs:$/,/^$/s/^  \([a-z-]*\) .*/\1/p')
+VERBS=$("$RINGFS_BIN" help | sed -n '/^Subcommands:$/,/^$/s/^  \([a-z-]*\) .*/\1/p')
 
 try() {
 	printf "Try 'ringfs %s --help'" "$1"
@@ -60,7 +60,7 @@ without_rings() {
 
 @test "the manual has a form and a paragraph for each verb, and no others" {
 	local page=$ROOT/man/ringfs.1.md
-	[ "$(sed -nE 's/^### ringfs //p; s/^# ringfs-(work|map)\(1\).*/\1/p' "$ROOT"/man/*.1.md |
+	[ "$(sed -nE 's/^### ringfs //p; s/^# ringfs-(work|map)\(1\).*/\1/p' "$ROOT"/man/*.[1-8].md |
 		sort)" = "$(sort <<<"$VERBS")" ]
 	[ "$(sed -n '/^## Synopsis/,/^## Description/p' "$page" |
 		grep -oP '\[\K[a-z-]+(?=\]\()' | sort)" = "$(sort <<<"$VERBS")" ]
@@ -74,8 +74,8 @@ without_rings() {
 @test "the help of each subcommand names the page that describes it" {
 	local verb page
 	for verb in $VERBS; do
-		page=$(ringfs help "$verb" | sed -n 's/^For details, see \(.*\)(1)\.$/\1/p')
-		grep -qE "^### ringfs $verb$|^# ringfs-$verb\(1\)" "$ROOT/man/$page.1.md" || fail "$verb"
+		page=$(ringfs help "$verb" | sed -n 's/^For details, see \(.*\)(\(.\))\.$/\1.\2/p')
+		grep -qE "^### ringfs $verb$|^# ringfs-$verb\(1\)" "$ROOT/man/$page.md" || fail "$verb"
 	done
 }
 
@@ -85,7 +85,7 @@ section() { # VERB: its own page, or else its section of another page
 		return
 	fi
 	awk -v verb="$1" '/^###? / { inside = $0 == "### ringfs " verb } inside' \
-		"$ROOT"/man/*.1.md
+		"$ROOT"/man/*.[1-8].md
 }
 
 # Prints the short form of each option, or --name if there is none; without -h.

@@ -216,7 +216,7 @@ pin_small_library() {
 	$MAKE man
 	for _ in new again; do $MAKE install DESTDIR="$T/my root" prefix=/usr; done
 	export MANPATH="$T/my root/usr/share/man"
-	for verb in $(ringfs help | sed -n '/^Verbs:$/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
+	for verb in $(ringfs help | sed -n '/^Subcommands:$/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
 		man "ringfs-$verb" >shown
 		# A page of another section that has this name refers to the subcommand's.
 		page=$(ringfs help "$verb" | sed -n 's/^For details, see \(.*\)\.$/\1/p')
@@ -226,6 +226,20 @@ pin_small_library() {
 		page=${page##*/}
 		[[ $(man -w "${page%.*}") == "$MANPATH"/man?/"${page%.*}".? ]]
 	done
+	# Other names of pages, each with a word that it must lead to.
+	while read -r section page word; do
+		man "$section" "$page" | grep -F -- "$word" >/dev/null || fail "$page($section)"
+	done <<-'EOT'
+		1 ringfs-mount --shared-commits
+		1 ringfs-run --patience
+		5 ringfs.conf NAME = VALUE
+		5 ringfs-attributes user.ring.heir
+		7 ringfs-queues group_limit
+		7 ringfs-recipes app-config.service
+		7 ringfs-special sendfile
+		7 ringfs-upgrade Downgrading
+		8 mount.ringfs --shared-commits
+	EOT
 	$MAKE uninstall DESTDIR="$T/my root" prefix=/usr
 	[ -z "$(find "my root" ! -type d)" ]
 }
@@ -275,7 +289,7 @@ pin_small_library() {
 
 @test "after make install, mount(8) mounts the manual's line for fstab" {
 	need fuse root unshare mount
-	grep '^ring /srv/ring ringfs ' "$ROOT/man/ringfs.1.md" |
+	grep '^ring /srv/ring ringfs ' "$ROOT/man/ringfs-mount.8.md" |
 		sed "s|/srv/ring|$T/ring|; s|/var/lib/ringfs|$T/state|
 			s| 0 0\$|,listen=127.0.0.1:0,gid=adm&|" >fstab
 	when_installed "cat fstab >/etc/fstab

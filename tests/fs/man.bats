@@ -51,14 +51,14 @@ mount_ring() { # a node n1 for the examples
 	done
 }
 
-@test "ringfs(1)" {
-	play ringfs.1
+@test "ringfs-mount(8)" {
+	play ringfs-mount.8
 }
 
-@test "the line for fstab in ringfs(1) mounts, and adopts its mount after a crash" {
+@test "the line for fstab in ringfs-mount(8) mounts, and adopts its mount after a crash" {
 	need mount
 	mkdir ring
-	examples "$MAN/ringfs.1.md" | sed -n '/^file fstab/,/^[^t]/s/^text //p' |
+	examples "$MAN/ringfs-mount.8.md" | sed -n '/^file fstab/,/^[^t]/s/^text //p' |
 		sed "s|/srv/ring|$HOME/ring|; s|/var/lib/ringfs|$HOME/state|" >fstab
 	read -r what where type options _ <fstab
 	[ "$type" = ringfs ]
@@ -140,18 +140,9 @@ run_unit() { # UNIT COMMAND
 	play ringfs-ctl.5
 }
 
-@test "ringfs.conf(5)" {
-	play ringfs.conf.5
-}
-
-@test "ringfs-recipes(7)" {
-	need getfattr
-	cp "$MAN/examples/answer.sh" .
-	play ringfs-recipes.7
-}
-
 @test "ringfs-programming(7), whose programs are those of the examples" {
-	need python3
+	need python3 getfattr
+	cp "$MAN/examples/answer.sh" .
 	play ringfs-programming.7
 	for file in worker.{sh,py,mjs} sessions.py; do
 		grep -vE '^(#|//)' "$MAN/examples/$file" | diff - "$file"
@@ -204,9 +195,9 @@ run_crontab() { # PATTERN
 	done
 }
 
-@test "the crontab of ringfs-run(1) finds ringfs, and only one caller runs its pipeline" {
+@test "the crontab of ringfs-work(1) finds ringfs, and only one caller runs its pipeline" {
 	mount_ring
-	sed -n '/^### ringfs once/,/^- /s/^    \([P0-9*]\)/\1/p' "$MAN/ringfs-run.1.md" |
+	sed -n '/^### ringfs once/,/^- /s/^    \([P0-9*]\)/\1/p' "$MAN/ringfs-work.1.md" |
 		sed 's/--every 1d/--every 366d/' >entries
 	printf '#!/bin/sh\necho data\n' >bin/dump
 	printf '#!/bin/sh\necho "got $(cat)" >>uploads\n' >bin/upload
@@ -227,9 +218,9 @@ run_crontab() { # PATTERN
 	ringfs backup --verify backups/ringfs.??
 }
 
-@test "the monthly line of ringfs-recipes(7) runs its job once in each calendar month" {
+@test "the monthly line of ringfs-programming(7) runs its job once in each calendar month" {
 	mount_ring
-	examples "$MAN/ringfs-recipes.7.md" | sed -n '/^file crontab/,/^[^t]/s/^text //p' >entries
+	examples "$MAN/ringfs-programming.7.md" | sed -n '/^file crontab/,/^[^t]/s/^text //p' >entries
 	printf '#!/bin/sh\nexec %s -d "$TODAY" "$@"\n' "$(type -P date)" >bin/date
 	printf '#!/bin/sh\necho "$TODAY" >>ran\n' >bin/backup
 	chmod +x bin/{date,backup}
@@ -237,10 +228,6 @@ run_crontab() { # PATTERN
 		TODAY=$day run_crontab backup <entries
 	done
 	printf '%s\n' 2027-02-01 2027-03-01 2028-03-01 | diff - ran
-}
-
-@test "ringfs-queues(7)" {
-	play ringfs-queues.7
 }
 
 # Prints the name under which a browser finds each heading.

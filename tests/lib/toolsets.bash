@@ -90,7 +90,7 @@ keys_are_finished() {
 	[ ! -e "$M/keys/failed" ]
 }
 
-# Return whether ringfs-special(7) says that this copy can complain about its closed file.
+# Return whether ringfs-limits(7) says that this copy can complain about its closed file.
 # shellcheck disable=SC2154 # run sets status
 is_known_error() { # COMMAND ROOT
 	[[ $1 == 'cp -'* && $(cp --version 2>&1) == *uutils* ]] ||

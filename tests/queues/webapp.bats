@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# The jobs of a web application on three nodes, as ringfs-queues(7) describes
+# The jobs of a web application on three nodes, as ringfs-guide(7) describes
 # them: mails by workers in plain Python, thumbnails by workers in shell. Order,
 # limit, rate, pause and delay must hold while workers and nodes are killed.
 load ../helper

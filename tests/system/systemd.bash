@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # `make check-systemd`: the recommended setup of ringfs-operating(7) and the service of
-# ringfs-recipes(7), exactly as they are printed, through crashes, deploys, a reboot, the
+# ringfs-programming(7), exactly as they are printed, through crashes, deploys, a reboot, the
 # loss of a disk, a damaged log, and the manual's procedure for restoring a backup.
 # Three containers boot systemd from this machine's /usr, overlaid by `make install`.
 # Needs root and systemd-container.
@@ -90,7 +90,7 @@ make_root() { # NODE
 	cp "$D/key" "$root/root"
 	block ringfs-operating.7 '`/etc/ringfs.conf`' >"$root/etc/ringfs.conf"
 	block ringfs-operating.7 "/$DROP_IN" >"$root/$DROP_IN"
-	block ringfs-recipes.7 'file: app-config.service' >"$root/$UNITS/app-config.service"
+	block ringfs-programming.7 'file: app-config.service' >"$root/$UNITS/app-config.service"
 	cat >"$root/$UNITS/app.service" <<-'E'
 		[Service]
 		ExecStartPre=sh -c 'while [ -e /run/slow ]; do sleep 0.1; done'

@@ -461,7 +461,7 @@ static const struct op *last_success(const struct op *of, size_t i)
 	return NULL;
 }
 
-/* Mark the refused claims that may have restored a key (ringfs-special.7). Releases up to
+/* Mark the refused claims that may have restored a key (ringfs-mount.8). Releases up to
  * 1.7.0 also restore finished keys. */
 static void find_restores(struct op *of, size_t n)
 {

@@ -400,7 +400,7 @@ static int show_without_health(const struct cli *c, json_t *document)
 	else
 		show_text(document, "unknown", c->m.dir);
 	cli_say(c->verb, "the daemon is too old to report its health; see "
-			 "ringfs-upgrade(7)");
+			 "ringfs-operating(7)");
 	return EX_CONFIG;
 }
 

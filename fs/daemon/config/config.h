@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The syntax of the configuration file (ringfs.conf(5)): lines of NAME = VALUE,
+/* The syntax of the configuration file (ringfs-mount(8)): lines of NAME = VALUE,
  * comments and quotes. What the names mean is up to options.c. */
 #ifndef FS_DAEMON_CONFIG_CONFIG_H
 #define FS_DAEMON_CONFIG_CONFIG_H

@@ -40,7 +40,7 @@ load guards
 @test "the manual has the feature level of each release, and of this program" {
 	local version level
 	. "$ROOT/tests/compat/releases.bash"
-	manual_row() { sed -n "s/^| $1 |//p" "$ROOT/man/ringfs-upgrade.7.md" | tr -d '|' | xargs -n 1; }
+	manual_row() { sed -n "s/^| $1 |//p" "$ROOT/man/ringfs-operating.7.md" | tr -d '|' | xargs -n 1; }
 	level=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
 	diff <(paste -d ' ' <(manual_row release) <(manual_row 'highest level')) <(
 		for version in $(release_versions); do echo "$version $(release_level "$version")"; done

@@ -12,7 +12,7 @@ load guards
 	played=(without_bats bats -f '^ringfs.conf\(5\)$' tests/fs/man.bats)
 	run -0 "${played[@]}"
 	says 'ok 1'
-	printf '\n```console\n$ ringfs version\nringfs 0.0\n```\n' >>man/ringfs.conf.5.md
+	printf '\n```console\n$ ringfs version\nringfs 0.0\n```\n' >>man/ringfs-security.7.md
 	run -1 "${played[@]}"
 	says '-ringfs 0.0'
 }

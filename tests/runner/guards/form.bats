@@ -80,7 +80,7 @@ layers_tree() {
 lint_tree() {
 	local f
 	small_tree .clang-format .ci fs/packaging tests/{lint.bash,lib/assertions.awk,runner/tests.mk} \
-		man/{to-roff.sh,ringfs.conf.5.md} gossip/base/hash.c \
+		man/{to-roff.sh,ringfs-migration.7.md} gossip/base/hash.c \
 		{fs,ring}/README.md Makefile README.md CHANGES.md
 	for f in $(grep -rl '^#!' .ci fs/packaging); do echo '#!/bin/sh' >"$f"; done
 	mkdir tests/fs
@@ -106,7 +106,7 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 	refused .ci/run 'cd /nowhere' SC2164
 	refused README.md 'a blank ' 'blanks at the end'
 	refused ring/README.md '999. A rule.' 'no test quotes holes 999'
-	refused man/ringfs.conf.5.md "\n$(printf 'x%.0s' {1..200})" ringfs.conf.5.md
+	refused man/ringfs-migration.7.md "\n$(printf 'x%.0s' {1..200})" ringfs-migration.7.md
 	refused README.md "$(yes word | head -n 1400)" '1400 words'
 	sed -i 1d gossip/base/hash.c
 	run -1 tests/lint.bash
