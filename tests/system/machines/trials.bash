@@ -56,7 +56,17 @@ finish_jobs() { # KEY...: they must succeed
 	on n1 "echo >/srv/ring/model/go; timeout 300 ringfs wait -Q job $*"
 }
 
-trial_upgrade() { # the former release's package is upgraded under running jobs
+begin_unit() { # GUEST ARGUMENTS: of a subcommand that runs one job
+	on "$1" "systemd-run --unit subcommand --remain-after-exit -E RINGFS ringfs $2"
+	within 120 has_lines "$1" 1 ^began
+}
+
+unit_succeeds() { # GUEST KEY: and its job has run once, without a stop
+	within 120 on "$1" '[ "$(systemctl show -P SubState subcommand)" = exited ]'
+	on "$1" "printf '%s $2\n' began ended | diff - /var/tmp/jobs"
+}
+
+trial_upgrade() { # the former release's package is upgraded under running jobs, a once and a lead
 	local guest pids='systemctl show -P MainPID ringfs ringfs-work@job'
 	new_guests
 	install_package "$OLD"
@@ -69,6 +79,8 @@ trial_upgrade() { # the former release's package is upgraded under running jobs
 		ringfs submit -Q job old1 old2'
 	within 120 has_lines n3 2 ^began
 	on n3 "$pids >pids"
+	begin_unit n1 'lead web -- env RINGFS_KEY=web job'
+	begin_unit n2 'once migrate -- job'
 	install_package "$NEW"
 	for guest in "${GUESTS[@]}"; do
 		on "$guest" '[ "$(systemctl show -P NeedDaemonReload ringfs)" = no ]
@@ -80,6 +92,9 @@ trial_upgrade() { # the former release's package is upgraded under running jobs
 	finish_jobs old1 old2
 	on n3 "$pids | cmp - pids"
 	has_lines n3 2 ^began
+	unit_succeeds n1 web
+	unit_succeeds n2 migrate
+	on n3 'timeout 300 ringfs once migrate -- false'
 }
 
 trial_install() { # three new machines become a ring by the lines of the guide
