@@ -110,7 +110,7 @@ stop_scripts() {
 
 plain_keys() { # DIR N
 	mkdir -p "$1"
-	(cd "$1" && seq "$2" | xargs touch && seq "$2" | xargs setfattr -n user.ring.token -v 1)
+	(cd "$1" && seq "$2" | xargs touch && seq "$2" | xargs setfattr -n user.ring.path -v 1-1/k)
 }
 
 until_stamp() { # NAME COMMAND...: samples the milliseconds until a handler runs
@@ -153,7 +153,7 @@ script_rate() { # NAME SCRIPT DIR
 
 # A plain directory has no .attempts/, so there the script finishes a key with rm.
 plain_script() {
-	sed 's|RINGFS_NOTE="[^"]*"|RINGFS_NOTE="$root/recover/$key"|; /!= owned/d' $SCRIPT
+	sed 's|RINGFS_NOTE="[^"]*"|RINGFS_NOTE="$root/recover/$key"|' $SCRIPT
 }
 
 open_stamps() {
