@@ -14,7 +14,7 @@ from pathlib import Path
 
 Result = namedtuple("Result", "has_passed directive output")
 
-KINDS = ("corrected: ", "default: ", "internal: ", "sentence: ", "widened: ")
+KINDS = ("corrected: ", "default: ", "incompatible: ", "internal: ", "sentence: ", "widened: ")
 RESULT = re.compile(r"^(ok|not ok) \d+ (.*?)(?: in -?\d+ms)?(?: # (skip|timeout).*)?\n((?:#.*\n)*)",
                     re.MULTILINE)
 TRACE = re.compile(r"# \((?:.*,\n)*.*\)\n")
