@@ -235,7 +235,7 @@ pin_small_library() {
 		5 ringfs.conf NAME = VALUE
 		5 ringfs-attributes user.ring.heir
 		7 ringfs-queues group_limit
-		7 ringfs-recipes app-config.service
+		7 ringfs-recipes try-reload-or-restart
 		7 ringfs-special sendfile
 		7 ringfs-upgrade Downgrading
 		8 mount.ringfs --shared-commits

@@ -75,9 +75,9 @@ bytes() { # TEXT EXTRA: prints EXTRA more bytes than that row allows
 	touch "$M/keys/k"
 	for pair in note_bytes:owned/k value_bytes:model/v event_bytes:events/t; do
 		bytes "(\`${pair%:*}\`)" 0 >most
-		bytes "(\`${pair%:*}\`)" 1 >more
+		bytes "(\`${pair%:*}\`)" 1 >too-much
 		cp most "$M/${pair#*:}"
-		run -1 cp more "$M/${pair#*:}"
+		run -1 cp too-much "$M/${pair#*:}"
 		[[ $output == *"File too large"* ]]
 	done
 }
