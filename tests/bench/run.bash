@@ -493,6 +493,7 @@ time_show() { # KEY: prints the median, in milliseconds
 
 longest_claim_beside_show() { # KEY: in milliseconds
 	rm -f "$D/over"
+	sync -f "$D" # the writeback of the copied state would delay the claims' flushes
 	longest_of by_ring &
 	"$METER" run 200 "$RINGFS_BIN" show -m "$D/mnt" "$1" >/dev/null
 	touch "$D/over"
