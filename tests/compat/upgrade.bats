@@ -125,9 +125,15 @@ downgrade_is_refused() {
 		rename ".tmp", "moved" or die' "$M/model" "$PWD/go"
 	local writer=$!
 	exec 7>go
+	echo local >"$M/model/.env"
 	upgrade_to n1 "$NEW" 7>&-
 	exec 7>&-
 	wait "$writer"
+	# The release has kept this file in memory, where new contents would be lost.
+	run -1 cp /dev/null "$M/model/.env"
+	[[ $output == *"not permitted"* ]]
+	[ "$(<"$M/model/.env")" = local ]
+	rm "$M/model/.env"
 	echo secret >"$M/model/.env"
 	can_claim n1 key
 	wait_for 10 grep -qx 'half whole' "$(mnt n2)/model/moved"
