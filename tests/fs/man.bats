@@ -230,6 +230,17 @@ run_crontab() { # PATTERN
 	printf '%s\n' 2027-02-01 2027-03-01 2028-03-01 | diff - ran
 }
 
+@test "a step of the pipeline can be repeated, and fails if it cannot submit the next" {
+	mount_ring
+	export RINGFS=$HOME/ring
+	examples "$MAN/ringfs-programming.7.md" | sed -n '/^file count.sh/,/^[^t]/s/^text //p' >count.sh
+	for _ in first again; do sh count.sh ann <<<'two words'; done
+	[ "$(<ring/queues/report/keys/ann)" = 2 ]
+	ringfs finish -Q report --force ann
+	ringfs queue report closed=1
+	run ! sh count.sh ann <<<'two words'
+}
+
 # Prints the name under which a browser finds each heading.
 anchors() { # FILE
 	awk '/^ *```/ { code = !code } !code && sub(/^#+ /, "")' "$1" |
