@@ -17,6 +17,7 @@ struct ctl_batch {
 	bool force;	   /* a key that no longer exists counts as success */
 	bool quiet;	   /* do not report keys that exist already */
 	bool may_lack;	   /* ENOENT is no failure, and not reported */
+	bool is_ordered;   /* send no more keys after a commit has failed */
 };
 
 /* Apply b to all keys among the arguments of c, in as many batches as needed,
@@ -48,6 +49,11 @@ int ctl_converse(int dir_fd, const struct text *ask, struct text *answer);
  * *at to the next record. The records of the batch must have been separated by
  * NULs. */
 int ctl_next_answer(const struct text *answer, size_t *at);
+
+/* Update *unsent_rc, which is 0 at first, with the result rc of the next key of a batch.
+ * If it is not 0 after the last key, a commit has failed. Later batches must then not be
+ * sent, and it is the result for their keys. */
+void ctl_track_commits(int *unsent_rc, int rc);
 
 /* If key is held but no process is known to work on it, add prefix and a sentence
  * that says so, and how to release the key. */

@@ -528,6 +528,12 @@ size_t batch_part(const struct batch_item *items, size_t n, size_t *n_ops)
 	return i;
 }
 
+int batch_unsent_rc(int rc)
+{
+	return rc == -ETIMEDOUT || rc == -EINTR || rc == -ECANCELED ? -EAGAIN
+								    : rc;
+}
+
 void batch_answer(const struct batch *b, const struct batch_item *item, int rc,
 		  struct text *out)
 {

@@ -127,6 +127,10 @@ size_t batch_n_ops(const struct batch_item *item);
  * none of its items are BATCH_FORCE. The result is above 0 if n is. */
 size_t batch_part(const struct batch_item *items, size_t n, size_t *n_ops);
 
+/* Return the error for the items that are not sent because a commit before them has
+ * failed with rc. Their outcome is known, even if that of the commit is not. */
+int batch_unsent_rc(int rc);
+
 /* Add the answer to item: "ok K", "EEXIST K". It is terminated like the records
  * of the batch. */
 void batch_answer(const struct batch *b, const struct batch_item *item, int rc,

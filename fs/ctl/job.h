@@ -12,8 +12,8 @@
  * if the user has several jobs, they take turns. So a caller with a single key
  * waits for no more than two full parts of each other user, and many small
  * batches share a commit. The result of a part is recorded in each of its
- * items. After a failure the next part is sent all the same, because it
- * concerns other names.
+ * items. If a part fails as a whole, no more is sent, because later keys would
+ * run before the missing ones.
  *
  * A job that loses its call can be paused. Its part under way is completed, but it
  * sends no more, because permissions can only be checked for a caller that waits.
@@ -50,7 +50,7 @@ struct job {
 	size_t n_sent;
 	size_t part_items; /* at most so many are in a part */
 	bool carried_out;  /* at least one part was */
-	int refusal; /* error of a part; an unknown outcome has priority */
+	int refusal;	   /* the error of the part that has failed */
 	void (*done)(struct job *job);
 	struct job_part part;
 	struct sender *sender;

@@ -401,3 +401,28 @@ park_all() { # QUEUE: submit the keys on stdin, and park them as a user would
 	[ "$(ringfs work -Q later --once -- echo)" = after-claim ]
 	[ -e "$M/queues/later/parked/after-job" ]
 }
+
+submit_with_failed_commit() { # ARG...
+	ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/../shim/timed_out.so \
+		"$RINGFS_BIN" submit "$@" 2>submit.err
+}
+
+@test "submit adds no key after a commit that has failed, but goes on after an existing key" {
+	batch_node
+	seq 40002 >names
+	run -75 submit_with_failed_commit -Q q - <names
+	counts q waiting 20000
+	grep "'40000': Connection timed out" submit.err
+	grep "'40001': Resource temporarily unavailable" submit.err
+	[ "$(wc -l <submit.err)" = 20002 ]
+	run -1 eval 'ringfs submit -Q q - <names 2>/dev/null'
+	counts q waiting 40002
+}
+
+@test "submit adds no plain top-level key after a commit that has failed" {
+	batch_node
+	{ yes k | head -n 200000; echo last; } >names
+	run -75 submit_with_failed_commit - <names
+	[ "$(ls "$M/keys")" = k ]
+	grep "'last': Resource temporarily unavailable" submit.err
+}

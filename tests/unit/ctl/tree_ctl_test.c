@@ -318,12 +318,13 @@ static void test_part_refused(void)
 {
 	static const int refusals[] = {-EROFS, -ETIMEDOUT, -ENOSPC};
 	static const char *const words[] = {"EROFS", "ETIMEDOUT", "ENOSPC"};
+	static const char *const rests[] = {"EROFS", "EAGAIN", "ENOSPC"};
 
 	for (int i = 0; i < 3; i++) {
 		struct rig *r = rig_create_ready();
 		struct rig_file f = begin(r);
 		uint64_t unique = r->unique;
-		const char *word = words[i];
+		const char *word = words[i], *rest = rests[i];
 
 		fake_answer(r->ring);
 		r->ring->refuse = refusals[i];
@@ -334,16 +335,15 @@ static void test_part_refused(void)
 		answers_are(r, &f,
 			    (const char *const[4][2]){{"ok", "ENOENT"},
 						      {word, word},
-						      {"ok", "ENOENT"},
-						      {"ok", "ENOENT"}});
-		check(is_there(r, 0) && !is_there(r, 1) && is_there(r, 2) &&
-			      is_there(r, 3),
-		      "the others are carried out");
+						      {rest, rest},
+						      {rest, rest}});
+		check(is_there(r, 0) && r->ring->n_keys == 1,
+		      "only the first part is carried out");
 		rig_close(r, &f);
 		rig_destroy(r);
 	}
 	ok("if a part is refused, each of its names has the error, and the "
-	   "other parts are done");
+	   "later parts are not sent");
 }
 
 static void test_all_refused(void)
@@ -359,10 +359,9 @@ static void test_all_refused(void)
 	rig_close(r, &f);
 	f = begin(r);
 	unique = r->unique;
-	fake_answer(r->ring);
 	r->ring->refuse = -ETIMEDOUT;
 	fake_answer(r->ring);
-	r->ring->refuse = -ENOSPC;
+	r->ring->refuse = 0;
 	rig_turn(r);
 	check_int(rig_error(r, unique), ETIMEDOUT);
 	r->slow = false;
@@ -429,6 +428,22 @@ static void test_continued(void)
 		rig_destroy(r);
 	}
 	ok("the next read continues an interrupted batch");
+}
+
+static void test_refused_while_paused(void)
+{
+	struct rig *r = rig_create_ready();
+	struct rig_file f = begin_paused(r);
+
+	r->ring->refuse = -ETIMEDOUT;
+	fake_answer(r->ring);
+	r->ring->refuse = 0;
+	r->slow = false;
+	check_int(rig_pread(r, &f, 65536, 0), ETIMEDOUT);
+	check_int(r->ring->n_keys, 0);
+	rig_close(r, &f);
+	rig_destroy(r);
+	ok("an interrupted batch is not continued if its part has failed");
 }
 
 static void test_replaced(void)
@@ -625,6 +640,7 @@ int main(void)
 	test_all_refused();
 	test_interrupted();
 	test_continued();
+	test_refused_while_paused();
 	test_replaced();
 	test_drained();
 	test_tokens();
