@@ -69,6 +69,8 @@ struct outcomes {
 			       const char *node, enum ring_cause cause,
 			       uint64_t ended_us /* 0: unknown */);
 	void *data;
+	/* Set by recall.h, for the time before the daemon's first report. */
+	bool has_early_discards, has_early_gap;
 
 	/* Private to outcomes.c. */
 	struct discards last;

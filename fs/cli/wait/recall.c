@@ -195,3 +195,29 @@ bool recall_missing_keys(struct tracker *t, uint64_t end_ms)
 			r.n_succeeded - NAMED_MAX);
 	return is_complete;
 }
+
+static void note_early_end(void *outcomes, const struct ended_key *key)
+{
+	struct outcomes *o = outcomes;
+
+	o->has_early_discards |= strcmp(key->state, "discarded") == 0;
+}
+
+static void note_early_gap(void *outcomes, struct ended_gap gap)
+{
+	struct outcomes *o = outcomes;
+
+	(void)gap;
+	o->has_early_gap = true;
+}
+
+int recall_discards(struct tracker *t, uint64_t since_us, uint64_t end_ms)
+{
+	struct ended_query q = {.since_us = since_us,
+				.end_ms = end_ms,
+				.on_end = note_early_end,
+				.on_gap = note_early_gap,
+				.data = &t->outcomes};
+
+	return ended_keys_read(t->c->m.keys_dir, &q);
+}

@@ -11,4 +11,8 @@
  * Returns false at end_ms, or after a fatal error. */
 bool recall_missing_keys(struct tracker *t, uint64_t end_ms);
 
+/* Look in the record for keys of the queue that were discarded since the wall_us() time
+ * since_us, and tell t->outcomes. Returns 0 or a negative errno. */
+int recall_discards(struct tracker *t, uint64_t since_us, uint64_t end_ms);
+
 #endif

@@ -7,7 +7,11 @@
 #include "fs/cli/wait/recall.h"
 #include "gossip/base/util.h"
 
+/* A first report within this time counts as the state at the start of the command. */
+#define PROMPT_MS 1000
+
 static uint64_t timeout_ms;
+static uint64_t start_ms, start_us; /* by boot_ms() and wall_us() */
 
 static const struct cli_option options[] = {
 	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
@@ -15,28 +19,64 @@ static const struct cli_option options[] = {
 	 .help = "give up after TIME, up to 30d; the keys are not cancelled"},
 	{0}};
 
+static void note_start(const struct cli *c)
+{
+	(void)c;
+	start_ms = boot_ms();
+	start_us = wall_us();
+}
+
+/* Wait for the daemon's first report, from which on discarded keys are counted. If it is
+ * late, the record of ended keys covers the time before it. Otherwise that is not read,
+ * because its times are from another clock. Returns as wait_for_queue(). */
+static bool await_first_counts(struct tracker *t, uint64_t end_ms)
+{
+	while (t->status == 0 && boot_ms() < end_ms) {
+		tracker_wait(t, NULL, 0, end_ms);
+		if (!tracker_may_use_mount(t) || !t->counts.are_known)
+			continue;
+		if (!t->has_had_error && boot_ms() - start_ms < PROMPT_MS)
+			return true;
+		int rc = recall_discards(t, start_us, end_ms);
+
+		if (rc == 0)
+			return true;
+		if (boot_ms() < end_ms)
+			tracker_handle_error(t, rc);
+	}
+	return false;
+}
+
+/* Return whether no key of the queue can make more progress. If so, the failed keys have
+ * got tasks. */
+static bool has_queue_ended(struct tracker *t)
+{
+	enum queue_stage stage = outcomes_queue_stage(&t->outcomes);
+
+	if (!tracker_may_use_mount(t) || stage == QUEUE_BUSY)
+		return false;
+	int rc = stage == QUEUE_ONLY_FAILED ? tracker_add_unfinished(t) : 0;
+
+	if (rc < 0)
+		tracker_handle_error(t, rc);
+	/* If the failed keys were removed before they could be listed, keep
+	 * waiting: the watch will report how they ended. */
+	return rc == 0 && (stage == QUEUE_EMPTY || t->tasks.n > 0);
+}
+
 /* Wait until no key of the queue can make more progress, and add tasks for the failed
  * keys. Returns false at end_ms, or after a fatal error. */
 static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 {
 	t->outcomes.is_for_all = true;
-	while (t->status == 0 && boot_ms() < end_ms) {
+	if (!await_first_counts(t, end_ms))
+		return false;
+	while (!has_queue_ended(t)) {
+		if (t->status != 0 || boot_ms() >= end_ms)
+			return false;
 		tracker_wait(t, NULL, 0, end_ms);
-		enum queue_stage stage = outcomes_queue_stage(&t->outcomes);
-
-		if (!tracker_may_use_mount(t) || stage == QUEUE_BUSY)
-			continue;
-		int rc = stage == QUEUE_ONLY_FAILED ? tracker_add_unfinished(t)
-						    : 0;
-
-		/* If the failed keys were removed before they could be listed, keep
-		 * waiting: the watch will report how they ended. */
-		if (rc < 0)
-			tracker_handle_error(t, rc);
-		else if (stage == QUEUE_EMPTY || t->tasks.n > 0)
-			return true;
 	}
-	return false;
+	return true;
 }
 
 static void report_timeout(const struct tracker *t)
@@ -99,5 +139,6 @@ const struct cli_verb verb_wait = {
 	.most = CLI_MANY,
 	.may_lack = true,
 	.timeout_ms = &timeout_ms,
+	.check_early = note_start,
 	.run = run,
 };

@@ -243,3 +243,52 @@ load ../../lib/ended
 	is_unknown first
 	ringfs history --json --since 1h | jq -e '.gaps[0].from == null and (.gaps | length) == 1'
 }
+
+# Start `wait` for the top level while the daemon is dead, and suspend it until go_on.
+wait_without_daemon() {
+	crash_node a
+	spawn "$RINGFS_BIN" wait 2>wait.err >/dev/null
+	WAITER=$!
+	wait_for 10 grep -q 'waiting for it to restart' wait.err
+	kill -STOP "$WAITER"
+}
+
+go_on() { # STATUS
+	local status=0
+	kill -CONT "$WAITER"
+	wait "$WAITER" || status=$?
+	((status == $1)) || fail "status $status: $(<wait.err)"
+}
+
+@test "a wait for all keys counts those that are discarded before it reaches the daemon" {
+	batch_node
+	ringfs submit k
+	wait_without_daemon
+	batch_node
+	rm "$M/keys/k"
+	go_on 1
+	grep 'keys were discarded while this command waited' wait.err
+}
+
+@test "a wait that reaches the daemon late ignores earlier discards, and other queues" {
+	batch_node
+	discard earlier
+	ringfs submit -Q other k
+	wait_without_daemon
+	batch_node
+	succeed k
+	rm "$M/queues/other/keys/k"
+	go_on 0
+}
+
+@test "a wait that reaches the daemon late does not succeed across a gap" {
+	batch_node
+	ringfs submit k
+	wait_without_daemon
+	batch_node
+	rm "$M/keys/k"
+	run -1 ringfs wait k
+	rm a/state/ended
+	go_on 1
+	grep 'may have been discarded' wait.err
+}
