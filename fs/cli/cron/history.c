@@ -402,23 +402,27 @@ static int retire(const struct report *r, const struct runs *runs)
 	return runs_retire(runs->keys_dir, runs->job, r->last, r->patience_s);
 }
 
-static int list_ends_since(const struct cli *c)
+/* The record of ended keys is local, so it can be listed without a quorum. The slots of a
+ * job cannot: those that this node has not heard of would seem missed. */
+static int list_ends(const struct cli *c, int catch_up_rc)
 {
-	int rc = cli_catch_up(c->m.dir);
-
-	return rc < 0 ? cli_refused(c->verb, c->m.dir, rc, "")
-		      : past_ends_print(c, since_us, json);
+	return catch_up_rc < 0 && cli_status_of(catch_up_rc) != EX_TEMPFAIL
+		       ? cli_refused(c->verb, c->m.dir, catch_up_rc, "")
+		       : past_ends_print(c, since_us, json, catch_up_rc);
 }
 
 static int run(struct cli *c)
 {
 	if (since_us != 0)
-		return list_ends_since(c);
+		return list_ends(c, cli_catch_up(c->m.dir));
 	if (c->n_given == 0)
 		return list_jobs(c);
 	struct runs runs = {.keys_dir = c->m.keys_dir, .job = c->args[0]};
 	struct report r = {.c = c, .now_s = wall_us() / 1000000};
 	int rc = cli_catch_up(c->m.dir);
+
+	if (rc < 0 && !retires)
+		return list_ends(c, rc);
 	int status = rc == 0 ? read_job(&r) : EX_OK;
 
 	if (status != EX_OK)
@@ -441,7 +445,7 @@ static int run(struct cli *c)
 				       "root may retire a job)"
 				     : "");
 	} else if (runs.n == 0 && !retires) {
-		status = past_ends_print(c, 0, json);
+		status = list_ends(c, 0);
 	} else if (runs.n == 0) {
 		cli_say(c->verb, "'%s': no run of 'once --every' is on record",
 			runs.job);

@@ -18,6 +18,8 @@ struct ends_printer {
 	bool is_json;
 	bool exists; /* the named key */
 	size_t n_ends;
+	uint64_t last_us;  /* the time of the last end, or else since_us */
+	bool has_open_gap; /* one that lasts until now was printed */
 	json_t *gaps;
 	struct text out;
 };
@@ -78,6 +80,7 @@ static void print_end(void *data, const struct ended_key *key)
 {
 	struct ends_printer *p = data;
 
+	p->last_us = key->ended_us;
 	if (p->n_ends++ == 0)
 		put_heading(p);
 	if (p->is_json) {
@@ -103,6 +106,7 @@ static void print_gap(void *data, struct ended_gap gap)
 	struct ends_printer *p = data;
 	struct text sentence = {0};
 
+	p->has_open_gap |= gap.until_us == 0;
 	json_array_append_new(p->gaps,
 			      json_pack("{so so}", "from",
 					seconds_or_null(gap.after_us), "until",
@@ -152,10 +156,26 @@ static void say_what_is_omitted(const struct ends_printer *p, bool has_since)
 			n_parked);
 }
 
-int past_ends_print(const struct cli *c, uint64_t since_us, bool is_json)
+/* A node that is behind may lack any end after the last one that was printed. Returns
+ * catch_up_rc if the result would otherwise be that the named key has never ended. */
+static int print_lag(struct ends_printer *p, int catch_up_rc)
 {
-	struct ends_printer p = {
-		.c = c, .is_json = is_json, .gaps = json_array()};
+	if (p->last_us == 0)
+		return catch_up_rc;
+	if (!p->has_open_gap)
+		print_gap(p, (struct ended_gap){.after_us = p->last_us});
+	cli_say(p->c->verb, "this node cannot catch up with the cluster; "
+			    "'ringfs status' says why");
+	return 0;
+}
+
+int past_ends_print(const struct cli *c, uint64_t since_us, bool is_json,
+		    int catch_up_rc)
+{
+	struct ends_printer p = {.c = c,
+				 .is_json = is_json,
+				 .last_us = since_us,
+				 .gaps = json_array()};
 	struct ended_query q = {.since_us = since_us,
 				.on_end = print_end,
 				.on_gap = print_gap,
@@ -167,6 +187,8 @@ int past_ends_print(const struct cli *c, uint64_t since_us, bool is_json)
 		ended_keys_select(&q, c->args[0]);
 	int rc = ended_keys_read(c->m.keys_dir, &q);
 
+	if (rc == 0 && catch_up_rc < 0)
+		rc = print_lag(&p, catch_up_rc);
 	if (rc < 0) {
 		status = cli_refused(c->verb, c->m.keys_dir, rc, "");
 	} else if (p.n_ends == 0 && since_us == 0) {

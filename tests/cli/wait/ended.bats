@@ -63,7 +63,7 @@ load ../../lib/ended
 	[ "$(ringfs history --json unwanted | jq -r '.ends[0] | .state + .node')" = discarded ]
 }
 
-@test "without a quorum, show does not deny a key" {
+@test "without a quorum, history lists the local record, and neither it nor show denies a key" {
 	batch_node
 	join_node b a
 	join_node c a
@@ -72,6 +72,12 @@ load ../../lib/ended
 	kill_node b
 	kill_node c
 	run -75 ringfs show k
+	run -0 ringfs history k
+	[[ $output == *succeeded*'has a gap from'*'until now'*'cannot catch up'* ]]
+	ringfs history --json --since 1h |
+		jq -e '.ends[0].key == "k" and .gaps[-1] == {from: .ends[0].since, until: null}'
+	run -75 ringfs history unknown
+	run -75 ringfs history
 }
 
 @test "once, map and --after ignore the record" {
