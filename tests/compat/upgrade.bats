@@ -221,3 +221,28 @@ watch_is_denied() { # DIR
 @test "short: the package's configuration file is unchanged since the old release" {
 	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
 }
+
+has_grandchild() { # PID
+	local child
+	child=$(pgrep -P "$1") && pgrep -P "$child"
+}
+
+# Run the subcommand with a daemon that answers only when the worker process exists.
+with_slow_daemon() { # ARG...
+	kill -STOP "$(pid_of n1)"
+	spawn "$NEW" "$@" </dev/null
+	local verb=$!
+	wait_for 20 has_grandchild $verb
+	kill -CONT "$(pid_of n1)"
+	wait $verb
+}
+
+@test "short: a subcommand that runs a command checks the version of a slow daemon" {
+	alone "$OLD"
+	run -78 with_slow_daemon lead e -- touch ran
+	[[ $output == *'too old'* ]]
+	[ ! -e ran ]
+	upgrade_to n1 "$NEW"
+	with_slow_daemon lead e -- touch ran
+	[ -e ran ]
+}
