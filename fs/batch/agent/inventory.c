@@ -62,6 +62,7 @@ static void set_progress(json_t *batch, const char *workdir,
 	set_number(batch, "done", p.n_done);
 	set_number(batch, "failed", p.n_failed);
 	set_number(batch, "running", nodes_number(queue, "running"));
+	set_number(batch, "delayed", nodes_number(queue, "delayed"));
 	json_object_set_new(
 		batch, "rate",
 		json_real(json_number_value(json_object_get(queue, "rate"))));

@@ -181,7 +181,8 @@ static void add_progress(struct cli_table *t, const json_t *batch)
 	text_printf(&cell, "%lld of %lld done", done, items);
 	if (strcmp(nodes_word(batch, "state"), "blocked") == 0)
 		text_puts(&cell, ", waiting for its output to be collected");
-	else if (nodes_number(batch, "running") > 0)
+	else if (nodes_number(batch, "running") > 0 &&
+		 nodes_number(batch, "delayed") == 0)
 		progress_put_left(
 			items - done - nodes_number(batch, "failed"),
 			json_number_value(json_object_get(batch, "rate")),

@@ -38,7 +38,7 @@
 struct queue_counts {
 	bool are_known;
 	bool lacks_workers, is_paused;
-	bool has_open_batch;
+	bool has_open_batch, has_delayed;
 	uint64_t n_left, n_failed, n_done, n_retrying;
 };
 

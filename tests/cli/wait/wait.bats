@@ -250,3 +250,26 @@ is_asleep() { # NAME
 	grep -q 'has no successful run' skipped.err
 	run -124 ringfs wait -m b/mnt -Q q --timeout 1s retried
 }
+
+shows_rate() { # QUEUE: finish a key, and print the progress lines that have a rate
+	ringfs claim -Q "$1" quick
+	ringfs finish -Q "$1" quick
+	tr '\r' '\n' <"$1.screen" | grep -E '[1-9][0-9.]* a second'
+}
+
+@test "the progress bar gives no time left while a job is delayed" {
+	need script
+	batch_node
+	ringfs submit -Q prompt k
+	ringfs submit -Q late --at +1h k
+	local queue
+	for queue in prompt late; do
+		SHELL=/bin/sh spawn script -qec "'$RINGFS_BIN' wait -Q $queue" /dev/null \
+			</dev/null >$queue.screen
+		wait_for 20 shows_rate $queue
+		rm "$M/queues/$queue/keys/k"
+		wait $! || true
+	done
+	grep -q ' left' prompt.screen
+	run ! grep ' left' late.screen
+}
