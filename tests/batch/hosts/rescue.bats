@@ -100,6 +100,27 @@ is_listed() { # HOSTS PATTERN
 	run -64 as_ann ringfs top --ssh ssh
 }
 
+bar_ends_with() { # PATTERN
+	tr '\r' '\n' <out | grep -o '2 of 6 done[a-z0-9., ]*' | tail -n 1 | grep -e "$1\$"
+}
+
+@test "queues -S and the progress bar give no time left while an item is delayed" {
+	need script setfattr
+	logins 1
+	make_job 3
+	start_as_ann /dev/null out script -qec 'ringfs map -S n1 -Q q -j1 ./job ::: 1 2 3 4 5 6' /dev/null
+	local job=$! set_at='setfattr -n user.ring.at -v $0 /var/tmp/*/mnt/queues/q/keys/6'
+	wait_for 60 has_lines 3 starts
+	ann_on 1 sh -c "$set_at" +1h
+	wait_for 20 is_listed n1 ' 2 of 6 done /mnt'
+	wait_for 20 bar_ends_with 'a second'
+	ann_on 1 sh -c "$set_at" @1
+	wait_for 20 is_listed n1 ' 2 of 6 done, .* left /mnt'
+	wait_for 20 bar_ends_with left
+	rm hold
+	wait $job
+}
+
 @test "queues -S sees a batch in a user namespace, and after a reboot" {
 	BEFORE_SSHD=([1]='mount --bind /dev/null "$(realpath "$(command -v fusermount3)")"')
 	logins 1
