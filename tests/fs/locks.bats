@@ -284,6 +284,15 @@ inside() {
 	[ "$(xargs <order)" = "first second third" ]
 }
 
+@test "where the kernel limits the time of requests, call waits for a slower handler" {
+	need root unshare nsenter
+	start_impatient 2 0
+	spawn inside "$RINGFS_BIN" serve -m b/mnt count -- \
+		sh -c '[ "$RINGFS_KEY" = probe ] || sleep 4; wc -c'
+	wait_for 10 inside "$RINGFS_BIN" call -m b/mnt count probe </dev/null
+	[ "$(head -c 20000000 /dev/zero | inside "$RINGFS_BIN" call -m b/mnt count k)" = 20000000 ]
+}
+
 @test "where the kernel limits the time of requests, a wait ends before: No locks available" {
 	need root unshare nsenter
 	start_impatient 60 6

@@ -40,6 +40,25 @@ static const struct cli_option options[] = {
 
 static char room[128 << 10];
 
+/* Return whether a read or write that has failed must be repeated. ETIMEDOUT means only
+ * that the kernel's request timeout is near: the conversation goes on. */
+static bool must_repeat(void)
+{
+	return errno == EINTR || errno == ETIMEDOUT;
+}
+
+static bool send_bytes(int fd, size_t n)
+{
+	for (size_t at = 0; at < n;) {
+		ssize_t more = write(fd, room + at, n - at);
+
+		if (more < 0 && !must_repeat())
+			return false;
+		at += more > 0 ? (size_t)more : 0;
+	}
+	return true;
+}
+
 /* Runs in the child. If the child is killed before the end, the fsync is
  * missing, and the handler sees an incomplete request, which does not count as
  * one. */
@@ -48,7 +67,7 @@ static _Noreturn void send_request(const char *verb, int fd)
 	ssize_t n;
 
 	while ((n = read(STDIN_FILENO, room, sizeof(room))) > 0)
-		if (write_all(fd, room, (size_t)n) != 0)
+		if (!send_bytes(fd, (size_t)n))
 			_exit(0); /* the reader is told why */
 	if (n < 0) {
 		cli_say(verb, "standard input: %s", strerror(errno));
@@ -64,9 +83,12 @@ static int receive_answer(const char *verb, int fd)
 {
 	ssize_t n;
 
-	while ((n = TEMP_FAILURE_RETRY(read(fd, room, sizeof(room)))) > 0)
-		cli_put(verb, room, (size_t)n);
-	return n < 0 ? -errno : 0;
+	while ((n = read(fd, room, sizeof(room))) != 0)
+		if (n > 0)
+			cli_put(verb, room, (size_t)n);
+		else if (!must_repeat())
+			return -errno;
+	return 0;
 }
 
 static const char *hint_of(int rc)
