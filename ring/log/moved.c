@@ -54,7 +54,9 @@
  *   another one has committed   a reverted voter has elected a leader that lacked
  *   entries in whose place      them. If no entry of that leader is known to be
  *   this log has later terms    committed, this server is overruled: it does not
- *                               campaign, and votes as if it had the other's entries
+ *                               campaign, and votes as if it had the other's entries.
+ *                               The same holds if only barriers are committed, and
+ *                               no leader has been heard for 10 s
  *   the two have forked         it is too late: a majority has committed without
  *                               entries that were acknowledged. Neither takes
  *                               anything from the other. If that one leads, and
@@ -80,6 +82,7 @@
 #define ABSENT_MS      3000	  /* followers hear each other more often */
 #define SHOW_MS	       1000  /* between two timelines for the same server */
 #define RIVAL_MS       10000 /* for which the leader of a fork is reported */
+#define DEADLOCK_MS    10000 /* without a leader, while commits conflict */
 #define KEEP_MS	       50    /* between two writes of the timeline */
 
 struct keep_job {
@@ -185,7 +188,7 @@ void group_moved_open(struct group *g)
 		go_on(g, "it is the only voter");
 }
 
-void group_moved_tick(struct group *g)
+static void end_reboot_wait(struct group *g)
 {
 	if (g->reboot_until_ms == 0 || g->now_ms < g->reboot_until_ms)
 		return;
@@ -233,6 +236,44 @@ static bool is_overruled(const struct group *g)
 	return overwrites(g, libraft_last_index(g), t) &&
 	       !overwrites(g, raft_commit_index(&g->raft), t) &&
 	       timeline_newest(&g->timeline.now.terms).term <= t->term;
+}
+
+static bool is_barrier(const struct group *g, uint64_t index)
+{
+	const struct tail_entry *e = tail_at(&g->tail, index);
+
+	return e != NULL && e->type == RAFT_BARRIER;
+}
+
+static bool is_deadlocked(const struct group *g)
+{
+	return overwrites(g, raft_commit_index(&g->raft),
+			  &g->timeline.overruling) &&
+	       libraft_state(g) != RAFT_LEADER &&
+	       (g->leader_heard_ms == NEVER ||
+		g->now_ms - g->leader_heard_ms >= DEADLOCK_MS);
+}
+
+/* Two voters whose committed entries conflict can never follow each other. If ours are
+ * only barriers, they have changed nothing. So forget that they are committed, as a
+ * restart would, and be overruled. */
+static void forget_conflicting_barriers(struct group *g)
+{
+	const struct timeline_term *t = &g->timeline.overruling;
+	uint64_t index = raft_commit_index(&g->raft);
+
+	if (!is_deadlocked(g) || g->backlog_end > index)
+		return;
+	while (overwrites(g, index, t) && is_barrier(g, index))
+		index--;
+	if (!overwrites(g, index, t) && libraft_lower_commit(g, index))
+		g->backlog_end = 0;
+}
+
+void group_moved_tick(struct group *g)
+{
+	end_reboot_wait(g);
+	forget_conflicting_barriers(g);
 }
 
 bool group_moved_sends(const struct group *g, const struct raft_message *m)

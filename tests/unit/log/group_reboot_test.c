@@ -260,6 +260,43 @@ static void test_overruled(void)
 	   "term");
 }
 
+/* The reverted node leads, commits n_entries after its barrier, and ends. Then node 0
+ * arrives. Returns what node 1 has committed. */
+static uint64_t lead_and_exit(unsigned n_entries)
+{
+	revert_behind_laggards(3);
+	rig.may_fork = true;
+	check_int(elect_without_first(2), 2);
+	rig_wait_leader(SOON_MS);
+	rig_write(&next_id, n_entries, 64);
+	rig_run(1000);
+	const struct group_status s = rig_status(1);
+
+	check_int(s.committed, s.last);
+	rig_kill(2);
+	rig_start(0, false);
+	return s.committed;
+}
+
+static void test_committed_barrier(void)
+{
+	lead_and_exit(0);
+	rig.may_fork = false;
+	check_int(rig_wait_leader(2 * SOON_MS), 0);
+	recover_and_end(SOON_MS);
+	ok("holes 21: committed entries win over a committed barrier");
+}
+
+static void test_committed_change(void)
+{
+	const uint64_t committed = lead_and_exit(1);
+
+	expect_no_leader(3 * SOON_MS);
+	check_int(rig_status(1).committed, committed);
+	rig_end();
+	ok("a committed change is never forgotten");
+}
+
 /* Node 0 arrives after the minute, at about the time at which the others elect a leader
  * without it. */
 static void test_too_late(void)
@@ -280,11 +317,6 @@ static void test_too_late(void)
 		if (first != 0)
 			rig_start(first, false);
 		run_and_write(SOON_MS);
-		/* Then its daemon exits, and node 1 may have to forget a barrier. */
-		if (rig_status(2).is_unusable && rig_leader() < 0) {
-			rig_kill(1);
-			rig_start(1, false);
-		}
 		rig_wait_leader(2 * SOON_MS);
 		rig_end();
 	}
@@ -294,11 +326,13 @@ static void test_too_late(void)
 
 static void body(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_late_voter,	test_lost_voter,
-					      test_all_reboot,	test_restart,
-					      test_follower,	test_removed,
-					      test_leader_dies, test_any_order,
-					      test_overruled,	test_too_late};
+	static void (*const tests[])(void) = {
+		test_late_voter,	test_lost_voter,
+		test_all_reboot,	test_restart,
+		test_follower,		test_removed,
+		test_leader_dies,	test_any_order,
+		test_overruled,		test_too_late,
+		test_committed_barrier, test_committed_change};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
