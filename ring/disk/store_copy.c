@@ -173,5 +173,5 @@ int store_swap(struct store *s, const char *dir, struct store *copy)
 {
 	store_close(copy);
 	store_close_db(s);
-	return store_dir_swap(dir);
+	return store_dir_swap(dir, &s->swap_step);
 }

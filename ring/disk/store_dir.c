@@ -86,62 +86,80 @@ void store_dir_tidy(const char *dir)
 	store_dir_remove(old);
 }
 
-/* Return the result of a step that has failed with rc. Only a step that was undone
- * can be repeated when the disk has room. */
-static int failed_step(int rc, bool is_undone)
-{
-	if (rc != -ENOSPC && rc != -EDQUOT)
-		return rc;
-	return is_undone ? -ENOSPC : -EIO;
-}
-
-/* Move `store` to `aside`, and `from` to `store`. */
-static int replace_in_steps(const char *from, const char *store,
-			    const char *aside)
-{
-	if (rename(store, aside) != 0)
-		return failed_step(-errno, true);
-	if (rename(from, store) == 0)
-		return 0;
-	int rc = -errno;
-
-	return failed_step(rc, rename(aside, store) == 0);
-}
-
-/* Exchange `from` and `store`, if the file system can. */
-static int replace(const char *from, const char *store, const char *aside)
-{
-	if (renameat2(AT_FDCWD, from, AT_FDCWD, store, RENAME_EXCHANGE) == 0)
-		return 0;
-	return errno == EINVAL || errno == ENOSYS
-		       ? replace_in_steps(from, store, aside)
-		       : failed_step(-errno, true);
-}
-
-int store_dir_swap(const char *dir)
-{
+struct swap_paths {
 	char store[STORE_PATH_SIZE], copy[STORE_PATH_SIZE],
 		old[STORE_PATH_SIZE];
-	int rc;
+};
 
-	name_in(store, dir, "store");
-	name_in(copy, dir, "store.copy");
-	name_in(old, dir, "store.old");
-	rc = replace(copy, store, old);
-	if (rc != 0)
+/* Rename, and on success set *step to next. */
+static int take_step(const char *from, const char *to, enum store_step *step,
+		     enum store_step next)
+{
+	if (rename(from, to) != 0)
+		return -errno;
+	*step = next;
+	return 0;
+}
+
+static int exchange(const struct swap_paths *p, enum store_step *step,
+		    enum store_step next)
+{
+	if (renameat2(AT_FDCWD, p->copy, AT_FDCWD, p->store, RENAME_EXCHANGE) !=
+	    0)
+		return -errno;
+	*step = next;
+	return 0;
+}
+
+/* Put the copy in the store's place; in one step, if the file system can. */
+static int replace(const struct swap_paths *p, enum store_step *step)
+{
+	int rc = exchange(p, step, STORE_EXCHANGED);
+
+	if (rc != -EINVAL && rc != -ENOSYS)
 		return rc;
-	rc = store_dir_flush(dir);
-	if (rc == -ENOSPC || rc == -EDQUOT) {
-		int undone = access(old, F_OK) == 0
-				     ? replace_in_steps(old, store, copy)
-				     : replace(copy, store, old);
+	rc = take_step(p->store, p->old, step, STORE_SET_ASIDE);
+	return rc == 0 ? take_step(p->copy, p->store, step, STORE_REPLACED)
+		       : rc;
+}
 
-		return failed_step(rc, undone == 0);
+static int undo(const struct swap_paths *p, enum store_step *step)
+{
+	int rc = 0;
+
+	if (*step == STORE_EXCHANGED)
+		rc = exchange(p, step, STORE_IN_PLACE);
+	if (*step == STORE_REPLACED)
+		rc = take_step(p->store, p->copy, step, STORE_SET_ASIDE);
+	if (*step == STORE_SET_ASIDE)
+		rc = take_step(p->old, p->store, step, STORE_IN_PLACE);
+	return rc;
+}
+
+/* A repeated flush may report success for what it has lost, so each attempt makes its
+ * own renames. It first undoes those for which the last attempt had no room. */
+int store_dir_swap(const char *dir, enum store_step *step)
+{
+	struct swap_paths p;
+
+	name_in(p.store, dir, "store");
+	name_in(p.copy, dir, "store.copy");
+	name_in(p.old, dir, "store.old");
+	int rc = undo(&p, step);
+
+	if (rc == 0)
+		rc = replace(&p, step);
+	if (rc == 0)
+		rc = store_dir_flush(dir);
+	if (rc == -ENOSPC || rc == -EDQUOT) {
+		(void)undo(&p, step);
+		return -ENOSPC;
 	}
 	if (rc != 0)
 		return rc;
-	store_dir_remove(copy);
-	store_dir_remove(old);
+	*step = STORE_IN_PLACE;
+	store_dir_remove(p.copy);
+	store_dir_remove(p.old);
 	return 0;
 }
 

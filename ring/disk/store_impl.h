@@ -26,6 +26,14 @@ enum store_stmt {
 	STORE_N_STMTS
 };
 
+/* How far an unfinished swap has got. */
+enum store_step {
+	STORE_IN_PLACE,
+	STORE_EXCHANGED, /* with store.copy */
+	STORE_SET_ASIDE, /* as store.old */
+	STORE_REPLACED,	 /* after that, by store.copy */
+};
+
 struct store {
 	sqlite3 *db; /* NULL after a failed store_open_db() */
 	sqlite3_stmt *stmts[STORE_N_STMTS]; /* NULL: not prepared yet */
@@ -33,6 +41,7 @@ struct store {
 	struct buf census;		    /* scratch space for writing it */
 	struct store_reader *readers;
 	bool is_large; /* so its pages are checked while it is loaded */
+	enum store_step swap_step;
 };
 
 struct store_reader {
@@ -68,8 +77,9 @@ void store_dir_remove(const char *path); /* and the files in it */
 /* Remove what a crash has left of a copy or a swap. */
 void store_dir_tidy(const char *dir);
 /* Exchange dir/store.copy and dir/store, then remove the old store. After a
- * crash one of the two is in place. 0 or -errno. */
-int store_dir_swap(const char *dir);
+ * crash one of the two is in place. 0 or -errno. After -ENOSPC, call again with
+ * the same *step. */
+int store_dir_swap(const char *dir, enum store_step *step);
 /* As store_set_aside(), whatever the store contains. */
 int store_dir_set_aside(const char *dir);
 

@@ -156,6 +156,29 @@ static uint64_t lowest(const struct wal *w)
 	return low <= w->last ? low : w->last + 1;
 }
 
+static void drop_spare(struct wal *w)
+{
+	close(w->spare_fd);
+	w->spare_fd = -1;
+	atomic_store(&w->spare_bytes, 0);
+	atomic_fetch_sub(&w->bytes, w->segment_bytes);
+}
+
+/* The folder's flush has found the disk full. Give the file fd its name back, so that the
+ * next attempt has a change to flush. If there is no room for that either, the next
+ * attempt replaces the file. */
+static int undo_rename(struct wal *w, int fd, const char *numbered,
+		       const char *name)
+{
+	if (renameat(w->dirfd, numbered, w->dirfd, name) == 0)
+		return -ENOSPC;
+	if (wal_file_error() != -ENOSPC)
+		return -EIO;
+	if (fd == w->spare_fd)
+		drop_spare(w);
+	return -ENOSPC;
+}
+
 int wal_begin_segment(struct wal *w, int fd, const char *name,
 		      const struct wal_segment *s, uint64_t seq)
 {
@@ -187,10 +210,8 @@ int wal_begin_segment(struct wal *w, int fd, const char *name,
 	if (renameat(w->dirfd, name, w->dirfd, numbered) != 0)
 		return wal_file_error();
 	rc = wal_file_flush_dir(w->dirfd);
-	/* Undo the rename, so that the next attempt has a change to flush. */
-	if (rc == -ENOSPC && renameat(w->dirfd, numbered, w->dirfd, name) != 0)
-		return -EIO;
-	return rc;
+	w->may_have_blank = rc != 0;
+	return rc == -ENOSPC ? undo_rename(w, fd, numbered, name) : rc;
 }
 
 static int make_spare(struct wal *w)
@@ -312,9 +333,11 @@ static int change_segment(struct wal *w, size_t batch)
 	return rc == 0 ? enter_next(w) : rc;
 }
 
+/* The header of the next segment says where this one ends. */
 static bool fits(const struct wal *w, size_t batch)
 {
-	return !has_next(w) && batch <= w->now.bytes - w->offset - WAL_CLOSE;
+	return !has_next(w) && !w->may_have_blank &&
+	       batch <= w->now.bytes - w->offset - WAL_CLOSE;
 }
 
 /* Make room for a batch of this size. */

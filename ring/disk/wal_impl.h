@@ -132,8 +132,9 @@ struct wal {
 	struct wal_segment
 		next; /* begun, but not entered; or its number is 0 */
 	int next_fd;
-	bool next_restarts; /* its header begins the log anew */
-	bool is_closed;	    /* the closing batch of `now` is written */
+	bool next_restarts;  /* its header begins the log anew */
+	bool is_closed;	     /* the closing batch of `now` is written */
+	bool may_have_blank; /* a failed step 3 may have left a next segment */
 	struct witness witness;
 
 	/* Used by both workers. The lock is held while files are made or

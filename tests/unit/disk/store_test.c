@@ -25,6 +25,9 @@ static struct {
 	int err;
 	bool half;     /* write only half of the bytes instead */
 	int dir_error; /* of every fsync() */
+	/* The first rename that finds the disk full, from 1; or 0. */
+	unsigned full_at_rename;
+	bool cannot_exchange;
 } fault;
 
 static bool strikes(void)
@@ -83,6 +86,24 @@ int fsync(int fd)
 		return fdatasync(fd);
 	errno = fault.dir_error;
 	return -1;
+}
+
+int renameat2(int from_dir, const char *from, int to_dir, const char *to,
+	      unsigned flags)
+{
+	errno = EINVAL;
+	if (flags != 0 && fault.cannot_exchange)
+		return -1;
+	errno = ENOSPC;
+	if (fault.full_at_rename == 1)
+		return -1;
+	fault.full_at_rename -= fault.full_at_rename > 0;
+	return (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, flags);
+}
+
+int rename(const char *from, const char *to)
+{
+	return renameat2(AT_FDCWD, from, AT_FDCWD, to, 0);
 }
 
 /* ---- The store as it should be ---- */
@@ -391,10 +412,12 @@ static struct store *receive_copy(struct store *s)
 	return copy;
 }
 
-static void test_full_swap(void)
+static void swap_on_full_disk(unsigned full_at_rename)
 {
 	static struct model m, copied;
 
+	memset(&m, 0, sizeof(m));
+	memset(&copied, 0, sizeof(copied));
 	scratch_make(dir, "swap", 0);
 	struct store *s = open_store();
 
@@ -404,8 +427,11 @@ static void test_full_swap(void)
 
 	write_some(s, &m, 100);
 	fault.dir_error = ENOSPC;
+	fault.full_at_rename = full_at_rename;
 	check_int(store_swap(s, dir, copy), -ENOSPC);
+	check_int(store_swap(s, dir, NULL), -ENOSPC);
 	fault.dir_error = 0;
+	fault.full_at_rename = 0;
 	check_int(store_swap(s, dir, NULL), 0);
 	store_close(s);
 	s = open_store();
@@ -414,7 +440,16 @@ static void test_full_swap(void)
 	scratch_remove(dir);
 	finish(&m);
 	finish(&copied);
-	ok("a swap that finds the disk full can be repeated");
+}
+
+static void test_full_swap(void)
+{
+	for (unsigned i = 0; i < 12; i++) {
+		fault.cannot_exchange = i % 2 == 0;
+		swap_on_full_disk(i / 2);
+	}
+	ok("a swap that finds the disk full can be repeated, even if it was "
+	   "not undone");
 }
 
 static void test_errors(void)

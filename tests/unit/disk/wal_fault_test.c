@@ -38,8 +38,9 @@ enum fault_mode {
 
 static struct {
 	enum fault_mode mode;
-	unsigned at; /* the call it happens to, from 1 */
-	unsigned n;  /* calls so far */
+	unsigned at;  /* the call it happens to, from 1 */
+	unsigned n;   /* calls so far */
+	bool repeats; /* it also happens to the next call, if that is a rename */
 	int err;
 	uint64_t seed;
 } fault;
@@ -225,6 +226,7 @@ int openat(int dirfd, const char *name, int flags, ...)
 int renameat(int olddir, const char *from, int newdir, const char *to)
 {
 	check_int(olddir, newdir);
+	fault.at += fault.repeats && fault.n == fault.at;
 	if (strikes(false))
 		return -1;
 	if (fault.mode == FAULT_CRASH)
@@ -523,6 +525,46 @@ static void test_errors(void)
 	   "nothing");
 }
 
+/* An entry of len bytes needs a new segment, and call number `at` finds the disk full.
+ * A small entry takes its place. Returns whether there was such a call. */
+static bool give_up_entry(size_t len, unsigned at)
+{
+	const struct step first = {.from = 1, .n = 1, .len = 2000};
+	const struct step large = {.from = 2, .n = 1, .len = len};
+	const struct step small = {.from = 2, .n = 1, .len = 8};
+	struct wal_found f;
+	struct wal *w;
+
+	begin("fault");
+	check_int(open_log(&w, &f), 0);
+	wal_found_finish(&f);
+	check_int(carry_out(w, &first, 1), 0);
+	set_fault(FAULT_FAIL, at, ENOSPC);
+	int rc = carry_out(w, &large, 2);
+
+	set_fault(FAULT_NONE, 0, 0);
+	check(rc == 0 || rc == -ENOSPC, "call %u: %d", at, rc);
+	check_int(carry_out(w, &small, 3), 0);
+	check_int(wal_sync(w), 0);
+	wal_close(w);
+	check(open_log(&w, &f) == 0, "call %u: %s", at, errmsg);
+	check(f.n_entries == 2 && f.entry[1].len == small.len, "call %u", at);
+	wal_found_finish(&f);
+	wal_close(w);
+	return rc != 0;
+}
+
+static void test_failed_undo(void)
+{
+	fault.repeats = true;
+	fail_each_call(ENOSPC);
+	for (size_t len = 3000; len <= 9000; len += 6000)
+		for (unsigned at = 1; give_up_entry(len, at); at++)
+			;
+	fault.repeats = false;
+	ok("the log also goes on if there is no room to undo a rename");
+}
+
 static void test_interrupted(void)
 {
 	static const enum fault_mode modes[] = {FAULT_SHORT, FAULT_INTR};
@@ -705,6 +747,7 @@ static void body(uint64_t seed)
 {
 	plan_seed = check_random(&seed);
 	test_errors();
+	test_failed_undo();
 	test_interrupted();
 	test_crashes(seed);
 	test_full_disk();
