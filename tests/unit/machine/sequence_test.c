@@ -156,6 +156,29 @@ static void test_held_order(void)
 	check_int(state_of(0, 3), RING_OFFERED);
 }
 
+static void test_fields_of_level_12(void)
+{
+	run("up node=2\n"
+	    "claim node=1 note=100 values=2\n"
+	    "note note=3 kept=3\n"
+	    "elect\n"
+	    "stand\n"
+	    "resign exit=2\n"
+	    "mark-queue queue=1 mark=7\n"
+	    "submit queue=1 batch_item=1\n");
+	const struct machine *k = cluster.replicas.machine;
+
+	check_int(requests_key(k, 0, 1)->note_len, 6);
+	check_int(requests_node(k, 1)->values.number, 2);
+	check_int(machine_next_election(k, NULL)->failures.status, 1);
+	check(requests_queue(k, 1)->expires, "the queue does not expire");
+	run("submit-here node=1 key=2\n"
+	    "let key=2 receiver=2\n"
+	    "park key=1 implicit=1\n");
+	check_int(requests_key(k, 0, 2)->holder, requests_node(k, 2)->index);
+	check(ring_key_is_incomplete(requests_key(k, 0, 1)), "k1 is complete");
+}
+
 /* Empty lines separate the scripts. */
 static void test_corpus(void)
 {
@@ -193,6 +216,8 @@ int main(void)
 		   "a retake does not disturb a running probe");
 	from_level(RING_LEVEL_1_2, test_held_order,
 		   "all replicas move a dead node's keys in the same order");
+	from_level(12, test_fields_of_level_12,
+		   "the fields of feature level 12 take effect");
 	test_corpus();
 	return 0;
 }

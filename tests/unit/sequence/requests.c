@@ -107,7 +107,7 @@ static bool must_open_offer(const struct machine *k, const struct step *step,
 static bool applies_to(const struct machine *k, const struct step *step,
 		       const struct ring_key *key)
 {
-	if (step->verb->op == RING_SUBMIT && key != NULL &&
+	if (machine_op_is(step->verb->op, OP_CREATES) && key != NULL &&
 	    ring_key_is_replaceable(key))
 		return true;
 	if (machine_op_is(step->verb->op, OP_CREATES))
@@ -198,7 +198,20 @@ static struct ring_args args_of(const uint32_t *f, char after[AFTER_SIZE])
 		.is_unlink = f[F_UNLINK],
 		.is_note_refused = f[F_DISK] != 0,
 		.disk = f[F_DISK],
-		.is_by_name = f[F_BY_NAME]};
+		.is_by_name = f[F_BY_NAME],
+		.is_batch_item = f[F_BATCH_ITEM],
+		.kept_len = f[F_KEPT],
+		.has_exited = f[F_EXIT] != 0,
+		.status = (int16_t)(most(f[F_EXIT], 1) - 1),
+		.values.number = f[F_VALUES]};
+}
+
+static uint32_t receiver_of(const struct machine *k, uint32_t number)
+{
+	const struct ring_node *n =
+		number != 0 ? requests_node(k, number) : NULL;
+
+	return n != NULL ? n->index + 1 : 0;
 }
 
 static void set_texts(struct ring_op *op, struct ring_bytes text)
@@ -329,6 +342,9 @@ static void add_other_operation(struct request *r, const struct machine *k,
 		op.id = most(value, 1) - 1; /* So many workers leave. */
 	} else if (op.type == RING_PROLONG) {
 		op.id = k->prolongation;
+	} else if (op.type == RING_MARK_QUEUE && step->field[F_MARK] != 0) {
+		op.token = step->field[F_MARK];
+		op.id = step->field[F_COMMAND];
 	}
 	r->ops[r->n++] = op;
 }
@@ -378,6 +394,7 @@ void requests_put(struct sequence *s, const struct step *step, struct buf *out)
 	if (q == NULL && op.type != RING_MAKE_QUEUE)
 		return;
 	op.args.queue = q != NULL ? q->id : RING_TOP;
+	op.args.receiver = receiver_of(k, f[F_RECEIVER]);
 	set_texts(&op, filler(f[F_TEXT]));
 	if (machine_op_is(op.type, OP_KEY))
 		add_key_operations(&r, k, *step, op);

@@ -32,20 +32,23 @@ _Static_assert(N_FIELDS <= 64, "a verb has one bit for each field");
 	 (kind) == RING_KIND_SPREAD)
 #define POLICY(id, name, type, ...)                                            \
 	{"set-" name, SCHEDULES(RING_KIND_##type) ? 6 : 2,                     \
-	 ON_QUEUE | F(VALUE), OP(SET_POLICY), .policy = RING_POLICY_##id},
+	 ON_QUEUE | F(VALUE) | F(UNLINK), OP(SET_POLICY),                      \
+	 .policy = RING_POLICY_##id},
 
 static const struct verb verbs[] = {
 	{"cluster", 0,
 	 F(LEVEL) | F(NODES) | F(SEED) | F(OWNER) | F(ATTEMPTS) | F(KEEP) |
 		 F(GRACE),
 	 ITEM(CLUSTER)},
-	{"claim", 10, NEW_KEY, OP(CLAIM)},
+	{"claim", 10, NEW_KEY | F(VALUES), OP(CLAIM)},
 	{"submit-here", 2, NEW_KEY, OP(CLAIM), .then = RING_RETURN},
 	{"submit", 36,
-	 NEW_KEY | ATTRIBUTES | F(OPEN) | F(PARTIAL) | F(AGAIN) | F(EXCLUSIVE),
+	 NEW_KEY | ATTRIBUTES | F(OPEN) | F(PARTIAL) | F(AGAIN) | F(EXCLUSIVE) |
+		 F(BATCH_ITEM),
 	 OP(SUBMIT)},
 	{"offer", 3, ON_KEY | F(PRODUCER), OP(OFFER)},
-	{"note", 2, ON_KEY | F(NOTE) | F(PARTIAL) | F(PRODUCER), OP(NOTE)},
+	{"note", 2, ON_KEY | F(NOTE) | F(PARTIAL) | F(PRODUCER) | F(KEPT),
+	 OP(NOTE)},
 	{"edit", 2, ON_KEY | F(NOTE), OP(EDIT)},
 	{"set", 8, ON_KEY | ATTRIBUTES | F(TEXT) | F(PRODUCER), OP(SET)},
 	{"take", 20, ON_KEY | F(UNSUPERVISED), OP(TAKE)},
@@ -55,9 +58,9 @@ static const struct verb verbs[] = {
 	{"retake", 8, ON_KEY, OP(TAKE), .is_retake = true},
 	{"begin", 2, ON_KEY, OP(BEGIN)},
 	{"give", 14, FAILURE | F(IMPLICIT) | F(EXCUSED) | F(SOLE), OP(GIVE)},
-	{"park", 5, FAILURE | F(SPENT) | F(PRODUCER), OP(PARK)},
+	{"park", 5, FAILURE | F(SPENT) | F(PRODUCER) | F(IMPLICIT), OP(PARK)},
 	{"return", 3, ON_KEY | F(IMPLICIT), OP(RETURN)},
-	{"let", 5, ON_KEY | F(IMPLICIT), OP(LET)},
+	{"let", 5, ON_KEY | F(IMPLICIT) | F(RECEIVER), OP(LET)},
 	{"cancel", 8, ON_KEY, OP(CANCEL)},
 	{"retry", 6, ON_KEY | F(TEXT), OP(RETRY)},
 	{"finish", 8, ON_KEY | F(PRODUCER) | F(FORCED) | F(UNLINK), OP(FINISH)},
@@ -68,7 +71,8 @@ static const struct verb verbs[] = {
 	 OP(DEMAND)},
 	{"make-queue", 1, ON_QUEUE | F(VALUE), OP(MAKE_QUEUE)},
 	{"remove-queue", 2, ON_QUEUE, OP(REMOVE_QUEUE)},
-	{"mark-queue", 3, ON_QUEUE | F(VALUE) | F(TEXT), OP(MARK_QUEUE)},
+	{"mark-queue", 3, ON_QUEUE | F(VALUE) | F(TEXT) | F(MARK) | F(COMMAND),
+	 OP(MARK_QUEUE)},
 	{"memory", 2, ON_NODE | F(VALUE), OP(MEMORY)},
 	{"prolong", 1, ON_NODE | F(VALUE), OP(PROLONG)},
 	{"elect", 1, ON_NODE, OP(ELECT)},
@@ -77,7 +81,7 @@ static const struct verb verbs[] = {
 	{"stand", 1, ON_NODE | F(VALUE) | F(NOTE), OP(STAND)},
 	{"try", 1, ON_NODE | F(VALUE), OP(TRY)},
 	{"value", 1, ON_NODE | F(VALUE) | F(NOTE), OP(VALUE)},
-	{"resign", 1, ON_NODE | F(VALUE), OP(RESIGN)},
+	{"resign", 1, ON_NODE | F(VALUE) | F(EXIT), OP(RESIGN)},
 	{"remove-election", 1, ON_NODE, OP(REMOVE)},
 	{"expire", 1, ENTRY | F(LATE), ITEM(EXPIRE)},
 	{"up", 12, SHARE | F(GRACE) | F(SAME) | F(CLEAN), ITEM(UP)},

@@ -66,8 +66,17 @@
 	X(SAME, "same", 1) \
 	/* The node was stopped, and did not crash. */ \
 	X(CLEAN, "clean", 1) \
+	/* A mark that VALUE does not reach, and the digest of its command. */ \
+	X(MARK, "mark", RING_MARK_CREATED, RING_MARK_RESERVE, RING_MARK_RENEW, RING_MARK_RELEASE) \
+	X(COMMAND, "command", 1) \
+	/* The leader's command has exited with this status, minus 1. */ \
+	X(EXIT, "exit", 1, 2, 2, 256) \
+	/* The number in the version of the node's values. */ \
+	X(VALUES, "values", 1, 2) \
+	/* The number of the node to which an offer is forwarded. */ \
+	X(RECEIVER, "receiver", 1, 2, 2, 3, SCRIPT_NODES) \
 	/* 0: the highest feature level. */ \
-	X(LEVEL, "level", 1, 2, 3, 4, 4, 5, 6, 7, 8, 9, 10, RING_LEVEL) \
+	X(LEVEL, "level", 1, 2, 3, 4, 4, 5, 6, 7, 8, 9, 10, 11, RING_LEVEL) \
 	/* The number of nodes at the start; 0 means 1. */ \
 	X(NODES, "nodes", 2, 2, 3) \
 	/* Varies the order in which the twin is loaded. */ \
@@ -101,6 +110,8 @@
 	X(SILENT, "silent", 1) \
 	X(PRODUCER, "producer", 1) \
 	X(FORCED, "forced", 1) \
+	X(BATCH_ITEM, "batch_item", 1) \
+	X(KEPT, "kept", 1, 3, 100, 60000, RING_NOTE_MAX) \
 	X(UNLINK, "unlink", 1)
 
 enum script_field {
