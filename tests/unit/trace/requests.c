@@ -65,6 +65,10 @@ static uint32_t pick_queue(struct trace *t)
 	pick_name(t, 'q', t->n_queues, name);
 	const struct ring_queue *q = machine_queue(t->machine, name);
 
+	/* `map` marks a queue that it has created before it submits keys. */
+	if (q != NULL && !q->expires && uses(t, TRACE_NAMED_BATCHES, 1) &&
+	    !one_in(t, 30))
+		return RING_TOP;
 	return q == NULL || uses(t, TRACE_TOP, 2) ? RING_TOP : q->id;
 }
 
@@ -155,6 +159,8 @@ static void add_creation(struct trace *t, struct ring_op *op)
 	SET(t, op, is_exclusive, one_in(t, 10));
 	SET(t, op, retain_s, uses(t, TRACE_ONCE, 4) ? 60 : 0);
 	SET(t, op, is_batch_item, t->index % 3 == 0);
+	if (uses(t, TRACE_NAMED_BATCHES, 1))
+		SET(t, op, is_batch_item, !one_in(t, 40));
 }
 
 static void add_failure(struct trace *t, struct ring_op *op)
@@ -200,6 +206,19 @@ static void add_result(struct trace *t, struct ring_op *op,
 		return;
 	SET(t, op, is_forced, op->args.n_submissions > 0 && one_in(t, 4));
 	SET(t, op, is_unlink, one_in(t, 3));
+}
+
+static void add_level_12_arguments(struct trace *t, struct ring_op *op,
+				   const struct ring_key *key)
+{
+	if (op->type == RING_NOTE && one_in(t, 2))
+		SET(t, op, kept_len,
+		    ONE_OF(t, key->note_len, key->note_len, key->note_len / 2,
+			   key->note_len + 1));
+	if (op->type == RING_LET && one_in(t, 2))
+		SET(t, op, receiver, 1 + below(t, TRACE_NODES + 1));
+	if (op->type == RING_PARK)
+		SET(t, op, is_implicit, one_in(t, 3));
 }
 
 static void add_arguments(struct trace *t, struct request *r)
@@ -254,6 +273,10 @@ static enum ring_op_type next_for(struct trace *t, const struct ring_key *key)
 				    : 1 + below(t, RING_CANCEL);
 	if (uses(t, TRACE_RESUBMISSIONS, 5))
 		return RING_SUBMIT;
+	if (t->last_level >= 12 && ring_key_is_incomplete(key) && one_in(t, 6))
+		return RING_CLAIM;
+	if (t->last_level >= 12 && key->state == RING_OFFERED && one_in(t, 12))
+		return RING_EDIT;
 	if (key->submitting && ring_key_first_token(key) != key->id &&
 	    uses(t, TRACE_INCOMPLETE_KEYS, 2))
 		return RING_SET;
@@ -305,6 +328,8 @@ static void aim_at(struct trace *t, struct request *r,
 		SET(t, op, first_token, ring_key_first_token(key));
 	if (op->type == RING_FINISH || op->type == RING_KEEP)
 		add_result(t, op, key);
+	if (t->last_level >= 12)
+		add_level_12_arguments(t, op, key);
 }
 
 static void make_key_op(struct trace *t, struct request *r)
@@ -360,6 +385,7 @@ static uint64_t pick_value(struct trace *t, enum ring_policy policy)
 	case RING_POLICY_PATIENCE:
 	case RING_POLICY_HEARTBEAT:
 	case RING_POLICY_MAX_AGE:
+	case RING_POLICY_UNATTENDED:
 		return ONE_OF(t, 0, 3, 5000);
 	case RING_POLICY_PAUSED:
 	case RING_POLICY_CLOSED:
@@ -375,6 +401,34 @@ static void make_policy(struct trace *t, struct ring_op *op,
 	op->type = RING_SET_POLICY;
 	op->id = policy;
 	op->token = pick_value(t, policy);
+	if (t->last_level >= 12) /* The attribute is removed. */
+		SET(t, op, is_unlink, one_in(t, 4));
+}
+
+/* It matters whether `keep` was set, even to its default. */
+static void make_keep(struct trace *t, struct ring_op *op)
+{
+	make_policy(t, op, RING_POLICY_KEEP);
+	if (!one_in(t, 4))
+		op->token = 604800;
+}
+
+static uint32_t count_policies(const struct trace *t)
+{
+	if (t->last_level >= 12)
+		return 19;
+	return t->last_level >= 9 ? 18 : 16;
+}
+
+/* The mark 11 does not exist. The id is the digest of a command. */
+static void make_named_mark(struct trace *t, struct ring_op *op)
+{
+	op->type = RING_MARK_QUEUE;
+	op->token = ONE_OF(t, RING_MARK_OPEN, RING_MARK_DELIVERED,
+			   RING_MARK_CREATED, RING_MARK_CREATED,
+			   RING_MARK_RESERVE, RING_MARK_RESERVE,
+			   RING_MARK_RENEW, RING_MARK_RELEASE, 11);
+	op->id = 1 + below(t, 2);
 }
 
 static void make_mark(struct trace *t, struct ring_op *op)
@@ -409,8 +463,13 @@ static void make_queue_op(struct trace *t, struct request *r)
 	}
 	op->args.queue =
 		one_in(t, t->last_level >= 9 ? 6 : 20) ? RING_TOP : q->id;
-	if (uses(t, TRACE_POLICIES, 4))
-		make_policy(t, op, below(t, t->last_level >= 9 ? 18 : 16));
+	if ((uses(t, TRACE_NAMED_BATCHES, 1) && !one_in(t, 16)) ||
+	    (t->last_level >= 12 && uses(t, TRACE_POLICIES, 10)))
+		make_named_mark(t, op);
+	else if (uses(t, TRACE_KEEP, 6))
+		make_keep(t, op);
+	else if (uses(t, TRACE_POLICIES, 4) || uses(t, TRACE_NAMED_BATCHES, 3))
+		make_policy(t, op, below(t, count_policies(t)));
 	else if (uses(t, TRACE_POLICIES, 8))
 		make_mark(t, op);
 	else if (uses(t, TRACE_SHARDS, 16))
@@ -419,7 +478,7 @@ static void make_queue_op(struct trace *t, struct request *r)
 		make_policy(t, op, RING_POLICY_GROUP_LIMIT);
 	else if (uses(t, TRACE_HUNG_JOBS, 8))
 		make_policy(t, op, RING_POLICY_HEARTBEAT);
-	else if (one_in(t, 20))
+	else if (one_in(t, 20) || uses(t, TRACE_NAMED_BATCHES, 2))
 		op->type = RING_REMOVE_QUEUE;
 	else
 		make_demand(t, op);
@@ -451,6 +510,10 @@ static void make_election_op(struct trace *t, struct request *r)
 		op->token = e->candidates->number;
 		r->node = e->candidates->node;
 	}
+	if (t->last_level >= 12 && op->type == RING_RESIGN && !one_in(t, 4)) {
+		SET(t, op, has_exited, 1);
+		SET(t, op, status, (int16_t)ONE_OF(t, 0, 1, 1, 255));
+	}
 }
 
 static void make_prolongation(struct trace *t, struct ring_op *op)
@@ -473,6 +536,17 @@ static void request_init(struct trace *t, struct request *r)
 		r->op.as_owner |= r->op.uid == 1000;
 }
 
+/* Requests overtake each other, so the version can also fall. */
+static void add_values_version(struct trace *t, struct request *r)
+{
+	struct values_version version = {
+		.life = machine_node(t->machine, r->node)->boot,
+		.number = t->index % 100};
+
+	if (t->index % 9 == 0)
+		SET(t, &r->op, values, version);
+}
+
 void requests_put_random(struct trace *t)
 {
 	struct request r;
@@ -490,6 +564,7 @@ void requests_put_random(struct trace *t)
 		make_prolongation(t, &r.op);
 	else
 		make_key_op(t, &r);
+	add_values_version(t, &r);
 	/* `once` claims a key and returns it in one request. */
 	const struct ring_op ops[] = {r.op,
 				      {.type = RING_RETURN,

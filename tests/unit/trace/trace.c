@@ -56,6 +56,20 @@ static void specialize(struct trace *t, uint64_t seed)
 		t->features |= TRACE_QUEUES;
 }
 
+/* Queues and successes of `once` expire only after a long pause. A queue must also have
+ * been left alone. */
+static void specialize_in_expiry(struct trace *t, uint64_t seed)
+{
+	if (seed % 16 == 3) {
+		t->features =
+			TRACE_QUEUES | TRACE_NAMED_BATCHES | TRACE_LONG_PAUSES;
+		t->n_names = 3;
+	}
+	if (seed % 16 == 14)
+		t->features |= TRACE_TOP | TRACE_QUEUES | TRACE_ONCE |
+			       TRACE_KEEP | TRACE_LONG_PAUSES;
+}
+
 void trace_init(struct trace *t, unsigned last_level, uint64_t seed)
 {
 	*t = (struct trace){.random = seed << 8 | last_level,
@@ -66,6 +80,8 @@ void trace_init(struct trace *t, unsigned last_level, uint64_t seed)
 	t->n_names = ONE_OF(t, 3, 6, 12, 24);
 	t->n_queues = 1 + below(t, 3);
 	specialize(t, seed);
+	if (last_level >= 12)
+		specialize_in_expiry(t, seed);
 }
 
 void trace_finish(struct trace *t)

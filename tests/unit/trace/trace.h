@@ -38,6 +38,9 @@ enum trace_feature {
 	/* These are chosen by the seed, from feature level 10 on. */
 	TRACE_INCOMPLETE_KEYS = 1 << 15,
 	TRACE_HUNG_JOBS = 1 << 16,
+	/* Likewise from feature level 12 on. */
+	TRACE_NAMED_BATCHES = 1 << 17,
+	TRACE_KEEP = 1 << 18,
 };
 
 /* What a log has so much of that it reaches quotas, eviction or slicing. */
