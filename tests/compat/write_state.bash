@@ -104,6 +104,17 @@ fill_cron() { # QUEUE
 	ringfs once -Q "$1" --every 1d --patience 3d report -- true
 }
 
+# Without `keep`, the success is permanent.
+fill_once() { # QUEUE
+	ringfs once -Q "$1" migration -- true
+}
+
+# A queue that `map` has created expires, and it is reserved for the command.
+fill_named_batches() { # NAME
+	ringfs map -Q "$1-expiring" echo ::: item
+	ringfs queue "$1-attempts" attempts=5
+}
+
 fill_taken() { # QUEUE
 	ringfs submit -Q "$1" --note text k
 	ringfs queue "$1" keep=3650d
@@ -113,7 +124,9 @@ fill_taken() { # QUEUE
 
 fill_policies() { # QUEUE
 	ringfs queue / attempts=25 backoff=1s..10m heartbeat=3650d max_age=3650d
-	ringfs queue "$1" heartbeat=1h max_age=1s paused=1
+	# It is stored that `keep` was set, although this is its default.
+	ringfs queue / unattended=none keep=7d
+	ringfs queue "$1" heartbeat=1h max_age=1s unattended=2h paused=1
 	ringfs submit -Q "$1" k
 	ringfs queue "$1" paused=0
 }
@@ -133,6 +146,34 @@ fill_incomplete() { # QUEUE
 	ringfs cancel -Q "$1" cancelled
 }
 
+# No second submission has met this key.
+fill_withdrawn() { # QUEUE
+	ringfs queue "$1" keep=3650d
+	bash -c 'exec >"$RINGFS/queues/$0/submit/k" && echo half && kill -KILL $$' "$1" || :
+	wait_until test -e "$M/queues/$1/parked/k"
+}
+
+# The entry of an append has only the end of the note.
+fill_appended() { # QUEUE
+	ringfs queue "$1" keep=3650d
+	seq 1000 | paste -s >"$M/queues/$1/keys/k"
+	echo end >>"$M/queues/$1/owned/k"
+	mv "$M/queues/$1/owned/k" "$M/queues/$1/parked/"
+}
+
+# Only the node's record of ended keys has these afterwards.
+fill_ended() { # NAME
+	ringfs claim "$1-finished"
+	ringfs finish "$1-finished"
+	ringfs submit "$1-discarded"
+	ringfs finish --force "$1-discarded"
+}
+
+fill_elections() { # NAME
+	ringfs lead --ttl 20s "$1" -- true
+	for _ in 1 2 3; do ringfs lead "$1-failing" -- sh -c 'exit 3' || (($? == 3)); done
+}
+
 fill_timed_out() { # QUEUE
 	ringfs queue "$1" attempts=2 backoff=1ms..1ms timeout=100ms
 	ringfs submit -Q "$1" k
@@ -148,12 +189,15 @@ fill_top() { # NAME
 	mv "$M/recover/finished" "$M/owned/"
 	rm "$M/owned/finished"
 	ringfs submit --note top "$1"
+	ringfs submit --note first "$1-offered"
+	echo checkpoint >"$M/recover/$1-offered"
 }
 
 fill_values() { # NAME
 	echo old | tee "$M/model/$1" "$M"/{model,events}/"$1-removed" >/dev/null
 	rm "$M"/{model,events}/"$1-removed"
 	echo 300 >"$M/model/$1"
+	echo hidden >"$M/model/.$1"
 	echo build-7 >>"$M/events/$1"
 }
 
@@ -164,13 +208,18 @@ fill() { # NAME
 	fill_interrupted_batch "$1-interrupted"
 	fill_private "$1"
 	fill_cron "$1-cron"
+	fill_once "$1-once"
+	fill_named_batches "$1"
 	fill_taken "$1-taken"
 	fill_incomplete "$1-incomplete"
+	fill_withdrawn "$1-withdrawn"
+	fill_appended "$1-appended"
+	fill_ended "$1"
 	fill_timed_out "$1-timed-out"
 	fill_running "$1-running"
 	fill_top "$1"
 	fill_values "$1"
-	ringfs lead --ttl 20s "$1" -- true
+	fill_elections "$1"
 }
 
 has_snapshot() {
@@ -244,7 +293,8 @@ take_snapshot
 fill logged
 contents "$release" >"$release.contents"
 ringfs backup "$release.backup"
-sync "$M"/{model,events}/logged
+sync "$M"/{model,events}/logged "$M/model/.logged"
+wait_until grep -q logged-discarded state/ended
 kill_daemon # A clean stop would move the rest of the log into the store.
 tar -czf "$release-state.tgz" state
 install -m 644 "$release"{.contents,.backup,-state.tgz} "$top/tests/golden/"

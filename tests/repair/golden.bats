@@ -269,3 +269,61 @@ recent_backup_works() { # RELEASE: 1.10.0 or later
 @test "a backup of 1.11.0 is restored with all its contents, and its queues work" {
 	recent_backup_works 1.11.0
 }
+
+level_12_contents_work() {
+	local q
+	ringfs queue / | grep -E '^unattended.none$'
+	for q in stored logged; do
+		ringfs queue $q-overdue | grep -E '^unattended.2h$'
+		ringfs once -Q $q-once migration -- false
+		[ "$(ringfs map -Q $q-expiring --resume echo <<<item)" = item ]
+		getfattr --only-values -n user.ring.batch "$M/queues/$q-attempts" |
+			grep -x 'has_attempts 1'
+		[ ! -e "$M/queues/$q-withdrawn/keys/k" ]
+		ringfs claim -Q $q-withdrawn k
+		{ seq 1000 | paste -s && echo end; } | cmp - "$M/queues/$q-appended/parked/k"
+		[ "$(<"$M/keys/$q-offered")" = checkpoint ]
+		[ "$(<"$M/model/.$q")" = hidden ]
+	done
+}
+
+# The failures of leaders and the record of ended keys expire by the wall clock.
+start_at_time_of() { # RELEASE [ARG...]
+	local written_s
+	written_s=$(tar -xzf "$GOLDEN/$1-state.tgz" --to-command='echo "${TAR_MTIME%.*}"' state/ended)
+	ON="env LD_PRELOAD=$TOOLS/../shim/clock.so RINGFS_CLOCK_S=$((written_s - EPOCHSECONDS))
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0" one_node "${@:2}"
+}
+
+services_are_failing() {
+	local name
+	for name in stored logged; do
+		wait_for 20 grep "$name-failing has failed 3 times in a row, last with status 3" \
+			"$M/status/health"
+	done
+}
+
+@test "a state of 2.0.0 opens with all its contents, and its queues work" {
+	recent_state_works 2.0.0
+	level_12_contents_work
+}
+
+@test "a backup of 2.0.0 is restored with all its contents, and its queues work" {
+	recent_backup_works 2.0.0
+	level_12_contents_work
+}
+
+@test "a state of 2.0.0 has the failures of its leaders, and the ends of its keys" {
+	mkdir a
+	tar -xzf "$GOLDEN/2.0.0-state.tgz" --no-same-owner -C a
+	start_at_time_of 2.0.0 --insecure
+	services_are_failing
+	for name in {stored,logged}-{finished,discarded}; do
+		[ "$(ringfs history --json $name | jq -r '.ends[].state')" = "${name#*-}" ]
+	done
+}
+
+@test "a backup of 2.0.0 has the failures of its leaders" {
+	start_at_time_of 2.0.0 --restore "$GOLDEN/2.0.0.backup"
+	services_are_failing
+}
