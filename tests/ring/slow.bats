@@ -83,9 +83,9 @@ sent_at_most() { # ID BEFORE BYTES
 	burst "$Q/submit/k" 24 >"$T/results"
 	all_succeed "$T/results" 24
 	wait_for 20 has_whole "$(mnt "$OTHER")/queues/q/keys" 24
-	# Each note is committed at its write, and at its close.
-	sent_at_most "$FOLLOWER" "$follower" $((24 * 2 * NOTE_BYTES * 2))
-	sent_at_most "$LEADER" "$leader" $((24 * 4 * NOTE_BYTES * 2))
+	# The leader sends each note to two nodes. Allow as much again for overhead.
+	sent_at_most "$FOLLOWER" "$follower" $((24 * NOTE_BYTES * 2))
+	sent_at_most "$LEADER" "$leader" $((24 * 2 * NOTE_BYTES * 2))
 }
 
 @test "a burst of notes outlasts the timeout on slow disks" {
