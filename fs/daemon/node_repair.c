@@ -59,6 +59,13 @@ char *node_repair_command(const struct options *o)
 	return out.base;
 }
 
+/* A damaged state may name no member, so pass on those that the node was to join. */
+static void put_joins(struct text *out, const struct options *o)
+{
+	for (size_t i = 0; i < o->n_joins; i++)
+		put_option(out, "join", o->joins[i]);
+}
+
 char *node_advice(const struct options *o, enum state_remedy remedy,
 		  const char *sentence)
 {
@@ -69,10 +76,13 @@ char *node_advice(const struct options *o, enum state_remedy remedy,
 	if (lead_in == NULL)
 		return xstrdup(sentence);
 	char *command = node_repair_command(o);
-	char *advice = xasprintf("%s%srun: %s", sentence, lead_in, command);
+	struct text advice = {0};
 
+	text_printf(&advice, "%s%srun: %s", sentence, lead_in, command);
 	free(command);
-	return advice;
+	put_joins(&advice, o);
+	text_add(&advice, "", 1);
+	return advice.base;
 }
 
 /* The ring reports an outdated copy as -ESTALE, with advice of its own. */

@@ -135,6 +135,20 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	done
 }
 
+@test "the suggested repair finds the cluster although the state names no member" {
+	local s
+	s=$(state_dir n3)
+	cluster 3
+	claim_noted n1 precious
+	stop_node n3
+	rm -rf "$s"/{identity,wal,gossip} "$s.member"
+	refused_start 3 --key-file "$(key_of n1)" --join "$(addr 1)"
+	follow 0 3 "$(advice)"
+	[[ $output == *'safe: yes'* ]]
+	back 3 --name new
+	wait_for 20 has_note n3 precious
+}
+
 @test "a single node with a damaged log is restored from its backup" {
 	local file=$BATS_TEST_TMPDIR/backup command
 	one_node
