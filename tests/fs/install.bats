@@ -318,6 +318,16 @@ pin_small_library() {
 	grep '^status .* fuse.ringfs rw,nosuid,nodev' mounted
 }
 
+@test "a fake mount checks its options, and mounts nothing" {
+	need fuse root unshare mount
+	when_installed "mount -f -t ringfs -o state=$T/state,listen=127.0.0.1:0 none $T/ring
+		mount -f -t ringfs -o state=$T/state,weight=heavy none $T/ring 2>said ||
+			echo \$? >status"
+	[ "$(<status)" = 1 ]
+	grep 'weight.*heavy' said
+	[ ! -e state ]
+}
+
 @test "the -o of a command or of a mistyped subcommand does not start a mount" {
 	need fuse
 	one_node

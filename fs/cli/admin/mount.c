@@ -37,6 +37,16 @@ static int mount_as(char *program, int argc, char **argv)
 	return rc < 0 ? EX_OK : rc; /* negative: --help was printed */
 }
 
+static int check_options(int argc, char **argv)
+{
+	struct options options;
+	int rc = options_parse(argc, argv, &options);
+
+	if (rc == 0)
+		options_finish(&options);
+	return rc < 0 ? EX_OK : rc;
+}
+
 static int run_mount(int argc, char **argv)
 {
 	return mount_as(program_invocation_name, argc, argv);
@@ -146,7 +156,8 @@ static int run_helper(int argc, char **argv)
 	args[n++] = end;
 	args[n++] = argv[optind + 1];
 	args[n] = NULL;
-	return fake ? EX_OK : mount_as((char[]){"ringfs"}, n, args);
+	return fake ? check_options(n, args)
+		    : mount_as((char[]){"ringfs"}, n, args);
 }
 
 /* mount(8) exits with our status, which it defines as a set of bits. Every status of
