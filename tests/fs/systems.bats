@@ -199,25 +199,68 @@ start_confined() { # ID CAP...
 	[ -e ran ]
 }
 
-@test "where /proc/loadavg is the host's, a note that a child still writes is parked after a crash" {
-	need root unshare nsenter python3
+cover_loadavg() {
 	echo '0.10 0.10 0.10 1/300 1' >loadavg
-	echo 'mount --bind loadavg /proc/loadavg && exec "$@"' >covered
-	ON="unshare --mount --propagation slave sh covered" launch_node a -o persistent=no
+	echo 'mount --bind loadavg /proc/loadavg' >>covered
+}
+
+hide_ns_last_pid() {
+	mkdir -p kernel/random
+	cat /proc/sys/kernel/random/boot_id >kernel/random/boot_id
+	echo 'mount --bind kernel /proc/sys/kernel' >>covered
+}
+
+# Kill a daemon that has run the script `covered`. A producer has then closed submit/k,
+# and has a child, which it has started before or after it opened that file.
+crash_beside_child() { # before|after
+	need root unshare nsenter python3
+	echo 'exec "$@"' >>covered
+	ON="unshare --mount --propagation slave sh -e covered" launch_node a -o persistent=no
 	wait_for 10 nsenter -t "$(pid_of a)" -m grep -qx ready "$M/status/state"
 	spawn nsenter -t "$(pid_of a)" -m --wdns="$PWD" python3 -c '
-import subprocess, sys
+import socket, subprocess, sys
+command = ["sh", "-c", "until [ -e go ]; do sleep 0.1; done"]
+if sys.argv[2] == "before":
+    child = subprocess.Popen(command)
 with open(sys.argv[1], "w") as f:
     print("first half", file=f, flush=True)
-    child = subprocess.Popen(["sh", "-c", "until [ -e go ]; do sleep 0.1; done"], stdout=f)
+    if sys.argv[2] == "after":
+        child = subprocess.Popen(command, stdout=f)
+    else:  # delay the last close until after the crash
+        pair = socket.socketpair()
+        socket.send_fds(pair[0], [b"x"], [f.fileno()])
 open("closed", "w").close()
-child.wait()' "$M/submit/k"
+child.wait()' "$M/submit/k" "$1"
 	wait_for 10 test -e closed
 	nsenter -t "$(pid_of a)" -m touch "$M/keys/later"
 	kill_node a
 	touch go
 	start_node a
 	wait_for 20 test -e "$M/parked/k" -o -e "$M/recover/k"
+}
+
+@test "where /proc/loadavg is the host's, a note that a child still writes is parked after a crash" {
+	cover_loadavg
+	crash_beside_child after
+	[ -e "$M/parked/k" ]
+}
+
+@test "without ns_last_pid, a complete job is not parked because of an older child" {
+	hide_ns_last_pid
+	crash_beside_child before
+	[ -e "$M/recover/k" ]
+}
+
+@test "without ns_last_pid, a note that a child still writes is parked after a crash" {
+	hide_ns_last_pid
+	crash_beside_child after
+	[ -e "$M/parked/k" ]
+}
+
+@test "without ns_last_pid, the host's /proc/loadavg does not hide a child that still writes" {
+	hide_ns_last_pid
+	cover_loadavg
+	crash_beside_child after
 	[ -e "$M/parked/k" ]
 }
 
