@@ -275,8 +275,7 @@ void gossip_found(struct gossip *g, const struct gossip_id *cluster);
 void gossip_flush_on_close(struct gossip *g);
 /* Stop without telling the others, write what is to be kept, and release g; no
  * other function may be called afterwards. cb runs once, on a later turn of the
- * loop, when g is gone; it may have to wait for a name that is being resolved.
- * No other callback comes any more, except on_log. */
+ * loop, when g is gone. No other callback comes any more, except on_log. */
 void gossip_close(struct gossip *g, void (*cb)(void *data), void *data);
 
 /* Also contact the member at addr (HOST:PORT). After gossip_leave() this is the

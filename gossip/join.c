@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "gossip/gossip_impl.h"
+#include "gossip/net/lookup.h"
 #include "gossip/net/route.h"
 
 #define RESOLVE_US     SECOND /* the first pause; later ones double */
@@ -279,42 +280,35 @@ static uint64_t longest_pause_us(const struct gossip *g)
 
 /* Store the addresses. The name is resolved again after a pause that doubles
  * each time. */
-static void on_resolved(uv_getaddrinfo_t *req, int status,
-			struct addrinfo *found)
+static void finish_lookup(struct gossip *g)
 {
-	struct gossip *g = req->data;
 	struct join *j = g->resolving;
 	const struct join before = *j;
+	const char *why = NULL;
+	const struct addrinfo *found = lookup_result(g->lookup, &why);
 
-	g->resolving = NULL;
-	if (g->is_closing) {
-		uv_freeaddrinfo(found);
-		gossip_later(g);
-		return;
-	}
-	if (status == 0)
+	if (found != NULL)
 		set_addresses(g, j, found);
-	uv_freeaddrinfo(found);
-	keep_order(j, &before);
-	if (status != 0 && j->wait_us == RESOLVE_US)
+	else if (j->wait_us == RESOLVE_US)
 		gossip_log(g, 4,
 			   "cannot find the address of '%s' (%s); trying again",
-			   j->host, uv_strerror(status));
+			   j->host, why);
+	lookup_destroy(g->lookup);
+	g->lookup = NULL;
+	g->resolving = NULL;
+	keep_order(j, &before);
 	j->next_us = boot_us() + j->wait_us;
 	j->wait_us = least(2 * j->wait_us, longest_pause_us(g));
 	if (g->is_self_guessed && is_elsewhere(j, &before))
 		gossip_join_look_around(g);
 	gossip_join_meet(g, j);
-	gossip_wake(g, gossip_join_wake(g));
 }
 
-/* Resolve one name at a time, so that a slow name server does not occupy
- * all workers. */
+/* Resolve one name at a time, so that a slow name server occupies only one
+ * thread. */
 static void resolve_some(struct gossip *g, uint64_t now_us)
 {
-	struct addrinfo hints = {
-		.ai_family = net_addr_is_ipv4(&g->self) ? AF_INET : AF_INET6,
-		.ai_socktype = SOCK_DGRAM};
+	int family = net_addr_is_ipv4(&g->self) ? AF_INET : AF_INET6;
 
 	for (unsigned i = 0; i < g->n_joins && g->resolving == NULL; i++) {
 		struct join *j = &g->joins[i];
@@ -322,11 +316,8 @@ static void resolve_some(struct gossip *g, uint64_t now_us)
 		if (!j->is_name || now_us < j->next_us)
 			continue;
 		j->next_us = NEVER;
-		if (uv_getaddrinfo(g->config.loop, &g->resolve, on_resolved,
-				   j->host, NULL, &hints) == 0)
-			g->resolving = j;
-		else
-			j->next_us = now_us + RESOLVE_MAX_US;
+		g->lookup = lookup_create(j->host, family);
+		g->resolving = j;
 	}
 }
 
@@ -340,6 +331,8 @@ bool gossip_join_is_resolving(const struct gossip *g)
 
 void gossip_join_tick(struct gossip *g, uint64_t now_us)
 {
+	if (g->resolving != NULL && lookup_is_done(g->lookup))
+		finish_lookup(g);
 	if (g->phase != PHASE_IDLE && !g->has_left)
 		resolve_some(g, now_us);
 }
@@ -348,7 +341,9 @@ uint64_t gossip_join_wake(const struct gossip *g)
 {
 	uint64_t at_us = NEVER;
 
-	if (g->has_left || g->resolving != NULL)
+	if (g->resolving != NULL)
+		return lookup_due_us(g->lookup);
+	if (g->has_left)
 		return at_us;
 	for (unsigned i = 0; i < g->n_joins; i++)
 		if (g->joins[i].is_name && g->joins[i].next_us < at_us)
@@ -360,4 +355,5 @@ void gossip_join_finish(struct gossip *g)
 {
 	for (unsigned i = 0; i < g->n_joins; i++)
 		free(g->joins[i].text);
+	lookup_destroy(g->lookup);
 }
