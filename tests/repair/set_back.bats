@@ -180,6 +180,7 @@ reboot() { # ID...: of nodes that are off
 	back 3
 	is_whole precious
 	wait_for 20 agree n1 n2 n3
+	run ! grep 'moved or copied' "$(log_of n3)"
 }
 
 # To n3, this looks as if its machine was reverted with its memory.

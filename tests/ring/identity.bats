@@ -48,7 +48,7 @@ refused_start() { # STATUS K ID [ARG...]
 	can_claim n1 late
 	move n3
 	back 3
-	says n3 'the cluster has continued without it'
+	says n3 'moved or copied, and the cluster has continued without it'
 	wait_for 15 voters n1 3
 	shows n3 keys late
 	can_claim n3 own
