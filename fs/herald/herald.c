@@ -185,6 +185,17 @@ static void kill_child(struct herald *h, const char *why)
 	kill(h->pid, SIGKILL);
 }
 
+void herald_move(struct herald *h, const char *mountpoint)
+{
+	if (strlen(mountpoint) >= PATH_MAX)
+		return;
+	free(h->mountpoint);
+	h->mountpoint = xstrdup(mountpoint);
+	h->gone = false;
+	if (h->state != DOWN)
+		kill_child(h, "has the old path of the mount");
+}
+
 /* Called every second while we wait for an answer, or for the mount. */
 static void on_tick(uv_timer_t *timer)
 {
@@ -199,6 +210,8 @@ static void on_tick(uv_timer_t *timer)
 		h->gone = ++h->n_gone % GONE_TICKS != 0;
 		if (!h->gone)
 			pump(h);
+		if (h->on_missing != NULL)
+			h->on_missing(h->data);
 	} else if (h->state == SERVING && h->queue.n_flight == 0) {
 		h->n_gone = 0;
 		if (!is_blocked)
@@ -509,6 +522,8 @@ int herald_make(const struct herald_config *config, struct herald **out)
 	h->rewritten = config->rewritten;
 	h->queues = config->queues;
 	h->is_persistent = config->is_persistent;
+	h->on_missing = config->on_missing;
+	h->data = config->data;
 	herald_queue_init(&h->queue, config->best_effort);
 	h->queue.delayed = config->delayed;
 	h->fd = h->pidfd = -1;

@@ -96,6 +96,10 @@ struct herald_config {
 	 * place is any lock that the daemon holds. The child releases it when the
 	 * daemon and its commands have ended, and it has left the mount. */
 	bool is_persistent;
+	/* If not NULL, it is called each second while the child does not find the
+	 * mount. It may call herald_move(). */
+	void (*on_missing)(void *data);
+	void *data;
 };
 
 /* Start the child. Call this before mounting. If the child cannot be started,
@@ -104,6 +108,9 @@ struct herald_config {
  *
  * 0, or -ENAMETOOLONG (the mountpoint is over PATH_MAX). */
 int herald_create(const struct herald_config *config, struct herald **out);
+
+/* Look for the mount at another path, which is copied. This replaces the child. */
+void herald_move(struct herald *h, const char *mountpoint);
 
 /* Start announcing. Call this when the mount serves, which is when its INIT was
  * answered. device is the mount's device number, or 0 if that is unknown. */

@@ -24,6 +24,8 @@ struct herald {
 	char *dirs[HERALD_DIRS];
 	size_t rewritten, queues;
 	struct herald_queue queue;
+	void (*on_missing)(void *data);
+	void *data;
 
 	enum child_state state;
 	pid_t pid; /* of the child, until it is reaped */

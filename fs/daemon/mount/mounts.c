@@ -117,3 +117,34 @@ dev_t mounts_device_at(const char *dir)
 	mounts_each(is_at, &at);
 	return at.id >= 0 ? at.number : 0;
 }
+
+struct by_id {
+	int id;
+	char *dir; /* the result */
+};
+
+static bool has_id(void *data, const struct mounted *m)
+{
+	struct by_id *search = data;
+
+	if (m->id == search->id)
+		search->dir = xstrdup(m->dir);
+	return search->dir != NULL;
+}
+
+/* The id alone is not enough, because the kernel reuses it after an unmount. */
+char *mounts_find_renamed(int id, dev_t number, const char *dir)
+{
+	struct by_id search = {.id = id};
+	struct at at = {.id = -1};
+
+	mounts_each(has_id, &search);
+	at.dir = search.dir;
+	if (at.dir != NULL && strcmp(at.dir, dir) != 0 &&
+	    strcmp(basename(at.dir), basename(dir)) == 0)
+		mounts_each(is_at, &at);
+	if (at.id == id && at.number == number)
+		return search.dir;
+	free(search.dir);
+	return NULL;
+}

@@ -33,6 +33,9 @@ int mounts_ring_at(const char *dir);
 /* Return the device number of that ring, or 0. Unlike the id, it is not reused
  * while the ring has a daemon or a holder, and is mounted anywhere. */
 dev_t mounts_device_at(const char *dir);
+/* The ring with this id and device number was mounted at dir. Return its new path if a
+ * parent of dir was renamed, and it is not covered; else NULL. free() releases it. */
+char *mounts_find_renamed(int id, dev_t number, const char *dir);
 
 /* ---- service.c ---- */
 
