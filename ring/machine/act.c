@@ -10,8 +10,11 @@
 static bool may_have_group(const struct act *a, const struct queue *q)
 {
 	const struct ring_args *args = &a->op->args;
-	uint8_t flags = a->key != NULL ? a->key->flags : args->flags;
+	uint8_t flags = a->key != NULL ? a->key->flags : 0;
 
+	/* A submission also gives its flags to a key that it replaces. */
+	if (a->op->type == RING_SUBMIT)
+		flags |= args->flags;
 	return q->pub.id != RING_TOP && a->op->type != RING_CLAIM &&
 	       !(flags & RING_FLAG_ONCE) &&
 	       key_group_name_fits(args->group.base, args->group.len);

@@ -156,6 +156,16 @@ static void test_held_order(void)
 	check_int(state_of(0, 3), RING_OFFERED);
 }
 
+static void test_once_replaces_with_group(void)
+{
+	run("submit queue=1 partial=1\n"
+	    "up\n"
+	    "submit queue=1 once=1 group=1\n");
+	check_int(state_of(1, 1), RING_PARKED);
+	run("submit queue=1 group=1\n");
+	check_int(state_of(1, 1), RING_OFFERED);
+}
+
 static void test_fields_of_level_12(void)
 {
 	run("up node=2\n"
@@ -218,6 +228,9 @@ int main(void)
 		   "all replicas move a dead node's keys in the same order");
 	from_level(12, test_fields_of_level_12,
 		   "the fields of feature level 12 take effect");
+	from_level(
+		RING_FAILED_CREATOR_LEVEL, test_once_replaces_with_group,
+		"a key of once gets no group by replacing an incomplete one");
 	test_corpus();
 	return 0;
 }
