@@ -9,10 +9,10 @@ load guards
 @test "an example in the manual that prints something else fails" {
 	need fuse
 	small_tree man tests/helper.bash tests/fs/man.bats tests/lib/transcript.bash
-	played=(without_bats bats -f '^ringfs.conf\(5\)$' tests/fs/man.bats)
+	played=(without_bats bats -f '^ringfs-mount\(8\)$' tests/fs/man.bats)
 	run -0 "${played[@]}"
 	says 'ok 1'
-	printf '\n```console\n$ ringfs version\nringfs 0.0\n```\n' >>man/ringfs-security.7.md
+	printf '\n```console\n$ ringfs version\nringfs 0.0\n```\n' >>man/ringfs-mount.8.md
 	run -1 "${played[@]}"
 	says '-ringfs 0.0'
 }
