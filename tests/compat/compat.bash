@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Helpers for tests that run this program beside the latest release, or the one in
-# RELEASE. Load this file after helper.bash, hosts.bash and cluster.bash.
+# RELEASE. A file whose tests are about one release sets RELEASE itself. Load this file
+# after helper.bash, hosts.bash and cluster.bash.
 #
 # Node nK runs its own copy of a program, nK/ringfs, on host K. So each node can
 # be given another one, as a package manager would do it.

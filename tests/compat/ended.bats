@@ -8,7 +8,9 @@ load ../cluster
 load compat
 load ../lib/ended
 
-@test "short: an upgrade records the ends that are still in the log" {
+RELEASE=1.11.0
+
+@test "an upgrade records the ends that are still in the log" {
 	alone "$OLD"
 	RINGFS_BIN=$OLD succeed good bad
 	RINGFS_BIN=$OLD discard bad
@@ -18,7 +20,7 @@ load ../lib/ended
 	[ "$(ends bad)" = 'finished:succeeded discarded:failed' ]
 }
 
-@test "a time on the previous release that the log no longer covers is a gap" {
+@test "a time on 1.11.0 that the log no longer covers is a gap" {
 	cluster_of "$OLD" "$NEW"
 	export RINGFS=$PWD/n2/mnt
 	insist succeed k

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Offers around an upgrade from a release that may not pass on which directories were looked up.
+# Offers around an upgrade from 1.11.0, which does not pass on which directories were looked up.
 
 # shellcheck disable=SC2016 # evaluated later
 load ../helper
@@ -8,11 +8,13 @@ load ../hosts
 load ../cluster
 load compat
 
+RELEASE=1.11.0
+
 @test "an upgraded node keeps the offers of its watcher, and gets no others without one" {
 	cluster_of "$OLD" "$OLD" "$OLD" "$NEW" "$NEW"
 	watch n2 recover
 	insist sh -c 'echo offer kept >n2/mnt/ctl'
-	((OLD_LEVEL >= 12)) || run -78 "$NEW" queue -m n4/mnt / unattended=none
+	run -78 "$NEW" queue -m n4/mnt / unattended=none
 	for id in n1 n2 n3; do upgrade_to $id "$NEW"; done
 	wait_for 20 has_level n4 "$NEW_LEVEL"
 	ls n3/mnt/recover

@@ -36,7 +36,7 @@ check_new_holder() {
 	df "$M"
 }
 
-@test "short: a persistent mount of 1.11.0 is adopted, and gets a new holder" {
+@test "a persistent mount of 1.11.0 is adopted, and gets a new holder" {
 	mount_with_release --persistent
 	kill_node a
 	RINGFS_BIN=$NEW start_node a

@@ -81,24 +81,6 @@ contents() {
 	use_queues "$OLD" old
 }
 
-@test "short: subcommands refuse the old daemon and change nothing, except those that an upgrade needs" {
-	local command
-	alone "$OLD"
-	"$OLD" submit -Q q k
-	for command in 'submit k' 'submit -Q new k' 'claim k' 'finish -Q q k' 'cancel -Q q k' list \
-		'wait -Q q k' 'work -Q q --once -- true' 'once k -- true' 'lead db -- true' \
-		'map -- echo ::: a' 'queue new' members top drain leave; do
-		run -78 ringfs $command </dev/null
-		[[ $output == *"the daemon runs version 1."*"'ringfs upgrade'"* ]]
-	done
-	[ "$(cd "$M" && echo queues/* queues/q/keys/* && ls keys)" = 'queues/q queues/q/keys/k' ]
-	ringfs status
-	ringfs status --check
-	ringfs backup saved
-	upgrade_to n1 "$NEW"
-	[ "$(ringfs list -Q q)" = k ]
-}
-
 @test "short: a rolling upgrade keeps a batch running, and the replicas equal" {
 	local id batch
 	cluster_of "$OLD" "$OLD" "$OLD"

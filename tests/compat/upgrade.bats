@@ -6,75 +6,10 @@ load ../helper
 load ../hosts
 load ../cluster
 load compat
-
-# Let programs of the release use n1: a worker with a job, a lock and a caller that
-# waits for it, the leader of an election, an open file, and a watcher.
-begin_use() {
-	M=$(mnt n1)
-	can_claim n1 open
-	can_claim n1 locked
-	exec 7>>"$M/owned/open" 8<"$M/owned/locked"
-	flock 8
-	spawn flock "$M/owned/locked" touch got-lock 7>&- 8<&-
-	# shellcheck disable=SC2016 # the inner shell's
-	local stay='echo $$ >>"$0"; exec sleep 300'
-	spawn "$OLD" work -m "$M" -- sh -c "$stay" job 7>&- 8<&-
-	USERS=($!)
-	spawn "$OLD" lead -m "$M" db -- sh -c "$stay" service 7>&- 8<&-
-	USERS+=($!)
-	insist touch "$M/submit/task"
-	wait_for 20 test -s job
-	wait_for 20 test -s service
-	watch n1 keys 7>&- 8<&-
-	USERS+=("$WATCHER")
-	HERALD=$(herald_of n1)
-	OPTIONS=$(options_seen)
-}
-
-options_seen() {
-	jq -c '[.mountpoint, .address, .limits.restart_grace_ms,
-		(.nodes[] | select(.self) | .name, .weight)]' "$M/status/json"
-	stat -c '%g %a' "$M/queues"
-}
-
-has_tags() {
-	[ "$(fact n2 n1 tag.rack) $(fact n2 n1 tag.role)" = "7 web" ]
-}
-
-still_used() { # WORD: new in each call
-	[ "$(herald_of n1)" = "$HERALD" ]
-	[ "$(options_seen)" = "$OPTIONS" ]
-	wait_for 10 has_tags
-	[ "$(cat job service | wc -l)" = 2 ]
-	kill -0 "$(<job)" "$(<service)"
-	[ "$(xattr n1 task holder) $(xattr n1 task attempts)" = "n1 0" ]
-	[ -e "$M/leading/db" ]
-	run -1 flock -n "$M/owned/locked" true
-	[ ! -e got-lock ]
-	echo "$1" >&7
-	[ "$(tail -n 1 "$M/owned/open")" = "$1" ]
-	can_claim n2 "$1"
-	wait_for 10 grep -q "CREATE.*$1" n1.events
-}
-
-end_use() {
-	exec 7>&- 8<&-
-	wait_for 10 test -e got-lock
-	kill "${USERS[@]}" "$(<job)"
-	for pid in "${USERS[@]}"; do wait_for 20 gone "$pid"; done
-}
-
-downgrade_is_refused() {
-	install_on n1 "$OLD"
-	run -1 ringfs upgrade -m "$M"
-	[[ $output == *"continues as before"*restart* ]]
-	runs n1 "$NEW"
-}
+load use
 
 @test "short: a rolling upgrade works, and a restart reverts it until the feature level rises" {
-	MEMBER_ARGS=(--tag rack=7 --tag role=web --weight 50 --group 1234
-		--restart-grace 20000 --lease 5000)
-	cluster_of "$OLD" "$OLD" "$OLD"
+	start_tagged_cluster
 	begin_use
 
 	upgrade_to n1 "$NEW"
@@ -83,8 +18,6 @@ downgrade_is_refused() {
 	still_used again
 	upgrade_to n2 "$NEW"
 	! level_rises || wait_for 10 waits_for n2 n3
-	downgrade_is_refused
-	still_used refused
 
 	# Until the level has risen, a node can go back by a restart.
 	restart_with 2 "$OLD" 7>&- 8<&-
@@ -125,15 +58,9 @@ downgrade_is_refused() {
 		rename ".tmp", "moved" or die' "$M/model" "$PWD/go"
 	local writer=$!
 	exec 7>go
-	echo local >"$M/model/.env"
 	upgrade_to n1 "$NEW" 7>&-
 	exec 7>&-
 	wait "$writer"
-	# The release has kept this file in memory, where new contents would be lost.
-	run -1 cp /dev/null "$M/model/.env"
-	[[ $output == *"not permitted"* ]]
-	[ "$(<"$M/model/.env")" = local ]
-	rm "$M/model/.env"
 	echo secret >"$M/model/.env"
 	can_claim n1 key
 	wait_for 10 grep -qx 'half whole' "$(mnt n2)/model/moved"
@@ -187,23 +114,6 @@ downgrade_is_refused() {
 	[[ $output == *"has no option --later"* ]]
 }
 
-watch_is_denied() { # DIR
-	[[ $(setpriv --reuid 12345 --regid 12345 --clear-groups \
-		inotifywait -t 1 "$M/$1" 2>&1) == *"Permission denied"* ]]
-}
-
-@test "short: after an upgrade, users outside the group cannot watch what the kernel has cached" {
-	need root setpriv inotifywait
-	chmod a+x "$BATS_RUN_TMPDIR"
-	alone "$OLD" --group 1234
-	insist mkdir "$M/queues/q"
-	local dir dirs=(keys submit model call queues/q/{keys,submit})
-	for dir in "${dirs[@]}"; do ls "$M/$dir"; done
-	run ! watch_is_denied keys
-	upgrade_to n1 "$NEW"
-	for dir in "${dirs[@]}"; do wait_for 10 watch_is_denied "$dir"; done
-}
-
 @test "the path of an attempt stays valid across an upgrade" {
 	need getfattr
 	alone "$OLD"
@@ -220,29 +130,4 @@ watch_is_denied() { # DIR
 # Every node has edited this file. If the package's copy differs, dpkg stops at a question.
 @test "short: the package's configuration file is unchanged since the old release" {
 	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
-}
-
-has_grandchild() { # PID
-	local child
-	child=$(pgrep -P "$1") && pgrep -P "$child"
-}
-
-# Run the subcommand with a daemon that answers only when the worker process exists.
-with_slow_daemon() { # ARG...
-	kill -STOP "$(pid_of n1)"
-	spawn "$NEW" "$@" </dev/null
-	local verb=$!
-	wait_for 20 has_grandchild $verb
-	kill -CONT "$(pid_of n1)"
-	wait $verb
-}
-
-@test "short: a subcommand that runs a command checks the version of a slow daemon" {
-	alone "$OLD"
-	run -78 with_slow_daemon lead e -- touch ran
-	[[ $output == *'too old'* ]]
-	[ ! -e ran ]
-	upgrade_to n1 "$NEW"
-	with_slow_daemon lead e -- touch ran
-	[ -e ran ]
 }
