@@ -41,11 +41,20 @@ static bool has_activity(const char *workdir, const char *queue,
 	return has;
 }
 
+/* The keeper's record also covers a mount in a user namespace, which we cannot see. */
+static bool has_finished_by_record(const char *workdir)
+{
+	struct state_progress p = state_progress(workdir);
+
+	return p.n_items > 0 && p.n_done + p.n_failed == p.n_items;
+}
+
 bool siblings_is_working(const char *workdir, const char *queue)
 {
 	return state_read(workdir) == STATE_RUNNING &&
 	       state_lock_holder(workdir, LOCK_KEEPER) != 0 &&
-	       has_activity(workdir, queue, "items", true);
+	       has_activity(workdir, queue, "items",
+			    !has_finished_by_record(workdir));
 }
 
 static bool has_caller(const char *workdir)

@@ -277,6 +277,26 @@ has_no_job() { # K
 	are_bare 1
 }
 
+@test "in a user namespace, a detached batch blocks its command only until it has finished" {
+	BEFORE_SSHD=([1]='mount --bind /dev/null "$(realpath "$(command -v fusermount3)")"')
+	logins 1
+	ann_on 1 unshare --user true || skip "users have no namespaces here"
+	make_job 1
+	echo 1 >items
+	start_as_ann items out ringfs map -S n1 -- ./job
+	local job=$!
+	wait_for 60 works_on 1
+	signal_job KILL $job
+	wait $job || true
+	run -78 as_ann ringfs map -S n1 -- ./job <items
+	rm hold
+	is_done() { as_ann ringfs queues -S n1 --json | jq -e '.batches[0].done == 1'; }
+	wait_for 60 is_done
+	run -0 --separate-stderr as_ann ringfs map -S n1 -- ./job <items
+	output_is <<<'result of 1'
+	has_lines 2 starts
+}
+
 @test "after map -S is killed at any step, a second run with -Q and --resume prints all results and cleans up" {
 	need strace
 	logins 3
