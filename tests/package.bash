@@ -9,6 +9,7 @@
 # mmdebstrap and systemd-container, and takes minutes.
 set -u
 . "$(dirname "$0")/lib/debian.bash"
+. "$(dirname "$0")/lib/cgroups.bash"
 release=$1
 package=$(realpath "$2") || exit
 case $package in
@@ -35,6 +36,7 @@ clean_up() {
 		wait "${init[$machine]}"
 	done
 	ip netns del "$NET" 2>/dev/null
+	remove_cgroups "${D##*/}"
 	rm -rf --one-file-system "$D"
 }
 trap clean_up EXIT
@@ -60,7 +62,8 @@ build() { # MACHINE NUMBER
 }
 
 boot() { # MACHINE
-	nsenter --net="/run/netns/$NET" systemd-nspawn --register=no --keep-unit -q \
+	exec_in_cgroup "${D##*/}/$1-$SECONDS" \
+		nsenter --net="/run/netns/$NET" systemd-nspawn --register=no --keep-unit -q \
 		-D "$D/$1" -M "$1" --boot --capability=all --bind=/dev/fuse \
 		--network-bridge=br0 </dev/null >"$D/$1.log" 2>&1 &
 	init[$1]=$!

@@ -8,9 +8,10 @@
 # shellcheck disable=SC2016 # the containers expand their commands
 set -eu
 cd "$(dirname "$0")/../.."
+. tests/lib/cgroups.bash
 if [ $$ != 1 ]; then
 	D=$(mktemp -dt ringfs-systemd-XXXXXX)
-	trap 'rmdir "$D"; find /sys/fs/cgroup -type d -path "*/${D##*/}*" -delete' EXIT
+	trap 'rmdir "$D"; remove_cgroups "${D##*/}"' EXIT
 	D=$D unshare --net --pid --mount-proc --kill-child tests/system/systemd.bash
 	exit
 fi
@@ -116,19 +117,9 @@ make_network() { # NODE
 	ip -n "$1" link set lo up
 }
 
-# Each systemd needs a cgroup of its own.
-exec_in_cgroup() { # NAME COMMAND...
-	local top
-	for top in /sys/fs/cgroup{,/unified,/systemd}; do
-		[ -e "$top/cgroup.procs" ] || continue
-		mkdir -p "$top/${D##*/}/$1"
-		echo 0 >"$top/${D##*/}/$1/cgroup.procs"
-	done
-	exec "${@:2}"
-}
-
 boot() { # NODE
-	exec_in_cgroup "$1-$SECONDS" systemd-nspawn --register=no --keep-unit -q -D "$D/$1" -M "$1" --boot \
+	exec_in_cgroup "${D##*/}/$1-$SECONDS" \
+		systemd-nspawn --register=no --keep-unit -q -D "$D/$1" -M "$1" --boot \
 		--bind-ro="$D/usr:/usr" --bind=/dev/fuse --bind="$D/jobs:/jobs" --resolv-conf=off \
 		--network-namespace-path="/run/netns/$1" </dev/null >"$D/$1.log" 2>&1 &
 	NSPAWN[$1]=$!
