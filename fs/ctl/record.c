@@ -172,7 +172,7 @@ void record_copy(const struct record *r, const char *name, char *out,
 	struct span value = record_get(r, name);
 	size_t n = value.len < size ? value.len : size - 1;
 
-	if (n > 0)
+	if (value.len > 0)
 		memcpy(out, value.at, n);
 	out[n] = '\0';
 }

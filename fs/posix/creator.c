@@ -55,6 +55,7 @@ static void put_creator(struct tree *t, struct creator value)
 		remove_creator(t, r);
 	r = xmalloc(sizeof(*r));
 	*r = value;
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): removal has updated *all */
 	HASH_ADD(hh, *all, ino, sizeof(r->ino), r);
 }
 

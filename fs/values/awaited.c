@@ -10,10 +10,10 @@
 #include "gossip/base/mem.h"
 #include "gossip/base/util.h"
 
-/* The pause between two requests for the missing values doubles in this range. */
 /* A reader goes on with the values that are here this long before its call would fail. */
 #define LIMIT_MARGIN_MS 500
 
+/* The pause between two requests for the missing values doubles in this range. */
 #define FETCH_MIN_MS 10
 #define FETCH_MAX_MS 320
 
@@ -77,13 +77,13 @@ static bool is_missing(struct tree *t, const struct wanted *w)
 
 static void abandon(struct tree *t, const struct wanted *w)
 {
+	struct awaited *all = awaited_of(t);
 	struct abandoned_version *a = find_abandoned(t, w->node);
 
 	if (a == NULL) {
 		a = xcalloc(1, sizeof(*a));
 		a->node = w->node;
-		HASH_ADD(hh, awaited_of(t)->abandoned, node, sizeof(a->node),
-			 a);
+		HASH_ADD(hh, all->abandoned, node, sizeof(a->node), a);
 	}
 	a->version = w->version;
 	log_warning("the latest values of %s have not arrived within "
@@ -131,8 +131,9 @@ static void drop_arrived(struct tree *t, struct reader *r)
 static struct call *free_reader(struct reader *r)
 {
 	struct call *c = r->call;
+	struct awaited *all = awaited_of(c->tree);
 
-	DL_DELETE(awaited_of(c->tree)->readers, r);
+	DL_DELETE(all->readers, r);
 	free(r->missing);
 	free(r);
 	call_go_on(c);
@@ -178,9 +179,11 @@ static struct reader *make_reader(struct tree *t)
 /* Programs do not expect EINTR from stat(2). */
 static void begin_wait(struct reader *r, struct call *c)
 {
+	struct awaited *all = awaited_of(c->tree);
+
 	r->call = c;
 	r->until_ms = least(r->until_ms, c->held->limit_ms - LIMIT_MARGIN_MS);
-	DL_APPEND(awaited_of(c->tree)->readers, r);
+	DL_APPEND(all->readers, r);
 	c->may_repeat = c->outlasts_signals = true;
 	c->drained = ENOTCONN;
 	call_wait(c, on_left, r);
@@ -237,6 +240,7 @@ uint64_t awaited_tick(struct tree *t, uint64_t now_ms)
 
 	if (all == NULL)
 		return UINT64_MAX;
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): resume() removes the head */
 	while (all->readers != NULL && is_ready(t, all->readers, now_ms)) {
 		all->fetch_ms = all->pause_ms = 0;
 		resume(t, all->readers);

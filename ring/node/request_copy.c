@@ -129,6 +129,7 @@ struct ring_pending *request_copy(const struct ring *r,
 			op->note_len -= kept_len;
 		}
 		if (op->note_len > 0) {
+			/* NOLINTNEXTLINE(clang-analyzer-core.*): a note has bytes */
 			op->note = memcpy(at, op->note, op->note_len);
 			at += op->note_len;
 		}

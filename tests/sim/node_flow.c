@@ -23,13 +23,13 @@
 
 struct caller {
 	struct node *node; /* NULL: it makes no more calls */
-	uint32_t note_len;
 	uint64_t think_us; /* between two calls */
-	bool is_internal;  /* its requests have no call */
+	uint32_t note_len;
+	bool is_internal; /* its requests have no call */
+	bool is_waiting;
 	struct ring_request req;
 	struct ring_op op;
 	char name[16];
-	bool is_waiting;
 	uint64_t began_us, ended_us, longest_us;
 	unsigned n_done, n_failed;
 };
