@@ -13,7 +13,7 @@ bad=0
 # For a short run, optimization takes longer than the run itself.
 built=build/fuzz level=-O1
 ((seconds > 10)) || built=build/fuzz/short level=-O0
-make -s -j"$(nproc)" WERROR=-Werror O=$built CC=clang SAN=address,undefined,fuzzer-no-link \
+make -s -j"$(nproc)" WERROR=-Werror O=$built CC=clang-22 SAN=address,undefined,fuzzer-no-link \
 	CFLAGS="$level -g1" fuzzers || exit
 ((seconds > 0)) || exit 0
 mkdir -p build/fuzz/found

@@ -173,7 +173,7 @@ build() { # ARG...
 # Full optimization would take three times as long. Without it, gcc does not see how
 # long a formatted number can be.
 build_with() { # SANITIZERS FOLDER ARG...
-	build CC=gcc CFLAGS='-Og -g1 -Wno-format-truncation' SAN="$1" O="$2" "${@:3}"
+	build CFLAGS='-Og -g1 -Wno-format-truncation' SAN="$1" O="$2" "${@:3}"
 }
 
 # A security module or a seccomp filter may forbid mounts, which only an attempt shows.
@@ -309,13 +309,13 @@ required_part() { # NAME COMMAND...
 }
 
 build_and_mount() {
-	required_part "build" build CC=gcc all tools
+	required_part "build" build all tools
 	required_part "mount" try_mount
 }
 
 stage_lint() {
 	part "lint" one tests/lint.bash &
-	part "tidy" one build CC=gcc tidy
+	part "tidy" one build tidy
 	wait
 }
 
@@ -346,7 +346,7 @@ stage_manual() {
 
 stage_other_bats() {
 	{
-		part "build plain" one build CC=gcc plain &&
+		part "build plain" one build plain &&
 			TMPDIR=$MEMORY part "plain bats" tap real_tests build/plain "$CPUS" +plain
 		PERSISTENT=no TMPDIR=$MEMORY part "not-persistent bats" tap \
 			real_tests build "$CPUS" +not-persistent
@@ -360,14 +360,14 @@ stage_other_bats() {
 }
 
 stage_guards() {
-	part "build guards" one build CC=gcc all build/tests/unit/node/message_test &&
+	part "build guards" one build all build/tests/unit/node/message_test &&
 		part "guards" tap separate_tests tests/runner/guards/*.bats
 }
 
 stage_extended() {
 	stage_guards
-	part "build benches" one idle build CC=gcc benches
-	part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 all unit tools benches
+	part "build benches" one idle build benches
+	part "build clang" one idle build O=build/clang CC=clang-22 CFLAGS=-O0 all unit tools benches
 	unit_parts "other unit" build '' -check
 	SHARED_COMMITS=no TMPDIR=$DISK part "separate check" tap \
 		real_tests build $((3 * CPUS)) +separate-all
@@ -378,7 +378,7 @@ stage_extended() {
 }
 
 build_checked() {
-	part "build checked" one build CC=gcc checked
+	part "build checked" one build checked
 }
 
 stage_chaos() {

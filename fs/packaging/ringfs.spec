@@ -12,7 +12,7 @@ Summary:        Who does what in a cluster, as files
 License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND (LGPL-3.0-or-later OR GPL-2.0-or-later) AND OLDAP-2.8 AND Zlib}
 Source0:        %{name}-%{version}.tar.gz
 
-BuildRequires:  gcc
+BuildRequires:  gcc >= 16
 BuildRequires:  libcsv-devel
 BuildRequires:  libunistring-devel
 BuildRequires:  lowdown

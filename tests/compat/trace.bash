@@ -20,7 +20,7 @@ make -s $generator >&2
 # shellcheck disable=SC2086 # CC may have several words
 [ "$old/replay" -nt tests/compat/replay.c ] ||
 	find "$old"/ring/{machine,settings} "$old/gossip/base" -name '*.c' ! -name dump.c -exec \
-		${CC:-cc} -w -D_GNU_SOURCE -I"$old" -I/usr/include/uthash -o "$old/replay" \
+		${CC:-cc} -std=c11 -w -D_GNU_SOURCE -I"$old" -I/usr/include/uthash -o "$old/replay" \
 		-Wl,--no-as-needed -lxxhash -lsodium -lsqlite3 -lunistring -luv \
 		tests/compat/replay.c {} +
 for seed; do

@@ -23,7 +23,7 @@ make_source() {
 	cp -r "$ROOT/man/examples" src/man/
 	cp "$ROOT/Makefile" src/
 	cp "$ROOT/tests/runner/tests.mk" src/tests/runner/
-	cp -r "$ROOT"/fs/packaging/{units,install.mk} src/fs/packaging/
+	cp -r "$ROOT"/fs/packaging/{deps,units,install.mk} src/fs/packaging/
 	cp "$ROOT/fs/cli/ringfs.bash-completion" src/fs/cli/
 	cp "$RINGFS_BIN" src/build/ringfs
 	chmod -R a+rX src
@@ -49,7 +49,8 @@ when_installed() { # SCRIPT
 only_programs() { # NAME...
 	local name
 	mkdir -p bin
-	for name in cc pkg-config make id sed sort mktemp chmod chown mkdir rm "$@"; do
+	ln -s "$(command -v "$("$ROOT/fs/packaging/deps" --compiler)")" bin/cc
+	for name in pkg-config make id sed sort mktemp chmod chown mkdir rm "$@"; do
 		ln -s "$(command -v "$name")" bin/
 	done
 }
@@ -92,6 +93,20 @@ hide_libraries() { # NAME...
 	[ ! -e build ]
 	run -0 env -u MAKEFLAGS -u WERROR -u CFLAGS make -n -C "$ROOT" O="$T/build"
 	[[ $output == *-Wall* && $output != *-Werror* ]]
+}
+
+@test "make refuses an old compiler before it compiles, and finds a recent one beside it" {
+	local make=(env -u MAKEFLAGS -u CC PATH="$T/old:$PATH" make -C "$ROOT" O="$T/build") real
+	real=$(command -v "$("$ROOT/fs/packaging/deps" --compiler)")
+	mkdir old
+	printf '#!/bin/sh\nexec %s -U__GNUC__ -D__GNUC__=15 -U__clang_major__ "$@"\n' "$real" |
+		install /dev/stdin old/cc
+	run -2 "${make[@]}" CC=cc
+	[[ $output == *"GCC 16 or Clang 22, which 'cc' is not"* ]]
+	[ ! -e build ]
+	printf '#!/bin/sh\nexec %s "$@"\n' "$real" | install /dev/stdin old/gcc-16
+	run -0 "${make[@]}" -n
+	[[ $output == *"gcc-16 -std=c23 "* ]]
 }
 
 @test "make builds libraft from the pinned sources, whatever version is installed" {

@@ -12,7 +12,7 @@ UNGUIDED = $(patsubst %,ring/machine/%.c,answers dump entry order placement \
 SRC     = $(MACHINE) $(wildcard ring/settings/*.c tests/unit/sequence/*.c) \
 	  $(patsubst %,gossip/base/%.c,buf duration fields hash text util) \
 	  tests/fuzz/machine_fuzz.c
-CLANG   = clang $(if $(SAN),-fsanitize=$(SAN) -fno-sanitize-recover=all)
+CLANG   = clang-22 $(if $(SAN),-fsanitize=$(SAN) -fno-sanitize-recover=all)
 # Hit counts would reward a script merely for being longer. The mutator combines
 # mutations by itself.
 FUZZER  = $O/machine_fuzz -use_counters=0 -mutate_depth=1 -timeout=60 \
@@ -36,7 +36,7 @@ $(patsubst %.c,$O/%.o,$(filter-out $(UNGUIDED),$(MACHINE))): \
 	COVERAGE = -fsanitize-coverage=inline-8bit-counters,pc-table
 $O/%.o: %.c
 	@mkdir -p $(@D)
-	$(CLANG) -std=c11 -I. -D_GNU_SOURCE -isystem /usr/include/uthash -O2 -g1 \
+	$(CLANG) -std=c23 -I. -D_GNU_SOURCE -isystem /usr/include/uthash -O2 -g1 \
 		-ffunction-sections $(COVERAGE) -MMD -MP -c -o $@ $<
 -include $(SRC:%.c=$O/%.d)
 .PHONY: run seeds corpus

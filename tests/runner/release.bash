@@ -25,7 +25,7 @@ target() { # NAME ARG...: for make
 
 stage_build() {
 	build_and_mount
-	required_part "build static" build CC=gcc static benches
+	required_part "build static" build static benches
 }
 
 stage_analyzer() { idle target "analyzer" tidy TIDY_STEPS=40000; }

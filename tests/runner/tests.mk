@@ -48,7 +48,7 @@ $(PLAIN): $(PLAINOBJ) $(filter-out $O/fs/batch/% $O/fs/workarounds/% $O/fs/cli/s
 # Loaded into a daemon by LD_PRELOAD; never with sanitizers of its own.
 $(SHIM): $O/%.so: %.c Makefile
 	@mkdir -p $(@D)
-	$(CC) -std=c11 $(WARN) -D_GNU_SOURCE $(CFLAGS) -fPIC -shared -o $@ $<
+	$(CC) -std=c23 $(WARN) -D_GNU_SOURCE $(CFLAGS) -fPIC -shared -o $@ $<
 $(UNIT): %: %.o $(LIB)
 	$(LINK) -o $@ $(filter %.o,$^) $(LIB) $(LIBS)
 $O/tests/unit/machine/trace_test: $(TRACEOBJ)

@@ -3,6 +3,7 @@
 # Usage: make tidy [FILES='FILE...'] [TIDY_STEPS=N]
 # Runs clang-tidy on the named files, by default on each C file and header that
 # did not exist in release 1.0.0. TIDY_FLAGS are the compiler's options.
+# Each version adds checks to the groups in .clang-tidy, so only version 22 is used.
 # The static analyzer takes most of the time, so it runs only with TIDY_STEPS, and gives
 # up on a function after that many steps. Its own default is 225000.
 set -u -o pipefail
@@ -40,7 +41,7 @@ check() { # FILE
 	local said errors checks=()
 	[ -n "${TIDY_STEPS-}" ] || checks=('--checks=-clang-analyzer-*')
 	# shellcheck disable=SC2086 # a list of words
-	said=$(clang-tidy --quiet "${checks[@]}" ${lenient:+"$lenient"} "$1" -- -x c $TIDY_FLAGS \
+	said=$(clang-tidy-22 --quiet "${checks[@]}" "$1" -- -x c $TIDY_FLAGS \
 		-Xclang -analyzer-config -Xclang "max-nodes=${TIDY_STEPS:-0}" \
 		-DVERSION='"0"' -w -fno-caret-diagnostics 2>&1) && {
 		grep 'warning: ' <<<"$said"
@@ -66,8 +67,4 @@ else
 	}
 	files=$(new_files) || exit
 fi
-# Each version adds checks to the groups in .clang-tidy, so only that of Debian 12
-# decides. What another one finds is printed, and is no error.
-export lenient=
-[[ $(clang-tidy --version) == *" version 14."* ]] || lenient='--warnings-as-errors=-*'
 xargs -r -P "$(nproc)" -I {} bash -c 'check "$1"' - {} <<<"$files"

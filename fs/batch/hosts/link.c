@@ -23,12 +23,9 @@
 /* Maximum simultaneous reconnections. sshd's default MaxStartups is 10. */
 #define STARTUPS_MAX 8U
 
-extern const char link_script[];
-__asm__(".pushsection .rodata\n"
-	".globl link_script\n"
-	"link_script: .incbin \"fs/batch/ssh/bootstrap.sh\"\n"
-	".byte 0\n"
-	".popsection");
+static const char link_script[] = {
+#embed "../ssh/bootstrap.sh" suffix(, 0)
+};
 
 static unsigned n_redialing; /* links in LINK_REDIALING */
 

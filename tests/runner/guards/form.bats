@@ -152,8 +152,8 @@ faulty() { # NAME: prints a file that clang-tidy objects to
 
 # A history that begins with a faulty file.
 tidy_tree() {
-	need git clang-tidy
-	export GIT_CONFIG_GLOBAL=/dev/null TIDY_FLAGS=-std=c11
+	need git clang-tidy-22
+	export GIT_CONFIG_GLOBAL=/dev/null TIDY_FLAGS=-std=c23
 	small_tree .clang-tidy tests/runner/tidy.bash
 	git init -q
 	faulty old >old.c

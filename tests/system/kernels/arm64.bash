@@ -30,7 +30,8 @@ part_package() {
 		cp build/ringfs_*_arm64.deb /run/results
 		cd build/deb/ringfs
 		make -s -j$(nproc) tools BUNDLED='fuse3 unistring' \
-			CC=aarch64-linux-gnu-gcc PKG_CONFIG=aarch64-linux-gnu-pkg-config
+			CC=\"\$(fs/packaging/deps --compiler aarch64-linux-gnu)\" \
+			PKG_CONFIG=aarch64-linux-gnu-pkg-config
 		cp -r --parents build/tests/{tools,shim} /run/results"
 }
 
