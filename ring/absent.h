@@ -3,7 +3,6 @@
 #ifndef RING_ABSENT_H
 #define RING_ABSENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "gossip/base/id.h"

@@ -15,7 +15,6 @@
 #ifndef RING_BLAME_H
 #define RING_BLAME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BLAME_STRIKES	    3

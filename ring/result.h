@@ -6,7 +6,6 @@
 #ifndef RING_RESULT_H
 #define RING_RESULT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct ring_attempt;

@@ -19,7 +19,6 @@
 #ifndef FS_BACKUP_FORMAT_H
 #define FS_BACKUP_FORMAT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

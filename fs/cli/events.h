@@ -5,7 +5,6 @@
 #define FS_CLI_EVENTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "gossip/base/text.h"
 #include "ring/ring.h"

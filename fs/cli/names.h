@@ -4,7 +4,6 @@
 #ifndef FS_CLI_NAMES_H
 #define FS_CLI_NAMES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "gossip/base/textfile.h"

@@ -5,7 +5,6 @@
 #define FS_CLI_OVERVIEW_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 struct text;
 

@@ -4,8 +4,6 @@
 #ifndef FS_CLI_REASON_H
 #define FS_CLI_REASON_H
 
-#include <stdbool.h>
-
 #include "ring/ring.h"
 
 enum reason_kind {

@@ -38,7 +38,7 @@ static void raise_oom_score(void)
 /* The child must not keep the FUSE device (fuse 8), the state lock or any
  * socket open. Its signals stay blocked: it is killed by the daemon, or when
  * the daemon exits. Its exit status is an errno. */
-static _Noreturn void run_child(const struct tree *t, int fd, pid_t daemon)
+[[noreturn]] static void run_child(const struct tree *t, int fd, pid_t daemon)
 {
 	if (dup2(fd, STDOUT_FILENO) < 0)
 		_exit(errno);

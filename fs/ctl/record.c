@@ -2,6 +2,7 @@
 #include "fs/ctl/record.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <string.h>
 
 #include "gossip/base/util.h"
@@ -39,8 +40,8 @@ static bool consume_number(struct span *s, uint64_t *out)
 	size_t n = 0;
 
 	for (*out = 0; n < s->len && s->at[n] >= '0' && s->at[n] <= '9'; n++)
-		if (__builtin_mul_overflow(*out, 10, out) ||
-		    __builtin_add_overflow(*out, s->at[n] - '0', out))
+		if (ckd_mul(out, *out, 10) ||
+		    ckd_add(out, *out, s->at[n] - '0'))
 			return false;
 	*s = span_after(*s, n);
 	return n > 0;

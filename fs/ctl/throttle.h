@@ -11,7 +11,6 @@
 #ifndef FS_CTL_THROTTLE_H
 #define FS_CTL_THROTTLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/base/load.h"

@@ -3,8 +3,6 @@
 #ifndef FS_DAEMON_KERNEL_H
 #define FS_DAEMON_KERNEL_H
 
-#include <stdbool.h>
-
 #include "ring/ring.h" /* RING_ERRMSG_SIZE */
 
 /* Check that the daemon can run here. 0; else the exit status, and errmsg says

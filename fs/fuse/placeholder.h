@@ -8,8 +8,6 @@
 #ifndef FS_FUSE_PLACEHOLDER_H
 #define FS_FUSE_PLACEHOLDER_H
 
-#include <stdbool.h>
-
 struct fuse_in_header;
 struct placeholder;
 

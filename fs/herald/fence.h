@@ -13,7 +13,6 @@
 #ifndef FS_HERALD_FENCE_H
 #define FS_HERALD_FENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

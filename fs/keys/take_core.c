@@ -2,7 +2,6 @@
 #include "fs/keys/take_core.h"
 
 #include <assert.h>
-#include <stdbool.h>
 
 static unsigned cancel_or_return_key(struct take_core *core)
 {

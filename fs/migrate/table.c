@@ -34,10 +34,10 @@
 
 /* A static build cannot use dlopen(3), and is linked with liblmdb instead. In other
  * builds, these weak symbols are NULL. */
-#define WEAK(name) extern __typeof__(name)(name) __attribute__((weak));
+#define WEAK(name) extern typeof(name)(name) __attribute__((weak));
 FUNCTIONS(WEAK)
 
-#define MEMBER(name) __typeof__(name) *(name);
+#define MEMBER(name) typeof(name) *(name);
 struct lmdb {
 	FUNCTIONS(MEMBER)
 };
@@ -98,7 +98,7 @@ static int send_rows(const struct lmdb *l, const char *path, FILE *out)
 }
 
 /* The main function of the child. Its exit status is 0 or a positive errno. */
-static _Noreturn void run_reader(const char *path, int fd)
+[[noreturn]] static void run_reader(const char *path, int fd)
 {
 	struct lmdb l;
 	FILE *out = fdopen(fd, "w");

@@ -16,7 +16,7 @@
 #define HEADER_BYTES 3
 #define SWEEP_MIN    64 /* outputs that are held before the first sweep */
 
-_Static_assert(HEADER_BYTES + BRIEF_BYTES <= RING_OUTPUT_MAX, "it must fit");
+static_assert(HEADER_BYTES + BRIEF_BYTES <= RING_OUTPUT_MAX, "it must fit");
 
 struct brief {
 	uint64_t id;

@@ -115,7 +115,7 @@ static bool writes_to_name(int files, const char *number, const char *name,
 static int scan_fd_directory(int dir, pid_t tid, const struct closer *c,
 			     struct open_files *seen)
 {
-	_Alignas(struct dirent64) char entries[1024];
+	alignas(struct dirent64) char entries[1024];
 	struct stat st;
 	bool has_too_many = fstat(dir, &st) == 0 && st.st_size > FILES_MAX;
 	int n_seen = 0;

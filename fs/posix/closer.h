@@ -6,7 +6,6 @@
 #define FS_POSIX_CLOSER_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

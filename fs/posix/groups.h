@@ -5,7 +5,6 @@
 #ifndef FS_POSIX_GROUPS_H
 #define FS_POSIX_GROUPS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Recent answers. Start with a NULL pointer, and release it with free(). */

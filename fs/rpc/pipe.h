@@ -4,7 +4,6 @@
 #ifndef FS_RPC_PIPE_H
 #define FS_RPC_PIPE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "gossip/base/text.h"

@@ -7,7 +7,6 @@
 #ifndef FS_STATUS_HEALTH_H
 #define FS_STATUS_HEALTH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/base/text.h"

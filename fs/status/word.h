@@ -6,8 +6,6 @@
 #ifndef FS_STATUS_WORD_H
 #define FS_STATUS_WORD_H
 
-#include <stdbool.h>
-
 /* Return whether a cluster with at least three voters can tolerate no further
  * failure. After a restart, this is known seconds before gossip suspects a
  * member. */

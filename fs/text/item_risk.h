@@ -4,8 +4,6 @@
 #ifndef FS_TEXT_ITEM_RISK_H
 #define FS_TEXT_ITEM_RISK_H
 
-#include <stdbool.h>
-
 /* Return whether name has the form that item_name() derives from an item. A top-level
  * worker ignores the item of any other key, and uses the name. */
 bool item_risk_has_digest(const char *name);

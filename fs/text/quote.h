@@ -5,7 +5,6 @@
 #define FS_TEXT_QUOTE_H
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 struct text;

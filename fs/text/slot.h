@@ -10,7 +10,6 @@
 #ifndef FS_TEXT_SLOT_H
 #define FS_TEXT_SLOT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SLOT_EVERY_MAX_S (366 * 86400)

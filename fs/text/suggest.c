@@ -2,7 +2,6 @@
 #include "fs/text/suggest.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -15,7 +15,6 @@
 #ifndef FS_VFS_GENERATION_H
 #define FS_VFS_GENERATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/base/buf.h"

@@ -19,7 +19,6 @@
 #define FS_VFS_HELD_H
 
 #include <fuse_lowlevel.h>
-#include <stdbool.h>
 
 /* How long a request keeps waiting after its caller gets a signal, even if it could
  * fail with EINTR. Most requests complete sooner, and return their result. */

@@ -61,7 +61,7 @@ struct inspector {
 
 /* ---- Helpers ---- */
 
-static _Thread_local bool is_running;
+static thread_local bool is_running;
 
 static void run_job(struct job *job)
 {

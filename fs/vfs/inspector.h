@@ -10,7 +10,6 @@
 #ifndef FS_VFS_INSPECTOR_H
 #define FS_VFS_INSPECTOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -7,7 +7,6 @@
 #ifndef FS_WORKAROUNDS_PROGRAM_H
 #define FS_WORKAROUNDS_PROGRAM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -2,7 +2,6 @@
 #include "fs/workarounds/tar.h"
 
 #include <fnmatch.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define VARIABLE	   "TAR_OPTIONS="

@@ -7,7 +7,6 @@
 #ifndef FS_WORKAROUNDS_VIM_H
 #define FS_WORKAROUNDS_VIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum vim_event {

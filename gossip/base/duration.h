@@ -4,7 +4,6 @@
 #ifndef GOSSIP_BASE_DURATION_H
 #define GOSSIP_BASE_DURATION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

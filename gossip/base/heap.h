@@ -10,7 +10,6 @@
 #define GOSSIP_BASE_HEAP_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

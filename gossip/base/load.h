@@ -3,7 +3,6 @@
 #ifndef GOSSIP_BASE_LOAD_H
 #define GOSSIP_BASE_LOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct load_sample {

@@ -9,7 +9,6 @@
 #define GOSSIP_BASE_SHARE_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 

@@ -15,7 +15,6 @@
 #ifndef GOSSIP_BASE_TEXTFILE_H
 #define GOSSIP_BASE_TEXTFILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -4,7 +4,6 @@
 #ifndef GOSSIP_BASE_TRAFFIC_H
 #define GOSSIP_BASE_TRAFFIC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* TCP may delay its acknowledgement of a few segments that have arrived. */

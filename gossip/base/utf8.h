@@ -3,7 +3,6 @@
 #ifndef GOSSIP_BASE_UTF8_H
 #define GOSSIP_BASE_UTF8_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <unistr.h>
 

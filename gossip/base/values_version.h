@@ -4,7 +4,6 @@
 #ifndef GOSSIP_BASE_VALUES_VERSION_H
 #define GOSSIP_BASE_VALUES_VERSION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Zeros: the node has changed no value. */

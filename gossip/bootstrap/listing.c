@@ -55,7 +55,7 @@ void listing_put(const struct listing *l, struct bytes_out *out)
 
 void listing_get(struct bytes_in in, struct listing *out)
 {
-	_Static_assert(LISTING_MAX >= UINT8_MAX, "any count fits");
+	static_assert(LISTING_MAX >= UINT8_MAX, "any count fits");
 	out->is_partial = bytes_u8(&in) != 0;
 	out->n = bytes_u8(&in);
 	for (struct listing_entry *e = out->entries; e < out->entries + out->n;

@@ -5,7 +5,6 @@
 #ifndef GOSSIP_NET_LOOKUP_H
 #define GOSSIP_NET_LOOKUP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct addrinfo;

@@ -6,7 +6,6 @@
 #ifndef RING_COMMON_ZONES_H
 #define RING_COMMON_ZONES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Nodes in zones beyond this limit count only in n_nodes. There are far fewer

@@ -13,7 +13,6 @@
 #ifndef RING_DISK_TIMELINE_H
 #define RING_DISK_TIMELINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/base/buf.h"

@@ -23,7 +23,6 @@
 #ifndef RING_DISK_WITNESS_H
 #define RING_DISK_WITNESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ring/disk/timeline.h"

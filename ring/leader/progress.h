@@ -13,7 +13,6 @@
 #ifndef RING_LEADER_PROGRESS_H
 #define RING_LEADER_PROGRESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -18,7 +18,6 @@
 #ifndef RING_LOG_LAG_H
 #define RING_LOG_LAG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LAG_STALL_MS 20000

@@ -54,8 +54,8 @@
 
 #define TARGET_BYTES (4 + 8)
 
-_Static_assert(RING_OUTPUT_MAX <= UINT16_MAX, "output_len has 16 bits");
-_Static_assert(sizeof(struct ring_extra) <= 56, "put new fields in ring_rare");
+static_assert(RING_OUTPUT_MAX <= UINT16_MAX, "output_len has 16 bits");
+static_assert(sizeof(struct ring_extra) <= 56, "put new fields in ring_rare");
 
 enum {
 	TAG_AT = SCHEMA_TAGS,

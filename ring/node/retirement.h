@@ -7,7 +7,6 @@
 #ifndef RING_NODE_RETIREMENT_H
 #define RING_NODE_RETIREMENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/base/member.h"

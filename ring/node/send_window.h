@@ -16,7 +16,6 @@
 #ifndef RING_NODE_SEND_WINDOW_H
 #define RING_NODE_SEND_WINDOW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

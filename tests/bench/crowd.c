@@ -48,7 +48,6 @@
 #include <semaphore.h>
 #include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -98,7 +97,7 @@ static double deadline, times[TIMES_MAX];
 static atomic_size_t n_begun;
 static pthread_barrier_t start;
 
-static _Noreturn void die(const char *what)
+[[noreturn]] static void die(const char *what)
 {
 	fprintf(stderr, "crowd: %s: %s\n", what,
 		errno != 0 ? strerror(errno) : "not expected");

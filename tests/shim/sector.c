@@ -6,7 +6,6 @@
  * removes one, so the count also lasts across an exec. No read fails while the
  * variable that RINGFS_SECTOR_UNLESS names is set. */
 #include <errno.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>

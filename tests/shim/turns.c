@@ -41,7 +41,7 @@ int epoll_pwait(int epfd, struct epoll_event *events, int maxevents,
 {
 	static int (*real)(int, struct epoll_event *, int, int,
 			   const sigset_t *);
-	static _Thread_local long began_us;
+	static thread_local long began_us;
 	long us = thread_us() - began_us;
 
 	if (real == NULL)

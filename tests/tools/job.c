@@ -60,7 +60,7 @@ static void record(const struct run *r, const char *state)
 		_exit(1);
 }
 
-static _Noreturn void linger(const struct run *r)
+[[noreturn]] static void linger(const struct run *r)
 {
 	for (long long end_ms = now_ms() + LINGER_MS; now_ms() < end_ms;) {
 		poll(NULL, 0, BEAT_MS);

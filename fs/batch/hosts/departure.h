@@ -6,8 +6,6 @@
 #ifndef FS_BATCH_HOSTS_DEPARTURE_H
 #define FS_BATCH_HOSTS_DEPARTURE_H
 
-#include <stdbool.h>
-
 struct text;
 
 struct departure {

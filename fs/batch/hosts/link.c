@@ -33,8 +33,8 @@ static unsigned n_redialing; /* links in LINK_REDIALING */
 
 /* ssh gets its own session, so that it survives ^C and can still carry the request
  * to stop the commands. */
-static _Noreturn void exec_ssh(const char *ssh, const char *host,
-			       int ends[LINK_N_FDS][2])
+[[noreturn]] static void exec_ssh(const char *ssh, const char *host,
+				  int ends[LINK_N_FDS][2])
 {
 	setsid();
 	workdir_reset_signals();

@@ -12,8 +12,6 @@
 #ifndef FS_BATCH_HOSTS_STANDING_H
 #define FS_BATCH_HOSTS_STANDING_H
 
-#include <stdbool.h>
-
 struct text;
 
 /* Return the node's directory, which need not exist, or NULL. free() releases

@@ -286,8 +286,8 @@ void header_adopt_case(const struct header_command *command, struct row *names)
 					b.at + 1);
 }
 
-static _Noreturn void refuse_case(const char *verb, const struct braces *b,
-				  const char *name)
+[[noreturn]] static void refuse_case(const char *verb, const struct braces *b,
+				     const char *name)
 {
 	cli_usage(
 		verb,

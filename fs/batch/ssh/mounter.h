@@ -10,7 +10,6 @@
 #ifndef FS_BATCH_SSH_MOUNTER_H
 #define FS_BATCH_SSH_MOUNTER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Choose how to mount, which may move this process into a user namespace.

@@ -7,8 +7,6 @@
 
 #include "gossip/base/text.h"
 
-#include <stdbool.h>
-
 /* Return the reply to the line "ringfs-send" of bootstrap.sh:
  *
  *   "gzip" or "plain" | " " | bytes that follow | " " | size of the binary | "\n"

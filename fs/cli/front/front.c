@@ -59,7 +59,7 @@ static bool is_fatal(int signo)
 /* Terminate by the signal signo, without a core dump. A shell breaks out of a loop
  * after ^C only if the command died from the signal. The _exit() is for the init
  * process of a container, which its own signals do not kill. */
-static _Noreturn void die_by_signal(int signo)
+[[noreturn]] static void die_by_signal(int signo)
 {
 	sigset_t set;
 
@@ -240,8 +240,8 @@ static void drain_relays(const sigset_t *set, bool is_killed)
 	}
 }
 
-static _Noreturn void run_front(const struct front_config *config, pid_t child,
-				const sigset_t *set)
+[[noreturn]] static void run_front(const struct front_config *config,
+				   pid_t child, const sigset_t *set)
 {
 	pthread_t thread;
 

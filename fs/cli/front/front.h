@@ -15,7 +15,6 @@
 #define FS_CLI_FRONT_FRONT_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FRONT_TIMED_OUT 124 /* exit status after a timeout, as in timeout(1) */

@@ -11,7 +11,6 @@
 #ifndef FS_CLI_FRONT_SILENCE_H
 #define FS_CLI_FRONT_SILENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Start watching the daemon of the mount at dir, unless this process already does. name

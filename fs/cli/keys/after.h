@@ -8,8 +8,6 @@
 #ifndef FS_CLI_KEYS_AFTER_H
 #define FS_CLI_KEYS_AFTER_H
 
-#include <stdbool.h>
-
 struct cli;
 
 struct after_names {

@@ -37,7 +37,7 @@ static const char *take_object(struct json_stream *s, struct span *rest)
 		part.len += n;
 	} while (s->depth > 0 && part.len < rest->len);
 	*rest = span_after(*rest, part.len);
-	_Static_assert(JSON_OBJECT_BYTES_MAX == 1 << 20, "see the message");
+	static_assert(JSON_OBJECT_BYTES_MAX == 1 << 20, "see the message");
 	if (s->held.len + part.len > JSON_OBJECT_BYTES_MAX)
 		return "the object does not end within 1 MiB";
 	if (s->depth > 0 || s->held.len > 0) {

@@ -74,8 +74,8 @@ static void put_value(struct line *l, unsigned tag, const char *bytes, size_t n)
 	buf_u8(&l->block, 0);
 }
 
-static _Noreturn void refuse_member(const struct line *l, const char *name,
-				    const char *flaw)
+[[noreturn]] static void refuse_member(const struct line *l, const char *name,
+				       const char *flaw)
 {
 	cli_usage(VERB, "%s, line %u: \"%.64s\": %s", l->file, l->number, name,
 		  flaw);
@@ -123,7 +123,7 @@ static const char *read_note_member(struct line *l, const json_t *value)
 		note = (struct span){json_string_value(value),
 				     json_string_length(value)};
 	put_value(l, VALUE_NOTE, note.at, note.len);
-	_Static_assert(RING_NOTE_MAX == 65536, "see the message");
+	static_assert(RING_NOTE_MAX == 65536, "see the message");
 	return note.len > RING_NOTE_MAX ? "is longer than 65536 bytes" : NULL;
 }
 
@@ -217,7 +217,7 @@ static const char *read_after(struct line *l, const json_t *value)
 
 	l->key.after = l->after;
 	l->key.n_after = is_array ? json_array_size(value) : 1;
-	_Static_assert(RING_AFTER_MAX == 1024, "see the message");
+	static_assert(RING_AFTER_MAX == 1024, "see the message");
 	if (l->key.n_after > RING_AFTER_MAX)
 		return "has more than 1024 keys";
 	put_value(l, VALUE_AFTER_LIST, "", 0);
@@ -294,7 +294,7 @@ static void on_object(void *data, struct span text, unsigned number)
 	const json_t *value = NULL;
 	const char *name = NULL;
 
-	_Static_assert(NAMES_LIST_MAX == 10000000, "see the message");
+	static_assert(NAMES_LIST_MAX == 10000000, "see the message");
 	if (++l->n_objects > NAMES_LIST_MAX)
 		refuse_if("the limit is 10,000,000 objects", l, number);
 	l->object = json_line_parse(text, &l->raw_note, &error);

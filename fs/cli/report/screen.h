@@ -4,7 +4,6 @@
 #define FS_CLI_REPORT_SCREEN_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,7 +13,6 @@
 #ifndef FS_CLI_RUN_CAPTURE_H
 #define FS_CLI_RUN_CAPTURE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

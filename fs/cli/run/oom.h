@@ -3,7 +3,6 @@
 #ifndef FS_CLI_RUN_OOM_H
 #define FS_CLI_RUN_OOM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Make the OOM killer prefer this process, which is about to execute a command,

@@ -9,7 +9,6 @@
 #ifndef FS_CLI_RUN_PROC_TREE_H
 #define FS_CLI_RUN_PROC_TREE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

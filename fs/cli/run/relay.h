@@ -6,7 +6,6 @@
 #ifndef FS_CLI_RUN_RELAY_H
 #define FS_CLI_RUN_RELAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Redirect the stdio stream stderr to the queue. Descriptor 2 is not changed. A

@@ -26,7 +26,7 @@ static const char *temporary_dir(void)
 	return dir != NULL && dir[0] != '\0' ? dir : "/tmp";
 }
 
-static _Noreturn void exit_on_error(const struct spill *s, int err)
+[[noreturn]] static void exit_on_error(const struct spill *s, int err)
 {
 	quote_say(s->verb,
 		  "a temporary file in '%s': %s; set TMPDIR to use another "

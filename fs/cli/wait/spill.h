@@ -4,7 +4,6 @@
 #ifndef FS_CLI_WAIT_SPILL_H
 #define FS_CLI_WAIT_SPILL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/base/text.h"

@@ -283,7 +283,7 @@ int picks_fd(void)
 
 void picks_hear(struct loop *l)
 {
-	_Alignas(struct inotify_event) char all[16384];
+	alignas(struct inotify_event) char all[16384];
 	ssize_t n = 0;
 
 	while ((n = read(picks.inotify, all, sizeof(all))) > 0) {

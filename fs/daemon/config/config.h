@@ -4,8 +4,6 @@
 #ifndef FS_DAEMON_CONFIG_CONFIG_H
 #define FS_DAEMON_CONFIG_CONFIG_H
 
-#include <stdbool.h>
-
 #include "gossip/base/textfile.h"
 
 /* One NAME = VALUE line. The spans are valid until the callback returns. */

@@ -8,7 +8,6 @@
 #ifndef FS_DAEMON_MOUNT_BUDGET_H
 #define FS_DAEMON_MOUNT_BUDGET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -7,7 +7,6 @@
 #ifndef FS_DAEMON_MOUNT_STARTING_H
 #define FS_DAEMON_MOUNT_STARTING_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define STARTING_TEXT "the daemon is still starting"

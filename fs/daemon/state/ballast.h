@@ -9,8 +9,6 @@
 #ifndef FS_DAEMON_STATE_BALLAST_H
 #define FS_DAEMON_STATE_BALLAST_H
 
-#include <stdbool.h>
-
 #define BALLAST_MIB 1 /* each of the three -shm files takes 32 KiB */
 
 /* Allocate the ballast in the state directory dir. Blocks for a few seconds at most.

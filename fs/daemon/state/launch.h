@@ -7,8 +7,6 @@
 #ifndef FS_DAEMON_STATE_LAUNCH_H
 #define FS_DAEMON_STATE_LAUNCH_H
 
-#include <stdbool.h>
-
 struct options;
 
 enum launch_field {

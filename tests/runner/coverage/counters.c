@@ -3,7 +3,6 @@
  * their own, cannot write the counters. They must not try: libgcov would complain
  * in the output that a test compares, or leave files where a test expects none. */
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <unistd.h>
 

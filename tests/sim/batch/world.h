@@ -137,8 +137,8 @@ static inline bool key_is_unfinished(const struct model_key *key)
 
 /* main.c */
 __attribute__((format(printf, 1, 2))) void bw_trace(const char *format, ...);
-__attribute__((format(printf, 1, 2))) _Noreturn void bw_fail(const char *format,
-							     ...);
+[[noreturn]] __attribute__((format(printf, 1, 2))) void
+bw_fail(const char *format, ...);
 
 /* cluster.c */
 bool host_reaches(const struct host *from, const struct host *to);

@@ -137,7 +137,7 @@ static void act(struct node *n)
 
 /* ---- Checks ---- */
 
-_Noreturn static void fail(const struct job *job, const char *what)
+[[noreturn]] static void fail(const struct job *job, const char *what)
 {
 	const struct record *r = &records[job->number];
 

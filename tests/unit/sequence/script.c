@@ -9,7 +9,7 @@
 #define N_OF(table) (sizeof(table) / sizeof((table)[0]))
 #define LINE_SIZE   512
 
-_Static_assert(N_FIELDS <= 64, "a verb has one bit for each field");
+static_assert(N_FIELDS <= 64, "a verb has one bit for each field");
 
 #define F(id)	 (UINT64_C(1) << F_##id)
 #define ENTRY	 (F(MS) | F(SKEW) | F(MORE))
