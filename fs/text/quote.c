@@ -141,7 +141,7 @@ bool quote_is_journal(void)
 	unsigned long long dev, ino;
 	struct stat st;
 
-	/* NOLINTNEXTLINE(cert-err34-c): only compared */
+	/* NOLINTNEXTLINE(cert-err34-c,bugprone-unchecked-*): only compared */
 	return stream != NULL && sscanf(stream, "%llu:%llu", &dev, &ino) == 2 &&
 	       fstat(STDERR_FILENO, &st) == 0 && st.st_dev == dev &&
 	       st.st_ino == ino;

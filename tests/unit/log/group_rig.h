@@ -379,7 +379,7 @@ static inline void rig_copy_state(unsigned i, const char *from, const char *to)
 	(void)snprintf(command, sizeof(command),
 		       "rm -rf '%s%s' && cp -r '%s%s' '%s%s'", dir, to, dir,
 		       from, dir, to);
-	/* NOLINTNEXTLINE(cert-env33-c): the test has made these paths */
+	/* NOLINTNEXTLINE(cert-env33-c,bugprone-command-*): the test has made these paths */
 	check_int(system(command), 0);
 }
 
