@@ -125,6 +125,7 @@ struct ring_pending *request_copy(const struct ring *r,
 		at += len;
 		if (i == 0 && kept_len > 0) {
 			op->args.kept_len = kept_len;
+			/* NOLINTNEXTLINE(clang-analyzer-core.*): a note has bytes */
 			op->note = (const char *)op->note + kept_len;
 			op->note_len -= kept_len;
 		}

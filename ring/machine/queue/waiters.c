@@ -108,6 +108,7 @@ static void update_round_list(struct machine *k, struct dependency *d)
 		if (needs_notification(w) && w->prev == NULL) {
 			DL_APPEND(k->rounds, w);
 		} else if (!needs_notification(w) && w->prev != NULL) {
+			/* NOLINTNEXTLINE(clang-analyzer-core.*): w is listed */
 			DL_DELETE(k->rounds, w);
 			w->prev = NULL;
 		}

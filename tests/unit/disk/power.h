@@ -10,6 +10,7 @@
 #ifndef TESTS_UNIT_DISK_POWER_H
 #define TESTS_UNIT_DISK_POWER_H
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -98,6 +99,7 @@ static void power_read_dir(int fd, struct power_contents *out)
 static void power_read_file(int fd, struct power_contents *out)
 {
 	out->len = (size_t)lseek(fd, 0, SEEK_END);
+	assert(out->len != SIZE_MAX);
 	out->bytes = xrealloc(out->bytes, out->len + 1);
 	check_int(pread(fd, out->bytes, out->len, 0), out->len);
 }
