@@ -23,14 +23,17 @@ debian_mirror() { echo "${MIRROR:-$(configured_mirror Debian)}"; }
 # Use this machine's ways to reach the mirror.
 # The mounts of mmdebstrap are private, so that none stays if it is killed.
 bootstrap() { # 12|13|unstable FOLDER PACKAGE,... [OPTION...]
-	local suite mirror f options=("${@:4}")
+	local suite mirror security f options=("${@:4}")
 	suite=$(codename "$1") || return
 	mirror=$(debian_mirror)
+	# An installed Debian has this source too, and Debian 12 has Clang 22 only there.
+	[ "$1" = unstable ] || security=$(configured_mirror Debian-Security)
 	for f in $(grep -l '^Acquire' /etc/apt/apt.conf.d/*); do
 		options+=(--aptopt="$f")
 	done
 	[[ $mirror != https:* ]] || options+=(--include=ca-certificates)
 	unshare --mount --pid --mount-proc --kill-child mmdebstrap --variant=apt \
 		--dpkgopt=force-unsafe-io --include="$3" "${options[@]}" \
-		"$suite" "$2" ${mirror:+"$mirror"} </dev/null
+		"$suite" "$2" ${mirror:+"$mirror"} \
+		${mirror:+${security:+"deb $security $suite-security main"}} </dev/null
 }
