@@ -91,11 +91,16 @@ busy_percent() {
 		END { printf "%.0f", 100 - 100 * idle / all }'
 }
 
+compiler() {
+	readelf -p .comment build/fs/main.o | sed -nE 's/.*(GCC|clang).* ([0-9]+\.[0-9]+)\.[0-9]+.*/\1 \2/p'
+}
+
 machine() {
 	echo "$(nproc) processors" \
 		"($(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1))," \
 		"$(awk '/^MemTotal/ { printf "%.0f", $2 / 1048576 }' /proc/meminfo)" \
-		"GiB of memory, $(df --output=fstype build | tail -n 1), Linux $(uname -r)"
+		"GiB of memory, $(df --output=fstype build | tail -n 1), Linux $(uname -r)," \
+		"$(compiler)"
 }
 
 print_facts() {
