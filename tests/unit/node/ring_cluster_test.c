@@ -73,11 +73,12 @@ static void refused(int i, int error, const char *a, const char *b)
 {
 	start_host(i);
 	wait_until(5, status_of(i).health == RING_FAILED, "refused");
-	const char *reason = status_of(i).reason;
+	const struct ring_status status = status_of(i);
+	const char *reason = status.reason;
 
 	check(strstr(reason, a) != NULL && strstr(reason, b) != NULL, "%s",
 	      reason);
-	check_int(status_of(i).error, error);
+	check_int(status.error, error);
 	kill_host(i);
 }
 
