@@ -108,7 +108,7 @@ getent passwd ringfs >/dev/null ||
 %dir %attr(700, root, root) %{_sharedstatedir}/ringfs
 
 %changelog
-* Wed Jan 06 2027 The ringfs authors <maintainers@ringfs.example> - 2.0.0-1
+* Fri Jan 08 2027 The ringfs authors <maintainers@ringfs.example> - 2.0.0-1
 - See CHANGES.md.
 
 * Mon Jan 04 2027 The ringfs authors <maintainers@ringfs.example> - 1.11.0-1
