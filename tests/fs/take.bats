@@ -40,6 +40,7 @@ check_worker() { # COMMAND...
 		for _ in 1 2 3; do
 			RAN=$T/ran PATH=$T/bin:$PATH spawn setsid "$@" "$root"
 			pids+=($!)
+			wait_for 10 kill -0 -- "-$!" # or the others could finish before it has a group
 		done
 		submit "$root" "${keys[@]:4}"
 		wait_for 30 has_no_keys "$root"
