@@ -9,7 +9,8 @@
 #   - none was stopped on a node that was healthy,
 #   - each key was done, by the verb that it was meant for, and no caller hung;
 #   - in a queue with a poison job and a hog, whose commands all fail on n3, only
-#     these two are parked, and n3 is barred, and works again when it is mended;
+#     these two are parked, and n3 is barred, and works again when it is mended.
+#     Once a node is flapping, n3 may park other jobs, which must succeed when retried;
 #   - n3 is barred for shards, too, and each of them runs, and never twice at once.
 #
 # The hog does the worst that a lack of memory can: it kills its worker, and so the
@@ -228,6 +229,16 @@ inflict() { # FAULT K
 	esac
 }
 
+parked_jobs() { find "$(mnt n1)/queues/mixed/parked" -name 'job-*' -printf '%f\n'; }
+
+# A last attempt does not wait for a flapping node; see ringfs-queue(5).
+check_parked() {
+	local parked
+	parked=$(parked_jobs)
+	! has_condition n1 member_flapping >/dev/null || touch flapped
+	[ -e flapped ] || [ -z "$parked" ] || broken "parked beside healthy nodes: $parked"
+}
+
 round() {
 	local fault=${ONLY:-${FAULTS[RANDOM % ${#FAULTS[@]}]}} k=$((RANDOM % 3 + 1))
 	local with=${HANDICAPS[RANDOM % ${#HANDICAPS[@]}]} begin name
@@ -242,6 +253,7 @@ round() {
 	inflict "$fault" "$k" || broken "$fault n$k"
 	wait_for 30 is_whole || broken "the cluster does not recover"
 	handicap "$with" "$k" off
+	check_parked
 	# A command that ignores SIGTERM has 5 s from the time of the fault.
 	[[ $fault == @(upgrade|none) ]] ||
 		echo "n$k $begin $(($(now_ms) > begin + 5500 ? $(now_ms) : begin + 5500))" >>faults
@@ -263,6 +275,8 @@ mend_queue() {
 	wait_for 60 test -e shards.barred || broken "n3 is not barred for shards"
 	rm broken.n3
 	wait_for 60 grep -qx n3 succeeded || broken "n3 does not work again"
+	[ ! -e flapped ] || [ -z "$(parked_jobs)" ] ||
+		parked_jobs | ringfs retry -m "$(mnt n1)" -Q mixed - >/dev/null
 }
 
 has_only_bad() { # DIR
