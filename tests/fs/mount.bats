@@ -70,6 +70,18 @@ refuses() { # STATUS WORD... -- ARG...
 	[ -e "$dir/mnt/peers/a" ]
 }
 
+@test "a node that is held up before it begins to join still has its time to join" {
+	local dir=$BATS_TEST_TMPDIR/b began=$SECONDS
+	start_node a
+	mkdir -p "$dir/mnt"
+	LD_PRELOAD=$TOOLS/../shim/late_loop.so ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 \
+		"$RINGFS_BIN" mount --state "$dir/state" --name b --bind 127.0.0.1:0 --key-file "$S/key" \
+		--join "$(awk '/^address/ { print $2 }' "$M/peers/self")" "$dir/mnt" 3>&-
+	BACKGROUND+=("$(<"$dir/state/lock")")
+	((SECONDS - began > 10))
+	[ -e "$dir/mnt/peers/a" ]
+}
+
 @test "the background daemon keeps no terminal, descriptor or directory" {
 	exec 9>"$BATS_TEST_TMPDIR/inherited"
 	mount_in_background
