@@ -59,9 +59,11 @@ static unsigned next_attempt(const struct cli *c, const struct fetch *f)
 	struct text state = {0}, next = {0};
 	unsigned n = 0;
 
-	if (cli_read_xattr(-1, path, "state", &state) == 0 &&
+	/* Read the state last, because a key that ends meanwhile counts one more. */
+	if (cli_read_xattr(-1, path, "attempt", &next) == 0 &&
+	    cli_read_xattr(-1, path, "state", &state) == 0 &&
 	    strcmp(state.base, "parked") != 0 &&
-	    cli_read_xattr(-1, path, "attempt", &next) == 0)
+	    strcmp(state.base, "done") != 0)
 		n = (unsigned)strtoul(next.base, NULL, 10);
 	text_finish(&next);
 	text_finish(&state);
