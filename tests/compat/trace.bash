@@ -14,13 +14,15 @@ old=$(tests/compat/release.bash "${1:?name a release}" --sources)
 shift
 (($# > 0)) || set -- {1..128}
 level=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$old/ring/settings/settings.h")
+standard=$(grep -om 1 -- '-std=[a-z0-9]*' "$old/Makefile")
 generator=build/tests/unit/machine/trace_test
 
 make -s $generator >&2
 # shellcheck disable=SC2086 # CC may have several words
 [ "$old/replay" -nt tests/compat/replay.c ] ||
 	find "$old"/ring/{machine,settings} "$old/gossip/base" -name '*.c' ! -name dump.c -exec \
-		${CC:-cc} -std=c11 -w -D_GNU_SOURCE -I"$old" -I/usr/include/uthash -o "$old/replay" \
+		${CC:-$(fs/packaging/deps --compiler)} "$standard" -w -D_GNU_SOURCE \
+		-I"$old" -I/usr/include/uthash -o "$old/replay" \
 		-Wl,--no-as-needed -lxxhash -lsodium -lsqlite3 -lunistring -luv \
 		tests/compat/replay.c {} +
 for seed; do
