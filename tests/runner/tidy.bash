@@ -43,10 +43,7 @@ check() { # FILE
 	# shellcheck disable=SC2086 # a list of words
 	said=$(clang-tidy-22 --quiet "${checks[@]}" "$1" -- -x c $TIDY_FLAGS \
 		-Xclang -analyzer-config -Xclang "max-nodes=${TIDY_STEPS:-0}" \
-		-DVERSION='"0"' -w -fno-caret-diagnostics 2>&1) && {
-		grep 'warning: ' <<<"$said"
-		return 0
-	}
+		-DVERSION='"0"' -w -fno-caret-diagnostics 2>&1) && return
 	(($? == 1)) && errors=$(grep 'error: ' <<<"$said") &&
 		! grep -qv '\[clang-analyzer-' <<<"$errors" &&
 		! grep -qF "${1##*/}:" <<<"$errors" && return
