@@ -569,13 +569,23 @@ static void on_release(fuse_req_t req, fuse_ino_t ino,
 
 /* ---- Locks ---- */
 
+static bool is_lock_local(struct tree *t, const struct handle *h, int op)
+{
+	const struct files *f = h->files;
+
+	return f->flock == NULL ||
+	       (f->is_lock_local != NULL && f->is_lock_local(t, h, op));
+}
+
 /* Valid replies: err 0, EWOULDBLOCK, EINTR, ENOLCK, ESTALE. */
 static void on_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 		     int op)
 {
-	struct handle *h = handle_find(fuse_req_userdata(req), fi->fh);
+	struct tree *t = fuse_req_userdata(req);
+	struct handle *h = handle_find(t, fi->fh);
 
-	if (h->files->flock == NULL) {
+	h->locker = fuse_req_ctx(req)->pid;
+	if (is_lock_local(t, h, op)) {
 		tree_lock_ask(req, ino, h, op);
 		return;
 	}

@@ -24,6 +24,11 @@ void maker_set_torn(struct tree *t, uint64_t id, bool is_torn);
 /* Return whether id has a maker that is not marked as torn. */
 bool maker_is_intact(struct tree *t, uint64_t id);
 
+/* Record that the open file that made id is read-only, as that of flock(1) is. */
+void maker_set_reader(struct tree *t, uint64_t id);
+/* Return whether such a file is still open. */
+bool maker_is_reader(struct tree *t, uint64_t id);
+
 /* Record that a lookup in submit/ has found id, which ends the caching of its entry. */
 void maker_set_found(struct tree *t, uint64_t id);
 /* Return whether id has a maker that is the thread tid, or was found by a lookup. */

@@ -97,6 +97,15 @@ void errand_run(struct tree *t, const struct ring_op *op, struct call *c)
 		call_wait(c, on_left, e);
 }
 
+bool errand_releases(const struct tree *t, const struct ring_key *key)
+{
+	for (const struct errand *e = t->errands; e != NULL; e = e->next)
+		if (e->op.token == key->token && e->op.id == key->id &&
+		    (e->op.type == RING_GIVE || e->op.type == RING_RETURN))
+			return true;
+	return false;
+}
+
 uint64_t errand_tick(struct tree *t, uint64_t now_ms)
 {
 	struct errand *e;

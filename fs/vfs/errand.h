@@ -21,6 +21,9 @@ void errand_run(struct tree *t, const struct ring_op *op, struct call *c);
 void errand_run_corked(struct tree *t, const struct ring_op *op,
 		       uint8_t cork_ms);
 
+/* Return whether an errand is about to take key away from its holder. */
+bool errand_releases(const struct tree *t, const struct ring_key *key);
+
 /* Repeat the errands that were refused. Returns when the next call is due. */
 uint64_t errand_tick(struct tree *t, uint64_t now_ms);
 

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/keys/claim_lock.h"
+
+#include <errno.h>
+#include <sys/file.h>
+
+#include "fs/keys/keyfile_impl.h"
+#include "fs/keys/maker.h"
+#include "fs/keys/worker.h"
+#include "fs/posix/permit.h"
+#include "fs/vfs/errand.h"
+
+static bool is_read_only(const struct handle *h)
+{
+	return (h->flags & O_ACCMODE) == O_RDONLY;
+}
+
+void claim_lock_on_claim(struct tree *t, const struct handle *h, uint64_t id)
+{
+	if (is_read_only(h))
+		maker_set_reader(t, id);
+}
+
+/* With shared commits, others can find a key before its open(2) has returned. */
+static bool is_being_created(struct tree *t, const struct ring_key *key)
+{
+	for (const struct call *c = call_waiting(t, key->name); c; c = c->next)
+		if (c->what == CALL_CREATE && c->op.got_id == key->id &&
+		    is_read_only(c->handle))
+			return true;
+	return false;
+}
+
+static bool awaits_worker(struct tree *t, const struct ring_key *key)
+{
+	return key->reason == RING_CLAIMED && !worker_has_key(t, key) &&
+	       (maker_is_reader(t, key->id) || is_being_created(t, key));
+}
+
+bool claim_lock_is_local(struct tree *t, const struct handle *h, int op)
+{
+	if (h->worker != NULL)
+		return false;
+	const struct ring_key *key = keyfile_key_of(t, h);
+
+	return !(op & LOCK_EX) || !is_read_only(h) || key == NULL ||
+	       key->queue != RING_TOP || !tree_shows(t, key, RING_VIEW_RECOVER);
+}
+
+/* This is decided when the lock is granted, because the key may have changed while the
+ * caller waited. */
+int claim_lock_on_locked(struct tree *t, struct handle *h)
+{
+	if (!is_read_only(h) || !tree_lock_is_held(h))
+		return 0;
+	const struct ring_key *key = keyfile_key_of(t, h);
+
+	if (!tree_shows(t, key, RING_VIEW_OWNED) || errand_releases(t, key))
+		return -EWOULDBLOCK;
+	if (!awaits_worker(t, key))
+		return 0;
+	/* Another user could not finish the key, so leave it to its creator. */
+	if (!permit_key(t, key, h->uid))
+		return -EWOULDBLOCK;
+	worker_attach(t, h);
+	return 0;
+}
+
+void claim_lock_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	worker_load(t, h, in);
+	if (keyfile_created(h))
+		claim_lock_on_claim(t, h, h->id);
+}

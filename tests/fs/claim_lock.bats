@@ -1,0 +1,169 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# `flock keys/K COMMAND` claims a key and is its worker (ringfs-tree.5).
+# shellcheck disable=SC2016 # the inner shells'
+
+load ../helper
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+local_teardown() {
+	cd /
+}
+
+attribute() { # KEY NAME
+	getfattr --absolute-names --only-values -n "user.ring.$2" "$M/keys/$1"
+}
+
+is_offered() { # KEY
+	[ "$(attribute "$1" state)" = offered ]
+}
+
+# Lock PATH in the background until killed. $! is the only process that has the lock.
+hold() { # PATH
+	spawn flock -n --no-fork "$M/$1" sh -c ': >"$0"; exec sleep 50' "${1##*/}.began"
+	wait_for 10 test -e "${1##*/}.began"
+}
+
+# Return when the daemon has handled all earlier closes, and what they have caused.
+settle() {
+	flock -n "$M/keys/probe" false || true
+	wait_for 10 is_offered probe
+}
+
+@test "flock claims a key, and its command finishes it" {
+	one_node
+	cd "$M"
+	run -0 flock -n keys/k sh -c 'ls owned; rm owned/k'
+	[ "$output" = k ]
+	[ ! -e keys/k ]
+}
+
+@test "the key of a command that fails, or is killed, is offered after a failed attempt" {
+	one_node
+	run -3 flock -n "$M/keys/failed" sh -c 'exit 3'
+	hold keys/killed
+	kill -KILL $!
+	for k in failed killed; do
+		wait_for 10 test -e "$M/recover/$k"
+		[ "$(attribute $k attempts)" = 1 ]
+		[ "$(attribute $k error)" = "its worker has ended" ]
+	done
+}
+
+@test "flock claims a key of a queue, too" {
+	one_node
+	mkdir "$M/queues/q"
+	run -1 flock -n "$M/queues/q/keys/k" false
+	wait_for 10 test -e "$M/queues/q/recover/k"
+}
+
+@test "flock takes a key that is offered here, and excludes a second command" {
+	one_node
+	offer k
+	hold keys/k
+	[ -e "$M/owned/k" ]
+	run -1 flock -n "$M/keys/k" echo ran
+	[ -z "$output" ]
+	kill -KILL $!
+	wait_for 10 is_offered k
+}
+
+@test "no command runs during the backoff of its key" {
+	one_node
+	ringfs queue / backoff=1h..1h
+	run -1 flock -n "$M/keys/k" false
+	run -1 flock -n "$M/keys/k" echo ran
+	[ -z "$output" ]
+	wait_for 10 is_offered k
+	run -1 flock "$M/keys/k" echo ran
+	[ -z "$output" ]
+}
+
+@test "a command that waits for the lock does not run after the key was given back" {
+	one_node
+	ringfs queue / backoff=1h..1h
+	hold keys/k
+	local worker=$!
+	spawn flock "$M/keys/k" touch ran
+	wait_for 10 in_flock $!
+	mv "$M/owned/k" "$M/recover/"
+	kill -KILL "$worker"
+	exits_with 1 $!
+	[ ! -e ran ]
+}
+
+@test "a rival that locks a new key before its creator becomes the worker" {
+	need python3
+	one_node
+	ringfs queue / backoff=1h..1h
+	run -0 python3 -c 'import fcntl, os, subprocess, sys
+fd = os.open(sys.argv[1], os.O_CREAT | os.O_RDONLY)
+subprocess.run(["flock", "-n", sys.argv[1], "echo", "rival"])
+try:
+    fcntl.flock(fd, fcntl.LOCK_EX)
+except BlockingIOError:
+    print("refused")' "$M/keys/k"
+	output_is <<<$'rival\nrefused'
+	wait_for 10 is_offered k
+}
+
+@test "of several commands that start together, the key goes with the one that runs" {
+	one_node
+	ringfs queue / backoff=1h..1h
+	for k in {1..20}; do
+		local pids=()
+		for _ in 1 2 3 4; do
+			spawn flock -n "$M/keys/$k" sh -c 'echo "$0" >>ran; false' "$k" 2>/dev/null
+			pids+=($!)
+		done
+		wait "${pids[@]}" || true
+	done
+	seq 20 | diff - ran
+	for k in {1..20}; do wait_for 10 is_offered "$k"; done
+}
+
+@test "a lock that only guards an edit leaves a claim alone" {
+	one_node
+	cd "$M"
+	touch keys/a keys/b
+	flock owned/a true
+	flock keys/b true
+	flock --shared keys/c true
+	{ flock 9 && echo note >&9; } 9>keys/d
+	settle
+	run -0 ls owned
+	output_is <<<$'a\nb\nc\nd'
+}
+
+@test "flock does not take a job that waits in a queue" {
+	one_node
+	mkdir "$M/queues/q"
+	touch "$M/queues/q/submit/k"
+	run ! flock -n "$M/queues/q/keys/k" true
+	settle
+	[ "$(getfattr --absolute-names --only-values -n user.ring.attempts "$M/queues/q/keys/k")" = 0 ]
+}
+
+@test "a worker in keys/ stays one through an upgrade" {
+	one_node
+	hold keys/k
+	ringfs upgrade
+	settle
+	[ -e "$M/owned/k" ]
+	kill -KILL $!
+	wait_for 10 is_offered k
+}
+
+@test "a key that is created before an upgrade and locked after it gets its worker" {
+	need python3
+	one_node
+	python3 -c 'import fcntl, os, subprocess, sys
+fd = os.open(sys.argv[1], os.O_CREAT | os.O_RDONLY)
+subprocess.run([sys.argv[2], "upgrade"], check=True)
+fcntl.flock(fd, fcntl.LOCK_EX)' "$M/keys/k" "$RINGFS_BIN"
+	wait_for 10 is_offered k
+}
