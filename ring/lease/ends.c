@@ -68,6 +68,14 @@ static uint64_t commands_end_ms(const struct row *row)
 	return row->proof_ms + (grace_ms > 0 ? ring_reserve_ms(grace_ms) : 0);
 }
 
+/* Get the time at which an obituary takes effect. A daemon that may return has promised
+ * its workers the rest of its lease. */
+static uint64_t proven_ms(const struct lease *l, const struct row *row)
+{
+	return most(commands_end_ms(row),
+		    row->may_return ? row_out_ms(l, row) : 0);
+}
+
 /* Get the time at which row is to be declared down as things stand, and the
  * cause. */
 static uint64_t due_ms(const struct lease *l, const struct row *row,
@@ -87,9 +95,9 @@ static uint64_t due_ms(const struct lease *l, const struct row *row,
 		*cause = LEASE_DEAD;
 		at = dead;
 	}
-	if (row->has_proof && commands_end_ms(row) < at) {
+	if (row->has_proof && proven_ms(l, row) < at) {
 		*cause = LEASE_PROOF;
-		at = commands_end_ms(row);
+		at = proven_ms(l, row);
 	}
 	return at;
 }
@@ -249,6 +257,7 @@ void leader_on_obit(struct lease *l, const struct obit *obit)
 		return;
 	row->has_proof = true;
 	row->was_stopped = obit->kind == LEASE_STOPPED;
+	row->may_return = obit->may_return;
 	row->proof_ms = l->now_ms;
 	row->proof_round = obit->round;
 	leader_on_sign(l, row);

@@ -190,6 +190,9 @@ void lease_set_raft(struct lease *l, uint64_t now_ms,
 /* Change an obituary of this process: its daemon does not die, but is stopped.
  * So the keys that it worked on have not failed. */
 void lease_mark_stopped(uint8_t *obituary);
+/* Set whether it asks the leader to wait for the end of the lease, because a next daemon
+ * may keep some of the keys. */
+void lease_mark_returning(uint8_t *obituary, bool may_return);
 
 struct lease_msg {
 	/* The sender, proven by its stream. NULL: unknown, as for what a herald

@@ -39,6 +39,7 @@ struct lease_lives {
 /* A message. Only the fields that its kind has on the wire are set. */
 struct lease_packet {
 	enum lease_kind kind;
+	bool may_return; /* see lease_mark_returning() */
 	uint8_t hops;
 	bool word;
 	uint64_t number, round, term, changed, applied;
@@ -72,7 +73,7 @@ struct row {
 	bool is_changing; /* an entry that brings it up or down is under way */
 	bool is_ending;	  /* and that entry is a down that ends.c asked for */
 	bool has_proof;
-	bool was_stopped; /* says the proof */
+	bool was_stopped, may_return; /* says the proof */
 	bool word;
 	uint8_t n_asked; /* waiting renewals from this node */
 	uint64_t proof_ms, proof_round;
@@ -85,6 +86,7 @@ struct row {
 struct obit {
 	struct gossip_id id;
 	enum lease_kind kind; /* LEASE_OBITUARY or LEASE_STOPPED */
+	bool may_return;
 	uint64_t boot, epoch, round;
 	uint64_t came_ms, next_ms;
 };

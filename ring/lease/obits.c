@@ -34,6 +34,7 @@ static bool is_unknown(const struct lease *l, const struct obit *obit)
 static void send_on(struct lease *l, const struct obit *o)
 {
 	const struct lease_packet p = {.kind = o->kind,
+				       .may_return = o->may_return,
 				       .id = o->id,
 				       .boot = o->boot,
 				       .epoch = o->epoch,
@@ -109,6 +110,7 @@ int obits_take(struct lease *l, const struct lease_packet *p, bool by_herald)
 {
 	struct obit obit = {.id = p->id,
 			    .kind = p->kind,
+			    .may_return = p->may_return,
 			    .boot = p->boot,
 			    .epoch = p->epoch,
 			    .round = p->round,

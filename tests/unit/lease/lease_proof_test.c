@@ -257,6 +257,31 @@ static void stops(void)
 	ok("an obituary says whether the daemon was stopped on purpose");
 }
 
+static void returns(void)
+{
+	for (int is_stopped = 0; is_stopped <= 1; is_stopped++) {
+		world(4);
+		play(LEASE);
+		nodes[3].stopped = true;
+		lease_mark_returning(nodes[3].obituary, true);
+		if (is_stopped)
+			lease_mark_stopped(nodes[3].obituary);
+		uint64_t left_ms = lease_until_ms(nodes[3].l) - now;
+
+		check_int(
+			hear(2, NULL, nodes[3].obituary, nodes[3].obituary_len),
+			0);
+		play(left_ms);
+		check_int(nodes[0].n_downs, 0);
+		play(LEASE / 2);
+		check_int(nodes[0].n_downs, 1);
+		check_int(nodes[0].down.cause, LEASE_PROOF);
+		check_int(nodes[0].down.was_stopped, is_stopped);
+	}
+	ok("a daemon that may return is declared down when its lease has "
+	   "ended");
+}
+
 static void unknown_obituaries(void)
 {
 	struct lease_packet p = {
@@ -485,6 +510,7 @@ int main(void)
 	own_restart();
 	hole_13();
 	stops();
+	returns();
 	unknown_obituaries();
 	grace();
 	short_grace();
