@@ -225,6 +225,8 @@ static void ring_destroy(struct ring *r)
 	queues_destroy(r);
 	orphan_destroy(r);
 	retries_destroy(r);
+	retake_destroy(r);
+	losses_destroy(r);
 	view_destroy(r);
 	elections_destroy(r);
 	applied_destroy(r);

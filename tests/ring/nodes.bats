@@ -99,6 +99,11 @@ flow() { # SCENARIO: see tests/sim/node_flow.c
 	run -0 nodes --slow "1-${SEEDS:-30}"
 }
 
+@test "a locked key outlives a restart of its daemon, but only if no other node had it" {
+	run -0 nodes --locks --only kill,stop,cut "1-${SEEDS:-30}"
+	grep -qE '^# [1-9][0-9]* of [0-9]+ locked keys were kept' <<<"$output"
+}
+
 # The checks themselves: each of these faults is planted, and must be found.
 caught() { # NAME SENTENCE FAMILIES SEEDS
 	run -1 nodes --break "$1" --only "$3" "$4"
@@ -120,6 +125,11 @@ caught() { # NAME SENTENCE FAMILIES SEEDS
 
 @test "planted: proof of death for a node that lives" {
 	caught liar 'is shown' stop 1-60
+}
+
+@test "planted: an obituary that does not ask to wait for the locks" {
+	run -1 nodes --locks --break unmarked --only kill 1-20
+	[[ $output == *'before the deadline of its locks'* ]]
 }
 
 @test "planted: a machine that skips an entry" {

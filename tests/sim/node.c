@@ -15,6 +15,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "tests/sim/node_locks.h"
 #include "tests/sim/queue/queue.h"
 #include "tests/sim/queue/reuse.h"
 
@@ -309,6 +310,7 @@ static void flush(struct node *n)
 
 	n->flush_posted = false;
 	run_ring(n);
+	locks_run(n);
 	if (n->is_leaving && !n->told_leave) {
 		ring_status(n->ring, &s);
 		n->told_leave = s.has_left;
@@ -486,8 +488,10 @@ void node_end(struct node *n, enum end how)
 	elect_on_end(n, how == END_POWER);
 	if (how == END_POWER)
 		n->files.is_off = true;
+	locks_on_end(n, how);
 	if (n->ring != NULL)
 		ring_close(n->ring);
+	locks_on_closed(n);
 	n->ring = NULL;
 	n->group = NULL;
 	if (n->passed.len == 0) {
@@ -813,6 +817,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	bool reuses_names = world.reuses_names;
 	bool checks_liveness = world.checks_liveness;
 	bool is_elastic = world.is_elastic, is_slow = world.is_slow;
+	bool has_locks = world.has_locks;
 	uint32_t grace_ms = world.grace_ms;
 	char dir[sizeof(world.dir)];
 
@@ -825,6 +830,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	world.is_slow = is_slow;
 	world.grace_ms = grace_ms;
 	world.has_queues = has_queues;
+	world.has_locks = has_locks;
 	world.reuses_names = reuses_names;
 	world.checks_liveness = checks_liveness;
 	world.seed = seed;
@@ -874,6 +880,7 @@ void world_finish(void)
 	net_finish();
 	calls_finish();
 	elect_finish();
+	locks_finish();
 	users_finish();
 	check_finish();
 	plans_finish();

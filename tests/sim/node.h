@@ -13,6 +13,7 @@
  *	node_check.c  the invariants, checked after every event
  *	node_call.c   callers: their requests, and the answers
  *	node_elect.c  elections: who leads, and the commands of leaders
+ *	node_locks.c  workers whose locks outlive their daemons
  *	node_fault.c  the faults, and their times
  *	node_minority.c faults that never heal
  *	node_main.c   seeds: `sim nodes ...`
@@ -315,6 +316,7 @@ enum planted {
 	PLANTED_UNFENCED, /* a producer does not name its submission */
 	PLANTED_LAGGING, /* a node that cannot follow the log keeps its lease */
 	PLANTED_UNFORGIVEN, /* a handover does not reset the failures */
+	PLANTED_UNMARKED,   /* an obituary does not ask to wait for the locks */
 	PLANTED_N
 };
 
@@ -327,6 +329,7 @@ struct world {
 	enum planted planted;
 	bool log;
 	bool has_queues;
+	bool has_locks; /* see node_locks.h */
 	bool is_slow; /* links and disks have a bandwidth, and notes are large */
 	bool is_elastic;   /* all nodes have --elastic, and a random --zone */
 	uint32_t grace_ms; /* the --restart-grace of all nodes */

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "gossip/base/util.h"
+#include "tests/sim/node_locks.h"
 
 #define CALL_OPS  6
 #define CALLS_MAX 64
@@ -258,6 +259,7 @@ static void set_op(struct call *c, size_t i, enum ring_op_type type,
 	snprintf(c->names[i], NAME_SIZE, "%s", name);
 	c->ops[i] = (struct ring_op){
 		.type = type, .name = c->names[i], .uid = 1000, .gid = 1000};
+	c->ops[i].args.is_unsupervised = world.has_locks && type == RING_TAKE;
 	if (type != RING_NOTE && !one_in(world.is_slow ? 3 : 16))
 		return;
 	if (type == RING_CLAIM || type == RING_SUBMIT || type == RING_NOTE) {
@@ -345,7 +347,7 @@ void calls_run(void)
 		post((struct event){.kind = EVENT_CALL},
 		     1 + below(2 * world.plan.think_us));
 	if (n->state != NODE_UP || n->ring == NULL || n_calls >= CALLS_MAX ||
-	    n->upgrade_us != 0)
+	    n->upgrade_us != 0 || locks_block_callers(n))
 		return;
 	world.now = n;
 	ring_check(n->ring, node_ms(n));

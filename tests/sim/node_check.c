@@ -27,6 +27,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "tests/sim/node_locks.h"
 #include "tests/sim/queue/live.h"
 #include "tests/sim/queue/queue.h"
 #include "tests/sim/queue/reuse.h"
@@ -298,6 +299,8 @@ static void on_key(void *data, struct ring_key *key,
 
 	if (history.is_first)
 		check_key(m, key, was, removed);
+	if (history.is_first && !removed)
+		locks_on_key(m->keys, key);
 	if (history.is_first && key->queue != RING_TOP)
 		(world.reuses_names ? reuse_on_key : model_on_key)(key,
 								   removed);
@@ -710,6 +713,7 @@ void check_node(struct node *n)
 	    !gossip_id_is_zero(&n->ring->log.status.forked))
 		broken("%s reports a rollback", n->name);
 	elect_check(n);
+	locks_check(n);
 	check_return(n);
 	if (is_checked(n)) {
 		if (!one_in(64)) /* a back-off may have ended */

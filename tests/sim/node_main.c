@@ -23,6 +23,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/sim/node_locks.h"
 #include "tests/sim/node_minority.h"
 #include "tests/sim/queue/live.h"
 #include "tests/sim/queue/queue.h"
@@ -74,6 +75,7 @@ static const char *const planted_names[] = {
 	[PLANTED_UNFENCED] = "unfenced",
 	[PLANTED_LAGGING] = "lagging",
 	[PLANTED_UNFORGIVEN] = "unforgiven",
+	[PLANTED_UNMARKED] = "unmarked",
 };
 
 static const char *const family_names[] = {
@@ -145,6 +147,8 @@ static void print_end(void)
 		again_print();
 		pools_print();
 	}
+	if (world.has_locks)
+		locks_print();
 	if (world.log) {
 		calls_print();
 		printf("# %lu times somebody began to lead\n", elect_led());
@@ -333,7 +337,7 @@ static int usage(void)
 	fputs("usage: sim nodes [--log] [--twice] [--break NAME] "
 	      "[--only FAMILY,...] [--fleet N] [--queues | --reuse | --live "
 	      "[--lasting FAULT]] "
-	      "[--grace] [--elastic] [--slow] SEED[-SEED]...\n",
+	      "[--grace] [--locks] [--elastic] [--slow] SEED[-SEED]...\n",
 	      stderr);
 	return 64;
 }
@@ -363,6 +367,8 @@ int nodes_main(int argc, char **argv)
 			world.has_queues = true;
 		else if (strcmp(argv[i], "--elastic") == 0)
 			world.is_elastic = true;
+		else if (strcmp(argv[i], "--locks") == 0)
+			world.has_locks = true;
 		else if (strcmp(argv[i], "--slow") == 0)
 			world.is_slow = true;
 		else if (strcmp(argv[i], "--grace") == 0)
