@@ -33,7 +33,8 @@ static bool is_being_created(struct tree *t, const struct ring_key *key)
 
 static bool awaits_worker(struct tree *t, const struct ring_key *key)
 {
-	return key->reason == RING_CLAIMED && !worker_has_key(t, key) &&
+	return key->reason == RING_CLAIMED && ring_key_is_running(key) &&
+	       !worker_has_key(t, key) &&
 	       (maker_is_reader(t, key->id) || is_being_created(t, key));
 }
 
@@ -55,15 +56,16 @@ int claim_lock_on_locked(struct tree *t, struct handle *h)
 		return 0;
 	const struct ring_key *key = keyfile_key_of(t, h);
 
-	if (!tree_shows(t, key, RING_VIEW_OWNED) || errand_releases(t, key))
+	if (errand_releases(t, key))
 		return -EWOULDBLOCK;
-	if (!awaits_worker(t, key))
-		return 0;
-	/* Another user could not finish the key, so leave it to its creator. */
-	if (!permit_key(t, key, h->uid))
-		return -EWOULDBLOCK;
-	worker_attach(t, h);
-	return 0;
+	if (awaits_worker(t, key)) {
+		/* Another user could not finish the key, so leave it to its creator. */
+		if (!permit_key(t, key, h->uid))
+			return -EWOULDBLOCK;
+		/* Even if the lease has just run out: the close then gives the key back. */
+		worker_attach(t, h);
+	}
+	return tree_shows(t, key, RING_VIEW_OWNED) ? 0 : -EWOULDBLOCK;
 }
 
 void claim_lock_load(struct tree *t, struct handle *h, struct bytes_in *in)
