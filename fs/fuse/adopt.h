@@ -16,7 +16,7 @@
 struct fuse_in_header;
 
 /* Restore the state in the previous daemon's journal, and raise inotify events
- * for what has changed. Call this right after tree_create(). */
+ * for what has changed. Call this after tree_create(), once the workers are restored. */
 void adopt_replay(struct tree *t, struct bytes_in records);
 
 /* Write the current state to the journal j, and append all later changes. j is

@@ -2,6 +2,7 @@
 #include "fs/vfs/journal.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -22,6 +23,8 @@ void journal_init(struct journal *j, const struct buf *head)
 {
 	*j = (struct journal){.fd = -1};
 	buf_chunk(&j->bytes, head->base, head->len);
+	journal_add(j, JOURNAL_DEADLINE, 0, NULL, 0);
+	j->map_len = j->bytes.len;
 }
 
 static int write_buffered(struct journal *j)
@@ -43,11 +46,21 @@ int journal_create_file(struct journal *j)
 	free(j->bytes.base); /* it may be large */
 	j->bytes = (struct buf){0};
 	j->limit = 2 * j->len + SLACK_BYTES;
-	return rc;
+	if (rc != 0)
+		return rc;
+	void *map = mmap(NULL, j->map_len, PROT_READ | PROT_WRITE, MAP_SHARED,
+			 j->fd, 0);
+
+	if (map == MAP_FAILED)
+		return -errno;
+	j->map = map;
+	return 0;
 }
 
 void journal_finish(struct journal *j)
 {
+	if (j->map != NULL)
+		munmap(j->map, j->map_len);
 	if (j->fd >= 0)
 		close(j->fd);
 	free(j->bytes.base);
@@ -69,6 +82,15 @@ void journal_add(struct journal *j, enum journal_kind kind, uint64_t id,
 	buf_u64(&j->bytes, value);
 	if (j->fd >= 0 && (!j->is_corked || j->bytes.len >= CORK_BYTES))
 		write_buffered(j);
+}
+
+/* The copy is a single store, so a kill cannot leave a part of it. */
+void journal_set_deadline(struct journal *j, uint64_t value)
+{
+	value = htole64(value);
+	if (j->map != NULL)
+		memcpy(j->map + j->map_len - sizeof(value), &value,
+		       sizeof(value));
 }
 
 void journal_cork(struct journal *j)
@@ -153,4 +175,17 @@ void journal_replay(struct bytes_in records, enum journal_kind kind,
 		if (c->value != 0)
 			replay_record(c, kind, cb, data);
 	HASH_FREE_ALL(all);
+}
+
+static void store_value(void *out, const struct journal_record *r)
+{
+	*(uint64_t *)out = r->value;
+}
+
+uint64_t journal_deadline(struct bytes_in records)
+{
+	uint64_t value = 0;
+
+	journal_replay(records, JOURNAL_DEADLINE, store_value, &value);
+	return value;
 }

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: MIT */
+/* The daemon's part in keeping locked keys through a restart (ring/retake.h).
+ *
+ * While a worker has such a lock, the obituary is marked, and the journal has a deadline:
+ * the time until which no other node gets the key. Until then ringfs-holder raises no
+ * DELETE event for it, and a next daemon takes it back. The deadline is set after the
+ * obituary is marked, and cleared before it is unmarked, so that no event comes late. */
+#include "fs/daemon/node_impl.h"
+
+#include <stdlib.h>
+
+#include "fs/keys/kept_locks.h"
+#include "fs/keys/restore.h"
+#include "fs/log/log.h"
+#include "fs/vfs/journal.h"
+#include "gossip/base/util.h"
+
+/* For how long the obituary stays marked after the last lock. If this is shorter, the
+ * herald gets two obituaries for each short job. If it is longer, more crashes of an idle
+ * node wait for the lease. */
+#define LINGER_MS 50
+
+/* ---- Before the restart ---- */
+
+static void set_deadline(struct node *n, struct journal *j, uint64_t value)
+{
+	n->retake.deadline_ms = value;
+	journal_set_deadline(j, value);
+}
+
+static void mark_obituary(struct node *n, bool may_return)
+{
+	if (n->retake.may_return == may_return)
+		return;
+	n->retake.may_return = may_return;
+	node_entrust_obituary(n);
+}
+
+uint32_t node_retake_run(struct node *n, struct journal *j, bool has_holder)
+{
+	uint64_t now_ms = boot_ms();
+	bool has_locks = has_holder && kept_locks_exist(n->tree);
+
+	if (has_locks)
+		n->retake.linger_ms = UINT64_MAX;
+	else if (n->retake.linger_ms == UINT64_MAX)
+		n->retake.linger_ms = now_ms + LINGER_MS;
+	if (now_ms >= n->retake.linger_ms) {
+		set_deadline(n, j, 0);
+		mark_obituary(n, false);
+		return UINT32_MAX;
+	}
+	mark_obituary(n, true);
+	set_deadline(n, j, now_ms + ring_return_ms(n->ring, now_ms));
+	return has_locks ? UINT32_MAX : n->retake.linger_ms - now_ms;
+}
+
+void node_retake_suspend(const struct node *n, struct journal *j, bool on)
+{
+	if (n->retake.deadline_ms != 0)
+		journal_set_deadline(j, on ? JOURNAL_EXPIRED
+					   : n->retake.deadline_ms);
+}
+
+void node_retake_stop(struct node *n, struct journal *j, bool has_holder)
+{
+	if (has_holder && kept_locks_exist(n->tree))
+		return;
+	set_deadline(n, j, 0);
+	mark_obituary(n, false);
+}
+
+/* ---- After it ---- */
+
+static void add_locked_key(void *data, const struct journal_record *r)
+{
+	struct node_retake *all = data;
+	struct ring_retake *what = &all->what;
+
+	what->keys = xgrown(what->keys, what->n_keys, &all->cap_keys,
+			    sizeof(*what->keys));
+	what->keys[what->n_keys++] =
+		(struct ring_locked_key){.name = xstrdup(r->name),
+					 .first_token = r->value,
+					 .lock = r->id};
+}
+
+void node_retake_begin(struct node *n, struct bytes_in records)
+{
+	uint64_t deadline_ms = journal_deadline(records);
+
+	n->retake.what.was_marked = deadline_ms != 0;
+	if (boot_ms() < deadline_ms)
+		journal_replay(records, JOURNAL_LOCK, add_locked_key,
+			       &n->retake);
+	ring_retake(n->ring, boot_ms(), &n->retake.what);
+}
+
+void node_retake_restore(struct node *n)
+{
+	const struct ring_retake *what = &n->retake.what;
+	size_t n_kept = 0;
+
+	for (size_t i = 0; i < what->n_keys; i++)
+		n_kept += restore_worker(n->tree, &what->keys[i]);
+	if (n_kept > 0)
+		log_info("kept %zu locked %s through the restart", n_kept,
+			 n_kept == 1 ? "key" : "keys");
+	node_retake_finish(n);
+}
+
+void node_retake_finish(struct node *n)
+{
+	struct ring_retake *what = &n->retake.what;
+
+	for (size_t i = 0; i < what->n_keys; i++)
+		free(what->keys[i].name);
+	free(what->keys);
+	*what = (struct ring_retake){0};
+}
