@@ -11,7 +11,8 @@
 #
 # Producers get signals or are killed, and repeat failed submissions on any node. None of
 # their jobs may be lost (chaos/producer.py). Requests for the moving keys must arrive
-# whole or fail (chaos/requests.py).
+# whole or fail (chaos/requests.py). No order under `flock keys/K` may be lost, or stay
+# without its worker (chaos/locks.bash).
 #
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks
@@ -71,6 +72,7 @@ source ./cluster.bash
 source ./siege.bash
 source ./lib/last_events.bash
 source ./chaos/values.bash
+source ./chaos/locks.bash
 cd "$D" || exit
 ulimit -c unlimited 2>/dev/null # core dumps are kept, too
 MEMBER_ARGS=(--claims "$CLAIMS" --group "$SIEGE_GROUP")
@@ -634,6 +636,7 @@ begin_work() {
 		RUNS+=($!)
 		spawn lead_again "$k" {WIRE_IN}>&- {WIRE_OUT}>&-
 		RUNS+=($!)
+		begin_orders "$k"
 	done
 }
 
@@ -692,6 +695,7 @@ compare() {
 		ids+=("n$k")
 		mounts+=("$(mnt "n$k")")
 	done
+	check_orders "${mounts[@]}"
 	wait_for 20 agree "${ids[@]}" || broken "they do not agree"
 	wait_for 20 note_last "${ids[@]}" || broken "they do not come to rest"
 	for k in "${!LAST_EVENT_WATCHERS[@]}"; do
@@ -754,7 +758,7 @@ main() {
 	say "seed $SEED, $LASTS s, $NODES nodes, claims=$CLAIMS"
 	if [ -n "${PLAN-}" ]; then cat "$PLAN"; else plan; fi >"$D/plan"
 	sed 's/^/# /' "$D/plan"
-	touch "$D/away" "$HISTORY"
+	touch "$D/away" "$D/orders" "$HISTORY"
 	setup
 	trap 'broken interrupted; finish' INT TERM HUP
 	if build_cluster; then
