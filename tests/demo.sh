@@ -3,8 +3,9 @@
 # Usage: tests/demo.sh [PICTURE | --by-hand]
 #
 # Starts three nodes on 127.0.0.1. One claims keys and is killed, and the recovery loop
-# of README.md finishes its work on the others. Then the nodes share a batch, and the same
-# node is killed again. The demo takes a few seconds and cleans up, even if it is interrupted.
+# of README.md finishes its work on the others. An application under flock then outlives
+# its daemon, and crashes itself. Finally the nodes share a batch, and the same node is
+# killed again. The demo takes a few seconds and cleans up, even if it is interrupted.
 #
 # With PICTURE, the output is also drawn into that file: `make demo PICTURE=man/demo.svg`
 # updates the picture in README.md. --by-hand only prints commands for the user to try.
@@ -105,13 +106,18 @@ make_worker() {
 		#!/bin/sh
 		echo "${PWD##*/} resumes $1: $(cat "owned/$1")"
 	EOT
+	cat >"$D/bin/shop" <<-'EOT'
+		#!/bin/sh
+		echo 'charged by the shop' >"owned/$1"
+		exec sleep 60
+	EOT
 	cat >"$D/bin/square" <<-'EOT'
 		#!/bin/sh
 		echo "$RINGFS_NODE" >>squared
 		sleep 0.3
 		echo $(($1 * $1))
 	EOT
-	chmod +x "$D/bin/ship" "$D/bin/square"
+	chmod +x "$D/bin/"{ship,shop,square}
 }
 
 start() { # COMMAND: in the background, in a process group of its own
@@ -141,6 +147,7 @@ configure() { # K
 		state = n$1.state
 		bind = 127.0.0.1:${ports[$1 - 1]}
 		preset = local
+		lease = 10s
 		log-level = notice
 	EOT
 	(($1 == 1)) || cat >>"$D/n$1.conf" <<-EOT
@@ -190,8 +197,26 @@ took=$(((${EPOCHREALTIME/./} - ${began/./}) / 1000))
 say "All four orders were finished $took ms later."
 run 'ringfs ring -m n1'
 
-say "n3 is back. Now a batch: the same command on each node."
+say "n3 is back. Its shop claims an order with flock, and works on it."
 run 'ringfs mount --config n3.conf n3'
+start 'cd n3 && sh ../loop'
+wait_for 5 "a worker" waits "${workers[-1]}"
+start 'cd n3 && flock -n keys/order-5 shop order-5'
+wait_for 10 "the shop" test -s "$D/n3/owned/order-5"
+
+say "The daemon restarts, and the shop keeps its order."
+run 'kill -9 $(cat n3.state/lock)'
+wait_for 10 "n3 ends" is_gone n3
+run 'ringfs mount --config n3.conf n3'
+run 'ls n3/owned/order-5'
+
+say "The shop crashes, and its order is recovered."
+printf '$ kill -9 %%%%\n'
+disown "${workers[-1]}"
+kill -KILL -- "-${workers[-1]}"
+wait_for 20 "the order is finished" all_finished
+
+say "Now a batch: the same command on each node."
 for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -Q run1 --resume -j1 -k -- square > $id.out"; done
 wait_for 20 "n3 works on the batch" n3_has_a_result
 
