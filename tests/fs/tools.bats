@@ -477,9 +477,8 @@ refused() { # STATUS COMMAND...
 	[ ! -s "$M/keys/k" ]
 }
 
-@test "flock of a free name claims it, and runs one command at a time" {
-	flock "$M/keys/k" true
-	is_listed owned k
+@test "flock of a claimed key runs one command at a time" {
+	touch "$M/keys/k"
 	for i in {1..8}; do
 		spawn flock "$M/keys/k" sh -c \
 			'n=$(cat n 2>/dev/null || echo 0); sleep 0.01

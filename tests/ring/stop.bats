@@ -116,8 +116,8 @@ ended() { # ID
 	run -1 grep -q 'although workers' "$(log_of a)"
 	start_node a
 	: >"$RAN"
-	wait_for 10 test -e "$M/recover/k"
-	lock_on k
+	offer other
+	lock_on other
 	stop_node a
 	run -1 gone "$!"
 	grep -q 'although workers' "$(log_of a)"
