@@ -190,6 +190,38 @@ check_deploy() { # UNIT OPTION...
 	echo "ok deploy of $1"
 }
 
+start_shop() { # DEPENDENCY KEY: it claims the key only at its first start
+	on n1 "systemd-run -q --collect --unit shop -p $1=ringfs.service -p After=ringfs.service \
+		sh -c 'mkdir /run/$2 && exec flock -n /srv/ring/keys/$2 sleep infinity; sleep infinity'"
+	await n1 "[ -e /srv/ring/owned/$2 ]"
+}
+
+crash_daemon() {
+	local pid
+	pid=$(on n1 'systemctl show -P MainPID ringfs')
+	on n1 "kill -KILL $pid"
+	await n1 "systemctl show -P MainPID ringfs | grep -vx -e 0 -e $pid; systemctl is-active ringfs"
+}
+
+# An application keeps its locked order through a crash and a restart of the daemon. If
+# systemd restarts the application too, a worker gets the order.
+check_locks() {
+	start_shop Wants kept
+	crash_daemon
+	on n1 '[ -e /srv/ring/owned/kept ]; systemctl restart ringfs'
+	on n1 '[ -e /srv/ring/owned/kept ]; [ ! -e /srv/ring/model/shipped-kept ]; systemctl stop shop'
+	await n1 '[ -e /srv/ring/model/shipped-kept ]'
+	start_shop Requires crashed
+	crash_daemon
+	await n1 '[ -e /srv/ring/model/shipped-crashed ]'
+	on n1 '! systemctl is-active shop || systemctl stop shop'
+	start_shop Requires restarted
+	on n1 'systemctl restart ringfs'
+	await n1 '[ -e /srv/ring/model/shipped-restarted ]'
+	on n1 'systemctl stop shop'
+	check locks
+}
+
 # Move the state of n1 to a disk with nofail, which appears when /run/plugged does.
 add_late_disk() {
 	mv "$D/n1/var/lib/ringfs" "$D/n1/disk"
@@ -295,6 +327,7 @@ check_change_during_reload
 check_change_during_start
 on n1 'systemctl enable --now app.path; mount --bind /srv/ring /mnt'
 check setup
+check_locks
 
 on n1 'systemd-run -q -p DynamicUser=yes -p ReadWritePaths=/srv/ring -p SupplementaryGroups=ringfs \
 	sh -c "echo note >/srv/ring/submit/dynamic"'
