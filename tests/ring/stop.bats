@@ -86,6 +86,18 @@ ended() { # ID
 	[ "$(xattr n2 k attempts)" = 0 ]
 }
 
+@test "after waiting for a command, a node still has its time to save" {
+	one_node
+	offer k
+	# shellcheck disable=SC2016
+	work_on a -- bash -c 'trap "" TERM; echo >>"$RAN"; read -r _ <>"$GO"'
+	wait_for 10 ran 1
+	stopping a
+	stop_node a
+	exits_with 69 "$WORKER"
+	run -1 grep 'does not answer' "$(log_of a)"
+}
+
 @test "while it waits, keys can be finished, but no work begins" {
 	one_node
 	offer k other
