@@ -36,6 +36,7 @@
 
 #include "fs/log/log.h"
 #include "gossip/base/fd.h"
+#include "gossip/base/timer.h"
 #include "gossip/base/util.h"
 
 /* ---- Starting the child, and receiving its packets ---- */
@@ -140,7 +141,7 @@ static void on_restart(uv_timer_t *timer)
 
 static void start_later(struct herald *h)
 {
-	uv_timer_start(&h->timer, on_restart, h->backoff_ms, 0);
+	timer_start(&h->timer, on_restart, h->backoff_ms, 0);
 	h->backoff_ms *= 2;
 	if (h->backoff_ms > BACKOFF_MAX_MS)
 		h->backoff_ms = BACKOFF_MAX_MS;
@@ -226,7 +227,7 @@ static void watch_child(struct herald *h)
 	if (uv_is_active((uv_handle_t *)&h->timer))
 		return;
 	h->n_silent = 0;
-	uv_timer_start(&h->timer, on_tick, TICK_MS, TICK_MS);
+	timer_start(&h->timer, on_tick, TICK_MS, TICK_MS);
 }
 
 static void on_poll(uv_poll_t *poll, int status, int events);
@@ -597,7 +598,7 @@ void herald_post(struct herald *h, unsigned dir, const char *name,
 	herald_queue_post(&h->queue, dir, name, what);
 	if (h->queue.delayed >> dir & 1) {
 		if (!uv_is_active((uv_handle_t *)&h->delay))
-			uv_timer_start(&h->delay, on_delay, DELAY_MS, DELAY_MS);
+			timer_start(&h->delay, on_delay, DELAY_MS, DELAY_MS);
 		return;
 	}
 	/* Records are sent together on the next turn of the loop. An idle
@@ -770,5 +771,5 @@ void herald_close(struct herald *h, void (*cb)(void *data), void *data)
 	}
 	kill(h->pid, SIGKILL);
 	h->state = DYING;
-	uv_timer_start(&h->timer, on_close_limit, CLOSE_MS, 0);
+	timer_start(&h->timer, on_close_limit, CLOSE_MS, 0);
 }

@@ -39,6 +39,7 @@
 
 #include "gossip/base/bytes.h"
 #include "gossip/base/mem.h"
+#include "gossip/base/timer.h"
 #include "gossip/base/util.h"
 #include "gossip/net/net_impl.h"
 
@@ -151,7 +152,7 @@ static void wait_until(struct net_conn *c, uint64_t until_ms)
 	c->until_ms = until_ms;
 	if (!uv_is_active((uv_handle_t *)&c->timer) ||
 	    uv_timer_get_due_in(&c->timer) > ms)
-		uv_timer_start(&c->timer, on_conn_time, ms, 0);
+		timer_start(&c->timer, on_conn_time, ms, 0);
 }
 
 /* The timeout has passed. If our loop was late, the answer may have arrived
@@ -176,7 +177,7 @@ void net_conn_wait(struct net_conn *c, unsigned ms)
 {
 	c->is_late = false;
 	if (!c->is_closing)
-		wait_until(c, uv_now(c->n->config.loop) + ms);
+		wait_until(c, timer_now_ms(c->n->config.loop) + ms);
 }
 
 /* ---- Sending ---- */
@@ -313,8 +314,8 @@ size_t net_conn_window(struct net_conn *c, size_t n_wanted)
 
 	if (room >= least(n_wanted, PIECE_MIN_BYTES))
 		return least(room, n_wanted);
-	uv_timer_start(&c->window_timer, on_window_time,
-		       bulk_window_wait_ms(&c->window, now_ms), 0);
+	timer_start(&c->window_timer, on_window_time,
+		    bulk_window_wait_ms(&c->window, now_ms), 0);
 	return 0;
 }
 

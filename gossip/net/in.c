@@ -29,6 +29,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "gossip/base/timer.h"
 #include "gossip/net/net_impl.h"
 
 /* A connection needs three turns of the loop to prove itself. This many others
@@ -131,7 +132,7 @@ static void wait_outside(struct net *n, int rc)
 	net_log(n, NULL, 4, "cannot accept streams: %s", strerror(-rc));
 	n->is_door_open = false;
 	uv_poll_stop(&n->door);
-	uv_timer_start(&n->again, on_again, n->limits.accept_ms, 0);
+	timer_start(&n->again, on_again, n->limits.accept_ms, 0);
 }
 
 static void let_stranger_in(struct net *n, int fd, const struct sockaddr *sa)

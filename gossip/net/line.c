@@ -27,6 +27,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
+#include "gossip/base/timer.h"
 #include "gossip/net/net_impl.h"
 
 #include <utlist.h>
@@ -45,7 +46,7 @@ enum {
 
 void net_lines_yield(struct net *n)
 {
-	n->yield_until_ms = uv_now(n->config.loop) + YIELD_MS;
+	n->yield_until_ms = timer_now_ms(n->config.loop) + YIELD_MS;
 }
 
 void net_line_on_turn(uv_prepare_t *turn)
@@ -59,7 +60,7 @@ void net_line_on_turn(uv_prepare_t *turn)
 		return;
 	n->n_moved = 0;
 	if (uv_now(n->config.loop) < n->yield_until_ms && !n->is_closing)
-		uv_timer_start(&n->rest, net_line_on_rested, REST_MS, 0);
+		timer_start(&n->rest, net_line_on_rested, REST_MS, 0);
 }
 
 static bool is_resting(const struct net *n)

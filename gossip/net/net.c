@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/timer.h"
 #include "gossip/net/net_impl.h"
 
 #define MIB	      ((size_t)1 << 20)
@@ -161,9 +162,7 @@ void net_close(struct net *n, void (*cb)(void *data), void *data)
 	uv_close((uv_handle_t *)&n->late, net_handle_closed);
 	uv_close((uv_handle_t *)&n->turn, net_handle_closed);
 	uv_close((uv_handle_t *)&n->rest, net_handle_closed);
-	/* The time that the caller has spent in this turn must not count. */
-	uv_update_time(n->again.loop);
-	uv_timer_start(&n->again, on_patience, n->limits.linger_ms, 0);
+	timer_start(&n->again, on_patience, n->limits.linger_ms, 0);
 	net_link_free_idle(n);
 }
 

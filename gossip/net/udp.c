@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/timer.h"
 #include "gossip/net/net_impl.h"
 
 static void on_datagram_buffer(uv_handle_t *handle, size_t suggested,
@@ -45,7 +46,7 @@ static void note_send_failure(struct net *n, const struct gossip_addr *to)
 	if (n->n_failed == NET_FAILED_MAX)
 		return; /* only a hint is lost: it will fail again */
 	n->failed[n->n_failed++] = *to;
-	uv_timer_start(&n->late, net_udp_on_late, 0, 0);
+	timer_start(&n->late, net_udp_on_late, 0, 0);
 }
 
 void net_udp_on_late(uv_timer_t *timer)
