@@ -18,6 +18,9 @@ struct holder_link {
 	unsigned n_failures; /* consecutive failed connections */
 	uint8_t version;     /* the holder's HOLDER_VERSION */
 	bool has_replaced;   /* an outdated holder was replaced */
+	/* The daemon was told to stop. It starts no holder any more, because that one
+	 * would have missed a signal that was meant for all processes. */
+	bool is_ending;
 	bool is_started, is_stopped;
 	uv_poll_t poll; /* open while is_started and socket >= 0 */
 	uv_timer_t timer;
@@ -44,6 +47,9 @@ void holder_link_start(struct holder_link *l, uv_loop_t *loop);
 
 /* Return whether the holder has the mount, or could not be started. */
 bool holder_link_is_settled(const struct holder_link *l);
+
+/* Return whether a holder has the mount, even if the loop has not seen its end yet. */
+bool holder_link_is_held(const struct holder_link *l);
 
 /* Close the connection, so that the holder answers callers. */
 void holder_link_stop(struct holder_link *l);
