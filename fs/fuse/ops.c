@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -553,7 +554,11 @@ static void on_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 	(void)ino;
 	if (h->files->poll != NULL)
 		h->files->poll(req, h);
-	fuse_reply_poll(req, handle_poll(h, poller));
+	bool is_urgent = h->files->is_urgent != NULL &&
+			 h->files->is_urgent(h, fi->poll_events);
+
+	fuse_reply_poll(req,
+			handle_poll(h, poller) | (is_urgent ? POLLPRI : 0));
 }
 
 /* For files and directories. */
