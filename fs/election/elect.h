@@ -38,6 +38,7 @@ const struct ring_election *elect_find(const struct tree *t, uint64_t file);
 /* For struct files. Replies: 0, EWOULDBLOCK, EINTR, ESTALE (it led, and does so
  * no more), ETIMEDOUT (ask again), and ENOLCK (everything else). */
 void elect_flock(struct call *c, int op);
+bool elect_is_urgent(struct handle *h, unsigned wanted);
 void elect_release(struct tree *t, struct handle *h);
 void elect_save(struct tree *t, const struct handle *h, struct buf *out);
 void elect_load(struct tree *t, struct handle *h, struct bytes_in *in);

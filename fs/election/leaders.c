@@ -341,6 +341,7 @@ static const struct files election_files = {
 	.setattr = xattr_accept,
 	.fsync = fsync_election,
 	.flock = elect_flock,
+	.is_urgent = elect_is_urgent,
 	.release = elect_release,
 	.save = elect_save,
 	.load = elect_load,
