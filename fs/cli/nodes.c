@@ -144,12 +144,8 @@ int nodes_read(const struct cli_mount *m, int wait_ms, json_t **out)
 
 /* ---- Members of the document ---- */
 
-int nodes_ask_any(const char *verb, const struct cli_mount *m, json_t **out)
+int nodes_refused(const char *verb, const struct cli_mount *m, int rc)
 {
-	int rc = nodes_read_any(m, NODES_ASK_MS, out);
-
-	if (rc == 0)
-		return EX_OK;
 	no_ring_explain(verb, "'%s': %s", m->dir,
 			rc == -ETIMEDOUT  ? "the daemon does not answer"
 			: rc == -ENOTCONN ? cli_why_disconnected()
@@ -158,6 +154,13 @@ int nodes_ask_any(const char *verb, const struct cli_mount *m, json_t **out)
 					  : strerror(-rc));
 	return rc == -ETIMEDOUT || rc == -ENOENT ? EX_UNAVAILABLE
 						 : cli_status_of(rc);
+}
+
+int nodes_ask_any(const char *verb, const struct cli_mount *m, json_t **out)
+{
+	int rc = nodes_read_any(m, NODES_ASK_MS, out);
+
+	return rc == 0 ? EX_OK : nodes_refused(verb, m, rc);
 }
 
 int nodes_ask(const char *verb, const struct cli_mount *m, json_t **out)

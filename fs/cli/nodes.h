@@ -20,6 +20,9 @@ int nodes_read(const struct cli_mount *m, int wait_ms, json_t **out);
 int nodes_read_file(const struct cli_mount *m, const char *path, int wait_ms,
 		    struct text *out);
 
+/* Report the error rc of nodes_read() on stderr. Returns the exit status. */
+int nodes_refused(const char *verb, const struct cli_mount *m, int rc);
+
 /* Like nodes_read(), but reports an error on stderr. Returns the exit
  * status. */
 int nodes_ask(const char *verb, const struct cli_mount *m, json_t **out);

@@ -99,3 +99,15 @@ counts() { # QUEUE FILE N: in the queue's status/
 resume_option() { # the last one in what map has printed, on stdin
 	grep -oE -- '--resume=[^ ;]+' | tail -n 1
 }
+
+# A process of it has a file open whose path contains TEXT.
+has_open() { # NAME TEXT
+	local pid pids=("${PID[$1]}")
+	while ((${#pids[@]} > 0)); do
+		pid=${pids[0]}
+		[[ $(ls -l "/proc/$pid/fd") != *"$2"* ]] || return 0
+		# shellcheck disable=SC2207 # numbers
+		pids=("${pids[@]:1}" $(cat "/proc/$pid/task"/*/children))
+	done
+	return 1
+}

@@ -535,6 +535,26 @@ may() { # USER QUEUE WAY...: these, and no others
 	may cat q $ADD
 }
 
+is_closed() { # PATH
+	[ -z "$(find /proc/[0-9]*/fd -lname "$M/$1*" 2>/dev/null)" ]
+}
+
+@test "cancel outlives a restart for a user who may only submit" {
+	as ann ringfs queue q private=1
+	as ann chgrp $TEAM "$M/queues/q"
+	as ann chmod 730 "$M/queues/q"
+	as cat ringfs submit -Q q job
+	mv "$M/queues/q/recover/job" "$M/queues/q/owned/"
+	as cat ringfs cancel -Q q --timeout 1d job 2>said 3>&- &
+	local caller=$!
+	wait_for 10 test -e "$M/queues/q/release/job"
+	wait_for 10 is_closed queues/q/ctl
+	stop_node a
+	wait_for 10 grep 'waiting for it to restart' said
+	start_node a --group "$GROUP" --allow-other
+	exits_with 0 $caller
+}
+
 @test "a user who may only submit cannot read another user's open submission" {
 	as ann ringfs queue q private=1
 	as ann chgrp $TEAM "$M/queues/q"

@@ -9,12 +9,13 @@
 #include <unistd.h>
 
 #include "fs/cli/fetch.h"
+#include "fs/cli/outage.h"
 #include "fs/cli/verb.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
 #define POLL_MS 200 /* the interval at which workers send output */
-/* How long -f waits for a node or daemon to come back. */
+/* How long -f waits for another node, or for the mount, to come back. */
 #define OUTAGE_WAIT_MS 30000
 
 static bool follows, wants_stderr;
@@ -92,6 +93,19 @@ static bool is_once_key(const struct cli *c)
 	return is;
 }
 
+/* Wait for the next daemon, or exit. */
+static void outlast_restart(const struct cli *c, struct pollfd reader)
+{
+	struct outage o = outage_begin(c->verb, c->m.dir);
+
+	cli_say(c->verb, OUTAGE_TEXT);
+	o.unmounted_limit_ms = OUTAGE_WAIT_MS;
+	int rc = outage_wait(&o, OUTAGE_NEVER, reader);
+
+	if (rc != 0)
+		exit(rc == -EINTR ? EX_OK : EX_UNAVAILABLE);
+}
+
 static int follow_output(const struct cli *c, struct fetch *f)
 {
 	/* A pipe without a reader always reports POLLERR. */
@@ -103,9 +117,13 @@ static int follow_output(const struct cli *c, struct fetch *f)
 				 is_attempt_pending(c, f);
 		int rc = print_new_output(c, f);
 		enum output_state state = f->cursor.state;
+		bool is_down = until_ms != 0 && outage_explains(c->m.dir, rc);
 
-		if (rc == 0 && (state == OUTPUT_RUNNING ||
-				(state == OUTPUT_NO_ATTEMPT && may_begin)))
+		if (is_down)
+			outlast_restart(c, reader);
+		if (is_down ||
+		    (rc == 0 && (state == OUTPUT_RUNNING ||
+				 (state == OUTPUT_NO_ATTEMPT && may_begin))))
 			until_ms = boot_ms() + OUTAGE_WAIT_MS;
 		else if ((rc == 0 && state < OUTPUT_NODE_DOWN) ||
 			 boot_ms() >= until_ms)
@@ -201,6 +219,11 @@ static int run_output(struct cli *c)
 	return status;
 }
 
+static uint64_t patience_ms(void)
+{
+	return follows ? OUTAGE_NEVER : 0;
+}
+
 const struct cli_verb verb_output = {
 	.name = "output",
 	.summary = "print the output of a key's command",
@@ -229,5 +252,6 @@ const struct cli_verb verb_output = {
 	.most = 1,
 	.what = "the key",
 	.prints_results = true,
+	.patience_ms = patience_ms,
 	.run = run_output,
 };

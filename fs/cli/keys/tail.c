@@ -26,6 +26,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/outage.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -48,7 +49,9 @@ struct log {
 
 struct tail {
 	const char *verb, *topic;
-	char *dir; /* events/ */
+	const char *mount;
+	char *dir;	      /* events/ */
+	struct outage outage; /* while is_waiting */
 	bool has_begun, is_waiting;
 	ino_t log; /* number of the log with the last printed event; 0: none */
 	off_t at;  /* the end of that event */
@@ -214,12 +217,18 @@ static bool is_gone(const struct tail *t, int rc)
 	       (rc == -EAGAIN && t->has_begun);
 }
 
-static void say_gone(struct tail *t, bool is_waiting)
+/* Return whether to go on after a look with the result rc. Events would be missed after an
+ * exit, so wait for as long as the mount is there. */
+static bool goes_on(struct tail *t, int rc)
 {
-	if (is_waiting && !t->is_waiting)
-		cli_say(t->verb,
-			"the daemon has exited; waiting for it to restart");
-	t->is_waiting = is_waiting;
+	if (is_gone(t, rc) && !t->is_waiting) {
+		cli_say(t->verb, OUTAGE_TEXT);
+		t->outage = outage_begin(t->verb, t->mount);
+		t->outage.limit_ms = OUTAGE_NEVER;
+		t->outage.unmounted_limit_ms = OUTAGE_LIMIT_MS;
+	}
+	t->is_waiting = is_gone(t, rc);
+	return t->is_waiting ? !outage_is_too_long(&t->outage) : rc == 0;
 }
 
 /* Wait for an event, at most ms. Returns false if nobody reads our output any
@@ -246,8 +255,10 @@ static int run(struct cli *c)
 {
 	struct tail t = {.verb = c->verb,
 			 .topic = c->args[0],
+			 .mount = c->m.dir,
 			 .dir = xasprintf("%s/events", c->m.dir)};
 	int inotify = inotify_init1(IN_CLOEXEC | IN_NONBLOCK), rc;
+	bool has_failed;
 
 	cli_mount_leave(&c->m);
 	signal(SIGTERM, on_end);
@@ -257,14 +268,15 @@ static int run(struct cli *c)
 		 * changes nothing. If it fails, we look again after a while. */
 		inotify_add_watch(inotify, t.dir, IN_MODIFY | IN_CREATE);
 		rc = look(&t);
-		say_gone(&t, is_gone(&t, rc));
-	} while ((rc == 0 || is_gone(&t, rc)) &&
+		has_failed = !goes_on(&t, rc);
+	} while (!has_failed &&
 		 wait_news(inotify, rc == 0 ? LOOK_MS : RETURN_MS));
 	free(t.dir);
 	close(inotify);
-	return rc == 0 || is_gone(&t, rc)
-		       ? EX_OK
-		       : cli_refused(c->verb, t.topic, rc, "");
+	if (!has_failed)
+		return EX_OK;
+	return t.is_waiting ? EX_UNAVAILABLE
+			    : cli_refused(c->verb, t.topic, rc, "");
 }
 
 static void check(const struct cli *c)
@@ -280,7 +292,8 @@ const struct cli_verb verb_tail = {
 		 "command is stopped. Each event is printed exactly once, even "
 		 "if the log is rotated or the daemon is replaced; 'tail -F' "
 		 "would print old events again. While there is no daemon, the "
-		 "command waits for the next one.",
+		 "command waits for the next one; for 5 minutes if the mount "
+		 "is gone too.",
 	.options = options,
 	.status = "0 the command was stopped by TERM, or its output was closed",
 	.examples = {"ringfs tail deploy | while read -r b; do deploy "

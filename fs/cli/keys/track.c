@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/outage.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -46,22 +47,6 @@ static int look(const struct cli *c, struct text *last)
 	return rc;
 }
 
-/* Read all events from fd. Returns whether the tree is still mounted. */
-static bool hear(int fd)
-{
-	_Alignas(struct inotify_event) char room[4096];
-	bool is_there = true;
-	ssize_t n;
-
-	while ((n = read(fd, room, sizeof(room))) > 0)
-		for (char *p = room; p < room + n;) {
-			const struct inotify_event *e = (const void *)p;
-			is_there &= (e->mask & (IN_UNMOUNT | IN_IGNORED)) == 0;
-			p += sizeof(*e) + e->len;
-		}
-	return is_there;
-}
-
 /* Wait until fd is readable, or it is time to look again. Returns false if
  * nobody reads our output any more: a pipe without a reader always reports
  * POLLERR, even if no event was asked for. */
@@ -69,32 +54,58 @@ static bool wait_change(int fd, int look_ms)
 {
 	struct pollfd p[] = {{.fd = fd, .events = POLLIN},
 			     {.fd = STDOUT_FILENO}};
+	char room[4096];
 
 	poll(p, 2, look_ms);
 	if (p[1].revents != 0)
 		return false;
 	poll(NULL, 0, CALM_MS);
+	while (read(fd, room, sizeof(room)) > 0)
+		continue;
 	return true;
 }
 
-static int run(struct cli *c)
+/* Follow the owner under one daemon. Returns a negative errno, or 0 if nobody reads our
+ * output any more. */
+static int follow(const struct cli *c, struct text *last)
 {
-	cli_mount_leave(&c->m);
 	char *path = xasprintf("%s/status", c->m.dir);
-	struct text last = {0};
 	int fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
 	int rc = fd < 0 || inotify_add_watch(fd, path, IN_MODIFY) < 0
 			 ? cli_mount_error(path, -errno)
 			 : 0;
 
-	while (rc == 0 && (rc = look(c, &last)) == 0 && !ferror(stdout) &&
+	while (rc == 0 && (rc = look(c, last)) == 0 && !ferror(stdout) &&
 	       wait_change(fd, c->m.queue != NULL ? HOLDER_MS : LOOK_MS))
-		if (!hear(fd))
-			rc = -ENOTCONN;
-	text_finish(&last);
+		continue;
 	free(path);
 	close(fd);
+	return rc;
+}
+
+static int run(struct cli *c)
+{
+	struct text last = {0};
+	int rc = 0, waited = 0;
+
+	cli_mount_leave(&c->m);
+	while (waited == 0 &&
+	       outage_explains(c->m.dir, rc = follow(c, &last))) {
+		struct outage o = outage_begin(c->verb, c->m.dir);
+
+		cli_say(c->verb, OUTAGE_TEXT);
+		waited = outage_wait(&o, OUTAGE_NEVER,
+				     (struct pollfd){.fd = STDOUT_FILENO});
+	}
+	text_finish(&last);
+	if (waited != 0)
+		return waited == -EINTR ? EX_OK : EX_UNAVAILABLE;
 	return rc < 0 ? cli_refused(c->verb, c->m.dir, rc, "") : EX_OK;
+}
+
+static uint64_t patience_ms(void)
+{
+	return OUTAGE_NEVER;
 }
 
 const struct cli_verb verb_track = {
@@ -104,8 +115,8 @@ const struct cli_verb verb_track = {
 	.about = "Print the ring owner of K, and print another line each time "
 		 "the owner changes, until the command is interrupted. '-' "
 		 "means that K has no ring owner. In a queue, print the node "
-		 "that holds K.",
-	.status = "69 the ring was unmounted",
+		 "that holds K. The command survives a restart of the daemon.",
+	.status = "69 the ring was unmounted, or its daemon has not restarted",
 	.examples = {"ringfs track user-17",
 		     "ringfs track user-17 | while read -r node; do "
 		     "connect \"$node\"; done",
@@ -114,5 +125,6 @@ const struct cli_verb verb_track = {
 	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS,
 	.most = 1,
+	.patience_ms = patience_ms,
 	.run = run,
 };

@@ -21,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cli/outage.h"
 #include "fs/text/date.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -453,6 +454,7 @@ struct top {
 	struct cli_mount mount; /* mount.fd is only open during a frame */
 	struct readings readings;
 	struct progress progress;
+	struct outage outage; /* while there is no reading */
 	uint64_t read_ms;
 	bool screen;
 	unsigned n_shown;
@@ -474,15 +476,33 @@ static void print_frame(struct top *t, struct text *frame)
 	text_finish(frame);
 }
 
+/* Skip a frame. The counters of the next daemon begin anew, so forget the last ones. */
+static int show_outage(struct top *t)
+{
+	if (t->readings.now != NULL) {
+		t->outage = outage_begin("top", t->mount.dir);
+		json_decref(t->readings.now);
+		t->readings.now = NULL;
+		t->progress = (struct progress){0};
+		if (t->screen)
+			fputs("\033[H\033[J", stdout);
+		fflush(stdout);
+		cli_say("top", OUTAGE_TEXT);
+	}
+	return outage_is_too_long(&t->outage) ? EX_UNAVAILABLE : EX_OK;
+}
+
 static int show_frame(struct top *t)
 {
 	struct readings *r = &t->readings;
 	struct text frame = {0};
 	json_t *now;
-	int rc = nodes_ask("top", &t->mount, &now);
+	int rc = nodes_read(&t->mount, NODES_ASK_MS, &now);
 
-	if (rc != EX_OK)
-		return rc;
+	if (t->n_shown > 0 && outage_explains(t->mount.dir, rc))
+		return show_outage(t);
+	if (rc != 0)
+		return nodes_refused("top", &t->mount, rc);
 	conditions_derive(now);
 	uint64_t now_ms = boot_ms();
 	json_decref(r->before);
@@ -510,11 +530,15 @@ static int show_frame(struct top *t)
 
 static int next_frame(struct top *t)
 {
-	t->mount.fd = open(t->mount.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	if (t->mount.fd < 0) {
-		cli_say("top", "'%s': %s", t->mount.dir, strerror(errno));
+	int fd = cli_open_dir(t->mount.dir);
+
+	if (fd == -ENOTCONN && t->n_shown > 0)
+		return show_outage(t);
+	if (fd < 0) {
+		cli_say("top", "'%s': %s", t->mount.dir, strerror(-fd));
 		return EX_UNAVAILABLE;
 	}
+	t->mount.fd = fd;
 	int rc = show_frame(t);
 	close(t->mount.fd);
 	t->mount.fd = -1;

@@ -10,6 +10,7 @@
 
 #include "fs/cli/ctl.h"
 #include "fs/cli/events.h"
+#include "fs/cli/outage.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
@@ -113,17 +114,34 @@ static int lookup_item(const struct cli *c, const char *dir, const char *item)
 	return rc;
 }
 
+/* Returns as outage_wait(). */
+static int outlast_restart(struct cli *c, uint64_t until_ms)
+{
+	struct outage o = outage_begin(c->verb, c->m.dir);
+	int rc;
+
+	o.unmounted_limit_ms = OUTAGE_LIMIT_MS; /* as in the tracker */
+	cli_say(c->verb, OUTAGE_TEXT);
+	do {
+		cli_mount_leave(&c->m);
+		rc = outage_wait(&o, until_ms, (struct pollfd){.fd = -1});
+	} while (rc == 0 && outage_explains(c->m.dir, cli_mount_reopen(&c->m)));
+	return rc;
+}
+
 /* Poll until item is parked, is gone, or until_ms has passed. Returns the exit status. */
-static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
+static int poll_parked(struct cli *c, const char *item, uint64_t until_ms)
 {
 	for (;; poll(NULL, 0, POLL_MS)) {
 		int rc = lookup_item(c, "keys", item);
 
 		if (lookup_item(c, "parked", item) == 0)
 			return EX_OK;
-		if (cli_status_of(rc) == EX_UNAVAILABLE)
-			return cli_refused(c->verb, item, rc, "");
-		if (rc != 0) {
+		if (outage_explains(c->m.dir, rc))
+			rc = outlast_restart(c, until_ms);
+		if (rc == -ENOTCONN)
+			return EX_UNAVAILABLE;
+		if (rc != 0 && rc != -ETIMEDOUT) {
 			if (!report_if_done(c, item))
 				cli_say(c->verb, "'%s': there is no such key",
 					item);
@@ -138,12 +156,12 @@ static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
 
 /* Wait for the named keys to be parked, by polling. This is for a user who may
  * submit to a private queue but not read it, and so cannot open a watch. */
-static int poll_all_parked(const struct cli *c)
+static int poll_all_parked(struct cli *c)
 {
 	uint64_t until_ms = boot_ms() + timeout_ms;
 	int status = EX_OK;
 
-	for (size_t i = 0; i < c->n; i++) {
+	for (size_t i = 0; i < c->n && c->m.fd >= 0; i++) {
 		int key_status = poll_parked(c, c->args[i], until_ms);
 
 		status = key_status > status ? key_status : status;
@@ -153,6 +171,8 @@ static int poll_all_parked(const struct cli *c)
 
 static int run(struct cli *c)
 {
+	bool may_watch = faccessat(c->m.keys_fd, ".", R_OK, AT_EACCESS) == 0 ||
+			 errno != EACCES;
 	int status = all ? ctl_name_all(c, "keys/") : EX_OK;
 
 	/* The daemon reports an already parked key as missing, so ignore that error
@@ -165,10 +185,7 @@ static int run(struct cli *c)
 				 "it is safe to run this again");
 	if (status != EX_OK)
 		return status;
-	if (faccessat(c->m.keys_fd, ".", R_OK, AT_EACCESS) != 0 &&
-	    errno == EACCES)
-		return poll_all_parked(c);
-	return await_parked(c);
+	return may_watch ? await_parked(c) : poll_all_parked(c);
 }
 
 const struct cli_verb verb_cancel = {
