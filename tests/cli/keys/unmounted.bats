@@ -42,7 +42,7 @@ at_each_step() { # STATUS SUBCOMMAND...
 	at_each_step 0 show -Q q k
 	at_each_step 0 queue q
 	at_each_step 0 list -Q q
-	at_each_step 0 lead name -- true
+	at_each_step 0 lead --timeout 1 name -- true
 	at_each_step 0 output -Q q k
 	at_each_step 1 show -Q none k
 }
