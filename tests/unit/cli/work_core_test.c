@@ -147,8 +147,35 @@ static void test_prefetch_depth(void)
 	ok("a slow start reduces the prefetch depth as a slow command does");
 }
 
+/* Return whether a standby begins anew if its command has ended like this, or still
+ * runs, when its daemon is gone. */
+static bool resumes_after(enum job_end end, enum pool_urge urge)
+{
+	take_key();
+	core.config.is_single = core.config.stands_by = true;
+	tell((struct pool_event){.kind = POOL_ON_STARTED});
+	if (end != JOB_END_NONE)
+		tell((struct pool_event){POOL_ON_EXITED, .end = end});
+	tell((struct pool_event){.kind = POOL_ON_GONE});
+	tell((struct pool_event){POOL_ON_URGED, .urge = urge});
+	bool resumes = pool_may_resume(&core);
+
+	pool_core_finish(&core);
+	return resumes;
+}
+
+static void test_resume(void)
+{
+	check_int(resumes_after(JOB_END_NONE, POOL_GO_ON), true);
+	check_int(resumes_after(JOB_END_NONE, POOL_HURRY), false);
+	check_int(resumes_after(JOB_SUCCEEDED, POOL_GO_ON), false);
+	check_int(resumes_after(JOB_FAILED, POOL_GO_ON), false);
+	ok("a standby begins anew only if nothing but its daemon has ended");
+}
+
 int main(void)
 {
+	test_resume();
 	test_prefetch_depth();
 	test_exits();
 	test_stays();
