@@ -153,11 +153,11 @@ offers() { # ID N
 
 # With this lease, polling it would not notice the restart.
 @test "work, once and lead stop their commands, however fast the daemon is back" {
-	for verb in 'work' 'once job' 'lead name'; do
+	for verb in 'work' 'once --no-wait job' 'lead name'; do
 		one_node --lease 60s
 		[ "$verb" != work ] || offer k
 		rm -f pid
-		# shellcheck disable=SC2086 # two words
+		# shellcheck disable=SC2086 # several words
 		spawn "$RINGFS_BIN" $verb -- sh -c 'echo $$ >pid.new; mv pid.new pid; exec sleep 600'
 		subcommand=$!
 		wait_for 10 test -e pid

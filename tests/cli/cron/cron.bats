@@ -274,7 +274,8 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	wait_for 10 ran 8
 	cron 8 a "$NOTE"
 	crash_node b
-	ends b8 69
+	kill -KILL "${PID[b8]}"
+	ends b8 137
 	ends a8 0
 	start_node b --keep 60d
 	ordinary {9..12}

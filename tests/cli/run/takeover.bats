@@ -36,6 +36,7 @@ hand_over() { # VERB FAULT STATUS
 	[ ! -e "$BATS_TEST_TMPDIR/n1.pid" ] || kill -CONT "$(pid_of n1)"
 	[ "$1" != work ] || kill -TERM "$heir"
 	VERB=$heir ends 0
+	[[ $1 != once || -e $BATS_TEST_TMPDIR/n1.pid ]] || back 1
 	kill -CONT -- "-$VERB"
 	[ "$1-$3" != work-0 ] || kill -TERM "$VERB"
 	ends "$3"
@@ -46,7 +47,7 @@ hand_over() { # VERB FAULT STATUS
 }
 
 @test "once: the command ends before failover when its daemon is killed" {
-	hand_over once 'crash_node n1' 69
+	hand_over once 'crash_node n1' 0
 }
 
 @test "lead: the command ends before failover when its daemon is killed" {

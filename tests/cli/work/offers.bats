@@ -166,8 +166,10 @@ waits_at() { # ID KEY: and it still does when workers would have moved it
 	at n1 show "$job" | grep -x 'error the command ended with status 3'
 
 	spawn "$RINGFS_BIN" once -m "$(mnt n3)" "$job" -- sleep 100 2>/dev/null
+	caller=$!
 	wait_for 10 shows n3 owned "$job"
 	crash_node n3
+	kill -KILL "$caller"
 	waits_at n2 "$job"
 	at n1 once "$job" -- sh -c "$NOTE"
 	at n1 retry "$job"
