@@ -220,10 +220,10 @@ second_run_is_alone() {
 	local plain=$!
 	wait_for 10 test -e taken
 	restart a
-	[ "$(cd "$M" && echo recover/*)" = 'recover/claimed recover/locked recover/moved' ]
+	[ "$(cd "$M" && echo recover/* owned/*)" = 'recover/claimed recover/moved owned/locked' ]
 	[ "$(cd "$M/queues/q" && echo recover/*)" = 'recover/claimed recover/next' ]
 	[ "$(fact "$M/keys/k" restarting) $(fact "$M/keys/k" state)" = '1 held' ]
-	[ "$(ringfs status --json | jq .top_level.running)" = 1 ]
+	[ "$(ringfs status --json | jq .top_level.running)" = 2 ]
 	run -1 flock -n "$M/recover/k" true
 	run -1 mv "$M/recover/k" "$M/owned/"
 	kill "$plain"
