@@ -12,6 +12,9 @@
 void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 /* Return whether req is a lookup that must wait for its turn (vfs/turns.h). */
 bool tree_lookup_defers(fuse_req_t req, const struct request *r);
+/* Report req to vfs/watchers.h. Returns true if it was a lookup of that module's helper,
+ * and is answered. */
+bool tree_track_names(fuse_req_t req, const struct request *r);
 /* Answer a lookup with the directory ino, whose queue or attempt may be gone. */
 void tree_reply_dir(fuse_req_t req, fuse_ino_t ino);
 /* The kernel drops nlookup references that it got from lookups. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Announces the keys that already wait when a recover/ is first looked up.
+/* Announces the keys that already wait when the recover/ of a queue is first looked up.
+ * vfs/watchers.h does that for the top level.
  *
  * A directory cannot be watched before that lookup, so these keys have raised no
  * event. inotify_add_watch(2) sends the daemon nothing else, so the events follow the

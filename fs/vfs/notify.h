@@ -4,7 +4,8 @@
  * An inotify watch pins its inode, so a queue's directory can have watchers
  * only while the kernel holds a lookup reference. Changes in other queue
  * directories are skipped. A top-level directory of keys gets events after its
- * first lookup. Thread: the loop. */
+ * first lookup, and recover/ only while it may be watched (watchers.h).
+ * Thread: the loop. */
 #ifndef FS_VFS_NOTIFY_H
 #define FS_VFS_NOTIFY_H
 

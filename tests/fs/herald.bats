@@ -395,13 +395,13 @@ announced() {
 	printf '%s\n' 5.14 "$(uname -r)" | sort -CV || skip "Linux ignores inode generations"
 	local io before
 	io=/proc/$(pid_of a)/task/$(pid_of a)/io # the loop writes little but replies
-	watch recover
-	seq 1000 | batch offer
+	watch owned
+	seq 1000 | batch claim
 	all_is_said
 	before=$(awk '/^syscw/ { print $2 }' "$io")
-	seq -f "$M/recover/%.0f" 1000 | xargs stat >/dev/null
+	seq -f "$M/owned/%.0f" 1000 | xargs stat >/dev/null
 	(($(awk '/^syscw/ { print $2 }' "$io") - before < 1500))
-	seq 1000 | once_each recover CREATE
+	seq 1000 | once_each owned CREATE
 }
 
 @test "a name that was looked up before still gets its CREATE" {
