@@ -33,6 +33,9 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
  * it again, and it then passes all steps once more. */
 static bool admit(fuse_req_t req, struct request r)
 {
+	/* Every answer may leave a name in the kernel's cache, so this comes first. */
+	if (tree_track_names(req, &r))
+		return false;
 	/* A retry was admitted when its system call began. */
 	if (sharing_takes(req, &r, tree_reply_dir))
 		return false;
