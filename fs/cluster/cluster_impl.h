@@ -12,6 +12,12 @@
 #include "fs/cluster/cluster.h"
 #include "gossip/gossip.h"
 
+/* A trait of which only lasting changes are published. */
+struct lasting_trait {
+	uint32_t value;	 /* as published */
+	uint64_t due_ms; /* when a new value is published; 0: there is none */
+};
+
 struct cluster {
 	struct gossip *gossip;
 	struct cluster_config config;
@@ -22,12 +28,9 @@ struct cluster {
 	bool has_settings; /* other nodes may be admitted */
 	struct cluster_self said;
 	bool has_said;
-	enum ring_stall stall;	/* as published */
-	bool is_full;		/* as published */
-	uint32_t n_workers;	/* as published */
-	uint64_t workers_ms;	/* when a new number is published; 0: none */
-	bool has_listener;	/* as published */
-	uint64_t listener_ms;	/* when that is published; 0: not planned */
+	enum ring_stall stall; /* as published */
+	bool is_full;	       /* as published */
+	struct lasting_trait workers, listener;
 	uint64_t say_ms;	/* earliest time of the next cluster_say() */
 	int64_t origin_ms;	/* of the clock, as published; 0: none yet */
 	uint64_t clock_epoch;	/* published with origin_ms */

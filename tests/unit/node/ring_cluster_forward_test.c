@@ -1,15 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* Several rings: a node without a listener forwards its offers (node/forward.c).
+/* Several rings: a node without an active listener forwards its unseen offers
+ * (node/forward.c).
  *
  * ring_cluster_forward_test [SEED]; ONLY=N runs one test. */
 #include "ring/run.h"
 
-static bool listens[UINT8_MAX + 1]; /* by the first byte of a host's id */
+/* By the first byte of a host's id. */
+static enum ring_listener listens[UINT8_MAX + 1];
+static uint64_t seen_id; /* the one offer that a script has seen, or 0 */
 
-static bool has_listener(void *data, const struct gossip_id *id)
+static enum ring_listener listener_of(void *, const struct gossip_id *id)
 {
-	(void)data;
 	return listens[id->b[0]];
+}
+
+static bool is_unseen(void *, const struct ring_key *key)
+{
+	return key == NULL || key->id != seen_id;
 }
 
 static int open_with_listeners(const struct ring_config *config,
@@ -17,7 +24,8 @@ static int open_with_listeners(const struct ring_config *config,
 {
 	struct ring_config with = *config;
 
-	with.has_listener = has_listener;
+	with.listener_of = listener_of;
+	with.is_unseen = is_unseen;
 	return ring_open(&with, now_ms, out, errmsg);
 }
 
@@ -32,12 +40,18 @@ enum {
 
 static void start_listener(int host)
 {
-	listens[host + 1] = true;
+	listens[host + 1] = RING_LISTENER_ACTIVE;
+}
+
+static void end_listener(int host)
+{
+	listens[host + 1] = RING_LISTENER_PAST;
 }
 
 static void start_cluster(enum ring_claims claims)
 {
 	memset(listens, 0, sizeof(listens));
+	seen_id = 0;
 	new_cluster(3, claims);
 	run_for(1000); /* until all nodes have their shares */
 }
@@ -116,6 +130,52 @@ static void test_listener_keeps(void)
 	check_no_commits();
 	check_int(n_offers(2), 1);
 	ok("a node keeps its offers if a listener starts in time");
+	end_cluster();
+}
+
+static void test_only_unseen(void)
+{
+	start_cluster(RING_CLAIMS_ANY);
+	end_listener(1);
+	end_listener(2);
+	const char *name = offer_to(2);
+
+	seen_id = ring_find(hosts[2].ring, name)->id;
+	offer_to(2);
+	check_no_commits();
+	start_listener(0);
+	wait_until(5, n_offers(0) == 1, "the unseen offer follows");
+	check_no_commits();
+	check(ring_find_id(hosts[2].ring, seen_id)->holder ==
+		      ring_self(hosts[2].ring),
+	      "the seen offer stays");
+	ok("only unseen offers leave a past listener, and only for an active "
+	   "one");
+	end_cluster();
+}
+
+static void test_past_receivers(void)
+{
+	start_cluster(RING_CLAIMS_ANY);
+	start_listener(0);
+	end_listener(1);
+	offer_to(2);
+	offer_to(2);
+	run_for(PROMISED_MS);
+	check_int(n_offers(0), 2);
+	ok("an active listener gets offers before a past one");
+
+	ring_set_weight(hosts[0].ring, now_ms(), 0);
+	end_listener(2);
+	wait_until(5, n_offers(0) == 0, "its offers have left");
+	check_no_commits();
+	ok("a node of weight 0 gets no offer from a past listener");
+
+	listens[2 + 1] = RING_LISTENER_NONE;
+	offer_to(2);
+	run_for(PROMISED_MS);
+	check_int(n_offers(1), 3);
+	ok("a past listener gets the offers of a node that never had one");
 	end_cluster();
 }
 
@@ -233,9 +293,10 @@ static void test_refused(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_each_to_one,  test_nobody_listens,	 test_listener_keeps,
-		test_hidden_first, test_unfit_receivers, test_restart,
-		test_not_allowed,  test_refused};
+		test_each_to_one,   test_nobody_listens,  test_listener_keeps,
+		test_hidden_first,  test_unfit_receivers, test_restart,
+		test_not_allowed,   test_refused,	  test_only_unseen,
+		test_past_receivers};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
