@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Offers leave a node where no process has looked up recover/. The times and the choice of
+# Unseen offers leave a node where nobody watches recover/. The times and the choice of
 # the receiver are tested in ring_cluster_forward_test.c.
 #
 # A test must not look into the recover/ of such a node. To show that a key stays, it waits
@@ -9,6 +9,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/unwatched
 
 local_setup() {
 	need fuse inotifywait getfattr
@@ -16,7 +17,7 @@ local_setup() {
 }
 
 offer_to() { # ID KEY
-	insist sh -c "echo offer $2 >$1/mnt/ctl"
+	insist bash -c "echo offer $2 >$1/mnt/ctl"
 }
 
 is_offered_to() { # ID KEY
@@ -112,4 +113,44 @@ is_offered_to() { # ID KEY
 	wait_for 20 shows n3 recover running
 	exec {dir}<&-
 	kill "$WATCHER" "$lister"
+}
+
+@test "unseen offers leave a node after du(1), or after its script has ended" {
+	need_prune
+	cluster 3
+	du -s n2/mnt || true
+	watch n3 recover
+	offer_to n3 running
+	wait_for 20 heard n3 'recover CREATE running$' 1
+	kill "$WATCHER"
+	for id in n2 n3; do wait_for 20 is_unwatched $id; done
+	watch n1 recover
+	offer_to n2 a
+	offer_to n3 b
+	wait_for 60 heard n1 'recover CREATE [ab]$' 2
+	is_offered_to n3 running
+	kill "$WATCHER"
+}
+
+@test "a job that was announced before a partition gets no late event after it" {
+	need_prune
+	MEMBER_ARGS=(--restart-grace 1m)
+	cluster 3
+	watch n3 recover
+	offer_to n3 running
+	wait_for 20 heard n3 'recover CREATE running$' 1
+	kill "$WATCHER"
+	wait_for 20 is_unwatched n3
+	kill -STOP "$(pid_of n1)" "$(pid_of n2)"
+	wait_for 20 eval '[ -z "$(ls n3/mnt/recover)" ]'
+	wait_for 20 is_unwatched n3
+	kill -CONT "$(pid_of n1)" "$(pid_of n2)"
+	wait_for 20 eval 'touch n3/mnt/keys/caught-up-$RANDOM'
+	offer_to n3 unseen
+	is_offered_to n3 running
+	watch n3 recover
+	wait_for 30 heard n3 'recover CREATE unseen$' 1
+	wait_for 20 has_announced n3/mnt
+	heard n3 'recover CREATE running$' 0
+	kill "$WATCHER"
 }
