@@ -12,7 +12,8 @@
 # Producers get signals or are killed, and repeat failed submissions on any node. None of
 # their jobs may be lost (chaos/producer.py). Requests for the moving keys must arrive
 # whole or fail (chaos/requests.py). No order under `flock keys/K` may be lost, or stay
-# without its worker (chaos/locks.bash).
+# without its worker (chaos/locks.bash). Watchers of recover/ come and go, and must get each
+# event once (chaos/watchers.bash).
 #
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks
@@ -73,6 +74,7 @@ source ./siege.bash
 source ./lib/last_events.bash
 source ./chaos/values.bash
 source ./chaos/locks.bash
+source ./chaos/watchers.bash
 cd "$D" || exit
 ulimit -c unlimited 2>/dev/null # core dumps are kept, too
 MEMBER_ARGS=(--claims "$CLAIMS" --group "$SIEGE_GROUP")
@@ -262,7 +264,7 @@ on_disk() { # K COMMAND...: the daemon that it starts uses that disk
 }
 
 watch_node() { # K
-	is_old_node "$1" ||
+	is_old_node "$1" || (($1 == WATCHED_NODE)) ||
 		watch_last_events "n$1" {WIRE_IN}>&- {WIRE_OUT}>&-
 }
 
@@ -628,15 +630,19 @@ begin_work() {
 	begin_producers
 	begin_requests
 	for ((k = 1; k <= NODES; k++)); do
-		spawn "$TOOLS/history" run "n$k" "$(mnt "n$k")" "$HISTORY" \
-			$((SEED * 10 + k)) "$KEYS" "$THREADS" \
-			{WIRE_IN}>&- {WIRE_OUT}>&- 2>>"$D/log/history-$k"
+		if ((k == WATCHED_NODE)); then
+			start_watchers
+		else
+			spawn "$TOOLS/history" run "n$k" "$(mnt "n$k")" "$HISTORY" \
+				$((SEED * 10 + k)) "$KEYS" "$THREADS" \
+				{WIRE_IN}>&- {WIRE_OUT}>&- 2>>"$D/log/history-$k"
+		fi
 		RUNS+=($!)
 		write_values "$k"
 		RUNS+=($!)
 		spawn lead_again "$k" {WIRE_IN}>&- {WIRE_OUT}>&-
 		RUNS+=($!)
-		begin_orders "$k"
+		((k == WATCHED_NODE)) || begin_orders "$k"
 	done
 }
 
@@ -708,6 +714,7 @@ compare() {
 		--away "$D/away" "$HISTORY" || broken "the history is wrong"
 	check_producers
 	check_requests
+	watchers_have_heard || broken "a watcher has missed an event, or got it twice"
 	tell_all
 	wait_for 60 timeout -s KILL 20 "$TOOLS/history" clean "${mounts[@]}" ||
 		broken "not every key can be finished"
@@ -759,6 +766,7 @@ main() {
 	if [ -n "${PLAN-}" ]; then cat "$PLAN"; else plan; fi >"$D/plan"
 	sed 's/^/# /' "$D/plan"
 	touch "$D/away" "$D/orders" "$HISTORY"
+	choose_watched_node
 	setup
 	trap 'broken interrupted; finish' INT TERM HUP
 	if build_cluster; then
