@@ -31,6 +31,7 @@
 #define BUSY_MAX 8    /* how many processes are listed */
 
 #define EVENTS_MS 2000 /* to wait for a busy mount that has no daemon */
+#define SWEEP_MS  250  /* the same with a daemon */
 #define RETRY_MS  50
 
 static uint64_t timeout_ms = 30 * SECOND_MS;
@@ -223,10 +224,11 @@ static int try_unmount(const char *dir, const struct cli_daemon *d,
 	return rc;
 }
 
-/* After a daemon's exit, the holder's child is in the mount to raise events. */
+/* After a daemon's exit, the holder's child is in the mount to raise events. A daemon is
+ * in it for a moment after each use of recover/ (fs/vfs/prune.h). */
 static int unmount(const char *dir, const struct cli_daemon *d)
 {
-	uint64_t end_ms = d->fd < 0 ? boot_ms() + EVENTS_MS : 0;
+	uint64_t end_ms = boot_ms() + (d->fd < 0 ? EVENTS_MS : SWEEP_MS);
 	int rc;
 
 	while ((rc = try_unmount(dir, d, boot_ms() < end_ms)) == -EBUSY)
