@@ -189,7 +189,7 @@ static void begin_wait(struct reader *r, struct call *c)
 	call_wait(c, on_left, r);
 }
 
-bool awaited_defers(fuse_req_t req)
+bool awaited_defers(fuse_req_t req, const char *name)
 {
 	struct reader *r = make_reader(fuse_req_userdata(req));
 

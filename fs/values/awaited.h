@@ -13,7 +13,7 @@
 #include "fs/vfs/vfs.h"
 
 /* Return true if req must wait. It is then dispatched again later. */
-bool awaited_defers(fuse_req_t req);
+bool awaited_defers(fuse_req_t req, const char *name);
 /* The same for a call that has changed nothing yet. Takes c if it returns true. */
 bool awaited_defers_call(struct call *c);
 
