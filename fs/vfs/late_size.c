@@ -41,6 +41,9 @@ void late_size_record(struct tree *t, const struct node *n, off_t size)
 	struct late_size *late = &t->late_sizes[n->in->which];
 
 	resume_opens(late);
+	if (n->files->size_for_writer != NULL &&
+	    n->files->size_for_writer(t, n->id, NULL) >= 0)
+		size = -1; /* pages.c may send that one instead */
 	*late = (struct late_size){
 		.id = n->id, .size = size, .is_pending = true};
 }

@@ -593,18 +593,51 @@ static bool has_other_snapshot(const struct cached_inode *inode, off_t size)
 	return r != NULL;
 }
 
+/* Return the size of ino for a write through h, or with NULL for its latest writer. Readers
+ * see size. */
+static off_t size_for_writer(fuse_req_t req, fuse_ino_t ino, off_t size,
+			     const struct handle *h)
+{
+	struct tree *t = fuse_req_userdata(req);
+	const struct node n = tree_node(t, ino);
+
+	if (n.files == NULL || n.files->size_for_writer == NULL ||
+	    (h != NULL &&
+	     (h->files != n.files || (h->flags & O_ACCMODE) == O_RDONLY)))
+		return size;
+	off_t own = n.files->size_for_writer(t, n.id, h);
+
+	return own >= 0 ? own : size;
+}
+
+/* Return whether each reader of inode, which may be NULL, was opened with one of these
+ * flags. */
+static bool all_readers_have(const struct cached_inode *inode, int flags)
+{
+	const struct page_reader *r = inode != NULL ? inode->readers : NULL;
+
+	while (r != NULL && r->handle->flags & flags)
+		r = r->next;
+	return r == NULL;
+}
+
 int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 {
 	struct cached_inode *inode = find_inode(fuse_req_userdata(req), e->ino);
+	off_t written = size_for_writer(req, e->ino, e->attr.st_size, NULL);
 	struct fuse_entry_param cached = *e;
 	pid_t tid = fuse_req_ctx(req)->pid;
 
-	cached.attr.st_size = is_take_file(fuse_req_userdata(req), e->ino)
-				      ? TAKE_SIZE
-				      : size_to_cache(inode, e->attr.st_size);
+	if (is_take_file(fuse_req_userdata(req), e->ino))
+		cached.attr.st_size = TAKE_SIZE;
+	else if (inode == NULL)
+		cached.attr.st_size = written;
+	else
+		cached.attr.st_size = size_to_cache(inode, e->attr.st_size);
 	if (cached.attr.st_size != e->attr.st_size || needs_getattr(inode))
 		cached.attr_timeout = 0;
-	if (has_other_snapshot(inode, e->attr.st_size)) {
+	if (has_other_snapshot(inode, e->attr.st_size) ||
+	    written != e->attr.st_size) {
 		caller_of(fuse_req_userdata(req), tid)->looked_up = e->ino;
 		cached.attr_timeout = 0;
 	}
@@ -620,7 +653,9 @@ int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st)
 	struct cached_inode *inode = find_inode(fuse_req_userdata(req), ino);
 	struct stat cached = *st;
 
-	cached.st_size = size_to_cache(inode, st->st_size);
+	if (all_readers_have(inode, O_RDWR))
+		cached.st_size = size_for_writer(req, ino, st->st_size, NULL);
+	cached.st_size = size_to_cache(inode, cached.st_size);
 	record_sent_size(ino, cached.st_size);
 	return fuse_reply_attr(req, &cached, 0);
 }
@@ -683,8 +718,18 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 				size_for_thread(inode, st->st_size, tid);
 		timeout_s = 0;
 	}
-	if (inode != NULL &&
-	    !accept_getattr_size(inode, shown.st_size, tid, is_seek))
+	off_t written = size_for_writer(req, ino, st->st_size, NULL);
+
+	if (is_seek && (h->flags & O_ACCMODE) != O_RDONLY)
+		shown.st_size = size_for_writer(req, ino, shown.st_size, h);
+	else if (written != st->st_size && !is_by_path &&
+		 all_readers_have(inode, O_TRUNC))
+		shown.st_size = written;
+	if (written != st->st_size || shown.st_size != st->st_size)
+		timeout_s = 0;
+	if (inode != NULL
+		    ? !accept_getattr_size(inode, shown.st_size, tid, is_seek)
+		    : !is_seek && shown.st_size != written)
 		invalidate_attributes(t, ino);
 	record_sent_size(ino, shown.st_size);
 	return fuse_reply_attr(req, &shown,

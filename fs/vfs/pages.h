@@ -20,6 +20,10 @@
  * have their own copies of the contents, those calls get a size that covers the copy.
  * stat(2) gets the current size; it is recognized by the lookup that precedes it.
  *
+ * A writer can have another size than the readers, as after a deferred truncation. lseek(2)
+ * gets it, and so does fstat(2) if nobody reads the old contents. While the inode is not open
+ * for reading, only that size is cached, because the kernel derives offsets from it.
+ *
  * A page fault has no fallback, and SIGBUS would kill the program. So a process
  * that has or may have mapped the file gets its pages in any case, and rule 3 does
  * not count them. Where splice(2) bypasses the cache (posix/mapping.h), every request
