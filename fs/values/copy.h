@@ -8,7 +8,12 @@
  *	          unless the value has changed since. Not earlier, because `echo x > K`
  *	          has a FLUSH before its WRITE
  *
- * With O_APPEND, only the new bytes are private, and they are added to the current value.
+ * A file that truncates the value to zero begins a copy of its own, so that concurrent
+ * replacements do not mix. Any other file *joins* the copy that its user is changing on this
+ * node, as the second one in `step >K 2>>K` does, and inherits it when that file is closed.
+ *
+ * An append is accepted only as a part of such a replacement. Otherwise it fails with EPERM:
+ * if two nodes added to the old value, one of the results would be lost.
  *
  * The close of a killed process drops its writes, and a truncation without writes. They
  * stay in the copy, because the file offset is behind them: if another process goes on
@@ -28,10 +33,16 @@ struct copy {
 
 	/* Changes that are not yet in the value. */
 	bool is_written, is_cut;
-	bool is_new;	    /* it has made a name that has no value yet */
-	bool is_dropped;    /* none of them counts without another write */
-	uint64_t n_changes; /* of the value, when is_cut or is_new was set */
-	size_t n_appended;  /* at the end of the copy */
+	bool is_new;	 /* it has made a name that has no value yet */
+	bool is_dropped; /* none of them counts without another write */
+	uint64_t
+		n_changes; /* of the value, when the copy was begun or committed */
+
+	bool has_truncated; /* this file itself has emptied the value */
+	bool replaces;	    /* the copy began empty, so it accepts appends */
+	bool is_behind; /* another file has changed the value since it was copied */
+	uint64_t
+		joined; /* the number of the handle whose copy it changes, or 0 */
 
 	/* The process that wrote last, and the one before it; 0: none, or unknown. */
 	pid_t writer, earlier_writer;
@@ -46,12 +57,18 @@ struct copy *copy_create(struct value *v, struct handle *h);
 /* Commit what is left at the last close, and free d. */
 void copy_destroy(struct tree *t, struct copy *d);
 
+/* Begin the copy of a file that has just been opened or created. 0 or -ENOSPC. */
+int copy_open(struct tree *t, struct copy *d, bool truncates);
 /* Copy the current value. 0 or -ENOSPC. */
 int copy_fill(struct tree *t, struct copy *d);
 /* The same, unless the copy has changes of its own, or the value is gone. */
 int copy_renew(struct tree *t, struct copy *d);
 
-/* The write() and flush() of struct files. */
+/* Call this when v was truncated to len bytes by its path. */
+void copy_on_cut(struct value *v, uint64_t len);
+
+/* The size_for_writer(), write() and flush() of struct files. */
+off_t copy_size_for_writer(struct tree *t, uint64_t id, const struct handle *h);
 void copy_write(struct call *c, const char *bytes, size_t n, off_t off);
 void copy_flush(struct call *c);
 /* Handle ftruncate(2). 0, -EFBIG or -ENOSPC. */

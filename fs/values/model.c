@@ -127,9 +127,7 @@ static void open_value(struct call *c)
 	else if (cuts)
 		rc = values_check_room(c->tree, c->uid, v->name, 0);
 	if (rc == 0)
-		begin_copy(c, v)->is_cut = cuts;
-	if (rc == 0 && !cuts)
-		rc = copy_fill(c->tree, c->handle->data);
+		rc = copy_open(c->tree, begin_copy(c, v), cuts);
 	call_reply(c, rc);
 }
 
@@ -196,6 +194,8 @@ static void cut_value(struct call *c, uint64_t len)
 			memcpy(bytes, text, was < len ? was : (size_t)len);
 		rc = values_set(c->tree, v, bytes, (size_t)len, &ticket);
 		free(bytes);
+		if (rc == 0)
+			copy_on_cut(v, len);
 	}
 	if (rc != 0)
 		call_reply(c, rc);
@@ -247,12 +247,12 @@ static void create(struct call *c)
 	} else {
 		struct copy *d = begin_copy(c, v);
 
-		d->is_cut = c->fi.flags & O_TRUNC;
 		d->is_new = !v->is_set;
 		d->is_maker = true;
 		v->n_makers++;
-		if (!d->is_cut) /* another node may have been faster */
-			rc = copy_fill(t, d);
+		/* This copies the value if another node has been faster. */
+		rc = copy_open(t, d, c->fi.flags & O_TRUNC);
+		d->replaces |= (c->fi.flags & (O_EXCL | O_APPEND)) == O_EXCL;
 		values_touch(t, v);
 	}
 	if (rc == 0)
@@ -497,6 +497,7 @@ static void finish(struct tree *t)
 
 static const struct files value_files = {
 	.attr = attr,
+	.size_for_writer = copy_size_for_writer,
 	.open = open_value,
 	.write = copy_write,
 	.flush = copy_flush,

@@ -28,6 +28,7 @@ struct value {
 	unsigned n_makers;   /* how many of these have made the name */
 	/* The one that was opened for writing last; NULL once it is closed. */
 	const struct handle *writer;
+	struct copy *edited;	/* the copy that has changed last, or NULL */
 	uint64_t saved_version; /* before the last upgrade; 0: it had none */
 	UT_hash_handle by_name, by_id;
 };

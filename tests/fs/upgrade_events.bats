@@ -76,7 +76,7 @@ remove_without_quorum() { # PATH...
 # This needs its own process. The test's children would inherit the files, and block in
 # close(2) while the upgrade is paused.
 use_values_later() { # DIR
-	exec <"$1/read" >>"$1/written"
+	exec <"$1/read" >"$1/written"
 	: >opened
 	read -r <resume
 	cat && echo new
@@ -104,7 +104,6 @@ use_values_later() { # DIR
 	echo >resume
 	wait "$user"
 	wait_for 10 grep -qx new "$(mnt n2)/model/written"
-	# An append adds to the current value, and the old one was removed.
 	[ "$(xargs <"$(mnt n2)/model/written")" = 'read new' ]
 }
 

@@ -218,7 +218,7 @@ count_if_slow() { # COUNTER MS COMMAND...
 	[ ! -e n1/mnt/model/k ]
 }
 
-@test "a value is everything that one open file wrote: vim, >>, truncate, many writes" {
+@test "a value is everything that one open file wrote: vim, truncate, many writes" {
 	nodes 2
 	m=n1/mnt/model
 	exec 9>$m/k
@@ -227,8 +227,6 @@ count_if_slow() { # COUNTER MS COMMAND...
 	echo two >&9
 	exec 9>&-
 	[ "$(cat $m/k)" = $'one\ntwo' ]
-	echo three >>$m/k
-	[ "$(wc -l <$m/k)" = 3 ]
 	truncate -s 3 $m/k
 	is n1 k one
 	: >$m/k
@@ -249,7 +247,7 @@ count_if_slow() { # COUNTER MS COMMAND...
 	echo whole | tee n1/mnt/model/limit n1/mnt/events/deploy
 	for name in model/limit events/deploy; do
 		# shellcheck disable=SC2016 # the inner shell's
-		spawn sh -c 'exec >>"$0"; printf half; exec sleep 60' "n1/mnt/$name"
+		spawn sh -c 'exec >"$0"; printf half; exec sleep 60' "n1/mnt/$name"
 		writers+=($!)
 		wait_for 5 grep -qx sleep "/proc/$!/comm"
 	done

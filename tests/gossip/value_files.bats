@@ -27,46 +27,54 @@ leaves() { # TEXT REDIRECTION SCRIPT
 	has "$V" "$1" || fail "after '$3', the value is '$(cat "$V")'"
 }
 
-@test "an append adds to the current value, not to that of its open" {
-	echo start >"$V"
-	exec 8>>"$V"
-	echo first >>"$V"
-	echo second >&8
-	has "$V" $'start\nfirst\nsecond'
-	echo anew >"$V"
-	echo third >&8
+is_refused() { # SCRIPT
+	run -1 bash -c "$1" "$V"
+	[[ $output == *"Operation not permitted" ]] || fail "$1: $output"
+}
+
+@test "write(2) refuses an append, which changes and creates nothing" {
+	is_refused 'echo more >>"$0"'
+	[ ! -e "$V" ]
+	echo old >"$V"
+	is_refused 'echo more >>"$0"'
+	is_refused 'exec 8>>"$0"; echo old >"$0"; echo more >&8'
+	is_refused 'perl -MFcntl -e "fcntl STDOUT, F_SETFL, O_APPEND; exec qw(echo more)" 1<>"$0"'
+	has "$V" old
+	grep -q 'cannot append to a value' a/mnt/status/log
+}
+
+@test "an append cannot continue a truncation that another node has overwritten" {
+	join_node b a
+	exec 8>"$V"
+	echo theirs >b/mnt/model/v
+	wait_for 10 has "$V" theirs
+	is_refused 'echo more >>"$0"'
 	exec 8>&-
-	has "$V" $'anew\nthird'
+	has "$V" theirs
 }
 
-@test "concurrent appenders lose nothing, also if they create the value" {
-	local w pids=()
-	for w in 1 2 3 4; do
-		spawn bash -c 'for i in {1..25}; do echo "$1-$i" >>"$0"; done' "$V" "$w"
-		pids+=($!)
-	done
-	wait "${pids[@]}"
-	[ "$(sort -u "$V" | wc -l)" = 100 ]
-	exec 7>>"$V.new" 8>>"$V.new"
-	echo one >&7
-	echo two >&8
-	exec 7>&- 8>&-
-	has "$V.new" $'one\ntwo'
+@test "a file that is open for appending can be locked, and a new one can be given O_APPEND" {
+	echo old >"$V"
+	flock 9 9>>"$V"
+	has "$V" old
+	perl -MFcntl -e 'sysopen F, shift, O_WRONLY | O_CREAT | O_EXCL or die;
+		fcntl F, F_SETFL, O_APPEND; syswrite F, "new" or die' "$V.new"
+	has "$V.new" new
 }
 
-@test "write(2) refuses an append that the current value has no room for" {
-	: >"$V"
-	exec 8>>"$V"
-	head -c 65534 /dev/zero >"$V"
+@test "write(2) refuses an append that the copy has no room for" {
+	exec 7>"$V" 8>>"$V"
+	head -c 65534 /dev/zero >&7
 	run -1 bash -c 'echo long >&8'
 	[[ $output == *"File too large" ]]
-	exec 8>&-
+	exec 7>&- 8>&-
 	[ "$(wc -c <"$V")" = 65534 ]
 }
 
 @test "a killed process drops its own writes, and a truncation without writes" {
 	leaves old '>' 'printf half; kill -9 $$'
 	leaves old '>' 'kill $$'
+	leaves old '>' "exec 2>>$V >&2; printf half; kill \$\$"
 	leaves old '>' 'printf half; /bin/true; kill -9 $$'
 	leaves old '>' 'printf half; sh -c "kill \$\$"; kill $$'
 	leaves old '>' 'printf one; sh -c "printf half; kill \$\$"; kill $$'
@@ -87,8 +95,7 @@ os.kill(os.getpid(), 9)' "$V"
 	has "$V" old
 }
 
-@test "appends, closed files and the writes of other processes survive a kill" {
-	leaves $'old\none\ntwo' '>>' 'echo one; echo two; kill $$'
+@test "closed files and the writes of other processes survive a kill" {
 	leaves new '>' 'echo new; sh -c "kill \$\$"; :'
 	leaves new '>' 'sh -c "kill \$\$"; echo new'
 	leaves new '>' '/bin/echo new; kill $$'
@@ -96,23 +103,22 @@ os.kill(os.getpid(), 9)' "$V"
 	leaves '' '>' 'exit 1'
 }
 
-@test "an upgrade keeps what is appended, and who has written" {
+@test "an upgrade keeps what is written, and who has written it" {
 	echo start | tee "$V" "$V.2"
 	mkfifo go
-	spawn bash -c 'exec 3>&1 >>"$0"; echo mine; exec 4<go; read -ru 4' "$V"
+	spawn bash -c 'exec 3>"$0" >>"$0"; echo mine; exec 4<go; read -ru 4; echo more' "$V"
 	local appender=$!
 	spawn bash -c 'exec >"$0"; printf half; exec sleep 100' "$V.2"
 	local writer=$!
 	exec 8>go
 	wait_for 10 grep -qx sleep "/proc/$writer/comm"
 	ringfs upgrade -m a/mnt
-	echo other >>"$V"
 	echo >&8
 	exec 8>&-
 	wait "$appender"
 	kill "$writer"
 	wait "$writer" || true
-	has "$V" $'start\nother\nmine'
+	has "$V" $'mine\nmore'
 	has "$V.2" start
 }
 
