@@ -380,13 +380,16 @@ bool gossip_value_fits(const struct gossip *g, const char *name, size_t len);
 bool gossip_value_is_fair(const struct gossip *g, size_t len);
 
 /* Get a version that includes this member's changes so far, and send them as soon as they
- * are on disk. Removals keep their delay. A new name with a leading dot is included only
- * after its own delay. */
+ * are on disk. A new name with a leading dot is included only after its own delay. */
 struct values_version gossip_values_name(struct gossip *g);
 /* Return whether that version of another member has arrived. If not, the next
  * gossip_values_fetch() asks for it. */
 bool gossip_values_want(struct gossip *g, const struct gossip_id *writer,
 			struct values_version version);
+/* Return since when, in terms of boot_us(), name is in its grace period: its removal has
+ * arrived, but it keeps its value for a moment, in case a new one follows. With NULL, return
+ * the earliest such time of all names. UINT64_MAX: there is none. */
+uint64_t gossip_value_grace_us(const struct gossip *g, const char *name);
 /* Return whether a member has sent only a part of its values so far. */
 bool gossip_values_are_arriving(const struct gossip *g);
 /* Call on_value now for the changes that have arrived, not in the next turn of the loop.

@@ -33,7 +33,9 @@ struct abandoned_version {
 
 struct reader {
 	struct call *call;
+	char *name; /* NULL: a listing */
 	uint64_t until_ms;
+	uint64_t arrived_us; /* when it had all its versions; 0: not yet */
 	struct wanted *missing;
 	size_t n_missing, cap_missing;
 	struct reader *prev, *next;
@@ -135,6 +137,7 @@ static struct call *free_reader(struct reader *r)
 
 	DL_DELETE(all->readers, r);
 	free(r->missing);
+	free(r->name);
 	free(r);
 	call_go_on(c);
 	return c;
@@ -157,8 +160,13 @@ static void resume(struct tree *t, struct reader *r)
 	awaited_of(t)->is_resuming = false;
 }
 
+static uint64_t grace_us(const struct tree *t, const char *name)
+{
+	return gossip_value_grace_us(cluster_gossip(t->cluster), name);
+}
+
 /* Return a reader that has no call yet, or NULL if nothing is missing. */
-static struct reader *make_reader(struct tree *t)
+static struct reader *make_reader(struct tree *t, const char *name)
 {
 	struct reader r = {0};
 
@@ -167,11 +175,12 @@ static struct reader *make_reader(struct tree *t)
 	    awaited_of(t)->is_resuming)
 		return NULL;
 	find_missing(t, &r);
-	if (r.n_missing == 0)
+	if (r.n_missing == 0 && grace_us(t, name) == UINT64_MAX)
 		return NULL;
 	struct reader *made = xmalloc(sizeof(r));
 
 	*made = r;
+	made->name = name != NULL ? xstrdup(name) : NULL;
 	made->until_ms = boot_ms() + ring_op_timeout_ms(t->ring);
 	return made;
 }
@@ -191,19 +200,10 @@ static void begin_wait(struct reader *r, struct call *c)
 
 bool awaited_defers(fuse_req_t req, const char *name)
 {
-	struct reader *r = make_reader(fuse_req_userdata(req));
+	struct reader *r = make_reader(fuse_req_userdata(req), name);
 
 	if (r != NULL)
 		begin_wait(r, call_make(req, CALL_PLAIN));
-	return r != NULL;
-}
-
-bool awaited_defers_call(struct call *c)
-{
-	struct reader *r = make_reader(c->tree);
-
-	if (r != NULL)
-		begin_wait(r, c);
 	return r != NULL;
 }
 
@@ -222,7 +222,7 @@ static void fetch(struct tree *t, const struct wanted *w, uint64_t now_ms)
 	all->fetch_ms = now_ms + all->pause_ms;
 }
 
-static bool is_ready(struct tree *t, struct reader *r, uint64_t now_ms)
+static bool has_versions(struct tree *t, struct reader *r, uint64_t now_ms)
 {
 	drop_arrived(t, r);
 	if (now_ms < r->until_ms)
@@ -233,20 +233,24 @@ static bool is_ready(struct tree *t, struct reader *r, uint64_t now_ms)
 	return true;
 }
 
-/* Versions only grow, so no reader is ready before an older one. */
+/* Versions only grow, so no reader has them before an older one. Gossip causes a turn of the
+ * loop at the end of a grace period. */
 uint64_t awaited_tick(struct tree *t, uint64_t now_ms)
 {
 	struct awaited *all = *values_awaited(t);
+	struct reader *r = all != NULL ? all->readers : NULL, *next = NULL;
 
-	if (all == NULL)
-		return UINT64_MAX;
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): resume() removes the head */
-	while (all->readers != NULL && is_ready(t, all->readers, now_ms)) {
-		all->fetch_ms = all->pause_ms = 0;
-		resume(t, all->readers);
+	for (; r != NULL; r = next) {
+		next = r->next;
+		if (r->arrived_us == 0) {
+			if (!has_versions(t, r, now_ms))
+				break;
+			all->fetch_ms = all->pause_ms = 0;
+			r->arrived_us = boot_us();
+		}
+		if (grace_us(t, r->name) > r->arrived_us)
+			resume(t, r);
 	}
-	const struct reader *r = all->readers;
-
 	if (r == NULL)
 		return UINT64_MAX;
 	if (r->n_missing == 0)

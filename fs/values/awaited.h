@@ -5,6 +5,9 @@
  * node's commit names the version of its values (struct ring_node). A request that reads
  * model/ waits until this node has the versions that its log has named by then.
  *
+ * A removed value has a grace period, in which a new one may follow. The request also
+ * waits for that of its name, or a listing for all that have begun by then.
+ *
  * A version can be lost with its node. So the wait ends after --op-timeout, and nobody
  * waits for that version again. Thread: the loop. */
 #ifndef FS_VALUES_AWAITED_H
@@ -12,10 +15,9 @@
 
 #include "fs/vfs/vfs.h"
 
-/* Return true if req must wait. It is then dispatched again later. */
+/* Return true if req, which reads name or with NULL all names, must wait. It is then
+ * dispatched again later. */
 bool awaited_defers(fuse_req_t req, const char *name);
-/* The same for a call that has changed nothing yet. Takes c if it returns true. */
-bool awaited_defers_call(struct call *c);
 
 /* Call this once per turn of the loop. Returns when the next call is due. */
 uint64_t awaited_tick(struct tree *t, uint64_t now_ms);

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 # The next holder of a lock, and the worker of a job, see the values that were written before.
 #
-# A removal is sent only after half a second, so a reader that does not wait misses it.
+# A removal takes effect only after half a second, so a reader that does not wait misses it.
 # shellcheck disable=SC2016 # the scripts are for inner shells
 
 load ../helper
@@ -43,20 +43,46 @@ shared() { # NAME...: values of n1 that n2 has too
 	[[ $output == *renamed* && $output != *new2* ]]
 }
 
-@test "appends of two nodes under a lock add up, also through files that stay open" {
-	local i
+@test "changes of two nodes under a lock add up, also beside removals" {
+	local i add='old=$(cat log); printf "%s\n" "$old" "$0" >log'
 	cluster 3
 	shared log
-	exec 7>>n1/mnt/model/log 8>>n2/mnt/model/log
 	for i in {1..10}; do
-		locked n1 sh -c 'echo a >>log; echo b >&7'
-		# The commit names a removal too, so the values come late.
 		shared "gone$i"
-		locked n1 sh -c 'rm "$0"; echo c >&7' "gone$i"
-		locked n2 sh -c 'echo d >&8'
+		locked n1 sh -c 'rm "$0"; '"$add" "gone$i"
+		locked n2 sh -c "$add" n2
 	done
-	exec 7>&- 8>&-
-	[ "$(locked n3 cat log | wc -l)" = 41 ]
+	[ "$(locked n3 cat log | wc -l)" = 21 ]
+}
+
+# Remove NAME and set k on n1, and read k on n2, each under the lock. Print how many links
+# NAME has on n2 by then, which fstat(2) shows without waiting for the removal.
+links_after_read() { # NAME
+	perl -e 'my $name = shift;
+		sub locked { open my $f, "<", "$_[0]/mnt/leaders/lock" or die; flock $f, 2 or die; $f }
+		open REMOVED, "<", "n2/mnt/model/$name" or die;
+		my $lock = locked "n1";
+		unlink "n1/mnt/model/$name" or die;
+		open K, ">", "n1/mnt/model/k" or die; print K $name; close K or die;
+		close $lock;
+		$lock = locked "n2";
+		open K, "<", "n2/mnt/model/k" or die; <K> eq $name or die "an old value";
+		print +(stat REMOVED)[3];
+		-e "n2/mnt/model/$name" and die "it is not removed"' "$1"
+}
+
+@test "the reader of a value does not wait for the removal of another" {
+	local i
+	cluster 3
+	locked n1 true
+	locked n2 true
+	# A reader that waits never sees the link. One that does not can still be too slow.
+	for i in {1..30}; do
+		shared "gone$i"
+		run -0 links_after_read "gone$i"
+		[ "$output" = 0 ] || break
+	done
+	[ "$output" = 1 ]
 }
 
 @test "the worker of a job sees the value that was written before its submission" {
@@ -83,15 +109,16 @@ shared() { # NAME...: values of n1 that n2 has too
 	for i in {1..10}; do
 		begin=${EPOCHREALTIME/./}
 		rm n1/mnt/model/k
-		can_claim n1 "k$i"
+		locked n1 true
+		locked n2 test ! -e none # by then, n2 has the removal
 		echo "$i" >n1/mnt/model/k
-		# Other nodes do see a gap of half a second.
-		((${EPOCHREALTIME/./} - begin < 500000)) || n_slow=$((n_slow + 1))
 		locked n1 true
 		[ "$(locked n2 cat k)" = "$i" ]
+		# Other nodes do see a gap of half a second.
+		((${EPOCHREALTIME/./} - begin < 500000)) || n_slow=$((n_slow + 1))
 	done
 	wait_for 10 has_announced n2/mnt
-	(($(grep -c ^DELETE n2.events) <= n_slow))
+	(($(grep -c '^model DELETE' n2.events) <= n_slow))
 }
 
 # Without datagrams, n2 follows the log but asks for no values.

@@ -22,7 +22,7 @@ static void tell_after(uint32_t ms)
 	now_ms += ms;
 	uint64_t version = model_put_off(writer(), now_ms, &due_ms);
 
-	sb_tell(r.node[0].sb[0], model_tellable(writer(), version, now_ms));
+	sb_tell(r.node[0].sb[0], version);
 	touch(&r, 0);
 }
 
@@ -68,7 +68,7 @@ static void test_dot_names(void)
 	set(&r, 0, ".env", "one");
 	set(&r, 0, ".tmp", "x");
 	set(&r, 0, "k", "new");
-	struct values_version named = model_name_version(writer());
+	struct values_version named = model_name_version(writer(), now_ms);
 
 	spread_after(3000);
 	check(has_arrived(named), "a name with a dot delays another value");
@@ -88,7 +88,7 @@ static void test_dot_names(void)
 static void test_no_news(void)
 {
 	begin();
-	struct values_version named = model_name_version(writer());
+	struct values_version named = model_name_version(writer(), now_ms);
 
 	set(&r, 0, "k", "old");
 	set(&r, 0, ".tmp", "x");
@@ -96,7 +96,8 @@ static void test_no_news(void)
 	sb_tell(r.node[1].sb[0], UINT64_MAX);
 	touch(&r, 1);
 	rig_run(&r, 200);
-	check(!values_version_is_newer(model_name_version(writer()), named),
+	check(!values_version_is_newer(model_name_version(writer(), now_ms),
+				       named),
 	      "a new version");
 	end("without a new value, the named version stays");
 }
@@ -105,7 +106,7 @@ static void test_overwritten(void)
 {
 	begin();
 	set(&r, 0, "k", "named");
-	struct values_version named = model_name_version(writer());
+	struct values_version named = model_name_version(writer(), now_ms);
 
 	tell_after(0);
 	set(&r, 0, "k", "untold");
@@ -116,42 +117,99 @@ static void test_overwritten(void)
 	    "sent");
 }
 
+static void on_change(void *data, const struct model_view *view)
+{
+	const struct model_view *old = view->removed_early;
+
+	if (old != NULL)
+		memcpy(data, old->value, old->value_len);
+}
+
+/* Return the value that another member would keep for a grace period, if it got the
+ * records of node 0 in the order in which they were written. */
+static const char *value_in_grace(const struct sb_record *value)
+{
+	static char kept[8];
+	const struct sb_self self = {.id = rig_id(3), .boot = 1, .seed = 1};
+	const struct sb_source *own = sb_own(r.node[0].sb[0]);
+	struct model *m = model_create(&r.config, &self, on_change, kept);
+	const struct sb_record *records[] = {value, own->last};
+	struct sb_kept at = {.id = own->id, .life = own->life, .max = own->max};
+
+	memset(kept, 0, sizeof(kept));
+	sb_load_source(model_sb(m), &at);
+	for (size_t i = 0; i < 2; i++) {
+		at.version = records[i]->version;
+		at.is_tomb = records[i]->is_tomb;
+		at.body = records[i]->body;
+		at.len = records[i]->len;
+		sb_load_record(model_sb(m), &at);
+	}
+	model_destroy(m);
+	return kept;
+}
+
+/* Return the record of k on node 1, which stays until the removal is told. */
+static const struct sb_record *record_of_reader(void)
+{
+	struct model_view view;
+
+	check(model_get(r.node[1].model, "k", 1, &view), "k is missing");
+	return view.source->last;
+}
+
 static void test_removal(void)
 {
 	begin();
-	del(&r, 0, "k");
-	struct values_version named = model_name_version(writer());
-
 	set(&r, 0, "other", "x");
+	del(&r, 0, "k");
+	struct values_version named = model_name_version(writer(), now_ms);
+
+	check(strcmp(value_in_grace(record_of_reader()), "old") == 0,
+	      "it has no grace period");
+	spread_after(0);
+	check(has_arrived(named), "it is missing");
+	check_value(&r, 1, "other", "x");
+	check_value(&r, 1, "k", "");
+	end("a named removal is told at once, and leaves its delay to the "
+	    "receiver");
+}
+
+static void test_unnamed_removal(void)
+{
+	begin();
+	del(&r, 0, "k");
 	spread_after(400);
 	check_value(&r, 1, "k", "old");
-	check(!has_arrived(named), "it lacks the removal");
-	spread_after(200);
-	check(has_arrived(named), "it is missing");
+	now_ms += 200;
+	model_name_version(writer(), now_ms);
+	check(*value_in_grace(record_of_reader()) == '\0',
+	      "it is delayed twice");
+	spread_after(0);
 	check_value(&r, 1, "k", "");
-	end("a named removal keeps its delay, and its version does not "
-	    "overtake it");
+	end("any other removal is delayed only by its writer");
 }
 
 static void test_replacement(void)
 {
 	begin();
-	del(&r, 0, "k");
-	struct values_version named = model_name_version(writer());
-
-	set(&r, 0, "k", "new");
-	check_int(model_tellable(writer(), named.number, now_ms),
-		  named.number - 1);
+	set(&r, 0, ".env", "old");
+	spread_after(5000);
+	del(&r, 0, ".env");
+	model_name_version(writer(), now_ms);
 	spread_after(0);
-	check(has_arrived(named), "it is missing");
-	check_value(&r, 1, "k", "new");
-	end("a named removal is told together with the value that follows it");
+	set(&r, 0, ".env", "new");
+	check(model_is_awaited(writer()), "it waits like a new name");
+	spread_after(0);
+	check_value(&r, 1, ".env", "new");
+	end("the value that follows a named removal is told at once, even with "
+	    "a dot");
 }
 
 static void test_empty_source(void)
 {
 	begin();
-	struct values_version named = model_name_version(writer());
+	struct values_version named = model_name_version(writer(), now_ms);
 
 	set(&r, 2, "k", "theirs");
 	sb_tell(r.node[2].sb[0], UINT64_MAX);
@@ -182,6 +240,7 @@ int main(void)
 	test_no_news();
 	test_overwritten();
 	test_removal();
+	test_unnamed_removal();
 	test_replacement();
 	test_empty_source();
 	return 0;

@@ -20,6 +20,13 @@ bool gossip_values_want(struct gossip *g, const struct gossip_id *writer,
 	return true;
 }
 
+uint64_t gossip_value_grace_us(const struct gossip *g, const char *name)
+{
+	(void)g;
+	(void)name;
+	return UINT64_MAX;
+}
+
 bool gossip_values_are_arriving(const struct gossip *g)
 {
 	(void)g;
