@@ -336,6 +336,41 @@ hang() {
 		"$BATS_TEST_TMPDIR/err${first#n}"
 }
 
+# Stop the other nodes until the command on n1 has ended, and let a second run succeed.
+lose_lease() {
+	wait_for 10 test -s "$RAN"
+	kill -STOP "$(pid_of n2)" "$(pid_of n3)"
+	wait_for 20 gone "$(<"$RAN")"
+	: >"$RAN.enough"
+	kill -CONT "$(pid_of n2)" "$(pid_of n3)"
+}
+
+# shellcheck disable=SC2016
+UNTIL_ENOUGH='echo $$ >>"$RAN"; [ -e "$RAN.enough" ] || exec sleep 600'
+
+@test "the only caller runs its command again after an outage of the quorum" {
+	cluster 3
+	once 1 job -- sh -c "$UNTIL_ENOUGH" </dev/null
+	lose_lease
+	ends 1 0
+	ran 2
+	[ -e "$(mnt n1)/done/job" ]
+}
+
+@test "a command that had input is not run again on the rest of it" {
+	cluster 3
+	echo order >"$BATS_TEST_TMPDIR/input"
+	# shellcheck disable=SC2016
+	spawn sh -c 'exec "$@" <"$0"' "$BATS_TEST_TMPDIR/input" \
+		"$RINGFS_BIN" once -m "$(mnt n1)" job -- sh -c "read -r _; $UNTIL_ENOUGH" \
+		2>"$BATS_TEST_TMPDIR/err1"
+	ONCE[1]=$!
+	lose_lease
+	ends 1 75
+	ran 1
+	[ ! -e "$(mnt n1)/done/job" ]
+}
+
 @test "if the daemon hangs, the command of work ends, too, and work then goes on" {
 	cluster 3
 	insist touch "$(mnt n1)/submit/job"
