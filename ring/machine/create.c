@@ -39,6 +39,7 @@ static void begin_life(struct act *a, struct queue *q, uint32_t owner)
 	key->state = RING_OFFERED;
 	key->holder = key->queue == RING_TOP ? owner : RING_NONE;
 	key->reason = RING_SUBMITTED;
+	key_mark_submitted(a->k, key);
 	key->submitting = a->op->args.is_complete == 0;
 	act_mark_partial(a);
 	if (!key->submitting && schedule_decides(key))
@@ -63,7 +64,7 @@ static bool may_submit_again(const struct act *a)
 }
 
 /* One that is not complete is only checked, so that it can be withdrawn. */
-static int submit_again(struct act *a, const struct queue *q)
+static int submit_again(struct act *a, struct queue *q)
 {
 	const struct entry_op *op = a->op;
 	struct after *after;
@@ -86,6 +87,7 @@ static int submit_again(struct act *a, const struct queue *q)
 		free(after);
 		return -EALREADY;
 	}
+	named_on_job(a->k, q, op, false);
 	key_begin(a->k, a->key, &was);
 	memory_charge(a->k, op, a->key);
 	act_set_attributes(a, after != NULL ? RING_SETS_AFTER : 0, after);
@@ -152,7 +154,7 @@ static void begin_replacement(struct act *a, struct machine_was *was)
 	if (a->k->level < RING_FAILED_CREATOR_LEVEL)
 		return;
 	key->flags |= a->op->args.flags & RING_FLAG_ONCE;
-	key->is_batch_item = a->op->args.is_batch_item;
+	key->origin = a->op->args.is_batch_item ? RING_ORIGIN_BATCH : 0;
 }
 
 /* Claim or submit a key. These are the two operations that make a life. */
@@ -192,6 +194,7 @@ int create_op(struct act *a)
 		rc = depend_add_new_inputs(k, a->key, &after);
 	if (rc != 0)
 		return rc;
+	named_on_job(k, q, op, a->key == NULL);
 	if (a->key != NULL)
 		begin_replacement(a, &was);
 	else

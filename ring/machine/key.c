@@ -96,6 +96,12 @@ void key_set_creator(struct machine *k, struct ring_key *key, uint32_t node,
 	key->note_us = k->wall_us;
 }
 
+void key_mark_submitted(const struct machine *k, struct ring_key *key)
+{
+	if (k->level >= RING_IS_SUBMITTED_LEVEL)
+		key->origin |= RING_ORIGIN_SUBMITTED;
+}
+
 struct ring_key *key_create(struct machine *k, uint32_t node,
 			    const struct entry_op *op, struct machine_was *was)
 {
@@ -109,11 +115,9 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 	if (k->level >= RING_QUEUES_LEVEL)
 		key->flags &= RING_FLAG_ONCE;
 	key->queue = op->args.queue;
-	key->is_batch_item = op->args.is_batch_item;
-	if (key->queue != RING_TOP) {
+	key->origin = op->args.is_batch_item ? RING_ORIGIN_BATCH : 0;
+	if (key->queue != RING_TOP)
 		queue_of(k, key)->newest = key->id;
-		queue_of(k, key)->pub.expires &= key->is_batch_item != 0;
-	}
 	return key;
 }
 

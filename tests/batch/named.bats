@@ -174,9 +174,11 @@ node_and_job() {
 		[ $queue != job ] || ringfs submit -Q job --at +1h other
 	done
 	ringfs cancel -Q job other
+	run -1 ringfs map -Q again false ::: a
+	ringfs submit -Q again --again a
 	run -1 ringfs map -Q failed false ::: a
 	wait_for 30 test ! -e "$M/queues/dated" -a ! -e "$M/queues/failed"
-	[ "$(cd "$M/queues" && echo *)" = 'job mine plain policy' ]
+	[ "$(cd "$M/queues" && echo *)" = 'again job mine plain policy' ]
 }
 
 @test "--fresh waits for the commands of a killed map, even if they ignore SIGTERM" {

@@ -103,6 +103,7 @@ static bool apply_pending_submission(struct machine *k, struct ring_key *key)
 
 	key_set_note(k, key, a->note, a->note_len);
 	key->note_us = k->wall_us;
+	key_mark_submitted(k, key);
 	key->flags &= (uint8_t) ~(RING_FLAG_NOTE_LOST | RING_FLAG_SILENT);
 	extra_set_output(key, NULL, 0);
 	if (a->priority != 0)

@@ -6,6 +6,8 @@
 #include <errno.h>
 
 #define NAMED_BATCH_LEVEL 12
+/* A resubmission or a replacement keeps the queue, as a new key does. */
+#define ANY_JOB_KEEPS_LEVEL 13
 
 bool named_is_mark(const struct machine *k, const struct entry_op *op)
 {
@@ -21,6 +23,14 @@ void named_on_policy(const struct machine *k, struct queue *q,
 	q->pub.expires = false;
 	if (op->id == RING_POLICY_ATTEMPTS)
 		q->pub.has_attempts = !op->args.is_unlink;
+}
+
+void named_on_job(const struct machine *k, struct queue *q,
+		  const struct entry_op *op, bool is_new_key)
+{
+	if (!op->args.is_batch_item &&
+	    (is_new_key || k->level >= ANY_JOB_KEEPS_LEVEL))
+		q->pub.expires = false;
 }
 
 /* Somebody may have used the queue between its creation and this mark. */

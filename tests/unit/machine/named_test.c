@@ -62,6 +62,55 @@ static void test_expiry(void)
 	world_end("a queue that map has created expires, unless it is in use");
 }
 
+static void open_item(uint32_t q)
+{
+	check_int(ask(q, (struct ring_op){.type = RING_SUBMIT,
+					  .name = "item",
+					  .args = {.flags = RING_FLAG_PARTIAL,
+						   .is_batch_item = 1}}),
+		  0);
+}
+
+/* Return a new queue whose item can be replaced. */
+static uint32_t create_with_incomplete_item(const char *name)
+{
+	uint32_t q = create(name);
+
+	open_item(q);
+	check_int(ask(q, (struct ring_op){.type = RING_PARK,
+					  .name = "item",
+					  .args = {.is_producer = 1,
+						   .is_implicit = 1}}),
+		  0);
+	return q;
+}
+
+static void test_existing_keys(unsigned level)
+{
+	world_begin(level, RING_KEEP_S, 1);
+	uint32_t again = create("again"), refused = create("refused");
+	uint32_t replaced = create_with_incomplete_item("replaced");
+	uint32_t resumed = create_with_incomplete_item("resumed");
+
+	submit_item(again, "item");
+	fail(again, "item", RING_PARK);
+	check_int(submit_with(again, "item", 0,
+			      (struct ring_args){.is_again = 1}),
+		  0);
+	submit_item(refused, "item");
+	check_int(submit(refused, "item", 0), -EEXIST);
+	check_int(submit(replaced, "item", 0), 0);
+	submit_item(resumed, "item");
+	snapshot();
+	pass(KEEP_MS + MINUTE_MS);
+	check_int(queue(again) != NULL, level >= 13);
+	check_int(queue(replaced) != NULL, level >= 13);
+	check(queue(refused) == NULL && queue(resumed) == NULL,
+	      "they have only items");
+	world_end("from level 13, a resubmission or a replacement keeps the "
+		  "queue");
+}
+
 static void test_reservation(void)
 {
 	world_begin(RING_LEVEL, RING_KEEP_S, 1);
@@ -105,6 +154,8 @@ static void run(uint64_t seed)
 {
 	(void)seed;
 	test_expiry();
+	test_existing_keys(12);
+	test_existing_keys(RING_LEVEL);
 	test_reservation();
 	test_level_11();
 }

@@ -76,6 +76,33 @@ static void test_abandoned_claim(unsigned level)
 		  "one that its holder has parked");
 }
 
+static bool is_submitted(void)
+{
+	return key(place, "k")->origin & RING_ORIGIN_SUBMITTED;
+}
+
+static void test_is_submitted(unsigned level)
+{
+	const struct ring_args again = {.is_again = 1, .is_complete = 1};
+	bool is_recorded = level >= RING_IS_SUBMITTED_LEVEL;
+
+	begin_at(level, 0);
+	snapshot();
+	check_int(is_submitted(), is_recorded);
+	check_int(withdraw(0), 0);
+	if (level < RING_FAILED_CREATOR_LEVEL) {
+		world_end("no submission is recorded at level 11");
+		return;
+	}
+	check_int(act(place, RING_CLAIM, "k"), 0);
+	check_int(ask_with(RING_SUBMIT, again), 0);
+	check(!is_submitted(), "the claim is still running");
+	check_int(act(place, RING_GIVE, "k"), 0);
+	snapshot();
+	check_int(is_submitted(), is_recorded);
+	world_end("from level 13, a key records whether it was submitted");
+}
+
 static void test_old_withdrawal(void)
 {
 	begin_at(RING_FAILED_CREATOR_LEVEL - 1, 0);
@@ -208,6 +235,7 @@ static void run(uint64_t seed)
 		     level++) {
 			test_withdrawal(level);
 			test_abandoned_claim(level);
+			test_is_submitted(level);
 		}
 		test_old_withdrawal();
 		test_replacement();
