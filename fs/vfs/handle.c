@@ -30,6 +30,7 @@ struct handle *handle_make(fuse_req_t req, const struct files *files,
 	struct handle *h = handle_add(t, files, ++t->last_handle);
 
 	h->uid = uid;
+	h->opener = fuse_req_ctx(req)->pid;
 	h->id = id;
 	h->flags = flags;
 	return h;
