@@ -51,6 +51,7 @@ struct stream_form {
 struct stream {
 	const struct stream_form *form;
 	struct tree *tree;
+	struct handle *handle; /* its text is the output */
 	uint32_t queue;
 	uid_t uid;
 	gid_t gid;
@@ -58,9 +59,8 @@ struct stream {
 	size_t n_bytes; /* memory charged to the user's quota */
 
 	/* Private to stream.c. */
-	struct handle *handle; /* its text is the output */
-	size_t at;	       /* offset of the next read */
-	struct text input;     /* an incomplete record */
+	size_t at;	   /* offset of the next read */
+	struct text input; /* an incomplete record */
 	struct call *reader;
 	bool is_due;
 	struct stream *prev, *next, *prev_due, *next_due;

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/* The running attempts whose paths have been looked up; see attempt_dir.c.
+/* The running attempts whose paths have been looked up (attempt_dir.c), or that have a
+ * worker (reporter.h).
  * Thread: the loop. */
 #ifndef FS_KEYS_ATTEMPTS_H
 #define FS_KEYS_ATTEMPTS_H
 
-#include "fs/vfs/vfs.h"
+#include "fs/keys/reporter.h"
 
 struct attempt {
 	uint64_t id, token;   /* of the key */
 	uint64_t first_token; /* differs from token after a retake */
-	UT_hash_handle hh;    /* by id */
+	struct reporter reporter;
+	UT_hash_handle hh; /* by id */
 	UT_hash_handle by_token;
 };
 

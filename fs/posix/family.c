@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/posix/family.h"
+
+#include <unistd.h>
+
+#include "fs/posix/proc.h"
+
+/* Pids can be reused during the walk, so it might never reach the root. */
+#define ANCESTORS_MAX 1024
+
+struct family family_of(pid_t tid)
+{
+	pid_t pid = tid > 0 ? proc_process_of(tid) : 0;
+
+	return (struct family){pid, pid != 0 ? getsid(pid) : 0};
+}
+
+static enum family_relation walk_ancestors(pid_t head, pid_t pid)
+{
+	for (int i = 0; i < ANCESTORS_MAX && pid > 0; i++) {
+		if (pid == head)
+			return FAMILY_MEMBER;
+		pid = proc_parent_of(pid);
+		if (pid == 0)
+			return FAMILY_STRANGER;
+	}
+	return FAMILY_UNKNOWN;
+}
+
+enum family_relation family_relation(struct family f, pid_t tid)
+{
+	if (f.head == 0 || f.session < 0 || getsid(f.head) != f.session)
+		return FAMILY_GONE;
+	if (tid <= 0)
+		return FAMILY_UNKNOWN;
+	if (getpgid(tid) == getpgid(f.head))
+		return FAMILY_MEMBER;
+	enum family_relation relation =
+		walk_ancestors(f.head, proc_process_of(tid));
+
+	/* Check this last, because the children of an exited head have another parent. */
+	char state = proc_state(f.head);
+
+	if (state == '?')
+		return FAMILY_UNKNOWN;
+	return state == 'Z' || state == 'X' ? FAMILY_GONE : relation;
+}

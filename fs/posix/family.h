@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* A process together with its process group and its descendants.
+ * Thread: any. Nothing here blocks. */
+#ifndef FS_POSIX_FAMILY_H
+#define FS_POSIX_FAMILY_H
+
+#include <sys/types.h>
+
+struct family {
+	pid_t head; /* a process; 0: unknown, or it has exited */
+	/* The session of head tells it from a later process with the same pid. The start
+	 * time would be more exact, but reading it can block (proc.h). */
+	pid_t session;
+};
+
+enum family_relation {
+	FAMILY_GONE, /* its head has exited */
+	FAMILY_MEMBER,
+	FAMILY_STRANGER,
+	FAMILY_UNKNOWN, /* /proc does not show the thread, or one of its ancestors */
+};
+
+/* Return the family that is headed by the process of the thread tid. */
+struct family family_of(pid_t tid);
+
+/* Return what the thread tid is to f. */
+enum family_relation family_relation(struct family f, pid_t tid);
+
+#endif
