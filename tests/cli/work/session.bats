@@ -212,11 +212,11 @@ submit_as_nobody() { # ITEM...
 }
 
 # Load can only make the command live longer. unit/cli/work_core_test.c has the exact time.
-@test "a command that removes or moves RINGFS_NOTE is stopped after a grace period" {
+@test "a command that removes its key or moves RINGFS_NOTE is stopped after a grace period" {
 	one_node --shared-commits
 	wait_for 10 test -e "$M/take"
 	local call
-	for call in 'rm "$RINGFS_NOTE"' 'mv "$RINGFS_NOTE" "$RINGFS/done/"'; do
+	for call in 'rm "$RINGFS/owned/k"' 'mv "$RINGFS_NOTE" "$RINGFS/done/"'; do
 		ringfs submit k
 		run -1 ringfs work --once -- sh -c "date +%s%3N >'$RAN.ms'; $call; exec sleep 1000"
 		(($(date +%s%3N) - $(<"$RAN.ms") >= 900))
