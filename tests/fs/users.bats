@@ -107,8 +107,9 @@ owner_of() { # FILE
 	install -m 755 "$RINGFS_BIN" ringfs
 	refused 77 "Permission denied" as "$STRANGER" \
 		timeout 60 ./ringfs once -m "$M" new -- true
+	echo 'once offered' >"$M/ctl"
 	refused 77 "Permission denied" as "$STRANGER" \
-		timeout 60 ./ringfs once -m "$M" k -- true
+		timeout 60 ./ringfs once -m "$M" offered -- true
 	refused 77 "Permission denied" as "$STRANGER" \
 		timeout 60 ./ringfs work -m "$M" -- true
 	is_listed recover k

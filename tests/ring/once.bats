@@ -260,8 +260,10 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 
 @test "a key that waits where there are no workers comes to the caller, with its note" {
 	cluster 3
-	for i in {1..6}; do # some of them are offered elsewhere
-		echo "half of $i" >"$(mnt n1)/submit/job-$i"
+	for i in {1..6}; do # some of them are then offered elsewhere
+		# shellcheck disable=SC2016
+		run -1 ringfs once -m "$(mnt n1)" "job-$i" -- \
+			sh -c 'echo "half of $0" >"$RINGFS_NOTE"; exit 1' "$i"
 	done
 	for i in {1..6}; do
 		# shellcheck disable=SC2016
@@ -404,4 +406,33 @@ UNTIL_ENOUGH='echo $$ >>"$RAN"; [ -e "$RAN.enough" ] || exec sleep 600'
 	# once warns if its periodic ping was sent just as the daemon stopped.
 	run -1 grep -vxF 'ringfs: once: the daemon does not answer; waiting for it' \
 		"$BATS_TEST_TMPDIR/err${first#n}"
+}
+
+# shellcheck disable=SC2016
+@test "once refuses the name of a submitted job, which stays for its worker" {
+	one_node
+	local queue
+	for queue in '' q; do
+		ringfs submit -Q "$queue" --note mine k
+		run -78 ringfs once -Q "$queue" k -- sh -c "$NOTE"
+		[[ $output == *'a job of that name exists'* ]]
+		ringfs cancel -Q "$queue" k
+		run -1 ringfs once -Q "$queue" k -- sh -c "$NOTE"
+		ringfs retry -Q "$queue" k
+		run -78 ringfs once -Q "$queue" k -- sh -c "$NOTE"
+		# While it runs, too.
+		run -0 ringfs work -Q "$queue" --once -- \
+			sh -c 'cat; "$0" once -Q "$RINGFS_QUEUE" k -- true 2>&-; echo " $?"' "$RINGFS_BIN"
+		[[ $output == mine*' 78' ]]
+	done
+	[ ! -s "$RAN" ]
+}
+
+@test "once waits for a claim, and accepts a name that was put into done/ by hand" {
+	one_node
+	touch "$M/keys/k"
+	run -1 ringfs once --no-wait k -- sh -c "$NOTE"
+	mv "$M/owned/k" "$M/done/"
+	run -0 ringfs once k -- sh -c "$NOTE"
+	[ ! -s "$RAN" ]
 }
