@@ -30,8 +30,8 @@ uint32_t ring_return_ms(const struct ring *r, uint64_t now_ms);
 struct ring_locked_key {
 	char *name;
 	uint64_t first_token; /* with which that worker's attempt began */
-	uint64_t lock;	      /* for the caller */
-	uint64_t id, token;   /* result: as it is held again; 0 if it is not */
+	uint64_t lock, opener, locker; /* for the caller */
+	uint64_t id, token; /* result: as it is held again; 0 if it is not */
 };
 
 struct ring_retake {

@@ -85,6 +85,35 @@ static void add_locked_key(void *data, const struct journal_record *r)
 					 .lock = r->id};
 }
 
+static int compare_locks(const void *a, const void *b)
+{
+	const struct ring_locked_key *x = a, *y = b;
+
+	return (x->lock > y->lock) - (x->lock < y->lock);
+}
+
+static void add_process(void *data, const struct journal_record *r)
+{
+	const struct ring_retake *what = data;
+	struct ring_locked_key *key =
+		bsearch(&(struct ring_locked_key){.lock = r->id}, what->keys,
+			what->n_keys, sizeof(*key), compare_locks);
+
+	if (key != NULL && r->kind == JOURNAL_OPENER)
+		key->opener = r->value;
+	else if (key != NULL)
+		key->locker = r->value;
+}
+
+static void add_processes(struct ring_retake *what, struct bytes_in records)
+{
+	if (what->n_keys == 0)
+		return;
+	qsort(what->keys, what->n_keys, sizeof(*what->keys), compare_locks);
+	journal_replay(records, JOURNAL_OPENER, add_process, what);
+	journal_replay(records, JOURNAL_LOCKER, add_process, what);
+}
+
 void node_retake_begin(struct node *n, struct bytes_in records)
 {
 	uint64_t deadline_ms = journal_deadline(records);
@@ -93,6 +122,7 @@ void node_retake_begin(struct node *n, struct bytes_in records)
 	if (boot_ms() < deadline_ms)
 		journal_replay(records, JOURNAL_LOCK, add_locked_key,
 			       &n->retake);
+	add_processes(&n->retake.what, records);
 	ring_retake(n->ring, boot_ms(), &n->retake.what);
 }
 

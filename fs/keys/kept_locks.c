@@ -11,6 +11,7 @@
 struct kept_lock {
 	uint64_t id, token, first_token; /* of the key */
 	uint64_t handle;
+	struct family opener, locker;
 	bool is_recorded;
 	UT_hash_handle hh; /* by id */
 	char name[];
@@ -26,6 +27,12 @@ static struct kept_lock *find(const struct tree *t, uint64_t id)
 
 static void write_record(struct tree *t, const struct kept_lock *l)
 {
+	if (l->is_recorded && l->opener.head != 0)
+		journal_add(t->journal, JOURNAL_OPENER, l->handle, NULL,
+			    family_pack(l->opener));
+	if (l->is_recorded && l->locker.head != 0)
+		journal_add(t->journal, JOURNAL_LOCKER, l->handle, NULL,
+			    family_pack(l->locker));
 	journal_add(t->journal, JOURNAL_LOCK, l->handle, l->name,
 		    l->is_recorded ? l->first_token : 0);
 }
@@ -64,6 +71,8 @@ void kept_locks_add(struct tree *t, uint64_t handle, const struct ring_key *key)
 	l->token = key->token;
 	l->first_token = attempts_first_token_of(t, key);
 	l->handle = handle;
+	l->opener = reporter_of(t, key)->opener;
+	l->locker = reporter_of(t, key)->taker;
 	memcpy(l->name, key->name, key->name_len);
 	HASH_ADD(hh, t->kept_locks, id, sizeof(l->id), l);
 	set_recorded(t, l, ring_shows(t->ring, key, RING_VIEW_OWNED));

@@ -16,6 +16,10 @@ bool restore_worker(struct tree *t, const struct ring_locked_key *locked)
 		handle_add(t, t->dirs[TREE_RECOVER]->files, locked->lock);
 
 	h->uid = key->uid;
+	h->locker = family_unpack_head(locked->locker);
+	h->opener = family_unpack_head(locked->opener);
+	if (h->opener == 0)
+		h->opener = h->locker;
 	quota_keep(t, h->uid, 1, 0);
 	keyfile_adopt(h, key);
 	attempts_find_or_add(t, key->id, key->token)->first_token =

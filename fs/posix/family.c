@@ -15,6 +15,23 @@ struct family family_of(pid_t tid)
 	return (struct family){pid, pid != 0 ? getsid(pid) : 0};
 }
 
+static bool has_head(struct family f)
+{
+	return f.head != 0 && f.session >= 0 && getsid(f.head) == f.session;
+}
+
+uint64_t family_pack(struct family f)
+{
+	return (uint64_t)f.head << 32 | (uint32_t)f.session;
+}
+
+pid_t family_unpack_head(uint64_t packed)
+{
+	const struct family f = {(pid_t)(packed >> 32), (pid_t)packed};
+
+	return has_head(f) ? f.head : 0;
+}
+
 static enum family_relation walk_ancestors(pid_t head, pid_t pid)
 {
 	for (int i = 0; i < ANCESTORS_MAX && pid > 0; i++) {
@@ -29,7 +46,7 @@ static enum family_relation walk_ancestors(pid_t head, pid_t pid)
 
 enum family_relation family_relation(struct family f, pid_t tid)
 {
-	if (f.head == 0 || f.session < 0 || getsid(f.head) != f.session)
+	if (!has_head(f))
 		return FAMILY_GONE;
 	if (tid <= 0)
 		return FAMILY_UNKNOWN;

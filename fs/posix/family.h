@@ -4,6 +4,7 @@
 #ifndef FS_POSIX_FAMILY_H
 #define FS_POSIX_FAMILY_H
 
+#include <stdint.h>
 #include <sys/types.h>
 
 struct family {
@@ -22,6 +23,10 @@ enum family_relation {
 
 /* Return the family that is headed by the process of the thread tid. */
 struct family family_of(pid_t tid);
+
+/* Encode f as a number. family_unpack_head() returns its head, or 0 if that has exited. */
+uint64_t family_pack(struct family f);
+pid_t family_unpack_head(uint64_t packed);
 
 /* Return what the thread tid is to f. */
 enum family_relation family_relation(struct family f, pid_t tid);

@@ -188,6 +188,23 @@ os.unlink(sys.argv[1] + "/keys/k")' "$M"
 	has_no_keys "$q"
 }
 
+@test "workers with a lock keep their jobs to themselves through restarts" {
+	batch_node --lease 20s
+	local way pids=()
+	for way in claim flock descriptor; do
+		start_job "$M" $way $way
+		pids+=("$WORKER")
+	done
+	for _ in 1 2; do
+		kill_node a
+		start_node a --lease 20s
+		for way in claim flock descriptor; do is_busy "$M/keys/$way"; done
+	done
+	for way in claim flock descriptor; do echo "setsid -w rm '$M/keys/$way'" >end-$way; done
+	for WORKER in "${pids[@]}"; do wait "$WORKER"; done
+	has_no_keys "$M"
+}
+
 @test "the exit status decides for a command that removes RINGFS_NOTE" {
 	batch_node
 	ringfs queue q attempts=1
