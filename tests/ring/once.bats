@@ -428,6 +428,14 @@ UNTIL_ENOUGH='echo $$ >>"$RAN"; [ -e "$RAN.enough" ] || exec sleep 600'
 	[ ! -s "$RAN" ]
 }
 
+@test "once takes over a claim that was given back" {
+	one_node
+	touch "$M/keys/k"
+	mv "$M/owned/k" "$M/recover/"
+	run -0 ringfs once k -- sh -c "$NOTE"
+	ran 1
+}
+
 @test "once waits for a claim, and accepts a name that was put into done/ by hand" {
 	one_node
 	touch "$M/keys/k"
