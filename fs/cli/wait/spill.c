@@ -14,10 +14,11 @@
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
-#define TAIL_BYTES (1 << 20)
 /* An append of at least this size may bypass the memory buffer, and go straight
  * to the file. */
 #define DIRECT_BYTES (128 << 10)
+/* Leave room for one more append, which would otherwise double the buffer. */
+#define TAIL_BYTES ((1 << 20) - DIRECT_BYTES)
 
 static const char *temporary_dir(void)
 {
