@@ -103,17 +103,40 @@ static struct copy *joined_copy(struct copy *d)
 	return other != NULL ? other : d;
 }
 
+static bool has_same_opener(const struct copy *a, const struct copy *b)
+{
+	return a->handle->opener != 0 &&
+	       a->handle->opener == b->handle->opener &&
+	       a->handle->uid == b->handle->uid;
+}
+
+/* Return the latest replacement that the opener of d has begun, or NULL. */
+static struct copy *find_sibling(const struct copy *d)
+{
+	struct copy *other = d->value->copies;
+
+	while (other != NULL && !(other->has_truncated && other->error == 0 &&
+				  has_same_opener(d, other)))
+		other = other->next;
+	return other;
+}
+
 /* Return the copy to which the next change through the file of d goes. A copy is charged to
  * its user, so users do not share one. */
 static struct copy *target_of(struct copy *d)
 {
 	struct copy *own = joined_copy(d), *edited = d->value->edited;
 
-	if (is_in_use(own) || edited == NULL || !is_in_use(edited) ||
-	    edited->error != 0 || !is_current(edited) ||
-	    edited->handle->uid != d->handle->uid)
+	if (is_in_use(own))
 		return own;
-	return edited;
+	struct copy *sibling = find_sibling(d);
+
+	if (edited == NULL || !is_in_use(edited) || edited->error != 0 ||
+	    !is_current(edited) || edited->handle->uid != d->handle->uid)
+		edited = NULL;
+	if (sibling != NULL && (edited == NULL || !has_same_opener(d, edited)))
+		return sibling;
+	return edited != NULL ? edited : own;
 }
 
 static void join(struct copy *d, const struct copy *target)
@@ -134,13 +157,22 @@ static void mark_behind(struct value *v)
 		d->is_behind |= !is_in_use(d);
 }
 
+/* Return whether d is part of a replacement that goes on when by begins another. */
+static bool stays_apart(struct copy *d, const struct copy *by)
+{
+	const struct copy *target = joined_copy(d);
+
+	return d->has_truncated || target == by ||
+	       (target->has_truncated && has_same_opener(d, target) &&
+		(by == NULL || !has_same_opener(d, by)));
+}
+
 /* The value is emptied through the file of by, or with NULL by its path. What was written
  * before is void, except in other replacements. */
 static void drop_earlier_changes(struct value *v, const struct copy *by)
 {
 	for (struct copy *d = v->copies; d != NULL; d = d->next) {
-		if (d->has_truncated ||
-		    (by != NULL && d->joined == by->handle->number))
+		if (stays_apart(d, by))
 			continue;
 		d->joined = 0;
 		d->replaces = d->is_written = d->is_cut = false;

@@ -11,6 +11,7 @@
  * A file that truncates the value to zero begins a copy of its own, so that concurrent
  * replacements do not mix. Any other file *joins* the copy that its user is changing on this
  * node, as the second one in `step >K 2>>K` does, and inherits it when that file is closed.
+ * Among concurrent replacements, it joins the one that the same thread has opened.
  *
  * An append is accepted only as a part of such a replacement. Otherwise it fails with EPERM:
  * if two nodes added to the old value, one of the results would be lost.

@@ -92,6 +92,29 @@ leaves() { # TEXT SCRIPT
 	leaves 'b\n' 'exec 3>"$0" 4>"$0"; echo longer >&4; echo b >&3'
 }
 
+@test "a step with > and >> keeps its own value while another step sets it" {
+	local v=$M/model/v other
+	for other in 'echo b >"$0"' '{ echo b; echo b >&2; } >"$0" 2>>"$0"'; do
+		{ echo out && sh -c "$other" "$v" && echo err >&3; } >"$v" 3>>"$v"
+		[ "$(<"$v")" = $'out\nerr' ]
+		{ echo out && sh -c "$other" "$v" && echo err >&3; } 3>>"$v" >"$v"
+		[ "$(<"$v")" = $'out\nerr' ]
+	done
+}
+
+@test "an append joins the > of its own step, also if another one was opened since" {
+	local v=$M/model/v
+	mkfifo opened go
+	{
+		echo out >&7
+		spawn sh -c 'exec 3>"$0"; echo >opened; read -r _ <go' "$v" 7>&-
+		read -r _ <opened
+		echo err >>"$v"
+	} 7>"$v"
+	[ "$(<"$v")" = $'out\nerr' ]
+	echo >go
+}
+
 @test "an upgrade keeps a truncation for the other open files" {
 	need getfattr
 	export RINGFS_BIN M
