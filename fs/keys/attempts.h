@@ -11,6 +11,7 @@ struct attempt {
 	uint64_t id, token;   /* of the key */
 	uint64_t first_token; /* differs from token after a retake */
 	struct reporter reporter;
+	pid_t remover; /* a thread that has unlinked the file in vain, or 0 */
 	UT_hash_handle hh; /* by id */
 	UT_hash_handle by_token;
 };

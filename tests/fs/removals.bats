@@ -221,6 +221,27 @@ os.unlink(sys.argv[1] + "/keys/k")' "$M"
 	done
 }
 
+@test "a command can create RINGFS_NOTE again after removing it" {
+	need python3
+	batch_node
+	ringfs queue q attempts=1
+	note_after() { # KEY COMMAND
+		ringfs submit -Q q --note input "$1"
+		run ringfs work -Q q --once -- sh -c "$2 && : >$1.ok; exit 1"
+		[ -e "$1.ok" ] || fail "$output"
+		note=$(<"$M/queues/q/parked/$1")
+	}
+	local python='python3 -c "import os; p = os.environ[\"RINGFS_NOTE\"]; os.unlink(p); assert not os.path.exists(p)'
+	note_after gunzip 'echo new | gzip >"$RINGFS_NOTE.gz"; timeout 20 gunzip -f "$RINGFS_NOTE.gz"'
+	[ "$note" = new ]
+	note_after write "$python"'; f = open(p, \"x\"); f.write(\"2\"); f.close(); assert open(p).read() == \"2\""'
+	[ "$note" = 2 ]
+	note_after heartbeat "$python"'; os.close(os.open(p, os.O_CREAT | os.O_WRONLY))"'
+	[ "$note" = input ]
+	note_after others 'rm "$RINGFS_NOTE" && grep -x input "$RINGFS_NOTE"'
+	[ "$note" = input ]
+}
+
 @test "removing keys/K of a submitted job that waits for a retry discards it" {
 	need getfattr
 	batch_node
