@@ -26,7 +26,8 @@ ssize_t write(int fd, const void *buf, size_t n)
 {
 	ssize_t written = syscall(SYS_write, fd, buf, n);
 
-	if (written == sizeof(ATTACH) - 1 && memcmp(buf, ATTACH, written) == 0)
+	if (written >= (ssize_t)strlen(ATTACH) &&
+	    memcmp(buf, ATTACH, strlen(ATTACH)) == 0)
 		hold();
 	return written;
 }
