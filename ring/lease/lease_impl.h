@@ -36,6 +36,8 @@ struct lease_lives {
 	struct gossip_id first, last;
 };
 
+#define LEASE_MAY_RETURN 0x80U /* added to the kind, on the wire */
+
 /* A message. Only the fields that its kind has on the wire are set. */
 struct lease_packet {
 	enum lease_kind kind;

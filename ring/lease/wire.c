@@ -31,7 +31,7 @@
  * next_ms  when the next renewal is to be sent, so that all come together
  * log_ms   the log's time when the message was sent
  * boot     and epoch: the life that is over (11). The first byte of an obituary
- *          has MAY_RETURN added if the leader is to wait for the node's lease
+ *          has LEASE_MAY_RETURN added if the leader is to wait for the node's lease
  * server   raft id of the voter that answers (21)
  *
  * The messages travel on sealed streams between members. An obituary also
@@ -41,8 +41,6 @@
 #include <string.h>
 
 #include "ring/lease/lease_impl.h"
-
-#define MAY_RETURN 0x80U
 
 void lease_put_lives(struct buf *b, const struct gossip_id *first,
 		     const struct gossip_id *last)
@@ -57,7 +55,7 @@ void lease_put_lives(struct buf *b, const struct gossip_id *first,
 
 void lease_encode(struct buf *b, const struct lease_packet *p)
 {
-	buf_u8(b, (uint8_t)(p->kind | (p->may_return ? MAY_RETURN : 0)));
+	buf_u8(b, (uint8_t)(p->kind | (p->may_return ? LEASE_MAY_RETURN : 0)));
 	switch (p->kind) {
 	case LEASE_RENEWAL:
 		buf_u8(b, p->hops);
@@ -98,14 +96,14 @@ void lease_encode(struct buf *b, const struct lease_packet *p)
 
 void lease_mark_stopped(uint8_t *obituary)
 {
-	assert((obituary[0] & ~MAY_RETURN) == LEASE_OBITUARY);
-	obituary[0] = LEASE_STOPPED | (obituary[0] & MAY_RETURN);
+	assert((obituary[0] & ~LEASE_MAY_RETURN) == LEASE_OBITUARY);
+	obituary[0] = LEASE_STOPPED | (obituary[0] & LEASE_MAY_RETURN);
 }
 
 void lease_mark_returning(uint8_t *obituary, bool may_return)
 {
-	obituary[0] = (uint8_t)((obituary[0] & ~MAY_RETURN) |
-				(may_return ? MAY_RETURN : 0));
+	obituary[0] = (uint8_t)((obituary[0] & ~LEASE_MAY_RETURN) |
+				(may_return ? LEASE_MAY_RETURN : 0));
 }
 
 static void expect(struct bytes_in *r, bool cond)
@@ -204,7 +202,7 @@ static void get_rest(struct bytes_in *r, struct lease_packet *p)
 int lease_decode(const void *bytes, size_t len, struct lease_packet *out)
 {
 	struct bytes_in r = bytes_in_of(bytes, len);
-	unsigned first = bytes_u8(&r), kind = first & ~MAY_RETURN;
+	unsigned first = bytes_u8(&r), kind = first & ~LEASE_MAY_RETURN;
 
 	if (kind == 0 || kind >= LEASE_N_KINDS ||
 	    (kind != first && kind != LEASE_OBITUARY && kind != LEASE_STOPPED))

@@ -75,7 +75,7 @@ static inline void collect(unsigned i)
 
 		check(s->len <= MSG_MAX, "%zu bytes", s->len);
 		memcpy(m.bytes, out->bytes.base + s->at, s->len);
-		sent_of_kind[m.bytes[0]]++;
+		sent_of_kind[m.bytes[0] & ~LEASE_MAY_RETURN]++;
 		n->n_sent++;
 		nodes[m.to].n_grants += m.bytes[0] == LEASE_GRANT;
 		n->n_renewals += m.bytes[0] == LEASE_RENEWAL;
