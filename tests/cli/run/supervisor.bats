@@ -82,6 +82,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 		ends 137
 		wait_for 10 family_is_gone
 		[ "$verb" != serve ] || wait_for 10 gone "$CALLER"
+		wait_for 10 test ! -e "$M/owned/k"
 		rm -f "$M/keys/k"
 	done
 }

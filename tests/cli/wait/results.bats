@@ -111,7 +111,7 @@ by_incomplete() {
 by_dead_node() {
 	join_node b a --client
 	create
-	hold -m b/mnt
+	hold -m b/mnt --no-wait
 	crash_node b
 	ends held 69
 }
