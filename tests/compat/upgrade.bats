@@ -50,7 +50,8 @@ load use
 	mkfifo go
 	# shellcheck disable=SC2016 # perl's
 	spawn perl -e 'chdir $ARGV[0] or die;
-		open LOG, ">>", "log" or die; open TMP, ">", ".tmp" or die;
+		open LOG, "+<", "log" or die; open TMP, ">", ".tmp" or die;
+		sysseek LOG, 0, 2 or die;
 		syswrite $_, "half " for *LOG, *TMP;
 		open GO, "<", $ARGV[1] or die; <GO>;
 		syswrite $_, "whole\n" or die for *LOG, *TMP;
