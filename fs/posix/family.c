@@ -25,9 +25,14 @@ uint64_t family_pack(struct family f)
 	return (uint64_t)f.head << 32 | (uint32_t)f.session;
 }
 
+struct family family_unpack(uint64_t packed)
+{
+	return (struct family){(pid_t)(packed >> 32), (pid_t)packed};
+}
+
 pid_t family_unpack_head(uint64_t packed)
 {
-	const struct family f = {(pid_t)(packed >> 32), (pid_t)packed};
+	const struct family f = family_unpack(packed);
 
 	return has_head(f) ? f.head : 0;
 }

@@ -26,6 +26,7 @@ struct family family_of(pid_t tid);
 
 /* Encode f as a number. family_unpack_head() returns its head, or 0 if that has exited. */
 uint64_t family_pack(struct family f);
+struct family family_unpack(uint64_t packed);
 pid_t family_unpack_head(uint64_t packed);
 
 /* Return what the thread tid is to f. */
