@@ -4,7 +4,7 @@
  *   file                 most workers          a worker that reports exit statuses
  *   keys/K               its family            its family
  *   owned/K              any process           its family
- *   the attempt's path   any process           nobody: the removal does nothing
+ *   the attempt's path   any process           nobody: the key and its note stay
  *
  * A family is a process with its group and its descendants (posix/family.h). A worker is
  * an open file, so it has two: that of the process that opened it, and that of the
