@@ -18,6 +18,7 @@ struct host {
 
 	bool is_off, runs, works, is_cut_from_first;
 	bool has_link, has_greeted;
+	bool is_starting; /* its node has joined, but it has not said so yet */
 	enum plan_action asked; /* ACT_PRINT: nothing */
 	uint64_t due_ms, off_ms;
 };
@@ -28,7 +29,7 @@ static struct world {
 	struct host hosts[N_MOST];
 	size_t n;
 	uint64_t now_ms;
-	unsigned n_rings, n_said;
+	unsigned n_rings, n_said, n_readers;
 	unsigned voters[64]; /* of each ring, as bits */
 	unsigned worked_in;  /* the ring in which a command has run last */
 } w;
@@ -102,8 +103,10 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		h->works = true;
 		w.worked_in = h->ring;
 	}
+	w.n_readers += action == ACT_READ;
 	if (action == ACT_WORK || action == ACT_READ)
 		return;
+	h->is_starting = false;
 	h->has_link = action != ACT_DISCONNECT;
 	h->has_greeted &= h->has_link;
 	h->asked = h->has_link ? action : ACT_PRINT;
@@ -133,8 +136,7 @@ static void start(size_t i)
 	h->is_client = p->start.is_client;
 	if (!h->is_client && __builtin_popcount(w.voters[h->ring]) < 3)
 		w.voters[h->ring] |= 1U << i;
-	report(i);
-	plan_started(&w.plan, i);
+	h->is_starting = true;
 }
 
 static void probe(size_t i)
@@ -161,6 +163,14 @@ static void serve(size_t i)
 	if (h->is_off) {
 		if (below(20) == 0 || w.now_ms >= h->off_ms + 8000)
 			plan_failed(&w.plan, i, "it does not answer", true);
+		return;
+	}
+	if (h->is_starting) {
+		h->is_starting = below(3) != 0;
+		if (!h->is_starting) {
+			report(i);
+			plan_started(&w.plan, i);
+		}
 		return;
 	}
 	h->asked = asked == ACT_PRINT ? h->asked : ACT_PRINT;
@@ -235,6 +245,16 @@ static void deliver(void)
 	expect(w.plan.is_over && w.plan.status == 0);
 	for (size_t i = 0; i < w.n; i++)
 		expect(w.hosts[i].is_off || w.hosts[i].ring == 0);
+}
+
+/* The first node may list a host as a voter before that host reports its state. */
+static void test_no_loss(void)
+{
+	call(GOAL_BATCH, 3 + below(N_MOST - 2));
+	pass(20000);
+	check_works(PLAN_NOBODY);
+	expect(w.n_rings == 1 && w.n_readers == 1);
+	deliver();
 }
 
 static void test_loss_at_any_time(void)
@@ -405,6 +425,8 @@ static void repeat(void (*test)(void), unsigned runs, const char *name)
 int main(int argc, char **argv)
 {
 	seed = check_seed(argc, argv);
+	repeat(test_no_loss, RUNS,
+	       "a batch whose hosts all work has one ring and one reader");
 	repeat(test_loss_at_any_time, RUNS,
 	       "a batch survives the loss of any host, at any time");
 	repeat(test_stale_state, RUNS / 4,
