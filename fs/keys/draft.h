@@ -1,17 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Files in the submit/ of a queue, while they are open. Thread: the loop. */
+/* Files in submit/, while they are open for writing. Thread: the loop. */
 #ifndef FS_KEYS_DRAFT_H
 #define FS_KEYS_DRAFT_H
 
 #include "fs/vfs/vfs.h"
 
-/* Return whether the create c would replace the note of a key that is parked as
- * incomplete. That needs a draft even at the top level, because the producer may read
- * the old note after the create. */
-bool draft_replaces_note(const struct call *c);
-
-/* Callbacks for the struct dir of submit/. Unless it expects a refusal, draft_create()
- * replies without a commit. */
+/* Callbacks for the struct dir of submit/. In a queue, draft_create() replies without
+ * a commit, unless it expects a refusal. */
 void draft_create(struct call *c);
 fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 			pid_t tid);
@@ -20,5 +15,11 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
  * existing key. Lookups in its submit/ then hide existing names, so that each
  * writer creates a separate file. */
 bool draft_may_repeat(const struct tree *t, uint32_t queue);
+
+/* 2.0.0 hands over an open top-level submission as a file of submit/, with the node id of
+ * its key. draft_inherit() turns h into a draft if the rest of its saved data says so.
+ * draft_redirect(), a callback for submit/, leads that node id to the draft. */
+void draft_inherit(struct tree *t, struct handle *h, struct bytes_in *in);
+void draft_redirect(const struct tree *t, struct node *n);
 
 #endif

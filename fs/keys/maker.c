@@ -14,7 +14,6 @@ struct maker {
 	uint64_t id;
 	pid_t tid;
 	bool is_open;	/* after an upgrade, set before n_files is counted */
-	bool is_torn;	/* see maker_set_torn() */
 	bool is_found;	/* see maker_set_found() */
 	bool is_reader; /* see maker_set_reader() */
 	/* A failed producer may still have its file open when the key is replaced. */
@@ -79,7 +78,7 @@ struct maker *maker_add(struct tree *t, uint64_t id, pid_t tid)
 	}
 	m->tid = tid;
 	m->is_open = true;
-	m->is_torn = m->is_found = m->is_reader = false;
+	m->is_found = m->is_reader = false;
 	m->n_files++;
 	return m;
 }
@@ -99,21 +98,6 @@ void maker_forget(struct tree *t, uint64_t id)
 
 	if (m != NULL && !m->is_open)
 		forget(makers_of(t), m);
-}
-
-void maker_set_torn(struct tree *t, uint64_t id, bool is_torn)
-{
-	struct maker *m = find(t, id);
-
-	if (m != NULL)
-		m->is_torn = is_torn;
-}
-
-bool maker_is_intact(struct tree *t, uint64_t id)
-{
-	const struct maker *m = find(t, id);
-
-	return m != NULL && !m->is_torn;
 }
 
 void maker_set_reader(struct tree *t, uint64_t id)

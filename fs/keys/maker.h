@@ -19,11 +19,6 @@ void maker_close(struct tree *t, struct maker *m);
 /* Forget the closed file that made id now, instead of after a second. */
 void maker_forget(struct tree *t, uint64_t id);
 
-/* Record whether a part of the note was missing at the latest close(2) of the file. */
-void maker_set_torn(struct tree *t, uint64_t id, bool is_torn);
-/* Return whether id has a maker that is not marked as torn. */
-bool maker_is_intact(struct tree *t, uint64_t id);
-
 /* Record that the open file that made id is read-only, as that of flock(1) is. */
 void maker_set_reader(struct tree *t, uint64_t id);
 /* Return whether such a file is still open. */

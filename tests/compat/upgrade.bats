@@ -99,6 +99,34 @@ load use
 	wait_for 20 agree n1 n2 n3
 }
 
+@test "short: a half-written top-level submission is completed after an upgrade, or parked" {
+	need perl
+	cluster_of "$OLD" "$OLD" "$OLD"
+	M=$(mnt n1)
+	local key
+	local -A producer
+	for key in whole killed; do
+		mkfifo "$key.go"
+		# shellcheck disable=SC2016 # perl's variables
+		spawn perl -e 'open F, ">", $ARGV[0] or die; syswrite F, "half" or die;
+			open G, $ARGV[1]; <G>; (stat F)[7] == 4 or die; -e $ARGV[0] or die;
+			syswrite F, " and rest" or die; close F or die' "$M/submit/$key" "$key.go"
+		producer[$key]=$!
+		wait_for 10 grep -qx half "$M/keys/$key"
+	done
+	upgrade_to n1 "$NEW"
+	upgrade_to n1 "$NEW"
+	run -1 touch "$M/submit/whole"
+	[ -z "$(ls "$(mnt n1)/recover" && ls "$(mnt n2)/recover" && ls "$(mnt n3)/recover")" ]
+	kill -KILL "${producer[killed]}"
+	wait_for 10 grep -qx half "$M/parked/killed"
+	echo >whole.go
+	wait "${producer[whole]}"
+	# shellcheck disable=SC2016 # the inner shell's
+	run -0 ringfs work -m "$M" --once -- sh -c 'cat "$RINGFS_NOTE"'
+	[[ $output == *'half and rest'* ]]
+}
+
 @test "short: an upgrade is refused if the new binary does not support the cluster's feature level or an option in use" {
 	local head='rrfs pas\7\0\0\0'
 	# shellcheck disable=SC2059 # escapes

@@ -167,3 +167,33 @@ after_crash() { # WANTED NAME SCRIPT
 	read -r after _ <"$M/status/hash"
 	((after - before == 3))
 }
+
+@test "an open top-level submission has the attributes and the lock of its key" {
+	need getfattr setfattr flock
+	exec 7>"$M/submit/k"
+	run -1 setfattr -n user.ring.at -v nonsense /dev/fd/7
+	setfattr -n user.ring.item -v k /dev/fd/7
+	getfattr -d /dev/fd/7 | grep -x 'user.ring.item="k"'
+	flock -n 7
+	run -1 flock -n "$M/keys/k" true
+	exec 8<"$M/submit/k"
+	run -1 flock -n 8
+	flock -u 7
+	flock -n 8
+	echo note >&7
+	exec 7>&- 8<&-
+	wait_for 10 grep -qx note "$M/recover/k"
+}
+
+@test "the name of an open submission is free once its key is removed" {
+	for dir in "${PLACES[@]}"; do
+		exec 7>"$dir/submit/k"
+		echo old >&7
+		run -1 touch "$dir/submit/k"
+		rm "$dir/keys/k"
+		echo new >"$dir/submit/k"
+		run -1 bash -c 'echo more >&7'
+		exec 7>&-
+		wait_for 10 grep -qx new "$dir/recover/k"
+	done
+}
