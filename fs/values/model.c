@@ -332,6 +332,7 @@ static void receive(struct call *c)
 	uint64_t ticket = 0, rest_ms = 0;
 	int rc = replace(c, c->name, &c->note, &ticket, &rest_ms);
 
+	c->owes_create = rc == 0;
 	if (rc != 0)
 		tree_received(c, rc);
 	else
@@ -401,6 +402,8 @@ static void move(struct call *c, const char *new_name)
 	gossip_value_set(cluster_gossip(t->cluster), c->name, NULL, 0,
 			 &removed);
 	tree_forget(t, TREE_MODEL, c->name);
+	memcpy(c->name, new_name, strlen(new_name) + 1);
+	c->owes_create = true;
 	kept_wait(c, ticket, rest_ms, call_reply);
 }
 
@@ -514,7 +517,8 @@ static const struct files value_files = {
 const struct dir dir_model = {
 	.which = TREE_MODEL,
 	.name = "model",
-	.flags = DIR_WRITABLE | DIR_SHARED | DIR_HERALDED | DIR_REWRITTEN,
+	.flags = DIR_WRITABLE | DIR_SHARED | DIR_HERALDED | DIR_REWRITTEN |
+		 DIR_SHARES_RENAMES,
 	.files = &value_files,
 	.defers_read = awaited_defers,
 	.lookup = lookup,

@@ -80,8 +80,8 @@ struct call {
 	/* Called just before the wait ends because the caller's process was killed. May be NULL. */
 	void (*on_killed)(struct call *c);
 
-	/* The kernel is to announce c->name in c->dir, which is no view. If the call
-	 * fails, the herald does. */
+	/* The kernel is to announce c->name in c->dir or c->to, which is no view. If the
+	 * call fails, the herald does. */
 	bool owes_create;
 
 	/* Private to call.c. */
@@ -110,6 +110,14 @@ struct call *call_in(fuse_req_t req, enum call_what what, const struct node *at,
 /* Reply to c with rc, which is 0 or a negative errno, and free c. If c is a failed
  * open, also release its handle. */
 void call_reply(struct call *c, int rc);
+
+/* Convert a result to an errno for the user. The outcome is unknown in these
+ * cases. EINTR is only for signals, and those were answered when they
+ * arrived. */
+static inline int call_errno_of(int rc)
+{
+	return rc == -ECANCELED || rc == -EINTR ? ETIMEDOUT : -rc;
+}
 
 /* Answer a CALL_READ. bytes are borrowed during the call. */
 void call_reply_bytes(struct call *c, const void *bytes, size_t n);

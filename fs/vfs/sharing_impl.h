@@ -31,7 +31,9 @@ struct retry {
 	enum state state;
 	struct request change; /* type and names are not set */
 	char name[RING_NAME_MAX + 1];
-	uint64_t file_id; /* id of the file to unlink or rename */
+	uint64_t file_id;	  /* id of the file to unlink or rename */
+	struct renaming renaming; /* of sharing_rename(), or zeros */
+	bool is_answered; /* the kernel has got the result of that rename */
 	struct crowd *crowd;
 	int exit_watch; /* see exits.h; or -1 */
 
@@ -65,6 +67,11 @@ struct sharing {
 static inline bool is_waiting_in_lookup(const struct retry *r)
 {
 	return r->state == QUEUED || r->state == SUBMITTED;
+}
+
+static inline bool is_renaming(const struct retry *r)
+{
+	return r->renaming.run != NULL;
 }
 
 static inline bool is_in_attempt(const struct call *c)

@@ -72,7 +72,7 @@ static bool hold_source_lookup(struct retry *r, fuse_req_t req)
 	struct caller *caller = caller_of(r->call->tree, r->tid);
 
 	r->last_dir = r->change.ino;
-	if (r->call->to == NULL) {
+	if (r->call->to == NULL || is_renaming(r)) {
 		retry_wait_in_lookup(r, held_create(req));
 	} else if (caller->names_target) {
 		caller->names_target = false;
@@ -103,7 +103,8 @@ static bool on_root_lookup(struct retry *r, fuse_req_t req, const char *name)
 	const struct call *c = r->call;
 	const struct dir *attempts = c->tree->dirs[TREE_ATTEMPTS];
 
-	if (c->to != NULL && strcmp(name, tree_dir_name(c->to)) == 0)
+	if (c->to != NULL && !is_renaming(r) &&
+	    strcmp(name, tree_dir_name(c->to)) == 0)
 		return hold_target_lookup(r, req);
 	if (!is_in_attempt(c))
 		return strcmp(name, tree_dir_name(c->dir)) == 0 &&
@@ -132,19 +133,43 @@ static bool on_attempt_lookup(struct retry *r, fuse_req_t req,
 
 /* ---- The lookups under the lock ---- */
 
+/* Return the file that name in parent was at the first request, or 0. */
+static fuse_ino_t original_file(const struct retry *r, fuse_ino_t parent,
+				const char *name)
+{
+	if (is_renaming(r))
+		return strcmp(name, r->name) == 0 ? r->renaming.source
+						  : r->renaming.target;
+	if (r->change.flags & O_CREAT || parent == r->change.new_parent)
+		return 0;
+	return tree_ino_of(tree_node(r->tree, parent).dir->which, r->file_id);
+}
+
+/* Return whether to replay the lookup of name in parent. A rename that has not run yet
+ * needs no replay, because it starts over. */
+static bool is_replayed(const struct retry *r, fuse_ino_t parent,
+			const char *name)
+{
+	if (parent != r->change.ino && parent != r->change.new_parent)
+		return false;
+	if (!is_renaming(r))
+		return strcmp(name, r->name) == 0;
+	return r->state == DECIDED && (strcmp(name, r->name) == 0 ||
+				       strcmp(name, r->renaming.new_name) == 0);
+}
+
 /* Show the name as it was at the first request, so that the kernel repeats that
  * request. Otherwise the caller's own change would cause EEXIST or ENOENT. */
-static void replay_original_lookup(fuse_req_t req, const struct retry *r,
-				   fuse_ino_t parent)
+static void replay_original_lookup(fuse_req_t req, fuse_ino_t ino)
 {
 	struct tree *t = fuse_req_userdata(req);
 	struct fuse_entry_param e;
 
-	if (r->change.flags & O_CREAT || parent == r->change.new_parent) {
+	if (ino == 0) {
 		fuse_reply_err(req, ENOENT);
 		return;
 	}
-	if (tree_entry(t, tree_node(t, parent).dir, r->file_id, &e) != 0) {
+	if (tree_entry(t, tree_dir_of(t, ino), tree_node(t, ino).id, &e) != 0) {
 		tree_attr_default(t, &e.attr);
 		e.attr.st_ino = e.ino;
 	}
@@ -155,8 +180,8 @@ static void replay_original_lookup(fuse_req_t req, const struct retry *r,
 static bool is_key_directory(const struct dir *d)
 {
 	return d != NULL &&
-	       (d->flags & DIR_VIEW || d->which == TREE_ATTEMPT ||
-		d->which == TREE_SUBMIT || d->which == TREE_LEADERS);
+	       (d->flags & (DIR_VIEW | DIR_SHARES_RENAMES) ||
+		d->which == TREE_ATTEMPT || d->which == TREE_LEADERS);
 }
 
 /* Return whether another caller has made the election of r first. The kernel must then
@@ -209,9 +234,8 @@ static bool on_retry_lookup(fuse_req_t req, struct retry *r, fuse_ino_t parent,
 		return on_root_lookup(r, req, name);
 	if (r->state == PREPARED && at.dir == t->dirs[TREE_ATTEMPTS])
 		return on_attempt_lookup(r, req, parent, name);
-	if ((parent == r->change.ino || parent == r->change.new_parent) &&
-	    strcmp(name, r->name) == 0) {
-		replay_original_lookup(req, r, parent);
+	if (is_replayed(r, parent, name)) {
+		replay_original_lookup(req, original_file(r, parent, name));
 		return true;
 	}
 	if (r->state == PREPARED && is_key_directory(at.dir))
@@ -239,8 +263,7 @@ bool sharing_takes(fuse_req_t req, const struct request *request,
 {
 	bool is_change = request->type == REQUEST_CREATE ||
 			 request->type == REQUEST_UNLINK ||
-			 (request->type == REQUEST_RENAME &&
-			  strcmp(request->name, request->new_name) == 0);
+			 request->type == REQUEST_RENAME;
 
 	if (!is_change && request->type != REQUEST_LOOKUP)
 		return false;
