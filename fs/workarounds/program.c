@@ -106,7 +106,7 @@ bool program_has_known_name(pid_t tid)
 	const struct known_program *k = known;
 	char name[PROC_NAME_SIZE];
 
-	proc_name(tid, name);
+	proc_name_again(tid, name);
 	while (k->name != NULL && strcmp(name, k->name) != 0)
 		k++;
 	return k->name != NULL;
