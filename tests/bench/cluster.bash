@@ -430,7 +430,7 @@ many() {
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 ON_ONE_RING=(serial batch isolated free_lock elect waiters events requests)
-ON_THEIR_OWN=(callers slow_callers producers handlers unshared takers listing failover idle grow
+ON_THEIR_OWN=(callers slow_callers producers handlers writers idioms takers listing failover idle grow
 	behind work jobs_rate crowds latencies commands submissions large_notes large_outputs growth
 	options follower sessions fleet release_{claims,slow,files,script,queues,commands})
 ON_HOSTS=(slow_link bandwidth release_failover kill script busy partition siege many)

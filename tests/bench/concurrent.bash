@@ -3,12 +3,17 @@
 # to n3 with the defaults, s1 to s3 with shared-commits=no, and etcd.
 # shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
 N_CONCURRENT=${N_CONCURRENT:-1920} # keys in one turn
+CALLERS=64
 
-sample_callers() { # NAME FORM N ID [/DIR]: the rate of 64 callers on node ID
+sample_crowd() { # NAME FORM N DIRECTORY
 	local rate n
-	read -r rate n _ < <("$BENCH/crowd" "$2" 64 30 "$3" "$(mnt "$4")${5-}") && ((n == $3)) ||
+	read -r rate n _ < <("$BENCH/crowd" "$2" $CALLERS 30 "$3" "$4") && ((n == $3)) ||
 		die "$1 $2 has failed"
 	sample "$1 $2" "$rate"
+}
+
+sample_callers() { # NAME FORM N ID [/DIR]: the rate of the callers on node ID
+	sample_crowd "$1" "$2" "$3" "$(mnt "$4")${5-}"
 	heralds_rest "${4%?}"{1,2,3}
 }
 
@@ -69,7 +74,7 @@ workers_turn() { # NAME FORM N ID
 
 etcd_turn() {
 	local claim take finish
-	read -r claim take finish < <("$BENCH/etcd" many "$N_CONCURRENT" 64 "$ETCD_FOLLOWER") ||
+	read -r claim take finish < <("$BENCH/etcd" many "$N_CONCURRENT" $CALLERS "$ETCD_FOLLOWER") ||
 		die "etcd has failed"
 	sample "etcd claim" "$claim"
 	sample "etcd take" "$take"
@@ -153,7 +158,7 @@ compare_producers() { # PREFIX
 	id=$(follower_of "$(leader n1)")
 	must start_etcd
 	for ((i = 0; i < TURNS; i++)); do
-		producers_turn plain "$N_CONCURRENT" $((N_CONCURRENT / 10)) "$id"
+		producers_turn plain "$N_CONCURRENT" "$N_CONCURRENT" "$id"
 		etcd_turn
 	done
 	versus "${1}64 producers write files, top" "plain top file" "etcd claim" /s etcd ">=0.8"
@@ -184,9 +189,8 @@ handlers() {
 	stop_ring
 }
 
-# Operations that take one flush each on a slow disk, and their alternatives. The first
-# calls create the names that the turns use again.
-unshared() {
+# Writes and locks on a slow disk. The first calls create the names that the turns use again.
+writers() {
 	local i id form n=$((N_CONCURRENT / 10)) ON="$BENCH/delay 3" what="slow disk: 64 callers"
 	start_beside n
 	id=$(follower_of "$(leader n1)")
@@ -195,20 +199,67 @@ unshared() {
 	sample_callers first value $((4 * n)) "$id"
 	for form in topics relock; do sample_callers first $form $n "$id"; done
 	for ((i = 0; i < TURNS; i += 2)); do
-		for form in topic value-mv note-mv lock; do sample_callers plain $form $n "$id"; done
+		sample_callers plain lock $n "$id"
 		for form in topics value note relock; do
 			sample_callers plain $form $((4 * n)) "$id"
 		done
 		etcd_turn
 	done
-	versus "$what append to one topic" "plain topic" "etcd claim" /s etcd
 	versus "$what append to a topic each" "plain topics" "etcd claim" /s etcd
-	versus "$what rename values" "plain value-mv" "etcd take" /s etcd
 	versus "$what write values" "plain value" "etcd take" /s etcd
-	versus "$what rename notes" "plain note-mv" "etcd take" /s etcd
 	versus "$what write notes" "plain note" "etcd take" /s etcd
 	versus "$what lock new names" "plain lock" "etcd claim and finish" /s etcd
 	versus "$what lock existing names" "plain relock" "etcd claim and finish" /s etcd
+	stop_etcd
+	stop_ring
+}
+
+# The goal is twice etcd's rate, or 0.8 of that of empty.c if that is less.
+versus_goal() { # WHAT SAMPLE FORM ETCD-OPERATION
+	local by_etcd=">=2" by_empty=">=0.8"
+	if ((4 * $(median "empty $3") < 10 * $(median "etcd $4"))); then by_etcd=; else by_empty=; fi
+	versus "$1" "$2 $3" "etcd $4" /s etcd "$by_etcd"
+	versus "$1, and an empty server" "$2 $3" "empty $3" /s "an empty server" "$by_empty"
+}
+
+idioms_turn() { # N ID
+	local form
+	keys_turn plain "$1" "$2"
+	claim_on "$2" k "$1"
+	for form in scratch note-mv value-mv topic; do sample_callers plain $form "$1" "$2"; done
+	batch_on finish "$2" k "$1"
+	sample_callers queue scratch "$1" "$2" /queues/q
+	for form in claim note-mv finish take finish scratch value-mv topic; do
+		sample_crowd empty $form "$1" "$D/bare"
+	done
+	N_CONCURRENT=$1 etcd_turn
+}
+
+# What the manual recommends, on a slow disk, beside etcd and an empty FUSE server.
+idioms() {
+	local i id what CALLERS ON="$BENCH/delay 3"
+	start_beside n
+	id=$(follower_of "$(leader n1)")
+	must start_etcd
+	start_bare empty
+	must retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt "$id")/queues/q"
+	# Otherwise writers are throttled to 1000 lines a second.
+	must touch "$(mnt "$id")/events/k1"
+	must setfattr -n user.ring.retain -v 100000 "$(mnt "$id")/events/k1"
+	for CALLERS in 64 8; do
+		forget_samples
+		for ((i = 0; i < TURNS; i++)); do idioms_turn $((CALLERS == 64 ? 1920 : 480)) "$id"; done
+		what="idioms: $CALLERS callers"
+		versus_goal "$what claim" plain claim claim
+		versus_goal "$what take" plain take take
+		versus_goal "$what finish" plain finish finish
+		versus_goal "$what rename into submit/" plain scratch claim
+		versus_goal "$what rename into a queue" queue scratch claim
+		versus_goal "$what rename notes" plain note-mv take
+		versus_goal "$what rename values" plain value-mv take
+		versus_goal "$what append to one topic" plain topic claim
+	done
+	stop_peers
 	stop_etcd
 	stop_ring
 }

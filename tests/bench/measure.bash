@@ -22,7 +22,7 @@ RUNNING='' INTERRUPTED=''
 PAGE=(
 	cluster-{takers,handlers,jobs_rate,commands,follower,serial,callers,slow_callers}
 	cluster-{producers,listing,failover,idle,kill,script,many,crowds,sessions,free_lock}
-	cluster-{unshared,bandwidth} run-{memory,ls,ended} ssh-{first,short}
+	cluster-{writers,idioms,bandwidth} run-{memory,ls,ended} ssh-{first,short}
 	cluster-release_{claims,slow,files,script,queues,commands,failover}
 	run-release
 )

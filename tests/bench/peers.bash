@@ -54,9 +54,11 @@ start_beanstalkd() {
 	must wait_for 10 "$BENCH/crowd" put 1 1 1 $BEANSTALKD
 }
 
-start_bare() {
+start_bare() { # [empty]: the server of bare.c, or of empty.c
+	local size=10
+	[ -z "${1-}" ] || size=
 	mkdir -p "$D/bare"
-	spawn "$BENCH/bare" "$D/bare" 10 >>"$D/log/bare" 2>&1
+	spawn "$BENCH/${1-bare}" "$D/bare" $size >>"$D/log/bare" 2>&1
 	PEERS+=($!)
 	must wait_for 10 test -e "$D/bare/keys"
 }
