@@ -82,6 +82,29 @@ static int report_task(const struct tracker *t, const struct task *task)
 	return task->stage == TASK_ENDED ? 1 : CLI_LATE;
 }
 
+/* Remove the keys that are parked by now from the names that --all has listed. Listing a
+ * key costs much less than watching it. After an error, all are watched. */
+static void skip_parked(struct cli *c)
+{
+	static struct tasks parked;
+	struct cli listing = *c;
+	size_t n_left = 0;
+
+	if (ctl_list(&listing, "parked/") < 0)
+		return;
+	tasks_init(&parked, c->verb);
+	for (size_t i = 0; i < listing.n; i++)
+		(void)tasks_add(&parked, listing.args[i], TASK_PENDING);
+	for (size_t i = 0; i < c->n; i++)
+		if (tasks_find(&parked, c->args[i]) != nullptr)
+			free(c->args[i]);
+		else
+			c->args[n_left++] = c->args[i];
+	c->n = n_left;
+	tasks_finish(&parked);
+	cli_list_free(listing.args, listing.n);
+}
+
 static int await_parked(struct cli *c)
 {
 	static struct tracker t;
@@ -185,6 +208,8 @@ static int run(struct cli *c)
 				 "it is safe to run this again");
 	if (status != EX_OK)
 		return status;
+	if (all)
+		skip_parked(c);
 	return may_watch ? await_parked(c) : poll_all_parked(c);
 }
 
