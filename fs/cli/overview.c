@@ -6,6 +6,8 @@
 #include "fs/cli/nodes.h"
 #include "fs/cli/progress.h"
 #include "fs/cli/table.h"
+#include "fs/status/word.h"
+#include "fs/text/slot.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -143,6 +145,77 @@ void overview_put_queues(const json_t *queues, size_t most, struct text *out)
 		add_queue(&t, rows[i].object);
 	put_truncated_table(&t, most, n, out);
 	free(rows);
+}
+
+/* ---- Cron jobs ---- */
+
+static long long needs_attention(const json_t *job)
+{
+	return word_is_cron_trouble(nodes_word(job, "state"));
+}
+
+static void add_slot(struct cli_table *t, const json_t *job, const char *member)
+{
+	const struct slot slot = {(uint64_t)nodes_number(job, member),
+				  (uint64_t)nodes_number(job, "every_s")};
+	char text[SLOT_TEXT_SIZE] = "-";
+
+	if (json_object_get(job, member) != NULL)
+		slot_format(slot, text);
+	cli_table_add(t, text);
+}
+
+static void add_cron_job(struct cli_table *t, const json_t *job)
+{
+	char every[DURATION_TEXT_SIZE], *name = nodes_name(job);
+
+	duration_format((uint64_t)nodes_number(job, "every_s") * SECOND_MS,
+			every, sizeof(every));
+	cli_table_add(t, nodes_word(job, "state"));
+	cli_table_add(t, every);
+	add_slot(t, job, "last_slot");
+	cli_table_add(t, nodes_word(job, "last_result"));
+	add_slot(t, job, "next_slot");
+	cli_table_add(t, nodes_word(job, "queue"));
+	cli_table_add(t, name);
+	free(name);
+}
+
+/* The name is the last column, because it may be long. */
+static void put_cron_table(const json_t *jobs, size_t most, struct text *out)
+{
+	static const char *const titles[] = {
+		"STATE",     "EVERY", "LAST SLOT", "LAST RESULT",
+		"NEXT SLOT", "QUEUE", "CRON JOB"};
+	struct cli_table t = {
+		.n_columns = 7, .left = 0x7f, .expendable = {2, 1}};
+	struct row *rows = rank_rows(jobs, most, needs_attention);
+	size_t n = json_array_size(jobs);
+
+	for (size_t i = 0; i < t.n_columns; i++)
+		cli_table_add(&t, titles[i]);
+	for (size_t i = 0; i < least(n, most); i++)
+		add_cron_job(&t, rows[i].object);
+	put_truncated_table(&t, most, n, out);
+	free(rows);
+}
+
+bool overview_put_cron(const json_t *document, size_t most, struct text *out)
+{
+	json_t *jobs = json_array(), *job;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "cron"), i, job)
+	{
+		if (strcmp(nodes_word(job, "state"), "retired") != 0)
+			json_array_append(jobs, job);
+	}
+	bool has_jobs = json_array_size(jobs) > 0;
+
+	if (has_jobs)
+		put_cron_table(jobs, most, out);
+	json_decref(jobs);
+	return has_jobs;
 }
 
 /* ---- Shards ---- */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Formats status/json for people: tables of queues and shards. They are
+/* Formats status/json for people: tables of queues, cron jobs and shards. They are
  * omitted if the daemon is too old to have queues. */
 #ifndef FS_CLI_OVERVIEW_H
 #define FS_CLI_OVERVIEW_H
@@ -15,6 +15,10 @@ json_t *overview_fold_batches(const json_t *document);
 /* Append a table with one row per queue, up to `most` rows. Queues with more
  * unfinished keys are preferred. */
 void overview_put_queues(const json_t *queues, size_t most, struct text *out);
+
+/* Append a table of up to `most` cron jobs that are not retired. Those that need attention
+ * are preferred. Returns false, and appends nothing, if there are none. */
+bool overview_put_cron(const json_t *document, size_t most, struct text *out);
 
 /* Append a heading and a table for a queue with spread=even: the shards per
  * node, which are moving, and why. Lists up to `most` nodes, starting with

@@ -383,6 +383,47 @@ static const struct ring_key *find_running(const struct ring *r,
 	return running;
 }
 
+/* Return the word of `history` for key, or NULL if it has no result yet. */
+static const char *result_word(const struct ring_key *key)
+{
+	struct ring_verdict v = ring_key_verdict(key);
+
+	if (v.result == RING_RESULT_SUCCEEDED)
+		return "done";
+	if (v.result == RING_RESULT_SKIPPED)
+		return v.cause == RING_CAUSE_MISSED ? "missed" : "skipped";
+	return v.cause != RING_CAUSE_NONE ? "failed" : NULL;
+}
+
+/* Return the result of the latest run that has one, or NULL. */
+static const char *last_result(const struct ring *r, const struct cron_job *job,
+			       uint64_t now_s)
+{
+	const struct cron_run *last = NULL;
+	const char *result = NULL;
+
+	for (size_t i = 0; i < 2; i++) {
+		const struct cron_run *run = job->runs[i];
+
+		for (int n = 0; run != NULL && n < SCAN_MAX;
+		     n++, run = run->next) {
+			const struct ring_key *key = ring_find_id(r, run->id);
+			const char *word =
+				key != NULL ? result_word(key) : NULL;
+
+			if (word == NULL)
+				continue;
+			if (last == NULL || is_later(run, last, now_s)) {
+				last = run;
+				result = word;
+			}
+			if (!slot_is_future(run->slot, now_s))
+				break;
+		}
+	}
+	return result;
+}
+
 static const char *state_of(const struct cron_facts *f, bool is_running,
 			    const struct ring_key *last)
 {
@@ -412,11 +453,13 @@ evaluate_job(const struct ring *r, const struct cron_job *job, uint64_t now_s)
 			       .queue = ring_queue_id(r, job->queue)->name,
 			       .is_retired = is_retired(r, job, last),
 			       .last = last->slot,
+			       .last_result = last_result(r, job, now_s),
 			       .patience_s = last->patience_s,
 			       .last_success_s = job->last_success_s};
-	struct slot due =
-		slot_next_due(effective_slot(last, now_s), last->patience_s);
+	struct slot used = effective_slot(last, now_s);
+	struct slot due = slot_next_due(used, last->patience_s);
 
+	f.next = slot_at(most(slot_end_s(used), now_s), used.every_s);
 	if (!f.is_retired)
 		f.n_missed = (now_s - least(now_s, due.begin_s)) / due.every_s;
 	if (!f.is_retired && running != NULL) {

@@ -31,6 +31,8 @@ struct cron_facts {
 	const char *state; /* ok, running, failed, missed, hangs or retired */
 	bool is_retired;
 	struct slot last;	 /* the slot of the latest run */
+	struct slot next;	 /* the first slot that can still get a run */
+	const char *last_result; /* done, failed, skipped or missed; or NULL */
 	uint64_t patience_s;	 /* `once --patience` of that run */
 	uint64_t last_success_s; /* 0: none is known */
 	uint64_t n_missed;  /* whole slots since last, beyond the patience */

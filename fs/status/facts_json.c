@@ -613,6 +613,10 @@ static void add_cron(struct json *j, const struct cron_facts *c)
 	set_count(j, "every_s", c->last.every_s);
 	set_count(j, "patience_s", c->patience_s);
 	set_count(j, "last_slot", c->last.begin_s);
+	if (c->last_result != NULL)
+		set_word(j, "last_result", c->last_result);
+	if (!c->is_retired)
+		set_count(j, "next_slot", c->next.begin_s);
 	set_count(j, "last_success", c->last_success_s);
 	set_count(j, "missed", c->n_missed);
 	set_count(j, "skipped", c->n_skipped);

@@ -19,6 +19,7 @@
 
 #define LOG_LINES  12
 #define QUEUE_ROWS 50
+#define CRON_ROWS  50
 #define ITEM_SHOWN 160 /* characters */
 
 /* ---- Pieces ---- */
@@ -421,6 +422,64 @@ static void put_key_table(const struct facts *f, struct text *out,
 	free(heads);
 }
 
+static void put_slot_cell(struct text *out, const char *label, struct slot slot)
+{
+	char text[SLOT_TEXT_SIZE];
+
+	slot_format(slot, text);
+	put_name_cell(out, label, text);
+}
+
+static void put_cron_row(const struct cron_facts *c, struct text *out)
+{
+	char every[DURATION_TEXT_SIZE];
+
+	duration_format(c->last.every_s * SECOND_MS, every, sizeof(every));
+	text_puts(out, "<tr>");
+	put_text_cell(out, c->name, ITEM_SHOWN);
+	put_name_cell(out, "queue", c->queue);
+	put_name_cell(out, "every", every);
+	text_printf(out, "<td><b class=%s>%s</b>",
+		    word_is_cron_trouble(c->state) ? "bad" : "good", c->state);
+	put_slot_cell(out, "last", c->last);
+	put_name_cell(out, "result",
+		      c->last_result != NULL ? c->last_result : "");
+	put_slot_cell(out, "next", c->next);
+	text_puts(out, "\n");
+}
+
+/* Add up to n rows of the jobs that need attention, or of the others. Returns how many of
+ * the n rows are left. */
+static size_t put_cron_rows(const struct facts *f, bool are_bad, size_t n,
+			    struct text *out)
+{
+	for (size_t i = 0; i < f->n_crons && n > 0; i++) {
+		const struct cron_facts *c = &f->crons[i];
+
+		if (c->is_retired || word_is_cron_trouble(c->state) != are_bad)
+			continue;
+		put_cron_row(c, out);
+		n--;
+	}
+	return n;
+}
+
+static void put_cron_table(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_crons; i++)
+		n += !f->crons[i].is_retired;
+	if (n == 0)
+		return;
+	begin_section(out, "Cron jobs", least(n, CRON_ROWS), n);
+	begin_table(out, "cron",
+		    "<th>job<th>queue<th>every<th>state<th>last slot"
+		    "<th>last result<th>next slot");
+	put_cron_rows(f, false, put_cron_rows(f, true, CRON_ROWS, out), out);
+	end_table(out);
+}
+
 static void put_leaders(const struct facts *f, struct text *out,
 			const struct ring_election *e)
 {
@@ -510,6 +569,7 @@ static const char head[] =
 	"td:first-child{min-width:7em}\n"
 	"td:last-child{width:99%;min-width:8em;padding-right:0}\n"
 	":is(.keys,.failed) td:first-child{min-width:22em}\n"
+	".cron td:first-child{min-width:14em}\n"
 	".queues :is(td,th):not(:last-child){padding-right:1em}\n"
 	"progress{width:4em;margin-right:.3em;accent-color:var(--good)}\n"
 	".n{text-align:right;font-variant-numeric:tabular-nums}\n"
@@ -530,7 +590,7 @@ static const char head[] =
 	"td:first-child{font-weight:600}\n"
 	"td[data-label]::before{color:var(--dim);\n"
 	"content:attr(data-label) ' '}\n"
-	":is(.keys,.failed,.elections) td:first-child,\n"
+	":is(.keys,.failed,.elections,.cron) td:first-child,\n"
 	".failed td:last-child{flex-basis:100%}\n"
 	":is(.queues,.nodes,.shards) tr{display:grid;gap:.2em .5em;\n"
 	"grid-template-columns:repeat(4,1fr)}\n"
@@ -557,6 +617,7 @@ void facts_page(const struct facts *f, struct text *out)
 	put_queue_table(f, out);
 	put_key_table(f, out, "Parked", &f->failed);
 	put_key_table(f, out, "Failed, to be tried again", &f->retrying);
+	put_cron_table(f, out);
 	put_node_table(f, out);
 	put_shard_tables(f, out);
 	put_key_table(f, out, "Running", &f->worked_on);

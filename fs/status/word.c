@@ -37,3 +37,9 @@ bool word_is_missing(const char *word)
 	return !str_equal(word, "alive") && !str_equal(word, "draining") &&
 	       !word_is_gone(word);
 }
+
+bool word_is_cron_trouble(const char *state)
+{
+	return strcmp(state, "failed") == 0 || strcmp(state, "missed") == 0 ||
+	       strcmp(state, "hangs") == 0;
+}

@@ -22,4 +22,7 @@ bool word_is_gone(const char *word);
 /* Does a member with this word make the cluster degraded? */
 bool word_is_missing(const char *word);
 
+/* Return whether a cron job in this state needs attention. */
+bool word_is_cron_trouble(const char *state);
+
 #endif

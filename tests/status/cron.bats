@@ -295,3 +295,44 @@ results() { ringfs history --json "$1" | jq -r '.slots[] | "\(.every_s):\(.resul
 		.fieldConfig.defaults.thresholds.steps[].color]' "$ROOT/man/examples/dashboard.json"
 	[ "$output" = '["text","text"]' ]
 }
+
+page_text() { sed 's/<[^>]*>/ /g; s/  */ /g; s/^ //; s/ $//' "$M/status/index.html"; }
+has_row() { tr -s ' ' <<<"$output" | grep -qxE -- "$1" || fail "no '$1' in: $output"; }
+day_of() { date -u -d "@$(($1))" +%F; }
+
+@test "top and the page show each cron job with its last result and its next slot" {
+	batch_node
+	run -0 ringfs top
+	[[ $output != *'CRON JOB'* ]]
+	run ! grep 'Cron jobs' "$M/status/index.html"
+	# Slots of a year, so that none ends during the test.
+	local every=$((366 * 86400)) job
+	local now=$((EPOCHSECONDS / every * every))
+	local last next earlier
+	last=$(day_of now) next=$(day_of now+every) earlier=$(day_of now-every)
+	days_ago 0 ringfs once --every 366d '<well>' -- true
+	days_ago 366 ringfs once -Q cron --every 366d broken -- true
+	run -3 days_ago 0 ringfs once -Q cron --every 366d broken -- sh -c 'exit 3'
+	days_ago 366 ringfs once --every 366d due -- true
+	days_ago 366 ringfs once --every 366d busy -- true
+	days_ago 0 ringfs once --every 366d former -- true
+	ringfs history --retire former
+	mkfifo hold
+	TZ=UTC spawn "$RINGFS_BIN" once --every 366d busy -- sh -c ': >began; cat hold'
+	job=$!
+	wait_for 10 test -e began
+
+	run -0 ringfs top
+	has_row "ok 366d $last done $next - <well>"
+	has_row "failed 366d $last failed $next cron broken"
+	has_row "ok 366d $earlier done $last - due"
+	has_row "running 366d $last done $next - busy"
+	[[ $output != *' former'* ]]
+	run -0 page_text
+	has_row 'Cron jobs 4'
+	has_row "&lt;well&gt; 366d ok $last done $next"
+	has_row "broken cron 366d failed $last failed $next"
+	has_row "due 366d ok $earlier done $last"
+	: >hold
+	wait $job
+}

@@ -207,6 +207,12 @@ static void put_queues(const struct readings *r, size_t most, struct text *out)
 	json_decref(rows);
 }
 
+static void put_cron(const struct readings *r, size_t most, struct text *out)
+{
+	if (overview_put_cron(r->now, most, out))
+		text_puts(out, "\n");
+}
+
 static void put_shards(const struct readings *r, size_t most, struct text *out)
 {
 	const json_t *queues = json_object_get(r->now, "queues"), *queue;
@@ -393,6 +399,7 @@ static void put_all_tables(const struct readings *r, struct text *out)
 	put_groups(r, SIZE_MAX, out);
 	put_parked(r, SIZE_MAX, out);
 	put_retrying(r, SIZE_MAX, out);
+	put_cron(r, SIZE_MAX, out);
 	put_events(r, SIZE_MAX, out);
 	nodes_put_shares(r->now, out);
 	text_puts(out, "\n");
@@ -434,9 +441,10 @@ static void put_fitting_tables(const struct readings *r, struct text *out)
 {
 	struct section sections[] = {{.put = put_queues}, {.put = put_running},
 				     {.put = put_parked}, {.put = put_retrying},
-				     {.put = put_shards}, {.put = put_nodes},
-				     {.put = put_groups}, {.put = put_events}};
-	const size_t n = sizeof(sections) / sizeof(sections[0]), n_of_jobs = 4;
+				     {.put = put_cron},	  {.put = put_shards},
+				     {.put = put_nodes},  {.put = put_groups},
+				     {.put = put_events}};
+	const size_t n = sizeof(sections) / sizeof(sections[0]), n_of_jobs = 5;
 	/* The last row is never drawn, so the last empty line can be there. */
 	const size_t n_rows = screen_rows();
 	size_t n_free = n_rows - least(n_rows, screen_height(out, true));
@@ -641,7 +649,8 @@ const struct cli_verb verb_top = {
 	.usage = "[OPTION]...",
 	.about = "Show an overview of the cluster: health, key counts, the "
 		 "progress of each queue, the longest-running keys, failures "
-		 "and their causes, shards per node, the nodes, and the "
+		 "and their causes, cron jobs, shards per node, the nodes, and "
+		 "the "
 		 "top-level event rate. On a terminal as much as fits is "
 		 "refreshed until you press q; otherwise it is printed once.",
 	.options = options,
