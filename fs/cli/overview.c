@@ -128,6 +128,24 @@ json_t *overview_fold_batches(const json_t *document)
 	return rows;
 }
 
+long long overview_total(const json_t *document, const char *count)
+{
+	return nodes_number(json_object_get(document, "totals"), count) -
+	       nodes_number(json_object_get(document, "batches"), count);
+}
+
+json_t *overview_select_queues(const json_t *queues, size_t most)
+{
+	struct row *rows = rank_rows(queues, most, n_unfinished_keys);
+	json_t *selected = json_array();
+
+	for (size_t i = 0; i < least(json_array_size(queues), most); i++)
+		json_array_append(selected,
+				  json_array_get(queues, rows[i].position));
+	free(rows);
+	return selected;
+}
+
 void overview_put_queues(const json_t *queues, size_t most, struct text *out)
 {
 	static const char *const titles[] = {
@@ -136,15 +154,14 @@ void overview_put_queues(const json_t *queues, size_t most, struct text *out)
 	struct cli_table t = {.n_columns = 11,
 			      .left = 3U | 1U << 10,
 			      .expendable = {7, 4, 3, 8, 9}};
-	struct row *rows = rank_rows(queues, most, n_unfinished_keys);
-	size_t n = json_array_size(queues);
+	json_t *shown = overview_select_queues(queues, most);
 
 	for (size_t i = 0; i < t.n_columns; i++)
 		cli_table_add(&t, titles[i]);
-	for (size_t i = 0; i < least(n, most); i++)
-		add_queue(&t, rows[i].object);
-	put_truncated_table(&t, most, n, out);
-	free(rows);
+	for (size_t i = 0; i < json_array_size(shown); i++)
+		add_queue(&t, json_array_get(shown, i));
+	put_truncated_table(&t, most, json_array_size(queues), out);
+	json_decref(shown);
 }
 
 /* ---- Cron jobs ---- */

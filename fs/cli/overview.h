@@ -12,6 +12,14 @@ struct text;
  * without workers are merged into one element. json_decref() releases it. */
 json_t *overview_fold_batches(const json_t *document);
 
+/* Return a count of the whole cluster, such as "parked", without the keys that are left
+ * in batch queues without workers. */
+long long overview_total(const json_t *document, const char *count);
+
+/* Return up to `most` of queues as a new array, chosen as for the table below.
+ * json_decref() releases it. */
+json_t *overview_select_queues(const json_t *queues, size_t most);
+
 /* Append a table with one row per queue, up to `most` rows. Queues with more
  * unfinished keys are preferred. */
 void overview_put_queues(const json_t *queues, size_t most, struct text *out);

@@ -94,17 +94,19 @@ static void put_tile(struct text *out, uint64_t n, const char *what,
 		    is_bad && n > 0 ? " class=bad" : "", n, what);
 }
 
+/* What batches have left behind needs no attention, and has a row among the queues. */
 static void put_tiles(const struct facts *f, struct text *out)
 {
-	const struct facts_counts *c = &f->totals;
+	const struct facts_counts *c = &f->totals, *left = &f->batches.counts;
 
 	text_puts(out, "<ul>");
-	put_tile(out, c->keys, "unfinished", false);
-	put_tile(out, c->waiting, "waiting", false);
-	put_tile(out, c->delayed + c->blocked, "not ready", false);
-	put_tile(out, c->running, "running", false);
-	put_tile(out, c->parked, "parked", true);
-	put_tile(out, c->done, "done", false);
+	put_tile(out, c->keys - left->keys, "unfinished", false);
+	put_tile(out, c->waiting - left->waiting, "waiting", false);
+	put_tile(out, c->delayed + c->blocked - left->delayed - left->blocked,
+		 "not ready", false);
+	put_tile(out, c->running - left->running, "running", false);
+	put_tile(out, c->parked - left->parked, "parked", true);
+	put_tile(out, c->done - left->done, "done", false);
 	text_printf(out,
 		    "</ul>\n<p><small>Keys of the whole cluster. At the top "
 		    "level, %zu are worked on here, and %zu offered here."

@@ -286,11 +286,19 @@ static uint64_t newest_first(const struct ring *r, const struct ring_key *key)
 	return UINT64_MAX - 1 - key->since_us;
 }
 
+/* The keys of batches rank last, because `map` has reported them. */
+static uint64_t batches_last(const struct ring *r, const struct ring_key *key)
+{
+	bool is_batch = ring_queue_id(r, key->queue)->is_batch;
+
+	return newest_first(r, key) - ((uint64_t)!is_batch << 63);
+}
+
 static uint64_t cancelled_last(const struct ring *r, const struct ring_key *key)
 {
 	bool has_failed = !(key->flags & RING_FLAG_CANCELLED);
 
-	return newest_first(r, key) - ((uint64_t)has_failed << 63);
+	return batches_last(r, key) - ((uint64_t)has_failed << 62);
 }
 
 /* Shards rank last. They never finish, so they would crowd out the keys that are
@@ -310,7 +318,7 @@ static uint64_t last_failed_first(const struct ring *r,
 
 	return waits && !ring_is_restarting(r, key) && key->attempts > 0 &&
 			       ring_key_error(key) != NULL
-		       ? newest_first(r, key)
+		       ? batches_last(r, key)
 		       : UINT64_MAX;
 }
 
@@ -343,14 +351,20 @@ static void list_waiting(struct facts *f, const struct ring *r)
 
 static void list_parked(struct facts *f, const struct ring *r)
 {
-	struct scan s = {r, &f->failed, cancelled_last, f->totals.parked,
-			 f, {0}};
+	uint64_t n_left = f->batches.counts.parked;
+	struct scan s = {
+		r, &f->failed, cancelled_last, f->totals.parked - n_left,
+		f, {0}};
 
-	f->failed.n_all = s.n_all;
+	f->failed.n_all = f->totals.parked;
 	sample_view(&s, RING_TOP, RING_VIEW_PARKED, RING_NONE);
-	for (size_t i = 0; i < f->n_queues; i++)
+	for (size_t i = 0; i < f->n_queues; i++) {
+		/* Leftovers of batches must not shrink the sample of the others. */
+		s.n_all = f->queues[i].is_folded ? n_left
+						 : f->totals.parked - n_left;
 		sample_view(&s, f->queues[i].queue->id, RING_VIEW_PARKED,
 			    RING_NONE);
+	}
 }
 
 /* f->retrying gets no total. The sample is drawn from all keys of the top level

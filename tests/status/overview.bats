@@ -38,11 +38,11 @@ check_top() { # MOUNT
 	shows '.*Z [0-9]+ 0 [a-z]+ b mail invoice-1'
 }
 
-check_status() { # MOUNT
+check_status() { # MOUNT OWNED
 	run -0 ringfs status -m "$1"
 	shows 'queue waiting=3 delayed=1 blocked=1 running=2 parked=0 oldest_s=[0-9]+ workers=2 rate=[0-9.]+ state=working mail'
 	run -1 ringfs status --check -m "$1"
-	shows 'RINGFS WARNING: this node serves.*; keys are parked in ocr; 1 parked \| .*'
+	shows 'RINGFS WARNING: this node serves.*; keys are parked in ocr; 1 parked \| keys=16 owned='"$2"' recovering=[45] parked=1'
 	run -0 cat "$1/status/metrics.prom"
 	shows 'ringfs_queue_waiting\{queue="mail"\} 3'
 	shows 'ringfs_queue_workers\{queue="ocr"\} 0'
@@ -55,10 +55,49 @@ check_status() { # MOUNT
 	for m in "$A" "$B"; do
 		check_json "$m"
 		check_top "$m"
-		check_status "$m"
 	done
+	check_status "$A" 5
+	check_status "$B" 2
 	wait_for 10 json_is "$B" '.queues[0].oldest_s > 0'
 	jq -e '.name == "mail" and .waiting == 3 and .last_done > 0' "$B/queues/mail/status/json"
+}
+
+@test "what a batch has left behind is not in the summaries, and hides no parked key" {
+	start_node a
+	ringfs queue -m "$A" q attempts=1
+	ringfs submit -m "$A" -Q q matters
+	run ringfs work -m "$A" -Q q --once -- false
+	ringfs submit -m "$A" -Q q waits
+	run -1 ringfs map -m "$A" --attempts 1 test 1 = ::: {1..13}
+	wait_for 10 json_is "$A" '.batches.parked == 12 and .totals.parked == 13'
+	run -1 ringfs status --check -m "$A"
+	shows '.* \| keys=2 owned=0 recovering=1 parked=1'
+	run -0 ringfs status -m "$A"
+	shows 'queue .* parked=12 .* map/\*'
+	run -0 ringfs top -m "$A"
+	shows 'the cluster is ok: 1 waiting, 0 delayed, 0 blocked, 0 running, 1 parked, 0 done'
+	shows '.*Z 1 q matters: .*'
+	grep '<b>2</b> unfinished.*<b>1</b> parked<li><b>0</b> done' "$A/status/index.html"
+
+	run -1 ringfs map -m "$A" -Q named --attempts 1 false ::: 1 2
+	wait_for 10 json_is "$A" '.totals.parked == 15'
+	run -1 ringfs status --check -m "$A"
+	shows '.* \| keys=4 owned=0 recovering=1 parked=3'
+}
+
+@test "status has lines for the 20 largest queues, and counts the others" {
+	start_node a
+	retry_on EPROTONOSUPPORT,EROFS mkdir "$A/queues/q1"
+	mkdir "$A"/queues/q{2..20}
+	run -0 ringfs status -m "$A"
+	[ "$(grep -c '^queue ' <<<"$output")" = 20 ]
+	[[ $output != *more_queues* ]]
+	mkdir "$A"/queues/q{21..30}
+	ringfs submit -m "$A" -Q newest k
+	run -0 ringfs status -m "$A"
+	[ "$(grep -cE '^(queue|remembers) ' <<<"$output")" = 40 ]
+	shows 'queue waiting=1 .* newest'
+	shows "more_queues 11; 'ringfs queues' lists them all"
 }
 
 @test "a queue has a rate, and says why its keys wait" {

@@ -4,6 +4,7 @@
 #include "fs/cli/conditions.h"
 #include "fs/cli/no_ring.h"
 #include "fs/cli/nodes.h"
+#include "fs/cli/overview.h"
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -20,6 +21,8 @@
 #include "fs/text/suggest.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+
+#define QUEUES_SHOWN 20
 
 static bool json, for_nagios, for_prometheus;
 static struct cli_words ignored;
@@ -108,7 +111,7 @@ static void show_leads(const json_t *document)
 }
 
 /* A name may have blanks, so it ends the line. */
-static void show_queues(const json_t *document)
+static void show_queue_lines(const json_t *queues)
 {
 	static const char *const numbers[] = {"waiting", "delayed", "blocked",
 					      "running", "parked",  "oldest_s",
@@ -116,7 +119,7 @@ static void show_queues(const json_t *document)
 	const json_t *queue;
 	size_t i;
 
-	json_array_foreach(json_object_get(document, "queues"), i, queue)
+	json_array_foreach(queues, i, queue)
 	{
 		printf("queue");
 		for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]);
@@ -127,7 +130,7 @@ static void show_queues(const json_t *document)
 		       json_number_value(json_object_get(queue, "rate")),
 		       nodes_word(queue, "state"), nodes_word(queue, "name"));
 	}
-	json_array_foreach(json_object_get(document, "queues"), i, queue)
+	json_array_foreach(queues, i, queue)
 	{
 		if (json_object_get(queue, "remembers_s") != NULL &&
 		    json_object_get(queue, "batch") == NULL)
@@ -136,6 +139,19 @@ static void show_queues(const json_t *document)
 			       nodes_number(queue, "notes_s"),
 			       nodes_word(queue, "name"));
 	}
+}
+
+static void show_queues(const json_t *document)
+{
+	json_t *all = overview_fold_batches(document);
+	json_t *shown = overview_select_queues(all, QUEUES_SHOWN);
+
+	show_queue_lines(shown);
+	if (json_array_size(all) > QUEUES_SHOWN)
+		printf("more_queues %zu; 'ringfs queues' lists them all\n",
+		       json_array_size(all) - QUEUES_SHOWN);
+	json_decref(shown);
+	json_decref(all);
 }
 
 /* Print the document's simple members. */
@@ -178,7 +194,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 		if (strcmp(names[i], "keys") == 0 &&
 		    json_array_size(json_object_get(document, "queues")) > 0)
 			puts("scope the next six counts are the top level's; "
-			     "each queue has a line below");
+			     "those of the queues are below");
 		if (json_is_string(v))
 			printf("%s %s\n", names[i], json_string_value(v));
 		else if (json_is_integer(v))
@@ -276,13 +292,35 @@ static void print_without_bars(const char *s)
 			putchar(*s);
 }
 
+/* Return how many keys this node works on, in all queues. */
+static long long count_owned(const json_t *document)
+{
+	const json_t *node;
+	size_t i;
+
+	if (!json_is_true(json_object_get(document, "shows_keys")))
+		return 0;
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		if (json_is_true(json_object_get(node, "self")))
+			return nodes_number(node, "running") -
+			       nodes_number(document, "restarting");
+	}
+	return 0;
+}
+
+/* Return how many keys this node could start. A queue offers its keys to all nodes. */
+static long long count_recovering(const json_t *document)
+{
+	return nodes_number(document, "recovering") +
+	       overview_total(document, "waiting") -
+	       nodes_number(json_object_get(document, "top_level"), "waiting");
+}
+
 /* "RINGFS WARNING: this node serves [member_down]; n3 dead | keys=7 ...". */
 static int show_check(const json_t *document)
 {
 	static const char *const levels[] = {"OK", "WARNING", "CRITICAL"};
-	const json_t *totals = json_object_get(document, "totals");
-	long long parked =
-		nodes_number(totals != NULL ? totals : document, "parked");
 	json_t *active = select_conditions(document, false);
 	json_t *accepted = select_conditions(document, true);
 	int level = nodes_has_given_up(document) ? CHECK_CRITICAL
@@ -304,8 +342,8 @@ static int show_check(const json_t *document)
 		return level;
 	}
 	printf(" | keys=%lld owned=%lld recovering=%lld parked=%lld\n",
-	       nodes_number(document, "keys"), nodes_number(document, "owned"),
-	       nodes_number(document, "recovering"), parked);
+	       overview_total(document, "keys"), count_owned(document),
+	       count_recovering(document), overview_total(document, "parked"));
 	return level;
 }
 
@@ -477,7 +515,8 @@ const struct cli_verb verb_status = {
 		"'missing', 'no-udp', 'no-tcp', 'stalled' and 'flapping' name "
 		"the affected members, and lines such as 'voter_reason' give "
 		"details. The line 'tolerates' says how many more voters may "
-		"fail. Each queue has a line, with its name at the end.",
+		"fail. The 20 largest queues have a line each, with the name "
+		"at the end.",
 	.options = options,
 	.status = "0 ok; 1 degraded; 69 down; 75 isolated",
 	.examples = {"ringfs status", "ringfs status --check",

@@ -166,16 +166,16 @@ static void put_totals(const json_t *document, bool has_done, struct text *out)
 {
 	static const char *const states[] = {"waiting", "delayed", "blocked",
 					     "running", "parked"};
-	const json_t *totals = json_object_get(document, "totals");
 
-	if (totals == NULL)
+	if (json_object_get(document, "totals") == NULL)
 		return;
 	text_printf(out, "the cluster is %s", nodes_word(document, "word"));
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
 		text_printf(out, "%s %lld %s", i == 0 ? ":" : ",",
-			    nodes_number(totals, states[i]), states[i]);
+			    overview_total(document, states[i]), states[i]);
 	if (has_done)
-		text_printf(out, ", %lld done", nodes_number(totals, "done"));
+		text_printf(out, ", %lld done",
+			    overview_total(document, "done"));
 	text_puts(out, "\n");
 	if (strcmp(nodes_word(document, "word"), "ok") == 0 &&
 	    json_array_size(json_object_get(document, "conditions")) > 0)
