@@ -50,6 +50,20 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	diff ran <(printf 'job@2094-03-%d_1d\n' 27 28 29 30)
 }
 
+@test "on a terminal, a once that runs nothing says when and where the work was done" {
+	need script
+	batch_node
+	local line="'$RINGFS_BIN' once job -- true" since
+	run -0 script -qec "$line" /dev/null </dev/null
+	[ -z "$output" ]
+	since=$(getfattr --absolute-names --only-values -n user.ring.since "$M/done/job")
+	run -0 script -qec "$line" /dev/null </dev/null
+	output=${output%$'\r'}
+	output_is <<<"ringfs: once: 'job': nothing to run: it was done at $(date -u -d "@$since" +%FT%TZ) on a"
+	run -0 ringfs once job -- false
+	[ -z "$output" ]
+}
+
 @test "callers with and without daylight saving time run a job once, in either order" {
 	local zone sydney=AEST-10AEDT,M10.1.0,M4.1.0/3
 	batch_node
