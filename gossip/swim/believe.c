@@ -193,6 +193,8 @@ void swim_renew(struct swim *s, uint64_t above, unsigned status)
 	uint64_t incarnation =
 		me->incarnation > above ? me->incarnation : above;
 
+	if (me->status != status)
+		me->since_us = s->now_us;
 	members_set_status(&s->members, MEMBER_SELF, incarnation + 1, status);
 	note_change(s, MEMBER_SELF);
 }

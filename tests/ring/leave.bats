@@ -38,6 +38,23 @@ stays() { # ID...: only one of them is left, which is $last
 	((n == 1))
 }
 
+since_of() { # ID MEMBER: in whole seconds
+	sed -n 's/^since \([0-9]*\).*/\1/p' "$(mnt "$1")/peers/$2"
+}
+
+is_after() { ((EPOCHSECONDS > $1)); }
+
+@test "a member that has left is shown with the time of its leaving, not of its start" {
+	cluster 3
+	# Members tell each other the age in whole seconds.
+	wait_for 10 is_after $(($(since_of n3 n3) + 3))
+	local asked=$EPOCHSECONDS
+	leave n3
+	ended n3
+	wait_for 10 sees n1 n3 left
+	(($(since_of n1 n3) >= asked - 1))
+}
+
 @test "a node that leaves passes its keys on; the last one stays, with the keys" {
 	cluster 3
 	claim_some n3 8
