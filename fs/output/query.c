@@ -350,8 +350,15 @@ static void add_slot(struct read *r, const struct output_query *q,
 	struct bytes_in stream;
 
 	slot->name = (struct output_name){key->id, key->claimed_us, attempt};
-	if (attempt == output_latest(key) &&
-	    brief_get(key, q->stream, &stream)) {
+	bool is_in_log = attempt == output_latest(key) &&
+			 brief_get(key, q->stream, &stream);
+
+	if (q->is_only_here &&
+	    (is_in_log || node != ring_self(r->call->tree->ring))) {
+		slot->failure = OUTPUT_NOT_STORED;
+		return;
+	}
+	if (is_in_log) {
 		answer_from_log(slot, tree_node_name(r->call->tree, node),
 				stream, max_len);
 		return;

@@ -122,13 +122,15 @@ void output_put_query(struct buf *out, const struct output_query *q)
 	buf_u64(out, q->at);
 	buf_u32(out, q->max_len);
 	if (q->receipt != 0 || q->pressure != 0 || q->node[0] != '\0' ||
-	    q->wants_location || q->is_crowded) {
+	    q->wants_location || q->is_crowded || q->is_only_here) {
 		buf_u8(out, q->receipt);
 		buf_u8(out, q->pressure);
 		put_text(out, q->node);
 		buf_u8(out, q->wants_location);
 	}
-	if (q->is_crowded)
+	if (q->is_crowded || q->is_only_here)
+		buf_u8(out, q->is_crowded);
+	if (q->is_only_here)
 		buf_u8(out, 1);
 	end_record(out, start, 0);
 }
@@ -151,6 +153,7 @@ bool output_get_query(struct bytes_in *in, struct output_query *q)
 		get_text(&record, q->node);
 	q->wants_location = bytes_left(&record) > 0 && bytes_u8(&record) != 0;
 	q->is_crowded = bytes_left(&record) > 0 && bytes_u8(&record) != 0;
+	q->is_only_here = bytes_left(&record) > 0 && bytes_u8(&record) != 0;
 	in->bad |= record.bad || q->stream >= OUTPUT_N_STREAMS ||
 		   q->max_len > OUTPUT_PIECE_BYTES;
 	return !in->bad;

@@ -137,6 +137,8 @@ struct output_query {
 	/* If the data is in a plain file, answer with its location (bulk.h)
 	 * instead. */
 	bool wants_location;
+	/* Answer OUTPUT_NOT_STORED unless only the store of this node has the stream. */
+	bool is_only_here;
 	bool is_crowded; /* set by the daemon: see pins_is_crowded() */
 };
 
