@@ -55,6 +55,44 @@ is_after() { ((EPOCHSECONDS > $1)); }
 	(($(since_of n1 n3) >= asked - 1))
 }
 
+# Run SCRIPT for each KEY on a node. An empty QUEUE is the top level.
+run_on() { # ID QUEUE SCRIPT KEY...
+	local at=(-m "$(mnt "$1")" -Q "$2")
+	ringfs submit "${at[@]}" "${@:4}"
+	run ringfs work "${at[@]}" --output --keep --once --attempts 1 -j4 -- sh -c "$3"
+}
+
+@test "leave counts the finished jobs whose output only this node has, and its advice saves it" {
+	cluster 3
+	local said=$BATS_TEST_TMPDIR/leave-n3 saved=$BATS_TEST_TMPDIR/saved
+	run_on n3 q 'seq 1000' long-{1..70}
+	run_on n3 '' 'seq 1000' top
+	run_on n3 other 'echo short; seq 1000 >&2' long-stderr
+	run_on n3 other 'echo why >&2; exit 1' parked
+	run_on n3 q 'echo short' in-the-log
+	run_on n3 q true silent
+	run_on n1 q 'seq 1000' elsewhere
+	sync "$(mnt n3)"
+	leave n3
+	ended n3
+	wait $!
+	grep -x 'ringfs: leave: 73 finished jobs have their output only on this node' "$said"
+	grep 'keep the state directory and mount it again' "$said"
+	run -75 ringfs output -m "$(mnt n1)" -Q q long-1
+
+	back 3
+	wait_for 20 sees n3 n1 alive
+	wait_for 20 ringfs output -m "$(mnt n3)" -Q q elsewhere
+	cp -r "$(mnt n3)/queues/q/output" "$saved"
+	seq 1000 | cmp - "$saved/long-70"
+	ringfs output -m "$(mnt n3)" top | cmp - "$saved/long-70"
+
+	leave n2
+	ended n2
+	wait $!
+	[ ! -s "$BATS_TEST_TMPDIR/leave-n2" ]
+}
+
 @test "a node that leaves passes its keys on; the last one stays, with the keys" {
 	cluster 3
 	claim_some n3 8
