@@ -8,12 +8,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "fs/cluster/cluster.h"
 #include "fs/log/log.h"
 #include "fs/values/events_passed.h"
+#include "fs/values/events_retry.h"
 #include "fs/values/kept.h"
 #include "fs/values/values.h"
+#include "fs/vfs/sharing.h"
 #include "gossip/base/util.h"
 
 #define US_PER_MS 1000
@@ -24,7 +27,13 @@ struct writer {
 	char topic[RING_NAME_MAX + 1];
 	bool skips; /* drop the rest of a line that was too long */
 	uint64_t not_before_us;
+	const struct handle *handle;
+	bool has_alias; /* it may use an inode of its own: see events_retry.h */
+	struct writer *prev, *next;
 };
+
+/* The writers without an alias. A process serves only one mount. */
+static struct writer *plain_writers;
 
 /* ---- Names ---- */
 
@@ -133,12 +142,29 @@ static void hold_log(struct tree *t, struct handle *h, uint64_t id)
 
 /* ---- Writing ---- */
 
-static void begin_writer(struct call *c, const char *topic)
+static void begin_writer(struct call *c, const char *topic, bool has_alias)
 {
 	struct writer *w = xcalloc(1, sizeof(*w));
 
 	memcpy(w->topic, topic, strlen(topic) + 1);
+	w->handle = c->handle;
+	w->has_alias = has_alias;
+	if (!has_alias)
+		DL_APPEND(plain_writers, w);
 	c->handle->data = w;
+}
+
+/* Return whether the writer that c opens should get an alias, because another one uses the
+ * log's own inode. */
+static bool needs_alias(const struct call *c)
+{
+	const struct writer *w = plain_writers;
+
+	if ((c->fi.flags & O_ACCMODE) != O_WRONLY || !sharing_is_on(c->tree))
+		return false;
+	while (w != NULL && w->handle->id != c->id)
+		w = w->next;
+	return w != NULL && log_retry_is_certain(c->tree, c->pid);
 }
 
 /* Return whether the topic got a line in the last second, so that its log may
@@ -152,25 +178,57 @@ static bool is_busy(const struct tree *t, const char *topic)
 	       now.changed_us + 1000000 > wall_us();
 }
 
-/* The kernel may open the log that had this name a moment ago. After ESTALE it
- * looks the name up again. */
+static int open_writer(struct call *c, const char *topic, bool has_alias)
+{
+	if (!gossip_value_room(cluster_gossip(c->tree->cluster)))
+		return -ENOSPC;
+	begin_writer(c, topic, has_alias);
+	return 0;
+}
+
+/* Open log, which is NULL if it is gone, for writing. The kernel may open the log that had
+ * this name a moment ago. After ESTALE it looks the name up again. */
+static int open_at_first_try(struct call *c, const struct gossip_log *log)
+{
+	if (log != NULL && !log->is_former && !needs_alias(c))
+		return open_writer(c, log->topic, false);
+	/* Without a record, an open of T.1 would get ESTALE twice. */
+	if (log != NULL && log->is_former && c->pid == 0 &&
+	    !is_busy(c->tree, log->topic))
+		return -EPERM;
+	log_retry_begin(c->tree, c->pid);
+	return -ESTALE;
+}
+
+static int open_at_retry(struct call *c, const struct gossip_log *log,
+			 const struct log_retry *retry)
+{
+	if (retry->holds_log && retry->log == c->id)
+		return open_writer(c, retry->topic, retry->has_alias);
+	if (log == NULL)
+		return -ENOENT;
+	return log->is_former ? -EPERM : open_writer(c, log->topic, false);
+}
+
 static void open_log(struct call *c)
 {
+	struct log_retry *retry = log_retry_find(c->tree, c->pid);
 	struct gossip_log log;
-	bool writes = (c->fi.flags & O_ACCMODE) != O_RDONLY;
-	int rc = 0;
+	bool has_name =
+		gossip_log_get(cluster_gossip(c->tree->cluster), c->id, &log) &&
+		log.topic != NULL;
+	const struct gossip_log *named = has_name ? &log : NULL;
+	struct caller *caller = caller_find(c->tree, c->pid);
+	int rc = has_name ? 0 : -ESTALE;
 
-	if (!gossip_log_get(cluster_gossip(c->tree->cluster), c->id, &log) ||
-	    log.topic == NULL)
-		rc = -ESTALE;
-	else if (writes && log.is_former)
-		rc = is_busy(c->tree, log.topic) ? -ESTALE : -EPERM;
-	else if (writes && !gossip_value_room(cluster_gossip(c->tree->cluster)))
-		rc = -ENOSPC;
-	else if (writes)
-		begin_writer(c, log.topic);
+	if ((c->fi.flags & O_ACCMODE) != O_RDONLY)
+		rc = retry != NULL ? open_at_retry(c, named, retry)
+				   : open_at_first_try(c, named);
 	if (rc == 0)
 		hold_log(c->tree, c->handle, c->id);
+	log_retry_end(c->tree, retry);
+	if (rc != -ESTALE && caller != NULL)
+		caller->has_retried = false; /* its system call ends here */
 	call_reply(c, rc);
 }
 
@@ -235,6 +293,18 @@ static ssize_t take_line(struct tree *t, struct handle *h, const char *bytes,
 	return rc != 0 ? rc : (ssize_t)(end != NULL ? len + 1 : len);
 }
 
+/* After a write to an alias, the kernel would keep the old size for readers. */
+static void on_written(struct call *c, int rc)
+{
+	const struct writer *w = c->handle->data;
+
+	if (w->has_alias && c->tree->session != NULL)
+		fuse_lowlevel_notify_inval_inode(
+			c->tree->session, tree_ino_of(TREE_EVENTS, c->id), -1,
+			0);
+	call_reply(c, rc);
+}
+
 /* Write lines. An invalid line is only reported if it is the first one of a
  * write, so that the valid lines before it count. If a writer is faster than
  * the other nodes can follow, the write is partial, and the writer goes on
@@ -264,7 +334,7 @@ static void write_lines(struct call *c, const char *bytes, size_t n, off_t off)
 	}
 	c->size = done;
 	kept_wait(c, gossip_keep(cluster_gossip(c->tree->cluster)),
-		  w->not_before_us / US_PER_MS, call_reply);
+		  w->not_before_us / US_PER_MS, on_written);
 }
 
 /* A last line without newline is an event, too, unless the daemon is ending:
@@ -279,6 +349,8 @@ static void release(struct tree *t, struct handle *h)
 	}
 	if (h->is_held && !t->draining)
 		gossip_log_release(cluster_gossip(t->cluster), h->id, reads(h));
+	if (w != NULL && !w->has_alias)
+		DL_DELETE(plain_writers, w);
 	free(w);
 }
 
@@ -312,6 +384,7 @@ static void create(struct call *c)
 	struct gossip_log log;
 	int rc = 0;
 
+	log_retry_end(c->tree, log_retry_find(c->tree, c->pid));
 	if (c->tree->cluster == NULL)
 		rc = -EROFS;
 	else if (find_log(c->tree, c->name, &log))
@@ -323,7 +396,7 @@ static void create(struct call *c)
 		return;
 	}
 	if (c->handle != NULL && (c->fi.flags & O_ACCMODE) != O_RDONLY)
-		begin_writer(c, c->name);
+		begin_writer(c, c->name, false);
 	kept_wait(c, gossip_keep(cluster_gossip(c->tree->cluster)), 0, on_made);
 }
 
@@ -428,6 +501,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 
 	snprintf(w->topic, sizeof(w->topic), "%s", topic);
 	free(topic);
+	w->has_alias = true; /* that is not saved */
 	w->skips = bytes_u8(in) != 0;
 	w->not_before_us = bytes_u64(in);
 }
@@ -452,10 +526,13 @@ const struct dir dir_events = {
 	.flags = DIR_WRITABLE | DIR_SHARED | DIR_HERALDED | DIR_REWRITTEN,
 	.files = &log_files,
 	.lookup = lookup,
+	.defers_entry = log_retry_on_lookup,
 	.list = list,
 	.name_of = name_of,
 	.create = create,
 	.unlink = remove_topic,
+	.on_flush = log_retry_sweep,
+	.finish = log_retry_finish,
 	.save = event_logs_save,
 	.load = event_logs_load,
 };

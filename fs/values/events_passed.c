@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "fs/values/events_retry.h"
 #include "fs/values/values.h"
 #include "fs/vfs/save.h"
 #include "fs/values/dirs.h"
@@ -14,7 +15,8 @@ enum tag {
 	TAG_TOPIC = 1, /* the id of its newest log, and its name */
 	TAG_OPEN_LOG =
 		2, /* the id, the time of the last change, and the text */
-	TAG_DROPPED_LOG = 3 /* the same, with the length instead of the text */
+	TAG_DROPPED_LOG = 3, /* the same, with the length instead of the text */
+	TAG_RETRIES = 4	     /* see log_retry_save() */
 };
 
 /* ---- Saving ---- */
@@ -45,12 +47,16 @@ static void put_open_log(const struct gossip_log *log, struct buf *fields)
 	free(item.base);
 }
 
-/* Return the ids of the open logs in ascending order, once for each file. */
-static uint64_t *list_open_logs(const struct tree *t, size_t *n)
+/* Return the ids of the open logs in ascending order, once for each file and retry. */
+static uint64_t *list_open_logs(struct tree *t, size_t *n)
 {
-	uint64_t *ids = xcalloc(HASH_COUNT(t->handles) + 1, sizeof(*ids));
+	const struct log_retry *r = log_retry_next(t, NULL);
+	uint64_t *ids = xcalloc(HASH_COUNT(t->handles) + HASH_COUNT(r) + 1,
+				sizeof(*ids));
 
-	*n = 0;
+	for (*n = 0; r != NULL; r = log_retry_next(t, r))
+		if (r->holds_log)
+			ids[(*n)++] = r->log;
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
 		if (h->files == t->dirs[TREE_EVENTS]->files && h->is_held &&
 		    !h->is_opening)
@@ -61,7 +67,7 @@ static uint64_t *list_open_logs(const struct tree *t, size_t *n)
 
 /* Save the open logs that are removed, or those that are not. Drop each text that does
  * not fit in *room. */
-static void put_open_logs(const struct tree *t, bool are_removed, size_t *room,
+static void put_open_logs(struct tree *t, bool are_removed, size_t *room,
 			  struct buf *fields)
 {
 	size_t n;
@@ -84,7 +90,7 @@ static void put_open_logs(const struct tree *t, bool are_removed, size_t *room,
 void event_logs_save(struct tree *t, struct buf *out)
 {
 	struct gossip_log log, current;
-	struct buf fields = {0};
+	struct buf fields = {0}, retries = {0};
 	size_t cursor = 0, room = GOSSIP_HELD_MAX;
 
 	while (t->cluster != NULL &&
@@ -100,6 +106,9 @@ void event_logs_save(struct tree *t, struct buf *out)
 	put_open_logs(t, true, &room, &fields);
 	/* Another node may remove these before the next program has loaded them. */
 	put_open_logs(t, false, &room, &fields);
+	log_retry_save(t, &retries);
+	field_put_nested(&fields, TAG_RETRIES, &retries);
+	free(retries.base);
 	tree_save_fields(&fields, out);
 }
 
@@ -180,12 +189,15 @@ void event_logs_load(struct tree *t, struct bytes_in *in)
 
 	if (t->cluster == NULL || in->bad)
 		return;
+	log_retry_load(t, NULL);
 	/* The topics come first, so a restored log does not hide a removal. */
 	for (struct field f; field_next(&fields, &f);) {
 		if (f.tag == TAG_TOPIC)
 			announce_if_removed(t, &f.value);
 		else if (f.tag == TAG_OPEN_LOG || f.tag == TAG_DROPPED_LOG)
 			restore_open_log(t, &f.value, f.tag == TAG_DROPPED_LOG);
+		else if (f.tag == TAG_RETRIES)
+			log_retry_load(t, &f.value);
 		in->bad |= f.value.bad;
 	}
 	announce_additions(t, lengths);
