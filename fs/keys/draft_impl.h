@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Declarations shared by draft.c and draft_passed.c. */
+/* Declarations shared by draft.c, draft_table.c and draft_passed.c. */
 #ifndef FS_KEYS_DRAFT_IMPL_H
 #define FS_KEYS_DRAFT_IMPL_H
 
@@ -53,6 +53,22 @@ struct draft {
 	UT_hash_handle hh, by_name;
 };
 
+struct drafts {
+	struct draft *by_id;
+	struct draft *by_name; /* only those that are open and have no error */
+	size_t n_in_flight;    /* drafts with a pending request */
+	uint64_t n_files;      /* sent so far */
+	struct buf closing;    /* a struct closer for each gathered close */
+	uint64_t inspect_ms;   /* when to inspect those closes */
+};
+
+static inline struct drafts *drafts_of(const struct tree *t)
+{
+	return t->data[TREE_DRAFT];
+}
+
+struct draft_name draft_name_of(uint32_t queue, const char *name);
+
 /* Return the draft with this id, or NULL. */
 struct draft *draft_find(const struct tree *t, uint64_t id);
 
@@ -60,8 +76,8 @@ struct draft *draft_find(const struct tree *t, uint64_t id);
 struct draft *draft_add(struct tree *t, struct handle *h, uint32_t queue,
 			const char *name);
 
-/* Give a loaded draft its error, which may be 0. Its key was withdrawn already. */
-void draft_restore_error(struct draft *d, int error);
+/* Give d, which has no error yet, this one, and free its name. 0 changes nothing. */
+void draft_set_failed(struct draft *d, int error);
 
 /* Callbacks for struct files. */
 void draft_save(struct tree *t, const struct handle *h, struct buf *out);

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/keys/dirs.h"
 #include "fs/keys/keyfile_impl.h"
 #include "fs/keys/maker.h"
 #include "fs/vfs/save.h"
@@ -65,7 +64,7 @@ void draft_load(struct tree *t, struct handle *h, struct bytes_in *in)
 	d->is_dirty = bytes_u8(in) != 0;
 	d->is_torn = bytes_u8(in) != 0;
 	d->producers.lacks_note = bytes_u8(in) != 0;
-	draft_restore_error(d, -(int)bytes_u32(in));
+	draft_set_failed(d, -(int)bytes_u32(in));
 	attributes_load(&d->attributes, in);
 }
 
@@ -82,7 +81,7 @@ static struct draft *convert(struct tree *t, struct handle *h)
 
 	keyfile_release(t, h);
 	maker_forget(t, h->id);
-	h->files = dir_draft.files;
+	h->files = t->dirs[TREE_DRAFT]->files;
 	h->id |= DRAFT_INHERITED;
 	struct draft *d = draft_add(t, h, RING_TOP, is_open ? key->name : "");
 
@@ -114,8 +113,8 @@ void draft_inherit(struct tree *t, struct handle *h, struct bytes_in *in)
 	d->producers.lacks_note = bytes_u8(&f.value) != 0;
 	int error = -(int)bytes_u32(&f.value);
 
-	draft_restore_error(d, error == 0 && d->path.name[0] == '\0' ? -ESTALE
-								     : error);
+	draft_set_failed(d, error == 0 && d->path.name[0] == '\0' ? -ESTALE
+								  : error);
 	d->tid = d->producers.all[0];
 	in->bad |= f.value.bad;
 }
@@ -125,7 +124,7 @@ void draft_redirect(const struct tree *t, struct node *n)
 	const struct draft *d = draft_find(t, n->id | DRAFT_INHERITED);
 
 	if (d != NULL && d->handle != NULL)
-		*n = (struct node){.in = &dir_draft,
-				   .files = dir_draft.files,
+		*n = (struct node){.in = t->dirs[TREE_DRAFT],
+				   .files = t->dirs[TREE_DRAFT]->files,
 				   .id = d->id};
 }

@@ -111,14 +111,6 @@ struct call *call_in(fuse_req_t req, enum call_what what, const struct node *at,
  * open, also release its handle. */
 void call_reply(struct call *c, int rc);
 
-/* Convert a result to an errno for the user. The outcome is unknown in these
- * cases. EINTR is only for signals, and those were answered when they
- * arrived. */
-static inline int call_errno_of(int rc)
-{
-	return rc == -ECANCELED || rc == -EINTR ? ETIMEDOUT : -rc;
-}
-
 /* Answer a CALL_READ. bytes are borrowed during the call. */
 void call_reply_bytes(struct call *c, const void *bytes, size_t n);
 
