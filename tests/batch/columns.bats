@@ -173,14 +173,16 @@ dry() { # ARG...
 	resume=$(resume_option <<<"$output")
 	run -64 ringfs "${line[@]}" --retry-failed --joblog jobs.tsv ::: 1
 	[ "$(wc -l <jobs.tsv)" = 4 ]
-	line+=("$resume")
+	run -78 ringfs "${line[@]}" "$resume" --retry-failed < <(:)
+	run -0 ringfs "${line[@]}" "$resume" --retry-failed ::: 1
+	[[ $output == *'were not retried; their number is 1'* ]]
+	line+=(-Q q)
+	BAD=1 run -1 ringfs "${line[@]}" ::: 0 1 2
 	run -64 ringfs "${line[@]}" --retry-failed < <(:)
 	[[ $output == *'were not retried; their number is 2'* ]]
-	run -0 ringfs "${line[@]}" --retry-failed ::: 1
-	[[ $output == *'were not retried; their number is 1'* ]]
-	run -0 ringfs "${line[@]}" --retry-failed ::: 2
+	run -0 ringfs "${line[@]}" --retry-failed ::: 1 2
 	run -0 ringfs "${line[@]}" --retry-failed < <(:)
-	[ -z "$output" ]
+	[[ $output != *retried* ]]
 }
 
 @test "--joblog overwrites neither items nor results, and shows a script as --dry-run does" {

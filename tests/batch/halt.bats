@@ -43,6 +43,8 @@ load ../lib/batch
 	ran 1
 	# Failures hold up neither a complete input, nor a retry, nor a named queue.
 	run -0 ringfs "${line[@]}" ::: 1
+	run -1 ringfs map "${line[@]:2}" ::: bad
+	line[1]=$(resume_option <<<"$output")
 	run -1 ringfs map -Q q "${line[@]:2}" ::: bad
 	local option
 	for option in "--retry-failed ${line[1]}" '-Qq --resume'; do

@@ -187,3 +187,14 @@ leave_item() { # QUEUE
 	sh -c "$(LC_ALL=C sed -n 's/.*to drop them: ringfs/"$0"/p' m.err)" "$RINGFS_BIN"
 	[ "$(ringfs list -Q "$queue" --state parked)" = 1 ]
 }
+
+@test "an item that another program finishes does not run again" {
+	batch_node
+	start m map -Q q -j1 -c 'echo {} >>ran; [ {} = b ] || [ -e go ] || cat never; echo {}' ::: a b
+	wait_for 30 ran 1
+	touch go
+	ringfs finish -Q q a
+	ends m 1
+	grep "'a': another program has finished it" m.err
+	[ "$(xargs <ran) $(<m.out)" = 'a b b' ]
+}

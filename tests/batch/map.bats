@@ -144,7 +144,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ends m 130
 	wait_for 10 counts q workers 0
 	run -78 ringfs "${line[@]}" <<<junk
-	[[ $output == *'their number is 3'*"cancel --all -Q 'q'" ]]
+	[[ $output == *'their number is 3'*"cancel -Q 'q' -- keep"* ]]
 	ran 1
 	ringfs cancel --all -Q q
 	run -0 ringfs "${line[@]}" <<<junk

@@ -63,7 +63,6 @@ n_queues() {
 	local resume
 	resume=$(resume_option <m.err)
 	wait_for 30 counts "${resume#*=}" workers 0
-	run -78 ringfs map "$resume" ./job ::: 1
 	run -78 ringfs map "$resume" ./job </dev/null
 	: >ran
 	run -0 --separate-stderr ringfs map -k -j1 "$resume" ./job <m.in
@@ -75,7 +74,7 @@ n_queues() {
 	(($(n_queues) == 0))
 }
 
-@test "--resume reports failures again, --retry-failed runs them, and a part of the input deletes no result" {
+@test "--resume reports failures again, and --retry-failed runs them" {
 	batch_node
 	make_job 'echo "$1"; [ $1 != bad ] || [ -e fixed ]'
 	run -1 ringfs map ./job ::: a bad b
@@ -85,12 +84,88 @@ n_queues() {
 	touch fixed
 	run -1 ringfs map "$resume" ./job ::: a bad b
 	ran 3
-	run -0 ringfs map "$resume" --retry-failed ./job ::: bad
-	run -0 ringfs map "$resume" ./job </dev/null
-	run -0 --separate-stderr ringfs map -k "$resume" ./job ::: a bad b
+	run -0 --separate-stderr ringfs map -k "$resume" --retry-failed ./job ::: a bad b
 	output_is <<<$'a\nbad\nb'
 	ran 4
 	(($(n_queues) == 0))
+}
+
+# Interrupt a batch of ./job while its second item runs, and set $resume.
+interrupt_second() { # ITEM...
+	make_job '[ $(wc -l <ran) != 2 ] || read -r _ <>never; echo "$1"'
+	start m map -j1 ./job ::: "$@"
+	wait_for 30 ran 2
+	kill -INT "${PID[m]}"
+	ends m 130
+	resume=$(resume_option <m.err)
+	wait_for 30 counts "${resume#*=}" workers 0
+}
+
+@test "--resume=BATCH runs only its input, names the other unfinished items, and keeps them for a later run" {
+	batch_node
+	local resume
+	interrupt_second 1 in/2 3 4 3
+	run -0 --separate-stderr ringfs map -k "$resume" ./job ::: 3 4
+	output_is <<<$'3\n4'
+	[[ $stderr == *'0 of the results'*'their number is 2'* && $stderr == *"'in/2'"* && $stderr != *resume* ]]
+	[ "$(sort ran | xargs)" = '1 3 4 in/2' ]
+	counts "${resume#*=}" parked 0
+	run -78 ringfs map "$resume" ./job </dev/null
+	run -0 --separate-stderr ringfs map -k "$resume" ./job ::: 1 in/2 3 4 3
+	[ "$(xargs <<<"$output")" = '1 in/2 3 4 3' ]
+	ran 6
+	(($(n_queues) == 0))
+}
+
+@test "a resumed run keeps a start time that the user has set" {
+	batch_node
+	local resume
+	interrupt_second 1 2 3
+	setfattr -n user.ring.at -v +1h "$M/queues/${resume#*=}/keys/2"
+	start m map "$resume" ./job ::: 1 2 3
+	wait_for 30 grep -x 3 m.out
+	counts "${resume#*=}" delayed 1
+	ringfs retry -Q "${resume#*=}" 2
+	ends m 0
+}
+
+@test "a batch is over when a resumed run succeeds, even if its input lacks done or failed items" {
+	batch_node
+	local resume
+	interrupt_second 1 2 3
+	run -0 ringfs map "$resume" ./job ::: 2 3
+	(($(n_queues) == 0))
+	run -1 ringfs map test {} != tpyo ::: a tpyo
+	resume=$(resume_option <<<"$output")
+	# A run that has rejected an item has not succeeded.
+	run -64 ringfs map "$resume" test {} != tpyo ::: a "$(printf %5000s typo)"
+	[[ $output == *'an item cannot be longer'* ]]
+	run -0 ringfs map "$resume" --retry-failed test {} != tpyo ::: a typo
+	[[ $output == *"not retried; their number is 1: 'tpyo'" ]]
+	(($(n_queues) == 0))
+}
+
+@test "--resume=BATCH refuses an input that has no item of a batch with results" {
+	batch_node
+	local resume
+	interrupt_second a b
+	run -78 ringfs map "$resume" ./job ::: ./a ./b
+	[[ $output == *'leave out --resume'*"their number is 1: 'a'" ]]
+	mkfifo m.in
+	start m map -k "$resume" ./job
+	{
+		echo new
+		wait_for 30 grep 'nothing runs until the input has an item of the batch' m.err
+		ran 2
+		echo b
+		wait_for 30 ran 4
+	} >m.in
+	ends m 0
+	# Without results, there is no work to repeat.
+	run -1 ringfs map test {} != tpyo ::: tpyo
+	run -0 ringfs map "$(resume_option <<<"$output")" test {} != tpyo ::: typo
+	output_is <<<'ringfs: map: 0 of the results were there already
+ringfs: map: failed items that are not in this input were not retried; their number is 1: '"'tpyo'"
 }
 
 @test "the advice after a failed run with --fresh replaces that option" {
@@ -115,7 +190,7 @@ n_queues() {
 	stop_node a
 	batch_node
 	run -0 ringfs map -Q q --resume echo ::: b
-	output_is <<<b
+	[[ $output == *'0 of the results were there already'* ]]
 	run -0 ringfs map -Q q --resume echo ::: b
 	[[ $output == *'1 of the results were there already (up to '*' s old)'* ]]
 	mkfifo m.in
@@ -165,6 +240,22 @@ n_queues() {
 	[ -d "$M/queues/${other#*=}" ]
 	echo >never
 	ends busy 0
+}
+
+@test "a batch that a map has open is not removed as surplus, although it has no workers and no results" {
+	batch_node
+	local resume i
+	run -1 ringfs map test {} != bad ::: bad
+	resume=$(resume_option <<<"$output")
+	mkfifo m.in
+	start m map "$resume" --retry-failed test {} != worse
+	{
+		wait_for 30 watches m
+		for i in {1..18}; do run -1 ringfs map test {} != bad ::: "$i" bad; done
+		(($(n_queues) == 16 + 2))
+		echo bad
+	} >m.in
+	ends m 0
 }
 
 @test "a failed or interrupted batch raises no alarm, but a failure in a named queue does" {

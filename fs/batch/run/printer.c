@@ -8,7 +8,6 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/batch/run/joblog.h"
 #include "gossip/base/util.h"
 
 #define PIECE_BYTES (256 << 10)
@@ -128,7 +127,7 @@ static bool fill_piece(struct printer *p)
 
 /* ---- Writing ---- */
 
-static void handle_write_error(struct printer *p, int rc)
+static void handle_write_error(struct printer *p, enum part part, int rc)
 {
 	struct tracker *t = p->tracker;
 
@@ -141,7 +140,7 @@ static void handle_write_error(struct printer *p, int rc)
 		return;
 	}
 	cli_say(t->c->verb, "cannot write the %s: %s",
-		p->part == PART_JOBLOG ? "job log" : "results", strerror(-rc));
+		part == PART_JOBLOG ? "job log" : "results", strerror(-rc));
 	if (t->status == 0)
 		t->status = EX_OSERR;
 }
@@ -168,7 +167,7 @@ static size_t write_piece(struct printer *p)
 	if (n_written < 0 && (errno == EAGAIN || errno == EINTR))
 		return 0;
 	if (n_written < 0 && p->part != PART_STDERR)
-		handle_write_error(p, -errno);
+		handle_write_error(p, p->part, -errno);
 	if (n_written > 0)
 		n = (size_t)n_written;
 	if (p->files[p->part].is_terminal)
@@ -221,14 +220,16 @@ static void reopen_pipe(struct printer *p)
 
 void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
 {
-	const int fds[N_PARTS] = {STDOUT_FILENO, STDERR_FILENO,
-				  b->joblog != NULL && b->caller == NULL
-					  ? joblog_open(t->c->verb, b->joblog)
-					  : -1};
 	struct stat st;
 
-	*p = (struct printer){
-		.batch = b, .tracker = t, .turn_bytes = TURN_BYTES};
+	*p = (struct printer){.batch = b,
+			      .tracker = t,
+			      .turn_bytes = TURN_BYTES,
+			      .joblog.fd = -1};
+	if (b->joblog != NULL && b->caller == NULL)
+		joblog_open(&p->joblog, t->c->verb, b->joblog);
+	const int fds[N_PARTS] = {STDOUT_FILENO, STDERR_FILENO, p->joblog.fd};
+
 	spill_init(&p->spill, t->c->verb);
 	for (size_t i = 0; i < N_PARTS; i++) {
 		int fd = fds[i];
@@ -245,12 +246,21 @@ void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
 
 void printer_finish(struct printer *p)
 {
-	for (size_t i = 0; i < N_PARTS; i++)
-		if (p->files[i].fd > STDERR_FILENO)
-			close(p->files[i].fd);
+	if (p->files[PART_STDOUT].fd != STDOUT_FILENO)
+		close(p->files[PART_STDOUT].fd);
+	joblog_close(&p->joblog);
 	free(p->due);
 	text_finish(&p->tagged);
 	spill_finish(&p->spill);
+}
+
+bool printer_begin(struct printer *p)
+{
+	int rc = joblog_begin(&p->joblog);
+
+	if (rc < 0)
+		handle_write_error(p, PART_JOBLOG, rc);
+	return rc == 0;
 }
 
 void printer_add(struct printer *p, struct task *task,

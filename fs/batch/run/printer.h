@@ -6,6 +6,7 @@
 
 #include "fs/batch/run/batch.h"
 #include "fs/batch/run/flow.h"
+#include "fs/batch/run/joblog.h"
 #include "fs/cli/wait/tracker.h"
 
 /* The parts of a result, in the order in which they are written. */
@@ -38,6 +39,7 @@ struct printer {
 		int fd; /* -1 if this part is not written */
 		bool is_terminal, may_block;
 	} files[N_PARTS];
+	struct joblog joblog;
 	bool has_failed;
 	size_t n_held;	 /* results that are not printed yet */
 	size_t n_passed; /* with -k: index of the next task to queue */
@@ -61,6 +63,10 @@ struct printer {
 
 void printer_init(struct printer *p, const struct batch *b, struct tracker *t);
 void printer_finish(struct printer *p);
+
+/* Start the job log, because the run is not refused. Further calls have no effect. After
+ * an error, sets the tracker's status and returns false. */
+bool printer_begin(struct printer *p);
 
 /* Accept the result of task, which has become TASK_COLLECTED. */
 void printer_add(struct printer *p, struct task *task,

@@ -77,7 +77,7 @@ static bool inspect(const struct cli *c, struct abandoned *a)
 	return is;
 }
 
-static void remove_surplus(const struct cli *c)
+void unnamed_remove_surplus(const struct cli *c)
 {
 	size_t n_names = 0, n_in_series = 0, n = 0;
 	size_t len = strlen(c->m.queue) - BATCH_ID_DIGITS;
@@ -101,18 +101,20 @@ static void remove_surplus(const struct cli *c)
 	cli_list_free(names, n_names);
 }
 
-void unnamed_enter(const struct cli *c, bool is_new)
+void unnamed_enter(const struct cli *c)
 {
 	in_use = open(c->m.keys_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (in_use >= 0)
 		flock(in_use, LOCK_SH);
-	if (is_new)
-		remove_surplus(c);
 }
 
 /* After an error, the queue stays until it expires. */
-void unnamed_remove(const struct cli *c)
+void unnamed_remove(const struct cli *c, bool has_failures)
 {
-	if (flock(in_use, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK)
+	if (flock(in_use, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
+		return;
+	if (has_failures)
+		workdir_remove_queue(c->m.dir, c->m.queue);
+	else
 		rmdir(c->m.keys_dir);
 }

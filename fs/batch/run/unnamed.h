@@ -19,10 +19,14 @@ char *unnamed_create_name(const struct cli *c, const struct template *t);
 void unnamed_check(const struct cli *c);
 
 /* Lock the queue of c until this process exits. Call this before marking the queue as
- * a batch. If is_new, also remove the surplus batches of its series. */
-void unnamed_enter(const struct cli *c, bool is_new);
+ * a batch. */
+void unnamed_enter(const struct cli *c);
 
-/* Remove the queue of c and its output, unless another `map` on this node uses it. */
-void unnamed_remove(const struct cli *c);
+/* Remove the surplus batches of the series to which the queue of c belongs. */
+void unnamed_remove_surplus(const struct cli *c);
+
+/* Remove the queue of c and its output, unless another `map` on this node uses it.
+ * Unless has_failures is set, it also stays if it has a key that is not done. */
+void unnamed_remove(const struct cli *c, bool has_failures);
 
 #endif

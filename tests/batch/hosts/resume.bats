@@ -195,7 +195,7 @@ miss_stop() { # COMMAND...
 	[[ $output == *'down --batch'* && $output != *resume* ]]
 }
 
-@test "an empty or partial input deletes neither failed nor unfinished items" {
+@test "an empty input deletes no batch, and a partial one no unfinished item" {
 	logins 1
 	make_job 9
 	# shellcheck disable=SC2016 # the script's own variable
@@ -206,15 +206,106 @@ miss_stop() { # COMMAND...
 	rm bad?
 	local resume
 	resume=$(resume_on 1)
-	run -64 as_ann ringfs map "$resume" --retry-failed "${line[@]}" < <(:)
-	runs 2 2 "$resume" --retry-failed "${line[@]}"
-	runs 3 3 "$resume" --retry-failed "${line[@]}"
+	run -78 as_ann ringfs map "$resume" --retry-failed "${line[@]}" < <(:)
+	runs 2 2 "$resume" --retry-failed "${line[@]}" 2>err
+	grep "not retried; their number is 1: '3'" err
+	run ! grep -e --resume err
 	are_bare 1
 
 	seq 3 >items
 	stop_after_first ringfs map "${line[@]}"
 	resume=$(resume_on 1)
 	run -78 as_ann ringfs map "$resume" "${line[@]}" < <(:)
-	runs '2 3' 3 "$resume" "${line[@]}"
+	runs 2 2 "$resume" "${line[@]}" 2>err
+	grep "their number is 1: '3'" err
+	run ! grep -e --resume err
+	as_ann ringfs queues -S n1 | grep ' stopped '
+	runs 3 3 "$resume" "${line[@]}"
 	are_bare 1
+}
+
+@test "two runs with the same -Q overlap in a temporary ring, and leave nothing, whichever ends first" {
+	logins 1
+	make_job 1
+	# shellcheck disable=SC2016 # the script's own variable
+	sed -i 's/-e hold/-e hold$1/' job
+	local first jobs=() line=(ringfs map -S n1 -Q q -j2 -- ./job :::)
+	for first in 1 2; do
+		touch hold1 hold2
+		: >starts
+		start_as_ann /dev/null out1 "${line[@]}" 1
+		jobs[1]=$!
+		wait_for 60 has_lines 1 starts
+		start_as_ann /dev/null out2 "${line[@]}" 2
+		jobs[2]=$!
+		wait_for 60 has_lines 2 starts
+		rm hold$first
+		wait "${jobs[first]}"
+		rm hold?
+		wait "${jobs[3 - first]}"
+		results 2 | cmp - <(cat out1 out2)
+		[ "$(cat out?.err; wc -l <starts)" = 2 ]
+		are_bare 1
+	done
+}
+
+@test "a run with other items leaves the results that a detached run with its -Q has not printed" {
+	logins 1
+	make_job 1
+	local line=(-S n1 -Q q -- ./job)
+	start_as_ann /dev/null out ringfs map "${line[@]}" ::: 1
+	wait_for 60 has_lines 1 starts
+	signal_job KILL $!
+	wait $! || true
+	rm hold
+	wait_for 60 eval 'as_ann ringfs queues -S n1 | grep "detached.*1 of 1 done"'
+	run -0 as_ann ringfs map "${line[@]}" ::: 2
+	[[ $output == *'stays on its hosts, because'* && $output != *resume* ]]
+	runs '' 1 --resume "${line[@]}"
+	are_bare 1
+}
+
+@test "a resumed run with nothing to do does not wait for a node that is still starting" {
+	logins 3
+	make_job 1
+	# shellcheck disable=SC2016 # the script's own variable
+	echo '[ $1 != 1 ]' >>job
+	local k=3 line=(-S 'n1,n2,n3' --attempts 1 -j1 -- ./job ::: 1 2 3)
+	start_as_ann /dev/null out ringfs map "${line[@]}"
+	wait_for 60 has_lines 3 starts
+	wait_for 30 knows_three_voters 1
+	rm hold
+	wait $! || (($? == 1))
+	# Only its host has the output of the failed item.
+	[ "$(grep '^1 ' starts)" != '1 n3' ] || k=2
+	split $k "1 $((5 - k))"
+	run -1 as_ann ringfs map "$(resume_on 1)" "${line[@]}"
+	[[ $output == *'3 of the results'* && $output != *"'n$k'"* ]]
+	root_on $k sh -c '! grep fuse.ringfs /proc/self/mountinfo'
+	heal
+	sed -i '$d' job
+	as_ann ringfs map "$(resume_on 1)" --retry-failed "${line[@]}"
+	are_bare 1 2 3
+}
+
+@test "a refused run leaves a kept batch stopped, with its results and its job log" {
+	logins 1
+	make_job 9
+	# shellcheck disable=SC2016 # the script's own variable
+	echo '[ $1 != 2 ]' >>job
+	local line=(ringfs map -S n1 --joblog log) resume
+	run -1 as_ann "${line[@]}" ./job ::: 1 2
+	resume=$(resume_on 1)
+	cp log before
+	run -78 as_ann "${line[@]}" "$resume" ./job ::: 3
+	run -64 as_ann "${line[@]}" --resume=0123456789ab ./job ::: 1 2
+	run -64 as_ann "${line[@]}" --resume=other ./job ::: 1 2
+	cmp log before
+	as_ann ringfs queues -S n1 | grep ' failed '
+	root_on 1 sh -c '! grep fuse.ringfs /proc/self/mountinfo'
+	run -1 as_ann "${line[@]}" -Q q ./job ::: 1 2
+	run -127 as_ann "${line[@]}" -Q q ./typo ::: 1 2
+	has_lines 3 log
+	run -1 as_ann "${line[@]}" -Q q --resume ./job ::: 1 2
+	[ "$(wc -l <starts) $(wc -l <log)" = '4 3' ]
 }

@@ -242,8 +242,8 @@ static void perform(enum batch_action action)
 		outcomes_requery_deferred(&reader.outcomes);
 		break;
 	case BATCH_COMPLETE:
-		frames_put(reader.wire, FRAME_COMPLETE, &(uint8_t){END_REMOVE},
-			   1);
+		frames_put(reader.wire, FRAME_COMPLETE,
+			   &(uint8_t){LEFT_NOTHING}, 1);
 		break;
 	case BATCH_EXIT:
 		sim_reader_exit(reader.host,

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/foreign.h"
+
+#include <stdio.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "gossip/base/util.h"
+
+/* The start time of a postponed key, 2100-01-01. Stored batches have this value. */
+#define POSTPONED "@4102444800.000000"
+
+struct search {
+	const struct tracker *tracker;
+	struct foreign *foreign;
+	const struct task *shared;
+	bool skips_parked, postpones;
+	int rc;
+};
+
+/* Return 1 if folder has the key, 0 if not, or a negative errno. */
+static int is_in(const struct tracker *t, const char *folder, const char *name)
+{
+	char *path = xasprintf("%s/%s", folder, name);
+	int rc = faccessat(t->c->m.keys_fd, path, F_OK, 0) == 0 ? 1 : -errno;
+
+	free(path);
+	return rc == -ENOENT ? 0 : rc;
+}
+
+/* Set or remove the start time of a key. It is no error if the key has ended. */
+static int set_postponed(const struct tracker *t, const char *name,
+			 bool is_postponed)
+{
+	char *path = xasprintf("%s/keys/%s", t->c->m.keys_dir, name);
+	int rc = is_postponed ? setxattr(path, "user.ring.at", POSTPONED,
+					 strlen(POSTPONED), 0)
+			      : removexattr(path, "user.ring.at");
+
+	rc = rc == 0 || errno == ENOENT || errno == ENODATA ? 0 : -errno;
+	free(path);
+	return rc;
+}
+
+static void on_foreign(void *data, const char *name)
+{
+	struct search *s = data;
+	struct foreign *f = s->foreign;
+
+	if (s->rc < 0 || tasks_find(&s->tracker->tasks, name) != NULL)
+		return;
+	s->rc = s->skips_parked ? is_in(s->tracker, "parked", name) : 0;
+	if (s->rc != 0)
+		return;
+	if (f->n < FOREIGN_NAMED_MAX)
+		snprintf(f->names[f->n], ITEM_NAME_SIZE, "%s", name);
+	f->n++;
+	if (s->postpones)
+		s->rc = set_postponed(s->tracker, name, true);
+}
+
+static int visit_foreign(struct search *s, const char *folder)
+{
+	s->foreign->n = 0;
+	int rc = cli_visit(s->tracker->c->m.keys_dir, folder, on_foreign, s);
+
+	return rc == 0 && s->rc < 0 ? s->rc : rc;
+}
+
+int foreign_find(const struct tracker *t, enum foreign_kind kind,
+		 struct foreign *out)
+{
+	static const char *const folders[] = {[FOREIGN_UNFINISHED] = "keys",
+					      [FOREIGN_FAILED] = "parked",
+					      [FOREIGN_DONE] = "done"};
+	struct search s = {.tracker = t,
+			   .foreign = out,
+			   .skips_parked = kind == FOREIGN_UNFINISHED};
+
+	return visit_foreign(&s, folders[kind]);
+}
+
+static void on_shared(void *data, const char *name)
+{
+	struct search *s = data;
+	const struct task *task = tasks_find(&s->tracker->tasks, name);
+
+	if (task != NULL &&
+	    (s->shared == NULL || task->number < s->shared->number))
+		s->shared = task;
+}
+
+/* List done/ last, so that a key that finishes meanwhile is not missed. */
+int foreign_find_shared(const struct tracker *t, const struct task **found)
+{
+	struct search s = {.tracker = t};
+	int rc = cli_visit(t->c->m.keys_dir, "keys", on_shared, &s);
+
+	if (rc == 0)
+		rc = cli_visit(t->c->m.keys_dir, "done", on_shared, &s);
+	*found = s.shared;
+	return rc;
+}
+
+int foreign_look_up(const struct tracker *t, const struct task *task,
+		    bool *has_key)
+{
+	char *name = tasks_name(&t->tasks, task);
+	int rc = is_in(t, "keys", name);
+
+	if (rc == 0)
+		rc = is_in(t, "done", name);
+	free(name);
+	*has_key = rc > 0;
+	return rc < 0 ? rc : 0;
+}
+
+int foreign_postpone(const struct tracker *t)
+{
+	struct foreign postponed;
+	struct search s = {.tracker = t,
+			   .foreign = &postponed,
+			   .skips_parked = true,
+			   .postpones = true};
+
+	return visit_foreign(&s, "keys");
+}
+
+int foreign_release(const struct tracker *t, const struct task *task)
+{
+	char *name = tasks_name(&t->tasks, task);
+	char *path = xasprintf("keys/%s", name);
+	struct text at = {0};
+	int rc = cli_read_xattr(t->c->m.keys_fd, path, "at", &at);
+
+	if (rc == 0 && strcmp(at.base, POSTPONED) == 0)
+		rc = set_postponed(t, name, false);
+	text_finish(&at);
+	free(path);
+	free(name);
+	return rc == -ENOENT || rc == -ENODATA ? 0 : rc;
+}
