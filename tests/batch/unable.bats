@@ -21,7 +21,7 @@ make_job() { # INTERPRETER
 	make_job "$PWD/items"
 	run -126 ringfs map -Q q --resume --attempts 1 ./job <items
 	make_job /bin/sh
-	run -0 ringfs map -Q q --resume -k --attempts 1 ./job <items
+	run -0 --separate-stderr ringfs map -Q q --resume -k --attempts 1 ./job <items
 	output_is <items
 }
 

@@ -444,7 +444,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	mkdir -m 777 there bin
 	local line=(ringfs map -S "n1,n2" --workdir there --basefile bin/s -Q q --retry-failed --attempts 1 -- sh bin/s)
 	echo 'echo first; false' >bin/s
-	run -1 as_ann "${line[@]}" <<<1
+	run -1 --separate-stderr as_ann "${line[@]}" <<<1
 	[[ $output == first* && ! -e there/bin ]]
 	echo 'echo second' >bin/s
 	run -0 --separate-stderr as_ann "${line[@]}" <<<1
