@@ -715,8 +715,7 @@ static void begin(struct sim_pool *p)
 								: m->attempts,
 				      .look_ms = 30000,
 				      .is_patient = true,
-				      .is_wary = one_in(4),
-				      .keeps_stops = true},
+				      .is_wary = one_in(4)},
 		now_us() / MS);
 	p->core.terms = (struct pool_terms){.stop_ms = GRACE_US / MS,
 					    .rejoin_ms = 3000,
