@@ -25,9 +25,15 @@ struct ring_end {
 	uint64_t queue_made_us;
 	enum ring_end_kind kind;
 	struct ring_verdict verdict;
-	uint32_t n_attempts;
+	uint32_t n_attempts; /* since the key's previous end or resubmission */
+	/* The UID plus 1 of the user who has closed the key by hand, that is by force or
+	 * while no attempt was running; or 0. */
+	uint32_t closer;
 	uint64_t claimed_us, ended_us;
 	uint64_t began_us; /* of the last attempt, or 0 */
+	/* When the last attempt failed, if that decided the result; or 0. The key may have
+	 * ended much later. */
+	uint64_t failed_us;
 	const char *name, *item, *group, *node, *error;
 };
 
@@ -55,6 +61,12 @@ static inline uint64_t ring_end_queue_made_us(const struct ring_queue *q)
 {
 	return q->id != RING_TOP ? q->made_us : 0;
 }
+
+/* Describe key, which is done, as an end. For a key that waits after a failure, or is
+ * parked, describe that failure, and leave out->kind unset. out->index is 0. The strings
+ * are valid as long as key is. */
+void ring_describe_end(const struct ring *r, const struct ring_key *key,
+		       struct ring_end *out);
 
 /* Return whether queue has a key with this name that has not ended, even if this node
  * does not show it. */

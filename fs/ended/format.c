@@ -34,6 +34,10 @@ void ended_put_end(struct buf *out, const struct ring_end *end)
 	put_string(out, end->group);
 	put_string(out, end->node);
 	put_string(out, end->error);
+	if (end->closer != 0 || end->failed_us != 0) {
+		buf_u32(out, end->closer);
+		buf_u64(out, end->failed_us);
+	}
 	uint16_t size = htole16((uint16_t)(out->len - at - sizeof(size)));
 
 	memcpy(out->base + at, &size, sizeof(size));
@@ -139,6 +143,10 @@ bool ended_get_details(struct bytes_in details, struct ring_end *out)
 	out->group = get_string(in, RING_NAME_MAX);
 	out->node = get_string(in, RING_NAME_MAX);
 	out->error = get_string(in, RING_ERROR_MAX);
+	bool has_more = bytes_left(in) > 0;
+
+	out->closer = has_more ? bytes_u32(in) : 0;
+	out->failed_us = has_more ? bytes_u64(in) : 0;
 	return !in->bad && out->kind < RING_N_END_KINDS &&
 	       out->verdict.result < RING_N_RESULTS &&
 	       out->verdict.cause < RING_N_CAUSES;

@@ -6,11 +6,14 @@
  *   mark   u64 lineage, index, log_ms, wall_us, newest_us; u32 n_ends; u8 is_settled
  *   end    u16 size of the rest, u32 queue, u64 queue_made_us, name, u64 index,
  *          claimed_us, began_us, ended_us, u32 n_attempts, u8 kind, result, cause,
- *          item, group, node, error
+ *          item, group, node, error, [u32 closer, u64 failed_us]
  *
- * A string ends with a NUL. Two blocks with consecutive serial numbers have no gap
- * between them. A reader skips damaged bytes up to the next block, so damage, a
- * failed write and a deleted file all appear as gaps. No I/O. */
+ * A string ends with a NUL. The fields in brackets are left out if both are 0. Release
+ * 2.0.0 never writes them, and skips them.
+ *
+ * Two blocks with consecutive serial numbers have no gap between them. A reader skips
+ * damaged bytes up to the next block, so damage, a failed write and a deleted file all
+ * appear as gaps. No I/O. */
 #ifndef FS_ENDED_FORMAT_H
 #define FS_ENDED_FORMAT_H
 

@@ -130,6 +130,7 @@ static void remove_batch(struct machine *k, struct queue *q, size_t most)
 		struct ring_key *key = order_first(k, &q->all);
 
 		key_count_discard(k, key);
+		key_report_end(k, key, 0);
 		key_destroy(k, key);
 	}
 	if (q->all.n == 0)

@@ -24,6 +24,8 @@
  *   81  n_failed of a resubmitted key
  *   82  the place of its pending submission
  *   90  the fingerprint
+ *   91  closer
+ *   92  n_earlier_attempts
  *   96  the name of its group, which is not in struct ring_extra
  *
  * A key that succeeds at its first attempt needs no history. Its record already
@@ -75,6 +77,8 @@ enum {
 	TAG_AGAIN_FAILED,
 	TAG_AGAIN_PLACE,
 	TAG_FINGERPRINT = 90,
+	TAG_CLOSER,
+	TAG_EARLIER_ATTEMPTS,
 };
 
 __extension__ static const struct ring_extra shared_restart_extra = {
@@ -182,7 +186,8 @@ static bool has_uncharged_fields(const struct ring_rare *rare)
 {
 	return rare->began_us != 0 || rare->heartbeat_ms != 0 ||
 	       rare->ready_us != 0 || rare->is_promised ||
-	       rare->replaced_token != 0;
+	       rare->replaced_token != 0 || rare->closer != 0 ||
+	       rare->n_earlier_attempts != 0;
 }
 
 static bool has_charged_rare_fields(const struct ring_rare *rare)
@@ -206,6 +211,8 @@ void extra_trim(struct ring_key *key)
 		return;
 	if (x->rare != NULL && !ring_key_is_running(key))
 		x->rare->began_us = x->rare->heartbeat_ms = 0;
+	if (x->rare != NULL && key->state != RING_DONE)
+		x->rare->closer = 0;
 	if (x->rare != NULL && !has_uncharged_fields(x->rare) &&
 	    !has_charged_rare_fields(x->rare)) {
 		free(x->rare);
@@ -441,6 +448,14 @@ void history_resume(const struct machine *k, struct ring_key *key)
 	x->n_history--;
 }
 
+void history_restart_count(const struct machine *k, struct ring_key *key)
+{
+	uint32_t n = ring_key_attempt(key) - 1;
+
+	if (k->level >= RING_TRUE_ENDS_LEVEL && n > 0)
+		extra_rare_of(key)->n_earlier_attempts = n;
+}
+
 void history_add_success(const struct machine *k, struct ring_key *key)
 {
 	key->began_us = 0;
@@ -605,6 +620,11 @@ void extra_put(struct buf *b, const struct ring_key *key)
 					 rare->again->place);
 	}
 	encode_text(b, TAG_FINGERPRINT, rare->fingerprint);
+	if (rare->closer != 0)
+		field_put_number(b, TAG_CLOSER, rare->closer);
+	if (rare->n_earlier_attempts != 0)
+		field_put_number(b, TAG_EARLIER_ATTEMPTS,
+				 rare->n_earlier_attempts);
 	free(list.base);
 }
 
@@ -748,6 +768,14 @@ static bool decode_field(struct bytes_in *in, struct field f,
 	case TAG_REPLACED:
 		extra_rare_of(key)->replaced_token =
 			field_number(in, f, key->token);
+		return true;
+	case TAG_CLOSER:
+		extra_rare_of(key)->closer =
+			(uint32_t)field_number(in, f, UINT32_MAX);
+		return true;
+	case TAG_EARLIER_ATTEMPTS:
+		extra_rare_of(key)->n_earlier_attempts =
+			(uint32_t)field_number(in, f, UINT32_MAX);
 		return true;
 	case TAG_RETAIN:
 		extra_rare_of(key)->retain_s =

@@ -215,6 +215,13 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	key_free(key);
 }
 
+void key_report_end(struct machine *k, const struct ring_key *key,
+		    uint32_t closer)
+{
+	if (k->events.on_end != NULL)
+		k->events.on_end(k->events.data, key, closer);
+}
+
 void key_count_discard(struct machine *k, const struct ring_key *key)
 {
 	if (k->level >= RING_LEVEL_1_2)

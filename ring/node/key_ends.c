@@ -42,10 +42,101 @@ static const char *or_empty(const char *s)
 	return s != NULL ? s : "";
 }
 
+/* The attempts of a key since its previous end or resubmission. */
+struct own_attempts {
+	uint32_t n;
+	/* With number 0, none is known, and the node is where the key last was. */
+	struct ring_attempt last;
+	const char *error; /* the last one that any of them gave, or NULL */
+};
+
+static struct own_attempts own_attempts_of(const struct machine *k,
+					   const struct ring_key *key)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	size_t n_events = ring_key_history(key, events);
+	uint32_t n_earlier = ring_rare(key->extra)->n_earlier_attempts;
+	uint32_t n = ring_key_attempt(key) - 1;
+	struct own_attempts own = {.n = n > n_earlier ? n - n_earlier : 0,
+				   .last.node = key->holder != RING_NONE
+							? key->holder
+							: key->from};
+
+	for (const struct ring_attempt *e = events; e < events + n_events;
+	     e++) {
+		if (e->number <= n_earlier)
+			continue;
+		/* `once` takes a key in order to skip it, and runs no command. */
+		if (e->outcome == RING_OUTCOME_SKIPPED) {
+			own.n -= own.n > 0;
+			continue;
+		}
+		own.last = *e;
+		if (e->why != NULL)
+			own.error = e->why;
+	}
+	if (ring_key_is_running(key) && !(key->flags & RING_FLAG_UNBEGUN))
+		own.last = (struct ring_attempt){
+			.number = n_earlier + ++own.n,
+			.node = key->holder,
+			.began_us = machine_began_us(k, key)};
+	return own;
+}
+
+static const char *node_name(const struct machine *k, uint32_t node)
+{
+	const struct ring_node *known = NULL;
+
+	if (node != RING_NONE)
+		known = node >= RING_FORMER ? machine_former_node(k, node)
+					    : machine_node(k, node);
+	return known != NULL ? known->name : "";
+}
+
+/* Fill in the rest of end, which has its kind, verdict and closer. */
+static void describe(const struct machine *k, const struct ring_key *key,
+		     struct ring_end *end)
+{
+	const struct ring_queue *q = machine_queue_id(k, key->queue);
+	const struct own_attempts own = own_attempts_of(k, key);
+	bool has_succeeded = end->verdict.result == RING_RESULT_SUCCEEDED;
+	/* A success by hand is not the work of any attempt. */
+	bool names_attempt = own.n > 0 && !(has_succeeded && end->closer != 0);
+	/* A resubmission leaves the key its error. */
+	bool has_own_error =
+		ring_key_error(key) != NULL &&
+		(!has_succeeded || own.n > (ring_key_is_running(key) ? 1 : 0));
+
+	end->queue = key->queue;
+	end->queue_made_us = q != NULL ? ring_end_queue_made_us(q) : 0;
+	end->name = key->name;
+	end->item = or_empty(ring_key_item(key));
+	end->group = or_empty(key->group);
+	end->claimed_us = key->claimed_us;
+	end->n_attempts = own.n;
+	end->error = or_empty(has_own_error ? ring_key_error(key) : own.error);
+	end->node = names_attempt ? node_name(k, own.last.node) : "";
+	end->began_us = names_attempt ? own.last.began_us : 0;
+	if (!has_succeeded && end->kind != RING_END_DISCARDED)
+		end->failed_us = own.last.ended_us;
+}
+
+void ring_describe_end(const struct ring *r, const struct ring_key *key,
+		       struct ring_end *out)
+{
+	*out = (struct ring_end){.kind = RING_END_DONE,
+				 .verdict = ring_key_verdict(key),
+				 .closer = ring_rare(key->extra)->closer,
+				 .ended_us = key->since_us};
+	describe(r->keys, key, out);
+}
+
 static void set_result(const struct ring_key *key, struct ring_end *end)
 {
 	if (key->state == RING_DONE) {
-		end->kind = RING_END_DONE;
+		/* With a pending submission, the key never appears in done/. */
+		end->kind = ring_key_runs_again(key) ? RING_END_FINISHED
+						     : RING_END_DONE;
 		end->verdict = ring_key_verdict(key);
 	} else if (ring_key_is_discarded(key)) {
 		end->kind = RING_END_DISCARDED;
@@ -57,68 +148,22 @@ static void set_result(const struct ring_key *key, struct ring_end *end)
 	}
 }
 
-static void set_last_attempt(const struct machine *k,
-			     const struct ring_key *key, struct ring_end *end)
+void key_ends_on_end(void *ring, const struct ring_key *key, uint32_t closer)
 {
-	struct ring_attempt events[RING_HISTORY_MAX];
-	size_t n = ring_key_history(key, events);
-	uint32_t node = key->holder != RING_NONE ? key->holder : key->from;
-	const char *error = NULL;
-
-	for (size_t i = 0; i < n; i++) {
-		if (events[i].number == 0)
-			continue;
-		node = events[i].node;
-		end->began_us = events[i].began_us;
-		if (events[i].outcome == RING_OUTCOME_SUCCEEDED && i + 1 < n)
-			error = NULL; /* it belongs to an earlier end */
-		else if (events[i].why != NULL)
-			error = events[i].why;
-	}
-	end->error = or_empty(ring_key_error(key) != NULL ? ring_key_error(key)
-							  : error);
-	end->n_attempts = ring_key_attempt(key) - 1;
-	if (ring_key_is_running(key)) {
-		node = key->holder;
-		end->began_us = machine_began_us(k, key);
-		end->n_attempts++;
-	}
-	const struct ring_node *known = NULL;
-
-	if (end->kind == RING_END_DISCARDED && end->n_attempts == 0)
-		node = RING_NONE; /* it was only offered there */
-	if (node != RING_NONE)
-		known = node >= RING_FORMER ? machine_former_node(k, node)
-					    : machine_node(k, node);
-	end->node = known != NULL ? known->name : "";
-}
-
-void key_ends_on_key(struct ring *r, const struct ring_key *key,
-		     const struct machine_was *was, bool is_removed)
-{
+	struct ring *r = ring;
 	const struct ring_end_listener *l = &r->config.ends;
-	bool is_done = key->state == RING_DONE;
-	bool has_ended =
-		is_removed ? !is_done : is_done && was->state != RING_DONE;
 
-	if (!has_ended || l->on_end == NULL)
+	if (l->on_end == NULL)
 		return;
-	const struct ring_queue *q = machine_queue_id(r->keys, key->queue);
-
-	if (q == NULL) /* Nobody can ask about a queue that was removed. */
+	/* Nobody can ask about a queue that was removed. */
+	if (machine_queue_id(r->keys, key->queue) == NULL)
 		return;
-	struct ring_end end = {
-		.index = machine_index(r->keys),
-		.queue = key->queue,
-		.queue_made_us = ring_end_queue_made_us(q),
-		.claimed_us = key->claimed_us,
-		.ended_us = machine_wall_us(r->keys),
-		.name = key->name,
-		.item = or_empty(key->extra != NULL ? key->extra->item : NULL),
-		.group = or_empty(key->group)};
+	struct ring_end end = {.index = machine_index(r->keys),
+			       .closer = closer,
+			       .ended_us = machine_wall_us(r->keys)};
 
 	set_result(key, &end);
-	set_last_attempt(r->keys, key, &end);
+	describe(r->keys, key, &end);
 	report_new_entry(r);
 	l->on_end(l->data, &end);
 }

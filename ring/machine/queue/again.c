@@ -157,6 +157,9 @@ enum again_step again_settle(struct machine *k, struct ring_key *key)
 	uint64_t place = a->place;
 	bool must_wait = apply_pending_submission(k, key);
 
+	if (key->state == RING_DONE ||
+	    (key->state == RING_PARKED && !is_cancelled))
+		history_restart_count(k, key);
 	if (is_cancelled)
 		return key->state == RING_PARKED ? AGAIN_STAYS : AGAIN_CANCEL;
 	if (is_done_or_parked(key)) {
