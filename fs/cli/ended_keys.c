@@ -18,7 +18,7 @@ void ended_keys_select(struct ended_query *q, const char *item)
 	record_add_string(&q->names, "key", item_name(item, room));
 }
 
-static void parse_end(const struct record *r, struct ended_key *key)
+void ended_keys_parse(const struct record *r, struct ended_key *key)
 {
 	record_copy(r, "item", key->item, sizeof(key->item));
 	record_copy(r, "state", key->state, sizeof(key->state));
@@ -31,6 +31,10 @@ static void parse_end(const struct record *r, struct ended_key *key)
 	key->claimed_us = record_number(r, "claimed_us");
 	key->began_us = record_number(r, "began_us");
 	key->ended_us = record_number(r, "since_us");
+	key->failed_us = record_number(r, "failed_us");
+	key->closer = record_get(r, "closed_by").at != NULL
+			      ? record_number(r, "closed_by") + 1
+			      : 0;
 }
 
 static void dispatch_record(void *data, const struct record *r)
@@ -39,7 +43,7 @@ static void dispatch_record(void *data, const struct record *r)
 	struct ended_key key;
 
 	if (record_is(r, "key")) {
-		parse_end(r, &key);
+		ended_keys_parse(r, &key);
 		q->on_end(q->data, &key);
 	} else if (record_is(r, "gap")) {
 		q->on_gap(q->data,

@@ -18,6 +18,7 @@ struct ended_key {
 	char node[RING_NAME_MAX + 1], group[RING_NAME_MAX + 1];
 	char error[RING_ERROR_MAX + 1];
 	uint64_t n_attempts, claimed_us, began_us, ended_us;
+	uint64_t closer, failed_us; /* see struct ring_end */
 };
 
 /* A period in which keys may have ended unrecorded. after_us is 0 if the record begins
@@ -37,6 +38,11 @@ struct ended_query {
 	void (*on_exists)(void *data, const char *name);
 	void *data;
 };
+
+struct record;
+
+/* Decode a record `key` of the daemon. */
+void ended_keys_parse(const struct record *r, struct ended_key *key);
 
 void ended_keys_select(struct ended_query *q, const char *item);
 

@@ -28,6 +28,10 @@ static void put_end(const struct ring_end *end, struct text *out)
 	record_add_number(out, "since_us", end->ended_us);
 	record_add_number(out, "claimed_us", end->claimed_us);
 	record_add_number(out, "began_us", end->began_us);
+	if (end->failed_us != 0)
+		record_add_number(out, "failed_us", end->failed_us);
+	if (end->closer != 0)
+		record_add_number(out, "closed_by", end->closer - 1);
 	record_add_string(out, "node", end->node);
 	record_add_string(out, "group", end->group);
 	record_add_string(out, "error", end->error);

@@ -54,6 +54,7 @@ struct listing {
 	} phase;
 	unsigned states; /* bits of enum state */
 	bool has_details;
+	bool is_for_failures;	    /* the field `failures` */
 	struct ring_search *search; /* for dependents, or NULL */
 	uint64_t *ids; /* those from n_sorted on are not in the heap yet */
 	size_t n_ids, n_sorted;
@@ -136,6 +137,15 @@ static const struct heap_order by_rank = {.size = sizeof(struct entry),
 
 /* ---- Slices ---- */
 
+static bool is_selected(const struct listing *l, const struct ring_key *key)
+{
+	enum state state = state_of(l->stream->tree->ring, key);
+
+	return (l->states & 1U << state) != 0 ||
+	       (l->is_for_failures && state != STATE_RUNNING &&
+		ring_key_is_once_failed(key));
+}
+
 /* Returns NULL if the key is gone, hidden, or not in a requested state. */
 static const struct ring_key *find_listable(const struct listing *l,
 					    uint64_t id)
@@ -143,7 +153,7 @@ static const struct ring_key *find_listable(const struct listing *l,
 	const struct ring *r = l->stream->tree->ring;
 	const struct ring_key *key = ring_find_id(r, id);
 
-	if (key == NULL || (l->states & 1U << state_of(r, key)) == 0)
+	if (key == NULL || !is_selected(l, key))
 		return NULL;
 	if (key->queue != l->stream->queue &&
 	    ring_queue_is_private(ring_queue_id(r, key->queue)) &&
@@ -227,6 +237,32 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 		record_add_string(out, "error", ring_key_error(key));
 }
 
+/* Add the fields of an end, for a key that has failed without ending. */
+static void add_failure(const struct ring *r, const struct ring_key *key,
+			struct text *out)
+{
+	struct ring_end end;
+
+	ring_describe_end(r, key, &end);
+	record_add_string(out, "state", state_names[state_of(r, key)]);
+	record_add_string(out, "result", ring_result_name(RING_RESULT_FAILED));
+	if (end.verdict.cause != RING_CAUSE_NONE)
+		record_add_string(out, "cause",
+				  ring_cause_name(end.verdict.cause));
+	record_add_number(out, "attempts", end.n_attempts);
+	/* A waiting key changes its time whenever it is offered to another node. */
+	record_add_number(out, "since_us",
+			  key->state != RING_PARKED && end.failed_us != 0
+				  ? end.failed_us
+				  : end.ended_us);
+	record_add_number(out, "claimed_us", end.claimed_us);
+	record_add_number(out, "began_us", end.began_us);
+	record_add_number(out, "failed_us", end.failed_us);
+	record_add_string(out, "node", end.node);
+	record_add_string(out, "group", end.group);
+	record_add_string(out, "error", end.error);
+}
+
 static void send_step(struct listing *l)
 {
 	struct text *out = stream_output(l->stream);
@@ -250,7 +286,9 @@ static void send_step(struct listing *l)
 		if (key->queue != l->stream->queue)
 			record_add_string(out, "queue",
 					  queue != NULL ? queue : "");
-		if (l->has_details)
+		if (l->is_for_failures)
+			add_failure(l->stream->tree->ring, key, out);
+		else if (l->has_details)
 			add_details(l->stream->tree, key, out);
 		text_puts(out, "\n");
 	}
@@ -306,15 +344,24 @@ static int copy_ids(struct listing *l, enum ring_view view)
 	return rc;
 }
 
+static bool has_once_failed(const struct listing *l)
+{
+	struct ring_status status;
+
+	ring_status(l->stream->tree->ring, &status);
+	return status.n_once_failed > 0;
+}
+
 static int select_keys(struct listing *l)
 {
 	unsigned unfinished = l->states & ~(1U << STATE_DONE);
+	bool is_only_parked = unfinished == 1U << STATE_PARKED &&
+			      !(l->is_for_failures && has_once_failed(l));
 	int rc = 0;
 
 	if (unfinished != 0)
-		rc = copy_ids(l, unfinished == 1U << STATE_PARKED
-					 ? RING_VIEW_PARKED
-					 : RING_VIEW_KEYS);
+		rc = copy_ids(l, is_only_parked ? RING_VIEW_PARKED
+						: RING_VIEW_KEYS);
 	if (rc == 0 && l->states != unfinished)
 		rc = copy_ids(l, RING_VIEW_DONE);
 	l->phase = PHASE_SORTING;
@@ -365,7 +412,8 @@ static int handle_request(struct stream *s, const struct record *r)
 		l->phase = PHASE_DONE;
 		return ends_begin(s, r, &l->lookup);
 	}
-	l->states = parse_states(r);
+	l->is_for_failures = record_number(r, "failures") != 0;
+	l->states = l->is_for_failures ? 1U << STATE_PARKED : parse_states(r);
 	l->has_details = record_number(r, "details") != 0;
 	int rc = wants_dependents ? select_dependents(l, r) : select_keys(l);
 
