@@ -509,6 +509,24 @@ may() { # USER QUEUE WAY...: these, and no others
 	[[ $(reads bob -Q q) != *@(payroll|discarded)* ]]
 }
 
+@test "history names the user who has closed a job, and searches only readable queues" {
+	as ann ringfs queue q private=1
+	as ann ringfs submit -Q q payroll parked-payroll
+	as ann ringfs cancel -Q q payroll parked-payroll
+	as ann ringfs finish -Q q payroll
+	as ann ringfs history --json --all-queues --since 1h |
+		jq -e --argjson uid "${UIDS[ann]}" '[.ends[].closed_by] == [null, $uid]'
+	run -0 as bob ringfs history --all-queues --since 1h
+	[[ $output != *payroll* ]]
+	local verb
+	for verb in show history; do
+		run -1 as ann ringfs $verb payroll
+		[[ $output == *"-Q 'q'" ]]
+		run -1 as bob ringfs $verb payroll
+		[[ $output != *queue* ]]
+	done
+}
+
 @test "each kind of user has the expected permissions in an open queue" {
 	as ann mkdir "$M/queues/q"
 	fill q

@@ -9,9 +9,11 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "fs/cli/cron/end_row.h"
 #include "fs/cli/cron/past_ends.h"
 #include "fs/cli/cron/runs.h"
 #include "fs/cli/events.h"
+#include "fs/cli/keys/scope.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/table.h"
 #include "gossip/base/duration.h"
@@ -19,8 +21,9 @@
 
 /* A series of more than this many missed slots is printed as one row. */
 #define MISSED_ROWS_MAX 100
+#define HINT_MS		5000 /* the longest wait for the facts of a hint */
 
-static bool json, retires;
+static bool json, retires, all_queues;
 static uint64_t since_us; /* 0: --since was not given */
 
 static int set_since(const struct cli_option *o, const char *value, char *why)
@@ -44,8 +47,10 @@ static int set_since(const struct cli_option *o, const char *value, char *why)
 static const struct cli_option options[] = {
 	{"json", .flag = &json, .help = "print one JSON document"},
 	{"since", .value = "TIME", .set = set_since,
-	 .help = "list the keys that have ended in the last TIME, or since a "
-		 "date"},
+	 .help = "list the keys that have ended or failed in the last TIME, or "
+		 "since a date"},
+	{"all-queues", .flag = &all_queues,
+	 .help = "list such keys of the top level and all queues"},
 	{"retire", .flag = &retires,
 	 .help = "mark NAME as retired, so that it is not reported as missed"},
 	{0}};
@@ -71,6 +76,7 @@ struct row {
 	const struct event *last;    /* the last attempt, or NULL */
 	const struct events *events; /* NULL if the slot has no key */
 	struct ring_verdict verdict;
+	uint64_t closer; /* see struct ring_end */
 };
 
 static void add_json(struct report *r, const struct row *row, const char *slot)
@@ -86,6 +92,9 @@ static void add_json(struct report *r, const struct row *row, const char *slot)
 		json_object_set_new(
 			object, "cause",
 			json_string(ring_cause_name(row->verdict.cause)));
+	if (row->closer != 0)
+		json_object_set_new(object, "closed_by",
+				    json_integer((json_int_t)row->closer - 1));
 	json_object_set_new(object, "history",
 			    row->events != NULL ? events_json(row->events)
 						: json_array());
@@ -102,10 +111,28 @@ static void add_time_cell(struct report *r, const struct event *e,
 	text_finish(&cell);
 }
 
+static void add_cause_cell(struct report *r, const struct row *row)
+{
+	const char *why = row->last != NULL ? row->last->why : "";
+
+	if (row->n_slots > 1)
+		cli_table_printf(&r->table, "and the next %llu",
+				 (unsigned long long)row->n_slots - 1);
+	else if (row->closer != 0)
+		cli_table_printf(&r->table, "marked as done by %s%s%s",
+				 end_row_user((uint32_t)(row->closer - 1)),
+				 why[0] != '\0' ? ", after: " : "", why);
+	else if (row->verdict.result == RING_RESULT_SUCCEEDED && why[0] != '\0')
+		cli_table_printf(&r->table, "marked as done after: %s", why);
+	else
+		cli_table_add(&r->table, why[0] != '\0' ? why : "-");
+}
+
 static void add_row(struct report *r, const struct row *row)
 {
 	static const struct event none = {.node = "", .why = ""};
-	const struct event *e = row->last != NULL ? row->last : &none;
+	const struct event *e =
+		row->last != NULL && row->closer == 0 ? row->last : &none;
 	char slot[SLOT_TEXT_SIZE];
 
 	slot_format(row->slot, slot);
@@ -119,14 +146,7 @@ static void add_row(struct report *r, const struct row *row)
 	add_time_cell(r, e, event_put_began);
 	add_time_cell(r, e, event_put_took);
 	cli_table_printf(&r->table, "%u", row->n_attempts);
-	if (row->n_slots > 1)
-		cli_table_printf(&r->table, "and the next %llu",
-				 (unsigned long long)row->n_slots - 1);
-	else if (row->verdict.result == RING_RESULT_SUCCEEDED &&
-		 e->why[0] != '\0')
-		cli_table_printf(&r->table, "marked as done after: %s", e->why);
-	else
-		cli_table_add(&r->table, e->why[0] != '\0' ? e->why : "-");
+	add_cause_cell(r, row);
 }
 
 /* Add "missed" rows for the slots that were due after the slot last, and that have
@@ -169,7 +189,8 @@ static const char *result_word(const struct report *r, const struct row *row)
 	struct ring_verdict v = row->verdict;
 
 	if (v.result == RING_RESULT_SUCCEEDED)
-		return row->events->n > 1 ? "done" : "unknown";
+		return row->events->n > 1 || row->closer != 0 ? "done"
+							      : "unknown";
 	if (v.result == RING_RESULT_SKIPPED)
 		return v.cause == RING_CAUSE_MISSED ? "missed" : "skipped";
 	if (row->last != NULL && event_is(row->last, "running"))
@@ -177,6 +198,17 @@ static const char *result_word(const struct report *r, const struct row *row)
 	if (v.cause != RING_CAUSE_NONE)
 		return "failed";
 	return slot_end_s(row->slot) <= r->now_s ? "missed" : "waiting";
+}
+
+static uint64_t read_closer(int dir_fd, const char *path)
+{
+	struct text uid = {0};
+	uint64_t closer = cli_read_xattr(dir_fd, path, "closed_by", &uid) == 0
+				  ? strtoull(uid.base, NULL, 10) + 1
+				  : 0;
+
+	text_finish(&uid);
+	return closer;
 }
 
 static int add_run(struct report *r, const struct run *run)
@@ -193,6 +225,8 @@ static int add_run(struct report *r, const struct run *run)
 		if (rc == 0)
 			rc = events_read_verdict(r->c->m.keys_fd, path,
 						 &row.verdict);
+		if (rc == 0)
+			row.closer = read_closer(r->c->m.keys_fd, path);
 		free(path);
 		if (rc < 0)
 			events_finish(&events);
@@ -317,6 +351,18 @@ static json_t *select_jobs(const struct cli *c, const json_t *document)
 	return jobs;
 }
 
+/* Whoever gets an empty table has probably looked for other keys. */
+static void say_no_jobs(const struct cli *c)
+{
+	char *option = scope_option(&c->m);
+
+	cli_say(c->verb,
+		"there is no job of 'once --every'; 'ringfs history%s --since "
+		"12h' lists other keys",
+		c->m.queue != NULL ? option : " --all-queues");
+	free(option);
+}
+
 static int list_jobs(const struct cli *c)
 {
 	json_t *document = NULL;
@@ -335,6 +381,8 @@ static int list_jobs(const struct cli *c)
 		status = EX_CONFIG;
 	} else if (json) {
 		nodes_print(json_pack("{sO}", "jobs", jobs));
+	} else if (json_array_size(jobs) == 0) {
+		say_no_jobs(c);
 	} else {
 		print_jobs(c, jobs);
 	}
@@ -351,6 +399,16 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--retire needs the name of a job");
 	if (retires && since_us != 0)
 		cli_usage(c->verb, "--retire cannot be used with --since");
+	if (retires && all_queues)
+		cli_usage(c->verb, "--retire cannot be used with --all-queues");
+	if (all_queues && c->n_given == 0 && since_us == 0)
+		cli_usage(c->verb, "--all-queues needs --since or a name");
+}
+
+static void check_queue(struct cli *c, const char *queue)
+{
+	if (all_queues && queue != NULL)
+		cli_usage(c->verb, "--all-queues and -Q cannot be combined");
 }
 
 static bool is_job_named(const json_t *job, const struct cli *c)
@@ -363,6 +421,34 @@ static bool is_job_named(const json_t *job, const struct cli *c)
 
 	free(name);
 	return is_match;
+}
+
+/* Say in which queues the name that c has is that of a job. */
+static void mention_jobs(const struct cli *c)
+{
+	json_t *document = NULL, *job;
+	size_t i;
+
+	(void)nodes_read(&c->m, HINT_MS, &document);
+	json_t *jobs = select_jobs(c, document);
+
+	json_array_foreach(jobs, i, job)
+	{
+		char *name = nodes_decode(job, "name", "name_encoded");
+		char *queue = nodes_decode(job, "queue", "queue_encoded");
+		char *option =
+			scope_option(&(struct cli_mount){.queue = queue});
+
+		if (json_string_length(json_object_get(job, "queue")) > 0 &&
+		    strcmp(name, c->args[0]) == 0)
+			cli_say(c->verb, "'%s' is a periodic job in a queue:%s",
+				name, option);
+		free(option);
+		free(queue);
+		free(name);
+	}
+	json_decref(jobs);
+	json_decref(document);
 }
 
 /* Set r->last and r->patience_s, if the daemon monitors the job. Returns the exit
@@ -406,17 +492,20 @@ static int retire(const struct report *r, const struct runs *runs)
  * job cannot: those that this node has not heard of would seem missed. */
 static int list_ends(const struct cli *c, int catch_up_rc)
 {
+	const struct past_ends_request request = {.since_us = since_us,
+						  .is_json = json,
+						  .is_for_all_queues =
+							  all_queues,
+						  .catch_up_rc = catch_up_rc};
+
 	return catch_up_rc < 0 && cli_status_of(catch_up_rc) != EX_TEMPFAIL
 		       ? cli_refused(c->verb, c->m.dir, catch_up_rc, "")
-		       : past_ends_print(c, since_us, json, catch_up_rc);
+		       : past_ends_print(c, request);
 }
 
-static int run(struct cli *c)
+/* List or retire the job that c names. If it has no runs, list the ends of that name. */
+static int run_for_name(const struct cli *c)
 {
-	if (since_us != 0)
-		return list_ends(c, cli_catch_up(c->m.dir));
-	if (c->n_given == 0)
-		return list_jobs(c);
 	struct runs runs = {.keys_dir = c->m.keys_dir, .job = c->args[0]};
 	struct report r = {.c = c, .now_s = wall_us() / 1000000};
 	int rc = cli_catch_up(c->m.dir);
@@ -459,15 +548,34 @@ static int run(struct cli *c)
 	return status;
 }
 
+static int run(struct cli *c)
+{
+	if (c->n_given == 0 && since_us == 0)
+		return list_jobs(c);
+	int status = since_us != 0 || all_queues
+			     ? list_ends(c, cli_catch_up(c->m.dir))
+			     : run_for_name(c);
+
+	if (c->n_given > 0 && c->m.queue == NULL && !all_queues &&
+	    (status == 1 || (status == EX_OK && !retires))) {
+		mention_jobs(c);
+		scope_mention_key(c, c->args[0]);
+	}
+	return status;
+}
+
 const struct cli_verb verb_history = {
 	.name = "history",
 	.summary = "list ended keys, or the runs of 'once --every'",
 	.usage = "[OPTION]... [NAME]",
 	.about =
 		"List how the keys called NAME have ended, or with --since, "
-		"all keys of the queue or the top level. Each node remembers "
+		"all keys of the queue or the top level. The list includes "
+		"parked keys and the runs of 'once'. Without -Q, the queues "
+		"that have or had NAME are named too. Each node remembers "
 		"up to seven days, and reports the gaps in its record.\n"
-		"If NAME is a job of 'once --every', list its time slots "
+		"If NAME is a job of 'once --every', and neither --since nor "
+		"--all-queues is given, list its time slots "
 		"instead, from the first that is "
 		"remembered until now, in UTC. A slot is done, failed, "
 		"running or waiting; skipped, because the previous run was "
@@ -479,7 +587,7 @@ const struct cli_verb verb_history = {
 	.options = options,
 	.status = "0 success; 1 no run or end of NAME is remembered; 75 try "
 		  "again (no quorum)",
-	.examples = {"ringfs history -Q ocr --since 12h",
+	.examples = {"ringfs history --all-queues --since 12h",
 		     "ringfs history -Q cron backup | grep -w failed",
 		     "ringfs history --json sync | jq -r '.slots[-1].result'"},
 	.ring = CLI_ANY_RING,
@@ -488,5 +596,6 @@ const struct cli_verb verb_history = {
 	.most = 1,
 	.may_lack = true,
 	.check_early = check,
+	.before_ring = check_queue,
 	.run = run,
 };

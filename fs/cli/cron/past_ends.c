@@ -1,28 +1,51 @@
 /* SPDX-License-Identifier: MIT */
-/* The record can have a million ends, so each is printed when it arrives, and the columns
- * have fixed widths. */
+/* The list merges two sources for each queue: the keys that have failed without ending,
+ * and the record of ended keys. Rows are held in a heap until their turn. The record can
+ * have a million ends, so those of a single queue are printed when they arrive. */
 #include "fs/cli/cron/past_ends.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
-#include "fs/cli/ended_keys.h"
-#include "fs/cli/events.h"
+#include "fs/cli/channel.h"
+#include "fs/cli/cron/end_row.h"
+#include "fs/cli/keys/scope.h"
+#include "fs/text/item.h"
 #include "fs/text/quote.h"
+#include "fs/text/slot.h"
+#include "gossip/base/heap.h"
+#include "gossip/base/util.h"
 
 #define PRINT_BYTES (64 << 10)
 
+struct held_row {
+	uint64_t time_us;
+	size_t at, len; /* in held_text */
+};
+
 struct ends_printer {
 	const struct cli *c;
-	bool is_json;
-	bool exists; /* the named key */
-	size_t n_ends;
-	uint64_t last_us;  /* the time of the last end, or else since_us */
+	struct past_ends_request request;
+	const char *name;  /* the key or job that the user has named, or NULL */
+	const char *queue; /* the one that is being read; NULL: the top level */
+	/* The highest time of its ends. They keep the order of the log even if a leader's
+	 * clock was behind. */
+	uint64_t queue_us;
+	uint64_t last_us; /* the time of the last end, or else since_us */
+	struct heap held;
+	struct text held_text;
+	size_t n_printed;
+	bool exists;	   /* the named key, and it has not ended */
+	bool has_failed;   /* that key has a row */
 	bool has_open_gap; /* one that lasts until now was printed */
 	json_t *gaps;
 	struct text out;
 };
+
+/* ---- Printing ---- */
 
 static void flush_ends(struct ends_printer *p)
 {
@@ -32,68 +55,146 @@ static void flush_ends(struct ends_printer *p)
 
 static void put_heading(struct ends_printer *p)
 {
-	text_puts(&p->out, p->is_json
-				   ? "{\"ends\":["
-				   : "ENDED                RESULT    NODE      "
-				     "       TOOK ATTEMPTS KEY\tCAUSE\n");
-}
-
-static void put_compact_json(const json_t *value, struct text *out)
-{
-	char *text = json_dumps(value, JSON_COMPACT);
-
-	text_puts(out, text);
-	free(text);
-}
-
-static void put_end_row(const struct ended_key *key, struct text *out)
-{
-	const struct event last = {.began = (double)key->began_us / 1e6,
-				   .ended = (double)key->ended_us / 1e6};
-	const char *why = key->error[0] != '\0' ? key->error : key->cause;
-	bool is_discarded = strcmp(key->state, "discarded") == 0;
-	char *node = quote_string(key->node[0] != '\0' ? key->node : "-");
-	struct text took = {0};
-
-	/* A discarded key may have been parked for long after its last attempt. */
-	if (key->began_us != 0 && !is_discarded)
-		event_put_took(&last, &took);
+	if (p->request.is_json)
+		text_puts(&p->out, "{\"ends\":[");
 	else
-		text_puts(&took, "-");
-	ended_keys_put_time(key->ended_us, out);
-	text_printf(out, " %-9s %-12s %8.*s %8u ",
-		    is_discarded ? key->state : key->result, node,
-		    (int)took.len, took.base, (unsigned)key->n_attempts);
-	quote_add(out, key->item, strlen(key->item));
-	if (why[0] != '\0') {
-		text_puts(out, strcmp(key->result, "succeeded") == 0
-				       ? "\tafter: "
-				       : "\t");
-		quote_add(out, why, strlen(why));
-	}
-	text_puts(out, "\n");
-	text_finish(&took);
-	free(node);
+		end_row_put_heading(p->request.is_for_all_queues, &p->out);
 }
 
-static void print_end(void *data, const struct ended_key *key)
+static void begin_row(struct ends_printer *p)
+{
+	if (p->out.len >= PRINT_BYTES)
+		flush_ends(p);
+	if (p->n_printed++ == 0)
+		put_heading(p);
+	if (p->request.is_json)
+		text_puts(&p->out, p->n_printed > 1 ? ",\n" : "\n");
+}
+
+static void put_row(const struct ends_printer *p, const struct ended_key *key,
+		    struct text *out)
+{
+	if (p->request.is_json)
+		end_row_put_json(key, p->queue, out);
+	else if (p->request.is_for_all_queues)
+		end_row_put(key, p->queue != NULL ? p->queue : "", out);
+	else
+		end_row_put(key, NULL, out);
+}
+
+static bool is_earlier(const void *row_a, const void *row_b, const void *)
+{
+	const struct held_row *a = row_a, *b = row_b;
+
+	return a->time_us != b->time_us ? a->time_us < b->time_us
+					: a->at < b->at;
+}
+
+static const struct heap_order by_time = {.size = sizeof(struct held_row),
+					  .is_before = is_earlier};
+
+static void hold_row(struct ends_printer *p, const struct ended_key *key,
+		     uint64_t time_us)
+{
+	struct held_row row = {.time_us = time_us, .at = p->held_text.len};
+
+	put_row(p, key, &p->held_text);
+	row.len = p->held_text.len - row.at;
+	heap_push(&p->held, &by_time, &row);
+}
+
+static void print_held_before(struct ends_printer *p, uint64_t time_us)
+{
+	while (p->held.n > 0 &&
+	       ((const struct held_row *)heap_first(&p->held))->time_us <
+		       time_us) {
+		struct held_row row;
+
+		heap_pop(&p->held, &by_time, &row);
+		begin_row(p);
+		text_add(&p->out, p->held_text.base + row.at, row.len);
+	}
+}
+
+static void print_rest(struct ends_printer *p)
+{
+	print_held_before(p, UINT64_MAX);
+	if (p->n_printed == 0)
+		put_heading(p);
+	if (!p->request.is_json)
+		return;
+	char *gaps = json_dumps(p->gaps, JSON_COMPACT);
+
+	text_printf(&p->out, "\n],\"gaps\":%s}\n", gaps);
+	free(gaps);
+}
+
+/* ---- Reading ---- */
+
+static bool is_named_key(const struct ends_printer *p, const char *item)
+{
+	char room[ITEM_NAME_SIZE], named_room[ITEM_NAME_SIZE];
+
+	return p->name != NULL && strcmp(item_name(item, room),
+					 item_name(p->name, named_room)) == 0;
+}
+
+/* Return whether item is the marker of `history --retire`, which is not a run. */
+static bool is_retirement(const char *item)
+{
+	const char *at = strrchr(item, '@'), *suffix = strrchr(item, '+');
+
+	if (at == NULL || suffix == NULL || suffix < at ||
+	    strcmp(suffix, SLOT_RETIRED) != 0)
+		return false;
+	char *job = xasprintf("%.*s", (int)(at - item), item);
+	char *run = xasprintf("%.*s", (int)(suffix - item), item);
+	char room[ITEM_NAME_SIZE];
+	bool is = slot_parse(job, item_name(run, room), &(struct slot){0});
+
+	free(run);
+	free(job);
+	return is;
+}
+
+static bool is_wanted(const struct ends_printer *p, const char *item)
+{
+	char room[ITEM_NAME_SIZE];
+	struct slot slot;
+
+	if (p->name == NULL)
+		return !is_retirement(item);
+	return is_named_key(p, item) ||
+	       slot_parse(p->name, item_name(item, room), &slot);
+}
+
+static void on_failure(void *data, const struct record *r)
+{
+	struct ends_printer *p = data;
+	struct ended_key key;
+
+	ended_keys_parse(r, &key);
+	if (key.ended_us < p->request.since_us || !is_wanted(p, key.item))
+		return;
+	p->has_failed |= is_named_key(p, key.item);
+	hold_row(p, &key, key.ended_us);
+}
+
+static void on_end(void *data, const struct ended_key *key)
 {
 	struct ends_printer *p = data;
 
-	p->last_us = key->ended_us;
-	if (p->n_ends++ == 0)
-		put_heading(p);
-	if (p->is_json) {
-		json_t *object = ended_keys_json(key, p->c->m.queue);
-
-		text_puts(&p->out, p->n_ends > 1 ? ",\n" : "\n");
-		put_compact_json(object, &p->out);
-		json_decref(object);
-	} else {
-		put_end_row(key, &p->out);
+	if (!is_wanted(p, key->item))
+		return;
+	p->last_us = most(p->last_us, key->ended_us);
+	p->queue_us = most(p->queue_us, key->ended_us);
+	if (p->request.is_for_all_queues) {
+		hold_row(p, key, p->queue_us);
+		return;
 	}
-	if (p->out.len >= PRINT_BYTES)
-		flush_ends(p);
+	print_held_before(p, p->queue_us);
+	begin_row(p);
+	put_row(p, key, &p->out);
 }
 
 static json_t *seconds_or_null(uint64_t us)
@@ -101,113 +202,145 @@ static json_t *seconds_or_null(uint64_t us)
 	return us != 0 ? json_integer((json_int_t)(us / 1000000)) : json_null();
 }
 
-static void print_gap(void *data, struct ended_gap gap)
+/* Add gap to the JSON, unless another queue had the same one. Returns whether it is new. */
+static bool add_gap(struct ends_printer *p, struct ended_gap gap)
+{
+	json_t *object =
+		json_pack("{so so}", "from", seconds_or_null(gap.after_us),
+			  "until", seconds_or_null(gap.until_us));
+	bool is_new = true;
+
+	for (size_t i = 0; i < json_array_size(p->gaps) && is_new; i++)
+		is_new = !json_equal(json_array_get(p->gaps, i), object);
+	if (is_new)
+		json_array_append(p->gaps, object);
+	json_decref(object);
+	return is_new;
+}
+
+static void on_gap(void *data, struct ended_gap gap)
 {
 	struct ends_printer *p = data;
 	struct text sentence = {0};
 
 	p->has_open_gap |= gap.until_us == 0;
-	json_array_append_new(p->gaps,
-			      json_pack("{so so}", "from",
-					seconds_or_null(gap.after_us), "until",
-					seconds_or_null(gap.until_us)));
-	if (!p->is_json)
+	if (!add_gap(p, gap))
+		return;
+	if (!p->request.is_json)
 		flush_ends(p);
 	ended_keys_put_gap(gap, &sentence);
 	cli_say(p->c->verb, "%.*s", (int)sentence.len, sentence.base);
 	text_finish(&sentence);
 }
 
-static void note_existing_key(void *data, const char *name)
+static void on_exists(void *data, const char *)
 {
-	(void)name;
 	((struct ends_printer *)data)->exists = true;
 }
 
-static void count_name(void *n, const char *name)
+/* Read the failures first, so that a key that is closed meanwhile is still listed. */
+static int read_queue(void *data, const struct cli_mount *m)
 {
-	(void)name;
-	++*(size_t *)n;
+	struct ends_printer *p = data;
+	struct ended_query q = {.since_us = p->request.since_us,
+				.on_end = on_end,
+				.on_gap = on_gap,
+				.on_exists = on_exists,
+				.data = p};
+
+	p->queue = m->queue;
+	p->queue_us = 0;
+	/* A daemon of 2.0.0 ignores `failures`, and goes by the other two fields. */
+	int rc = channel_list(m->keys_dir,
+			      "keys failures=1:1 state=6:parked details=1:1\n",
+			      on_failure, p);
+
+	if (rc < 0)
+		return rc == -ECANCELED ? -EAGAIN : rc;
+	/* The daemon selects only whole names, and the runs of a job have others. */
+	if (p->name != NULL && p->request.since_us == 0 &&
+	    !p->request.is_for_all_queues)
+		ended_keys_select(&q, p->name);
+	return ended_keys_read(m->keys_dir, &q);
 }
 
-/* The list lacks the keys that have not ended, and with them most failures. */
-static void say_what_is_omitted(const struct ends_printer *p, bool has_since)
+/* The record has no items of a `map` without -Q, so leave out its failures too. */
+static int read_unless_batch(void *data, const struct cli_mount *m)
 {
-	const struct cli *c = p->c;
-	size_t n_parked = 0;
+	int rc = cli_queue_is_batch(m) ? 0 : read_queue(data, m);
 
-	if (p->exists)
-		cli_say(c->verb,
-			"'%s': a key of this name exists, and has not ended; "
-			"'ringfs show' has its attempts",
-			c->args[0]);
-	else if (c->n_given > 0 && has_since && p->n_ends == 0)
-		cli_say(c->verb,
-			"'%s': no key of this name has ended since then; for a "
-			"job of 'once --every', leave out --since",
-			c->args[0]);
-	else if (c->n_given == 0 &&
-		 cli_visit(c->m.keys_dir, "parked", count_name, &n_parked) ==
-			 0 &&
-		 n_parked > 0)
-		cli_say(c->verb,
-			"parked keys have not ended; 'ringfs list --state "
-			"parked' lists the %zu that there are",
-			n_parked);
+	return rc == -EACCES && m->queue != NULL ? 0 : rc;
 }
 
 /* A node that is behind may lack any end after the last one that was printed. Returns
  * catch_up_rc if the result would otherwise be that the named key has never ended. */
-static int print_lag(struct ends_printer *p, int catch_up_rc)
+static int print_lag(struct ends_printer *p)
 {
 	if (p->last_us == 0)
-		return catch_up_rc;
+		return p->request.catch_up_rc;
 	if (!p->has_open_gap)
-		print_gap(p, (struct ended_gap){.after_us = p->last_us});
+		on_gap(p, (struct ended_gap){.after_us = p->last_us});
 	cli_say(p->c->verb, "this node cannot catch up with the cluster; "
 			    "'ringfs status' says why");
 	return 0;
 }
 
-int past_ends_print(const struct cli *c, uint64_t since_us, bool is_json,
-		    int catch_up_rc)
+/* ---- Advice ---- */
+
+static void say_that_key_exists(const struct cli *c)
+{
+	char *option = scope_option(&c->m);
+	char *key = quote_argument_string(c->args[0]);
+
+	cli_say(c->verb,
+		"'%s': a key of this name exists, and has not ended; 'ringfs "
+		"show%s %s' has its attempts",
+		c->args[0], option, key);
+	free(key);
+	free(option);
+}
+
+static void say_what_is_omitted(const struct ends_printer *p)
+{
+	if (p->request.is_json || p->request.is_for_all_queues)
+		return;
+	if (p->exists && !p->has_failed)
+		say_that_key_exists(p->c);
+	else if (p->name == NULL &&
+		 (p->n_printed == 0 || isatty(STDERR_FILENO)))
+		scope_mention_queues(p->c);
+}
+
+int past_ends_print(const struct cli *c, struct past_ends_request request)
 {
 	struct ends_printer p = {.c = c,
-				 .is_json = is_json,
-				 .last_us = since_us,
+				 .request = request,
+				 .name = c->n_given > 0 ? c->args[0] : NULL,
+				 .last_us = request.since_us,
 				 .gaps = json_array()};
-	struct ended_query q = {.since_us = since_us,
-				.on_end = print_end,
-				.on_gap = print_gap,
-				.on_exists = note_existing_key,
-				.data = &p};
 	int status = EX_OK;
+	int rc = request.is_for_all_queues
+			 ? scope_each_queue(&c->m, read_unless_batch, &p)
+			 : read_queue(&p, &c->m);
 
-	if (c->n_given > 0)
-		ended_keys_select(&q, c->args[0]);
-	int rc = ended_keys_read(c->m.keys_dir, &q);
-
-	if (rc == 0 && catch_up_rc < 0)
-		rc = print_lag(&p, catch_up_rc);
+	if (rc == 0 && request.catch_up_rc < 0)
+		rc = print_lag(&p);
 	if (rc < 0) {
 		status = cli_refused(c->verb, c->m.keys_dir, rc, "");
-	} else if (p.n_ends == 0 && since_us == 0) {
+	} else if (p.n_printed + p.held.n == 0 && request.since_us == 0) {
 		cli_say(c->verb,
 			"'%s': no run of 'once --every' is on record, and no "
 			"end of such a key",
-			c->args[0]);
+			p.name);
 		status = 1;
-	} else if (p.n_ends == 0) {
-		put_heading(&p);
-	}
-	if (status == EX_OK && is_json) {
-		text_puts(&p.out, "\n],\"gaps\":");
-		put_compact_json(p.gaps, &p.out);
-		text_puts(&p.out, "}\n");
+	} else {
+		print_rest(&p);
 	}
 	flush_ends(&p);
-	if (rc == 0 && !is_json)
-		say_what_is_omitted(&p, since_us != 0);
+	if (rc == 0)
+		say_what_is_omitted(&p);
+	heap_finish(&p.held);
+	text_finish(&p.held_text);
 	text_finish(&p.out);
 	json_decref(p.gaps);
 	return status;

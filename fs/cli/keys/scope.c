@@ -6,9 +6,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cli/cron/end_row.h"
+#include "fs/text/quote.h"
 #include "gossip/base/text.h"
+#include "gossip/base/util.h"
 
 #define NAMED_MAX 10 /* at most this many queues are named in a message */
+/* Each queue needs its own pass over the record of ended keys. A hint makes SEARCHED_MIN
+ * of them, and more until SEARCH_MS have passed. */
+#define SEARCHED_MIN 20
+#define SEARCH_MS    2000
 
 static int compare_names(const void *a, const void *b)
 {
@@ -102,4 +109,116 @@ void scope_mention_unfinished(const struct cli *c)
 
 	mention(c, states,
 		"the top level has no unfinished keys, but these queues do");
+}
+
+static void count_name(void *n, const char *)
+{
+	++*(size_t *)n;
+}
+
+void scope_mention_queues(const struct cli *c)
+{
+	size_t n = 0;
+
+	if (c->m.queue == NULL &&
+	    cli_visit(c->m.dir, "queues", count_name, &n) == 0 && n > 0)
+		cli_say(c->verb, "this is only the top level; use -Q QUEUE or "
+				 "--all-queues for the keys in queues");
+}
+
+/* ---- The queues of one key ---- */
+
+struct key_search {
+	const char *verb, *key;
+	uint64_t end_ms;
+	size_t n_found, n_searched, n_unsearched;
+	struct text fate; /* of the key in the current queue, or empty */
+};
+
+static void keep_fate(void *data, const struct ended_key *key)
+{
+	struct text *fate = &((struct key_search *)data)->fate;
+
+	fate->len = 0;
+	text_printf(fate, "was in a queue, where it ended (%s) at ",
+		    end_row_result(key));
+	ended_keys_put_time(key->ended_us, fate);
+}
+
+static void ignore_gap(void *, struct ended_gap)
+{
+}
+
+static void search_record(struct key_search *s, const struct cli_mount *queue)
+{
+	struct ended_query q = {
+		.on_end = keep_fate, .on_gap = ignore_gap, .data = s};
+
+	if (s->n_searched++ >= SEARCHED_MIN && boot_ms() >= s->end_ms) {
+		s->n_unsearched++;
+		return;
+	}
+	ended_keys_select(&q, s->key);
+	int rc = ended_keys_read(queue->keys_dir, &q);
+
+	if (rc < 0)
+		s->fate.len = 0;
+	s->n_unsearched += rc < 0 && rc != -ENOENT && rc != -EACCES;
+}
+
+static int mention_if_found(void *data, const struct cli_mount *queue)
+{
+	struct key_search *s = data;
+	struct text state = {0};
+
+	if (queue->queue == NULL)
+		return 0;
+	s->fate.len = 0;
+	if (cli_read_fact(queue->keys_fd, s->key, "state", &state) == 0)
+		text_printf(&s->fate, "is in a queue, where it is %s",
+			    state.base);
+	else if (!cli_queue_is_batch(queue))
+		search_record(s, queue);
+	if (s->fate.len > 0 && ++s->n_found <= NAMED_MAX) {
+		char *option = scope_option(queue);
+
+		cli_say(s->verb, "'%s' %.*s:%s", s->key, (int)s->fate.len,
+			s->fate.base, option);
+		free(option);
+	}
+	text_finish(&state);
+	return 0;
+}
+
+void scope_mention_key(const struct cli *c, const char *key)
+{
+	struct key_search s = {
+		.verb = c->verb, .key = key, .end_ms = boot_ms() + SEARCH_MS};
+	char *word = quote_argument_string(key);
+
+	if (c->m.queue == NULL)
+		(void)scope_each_queue(&c->m, mention_if_found, &s);
+	if (s.n_found > NAMED_MAX)
+		cli_say(c->verb, "'%s' is or was in %zu more queues", key,
+			s.n_found - NAMED_MAX);
+	if (s.n_unsearched > 0)
+		cli_say(c->verb,
+			"the ended keys of %zu queues were not searched; "
+			"'ringfs history --all-queues %s' searches all",
+			s.n_unsearched, word);
+	free(word);
+	text_finish(&s.fate);
+}
+
+char *scope_option(const struct cli_mount *m)
+{
+	if (m->queue == NULL)
+		return xstrdup("");
+	char *word = quote_argument_string(m->queue);
+	/* Quotes set even a plain name off from the sentence. */
+	const char *quote = strcmp(word, m->queue) == 0 ? "'" : "";
+	char *option = xasprintf(" -Q %s%s%s", quote, word, quote);
+
+	free(word);
+	return option;
 }

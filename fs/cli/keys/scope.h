@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Helpers with which `list` and `retry` visit all queues. */
+/* Helpers with which subcommands visit all queues, and point users to the right one. */
 #ifndef FS_CLI_KEYS_SCOPE_H
 #define FS_CLI_KEYS_SCOPE_H
 
@@ -17,5 +17,15 @@ void scope_mention_parked(const struct cli *c);
 
 /* The same for unfinished keys, as a remark that the top level is empty. */
 void scope_mention_unfinished(const struct cli *c);
+
+/* If no queue was selected, and there are any, say that they were left out. */
+void scope_mention_queues(const struct cli *c);
+
+/* If no queue was selected, print to stderr in which queues key is or has ended. */
+void scope_mention_key(const struct cli *c, const char *key);
+
+/* Return " -Q QUEUE" for a command that a message suggests, or "" at the top level.
+ * free() releases it. */
+char *scope_option(const struct cli_mount *m);
 
 #endif

@@ -3,7 +3,6 @@
 #include "fs/cli/verb.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/ended_keys.h"
 #include "fs/cli/events.h"
+#include "fs/cli/keys/scope.h"
 #include "fs/cli/nodes.h"
 #include "fs/text/attribute.h"
 #include "fs/text/date.h"
@@ -37,6 +37,7 @@ struct shown {
 	char *path; /* path of its file, below the mountpoint */
 	struct text out;
 	json_t *object; /* with --json */
+	bool has_ended; /* the facts are from the record of ended keys */
 };
 
 /* A value may look like a number without being one, so the table decides. */
@@ -300,12 +301,14 @@ static void put_ended_key(struct shown *s, const struct ended_key *key,
 			  const char *queue)
 {
 	char *attempts = xasprintf("%" PRIu64, key->n_attempts);
+	char *closer = key->closer != 0 ? xasprintf("%" PRIu64, key->closer - 1)
+					: NULL;
 	const char *const facts[][2] = {
 		{"key", key->item},    {"queue", queue},
 		{"state", key->state}, {"result", key->result},
 		{"cause", key->cause}, {"node", key->node},
 		{"group", key->group}, {"attempts", attempts},
-		{"error", key->error}};
+		{"closed_by", closer}, {"error", key->error}};
 
 	for (size_t i = 0; i < sizeof(facts) / sizeof(facts[0]); i++)
 		if (facts[i][1] != NULL && facts[i][1][0] != '\0')
@@ -314,6 +317,7 @@ static void put_ended_key(struct shown *s, const struct ended_key *key,
 	put_end_time(s, "began", key->began_us);
 	put_end_time(s, "since", key->ended_us);
 	put_end_time(s, "ended", key->ended_us);
+	free(closer);
 	free(attempts);
 }
 
@@ -345,6 +349,7 @@ static int gather_end(struct shown *s, const struct cli *c)
 		return -ENOENT;
 	text_finish(&s->out);
 	json_object_clear(s->object);
+	s->has_ended = true;
 	put_ended_key(s, &e.key, c->m.queue);
 	if (e.has_gap && json)
 		json_object_set_new(s->object, "gap_after", json_true());
@@ -354,30 +359,6 @@ static int gather_end(struct shown *s, const struct cli *c)
 }
 
 /* ---- The subcommand ---- */
-
-/* Whoever names no queue may not know which one has the key. */
-static void say_queues(const struct cli *c, const char *key)
-{
-	char **queues = NULL;
-	size_t n = 0;
-
-	(void)cli_list(c->m.dir, "queues", &queues, &n); /* it is only a hint */
-	for (size_t i = 0; i < n; i++) {
-		char *dir = xasprintf("queues/%s", queues[i]);
-		int fd = openat(c->m.fd, dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-		struct text state = {0};
-
-		if (fd >= 0 && cli_read_fact(fd, key, "state", &state) == 0)
-			cli_say(c->verb,
-				"'%s' is in a queue, where it is %s: -Q '%s'",
-				key, state.base, queues[i]);
-		if (fd >= 0)
-			close(fd);
-		text_finish(&state);
-		free(dir);
-	}
-	cli_list_free(queues, n);
-}
 
 static int run(struct cli *c)
 {
@@ -406,8 +387,12 @@ static int run(struct cli *c)
 						      "or it has expired)"
 						    : "");
 
-	if (rc == -ENOENT && c->m.queue == NULL)
-		say_queues(c, s.key);
+	/* A script that finds its key must not pay for a search of all queues. */
+	if (rc == -ENOENT ||
+	    (rc == 0 && (s.has_ended || isatty(STDERR_FILENO)))) {
+		(void)fflush(stdout);
+		scope_mention_key(c, s.key);
+	}
 	return status;
 }
 
@@ -426,7 +411,8 @@ const struct cli_verb verb_show = {
 		 "--json. In JSON, text that is not valid UTF-8 is "
 		 "percent-encoded, and NAME_encoded is true.\n"
 		 "If K is gone, show how the last key of this name has ended; "
-		 "the line 'ended' then gives the time.",
+		 "the line 'ended' then gives the time. Without -Q, also name "
+		 "the queues in which K is or has ended.",
 	.options = options,
 	.status = "0 success; 1 there is no such key, and no record of one; 75 "
 		  "this node does not have the key, and has no quorum",

@@ -37,6 +37,18 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	run -64 ringfs once --overlap job -- true
 }
 
+@test "the ends of a job have no attempt for a skipped run, and no row for a running one" {
+	batch_node
+	on_day 1 spawn "$RINGFS_BIN" once --every 1d job -- sh -c "$HOLD"
+	local first=$!
+	wait_for 10 ran 1
+	on_day 2 ringfs once --every 1d job -- sh -c "$NOTE"
+	ringfs history --json --since 1h job |
+		jq -e '[.ends[] | .result, .attempts, .took_ms] == ["skipped", 0, null]'
+	echo >never
+	wait "$first"
+}
+
 @test "a daily job runs every night around the start of daylight saving time" {
 	local day # The nights must be later than the daemon's clock
 	batch_node

@@ -50,14 +50,9 @@ load ../../lib/ended
 	succeed k
 	run -0 ringfs history k
 	[[ $output != *'has not ended'* ]]
-	run -0 ringfs history --since 1h
-	[[ $output != *parked* ]]
 	ringfs claim k
-	mv "$M/owned/k" "$M/parked/"
 	run -0 ringfs history k
 	[[ $output == *succeeded*'exists, and has not ended'* ]]
-	run -0 ringfs history --since 1h
-	[[ $output == *'--state parked'* ]]
 	ringfs submit unwanted
 	ringfs finish --force unwanted
 	[ "$(ringfs history --json unwanted | jq -r '.ends[0] | .state + .node')" = discarded ]
