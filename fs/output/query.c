@@ -9,7 +9,7 @@
 #include "fs/output/brief.h"
 #include "fs/output/spool.h"
 #include "fs/posix/permit.h"
-#include "fs/rpc/lines.h"
+#include "fs/rpc/builtin.h"
 #include "fs/vfs/quota.h"
 #include "gossip/base/util.h"
 #include "ring/queues.h"
@@ -69,26 +69,6 @@ static struct queries *queries_of(struct tree *t)
 	return *tree_data(t, TREE_OUTPUT);
 }
 
-/* Append the available input of e to out. Returns 0 at the end of the input, -EIO if
- * out would exceed max_bytes, or an error of talk_read(). */
-static int receive(struct talk_end *e, struct buf *out, size_t max_bytes)
-{
-	const char *bytes;
-	size_t n;
-	int rc;
-
-	while ((rc = talk_read(e, &bytes, &n)) == 0 && n > 0) {
-		if (out->len + n > max_bytes)
-			return -EIO;
-		/* Growing in steps would copy the bytes again. */
-		if (out->len == 0 && n >= OUTPUT_PIECE_BYTES)
-			buf_grow(out, max_bytes);
-		buf_put(out, bytes, n);
-		talk_take(e, n);
-	}
-	return rc;
-}
-
 size_t output_count_queries(struct bytes_in queries)
 {
 	struct output_query q;
@@ -132,7 +112,7 @@ static void on_handler_event(struct talk_end *e)
 	if (h->is_reading || !talk_has_come(e))
 		return;
 	talk_look(e);
-	int rc = receive(e, queries, OUTPUT_PIECE_BYTES);
+	int rc = builtin_receive(e, queries, OUTPUT_PIECE_BYTES);
 
 	if (rc == -EAGAIN)
 		return;
@@ -274,7 +254,7 @@ static void on_part_event(struct talk_end *e)
 {
 	struct part *p = (struct part *)(void *)e;
 	const struct tree *t = p->read->call->tree;
-	int rc = receive(e, &p->answers, p->read->max_bytes);
+	int rc = builtin_receive(e, &p->answers, p->read->max_bytes);
 
 	if (rc == -EAGAIN)
 		return;
@@ -390,7 +370,6 @@ static void send_queries(struct call *c, struct part *p)
 	struct tree *t = c->tree;
 	const struct ring_node *node = ring_node(t->ring, p->node);
 	bool is_here = p->node == ring_self(t->ring);
-	char member[RING_NAME_MAX + 2];
 
 	if (p->node >= RING_FORMER) { /* a backup has no stored output */
 		p->failure = OUTPUT_NOT_STORED;
@@ -400,15 +379,9 @@ static void send_queries(struct call *c, struct part *p)
 		p->failure = OUTPUT_NODE_DOWN;
 		return;
 	}
-	snprintf(member, sizeof(member), ".%s", node->name);
-	talk_begin(t->builtin_talks, &p->end,
-		   &(struct talk_topic){COMMAND, member, "", c->uid});
-	talk_write(&p->end, (const char *)p->queries.base, p->queries.len);
-	talk_finish(&p->end);
-	if (!is_here)
-		talk_far_ask(t, &p->end, &node->id);
-	else if (talk_ask(&p->end, boot_ms()) != 0)
-		talk_leave(&p->end, -ECONNRESET, boot_ms());
+	builtin_ask(t, &p->end,
+		    (struct talk_topic){.cmd = COMMAND, .uid = c->uid}, node,
+		    &p->queries);
 }
 
 void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
