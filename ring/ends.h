@@ -23,6 +23,7 @@ struct ring_end {
 	 * time. That time is 0 for the top level. */
 	uint32_t queue;
 	uint64_t queue_made_us;
+	bool is_in_batch_queue; /* see RING_MARK_OWN; not stored */
 	enum ring_end_kind kind;
 	struct ring_verdict verdict;
 	uint32_t n_attempts; /* since the key's previous end or resubmission */

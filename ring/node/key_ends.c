@@ -109,8 +109,9 @@ static void describe(const struct machine *k, const struct ring_key *key,
 
 	end->queue = key->queue;
 	end->queue_made_us = q != NULL ? ring_end_queue_made_us(q) : 0;
+	end->is_in_batch_queue = q != NULL && q->is_batch;
 	end->name = key->name;
-	end->item = or_empty(ring_key_item(key));
+	end->item = or_empty(key->extra != NULL ? key->extra->item : NULL);
 	end->group = or_empty(key->group);
 	end->claimed_us = key->claimed_us;
 	end->n_attempts = own.n;
