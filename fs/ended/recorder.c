@@ -129,7 +129,10 @@ void recorder_on_end(struct recorder *r, const struct ring_end *end)
 		r->n_to_skip--;
 		return;
 	}
-	ended_put_end(&r->ends, end);
+	/* One batch could push all other ends out of the files. Its ends count in the mark,
+	 * because a replay must skip as many as any release has counted. */
+	if (!end->is_in_batch_queue)
+		ended_put_end(&r->ends, end);
 	r->mark.n_ends++;
 	r->is_dirty = true;
 	if (r->ends.len >= ENDED_BLOCK_BYTES)
