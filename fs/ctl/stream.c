@@ -114,6 +114,7 @@ int stream_write(struct stream *s, const struct call *c, struct span bytes)
 	if (bytes.len == 0)
 		return 0;
 	text_add(&s->input, bytes.at, bytes.len);
+	s->writer = c;
 	struct span rest = {s->input.base, s->input.len};
 	int rc = s->form->write != NULL ? s->form->write(s, c, &rest)
 					: handle_records(s, &rest);

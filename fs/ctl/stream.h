@@ -55,6 +55,7 @@ struct stream {
 	uint32_t queue;
 	uid_t uid;
 	gid_t gid;
+	const struct call *writer; /* valid only during take() */
 	void *data;
 	size_t n_bytes; /* memory charged to the user's quota */
 
