@@ -21,6 +21,7 @@ void ended_keys_select(struct ended_query *q, const char *item)
 void ended_keys_parse(const struct record *r, struct ended_key *key)
 {
 	record_copy(r, "item", key->item, sizeof(key->item));
+	record_copy(r, "queue", key->queue, sizeof(key->queue));
 	record_copy(r, "state", key->state, sizeof(key->state));
 	record_copy(r, "result", key->result, sizeof(key->result));
 	record_copy(r, "cause", key->cause, sizeof(key->cause));
@@ -59,7 +60,8 @@ int ended_keys_read(const char *keys_dir, struct ended_query *q)
 {
 	struct text request = {0};
 
-	text_puts(&request, "ends");
+	text_puts(&request, q->is_for_all_queues ? "all-ends" : "ends");
+	record_add_number(&request, "newest", q->is_newest);
 	record_add_number(&request, "since_us", q->since_us);
 	if (q->names.len > 0)
 		text_add(&request, q->names.base, q->names.len);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Reads the daemon's record of ended keys, through the request `ends` of ctl
- * (ringfs-ctl.5). Thread: the main one. */
+/* Reads the record of ended keys, through the requests `ends` and `all-ends` of ctl
+ * (ringfs-ctl.5). The daemon fills its gaps from other members and from done/.
+ * Thread: the main one. */
 #ifndef FS_CLI_ENDED_KEYS_H
 #define FS_CLI_ENDED_KEYS_H
 
@@ -14,6 +15,7 @@
 /* The strings are empty where there is no value. */
 struct ended_key {
 	char item[RING_ITEM_MAX + 1];
+	char queue[RING_NAME_MAX + 1]; /* only with is_for_all_queues */
 	char state[16], result[16], cause[32];
 	char node[RING_NAME_MAX + 1], group[RING_NAME_MAX + 1];
 	char error[RING_ERROR_MAX + 1];
@@ -30,6 +32,11 @@ struct ended_gap {
 struct ended_query {
 	struct text names; /* see ended_keys_select(); empty: all keys */
 	uint64_t since_us;
+	/* The caller needs only the newest end of each name, and the gaps after it. */
+	bool is_newest;
+	/* Search the top level, and each queue that the user may read, except a batch's own.
+	 * keys_dir must then be that of the top level, and at most one name selected. */
+	bool is_for_all_queues;
 	uint64_t end_ms; /* the deadline, by boot_ms(); 0: none */
 	/* Ends and gaps arrive in the order of the log. */
 	void (*on_end)(void *data, const struct ended_key *key);

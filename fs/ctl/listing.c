@@ -13,7 +13,7 @@
 #include "fs/vfs/node.h"
 #include "gossip/base/heap.h"
 #include "gossip/base/util.h"
-#include "ring/queues.h"
+#include "ring/ends.h"
 
 #define SLICE		 2048 /* keys per loop iteration: about 1 ms */
 #define UNREAD_BYTES_MAX (256 << 10)
@@ -59,7 +59,7 @@ struct listing {
 	uint64_t *ids; /* those from n_sorted on are not in the heap yet */
 	size_t n_ids, n_sorted;
 	struct heap heap;
-	struct ended_lookup *lookup; /* for the request `ends`, or NULL */
+	struct ends *ends; /* for the request `ends`, or NULL */
 	struct listing *prev, *next;
 };
 
@@ -401,16 +401,17 @@ static int handle_request(struct stream *s, const struct record *r)
 {
 	struct listing *l = s->data;
 	bool wants_dependents = record_is(r, "dependents");
-	bool is_single = record_is(r, "keys") || record_is(r, "ends");
+	bool wants_ends = record_is(r, "ends") || record_is(r, "all-ends");
+	bool is_single = record_is(r, "keys") || wants_ends;
 
 	if (l->phase != PHASE_IDLE || parse_states(r) == 0 ||
 	    (!wants_dependents && (!is_single || l->search != NULL)))
 		return -EINVAL;
 	if (ring_queue_id(l->stream->tree->ring, l->stream->queue) == NULL)
 		return -ENOENT;
-	if (record_is(r, "ends")) {
+	if (wants_ends) {
 		l->phase = PHASE_DONE;
-		return ends_begin(s, r, &l->lookup);
+		return ends_begin(s, r, &l->ends);
 	}
 	l->is_for_failures = record_number(r, "failures") != 0;
 	l->states = l->is_for_failures ? 1U << STATE_PARKED : parse_states(r);
@@ -442,7 +443,7 @@ static void end_listing(struct stream *s)
 	assert(listings != NULL);
 	DL_DELETE(listings, l);
 	end_search(l);
-	ended_lookup_end(l->lookup);
+	ends_destroy(l->ends);
 	heap_finish(&l->heap);
 	free(l->ids);
 	free(l);

@@ -7,33 +7,30 @@
 #include <utlist.h>
 #include <uv.h>
 
-#include "fs/ended/files.h"
 #include "fs/ended/recorder.h"
+#include "fs/ended/scan.h"
 #include "fs/log/log.h"
 #include "gossip/base/duration.h"
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
 /* The longest time for which an end stays in memory. After a crash, the log supplies it
  * again, unless a snapshot has passed it. A shorter time fills the files with headers. */
-#define WRITE_MS   500
-#define PAGE_BYTES (128u << 10)
+#define WRITE_MS 500
+/* How long the request of another member waits for this node to apply the entries that it
+ * is about. A follower learns of a commit later than the leader. */
+#define CATCH_UP_MS 1000
 
 struct ended_lookup {
 	struct ended *ended;
-	struct ended_reader reader;
-	enum {
-		LOOKUP_NEW,
-		LOOKUP_BEGUN,
-		LOOKUP_DONE
-	} phase;
-	bool is_abandoned; /* it was ended while the thread had it */
-	struct ended_search search;
-	struct ended_place at, end;
-	uint64_t serial; /* that the block before `end` must have */
+	void (*on_page)(void *data, struct bytes_in page); /* NULL: cancelled */
+	void *data;
+	struct buf request;
+	uint64_t start_by_ms; /* 0: it has started */
+	struct ended_scan scan;
 	struct ended_lookup *prev, *next;
 };
 
-/* One round of work. The thread owns it, and the search and places of its lookup, while
+/* One round of work. The thread owns it, and the scan of its lookup, while
  * is_busy is set. */
 struct task {
 	uv_work_t work;
@@ -43,8 +40,7 @@ struct task {
 	struct ended_lookup *lookup; /* or NULL */
 	/* Results. */
 	int write_rc; /* of the last write */
-	struct text page;
-	bool is_last_page;
+	bool has_page;
 };
 
 struct ended {
@@ -62,14 +58,6 @@ struct ended {
 
 /* ---- The thread ---- */
 
-static bool search_block(void *data, const struct ended_block *b)
-{
-	struct task *task = data;
-
-	ended_search_block(&task->lookup->search, b, &task->page);
-	return task->page.len < PAGE_BYTES;
-}
-
 static void do_task(uv_work_t *work)
 {
 	struct task *task = &((struct ended *)work->data)->task;
@@ -80,14 +68,7 @@ static void do_task(uv_work_t *work)
 	if (task->blocks.len > 0)
 		task->write_rc =
 			ended_files_append(&task->files, &task->blocks);
-	if (l == NULL)
-		return;
-	if (l->phase == LOOKUP_NEW)
-		l->end = ended_files_end(&task->files);
-	task->is_last_page = ended_files_read(&task->files, &l->at, l->end,
-					      search_block, task);
-	if (task->is_last_page)
-		ended_search_end(&l->search, l->serial, &task->page);
+	task->has_page = l != NULL && ended_scan_step(&l->scan, &task->files);
 }
 
 /* ---- The loop ---- */
@@ -95,7 +76,8 @@ static void do_task(uv_work_t *work)
 static void destroy_lookup(struct ended_lookup *l)
 {
 	DL_DELETE(l->ended->lookups, l);
-	ended_search_finish(&l->search);
+	ended_scan_finish(&l->scan);
+	free(l->request.base);
 	free(l);
 }
 
@@ -112,15 +94,15 @@ static void log_write_result(struct ended *e)
 	e->logged_rc = rc;
 }
 
-static void deliver_page(struct ended *e, struct ended_lookup *l)
+static void end_turn(struct ended *e, struct ended_lookup *l)
 {
-	l->phase = e->task.is_last_page ? LOOKUP_DONE : LOOKUP_BEGUN;
-	if (l->is_abandoned)
+	if (l->on_page == NULL) {
 		destroy_lookup(l);
-	else if (e->on_closed == NULL)
-		l->reader.on_page(l->reader.data, &e->task.page,
-				  e->task.is_last_page);
-	text_finish(&e->task.page);
+	} else if (e->task.has_page && e->on_closed == NULL) {
+		l->on_page(l->data,
+			   bytes_in_of(l->scan.page.base, l->scan.page.len));
+		destroy_lookup(l);
+	}
 }
 
 static void continue_closing(struct ended *e);
@@ -138,7 +120,7 @@ static void on_task_done(uv_work_t *work, int status)
 	e->task.expires = false;
 	log_write_result(e);
 	if (l != NULL)
-		deliver_page(e, l);
+		end_turn(e, l);
 	if (e->on_closed != NULL)
 		continue_closing(e);
 }
@@ -162,24 +144,48 @@ static void continue_closing(struct ended *e)
 		e->on_closed(e->data);
 }
 
-/* Lookups take turns, one page at a time. */
-static struct ended_lookup *choose_lookup(struct ended *e)
+static uint64_t next_index(const struct recorder *r)
+{
+	return r->mark.at.index + r->mark.is_settled;
+}
+
+static void start_lookup(struct recorder *r, struct ended_lookup *l)
+{
+	l->start_by_ms = 0;
+	if (bytes_left(&l->scan.request.cursor) > 0)
+		return;
+	recorder_seal(r);
+	/* During a replay, nothing shows yet that the record belongs to this log. */
+	l->scan.goal = r->is_replaying
+			       ? (struct ended_progress){.serial = UINT64_MAX}
+			       : (struct ended_progress){
+					 .serial = r->serial,
+					 .lineage = r->mark.lineage,
+					 .next_index = r->mark.at.index + 1};
+}
+
+static bool must_catch_up(const struct ended *e, const struct ended_lookup *l,
+			  uint64_t now_ms)
+{
+	const struct ended_gap_range *gap = &l->scan.request.gap;
+
+	return now_ms < l->start_by_ms && gap->lineage != 0 &&
+	       gap->last >= next_index(&e->recorder);
+}
+
+/* Lookups take turns, one step at a time. */
+static struct ended_lookup *choose_lookup(struct ended *e, uint64_t now_ms)
 {
 	struct ended_lookup *l = e->lookups;
 
-	while (l != NULL && (l->phase == LOOKUP_DONE ||
-			     !l->reader.wants_page(l->reader.data)))
+	while (l != NULL && must_catch_up(e, l, now_ms))
 		l = l->next;
 	if (l == NULL)
 		return NULL;
 	DL_DELETE(e->lookups, l);
 	DL_APPEND(e->lookups, l);
-	if (l->phase == LOOKUP_NEW) {
-		recorder_seal(&e->recorder);
-		/* During a replay, nothing shows yet that the record belongs to this log. */
-		l->serial = e->recorder.is_replaying ? UINT64_MAX
-						     : e->recorder.serial;
-	}
+	if (l->start_by_ms != 0)
+		start_lookup(&e->recorder, l);
 	return l;
 }
 
@@ -189,7 +195,7 @@ uint64_t ended_run(struct ended *e, uint64_t now_ms)
 		return UINT64_MAX;
 	if (e->write_ms != 0 && now_ms >= e->write_ms)
 		recorder_seal(&e->recorder);
-	e->task.lookup = choose_lookup(e);
+	e->task.lookup = choose_lookup(e, now_ms);
 	if (!e->recorder.is_dirty)
 		e->write_ms = 0;
 	else if (e->write_ms == 0)
@@ -200,25 +206,38 @@ uint64_t ended_run(struct ended *e, uint64_t now_ms)
 	if (e->task.expires || e->task.lookup != NULL ||
 	    e->recorder.blocks.len > 0)
 		start_task(e);
-	return e->write_ms != 0 ? e->write_ms : e->expire_ms;
+	uint64_t due_ms = e->write_ms != 0 ? e->write_ms : e->expire_ms;
+
+	/* If none has its turn, all lookups wait for the log, the oldest first. */
+	return e->task.lookup == NULL && e->lookups != NULL
+		       ? least(due_ms, e->lookups->start_by_ms)
+		       : due_ms;
 }
 
-struct ended_lookup *ended_lookup_begin(struct ended *e,
-					const struct ended_search *search,
-					struct ended_reader reader)
+struct ended_lookup *
+ended_lookup_begin(struct ended *e, const struct buf *request,
+		   void (*on_page)(void *data, struct bytes_in page),
+		   void *data)
 {
 	struct ended_lookup *l = xcalloc(1, sizeof(*l));
 
-	*l = (struct ended_lookup){
-		.ended = e, .reader = reader, .search = *search};
+	*l = (struct ended_lookup){.ended = e,
+				   .on_page = on_page,
+				   .data = data,
+				   .start_by_ms = boot_ms() + CATCH_UP_MS};
 	DL_APPEND(e->lookups, l);
-	return l;
+	buf_put(&l->request, request->base, request->len);
+	if (ended_get_request(bytes_in_of(l->request.base, l->request.len),
+			      &l->scan.request))
+		return l;
+	destroy_lookup(l);
+	return NULL;
 }
 
-void ended_lookup_end(struct ended_lookup *l)
+void ended_lookup_cancel(struct ended_lookup *l)
 {
 	if (l != NULL && l == l->ended->task.lookup)
-		l->is_abandoned = true;
+		l->on_page = NULL;
 	else if (l != NULL)
 		destroy_lookup(l);
 }

@@ -5,7 +5,7 @@
 #ifndef FS_ENDED_ENDED_H
 #define FS_ENDED_ENDED_H
 
-#include "fs/ended/search.h"
+#include "fs/ended/wire.h"
 
 struct ended;
 struct ended_lookup;
@@ -27,18 +27,13 @@ void ended_on_status(struct ended *e, const struct ring *ring);
  * the next call. */
 uint64_t ended_run(struct ended *e, uint64_t now_ms);
 
-/* The receiver of a lookup's results, which arrive in pages of bounded size. */
-struct ended_reader {
-	bool (*wants_page)(void *data);
-	void (*on_page)(void *data, const struct text *page, bool is_last);
-	void *data;
-};
-
-/* Begin a lookup, which takes over search. The caller must end it, also after the last
- * page. */
-struct ended_lookup *ended_lookup_begin(struct ended *e,
-					const struct ended_search *search,
-					struct ended_reader reader);
-void ended_lookup_end(struct ended_lookup *l); /* accepts NULL */
+/* Begin to answer a request of wire.h, which is copied. Returns NULL if it is malformed.
+ * Otherwise on_page is called once, later, unless the lookup is cancelled. It borrows the
+ * page, and the lookup is then gone. */
+struct ended_lookup *
+ended_lookup_begin(struct ended *e, const struct buf *request,
+		   void (*on_page)(void *data, struct bytes_in page),
+		   void *data);
+void ended_lookup_cancel(struct ended_lookup *l); /* accepts NULL */
 
 #endif

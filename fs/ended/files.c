@@ -96,6 +96,23 @@ bool ended_files_read(const struct ended_files *f, struct ended_place *at,
 	return true;
 }
 
+bool ended_files_rewind(const struct ended_files *f, struct ended_place *at,
+			uint64_t n_bytes,
+			bool (*visit)(void *data, const struct ended_block *b),
+			void *data)
+{
+	if (at->offset == 0 && at->number == f->number)
+		*at = (struct ended_place){f->number - 1, size_of(f->old)};
+	if (at->offset == 0 || at->number < f->number - 1)
+		return false;
+	uint64_t end = at->offset + ENDED_BLOCK_BYTES_MAX;
+
+	at->offset -= least(at->offset, n_bytes);
+	read_blocks(at->number == f->number ? f->current : f->old,
+		    &(uint64_t){at->offset}, end, visit, data);
+	return true;
+}
+
 static bool keep_last(void *data, const struct ended_block *b)
 {
 	struct ended_block *out = data;

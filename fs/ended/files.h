@@ -40,4 +40,12 @@ bool ended_files_read(const struct ended_files *f, struct ended_place *at,
 		      bool (*visit)(void *data, const struct ended_block *b),
 		      void *data);
 
+/* Move *at back by up to n_bytes, and call visit for each intact block that begins in those
+ * bytes, oldest first. It may also get a few later ones. Returns false if *at was at the
+ * start. */
+bool ended_files_rewind(const struct ended_files *f, struct ended_place *at,
+			uint64_t n_bytes,
+			bool (*visit)(void *data, const struct ended_block *b),
+			void *data);
+
 #endif

@@ -12,9 +12,9 @@ struct recorder {
 	uint64_t serial;   /* of the last sealed block */
 	bool is_dirty;	   /* recorder_seal() would add a block */
 	bool is_replaying; /* the ring has not reached the mark yet */
+	struct ended_mark mark;
 
 	/* Private to recorder.c. */
-	struct ended_mark mark;
 	struct buf ends;   /* of the open block */
 	uint64_t after_us; /* of the open block */
 	uint32_t n_to_skip;

@@ -1,38 +1,50 @@
 /* SPDX-License-Identifier: MIT */
-/* Selects ends from the blocks of the record, and finds the gaps between the blocks. It
- * does no I/O. */
+/* Selects ends from the blocks of the record, and finds the gaps between the blocks. The
+ * results are the items of wire.h, in the order of the log.
+ *
+ * Most requests are about the recent past. So a search first rewinds from the end of the
+ * record until nothing earlier matters, and then reads forwards. It does no I/O. */
 #ifndef FS_ENDED_SEARCH_H
 #define FS_ENDED_SEARCH_H
 
-#include "fs/ended/format.h"
+#include "fs/ended/wire.h"
 #include "gossip/base/index.h"
-#include "gossip/base/text.h"
 
-struct ended_search {
-	uint32_t queue;
-	uint64_t queue_made_us;
-	uint64_t since_us; /* earlier ends and gaps are left out */
-	/* These append a result to out, and may run in any thread. after_us is 0 if the
-	 * record begins with the gap, and until_us is 0 if it ends with it. */
-	void (*put_end)(const struct ring_end *end, struct text *out);
-	void (*put_gap)(uint64_t after_us, uint64_t until_us, struct text *out);
-
-	/* Private to search.c. */
-	char **names;
-	size_t n_names, cap_names;
-	struct index by_name;
-	uint64_t serial, wall_us; /* of the last block; 0 before the first */
+/* The place in the log behind a block. All zeros is the start of the record. */
+struct ended_progress {
+	uint64_t serial, lineage, wall_us;
+	uint64_t next_index; /* of the first entry that may have further ends */
 };
 
-/* Select the ends of this key, and take over name. Without names, all are selected. */
-void ended_search_add(struct ended_search *s, char *name);
+struct ended_search {
+	struct ended_progress past; /* behind the last block */
+
+	/* Private to search.c. */
+	struct ended_request request;
+	struct index queues, names;
+	struct index rewound; /* the names whose ends were rewound over */
+	bool is_rewound;
+};
+
+/* The bytes of request are borrowed. */
+void ended_search_init(struct ended_search *s,
+		       const struct ended_request *request);
 void ended_search_finish(struct ended_search *s);
+
+/* Return whether blocks before those that were rewound over may be of no interest. */
+bool ended_search_can_rewind(const struct ended_search *s);
+/* Rewind over a block, in any order. */
+void ended_search_rewind(struct ended_search *s, const struct ended_block *b);
+/* Return whether the search may begin with the earliest of those blocks. */
+bool ended_search_is_rewound(const struct ended_search *s);
 
 /* Search the next block, in the order of the files. */
 void ended_search_block(struct ended_search *s, const struct ended_block *b,
-			struct text *out);
-/* Add a final gap, unless the last block had this serial number. */
-void ended_search_end(const struct ended_search *s, uint64_t serial,
-		      struct text *out);
+			struct buf *items);
+/* Return whether the search has passed the gap that it is to fill. */
+bool ended_search_is_complete(const struct ended_search *s);
+/* Add a final gap, unless the search has reached `end`, where the record should stop. */
+void ended_search_end(const struct ended_search *s,
+		      const struct ended_progress *end, struct buf *items);
 
 #endif

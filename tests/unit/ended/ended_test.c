@@ -7,6 +7,7 @@
 #include "fs/ended/recorder.h"
 #include "fs/ended/search.h"
 #include "gossip/base/duration.h"
+#include "gossip/base/text.h"
 #include "tests/unit/check.h"
 
 static struct recorder recorder;
@@ -29,33 +30,33 @@ static void end_key(const char *name)
 						      .error = ""});
 }
 
-static void put_name(const struct ring_end *end, struct text *out)
-{
-	text_puts(out, end->name);
-}
-
-static void put_bar(uint64_t after_us, uint64_t until_us, struct text *out)
-{
-	(void)after_us;
-	(void)until_us;
-	text_puts(out, "|");
-}
-
 /* Check the names and gaps on record, and continue as a new daemon would. */
 static void expect_and_restart(const char *want)
 {
-	struct ended_search search = {.put_end = put_name, .put_gap = put_bar};
+	static const uint8_t top_level[ENDED_QUEUE_BYTES];
+	struct ended_search search;
 	struct ended_block block = {0};
+	struct ended_item item;
+	struct buf items = {0};
 	struct text got = {0};
 
+	ended_search_init(
+		&search,
+		&(struct ended_request){.selection.queues = bytes_in_of(
+						top_level, sizeof(top_level))});
 	recorder_seal(&recorder);
 	buf_put(&file, recorder.blocks.base, recorder.blocks.len);
 	for (struct bytes_in in = bytes_in_of(file.base, file.len);
 	     ended_get_block(&in, true, &block);)
-		ended_search_block(&search, &block, &got);
+		ended_search_block(&search, &block, &items);
+	for (struct bytes_in in = bytes_in_of(items.base, items.len);
+	     ended_get_item(&in, &item);)
+		text_puts(&got, item.is_gap ? "|" : item.end.name);
 	text_add(&got, "", 1);
 	check(strcmp(got.base, want) == 0, "got %s, want %s", got.base, want);
 	text_finish(&got);
+	free(items.base);
+	ended_search_finish(&search);
 	recorder_finish(&recorder);
 	recorder_init(&recorder, &block);
 }
@@ -107,6 +108,27 @@ static void test_replay(void)
 	ok("a new lineage leaves a gap, although the log continues");
 }
 
+static void test_batch(void)
+{
+	stop_inside_entry_5(); /* as if 2.0.0 had recorded the item a of a batch */
+	step(RING_STEP_LOADED, 0, 0);
+	step(RING_STEP_BEGUN, 5, 50);
+	for (int i = 0; i < 2; i++)
+		recorder_on_end(&recorder,
+				&(struct ring_end){.is_in_batch_queue = true});
+	end_key("b");
+	expect_and_restart("ab");
+	step(RING_STEP_LOADED, 0, 0);
+	step(RING_STEP_BEGUN, 5, 50);
+	for (int i = 0; i < 2; i++)
+		recorder_on_end(&recorder,
+				&(struct ring_end){.is_in_batch_queue = true});
+	end_key("b");
+	end_key("c");
+	expect_and_restart("abc");
+	ok("the ends of a batch are not stored, but a replay counts them");
+}
+
 static void test_expiry(void)
 {
 	const char *tmp = getenv("TMPDIR");
@@ -131,6 +153,7 @@ static void test_expiry(void)
 int main(void)
 {
 	test_replay();
+	test_batch();
 	test_expiry();
 	recorder_finish(&recorder);
 	free(file.base);
