@@ -325,7 +325,8 @@ static void put_ended_key(struct shown *s, const struct ended_key *key,
 static int gather_end(struct shown *s, const struct cli *c)
 {
 	struct newest_end e = {0};
-	struct ended_query q = {.on_end = keep_end,
+	struct ended_query q = {.is_newest = true,
+				.on_end = keep_end,
 				.on_gap = keep_gap,
 				.on_exists = keep_existence,
 				.data = &e};
