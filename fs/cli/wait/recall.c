@@ -132,7 +132,8 @@ static void settle_task(struct recall *r, struct task *task,
 static int recall_some(struct recall *r, uint64_t end_ms)
 {
 	struct tasks *all = &r->t->tasks;
-	struct ended_query q = {.end_ms = end_ms,
+	struct ended_query q = {.is_newest = true,
+				.end_ms = end_ms,
 				.on_end = note_end,
 				.on_gap = note_gap,
 				.on_exists = note_existing_key,
@@ -172,6 +173,23 @@ static bool has_open_queries(const struct tracker *t)
 	return t->tasks.n_in[TASK_UNKNOWN] + t->tasks.n_in[TASK_ASKED] > 0;
 }
 
+/* The watch has called these keys missing, but the record may have their results. */
+static void report_unrecalled(struct tasks *all)
+{
+	for (size_t i = 0; i < all->n; i++) {
+		if (!needs_recall(tasks_at(all, i)))
+			continue;
+		char *item = tasks_item(all, tasks_at(all, i));
+		char *message = xasprintf(
+			"'%s': its result could not be looked up in time",
+			item);
+
+		tasks_set_failure(all, tasks_at(all, i), message);
+		free(message);
+		free(item);
+	}
+}
+
 bool recall_missing_keys(struct tracker *t, uint64_t end_ms)
 {
 	struct recall r = {.t = t};
@@ -189,6 +207,8 @@ bool recall_missing_keys(struct tracker *t, uint64_t end_ms)
 			tracker_handle_error(t, rc);
 		is_complete = rc == 0 && !has_open_queries(t);
 	}
+	if (!is_complete)
+		report_unrecalled(&t->tasks);
 	if (r.n_succeeded > NAMED_MAX)
 		cli_say(tracker_begin_message(t),
 			"%zu more had succeeded before this command began",

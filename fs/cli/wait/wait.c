@@ -124,7 +124,7 @@ const struct cli_verb verb_wait = {
 		 "waits for a parked key. Each key that has not succeeded gets "
 		 "a line on stderr, with the cause. For a K that is "
 		 "gone, the result is that of the last key of this name, from "
-		 "this node's record of ended keys.\n"
+		 "the record of ended keys.\n"
 		 "A terminal shows the progress. The command survives a "
 		 "restart or an upgrade of the daemon.",
 	.options = options,
