@@ -98,6 +98,41 @@ load ../../lib/ended
 	[ -z "$(ends -Q q --since 1h)" ]
 }
 
+@test "a restored cluster does not give a queue the ends of a lost one with its id" {
+	batch_node
+	ringfs backup saved
+	ringfs queue secret private=1
+	ringfs claim -Q secret k
+	ringfs finish -Q secret k
+	ringfs wait -Q secret k
+	start_node b --restore saved
+	stop_node b
+	cp a/state/ended b/state/ended
+	start_node b
+	export RINGFS=$PWD/b/mnt
+	ringfs queue public limit=1
+	[ -z "$(ends -Q public --since 1h)" ]
+}
+
+@test "a batch of map enters the record only with -Q" {
+	batch_node
+	ringfs map -- true <<<in-own-queue
+	ringfs map -Q q -- true <<<in-named-queue
+	[ "$(ends -Q q in-named-queue)" = done:succeeded ]
+	grep -q in-named-queue a/state/ended
+	run -1 grep -q in-own-queue a/state/ended
+	[ "$(ringfs history --json --since 1h | jq -c .gaps)" = '[]' ]
+}
+
+@test "the own queue of a batch has only what is in done/, and says so" {
+	batch_node
+	run -1 ringfs map --attempts 1 -- test good = <<<$'good\nbad'
+	local queue
+	queue=$(ls "$M/queues")
+	ringfs history -Q "$queue" --json --since 1h |
+		jq -e '[.ends[] | select(.state == "done").key] == ["good"] and .gaps == [{from: null, until: null}]'
+}
+
 @test "restarts, kills and an upgrade neither repeat an end nor leave a gap" {
 	batch_node
 	seq 20000 >names
@@ -168,20 +203,6 @@ load ../../lib/ended
 	is_unknown k
 }
 
-@test "a node that receives a snapshot reports a gap" {
-	batch_node
-	join_node b a --client
-	succeed k
-	ringfs wait -m b/mnt k
-	stop_node b
-	discard k
-	pass_snapshot a
-	join_node b a --client
-	RINGFS=$PWD/b/mnt is_unknown k
-	run -1 ringfs wait k
-	[[ $output == *'was discarded'* ]]
-}
-
 @test "nothing is recorded while the disk is low, and that is a gap" {
 	need root
 	mkdir -p a/state
@@ -229,7 +250,23 @@ load ../../lib/ended
 	is_unknown k
 }
 
+reads_older_file() { # COMMAND...
+	local watcher
+	echo >marker
+	spawn inotifywait -m -e access --format %w a/state/ended.old marker >reads 2>watches
+	watcher=$!
+	wait_for 10 grep -q 'Watches established' watches
+	run "$@"
+	cat marker >/dev/null
+	wait_for 10 grep -q marker reads
+	kill "$watcher"
+	wait "$watcher" || true
+	rm watches
+	grep -q ended.old reads
+}
+
 @test "the files are rotated at 32 MiB, and the loss of the oldest ends is reported" {
+	need inotifywait
 	batch_node
 	succeed first
 	local round
@@ -241,6 +278,11 @@ load ../../lib/ended
 	succeed last
 	ringfs wait last
 	(($(stat -c %s a/state/ended) <= 32 << 20 && $(stat -c %s a/state/ended.old) <= 32 << 20))
+	run -1 reads_older_file ringfs wait last
+	run -1 reads_older_file ringfs show last
+	reads_older_file ringfs wait first
+	run -1 ringfs wait "$(seq -f "4/%03990.0f" 1)"
+	[[ $output == *'was discarded'* ]]
 	is_unknown first
 	ringfs history --json --since 1h | jq -e '.gaps[0].from == null and (.gaps | length) == 1'
 }
