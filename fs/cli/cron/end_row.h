@@ -17,7 +17,7 @@ void end_row_put_heading(bool has_queue, struct text *out);
 /* Append a line. queue is NULL if there is no such column, and "" for the top level. */
 void end_row_put(const struct ended_key *key, const char *queue,
 		 struct text *out);
-/* Append an object. queue is NULL for the top level. */
+/* Append an object. queue is NULL or "" for the top level. */
 void end_row_put_json(const struct ended_key *key, const char *queue,
 		      struct text *out);
 

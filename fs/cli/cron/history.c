@@ -354,7 +354,7 @@ static json_t *select_jobs(const struct cli *c, const json_t *document)
 /* Whoever gets an empty table has probably looked for other keys. */
 static void say_no_jobs(const struct cli *c)
 {
-	char *option = scope_option(&c->m);
+	char *option = scope_option(c->m.queue);
 
 	cli_say(c->verb,
 		"there is no job of 'once --every'; 'ringfs history%s --since "
@@ -436,8 +436,7 @@ static void mention_jobs(const struct cli *c)
 	{
 		char *name = nodes_decode(job, "name", "name_encoded");
 		char *queue = nodes_decode(job, "queue", "queue_encoded");
-		char *option =
-			scope_option(&(struct cli_mount){.queue = queue});
+		char *option = scope_option(queue);
 
 		if (json_string_length(json_object_get(job, "queue")) > 0 &&
 		    strcmp(name, c->args[0]) == 0)

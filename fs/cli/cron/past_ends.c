@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The list merges two sources for each queue: the keys that have failed without ending,
- * and the record of ended keys. Rows are held in a heap until their turn. The record can
- * have a million ends, so those of a single queue are printed when they arrive. */
+/* The list merges two sources. The keys that have failed without ending are read first, and
+ * wait in a heap for their turn. The record can have a million ends, so each of those is
+ * printed when it arrives. */
 #include "fs/cli/cron/past_ends.h"
 
 #include <errno.h>
@@ -29,11 +29,9 @@ struct held_row {
 struct ends_printer {
 	const struct cli *c;
 	struct past_ends_request request;
-	const char *name;  /* the key or job that the user has named, or NULL */
-	const char *queue; /* the one that is being read; NULL: the top level */
-	/* The highest time of its ends. They keep the order of the log even if a leader's
-	 * clock was behind. */
-	uint64_t queue_us;
+	const char *name; /* the key or job that the user has named, or NULL */
+	const char
+		*queue; /* whose failures are being read; NULL: the top level */
 	uint64_t last_us; /* the time of the last end, or else since_us */
 	struct heap held;
 	struct text held_text;
@@ -71,13 +69,14 @@ static void begin_row(struct ends_printer *p)
 		text_puts(&p->out, p->n_printed > 1 ? ",\n" : "\n");
 }
 
+/* queue is NULL or "" for the top level. */
 static void put_row(const struct ends_printer *p, const struct ended_key *key,
-		    struct text *out)
+		    const char *queue, struct text *out)
 {
 	if (p->request.is_json)
-		end_row_put_json(key, p->queue, out);
+		end_row_put_json(key, queue, out);
 	else if (p->request.is_for_all_queues)
-		end_row_put(key, p->queue != NULL ? p->queue : "", out);
+		end_row_put(key, queue != NULL ? queue : "", out);
 	else
 		end_row_put(key, NULL, out);
 }
@@ -93,12 +92,12 @@ static bool is_earlier(const void *row_a, const void *row_b, const void *)
 static const struct heap_order by_time = {.size = sizeof(struct held_row),
 					  .is_before = is_earlier};
 
-static void hold_row(struct ends_printer *p, const struct ended_key *key,
-		     uint64_t time_us)
+static void hold_row(struct ends_printer *p, const struct ended_key *key)
 {
-	struct held_row row = {.time_us = time_us, .at = p->held_text.len};
+	struct held_row row = {.time_us = key->ended_us,
+			       .at = p->held_text.len};
 
-	put_row(p, key, &p->held_text);
+	put_row(p, key, p->queue, &p->held_text);
 	row.len = p->held_text.len - row.at;
 	heap_push(&p->held, &by_time, &row);
 }
@@ -177,7 +176,7 @@ static void on_failure(void *data, const struct record *r)
 	if (key.ended_us < p->request.since_us || !is_wanted(p, key.item))
 		return;
 	p->has_failed |= is_named_key(p, key.item);
-	hold_row(p, &key, key.ended_us);
+	hold_row(p, &key);
 }
 
 static void on_end(void *data, const struct ended_key *key)
@@ -186,36 +185,17 @@ static void on_end(void *data, const struct ended_key *key)
 
 	if (!is_wanted(p, key->item))
 		return;
-	p->last_us = most(p->last_us, key->ended_us);
-	p->queue_us = most(p->queue_us, key->ended_us);
-	if (p->request.is_for_all_queues) {
-		hold_row(p, key, p->queue_us);
-		return;
-	}
-	print_held_before(p, p->queue_us);
+	p->last_us = key->ended_us;
+	print_held_before(p, key->ended_us);
 	begin_row(p);
-	put_row(p, key, &p->out);
+	put_row(p, key,
+		p->request.is_for_all_queues ? key->queue : p->c->m.queue,
+		&p->out);
 }
 
 static json_t *seconds_or_null(uint64_t us)
 {
 	return us != 0 ? json_integer((json_int_t)(us / 1000000)) : json_null();
-}
-
-/* Add gap to the JSON, unless another queue had the same one. Returns whether it is new. */
-static bool add_gap(struct ends_printer *p, struct ended_gap gap)
-{
-	json_t *object =
-		json_pack("{so so}", "from", seconds_or_null(gap.after_us),
-			  "until", seconds_or_null(gap.until_us));
-	bool is_new = true;
-
-	for (size_t i = 0; i < json_array_size(p->gaps) && is_new; i++)
-		is_new = !json_equal(json_array_get(p->gaps, i), object);
-	if (is_new)
-		json_array_append(p->gaps, object);
-	json_decref(object);
-	return is_new;
 }
 
 static void on_gap(void *data, struct ended_gap gap)
@@ -224,8 +204,10 @@ static void on_gap(void *data, struct ended_gap gap)
 	struct text sentence = {0};
 
 	p->has_open_gap |= gap.until_us == 0;
-	if (!add_gap(p, gap))
-		return;
+	json_array_append_new(p->gaps,
+			      json_pack("{so so}", "from",
+					seconds_or_null(gap.after_us), "until",
+					seconds_or_null(gap.until_us)));
 	if (!p->request.is_json)
 		flush_ends(p);
 	ended_keys_put_gap(gap, &sentence);
@@ -238,38 +220,45 @@ static void on_exists(void *data, const char *)
 	((struct ends_printer *)data)->exists = true;
 }
 
-/* Read the failures first, so that a key that is closed meanwhile is still listed. */
-static int read_queue(void *data, const struct cli_mount *m)
+static int read_failures(struct ends_printer *p, const struct cli_mount *m)
 {
-	struct ends_printer *p = data;
-	struct ended_query q = {.since_us = p->request.since_us,
-				.on_end = on_end,
-				.on_gap = on_gap,
-				.on_exists = on_exists,
-				.data = p};
-
 	p->queue = m->queue;
-	p->queue_us = 0;
 	/* A daemon of 2.0.0 ignores `failures`, and goes by the other two fields. */
 	int rc = channel_list(m->keys_dir,
 			      "keys failures=1:1 state=6:parked details=1:1\n",
 			      on_failure, p);
 
-	if (rc < 0)
-		return rc == -ECANCELED ? -EAGAIN : rc;
-	/* The daemon selects only whole names, and the runs of a job have others. */
-	if (p->name != NULL && p->request.since_us == 0 &&
-	    !p->request.is_for_all_queues)
-		ended_keys_select(&q, p->name);
-	return ended_keys_read(m->keys_dir, &q);
+	return rc == -ECANCELED ? -EAGAIN : rc;
 }
 
 /* The record has no items of a `map` without -Q, so leave out its failures too. */
 static int read_unless_batch(void *data, const struct cli_mount *m)
 {
-	int rc = cli_queue_is_batch(m) ? 0 : read_queue(data, m);
+	int rc = cli_queue_is_batch(m) ? 0 : read_failures(data, m);
 
 	return rc == -EACCES && m->queue != NULL ? 0 : rc;
+}
+
+/* Read the failures first, so that a key that is closed meanwhile is still listed. */
+static int read_rows(struct ends_printer *p)
+{
+	const struct cli_mount *m = &p->c->m;
+	bool is_for_all = p->request.is_for_all_queues;
+	struct ended_query q = {.since_us = p->request.since_us,
+				.is_for_all_queues = is_for_all,
+				.on_end = on_end,
+				.on_gap = on_gap,
+				.on_exists = on_exists,
+				.data = p};
+	int rc = is_for_all ? scope_each_queue(m, read_unless_batch, p)
+			    : read_failures(p, m);
+
+	if (rc < 0)
+		return rc;
+	/* The daemon selects only whole names, and the runs of a job have others. */
+	if (p->name != NULL && p->request.since_us == 0 && !is_for_all)
+		ended_keys_select(&q, p->name);
+	return ended_keys_read(is_for_all ? m->dir : m->keys_dir, &q);
 }
 
 /* A node that is behind may lack any end after the last one that was printed. Returns
@@ -289,7 +278,7 @@ static int print_lag(struct ends_printer *p)
 
 static void say_that_key_exists(const struct cli *c)
 {
-	char *option = scope_option(&c->m);
+	char *option = scope_option(c->m.queue);
 	char *key = quote_argument_string(c->args[0]);
 
 	cli_say(c->verb,
@@ -319,13 +308,15 @@ int past_ends_print(const struct cli *c, struct past_ends_request request)
 				 .last_us = request.since_us,
 				 .gaps = json_array()};
 	int status = EX_OK;
-	int rc = request.is_for_all_queues
-			 ? scope_each_queue(&c->m, read_unless_batch, &p)
-			 : read_queue(&p, &c->m);
+	int rc = read_rows(&p);
 
 	if (rc == 0 && request.catch_up_rc < 0)
 		rc = print_lag(&p);
-	if (rc < 0) {
+	if (rc == -EINVAL && request.is_for_all_queues) {
+		cli_say(c->verb, "this daemon cannot list all queues; use -Q, "
+				 "or run 'ringfs upgrade'");
+		status = EX_CONFIG;
+	} else if (rc < 0) {
 		status = cli_refused(c->verb, c->m.keys_dir, rc, "");
 	} else if (p.n_printed + p.held.n == 0 && request.since_us == 0) {
 		cli_say(c->verb,

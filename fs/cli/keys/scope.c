@@ -12,10 +12,8 @@
 #include "gossip/base/util.h"
 
 #define NAMED_MAX 10 /* at most this many queues are named in a message */
-/* Each queue needs its own pass over the record of ended keys. A hint makes SEARCHED_MIN
- * of them, and more until SEARCH_MS have passed. */
-#define SEARCHED_MIN 20
-#define SEARCH_MS    2000
+/* The longest wait for the ends of a key, which may come from other members. */
+#define SEARCH_MS 15000
 
 static int compare_names(const void *a, const void *b)
 {
@@ -116,12 +114,16 @@ static void count_name(void *n, const char *)
 	++*(size_t *)n;
 }
 
-void scope_mention_queues(const struct cli *c)
+static bool has_queues(const struct cli *c)
 {
 	size_t n = 0;
 
-	if (c->m.queue == NULL &&
-	    cli_visit(c->m.dir, "queues", count_name, &n) == 0 && n > 0)
+	return cli_visit(c->m.dir, "queues", count_name, &n) == 0 && n > 0;
+}
+
+void scope_mention_queues(const struct cli *c)
+{
+	if (c->m.queue == NULL && has_queues(c))
 		cli_say(c->verb, "this is only the top level; use -Q QUEUE or "
 				 "--all-queues for the keys in queues");
 }
@@ -130,40 +132,25 @@ void scope_mention_queues(const struct cli *c)
 
 struct key_search {
 	const char *verb, *key;
-	uint64_t end_ms;
-	size_t n_found, n_searched, n_unsearched;
-	struct text fate; /* of the key in the current queue, or empty */
+	json_t *fates; /* for each queue in which the key has ended: how it last did */
+	size_t n_found;
 };
 
 static void keep_fate(void *data, const struct ended_key *key)
 {
-	struct text *fate = &((struct key_search *)data)->fate;
+	const struct key_search *s = data;
+	struct text fate = {0};
 
-	fate->len = 0;
-	text_printf(fate, "was in a queue, where it ended (%s) at ",
+	text_printf(&fate, "was in a queue, where it ended (%s) at ",
 		    end_row_result(key));
-	ended_keys_put_time(key->ended_us, fate);
+	ended_keys_put_time(key->ended_us, &fate);
+	json_object_set_new_nocheck(s->fates, key->queue,
+				    json_stringn(fate.base, fate.len));
+	text_finish(&fate);
 }
 
 static void ignore_gap(void *, struct ended_gap)
 {
-}
-
-static void search_record(struct key_search *s, const struct cli_mount *queue)
-{
-	struct ended_query q = {
-		.on_end = keep_fate, .on_gap = ignore_gap, .data = s};
-
-	if (s->n_searched++ >= SEARCHED_MIN && boot_ms() >= s->end_ms) {
-		s->n_unsearched++;
-		return;
-	}
-	ended_keys_select(&q, s->key);
-	int rc = ended_keys_read(queue->keys_dir, &q);
-
-	if (rc < 0)
-		s->fate.len = 0;
-	s->n_unsearched += rc < 0 && rc != -ENOENT && rc != -EACCES;
 }
 
 static int mention_if_found(void *data, const struct cli_mount *queue)
@@ -173,17 +160,17 @@ static int mention_if_found(void *data, const struct cli_mount *queue)
 
 	if (queue->queue == NULL)
 		return 0;
-	s->fate.len = 0;
-	if (cli_read_fact(queue->keys_fd, s->key, "state", &state) == 0)
-		text_printf(&s->fate, "is in a queue, where it is %s",
-			    state.base);
-	else if (!cli_queue_is_batch(queue))
-		search_record(s, queue);
-	if (s->fate.len > 0 && ++s->n_found <= NAMED_MAX) {
-		char *option = scope_option(queue);
+	bool exists =
+		cli_read_fact(queue->keys_fd, s->key, "state", &state) == 0;
+	const char *fate = exists ? "is in a queue, where it is "
+				  : json_string_value(json_object_get(
+					    s->fates, queue->queue));
 
-		cli_say(s->verb, "'%s' %.*s:%s", s->key, (int)s->fate.len,
-			s->fate.base, option);
+	if (fate != NULL && ++s->n_found <= NAMED_MAX) {
+		char *option = scope_option(queue->queue);
+
+		cli_say(s->verb, "'%s' %s%s:%s", s->key, fate,
+			exists ? state.base : "", option);
 		free(option);
 	}
 	text_finish(&state);
@@ -192,31 +179,37 @@ static int mention_if_found(void *data, const struct cli_mount *queue)
 
 void scope_mention_key(const struct cli *c, const char *key)
 {
+	if (c->m.queue != NULL || !has_queues(c))
+		return;
 	struct key_search s = {
-		.verb = c->verb, .key = key, .end_ms = boot_ms() + SEARCH_MS};
-	char *word = quote_argument_string(key);
+		.verb = c->verb, .key = key, .fates = json_object()};
+	struct ended_query q = {.is_for_all_queues = true,
+				.end_ms = boot_ms() + SEARCH_MS,
+				.on_end = keep_fate,
+				.on_gap = ignore_gap,
+				.data = &s};
 
-	if (c->m.queue == NULL)
-		(void)scope_each_queue(&c->m, mention_if_found, &s);
+	ended_keys_select(&q, key);
+	int rc = ended_keys_read(c->m.dir, &q);
+
+	(void)scope_each_queue(&c->m, mention_if_found, &s);
 	if (s.n_found > NAMED_MAX)
 		cli_say(c->verb, "'%s' is or was in %zu more queues", key,
 			s.n_found - NAMED_MAX);
-	if (s.n_unsearched > 0)
+	if (rc < 0 && rc != -EINVAL) /* EINVAL: the daemon is of 2.0.0 */
 		cli_say(c->verb,
-			"the ended keys of %zu queues were not searched; "
-			"'ringfs history --all-queues %s' searches all",
-			s.n_unsearched, word);
-	free(word);
-	text_finish(&s.fate);
+			"cannot search the ended keys of the queues: %s",
+			strerror(-rc));
+	json_decref(s.fates);
 }
 
-char *scope_option(const struct cli_mount *m)
+char *scope_option(const char *queue)
 {
-	if (m->queue == NULL)
+	if (queue == NULL)
 		return xstrdup("");
-	char *word = quote_argument_string(m->queue);
+	char *word = quote_argument_string(queue);
 	/* Quotes set even a plain name off from the sentence. */
-	const char *quote = strcmp(word, m->queue) == 0 ? "'" : "";
+	const char *quote = strcmp(word, queue) == 0 ? "'" : "";
 	char *option = xasprintf(" -Q %s%s%s", quote, word, quote);
 
 	free(word);

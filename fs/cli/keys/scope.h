@@ -24,8 +24,8 @@ void scope_mention_queues(const struct cli *c);
 /* If no queue was selected, print to stderr in which queues key is or has ended. */
 void scope_mention_key(const struct cli *c, const char *key);
 
-/* Return " -Q QUEUE" for a command that a message suggests, or "" at the top level.
+/* Return " -Q QUEUE" for a command that a message suggests, or "" if queue is NULL.
  * free() releases it. */
-char *scope_option(const struct cli_mount *m);
+char *scope_option(const char *queue);
 
 #endif
