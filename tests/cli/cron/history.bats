@@ -223,3 +223,10 @@ has_same_rows() { # ARG...
 	run -0 ringfs history -Q q --since 1h
 	[[ $output != *--all-queues* ]]
 }
+
+@test "the advice of once names the queue" {
+	batch_node
+	run -3 ringfs once -Q q --attempts 1 k -- sh -c "$FAIL"
+	run -1 ringfs once -Q q k -- true
+	[[ $output == *"'ringfs show -Q 'q''"*"'ringfs retry -Q 'q''"* ]]
+}
