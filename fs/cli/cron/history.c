@@ -9,11 +9,11 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "fs/cli/cron/end_row.h"
+#include "fs/cli/end_row.h"
 #include "fs/cli/cron/past_ends.h"
 #include "fs/cli/cron/runs.h"
 #include "fs/cli/events.h"
-#include "fs/cli/keys/scope.h"
+#include "fs/cli/scope.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/table.h"
 #include "gossip/base/duration.h"

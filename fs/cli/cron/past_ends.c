@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "fs/cli/channel.h"
-#include "fs/cli/cron/end_row.h"
-#include "fs/cli/keys/scope.h"
+#include "fs/cli/end_row.h"
+#include "fs/cli/scope.h"
 #include "fs/text/item.h"
 #include "fs/text/quote.h"
 #include "fs/text/slot.h"

@@ -14,7 +14,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/ended_keys.h"
 #include "fs/cli/events.h"
-#include "fs/cli/keys/scope.h"
+#include "fs/cli/scope.h"
 #include "fs/cli/nodes.h"
 #include "fs/text/attribute.h"
 #include "fs/text/date.h"

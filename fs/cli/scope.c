@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/keys/scope.h"
+#include "fs/cli/scope.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/cli/cron/end_row.h"
+#include "fs/cli/end_row.h"
 #include "fs/text/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"

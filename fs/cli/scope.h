@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Helpers with which subcommands visit all queues, and point users to the right one. */
-#ifndef FS_CLI_KEYS_SCOPE_H
-#define FS_CLI_KEYS_SCOPE_H
+#ifndef FS_CLI_SCOPE_H
+#define FS_CLI_SCOPE_H
 
 #include "fs/cli/verb.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Formats an ended or failed key as a row of `history`. The record can have a million
  * ends, so the columns have fixed widths. */
-#ifndef FS_CLI_CRON_END_ROW_H
-#define FS_CLI_CRON_END_ROW_H
+#ifndef FS_CLI_END_ROW_H
+#define FS_CLI_END_ROW_H
 
 #include "fs/cli/ended_keys.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/cron/end_row.h"
+#include "fs/cli/end_row.h"
 
 #include <pwd.h>
 #include <stdlib.h>
