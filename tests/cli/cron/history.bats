@@ -19,8 +19,8 @@ park() { # KEY [OPTION...]: a job fails twice
 	run -1 ringfs work "${@:2}" --once --attempts 2 -- sh -c "$FAIL"
 }
 
-queue_node() { # [ARG...]
-	batch_node "$@"
+queue_node() {
+	batch_node
 	ringfs queue / backoff=0
 	ringfs queue q backoff=0
 }
