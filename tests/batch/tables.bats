@@ -61,6 +61,59 @@ dry() { # ARG...
 	run -64 dry --csv --header p ::: a b
 }
 
+@test "an unknown name is refused, whatever characters it has" {
+	local name table=$'Sample.ID,dose (mg),mg/kg,18S\ns1,1,2,3'
+	run -0 dry --csv --header p '{Sample.ID}' '{dose (mg)}' '{mg/kg}' '{18S}' <<<"$table"
+	output_is <<<'p s1 1 2 3'
+	for name in Sample.Name Sample.Name/. 'weight (g)' 'weight [g]' weight..g. mmol/l 16S 2024-01 \
+		CD8+ '% GC' '#reads' chr:pos 'cost in $' 'log2(FC)' 'p<0.05' 'done?' 'größe.cm'; do
+		run -64 dry --csv --header cp '{1}' "o/{$name}.txt" <<<"$table"
+		[[ $output == *"{$name} is not a column"* ]]
+		run -64 dry --csv --header -c "echo {1} >\"o/{$name}.txt\"" <<<"$table"
+		[[ $output == *"{$name} is not a column"* ]]
+	done
+	run -0 dry --csv --header -c "ssh me@{Host.Name} cat '{Sample.Name}'" <<<"$table"
+	[[ $output == *'warning: {Host.Name} is not'*'warning: {Sample.Name} is not'* ]]
+}
+
+@test "the braces of the shell, awk, sed and jq are not taken for names" {
+	local code
+	while read -r code; do
+		run -0 --separate-stderr dry --csv --header p "$code" '{id}' <<<$'id,dose\n1,2'
+		[[ $output == "p '$code' 1" && -z $stderr ]] || fail "$code: $output $stderr"
+	done <<-'EOT'
+		${x} ${x%.*} ${#x} ${a[0]}
+		{a,b} x{,.bak} {a.txt,b/c} {1..3} {01..10..2} {-1..1} {a..z} {1..$n}
+		f() { echo; }; { cat; } | wc
+		{print $1} {print} {print(NF)} {printf "%d", NR} {print>f}
+		{s+=$1} {n++} {seen[$0]} END {print s/NR}
+		BEGIN{srand()} {if (NR > 1) print} {delete a[NR]} END{exit !n}
+		/a/{s/b/c/} /d/{p;q}
+		{key: .key} {a, b} {"a":1} {a:1} {.items[0].name} {{.Name}} %{time.total}
+		a{2,3} {0} {x:.2f} { Sample.Name }
+	EOT
+	run -0 --separate-stderr dry --csv --header --shell bash \
+		-c 'x={id}; { echo ${x} {a,b} {1..3}; } | awk '\''{print $1 $NF}'\' <<<$'id\n7'
+	[[ $(bash <<<"$output") == 73 && -z $stderr ]]
+}
+
+@test "a separator at the end of each row is ignored if the command has no names" {
+	run -0 dry --csv --header p <<<$'id,name\n1,Ann,\n2,Bob,'
+	output_is <<<$'p 1 Ann\np 2 Bob'
+}
+
+@test "quoted cells under --colsep get the advice to add --csv" {
+	local table=$'"id"\t"dose"\n"a"\t5'
+	run -64 dry -C '\t' --header p '{id}' <<<"$table"
+	[[ $output == *'line 1 has a cell in quotes'*'add --csv'* ]]
+	run -0 dry -C '\t' --csv --header p '{id}' <<<"$table"
+	output_is <<<'p a'
+	run -0 dry -C '\t' --header p '{id}' <<<$'id\tdose\n"a, b"\t5'
+	[[ $output == *'line 2 has a cell in quotes'*'add --csv'* ]]
+	run -0 dry -C '\t' --header p '{id}' <<<$'id\tdose\n27"\t"'
+	output_is <<<"p '27\"'"
+}
+
 @test "results are not reused after the header's column names are reordered" {
 	batch_node
 	run -0 ringfs map --csv --header echo '{a}' <<<$'a,b\n1,2'
@@ -106,12 +159,13 @@ dry() { # ARG...
 		Name\nid,name\n1,Ann\n2,Bob\n
 		id, name\n1, "Ann"\n2 ,Bob \n
 		id | name\n1  | Ann\n2  | Bob\n
-		id,name\n1,Ann,\n2,Bob,\n
+		id,name\n1,Ann,,\n2,Bob,,\n
+		id,name,\n1,Ann,\n2,Bob,\n
 		id,name,\n1,Ann\n2,Bob\n
 		id,name,,\n1,Ann,,\n2,Bob,,\n
 		id,name\n1,Ann\n\xef\xbb\xbf"id",name\n2,Bob\n
 	EOT
-	run -0 --separate-stderr dry -C , --header p '{name}' '{}' <<<$'Title\nID, NAME\n1, Ann,\nID, NAME'
+	run -0 --separate-stderr dry -C , --header p '{name}' '{}' <<<$'Title\nID, NAME\n1, Ann,,\nID, NAME'
 	output_is <<<"p Ann '1,Ann'"
 	[[ $stderr == *'the header is line 2; the rows above it are skipped' ]]
 	run -0 --separate-stderr dry -C , --header p '{b}' '{c}' \
@@ -133,6 +187,8 @@ dry() { # ARG...
 		x\ncat|dog\n@p 'cat|dog'
 		a,X\n1,b|x|c\n@p 'b|x|c'
 		a,x\n1,x\n@p x
+		a,x\n\n1,2\n\nX,3\n\na,x\n@p 2 p 3
+		,a,x,b\n1,2,3,\n@p 3
 		a,x\n1,\n2,\n@p '' p ''
 		a,x\n--,--\n@p --
 		a,x\r"1\n2",3\r@p 3
@@ -154,6 +210,11 @@ dry() { # ARG...
 		x\nid;x\n1;2\n@both line 1 and line 2 could be the header
 		id,x,comment\n1,2,\n2,2,5,\n@line 3 has 4 columns
 		id,x\n1,2,3\n@line 2 has 3 columns
+		id\tx\tremark\n1\ta\t5\t\n2\tb\t6\t\n@line 2 has 4 columns, but the header has 3; if each row begins with a label
+		X, first run\n\nid,x\n1,5\n@both line 1 and line 3 could be the header
+		x, first run\nid,x\n1,5\n@both line 1 and line 2 could be the header
+		x, first run\n\nx,id\n5,1\n@both line 1 and line 3 could be the header
+		Report\nX, first run\nAnn, May\nx,id\n5,1\n@both line 2 and line 4 could be the header
 		One,\nid,x\n1,2\nTwo,\nid,x\n3,4\n@line 4 is above a repetition of the header
 		| id | x |\n|---|:-:|\n| 1 | 2 |\n@line 2 has only dashes
 		x\ntmp/a\rthesis\n@line 2 has a carriage return before its end

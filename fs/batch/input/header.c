@@ -2,6 +2,7 @@
 #include "fs/batch/input/header.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <sysexits.h>
 
@@ -10,6 +11,7 @@
 #include "gossip/base/utf8.h"
 
 #define NORMALIZED_SIZE 128 /* longer names are truncated for comparison */
+#define NAME_BYTES_MAX	255 /* longer text between braces is code */
 
 static char *join(const struct row *names)
 {
@@ -34,19 +36,54 @@ static bool is_awk_print(const char *at)
 	return strncmp(at, "{print}", 7) == 0 || strncmp(at, "{print ", 7) == 0;
 }
 
-/* `at` points to a '{'. Return the length of the {name} that begins there, or 0
- * if the text does not look like one. */
-static size_t placeholder_len(const char *at)
+/* Return whether the braces at `at` hold only words, such as {dose mg/}. */
+static bool has_plain_words(const char *at)
 {
 	size_t n = 1;
 
 	if (!is_letter(at[1]) || is_awk_print(at))
-		return 0;
+		return false;
 	while (is_letter(at[n]) || isdigit((unsigned char)at[n]) ||
 	       at[n] == '-' || at[n] == ' ')
 		n++;
 	n += strspn(at + n, "/.");
-	return at[n] == '}' ? n + 1 : 0;
+	return at[n] == '}';
+}
+
+/* Patterns for the text between braces that is code. A column's name can have
+ * almost any character, so all other text counts as a name. */
+static const char *const code_patterns[] = {
+	/* The shell's groups and ranges, and placeholders such as {#} and {-1}. */
+	"[[:space:].]*",
+	"@(+([-+0-9])..+([-+0-9])|?..?)?(..+([-+0-9]))",
+	"?(-)*([0-9])*([[:punct:]])",
+	/* Lists, strings, statements, variables, operators, keys and formats. */
+	"*[,\";=|{`\\\\\n]*",
+	"*$[[:alnum:]_(@*]*",
+	"*@(++|--|[(][)])*",
+	"*:[![:alpha:]]*",
+	/* The statements of awk and sed that need none of those. */
+	"@(print?(f)|if|for|while|exit|delete|getline|close|system)?([ (<>]*)",
+	"[sy]/*/*/*",
+	NULL,
+};
+
+/* Return whether the braces at `at` were meant to name a column. */
+static bool is_name(const char *at)
+{
+	size_t len = strcspn(at + 1, "}");
+
+	if (has_plain_words(at))
+		return true;
+	if (at[1 + len] != '}' || len > NAME_BYTES_MAX)
+		return false;
+	char *inside = span_copy((struct span){at + 1, len});
+	bool is_code = false;
+
+	for (size_t i = 0; code_patterns[i] != NULL && !is_code; i++)
+		is_code = fnmatch(code_patterns[i], inside, FNM_EXTMATCH) == 0;
+	free(inside);
+	return !is_code;
 }
 
 /* Reduce a name to its letters and digits, in lower case. */
@@ -113,8 +150,11 @@ static void report_unknown(const char *verb, const struct row *names,
 		may_be_code ? "warning: " : "", (int)strcspn(at, "}") + 1, at,
 		may_be_code ? ", so it stays plain text" : "", list);
 	free(list);
-	if (!may_be_code)
-		exit(EX_USAGE);
+	if (may_be_code)
+		return;
+	if (!has_plain_words(at))
+		cli_say(verb, "if it is code, add a space after the brace");
+	exit(EX_USAGE);
 }
 
 static void check_unique(const char *verb, const struct row *names,
@@ -186,8 +226,10 @@ static bool next_brace(struct braces *b)
 
 		b->at = b->rest.at;
 		b->rest = span_after(b->rest, 1);
-		b->may_be_code = update_context(&b->context, *b->at);
-		b->has_prefix = strchr("%@^\\{", before) != NULL;
+		/* Compare me@{host} with git's @{upstream}. */
+		b->may_be_code =
+			update_context(&b->context, *b->at) || before == '@';
+		b->has_prefix = strchr("%^\\{", before) != NULL;
 		if (*b->at == '{' && before != '$')
 			return true;
 	}
@@ -224,7 +266,8 @@ static void match_text(const struct row *names, const char *text,
 
 		if ((is_exact || take_placeholder(&b, syntax, true, &m)) &&
 		    m.is_named) {
-			out->n_names++;
+			if (out->n_names++ == 0)
+				out->first_column = m.column;
 			out->n_exact += is_exact;
 			out->n_certain += is_certain(&b);
 		}
@@ -250,7 +293,7 @@ bool header_has_certain_name(const struct header_command *command)
 	for (size_t i = 0; i < command->n; i++)
 		for (struct braces b = {.text = command->texts[i]};
 		     next_brace(&b);)
-			if (is_certain(&b) && placeholder_len(b.at) > 0)
+			if (is_certain(&b) && is_name(b.at))
 				return true;
 	return false;
 }
@@ -316,13 +359,13 @@ void header_check(const char *verb, const struct placeholder_syntax *syntax,
 			continue;
 		} else if (is_mistyped_name(names, b.at)) {
 			report_unknown(verb, names, b.at, false);
-		} else if (placeholder_len(b.at) > 0 && names->n > 0) {
+		} else if (is_name(b.at) && names->n > 0) {
 			report_unknown(verb, names, b.at, b.may_be_code);
-		} else if (placeholder_len(b.at) > 0 && !b.may_be_code) {
+		} else if (is_name(b.at) && !b.may_be_code) {
 			cli_say(verb,
 				"warning: %.*s stays plain text; to name "
 				"columns, add --header",
-				(int)placeholder_len(b.at), b.at);
+				(int)strcspn(b.at, "}") + 1, b.at);
 		}
 	}
 }

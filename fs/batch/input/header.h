@@ -20,6 +20,7 @@ struct header_matches {
 	size_t n_names;	  /* ignoring case */
 	size_t n_exact;	  /* those of them that have the column's case */
 	size_t n_certain; /* those of them that cannot be code, as for awk */
+	unsigned first_column; /* that of the first one, starting at 1; or 0 */
 };
 
 /* Match command with the cells of row, without their surrounding blanks. */

@@ -5,6 +5,9 @@
 
 /* A bar is common inside cells, so only a header can show that it is the separator. */
 #define DELIMITERS SHEET_DELIMITERS "|"
+/* How many rows below the header could be the real one. The more there are, the more
+ * likely it is that a cell of data equals a name. */
+#define TITLE_ROWS_MAX 10
 
 /* How well a row fits the command. Earlier members weigh more. */
 struct fit {
@@ -171,6 +174,49 @@ static void refuse_late_header(const struct sources *s,
 	}
 }
 
+/* Return whether a row below the supposed header has as good a claim. A cell that only
+ * repeats the name above it is data, unless an empty row sets it apart. */
+static bool is_rival(struct header_matches header, struct header_matches row,
+		     bool follows_gap)
+{
+	if (row.n_names != header.n_names)
+		return row.n_names > header.n_names;
+	if (row.n_exact != header.n_exact)
+		return row.n_exact > header.n_exact;
+	return follows_gap || row.first_column != header.first_column;
+}
+
+/* Refuse the header, the value with the given index, if it could be a title that has
+ * a separator and a name, such as "Dose, first run". */
+static void refuse_title(const struct sources *s, const struct source *source,
+			 size_t index)
+{
+	const char *header = source->values.base;
+	struct row names, r;
+
+	for (size_t i = 0; i < index; i++)
+		header = sources_next_value(header);
+	sources_split(s, header, &names);
+	struct header_matches matches = header_match(&s->command, &names);
+	const char *value = sources_next_value(header);
+
+	for (size_t i = index + 1; i < source->n && i <= index + TITLE_ROWS_MAX;
+	     i++, value = sources_next_value(value)) {
+		sources_split(s, value, &r);
+		if (row_n_filled(&r) > 1 && !row_has_same_cells(&names, &r) &&
+		    is_rival(matches, header_match(&s->command, &r),
+			     source->lines[i] > source->lines[i - 1] + 1))
+			cli_usage(s->verb,
+				  "%s: both line %u and line %u could be the "
+				  "header; remove the title, or if there is "
+				  "none, refer to the columns by number",
+				  sources_name(source), source->lines[index],
+				  source->lines[i]);
+		row_finish(&r);
+	}
+	row_finish(&names);
+}
+
 size_t header_row_find(const struct sources *s, const struct source *source)
 {
 	const char *value = source->values.base;
@@ -191,5 +237,10 @@ size_t header_row_find(const struct sources *s, const struct source *source)
 	/* With several sources, the names may be those of another file. */
 	if (x.line == 0 && s->n == 1 && header_has_certain_name(&s->command))
 		refuse_late_header(s, source);
-	return x.line == 0 || x.line == source->lines[0] ? 0 : i - 1;
+	if (x.line == 0)
+		return 0;
+	size_t index = x.line == source->lines[0] ? 0 : i - 1;
+
+	refuse_title(s, source, index);
+	return index;
 }

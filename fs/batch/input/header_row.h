@@ -3,7 +3,8 @@
  *
  * Only two rows can be the header: the first, and the first with several filled cells.
  * Skipping any other row could drop data. If neither has a name, the header is the first
- * row. The functions exit with status 64 if both fit equally well. */
+ * row. The functions exit with status 64 if both fit equally well, or if a row
+ * just below the header fits as well. */
 #ifndef FS_BATCH_INPUT_HEADER_ROW_H
 #define FS_BATCH_INPUT_HEADER_ROW_H
 

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "fs/text/quote.h"
 #include "gossip/base/mem.h"
@@ -34,6 +35,23 @@ size_t row_n_filled(const struct row *r)
 	for (size_t i = 0; i < r->n; i++)
 		n += row_trimmed(r, i).len > 0;
 	return n;
+}
+
+static bool has_cell(const struct row *r, const char *name)
+{
+	for (size_t i = 0; i < r->n; i++)
+		if (strcasecmp(r->columns[i], name) == 0)
+			return true;
+	return false;
+}
+
+bool row_has_same_cells(const struct row *a, const struct row *b)
+{
+	bool has_all = a->n == b->n;
+
+	for (size_t i = 0; has_all && i < a->n; i++)
+		has_all = has_cell(b, a->columns[i]);
+	return has_all;
 }
 
 void row_add_column(struct row *r, struct span column)

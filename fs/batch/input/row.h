@@ -42,6 +42,9 @@ static inline struct span row_trimmed(const struct row *r, size_t i)
 /* Return the number of columns that are not blank. */
 size_t row_n_filled(const struct row *r);
 
+/* Return whether b has the cells of a, in any order or case. */
+bool row_has_same_cells(const struct row *a, const struct row *b);
+
 /* Append a copy of column to r->columns. */
 void row_add_column(struct row *r, struct span column);
 

@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <sysexits.h>
 
 #include "fs/cli/cli.h"
@@ -15,6 +14,7 @@ struct shape {
 	size_t n_used; /* columns, not counting empty ones at the end */
 	size_t n_filled;
 	bool has_padding; /* a cell begins or ends with a blank */
+	bool has_quotes;  /* a cell begins and ends with a double quote */
 };
 
 static struct shape shape_of(const struct sources *s, const char *value)
@@ -29,6 +29,8 @@ static struct shape shape_of(const struct sources *s, const char *value)
 		struct span cell = {r.columns[i], strlen(r.columns[i])};
 
 		shape.has_padding |= span_trim(cell).len != cell.len;
+		shape.has_quotes |= cell.len >= 2 && cell.at[0] == '"' &&
+				    cell.at[cell.len - 1] == '"';
 	}
 	while (shape.n_used > 0 && r.columns[shape.n_used - 1][0] == '\0')
 		shape.n_used--;
@@ -122,15 +124,23 @@ static void check_padding(const struct sources *s, const struct source *source)
 		}
 }
 
-/* ---- Removing what is not data ---- */
-
-static bool has_cell(const struct row *r, const char *name)
+void shape_check_quotes(const struct sources *s, const struct source *source)
 {
-	for (size_t i = 0; i < r->n; i++)
-		if (strcasecmp(r->columns[i], name) == 0)
-			return true;
-	return false;
+	const char *value = source->values.base;
+
+	for (size_t i = 0; i < source->n;
+	     i++, value = sources_next_value(value))
+		if (strchr(value, '"') != NULL &&
+		    shape_of(s, value).has_quotes) {
+			cli_say(s->verb,
+				"warning: %s, line %u has a cell in quotes, "
+				"which are kept; to remove them, add --csv",
+				sources_name(source), source->lines[i]);
+			return;
+		}
 }
+
+/* ---- Removing what is not data ---- */
 
 /* Return whether value has the cells of header, in any order or case. */
 static bool resembles_header(const struct sources *s, const char *header,
@@ -142,10 +152,8 @@ static bool resembles_header(const struct sources *s, const char *header,
 		return false;
 	sources_split(s, header, &names);
 	sources_split(s, value, &cells);
-	bool has_all = names.n == cells.n;
+	bool has_all = row_has_same_cells(&names, &cells);
 
-	for (size_t i = 0; has_all && i < names.n; i++)
-		has_all = has_cell(&cells, names.columns[i]);
 	row_finish(&names);
 	row_finish(&cells);
 	return has_all;
@@ -268,6 +276,37 @@ static size_t width_without_empty_end(const struct sources *s,
 	return n_used;
 }
 
+/* Refuse a table whose rows all have one cell more than the header, if the command uses
+ * its names. R writes the label of each row first, and other programs end each row with
+ * a separator. The names belong to different cells in the two cases. */
+static void refuse_extra_cell(const struct sources *s,
+			      const struct source *source)
+{
+	const char *value = source->values.base;
+	char problem[512];
+	struct row header;
+
+	sources_split(s, value, &header);
+	size_t n = header.n + 1;
+	bool is_ambiguous =
+		source->n > 1 && header_match(&s->command, &header).n_names > 0;
+
+	row_finish(&header);
+	for (size_t i = 1; is_ambiguous && i < source->n; i++) {
+		value = sources_next_value(value);
+		is_ambiguous = shape_of(s, value).n_columns == n;
+	}
+	if (!is_ambiguous)
+		return;
+	snprintf(problem, sizeof(problem),
+		 "has %zu columns, but the header has %zu; if each row begins "
+		 "with a label, as R writes it, add a separator before the "
+		 "header; if each ends with a separator, add one after the "
+		 "header; otherwise, %s",
+		 n, n - 1, advice_for_row(s, n == 2 ? 0 : 1, n == 2));
+	report_row(s, source, 1, problem);
+}
+
 /* Return whether value is the row of dashes below the header of a Markdown table. */
 static bool is_rule(const char *value)
 {
@@ -294,6 +333,7 @@ void shape_clean(const struct sources *s, struct source *source, size_t header)
 	/* CSV was trimmed while it was parsed, when its quotes were still known. */
 	if (!s->is_csv && shape_of(s, source->values.base).has_padding)
 		rewrite_rows(s, source, SIZE_MAX, true);
+	refuse_extra_cell(s, source);
 	size_t width = width_without_empty_end(s, source);
 
 	if (width > 0)

@@ -8,6 +8,9 @@
 /* Maximum warnings about rows of unequal length, for each file. */
 #define SHAPE_WARNINGS_MAX 5
 
+/* Warn if a file that is split at --colsep, without --csv, has a cell in quotes. */
+void shape_check_quotes(const struct sources *s, const struct source *source);
+
 /* Remove from a loaded file what its header, the value with the given index, shows not
  * to be data: the rows above it, its repetitions, padding, and empty cells at the end.
  * Exits with status 64 if a row could be data or not. */

@@ -282,6 +282,9 @@ static void load(struct sources *s, struct source *source)
 		load_file(s, source);
 	else
 		load_list(s, source);
+	if (source->path != NULL && s->separator != NULL &&
+	    !s->is_nul_separated)
+		shape_check_quotes(s, source);
 	if (source->path != NULL && s->has_header && source->n > 0)
 		shape_clean(s, source, header_row_find(s, source));
 	if (source->path != NULL && (s->is_csv || s->separator != NULL))
