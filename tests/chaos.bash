@@ -82,8 +82,8 @@ case $((SEED % 5)) in
 0) MEMBER_ARGS+=(--max-attempts 1000) ;;
 1) MEMBER_ARGS+=(--max-attempts 2 --handover-timeout 1) ;;
 2) MEMBER_ARGS+=(--restart-grace 1500) ;;
-3) MEMBER_ARGS+=(--lease 600 --calm 100) ;;
-4) MEMBER_ARGS+=(--handover-timeout 2 --lease 3000 --restart-grace 500) ;;
+3) MEMBER_ARGS+=(--lease 600ms --calm 100ms) ;;
+4) MEMBER_ARGS+=(--handover-timeout 2 --lease 3000 --restart-grace 500ms) ;;
 esac
 ((SEED % 7 < 2)) || RINGFS_BIN=$(realpath "$TOOLS/../chaos/ringfs")
 ((SEED % 7 < 2)) || [ -z "${OLD-}" ] || OLD=${OLD%/*}/tests/chaos/ringfs

@@ -523,7 +523,7 @@ is_untouched() { # KEY: it is offered, and nobody has ever worked on it
 	stop_node a
 	RINGFS_DISK=$disk LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
-		start_node a --op-timeout 500
+		start_node a --op-timeout 500ms
 	submit k
 	work -- sh -c "$WAIT" work
 	wait_for 10 ran 1

@@ -113,7 +113,7 @@ hangs() { # COMMAND...
 }
 
 @test "holes 16: a leader whose disk hangs hands over, and its keys go to heirs" {
-	MEMBER_ARGS=(--lease 600)
+	MEMBER_ARGS=(--lease 600ms)
 	hosts 3
 	for k in 1 2 3; do
 		RINGFS_DISK=$BATS_TEST_TMPDIR/disk.n$k LD_PRELOAD=$DISK_SHIM \

@@ -249,7 +249,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 
 @test "recover-quorum, killed at any time, has done nothing or everything" {
 	local done=0
-	MEMBER_ARGS+=(--lease 500)
+	MEMBER_ARGS+=(--lease 500ms)
 	three
 	lose_two
 	cp -r "$(state_dir n3)" "$BATS_TEST_TMPDIR/saved"

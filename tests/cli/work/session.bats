@@ -91,7 +91,7 @@ load ../../lib/session
 	echo ok >"$disk"
 	RINGFS_DISK=$disk LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
-		one_node --op-timeout 500
+		one_node --op-timeout 500ms
 	ringfs submit k
 	echo stuck >"$disk"
 	start_work a -- sh -c 'echo "$RINGFS_ATTEMPTS" >>"$RAN"'
