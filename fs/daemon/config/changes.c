@@ -87,13 +87,19 @@ static int on_entry(void *record, const struct config_entry *e,
 		    char why[GOSSIP_ERRMSG_SIZE])
 {
 	char *name = span_copy(e->name);
-	bool is_known = options_def_of(name) != options_n_defs;
+	size_t i = options_def_of(name);
+	struct span value = e->value;
 
 	free(name);
-	if (!is_known)
+	if (i == options_n_defs)
 		return gossip_refuse(why, -EINVAL, "unknown option");
 	changes_add_entry(record, e);
-	return 0;
+	/* The previous release accepted such a file, so it may be unchanged. */
+	char *text = span_copy(config_unquote(&value) ? value : e->value);
+	int rc = options_check_unit(&options_defs[i], text, why);
+
+	free(text);
+	return rc;
 }
 
 static char *list_changed_options(const char *path, const char *before)

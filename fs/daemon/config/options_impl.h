@@ -34,6 +34,10 @@ extern struct options options_parsed;
 /* Return the index of an option's name or alias, or options_n_defs. */
 size_t options_def_of(const char *given);
 
+/* Check only that value has a unit if def needs one. 0, or -EINVAL with the cause in why. */
+int options_check_unit(const struct cli_option *def, const char *value,
+		       char why[GOSSIP_ERRMSG_SIZE]);
+
 /* The options of the command line alone. */
 enum {
 	OPTIONS_O,

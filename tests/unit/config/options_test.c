@@ -116,7 +116,7 @@ static void defaults(void)
 static void every_option(void)
 {
 	check_int(PARSE("-f", "--name", "n1", "--state", "st", "--bind",
-			"[::1]:0", "--weight=0", "--op-timeout=10",
+			"[::1]:0", "--weight=0", "--op-timeout=10ms",
 			"--claims=any", "--vnodes=16", "--allow-other", "mnt"),
 		  0);
 	check(o.foreground && o.allow_other, "flags");
@@ -234,15 +234,20 @@ static void durations(void)
 	ok("every duration takes units");
 
 	write_file("conf", "restart-grace = 5\n");
-	check_int(PARSE("--config=conf", "mnt"), 0);
-	check_said("ringfs: mount: conf:1: restart-grace = 5: warning: this "
-		   "means 5ms; for seconds, write 5s\n");
+	check_int(PARSE("--config=conf", "mnt"), 78);
+	check_said("ringfs: mount: conf:1: restart-grace = 5: needs a unit; "
+		   "write 5s for seconds, or 5ms for milliseconds\n");
+	check_int(PARSE("--op-timeout=30", "mnt"), 64);
+	check_int(PARSE("--lease=999", "mnt"), 64);
+	check_int(PARSE("-o", "calm=1", "mnt"), 64);
+	check_int(PARSE("--restart-grace=5ms", "--op-timeout=1000", "--calm=0",
+			"--lease=1000", "--keep=30", "--remind=30", "mnt"),
+		  0);
+	check_said("");
 	check_int(o.restart_grace_ms, 5);
-	check_int(PARSE("--restart-grace=5ms", "mnt"), 0);
-	check_said("");
-	check_int(PARSE("--restart-grace=5000", "mnt"), 0);
-	check_said("");
-	ok("a restart grace that looks like seconds gives a warning");
+	check_int(o.op_timeout_ms, 1000);
+	check_int(o.settings.lease_ms, 1000);
+	ok("a number of milliseconds that looks like seconds is refused");
 }
 
 static void tags(void)
@@ -369,7 +374,8 @@ static void ranges(void)
 		{"--weight=99999999999999999999",
 		 "--weight 99999999999999999999: must be 0 to 10000"},
 		{"--weight=1x", "--weight 1x: must be 0 to 10000"},
-		{"--op-timeout=9", "--op-timeout 9: must be 10ms to 10m" IN_MS},
+		{"--op-timeout=9ms",
+		 "--op-timeout 9ms: must be 10ms to 10m" IN_MS},
 		{"--vnodes=8",
 		 "--vnodes 8: must be a power of two, 16 to 65536"},
 		{"--vnodes=100",
@@ -377,7 +383,7 @@ static void ranges(void)
 		{"--vnodes=131072",
 		 "--vnodes 131072: must be a power of two, 16 to 65536"},
 		{"--calm=600001", "--calm 600001: must be 0 to 10m" IN_MS},
-		{"--lease=99", "--lease 99: must be 100ms to 10m" IN_MS},
+		{"--lease=99ms", "--lease 99ms: must be 100ms to 10m" IN_MS},
 		{"--max-attempts=0", "--max-attempts 0: must be 1 to 65535"},
 		{"--handover-timeout=0",
 		 "--handover-timeout 0: must be 1s to 4000000s" IN_S
@@ -460,7 +466,7 @@ static void mount_options(void)
 	check_str(o.name, "n1");
 	check_int(o.weight, 7);
 	check(o.allow_other, "allow_other");
-	check_int(PARSE("-o", "op_timeout=77", "-o", "claims=any", "mnt"), 0);
+	check_int(PARSE("-o", "op_timeout=77ms", "-o", "claims=any", "mnt"), 0);
 	check_int(o.op_timeout_ms, 77);
 	check_int(o.settings.claims, RING_CLAIMS_ANY);
 	check_int(PARSE("-o", "allow-other=no,foreground=yes", "mnt"), 0);
@@ -503,7 +509,7 @@ static void config_file(void)
 			   "\n"
 			   "name = n7\n"
 			   "  weight=5  \n"
-			   "op_timeout = 50\n"
+			   "op_timeout = 50ms\n"
 			   "allow-other = yes\n");
 	check_int(PARSE("--config", "conf", "mnt"), 0);
 	check_said("");
@@ -515,13 +521,14 @@ static void config_file(void)
 	check_str(o.name, "n7");
 	ok("--config reads lines of NAME = VALUE");
 
-	check_int(PARSE("--config=conf", "-o", "weight=6,op_timeout=60",
-			"--op-timeout=70", "mnt"),
+	check_int(PARSE("--config=conf", "-o", "weight=6,op_timeout=60ms",
+			"--op-timeout=70ms", "mnt"),
 		  0);
 	check_str(o.name, "n7");
 	check_int(o.weight, 6);
 	check_int(o.op_timeout_ms, 70);
-	check_int(PARSE("--op-timeout=70", "-o", "op_timeout=60", "mnt"), 0);
+	check_int(PARSE("--op-timeout=70ms", "-o", "op_timeout=60ms", "mnt"),
+		  0);
 	check_int(o.op_timeout_ms, 70);
 	ok("the command line overrides -o, and -o overrides the file");
 }
@@ -561,7 +568,7 @@ static void saved_config(void)
 	ok("quotes, comments and line ends are not part of a value");
 
 	accept_config(
-		"NAME = N1\nOp_Timeout = 50\nLog-Level = NOTICE\n"
+		"NAME = N1\nOp_Timeout = 50ms\nLog-Level = NOTICE\n"
 		"log-format = JSON\nclaims = Any\nhandover-timeout = Never\n");
 	check_str(o.name, "N1");
 	check(o.op_timeout_ms == 50 && o.log_json, "other values");
@@ -732,7 +739,7 @@ static void parse_changed(const struct cli_option *def,
 {
 	static const char *const values[] = {
 		"yes",	 "128",	  "1h",	  "127.0.0.1:1", "a=b", "wan",
-		"owner", "debug", "json", "no",		 NULL};
+		"owner", "debug", "json", "no",		 "7s",	NULL};
 	char word[128];
 
 	for (size_t i = 0;; i++) {
