@@ -295,6 +295,11 @@ bool pins_is_paused(const struct pins *all, uint32_t queue)
 
 bool pins_is_crowded(const struct pins *all, uint32_t queue)
 {
+	const struct pin_queue *own = find_queue(all, queue);
+
+	if (own != NULL && own->payer != SHARE_NO_PAYER &&
+	    budget_of(all, own) == share_max(all->capacity_bytes))
+		return false;
 	for (const struct pin_queue *q = all->queues; q != NULL; q = q->next)
 		if (q->id != queue && q->n_ended_bytes > 0)
 			return true;

@@ -4,7 +4,7 @@
  * counts the pinned bytes, and decides who must wait for space.
  *
  * A queue's *budget* is the store's capacity, less what other queues have
- * pinned. The rules are:
+ * pinned. For a user with a quota, it is at most what is left of that. The rules are:
  *
  * 1. At half of the budget, no new command starts.
  * 2. At three quarters, running commands wait for results to be received. The

@@ -118,6 +118,16 @@ static void test_quota(void)
 	check_int(put(1, 20, true), 20);
 	check_int(put(101, 20, true), 5);
 	ok("a group member pins at most a quarter, in all queues together");
+
+	check_int(pins_is_crowded(&pins, 1), true);
+	reset();
+	payer = 8;
+	put(1, 20, true);
+	payer = 7;
+	check_int(put(101, 30, true), 25);
+	check_int(pins_is_crowded(&pins, 1), false);
+	ok("unread results of others are not blamed while the whole quota is "
+	   "free");
 }
 
 static void body(uint64_t seed)
