@@ -143,6 +143,10 @@ void fetch_skip(struct fetch *f, uint64_t n)
 	f->cursor.is_at_end = f->cursor.query.at >= f->size;
 }
 
+#define QUOTA_NOTE                                                             \
+	" (members of the mount's group have a quota: a quarter of "           \
+	"--output-mib)"
+
 char *fetch_error_message(const struct fetch *f)
 {
 	const struct output_query *q = &f->cursor.query;
@@ -161,14 +165,14 @@ char *fetch_error_message(const struct fetch *f)
 			" bytes does not fit on %s beside the unread results "
 			"of other batches, and was truncated; resume those "
 			"batches, or find them in queues/ and drop them: "
-			"ringfs queue --remove --force QUEUE",
+			"ringfs queue --remove --force QUEUE" QUOTA_NOTE,
 			f->size, node);
 	if (f->is_too_large)
 		return xasprintf(
 			"the output of %" PRIu64
 			" bytes does not fit on %s, and was truncated; free "
 			"disk space there, raise --output-mib, lower -j, or "
-			"write the output to a file",
+			"write the output to a file" QUOTA_NOTE,
 			f->size, node);
 	switch (f->cursor.state) {
 	case OUTPUT_WHOLE:
