@@ -14,6 +14,7 @@
 #include <dirent.h>
 #include <limits.h>
 
+#include "fs/cli/denied.h"
 #include "fs/daemon/config/cmdline.h"
 #include "fs/daemon/mount/mounts.h"
 #include "fs/daemon/mount/starting.h"
@@ -115,7 +116,7 @@ int cli_refused(const char *verb, const char *key, int rc, const char *hint)
 		cli_say(verb, "'%s': %s (%s)", key, strerror(-rc),
 			cli_why_disconnected());
 	else
-		cli_say(verb, "'%s': %s%s", key, strerror(-rc), hint);
+		cli_say(verb, "'%s': %s%s", key, denied_strerror(rc), hint);
 	return cli_status_of(rc);
 }
 
