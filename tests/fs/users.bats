@@ -101,16 +101,18 @@ owner_of() { # FILE
 }
 
 @test "once and work fail, instead of waiting, if the user may take nothing" {
+	local denied='Permission denied (the ring was mounted without --group,'
+	denied+=' so only its owner and root may change it)'
 	start_node a --allow-other
 	touch "$M/submit/k"
 	wait_for 10 is_listed recover k
 	install -m 755 "$RINGFS_BIN" ringfs
-	refused 77 "Permission denied" as "$STRANGER" \
+	refused 77 "$denied" as "$STRANGER" \
 		timeout 60 ./ringfs once -m "$M" new -- true
 	echo 'once offered' >"$M/ctl"
-	refused 77 "Permission denied" as "$STRANGER" \
+	refused 77 "$denied" as "$STRANGER" \
 		timeout 60 ./ringfs once -m "$M" offered -- true
-	refused 77 "Permission denied" as "$STRANGER" \
+	refused 77 "$denied" as "$STRANGER" \
 		timeout 60 ./ringfs work -m "$M" -- true
 	is_listed recover k
 }
@@ -389,7 +391,7 @@ park-at $token k3"
 	run -0 as "$STRANGER" "$PWD/ringfs" call -m "$M" who k </dev/null
 	output_is <<<"k: "
 	run -77 as "$STRANGER" "$PWD/ringfs" call -m "$M" who k <<<x
-	[[ $output == *"Permission denied" ]]
+	[[ $output == *"Permission denied (the ring was mounted without --group"* ]]
 }
 
 @test "whoever is below call stays there, whatever a stranger looks up" {
