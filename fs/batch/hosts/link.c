@@ -192,10 +192,9 @@ static int handle_disconnect(struct link *l)
 
 /* ---- Serving ---- */
 
-static void queue_program(struct link *l, bool may_compress)
+static void queue_program(struct link *l, const char *formats)
 {
-	const struct text *payload =
-		payload_get(workdir_program(), may_compress);
+	const struct text *payload = payload_get(workdir_program(), formats);
 
 	l->program = payload->base;
 	l->n_program = payload->len;
@@ -220,7 +219,7 @@ static int parse_script_output(struct link *l)
 		l->has_agent = strcmp(line, "ringfs-agent") == 0;
 		l->has_no_up_state |= strcmp(line, "ringfs-bare") == 0;
 		if (strncmp(line, "ringfs-send ", 12) == 0)
-			queue_program(l, strcmp(line + 12, "gzip") == 0);
+			queue_program(l, line + 12);
 		if (strncmp(line, "ringfs-no ", 10) == 0) {
 			snprintf(l->why, sizeof(l->why), "%s", line + 10);
 			return -1;

@@ -9,7 +9,7 @@
 # If the host is the caller's own machine, $1 is the caller's binary.
 #
 # The caller ignores all output except these lines:
-#   ringfs-send FORMAT  send the binary now (payload.h); FORMAT is gzip or plain
+#   ringfs-send FORMATS send the binary now, in one of these formats (payload.h)
 #   ringfs-bare         this host has no state of `ringfs up`
 #   ringfs-no WHY       this host cannot be used
 
@@ -96,12 +96,14 @@ create_dir() {
 }
 
 download() { # asks on descriptor 3, writes the binary to stdout, and sets $size
-	format=plain
-	gzip </dev/null >/dev/null 2>&1 && format=gzip
-	printf '\nringfs-send %s\n' $format >&3
+	formats=plain
+	for format in gzip zstd; do
+		$format </dev/null >/dev/null 2>&1 && formats="$formats $format"
+	done
+	printf '\nringfs-send %s\n' "$formats" >&3
 	read -r format length size || return
 	case $format in
-	gzip) head -c "$length" | gzip -d ;;
+	gzip | zstd) head -c "$length" | $format -d ;;
 	*) head -c "$length" ;;
 	esac
 }

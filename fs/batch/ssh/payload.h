@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The ringfs binary as it is sent to a host: without symbols and debug
- * information, and compressed if both machines have gzip. Each form is prepared
+ * information, and compressed if both machines have zstd or gzip. Each form is prepared
  * once, and stays in memory. */
 #ifndef FS_BATCH_SSH_PAYLOAD_H
 #define FS_BATCH_SSH_PAYLOAD_H
@@ -9,11 +9,11 @@
 
 /* Return the reply to the line "ringfs-send" of bootstrap.sh:
  *
- *   "gzip" or "plain" | " " | bytes that follow | " " | size of the binary | "\n"
+ *   "zstd", "gzip" or "plain" | " " | bytes that follow | " " | size of the binary | "\n"
  *   the bytes
  *
- * self is the path of the running program. Both numbers are 0 if no binary can be
- * read. */
-const struct text *payload_get(const char *self, bool may_compress);
+ * self is the path of the running program, and accepted lists the formats that the host
+ * can decompress. Both numbers are 0 if no binary can be read. */
+const struct text *payload_get(const char *self, const char *accepted);
 
 #endif

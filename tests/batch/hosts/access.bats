@@ -112,16 +112,24 @@ confine_fusermount() { # K PATTERN
 	ann_on 1 ringfs submit k
 }
 
-@test "the binary arrives stripped, whether or not the caller and the host have gzip" {
-	need gzip
+@test "the binary arrives stripped, in the best format that the caller and the host have" {
+	need gzip zstd
 	logins 2
-	local k
-	for k in 2 "$CALLER"; do
-		root_on "$k" mount -c --bind /dev/null "$(realpath "$(command -v gzip)")"
+	local program
+	root_on 1 mount -t tmpfs -o mode=755 none /usr/local/bin
+	for program in gzip zstd; do
+		printf '#!/bin/sh\n[ "$1" != -d ] || echo %s >>/mnt/work/used\nexec %s "$@"\n' \
+			$program "$(command -v $program)" |
+			root_on 1 install /dev/stdin /usr/local/bin/$program
+	done
+	for program in zstd gzip; do
+		root_on 2 mount -c --bind /dev/null "$(realpath "$(command -v $program)")"
 		as_ann ringfs down n1 n2
+		root_on "$CALLER" mount -c --bind /dev/null "$(realpath "$(command -v $program)")"
 	done
 	run -0 as_ann ringfs map -S n1 -c 'cat /var/tmp/*/{} | wc -c' ::: ringfs
 	((output > 0 && output < $(wc -c <../bin/ringfs)))
+	[ "$(xargs <used)" = 'zstd gzip' ]
 }
 
 @test "the demo names the capability that a container lacks" {
