@@ -599,7 +599,7 @@ upgrade() {
 	as 12347 'touch keys/{a,b,c,d} && mv owned/{a,b} parked/'
 	refused 'who made the queue' as 12348 "$T/ringfs retry a"
 	refused 'who made the queue' as 12348 "$T/ringfs queue r paused=1"
-	refused '--group' setpriv --reuid 12345 --regid 1 --clear-groups \
+	refused 'usermod -aG 23456' setpriv --reuid 12345 --regid 1 --clear-groups \
 		"$T/ringfs" work -- true
 	as 12346 "$T/ringfs retry a && $T/ringfs cancel a && rm parked/b owned/c"
 	as 12346 'printf "cancel d\n" >ctl && rm release/d'
