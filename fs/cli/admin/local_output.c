@@ -171,6 +171,8 @@ void local_output_warn(const char *verb, const char *dir,
 		return;
 	struct tally tally = count_in_child(dir, document, wait_ms);
 
+	if (tally.rc == -EACCES) /* such a user cannot make the node leave */
+		return;
 	if (tally.rc != 0)
 		cli_say(verb,
 			"cannot count the finished jobs that have their output "
