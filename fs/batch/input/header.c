@@ -152,7 +152,7 @@ static void report_unknown(const char *verb, const struct row *names,
 	free(list);
 	if (may_be_code)
 		return;
-	if (!has_plain_words(at))
+	if (at[1] != ' ' && !has_plain_words(at))
 		cli_say(verb, "if it is code, add a space after the brace");
 	exit(EX_USAGE);
 }
