@@ -83,12 +83,13 @@ static void set_keys(json_t *batch, const json_t *status, const json_t *queue,
 	json_object_set_new(batch, list, keys);
 }
 
-static const char *state_name(const char *workdir, const json_t *status)
+static const char *state_name(const char *workdir, const json_t *status,
+			      bool has_failures)
 {
 	enum batch_state state = state_read(workdir);
 
 	if (state == STATE_FAILED || state == STATE_KEPT)
-		return "failed";
+		return has_failures ? "failed" : "stopped";
 	if (state == STATE_PAUSED ||
 	    state_lock_holder(workdir, LOCK_KEEPER) == 0)
 		return "stopped";
@@ -112,10 +113,12 @@ static json_t *describe_batch(const char *workdir)
 
 	set_string(batch, "id", strrchr(workdir, '-') + 1);
 	set_string(batch, "queue", job.queue);
-	set_string(batch, "state", state_name(workdir, status));
 	set_string(batch, "directory", job.dir);
 	set_command(batch, &job);
 	set_progress(batch, workdir, queue);
+	set_string(
+		batch, "state",
+		state_name(workdir, status, nodes_number(batch, "failed") > 0));
 	set_keys(batch, status, queue, "running_keys");
 	set_keys(batch, status, queue, "retrying_keys");
 	set_keys(batch, status, queue, "parked_keys");
