@@ -193,3 +193,13 @@ abandon() {
 	ends other 0
 	expected <other.in | cmp - other.out
 }
+
+@test "a run that ends because TMPDIR is full says how to resume" {
+	small_tmpdir 100k
+	batch_node
+	local resume line=(-k -- sh -c 'head -c 1400k /dev/zero' ::: 1 2 3 4)
+	TMPDIR=$SMALL run -71 ringfs map "${line[@]}"
+	resume=$(grep -oE -- '--resume=[^ ]+' <<<"$output")
+	[ "$(ringfs map "$resume" "${line[@]}" 2>err | wc -c)" = $((5600 << 10)) ]
+	grep -E '[1-4] of the results' err
+}

@@ -134,6 +134,8 @@ interrupt_second() { # ITEM...
 	local resume
 	interrupt_second 1 2 3
 	run -0 ringfs map "$resume" ./job ::: 2 3
+	[[ $output == *'the batch stays'* ]] # for the output of 1
+	run -0 ringfs map "$resume" -k ./job ::: 1 2 3
 	(($(n_queues) == 0))
 	run -1 ringfs map test {} != tpyo ::: a tpyo
 	resume=$(resume_option <<<"$output")
@@ -293,4 +295,21 @@ ringfs: map: failed items that are not in this input were not retried; their num
 	[ "$(ringfs map cat ./{} <<<-n 2>&1)" = text ]
 	[ "$(ringfs map cat -- <<<-n 2>&1)" = text ]
 	[ "$(ringfs map echo <<<-5 2>&1)" = -5 ]
+}
+
+@test "a resumed run with less input keeps the batch only if that has other output" {
+	batch_node
+	local resume job='[ {} != bad ] && echo $SAY'
+	SAY=word run -1 ringfs map -c "$job" ::: good bad
+	resume=$(grep -oE -- '--resume=[^ ]+' <<<"$output")
+	run -0 ringfs map "$resume" --retry-failed true ::: bad
+	[[ $output == *'the batch stays'* ]]
+	run -0 --separate-stderr ringfs map "$resume" false ::: good bad
+	[ "$output" = word ]
+	[ -z "$(ls "$M/queues")" ]
+
+	run -1 ringfs map -c '[ {} != bad ]' ::: good bad
+	resume=$(grep -oE -- '--resume=[^ ]+' <<<"$output")
+	ringfs map "$resume" --retry-failed true ::: bad
+	[ -z "$(ls "$M/queues")" ]
 }

@@ -2,6 +2,7 @@
 #include "fs/batch/run/foreign.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -78,6 +79,30 @@ int foreign_find(const struct tracker *t, enum foreign_kind kind,
 			   .skips_parked = kind == FOREIGN_UNFINISHED};
 
 	return visit_foreign(&s, folders[kind]);
+}
+
+static void on_foreign_result(void *data, const char *name)
+{
+	struct search *s = data;
+	struct stat st;
+
+	if (s->rc != 0 || tasks_find(&s->tracker->tasks, name) != NULL)
+		return;
+	char *path = xasprintf("output/%s", name);
+
+	if (fstatat(s->tracker->c->m.keys_fd, path, &st, 0) == 0)
+		s->rc = st.st_size > 0;
+	else
+		s->rc = errno != ENOENT;
+	free(path);
+}
+
+bool foreign_may_have_output(const struct tracker *t)
+{
+	struct search s = {.tracker = t};
+
+	return cli_visit(t->c->m.keys_dir, "done", on_foreign_result, &s) < 0 ||
+	       s.rc != 0;
 }
 
 static void on_shared(void *data, const char *name)

@@ -29,6 +29,9 @@ struct foreign {
 int foreign_find(const struct tracker *t, enum foreign_kind kind,
 		 struct foreign *out);
 
+/* Return false only if no foreign key in done/ has any standard output. */
+bool foreign_may_have_output(const struct tracker *t);
+
 /* Set *found to the first item of the input that has a key, or to NULL. */
 int foreign_find_shared(const struct tracker *t, const struct task **found);
 

@@ -27,12 +27,22 @@ static const char *temporary_dir(void)
 	return dir != NULL && dir[0] != '\0' ? dir : "/tmp";
 }
 
+static char *advice;
+
+void spill_set_advice(const char *text)
+{
+	free(advice);
+	advice = xstrdup(text);
+}
+
 [[noreturn]] static void exit_on_error(const struct spill *s, int err)
 {
 	quote_say(s->verb,
 		  "a temporary file in '%s': %s; set TMPDIR to use another "
 		  "directory",
 		  temporary_dir(), strerror(err));
+	if (advice != NULL)
+		quote_say(s->verb, "%s", advice);
 	exit(EX_OSERR);
 }
 

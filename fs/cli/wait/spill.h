@@ -30,6 +30,9 @@ struct spill {
 	size_t n_attached;
 };
 
+/* Set a message to print after an I/O error of any spill. text is copied. */
+void spill_set_advice(const char *text);
+
 void spill_init(struct spill *s, const char *verb);
 void spill_finish(struct spill *s);
 

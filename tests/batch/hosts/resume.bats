@@ -261,7 +261,7 @@ miss_stop() { # COMMAND...
 	wait_for 60 eval 'as_ann ringfs queues -S n1 | grep "detached.*1 of 1 done"'
 	run -0 as_ann ringfs map "${line[@]}" ::: 2
 	[[ $output == *'stays on its hosts, because'* && $output != *resume* ]]
-	runs '' 1 --resume "${line[@]}"
+	runs '' 2 --resume -k "${line[@]}"
 	are_bare 1
 }
 
