@@ -596,5 +596,6 @@ const struct cli_verb verb_history = {
 	.may_lack = true,
 	.check_early = check,
 	.before_ring = check_queue,
+	.inspects = true,
 	.run = run,
 };

@@ -202,7 +202,7 @@ static void set_up_child(const struct stat *st, pid_t front)
 
 /* Forward signals to the child until it exits, or until silence.h gives up on the
  * daemon. Returns a status in the format of waitpid(2). */
-static int wait_for_child(pid_t child, const sigset_t *set)
+static int wait_for_child(pid_t child, const sigset_t *set, int late_status)
 {
 	siginfo_t info;
 	int status = 0, signo = 0;
@@ -210,7 +210,7 @@ static int wait_for_child(pid_t child, const sigset_t *set)
 	while (waitpid(child, &status, WNOHANG) == 0) {
 		if (silence_has_ended(&signo))
 			return signo != 0 ? W_EXITCODE(0, signo)
-					  : W_EXITCODE(FRONT_TIMED_OUT, 0);
+					  : W_EXITCODE(late_status, 0);
 		signo = sigwaitinfo(set, &info);
 		if (signo < 0 || signo == SIGCHLD || signo == SIGPIPE)
 			continue;
@@ -264,7 +264,7 @@ static void drain_relays(const sigset_t *set, bool is_killed)
 	silence_watch(config->verb, config->dir);
 	if (config->timeout_ms != 0)
 		silence_ends_at(boot_ms() + config->timeout_ms, 0);
-	int status = wait_for_child(child, set);
+	int status = wait_for_child(child, set, config->late_status);
 
 	silence_ends_at(UINT64_MAX, 0);
 	drain_relays(set, WIFSIGNALED(status));

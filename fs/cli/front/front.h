@@ -24,11 +24,12 @@ struct front_config {
 	const char *dir; /* the mountpoint */
 	int mount; /* an open descriptor of dir; the front closes its copy */
 	uint64_t timeout_ms; /* the subcommand's timeout; 0: none */
+	int late_status; /* the exit status if the daemon hangs after that */
 };
 
 /* Start watching the daemon, and return in the process that runs the
  * subcommand. The front exits in the same way as that process. If the daemon
- * hangs, the front exits on a signal, or with FRONT_TIMED_OUT after timeout_ms.
+ * hangs, the front exits on a signal, or with late_status after timeout_ms.
  * While the daemon responds, the subcommand enforces its own timeout.
  *
  * If there is no timeout and the output is not a terminal, pipe or socket, no

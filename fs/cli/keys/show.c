@@ -424,5 +424,6 @@ const struct cli_verb verb_show = {
 	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS,
 	.most = 1,
+	.inspects = true,
 	.run = run,
 };

@@ -48,6 +48,21 @@ is_late() { # NAME...
 	kill -CONT "$(pid_of a)"
 }
 
+@test "list, show and history exit if the daemon hangs, wherever their output goes" {
+	batch_node
+	ringfs submit k
+	kill -STOP "$(pid_of a)"
+	start show show k
+	start list list
+	start_piped history history --since 1h
+	local name
+	for name in show list history; do
+		ends "$name" 69
+		grep -q 'the daemon does not answer' "$name.err"
+	done
+	kill -CONT "$(pid_of a)"
+}
+
 has_worker() { # NAME: below its watchdog
 	local child
 	child=$(pgrep -P "$(<"$1.verb")") && pgrep -P "$child"
