@@ -64,6 +64,8 @@ keeps_each_byte() {
 @test "in a queue, stdout and stderr are stored byte for byte, and forwarded" {
 	in_queue
 	keeps_each_byte
+	ringfs once good -- echo unkept
+	run -1 ringfs once bad -- false
 	run -0 ls "$D/output"
 	output_is <<<k
 	tar -C "$D" -cf - output | tar -xOf - | cmp data
