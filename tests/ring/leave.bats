@@ -78,6 +78,7 @@ run_on() { # ID QUEUE SCRIPT KEY...
 	wait $!
 	grep -x 'ringfs: leave: 73 finished jobs have their output only on this node' "$said"
 	grep 'keep the state directory and mount it again' "$said"
+	grep -F 'ringfs output [-Q QUEUE] KEY' "$said"
 	run -75 ringfs output -m "$(mnt n1)" -Q q long-1
 
 	back 3

@@ -190,5 +190,6 @@ void local_output_warn(const char *verb, const char *dir,
 		cli_say(verb,
 			"to save it after the node has left, keep the state "
 			"directory and mount it again; then use 'ringfs output "
-			"KEY', or copy queues/QUEUE/output/ from the mount");
+			"[-Q QUEUE] KEY', or copy queues/QUEUE/output/ from "
+			"the mount");
 }
