@@ -356,7 +356,6 @@ static void list_parked(struct facts *f, const struct ring *r)
 		r, &f->failed, cancelled_last, f->totals.parked - n_left,
 		f, {0}};
 
-	f->failed.n_all = f->totals.parked;
 	sample_view(&s, RING_TOP, RING_VIEW_PARKED, RING_NONE);
 	for (size_t i = 0; i < f->n_queues; i++) {
 		/* Leftovers of batches must not shrink the sample of the others. */
@@ -365,6 +364,10 @@ static void list_parked(struct facts *f, const struct ring *r)
 		sample_view(&s, f->queues[i].queue->id, RING_VIEW_PARKED,
 			    RING_NONE);
 	}
+	/* The headline figure omits leftovers. So does this one, unless some are listed. */
+	f->failed.n_all = f->totals.parked - n_left;
+	if (f->failed.n > f->failed.n_all)
+		f->failed.n_all = f->totals.parked;
 }
 
 /* f->retrying gets no total. The sample is drawn from all keys of the top level

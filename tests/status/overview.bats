@@ -78,11 +78,22 @@ check_status() { # MOUNT OWNED
 	shows 'the cluster is ok: 1 waiting, 0 delayed, 0 blocked, 0 running, 1 parked, 0 done'
 	shows '.*Z 1 q matters: .*'
 	grep '<b>2</b> unfinished.*<b>1</b> parked<li><b>0</b> done' "$A/status/index.html"
+	grep '<h2>Parked <small>10 of 13</small>' "$A/status/index.html"
 
 	run -1 ringfs map -m "$A" -Q named --attempts 1 false ::: 1 2
 	wait_for 10 json_is "$A" '.totals.parked == 15'
 	run -1 ringfs status --check -m "$A"
 	shows '.* \| keys=4 owned=0 recovering=1 parked=3'
+}
+
+@test "the page does not count the parked keys of a batch that it hides" {
+	start_node a --group "$(id -g)"
+	ringfs queue -m "$A" q attempts=1
+	ringfs submit -m "$A" -Q q matters
+	run ringfs work -m "$A" -Q q --once -- false
+	run -1 ringfs map -m "$A" --attempts 1 false ::: 1 2
+	wait_for 10 json_is "$A" '.totals.parked == 3'
+	grep '<h2>Parked <small>1</small>' "$A/status/index.html"
 }
 
 @test "status has lines for the 20 largest queues, and counts the others" {
