@@ -65,7 +65,7 @@ static inline uint64_t ring_end_queue_made_us(const struct ring_queue *q)
 
 /* Describe key, which is done, as an end. For a key that waits after a failure, or is
  * parked, describe that failure, and leave out->kind unset. out->index is 0. The strings
- * are valid as long as key is. */
+ * are valid as long as key is, and until the next end is described. */
 void ring_describe_end(const struct ring *r, const struct ring_key *key,
 		       struct ring_end *out);
 

@@ -177,6 +177,21 @@ static int mention_if_found(void *data, const struct cli_mount *queue)
 	return 0;
 }
 
+static void mention_found(const struct cli *c, struct key_search *s)
+{
+	(void)scope_each_queue(&c->m, mention_if_found, s);
+	if (s->n_found > NAMED_MAX)
+		cli_say(c->verb, "'%s' is or was in %zu more queues", s->key,
+			s->n_found - NAMED_MAX);
+}
+
+void scope_mention_existing_key(const struct cli *c, const char *key)
+{
+	if (c->m.queue == NULL)
+		mention_found(
+			c, &(struct key_search){.verb = c->verb, .key = key});
+}
+
 void scope_mention_key(const struct cli *c, const char *key)
 {
 	if (c->m.queue != NULL || !has_queues(c))
@@ -192,10 +207,7 @@ void scope_mention_key(const struct cli *c, const char *key)
 	ended_keys_select(&q, key);
 	int rc = ended_keys_read(c->m.dir, &q);
 
-	(void)scope_each_queue(&c->m, mention_if_found, &s);
-	if (s.n_found > NAMED_MAX)
-		cli_say(c->verb, "'%s' is or was in %zu more queues", key,
-			s.n_found - NAMED_MAX);
+	mention_found(c, &s);
 	if (rc < 0 && rc != -EINVAL) /* EINVAL: the daemon is of 2.0.0 */
 		cli_say(c->verb,
 			"cannot search the ended keys of the queues: %s",

@@ -24,6 +24,9 @@ void scope_mention_queues(const struct cli *c);
 /* If no queue was selected, print to stderr in which queues key is or has ended. */
 void scope_mention_key(const struct cli *c, const char *key);
 
+/* The same without a search of the ended keys, which can take seconds. */
+void scope_mention_existing_key(const struct cli *c, const char *key);
+
 /* Return " -Q QUEUE" for a command that a message suggests, or "" if queue is NULL.
  * free() releases it. */
 char *scope_option(const char *queue);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements ring/ends.h. */
+#include <stdio.h>
 #include <string.h>
 
 #include "ring/ring_impl.h"
@@ -42,6 +43,26 @@ static const char *or_empty(const char *s)
 	return s != NULL ? s : "";
 }
 
+static const char *node_name(const struct machine *k, uint32_t node)
+{
+	const struct ring_node *known = NULL;
+
+	if (node != RING_NONE)
+		known = node >= RING_FORMER ? machine_former_node(k, node)
+					    : machine_node(k, node);
+	return known != NULL ? known->name : "";
+}
+
+/* The event of a node's death has no text. The result lasts until the next call. */
+static const char *death_error(const struct machine *k, uint32_t node)
+{
+	static thread_local char error[RING_ERROR_MAX + 1];
+
+	snprintf(error, sizeof(error), RING_ERROR_NODE "%.240s",
+		 node_name(k, node));
+	return error;
+}
+
 /* The attempts of a key since its previous end or resubmission. */
 struct own_attempts {
 	uint32_t n;
@@ -74,6 +95,8 @@ static struct own_attempts own_attempts_of(const struct machine *k,
 		own.last = *e;
 		if (e->why != NULL)
 			own.error = e->why;
+		else if (e->outcome == RING_OUTCOME_NODE_DIED)
+			own.error = death_error(k, e->node);
 	}
 	if (ring_key_is_running(key) && !(key->flags & RING_FLAG_UNBEGUN))
 		own.last = (struct ring_attempt){
@@ -81,16 +104,6 @@ static struct own_attempts own_attempts_of(const struct machine *k,
 			.node = key->holder,
 			.began_us = machine_began_us(k, key)};
 	return own;
-}
-
-static const char *node_name(const struct machine *k, uint32_t node)
-{
-	const struct ring_node *known = NULL;
-
-	if (node != RING_NONE)
-		known = node >= RING_FORMER ? machine_former_node(k, node)
-					    : machine_node(k, node);
-	return known != NULL ? known->name : "";
 }
 
 /* Fill in the rest of end, which has its kind, verdict and closer. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The list merges two sources. The keys that have failed without ending are read first, and
- * wait in a heap for their turn. The record can have a million ends, so each of those is
- * printed when it arrives. */
+ * wait in a heap for their turn. The ends of the record pass through that heap too, because
+ * a failed run is closed later than its row is dated. The record can have a million ends,
+ * so the oldest rows are printed when the heap is full. */
 #include "fs/cli/cron/past_ends.h"
 
 #include <errno.h>
@@ -20,10 +21,12 @@
 #include "gossip/base/util.h"
 
 #define PRINT_BYTES (64 << 10)
+#define HELD_MAX    50000 /* rows; about 20 MB of JSON */
 
 struct held_row {
 	uint64_t time_us;
-	size_t at, len; /* in held_text */
+	size_t serial;
+	char *text;
 };
 
 struct ends_printer {
@@ -32,10 +35,10 @@ struct ends_printer {
 	const char *name; /* the key or job that the user has named, or NULL */
 	const char
 		*queue; /* whose failures are being read; NULL: the top level */
-	uint64_t last_us; /* the time of the last end, or else since_us */
+	uint64_t last_us; /* the time of the newest end, or else since_us */
 	struct heap held;
-	struct text held_text;
-	size_t n_printed;
+	struct text row; /* room to format one */
+	size_t n_rows, n_printed;
 	bool exists;	   /* the named key, and it has not ended */
 	bool has_failed;   /* that key has a row */
 	bool has_open_gap; /* one that lasts until now was printed */
@@ -86,38 +89,48 @@ static bool is_earlier(const void *row_a, const void *row_b, const void *)
 	const struct held_row *a = row_a, *b = row_b;
 
 	return a->time_us != b->time_us ? a->time_us < b->time_us
-					: a->at < b->at;
+					: a->serial < b->serial;
 }
 
 static const struct heap_order by_time = {.size = sizeof(struct held_row),
 					  .is_before = is_earlier};
 
-static void hold_row(struct ends_printer *p, const struct ended_key *key)
+static void hold_row(struct ends_printer *p, const struct ended_key *key,
+		     const char *queue, uint64_t time_us)
 {
-	struct held_row row = {.time_us = key->ended_us,
-			       .at = p->held_text.len};
-
-	put_row(p, key, p->queue, &p->held_text);
-	row.len = p->held_text.len - row.at;
-	heap_push(&p->held, &by_time, &row);
+	p->row.len = 0;
+	put_row(p, key, queue, &p->row);
+	text_add(&p->row, "", 1);
+	heap_push(
+		&p->held, &by_time,
+		&(struct held_row){time_us, p->n_rows++, xstrdup(p->row.base)});
 }
 
-static void print_held_before(struct ends_printer *p, uint64_t time_us)
+/* Print the rows up to time_us, as long as more than n_kept are held. */
+static void print_held(struct ends_printer *p, uint64_t time_us, size_t n_kept)
 {
-	while (p->held.n > 0 &&
-	       ((const struct held_row *)heap_first(&p->held))->time_us <
+	while (p->held.n > n_kept &&
+	       ((const struct held_row *)heap_first(&p->held))->time_us <=
 		       time_us) {
 		struct held_row row;
 
 		heap_pop(&p->held, &by_time, &row);
 		begin_row(p);
-		text_add(&p->out, p->held_text.base + row.at, row.len);
+		text_puts(&p->out, row.text);
+		free(row.text);
 	}
+}
+
+static void drop_held(struct ends_printer *p)
+{
+	for (struct held_row row; p->held.n > 0; free(row.text))
+		heap_pop(&p->held, &by_time, &row);
+	heap_finish(&p->held);
 }
 
 static void print_rest(struct ends_printer *p)
 {
-	print_held_before(p, UINT64_MAX);
+	print_held(p, UINT64_MAX, 0);
 	if (p->n_printed == 0)
 		put_heading(p);
 	if (!p->request.is_json)
@@ -176,7 +189,15 @@ static void on_failure(void *data, const struct record *r)
 	if (key.ended_us < p->request.since_us || !is_wanted(p, key.item))
 		return;
 	p->has_failed |= is_named_key(p, key.item);
-	hold_row(p, &key);
+	hold_row(p, &key, p->queue, key.ended_us);
+}
+
+/* `once` moves a failed run to done/ when the job next runs or is retired. */
+static bool is_closed_failure(const struct ended_key *key)
+{
+	return key->failed_us != 0 && key->closer == 0 &&
+	       strcmp(key->state, "done") == 0 &&
+	       strcmp(key->result, "failed") == 0;
 }
 
 static void on_end(void *data, const struct ended_key *key)
@@ -185,12 +206,20 @@ static void on_end(void *data, const struct ended_key *key)
 
 	if (!is_wanted(p, key->item))
 		return;
-	p->last_us = key->ended_us;
-	print_held_before(p, key->ended_us);
-	begin_row(p);
-	put_row(p, key,
-		p->request.is_for_all_queues ? key->queue : p->c->m.queue,
-		&p->out);
+	const char *queue =
+		p->request.is_for_all_queues ? key->queue : p->c->m.queue;
+
+	/* Ends keep the order of the log, even if a clock was set back. */
+	p->last_us = most(p->last_us, key->ended_us);
+	if (!is_closed_failure(key)) {
+		hold_row(p, key, queue, p->last_us);
+	} else if (key->failed_us >= p->request.since_us) {
+		struct ended_key failure = *key;
+
+		failure.ended_us = key->failed_us;
+		hold_row(p, &failure, queue, key->failed_us);
+	}
+	print_held(p, p->last_us, HELD_MAX);
 }
 
 static json_t *seconds_or_null(uint64_t us)
@@ -208,8 +237,10 @@ static void on_gap(void *data, struct ended_gap gap)
 			      json_pack("{so so}", "from",
 					seconds_or_null(gap.after_us), "until",
 					seconds_or_null(gap.until_us)));
-	if (!p->request.is_json)
+	if (!p->request.is_json) {
+		print_held(p, p->last_us, 0);
 		flush_ends(p);
+	}
 	ended_keys_put_gap(gap, &sentence);
 	cli_say(p->c->verb, "%.*s", (int)sentence.len, sentence.base);
 	text_finish(&sentence);
@@ -330,8 +361,8 @@ int past_ends_print(const struct cli *c, struct past_ends_request request)
 	flush_ends(&p);
 	if (rc == 0)
 		say_what_is_omitted(&p);
-	heap_finish(&p.held);
-	text_finish(&p.held_text);
+	drop_held(&p);
+	text_finish(&p.row);
 	text_finish(&p.out);
 	json_decref(p.gaps);
 	return status;

@@ -11,6 +11,7 @@
 #include "fs/cli/fetch.h"
 #include "fs/cli/outage.h"
 #include "fs/cli/verb.h"
+#include "fs/cli/scope.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
@@ -210,6 +211,8 @@ static int run_output(struct cli *c)
 		cli_say(c->verb, "'%s': %s", c->args[0], why);
 		free(why);
 	}
+	if (rc == 0 && f.cursor.state == OUTPUT_NO_KEY)
+		scope_mention_existing_key(c, c->args[0]);
 	if (status == EX_OK)
 		warn_if_unfinished(c, &f, is_latest);
 	if (status == EX_OK && f.size == 0 && !wants_stderr &&

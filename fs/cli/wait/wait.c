@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "fs/cli/scope.h"
 #include "fs/cli/wait/recall.h"
 #include "gossip/base/util.h"
 
@@ -111,6 +112,9 @@ static int run(struct cli *c)
 		report_timeout(&t);
 		status = CLI_LATE;
 	}
+	if (status == 1 && c->n == 1 && t.tasks.n == 1 &&
+	    tasks_at(&t.tasks, 0)->outcome == OUTCOME_MISSING)
+		scope_mention_existing_key(c, c->args[0]);
 	tracker_finish(&t);
 	return status;
 }

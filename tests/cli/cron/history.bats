@@ -152,6 +152,51 @@ has_same_rows() { # ARG...
 	[ "$(rows '"\(.state):\(.took_ms):\(.closed_by)"' -Q cron --since 1h /bin/bad)" = "done:$took:null" ]
 }
 
+@test "a failed run keeps the time of its failure, and its place, when it moves to done/" {
+	batch_node
+	run -3 ringfs once --every 366d job -- sh -c "$FAIL"
+	succeed later
+	local row='"\(.key | sub("@.*"; "")):\(.since)"' before after_s
+	before=$(rows "$row" --since 1h)
+	[[ $before == job:*later:* ]]
+	after_s=$((EPOCHSECONDS + 1))
+	wait_for 10 eval '((EPOCHSECONDS > after_s))'
+	ringfs history --retire job
+	succeed last
+	[ "$(rows .state --since 1h)" = 'done finished finished' ]
+	[[ $(rows "$row" --since 1h) == "$before last:"* ]]
+	has_same_rows --since 1h
+	[ "$(rows .key --since "@$after_s")" = last ]
+}
+
+@test "a job that has survived the death of a node has that as its error" {
+	queue_node
+	join_node b a --client
+	ringfs submit -Q q k
+	spawn "$RINGFS_BIN" work -m b/mnt -Q q -- sh -c "$COUNT; read -r _ <>never"
+	local worker=$!
+	wait_for 30 ran 1
+	crash_node b
+	wait_for 60 eval 'ringfs show -Q q k | grep -q node-died'
+	ringfs work -Q q --once -- true
+	[ "$(rows '"\(.result):\(.error)"' -Q q k)" = 'succeeded:the node died: b' ]
+	kill "$worker" 2>/dev/null || true
+	wait_for 30 gone "$worker"
+}
+
+@test "without -Q, wait and output name the queues that have a key" {
+	queue_node
+	ringfs submit -Q q k
+	ringfs work -Q q --once -- true
+	local verb
+	for verb in wait output; do
+		run -1 ringfs $verb k
+		[[ $output == *'no such key'*"where it is done: -Q 'q'" ]]
+		run -1 ringfs $verb none
+		[[ $output != *-Q* ]]
+	done
+}
+
 @test "a slot that is marked as done has its user, and no duration" {
 	batch_node
 	run -3 ringfs once --every 366d job -- sh -c "$FAIL"
