@@ -280,8 +280,14 @@ static void test_life_brief(void)
 		check_int(rig_create(r, r->dirs[dirs[i]], "k", O_RDWR), 0);
 		struct rig_file f = r->file;
 
-		is_stale(r, &f);
-		check_int(rig_chmod(r, f.ino, 0644), ENOENT);
+		if (dirs[i] ==
+		    SUBMIT) { /* a draft, which is a file of its own */
+			check_int(rig_fsync(r, &f, FUSE_FSYNC), ESTALE);
+			check_int(rig_pwrite(r, &f, "x", 1, 0), ESTALE);
+		} else {
+			is_stale(r, &f);
+			check_int(rig_chmod(r, f.ino, 0644), ENOENT);
+		}
 		/* With another answer, the kernel would create it again. */
 		check_int(rig_getattr(r, f.ino), 0);
 		check_int(rig_open(r, f.ino, O_RDONLY),
