@@ -19,7 +19,7 @@ else
 	echo "lint: the format of the C code is not checked: that needs clang-format 14"
 fi
 
-shell=(.ci/run fs/packaging/{deps,dist,dsc,deb,rpm,raft,licenses} fs/packaging/debian/ringfs.p*
+shell=(.ci/run fs/packaging/{deps,dist,dsc,deb,rpm,raft,licenses,payload} fs/packaging/debian/ringfs.p*
 	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*/*.bash tests/*/*.sh tests/*/*/*.sh
 	man/*.sh man/*/*.sh fs/cli/*.bash-completion fs/batch/*/*.sh)
 bats=(tests/*/*.bats tests/*/*/*.bats tests/*/*/*/*.bats)

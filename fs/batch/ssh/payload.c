@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/batch/ssh/payload.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <link.h>
 #include <string.h>
@@ -15,8 +14,7 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-/* More pieces compress worse, and starting them takes longer than they save. */
-#define PIECES_MAX 8
+#define SECTION ".ringfs.payload" /* see fs/packaging/payload */
 
 static int open_beside(const char *self, const char *name)
 {
@@ -76,110 +74,120 @@ static void strip(struct text *file)
 	file->len = least(end, file->len);
 }
 
-/* ---- Compressing ---- */
-
-/* In the order of preference; the last one is no program. Higher levels save a tenth
- * of the bytes, but take several times as long. */
-static const struct format {
-	const char *name, *level;
-} formats[] = {{"zstd", "-2"}, {"gzip", "-1"}, {"plain", NULL}};
-
-#define N_FORMATS (sizeof(formats) / sizeof(formats[0]))
-
-/* A compressor that works on one piece of the binary. */
-struct compressor {
-	pid_t pid;  /* negative: it did not start */
-	int output; /* a memfd */
-};
-
-static struct compressor start_compressor(const struct format *f,
-					  const char *bytes, size_t n)
+/* Compress input with gzip -1. Higher levels save a tenth of the bytes, but
+ * take three times as long. */
+static bool run_gzip(int input, struct text *out)
 {
-	int input = memfd_create("ringfs", MFD_CLOEXEC);
-	struct compressor c = {-1, memfd_create("ringfs", MFD_CLOEXEC)};
+	int ends[2], status = -1;
 
-	if (input >= 0 && c.output >= 0 && write_all(input, bytes, n) == 0 &&
-	    lseek(input, 0, SEEK_SET) == 0)
-		c.pid = fork();
-	if (c.pid == 0) {
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return false;
+	pid_t pid = fork();
+
+	if (pid == 0) {
 		dup2(input, STDIN_FILENO);
-		dup2(c.output, STDOUT_FILENO);
+		dup2(ends[1], STDOUT_FILENO);
 		unsetenv("GZIP");
-		execlp(f->name, f->name, f->level, (char *)NULL);
+		execlp("gzip", "gzip", "-1", (char *)NULL);
 		_exit(1);
 	}
-	fd_close(&input);
-	return c;
+	close(ends[1]);
+	int rc = cli_read_fd(ends[0], out);
+
+	close(ends[0]);
+	return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0 &&
+	       rc == 0;
 }
 
-/* Wait for c, and append its output to out. Returns false if it has failed. */
-static bool finish_compressor(struct compressor *c, struct text *out)
+static bool compress_binary(const struct text *plain, struct text *out)
 {
-	int status = -1;
-	bool is_done = c->pid > 0 &&
-		       TEMP_FAILURE_RETRY(waitpid(c->pid, &status, 0)) > 0 &&
-		       status == 0 && lseek(c->output, 0, SEEK_SET) == 0 &&
-		       cli_read_fd(c->output, out) == 0;
+	int fd = memfd_create("ringfs", MFD_CLOEXEC);
 
-	fd_close(&c->output);
-	return is_done;
-}
+	if (fd < 0)
+		return false;
+	bool is_packed = write_all(fd, plain->base, plain->len) == 0 &&
+			 lseek(fd, 0, SEEK_SET) == 0 && run_gzip(fd, out);
 
-/* Compress one piece on each processor. Both formats allow the results to be
- * concatenated. */
-static bool compress_binary(const struct format *f, const struct text *plain,
-			    struct text *out)
-{
-	struct compressor all[PIECES_MAX];
-	const long n_online = sysconf(_SC_NPROCESSORS_ONLN);
-	const size_t n = n_online > 1 ? least((size_t)n_online, PIECES_MAX) : 1;
-	bool is_packed = true;
-
-	for (size_t i = 0; i < n; i++) {
-		size_t at = plain->len * i / n, end = plain->len * (i + 1) / n;
-
-		all[i] = start_compressor(f, plain->base + at, end - at);
-	}
-	for (size_t i = 0; i < n; i++)
-		is_packed &= finish_compressor(&all[i], out);
+	close(fd);
 	return is_packed;
 }
 
-/* Leave out empty if this machine cannot produce the format. */
-static void build_payload(const char *self, const struct format *f,
-			  struct text *out)
+static void build_payload(const char *self, bool may_compress, struct text *out)
 {
 	struct text plain = {0}, packed = {0};
 	int fd = open_program(self);
 
 	if (cli_read_fd(fd, &plain) < 0)
 		plain.len = 0;
-	fd_close(&fd);
+	if (fd >= 0)
+		close(fd);
 	strip(&plain);
-	const struct text *body = f->level != NULL ? &packed : &plain;
+	bool is_packed = may_compress && plain.len > 0 &&
+			 compress_binary(&plain, &packed);
+	const struct text *body = is_packed ? &packed : &plain;
 
-	if (f->level == NULL ||
-	    (plain.len > 0 && compress_binary(f, &plain, &packed))) {
-		text_printf(out, "%s %zu %zu\n", f->name, body->len, plain.len);
-		text_add(out, body->base, body->len);
-	}
+	text_printf(out, "%s %zu %zu\n", is_packed ? "gzip" : "plain",
+		    body->len, plain.len);
+	text_add(out, body->base, body->len);
 	text_finish(&plain);
 	text_finish(&packed);
 }
 
+static bool read_at(int fd, void *bytes, size_t n, uint64_t offset)
+{
+	return pread(fd, bytes, n, (off_t)offset) == (ssize_t)n;
+}
+
+/* Find SECTION in the ELF file fd. */
+static bool find_section(int fd, ElfW(Shdr) * found)
+{
+	ElfW(Ehdr) header;
+	ElfW(Shdr) names;
+	char name[sizeof(SECTION)];
+
+	if (!read_at(fd, &header, sizeof(header), 0) ||
+	    !read_at(fd, &names, sizeof(names),
+		     header.e_shoff + header.e_shstrndx * sizeof(names)))
+		return false;
+	for (size_t i = 0; i < header.e_shnum; i++)
+		if (read_at(fd, found, sizeof(*found),
+			    header.e_shoff + i * sizeof(*found)) &&
+		    read_at(fd, name, sizeof(name),
+			    names.sh_offset + found->sh_name) &&
+		    memcmp(name, SECTION, sizeof(name)) == 0)
+			return true;
+	return false;
+}
+
+/* Read the reply that the build has stored in the binary. Leave out empty if there is none. */
+static void read_prepared(const char *self, struct text *out)
+{
+	int fd = open_program(self);
+	ElfW(Shdr) section;
+
+	if (find_section(fd, &section)) {
+		out->base = xmalloc(section.sh_size);
+		out->cap = section.sh_size;
+		if (read_at(fd, out->base, section.sh_size, section.sh_offset))
+			out->len = section.sh_size;
+		else
+			text_finish(out);
+	}
+	fd_close(&fd);
+}
+
 const struct text *payload_get(const char *self, const char *accepted)
 {
-	static struct text forms[N_FORMATS];
-	static bool is_built[N_FORMATS];
+	static struct text prepared, forms[2];
+	bool may_compress = strstr(accepted, "gzip") != NULL;
 
-	for (size_t i = 0;; i++) {
-		if (formats[i].level != NULL &&
-		    strstr(accepted, formats[i].name) == NULL)
-			continue;
-		if (!is_built[i])
-			build_payload(self, &formats[i], &forms[i]);
-		is_built[i] = true;
-		if (forms[i].len > 0)
-			return &forms[i];
+	if (strstr(accepted, "zstd") != NULL) {
+		if (prepared.len == 0)
+			read_prepared(self, &prepared);
+		if (prepared.len > 0)
+			return &prepared;
 	}
+	if (forms[may_compress].len == 0)
+		build_payload(self, may_compress, &forms[may_compress]);
+	return &forms[may_compress];
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The ringfs binary as it is sent to a host: without symbols and debug
- * information, and compressed if both machines have zstd or gzip. Each form is prepared
- * once, and stays in memory. */
+ * information, and compressed. The static binary contains its own copy for hosts that have zstd.
+ * Otherwise the caller compresses it, if both machines have gzip. Each form is prepared once, and
+ * stays in memory. */
 #ifndef FS_BATCH_SSH_PAYLOAD_H
 #define FS_BATCH_SSH_PAYLOAD_H
 

@@ -122,14 +122,21 @@ confine_fusermount() { # K PATTERN
 			$program "$(command -v $program)" |
 			root_on 1 install /dev/stdin /usr/local/bin/$program
 	done
-	for program in zstd gzip; do
-		root_on 2 mount -c --bind /dev/null "$(realpath "$(command -v $program)")"
-		as_ann ringfs down n1 n2
-		root_on "$CALLER" mount -c --bind /dev/null "$(realpath "$(command -v $program)")"
-	done
+	cp ../bin/ringfs ../bin/prepared
+	"$ROOT/fs/packaging/payload" ../bin/prepared
+	as_ann prepared down n1
+	as_ann ringfs down n1
+	root_on 1 mount -t tmpfs -o mode=755 none /usr/local/bin
+	printf '#!/bin/sh\n[ "$1" != -d ] || echo no-zstd >>/mnt/work/used\nexec %s "$@"\n' \
+		"$(command -v gzip)" | root_on 1 install /dev/stdin /usr/local/bin/gzip
+	root_on 1 mount -c --bind /dev/null "$(realpath "$(command -v zstd)")"
+	as_ann prepared down n1
+	root_on 2 mount -c --bind /dev/null "$(realpath "$(command -v gzip)")"
+	as_ann ringfs down n2
+	root_on "$CALLER" mount -c --bind /dev/null "$(realpath "$(command -v gzip)")"
 	run -0 as_ann ringfs map -S n1 -c 'cat /var/tmp/*/{} | wc -c' ::: ringfs
 	((output > 0 && output < $(wc -c <../bin/ringfs)))
-	[ "$(xargs <used)" = 'zstd gzip' ]
+	[ "$(xargs <used)" = 'zstd gzip no-zstd' ]
 }
 
 @test "the demo names the capability that a container lacks" {
