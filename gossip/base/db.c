@@ -279,8 +279,12 @@ int db_open_paged(const char *path, int page_bytes, sqlite3 **out)
 	sqlite3_busy_timeout(*out, BUSY_MS);
 	if (stat(path, &file) == 0 && file.st_size == 0) {
 		set_pragma(*out, "page_size", page_bytes);
-		/* db_shrink() needs this. */
-		db_run(*out, "PRAGMA auto_vacuum = INCREMENTAL");
+		/* db_shrink() needs auto_vacuum. An empty file has nothing that a journal
+		 * could protect, and the change to WAL below flushes it. */
+		db_run(*out, "PRAGMA journal_mode = MEMORY;"
+			     "PRAGMA synchronous = OFF;"
+			     "PRAGMA auto_vacuum = INCREMENTAL;"
+			     "PRAGMA synchronous = FULL");
 	}
 	rc = db_run(*out, "PRAGMA cell_size_check = ON;"
 			  "PRAGMA secure_delete = OFF;"
