@@ -215,8 +215,8 @@ crash_and_restart() { # ID
 }
 
 @test "the manual lists the conditions as the code has them" {
-	sed -n '/^| condition | severity |/,/^$/p' "$ROOT/man/ringfs-operating.7.md" |
-		grep '^| `' | sed -E 's/\[([^]]*)\]\([^)]*\)/\1/g' | tr '`' "'" >manual
+	sed -n '/^| condition | severity |/,/^$/p' "$ROOT/man/ringfs-status.5.md" |
+		awk -F '[ `|]+' '/^\| `/ { print $2, $3 }' >manual
 	"$TOOLS/conditions" | diff - manual
 }
 

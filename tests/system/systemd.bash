@@ -18,8 +18,10 @@ fi
 
 NODES=(n1 n2 n3)
 UNITS=etc/systemd/system
-WORKER=ringfs-work@ship
-DROP_IN=$UNITS/$WORKER.service.d/override.conf
+WORKER=ringfs-queue@ship
+QUEUE=/srv/ring/queues/ship
+TOP_WORKER=ringfs-work@ship
+DROP_IN=$UNITS/$TOP_WORKER.service.d/override.conf
 declare -A NSPAWN
 
 block() { # PAGE TEXT: prints the first code block that follows TEXT
@@ -90,7 +92,7 @@ make_root() { # NODE
 	done
 	cp "$D/key" "$root/root"
 	block ringfs-operating.7 '`/etc/ringfs.conf`' >"$root/etc/ringfs.conf"
-	block ringfs-operating.7 "/$DROP_IN" >"$root/$DROP_IN"
+	block ringfs-operating.7 'systemctl edit' >"$root/$DROP_IN"
 	block ringfs-programming.7 'file: app-config.service' >"$root/$UNITS/app-config.service"
 	cat >"$root/$UNITS/app.service" <<-'E'
 		[Service]
@@ -135,9 +137,9 @@ halt() { # NODE
 check() { # NAME
 	await n1 "$MONITOR"
 	await n1 'systemctl show -P SubState app.path | grep -x waiting'
-	on n1 "echo $1 | tee /srv/ring/submit/$1 >/srv/ring/model/app.conf"
+	on n1 "echo $1 | tee $QUEUE/submit/$1 >/srv/ring/model/app.conf"
 	await n1 "grep -x $1 /srv/ring/model/shipped-$1; grep -x $1 /run/app.conf
-		grep -x $1 /run/reloads; [ ! -e /srv/ring/keys/$1 ]"
+		grep -x $1 /run/reloads; [ ! -e $QUEUE/keys/$1 ]"
 	echo "ok $1"
 }
 
@@ -160,12 +162,6 @@ check_change_during_start() {
 	on n1 'rm /run/slow'
 	await n1 'grep -x third /run/reloads'
 	echo 'ok change during a start'
-}
-
-set_time_limit() { # OLD NEW
-	on n1 "sed -i 's/--timeout $1/--timeout $2/' /$DROP_IN
-		systemctl daemon-reload
-		systemctl restart $WORKER"
 }
 
 # Wait until the long job has started COUNT times, and compare all that it has logged.
@@ -206,6 +202,7 @@ crash_daemon() {
 # An application keeps its locked order through a crash and a restart of the daemon. If
 # systemd restarts the application too, a worker gets the order.
 check_locks() {
+	on n1 "systemctl start $TOP_WORKER"
 	start_shop Wants kept
 	crash_daemon
 	on n1 '[ -e /srv/ring/owned/kept ]; systemctl restart ringfs'
@@ -218,7 +215,7 @@ check_locks() {
 	start_shop Requires restarted
 	on n1 'systemctl restart ringfs'
 	await n1 '[ -e /srv/ring/model/shipped-restarted ]'
-	on n1 'systemctl stop shop'
+	on n1 "systemctl stop shop $TOP_WORKER"
 	check locks
 }
 
@@ -243,13 +240,13 @@ enable_candidate() { # NODE
 # is gone. The new leader's command does not overlap the old one.
 check_restore() { # NAME COMMANDS: these run on each machine when its state is gone
 	local node policy restore status=0 start='started after 0 failures'
-	policy=$(on n1 'cd /srv/ring; getfattr -n user.ring .')
-	on n1 'touch /srv/ring/submit/long'
+	policy=$(on n1 "cd $QUEUE; getfattr -n user.ring .")
+	on n1 "touch $QUEUE/submit/long"
 	trace_is 1 "$start"
 	on n1 "$(block ringfs-operating.7 '/etc/cron.hourly'); mkdir /srv/ring/queues/later"
 	on n1 "mv /var/backups/ringfs.?? /var/backups/ringfs.restore
 		$(block ringfs-recovery.7 'Choose one of those')"
-	end_long_job
+	end_long_job -Q ship
 	for node in "${NODES[@]}"; do
 		on "$node" "$(block ringfs-recovery.7 'Stop the old cluster'); $2"
 	done
@@ -268,9 +265,9 @@ check_restore() { # NAME COMMANDS: these run on each machine when its state is g
 			grep -x hello model/shipped-first-job; systemctl is-active $WORKER"
 	done
 	on n1 '[ ! -e /srv/ring/queues/later ]'
-	[ "$(on n3 'cd /srv/ring; getfattr -n user.ring .')" = "$policy" ]
+	[ "$(on n3 "cd $QUEUE; getfattr -n user.ring .")" = "$policy" ]
 	trace_is 1 "$start"
-	end_long_job
+	end_long_job -Q ship
 	check "$1"
 }
 
@@ -316,10 +313,10 @@ on n3 "cd /root; ${INSTALL/ --now --no-block/}; ! systemctl is-active ringfs"
 halt n3
 boot n3
 for node in "${NODES[@]}"; do await "$node" "$MONITOR; systemctl is-active $WORKER"; done
-POLICY=$(block ringfs-operating.7 'set the retry')
+POLICY=$(block ringfs-operating.7 "set the queue's")
 on n1 "$POLICY"
 on n1 "$(block ringfs-operating.7 'first job')"
-await n1 'grep -x hello /srv/ring/model/shipped-first-job; [ ! -e /srv/ring/keys/first-job ]'
+await n1 "grep -x hello /srv/ring/model/shipped-first-job; [ -e $QUEUE/done/first-job ]"
 echo 'ok first job'
 
 for node in n2 n3; do on "$node" "systemctl stop $WORKER"; done
@@ -330,38 +327,37 @@ check setup
 check_locks
 
 on n1 'systemd-run -q -p DynamicUser=yes -p ReadWritePaths=/srv/ring -p SupplementaryGroups=ringfs \
-	sh -c "echo note >/srv/ring/submit/dynamic"'
+	sh -c "echo note >/srv/ring/queues/ship/submit/dynamic"'
 await n1 'grep note /srv/ring/model/shipped-dynamic'
 echo 'ok DynamicUser'
 
-set_time_limit 1h 1s
-on n1 'ringfs queue / attempts=2; touch /srv/ring/submit/hung'
-await n1 "getfattr -n user.ring.cause /srv/ring/parked/hung | grep timeout; ! $MONITOR"
-on n1 "rm /srv/ring/parked/hung; $POLICY"
-set_time_limit 1s 1h
+on n1 "ringfs queue ship attempts=2 timeout=1s; touch $QUEUE/submit/hung"
+await n1 "getfattr -n user.ring.cause $QUEUE/parked/hung | grep timeout; ! $MONITOR"
+on n1 "rm $QUEUE/parked/hung; $POLICY"
 check time-limit
 
 # With shorter times, a job becomes overdue, and survives more failures than by default.
-on n1 'ringfs queue / backoff=1s..1s max_age=1s; touch /srv/ring/submit/outage'
-await n1 '[ "$(getfattr --only-values -n user.ring.attempts /srv/ring/keys/outage)" -gt 5 ]'
+on n1 "ringfs queue ship backoff=1s..1s max_age=1s; touch $QUEUE/submit/outage"
+await n1 "[ \$(getfattr --only-values -n user.ring.attempts $QUEUE/keys/outage) -gt 5 ]"
 await n1 "$MONITOR --ignore keys_stuck --ignore keys_overdue; ! $MONITOR --ignore keys_stuck"
 on n1 'touch /jobs/repaired'
 await n1 'ls /srv/ring/model/shipped-outage'
 on n1 "$POLICY"
 check outage
 
-check_deploy "$WORKER"
-on n1 'mkdir /etc/ringfs.d; echo COMMAND=ship >/etc/ringfs.d/q.conf'
+check_deploy "$TOP_WORKER"
+on n1 'mkdir /etc/ringfs.d'
+block ringfs-operating.7 '/etc/ringfs.d/Q.conf' | sed s/send-mail.*/ship/ >"$D/n1/etc/ringfs.d/q.conf"
 check_deploy ringfs-queue@q -Q q
-on n1 'systemctl stop ringfs-queue@q'
+on n1 "systemctl stop $TOP_WORKER ringfs-queue@q"
 
 # A restart of the daemon stops the job before it starts again, on any machine.
-on n1 'touch /srv/ring/submit/long'
+on n1 "touch $QUEUE/submit/long"
 trace_is 1 'started after 0 failures'
 on n2 "systemctl start $WORKER"
 on n1 'systemctl restart ringfs'
 trace_is 2 'started after 0 failures' stopped 'started after 0 failures'
-end_long_job
+end_long_job -Q ship
 on n2 "systemctl stop $WORKER"
 check restart
 # Neither the time since that change nor the restart of the daemon has caused another reload.

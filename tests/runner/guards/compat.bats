@@ -37,16 +37,16 @@ load guards
 	done
 }
 
-@test "the manual has the feature level of each release, and of this program" {
+@test "CHANGES.md has the feature level of each release, and the manual that of this program" {
 	local version level
 	. "$ROOT/tests/compat/releases.bash"
-	manual_row() { sed -n "s/^| $1 |//p" "$ROOT/man/ringfs-operating.7.md" | tr -d '|' | xargs -n 1; }
-	level=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
-	diff <(paste -d ' ' <(manual_row release) <(manual_row 'highest level')) <(
+	diff <(awk -F ' *[|] *' '/^## / { release = substr($0, 4) }
+		/^\| 1\./ { print $2, $4 }
+		sub(/^[0-9-]+, feature level /, "") { print release, $0 + 0 }' "$ROOT/CHANGES.md" | tac) <(
 		for version in $(release_versions); do echo "$version $(release_level "$version")"; done
-		version=$(sed -n 's/^VERSION = //p' "$ROOT/Makefile")
-		release_commit "$version" >/dev/null || echo "$version $level"
 	)
+	level=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
+	grep -F "This release has feature level $level," "$ROOT/man/ringfs-operating.7.md"
 }
 
 @test "after make deb, build/ has only the packages of this version" {
