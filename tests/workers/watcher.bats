@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# The README's recovery script, word for word, on mounts without options.
+# The README's claim and recovery script, word for word, on mounts without options.
 # shellcheck disable=SC2016 # the handler's shell expands them
 load ../helper
 load ../hosts
@@ -70,6 +70,18 @@ each_is_shipped_once() { # NOTE
 	claim_orders n3
 	kill_node n3
 	each_is_shipped_once charged
+}
+
+@test "the README's claim finishes its key, and leaves it to the script if its handler is killed" {
+	cluster 1
+	sed -n '/^    flock -n keys/p' "$ROOT/README.md" >claim
+	PATH=$PWD/bin:$PATH env -C "$(mnt n1)" sh "$PWD/claim"
+	has_no_keys
+	handler <<<'[ -s "owned/$1" ] || { echo charged >"owned/$1" && kill -9 $$; }'
+	PATH=$PWD/bin:$PATH run -137 env -C "$(mnt n1)" sh "$PWD/claim"
+	start_script n1
+	wait_for 60 has_no_keys
+	diff shipped <(printf 'order-43: %s\n' '' charged)
 }
 
 @test "the README's script gets the keys that waited before it started" {
