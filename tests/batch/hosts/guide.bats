@@ -12,9 +12,7 @@ on_n1() { # COMMAND
 @test "ringfs-guide(7)" {
 	local MAN=$ROOT/man RUN_EXAMPLE=on_n1 HOME=/home/ann
 	local EXAMPLE_FILES=$BATS_TEST_TMPDIR/shared/work
-	need inotifywait getfattr
 	logins 3
-	install "$MAN/examples/recover.sh" "$EXAMPLE_FILES"
 	play ringfs-guide.7
 	are_bare 1 2 3
 }
