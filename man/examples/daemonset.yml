@@ -48,7 +48,7 @@ spec:
           # The file "paused" keeps the daemon stopped, for repairs of its state.
           # Status 78 creates it, but only until the container is started again.
           # Once the node has joined, it keeps its own key file up to date.
-          # All pods that have the mount may read it. Those in the group may write.
+          # Only root and the pods in the group may read or change keys.
           command:
             - sh
             - -c

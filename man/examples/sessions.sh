@@ -1,6 +1,7 @@
 #!/bin/sh
 # Usage: sessions.sh DIR, where DIR is a queue with spread=even. Each session
 # counts, and saves its count as a checkpoint. See ringfs-programming(7).
+# As process 1 of a container, this script cannot give its sessions back.
 queue=$1 pids=
 
 give_back() {

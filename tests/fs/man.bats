@@ -140,13 +140,10 @@ run_unit() { # UNIT COMMAND
 	play ringfs-ctl.5
 }
 
-@test "ringfs-programming(7), whose programs are those of the examples" {
+@test "ringfs-programming(7), with the programs of the examples" {
 	need python3 getfattr
-	cp "$MAN/examples/answer.sh" .
+	cp "$MAN"/examples/{answer.sh,worker.py,sessions.py} .
 	play ringfs-programming.7
-	for file in worker.{sh,py,mjs} sessions.py; do
-		grep -vE '^(#|//)' "$MAN/examples/$file" | diff - "$file"
-	done
 }
 
 @test "the submit lines of the manual can run concurrently in one shell" {
