@@ -343,7 +343,7 @@ await n1 "$MONITOR --ignore keys_stuck --ignore keys_overdue; ! $MONITOR --ignor
 on n1 'touch /jobs/repaired'
 await n1 'ls /srv/ring/model/shipped-outage'
 on n1 "$POLICY"
-check outage
+check after-outage
 
 check_deploy "$TOP_WORKER"
 on n1 'mkdir /etc/ringfs.d'
@@ -361,7 +361,7 @@ end_long_job -Q ship
 on n2 "systemctl stop $WORKER"
 check restart
 # Neither the time since that change nor the restart of the daemon has caused another reload.
-on n1 '[ "$(grep -cx outage /run/reloads)" = 1 ]'
+on n1 '[ "$(grep -cx after-outage /run/reloads)" = 1 ]'
 
 on n1 'systemctl kill -s KILL ringfs'
 await n1 '[ "$(systemctl show -P NRestarts ringfs)" = 1 ]'
