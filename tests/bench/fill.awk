@@ -4,10 +4,9 @@
 #
 #   {NAME}        a fact of the run, or the figure of ringfs in the row with this name
 #   {other NAME}  the figure that the row compares it with
-#   @ LABEL | NAME | REFERENCE | CHANGE
-#                 a line of a table. REFERENCE describes the other figure, and CHANGE
-#                 names a comparison with the release. Both are optional.
-#   @problems     a list of all regressions, and of repeated and incomplete parts
+#   @ LABEL | NAME | REFERENCE
+#                 a line of a table. REFERENCE, which is optional, describes the other figure.
+#   @problems     a list of repeated and incomplete parts
 
 function complain(text) {
 	print "bench: " text >"/dev/stderr"
@@ -61,24 +60,13 @@ function comparison(name,    gain) {
 	return bold(rounded(1 / gain) "×" NBSP "worse")
 }
 
-function change(name,    text) {
-	if (!is_number(ratios[name]))
-		return figure(ratios, name)
-	if (verdicts[name] ~ /^(same|inconclusive)$/)
-		return verdicts[name] NBSP "(±" noises[name] NBSP "%)"
-	text = rounded(ratios[name] < 1 ? 1 / ratios[name] : ratios[name]) "×" NBSP
-	return verdicts[name] == "WORSE" ? bold(text "worse") : text "better"
-}
-
 function print_table_line(line,    f) {
 	if (!in_table)
-		print "| | ringfs | reference | ringfs is | since " facts["release"] " |\n" \
-			"|---|--:|---|---|---|"
+		print "| | ringfs | reference | ringfs is |\n|---|--:|---|---|"
 	split(line, f, / *\| */)
-	printf "| %s | %s | %s | %s | %s |\n", f[1], figure(ours, f[2]),
+	printf "| %s | %s | %s | %s |\n", f[1], figure(ours, f[2]),
 		(f[3] == "" ? "" : figure(other, f[2]) ": " f[3]),
-		(f[3] == "" ? "" : comparison(f[2])),
-		(f[4] == "" ? "" : change("since " facts["release"] ": " f[4]))
+		(f[3] == "" ? "" : comparison(f[2]))
 }
 
 function expand(line,    name, text) {
@@ -104,8 +92,6 @@ function part(    name) {
 
 BEGIN {
 	NBSP = "\302\240"
-	facts["met"] = facts["missed"] = facts["same"] = facts["better"] = facts["worse"] = 0
-	facts["inconclusive"] = 0
 }
 
 FILENAME ~ /facts$/ && $1 == "seconds" { facts["minutes"] = int(((seconds += $2) + 30) / 60) }
@@ -113,12 +99,6 @@ FILENAME ~ /facts$/ { facts[$1] = $2; next }
 
 FILENAME ~ /\.rows$/ {
 	ours[$1] = $2; other[$1] = $3; units[$1] = $4
-	ratios[$1] = $5; noises[$1] = $6; verdicts[$1] = $7
-	facts[tolower($7)]++
-	if ($7 == "WORSE")
-		problems = problems "- Worse " $1 ", " figure(ours, $1) " against " figure(other, $1) ".\n"
-	if ($7 == "FAILED")
-		problems = problems "- No result " $1 ".\n"
 	next
 }
 
