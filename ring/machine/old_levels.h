@@ -30,5 +30,18 @@
 #define RING_REPEATED_SUBMISSION_LEVEL 10
 /* A key records whether `map` has submitted it. */
 #define RING_BATCH_ITEM_LEVEL 11
+/* A key that a restart has offered accepts an edit from a node that may take it. */
+#define RING_OFFER_NOTE_LEVEL 12
+/* A node can forward an offer to one other node. */
+#define RING_FORWARD_LEVEL 12
+/* An abandoned claim is parked as incomplete, and every claim or submission replaces an
+ * incomplete key. */
+#define RING_FAILED_CREATOR_LEVEL 12
+/* RING_NOTE can keep the start of the present note. */
+#define RING_KEPT_NOTE_LEVEL 12
+/* An election counts the failures of its leaders' commands. */
+#define RING_LEADER_EXIT_LEVEL 12
+/* A commit names the version of its node's values. */
+#define RING_VALUES_LEVEL 12
 
 #endif

@@ -55,16 +55,11 @@ uint32_t kept_note_len(const struct ring *r, const struct ring_op *op)
 
 	if (key == NULL || !is_fenced(op, key))
 		return 0;
-	const struct ring_args args = {
-		.kept_len = common_prefix_len(
-			key->note, op->note,
-			(uint32_t)least(key->note_len, op->note_len))};
+	uint32_t len =
+		common_prefix_len(key->note, op->note,
+				  (uint32_t)least(key->note_len, op->note_len));
 
-	if (args.kept_len < KEPT_MIN ||
-	    machine_op_level(RING_NOTE, &args) > machine_level(r->keys) ||
-	    has_pending_write(r, key->id))
-		return 0;
-	return args.kept_len;
+	return len < KEPT_MIN || has_pending_write(r, key->id) ? 0 : len;
 }
 
 static bool follows_kept_note(const struct ring *r,

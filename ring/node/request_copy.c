@@ -87,15 +87,6 @@ static void name_values(const struct ring *r, struct ring_op *op)
 		op->args.values = version;
 }
 
-/* Leave out the optional arguments that the cluster's feature level does not have yet. */
-static void omit_newer_args(const struct ring *r, struct ring_args *args)
-{
-	if (machine_level(r->keys) < RING_VALUES_LEVEL)
-		args->values = (struct values_version){0};
-	if (machine_level(r->keys) < RING_LEADER_EXIT_LEVEL)
-		args->has_exited = 0;
-}
-
 /* Copy req: its names and notes are the caller's again when ring_submit
  * returns. */
 struct ring_pending *request_copy(const struct ring *r,
@@ -141,7 +132,6 @@ struct ring_pending *request_copy(const struct ring *r,
 		refusals_annotate(r, op);
 		if (i == 0)
 			name_values(r, op);
-		omit_newer_args(r, &op->args);
 		copy_bytes(&op->args.after, &at);
 		copy_bytes(&op->args.item, &at);
 		copy_bytes(&op->args.group, &at);

@@ -5,7 +5,7 @@
 #   tests/compat/run.bash [PART...]   by default: short long chaos changed
 #
 #   short    the tests of this folder whose names begin with "short:"
-#   long     the others, and the short ones with the last release of 1.x
+#   long     the others
 #   chaos    a mixed cluster with the previous release, under random faults
 #   suite    the shell tests of the previous release (suite.bash)
 #   changed  of these, the ones that differ from today's
@@ -13,7 +13,7 @@ set -u -o pipefail
 cd "$(dirname "$0")/../.." || exit
 . tests/compat/releases.bash
 export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} PATIENCE=${PATIENCE:-3}
-PREVIOUS=$(latest_release) LAST_1X=1.11.0
+PREVIOUS=$(latest_release)
 rc=0
 
 tests_with() { # RELEASE [LIST...] FILE...: as for select.bash
@@ -33,10 +33,7 @@ chaos_with() { # RELEASE SEED OLD_NODES
 for part; do
 	case $part in
 	short) tests_with "$PREVIOUS" +compat-short ;;
-	long)
-		tests_with "$PREVIOUS" -compat-short tests/compat/*.bats
-		[ "$PREVIOUS" = $LAST_1X ] || tests_with $LAST_1X +compat-short
-		;;
+	long) tests_with "$PREVIOUS" -compat-short tests/compat/*.bats ;;
 	chaos) chaos_with "$PREVIOUS" 9 '1 2' ;;
 	suite) tests/compat/suite.bash ;;
 	changed) tests/compat/suite.bash --changed ;;

@@ -134,11 +134,11 @@ load use
 	run -65 "$NEW" takeover --check 3<message
 	[[ $output == *"the cluster has feature level 99"* ]]
 	# shellcheck disable=SC2059 # escapes
-	printf "$head"'\10\1\12' >message
+	printf "$head"'\10\1\13' >message
 	run -65 "$NEW" takeover --check 3<message
-	[[ $output == *"the cluster has feature level 10"*"restart every node"* ]]
+	[[ $output == *"the cluster has feature level 11"*"restart every node"* ]]
 	# shellcheck disable=SC2059 # escapes
-	printf "$head"'\10\1\13\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
+	printf "$head"'\10\1\14\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
 	run -65 "$NEW" takeover --check 3<message
 	[[ $output == *"has no option --later"* ]]
 }

@@ -63,14 +63,14 @@ layers_tree() {
 @test "the layer check rejects a comparison with an old feature level outside the state machine" {
 	local line
 	layers_tree
-	for line in 'level < RING_LEVEL_1_3' 'machine_level(r->keys) >= 7' 'status.level < 11' \
+	for line in 'level < RING_LEVEL_1_3' 'machine_level(r->keys) >= 7' 'status.level < 12' \
 		'#define PLANTED_LEVEL 9' 'level < RING_LEVEL_MIN'; do
 		echo "$line" >ring/node/planted.h
 		run -1 tests/layers.bash
 		says ring/node/planted.h
 		mv ring/node/planted.h ring/machine
 	done
-	echo 'machine_level(r->keys) >= 12' >ring/node/planted.h
+	echo 'machine_level(r->keys) >= 13' >ring/node/planted.h
 	run -0 tests/layers.bash
 }
 

@@ -648,8 +648,7 @@ static void check_attempts(struct job *job, const struct ring_key *key)
 
 	if (is_asked(job, RING_GIVE) && key->attempts > job->n_failed &&
 	    model.intent->args.cause == RING_CAUSE_LEASE_LOST &&
-	    q->policy[RING_POLICY_ATTEMPTS] != 1 &&
-	    machine_level(model.machine) > RING_LEVEL_MIN)
+	    q->policy[RING_POLICY_ATTEMPTS] != 1)
 		broken("%s is charged an attempt for a lost lease", job->name);
 	job->n_failed = key->attempts;
 }

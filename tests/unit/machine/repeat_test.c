@@ -231,8 +231,8 @@ static void run(uint64_t seed)
 	(void)seed;
 	for (int i = 0; i < 2; i++) {
 		is_at_top = i == 0;
-		for (unsigned level = RING_LEVEL_MIN; level <= RING_LEVEL;
-		     level++) {
+		for (unsigned level = RING_FAILED_CREATOR_LEVEL - 1;
+		     level <= RING_LEVEL; level++) {
 			test_withdrawal(level);
 			test_abandoned_claim(level);
 			test_is_submitted(level);

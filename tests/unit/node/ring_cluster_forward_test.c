@@ -255,10 +255,6 @@ static void test_not_allowed(void)
 {
 	check_offer_stays(RING_CLAIMS_OWNER);
 	ok("with claims=owner, an offer stays with its ring owner");
-	known_level = RING_FORWARD_LEVEL - 1;
-	check_offer_stays(RING_CLAIMS_ANY);
-	known_level = 0;
-	ok("nothing is forwarded while older nodes may be members");
 }
 
 static int forward(int host, const char *name, uint32_t to)

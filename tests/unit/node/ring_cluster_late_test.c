@@ -240,14 +240,9 @@ static void test_repeat(void)
 	check_int(await(&a), 0);
 	settle();
 	check(key_on(slow, "k")->submitting, "the second submission stays");
-	if (known_level >= RING_FAILED_CREATOR_LEVEL) {
-		repeat_interrupted(RING_CLAIM, "claimed");
-		check_int(submit_behind_claim("x", "claimed"), 0);
-		check_int(submit_behind_claim("y", "new"), -EAGAIN);
-	} else { /* the claim is parked like a whole key, and not lost */
-		check_int(submit_behind_claim("x", "k"), -EEXIST);
-		check_int(key_on(head, "x")->state, RING_PARKED);
-	}
+	repeat_interrupted(RING_CLAIM, "claimed");
+	check_int(submit_behind_claim("x", "claimed"), 0);
+	check_int(submit_behind_claim("y", "new"), -EAGAIN);
 	ok("holes 24: a create that meets its node's withdrawal succeeds");
 	end_cluster();
 }
@@ -509,15 +504,13 @@ static void test_kept_note(void)
 
 	partition(true);
 	begin_fill(&first, 'a', 2000);
-	check_int(first.req.pending->ops[0].args.kept_len,
-		  known_level >= RING_KEPT_NOTE_LEVEL ? 1000 : 0);
+	check_int(first.req.pending->ops[0].args.kept_len, 1000);
 	run_for(20);
 	partition(false);
 	begin_fill(&second, 'c', 300);
 	check_int(await(&first), 0);
 	check_int(await(&second), 0);
-	if (known_level >= RING_KEPT_NOTE_LEVEL)
-		check_note('c', 300);
+	check_note('c', 300);
 	ok("a write that keeps the start of a note finds that start unchanged");
 	end_cluster();
 }

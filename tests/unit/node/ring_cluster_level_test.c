@@ -7,7 +7,7 @@
 
 enum {
 	LONG_MS = 15000, /* longer than the leader ever waits */
-	OLD_LEVEL = 4,	 /* that of ringfs 1.2.0 */
+	OLD_LEVEL = 11,	 /* that of ringfs 1.11.0 */
 };
 
 static void start_at(int i, unsigned level)
@@ -110,9 +110,9 @@ static int ask_election(struct ring_op op)
 	return a.rc;
 }
 
-static void check_exit_at(unsigned level, uint32_t n_failures)
+static void test_exit(void)
 {
-	cluster_at(level);
+	cluster_at(RING_LEVEL_MIN);
 	run_for(LONG_MS);
 	check_int(ask(0, RING_ELECT, "web"), 0);
 	struct ring_op op = {.type = RING_STAND,
@@ -125,15 +125,9 @@ static void check_exit_at(unsigned level, uint32_t n_failures)
 	op.args = (struct ring_args){.has_exited = 1, .status = 3};
 	check_int(ask_election(op), 0);
 	check_int(ring_election(hosts[0].ring, "web")->n_candidates, 0);
-	check_int(ring_election(hosts[0].ring, "web")->failures.n, n_failures);
+	check_int(ring_election(hosts[0].ring, "web")->failures.n, 1);
+	ok("a leader resigns, and its failure counts");
 	end_cluster();
-}
-
-static void test_exit(void)
-{
-	check_exit_at(RING_LEADER_EXIT_LEVEL - 1, 0);
-	check_exit_at(RING_LEADER_EXIT_LEVEL, 1);
-	ok("a leader resigns, and its failure counts only if the level allows");
 }
 
 static void forget_last(void)
@@ -247,7 +241,7 @@ static void test_floor_rolling(void)
 	check_int(ask(1, RING_CLAIM, "later"), 0);
 	run_for(LONG_MS);
 	check(ring_find(hosts[0].ring, "later") == NULL, "it ignores the old");
-	check(strstr(status_of(0).reason, "feature level 4") != NULL, "%s",
+	check(strstr(status_of(0).reason, "feature level 11") != NULL, "%s",
 	      status_of(0).reason);
 	ok("holes 32: a node ignores members below the floor, and says so");
 
