@@ -128,18 +128,18 @@ load use
 }
 
 @test "short: an upgrade is refused if the new binary does not support the cluster's feature level or an option in use" {
-	local head='rrfs pas\7\0\0\0'
+	local head='rrfs pas\10\0\0\0'
 	# shellcheck disable=SC2059 # escapes
 	printf "$head"'\10\1\143' >message
-	run -65 "$NEW" takeover --check 3<message
+	run -78 "$NEW" takeover --check 3<message
 	[[ $output == *"the cluster has feature level 99"* ]]
 	# shellcheck disable=SC2059 # escapes
 	printf "$head"'\10\1\13' >message
-	run -65 "$NEW" takeover --check 3<message
+	run -78 "$NEW" takeover --check 3<message
 	[[ $output == *"the cluster has feature level 11"*"restart every node"* ]]
 	# shellcheck disable=SC2059 # escapes
 	printf "$head"'\10\1\14\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
-	run -65 "$NEW" takeover --check 3<message
+	run -78 "$NEW" takeover --check 3<message
 	[[ $output == *"has no option --later"* ]]
 }
 

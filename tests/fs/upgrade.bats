@@ -242,13 +242,13 @@ upgrade() {
 @test "a state of another format, or a damaged one, is refused" {
 	one_node
 	printf 'rrfs pas\143\0\0\0' >message
-	run -65 "$OTHER" takeover --check 3<message
+	run -78 "$OTHER" takeover --check 3<message
 	[[ $output == *"cannot take over from this release"* ]]
-	printf 'rrfs pas\6\0\0\0' >message
-	run -65 "$OTHER" takeover --check 3<message
+	printf 'rrfs pas\7\0\0\0' >message
+	run -78 "$OTHER" takeover --check 3<message
 	[[ $output == *"cannot take over from this release"* ]]
-	printf 'rrfs pas\7\0\0\0and so on, but nothing that would make sense' >message
-	run -65 "$OTHER" takeover --check 3<message
+	printf 'rrfs pas\10\0\0\0and so on, but nothing that would make sense' >message
+	run -78 "$OTHER" takeover --check 3<message
 	[[ $output == *"does not understand"* ]]
 	run -64 "$OTHER" takeover --check 3</dev/null
 	cat >other <<-EOT
