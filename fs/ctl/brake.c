@@ -77,8 +77,6 @@ void brake_save(const struct brake *b, struct buf *out)
 
 void brake_load(struct brake *b, struct bytes_in *in)
 {
-	if (bytes_left(in) == 0)
-		return;
 	b->limit = bytes_u64(in);
 	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--)
 		brake_add(b, bytes_u64(in));

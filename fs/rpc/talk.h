@@ -147,7 +147,7 @@ struct talks_loading {
 /* Make the saved conversations again. ts must have a router. */
 void talks_load(struct talks *ts, struct bytes_in *in,
 		const struct talks_loading *loading);
-/* Call this next, with the routes of talks_save(). Releases before 1.11.0 save none. */
+/* Call this next, with the routes of talks_save(). */
 void talks_load_routes(struct talks *ts, struct bytes_in routes);
 
 /* ---- The asking side ---- */

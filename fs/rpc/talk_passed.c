@@ -157,8 +157,7 @@ void talks_load(struct talks *ts, struct bytes_in *in,
 
 void talks_load_routes(struct talks *ts, struct bytes_in routes)
 {
-	for (struct talk *t = ts->talks; t != NULL && bytes_left(&routes) > 0;
-	     t = t->next_of_all) {
+	for (struct talk *t = ts->talks; t != NULL; t = t->next_of_all) {
 		uint8_t route = bytes_u8(&routes);
 
 		t->is_for_own_key = route & ROUTE_OWN_KEY;

@@ -107,7 +107,7 @@ void tree_count_idle_worker(struct tree *t, int n);
 /* Return whether a process is known to have used the top-level recover/, or to have
  * asked for a top-level key. */
 bool tree_has_listener(const struct tree *t);
-/* The same, but also true if that is unknown, as after an upgrade from 1.x. */
+/* The same, but also true if that is unknown, as in a mount that 1.x has made. */
 bool tree_may_have_listener(const struct tree *t);
 
 /* While this is on, begin nothing that an upgrade could not save. */

@@ -94,7 +94,7 @@ static int on_entry(void *record, const struct config_entry *e,
 	if (i == options_n_defs)
 		return gossip_refuse(why, -EINVAL, "unknown option");
 	changes_add_entry(record, e);
-	/* The previous release accepted such a file, so it may be unchanged. */
+	/* 1.x accepted such a file, so it may be unchanged since the daemon started. */
 	char *text = span_copy(config_unquote(&value) ? value : e->value);
 	int rc = options_check_unit(&options_defs[i], text, why);
 
