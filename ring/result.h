@@ -68,8 +68,7 @@ struct ring_evidence {
  * ring_key_is_discarded(). */
 struct ring_verdict ring_key_verdict(const struct ring_key *key);
 
-/* Like ring_key_verdict(), but from separate fields. A client uses this if its
- * daemon is too old to report results. */
+/* Like ring_key_verdict(), but from separate fields. */
 struct ring_verdict ring_judge(const struct ring_evidence *e);
 
 /* Was key closed, that is, made done without a success? */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Formats status/json for people: tables of queues, cron jobs and shards. They are
- * omitted if the daemon is too old to have queues. */
+/* Formats status/json for people: tables of queues, cron jobs and shards. */
 #ifndef FS_CLI_OVERVIEW_H
 #define FS_CLI_OVERVIEW_H
 

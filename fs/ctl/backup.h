@@ -24,7 +24,7 @@ int tree_backup_begin(const struct call *c, struct tree_backup **out);
 
 /* Reply to a read with the next bytes of b, without blocking. An empty reply marks
  * the end. The read fails with EAGAIN if no bytes are ready, and with ETIMEDOUT if the
- * child was killed. Releases up to 1.7.0 also use ENODATA, while they refetch values. */
+ * child was killed. */
 void tree_backup_read(struct call *c, struct tree_backup *b);
 
 /* End b, and kill its child if necessary. Takes ownership of b, which may be NULL. */

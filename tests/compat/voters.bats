@@ -70,12 +70,11 @@ is_replaced() {
 	wait_for 20 is_healed n1 n2 n3
 }
 
-# The copy of the program reports no conditions, like the daemons before 1.5.0.
 @test "short: status does not call a daemon healthy that reports no conditions" {
 	need perl
 	perl -0777 -pe 's/conditions(?=["\0])/conditionz/g' "$OLD" | install /dev/stdin mute
 	alone mute
-	run -78 --separate-stderr ringfs status
-	[ "${lines[0]}" = unknown ]
-	run -3 ringfs status --check
+	run -71 --separate-stderr ringfs status
+	[ -z "$output" ]
+	run -2 ringfs status --check
 }

@@ -374,18 +374,12 @@ static int list_jobs(const struct cli *c)
 		return status;
 	json_t *jobs = select_jobs(c, document);
 
-	if (json_object_get(document, "cron") == NULL) {
-		cli_say(c->verb,
-			"this daemon cannot list the jobs; name one, or "
-			"run 'ringfs upgrade'");
-		status = EX_CONFIG;
-	} else if (json) {
+	if (json)
 		nodes_print(json_pack("{sO}", "jobs", jobs));
-	} else if (json_array_size(jobs) == 0) {
+	else if (json_array_size(jobs) == 0)
 		say_no_jobs(c);
-	} else {
+	else
 		print_jobs(c, jobs);
-	}
 	json_decref(jobs);
 	json_decref(document);
 	return status;

@@ -83,15 +83,6 @@ static void show_conditions(const json_t *document)
 		       nodes_word(condition, "message"));
 }
 
-/* Daemons before 1.4.0 do not report this number. */
-static void show_tolerated(const json_t *document)
-{
-	const json_t *quorum = json_object_get(document, "quorum");
-
-	if (json_object_get(quorum, "tolerates") != NULL)
-		printf("tolerates %lld\n", nodes_number(quorum, "tolerates"));
-}
-
 static void show_last_repair(const json_t *document)
 {
 	time_t when = (time_t)nodes_number(document, "last_repair");
@@ -208,7 +199,8 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 		return;
 	printf("nodes %zu\n",
 	       json_array_size(json_object_get(document, "nodes")));
-	show_tolerated(document);
+	printf("tolerates %lld\n",
+	       nodes_number(json_object_get(document, "quorum"), "tolerates"));
 	show_last_repair(document);
 	show_leads(document);
 	show_missing(document);
@@ -425,24 +417,21 @@ static int show_metrics(const struct cli *c)
 	return rc == 0 ? EX_OK : rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
 }
 
-/* Daemons before 1.5.0 report no conditions, which must not look like good health. */
-static int show_without_health(const struct cli *c, json_t *document)
+/* A document without a list of conditions must not look like good health. */
+static int read_health(const struct cli *c, json_t **out)
 {
-	if (for_nagios) {
-		puts("RINGFS UNKNOWN: the daemon is too old to report its "
-		     "health");
-		return CHECK_UNKNOWN;
-	}
-	if (json)
-		show_json(document, "unknown");
-	else
-		show_text(document, "unknown", c->m.dir);
-	cli_say(c->verb, "the daemon is too old to report its health; see "
-			 "ringfs-operating(7)");
-	return EX_CONFIG;
+	int status = nodes_ask_any(c->verb, &c->m, out);
+
+	if (status != EX_OK)
+		return status;
+	conditions_derive(*out);
+	if (json_is_array(json_object_get(*out, "conditions")))
+		return EX_OK;
+	json_decref(*out);
+	return nodes_refused(c->verb, &c->m, -EPROTO);
 }
 
-static int show_with_health(const struct cli *c, json_t *document)
+static int show_health(const struct cli *c, json_t *document)
 {
 	const char *word = nodes_word(document, "word");
 
@@ -460,17 +449,14 @@ static int run(struct cli *c)
 	if (for_prometheus)
 		return show_metrics(c);
 	json_t *document;
-	int status = nodes_ask_any(c->verb, &c->m, &document);
+	int status = read_health(c, &document);
 
 	if (status == EX_UNAVAILABLE ||
 	    (status != EX_OK && status != EX_NOPERM && for_nagios))
 		return show_down();
 	if (status != EX_OK)
 		return status;
-	conditions_derive(document);
-	status = json_object_get(document, "conditions") != NULL
-			 ? show_with_health(c, document)
-			 : show_without_health(c, document);
+	status = show_health(c, document);
 	json_decref(document);
 	return status;
 }
