@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* An inquiry is sent as the hello message of a fictitious node that never
- * joins. A hello alone makes nobody a member, so this is safe with every
- * release. */
+ * joins. A hello alone makes nobody a member. */
 #include "fs/cluster/inquiry.h"
 
 #include <poll.h>
@@ -29,10 +28,9 @@ static enum inquiry_verdict classify_reply(const struct inquiry *q,
 	    !gossip_id_is_zero(&reply->cluster) &&
 	    !gossip_id_equal(&q->cluster, &reply->cluster))
 		return INQUIRY_OTHER_CLUSTER;
-	if (reply->kind == GOSSIP_NOT_READY)
+	if (reply->kind == GOSSIP_NOT_READY ||
+	    !hello_get_report(reply->answer, reply->len, report))
 		return INQUIRY_NO_MAJORITY;
-	if (!hello_get_report(reply->answer, reply->len, report))
-		return INQUIRY_TOO_OLD;
 	if (q->needs_proof && report->proof != HELLO_PROVED)
 		return INQUIRY_NO_MAJORITY;
 	return report->has_leader && report->n_others > report->n_voters / 2
@@ -78,7 +76,7 @@ static bool keep_best_reply(const struct inquiry *q,
 
 static bool is_final(const struct inquiry_result *r)
 {
-	return r->verdict >= INQUIRY_TOO_OLD && !r->report.is_alive;
+	return r->verdict == INQUIRY_MAJORITY && !r->report.is_alive;
 }
 
 int inquiry_run(const struct inquiry *q, struct inquiry_result *out,

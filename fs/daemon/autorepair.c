@@ -131,13 +131,6 @@ static const char *find_objection(const struct repair *r)
 	return NULL;
 }
 
-static bool lacks_proof(const struct inquiry_result *answer)
-{
-	return answer->verdict == INQUIRY_TOO_OLD ||
-	       (answer->report.has_leader &&
-		answer->report.proof == HELLO_UNPROVED);
-}
-
 /* Return why the step is not safe yet, or NULL. */
 static const char *find_obstacle(const struct inquiry_result *answer,
 				 enum repair_step step)
@@ -153,9 +146,6 @@ static const char *find_obstacle(const struct inquiry_result *answer,
 		return "the other nodes have a different secret key";
 	if (answer->verdict == INQUIRY_OTHER_CLUSTER)
 		return "the other nodes belong to another cluster";
-	if (lacks_proof(answer))
-		return "the other nodes run a release that cannot prove a "
-		       "quorum";
 	return "the other nodes have no quorum without this one";
 }
 
@@ -182,7 +172,7 @@ static bool is_dispensable(const struct repair *r,
 static bool awaits_members(const struct repair *r,
 			   const struct hello_report *last_report)
 {
-	return !r->answer.report.is_alive && !lacks_proof(&r->answer) &&
+	return !r->answer.report.is_alive &&
 	       r->answer.verdict != INQUIRY_OTHER_CLUSTER &&
 	       is_dispensable(r, last_report);
 }

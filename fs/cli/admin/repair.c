@@ -227,13 +227,6 @@ static void advise_from_inquiry(const struct state_exam *e,
 	case INQUIRY_NO_MAJORITY:
 		advise_no_majority(who, &r->report);
 		break;
-	case INQUIRY_TOO_OLD:
-		printf("safe: unknown: the member at %s runs a release that "
-		       "cannot tell whether a repair is safe\n"
-		       "It is safe if 'ringfs status' there says 'writable 1'. "
-		       "Then run this command again with --force.\n",
-		       who);
-		break;
 	case INQUIRY_MAJORITY:
 		break;
 	}
