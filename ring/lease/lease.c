@@ -188,11 +188,6 @@ void lease_set_duration(struct lease *l, uint32_t lease_ms)
 	l->lease_ms = lease_ms;
 }
 
-void lease_extend(struct lease *l)
-{
-	l->extra_ms = RING_ELECTION_MS;
-}
-
 /* ---- Input ---- */
 
 void lease_tick(struct lease *l, uint64_t now_ms, struct lease_out *out)

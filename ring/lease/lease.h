@@ -114,13 +114,9 @@ void lease_save(const struct lease *l, struct buf *out);
 void lease_load(struct lease *l, struct bytes_in *in);
 
 /* Set the duration of the cluster's leases: 1 to LEASE_MS_MAX. Nothing happens
- * before this call, and the duration never changes afterwards (5). */
+ * before this call, and the duration never changes afterwards (5). Each grant
+ * lasts RING_ELECTION_MS longer, and a new leader waits as much longer (33). */
 void lease_set_duration(struct lease *l, uint32_t lease_ms);
-
-/* From now on, each grant lasts RING_ELECTION_MS longer than the duration, and
- * this node waits as much longer when it leads (33). Call this only when every
- * node that can lead from now on does the same. */
-void lease_extend(struct lease *l);
 
 /* ---- Input ---- */
 

@@ -162,7 +162,6 @@ struct held {
 struct lease {
 	struct lease_config config;
 	uint32_t lease_ms; /* 0: unknown yet */
-	uint32_t extra_ms; /* see lease_extend() */
 	struct row **rows; /* ordered by id */
 	size_t n_rows, cap_rows;
 	bool is_telling; /* changes of lives are being reported */
@@ -239,7 +238,7 @@ static inline bool lease_same(const struct gossip_id *a,
 /* Get how long a grant lasts. */
 static inline uint32_t lease_grant_ms(const struct lease *l)
 {
-	return (uint32_t)least(l->lease_ms + l->extra_ms, LEASE_MS_MAX);
+	return (uint32_t)least(l->lease_ms + RING_ELECTION_MS, LEASE_MS_MAX);
 }
 
 #define PROMPT_MAX_MS 3000
@@ -252,13 +251,10 @@ static inline uint64_t lease_prompt_ms(const struct lease *l)
 }
 
 /* Get the time between two renewals. Each renewal also prolongs the lead in
- * elections, whose ttl may be much shorter than a long lease. While nodes of
- * 1.0.0 may take part, all keep their period, so that they renew in step. */
+ * elections, whose ttl may be much shorter than a long lease. */
 static inline uint64_t lease_period_ms(const struct lease *l)
 {
-	uint64_t ms = (l->lease_ms + 3) / 4;
-
-	return l->extra_ms != 0 ? least(ms, RING_TTL_LEAST_MS / 4) : ms;
+	return least((l->lease_ms + 3) / 4, RING_TTL_LEAST_MS / 4);
 }
 
 bool lease_is_self(const struct lease *l, const struct gossip_id *id);

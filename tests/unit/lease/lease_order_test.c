@@ -40,7 +40,7 @@ static void world_begin(struct world *w)
 		if (i == NODE)
 			continue;
 		w->node[i].l = lease_create(&config);
-		lease_set_duration(w->node[i].l, LEASE);
+		lease_set_duration(w->node[i].l, LEASE - RING_ELECTION_MS);
 		tell_others(w, i);
 		follow(w, i);
 	}

@@ -118,7 +118,7 @@ static void hole_12(void)
 
 	next.boot = 4;
 	isolate(2, true);
-	play(LEASE);
+	play(GRANT);
 	check_int(lease_may_come_up(nodes[0].l, now, &next), -EAGAIN);
 	play(2 * MARGIN);
 	check_int(lease_may_come_up(nodes[0].l, now, &next), 0);

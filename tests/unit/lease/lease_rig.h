@@ -16,7 +16,8 @@
 
 #define N	5
 #define LEASE	1500
-#define MARGIN	151
+#define GRANT	(LEASE + RING_ELECTION_MS)
+#define MARGIN	251
 #define MSG_MAX 256
 
 struct msg {

@@ -41,7 +41,7 @@ static void both_clocks(void)
 	sent = now;
 	for (; held(2); play(1))
 		check_int(nodes[0].n_downs, 0);
-	check(now - sent <= LEASE, "%llu", (unsigned long long)(now - sent));
+	check(now - sent <= GRANT, "%llu", (unsigned long long)(now - sent));
 	for (sent = now; nodes[0].n_downs == 0; play(1))
 		check(now - sent < LEASE, "in vain");
 	check_int(now - sent, 50 + MARGIN);
@@ -212,7 +212,7 @@ static void hole_1_returns(void)
 
 	play(LEASE / 8);
 	isolate(2, true);
-	play(LEASE);
+	play(GRANT);
 	isolate(2, false);
 	play(LEASE);
 	check(!held(2), "it has to catch up again");
@@ -430,9 +430,9 @@ static void hole_2_first_down(void)
 	isolate(2, true);
 	while (nodes[1].n_downs == 0) {
 		play(1);
-		check(now - elected <= LEASE + MARGIN, "in vain");
+		check(now - elected <= GRANT + MARGIN, "in vain");
 	}
-	check_int(now - elected, LEASE + MARGIN);
+	check_int(now - elected, GRANT + MARGIN);
 	ok("holes 2: after its election, a leader waits for a lease and a "
 	   "margin");
 }
@@ -476,7 +476,7 @@ static void hole_5(void)
 	play(10);
 	check(held(1), "granted");
 	isolate(1, true);
-	play(LEASE + 1);
+	play(GRANT + 1);
 	check(!held(1), "by the grant's duration");
 	ok("holes 5: a lease lasts as long as its grant says, whatever the "
 	   "node's settings");
@@ -547,7 +547,7 @@ static void own_stall(void)
 {
 	world(3);
 	nodes[2].stopped = true;
-	play(LEASE - LEASE / 4 - 1);
+	play(GRANT - LEASE / 4 - 1);
 	check(held(2), "not yet");
 	play(LEASE / 4 + 1);
 	check(!held(2), "exact without a tick");

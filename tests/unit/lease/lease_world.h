@@ -20,7 +20,7 @@ enum {
 	MSG_MAX = 128,
 	ENTRIES = 24,
 	PATH_MAX_ = 64,
-	LEASE = 60000, /* ms */
+	LEASE = 60000, /* ms for which a grant lasts */
 	EPOCH = 100,   /* of the log's first entry */
 };
 
@@ -531,7 +531,7 @@ static inline void start(struct world *w)
 	n->applied = 0;
 	w->hides = false;
 	w->obituary_len = 0;
-	lease_set_duration(n->l, LEASE);
+	lease_set_duration(n->l, LEASE - RING_ELECTION_MS);
 	tell_others(w, NODE);
 	set_raft(w, NODE);
 	apply(w, NODE);
