@@ -25,6 +25,10 @@ local_teardown() {
 	cd /
 }
 
+program_of() { # RELEASE
+	"$ROOT/tests/compat/release.bash" "$1"
+}
+
 install_on() { # ID PROGRAM
 	mkdir -p "$BATS_TEST_TMPDIR/$1"
 	install "$2" "$BATS_TEST_TMPDIR/$1/ringfs.new"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Users have copied the example workers and the README's loops. Each version that a release
-# had is taken from the git history, and runs unchanged against this program.
+# Users have copied the example workers and the README's loops. Those of the previous release
+# are taken from the git history, and run unchanged against this program.
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
@@ -41,33 +41,25 @@ stop() {
 }
 
 fetch_examples() { # PATTERN
-	local release commit file
-	for release in $(release_versions); do
-		commit=$(release_commit "$release")
-		git -C "$ROOT" ls-tree --name-only "$commit:man/examples" >names
-		for file in $(grep -xE "$1" names); do
-			git -C "$ROOT" show "$commit:man/examples/$file" |
-				install /dev/stdin "programs/$release-$file"
-		done
+	local commit file
+	commit=$(release_commit "$(latest_release)")
+	git -C "$ROOT" ls-tree --name-only "$commit:man/examples" >names
+	for file in $(grep -xE "$1" names); do
+		git -C "$ROOT" show "$commit:man/examples/$file" | install /dev/stdin "programs/$file"
 	done
 }
 
 fetch_loops() {
-	local release
-	for release in $(release_versions); do
-		git -C "$ROOT" show "$(release_commit "$release"):README.md" >readme
-		awk -v prefix="programs/$release-loop-" '
-			/^    (inotifywait .*)?while .*do$/ { file = prefix NR }
-			file { print >file }
-			/^    done/ { file = "" }' readme
-	done
+	git -C "$ROOT" show "$(release_commit "$(latest_release)"):README.md" >readme
+	awk '/^    (inotifywait .*)?while .*do$/ { file = "programs/loop-" NR }
+		file { print >file }
+		/^    done/ { file = "" }' readme
 }
 
-# Call CHECK with the path and the name of each distinct program. There are at least N.
+# Call CHECK with the path and the name of each program. There are at least N.
 check_each() { # N CHECK
-	local program programs
-	mapfile -t programs < <(cksum programs/* | awk '!seen[$1]++ { print $3 }')
-	((${#programs[@]} >= $1))
+	local program programs=(programs/*)
+	[ -e "${programs[$1 - 1]}" ]
 	for program in "${programs[@]}"; do
 		echo "checking $program"
 		"$2" "$PWD/$program" "${program##*/}"
@@ -94,13 +86,13 @@ check_loop() {
 	if grep -q n1 "$1"; then start sh "$1"; else start env -C "$M" sh "$1"; fi
 	! grep -q 'inotifywait -m' "$1" || wait_for 10 is_watching # It never lists the keys.
 	ships "$M" 'order 1' 1
-	[[ $2 == 1.3.0-* ]] || ships "$M" flaky 2 # That loop does not give a key back.
+	ships "$M" flaky 2
 }
 
-@test "the loops of each release's README finish keys, and retry one whose command fails" {
+@test "the loops of the previous release's README finish keys, and retry one whose command fails" {
 	ln -s "$M" n1
 	fetch_loops
-	check_each 6 check_loop
+	check_each 1 check_loop
 }
 
 check_recover() {
@@ -109,9 +101,9 @@ check_recover() {
 	[ "$(<out)" = $'note of flaky\nnote of flaky' ]
 }
 
-@test "recover.sh of each release passes the note, and retries a key whose command fails" {
+@test "recover.sh of the previous release passes the note, and retries a key whose command fails" {
 	fetch_examples recover.sh
-	check_each 4 check_recover
+	check_each 1 check_recover
 }
 
 check_worker() {
@@ -127,9 +119,9 @@ check_worker() {
 	ringfs wait -Q "$2"
 }
 
-@test "the workers of each release finish jobs" {
+@test "the workers of the previous release finish jobs" {
 	fetch_examples 'worker\.(sh|py|mjs)'
-	check_each 6 check_worker
+	check_each 3 check_worker
 }
 
 has_checkpoint() { # QUEUE
@@ -145,9 +137,9 @@ check_sessions() {
 	wait_for 20 has_checkpoint "$2"
 }
 
-@test "the session services of each release resume from a checkpoint, and save the next" {
+@test "the session services of the previous release resume from a checkpoint, and save the next" {
 	fetch_examples 'sessions\.(sh|py|mjs)'
-	check_each 6 check_sessions
+	check_each 3 check_sessions
 }
 
 check_words() {
@@ -160,10 +152,10 @@ check_words() {
 	wait_for 10 grep -x 0 "$M/queues/words/status/workers"
 }
 
-@test "the word counters of each release return results and exceptions" {
+@test "the word counters of the previous release return results and exceptions" {
 	ringfs queue words attempts=1
 	fetch_examples 'words\.(py|mjs)'
-	check_each 6 check_words
+	check_each 2 check_words
 }
 
 check_answer() {
@@ -171,7 +163,7 @@ check_answer() {
 	wait_for 10 grep -x 'hello ann' "$M/call/greet/ann"
 }
 
-@test "answer.sh of each release answers a request" {
+@test "answer.sh of the previous release answers a request" {
 	touch "$M/keys/ann"
 	fetch_examples answer.sh
 	check_each 1 check_answer

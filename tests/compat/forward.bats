@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Offers around an upgrade from 1.11.0, which does not pass on which directories were looked up.
+# Offers after upgrades from 1.11.0 through 2.0.0. The first does not pass on which directories
+# were looked up.
 
 # shellcheck disable=SC2016 # evaluated later
 load ../helper
@@ -11,11 +12,14 @@ load compat
 RELEASE=1.11.0
 
 @test "an upgraded node keeps the offers of its watcher, and gets no others without one" {
-	cluster_of "$OLD" "$OLD" "$OLD" "$NEW" "$NEW"
+	local between
+	between=$(program_of 2.0.0)
+	cluster_of "$OLD" "$OLD" "$OLD" "$between" "$between"
 	watch n2 recover
 	insist sh -c 'echo offer kept >n2/mnt/ctl'
-	run -78 "$NEW" queue -m n4/mnt / unattended=none
-	for id in n1 n2 n3; do upgrade_to $id "$NEW"; done
+	for id in n1 n2 n3; do upgrade_to $id "$between"; done
+	for id in n{1..5}; do wait_for 20 has_level $id 12; done
+	for id in n{1..5}; do upgrade_to $id "$NEW"; done
 	wait_for 20 has_level n4 "$NEW_LEVEL"
 	ls n3/mnt/recover
 	for key in a b c; do insist sh -c "echo offer $key >n4/mnt/ctl"; done

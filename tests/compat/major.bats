@@ -1,16 +1,20 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# What is special about an upgrade from 1.11.0, the last release of 1.x.
+# The ways from 1.11.0, the last release of 1.x, to this program: a restart, or an upgrade
+# to 2.0.0 first.
 
 load ../helper
 load ../hosts
 load ../cluster
 load compat
 load use
+load ../lib/ended
 
 RELEASE=1.11.0
 
-@test "subcommands refuse a daemon of 1.x and change nothing, except those that an upgrade needs" {
+# ---- A daemon of 1.11.0 ----
+
+@test "subcommands refuse a daemon of 1.x and change nothing, except status and backup" {
 	local command
 	alone "$OLD"
 	"$OLD" submit -Q q k
@@ -18,43 +22,27 @@ RELEASE=1.11.0
 		'wait -Q q k' 'work -Q q --once -- true' 'once k -- true' 'lead db -- true' \
 		'map -- echo ::: a' 'queue new' members top drain leave; do
 		run -78 ringfs $command </dev/null
-		[[ $output == *"the daemon runs version 1."*"'ringfs upgrade'"* ]]
+		[[ $output == *"the daemon runs version 1."*"restart the daemon"* ]]
 	done
 	[ "$(cd "$M" && echo queues/* queues/q/keys/* && ls keys)" = 'queues/q queues/q/keys/k' ]
 	ringfs status
 	ringfs status --check
 	ringfs backup saved
-	upgrade_to n1 "$NEW"
+	stop_node n1
+	rm -r n1/state
+	alone "$NEW" --restore saved
 	[ "$(ringfs list -Q q)" = k ]
 }
 
-@test "ringfs upgrade refuses to go back to 1.x, and disturbs nothing" {
+@test "ringfs upgrade refuses to take over from 1.x, and disturbs nothing" {
 	start_tagged_cluster
 	begin_use
-	upgrade_to n1 "$NEW"
-	install_on n1 "$OLD"
+	install_on n1 "$NEW"
 	run -1 ringfs upgrade -m "$M"
-	[[ $output == *"continues as before"*restart* ]]
-	runs n1 "$NEW"
+	[[ $output == *"continues as before"*"restart the daemon instead"* ]]
+	runs n1 "$OLD"
 	still_used refused
 	end_use
-}
-
-watch_is_denied() { # DIR
-	[[ $(setpriv --reuid 12345 --regid 12345 --clear-groups \
-		inotifywait -t 1 "$M/$1" 2>&1) == *"Permission denied"* ]]
-}
-
-@test "after an upgrade, users outside the group cannot watch what the kernel has cached" {
-	need root setpriv inotifywait
-	chmod a+x "$BATS_RUN_TMPDIR"
-	alone "$OLD" --group 1234
-	insist mkdir "$M/queues/q"
-	local dir dirs=(keys submit model call queues/q/{keys,submit})
-	for dir in "${dirs[@]}"; do ls "$M/$dir"; done
-	run ! watch_is_denied keys
-	upgrade_to n1 "$NEW"
-	for dir in "${dirs[@]}"; do wait_for 10 watch_is_denied "$dir"; done
 }
 
 has_grandchild() { # PID
@@ -77,15 +65,97 @@ with_slow_daemon() { # ARG...
 	run -78 with_slow_daemon lead e -- touch ran
 	[[ $output == *'too old'* ]]
 	[ ! -e ran ]
-	upgrade_to n1 "$NEW"
+	stop_node n1
+	alone "$NEW"
 	with_slow_daemon lead e -- touch ran
 	[ -e ran ]
+}
+
+# ---- A restart ----
+
+@test "a cluster of 1.11.0 serves again once a majority is restarted, and keeps its keys" {
+	local id
+	cluster_of "$OLD" "$OLD" "$OLD"
+	claim_noted n1 before
+	stop_node n1
+	install_on n1 "$NEW"
+	as n1 launch_again 1
+	wait_for 30 grep 'has feature level 11.*majority of the voters' log/n1
+	claim_noted n2 beside
+	restart_with 2 "$NEW"
+	started n1
+	wait_for 20 is n1 ready
+	has_level n1 12
+	can_claim n1 after
+	restart_with 3 "$NEW"
+	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
+	wait_for 20 agree n1 n2 n3
+	[ "$(cat n3/mnt/keys/{before,beside})" = $'note of before\nnote of beside' ]
+}
+
+@test "a restart records the ends that are still in the log of 1.11.0" {
+	alone "$OLD"
+	RINGFS_BIN=$OLD succeed good bad
+	RINGFS_BIN=$OLD discard bad
+	stop_node n1
+	alone "$NEW"
+	ringfs wait good
+	run -1 ringfs wait bad
+	[ "$(ends bad)" = 'finished:succeeded discarded:failed' ]
+}
+
+@test "a time on 1.11.0 that the log no longer covers is a gap" {
+	alone "$OLD"
+	RINGFS_BIN=$OLD succeed k
+	RINGFS_BIN=$OLD discard k
+	RINGFS_BIN=$OLD pass_snapshot n1
+	stop_node n1
+	alone "$NEW"
+	is_unknown k
+}
+
+# ---- Through 2.0.0 ----
+
+@test "a cluster that 2.0.0 has taken over is upgraded once it has left level 11" {
+	local id
+	start_tagged_cluster
+	begin_use
+	for id in n1 n2; do upgrade_to $id "$(program_of 2.0.0)"; done
+	install_on n1 "$NEW"
+	run -1 ringfs upgrade -m "$M"
+	[[ $output == *"the cluster has feature level 11"* ]]
+	upgrade_to n3 "$(program_of 2.0.0)"
+	for id in n1 n2 n3; do wait_for 20 has_level $id 12; done
+	for id in n1 n2 n3; do upgrade_to $id "$NEW"; done
+	wait_for 20 has_level n1 "$NEW_LEVEL"
+	still_used upgraded
+	end_use
+}
+
+upgrade_twice() {
+	upgrade_to n1 "$(program_of 2.0.0)"
+	wait_for 20 has_level n1 12
+	upgrade_to n1 "$NEW"
+}
+
+@test "two upgrades keep times without a unit, and warn that the file prevents a restart" {
+	echo 'calm = 300' >conf
+	alone "$OLD" --config conf --op-timeout 900
+	upgrade_twice
+	run -0 upgrade_to n1 "$NEW"
+	[[ $output == *'would also prevent a restart'* ]]
+	grep -x 'calm_ms 300' "$M/status/limits"
+	stop_node n1
+	echo 'calm = 300ms' >conf
+	as n1 start_node n1 --config conf
+	run -0 upgrade_to n1 "$NEW"
+	[[ $output != *restart* ]]
 }
 
 @test "a dot file that 1.x has kept in memory refuses new contents, which would be lost" {
 	alone "$OLD"
 	echo local >"$M/model/.env"
-	upgrade_to n1 "$NEW"
+	upgrade_twice
 	run -1 cp /dev/null "$M/model/.env"
 	[[ $output == *"not permitted"* ]]
 	[ "$(<"$M/model/.env")" = local ]

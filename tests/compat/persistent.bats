@@ -19,6 +19,12 @@ mount_with_release() { # [OPTION]...
 	holder=$(holder_pid)
 }
 
+upgrade_to_2_0_0() {
+	install "$("$ROOT/tests/compat/release.bash" 2.0.0)" ringfs
+	ringfs upgrade
+	wait_for 20 jq -e '.level == 12' "$M/status/json"
+}
+
 upgrade() {
 	install "$NEW" ringfs
 	ringfs upgrade
@@ -43,16 +49,18 @@ check_new_holder() {
 	check_new_holder
 }
 
-@test "an upgrade from 1.11.0 keeps a persistent mount, and replaces its holder" {
+@test "upgrades from 1.11.0 keep a persistent mount, and replace its holder" {
 	mount_with_release --persistent
+	upgrade_to_2_0_0
 	upgrade
 	uses persistent 1
 	uses shared_commits 1
 	check_new_holder
 }
 
-@test "after an upgrade from 1.11.0, a mount without options is persistent from its next start" {
+@test "after upgrades from 1.11.0, a mount without options is persistent from its next start" {
 	mount_with_release
+	upgrade_to_2_0_0
 	upgrade
 	uses persistent 0
 	uses shared_commits 1
@@ -65,8 +73,9 @@ check_new_holder() {
 	uses persistent 1
 }
 
-@test "an upgrade from 1.11.0 keeps shared-commits=no" {
+@test "upgrades from 1.11.0 keep shared-commits=no" {
 	mount_with_release -o shared-commits=no
+	upgrade_to_2_0_0
 	upgrade
 	uses shared_commits 0
 }

@@ -160,16 +160,3 @@ load use
 @test "short: the package's configuration file is unchanged since the old release" {
 	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
 }
-
-@test "short: an upgrade keeps times without a unit, and warns that the file prevents a restart" {
-	echo 'calm = 300' >conf
-	alone "$OLD" --config conf --op-timeout 900
-	run -0 upgrade_to n1 "$NEW"
-	[[ $output == *'would also prevent a restart'* ]]
-	grep -x 'calm_ms 300' "$M/status/limits"
-	stop_node n1
-	echo 'calm = 300ms' >conf
-	as n1 start_node n1 --config conf
-	run -0 upgrade_to n1 "$NEW"
-	[[ $output != *restart* ]]
-}
