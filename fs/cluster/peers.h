@@ -96,7 +96,7 @@ struct peer {
 	/* By how much its wall clock is ahead of this node's. Only known of
 	 * members that are alive. */
 	int64_t clock_ms;
-	/* Its epoch in the log that it follows. Releases before 1.11.0 publish none. */
+	/* Its epoch in the log that it follows. */
 	uint64_t clock_epoch;
 	bool has_clock;
 };

@@ -129,8 +129,7 @@ static bool find_peer(const struct tree *t, const struct peers_line *line,
 		put_node(t, node, is_heard, out);
 	/* Clocks are published relative to the time of the log. A member that is not up
 	 * in ours, or has another epoch, may follow a fork, which has another time. */
-	if (node == NULL || !node->up ||
-	    (out->clock_epoch != 0 && out->clock_epoch != node->epoch))
+	if (node == NULL || !node->up || out->clock_epoch != node->epoch)
 		out->has_clock = false;
 	out->is_retired =
 		is_heard && out->state != MEMBER_LEFT &&
