@@ -185,7 +185,7 @@ static bool has_failed_once(const struct health *h, struct text *details)
 
 /* ---- The table ---- */
 
-/* A test compares this table with the one in ringfs-operating(7). */
+/* A test compares this table with the one in ringfs-status(5). */
 const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_ISOLATED] =
 		{"isolated", HEALTH_CRITICAL, HEALTH_OF_NODE, NULL, is_isolated,

@@ -383,7 +383,7 @@ static void refuse_condition(const char *verb, const char *name)
 			name, s.best);
 	cli_usage(verb,
 		  "--ignore: '%s' is not a condition; give each --ignore one "
-		  "name from ringfs-operating(7)",
+		  "name from ringfs-status(5)",
 		  name);
 }
 
@@ -497,7 +497,7 @@ const struct cli_verb verb_status = {
 		"  isolated   this node has no quorum: nothing can be changed\n"
 		"  down       there is no ring, or its daemon does not answer\n"
 		"Each line 'condition' names something that needs attention, "
-		"and its remedy; ringfs-operating(7) lists them all. The lines "
+		"and its remedy; ringfs-status(5) lists them all. The lines "
 		"'missing', 'no-udp', 'no-tcp', 'stalled' and 'flapping' name "
 		"the affected members, and lines such as 'voter_reason' give "
 		"details. The line 'tolerates' says how many more voters may "
