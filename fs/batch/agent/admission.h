@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Compares a caller's job with the one that the host has stored for the batch,
- * checks that its command can run, and stores it. */
+ * checks that its command can run, and stores it.
+ *
+ * The reader may yet refuse the input. So a job that would replace another is pending at
+ * first: the stored one stays in force, and its commands go on. */
 #ifndef FS_BATCH_AGENT_ADMISSION_H
 #define FS_BATCH_AGENT_ADMISSION_H
+
+#include <sys/types.h>
 
 #include "fs/batch/hosts/frames.h"
 #include "fs/batch/hosts/message.h"
@@ -19,11 +24,23 @@ struct admission {
 	/* Output: the limits that ROLE_CHECKER prints. Must point to
 	 * WORKDIR_VALUE_SIZE zeroed bytes. */
 	char *limits;
+
+	/* Private to admission.c. */
+	bool is_accepted; /* the run can no longer be refused */
+	pid_t old_keeper; /* the keeper that admission_run() has found, or 0 */
+	void (*on_wait)(void *data);
+	void *data;
 };
 
-/* Check and store a->job. Hold LOCK_ADMITTING during this call. Returns NULL,
- * or why the job was refused; that message may point into stderr_text. */
+/* Check a->job. Store it, or set report->is_pending, which can also come with an error.
+ * Returns NULL, or why the job was refused; that message may point into stderr_text. */
 const char *admission_run(struct admission *a, struct text *stderr_text);
+
+/* Store a pending job. If it differs from the stored one, stop the old commands, even if
+ * the new one cannot run here, and call on_wait about once a second until they have ended.
+ * Returns like admission_run(). */
+const char *admission_accept(struct admission *a, void (*on_wait)(void *data),
+			     void *data, struct text *stderr_text);
 
 /* For --resume=BATCH, look for the batch's queue in the ring of the node in node_dir,
  * which must be ready. That finds a batch of which this host has no job: one that ran
