@@ -59,3 +59,22 @@ resumes_after() { # RELEASE SIGNAL
 		are_bare 1
 	done
 }
+
+@test "a detached batch of 2.0.0 goes on after a refused run, and takes the command of an accepted one" {
+	logins 1
+	make_job 2
+	# A host keeps its program if the version is the same, as it is until the next release.
+	perl -0777 -pe 's/2\.0\.0(?=[\0\n])/1.9.9/g' "$("$ROOT/tests/compat/release.bash" 2.0.0)" |
+		install /dev/stdin old
+	start_as_ann /dev/null first ./old map -S n1 -j1 ./job ::: 1 2 3
+	wait_for 60 has_lines 2 starts
+	signal_job KILL $!
+	wait $! || true
+	run -78 as_ann ringfs map -S n1 "$(resume_on 1)" echo ::: 4
+	root_on 1 pgrep -x job
+	as_ann ringfs queues -S n1 | grep job
+	run -0 --separate-stderr as_ann ringfs map -S n1 "$(resume_on 1)" -k echo ::: 1 2 3
+	{ results 1 && seq 2 3; } | output_is
+	[ "$(wc -l <starts)" = 2 ]
+	are_bare 1
+}
