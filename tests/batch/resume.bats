@@ -11,6 +11,10 @@ make_job() { # LINE...
 	chmod +x job
 }
 
+log_index() {
+	ringfs status --json | jq .index
+}
+
 n_queues() {
 	find "$M/queues" -mindepth 1 -maxdepth 1 | wc -l
 }
@@ -115,6 +119,27 @@ interrupt_second() { # ITEM...
 	[ "$(xargs <<<"$output")" = '1 in/2 3 4 3' ]
 	ran 6
 	(($(n_queues) == 0))
+}
+
+@test "the items that an input lacks are postponed, and later released, with few commits" {
+	batch_node
+	local resume before
+	start m map -j1 -c 'echo >>ran; cat never' ::: $(seq 1500)
+	wait_for 30 ran 1
+	wait_for 30 eval '(($(cat "$M"/queues/*/status/waiting) == 1499))'
+	kill -INT "${PID[m]}"
+	ends m 130
+	resume=$(resume_option <m.err)
+	before=$(log_index)
+	ringfs map "$resume" true ::: 1
+	counts "${resume#*=}" delayed 1499
+	(($(log_index) - before < 300))
+	before=$(log_index)
+	start m map "$resume" -j1 -c 'cat never' ::: $(seq 1500)
+	wait_for 30 counts "${resume#*=}" delayed 0
+	(($(log_index) - before < 300))
+	kill -INT "${PID[m]}"
+	ends m 130
 }
 
 @test "a resumed run keeps a start time that the user has set" {

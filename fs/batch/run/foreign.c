@@ -3,19 +3,28 @@
 
 #include <stdio.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fs/cli/ctl.h"
 #include "gossip/base/util.h"
 
 /* The start time of a postponed key, 2100-01-01. Stored batches have this value. */
 #define POSTPONED "@4102444800.000000"
 
+#define CHANGES_MAX 1024 /* the records in one batch on ctl */
+
+/* Changes of start times that have not been sent yet. */
+struct changes {
+	struct text records;
+	size_t n;
+};
+
 struct search {
 	const struct tracker *tracker;
 	struct foreign *foreign;
 	const struct task *shared;
-	bool skips_parked, postpones;
+	bool skips_parked;
+	struct changes *postponed; /* or NULL */
 	int rc;
 };
 
@@ -29,18 +38,33 @@ static int is_in(const struct tracker *t, const char *folder, const char *name)
 	return rc == -ENOENT ? 0 : rc;
 }
 
-/* Set or remove the start time of a key. It is no error if the key has ended. */
-static int set_postponed(const struct tracker *t, const char *name,
-			 bool is_postponed)
+/* It is no error if a key has ended. */
+static int send_changes(const struct tracker *t, struct changes *c)
 {
-	char *path = xasprintf("%s/keys/%s", t->c->m.keys_dir, name);
-	int rc = is_postponed ? setxattr(path, "user.ring.at", POSTPONED,
-					 strlen(POSTPONED), 0)
-			      : removexattr(path, "user.ring.at");
+	struct text answer = {0};
+	size_t at = 0;
+	int rc = c->n > 0 ? ctl_converse(t->c->m.keys_fd, &c->records, &answer)
+			  : 0;
 
-	rc = rc == 0 || errno == ENOENT || errno == ENODATA ? 0 : -errno;
-	free(path);
+	for (size_t i = 0; i < c->n && rc == 0; i++) {
+		rc = ctl_next_answer(&answer, &at);
+		rc = rc == -ENOENT ? 0 : rc;
+	}
+	text_finish(&answer);
+	text_finish(&c->records);
+	*c = (struct changes){0};
 	return rc;
+}
+
+/* Add a change, and send them all if the batch is full. An empty `at` removes the time. */
+static int change_start(const struct tracker *t, struct changes *c,
+			const char *name, const char *at)
+{
+	text_puts(&c->records, c->n == 0 ? "records\nset" : "set");
+	record_add_string(&c->records, "key", name);
+	record_add_string(&c->records, "at", at);
+	text_puts(&c->records, "\n");
+	return ++c->n == CHANGES_MAX ? send_changes(t, c) : 0;
 }
 
 static void on_foreign(void *data, const char *name)
@@ -56,8 +80,8 @@ static void on_foreign(void *data, const char *name)
 	if (f->n < FOREIGN_NAMED_MAX)
 		snprintf(f->names[f->n], ITEM_NAME_SIZE, "%s", name);
 	f->n++;
-	if (s->postpones)
-		s->rc = set_postponed(s->tracker, name, true);
+	if (s->postponed != NULL)
+		s->rc = change_start(s->tracker, s->postponed, name, POSTPONED);
 }
 
 static int visit_foreign(struct search *s, const char *folder)
@@ -142,16 +166,22 @@ int foreign_look_up(const struct tracker *t, const struct task *task,
 
 int foreign_postpone(const struct tracker *t)
 {
-	struct foreign postponed;
+	struct foreign found;
+	struct changes changes = {0};
 	struct search s = {.tracker = t,
-			   .foreign = &postponed,
+			   .foreign = &found,
 			   .skips_parked = true,
-			   .postpones = true};
+			   .postponed = &changes};
+	int rc = visit_foreign(&s, "keys");
 
-	return visit_foreign(&s, "keys");
+	if (rc == 0)
+		rc = send_changes(t, &changes);
+	text_finish(&changes.records);
+	return rc;
 }
 
-int foreign_release(const struct tracker *t, const struct task *task)
+static int release_if_postponed(const struct tracker *t, struct changes *c,
+				const struct task *task)
 {
 	char *name = tasks_name(&t->tasks, task);
 	char *path = xasprintf("keys/%s", name);
@@ -159,9 +189,24 @@ int foreign_release(const struct tracker *t, const struct task *task)
 	int rc = cli_read_xattr(t->c->m.keys_fd, path, "at", &at);
 
 	if (rc == 0 && strcmp(at.base, POSTPONED) == 0)
-		rc = set_postponed(t, name, false);
+		rc = change_start(t, c, name, "");
 	text_finish(&at);
 	free(path);
 	free(name);
 	return rc == -ENOENT || rc == -ENODATA ? 0 : rc;
+}
+
+int foreign_release(const struct tracker *t, struct task *const *tasks,
+		    size_t n)
+{
+	struct changes changes = {0};
+	int rc = 0;
+
+	for (size_t i = 0; i < n && rc == 0; i++)
+		if (tasks[i]->is_old)
+			rc = release_if_postponed(t, &changes, tasks[i]);
+	if (rc == 0)
+		rc = send_changes(t, &changes);
+	text_finish(&changes.records);
+	return rc;
 }

@@ -42,7 +42,8 @@ int foreign_look_up(const struct tracker *t, const struct task *task,
 /* Postpone all unfinished foreign keys. */
 int foreign_postpone(const struct tracker *t);
 
-/* Let the key of task start, if it was postponed. */
-int foreign_release(const struct tracker *t, const struct task *task);
+/* Let the postponed keys among n submitted tasks start. */
+int foreign_release(const struct tracker *t, struct task *const *tasks,
+		    size_t n);
 
 #endif
