@@ -12,7 +12,10 @@
 
 #include "fs/text/quote.h"
 #include "gossip/base/mem.h"
+#include "gossip/base/text.h"
 #include "gossip/base/util.h"
+
+#define ONLY_OWNER "only the mount's owner and root may do this"
 
 static struct {
 	char *mount_dir, *queue;
@@ -77,7 +80,7 @@ static char *explain_mount(const struct stat *root)
 
 	free(ctl);
 	if (target.needs_owner && (is_outsider || is_reader))
-		return xstrdup("only the mount's owner and root may do this");
+		return xstrdup(ONLY_OWNER);
 	if (is_reader)
 		return xstrdup("the ring was mounted without --group, so only "
 			       "its owner and root may change it");
@@ -117,14 +120,58 @@ static char *explain(void)
 	return why == NULL && target.queue != NULL ? explain_queue() : why;
 }
 
+/* Return whether the caller is known to be neither root nor the owner of path, who is
+ * stored in *owner. */
+static bool belongs_to_other(const char *path, uid_t *owner)
+{
+	struct stat st;
+
+	if (path == NULL || stat(path, &st) < 0)
+		return false;
+	*owner = st.st_uid;
+	return geteuid() != 0 && geteuid() != st.st_uid;
+}
+
 const char *denied_strerror(int rc)
 {
 	char *why = rc == -EACCES ? explain() : NULL;
 
+	if (rc == -EPERM && target.needs_owner &&
+	    belongs_to_other(target.mount_dir, &(uid_t){0}))
+		why = xstrdup(ONLY_OWNER);
 	if (why == NULL)
 		return strerror(-rc);
 	free(target.text);
 	target.text = xasprintf("%s (%s)", strerror(-rc), why);
 	free(why);
 	return target.text;
+}
+
+static bool has_other_creator(uid_t *creator)
+{
+	char *dir = xasprintf("%s/queues/%s", target.mount_dir, target.queue);
+	bool has = belongs_to_other(dir, creator);
+
+	free(dir);
+	return has;
+}
+
+void denied_add_owners(struct text *hint, enum denied_object object)
+{
+	uid_t creator = 0;
+
+	if (!belongs_to_other(target.mount_dir, &(uid_t){0}) ||
+	    (target.queue != NULL && !has_other_creator(&creator)))
+		return;
+	text_puts(hint, " (only ");
+	if (object == DENIED_KEY)
+		text_puts(hint,
+			  "the user who last submitted or took the key, ");
+	if (target.queue != NULL) {
+		char *name = name_user(creator);
+
+		text_printf(hint, "%s as the user who made the queue, ", name);
+		free(name);
+	}
+	text_puts(hint, "the mount's owner and root may do this)");
 }

@@ -52,6 +52,35 @@ member() { as_user $GROUP "$@"; }
 	done
 }
 
+@test "a member is told that only the owner may administer the node" {
+	local command
+	one_node --group $GROUP
+	for command in drain resume leave upgrade 'forget a'; do
+		run -77 member $command
+		[[ $output == *"(only the mount's owner and root may do this)" ]] || fail "$command: $output"
+	done
+}
+
+@test "a member is told who may change another user's key" {
+	local command
+	one_node --group $GROUP
+	ringfs claim held
+	ringfs submit waiting
+	for command in 'finish held' 'finish --force waiting' 'cancel waiting' 'submit --again waiting'; do
+		run -77 member $command
+		[[ $output == *"(only the user who last submitted or took the key, the mount's owner"* ]] ||
+			fail "$command: $output"
+	done
+	run -1 ringfs map -Q q test {} = good ::: good bad
+	ringfs submit -Q jobs k
+	for command in 'map -Q q --fresh true ::: good' 'map -Q q --retry-failed true ::: bad' \
+		'retry -Q q bad' 'cancel -Q jobs k' 'finish -Q jobs --force k'; do
+		run -77 member $command
+		[[ $output == *"took the key, root as the user who made the queue, the mount's owner"* ]] ||
+			fail "$command: $output"
+	done
+}
+
 @test "every subcommand tells a member that the queue is private" {
 	local verb rest command
 	one_node --group $GROUP

@@ -316,7 +316,7 @@ held_somewhere() { # KEY: as n1 knows it
 	for by in n1 n2; do
 		run -77 setpriv --reuid 12345 --regid 12345 --groups 23456 \
 			"$BATS_TEST_TMPDIR/ringfs" finish --force -m "$(mnt $by)" k
-		output_is <<<"ringfs: finish: 'k': Operation not permitted"
+		[[ $output == "ringfs: finish: 'k': Operation not permitted (only the user who last submitted"* ]]
 	done
 	shows n1 owned k
 }
