@@ -148,3 +148,90 @@ pipe_through() { # INPUT START ARG...
 	line=${line%%,*}
 	[ "$(cd "$M" && eval "${line/CMD/echo ok}")" = ok ]
 }
+
+advises() { # OPTION TEXT
+	run -64 ringfs map "$1" echo </dev/null
+	[[ $output == *"$2"* ]] || fail "$1: $output"
+}
+
+@test "the advised output commands follow a running item, and print a finished one" {
+	batch_node
+	local option line
+	start m map -Q Q -c 'echo begun {}; cat never' ::: in/a
+	wait_for 30 ringfs show -Q Q in/a
+	for option in --tty --line-buffer; do
+		advises $option 'add -Q Q'
+		line=$(advice 'and run: ringfs ')
+		eval "start ${option##*-} ${line/ITEM/in/a}"
+		wait_for 30 grep -x 'begun in/a' "${option##*-}.out"
+	done
+	echo ended >never
+	for option in m tty buffer; do ends $option 0; done
+	cmp m.out tty.out
+	advises --results 'add -Q Q'
+	line=$(advice 'and run: ')
+	eval "${line/ITEM/in/a}" | cmp - m.out
+}
+
+@test "the advice for --onall runs a command on every node" {
+	batch_node
+	join_node b a
+	advises --onall "run 'ringfs serve NAME -- CMD' on each"
+	local id line
+	line=$(advice 'and then: ')
+	for id in a b; do RINGFS=$PWD/$id/mnt start "on_$id" serve NAME -- echo "here-$id"; done
+	wait_for 30 eval "$line </dev/null | grep -c here- | grep -x 2"
+	for id in a b; do
+		kill "${PID[on_$id]}"
+		ends "on_$id" 0
+	done
+}
+
+@test "the options that map names in place of others have their effect" {
+	batch_node
+	advises -i 'write {} for the item, or -I TEXT'
+	[ "$(ringfs map echo 'x{}' ::: a)$(ringfs map -I @ echo x@ ::: b)" = xaxb ]
+	advises --verbose '--dry-run prints the commands'
+	advises --dryrun 'write --dry-run'
+	[ "$(ringfs map --dry-run touch ::: made)" = 'touch made' ]
+	[ ! -e made ]
+	advises --tagstring 'write --tag'
+	[ "$(ringfs map --tag echo ::: a)" = $'a\ta' ]
+	advises --col-sep 'write --colsep'
+	advises --skip-first-line 'write --header, with --csv or --colsep'
+	[ "$(ringfs map --header --csv echo '{2}' <<<$'x,y\n1,2')" = 2 ]
+	[ "$(ringfs map --header --colsep : echo '{2}' <<<$'x:y\n1:2')" = 2 ]
+	advises --halt-on-error 'write --halt'
+	run -1 ringfs map -Q q -j1 --halt 1 -c 'echo {} >>ran; [ -e fixed ]' ::: a b
+	ran 1
+	advises --resume-failed 'write --retry-failed, with --resume=BATCH or -Q'
+	touch fixed
+	ringfs map -Q q --retry-failed -c 'echo {} >>ran; [ -e fixed ]' ::: a b
+	ran 3
+	advises --load 'with -j or --slots'
+	ringfs map -j1 -c ': {}; mkdir lock && rmdir lock' ::: $(seq 20)
+	advises --process-slot-var 'RINGFS_SLOT, from 1; or write --slots NAME=a,b'
+	[ "$(ringfs map -j1 -c ': {}; echo $RINGFS_SLOT' ::: x)" = 1 ]
+	[[ $(ringfs map --slots NAME=a,b -c ': {}; echo $NAME' ::: x) == [ab] ]]
+}
+
+@test "the other hints for options of xargs and GNU parallel hold" {
+	batch_node
+	advises --quote 'without -c no shell is involved'
+	[ "$(ringfs map echo '$HOME;' ::: '*')" = '$HOME; *' ]
+	advises --nice 'put nice in front of the command'
+	(($(ringfs map nice sh -c nice ::: a) > $(nice)))
+	advises --pipe 'split(1) the input into files, and map these'
+	seq 4 | split -l 2 - part.
+	[ "$(ringfs map -k cat ::: part.* | xargs)" = '1 2 3 4' ]
+	advises --tmpdir 'set TMPDIR'
+	mkdir other
+	[[ $(TMPDIR=$PWD/other ringfs map -c ': {}; mktemp' ::: a) == "$PWD"/other/* ]]
+	advises --group "use 'ringfs submit --group' and 'ringfs work'"
+	ringfs submit -Q q --group g k
+	ringfs show -Q q k | grep -x 'group g'
+	advises --bar "'ringfs top' shows more"
+	ringfs top | grep -w q
+	advises --unknown 'write -- before the command'
+	[ "$(ringfs map -- echo --unknown ::: a)" = '--unknown a' ]
+}
