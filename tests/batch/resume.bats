@@ -124,7 +124,7 @@ interrupt_second() { # ITEM...
 @test "the items that an input lacks are postponed, and later released, with few commits" {
 	batch_node
 	local resume before
-	start m map -j1 -c 'echo >>ran; cat never' ::: $(seq 1500)
+	start m map -j1 -c 'echo {} >>ran; cat never' ::: $(seq 1500)
 	wait_for 30 ran 1
 	wait_for 30 eval '(($(cat "$M"/queues/*/status/waiting) == 1499))'
 	kill -INT "${PID[m]}"
@@ -135,7 +135,7 @@ interrupt_second() { # ITEM...
 	counts "${resume#*=}" delayed 1499
 	(($(log_index) - before < 300))
 	before=$(log_index)
-	start m map "$resume" -j1 -c 'cat never' ::: $(seq 1500)
+	start m map "$resume" -j1 -c ': {}; cat never' ::: $(seq 1500)
 	wait_for 30 counts "${resume#*=}" delayed 0
 	(($(log_index) - before < 300))
 	kill -INT "${PID[m]}"
