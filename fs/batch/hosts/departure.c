@@ -15,6 +15,7 @@
 #include "fs/batch/hosts/workdir.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/verb.h"
+#include "fs/text/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/inquiry.h"
 
@@ -113,6 +114,21 @@ static bool run_leave(const char *dir, struct text *why)
 	return status == EX_OK;
 }
 
+/* The other hosts need not have ringfs in their PATH, but the commands of `map` do. */
+static void advise_forgetting(const char *dir, const char *error,
+			      struct text *why)
+{
+	struct node_facts node;
+
+	instance_inspect(dir, &node, NULL);
+	text_puts(why, "its node cannot start to leave the ring; with another "
+		       "HOST of the ring, run 'ringfs map -S HOST --workdir / "
+		       "ringfs forget ::: ");
+	quote_argument(why, node.name);
+	text_printf(why, "', and delete %s; 'ringfs mount' says: %s", dir,
+		    error);
+}
+
 static bool start_and_leave(const struct departure *d, struct text *why)
 {
 	struct text errors = {0};
@@ -120,12 +136,7 @@ static bool start_and_leave(const struct departure *d, struct text *why)
 	const bool has_left = error == NULL && run_leave(d->dir, why);
 
 	if (error != NULL)
-		text_printf(
-			why,
-			"its node cannot start to leave the ring; run "
-			"'ringfs forget' for it on another host, and delete "
-			"%s; 'ringfs mount' says: %s",
-			d->dir, error);
+		advise_forgetting(d->dir, error, why);
 	if (!has_left)
 		instance_stop(d->dir, STOP_ORDERLY);
 	text_finish(&errors);

@@ -86,3 +86,67 @@ follow() { # START [HOST]
 	follow 'or delete the ring: ' 'n1 n2'
 	are_bare 1 2
 }
+
+block_port() { # K PORT
+	on "$1" nft "add table inet t
+		add chain inet t c { type filter hook input priority 0; }
+		add rule inet t c iif eth0 tcp dport $2 reject with tcp reset"
+}
+
+@test "--port gets past a firewall, and is not advised where it moves no node" {
+	need nft
+	logins 3
+	block_port 1 7400
+	block_port 2 7400
+	run -1 as_ann ringfs up n1 n2
+	[[ $output == *'cannot reach port 7400'*'name an open one with --port'* ]]
+	as_ann ringfs up --port 7500 n1 n2
+	wait_for 30 ann_on 1 sh -c 'ringfs members | grep n2'
+	on 3 nft 'add table inet t
+		add chain inet t c { type filter hook output priority 0; }
+		add rule inet t c tcp dport 7500 reject with tcp reset'
+	run -1 as_ann ringfs up n1 n2 n3
+	[[ $output == *'n3 cannot reach port 7500'* && $output != *--port* ]]
+	on 3 nft delete table inet t
+	as_ann ringfs up n1 n2 n3
+}
+
+take_ports() { # K: all that a node tries by default
+	spawn nsenter --net="/run/netns/$(host_ns "$1")" perl -MIO::Socket::INET -e '
+		@held = map { IO::Socket::INET->new(LocalPort => $_, Listen => 1, ReuseAddr => 1) or die } 7400 .. 7499;
+		open F, ">taken"; sleep'
+	wait_for 30 test -e taken
+}
+
+@test "if no port is free, --port starts a batch, and a node that has peers" {
+	logins 2
+	as_ann ringfs up n1 n2
+	as_ann ringfs down n2
+	take_ports 2
+	local holder=$!
+	run -1 as_ann ringfs up n1 n2
+	[[ $output == *'no port is free; name one with --port'* ]]
+	run -69 as_ann ringfs map -S n2 echo ::: a
+	[[ $output == *'no port is free; name one with --port'* ]]
+	[ "$(as_ann ringfs map -S n2 --port 7600 echo ::: a)" = a ]
+	as_ann ringfs up --port 7600 n1 n2
+	ann_on 2 ringfs submit k
+	kill $holder
+}
+
+@test "a voter that cannot start is forgotten by the advised command, on a host without ringfs" {
+	logins 3
+	as_ann ringfs up --outage 1 n1 n2 n3
+	as_ann ringfs down n3
+	ann_on 3 chmod 0 /home/ann/.local/state/ringfs-up/n3/state/key
+	run -1 as_ann ringfs down --remove --force n3
+	[[ $output =~ run\ \'([^\']*)\',\ and\ delete\ ([^\;]*) ]]
+	local advised=${BASH_REMATCH[1]} dir=${BASH_REMATCH[2]}
+	wait_for 60 ann_on 1 sh -c 'ringfs members | grep -E "n3.*(dead|left)"'
+	as_ann sh -c "${advised/HOST/n1}"
+	ann_on 3 rm -r "$dir"
+	run -0 ann_on 1 ringfs members
+	[[ $output != *n3* ]]
+	as_ann ringfs up n1 n2 n3
+	ann_on 3 ringfs submit k
+}

@@ -67,7 +67,7 @@ works_alone() { # K
 	as_ann ringfs up n1 n2
 	ann_on 3 chmod 0 $dir/state/key
 	run -1 as_ann ringfs down --remove --force n3
-	[[ $output == *"cannot start"*"'ringfs forget'"*"delete $dir;"* ]]
+	[[ $output == *"cannot start"*"ringfs forget"*"delete $dir;"* ]]
 	ann_on 3 chmod 600 $dir/state/key
 	as_ann ringfs down --remove --force n3
 	are_bare 3
