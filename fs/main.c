@@ -14,7 +14,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/batch/batch.h"
+#include "fs/cli/batch/batch.h"
 #include "fs/cli/no_ring.h"
 #include "fs/herald/herald.h"
 #include "fs/daemon/holder/holder.h"

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.." || exit
 shopt -s nullglob
 bad=0
 
-c=(fs/*.c fs/*/*.[ch] fs/*/*/*.[ch] ring/*.[ch] ring/*/*.[ch]
+c=(fs/*.c fs/*/*.[ch] fs/*/*/*.[ch] fs/*/*/*/*.[ch] ring/*.[ch] ring/*/*.[ch]
 	ring/*/*/*.[ch] gossip/*.[ch] gossip/*/*.[ch]
 	tests/*/*.[ch] tests/*/*/*.[ch])
 # Versions of clang-format contradict each other, so one decides: that of Debian 12.
@@ -21,7 +21,7 @@ fi
 
 shell=(.ci/run fs/packaging/{deps,dist,dsc,deb,rpm,raft,licenses,payload} fs/packaging/debian/ringfs.p*
 	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*/*.bash tests/*/*.sh tests/*/*/*.sh
-	man/*.sh man/*/*.sh fs/cli/*.bash-completion fs/batch/*/*.sh)
+	man/*.sh man/*/*.sh fs/cli/*.bash-completion fs/cli/batch/*/*.sh)
 bats=(tests/*/*.bats tests/*/*/*.bats tests/*/*/*/*.bats)
 shellcheck -x -S warning "${shell[@]}" || bad=1
 # SC2030, SC2031: each bats test is a subshell. SC2034, SC2154: names that the

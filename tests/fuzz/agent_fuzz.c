@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* libFuzzer on what a caller and its agents say to each other: what was read can
  * be written, and is read again. */
-#include "fs/batch/hosts/frames.h"
+#include "fs/cli/batch/hosts/frames.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "fs/batch/input/header.h"
-#include "fs/batch/input/sheet.h"
+#include "fs/cli/batch/input/header.h"
+#include "fs/cli/batch/input/sheet.h"
 #include "fs/cli/keys/json_line.h"
 #include "fs/cli/keys/json_stream.h"
 #include "gossip/base/utf8.h"

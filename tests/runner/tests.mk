@@ -42,7 +42,7 @@ $(SIM): $(SIMOBJ) $(LIB) $(CHECKED_RAFT)
 	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
 $(HASTY): $O/fs/main.o $(HASTY).o $(LIB) $(CHECKED_RAFT)
 	$(LINK) -Wl,--wrap=group_open -o $@ $^ $(LIBS)
-$(PLAIN): $(PLAINOBJ) $(filter-out $O/fs/batch/% $O/fs/workarounds/% $O/fs/cli/static.o,$(OBJ))
+$(PLAIN): $(PLAINOBJ) $(filter-out $O/fs/cli/batch/% $O/fs/workarounds/% $O/fs/cli/static.o,$(OBJ))
 	@mkdir -p $(@D) && ln -sfn ../tests $(@D)/tests # tests look for their tools there
 	$(LINK) -o $@ $^ $(LIBS)
 # Loaded into a daemon by LD_PRELOAD; never with sanitizers of its own.

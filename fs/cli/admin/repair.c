@@ -14,7 +14,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/batch/batch.h"
+#include "fs/cli/batch/batch.h"
 #include "fs/daemon/config/options.h"
 #include "fs/daemon/exitcode.h"
 #include "fs/daemon/repair/remedy.h"

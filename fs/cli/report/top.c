@@ -7,7 +7,7 @@
 #include "fs/cli/report/screen.h"
 #include "fs/cli/report/shares.h"
 #include "fs/cli/progress.h"
-#include "fs/batch/batch.h"
+#include "fs/cli/batch/batch.h"
 #include "fs/cli/table.h"
 #include "fs/cli/verb.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Stands in for fs/batch/ in build/plain/ringfs: its subcommands fail, and there are no
+/* Stands in for fs/cli/batch/ in build/plain/ringfs: its subcommands fail, and there are no
  * other hosts. */
-#include "fs/batch/batch.h"
+#include "fs/cli/batch/batch.h"
 
 #include <stdlib.h>
 

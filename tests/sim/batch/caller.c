@@ -3,7 +3,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "fs/batch/run/delivery.h"
+#include "fs/cli/batch/run/delivery.h"
 #include "tests/sim/batch/world.h"
 
 #define REPORT_MS  1000

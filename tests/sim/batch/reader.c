@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <sysexits.h>
 
-#include "fs/batch/run/core.h"
-#include "fs/batch/run/delivery.h"
-#include "fs/batch/run/losses.h"
+#include "fs/cli/batch/run/core.h"
+#include "fs/cli/batch/run/delivery.h"
+#include "fs/cli/batch/run/losses.h"
 #include "tests/sim/batch/world.h"
 
 static struct {

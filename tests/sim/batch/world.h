@@ -27,7 +27,7 @@
 #ifndef TESTS_SIM_BATCH_WORLD_H
 #define TESTS_SIM_BATCH_WORLD_H
 
-#include "fs/batch/hosts/frames.h"
+#include "fs/cli/batch/hosts/frames.h"
 #include "gossip/base/random.h"
 #include "gossip/base/util.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* When `map` gives up on the output of a finished item. */
-#include "fs/batch/run/losses.h"
+#include "fs/cli/batch/run/losses.h"
 
 #include "tests/unit/check.h"
 

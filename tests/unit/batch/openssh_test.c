@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The options for OpenSSH, and the meaning of its errors. */
-#include "fs/batch/ssh/openssh.h"
+#include "fs/cli/batch/ssh/openssh.h"
 
 #include <string.h>
 

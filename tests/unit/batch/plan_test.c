@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The plan of `up` and `map -S`, against hosts in virtual time that answer late,
  * lose power, and come back. */
-#include "fs/batch/hosts/plan.h"
+#include "fs/cli/batch/hosts/plan.h"
 
 #include "tests/unit/check.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* How the caller of `map -S` pulls a large output from the host that has it. */
-#include "fs/batch/run/delivery.h"
+#include "fs/cli/batch/run/delivery.h"
 
 #include "tests/unit/check.h"
 
