@@ -10,8 +10,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "fs/posix/creator.h"
-#include "fs/posix/mapping.h"
+#include "fs/callers/creator.h"
+#include "fs/callers/mapping.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
 #include "fs/vfs/late_size.h"

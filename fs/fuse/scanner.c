@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "fs/fuse/requests.h"
-#include "fs/posix/proc.h"
-#include "fs/vfs/inspector.h"
+#include "fs/callers/proc.h"
+#include "fs/callers/inspector.h"
 
 #define SYSTEM_CALL_MS 2000 /* longest wait for a preempted caller to sleep */
 

@@ -5,7 +5,7 @@
 
 #include "fs/keys/attributes.h"
 #include "fs/keys/draft.h"
-#include "fs/posix/producers.h"
+#include "fs/callers/producers.h"
 
 /* The id of a draft from draft_inherit() is that of its key, with this bit. */
 #define DRAFT_INHERITED (UINT64_C(1) << 55)

@@ -6,7 +6,7 @@
  *   owned/K              any process           its family
  *   the attempt's path   any process           nobody: the key and its note stay
  *
- * A family is a process with its group and its descendants (posix/family.h). A worker is
+ * A family is a process with its group and its descendants (callers/family.h). A worker is
  * an open file, so it has two: that of the process that opened it, and that of the
  * process that took the key through it. Either can be a helper that exits at once, as
  * flock(1) does in `exec 9<recover/K; flock 9`.
@@ -17,7 +17,7 @@
 #ifndef FS_KEYS_REPORTER_H
 #define FS_KEYS_REPORTER_H
 
-#include "fs/posix/family.h"
+#include "fs/callers/family.h"
 #include "fs/vfs/vfs.h"
 
 /* The worker of an attempt. All members are zero if none was recorded. */

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "fs/log/log.h"
-#include "fs/posix/proc.h"
+#include "fs/callers/proc.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/posix/closer.h"
-#include "fs/posix/proc.h"
+#include "fs/callers/closer.h"
+#include "fs/callers/proc.h"
 #include "fs/rpc/file.h"
 #include "fs/rpc/lines.h"
 #include "gossip/base/util.h"

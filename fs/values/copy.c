@@ -7,8 +7,8 @@
 #include <utlist.h>
 
 #include "fs/log/log.h"
-#include "fs/posix/closer.h"
-#include "fs/posix/proc.h"
+#include "fs/callers/closer.h"
+#include "fs/callers/proc.h"
 #include "fs/values/kept.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 

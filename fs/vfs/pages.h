@@ -26,7 +26,7 @@
  *
  * A page fault has no fallback, and SIGBUS would kill the program. So a process
  * that has or may have mapped the file gets its pages in any case, and rule 3 does
- * not count them. Where splice(2) bypasses the cache (posix/mapping.h), every request
+ * not count them. Where splice(2) bypasses the cache (callers/mapping.h), every request
  * for pages is a page fault, so rule 2 never applies. The size still matters there,
  * because copy_file_range(2) stops at it on all kernels.
  *

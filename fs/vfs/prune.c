@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "fs/log/log.h"
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 #include "fs/vfs/journal.h"
 #include "fs/vfs/vfs.h"
 #include "fs/vfs/watchers_core.h"

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 
 /* ---- Finding the last lookup ----
  *

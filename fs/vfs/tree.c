@@ -10,7 +10,7 @@
 #include "fs/vfs/entries.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/journal.h"
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 #include "fs/vfs/late_size.h"
 #include "fs/vfs/sharing.h"
 #include "fs/vfs/turns.h"

@@ -51,7 +51,7 @@ struct tree_config {
 	uint64_t first_id;
 	uint32_t recover_after_ms; /* see keys/abandoned.h; 0: never */
 	uint32_t remind_ms;	   /* see keys/remind.h; 0: never */
-	/* For sharing.h. The functions are those of fs/posix/proc.h. */
+	/* For sharing.h. The functions are those of fs/callers/proc.h. */
 	bool shares_commits;
 	bool inherits_mount; /* others have answered its requests before */
 	bool (*is_user_thread)(pid_t tid);

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 #include "fs/workarounds/program.h"
 #include "fs/workarounds/replace.h"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/posix/proc.h"
+#include "fs/callers/proc.h"
 #include "fs/workarounds/tar.h"
 
 /* The buffer size, in bytes, for the command line or environment of a process. */

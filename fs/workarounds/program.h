@@ -35,7 +35,7 @@ struct identity {
 	uint64_t start_time;
 };
 
-/* Identify the thread who->tid from /proc. Thread: a helper (vfs/inspector.h). */
+/* Identify the thread who->tid from /proc. Thread: a helper (callers/inspector.h). */
 void program_inspect(struct identity *who);
 
 /* Set the identity of the caller whose request is being handled, or clear it with NULL.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Parses the text of /proc/PID/stat. The caller reads the file, because that may
- * block: the daemon must follow the rules in fs/posix/proc.h. Thread: any. */
+ * block: the daemon must follow the rules in fs/callers/proc.h. Thread: any. */
 #ifndef GOSSIP_BASE_PROC_STAT_H
 #define GOSSIP_BASE_PROC_STAT_H
 

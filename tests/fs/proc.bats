@@ -5,7 +5,7 @@
 
 load ../helper
 
-# The files that wait for a lock of their process: see fs/posix/proc.h.
+# The files that wait for a lock of their process: see fs/callers/proc.h.
 BLOCKING='kcmp\(|"/proc/[0-9]+/(stat|syscall|exe|cmdline|environ|fd|fdinfo/[0-9]+)"'
 
 local_setup() {

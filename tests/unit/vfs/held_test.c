@@ -4,7 +4,7 @@
 #include <semaphore.h>
 
 #include "fs/herald/herald_impl.h"
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 #include "fs/vfs/late_size.h"
 #include "fs/workarounds/tools.h"
 #include "tests/unit/vfs/tree_rig.h"

@@ -7,8 +7,8 @@
  * time that precedes the create is accepted.
  *
  * Threads outside our pid namespace are distinguished only by their user. Thread: the loop. */
-#ifndef FS_POSIX_CREATOR_H
-#define FS_POSIX_CREATOR_H
+#ifndef FS_CALLERS_CREATOR_H
+#define FS_CALLERS_CREATOR_H
 
 #include "fs/vfs/vfs.h"
 

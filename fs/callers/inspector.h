@@ -2,13 +2,13 @@
 /* Inspects callers on helper threads, so that the loop never waits for one.
  *
  * Many files in /proc/PID wait for a lock that the process may hold while it
- * waits for us (posix/proc.h). A request that needs such a file is held until a
+ * waits for us (callers/proc.h). A request that needs such a file is held until a
  * helper has read it. An inspection that hangs is abandoned after about 3 s, and
  * keeps its thread. Each user may occupy only a few threads.
  *
  * Thread: the loop, unless stated otherwise. */
-#ifndef FS_VFS_INSPECTOR_H
-#define FS_VFS_INSPECTOR_H
+#ifndef FS_CALLERS_INSPECTOR_H
+#define FS_CALLERS_INSPECTOR_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -13,11 +13,11 @@
  *   comm, statm, status, Only spinlocks.
  *   gid_map
  *
- * Only the last group may be read outside an inspection (vfs/inspector.h). That is
+ * Only the last group may be read outside an inspection (callers/inspector.h). That is
  * asserted, so a file that is not listed here counts as one that blocks.
  * Thread: any. */
-#ifndef FS_POSIX_PROC_H
-#define FS_POSIX_PROC_H
+#ifndef FS_CALLERS_PROC_H
+#define FS_CALLERS_PROC_H
 
 #include <stdint.h>
 #include <sys/types.h>

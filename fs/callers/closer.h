@@ -2,8 +2,8 @@
 /* Inspects a thread that closes a file: whether it exits, whether a signal killed it,
  * and whether it or a child may have another descriptor for the file.
  * Thread: the loop. */
-#ifndef FS_POSIX_CLOSER_H
-#define FS_POSIX_CLOSER_H
+#ifndef FS_CALLERS_CLOSER_H
+#define FS_CALLERS_CLOSER_H
 
 #include <limits.h>
 #include <stdint.h>

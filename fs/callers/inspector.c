@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 
 #include <errno.h>
 #include <fcntl.h>

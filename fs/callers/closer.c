@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/closer.h"
+#include "fs/callers/closer.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -9,8 +9,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "fs/posix/proc.h"
-#include "fs/vfs/inspector.h"
+#include "fs/callers/proc.h"
+#include "fs/callers/inspector.h"
 #include "fs/vfs/vfs.h"
 
 /* Scan at most this many descriptors of a process, since its close(2) is waiting. */

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/producers.h"
+#include "fs/callers/producers.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "fs/log/log.h"
-#include "fs/posix/proc.h"
+#include "fs/callers/proc.h"
 #include "fs/vfs/call.h"
 #include "gossip/base/util.h"
 

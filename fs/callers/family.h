@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* A process together with its process group and its descendants.
  * Thread: any. Nothing here blocks. */
-#ifndef FS_POSIX_FAMILY_H
-#define FS_POSIX_FAMILY_H
+#ifndef FS_CALLERS_FAMILY_H
+#define FS_CALLERS_FAMILY_H
 
 #include <stdint.h>
 #include <sys/types.h>

@@ -8,13 +8,13 @@
  * it or a child may have another descriptor. The note is complete when no
  * producer has the file open. A process that cannot be inspected remains a
  * producer. Thread: the loop. */
-#ifndef FS_POSIX_PRODUCERS_H
-#define FS_POSIX_PRODUCERS_H
+#ifndef FS_CALLERS_PRODUCERS_H
+#define FS_CALLERS_PRODUCERS_H
 
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/posix/closer.h"
+#include "fs/callers/closer.h"
 #include "gossip/base/buf.h"
 #include "ring/ring.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/proc.h"
+#include "fs/callers/proc.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -16,7 +16,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "fs/vfs/inspector.h"
+#include "fs/callers/inspector.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 

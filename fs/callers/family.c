@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/family.h"
+#include "fs/callers/family.h"
 
 #include <unistd.h>
 
-#include "fs/posix/proc.h"
+#include "fs/callers/proc.h"
 
 /* Pids can be reused during the walk, so it might never reach the root. */
 #define ANCESTORS_MAX 1024

@@ -9,8 +9,8 @@
  * Otherwise, the mappings of each caller are read from /proc.
  *
  * Thread: the loop. */
-#ifndef FS_POSIX_MAPPING_H
-#define FS_POSIX_MAPPING_H
+#ifndef FS_CALLERS_MAPPING_H
+#define FS_CALLERS_MAPPING_H
 
 #include "fs/vfs/call.h"
 

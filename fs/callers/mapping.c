@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/mapping.h"
+#include "fs/callers/mapping.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -8,8 +8,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "fs/posix/proc.h"
-#include "fs/vfs/inspector.h"
+#include "fs/callers/proc.h"
+#include "fs/callers/inspector.h"
 #include "fs/vfs/vfs.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/creator.h"
+#include "fs/callers/creator.h"
 
 #include <stdlib.h>
 #include <time.h>
