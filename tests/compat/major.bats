@@ -26,7 +26,8 @@ RELEASE=1.11.0
 	done
 	[ "$(cd "$M" && echo queues/* queues/q/keys/* && ls keys)" = 'queues/q queues/q/keys/k' ]
 	ringfs status
-	ringfs status --check
+	run -2 ringfs status --check
+	[[ $output == 'RINGFS CRITICAL: the daemon runs version 1.'*'restart the daemon' ]]
 	ringfs backup saved
 	stop_node n1
 	rm -r n1/state

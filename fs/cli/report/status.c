@@ -31,8 +31,8 @@ static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
 		 "their exit statuses: 0 no condition is active; 1 a condition "
-		 "is active; 2 isolated or down; 3 usage error or "
-		 "permission denied"},
+		 "is active; 2 isolated, down, or too old for this program; 3 "
+		 "usage error or permission denied"},
 	{"ignore", .value = "NAME", .words = &ignored,
 	 .help = "with --check, accept the condition NAME; may be repeated"},
 	{"json", .flag = &json,
@@ -339,18 +339,35 @@ static int show_check(const json_t *document)
 	return level;
 }
 
+static int show_critical(const char *reason)
+{
+	char *printable = cli_printable(reason);
+
+	fputs("RINGFS CRITICAL: ", stdout);
+	print_without_bars(printable);
+	putchar('\n');
+	free(printable);
+	return CHECK_CRITICAL;
+}
+
+/* No job can start beside a daemon that the other subcommands refuse, however well it is. */
+static int check_daemon(const json_t *document)
+{
+	const char *version =
+		json_string_value(json_object_get(document, "version"));
+	char *refusal = version != NULL ? cli_version_refusal(version) : NULL;
+	int level =
+		refusal != NULL ? show_critical(refusal) : show_check(document);
+
+	free(refusal);
+	return level;
+}
+
 /* Returns the exit status. */
 static int show_down(void)
 {
-	if (for_nagios) {
-		char *reason = cli_printable(no_ring_reason());
-
-		fputs("RINGFS CRITICAL: ", stdout);
-		print_without_bars(reason);
-		putchar('\n');
-		free(reason);
-		return CHECK_CRITICAL;
-	}
+	if (for_nagios)
+		return show_critical(no_ring_reason());
 	if (for_prometheus)
 		return EX_UNAVAILABLE;
 	fputs(json ? "{\n  \"word\": \"down\"\n}\n" : "down\n", stdout);
@@ -436,7 +453,7 @@ static int show_health(const struct cli *c, json_t *document)
 	const char *word = nodes_word(document, "word");
 
 	if (for_nagios)
-		return show_check(document);
+		return check_daemon(document);
 	if (json)
 		show_json(document, word);
 	else
