@@ -216,10 +216,19 @@ on n1 "an upgrade interrupts nobody" '
 	until [ -e /srv/ring/owned/c ]; do sleep 0.1; done
 	pids=$(systemctl show -P MainPID ringfs ringfs-work@convert)
 	$INSTALL
-	systemctl reload ringfs
 	[ "/proc/$(cat /var/lib/ringfs/lock)/exe" -ef /usr/bin/ringfs ]
 	while [ -n "$(ls /srv/ring/keys)" ]; do sleep 0.1; done
 	[ "$pids" = "$(systemctl show -P MainPID ringfs ringfs-work@convert)" ]'
+on n1 "a refused upgrade says why, and fails neither the daemon nor the installation" '
+	pid=$(systemctl show -P MainPID ringfs)
+	mv /var/lib/ringfs/key /var/tmp/key
+	$INSTALL >said 2>&1
+	mv /var/tmp/key /var/lib/ringfs/key
+	grep "continues as before.*key" said
+	grep "still runs the former version" said
+	touch /srv/ring/keys/refused
+	systemctl reload ringfs
+	[ "/proc/$pid/exe" -ef /usr/bin/ringfs ]'
 on n1 "the mount outlives a crash, and a restart of the service" '
 	holder=$(systemctl show -P MainPID ringfs-holder)
 	[ "$holder" != 0 ]

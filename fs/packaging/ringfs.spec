@@ -6,7 +6,7 @@
 # the machine's own, because only it can look up hosts and groups in all places that
 # /etc/nsswitch.conf names.
 Name:           ringfs
-Version:        2.0.0
+Version:        2.1.0
 Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
 License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND (LGPL-3.0-or-later OR GPL-2.0-or-later) AND OLDAP-2.8 AND Zlib}
@@ -63,14 +63,14 @@ ln -sf ../bin/ringfs %{buildroot}%{_sbindir}/mount.ringfs
 install -d %{buildroot}%{_sharedstatedir}/ringfs
 install -D -p -m 644 fs/packaging/debian/updatedb.conf \
 	%{buildroot}%{_unitdir}/plocate-updatedb.service.d/ringfs.conf
+install -D -p -t %{buildroot}%{_prefix}/lib/ringfs fs/packaging/reload
 %{?bundled:install -D -s -t %{buildroot}%{_prefix}/lib/ringfs build/ringfs-static}
 
 %check
 build/ringfs version | grep -Fx 'ringfs %{version}'
 
 # A machine that is to join a ring must not begin one of its own before it is told
-# so; and whoever works with a mount decides when its daemon is replaced. So nothing
-# is started here, or restarted.
+# so. A running daemon is upgraded in place. So nothing is started here, or restarted.
 %pre
 getent group ringfs >/dev/null || groupadd --system ringfs
 getent passwd ringfs >/dev/null ||
@@ -92,6 +92,9 @@ getent passwd ringfs >/dev/null ||
 %postun
 %systemd_postun ringfs.service
 
+%posttrans
+%{_prefix}/lib/ringfs/reload %{_bindir}/ringfs
+
 %files
 %license LICENSE LICENSE.libraft %{?bundled:build/licenses}
 %doc CHANGES.md README.md man/examples
@@ -103,11 +106,14 @@ getent passwd ringfs >/dev/null ||
 %{_unitdir}/ringfs*.service
 %{_unitdir}/ringfs-holder.socket
 %{_unitdir}-sleep/ringfs
-%{?bundled:%{_prefix}/lib/ringfs/}
+%{_prefix}/lib/ringfs/
 %{_unitdir}/plocate-updatedb.service.d/
 %dir %attr(700, root, root) %{_sharedstatedir}/ringfs
 
 %changelog
+* Sat Jan 09 2027 The ringfs authors <maintainers@ringfs.example> - 2.1.0-1
+- See CHANGES.md.
+
 * Fri Jan 08 2027 The ringfs authors <maintainers@ringfs.example> - 2.0.0-1
 - See CHANGES.md.
 

@@ -84,10 +84,9 @@ trial_upgrade() { # the former release's package is upgraded under running jobs,
 	install_package "$NEW"
 	for guest in "${GUESTS[@]}"; do
 		on "$guest" '[ "$(systemctl show -P NeedDaemonReload ringfs)" = no ]
-			systemctl reload ringfs
 			[ "/proc/$(cat /var/lib/ringfs/lock)/exe" -ef /usr/bin/ringfs ]'
-		await_ring
 	done
+	await_ring
 	within 120 on n1 '! ringfs status | grep level_reason'
 	finish_jobs old1 old2
 	on n3 "$pids | cmp - pids"

@@ -1,0 +1,119 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The upgrade from the previous release as the packages do it: they replace the program,
+# and run fs/packaging/reload.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../hosts
+load ../cluster
+load compat
+load use
+
+reload() { # ID
+	"$ROOT/fs/packaging/reload" "$BATS_TEST_TMPDIR/$1/ringfs"
+}
+
+# On each node, the old release runs a job, a `once`, a `lead` and a locked key. All wait
+# for the file `end`.
+begin_commands() { # ID
+	local m stay='echo began >>"$0"; until [ -e end ]; do sleep 0.2; done; echo ended >>"$0"'
+	m=$(mnt "$1")
+	"$OLD" submit -m "$m" -Q "q-$1" job
+	spawn "$OLD" work -m "$m" -Q "q-$1" --once -- sh -c "$stay" "ran.job-$1"
+	COMMANDS+=($!)
+	spawn "$OLD" once -m "$m" "once-$1" -- sh -c "$stay" "ran.once-$1"
+	COMMANDS+=($!)
+	spawn "$OLD" lead -m "$m" "lead-$1" -- sh -c "$stay" "ran.lead-$1"
+	COMMANDS+=($!)
+	touch "$m/keys/lock-$1"
+	spawn flock "$m/owned/lock-$1" sh -c "$stay; rm \"\$1\"" "ran.lock-$1" "$m/owned/lock-$1"
+	COMMANDS+=($!)
+}
+
+have_begun() { # COUNT
+	[ "$(cat ran.* | grep -c began)" = "$1" ]
+}
+
+@test "three nodes that are upgraded at the same moment stop no job, once or lead" {
+	local id pid reloads=() COMMANDS=()
+	cluster_of "$OLD" "$OLD" "$OLD"
+	for id in n1 n2 n3; do begin_commands $id; done
+	wait_for 20 have_begun 12
+
+	for id in n1 n2 n3; do install_on $id "$NEW"; done
+	for id in n1 n2 n3; do
+		spawn reload $id
+		reloads+=($!)
+	done
+	for pid in "${reloads[@]}"; do wait "$pid"; done
+	for id in n1 n2 n3; do
+		[ "/proc/$(pid_of $id)/exe" -ef $id/ringfs ]
+		wait_for 20 has_level $id "$NEW_LEVEL"
+		can_claim $id "after-$id"
+	done
+
+	touch end
+	for pid in "${COMMANDS[@]}"; do wait "$pid"; done
+	for id in ran.*; do [ "$(xargs <"$id")" = 'began ended' ]; done
+	for id in n1 n2 n3; do ringfs wait -m "$(mnt n1)" -Q q-$id job; done
+}
+
+@test "a refused reload says why and succeeds, and leaves other daemons alone" {
+	start_tagged_cluster
+	begin_use
+	install_on n1 "$NEW"
+	install_on n2 "$NEW"
+	mv n1/state/key key
+	run -0 reload n1
+	[[ $output == *'continues as before'*key*"ringfs upgrade -m '$M'" ]]
+	mv key n1/state/key
+	still_used refused
+
+	run -0 reload n1
+	output_is <<<"ringfs: the daemon of $M is upgraded"
+	still_used upgraded
+	run ! test "/proc/$(pid_of n2)/exe" -ef n2/ringfs
+	run -0 reload n1
+	[ -z "$output" ]
+	end_use
+}
+
+@test "a mount whose path has a space and a digit is reloaded" {
+	install_on 'a 1' "$OLD"
+	as 'a 1' start_node 'a 1' --name a
+	install_on 'a 1' "$NEW"
+	run -0 reload 'a 1'
+	output_is <<<"ringfs: the daemon of $(mnt 'a 1') is upgraded"
+	unmount_node 'a 1'
+}
+
+@test "subcommands work between the installation and the reload" {
+	alone "$OLD"
+	ringfs queue q attempts=1 keep=1d
+	ringfs submit -Q q good bad cancelled
+	ringfs cancel -Q q cancelled
+	run -1 ringfs work -Q q --once --output -- sh -c 'echo "out $0"; [ $0 = good ]'
+	ringfs wait -Q q good
+	run -1 ringfs wait -Q q bad
+	[ "$(ringfs output -Q q good)" = 'out good' ]
+	ringfs show -Q q bad | grep parked
+	ringfs history -Q q --since 1h | grep 'succeeded.*good'
+	ringfs retry -Q q bad
+	ringfs finish -Q q --force bad
+	[ "$(ringfs list -Q q --state parked)" = cancelled ]
+	ringfs claim k
+	ringfs finish k
+	for _ in 1 2; do ringfs once --every 366d nightly -- sh -c 'echo ran >>once'; done
+	[ "$(<once)" = ran ]
+	ringfs history nightly
+	ringfs lead db -- touch led
+	[ -e led ]
+	[ "$(ringfs map -k -- echo ::: a b | xargs)" = 'a b' ]
+	ringfs queues | grep -w q
+	ringfs members | grep -w n1
+	ringfs top </dev/null | grep -w n1
+	ringfs backup saved
+	ringfs status --check --ignore keys_parked
+	ringfs drain --wait
+}
