@@ -228,21 +228,21 @@ install_and_back() {
 	[ -z "$(find "$root" ! -type d)" ]
 }
 
-# Below, each LIST selects tests: +NAME or -NAME, as in runner/select.bash.
+# Below, each TAG selects tests: +NAME or -NAME, as in runner/select.bash.
 
-unit_programs() { # FOLDER LIST...
+unit_programs() { # FOLDER TAG...
 	local sources
 	sources=$(tests/runner/select.bash "${@:2}" tests/unit/*/*_test.c) &&
 		sed "s|^|$1/|; s|\.c\$||" <<<"$sources"
 }
 
-unit() { # FOLDER JOBS LIST...
+unit() { # FOLDER JOBS TAG...
 	unit_programs "$1" "${@:3}" | TMPDIR=$MEMORY tests/runner/parallel.bash "$2" "$JOB_LOGS"
 }
 
 # Optimization is worth its time only for the programs that compute, and for the
 # protocols that they run.
-build_unit() { # FOLDER SANITIZERS LIST...
+build_unit() { # FOLDER SANITIZERS TAG...
 	local computing waiting objects
 	computing=$(unit_programs "$1" +virtual "${@:3}") || return
 	waiting=$(unit_programs "$1" -virtual "${@:3}") || return
@@ -264,7 +264,7 @@ bats_files() {
 }
 
 # Run shell tests with the program in FOLDER.
-shell_tests() { # FOLDER JOBS LIST...
+shell_tests() { # FOLDER JOBS TAG...
 	local files
 	mapfile -t files < <(bats_files)
 	tests/runner/select.bash "${@:3}" "${files[@]}" |
@@ -272,15 +272,15 @@ shell_tests() { # FOLDER JOBS LIST...
 			tests/runner/parallel.bash "$2" "$JOB_LOGS"
 }
 
-real_tests() { # FOLDER JOBS LIST...
+real_tests() { # FOLDER JOBS TAG...
 	shell_tests "$@" -virtual -manual
 }
 
-manual_tests() { # FOLDER LIST...
+manual_tests() { # FOLDER TAG...
 	TMPDIR=$DISK shell_tests "$1" "$CPUS" +manual "${@:2}"
 }
 
-simulation() { # FOLDER LIST...
+simulation() { # FOLDER TAG...
 	shell_tests "$1" "$CPUS" +virtual "${@:2}"
 }
 
@@ -295,7 +295,7 @@ sanitized() { # COMMAND...
 # ---- Stages ----
 
 # Build and run unit tests. Those in real time must not run at idle priority.
-unit_parts() { # NAME FOLDER SANITIZERS LIST...
+unit_parts() { # NAME FOLDER SANITIZERS TAG...
 	part "build $1" one idle build_unit "${@:2}" || return
 	part "$1 in real time" tap unit "$2" "$CPUS" -virtual "${@:4}" &
 	local real_time=$! # part() changes $!

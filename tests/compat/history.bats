@@ -9,7 +9,8 @@ load compat
 
 old() { RINGFS_BIN=$OLD ringfs "$@"; }
 
-@test "short: history lists the record of the old release, which in turn reads newer ends" {
+# bats test_tags=compat-short
+@test "history lists the record of the old release, which in turn reads newer ends" {
 	local rows='[.ends[] | "\(.key):\(.state):\(.attempts)"] | join(" ")'
 	cluster_of "$OLD" "$OLD"
 	export RINGFS=$PWD/n1/mnt

@@ -6,7 +6,8 @@
 load ../helper
 load releases
 
-@test "short: no subcommand, option, path, attribute, field or metric was removed" {
+# bats test_tags=compat-short
+@test "no subcommand, option, path, attribute, field or metric was removed" {
 	need fuse getfattr jq
 	cd "$BATS_TEST_TMPDIR"
 	for release in $(release_versions); do cat "$ROOT/tests/golden/$release.inventory"; done |

@@ -41,14 +41,16 @@ led_by() { # PROGRAM
 	fail "it never leads: $1"
 }
 
-@test "short: a mixed cluster with an old leader survives the loss of a current node" {
+# bats test_tags=compat-short
+@test "a mixed cluster with an old leader survives the loss of a current node" {
 	cluster_of "$OLD" "$OLD" "$NEW"
 	led_by "$OLD"
 	survive_loss_of 3
 	has_level n3 "$OLD_LEVEL"
 }
 
-@test "short: a mixed cluster with a current leader survives the loss of an old node" {
+# bats test_tags=compat-short
+@test "a mixed cluster with a current leader survives the loss of an old node" {
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$NEW"
 	survive_loss_of 1

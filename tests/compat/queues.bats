@@ -50,7 +50,8 @@ contents() {
 	)
 }
 
-@test "short: a state and a backup of the old release open with all their contents" {
+# bats test_tags=compat-short
+@test "a state and a backup of the old release open with all their contents" {
 	need getfattr
 	alone "$OLD"
 	use_queues "$OLD" stored
@@ -76,12 +77,14 @@ contents() {
 	diff <(grep -v history before) <(contents | grep -v history)
 }
 
-@test "short: the old client works with the current daemon" {
+# bats test_tags=compat-short
+@test "the old client works with the current daemon" {
 	alone "$NEW"
 	use_queues "$OLD" old
 }
 
-@test "short: a rolling upgrade keeps a batch running, and the replicas equal" {
+# bats test_tags=compat-short
+@test "a rolling upgrade keeps a batch running, and the replicas equal" {
 	local id batch
 	cluster_of "$OLD" "$OLD" "$OLD"
 	mkfifo gate
@@ -106,7 +109,8 @@ contents() {
 	[ "$(xargs <result), $(xargs <ran)" = "1 2 3, 1 2 3" ]
 }
 
-@test "short: in a mixed cluster, edits, resubmissions and discards leave the replicas equal" {
+# bats test_tags=compat-short
+@test "in a mixed cluster, edits, resubmissions and discards leave the replicas equal" {
 	local q
 	cluster_of "$OLD" "$NEW"
 	export RINGFS=$BATS_TEST_TMPDIR/n2/mnt

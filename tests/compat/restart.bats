@@ -11,10 +11,12 @@ setup_file() {
 	export OLD
 }
 
-@test "short: a key does not run twice at once if a worker of the old release cannot see the new mount" {
+# bats test_tags=compat-short
+@test "a key does not run twice at once if a worker of the old release cannot see the new mount" {
 	check_unseen_mount "$OLD"
 }
 
-@test "short: a worker of the old release retakes its key, and a second worker does not take it" {
+# bats test_tags=compat-short
+@test "a worker of the old release retakes its key, and a second worker does not take it" {
 	check_second_worker "$OLD"
 }

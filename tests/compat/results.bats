@@ -24,7 +24,8 @@ judges_all() {
 	judges idle 1 missed missed
 }
 
-@test "short: old and new clients agree on how a key has ended under the old daemon" {
+# bats test_tags=compat-short
+@test "old and new clients agree on how a key has ended under the old daemon" {
 	alone "$OLD"
 	wait_for 20 has_level n1 "$OLD_LEVEL"
 	SLOT=$(old once --every 366d good -- printenv RINGFS_KEY)
@@ -42,7 +43,8 @@ judges_all() {
 }
 
 # shellcheck disable=SC2016 # the command's own variables
-@test "short: keys and workers of the old release keep its rules for removals" {
+# bats test_tags=compat-short
+@test "keys and workers of the old release keep its rules for removals" {
 	alone "$OLD"
 	wait_for 20 has_level n1 "$OLD_LEVEL"
 	old submit failed

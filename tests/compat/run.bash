@@ -4,7 +4,7 @@
 #
 #   tests/compat/run.bash [PART...]   by default: short long chaos changed
 #
-#   short    the tests of this folder whose names begin with "short:"
+#   short    the tests of this folder with the tag compat-short
 #   long     the others
 #   chaos    a mixed cluster with the previous release, under random faults
 #   suite    the shell tests of the previous release (suite.bash)
@@ -16,7 +16,7 @@ export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} PATIENCE=${PATIENCE:-3}
 PREVIOUS=$(latest_release)
 rc=0
 
-tests_with() { # RELEASE [LIST...] FILE...: as for select.bash
+tests_with() { # RELEASE [TAG...] FILE...: as for select.bash
 	tests/compat/release.bash "$1" >/dev/null &&
 		tests/runner/select.bash "${@:2}" |
 		RELEASE=$1 tests/runner/parallel.bash "$(nproc)" "build/compat/$part-$1" || rc=1

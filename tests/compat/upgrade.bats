@@ -8,7 +8,8 @@ load ../cluster
 load compat
 load use
 
-@test "short: a rolling upgrade works, and a restart reverts it until the feature level rises" {
+# bats test_tags=compat-short
+@test "a rolling upgrade works, and a restart reverts it until the feature level rises" {
 	start_tagged_cluster
 	begin_use
 
@@ -42,7 +43,8 @@ load use
 	kill "$WATCHER"
 }
 
-@test "short: open values survive an upgrade, and commits work beside the release" {
+# bats test_tags=compat-short
+@test "open values survive an upgrade, and commits work beside the release" {
 	cluster_of "$OLD" "$OLD" "$OLD"
 	M=$(mnt n1)
 	echo start >"$M/model/log"
@@ -75,7 +77,8 @@ load use
 	flock "$(mnt n2)/leaders/lock" test ! -e "$(mnt n2)/model/log"
 }
 
-@test "short: open submissions survive an upgrade, and a failed one is parked beside the release" {
+# bats test_tags=compat-short
+@test "open submissions survive an upgrade, and a failed one is parked beside the release" {
 	cluster_of "$OLD" "$OLD" "$OLD"
 	M=$(mnt n1)
 	retry_on EPROTONOSUPPORT,EROFS,ETIMEDOUT mkdir -p "$M/queues/q"
@@ -99,7 +102,8 @@ load use
 	wait_for 20 agree n1 n2 n3
 }
 
-@test "short: a half-written top-level submission is completed after an upgrade, or parked" {
+# bats test_tags=compat-short
+@test "a half-written top-level submission is completed after an upgrade, or parked" {
 	need perl
 	cluster_of "$OLD" "$OLD" "$OLD"
 	M=$(mnt n1)
@@ -127,7 +131,8 @@ load use
 	[[ $output == *'half and rest'* ]]
 }
 
-@test "short: an upgrade is refused if the new binary does not support the cluster's feature level or an option in use" {
+# bats test_tags=compat-short
+@test "an upgrade is refused if the new binary does not support the cluster's feature level or an option in use" {
 	local head='rrfs pas\10\0\0\0'
 	# shellcheck disable=SC2059 # escapes
 	printf "$head"'\10\1\143' >message
@@ -157,6 +162,7 @@ load use
 }
 
 # Every node has edited this file. If the package's copy differs, dpkg stops at a question.
-@test "short: the package's configuration file is unchanged since the old release" {
+# bats test_tags=compat-short
+@test "the package's configuration file is unchanged since the old release" {
 	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
 }

@@ -70,7 +70,8 @@ is_replaced() {
 	wait_for 20 is_healed n1 n2 n3
 }
 
-@test "short: status does not call a daemon healthy that reports no conditions" {
+# bats test_tags=compat-short
+@test "status does not call a daemon healthy that reports no conditions" {
 	need perl
 	perl -0777 -pe 's/conditions(?=["\0])/conditionz/g' "$OLD" | install /dev/stdin mute
 	alone mute

@@ -282,6 +282,7 @@ survives_restarts() { # DIR [OPTION]...
 	rm "$P"
 }
 
+# bats test_tags=manual
 @test "the crash-safe worker of the manual cannot finish a newer job" {
 	sed -n '/^    { flock -n 0/,/<"recover/p' "$ROOT/man/ringfs-tree.5.md" >"$T/worker"
 	# While it works, somebody else finishes the key and claims the name again.
@@ -316,6 +317,7 @@ survives_restarts() { # DIR [OPTION]...
 	((n_sent == 2))
 }
 
+# bats test_tags=sanitized
 @test "a job can lock its own note under each kind of worker, and only once at a time" {
 	install /dev/stdin "$T/job" <<-'EOF'
 		#!/bin/sh
@@ -387,6 +389,7 @@ survives_restarts() { # DIR [OPTION]...
 	exec 7<&- 8<&-
 }
 
+# bats test_tags=sanitized
 @test "a job's worker is seen on owned/K by everybody, and never on the path, also after an upgrade" {
 	install /dev/stdin "$T/job" <<-'EOF'
 		#!/bin/sh

@@ -58,6 +58,7 @@ without_rings() {
 	done
 }
 
+# bats test_tags=manual
 @test "the manual has a form and a paragraph for each verb, and no others" {
 	local page=$ROOT/man/ringfs.1.md
 	[ "$(sed -nE 's/^### ringfs //p; s/^# ringfs-(work|map)\(1\).*/\1/p' "$ROOT"/man/*.[1-8].md |
@@ -71,6 +72,7 @@ without_rings() {
 	done
 }
 
+# bats test_tags=manual
 @test "the help of each subcommand names the page that describes it" {
 	local verb page
 	for verb in $VERBS; do
@@ -102,6 +104,7 @@ options_in_manual() { # VERB: its usage lines; for mount: the lists below them
 	fi | grep -oP '(?<=[][ `])(--[a-z][a-z-]*|-[a-zA-Z0]\b)' | sort -u
 }
 
+# bats test_tags=manual
 @test "the manual and the help of each verb name the same options" {
 	local verb
 	for verb in $VERBS; do

@@ -49,6 +49,7 @@ leaves() { # TEXT SCRIPT
 	compare "$M/queues/q" submission
 }
 
+# bats test_tags=kernels
 @test "after >, a note or value is empty for the writes of other files" {
 	need getfattr
 	leaves 'new\n' '{ echo new >>/dev/stdout; } >"$0"'
@@ -58,6 +59,7 @@ leaves() { # TEXT SCRIPT
 	leaves 'new\nmore\n' 'exec 3<>"$0"; echo new >"$0"; perl -e "sysseek STDOUT, 0, 2; print qq(more\n)" >&3'
 }
 
+# bats test_tags=kernels
 @test "after >, a writer sees the size 0, and a reader the old contents" {
 	need getfattr python3
 	leaves 'new' 'perl -e "sysseek STDOUT, 0, 2; syswrite STDOUT, q(new)" >"$0"'

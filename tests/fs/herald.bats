@@ -644,6 +644,7 @@ done_within() { # SECONDS
 # shellcheck disable=SC2016
 WORK='echo "$1 $(date +%s.%N)" >>worked'
 
+# bats test_tags=timed
 @test "arm, list, work, wait: the script of the manual is never late" {
 	need inotifywait getfattr
 	echo "# seed $SEED" >&3
@@ -654,6 +655,7 @@ WORK='echo "$1 $(date +%s.%N)" >>worked'
 	kill -- "-${OTHERS[-1]}"
 }
 
+# bats test_tags=timed
 @test "list, work, wait with a limit: the one-shot form loses nothing" {
 	need inotifywait
 	echo "# seed $SEED" >&3
@@ -677,6 +679,7 @@ WORK='echo "$1 $(date +%s.%N)" >>worked'
 	start_node a
 }
 
+# bats test_tags=timed
 @test "a path unit with DirectoryNotEmpty: checked when armed, at events, and after each run" {
 	need inotifywait
 	echo "# seed $SEED" >&3

@@ -32,6 +32,7 @@ count() { # DIR EVENT NAME
 	grep -cxF "$M/$1/ $2 $3" "$EVENTS" || true
 }
 
+# bats test_tags=kernels-changed,kernels-commits
 @test "a claim in keys raises CREATE in owned, once" {
 	watch keys owned
 	touch "$M/keys/k"
@@ -43,6 +44,7 @@ count() { # DIR EVENT NAME
 	[ "$(count keys CREATE k)" = 1 ]
 }
 
+# bats test_tags=kernels-commits
 @test "rm in owned raises DELETE in keys, and rm in keys in owned" {
 	touch "$M/keys/a" "$M/keys/b"
 	watch keys owned
@@ -53,6 +55,7 @@ count() { # DIR EVENT NAME
 	[ "$(count keys DELETE b)" = 1 ]
 }
 
+# bats test_tags=kernels-changed,kernels-commits
 @test "a taken key moves from recover to owned" {
 	touch "$M/keys/k"
 	stop_node a
@@ -64,6 +67,7 @@ count() { # DIR EVENT NAME
 	[ "$(count owned CREATE k)" = 0 ]
 }
 
+# bats test_tags=kernels-commits
 @test "a key given back raises CREATE in recover when it is offered again" {
 	touch "$M/keys/k"
 	stop_node a
@@ -125,6 +129,7 @@ count() { # DIR EVENT NAME
 	[ -z "$output" ] || fail "no DELETE for $output"
 }
 
+# bats test_tags=kernels-commits
 @test "a key made by a rename is announced once in each directory" {
 	watch keys owned
 	echo note >"$M/keys/.new"
@@ -150,6 +155,7 @@ count() { # DIR EVENT NAME
 	done
 }
 
+# bats test_tags=kernels-commits
 @test "refused and failed operations raise no events" {
 	touch "$M/keys/k"
 	watch keys owned recover parked
@@ -199,6 +205,7 @@ count() { # DIR EVENT NAME
 	run -1 rm "$M/status/state"
 }
 
+# bats test_tags=kernels-changed
 @test "watchers are told of the unmount when a daemon with persistent=no is killed" {
 	stop_node a
 	start_node a -o persistent=no

@@ -223,6 +223,7 @@ pin_small_library() {
 	[ -z "$(find home ! -type d)" ]
 }
 
+# bats test_tags=manual
 @test "man finds each subcommand by its name, and no page is hidden" {
 	local verb page
 	need man lowdown
@@ -302,6 +303,7 @@ pin_small_library() {
 	[[ $output == *"must not contain ;"* && ! -e other ]]
 }
 
+# bats test_tags=manual
 @test "after make install, mount(8) mounts the manual's line for fstab" {
 	need fuse root unshare mount
 	grep '^ring /srv/ring ringfs ' "$ROOT/man/ringfs-mount.8.md" |

@@ -123,6 +123,7 @@ ends_soon() { # PID SIGNAL
 	wait_for 10 gone "$1"
 }
 
+# bats test_tags=kernels-changed,timed
 @test "a signal ends a wait, and the waiters behind it go on" {
 	touch "$M/keys/k"
 	hold one -s "$M/keys/k"
@@ -293,6 +294,7 @@ inside() {
 	[ "$(head -c 20000000 /dev/zero | inside "$RINGFS_BIN" call -m b/mnt count k)" = 20000000 ]
 }
 
+# bats test_tags=timed
 @test "where the kernel limits the time of requests, a wait ends before: No locks available" {
 	need root unshare nsenter
 	start_impatient 60 6

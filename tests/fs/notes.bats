@@ -44,6 +44,7 @@ is_refused() { # MESSAGE COMMAND: and the checkpoint is still there
 	is_refused 'No space' 'dd if=big of="$1" bs=4096 count=16'
 }
 
+# bats test_tags=kernels-commits
 @test "a claim whose note is too long keeps no part of it, unless it appends" {
 	run ! dd if=big of="$M/keys/new" bs=4096
 	[ "$(wc -c <"$M/keys/new")" = 0 ]

@@ -58,6 +58,7 @@ calls() { # PROGRAM [ARG...]
 	is "removed", unlink("keys/$fits"), 1;'
 }
 
+# bats test_tags=kernels-commits
 @test "O_EXCL makes a name once, and O_CREAT alone opens what is there to be read" {
 	calls '
 	sysopen my $f, "keys/k", O_CREAT | O_EXCL | O_WRONLY or die $!;
@@ -106,6 +107,7 @@ calls() { # PROGRAM [ARG...]
 	fails "EBADF", sub { sysread $a, my $y, 1 };'
 }
 
+# bats test_tags=kernels-commits
 @test "a rename onto itself changes nothing, and each other refusal has its errno" {
 	calls '
 	for my $k (qw(k l)) { sysopen my $f, "keys/$k", O_CREAT | O_WRONLY or die $! }
@@ -159,6 +161,7 @@ calls() { # PROGRAM [ARG...]
 	is "the top", (stat "../..")[1], $root;'
 }
 
+# bats test_tags=kernels-commits
 @test "a key that was removed is stale for who has it open; a value is read on" {
 	calls '
 	{ sysopen my $made, "keys/k", O_CREAT | O_WRONLY or die $! }
@@ -251,6 +254,7 @@ calls() { # PROGRAM [ARG...]
 	is "at the end", slurp("keys/k"), "abc";'
 }
 
+# bats test_tags=kernels-commits
 @test "a watcher hears one program's calls in their order, a rename as a pair" {
 	need inotifywait
 	local heard=$BATS_TEST_TMPDIR/heard

@@ -35,12 +35,14 @@ sleeps() { # PID
 	[[ $(ps -o stat= "$1") == S* ]]
 }
 
+# bats test_tags=sanitized
 @test "TR3: a request is answered by a handler in shell" {
 	serve who sh -c 'echo "$0 asked: $(cat)"'
 	{ echo hi >&3; cat <&3 >answer; } 3<>"$M/call/who/k"
 	[ "$(<answer)" = "k asked: hi" ]
 }
 
+# bats test_tags=sanitized
 @test "TR2: only reading sends an empty request, with any tool" {
 	serve who sh -c 'echo "$0 asked: $(cat)"'
 	[ "$(cat "$M/call/who/k")" = "k asked: " ]
@@ -50,6 +52,7 @@ sleeps() { # PID
 	[ "$(curl -s "file://$M/call/who/user%2017")" = "user 17 asked: " ]
 }
 
+# bats test_tags=sanitized
 @test "TR4: a shell reads an answer line by line" {
 	serve many sh -c 'cat >/dev/null; seq 1000'
 	local n=0
@@ -67,6 +70,7 @@ sleeps() { # PID
 	exec 8>&-
 }
 
+# bats test_tags=sanitized
 @test "TR5: a command that nobody serves is not supported" {
 	run -1 cat "$M/call/nosuch/k"
 	[[ $output == *": Operation not supported" ]]
@@ -176,6 +180,7 @@ answered_by() { # STATUS SCRIPT
 	grep -q 'Input/output error' err
 }
 
+# bats test_tags=sanitized
 @test "TR12: a signal ends every waiting call" {
 	# The first request stays open, and proves that the command is served.
 	spawn bash -c 'exec 4<>"$M/serve/slow"; cat <&4 >first; setfattr -n user.ring.status -v 0 /dev/fd/4
@@ -330,6 +335,7 @@ call_finds_handler() { # CMD KEY
 	[ "$output" = "ringfs: call: cannot write the answer: No space left on device" ]
 }
 
+# bats test_tags=sanitized
 @test "TR9: a caller that is killed half-way has sent no request" {
 	serve_by_verb sum -- sh -c 'cat >part && echo "$RINGFS_KEY" >>sums'
 	wait_for 5 is_served sum

@@ -35,6 +35,7 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 	done
 }
 
+# bats test_tags=kernels-commits,kernels,separate
 @test "touch in keys claims a key: it shows in keys and owned, and nowhere else" {
 	touch "$M/keys/order-42"
 	run -0 names keys
@@ -47,6 +48,7 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 	output_is <<<""
 }
 
+# bats test_tags=kernels-commits,kernels,separate
 @test "a second touch is refused with File exists, and changes nothing" {
 	touch "$M/keys/k"
 	token=$(xattr token "$M/keys/k")
@@ -137,6 +139,7 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 	[ "$(xattr reason "$M/recover/open")" = restart ]
 }
 
+# bats test_tags=kernels-commits,kernels,separate
 @test "mv from recover to owned takes a key, and raises its token" {
 	echo note >"$M/keys/k"
 	restart_node a
@@ -245,6 +248,7 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 	output_is <<<""
 }
 
+# bats test_tags=kernels
 @test "the facts of a key are its extended attributes" {
 	touch "$M/keys/k"
 	run -0 getfattr --absolute-names -d "$M/keys/k"
@@ -263,6 +267,7 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 	[[ $output == *"Operation not supported" ]]
 }
 
+# bats test_tags=kernels
 @test "a submitted key is offered at its last close, with its note" {
 	exec 7>"$M/submit/job"
 	echo "do this" >&7
@@ -542,6 +547,7 @@ changed() { # DIR SINCE
 	wait_for 10 changed parked "$parked"
 }
 
+# bats test_tags=kernels-commits,kernels,separate
 @test "cp -p, install and mv into keys claim and write the note" {
 	echo text >"$BATS_TEST_TMPDIR/file"
 	cp -p "$BATS_TEST_TMPDIR/file" "$M/keys/a"
@@ -593,6 +599,7 @@ changed() { # DIR SINCE
 	[ "$(cd "$M" && ls keys owned recover && getfattr -d keys/*)" = "$before" ]
 }
 
+# bats test_tags=kernels-commits,kernels,separate
 @test "another user may read, but neither claim nor finish" {
 	need root setpriv
 	stop_node a

@@ -269,6 +269,7 @@ demo_is_gone() { # FOLDER: no files, mounts and processes are left
 	[ -z "$(ls -A "$1")" ] && [ -z "$(mounts)" ] && [ -z "$(ours)" ]
 }
 
+# bats test_tags=manual
 @test "the demo plays as README.md shows it, and leaves nothing behind, even if it is interrupted" {
 	export RINGFS_TEST=$BATS_TEST_TMPDIR
 	mkdir "$BATS_TEST_TMPDIR/tmp"
@@ -293,6 +294,7 @@ demo_is_gone() { # FOLDER: no files, mounts and processes are left
 }
 
 # Many fail for want of their keys or machines, and some wait until they are ended.
+# bats test_tags=manual
 @test "the examples in each verb's help run, and none is a wrong call or crashes" {
 	need root unshare ip jq
 	local verb calls=$BATS_TEST_TMPDIR/calls

@@ -56,10 +56,12 @@ check_worker() { # COMMAND...
 	check_worker dash -c "$WORKER_LOOP"
 }
 
+# bats test_tags=check
 @test "the worker loop runs each key once in bash" {
 	check_worker bash -c "$WORKER_LOOP"
 }
 
+# bats test_tags=kernels
 @test "the worker loop runs each key once in BusyBox, which polls first" {
 	need busybox
 	check_worker busybox sh -c "$WORKER_LOOP"
@@ -122,6 +124,7 @@ work();'
 	done
 }
 
+# bats test_tags=kernels
 @test "the path is served by offset: take supports pread and lseek, and a read past the end delivers no key" {
 	need python3
 	start
@@ -144,6 +147,7 @@ assert os.pread(take, 1000, 0) == path'
 	done
 }
 
+# bats test_tags=kernels
 @test "BusyBox's cat, which uses sendfile, reads each path although the size is 0" {
 	need busybox
 	start
@@ -180,6 +184,7 @@ assert os.pread(take, 1000, 0) == path'
 	tar -cf "$T/backup.tar" output
 }
 
+# bats test_tags=check
 @test "killing the reader of a path is a failed attempt, and killing a waiter is not" {
 	start
 	for root in "${ROOTS[@]}"; do
@@ -235,6 +240,7 @@ assert os.pread(take, 1000, 0) == path'
 	done
 }
 
+# bats test_tags=kernels
 @test "after EAGAIN or EINTR the request for a key stays active" {
 	need python3
 	start
@@ -376,6 +382,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 	has_failures . k 0
 }
 
+# bats test_tags=check
 @test "an upgrade keeps open take files in every state: idle, asking, blocked, reserved and delivered" {
 	start
 	for root in "${ROOTS[@]}"; do

@@ -72,6 +72,7 @@ has_failed_with() { # KEY CAUSE ERROR
 	has_failed_with k worker-died 'its worker has ended'
 }
 
+# bats test_tags=kernels
 @test "the last 256 bytes written to take are kept as one line, and the file keeps its size and its path" {
 	need python3
 	begin k

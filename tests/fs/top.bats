@@ -285,6 +285,7 @@ colons_complete() {
 	wait_for 10 colons_complete
 }
 
+# bats test_tags=timed
 @test "completion does not wait for a daemon that is stopped" {
 	touch "$M/keys/order-1"
 	kill -STOP "$(pid_of a)"

@@ -38,6 +38,7 @@ upgrade() {
 	upgrade_node a
 }
 
+# bats test_tags=kernels-commits,kernels
 @test "open files, working directories and keys stay" {
 	one_node
 	touch "$M/keys/k"
@@ -72,6 +73,7 @@ upgrade() {
 	[ "$(getfattr --only-values -n user.ring.attempts "$M/keys/k")" = 1 ]
 }
 
+# bats test_tags=kernels-changed,kernels
 @test "who waits for a lock waits on, in the same order" {
 	local i
 	one_node
@@ -113,6 +115,7 @@ upgrade() {
 	kill "$second" "$(<next)"
 }
 
+# bats test_tags=kernels
 @test "watches go on, and tell of nothing that has not happened" {
 	one_node
 	spawn "$TOOLS/watch" "$M"/{keys,owned,recover,leaders,model,events} >events
@@ -147,6 +150,7 @@ upgrade() {
 	kill "$tail" # it would wait for the next daemon
 }
 
+# bats test_tags=kernels
 @test "what is written in parts arrives whole: values, events, scratch files, ctl" {
 	one_node
 	exec 5>"$M/model/v" 6>>"$M/events/t" 7>"$M/model/.s" 8<>"$M/ctl" 9>"$M/submit/k"
@@ -165,6 +169,7 @@ upgrade() {
 	wait_for 10 grep -qx 'half whole' "$M/recover/k"
 }
 
+# bats test_tags=kernels
 @test "a directory that is being read gives the rest, and each name once" {
 	one_node
 	seq 5000 | "$RINGFS_BIN" claim -m "$M" -
@@ -341,6 +346,7 @@ ends_during() { # STATUS COMMAND [OPTION...]
 	run ! is_mounted "$M"
 }
 
+# bats test_tags=kernels
 @test "a daemon that is killed after it is replaced as ever" {
 	one_node
 	touch "$M/keys/k"

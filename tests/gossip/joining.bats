@@ -65,6 +65,7 @@ load members
 	join_node b a
 }
 
+# bats test_tags=timed
 @test "if nobody answers, the mount keeps trying for a while, then fails and names the address" {
 	mkdir -p b/state b/mnt
 	ringfs keygen b/state/key

@@ -66,6 +66,7 @@ count_if_slow() { # COUNTER MS COMMAND...
 }
 
 # Other nodes do see a name that lasts for 100 ms, and a gap of 500 ms.
+# bats test_tags=timed
 @test "TV2: sed -i, mv, install and sort -o show others neither a gap nor a temporary name" {
 	local n_long_names=0 n_long_gaps=0
 	nodes 2

@@ -14,10 +14,12 @@ check() { # CHECK of ended.py
 	done
 }
 
+# bats test_tags=kernels-changed
 @test "fuse 14: each way to create a file submits the name of a job that has just ended" {
 	check create
 }
 
+# bats test_tags=kernels-changed
 @test "fuse 14: other calls do not find a job that has ended, even in its producer" {
 	check absent
 }

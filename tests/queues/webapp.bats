@@ -83,6 +83,7 @@ settle() { # ID
 	wait_for 30 has "$1" mail running 0
 }
 
+# bats test_tags=timed
 @test "order, limit, rate, pause and delay hold while a worker, a node and the leader are killed" {
 	local id first follower third
 	first=$(leader n1)

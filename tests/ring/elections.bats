@@ -77,6 +77,7 @@ says() { # ID NAME LINE...
 	let_go x
 }
 
+# bats test_tags=timed
 @test "TE2, TE3, TE4: the candidates of all nodes lead in order, without waiting for the ttl" {
 	cluster 3
 	touch "$(leaders n1 q)"
@@ -91,6 +92,7 @@ says() { # ID NAME LINE...
 	cat "$BATS_TEST_TMPDIR"/w? | sort -c
 }
 
+# bats test_tags=timed
 @test "TE5, TE6: if the leader's node dies, another candidate leads after the ttl, not before" {
 	cluster 3
 	touch "$(leaders n1 d)"

@@ -120,6 +120,7 @@ slow_link() {
 	wire loss 20
 }
 
+# bats test_tags=not-persistent
 @test "holes 33: a stopped or partitioned leader interrupts no command on the other nodes" {
 	begin_cluster --lease 1500
 	rounds "silence_leader stop" "silence_leader cut"
@@ -131,6 +132,7 @@ slow_link() {
 	rounds "silence_leader stop"
 }
 
+# bats test_tags=not-persistent
 @test "upgrades and restarts on a slow link interrupt no command" {
 	begin_cluster
 	slow_link

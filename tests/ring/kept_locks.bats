@@ -77,14 +77,17 @@ keeps_locks() { # COMMAND: that ends the daemon
 	grep -q 'lost 1 key that it held, because its daemon was restarted.*: claim$' "$(log_of a)"
 }
 
+# bats test_tags=check,kernels,separate
 @test "locked keys stay through a crash, with no event and the same paths; a plain claim does not" {
 	keeps_locks kill_node
 }
 
+# bats test_tags=check,kernels,separate
 @test "locked keys stay through a clean restart" {
 	keeps_locks stop_at_once
 }
 
+# bats test_tags=kernels,separate
 @test "a lock that is closed while no daemon runs keeps nothing" {
 	one_node "${LONG_LEASE[@]}"
 	work_on "$M" keys/k
@@ -95,6 +98,7 @@ keeps_locks() { # COMMAND: that ends the daemon
 	[ -e "$M/recover/k" ]
 }
 
+# bats test_tags=kernels
 @test "a worker that ends after two restarts and an upgrade costs no attempt" {
 	one_node "${LONG_LEASE[@]}"
 	work_on "$M" keys/k
@@ -113,6 +117,7 @@ keeps_locks() { # COMMAND: that ends the daemon
 	run -1 grep 'has lost' "$(log_of a)"
 }
 
+# bats test_tags=kernels
 @test "a kept key is given back when its file is unlocked" {
 	one_node "${LONG_LEASE[@]}"
 	offer k
@@ -139,6 +144,7 @@ keeps_locks() { # COMMAND: that ends the daemon
 	[ "$(ls "$M/recover")" = $'finished\ngiven' ]
 }
 
+# bats test_tags=kernels
 @test "after the lease, a locked key gets its DELETE, and is not kept" {
 	one_node
 	work_on "$M" keys/k

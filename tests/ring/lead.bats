@@ -121,6 +121,7 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	wait_for 10 ringfs lead -n web -- true
 }
 
+# bats test_tags=timed
 @test "kill -9 of lead: the command ends, and another node leads before the ttl is over" {
 	cluster 3
 	lead 1 --ttl 3600 web -- sh -c "$WAIT"

@@ -23,6 +23,7 @@ setup() {
 	[ ! -w /dev/shm ] || unset TMPDIR
 }
 
+# bats test_tags=check
 @test "whatever happens, each key has one holder, and nothing acknowledged is lost" {
 	run -0 nodes "1-${SEEDS:-30}"
 	[ "$(grep -c '^seed ' <<<"$output")" = "${SEEDS:-30}" ]

@@ -247,6 +247,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	[[ $output == *'the log is missing'* ]]
 }
 
+# bats test_tags=timed
 @test "recover-quorum, killed at any time, has done nothing or everything" {
 	local done=0
 	MEMBER_ARGS+=(--lease 500ms)
@@ -387,6 +388,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	for k in {1..10}; do wait_for 10 shows "n$k" keys k; done
 }
 
+# bats test_tags=timed
 @test "a new node is sent hundreds of long notes, and no caller waits for that" {
 	hosts 3
 	member 1

@@ -88,6 +88,7 @@ sent_at_most() { # ID BEFORE BYTES
 	sent_at_most "$LEADER" "$leader" $((24 * 2 * NOTE_BYTES * 2))
 }
 
+# bats test_tags=timed
 @test "a burst of notes outlasts the timeout on slow disks" {
 	three
 	set_disks 'rate 500'
@@ -269,6 +270,7 @@ sent_at_most() { # ID BEFORE BYTES
 	sent_at_most "$LEADER" "$before" $((17 * 2 * NOTE_BYTES * 3 / 2))
 }
 
+# bats test_tags=timed
 @test "callers that wait in sync stop neither a job nor a leader's command" {
 	three
 	M=$(mnt "$FOLLOWER")
@@ -316,6 +318,7 @@ end_callers() {
 	[ ! -s "$T/errors" ] || fail "$(<"$T/errors")"
 }
 
+# bats test_tags=timed
 @test "the leader's upgrade on slow disks fails no call, and stops no job" {
 	MEMBER_ARGS=()
 	three
@@ -332,6 +335,7 @@ end_callers() {
 	[ "$(<"$T/runs")" = run ]
 }
 
+# bats test_tags=timed
 @test "an election on slow disks fails no call" {
 	three
 	set_disks 'delay 800'

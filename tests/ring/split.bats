@@ -123,6 +123,7 @@ batch_of_one() { # ID VERB KEY
 	wait_for 10 agree n1 n2 n3
 }
 
+# bats test_tags=timed
 @test "CS-7: two nodes that are cut apart both halt; CS-10: callers that try again succeed after the cut, in order, once" {
 	cluster 2
 	can_claim n1 before
@@ -158,6 +159,7 @@ batch_of_one() { # ID VERB KEY
 	all_ready n1 n2
 }
 
+# bats test_tags=timed
 @test "CS-8: of three nodes the pair goes on and the single one halts: it is empty first, events tell it, and no caller hangs" {
 	cluster 3
 	claim_some n3 6

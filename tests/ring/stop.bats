@@ -56,6 +56,7 @@ ended() { # ID
 	rm "$BATS_TEST_TMPDIR/$1.pid"
 }
 
+# bats test_tags=not-persistent
 @test "a node that is stopped keeps a key until its command has ended, and that is no failure" {
 	begin_on_first
 	work_on n3 -- bash -c "$SLOW" work
@@ -67,6 +68,7 @@ ended() { # ID
 	[ "$(<"$(mnt n2)/keys/k")" = "half of it" ]
 }
 
+# bats test_tags=not-persistent
 @test "so does a node that gets a second signal" {
 	begin_on_first
 	stopping n1
@@ -76,6 +78,7 @@ ended() { # ID
 	[ "$(xattr n2 k attempts)" = 0 ]
 }
 
+# bats test_tags=not-persistent
 @test "so does a node that leaves" {
 	begin_on_first
 	ringfs leave -m "$(mnt n1)"

@@ -15,6 +15,7 @@ live() { # ARG...
 	wait $!
 }
 
+# bats test_tags=check
 @test "holes 37, 38: work goes on while a minority stays broken" {
 	for fault in hang full cut crash; do
 		run -0 live --lasting $fault "1-${SEEDS:-2}"

@@ -17,6 +17,7 @@ queues() { # ARG...
 	wait $!
 }
 
+# bats test_tags=check
 @test "whatever happens, keys start in order, within the policy, once at a time, and all end" {
 	run -0 queues "1-${SEEDS:-6}"
 	[ "$(grep -cE '^# [1-9][0-9]+ keys' <<<"$output")" = "${SEEDS:-6}" ]

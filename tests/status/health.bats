@@ -214,6 +214,7 @@ crash_and_restart() { # ID
 	done
 }
 
+# bats test_tags=manual
 @test "the manual lists the conditions as the code has them" {
 	sed -n '/^| condition | severity |/,/^$/p' "$ROOT/man/ringfs-status.5.md" |
 		awk -F '[ `|]+' '/^\| `/ { print $2, $3 }' >manual

@@ -101,6 +101,7 @@ has_repeats() { # KEY
 	[ "$(wc -l <events)" = 10 ]
 }
 
+# bats test_tags=manual
 @test "the manual's hot folder script handles any name, and a job that reads its input" {
 	one_node
 	# shellcheck disable=SC2016 # the script's

@@ -7,6 +7,7 @@ load ../lib/transcript
 load ../lib/readme
 load ../lib/toolsets
 
+# bats test_tags=kernels-commits,kernels
 @test "GNU tools claim, write notes, finish, submit and read" {
 	test_plain_files
 }
@@ -15,6 +16,7 @@ load ../lib/toolsets
 	test_recover_script
 }
 
+# bats test_tags=kernels-commits,kernels
 @test "BusyBox claims, writes notes, finishes, submits and reads" {
 	use_tools busybox
 	test_plain_files

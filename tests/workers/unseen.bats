@@ -183,6 +183,7 @@ restart_keeps_events() { # COMMAND...: it ends the daemon
 	heard_once running waiting
 }
 
+# bats test_tags=kernels
 @test "a watcher hears each key once beside other users, and through a restart" {
 	one_node -o persistent=yes
 	listen
@@ -199,6 +200,7 @@ restart_keeps_events() { # COMMAND...: it ends the daemon
 	heard_once {1..10} held
 }
 
+# bats test_tags=kernels
 @test "a mount on recover/, and a watch through a bind mount or a working directory, go on working" {
 	need root
 	one_node
@@ -230,6 +232,7 @@ check_lookup_counts() {
 	heard_once early
 }
 
+# bats test_tags=kernels
 @test "on a kernel that cannot prune, every lookup counts as a watch" {
 	check_lookup_counts
 	run -1 grep warning: "$(log_of a)"

@@ -9,6 +9,7 @@ has_no_job() { # K
 	! root_on "$1" pgrep -x job
 }
 
+# bats test_tags=check
 @test "the README's command prints the serial result after a host loses power and map is killed" {
 	logins 3
 	mkdir scans
@@ -77,6 +78,7 @@ has_no_job() { # K
 	are_bare 2 3
 }
 
+# bats test_tags=check
 @test "the batch goes on without its caller; ^C stops it everywhere; a host that is added takes part" {
 	logins 3
 	make_job 1
@@ -523,6 +525,7 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	are_bare 1
 }
 
+# bats test_tags=manual
 @test "the recipe for Slurm, with an srun that passes on only whole lines" {
 	logins 2
 	make_slurm_recipe

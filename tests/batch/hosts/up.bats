@@ -15,6 +15,7 @@ make_old() {
 	perl -0777 -pe "s/\\Q$version\\E(?=[\\0\\n])/0${version:1}/g" ../bin/ringfs | install /dev/stdin old
 }
 
+# bats test_tags=check
 @test "up without hosts starts one loopback node, which subcommands find; down keeps its state" {
 	logins 1
 	run -69 ann_on 1 ringfs submit k
@@ -76,6 +77,7 @@ make_old() {
 	ann_on 1 test ! -e /home/ann/.local/state/ringfs-up
 }
 
+# bats test_tags=check
 @test "a repeated up restarts stopped nodes and adds new hosts, with a shared home directory" {
 	BEFORE_SSHD=([1]='mount --bind /mnt/home /home')
 	BEFORE_SSHD[2]=${BEFORE_SSHD[1]} BEFORE_SSHD[3]=${BEFORE_SSHD[1]}

@@ -267,6 +267,7 @@ restore_key() { # DIR KEY
 	PATH=${RINGFS_BIN%/*}:$PATH TMPDIR=$PWD sh recipe 3>&-
 }
 
+# bats test_tags=manual
 @test "the manual's recipe restores a removed key, and keeps newer jobs" {
 	need root
 	one_node
@@ -296,6 +297,7 @@ restore_key() { # DIR KEY
 	run -1 restore_key queues/q/ missing
 }
 
+# bats test_tags=manual
 @test "the manual's recipe, if a dependency of the key is gone" {
 	need root
 	one_node

@@ -199,6 +199,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	ends 0
 }
 
+# bats test_tags=not-persistent
 @test "the fence is held when a command begins, however late the watchdog is" {
 	one_node
 	start_verb work "$FAMILY"
@@ -402,6 +403,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	ends 69
 }
 
+# bats test_tags=not-persistent
 @test "a subcommand exits on a signal even if its daemon hangs" {
 	one_node
 	start_verb once "$FAMILY"
@@ -413,6 +415,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	wait_for 10 eval 'ringfs show k | grep -qx "state offered"'
 }
 
+# bats test_tags=not-persistent
 @test "daemon shutdown stops the commands of a suspended subcommand while they can still write notes" {
 	one_node
 	start_verb work 'trap "echo saved >\"\$RINGFS_MOUNT/owned/k\"; exit" TERM; '"$FAMILY"

@@ -42,38 +42,47 @@ hand_over() { # VERB FAULT STATUS
 	ends "$3"
 }
 
+# bats test_tags=not-persistent
 @test "work: the command ends before failover when its daemon is killed" {
 	hand_over work 'crash_node n1' 69
 }
 
+# bats test_tags=not-persistent
 @test "once: the command ends before failover when its daemon is killed" {
 	hand_over once 'crash_node n1' 0
 }
 
+# bats test_tags=not-persistent
 @test "lead: the command ends before failover when its daemon is killed" {
 	hand_over lead 'crash_node n1' 79
 }
 
+# bats test_tags=not-persistent
 @test "work: the command ends before failover when its node is partitioned" {
 	hand_over work 'split 1 "2 3"' 0
 }
 
+# bats test_tags=not-persistent
 @test "once: the command ends before failover when its daemon hangs" {
 	hand_over once 'kill -STOP "$(pid_of n1)"' 0
 }
 
+# bats test_tags=not-persistent
 @test "lead: the command ends before failover when its node is partitioned" {
 	hand_over lead 'split 1 "2 3"' 79
 }
 
+# bats test_tags=not-persistent
 @test "work: the command ends before failover when its daemon is stopped" {
 	hand_over work 'stop_node n1' 69
 }
 
+# bats test_tags=not-persistent
 @test "lead: the command ends before failover when its daemon is stopped" {
 	hand_over lead 'stop_node n1' 79
 }
 
+# bats test_tags=not-persistent
 @test "work: the command ends before failover when its daemon is killed and restarted immediately" {
 	hand_over work 'kill_node n1; back 1' 69
 }

@@ -70,6 +70,7 @@ child_holds_only_its_key() { # ROOT [ARG...]
 	wait_for 10 gone "$(sed -n 's/^finished //p' "$RAN")"
 }
 
+# bats test_tags=kernels
 @test "after work is killed, a surviving child holds only its own key, also across upgrades" {
 	one_node
 	make_roots

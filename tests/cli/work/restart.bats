@@ -126,6 +126,7 @@ second_run_is_alone() {
 	[ "$(<other)" = run ]
 }
 
+# bats test_tags=not-persistent
 @test "a command ends before its key runs elsewhere if a second daemon is killed before the retake" {
 	three_nodes --restart-grace 10s
 	stall_on_c
@@ -137,6 +138,7 @@ second_run_is_alone() {
 	ends w 69
 }
 
+# bats test_tags=not-persistent
 @test "a command survives a second daemon that is killed just after its worker has attached" {
 	batch_node --restart-grace 5m
 	ringfs submit -Q q k

@@ -41,19 +41,39 @@ fails_once() { # COMMANDS
 	done
 }
 
-@test "a list and its complement have each test once, and a stale line is an error" {
-	printf '@test "%s" {\n\ttrue\n}\n' 'one' 'two (x)' 'not two' >tests/a.bats
-	printf '# comment\n\n*.bats two\n' >tests/runner/lists/some.list
-	run -0 tests/runner/select.bash +some tests/a.bats
-	output_is <<<$'tests/a.bats\ttwo (x)'
-	run -0 tests/runner/select.bash -some tests/a.bats
-	output_is <<<$'tests/a.bats\tone\ntests/a.bats\tnot two'
-	for stale in 'a.bats three' b.bats; do
+tagged_tree() { # LINE: it stands above the second test of a.bats
+	printf '%s\n' '## Tags' '| `some` | |' '| `some-more` | |' >tests/README.md
+	printf '%b@test "%s" {\n\ttrue\n}\n' '' one "$1\n" 'two (x)' '' three >tests/a.bats
+	printf '@test "%s" {\n\ttrue\n}\n' four >tests/b.bats
+}
+
+@test "a tag and its complement have each test once, whether a test or its file has it" {
+	tagged_tree '# bats test_tags=some-more'
+	run -0 tests/runner/select.bash +some tests/{a,b}.bats
+	[ -z "$output" ]
+	tagged_tree '# bats test_tags=some-more,some'
+	printf '# comment\n\nb*.bats\n' >tests/runner/lists/some.list
+	run -0 tests/runner/select.bash +some tests/{a,b}.bats
+	output_is <<<$'tests/a.bats\ttwo (x)\ntests/b.bats\tfour'
+	run -0 tests/runner/select.bash -some tests/{a,b}.bats
+	output_is <<<$'tests/a.bats\tone\ntests/a.bats\tthree'
+	run -1 tests/runner/parallel.bash 1 logs </dev/null
+}
+
+@test "a misspelt or misplaced tag, and a stale line in a list, are errors" {
+	for line in 'test_tags=some,smoe' 'test_tag=some' 'file_tags=some' 'test_tags=some\n'; do
+		tagged_tree "# bats $line"
+		run -1 tests/runner/select.bash -some tests/a.bats
+		says tests/a.bats:
+	done
+	tagged_tree ''
+	run -1 tests/runner/select.bash -smoe tests/a.bats
+	says 'no tag "smoe"'
+	for stale in 'a.bats one' c.bats; do
 		printf 'a.bats\n%s\n' "$stale" >tests/runner/lists/some.list
 		run -1 tests/runner/select.bash -some tests/a.bats
-		says "no test matches: $stale"
+		says 'there is no file'
 	done
-	run -1 tests/runner/parallel.bash 1 logs </dev/null
 }
 
 # Without helper.bash, a quick test can outrun its timeout: see await_countdown.

@@ -5,7 +5,7 @@
 # Runs shell tests on each KERNEL, by default on all for x86-64, with the programs that
 # were built on this machine. The logs stay in build/kernels/logs.
 #
-# LIST   a list in tests/runner/lists that selects the tests, instead of those below
+# LIST   a tag of tests/README.md that selects the tests, instead of those below
 # FILES  with LIST, only the tests that are in these bats files
 # JOBS   how many tests run at a time; 3 by default
 #
@@ -15,8 +15,8 @@ HERE=$(realpath "$(dirname "$0")")
 . "$HERE/../../run.bash"
 LOG=build/kernels/logs
 
-# For each kernel, the list that runs with the defaults, and the value of shared-commits with
-# which kernels-commits.list runs.
+# For each kernel, the tag that runs with the defaults, and the value of shared-commits with
+# which kernels-commits runs.
 # What works on the oldest and on the newest kernel is tested between them only where Linux
 # is known to have changed. 6.12-old differs from 6.12 only in its reads.
 declare -A LISTS=(
@@ -30,7 +30,7 @@ declare -A LISTS=(
 ! printf '%s\n' 6.12 "$(uname -r)" | sort -CV || LISTS[6.12]=${LISTS[6.1]}
 
 # shellcheck disable=SC2016,SC2046,SC2086 # the guest's variables, and lists of paths
-tests_on() { # KERNEL SHARED_COMMITS LIST...
+tests_on() { # KERNEL SHARED_COMMITS TAG...
 	rm -rf "$JOB_LOGS"
 	mkdir -p "$JOB_LOGS"
 	tests/runner/select.bash "${@:3}" ${FILES:-$(bats_files)} >"$JOB_LOGS/tests" || return
@@ -40,7 +40,7 @@ tests_on() { # KERNEL SHARED_COMMITS LIST...
 		tests/runner/parallel.bash "$0" /run/results </run/results/tests' "${JOBS:-3}"
 }
 
-run_part() { # NAME KERNEL SHARED_COMMITS LIST...
+run_part() { # NAME KERNEL SHARED_COMMITS TAG...
 	set -m
 	part "$1 $2" tap tests_on "${@:2}" </dev/null &
 	set +m
