@@ -40,12 +40,16 @@ load guards
 @test "CHANGES.md has the feature level of each release, and the manual that of this program" {
 	local version level
 	. "$ROOT/tests/compat/releases.bash"
+	level=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
 	diff <(awk -F ' *[|] *' '/^## / { release = substr($0, 4) }
 		/^\| 1\./ { print $2, $4 }
 		sub(/^[0-9-]+, feature level /, "") { print release, $0 + 0 }' "$ROOT/CHANGES.md" | tac) <(
 		for version in $(release_versions); do echo "$version $(release_level "$version")"; done
+		# The table gets a release only after its checks.
+		version=$(sed -n 's/^VERSION = //p' "$ROOT/Makefile")
+		[ "$version" = "$(latest_release)" ] || ! grep -qx "## $version" "$ROOT/CHANGES.md" ||
+			echo "$version $level"
 	)
-	level=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
 	grep -F "This release has feature level $level," "$ROOT/man/ringfs-operating.7.md"
 }
 
