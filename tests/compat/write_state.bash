@@ -169,6 +169,26 @@ fill_ended() { # NAME
 	ringfs finish --force "$1-discarded"
 }
 
+# One job was closed by hand, and one is submitted again after its success.
+fill_closed() { # QUEUE
+	ringfs queue "$1" keep=3650d
+	ringfs submit -Q "$1" again
+	ringfs work -Q "$1" --once -- true
+	ringfs submit -Q "$1" --again again
+	ringfs submit -Q "$1" closed
+	ringfs cancel -Q "$1" closed
+	ringfs finish -Q "$1" --keep closed
+}
+
+# A submitted key and a claim wait for their second attempt.
+fill_origins() { # NAME
+	local key
+	ringfs submit "$1-submitted"
+	mv "$M/recover/$1-submitted" "$M/owned/"
+	touch "$M/keys/$1-claimed"
+	for key in "$1"-{submitted,claimed}; do mv "$M/owned/$key" "$M/recover/"; done
+}
+
 fill_elections() { # NAME
 	ringfs lead --ttl 20s "$1" -- true
 	for _ in 1 2 3; do ringfs lead "$1-failing" -- sh -c 'exit 3' || (($? == 3)); done
@@ -215,6 +235,8 @@ fill() { # NAME
 	fill_withdrawn "$1-withdrawn"
 	fill_appended "$1-appended"
 	fill_ended "$1"
+	fill_closed "$1-closed"
+	fill_origins "$1"
 	fill_timed_out "$1-timed-out"
 	fill_running "$1-running"
 	fill_top "$1"

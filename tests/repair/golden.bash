@@ -11,6 +11,7 @@ contents() ( # RELEASE
 	[[ $1 == 1.[2-6].0 ]] || queues+='|heartbeat|max_age' root=(.)
 	[[ $1 == 1.[2-7].0 ]] || queues+='|timeout' values=(model/{stored,logged})
 	[[ $1 == 1.* ]] || queues+='|unattended'
+	[[ $1 == 1.* || $1 == 2.0.0 ]] || keys+='|closed_by'
 	shopt -s nullglob
 	cd "$M" || exit
 	# A key that a new submission would replace is only in parked/. 1.x had it in keys/.

@@ -327,3 +327,28 @@ services_are_failing() {
 	start_at_time_of 2.0.0 --restore "$GOLDEN/2.0.0.backup"
 	services_are_failing
 }
+
+level_13_contents_work() {
+	local name q
+	for name in stored logged; do
+		rm "$M/keys/$name"-{submitted,claimed}
+		run -1 ringfs wait $name-submitted
+		ringfs wait $name-claimed
+		q=$name-closed
+		[ "$(ringfs show -Q $q --json closed | jq .closed_by)" = 0 ]
+		ringfs work -Q $q --once -- true
+		[ "$(ringfs history -Q $q --json --since 1m again | jq '.ends[-1].attempts')" = 1 ]
+	done
+}
+
+@test "a state of 2.1.0 opens with all its contents, and its queues work" {
+	recent_state_works 2.1.0
+	level_12_contents_work
+	level_13_contents_work
+}
+
+@test "a backup of 2.1.0 is restored with all its contents, and its queues work" {
+	recent_backup_works 2.1.0
+	level_12_contents_work
+	level_13_contents_work
+}
