@@ -19,8 +19,8 @@ static bool has_served(const struct budget *b, uint32_t tid)
 	return false;
 }
 
-/* RELEASE and FORGET have the tid 0. They stand for many different threads, so
- * they do not count as repeated requests of one thread. */
+/* FORGET has the tid 0, and on most kernels so has RELEASE. They stand for many
+ * different threads, so they do not count as repeated requests of one thread. */
 void budget_spend(struct budget *b, uint32_t tid)
 {
 	assert(b->n_requests < BUDGET_REQUESTS_MAX);
