@@ -8,6 +8,7 @@
 #include "fs/posix/permit.h"
 #include "fs/vfs/bounds.h"
 #include "fs/vfs/save.h"
+#include "fs/vfs/splice.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -175,6 +176,8 @@ void stream_read(struct stream *s, struct call *c)
 		reply_with_output(s, c);
 	} else if (c->fi.flags & O_NONBLOCK) {
 		call_reply(c, -EAGAIN);
+	} else if (splice_blocks_reader(c)) {
+		call_reply(c, -EINVAL);
 	} else {
 		s->reader = c;
 		call_wait_long(c, cancel_read, s);

@@ -84,8 +84,8 @@ int stream_begin(const struct call *c, const struct stream_form *form,
  * unread or the quota is exceeded. */
 int stream_write(struct stream *s, const struct call *c, struct span bytes);
 /* Reply to the read c with buffered output, waiting for some unless O_NONBLOCK is
- * set. The read may fail with EAGAIN, EINTR, EROFS or EACCES, or with EBUSY if
- * another read is blocked. */
+ * set. The read may fail with EAGAIN, EINTR, EROFS, EACCES or EINVAL (vfs/splice.h),
+ * or with EBUSY if another read is blocked. */
 void stream_read(struct stream *s, struct call *c);
 /* End and free s, which may be NULL. */
 void stream_end(struct stream *s);

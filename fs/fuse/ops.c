@@ -16,6 +16,7 @@
 #include "fs/posix/scratch.h"
 #include "fs/vfs/late_size.h"
 #include "fs/vfs/sharing.h"
+#include "fs/vfs/splice.h"
 #include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
@@ -482,7 +483,7 @@ static void read_file(struct call *c)
 		c->files->read(c);
 }
 
-/* Valid replies: buf; err ESTALE, EINVAL (pages.h) and the files'. */
+/* Valid replies: buf; err ESTALE, EINVAL (pages.h, splice.h) and the files'. */
 static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		    struct fuse_file_info *fi)
 {
@@ -491,6 +492,7 @@ static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 
 	c->size = size;
 	c->offset = off;
+	splice_on_read(c);
 	mapping_admit(c, read_file);
 }
 

@@ -225,7 +225,7 @@ static bool is_duplex(const struct handle *h)
 }
 
 /* Valid replies: buf; err EOPNOTSUPP, EBUSY, EHOSTUNREACH, EROFS, EAGAIN, EIO,
- * ECONNRESET, ENOSPC, EINTR. */
+ * ECONNRESET, ENOSPC, EINTR, EINVAL (vfs/splice.h). */
 static void call_read(struct call *c)
 {
 	struct talk_file *f = c->handle->data;
