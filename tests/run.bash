@@ -21,10 +21,11 @@
 #
 # Tests of real daemons mostly wait, but must get the processor when they want it.
 # So several of them run on each processor, and what only computes runs beside them
-# at idle priority.
+# at idle priority. Tests with the tag "timed" run after all stages, one at a time.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 . tests/lib/can_mount.bash
+CALLERS_VARIABLES=$(compgen -e)
 export STRICT=${STRICT-} LC_ALL=C
 FUZZ_SECONDS=${FUZZ_SECONDS:-5} CHAOS_SECONDS=${CHAOS_SECONDS:-120}
 export RINGFS_CHECK=$$ PATIENCE=${PATIENCE:-3}
@@ -109,6 +110,24 @@ count() { # FILE
 show_failures() { # FILE
 	awk '/^(not )?ok / { bad = /^not/ } bad' "$1" | head -n 200
 	[ "$STRICT" != 1 ] || grep -aE '^ok .*# skip' "$1"
+}
+
+# Print a script that runs a part with the present settings: the variables that a stage has
+# set, and those of the caller that are known to change a test. Others may hold secrets.
+part_script() { # NAME tap|one COMMAND...
+	local name
+	for name in PATIENCE PERSISTENT RINGFS_BIN ROUNDS SEED SHARED_COMMITS STRICT TIMES \
+		{A,T,UB}SAN_OPTIONS $(compgen -e | grep -vxF "$CALLERS_VARIABLES"); do
+		[[ $name != @(RINGFS_CHECK|TMPDIR) ]] || continue
+		if [[ -v $name ]]; then echo "export $name=${!name@Q}"; else echo "unset $name"; fi
+	done
+	# shellcheck disable=SC2016 # each run has its own folders
+	case ${TMPDIR-} in
+	'') ;;
+	"${DISK-}") echo 'export TMPDIR=$DISK' ;;
+	"${MEMORY-}") echo 'export TMPDIR=$MEMORY' ;;
+	esac
+	echo part "${@@Q}"
 }
 
 # Run a part, and show its output if it fails. It counts as one check, unless it
@@ -263,11 +282,14 @@ bats_files() {
 	grep -LE "$several" "${files[@]}"
 }
 
+select_bats() { # TAG...
+	# shellcheck disable=SC2046 # names without blanks
+	tests/runner/select.bash "$@" $(bats_files)
+}
+
 # Run shell tests with the program in FOLDER.
 shell_tests() { # FOLDER JOBS TAG...
-	local files
-	mapfile -t files < <(bats_files)
-	tests/runner/select.bash "${@:3}" "${files[@]}" |
+	select_bats "${@:3}" |
 		RINGFS_BIN=$PWD/$1/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} \
 			tests/runner/parallel.bash "$2" "$JOB_LOGS"
 }
@@ -303,6 +325,19 @@ unit_parts() { # NAME FOLDER SANITIZERS TAG...
 	wait $real_time
 }
 
+# Run shell tests as a part, but leave the timed ones to run_timed().
+shell_part() { # NAME FOLDER JOBS TAG...
+	if [ -n "$(select_bats "${@:4}" +timed)" ]; then
+		part_script "timed $1" tap shell_tests "$2" 1 "${@:4}" +timed >"$DISK/timed $1"
+		[ -n "$(select_bats "${@:4}" -timed)" ] || return 0
+	fi
+	part "$1" tap shell_tests "${@:2}" -timed
+}
+
+real_part() { # NAME FOLDER JOBS TAG...
+	shell_part "$@" -virtual -manual
+}
+
 # Run a part without which the others are pointless. If it fails, no further part begins.
 required_part() { # NAME COMMAND...
 	part "$1" one "${@:2}" || { stop_parts && exit 1; }
@@ -327,7 +362,7 @@ stage_check() {
 		part "simulation" tap idle simulation build +check
 	} &
 	unit_parts "unit" build '' +check &
-	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS)) +check
+	TMPDIR=$DISK real_part "bats" build $((4 * CPUS)) +check
 	wait
 }
 
@@ -341,20 +376,19 @@ stage_ci() {
 }
 
 stage_manual() {
-	part "manual" tap manual_tests build
+	TMPDIR=$DISK shell_part "manual" build "$CPUS" +manual
 }
 
 stage_other_bats() {
 	{
 		part "build plain" one build plain &&
-			TMPDIR=$MEMORY part "plain bats" tap real_tests build/plain "$CPUS" +plain
-		PERSISTENT=no TMPDIR=$MEMORY part "not-persistent bats" tap \
-			real_tests build "$CPUS" +not-persistent
-		SHARED_COMMITS=no TMPDIR=$MEMORY part "separate bats" tap \
-			real_tests build "$CPUS" +separate
+			TMPDIR=$MEMORY real_part "plain bats" build/plain "$CPUS" +plain
+		PERSISTENT=no TMPDIR=$MEMORY real_part "not-persistent bats" \
+			build "$CPUS" +not-persistent
+		SHARED_COMMITS=no TMPDIR=$MEMORY real_part "separate bats" build "$CPUS" +separate
 	} &
-	TMPDIR=$DISK part "other bats on disk" tap real_tests build "$CPUS" -check +disk &
-	TMPDIR=$MEMORY part "other bats" tap real_tests build $((3 * CPUS)) -check -disk
+	TMPDIR=$DISK real_part "other bats on disk" build "$CPUS" -check +disk &
+	TMPDIR=$MEMORY real_part "other bats" build $((3 * CPUS)) -check -disk
 	part "page" tap separate_tests tests/status/page.bats
 	wait
 }
@@ -369,8 +403,7 @@ stage_extended() {
 	part "build benches" one idle build benches
 	part "build clang" one idle build O=build/clang CC=clang-22 CFLAGS=-O0 all unit tools benches
 	unit_parts "other unit" build '' -check
-	SHARED_COMMITS=no TMPDIR=$DISK part "separate check" tap \
-		real_tests build $((3 * CPUS)) +separate-all
+	SHARED_COMMITS=no TMPDIR=$DISK real_part "separate check" build $((3 * CPUS)) +separate-all
 	stage_chaos
 	stage_repair
 	stage_sanitized
@@ -391,7 +424,7 @@ stage_chaos() {
 
 stage_repair() {
 	build_checked || return
-	TMPDIR=$DISK part "repair" tap real_tests build/checked $((3 * CPUS)) +repair
+	TMPDIR=$DISK real_part "repair" build/checked $((3 * CPUS)) +repair
 }
 
 build_sanitized() {
@@ -400,8 +433,8 @@ build_sanitized() {
 
 stage_sanitized() {
 	build_sanitized || return
-	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "sanitized bats" tap sanitized \
-		real_tests build/san $((2 * CPUS)) +sanitized
+	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY sanitized \
+		real_part "sanitized bats" build/san $((2 * CPUS)) +sanitized
 }
 
 stage_fuzz() {
@@ -414,8 +447,8 @@ stage_unit() {
 
 stage_bats() {
 	part "simulation" tap idle simulation build &
-	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS))
-	part "manual" tap manual_tests build
+	TMPDIR=$DISK real_part "bats" build $((4 * CPUS))
+	stage_manual
 	wait
 }
 
@@ -426,7 +459,7 @@ stage_threads() {
 		CPPFLAGS=-Dvfork=__vfork all tools unit || return
 	TSAN_OPTIONS=suppressions=$PWD/tests/runner/tsan.supp \
 		part "unit threads" tap unit build/tsan "$CPUS" +threads
-	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" +threads
+	TMPDIR=$MEMORY real_part "bats threads" build/tsan "$CPUS" +threads
 }
 
 build_coverage() {
@@ -447,6 +480,16 @@ stage_coverage() {
 	part "manual" tap manual_tests build/coverage
 	wait
 	part "coverage" one tests/runner/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
+}
+
+run_timed() {
+	local script
+	for script in "$DISK"/timed\ *; do
+		[ -e "$script" ] || continue
+		# shellcheck source=/dev/null
+		(. "$script")
+		rm "$script"
+	done
 }
 
 main() {
@@ -470,6 +513,8 @@ main() {
 		"stage_$stage" &
 		wait $! # so that a signal is handled at once
 	done
+	run_timed &
+	wait $!
 	summary
 }
 

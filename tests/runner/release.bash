@@ -57,6 +57,7 @@ stage_all() {
 	in_turn kernels containers ssh seeds &
 	in_turn deb systemd fleet guards fuzz analyzer
 	wait
+	run_timed
 	stage_suite
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# When .ci/run and `make check` stop early, and when they go on.
+# When .ci/run and `make check` stop early, when they go on, and what they run last.
 # shellcheck disable=SC2016 # the stand-ins' own variables
 
 load ../../helper
@@ -28,6 +28,28 @@ local_setup() {
 	grep -x 'run.bash short' "$T/ran"
 	passed=$(grep ' ok$' <<<"$output" | cut -c -28 | sort -u | wc -l)
 	[ "${lines[-1]}" = "$passed passed, $(grep -c ' FAILED$' <<<"$output") failed" ]
+}
+
+@test "each timed test of CI runs once with its settings, when nothing else runs" {
+	cp "$ROOT/tests/runner/select.bash" tests/runner/
+	cp "$ROOT/tests/README.md" tests/
+	printf '# bats test_tags=%s\n@test "%s" {\n}\n' check,timed first timed,separate,plain second \
+		separate,plain untimed >tests/fs/a.bats
+	install -D /dev/null tests/unit/a/a_test.c
+	when_called 'parallel.bash*' 'sed -n "s|.*\t|$1 $SHARED_COMMITS ${RINGFS_BIN#$PWD/} |p" >>'"$T/ran"
+	when_called 'layers.bash*' "sleep 2; echo layers ended >>$T/ran"
+	when_called 'run.bash short' "sleep 2; echo compat ended >>$T/ran"
+	SHARED_COMMITS='' run -1 .ci/run # the stand-in for make installs nothing
+	run -0 grep -E ' (first|second|ended)$' "$T/ran"
+	output_is <<-EOF
+		layers ended
+		1  build/ringfs first
+		compat ended
+		1  build/ringfs second
+		1  build/plain/ringfs second
+		1 no build/ringfs second
+	EOF
+	[ "$(grep -c ' untimed$' "$T/ran")" = 3 ]
 }
 
 @test "without SYS_ADMIN, make check explains that before it builds" {
