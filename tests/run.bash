@@ -12,6 +12,8 @@
 #	unit, bats  these tests alone, as they were last built
 #	threads     a part of `make soak`, with ThreadSanitizer
 #	coverage    `make coverage`
+#	changed     the test files that differ from BASE, by default the upstream branch or main
+#	failed      what has failed in the last run, with the same program and variables
 #
 # Each part of a stage prints its result and its duration; its output is in
 # build/check/. The last line is "N passed, N failed"; with --continue it includes
@@ -25,6 +27,7 @@
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 . tests/lib/can_mount.bash
+unset FAILURES ONLY_TESTS TEST_FILES # the caller must not narrow a run
 CALLERS_VARIABLES=$(compgen -e)
 export STRICT=${STRICT-} LC_ALL=C
 FUZZ_SECONDS=${FUZZ_SECONDS:-5} CHAOS_SECONDS=${CHAOS_SECONDS:-120}
@@ -118,7 +121,7 @@ part_script() { # NAME tap|one COMMAND...
 	local name
 	for name in PATIENCE PERSISTENT RINGFS_BIN ROUNDS SEED SHARED_COMMITS STRICT TIMES \
 		{A,T,UB}SAN_OPTIONS $(compgen -e | grep -vxF "$CALLERS_VARIABLES"); do
-		[[ $name != @(RINGFS_CHECK|TMPDIR) ]] || continue
+		[[ $name != @(ONLY_TESTS|RINGFS_CHECK|TMPDIR) ]] || continue
 		if [[ -v $name ]]; then echo "export $name=${!name@Q}"; else echo "unset $name"; fi
 	done
 	# shellcheck disable=SC2016 # each run has its own folders
@@ -139,6 +142,9 @@ part() { # NAME tap|one COMMAND...
 	local file=$JOB_LOGS.log tally=$LOG/tally/${JOB_LOGS##*/}
 	local passed=1 failed=0 skipped=0 TIMEFORMAT='%0U %0S' user system
 	[ ! -e "$LOG/tally/.stopped" ] || exit
+	part_script "$@" >"$JOB_LOGS.again" # this and the next file are for stage_failed()
+	: >"$JOB_LOGS.failed"
+	[ "$kind" != tap ] || local -x FAILURES=$PWD/$JOB_LOGS.failed
 	echo 0 1 0 >"$tally"
 	(time { ("${@:3}") >"$file" 2>&1; }) 2>"$file.time" # the command may call exit
 	rc=$?
@@ -283,8 +289,8 @@ bats_files() {
 }
 
 select_bats() { # TAG...
-	# shellcheck disable=SC2046 # names without blanks
-	tests/runner/select.bash "$@" $(bats_files)
+	# shellcheck disable=SC2046,SC2086 # names without blanks
+	tests/runner/select.bash "$@" ${TEST_FILES:-$(bats_files)}
 }
 
 # Run shell tests with the program in FOLDER.
@@ -482,6 +488,59 @@ stage_coverage() {
 	part "coverage" one tests/runner/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
 }
 
+# Print the test files that differ from BASE, or are new. A branch is compared with the
+# commit from which it started.
+changed_files() {
+	local base=${BASE:-$(git rev-parse -q --verify '@{upstream}' 2>/dev/null || echo main)}
+	local paths=(':(glob)tests/**/*.bats' ':(glob)tests/unit/*/*_test.c')
+	git diff --name-only --diff-filter=d --merge-base "$base" -- "${paths[@]}" &&
+		git ls-files --others --exclude-standard -- "${paths[@]}"
+}
+
+stage_changed() {
+	local own_target='^tests/(system|runner|.*/slow)/' list=$LOG/changes.log programs files
+	required_part "changes" changed_files
+	grep -E "$own_target" "$list" | sed 's/.*/check: left out: &; see tests\/README.md/'
+	programs=$(sed -n 's|^\(.*\)\.c$|build/\1|p' "$list")
+	files=$(grep -vE "$own_target|\.c\$" "$list")
+	[ -n "$programs$files" ] || { echo "check: there is no changed test file to run" && return; }
+	# shellcheck disable=SC2086 # lists of paths
+	required_part "build" build all tools $programs
+	# shellcheck disable=SC2086
+	[ -z "$programs" ] || TMPDIR=$MEMORY part "changed unit" tap separate_tests $programs
+	[ -z "$files" ] ||
+		TEST_FILES=$files TMPDIR=$DISK shell_part "changed bats" build $((3 * CPUS))
+}
+
+failed_parts() {
+	awk '$2 > 0 { sub(/.*\//, "", FILENAME); print FILENAME }' "$LOG"/tally/*
+}
+
+# Keep the results of the failed parts, which stand until those have run again, and of the builds.
+forget_passed_parts() {
+	local failed tally
+	[ -d "$LOG/tally" ] || die "there is no last run"
+	failed=$(failed_parts) || exit
+	[ -n "$failed" ] || { echo "check: nothing has failed in the last run" && exit; }
+	rm -f "$LOG/tally/.stopped"
+	for tally in "$LOG"/tally/*; do
+		[[ ${tally##*/} == build* ]] || grep -qxF "${tally##*/}" <<<"$failed" || rm "$tally"
+	done
+}
+
+# A part that does not name its failed tests, or was interrupted, runs again as a whole.
+# shellcheck source=/dev/null
+stage_failed() {
+	local name
+	for name in "$LOG"/tally/build*; do
+		[ ! -e "$name" ] || (. "$LOG/${name##*/}.again") || return
+	done
+	for name in $(failed_parts); do
+		cp "$LOG/$name.failed" "$DISK/only" &&
+			(export ONLY_TESTS=$DISK/only && . "$LOG/$name.again")
+	done
+}
+
 run_timed() {
 	local script
 	for script in "$DISK"/timed\ *; do
@@ -494,9 +553,12 @@ run_timed() {
 
 main() {
 	local stage
+	[[ $* == failed || " $* " != *' failed '* ]] || die "the stage 'failed' runs alone"
 	if [ "${1-}" = --continue ]; then
 		[ -d "$LOG/tally" ] || die "there is no run to continue"
 		shift
+	elif [ "$*" = failed ]; then
+		forget_passed_parts
 	else
 		rm -rf "$LOG/tally"
 	fi

@@ -6,6 +6,9 @@
 # FILE, standard input has the tests, as runner/select.bash prints them. With
 # TIMES=N, each test runs N times, and must pass every time.
 #
+# With FAILURES=PATH, the tests that have not passed are appended to that file. With
+# ONLY_TESTS=PATH, only the tests in such a file run.
+#
 # A bats file is cut into slices, so that no long file is left to run alone at the
 # end. A job for each test would cost too much: bats reads the whole file twice
 # whenever it starts.
@@ -14,6 +17,7 @@
 # meet the ports or processes of another test, or keep a copy of its mounts.
 set -u
 export LC_ALL=C FOLDER=$2
+export -n FAILURES ONLY_TESTS # a test may run this script, too
 SLICE=10 # tests
 
 # Read lines "FILE<tab>NAME". For each job, print "LOG FILE", and write the names of
@@ -68,6 +72,33 @@ run_job() { # LOG FILE
 }
 export -f run_named run_job
 
+# Read the lines of plan(), and print the tests that have not passed. If a job has failed
+# outside its tests, or is a unit program, it counts as a whole.
+failures() {
+	awk -v strict="${STRICT-}" '{
+		split("", passed)
+		bad = shown = 0
+		while ((getline line <$1) > 0)
+			if (line ~ /^not ok/ || strict == 1 && line ~ /^ok .*# skip/)
+				bad = 1
+			else if (line ~ /^ok [0-9]/ && split(line, words, " "))
+				passed[words[2]]
+		close($1)
+		if ($2 !~ /[.]bats$/) {
+			if (bad)
+				print $2
+			next
+		}
+		for (n = 0; (getline names[n + 1] <($1 ".names")) > 0; n++);
+		close($1 ".names")
+		for (i = 1; i <= n; i++)
+			if (!(i in passed) && ++shown)
+				print $2 "\t" names[i]
+		for (i = 1; bad && !shown && i <= n; i++)
+			print $2 "\t" names[i]
+	}'
+}
+
 main() {
 	local tests jobs logs status
 	local isolated=(unshare --net --pid --mount-proc --kill-child bash -c
@@ -78,6 +109,10 @@ main() {
 	else
 		tests=$(cat)
 	fi
+	if [ -s "${ONLY_TESTS-}" ]; then
+		grep -vxF -f <(echo "$tests") "$ONLY_TESTS" | sed 's/^/not ok - no longer exists: /'
+		tests=$(grep -xF -f "$ONLY_TESTS" <<<"$tests")
+	fi
 	[ -n "$tests" ] || { echo "not ok - no test was selected" && exit 1; }
 	mkdir -p "$FOLDER" || exit
 	jobs=$(plan <<<"$tests")
@@ -85,6 +120,7 @@ main() {
 	rm -f "${logs[@]}"
 	xargs -P "$1" -L 1 "${isolated[@]}" bash -c 'run_job "$@"' - <<<"$jobs"
 	status=$?
+	[ -z "${FAILURES-}" ] || ((status != 0)) || failures <<<"$jobs" >>"$FAILURES"
 	cat "${logs[@]}" && ((status == 0)) && ! grep -aq '^not ok' "${logs[@]}"
 }
 

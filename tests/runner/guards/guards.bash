@@ -18,7 +18,7 @@ says() { # TEXT: $output contains it
 
 # Run a bats of its own, which must not see what ours has exported.
 without_bats() { # COMMAND...
-	env -i PATH="${PATH#"$BATS_LIBEXEC":}" TMPDIR="$BATS_TEST_TMPDIR" \
+	env -i PATH="${PATH/"$BATS_LIBEXEC":/}" TMPDIR="$BATS_TEST_TMPDIR" \
 		RINGFS_BIN="$RINGFS_BIN" RINGFS_CHECK="${RINGFS_CHECK-}" \
 		PATIENCE="$PATIENCE" BATS_TEST_TIMEOUT="${BATS_TEST_TIMEOUT:-60}" \
 		"$@" 3>&-
