@@ -257,6 +257,30 @@ static void test_not_allowed(void)
 	ok("with claims=owner, an offer stays with its ring owner");
 }
 
+static void test_once_stays(void)
+{
+	start_cluster(RING_CLAIMS_ANY);
+	start_listener(0);
+	struct asked a = {.op = {.type = RING_CLAIM,
+				 .name = "run",
+				 .args.flags = RING_FLAG_ONCE}};
+
+	submit(2, &a);
+	wait_until(5, a.done, "an answer");
+	check_int(a.rc, 0);
+	hosts[2].same_host = true;
+	kill_host(2);
+	start_host(2);
+	wait_until(20, all_ready(3) && shows(2, "run", RING_VIEW_RECOVER),
+		   "it is back");
+	offer_to(2);
+	run_for(LONG_MS);
+	check_int(who_shows("run", RING_VIEW_RECOVER), 2);
+	check_int(n_offers(0), 1);
+	ok("an interrupted key of once stays, while another offer leaves");
+	end_cluster();
+}
+
 static int forward(int host, const char *name, uint32_t to)
 {
 	struct asked a = {.op = {.type = RING_LET,
@@ -289,10 +313,10 @@ static void test_refused(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_each_to_one,   test_nobody_listens,  test_listener_keeps,
-		test_hidden_first,  test_unfit_receivers, test_restart,
-		test_not_allowed,   test_refused,	  test_only_unseen,
-		test_past_receivers};
+		test_each_to_one,    test_nobody_listens,  test_listener_keeps,
+		test_hidden_first,   test_unfit_receivers, test_restart,
+		test_not_allowed,    test_refused,	   test_only_unseen,
+		test_past_receivers, test_once_stays};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
