@@ -158,6 +158,24 @@ tail_is_in_the_log() {
 	cmp followed tailed
 }
 
+# The kernel looks up keys/k, and then asks for its attribute. A bind mount keeps the result
+# of that lookup, as if the job had ended in between.
+@test "output -f prints the last attempt of a key that ends while its state is read" {
+	need root unshare getfattr
+	in_queue
+	ringfs submit k
+	mkdir looked-up
+	: >looked-up/k
+	spawn unshare --mount bash -ec '
+		mount --bind "$0/keys/k" looked-up/k
+		"$RINGFS_BIN" work --once -- sh -c "echo result" >/dev/null
+		mount --rbind looked-up "$0/keys"
+		getfattr --only-values -n user.ring.state "$0/keys/k" >state
+		exec "$RINGFS_BIN" output -f k >followed' "$D"
+	exits_with 0 $!
+	[[ $(<state) == 'done' && $(<followed) == result ]]
+}
+
 @test "the middle of oversized output is dropped, and the gap is reported" {
 	in_queue --output-mib 16
 	run_script k 'echo first; head -c 300M /dev/zero; echo last'
