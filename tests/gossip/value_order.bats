@@ -200,3 +200,15 @@ write_unseen() { # TEXT
 	echo mine >n2/mnt/model/other
 	can_claim n2 other
 }
+
+@test "a listing waits for values that do not arrive" {
+	MEMBER_ARGS=(--op-timeout 2s)
+	cluster 3
+	write_unseen new
+	can_claim n1 key
+	insist sync n2/mnt/status
+	run -1 grep 'have not arrived' n2/mnt/status/log
+	run -0 ls n2/mnt/model
+	[ -z "$output" ]
+	wait_for 10 grep -q 'values of n1 have not arrived' n2/mnt/status/log
+}
