@@ -117,3 +117,17 @@ have_begun() { # COUNT
 	ringfs status --check --ignore keys_parked
 	ringfs drain --wait
 }
+
+@test "a reload names a daemon that hangs, and a configuration that would prevent a restart" {
+	echo 'op-timeout = 900' >conf
+	alone "$OLD" --config "$PWD/conf"
+	install_on n1 "$NEW"
+	kill -STOP "$(pid_of n1)"
+	run -0 reload n1
+	kill -CONT "$(pid_of n1)"
+	[[ $output == *"no daemon answers at $M;"*"ringfs upgrade -m '$M'" ]]
+
+	run -0 reload n1
+	[[ $output == *"prevent a restart; correct $PWD/conf"*'is upgraded' ]]
+	grep 'conf:1: .*900ms' log/n1
+}

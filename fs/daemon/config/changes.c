@@ -117,9 +117,12 @@ static char *list_changed_options(const char *path, const char *before)
 	add_missing_names(now.base, before, &names);
 	add_missing_names(before, now.base, &names);
 	if (rc != 0)
-		result = xstrdup("possibly all of them, since the "
-				 "configuration file cannot be read or has an "
-				 "error, which would also prevent a restart");
+		result = xasprintf(
+			"possibly all of them, since the configuration file "
+			"cannot be read or has an error, which would also "
+			"prevent a restart; correct %.200s now, as the "
+			"daemon's log says",
+			path);
 	else if (names.len > comma)
 		result = xasprintf("%.*s",
 				   (int)least(names.len - 2 * comma, NAMES_MAX),
