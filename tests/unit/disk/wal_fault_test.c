@@ -129,6 +129,9 @@ static void forget_sectors(int fd)
 	struct stat st;
 	size_t keep = 0;
 
+	if (n_sectors ==
+	    0) /* as in test_workers(), whose threads must not write it */
+		return;
 	check_int(fstat(fd, &st), 0);
 	for (size_t i = 0; i < n_sectors; i++)
 		if (sectors[i].ino == st.st_ino)
