@@ -6,7 +6,7 @@
 # Three containers boot systemd from this machine's /usr, overlaid by `make install`.
 # Needs root and systemd-container.
 # shellcheck disable=SC2016 # the containers expand their commands
-set -eu
+set -eEu
 cd "$(dirname "$0")/../.."
 . tests/lib/cgroups.bash
 if [ $$ != 1 ]; then
@@ -192,11 +192,15 @@ start_shop() { # DEPENDENCY KEY: it claims the key only at its first start
 	await n1 "[ -e /srv/ring/owned/$2 ]"
 }
 
+# If systemd misses the end of the daemon's children (see make_root), it waits for the stop
+# timeout, which must then be shorter than the lease.
 crash_daemon() {
-	local pid
+	local pid dir=/run/systemd/system/ringfs.service.d
 	pid=$(on n1 'systemctl show -P MainPID ringfs')
-	on n1 "kill -KILL $pid"
+	on n1 "mkdir $dir; printf '%s\n' [Service] TimeoutStopSec=200ms >$dir/stop.conf
+		systemctl daemon-reload; kill -KILL $pid"
 	await n1 "systemctl show -P MainPID ringfs | grep -vx -e 0 -e $pid; systemctl is-active ringfs"
+	on n1 "rm -r $dir; systemctl daemon-reload"
 }
 
 # An application keeps its locked order through a crash and a restart of the daemon. If
@@ -289,11 +293,12 @@ check_repair() {
 	on n1 "$damage; ! systemctl start ringfs"
 	await n1 'journalctl -p err -t ringfs | grep "less than a week"
 		journalctl -p err -t ringfs | sed -n "s/.*; run: //p" | grep repair >/run/advice'
-	on n1 "sh /run/advice; systemctl start ringfs $WORKER"
+	# A plain start could join an automatic one that began without a daemon.
+	on n1 "sh /run/advice; systemctl start ringfs; systemctl restart $WORKER"
 	check manual-repair
 }
 
-trap 'echo "not ok: line $LINENO"' ERR
+trap 'echo "not ok: lines ${BASH_LINENO[*]} $LINENO"; on n1 "journalctl -o short-precise -n 40"' ERR
 mount -t tmpfs none /run
 mount -t tmpfs none "$D"
 ip link add br0 up type bridge
