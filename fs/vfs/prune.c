@@ -418,6 +418,7 @@ void prune_directory(struct pruner *p)
 /* A name that has outlasted its prune may be open, or no longer that of its inode. */
 static void sweep_again(struct pruner *p, uint64_t now_ms)
 {
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
 	while (p->swept != NULL && p->swept->retry_ms != 0 &&
 	       now_ms >= p->swept->retry_ms) {
 		prune_add_name(p, p->swept->name);

@@ -105,6 +105,7 @@ static void add_seen(struct tree *t, uint64_t id)
 static void remove_seen(struct tree *t, struct seen_key *s)
 {
 	journal_add(t->journal, JOURNAL_WATCHERS, s->id, NULL, 0);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last frees it */
 	HASH_DEL(t->watchers->seen, s);
 	free(s);
 }
@@ -143,6 +144,7 @@ static void remove_outdated(struct tree *t)
 			remove_seen(t, s);
 	}
 	journal_uncork(t->journal);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): removal has updated seen */
 	w->n_seen_max = 2 * (size_t)HASH_COUNT(w->seen) + SLICE;
 }
 

@@ -98,6 +98,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	const struct entry *e = find_or_add(parent, name);
 	const struct fuse_entry_param reply = describe((fuse_ino_t)e);
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.FixedAddressDereference): e is not 1 */
 	if (e->exists)
 		fuse_reply_entry(req, &reply);
 	else
@@ -112,6 +113,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 	struct entry *e = find_or_add(parent, name);
 	const struct fuse_entry_param reply = describe((fuse_ino_t)e);
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.FixedAddressDereference): e is not 1 */
 	e->exists = true;
 	fi->direct_io = 1;
 	fi->noflush = 1;

@@ -46,13 +46,16 @@ static void send_fetches(struct census *c)
 		all[i] = &c->fetches[i];
 	if (c->n_fetches > 0 && c->tally.rc == 0)
 		c->tally.rc = fetch_next(c->fd, all, c->n_fetches);
-	for (size_t i = 0; i < c->n_fetches; i += OUTPUT_N_STREAMS)
-		c->tally.n_jobs += has_bytes_here(c, all[i + OUTPUT_STDOUT]) ||
-				   has_bytes_here(c, all[i + OUTPUT_STDERR]);
+	for (size_t i = 0; i < c->n_fetches; i += OUTPUT_N_STREAMS) {
+		const struct fetch *job = &c->fetches[i];
+
+		c->tally.n_jobs += has_bytes_here(c, &job[OUTPUT_STDOUT]) ||
+				   has_bytes_here(c, &job[OUTPUT_STDERR]);
+	}
 	for (size_t i = 0; i < c->n_fetches; i++) {
-		if (all[i]->cursor.state == OUTPUT_UNREADABLE)
+		if (c->fetches[i].cursor.state == OUTPUT_UNREADABLE)
 			c->tally.rc = -EIO;
-		fetch_finish(all[i]);
+		fetch_finish(&c->fetches[i]);
 	}
 	c->n_fetches = 0;
 }
