@@ -119,8 +119,9 @@ have_begun() { # COUNT
 }
 
 @test "a reload names a daemon that hangs, and a configuration that would prevent a restart" {
-	echo 'op-timeout = 900' >conf
+	echo 'op-timeout = 900ms' >conf
 	alone "$OLD" --config "$PWD/conf"
+	echo 'op-timeout = 900' >conf
 	install_on n1 "$NEW"
 	kill -STOP "$(pid_of n1)"
 	run -0 reload n1

@@ -41,25 +41,3 @@ judges_all() {
 	run -124 ringfs once --every 366d --attempts 1 --timeout 10ms later -- sleep 600
 	judges later 1 failed timeout
 }
-
-# shellcheck disable=SC2016 # the command's own variables
-# bats test_tags=compat-short
-@test "keys and workers of the old release keep its rules for removals" {
-	alone "$OLD"
-	wait_for 20 has_level n1 "$OLD_LEVEL"
-	old submit failed
-	run -1 old work --once -- false
-	old submit -Q q running
-	mkfifo go
-	spawn setsid "$OLD" work -Q q --once -- sh -c 'touch began; read -r _ <go; rm "$RINGFS/queues/q/keys/$0"'
-	local worker=$!
-	wait_for 10 test -e began
-
-	upgrade_to n1 "$NEW"
-	wait_for 20 has_level n1 "$NEW_LEVEL"
-	echo >go
-	wait "$worker"
-	ringfs wait -Q q running
-	rm "$M/keys/failed"
-	ringfs wait failed
-}

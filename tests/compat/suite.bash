@@ -10,8 +10,8 @@
 #   --listed      only those in suite-RELEASE.tsv
 #   --match ERE   only those whose "FILE<tab>TITLE" matches
 #
-# JOBS tests run at a time, and then those in timed.list one by one. The output is kept in
-# build/compat/RELEASE/logs.
+# JOBS tests run at a time, and then those with the tag `timed` one by one. The output is
+# kept in build/compat/RELEASE/logs.
 set -u -o pipefail
 export LC_ALL=C
 top=$(cd "$(dirname "$0")/../.." && pwd)
@@ -57,13 +57,8 @@ default_files() {
 only_changed() { cut -f 1 | uniq | "$here/distinct.py" "$out/tree" "$listed" "$top"; }
 only_listed() { grep -xF -f <(cut -f 1,2 "$listed") || (($? == 1)); }
 only_match() { grep -E -- "$pattern" || (($? == 1)); }
-only_timed() { by_timed_list 1; }
-only_untimed() { by_timed_list 0; }
-
-by_timed_list() { # IS_LISTED
-	awk -F '\t' -v want="$1" 'FILENAME != "-" { timed[$0]; next } ($2 in timed) == want' \
-		"$here/timed.list" -
-}
+only_timed() { grep -xF -f "$out/timed" || (($? == 1)); }
+only_untimed() { grep -vxF -f "$out/timed" || (($? == 1)); }
 
 # ---- Running ----
 
@@ -93,6 +88,8 @@ copy_release && apply_patches && cd "$out/tree/tests" || exit
 # shellcheck disable=SC2046 # names without blanks
 (($# > 0)) || set -- $(default_files)
 tests=$("$top/tests/runner/select.bash" "$@") || exit
+(cd .. && "$top/tests/runner/select.bash" +timed "${@/#/tests/}") |
+	sed 's|^tests/||' >"$out/timed" || exit
 for filter in "${filters[@]}"; do tests=$("only_$filter" <<<"$tests") || exit; done
 echo "$tests" >"$out/chosen"
 

@@ -16,7 +16,8 @@ local_setup() {
 	mkdir -p $old/{tests/fs,build/tests/{tools,shim}} build/tests/{chaos,sim,tools} \
 		tests/compat/patches
 	echo '%: ;' >$old/Makefile
-	touch build/{ringfs,tests/tools/history_check} tests/compat/timed.list
+	touch build/{ringfs,tests/tools/history_check}
+	cp "$ROOT/tests/README.md" $old/tests/
 	OLD_TESTS=$old/tests/fs/a.bats
 }
 
@@ -66,9 +67,9 @@ suite() {
 }
 
 @test "an old test that measures time runs once, after the others" {
+	echo '#'' bats test_tags=timed' >"$OLD_TESTS"
 	add_test clock "echo clock >>$T/ran"
 	add_test plain "echo plain >>$T/ran"
-	echo clock >tests/compat/timed.list
 	suite
 	[ "$(xargs <"$T/ran")" = 'plain clock' ]
 }

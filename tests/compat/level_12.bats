@@ -1,15 +1,16 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# The record of ended keys, written by one release and read by the other.
+# What 2.0.0 has recorded or begun, under the rules of feature level 12.
 
 load ../helper
 load ../hosts
 load ../cluster
 load compat
 
+RELEASE=2.0.0
+
 old() { RINGFS_BIN=$OLD ringfs "$@"; }
 
-# bats test_tags=compat-short
 @test "history lists the record of the old release, which in turn reads newer ends" {
 	local rows='[.ends[] | "\(.key):\(.state):\(.attempts)"] | join(" ")'
 	cluster_of "$OLD" "$OLD"
@@ -26,4 +27,25 @@ old() { RINGFS_BIN=$OLD ringfs "$@"; }
 		[.ends[] | .closed_by, has("took_ms")] == [null, true, 0, false]'
 	restart_with 1 "$OLD"
 	[ "$(old history --json --since 1h | jq -r "$rows")" = 'good:done:1 bad:done:1' ]
+}
+
+# shellcheck disable=SC2016 # the command's own variables
+@test "keys and workers of the old release keep its rules for removals" {
+	alone "$OLD"
+	wait_for 20 has_level n1 "$OLD_LEVEL"
+	old submit failed
+	run -1 old work --once -- false
+	old submit -Q q running
+	mkfifo go
+	spawn setsid "$OLD" work -Q q --once -- sh -c 'touch began; read -r _ <go; rm "$RINGFS/queues/q/keys/$0"'
+	local worker=$!
+	wait_for 10 test -e began
+
+	upgrade_to n1 "$NEW"
+	wait_for 20 has_level n1 "$NEW_LEVEL"
+	echo >go
+	wait "$worker"
+	ringfs wait -Q q running
+	rm "$M/keys/failed"
+	ringfs wait failed
 }
