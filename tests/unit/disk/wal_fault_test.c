@@ -129,8 +129,8 @@ static void forget_sectors(int fd)
 	struct stat st;
 	size_t keep = 0;
 
-	if (n_sectors ==
-	    0) /* as in test_workers(), whose threads must not write it */
+	/* The threads of test_workers() record none, and must not both write the count. */
+	if (n_sectors == 0)
 		return;
 	check_int(fstat(fd, &st), 0);
 	for (size_t i = 0; i < n_sectors; i++)
