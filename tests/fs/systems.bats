@@ -280,14 +280,15 @@ mount_overlay() {
 	unmount_node a
 	cp "$S/place" before
 	number=$(stat -c %i "$S/wal")
-	umount "$S"
+	unmount_state "$S"
 	mount_overlay
 	mkdir "$S"/other{1..9} # the overlay numbers directories as it meets them
 	start_node a
 	unmount_node a
 	cp "$S/place" after
 	stat -c %i "$S/wal" >number
-	umount "$S" image disk
+	unmount_state "$S"
+	umount image disk
 	[ "$(<number)" != "$number" ]
 	cmp before after
 }

@@ -127,5 +127,5 @@ nothing_is_set_aside() {
 	[ "$(echo n3/state/damaged-*)" = n3/state/damaged-1 ]
 	[ "$(grep -c 'repaired the state' log/n3)" = 1 ]
 	unmount_node n3
-	umount n3/state
+	unmount_state n3/state
 }

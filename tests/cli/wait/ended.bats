@@ -220,7 +220,7 @@ load ../../lib/ended
 	rm a/state/filler
 	is_unknown k
 	unmount_node a
-	umount -l a/state
+	unmount_state a/state
 }
 
 @test "a backup has no record, and the record of another log is not continued" {

@@ -165,7 +165,7 @@ only_b_knows() {
 	run ! grep -q unrecorded b/state/ended
 	all_ends b | jq -e '[.ends[].key] == ["unrecorded"] and .gaps == []'
 	unmount_node b
-	umount -l b/state
+	unmount_state b/state
 }
 
 # Print QUEUE/KEY for each end that the request gives to a user on node b.

@@ -247,7 +247,7 @@ is_small() {
 	run_script l 'echo kept'
 	prints kept l
 	unmount_node a
-	umount a/state
+	unmount_state a/state
 }
 
 outlasts_daemons() {
