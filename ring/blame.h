@@ -75,6 +75,9 @@ void blame_add_tried(struct blame_failure *f, const struct blame_record *r);
  * not failed there. */
 void blame_add_untried(struct blame_failure *f, const struct blame_record *r);
 
+/* Return whether another place should try the key of f before it is parked. */
+bool blame_should_retry_elsewhere(const struct blame_failure *f);
+
 /* Record a failure in the place r, and decide who is at fault. */
 enum blame blame_on_failure(struct blame_record *r,
 			    const struct blame_failure *f);

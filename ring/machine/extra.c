@@ -9,7 +9,7 @@
  *   66  for each dependency: queue u32 | id u64
  *   67  the number of attempts that have ended
  *   68  for each event: began_us u64 | ended_us u64 | number u32 | node u32
- *       | status i16 | outcome u8 | why_len u32 | why
+ *       | status i16 | outcome + 64 * exclusion u8 | why_len u32 | why
  *   69  the end of stderr
  *   70  retain_s
  *   71  the output
@@ -55,6 +55,9 @@
 #define TAG_GROUP 96 /* must be the highest tag */
 
 #define TARGET_BYTES (4 + 8)
+
+#define EXCLUSION_UNIT                                                         \
+	64 /* an event's exclusion shares a byte with its outcome */
 
 static_assert(RING_OUTPUT_MAX <= UINT16_MAX, "output_len has 16 bits");
 static_assert(sizeof(struct ring_extra) <= 56, "put new fields in ring_rare");
@@ -555,7 +558,7 @@ static void encode_event(struct buf *b, struct ring_attempt e)
 	buf_u32(b, e.number);
 	buf_u32(b, e.node);
 	buf_u16(b, (uint16_t)e.status);
-	buf_u8(b, e.outcome);
+	buf_u8(b, (uint8_t)(e.outcome + EXCLUSION_UNIT * e.exclusion));
 	buf_chunk(b, e.why, strlen_or_zero(e.why));
 }
 
@@ -681,8 +684,12 @@ static bool decode_history(struct bytes_in in, struct ring_key *key)
 		e.number = bytes_u32(&in);
 		e.node = bytes_u32(&in);
 		e.status = (int16_t)bytes_u16(&in);
-		e.outcome = bytes_u8(&in);
+		uint8_t both = bytes_u8(&in);
+
+		e.outcome = both % EXCLUSION_UNIT;
+		e.exclusion = both / EXCLUSION_UNIT;
 		if (e.outcome >= RING_N_OUTCOMES ||
+		    e.exclusion >= RING_N_EXCLUSIONS ||
 		    key->extra->n_history == RING_HISTORY_MAX ||
 		    !decode_text(bytes_chunk(&in), RING_ERROR_MAX, &e.why))
 			return false;

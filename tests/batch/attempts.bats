@@ -30,6 +30,14 @@ FAIL=(-c 'echo {} >>ran; false')
 	ran 1
 }
 
+@test "a failed command waits for another slot while that is busy" {
+	batch_node
+	# The long item outlasts two backoffs.
+	local job='echo {} $GPU >>ran; [ {} != long ] || exec sleep 4; false'
+	run -1 ringfs map --slots GPU=0,1 -c "$job" ::: long bad
+	[ "$(grep bad ran | sort | xargs)" = 'bad 0 bad 1' ]
+}
+
 @test "--attempts allows more than the default limit in the batch's own queue" {
 	batch_node
 	run -1 ringfs map --attempts 6 -c \

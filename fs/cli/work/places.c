@@ -123,12 +123,15 @@ static uint64_t run_place_timers(struct place *place, uint64_t now_ms)
 }
 
 /* Rank a place for key; lower is better. In order of importance, prefer a place
- * that is not barred, where key has not failed, and that is not a suspect. */
+ * that is not barred, where key has not failed, and that is not a suspect. With
+ * needs_untried, the second comes first. */
 static unsigned place_rank(const struct places *p, uint64_t key,
-			   const struct place *place)
+			   bool needs_untried, const struct place *place)
 {
+	unsigned failure_weight = needs_untried ? 8 : 2;
+
 	return 4U * blame_is_barred(&place->record) +
-	       2U * (find_failure(p, key, place) != NULL) +
+	       failure_weight * (find_failure(p, key, place) != NULL) +
 	       blame_is_suspect(&place->record);
 }
 
@@ -182,18 +185,36 @@ size_t places_n_blocked_slots(const struct places *p)
 	return n;
 }
 
-unsigned places_take(struct places *p, uint64_t key, uint64_t now_ms)
+enum places_untried places_find_untried(const struct places *p, uint64_t key)
+{
+	enum places_untried found = PLACES_NONE_UNTRIED;
+
+	for (unsigned i = 0; i < p->n; i++) {
+		if (find_failure(p, key, &p->at[i]) != NULL)
+			continue;
+		if (n_available_slots(&p->at[i]) > 0)
+			return PLACES_UNTRIED_FREE;
+		found = PLACES_UNTRIED_BUSY;
+	}
+	return found;
+}
+
+unsigned places_take(struct places *p, uint64_t key, bool needs_untried,
+		     uint64_t now_ms)
 {
 	unsigned best = 0, best_rank = ~0U;
 
 	for (unsigned slot = 1; slot <= p->n_slots && best_rank > 0; slot++) {
 		const struct slot *s = &p->slots[slot];
 
-		if (s->is_used || n_available_slots(s->place) == 0 ||
-		    place_rank(p, key, s->place) >= best_rank)
+		if (s->is_used || n_available_slots(s->place) == 0)
 			continue;
-		best = slot;
-		best_rank = place_rank(p, key, s->place);
+		unsigned rank = place_rank(p, key, needs_untried, s->place);
+
+		if (rank < best_rank) {
+			best = slot;
+			best_rank = rank;
+		}
 	}
 	assert(best != 0);
 	struct place *place = p->slots[best].place;

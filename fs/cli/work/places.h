@@ -29,9 +29,20 @@ uint64_t places_step(struct places *p, uint64_t now_ms);
  * barred. */
 size_t places_n_blocked_slots(const struct places *p);
 
+/* The state of the places in which a key has not failed. */
+enum places_untried {
+	PLACES_NONE_UNTRIED,
+	PLACES_UNTRIED_BUSY, /* all their slots are in use or blocked */
+	PLACES_UNTRIED_FREE,
+};
+
+enum places_untried places_find_untried(const struct places *p, uint64_t key);
+
 /* Occupy the best slot for key, and return its number. There must be a free
- * slot that is not blocked. */
-unsigned places_take(struct places *p, uint64_t key, uint64_t now_ms);
+ * slot that is not blocked. With needs_untried, even a barred place is better than one
+ * where key has failed. */
+unsigned places_take(struct places *p, uint64_t key, bool needs_untried,
+		     uint64_t now_ms);
 void places_release(struct places *p, unsigned slot);
 
 /* Report how a command has ended. The caller sets the times in f, and is_last,

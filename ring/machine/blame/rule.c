@@ -42,11 +42,11 @@ void blame_add_untried(struct blame_failure *f, const struct blame_record *r)
 	f->has_unsuspected_untried |= !blame_is_suspect(r);
 }
 
-/* Return whether another place should try the key before it is parked. That is so if:
+/* Another place should try the key if:
  * - the key has failed in only one place, and an untried place is not barred; or
  * - the key has failed only on suspects, and an untried place is not a suspect.
  * The first case does not apply to shards, since their workers may never become free. */
-static bool should_retry_elsewhere(const struct blame_failure *f)
+bool blame_should_retry_elsewhere(const struct blame_failure *f)
 {
 	if (f->n_tried == 1 && !f->is_shard)
 		return f->has_untried;
@@ -84,7 +84,7 @@ enum blame blame_on_failure(struct blame_record *r,
 	}
 	if (may_pause && others_succeed && f->is_first)
 		pause_or_bar(r, f);
-	if (f->is_final || !f->is_last || !should_retry_elsewhere(f))
+	if (f->is_final || !f->is_last || !blame_should_retry_elsewhere(f))
 		return BLAME_KEY;
 	/* This failure does not use up an attempt. Pause the place, because nothing
 	 * else slows down such failures. */

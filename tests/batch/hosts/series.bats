@@ -74,6 +74,21 @@ is_listed() { # PATTERN
 	[ -z "$(sort starts | uniq -d)" ]
 }
 
+@test "a failed command waits for a busy host, instead of finding what it has left on its own" {
+	logins 2
+	make_job 1
+	# Item 1 outlasts two backoffs. Item 2 skips its work if its output exists.
+	echo '[ $1 != 1 ] || exec sleep 4
+		[ -e output-$(uname -n) ] || ! touch output-$(uname -n)' >>job
+	start_as_ann /dev/null out ringfs map -S n1,n2 -j1 ./job ::: 1 2
+	wait_for 60 has_lines 2 starts
+	rm hold
+	local status=0
+	wait $! || status=$?
+	((status == 1))
+	[ "$(grep '^2 ' starts | sort | xargs)" = '2 n1 2 n2' ]
+}
+
 @test "a reader that takes over neither refuses nor repeats the items of a named batch" {
 	logins 3
 	make_job 4

@@ -13,7 +13,7 @@ static uint64_t now_ms;
 static unsigned take(int key)
 {
 	places_step(p, now_ms += 1000);
-	return places_take(p, KEY(key), now_ms);
+	return places_take(p, KEY(key), false, now_ms);
 }
 
 static enum blame fail_in(unsigned slot, int key, struct blame_failure f)
@@ -80,6 +80,31 @@ static void test_bad_keys(void)
 	ok("keys that fail everywhere block no slot, and get no extra attempt");
 }
 
+static void test_untried(void)
+{
+	p = places_create(2, (char *[]){zero, one});
+	check_int(take(0), 1);
+	for (int key = 1; key <= BLAME_STRIKES; key++)
+		fail_in(2, key, early);
+	places_release(p, 1);
+	check_int(take(1), 1);
+	succeed(1, 1); /* this bars slot 2 */
+	fail_in(1, 9, last);
+	check_int(take(0), 1);
+	check_int(take(8), 2);
+	places_release(p, 1);
+	check_int(places_find_untried(p, KEY(9)), PLACES_UNTRIED_BUSY);
+	check_int(places_find_untried(p, KEY(0)), PLACES_UNTRIED_FREE);
+	places_release(p, 2);
+	check_int(take(9), 1);
+	places_release(p, 1);
+	check_int(places_take(p, KEY(9), true, now_ms), 2);
+	places_on_failure(p, 2, KEY(9), last);
+	check_int(places_find_untried(p, KEY(9)), PLACES_NONE_UNTRIED);
+	places_destroy(p);
+	ok("a key that needs an untried place gets even a barred one");
+}
+
 static void test_share(void)
 {
 	struct share s = share_begin(3, 16, 0);
@@ -105,6 +130,7 @@ int main(void)
 {
 	test_dead_value();
 	test_bad_keys();
+	test_untried();
 	test_share();
 	return 0;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The prefetch depth, a command that ends its own attempt, and late replies, in virtual
- * time. The simulator runs the rest of the worker pool's core. */
+/* The prefetch depth, a command that ends its own attempt, late replies and the slots of a
+ * failed item, in virtual time. The simulator runs the rest of the worker pool's core. */
 #include <errno.h>
 
 #include "fs/cli/work/core.h"
@@ -37,16 +37,21 @@ static void tell(struct pool_event e)
 	step(core.now_ms);
 }
 
-static void take_key(void)
+static void begin_job(void)
 {
 	static char key[] = "k";
 
+	job = (struct pool_job){.key = key};
+	tell((struct pool_event){.kind = POOL_ON_TAKEN});
+}
+
+static void take_key(void)
+{
 	pool_core_init(&core,
 		       &(struct pool_config){.n_slots = 1, .look_ms = LONG_MS},
 		       0);
-	job = (struct pool_job){.key = key};
 	n_messages = 0;
-	tell((struct pool_event){.kind = POOL_ON_TAKEN});
+	begin_job();
 }
 
 static void start_and_lose(enum pool_event_kind loss)
@@ -173,8 +178,59 @@ static void test_resume(void)
 	ok("a standby begins anew only if nothing but its daemon has ended");
 }
 
+static void fail_command(void)
+{
+	tell((struct pool_event){.kind = POOL_ON_STARTED});
+	tell((struct pool_event){POOL_ON_EXITED, .end = JOB_FAILED});
+	tell((struct pool_event){.kind = POOL_ON_STOPPED});
+	tell((struct pool_event){.kind = POOL_ON_FLUSHED});
+	tell((struct pool_event){.kind = POOL_ON_SETTLED});
+}
+
+/* Other keys fail in slot 2, and one of them then succeeds in slot 1. */
+static void bar_second_slot(void)
+{
+	struct places *p = core.places;
+
+	check_int(places_take(p, 0, false, 0), 1);
+	for (uint64_t key = 1; key <= BLAME_STRIKES; key++) {
+		check_int(places_take(p, key << 32, false, 0), 2);
+		places_on_failure(p, 2, key << 32, (struct blame_failure){0});
+		places_release(p, 2);
+	}
+	places_on_success(p, 1, 1ULL << 32);
+	places_release(p, 1);
+}
+
+static void test_once_per_slot(void)
+{
+	static char zero[] = "0", one[] = "1";
+	static char *const values[] = {zero, one};
+
+	pool_core_init(&core,
+		       &(struct pool_config){.n_slots = 2,
+					     .values = values,
+					     .look_ms = LONG_MS,
+					     .parks_failures = true},
+		       0);
+	begin_job();
+	fail_command();
+	check_int(job.blame, BLAME_UNDECIDED);
+	bar_second_slot();
+	begin_job();
+	check_int(job.state, JOB_DEFERRED);
+	step(EXIT_MS);
+	check_int(job.slot, 2);
+	fail_command();
+	check_int(job.blame, BLAME_KEY);
+	pool_core_finish(&core);
+	ok("a failed item waits for its last untried slot, and a failure there "
+	   "counts even as a probe");
+}
+
 int main(void)
 {
+	test_once_per_slot();
 	test_resume();
 	test_prefetch_depth();
 	test_exits();
