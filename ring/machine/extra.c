@@ -56,8 +56,8 @@
 
 #define TARGET_BYTES (4 + 8)
 
-#define EXCLUSION_UNIT                                                         \
-	64 /* an event's exclusion shares a byte with its outcome */
+/* An event's exclusion shares a byte with its outcome. */
+#define EXCLUSION_UNIT 64
 
 static_assert(RING_OUTPUT_MAX <= UINT16_MAX, "output_len has 16 bits");
 static_assert(sizeof(struct ring_extra) <= 56, "put new fields in ring_rare");
