@@ -120,7 +120,12 @@ void call_reply_slice(struct call *c, const struct text *text);
  * again first. */
 void call_reply_text(struct call *c);
 
-/* Submit c->op to the ring. Then done(c, rc) is called, which must end with
+/* Submit a request that a user has made. If it only saves checkpoints of keys that run on this
+ * node, or gives them up, it waits for the end of an outage: a checkpoint until commands get
+ * SIGTERM, anything else until the lease ends. */
+void call_submit(struct tree *t, struct ring_request *request);
+
+/* Submit c->op with call_submit(). Then done(c, rc) is called, which must end with
  * call_reply(); if done is NULL, call_reply() is called directly. If the caller
  * is over its quota (-ENOSPC), that happens before this function returns. done is
  * not called if the call was interrupted in the meantime. Data borrowed by op may

@@ -76,6 +76,8 @@ void request_abandon(struct ring *r, struct ring_request *req);
 bool request_accept(struct ring *r, struct ring_request *req);
 /* Return why req cannot be accepted just now, or 0. */
 int request_refusal(const struct ring *r, const struct ring_request *req);
+/* Get for how long req may wait for a quorum, if it is submitted now. 0: it is not patient. */
+uint32_t patience_ms(const struct ring *r, const struct ring_request *req);
 bool request_needs_higher_level(const struct ring *r,
 				const struct ring_pending *p);
 struct ring_pending *request_copy(const struct ring *r,

@@ -75,7 +75,8 @@ static void put_request(struct ring *r, struct buf *b,
 					.epoch = self->epoch,
 					.seq = p->seq,
 					.floor = floor_of(r),
-					.expires_ms = p->transit.expires_ms};
+					.expires_ms =
+						transit_expiry_ms(&p->transit)};
 
 	machine_put_request(b, &origin, p->ops, p->n_ops);
 }

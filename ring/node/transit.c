@@ -57,6 +57,32 @@ void transit_begin(struct transit_request *t, const struct transit_view *v,
 	restart_timeout(t, v, true);
 }
 
+void transit_set_patience(struct transit_request *t,
+			  const struct transit_view *v, uint32_t ms)
+{
+	assert(!transit_was_sent(t));
+	t->patient_until_ms = v->now_ms + ms;
+	t->patient_expires_ms = v->log_ms != 0 ? v->log_ms + ms : 0;
+}
+
+void transit_end_patience(struct transit_request *t)
+{
+	t->patient_until_ms = 0;
+}
+
+bool transit_extend(struct transit_request *t, const struct transit_view *v)
+{
+	if (v->now_ms < t->deadline_ms || v->now_ms >= t->patient_until_ms)
+		return false;
+	t->deadline_ms = least(v->now_ms + v->timeout_ms, t->patient_until_ms);
+	return true;
+}
+
+uint64_t transit_expiry_ms(const struct transit_request *t)
+{
+	return most(t->expires_ms, t->patient_expires_ms);
+}
+
 void transit_adopt(struct transit_request *t, const struct transit_view *v)
 {
 	assert(transit_was_sent(t));
@@ -105,10 +131,10 @@ bool transit_time_out(struct transit_request *t, const struct transit_view *v,
 	 * without the window, so it survives a short outage as a sent one does. */
 	if (outlook == TRANSIT_LEADERLESS)
 		due_ms -= transit_upload_ms(t, v->timeout_ms);
-	if (outlook == TRANSIT_LOG_FAILED ||
-	    (outlook == TRANSIT_LEADERLESS && t->state == TRANSIT_WAITING))
+	if (outlook == TRANSIT_LEADERLESS && t->state == TRANSIT_WAITING)
 		due_ms = 0;
-	if (v->now_ms < due_ms)
+	if (outlook != TRANSIT_LOG_FAILED &&
+	    v->now_ms < most(due_ms, t->patient_until_ms))
 		return false;
 	if (transit_was_sent(t))
 		t->deadline_ms = UINT64_MAX;
@@ -148,7 +174,7 @@ bool transit_on_result(struct transit_request *t, const struct transit_view *v,
 	assert(transit_was_sent(t));
 	t->state = TRANSIT_LOST;
 	t->n_repeats = 0;
-	if (rc == -ETIMEDOUT && v->applied_ms <= t->expires_ms) {
+	if (rc == -ETIMEDOUT && v->applied_ms <= transit_expiry_ms(t)) {
 		/* That copy was sent before t was adopted or postponed. On a link that is too
 		 * slow, every copy would be late. */
 		t->has_fixed_expiry |= ++t->n_expiries >= EXPIRIES_MAX;

@@ -20,6 +20,9 @@
  * passed over, and times out. While the node's oldest request has timed out, no unsent request
  * is postponed. So these end one timeout later.
  *
+ * A patient request does not time out before its patience ends. All its copies are valid until
+ * then. If the first copy expired sooner, a later request could take effect before the second.
+ *
  * A function of time and measurements: no I/O. delivery.c supplies them. */
 #ifndef RING_NODE_TRANSIT_H
 #define RING_NODE_TRANSIT_H
@@ -54,6 +57,9 @@ struct transit_request {
 	/* UINT64_MAX after a timeout. The request is still repeated then, to learn its result. */
 	uint64_t deadline_ms;
 	uint64_t expires_ms; /* the deadline by the log's time; 0: unknown */
+	uint64_t patient_until_ms; /* it does not time out before this */
+	uint64_t
+		patient_expires_ms; /* the same by the log's time; never lowered */
 	bool has_fixed_expiry;
 	bool has_met_election; /* see transit_on_election() */
 	uint8_t n_repeats;  /* because it seemed lost, since its last result */
@@ -114,6 +120,15 @@ uint64_t transit_upload_ms(const struct transit_request *t,
 
 void transit_begin(struct transit_request *t, const struct transit_view *v,
 		   size_t n_bytes);
+/* Let t wait for ms from now, even without a leader. With 0, t is not patient. */
+void transit_set_patience(struct transit_request *t,
+			  const struct transit_view *v, uint32_t ms);
+/* The caller has left, so t times out at its next deadline. */
+void transit_end_patience(struct transit_request *t);
+/* If t is patient and has reached its deadline, give it a new one, and return true. */
+bool transit_extend(struct transit_request *t, const struct transit_view *v);
+/* Get the log's time after which a copy of t has no effect; 0: unknown. */
+uint64_t transit_expiry_ms(const struct transit_request *t);
 /* Begin the timeout again, because a new caller waits for t. */
 void transit_adopt(struct transit_request *t, const struct transit_view *v);
 /* Never postpone the expiry of t, and set it to expires_ms unless that is 0. */
