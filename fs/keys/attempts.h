@@ -5,16 +5,28 @@
 #ifndef FS_KEYS_ATTEMPTS_H
 #define FS_KEYS_ATTEMPTS_H
 
+#include "fs/keys/kept_locks.h"
 #include "fs/keys/reporter.h"
 
 struct attempt {
 	uint64_t id, token;   /* of the key */
 	uint64_t first_token; /* differs from token after a retake */
 	struct reporter reporter;
+	struct kept_lock lock;
 	pid_t remover; /* a thread that has unlinked the file in vain, or 0 */
 	UT_hash_handle hh; /* by id */
 	UT_hash_handle by_token;
 };
+
+struct attempts {
+	struct attempt *by_id, *by_token;
+	size_t n_locks; /* maintained by kept_locks.c */
+};
+
+static inline struct attempts *attempts_of(const struct tree *t)
+{
+	return t->data[TREE_ATTEMPTS];
+}
 
 /* Make op fail with ENOENT unless its key is running. Checking the token is not
  * enough, because a key can keep its token when it is given back. The ring compares
@@ -31,6 +43,8 @@ struct attempt *attempts_find_or_add(struct tree *t, uint64_t id,
 				     uint64_t token);
 /* Return the entry with this token, or NULL. */
 struct attempt *attempts_find_token(const struct tree *t, uint64_t token);
+/* The worker that has the key with this token has ended. */
+void attempts_on_worker_end(struct tree *t, uint64_t token);
 
 /* Return the key of the attempt with this token, or NULL if it has ended. */
 const struct ring_key *attempts_key_of(const struct tree *t, uint64_t token);
