@@ -213,6 +213,30 @@ static void test_gone(void)
 	   "failure");
 }
 
+static void test_gone_in_second_attempt(void)
+{
+	struct rig *r = with_offer();
+	struct rig_file a = open_key(r, RECOVER, "k");
+
+	check_int(flock_of(r, &a, EXCLUSIVE), 0);
+	check_int(rig_rename(r, r->dirs[OWNED], "k", r->dirs[RECOVER], "k"), 0);
+	fake_get(r->ring, "k")->backoff_ms = 0;
+	r->slow = true;
+	check_int(flock_of(r, &a, EXCLUSIVE), RIG_WAITS);
+	rig_interrupt(r, r->unique);
+	pass(r, ANSWER_MS);
+	rig_turn(r);
+	check(is(r, RING_HELD), "the take was not carried out");
+	pass(r, GRACE_MS);
+	rig_turn(r);
+	check(is(r, RING_OFFERED), "the key was not given back");
+	check_int(fake_get(r->ring, "k")->attempts, 1);
+	rig_close(r, &a);
+	rig_destroy(r);
+	ok("an interrupted flock is no failure, even if its file has had the "
+	   "key before");
+}
+
 static void test_shared(void)
 {
 	struct rig *r = with_offer();
@@ -474,6 +498,7 @@ int main(void)
 	test_moved_on();
 	test_interrupted();
 	test_gone();
+	test_gone_in_second_attempt();
 	test_shared();
 	test_has_workers();
 	test_refused();
