@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "fs/keys/dirs.h"
+#include "fs/keys/holding.h"
 #include "fs/keys/worker.h"
 #include "fs/log/log.h"
 #include "gossip/base/heap.h"
@@ -117,17 +118,11 @@ static void remove_timer(struct abandoned *a, enum rule rule, uint64_t id)
 	free(timer);
 }
 
-static bool is_held_here(const struct tree *t, const struct ring_key *key)
-{
-	return key != NULL && ring_key_is_running(key) &&
-	       key->holder == ring_self(t->ring);
-}
-
 /* Return how long key may be idle under rule, or 0 if the rule does not apply. */
 static uint64_t idle_limit_ms(const struct tree *t, enum rule rule,
 			      const struct ring_key *key)
 {
-	if (!is_held_here(t, key))
+	if (!holding_is_assigned(t, key))
 		return 0;
 	return rule == RULE_HEARTBEAT ? ring_rare(key->extra)->heartbeat_ms
 				      : t->recover_after_ms;
@@ -220,8 +215,7 @@ static bool is_locked(const struct tree *t, const struct ring_key *key)
 static bool is_abandoned(struct tree *t, enum rule rule,
 			 const struct ring_key *key)
 {
-	if (!ring_shows(t->ring, key, RING_VIEW_OWNED) ||
-	    is_being_changed(t, key))
+	if (!holding_is_shown(t, key) || is_being_changed(t, key))
 		return false;
 	bool is_for_worker =
 		key->flags & RING_FLAG_DISPATCHED || worker_has_key(t, key);
@@ -380,7 +374,7 @@ static void record_activity(struct tree *t, uint64_t id)
 	const struct ring_key *key = ring_find_id(t->ring, id);
 	struct activity *last = find_activity(a, id);
 
-	if (!is_held_here(t, key) || held_ms(t, key) < BEGIN_MS) {
+	if (!holding_is_assigned(t, key) || held_ms(t, key) < BEGIN_MS) {
 		if (last != NULL)
 			HASH_DEL(a->activities, last);
 		free(last);
