@@ -96,19 +96,34 @@ settle() {
 	[ ! -e ran ]
 }
 
-@test "a rival that locks a new key before its creator becomes the worker" {
-	need python3
+@test "a lock makes a worker, however the new key was opened" {
 	one_node
-	ringfs queue / backoff=1h..1h
-	run -0 python3 -c 'import fcntl, os, subprocess, sys
-fd = os.open(sys.argv[1], os.O_CREAT | os.O_RDONLY)
-subprocess.run(["flock", "-n", sys.argv[1], "echo", "rival"])
-try:
-    fcntl.flock(fd, fcntl.LOCK_EX)
-except BlockingIOError:
-    print("refused")' "$M/keys/k"
-	output_is <<<$'rival\nrefused'
+	flock 9 9>"$M/keys/truncated"
+	flock 9 9>>"$M/keys/appended"
+	flock 9 9<>"$M/keys/both"
+	(set -C && { flock 9 && echo note >&9; } 9>"$M/keys/exclusive")
+	for k in truncated appended both exclusive; do wait_for 10 is_offered $k; done
+	[ "$(<"$M/keys/exclusive")" = note ]
+}
+
+@test "while the file that has claimed a key is open, only it gets an exclusive lock in keys/" {
+	one_node
+	exec 7>"$M/keys/k"
+	run -1 flock -n "$M/keys/k" touch ran
+	run -1 flock "$M/keys/k" touch ran
+	[ ! -e ran ]
+	flock -n --shared "$M/keys/k" true
+	flock -n "$M/owned/k" true
+	flock 7
+	exec 7>&-
 	wait_for 10 is_offered k
+}
+
+@test "a second claim fails and leaves the note alone, even if the key's worker makes it" {
+	one_node
+	cd "$M"
+	flock -n keys/k sh -c 'echo charged >owned/k && ! touch keys/k && ! (: >keys/k)'
+	[ "$(<keys/k)" = charged ]
 }
 
 @test "of several commands that start together, the key goes with the one that runs" {
@@ -133,7 +148,7 @@ except BlockingIOError:
 	flock owned/a true
 	flock keys/b true
 	flock --shared keys/c true
-	{ flock 9 && echo note >&9; } 9>keys/d
+	{ flock --shared 9 && echo note >&9; } 9>keys/d
 	settle
 	run -0 ls owned
 	output_is <<<$'a\nb\nc\nd'
@@ -162,7 +177,7 @@ except BlockingIOError:
 	need python3
 	one_node
 	python3 -c 'import fcntl, os, subprocess, sys
-fd = os.open(sys.argv[1], os.O_CREAT | os.O_RDONLY)
+fd = os.open(sys.argv[1], os.O_CREAT | os.O_WRONLY)
 subprocess.run([sys.argv[2], "upgrade"], check=True)
 fcntl.flock(fd, fcntl.LOCK_EX)' "$M/keys/k" "$RINGFS_BIN"
 	wait_for 10 is_offered k
