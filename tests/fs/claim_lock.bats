@@ -4,6 +4,8 @@
 # shellcheck disable=SC2016 # the inner shells'
 
 load ../helper
+load ../hosts
+load ../cluster
 
 local_setup() {
 	need fuse
@@ -32,6 +34,16 @@ hold() { # PATH
 settle() {
 	flock -n "$M/keys/probe" false || true
 	wait_for 10 is_offered probe
+}
+
+status_is() { # STATUS COMMAND...
+	local status=0
+	"${@:2}" || status=$?
+	((status == $1))
+}
+
+has_lines() { # N FILE
+	(($(wc -l <"$2") >= $1))
 }
 
 @test "flock claims a key, and its command finishes it" {
@@ -181,4 +193,47 @@ fd = os.open(sys.argv[1], os.O_CREAT | os.O_WRONLY)
 subprocess.run([sys.argv[2], "upgrade"], check=True)
 fcntl.flock(fd, fcntl.LOCK_EX)' "$M/keys/k" "$RINGFS_BIN"
 	wait_for 10 is_offered k
+}
+
+# ---- In a cluster ----
+
+three() {
+	need root ip nsenter
+	cluster 3
+	M=$(mnt n1)
+}
+
+@test "a key that another node holds is a conflict for flock -n, but one that is offered there is an error" {
+	three
+	insist touch "$M/keys/k"
+	local other
+	other=$(mnt n2)/keys/k
+	wait_for 10 test -e "$other"
+	for mode in --exclusive --shared; do
+		wait_for 10 status_is 42 flock -n -E 42 $mode "$other" touch ran
+	done
+	run -71 flock "$other" touch ran
+	output_is <<<"flock: $other: No locks available"
+	insist mv "$M/owned/k" "$M/recover/"
+	wait_for 10 test -e "$M/recover/k"
+	wait_for 10 status_is 71 flock -n -E 42 "$other" touch ran
+	[ ! -e ran ]
+}
+
+@test "of commands that start together on three nodes, one runs, and the others get a conflict" {
+	MEMBER_ARGS=(--lease 20s)
+	three
+	for k in {1..10}; do
+		local pids=()
+		mkfifo "$k.go"
+		for id in n1 n2 n3; do
+			spawn sh -c 'flock -n -E 42 "$0" sh -c "echo ran; read -r _ <$1" || echo $?' \
+				"$(mnt $id)/keys/$k" "$k.go" >>"$k.out" 2>&1
+			pids+=($!)
+		done
+		wait_for 20 has_lines 3 "$k.out"
+		echo >"$k.go"
+		wait "${pids[@]}"
+		[ "$(sort "$k.out")" = $'42\n42\nran' ]
+	done
 }

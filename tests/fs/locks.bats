@@ -161,12 +161,13 @@ ends_soon() { # PID SIGNAL
 	let_go one
 }
 
-@test "a file of a former life answers Stale file handle to flock" {
+@test "a file of a former life answers Stale file handle to flock, and is a conflict with -n" {
 	touch "$M/keys/k"
 	exec 7<"$M/keys/k"
 	rm "$M/keys/k"
 	touch "$M/keys/k"
-	run -65 flock -n 7
+	run -1 flock -n 7
+	run -65 flock 7
 	output_is <<<"flock: 7: Stale file handle"
 	flock -u 7
 	flock -n "$M/keys/k" true
