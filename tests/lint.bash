@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: MIT
 # Checks of form: C code is formatted according to .clang-format, shellcheck
 # accepts the shell code, groff formats the manual pages without warnings, texts
-# have no trailing blanks, and the README keeps to its word limit.
+# have no trailing blanks, the README keeps to its word limit, and the top of the tree
+# has only known names.
 set -u
 cd "$(dirname "$0")/.." || exit
 shopt -s nullglob
@@ -43,6 +44,15 @@ done
 
 (($(wc -w <README.md) <= 1400)) ||
 	{ echo "lint: README.md has more than 1400 words"; bad=1; }
+
+# A manual test easily leaves files at the top. Those that git does not track are harmless.
+top=(.ci .clang-format .clang-tidy .editorconfig .gitignore CHANGES.md LICENSE Makefile README.md
+	fs gossip man ring tests)
+if [ -e .git ]; then
+	unknown=$(git ls-files -- "${top[@]/#/:!}") || bad=1
+	[ -z "$unknown" ] ||
+		{ printf '%s\n' "$unknown" "lint: these files have unknown names at the top of the tree"; bad=1; }
+fi
 
 for f in "${c[@]}"; do
 	head -n 1 "$f" | grep -q '^/\* SPDX-License-Identifier: MIT \*/$' ||

@@ -113,6 +113,23 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 	says 'no licence line'
 }
 
+@test "lint refuses an unknown name at the top of the tree, once git tracks it" {
+	need git
+	lint_tree
+	git init -q
+	commit
+	mkdir rings
+	touch job rings/a fs/job
+	run -0 tests/lint.bash
+	git add -A
+	run -1 tests/lint.bash
+	output_is <<-EOF
+		job
+		rings/a
+		lint: these files have unknown names at the top of the tree
+	EOF
+}
+
 @test "lint finds faults in tests" {
 	lint_tree
 	refused tests/fs/names.bats '@test "a" {\n\t[ -e a ] && [ -e b ]\n\ttrue\n}' \
