@@ -20,6 +20,8 @@ enum ring_obstacle_kind {
 	/* With claims=owner, the node to which it is offered has no active
 	 * worker. */
 	RING_OBSTACLE_OWNER,
+	/* Its worker allows no more attempts, and those of other nodes are busy. */
+	RING_OBSTACLE_ELSEWHERE,
 
 	/* Only ring_queue_obstacle() returns the following. */
 	/* It is a shard, and no worker is idle. */
@@ -48,8 +50,8 @@ struct ring_obstacle ring_key_obstacle(const struct ring *r,
 				       const struct ring_key *key);
 
 /* Find a key of the queue that has had an obstacle for longer than the policy's
- * `patience`. Only a bounded sample of the keys is examined. Backoffs and barred
- * nodes are ignored. */
+ * `patience`. Only a bounded sample of the keys is examined. Backoffs, barred
+ * nodes and busy workers are ignored. */
 struct ring_obstacle ring_queue_obstacle(const struct ring *r, uint32_t queue,
 					 uint64_t now_us);
 

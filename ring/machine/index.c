@@ -158,6 +158,8 @@ static struct machine_was as_listed(const struct ring_key *key)
 				    .is_grouped = key->group != NULL,
 				    .is_taken = ring_key_is_taken(key),
 				    .has_top_worker = key_has_top_worker(key),
+				    .has_queue_worker =
+					    key_has_queue_worker(key),
 				    .is_failing = ring_key_is_failing(key),
 				    .has_failed = key->attempts > 0,
 				    .state = key->state,

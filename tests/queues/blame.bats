@@ -110,6 +110,47 @@ has_failed() { # FILE
 	end_workers
 }
 
+# The job "bad" fails on b, whose worker allows two attempts.
+fail_on_b() {
+	start b work -m b/mnt --attempts 2 -- sh -c 'echo "$0" >>ran; false'
+	ringfs submit bad
+	wait_for 30 ran 2
+}
+
+@test "a job without attempts left is parked although another node holds keys of its queue" {
+	local q=$PWD/a/mnt/queues/q
+	three_nodes
+	ringfs queue q backoff=100ms
+	export RINGFS_QUEUE=q
+	touch "$q/keys/claim"
+	spawn flock "$q/keys/locked" cat never
+	start once once daily -- cat never
+	ringfs submit moved
+	mv "$q/recover/moved" "$q/owned/"
+	wait_for 30 holds a 4
+	fail_on_b
+	wait_for 30 test -e "$q/parked/bad"
+	ran 2
+	holds a 4
+	echo >never
+	end_workers
+}
+
+@test "a job without attempts left waits for another node's busy worker, and show says so" {
+	three_nodes
+	ringfs queue q backoff=100ms
+	export RINGFS_QUEUE=q
+	start a work -- sh -c '[ "$0" = bad ] || read -r _ <never'
+	ringfs submit long
+	wait_for 30 holds a 1
+	fail_on_b
+	wait_for 30 eval 'ringfs show bad | grep "waits_for.* a node where it has not failed"'
+	echo >never
+	ringfs wait bad
+	ran 2
+	end_workers
+}
+
 @test "a failing worker on next waits for the backoff, and its node is barred once a key succeeds elsewhere" {
 	three_nodes
 	ringfs queue q backoff=1h

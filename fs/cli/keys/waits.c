@@ -188,6 +188,9 @@ static bool put_obstacle(int dir_fd, const char *path, struct text *out)
 		put_disk_space_wait(dir_fd, path, out);
 	else if (strcmp(value.base, "barred") == 0)
 		text_puts(out, "a free worker on a node that is not barred");
+	else if (strcmp(value.base, "elsewhere") == 0)
+		text_puts(out,
+			  "a free worker on a node where it has not failed");
 	else if (strcmp(value.base, "backoff") == 0)
 		text_puts(out, "the end of its back-off");
 	text_finish(&value);

@@ -43,6 +43,12 @@ static bool awaits_other_node(const struct ring_key *key)
 	       last_event(key)->exclusion == RING_EXCLUDES_NODE;
 }
 
+bool exclusion_is_waiting(const struct ring_key *key)
+{
+	return slot_of(key)->stage == STAGE_BACKOFF &&
+	       !key_is_restarting(key) && awaits_other_node(key);
+}
+
 /* Any other event ends the exclusions, because an interrupted command must run again. */
 static bool excludes_node(const struct ring_key *key, uint32_t node)
 {

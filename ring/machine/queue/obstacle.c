@@ -190,6 +190,9 @@ struct ring_obstacle machine_key_obstacle(const struct machine *k,
 			   .before_us = UINT64_MAX};
 
 	check_key(&s, key);
+	if (exclusion_is_waiting(key))
+		record_obstacle(&s, RING_OBSTACLE_ELSEWHERE, key,
+				last_ended_us(key));
 	if (is_backing_off(&s, key))
 		record_obstacle(&s, RING_OBSTACLE_BACKOFF, key, key->since_us);
 	for (const struct demand *d = s.q->demands; d != NULL; d = d->next)

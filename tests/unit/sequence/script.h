@@ -76,7 +76,7 @@
 	/* The number of the node to which an offer is forwarded. */ \
 	X(RECEIVER, "receiver", 1, 2, 2, 3, SCRIPT_NODES) \
 	/* 0: the highest feature level. */ \
-	X(LEVEL, "level", 1, 2, 3, 4, 4, 5, 6, 7, 8, 9, 10, 11, 12, RING_LEVEL) \
+	X(LEVEL, "level", 1, 2, 3, 4, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, RING_LEVEL) \
 	/* The number of nodes at the start; 0 means 1. */ \
 	X(NODES, "nodes", 2, 2, 3) \
 	/* Varies the order in which the twin is loaded. */ \
