@@ -12,7 +12,8 @@
 #	unit, bats  these tests alone, as they were last built
 #	threads     a part of `make soak`, with ThreadSanitizer
 #	coverage    `make coverage`
-#	changed     the test files that differ from BASE, by default the upstream branch or main
+#	changed     the test files that differ from BASE, by default the upstream branch or main,
+#	            and those of the C files that differ
 #	failed      what has failed in the last run, with the same program and variables
 #
 # Each part of a stage prints its result and its duration; its output is in
@@ -488,18 +489,30 @@ stage_coverage() {
 	part "coverage" one tests/runner/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
 }
 
-# Print the test files that differ from BASE, or are new. A branch is compared with the
+# Print the files that differ from BASE, or are new. A branch is compared with the
 # commit from which it started.
-changed_files() {
+changed_files() { # PATTERN...
 	local base=${BASE:-$(git rev-parse -q --verify '@{upstream}' 2>/dev/null || echo main)}
-	local paths=(':(glob)tests/**/*.bats' ':(glob)tests/unit/*/*_test.c')
+	local paths=("${@/#/:(glob)}")
 	git diff --name-only --diff-filter=d --merge-base "$base" -- "${paths[@]}" &&
 		git ls-files --others --exclude-standard -- "${paths[@]}"
 }
 
+# Print the changed test files, and the lines of related.bash for the program's changed files.
+changed_tests() {
+	local sources
+	changed_files 'tests/**/*.bats' 'tests/unit/*/*_test.c' &&
+		sources=$(changed_files {fs,ring,gossip}'/**/*.[ch]') || return
+	# shellcheck disable=SC2086 # a list of paths
+	[ -z "$sources" ] || tests/runner/related.bash $sources
+}
+
 stage_changed() {
-	local own_target='^tests/(system|runner|.*/slow)/' list=$LOG/changes.log programs files
-	required_part "changes" changed_files
+	local own_target='^tests/(system|runner|.*/slow)/' list=$DISK/changed programs files
+	required_part "changes" changed_tests
+	sed -En 's/(.*)\t(.*)/check: for \1: \2/p; s/^(fs|ring|gossip)\/.*/check: found no test for &/p' \
+		"$LOG/changes.log"
+	grep -oP '(^|\t)\Ktests/.*' "$LOG/changes.log" | sort -u >"$list"
 	grep -E "$own_target" "$list" | sed 's/.*/check: left out: &; see tests\/README.md/'
 	programs=$(sed -n 's|^\(.*\)\.c$|build/\1|p' "$list")
 	files=$(grep -vE "$own_target|\.c\$" "$list")

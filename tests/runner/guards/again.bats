@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# The stages `changed` and `failed` of run.bash, with the real select.bash and parallel.bash.
+# The stages `changed` and `failed` of run.bash, with the real select.bash, related.bash
+# and parallel.bash.
 # shellcheck disable=SC2016 # the planted tests' own variables
 
 load ../../helper
@@ -8,7 +9,7 @@ load guards
 
 local_setup() {
 	runner_tree
-	cp "$ROOT"/tests/runner/{select,parallel}.bash tests/runner/
+	cp "$ROOT"/tests/runner/{select,related,parallel}.bash tests/runner/
 	# Without helper.bash, a quick test can outrun its timeout: see await_countdown.
 	sed -i '/^set -u$/a unset BATS_TEST_TIMEOUT' tests/runner/parallel.bash
 	cp "$ROOT/tests/README.md" tests/
@@ -66,6 +67,62 @@ have_run() { # LINE...
 	run -0 stages BASE=HEAD changed
 	have_run {edited,new}' build/ringfs' unit
 	run -1 stages BASE=nothing changed
+}
+
+add_source() { # FILE
+	mkdir -p "$(dirname "$1")"
+	seq -f "/* $1 %g */" 10 >>"$1"
+}
+
+@test "changed runs the tests that were committed with a C file, wherever both have moved" {
+	add_source fs/a/old.c
+	add_source fs/a/old.h
+	add_test fs/before.bats story
+	add_unit part
+	commit
+	add_source fs/a/other.c
+	add_test fs/unrelated.bats unrelated
+	add_unit unrelated
+	commit
+	mv fs/a/old.c fs/a/new.c
+	mv fs/a/old.h fs/a/new.h
+	mv tests/fs/{before,after}.bats
+	commit
+	for file in fs/a/new.{c,h}; do
+		add_source $file
+		run -0 stages changed
+		have_run part 'story build/ringfs'
+		says "for $file: tests/fs/after.bats"
+		git checkout $file
+	done
+}
+
+@test "changed prefers the tests of a C file's small commits, and takes three of a kind" {
+	add_source fs/a/x.c
+	for name in a b c d; do add_unit $name; done
+	commit
+	add_source fs/a/x.c
+	add_unit z
+	commit
+	add_source fs/a/x.c
+	run -0 stages changed
+	have_run a b z
+}
+
+@test "changed finds the tests of a new C file by its header, name or folder, or says that it has none" {
+	add_source fs/a/old.c
+	add_test fs/folder.bats folder
+	commit
+	for name in includes big_new renew; do add_unit $name; done
+	echo '#include "fs/a/b/new.h"' >tests/unit/a/includes_test.c
+	commit
+	add_source ring/alone.c
+	run -0 stages changed
+	says 'found no test for ring/alone.c'
+	[ ! -s "$T/tests" ]
+	add_source fs/a/b/new.c
+	run -0 stages changed
+	have_run big_new 'folder build/ringfs' includes
 }
 
 @test "failed builds and runs only the failed tests, each with its program and variables" {
