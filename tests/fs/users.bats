@@ -515,6 +515,31 @@ say_as() { # UID VALUE
 	[ -z "$(names keys)" ]
 }
 
+@test "another user's lock neither becomes the worker of a new key, nor gives it back" {
+	need /usr/bin/python3
+	start_node a --group "$GROUP"
+	mkfifo -m 666 go
+	# As flock(1) does, but with a pause between the claim and the lock.
+	spawn as_member "$MEMBER" /usr/bin/python3 -c 'if True:
+		import fcntl, os, sys
+		fd = os.open(sys.argv[1], os.O_RDONLY | os.O_CREAT, 0o666)
+		print("claimed", flush=True)
+		open("go").read()
+		fcntl.flock(fd, fcntl.LOCK_EX)' "$M/keys/k" >creator
+	local creator=$!
+	wait_for 10 test -s creator
+	run -1 as_member "$COLLEAGUE" flock -n "$M/keys/k" echo ran
+	[ -z "$output" ]
+	# When a later key is back, the daemon has handled that close.
+	run -1 flock -n "$M/keys/probe" false
+	wait_for 10 is_listed recover probe
+	[ "$(owner_of "$M/owned/k")" = "$MEMBER:$MEMBER" ]
+	echo >go
+	wait "$creator"
+	wait_for 10 is_listed recover k
+	[ "$(getfattr --absolute-names --only-values -n user.ring.attempts "$M/keys/k")" = 1 ]
+}
+
 @test "an offered key belongs to the mount's owner, a taken one to the user who took it" {
 	start_node a --group "$GROUP"
 	as_member "$MEMBER" touch "$M/keys/k1" "$M/keys/k2"
