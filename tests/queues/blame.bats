@@ -123,8 +123,9 @@ fail_on_b() {
 	ringfs queue q backoff=100ms
 	export RINGFS_QUEUE=q
 	touch "$q/keys/claim"
-	spawn flock "$q/keys/locked" cat never
 	start once once daily -- cat never
+	spawn flock --no-fork "$q/keys/locked" cat never
+	PID[flock]=$!
 	ringfs submit moved
 	mv "$q/recover/moved" "$q/owned/"
 	wait_for 30 holds a 4
@@ -132,7 +133,6 @@ fail_on_b() {
 	wait_for 30 test -e "$q/parked/bad"
 	ran 2
 	holds a 4
-	echo >never
 	end_workers
 }
 
