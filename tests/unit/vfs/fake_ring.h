@@ -492,6 +492,12 @@ static inline void fake_destroy_ring(struct ring *r)
 	free(r);
 }
 
+/* Like a sole voter, this ring has no quorum to wait for. */
+bool ring_op_may_wait(const struct ring *, const struct ring_op *)
+{
+	return false;
+}
+
 #include "tests/unit/vfs/fake_calls.h"
 
 #endif
