@@ -529,7 +529,7 @@ is_untouched() { # KEY: it is offered, and nobody has ever worked on it
 	wait_for 10 ran 1
 	echo stuck >"$disk"
 	echo >"$GO"
-	wait_for 10 said "'k': cannot finish it: "
+	wait_for 10 grep -qx isolated "$M/status/state"
 	[ -e "$M/keys/k" ]
 	echo ok >"$disk"
 	wait_for 15 eval "! [ -e '$M/keys/k' ]"

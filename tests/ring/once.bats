@@ -245,12 +245,16 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 	[ "$(xattr n3 job attempts)" = 4 ]
 }
 
-@test "without a majority, once says what it waits for, and runs when it is back" {
+@test "without a majority, once tells a terminal what it waits for, and runs when it is back" {
+	need script
 	cluster 3
 	split "1 2" 3
 	wait_for 10 is n3 isolated
-	once 3 job -- sh -c "$NOTE"
-	wait_for 10 test -s "$BATS_TEST_TMPDIR/err3"
+	SHELL=/bin/bash RINGFS=$(mnt n3) spawn script -qefc \
+		"$(printf '%q ' "$RINGFS_BIN" once job -- sh -c "$NOTE")" /dev/null \
+		</dev/null >"$BATS_TEST_TMPDIR/err3"
+	ONCE[3]=$!
+	wait_for 10 grep -q yet "$BATS_TEST_TMPDIR/err3"
 	heal
 	ends 3 0
 	ran 1

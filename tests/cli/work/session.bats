@@ -86,7 +86,7 @@ load ../../lib/session
 	stop_work
 }
 
-@test "work reports a take that is refused, and gets the key later" {
+@test "after a take that is refused, work gets the key later" {
 	local disk=$BATS_TEST_TMPDIR/disk
 	echo ok >"$disk"
 	RINGFS_DISK=$disk LD_PRELOAD=$TOOLS/../shim/disk.so \
@@ -95,7 +95,7 @@ load ../../lib/session
 	ringfs submit k
 	echo stuck >"$disk"
 	start_work a -- sh -c 'echo "$RINGFS_ATTEMPTS" >>"$RAN"'
-	wait_for 10 grep -q "'k': cannot take it yet" "$(log_of work)"
+	wait_for 10 is a isolated
 	echo ok >"$disk"
 	wait_for 20 has_no_keys "$M"
 	[ "$(<"$RAN")" = 0 ]
