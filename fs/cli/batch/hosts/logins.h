@@ -37,10 +37,11 @@ struct logins {
 	}
 #define LOGINS_OUTAGE(logins)                                                  \
 	{                                                                      \
-		"outage", .value = "TIME", .duration_ms = &(logins).outage_ms, \
-			  .least = 1, .most = 9 * MINUTE_MS,                   \
-			  .help = "in a new ring, commands survive a network " \
-				  "outage of this length (default: 30s)"       \
+		"outage",                                                      \
+			.value = "TIME", .duration_ms = &(logins).outage_ms,   \
+			.least = 1, .most = 9 * MINUTE_MS,                     \
+			.help = "give a new ring a lease that covers a "       \
+				"network outage of this length (default: 30s)" \
 	}
 
 /* Add the hosts in a comma-separated list, skipping duplicates. */
