@@ -9,6 +9,7 @@
  * anew. */
 #include "fs/keys/abandoned.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -113,6 +114,8 @@ static void remove_timer(struct abandoned *a, enum rule rule, uint64_t id)
 	HASH_FIND(hh, a->by_id[rule], &id, sizeof(id), timer);
 	if (timer == NULL)
 		return;
+	assert(timer->at < a->timers.n &&
+	       ((struct timer **)a->timers.items)[timer->at] == timer);
 	heap_remove(&a->timers, &earliest_first, timer->at);
 	HASH_DEL(a->by_id[rule], timer);
 	free(timer);

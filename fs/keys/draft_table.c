@@ -2,6 +2,7 @@
 /* The table of drafts, by id and by name. */
 #include "fs/keys/draft_impl.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "gossip/base/util.h"
@@ -40,6 +41,7 @@ struct draft *draft_add(struct tree *t, struct handle *h, uint32_t queue,
 
 void draft_set_failed(struct draft *d, int error)
 {
+	assert(d->error == 0); /* or it has left by_name already */
 	if (error != 0 && d->handle != NULL)
 		HASH_DELETE(by_name, drafts_of(d->tree)->by_name, d);
 	d->error = error;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/keys/truncation.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <utlist.h>
 #include <xxhash.h>
@@ -16,6 +17,7 @@ static struct truncation *first_of(const struct tree *t, uint64_t id)
 	struct truncated_key *key = NULL;
 
 	HASH_FIND(hh, t->truncated_keys, &id, sizeof(id), key);
+	assert(key == NULL || key->all != NULL);
 	return key != NULL ? key->all : NULL;
 }
 
@@ -23,6 +25,7 @@ void truncation_add(struct tree *t, struct truncation *x, uint64_t id)
 {
 	const struct truncation *other = first_of(t, id);
 
+	assert(x->key == NULL);
 	x->key = other != NULL ? other->key : xcalloc(1, sizeof(*x->key));
 	if (other == NULL) {
 		x->key->id = id;
