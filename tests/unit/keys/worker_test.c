@@ -2,6 +2,8 @@
 /* Locks of workers: what a flock in recover/ takes, and how it is given back,
  * however the worker ends. Also local locks: on whose keys they are possible,
  * and the place of an interrupted waiter. */
+#include "fs/keys/kept_locks.h"
+#include "fs/vfs/journal.h"
 #include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
@@ -490,6 +492,60 @@ static void test_has_workers(void)
 	   "here");
 }
 
+static void count_record(void *n, const struct journal_record *)
+{
+	++*(int *)n;
+}
+
+/* Count the locks that a next daemon would find in j. */
+static int n_recorded_locks(const struct journal *j)
+{
+	int n = 0;
+
+	journal_replay(bytes_in_of(j->bytes.base, j->bytes.len), JOURNAL_LOCK,
+		       count_record, &n);
+	return n;
+}
+
+/* The ring does this when the lease runs out, or while a request may end the attempt. */
+static void set_hidden(struct rig *r, bool is_hidden)
+{
+	struct ring_key *key = fake_get(r->ring, "k");
+	unsigned before = fake_views(r->ring, key);
+
+	key->hidden = is_hidden;
+	fake_tell(r->ring,
+		  (struct ring_change){.key = key,
+				       .before = before,
+				       .after = fake_views(r->ring, key)});
+}
+
+static void test_recorded_lock(void)
+{
+	struct rig *r = with_offer();
+	struct rig_file a = open_key(r, RECOVER, "k");
+	struct journal j = {.fd = -1};
+
+	r->tree->journal = &j;
+	check_int(flock_of(r, &a, EXCLUSIVE), 0);
+	check_int(n_recorded_locks(&j), 1);
+	set_hidden(r, true);
+	check_int(n_recorded_locks(&j), 0);
+	kept_locks_write_journal(r->tree);
+	check_int(n_recorded_locks(&j), 0);
+	set_hidden(r, false);
+	check_int(n_recorded_locks(&j), 1);
+	r->slow = true; /* so the key stays in owned/ */
+	rig_close(r, &a);
+	check_int(n_recorded_locks(&j), 0);
+	check(!kept_locks_exist(r->tree), "a closed lock is still counted");
+	rig_turn(r);
+	rig_destroy(r);
+	journal_finish(&j);
+	ok("a lock is recorded for the next daemon only while it is open, and "
+	   "owned/ lists its key");
+}
+
 int main(void)
 {
 	test_take();
@@ -508,5 +564,6 @@ int main(void)
 	test_place_is_kept();
 	test_many_places();
 	test_bound();
+	test_recorded_lock();
 	return 0;
 }
