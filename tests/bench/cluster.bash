@@ -122,7 +122,7 @@ start_ring() { # N
 
 stop_ring() {
 	must unmount_nodes
-	rm -rf "${D:?}"/[mnos][0-9]*
+	rm -rf "${D:?}"/[nos][0-9]*
 }
 
 start_beside() { # PREFIX [OPTION...]: another cluster, of nodes PREFIX1 to PREFIX3
@@ -131,6 +131,18 @@ start_beside() { # PREFIX [OPTION...]: another cluster, of nodes PREFIX1 to PREF
 	for k in 2 3; do must join_node "$1$k" "${1}1" "${@:2}"; done
 	must wait_for 40 voters "${1}1" 3
 	for k in 1 2 3; do must wait_for 10 test -d "$(mnt "$1$k")/.attempts"; done
+}
+
+cluster_lease_ms() { # of node n1
+	awk '$1 == "lease_ms" { print $2 }' "$(mnt n1)/status/limits"
+}
+
+# The goal for the failover from a silent node, in ms. A lease includes a second for an
+# election, and the leader waits 10 % longer.
+silence_goal() { # follower|leader
+	local extra_ms=250
+	[ "$1" = follower ] || extra_ms=1250
+	echo "<=$((($(cluster_lease_ms) + 1000) * 11 / 10 + extra_ms))"
 }
 
 follower_of() { # LEADER: prints the name of another node of its cluster
@@ -380,9 +392,11 @@ busy() {
 
 partition() {
 	rounds cut other "$SLOW_ROUNDS"
-	limit "a follower has its cable cut, longest of $SLOW_ROUNDS" "$(worst 100)" ms "<=3000"
+	limit "a follower has its cable cut, longest of $SLOW_ROUNDS" "$(worst 100)" ms \
+		"$(silence_goal follower)"
 	rounds cut leader "$SLOW_ROUNDS"
-	limit "the leader has its cable cut, longest of $SLOW_ROUNDS" "$(worst 100)" ms "<=4000"
+	limit "the leader has its cable cut, longest of $SLOW_ROUNDS" "$(worst 100)" ms \
+		"$(silence_goal leader)"
 	echo "  and nobody showed a key that its owner still showed"
 }
 

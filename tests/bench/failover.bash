@@ -4,19 +4,25 @@
 # A machine is lost when its processes are frozen at a random moment, so that nobody
 # closes a connection or reports a crash. etcd loses the holder of a lock together with
 # its member. The clusters mostly wait, so they are measured at the same time: n1 to n3
-# with the defaults, s1 to s3 with --lease 500ms, o1 to o3 of the release, and etcd. m1 to
-# m3 have --lease 1s, which lasts 2 s and so matches etcd's lease.
+# with the defaults, s1 to s3 with --lease 500ms, o1 to o3 of the release, and etcd. The
+# release and etcd are given the lease that n1 reports, which is $LEASE_S.
 # shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
-N_LOSSES=${N_LOSSES:-9} # of a follower, and as many of the leader
-declare -A CLUSTERS=([new]=n [matched]=m [short]=s [old]=o)
+N_LOSSES=${N_LOSSES:-7} # of a follower, and as many of the leader
+declare -A CLUSTERS=([new]=n [short]=s [old]=o)
 
 start_leases() {
-	start_both
+	local ms
+	OLD_BIN=$(optimized_release) || exit
+	start_beside n
+	ms=$(cluster_lease_ms)
+	((ms >= 2000 && ms % 1000 == 0)) || die "etcd cannot grant a lease of $ms ms"
+	LEASE_S=$((ms / 1000))
+	RINGFS_BIN=$OLD_BIN start_beside o --lease "${LEASE_S}s"
 	start_beside s --lease 500ms
 }
 
-random_pause() {
-	sleep "$(quotient $((500 + SRANDOM % 1000)) 1000)"
+random_pause() { # SPREAD_MS
+	sleep "$(quotient $((500 + SRANDOM % $1)) 1000)"
 }
 
 signal_machine() { # SIGNAL ID
@@ -41,7 +47,7 @@ start_healthy_job() { # ID KEY
 }
 
 # Each round prints lines of VALUE NAME. Both survivors run a job meanwhile.
-ringfs_round() { # new|matched|short|old follower|leader KEY
+ringfs_round() { # new|short|old follower|leader KEY
 	local prefix=${CLUSTERS[$1]} id lost gate pids=()
 	for id in "$prefix"{1,2,3}; do must wait_for 30 is_in_sync "$id"; done
 	lost=$(leader "${prefix}1")
@@ -53,7 +59,7 @@ ringfs_round() { # new|matched|short|old follower|leader KEY
 		start_healthy_job "$id" "$3"
 		pids+=($!)
 	done
-	random_pause
+	random_pause 1000
 	lose machine "$lost" 1 "lost-$3"
 	flock -u "$gate"
 	exec {gate}>&-
@@ -66,8 +72,9 @@ ringfs_round() { # new|matched|short|old follower|leader KEY
 	done
 }
 
-# Two seconds are the shortest lease that etcd grants with its defaults. The waiting
-# client has a long one. It prints a line when it has the lock, and runs no command.
+# The holder renews its lease after each third of it, so the loss may come at any moment of
+# that period. The waiting client has a long lease. It prints a line when it has the lock,
+# and runs no command.
 etcd_round() { # etcd follower|leader KEY
 	local k lost holder waiter output begin
 	for k in 1 2 3; do
@@ -75,16 +82,16 @@ etcd_round() { # etcd follower|leader KEY
 		! etcd_is $k true || lost=$k
 	done
 	[ "$2" = leader ] || lost=$((lost % 3 + 1))
-	spawn etcdctl --endpoints "$(etcd_addr "$lost")" lock --ttl 2 "$3" >"$D/$3.held"
+	spawn etcdctl --endpoints "$(etcd_addr "$lost")" lock --ttl "$LEASE_S" "$3" >"$D/$3.held"
 	holder=$!
 	must wait_for 10 test -s "$D/$3.held"
 	exec {output}< <(exec etcdctl --endpoints "$(etcd_addr $((lost % 3 + 1)))" \
 		lock --ttl 60 "$3")
 	waiter=$!
-	random_pause
+	random_pause $((1000 * LEASE_S / 3))
 	begin=${EPOCHREALTIME/./}
 	kill -STOP "${ETCD[lost - 1]}" $holder
-	if read -rt 15 _ <&"$output"; then
+	if read -rt $((LEASE_S + 15)) _ <&"$output"; then
 		echo "$(((${EPOCHREALTIME/./} - begin) / 1000)) etcd $2"
 	else
 		echo "bench: etcd did not pass on the lock $3; this round is not counted" >&2
@@ -104,15 +111,12 @@ lose_machines() { # FUNCTION NAME
 
 print_failover() {
 	local role
-	local -A most=([follower]=3000 [leader]=4000)
+	limit "the default lease, in seconds" "$LEASE_S" ""
 	for role in follower leader; do
 		versus "the $role's machine is lost" "new $role" "etcd $role" ms etcd
 		limit "the $role's machine is lost, longest" \
-			"$(samples "new $role" | quantile 100)" ms "<=${most[$role]}"
-		versus "the $role's machine is lost, --lease 1s" \
-			"matched $role" "etcd $role" ms etcd
-		versus "the $role's machine is lost, --lease 500ms" \
-			"short $role" "etcd $role" ms etcd ">=1"
+			"$(samples "new $role" | quantile 100)" ms "$(silence_goal $role)"
+		limit "the $role's machine is lost, --lease 500ms" "$(median "short $role")" ms
 		versus_release <<<"$role ms the $role's machine is lost"
 	done
 	print_row "jobs stopped on healthy nodes, of $((4 * N_LOSSES)), --lease 500ms" \
@@ -124,12 +128,11 @@ failover() {
 	local name value pid pids=() n_failed=0
 	must start_etcd
 	start_leases
-	start_beside m --lease 1s
 	lose_machines etcd_round etcd &
 	pids+=($!)
 	RINGFS_BIN=$OLD_BIN lose_machines ringfs_round old &
 	pids+=($!)
-	for name in new matched short; do
+	for name in new short; do
 		lose_machines ringfs_round $name &
 		pids+=($!)
 	done

@@ -1,9 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/measure.bash [page|growth|other] [resume]
+# Usage: tests/bench/measure.bash [page|failover|growth|other] [resume]
 # Runs a suite of benchmarks once, and saves their output in build/SUITE. It needs root
 # and a quiet machine. page.bash then writes README.md for the default suite `page`, and
-# growth.md for `growth`. The rows of `other` are only printed.
+# growth.md for `growth`. `failover` is one section of `page`, and replaces only that. The
+# rows of `other` are only printed.
 #
 # If a part fails, takes too long, or is interrupted, the page says so. `resume` runs
 # only those parts again, and the page names them. There is no way to repeat a complete
@@ -19,9 +20,10 @@ RUNNING='' INTERRUPTED=''
 # shellcheck source=tests/bench/rows.bash
 . tests/bench/rows.bash
 
+FAILOVER=(cluster-{failover,idle,kill,script,many})
 PAGE=(
 	cluster-{takers,handlers,jobs_rate,commands,follower,serial,callers,slow_callers}
-	cluster-{producers,listing,failover,idle,kill,script,many,crowds,sessions,free_lock}
+	cluster-{producers,listing} "${FAILOVER[@]}" cluster-{crowds,sessions,free_lock}
 	cluster-{writers,idioms,bandwidth} run-{memory,ls,ended} ssh-{first,short}
 	cluster-release_{claims,slow,files,script,queues,commands,failover}
 	run-release
@@ -35,7 +37,7 @@ OTHER=(
 )
 
 usage() {
-	echo "usage: tests/bench/measure.bash [page|growth|other] [resume]" >&2
+	echo "usage: tests/bench/measure.bash [page|failover|growth|other] [resume]" >&2
 	exit 64
 }
 
@@ -120,13 +122,14 @@ begin_run() {
 
 case $SUITE in
 page) PARTS=("${PAGE[@]}") ;;
+failover) PARTS=("${FAILOVER[@]}") ;;
 growth) PARTS=("${GROWTH[@]}") ;;
 other) PARTS=("${OTHER[@]}") ;;
 *) usage ;;
 esac
 (($# < 2)) || [ "${*:2}" = resume ] || usage
 fs/packaging/deps bench || exit
-[ "$SUITE" != page ] || optimized_release >/dev/null # not on a part's time
+[[ $SUITE != @(page|failover) ]] || optimized_release >/dev/null # not on a part's time
 trap interrupt INT TERM HUP
 [[ ${2-} == resume && -s $OUT/facts ]] || begin_run
 for part in "${PARTS[@]}"; do

@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/page.bash [page|growth|other]
+# Usage: tests/bench/page.bash [page|failover|growth|other]
 # Reports the output that measure.bash has saved for a suite, and measures nothing.
-# For `page`, it writes tests/bench/README.md and the figures in README.md. For `growth`,
-# it writes growth.md and its plots. The texts are in the files *.in. If a part or a
-# figure is missing, the page says so, and the exit status is 1.
-set -u
+# For `page`, it writes tests/bench/README.md and the figures in README.md. For `failover`,
+# it replaces that section and its rows, and names their run. For `growth`, it writes
+# growth.md and its plots. The texts are in the files *.in. If a part or a figure is
+# missing, the page says so, and the exit status is 1.
+set -u -o pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/../.." || exit
 export LC_ALL=C
@@ -80,6 +81,31 @@ print_readme() {
 	sed -n '/^<!-- end of figures/,$p' README.md
 }
 
+# Print FILE with the lines of NEW in the place of the first run of lines from FIRST up to,
+# but without, the next line that matches NEXT.
+splice() { # FILE NEW FIRST NEXT
+	awk -v new="$2" -v first="$3" -v next_="$4" '
+		state == 1 && $0 ~ next_ { state = 2 }
+		!state && $0 ~ first { state = 1; while ((getline line <new) > 0) print line }
+		state != 1
+		END { exit state != 2 }' "$1"
+}
+
+replace_failover() {
+	local note='^Failover is from a later run'
+	fill <(
+		sed '/^## Failover$/,/^## /!d' tests/bench/page.in | sed '$d'
+		cat tests/bench/failover.in
+	) >"$OUT/section"
+	fill <(grep '^| failover' tests/bench/headlines.in) >"$OUT/headlines"
+	fill <(echo "${note#^}, at {commit}.") >"$OUT/note"
+	splice tests/bench/README.md "$OUT/section" '^## Failover$' '^## ' >"$OUT/page" &&
+		splice README.md "$OUT/headlines" '^[|] failover' '^[|] [^f]' |
+		sed "/$note/d" | sed "/^From one run of/{n;r $OUT/note
+		}" >"$OUT/readme" &&
+		cp "$OUT/page" tests/bench/README.md && cp "$OUT/readme" README.md
+}
+
 [ -s "$OUT/facts" ] || {
 	echo "bench: $OUT has no results; run 'make bench SUITE=$SUITE'" >&2
 	exit 66
@@ -89,6 +115,7 @@ page)
 	fill tests/bench/page.in >tests/bench/README.md
 	print_readme >"$OUT/readme" && cp "$OUT/readme" README.md
 	;;
+failover) replace_failover || FAILED=1 ;;
 growth) print_growth >tests/bench/growth.md ;;
 *) fill /dev/null ;; # It reports the incomplete parts.
 esac
