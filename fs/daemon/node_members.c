@@ -264,9 +264,12 @@ int node_make_cluster(struct node *n, char *errmsg)
 				       .version = VERSION,
 				       .joins = (const char *const *)joins,
 				       .n_joins = n_joins};
+	struct ring_settings wanted = o->settings;
+
+	wanted.lease_ms = RING_UNSET; /* 2.1.0 refuses any but its own */
 	struct cluster_config config = {.gossip = gossip,
 					.is_founder = s->is_founder,
-					.wanted = o->settings,
+					.wanted = wanted,
 					.tags = o->tags,
 					.n_tags = o->n_tags,
 					.port = &n->port,

@@ -223,7 +223,7 @@ static int xattr(fuse_req_t req, uint64_t id, const char *name,
 	if (e == NULL)
 		e = &evicted;
 	if (strcmp(name, ttl) == 0)
-		text_printf(out, "%" PRIu32, e->ttl_ms / 1000);
+		text_printf(out, "%" PRIu32, ring_ttl_ms(t->ring, e) / 1000);
 	else if (strcmp(name, seats) == 0)
 		text_printf(out, "%" PRIu32, e->n_seats);
 	else

@@ -95,8 +95,9 @@ static int render(struct tree *t, uint64_t id, struct text *out)
 		text_add(out, c->value, c->value_len);
 		text_puts(out, "\n");
 	}
-	text_printf(out, "left_ms %" PRIu32 "\n",
-		    ring_leads_ms(t->ring, boot_ms(), e));
+	text_printf(out, "left_ms %" PRIu32 "\nttl_ms %" PRIu32 "\n",
+		    ring_leads_ms(t->ring, boot_ms(), e),
+		    ring_lead_ttl_ms(t->ring, e));
 	return 0;
 }
 

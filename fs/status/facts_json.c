@@ -489,7 +489,8 @@ static void set_policy(struct json *j, const struct ring_queue *q)
 {
 	begin(j, "policy", "{");
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
-		set_policy_value(j, p, q->policy[p]);
+		if (ring_policy_is_in_queue(p))
+			set_policy_value(j, p, q->policy[p]);
 	end(j, "}");
 }
 

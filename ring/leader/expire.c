@@ -48,7 +48,8 @@ static uint64_t over_ms(struct ring *r, const struct term_end *known,
 			const struct ring_candidate *c)
 {
 	const struct ring_node *n = machine_node(r->keys, c->node);
-	uint64_t at = lease_over_ms(r->life.lease, &n->id, c->boot, e->ttl_ms);
+	uint64_t at = lease_over_ms(r->life.lease, &n->id, c->boot,
+				    ring_ttl_ms(r, e));
 
 	if (n->boot == c->boot || at == UINT64_MAX)
 		return at;

@@ -13,7 +13,24 @@
  * commits a configuration after this one. That voter confirmed before it took
  * the later term. So each grant of an old leader is for a renewal that was sent
  * before the new leader's election, and it expires one lease (plus margin)
- * after that. */
+ * after that.
+ *
+ * The lease can be changed by an entry (5). Each grant states its duration, and a holder
+ * counts only that, whichever lease it has applied itself. Its watchdogs and its herald get
+ * their deadlines from the same grant. So there is never a second holder if every leader
+ * waits as long as any grant that may still be held:
+ *
+ * - Raising. A leader grants the longer lease only after it has applied the entry. So the
+ *   entry is committed, and every later leader applies it before it acts (3).
+ * - Lowering. The same entry prolongs all leases by the duration of the old grants (34).
+ *   Each node counts that time from when it applies or loads the entry. The leader that
+ *   commits the entry applies it at once, so all old grants are for renewals that were sent
+ *   before any node began to count. This includes those of a deposed leader, by the argument
+ *   above. A further change can only extend the prolongation, and a leader removes it only
+ *   when it has waited for all of it.
+ *
+ * `recover-quorum` on a node that has missed a raise is the exception, because it discards
+ * committed entries. */
 #include <assert.h>
 
 #include "gossip/base/util.h"

@@ -93,6 +93,27 @@ static void take_next(struct lease *l)
 		l->granted_ms = next.sent_ms;
 }
 
+/* A grant that is longer than the lease known here was either prolonged, or follows a raise
+ * that this node has not applied. Only a prolongation extends the lead in elections. This
+ * node can tell them apart when it has applied as much as the leader had. */
+static void explain_longer(struct lease *l)
+{
+	const struct held *h = &l->longer;
+
+	if (l->raft.applied >= h->index && l->raft.prolongation != 0 &&
+	    h->until_ms - h->sent_ms > lease_grant_ms(l))
+		l->long_ms = most(l->long_ms, h->until_ms);
+}
+
+/* A grant that waits for its explanation stays, or a node that always lags would get none. */
+static void note_longer(struct lease *l, const struct held *grant)
+{
+	explain_longer(l);
+	if (l->raft.applied >= l->longer.index &&
+	    grant->until_ms - grant->sent_ms > lease_grant_ms(l))
+		l->longer = *grant;
+}
+
 bool hold_lags(const struct lease *l)
 {
 	return l->awaited > l->raft.applied;
@@ -118,6 +139,7 @@ bool hold_on_grant(struct lease *l, const struct sent *sent,
 				.sent_ms = sent->at_ms,
 				.index = p->applied};
 	l->next_changed = p->changed;
+	note_longer(l, &l->next);
 	take_next(l);
 	return true;
 }
@@ -125,6 +147,7 @@ bool hold_on_grant(struct lease *l, const struct sent *sent,
 void hold_run(struct lease *l)
 {
 	take_next(l);
+	explain_longer(l);
 	bool is_held = lease_is_held(l, l->now_ms);
 
 	if (is_held == l->was_held)
@@ -146,11 +169,14 @@ uint64_t lease_until_ms(const struct lease *l)
 							  : 0;
 }
 
+uint64_t lease_held_length_ms(const struct lease *l)
+{
+	return l->held.until_ms - l->held.sent_ms;
+}
+
 uint64_t lease_long_until_ms(const struct lease *l)
 {
-	return l->held.until_ms - l->held.sent_ms > lease_grant_ms(l)
-		       ? lease_until_ms(l)
-		       : 0;
+	return least(l->long_ms, lease_until_ms(l));
 }
 
 bool lease_is_held(const struct lease *l, uint64_t now_ms)

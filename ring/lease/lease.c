@@ -179,12 +179,13 @@ void lease_load(struct lease *l, struct bytes_in *in)
 	l->log_term = bytes_u64(in);
 	l->newest.epoch = bytes_u64(in);
 	l->newest.up_ms = bytes_u64(in);
+	l->longer = (struct held){.until_ms = l->held.until_ms,
+				  .sent_ms = l->held.sent_ms};
 }
 
 void lease_set_duration(struct lease *l, uint32_t lease_ms)
 {
 	assert(lease_ms > 0 && lease_ms <= LEASE_MS_MAX);
-	assert(l->lease_ms == 0 || l->lease_ms == lease_ms);
 	l->lease_ms = lease_ms;
 }
 

@@ -114,8 +114,9 @@ void lease_save(const struct lease *l, struct buf *out);
 void lease_load(struct lease *l, struct bytes_in *in);
 
 /* Set the duration of the cluster's leases: 1 to LEASE_MS_MAX. Nothing happens
- * before this call, and the duration never changes afterwards (5). Each grant
- * lasts RING_ELECTION_MS longer, and a new leader waits as much longer (33). */
+ * before this call. Each grant lasts RING_ELECTION_MS longer, and a new leader
+ * waits as much longer (33). After a change, the next input must be lease_set_raft(). If
+ * the duration has become shorter, that must report a prolongation by the old grant (5). */
 void lease_set_duration(struct lease *l, uint32_t lease_ms);
 
 /* ---- Input ---- */
@@ -251,7 +252,10 @@ bool lease_is_held(const struct lease *l, uint64_t now_ms);
  * here. */
 uint64_t lease_granted_ms(const struct lease *l);
 
-/* Get lease_until_ms() if that lease is a prolonged one; else 0. */
+/* Get the duration of the grant that lease_until_ms() comes from; 0: there is none. */
+uint64_t lease_held_length_ms(const struct lease *l);
+
+/* Get until when this node's lease is known to be a prolonged one; 0: it is not. */
 uint64_t lease_long_until_ms(const struct lease *l);
 
 /* Get lease_raft.prolongation as last reported, and the time from which no lease

@@ -213,6 +213,8 @@ struct lease {
 	/* Prolonged leases (34). */
 	uint64_t promised_ms;  /* this leader's grants last until then */
 	uint64_t prolonged_ms; /* those of any leader are over by then */
+	struct held longer;    /* a long grant whose reason is not known yet */
+	uint64_t long_ms;      /* see lease_long_until_ms() */
 
 	/* The leader. */
 	uint64_t changed;  /* all changes of lives up to this index are known */

@@ -34,6 +34,7 @@
 
 #define HAS_PAYER    0x8000u /* in a number of a record */
 #define HAS_FAILURES 0x4000U /* in the number of seats */
+#define HAS_TTL	     0x2000U /* likewise */
 
 /* The key under which a candidate is found. No process uses a number twice. */
 struct stand {
@@ -102,9 +103,11 @@ static struct candidate *find_stand(const struct machine *k, uint32_t node,
  *              | since_us u64 | value_len u16 | payer | value
  *   payer      u32, only if the number before it has the bit HAS_PAYER
  *   failures   n u32 | last_us u64 | status u8, only if n_seats has the bit
- *              HAS_FAILURES (RING_LEADER_EXIT_LEVEL) */
+ *              HAS_FAILURES (RING_LEADER_EXIT_LEVEL)
+ *
+ * n_seats has the bit HAS_TTL if a ttl of RING_TTL_MS was set (RING_LEASE_POLICY_LEVEL). */
 
-_Static_assert(RING_SEATS_MOST < HAS_FAILURES && RING_VALUE_MAX < HAS_PAYER,
+_Static_assert(RING_SEATS_MOST < HAS_TTL && RING_VALUE_MAX < HAS_PAYER,
 	       "the bit is free");
 
 static uint32_t bit_of(uint32_t payer)
@@ -119,8 +122,10 @@ static void put_election(struct buf *b, const struct ring_election *e)
 
 	buf_u64(b, e->id);
 	buf_u32(b, e->ttl_ms);
-	buf_u32(b, e->n_seats | bit_of(payer) |
-			   (e->failures.n > 0 ? HAS_FAILURES : 0));
+	buf_u32(b,
+		e->n_seats | bit_of(payer) |
+			(e->has_ttl && e->ttl_ms == RING_TTL_MS ? HAS_TTL : 0) |
+			(e->failures.n > 0 ? HAS_FAILURES : 0));
 	if (payer != SHARE_NO_PAYER)
 		buf_u32(b, payer);
 	buf_u8(b, (uint8_t)len);
@@ -392,9 +397,8 @@ static bool has_room(const struct machine *k, const struct entry_op *op,
 /* Get the first election from e on that may be evicted, or NULL. */
 static struct election *first_unused(struct election *e)
 {
-	while (e != NULL &&
-	       (e->pub.candidates != NULL || e->pub.ttl_ms != RING_TTL_MS ||
-		e->pub.n_seats != 1))
+	while (e != NULL && (e->pub.candidates != NULL || e->pub.has_ttl ||
+			     e->pub.n_seats != 1))
 		e = e->next;
 	return e;
 }
@@ -472,6 +476,26 @@ static int op_elect(struct machine *k, const struct entry_op *op,
 	return 0;
 }
 
+uint32_t machine_ttl_ms(const struct machine *k, const struct ring_election *e)
+{
+	uint32_t lease_ms = (k->settings.lease_ms + 999) / 1000 * 1000;
+
+	if (e->has_ttl || k->level < RING_LEASE_POLICY_LEVEL)
+		return e->ttl_ms;
+	return lease_ms > e->ttl_ms ? lease_ms : e->ttl_ms;
+}
+
+/* Leaders rely on the rules. But they lose nothing if the ttl only stops following the
+ * lease. */
+static bool may_set_rule(const struct machine *k, const struct election *e,
+			 const struct entry_op *op)
+{
+	return e->pub.candidates == NULL ||
+	       (k->level >= RING_LEASE_POLICY_LEVEL &&
+		op->type == RING_SET_TTL &&
+		op->token == machine_ttl_ms(k, &e->pub));
+}
+
 static int op_rule(struct machine *k, struct election *e,
 		   const struct entry_op *op)
 {
@@ -481,12 +505,15 @@ static int op_rule(struct machine *k, struct election *e,
 
 	if (op->token < least || op->token > most)
 		return -EINVAL;
-	if (e->pub.candidates != NULL)
+	if (!may_set_rule(k, e, op))
 		return -EBUSY;
-	if (is_ttl)
+	if (is_ttl) {
 		e->pub.ttl_ms = (uint32_t)op->token;
-	else
+		e->pub.has_ttl = op->token != RING_TTL_MS ||
+				 k->level >= RING_LEASE_POLICY_LEVEL;
+	} else {
 		e->pub.n_seats = (uint32_t)op->token;
+	}
 	sum_election(k, e);
 	tell(k, e, NULL, RING_ELECTION_CHANGED);
 	return 0;
@@ -730,7 +757,9 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 	const char *name = (const char *)bytes_take(r, len);
 	struct ring_failures failures = get_failures(r, &n_seats);
 	uint32_t n = bytes_u32(r);
+	bool has_ttl = (n_seats & HAS_TTL) != 0 || ttl_ms != RING_TTL_MS;
 
+	n_seats &= ~HAS_TTL;
 	if (r->bad || name_check(name, len) != 0 || id == 0 || id > k->token ||
 	    find(k, id) != NULL || machine_election(k, name, len) != NULL ||
 	    n_seats == 0)
@@ -738,6 +767,7 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 	struct election *e = add_election(k, id, name, len, payer);
 
 	e->pub.ttl_ms = ttl_ms;
+	e->pub.has_ttl = has_ttl;
 	e->pub.n_seats = n_seats;
 	e->pub.failures = failures;
 	sum_election(k, e);

@@ -150,6 +150,7 @@ static void start(struct machine *k, const struct item *item)
 	k->started = true;
 	k->cluster = item->cluster;
 	k->settings = item->settings;
+	k->initial_lease_ms = k->settings.lease_ms;
 	queue_init_policy(k, &k->top);
 	machine_place_alloc(k);
 }

@@ -130,13 +130,16 @@ static void put_node(struct buf *b, const struct node *n)
 
 static void put_head(struct buf *b, const struct machine *k)
 {
+	struct ring_settings initial = k->settings;
+
+	initial.lease_ms = k->initial_lease_ms;
 	buf_u64(b, k->index);
 	buf_u64(b, k->now_ms);
 	buf_u64(b, k->epoch);
 	buf_u64(b, k->token);
 	buf_u32(b, k->most_up);
 	buf_put(b, k->cluster.b, sizeof(k->cluster.b));
-	entry_put_settings(b, &k->settings);
+	entry_put_settings(b, &initial);
 	buf_u32(b, k->n_nodes);
 	for (uint32_t i = 0; i < k->n_nodes; i++)
 		put_node(b, k->nodes[i]);
@@ -450,6 +453,7 @@ static int get_settings(struct bytes_in *r, struct machine *k)
 		return -EBADMSG;
 	memcpy(k->cluster.b, cluster, sizeof(k->cluster.b));
 	k->settings = s;
+	k->initial_lease_ms = s.lease_ms;
 	queue_init_policy(k, &k->top);
 	k->started = true;
 	machine_place_alloc(k);
@@ -653,6 +657,7 @@ static int get_tagged(struct bytes_in *r, struct machine *k)
 			return -EBADMSG;
 	}
 	ring_settings_add(&k->settings, &settings, 1);
+	machine_load_lease(k);
 	return bad_unless(k->level > 1);
 }
 

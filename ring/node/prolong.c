@@ -6,6 +6,7 @@
  * it applies that entry, and the leader grants leases that last until the timer
  * expires (lease/). The leader then removes the extension from the state
  * machine, so that a node that starts later does not apply it again. */
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
 #define RETRY_MS 1000 /* between the leader's attempts to remove an extension */
@@ -46,6 +47,12 @@ void prolong_run(struct ring *r)
 		return;
 	r->prolong.again_ms = r->now_ms + RETRY_MS;
 	submit_lease_extension(r, lease_prolongation(r->life.lease), 0);
+}
+
+uint32_t ring_longest_lease_ms(const struct ring *r)
+{
+	return (uint32_t)most(ring_settings(r)->lease_ms,
+			      machine_longest_lease_ms(r->keys));
 }
 
 uint32_t ring_lease_ms(const struct ring *r, uint64_t now_ms)

@@ -146,7 +146,6 @@ static void put_terms(const struct group_log *log, struct ring_log *out)
 static void put_log(const struct machine *keys, const struct group_log *log,
 		    const struct group_config *config, struct ring_log *out)
 {
-	const struct ring_settings *s = machine_settings(keys);
 	const struct ring_node *self =
 		machine_node(keys, machine_find_node(keys, &config->node));
 
@@ -158,7 +157,7 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 					   .is_forked = log->is_forked,
 					   .generation = log->generation};
 	out->n_recoveries = log->generation >> WAL_GENERATION_BITS;
-	out->lease_ms = s != NULL ? s->lease_ms : 0;
+	out->lease_ms = machine_longest_lease_ms(keys);
 	put_longest_command(keys, self, out);
 	out->n_keys = machine_n_unfinished(keys);
 	out->servers = xcalloc(log->n_servers + 1, sizeof(*out->servers));

@@ -44,7 +44,7 @@ static const struct rule {
 } rules[RING_N_SETTINGS] = {
 	{POWER, 16, 65536, 4096},
 	{CLAIMS, RING_CLAIMS_OWNER, RING_CLAIMS_ANY, RING_CLAIMS_ANY},
-	{MILLISECONDS, 100, 600000, 1500},
+	{MILLISECONDS, RING_LEASE_LEAST_MS, RING_LEASE_MOST_MS, 1500},
 	{MILLISECONDS, 0, 600000, 500},
 	{NUMBER, 1, 65535, 5},
 	{SECONDS, 0, 4000000000, 0},
@@ -158,9 +158,12 @@ int ring_settings_agree(const struct ring_settings *asked,
 			const struct ring_settings *in_force,
 			char errmsg[RING_ERRMSG_SIZE])
 {
+	struct ring_settings fixed = *asked;
+
+	fixed.lease_ms = RING_UNSET;
 	for (size_t i = 0; i < RING_N_SETTINGS; i++) {
 		const char *option = ring_setting_names[i].option;
-		uint32_t a = ring_setting_get(asked, i);
+		uint32_t a = ring_setting_get(&fixed, i);
 		uint32_t b = ring_setting_get(in_force, i);
 		char text_a[RING_SETTING_SIZE], text_b[RING_SETTING_SIZE];
 

@@ -11,8 +11,10 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-#define LEASE_MS 3000 /* how long a dead member may still have its lease */
-#define STEP_MS	 50
+#define STEP_MS 50
+/* Beyond its lease, a dead member has the second for elections, and waits for others that
+ * fell silent with it. */
+#define DOWN_MS 3000
 
 static bool is_dead(const struct cli *c, const char *path)
 {
@@ -24,14 +26,27 @@ static bool is_dead(const struct cli *c, const char *path)
 	return is;
 }
 
+/* Return how long a dead member may still have its lease. */
+static uint64_t lease_wait_ms(const struct cli *c)
+{
+	struct text limits = {0};
+
+	cli_read_file(c->m.fd, "status/limits", &limits);
+	uint64_t lease_ms = cli_number_in(limits.base, "lease_ms");
+
+	text_finish(&limits);
+	return lease_ms + lease_ms / 10 + DOWN_MS;
+}
+
 /* A member that died a moment ago may still have its lease: retry until it has
  * run out. */
 static int forget(const struct cli *c, const char *name)
 {
 	char *path = xasprintf("peers/%s", name);
 	int rc = unlinkat(c->m.fd, path, 0) < 0 ? -errno : 0;
+	uint64_t wait_ms = rc == -EBUSY ? lease_wait_ms(c) : 0;
 
-	for (int ms = 0; rc == -EBUSY && ms < LEASE_MS && is_dead(c, path);
+	for (uint64_t ms = 0; rc == -EBUSY && ms < wait_ms && is_dead(c, path);
 	     ms += STEP_MS) {
 		poll(NULL, 0, STEP_MS);
 		rc = unlinkat(c->m.fd, path, 0) < 0 ? -errno : 0;

@@ -680,6 +680,87 @@ static void hole_34_late(void)
 	   "leases");
 }
 
+/* Node `at` applies an entry that changes the lease. prolong_ms is 0 for a raise. */
+static void apply_lease(unsigned at, uint32_t lease_ms, uint32_t prolong_ms)
+{
+	lease_set_duration(nodes[at].l, lease_ms);
+	nodes[at].raft.applied++;
+	if (prolong_ms != 0) {
+		nodes[at].raft.prolongation = nodes[at].raft.applied;
+		nodes[at].raft.prolong_ms = prolong_ms;
+	}
+	set_raft(at);
+}
+
+/* Node 2 never hears of the raise. */
+static void hole_5_raised(unsigned leader)
+{
+	world(3);
+	uint64_t begin = now;
+
+	apply_lease(0, PROLONG - RING_ELECTION_MS, 0);
+	apply_lease(1, PROLONG - RING_ELECTION_MS, 0);
+	play(LEASE);
+	check_int(lease_held_length_ms(nodes[2].l), PROLONG);
+	if (leader != 0)
+		lead(leader, 2, true);
+	isolate(2, true);
+	swim(leader, 2, true);
+	for (; held(2); play(1))
+		check_int(nodes[leader].n_downs, 0);
+	check(now - begin > PROLONG, "the lease was too short");
+}
+
+/* Node 2 is cut off with a grant of the old duration. */
+static void hole_5_lowered(unsigned leader)
+{
+	world(3);
+	for (unsigned i = 0; i < 3; i++)
+		apply_lease(i, PROLONG - RING_ELECTION_MS, 0);
+	play(LEASE);
+	uint64_t begin = now;
+
+	isolate(2, true);
+	apply_lease(0, LEASE, PROLONG);
+	apply_lease(1, LEASE, PROLONG);
+	if (leader != 0)
+		lead(leader, 2, true);
+	outlast(leader, begin);
+}
+
+/* Node 2 has applied a prolongation, but neither its end nor the raise after it. The leader
+ * would not wait for a lead that relies on the longer grant. */
+static void hole_5_raise_is_no_prolongation(void)
+{
+	world(3);
+	nodes[2].raft.prolongation = 1;
+	set_raft(2);
+	apply_lease(0, PROLONG, 0);
+	play(LEASE);
+	check(lease_held_length_ms(nodes[2].l) > PROLONG, "a longer grant");
+	check_int(lease_long_until_ms(nodes[2].l), 0);
+	apply_lease(2, PROLONG, 0);
+	check_int(lease_long_until_ms(nodes[2].l), 0);
+	ok("holes 5: a node that lags does not take a raised lease for a "
+	   "prolonged one");
+}
+
+static void hole_34_lagging(void)
+{
+	world(3);
+	nodes[0].raft.applied++;
+	for (unsigned i = 0; i < 3; i++)
+		apply_prolongation(i);
+	play(LEASE);
+	nodes[0].raft.applied++;
+	play(LEASE);
+	nodes[2].raft.applied++;
+	set_raft(2);
+	check(lease_long_until_ms(nodes[2].l) > now + GRANT, "it is prolonged");
+	ok("holes 34: a node that is always behind learns of its prolonged "
+	   "lease");
+}
+
 int main(void)
 {
 	alone();
@@ -710,6 +791,14 @@ int main(void)
 	hole_34(1);
 	ok("holes 34: every leader waits for the end of prolonged leases");
 	hole_34_late();
+	hole_34_lagging();
+	for (unsigned leader = 0; leader < 2; leader++) {
+		hole_5_raised(leader);
+		hole_5_lowered(leader);
+	}
+	ok("holes 5: every leader waits for the grants from before and after "
+	   "a change of the lease");
+	hole_5_raise_is_no_prolongation();
 	world_end();
 	free(msgs);
 	return 0;

@@ -46,7 +46,8 @@ static void test_one_line(void)
 	   "handover_timeout_ms never\nkeep_s 604800\n");
 	is(&f, "lease", "");
 	f.keeps_ms = 1200;
-	is(&f, "lease", "left_ms 1200\n");
+	f.notice_ms = 300;
+	is(&f, "lease", "left_ms 1200\nnotice_ms 300\n");
 	f.settings.handover_timeout_ms = 3000;
 	char *limits = render(&f, "limits");
 	check(strstr(limits, "handover_timeout_ms 3000\n"), "%s", limits);

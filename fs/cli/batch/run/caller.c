@@ -328,7 +328,7 @@ bool caller_has_hosts(const struct cli *c, const struct remote *r)
 			  "--workdir, --basefile, --ssh and --port need -S");
 	if (!has_hosts && r->logins.outage_ms != 0)
 		cli_usage(c->verb, "--outage needs -S; for a mounted ring, see "
-				   "'ringfs mount --lease'");
+				   "'ringfs queue / lease=TIME'");
 	if (has_hosts && c->given_mount != NULL)
 		cli_usage(c->verb, "-S finds or creates its ring on the hosts; "
 				   "leave out -m");

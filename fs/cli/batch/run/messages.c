@@ -283,7 +283,7 @@ static const char *why_interrupted(enum ring_cause cause)
 		return "the node died, or was unreachable for too long";
 	case RING_CAUSE_LEASE_LOST:
 		return "the node could not renew its lease in time; see "
-		       "--outage, or 'ringfs mount --lease'";
+		       "--outage, or 'ringfs queue / lease=TIME'";
 	case RING_CAUSE_WORKER_DIED:
 		return "its worker process died";
 	default:
