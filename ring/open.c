@@ -10,10 +10,6 @@
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
-/* The default lease if the nodes are distant. An election takes five round
- * trips, and gossip needs longer than this to find a distant node dead. */
-#define DISTANT_LEASE_MS 10000
-
 /* ---- The group's callbacks ---- */
 
 /* Check the settings in the log's first command, before the log is applied. */
@@ -205,8 +201,8 @@ static struct ring *ring_create(const struct ring_config *config,
 	r->requests.done_tail = &r->requests.done;
 	r->inbox.tail = &r->inbox.first;
 	r->wanted = ring_settings_wanted(&config->settings);
-	if (config->is_distant && config->settings.lease_ms == RING_UNSET)
-		r->wanted.lease_ms = DISTANT_LEASE_MS;
+	/* Do not ask others for a lease: a leader of 2.1.0 refuses any but its own. */
+	r->config.settings.lease_ms = RING_UNSET;
 	life_create(r);
 	return r;
 }

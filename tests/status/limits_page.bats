@@ -47,7 +47,7 @@ bytes() { # TEXT EXTRA: prints EXTRA more bytes than that row allows
 }
 
 @test "the manual has the value of each line of status/limits" {
-	one_node
+	DEFAULT_LEASE=1 one_node
 	grep -v '^memory_used_mib ' "$M/status/limits" >limits
 	while read -r name value; do
 		case $name in

@@ -67,8 +67,10 @@ static void test_request(void)
 
 static void test_entry(void)
 {
-	const struct ring_settings unset = ring_settings_unset();
-	const struct ring_settings settings = ring_settings_wanted(&unset);
+	struct ring_settings asked = ring_settings_unset();
+
+	asked.lease_ms = 1500; /* the default of release 1 */
+	const struct ring_settings settings = ring_settings_wanted(&asked);
 	const struct machine_up up = {
 		.id = sender, .boot = 3, .name = "n", .level = 4};
 	const struct machine_share share = {

@@ -204,7 +204,7 @@ static void what_is_known(void)
 	check(log.index >= 4, "%lu", (unsigned long)log.index);
 	check(log.written_us / 1000000 + 60 > (uint64_t)ts.tv_sec, "time");
 	check_int(log.n_recoveries, 0);
-	check_int(log.lease_ms, 1500);
+	check_int(log.lease_ms, 10000);
 	check_int(log.n_keys, 2);
 	check_int(log.n_servers, 1);
 	check_int(log.n_voters, 1);

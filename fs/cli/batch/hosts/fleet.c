@@ -29,7 +29,7 @@
 #define OUTAGE_MS 30000 /* the default of --outage */
 /* Time to reconnect, elect a leader and renew a lease. */
 #define RECOVERY_MS  5000
-#define LEASE_MIN_MS 1500 /* the default lease of `ringfs mount` */
+#define LEASE_MIN_MS 1500 /* with less, a busy host loses its keys */
 
 /* Enlarge the pipes of only this many hosts, because the kernel limits a user's
  * pipe buffers to 64 MiB. */
