@@ -39,6 +39,7 @@ die() {
 bats_require_minimum_version() { :; }
 skip() { die "$*"; }
 BATS_TEST_TMPDIR=$D
+export DEFAULT_LEASE=1 # instead of the short one of the tests
 # shellcheck source=tests/helper.bash
 . tests/helper.bash
 # shellcheck source=tests/hosts.bash
