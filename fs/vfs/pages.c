@@ -220,12 +220,18 @@ static void invalidate_attributes(const struct tree *t, fuse_ino_t ino)
 		fuse_lowlevel_notify_inval_inode(t->session, ino, -1, 0);
 }
 
+/* An inode that was kept through a restart may have readers that we do not know. */
+static bool knows_all_readers(const struct tree *t, fuse_ino_t ino)
+{
+	return !generation_is_kept(&t->generation, ino);
+}
+
 /* Remove the pages of ino from the cache, and make the kernel drop the replies that
  * it has not processed yet. The kernel locks each page, so nobody may have the file
  * open for reading: a request would hold a lock and wait for the loop (fuse 1). */
 static void invalidate_pages(const struct tree *t, fuse_ino_t ino)
 {
-	if (t->session != NULL)
+	if (t->session != NULL && knows_all_readers(t, ino))
 		fuse_lowlevel_notify_inval_inode(t->session, ino, 0, 0);
 }
 
@@ -239,7 +245,7 @@ static void raise_cached_size(const struct tree *t, fuse_ino_t ino, off_t size)
 	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
 
 	last.buf[0].mem = &byte;
-	if (t->session != NULL && size > 0)
+	if (t->session != NULL && size > 0 && knows_all_readers(t, ino))
 		fuse_lowlevel_notify_store(t->session, ino, size - 1, &last, 0);
 }
 
@@ -308,7 +314,8 @@ void pages_open(const struct call *c)
 	if (inode == NULL)
 		inode = add_inode(c->tree, (struct inode_key){n.in, n.id}, h,
 				  c->is_stream);
-	inode->refuses_splice |= c->is_stream;
+	inode->refuses_splice |=
+		c->is_stream || !knows_all_readers(c->tree, h->ino);
 	add_reader(inode, h, c->pid);
 	off_t size = measure_contents(c->tree, h, &h->reader->version);
 

@@ -195,6 +195,46 @@ fcntl.flock(fd, fcntl.LOCK_EX)' "$M/keys/k" "$RINGFS_BIN"
 	wait_for 10 is_offered k
 }
 
+# Lock PATH, and create MODE.locked. Once that is removed, print the error of a read or
+# write, remove the key, and close the file.
+FINISH_AND_CLOSE='import errno, fcntl, os, sys, time
+mount, path, mode = sys.argv[1:]
+with open(f"{mount}/{path}", mode, buffering=0) as file:
+    fcntl.flock(file, fcntl.LOCK_EX)
+    open(f"{mode}.locked", "w").close()
+    while os.path.exists(f"{mode}.locked"): time.sleep(0.02)
+    try: os.read(file.fileno(), 1) if file.readable() else file.write(b"x")
+    except OSError as e: print(errno.errorcode[e.errno])
+    os.remove(f"{mount}/keys/{os.path.basename(path)}")'
+
+# bats test_tags=kernels,separate
+@test "a kept worker's file can only be closed, and that succeeds whatever was looked up" {
+	need python3
+	one_node --lease 20s
+	offer taken
+	spawn python3 -c "$FINISH_AND_CLOSE" "$M" keys/claimed xb >claimer
+	local claimer=$!
+	spawn python3 -c "$FINISH_AND_CLOSE" "$M" recover/taken rb >taker
+	local taker=$!
+	wait_for 10 test -e xb.locked -a -e rb.locked
+	echo note >"$M/owned/claimed"
+	for _ in 1 2; do
+		kill_node a
+		start_node a
+		ls -l "$M"/{keys,owned}/*
+		ringfs upgrade
+		cat "$M/keys/claimed" >copy
+		[ "$(<copy)" = note ]
+	done
+	mv "$M/owned/taken" "$M/recover/"
+	wait_for 10 test -e "$M/recover/taken"
+	rm {xb,rb}.locked
+	exits_with 0 "$claimer"
+	exits_with 0 "$taker"
+	[ "$(cat claimer taker)" = $'ENOTCONN\nENOTCONN' ]
+	[ -z "$(ls "$M/keys")" ]
+}
+
 # ---- In a cluster ----
 
 three() {
