@@ -4,8 +4,10 @@
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -39,4 +41,20 @@ int statx(int dir, const char *path, int flags, unsigned mask, struct statx *st)
 		st->stx_mnt_id = 0;
 	}
 	return rc;
+}
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's */
+int ioctl(int fd, unsigned long request, ...)
+{
+	const unsigned pidfd_type = 0xFF;
+	va_list args;
+
+	va_start(args, request);
+	void *arg = va_arg(args, void *);
+
+	va_end(args);
+	if (_IOC_TYPE(request) != pidfd_type)
+		return (int)syscall(SYS_ioctl, fd, request, arg);
+	errno = ENOTTY;
+	return -1;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Claims in keys/ that lose a race. */
+/* Claims in keys/ that lose a race, or their caller. */
 #include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
@@ -75,9 +75,50 @@ static void test_conflict(void)
 	   "conflict");
 }
 
+static int fatal_signal;
+
+static int has_fatal_signal(pid_t)
+{
+	return fatal_signal;
+}
+
+/* The caller gets a signal during the commit, and closes the file without a lock. */
+static enum ring_state state_after_signal(int proc_result)
+{
+	struct rig *r = rig_create_ready();
+
+	fatal_signal = proc_result;
+	r->tree->has_fatal_signal = has_fatal_signal;
+	r->slow = true;
+	r->pid = 0;
+	check_int(rig_create(r, r->dirs[KEYS], "k", O_WRONLY), RIG_WAITS);
+	uint64_t unique = r->unique;
+
+	rig_interrupt(r, unique);
+	r->slow = false;
+	rig_turn(r);
+	check_int(rig_error(r, unique), 0);
+	rig_close(r, &r->file);
+	enum ring_state state = fake_get(r->ring, "k")->state;
+
+	rig_destroy(r);
+	return state;
+}
+
+static void test_signal(void)
+{
+	check_int(state_after_signal(2), RING_OFFERED);
+	check_int(state_after_signal(1), RING_OFFERED);
+	check_int(state_after_signal(0), RING_HELD);
+	check_int(state_after_signal(-ESRCH), RING_HELD);
+	ok("a claim is given back only if its caller is known to die during "
+	   "the commit");
+}
+
 int main(void)
 {
 	test_lost_race();
 	test_conflict();
+	test_signal();
 	return 0;
 }

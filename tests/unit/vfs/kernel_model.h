@@ -2,7 +2,7 @@
 /* System calls on the key "k", as the kernel turns them into requests (fs/namei.c).
  *
  * The model has the directory locks, the single retry after ESTALE, and the inotify events
- * of successful calls. A test advances each thread one request at a time. */
+ * of successful calls. A killed caller closes the file that it has created. A test advances each thread one request at a time. */
 #ifndef TESTS_UNIT_VFS_KERNEL_MODEL_H
 #define TESTS_UNIT_VFS_KERNEL_MODEL_H
 
@@ -179,6 +179,17 @@ static inline void kernel_on_name(struct kernel *k, struct thread *t, int error)
 	}
 }
 
+static inline void kernel_close_file(const struct kernel *k,
+				     const struct thread *t)
+{
+	const struct handle *h = k->rig->tree->handles;
+
+	while (h != NULL && h->opener != t->tid)
+		h = h->hh.next;
+	check(h != NULL, "a CREATE has opened no file");
+	rig_close(k->rig, &(struct rig_file){.ino = h->ino, .fh = h->number});
+}
+
 static inline void kernel_on_reply(struct kernel *k, struct thread *t,
 				   int error)
 {
@@ -212,6 +223,8 @@ static inline void kernel_on_reply(struct kernel *k, struct thread *t,
 	case PHASE_CHANGE:
 		if (error == 0 && !c->in_attempt)
 			k->is_announced[c->dir] = c->action == ACT_CREATE;
+		if (error == 0 && c->action == ACT_CREATE && t->is_killed)
+			kernel_close_file(k, t);
 		if (error == 0 && thread_renames(t))
 			k->is_announced[c->to] = true;
 		kernel_return(k, t, error);
@@ -235,6 +248,14 @@ static inline void kernel_act_remotely(struct kernel *k, struct thread *t)
 	else if (exists)
 		fake_pass(ring, "k", RING_OFFERED, ring->self);
 	kernel_return(k, t, exists ? 0 : ENOENT);
+}
+
+/* The kernel interrupts the request of a killed thread, but still waits for the reply. */
+static inline void kernel_kill(const struct kernel *k, struct thread *t)
+{
+	t->is_killed = true;
+	if (t->unique != 0 && rig_error(k->rig, t->unique) == RIG_WAITS)
+		rig_interrupt(k->rig, t->unique);
 }
 
 /* Let t send its next request, or let the ring commit one change if t waits. Returns
