@@ -4,8 +4,9 @@
 #
 # Starts three nodes on 127.0.0.1. One claims keys and is killed, and the recovery loop
 # of README.md finishes its work on the others. An application under flock then outlives
-# its daemon, and crashes itself. Finally the nodes share a batch, and the same node is
-# killed again. The demo takes a few seconds and cleans up, even if it is interrupted.
+# its daemon, and crashes itself. Another order ends while that node is cut off. Finally the
+# nodes share a batch, and the same node is killed again. The demo takes a few seconds and
+# cleans up, even if it is interrupted.
 #
 # With PICTURE, the output is also drawn into that file: `make demo PICTURE=man/demo.svg`
 # updates the picture in README.md. --by-hand only prints commands for the user to try.
@@ -76,7 +77,8 @@ clean_up() {
 		kill -TERM -- "-$pid" 2>/dev/null
 	done
 	for id in $NODES; do
-		pid=$(pid_of "$id") && kill -TERM "$pid" 2>/dev/null
+		pid=$(pid_of "$id") && kill -TERM "$pid" 2>/dev/null &&
+			kill -CONT "$pid" 2>/dev/null
 	done
 	for id in $NODES; do
 		wait_for 5 "node $id stops" is_gone "$id"
@@ -111,13 +113,18 @@ make_worker() {
 		echo 'charged by the shop' >"owned/$1"
 		exec sleep 60
 	EOT
+	cat >"$D/bin/load_truck" <<-'EOT'
+		#!/bin/sh
+		until [ -e ../truck ]; do sleep 0.05; done
+		echo "${PWD##*/} has shipped $1" >>../shipped
+	EOT
 	cat >"$D/bin/square" <<-'EOT'
 		#!/bin/sh
 		echo "$RINGFS_NODE" >>squared
 		sleep 0.3
 		echo $(($1 * $1))
 	EOT
-	chmod +x "$D/bin/"{ship,shop,square}
+	chmod +x "$D/bin/"{ship,shop,load_truck,square}
 }
 
 start() { # COMMAND: in the background, in a process group of its own
@@ -215,6 +222,18 @@ printf '$ kill -9 %%%%\n'
 disown "${workers[-1]}"
 kill -KILL -- "-${workers[-1]}"
 wait_for 20 "the order is finished" all_finished
+
+say "n3 claims another order, which is shipped as soon as the truck is there."
+start "cd n3 && flock -n keys/order-6 sh -c 'load_truck order-6 && rm owned/order-6'"
+wait_for 10 "the order is claimed" test -e "$D/n3/owned/order-6"
+
+say "The truck comes during an outage: for three seconds, nobody answers n3."
+run 'kill -STOP $(cat n[12].state/lock); touch truck; sleep 3; cat shipped'
+run 'kill -CONT $(cat n[12].state/lock)'
+wait "${workers[-1]}" || die "the order was not finished: $(cat "$D/work.log")"
+
+say "The rm has waited for the others. So the order is finished, and was shipped once."
+run 'ls n3/keys; cat shipped'
 
 say "Now a batch: the same command on each node."
 for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -Q run1 --resume -j1 -k -- square > $id.out"; done

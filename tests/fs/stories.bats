@@ -276,6 +276,7 @@ demo_is_gone() { # FOLDER: no files, mounts and processes are left
 	TMPDIR=$BATS_TEST_TMPDIR/tmp run -0 "$ROOT/tests/demo.sh" \
 		"$BATS_TEST_TMPDIR/demo.svg" 3>&-
 	[[ $output == *" resumes order-1: charged, not yet shipped"* ]]
+	[[ $output == *$'ls n3/keys; cat shipped\nn3 has shipped order-6\n\n'* ]]
 	# The nodes and the times differ between runs.
 	diff <(sed 's/[0-9][0-9]*/0/g' "$ROOT/man/demo.svg") \
 		<(sed 's/[0-9][0-9]*/0/g' "$BATS_TEST_TMPDIR/demo.svg")
