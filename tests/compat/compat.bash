@@ -65,6 +65,14 @@ upgrade_to() { # ID PROGRAM
 	runs "$1" "$2"
 }
 
+# Take a whole cluster of 2.0.0 to this program without a restart.
+upgrade_through_2_1_0() { # ID...
+	local id
+	for id; do upgrade_to "$id" "$(program_of 2.1.0)"; done
+	for id; do wait_for 20 has_level "$id" 13; done
+	for id; do upgrade_to "$id" "$NEW"; done
+}
+
 runs() { # ID PROGRAM
 	cmp -s "/proc/$(pid_of "$1")/exe" "$2"
 }

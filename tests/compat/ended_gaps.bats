@@ -18,7 +18,7 @@ RELEASE=2.0.0
 	RINGFS_BIN=$OLD ringfs wait -m n1/mnt k
 	rm n2/state/ended
 	is_unknown k
-	upgrade_to n1 "$NEW"
+	restart_with 1 "$NEW"
 	wait_for 20 ringfs wait k
 	ringfs history --json --since 1h | jq -e '[.ends[].key] == ["k", "after-gap"] and .gaps == []'
 }

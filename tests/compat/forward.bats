@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Offers after upgrades from 1.11.0 through 2.0.0. The first does not pass on which directories
-# were looked up.
+# Offers after upgrades from 1.11.0 through 2.0.0 and 2.1.0. The first does not pass on which
+# directories were looked up.
 
 # shellcheck disable=SC2016 # evaluated later
 load ../helper
@@ -19,7 +19,7 @@ RELEASE=1.11.0
 	insist sh -c 'echo offer kept >n2/mnt/ctl'
 	for id in n1 n2 n3; do upgrade_to $id "$between"; done
 	for id in n{1..5}; do wait_for 20 has_level $id 12; done
-	for id in n{1..5}; do upgrade_to $id "$NEW"; done
+	upgrade_through_2_1_0 n{1..5}
 	wait_for 20 has_level n4 "$NEW_LEVEL"
 	ls n3/mnt/recover
 	for key in a b c; do insist sh -c "echo offer $key >n4/mnt/ctl"; done

@@ -21,7 +21,7 @@ old() { RINGFS_BIN=$OLD ringfs "$@"; }
 	[ "$(ringfs history --json --since 1h | jq -r "$rows")" = 'good:done:1 bad:parked:1' ]
 	run -78 ringfs history --all-queues --since 1h
 
-	upgrade_to n1 "$NEW"
+	restart_with 1 "$NEW"
 	insist ringfs finish --keep bad
 	ringfs history --json --all-queues --since 1h | jq -e '.gaps == [] and
 		[.ends[] | .closed_by, has("took_ms")] == [null, true, 0, false]'
@@ -41,11 +41,33 @@ old() { RINGFS_BIN=$OLD ringfs "$@"; }
 	local worker=$!
 	wait_for 10 test -e began
 
-	upgrade_to n1 "$NEW"
+	upgrade_through_2_1_0 n1
 	wait_for 20 has_level n1 "$NEW_LEVEL"
 	echo >go
 	wait "$worker"
 	ringfs wait -Q q running
 	rm "$M/keys/failed"
 	ringfs wait failed
+}
+
+@test "ringfs upgrade refuses 2.0.0, whose open submission then survives the way through 2.1.0" {
+	alone "$OLD"
+	wait_for 20 has_level n1 "$OLD_LEVEL"
+	exec 7>"$M/submit/k"
+	printf half >&7
+	install_on n1 "$NEW"
+	run -1 ringfs upgrade
+	[[ $output == *"continues as before"*"upgrade every node to 2.1.0 first"* ]]
+	runs n1 "$OLD"
+	upgrade_through_2_1_0 n1
+	printf ' and rest' >&7
+	exec 7>&-
+	wait_for 10 grep -qx 'half and rest' "$M/recover/k"
+}
+
+@test "this program can be upgraded beside a member of 2.0.0" {
+	cluster_of "$OLD" "$NEW"
+	upgrade_to n2 "$NEW"
+	has_level n2 "$OLD_LEVEL"
+	can_claim n2 k
 }

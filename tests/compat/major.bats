@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# The ways from 1.11.0, the last release of 1.x, to this program: a restart, or an upgrade
-# to 2.0.0 first.
+# The ways from 1.11.0, the last release of 1.x, to this program: a restart, or upgrades
+# to 2.0.0 and 2.1.0 first.
 
 load ../helper
 load ../hosts
@@ -115,7 +115,7 @@ with_slow_daemon() { # ARG...
 	is_unknown k
 }
 
-# ---- Through 2.0.0 ----
+# ---- Through 2.0.0 and 2.1.0 ----
 
 @test "a cluster that 2.0.0 has taken over is upgraded once it has left level 11" {
 	local id
@@ -127,22 +127,22 @@ with_slow_daemon() { # ARG...
 	[[ $output == *"the cluster has feature level 11"* ]]
 	upgrade_to n3 "$(program_of 2.0.0)"
 	for id in n1 n2 n3; do wait_for 20 has_level $id 12; done
-	for id in n1 n2 n3; do upgrade_to $id "$NEW"; done
+	upgrade_through_2_1_0 n1 n2 n3
 	wait_for 20 has_level n1 "$NEW_LEVEL"
 	still_used upgraded
 	end_use
 }
 
-upgrade_twice() {
+upgrade_in_steps() {
 	upgrade_to n1 "$(program_of 2.0.0)"
 	wait_for 20 has_level n1 12
-	upgrade_to n1 "$NEW"
+	upgrade_through_2_1_0 n1
 }
 
-@test "two upgrades keep times without a unit, and warn that the file prevents a restart" {
+@test "upgrades keep times without a unit, and warn that the file prevents a restart" {
 	echo 'calm = 300' >conf
 	alone "$OLD" --config conf --op-timeout 900
-	upgrade_twice
+	upgrade_in_steps
 	run -0 upgrade_to n1 "$NEW"
 	[[ $output == *'would also prevent a restart'* ]]
 	grep -x 'calm_ms 300' "$M/status/limits"
@@ -156,7 +156,7 @@ upgrade_twice() {
 @test "a dot file that 1.x has kept in memory refuses new contents, which would be lost" {
 	alone "$OLD"
 	echo local >"$M/model/.env"
-	upgrade_twice
+	upgrade_in_steps
 	run -1 cp /dev/null "$M/model/.env"
 	[[ $output == *"not permitted"* ]]
 	[ "$(<"$M/model/.env")" = local ]

@@ -19,10 +19,15 @@ mount_with_release() { # [OPTION]...
 	holder=$(holder_pid)
 }
 
-upgrade_to_2_0_0() {
-	install "$("$ROOT/tests/compat/release.bash" 2.0.0)" ringfs
+upgrade_to_release() { # RELEASE LEVEL
+	install "$("$ROOT/tests/compat/release.bash" "$1")" ringfs
 	ringfs upgrade
-	wait_for 20 jq -e '.level == 12' "$M/status/json"
+	wait_for 20 jq -e ".level == $2" "$M/status/json"
+}
+
+upgrade_to_2_1_0() {
+	upgrade_to_release 2.0.0 12
+	upgrade_to_release 2.1.0 13
 }
 
 upgrade() {
@@ -51,7 +56,7 @@ check_new_holder() {
 
 @test "upgrades from 1.11.0 keep a persistent mount, and replace its holder" {
 	mount_with_release --persistent
-	upgrade_to_2_0_0
+	upgrade_to_2_1_0
 	upgrade
 	uses persistent 1
 	uses shared_commits 1
@@ -60,7 +65,7 @@ check_new_holder() {
 
 @test "after upgrades from 1.11.0, a mount without options is persistent from its next start" {
 	mount_with_release
-	upgrade_to_2_0_0
+	upgrade_to_2_1_0
 	upgrade
 	uses persistent 0
 	uses shared_commits 1
@@ -75,7 +80,7 @@ check_new_holder() {
 
 @test "upgrades from 1.11.0 keep shared-commits=no" {
 	mount_with_release -o shared-commits=no
-	upgrade_to_2_0_0
+	upgrade_to_2_1_0
 	upgrade
 	uses shared_commits 0
 }

@@ -143,7 +143,11 @@ load use
 	run -78 "$NEW" takeover --check 3<message
 	[[ $output == *"the cluster has feature level 11"*"restart every node"* ]]
 	# shellcheck disable=SC2059 # escapes
-	printf "$head"'\10\1\14\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
+	printf "$head"'\10\1\14' >message
+	run -78 "$NEW" takeover --check 3<message
+	[[ $output == *"upgrade every node to 2.1.0 first"* ]]
+	# shellcheck disable=SC2059 # escapes
+	printf "$head"'\10\1\15\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
 	run -78 "$NEW" takeover --check 3<message
 	[[ $output == *"has no option --later"* ]]
 }
