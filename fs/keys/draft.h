@@ -16,10 +16,8 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
  * writer creates a separate file. */
 bool draft_may_repeat(const struct tree *t, uint32_t queue);
 
-/* 2.0.0 hands over an open top-level submission as a file of submit/, with the node id of
- * its key. draft_inherit() turns h into a draft if the rest of its saved data says so.
- * draft_redirect(), a callback for submit/, leads that node id to the draft. */
-void draft_inherit(struct tree *t, struct handle *h, struct bytes_in *in);
+/* The callback of submit/. 2.1.0 can hand over a draft that was opened under its predecessor,
+ * and has the node id of its key. Lead that node id to the draft. */
 void draft_redirect(const struct tree *t, struct node *n);
 
 #endif

@@ -7,7 +7,7 @@
 #include "fs/keys/draft.h"
 #include "fs/callers/producers.h"
 
-/* The id of a draft from draft_inherit() is that of its key, with this bit. */
+/* The id of a draft for draft_redirect() is that of its key, with this bit. */
 #define DRAFT_INHERITED (UINT64_C(1) << 55)
 
 /* The whole struct is a hash table key, including its unused bytes. */

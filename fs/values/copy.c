@@ -560,8 +560,6 @@ static void load_fields(struct copy *d, struct bytes_in *in)
 	size_t len = d->handle->text.len;
 	struct field f;
 
-	/* 2.0.0 saves neither. */
-	d->has_truncated = d->replaces = d->handle->flags & O_TRUNC;
 	while (field_next(&fields, &f))
 		if (f.tag == TAG_NEW)
 			d->is_new = field_number(in, f, 1) != 0;

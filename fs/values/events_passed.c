@@ -189,7 +189,6 @@ void event_logs_load(struct tree *t, struct bytes_in *in)
 
 	if (t->cluster == NULL || in->bad)
 		return;
-	log_retry_load(t, NULL);
 	/* The topics come first, so a restored log does not hide a removal. */
 	for (struct field f; field_next(&fields, &f);) {
 		if (f.tag == TAG_TOPIC)

@@ -21,8 +21,6 @@ struct log_retries {
 	struct log_retry *by_tid;
 	unsigned n_aliases; /* given out so far */
 	uint64_t sweep_ms;
-	/* Until then, a thread may retry after an ESTALE of 2.0.0, which has no record. */
-	uint64_t uncertain_until_ms;
 };
 
 static struct log_retries *retries_of(struct tree *t)
@@ -67,7 +65,6 @@ bool log_retry_is_certain(struct tree *t, pid_t tid)
 	const struct caller *caller = caller_find(t, tid);
 
 	return tid != 0 && (caller == NULL || !caller->has_retried) &&
-	       boot_ms() >= retries_of(t)->uncertain_until_ms &&
 	       sharing_kernel_retries(t, tid);
 }
 
@@ -168,9 +165,7 @@ void log_retry_save(struct tree *t, struct buf *out)
 
 void log_retry_load(struct tree *t, struct bytes_in *in)
 {
-	retries_of(t)->uncertain_until_ms =
-		in == NULL ? boot_ms() + RETRY_MS : 0;
-	while (in != NULL && bytes_left(in) > 0 && !in->bad) {
+	while (bytes_left(in) > 0 && !in->bad) {
 		struct log_retry *r = add_retry(t, (pid_t)bytes_u32(in));
 
 		set_log(t, r, bytes_u64(in));

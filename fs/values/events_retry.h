@@ -50,7 +50,7 @@ bool log_retry_on_lookup(fuse_req_t req, const struct node *at,
 uint64_t log_retry_sweep(struct tree *t, uint64_t now_ms);
 void log_retry_finish(struct tree *t);
 
-/* Hand the records over in an upgrade. in is NULL if the previous program kept none. */
+/* Hand the records over in an upgrade. */
 void log_retry_save(struct tree *t, struct buf *out);
 void log_retry_load(struct tree *t, struct bytes_in *in);
 

@@ -4,13 +4,11 @@
 #include <errno.h>
 #include <limits.h>
 #include <linux/fuse.h>
-#include <linux/mount.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -151,7 +149,6 @@ void prune_finish(struct pruner *p)
 /* The helper's input. The path and each of the names end with a NUL. */
 struct visit {
 	dev_t device;
-	bool drops_all;
 	bool is_done; /* the output */
 	char path_and_names[];
 };
@@ -171,19 +168,6 @@ static int look_up(int dir, const char *name, struct statx *st)
 		     0, st);
 }
 
-/* A remount that changes no option makes the kernel drop all unused names of the mount.
- * It needs CAP_SYS_ADMIN; without that, they stay until memory is short. Thread: a helper. */
-static void drop_all_names(int dir)
-{
-	/* The glibc of RHEL 9 lacks both functions. */
-	int mount = (int)syscall(SYS_fspick, dir, "..", FSPICK_CLOEXEC);
-
-	if (mount < 0)
-		return;
-	syscall(SYS_fsconfig, mount, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0);
-	close(mount);
-}
-
 /* Thread: a helper. */
 static void look_up_names(void *visit, size_t size)
 {
@@ -197,8 +181,6 @@ static void look_up_names(void *visit, size_t size)
 	/* Another filesystem may cover ours. */
 	v->is_done = dir >= 0 && look_up(dir, "", &st) == 0 &&
 		     makedev(st.stx_dev_major, st.stx_dev_minor) == v->device;
-	if (v->is_done && v->drops_all)
-		drop_all_names(dir);
 	while (v->is_done && (name += strlen(name) + 1) < (char *)v + size)
 		look_up(dir, name, &st);
 	if (dir >= 0)
@@ -247,8 +229,7 @@ static void start_helper(struct pruner *p, struct buf *visit,
 static struct buf visit_of(const struct pruner *p, const char *suffix)
 {
 	const struct tree *t = p->tree;
-	const struct visit head = {.device = t->device,
-				   .drops_all = p->has_unknown_names};
+	const struct visit head = {.device = t->device};
 	struct buf visit = {0};
 
 	buf_put(&visit, &head, offsetof(struct visit, path_and_names));
@@ -328,8 +309,6 @@ static void on_swept(void *pruner, const void *visit)
 	p->has_failed = v == NULL || !v->is_done || p->n_unanswered > 0;
 	if (p->has_failed)
 		p->rest_ms = boot_ms() + RETRY_MS;
-	else
-		p->has_unknown_names = false;
 	prune_swept(p);
 }
 

@@ -34,7 +34,6 @@ struct pruner {
 	struct cached_name *names; /* to be swept; by name, the oldest first */
 	struct cached_name *swept; /* not forgotten yet; by inode */
 	size_t n_unanswered;	   /* names of the present sweep */
-	bool has_unknown_names;	   /* the next sweep drops all unused ones */
 	bool is_sweeping;
 	bool has_failed;   /* the last sweep has */
 	bool is_checking;  /* the files of the check are pruned */

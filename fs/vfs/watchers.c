@@ -457,7 +457,7 @@ static void inherit(struct tree *t, bool is_restart)
 		return;
 	/* Any offer may be in progress, and any name may be cached. */
 	see_all(t, RING_VIEW_KEYS);
-	w->core.has_strays = w->pruner.has_unknown_names = true;
+	w->core.has_strays = true;
 	record_mark(w, t->journal);
 }
 
