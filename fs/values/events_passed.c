@@ -50,13 +50,14 @@ static void put_open_log(const struct gossip_log *log, struct buf *fields)
 /* Return the ids of the open logs in ascending order, once for each file and retry. */
 static uint64_t *list_open_logs(struct tree *t, size_t *n)
 {
-	const struct log_retry *r = log_retry_next(t, NULL);
-	uint64_t *ids = xcalloc(HASH_COUNT(t->handles) + HASH_COUNT(r) + 1,
-				sizeof(*ids));
+	uint64_t *ids =
+		xcalloc(HASH_COUNT(t->handles) + HASH_COUNT(t->callers) + 1,
+			sizeof(*ids));
 
-	for (*n = 0; r != NULL; r = log_retry_next(t, r))
-		if (r->holds_log)
-			ids[(*n)++] = r->log;
+	*n = 0;
+	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next)
+		if (c->log_retry != NULL && c->log_retry->holds_log)
+			ids[(*n)++] = c->log_retry->log;
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
 		if (h->files == t->dirs[TREE_EVENTS]->files && h->is_held &&
 		    !h->is_opening)

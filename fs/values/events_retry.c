@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/values/events_retry.h"
 
-#include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -18,7 +16,6 @@
 #define SWEEP_MS 1000
 
 struct log_retries {
-	struct log_retry *by_tid;
 	unsigned n_aliases; /* given out so far */
 	uint64_t sweep_ms;
 };
@@ -34,13 +31,12 @@ static struct log_retries *retries_of(struct tree *t)
 
 static struct log_retry *add_retry(struct tree *t, pid_t tid)
 {
-	struct log_retries *all = retries_of(t);
 	struct log_retry *r = xcalloc(1, sizeof(*r));
 
 	r->tid = tid;
-	r->alias = all->n_aliases++;
+	r->alias = retries_of(t)->n_aliases++;
 	r->alias_until_ms = boot_ms() + RETRY_MS;
-	HASH_ADD_INT(all->by_tid, tid, r);
+	caller_of(t, tid)->log_retry = r;
 	return r;
 }
 
@@ -76,26 +72,17 @@ void log_retry_begin(struct tree *t, pid_t tid)
 
 struct log_retry *log_retry_find(struct tree *t, pid_t tid)
 {
-	struct log_retry *r = NULL;
+	const struct caller *caller = caller_find(t, tid);
 
-	HASH_FIND_INT(retries_of(t)->by_tid, &tid, r);
-	return r;
-}
-
-const struct log_retry *log_retry_next(struct tree *t,
-				       const struct log_retry *r)
-{
-	return r != NULL ? r->hh.next : retries_of(t)->by_tid;
+	return caller != NULL ? caller->log_retry : NULL;
 }
 
 void log_retry_end(struct tree *t, struct log_retry *r)
 {
-	struct log_retries *all = retries_of(t);
-
 	if (r == NULL)
 		return;
 	set_log(t, r, 0);
-	HASH_DEL(all->by_tid, r);
+	caller_find(t, r->tid)->log_retry = NULL;
 	free(r);
 }
 
@@ -127,36 +114,34 @@ bool log_retry_on_lookup(fuse_req_t req, const struct node *at,
 uint64_t log_retry_sweep(struct tree *t, uint64_t now_ms)
 {
 	struct log_retries *all = retries_of(t);
-	struct log_retry *r, *next;
 
 	if (now_ms < all->sweep_ms)
 		return UINT64_MAX;
 	all->sweep_ms = now_ms + SWEEP_MS;
-	HASH_ITER (hh, all->by_tid, r, next)
-		if (kill(r->tid, 0) != 0 && errno == ESRCH)
-			log_retry_end(t, r);
+	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next)
+		if (c->log_retry != NULL && caller_has_exited(c))
+			log_retry_end(t, c->log_retry);
 	return UINT64_MAX;
 }
 
 /* The logs have gone with the cluster. */
 void log_retry_finish(struct tree *t)
 {
-	struct log_retries *all = retries_of(t);
-	struct log_retry *r = all->by_tid;
-
-	HASH_CLEAR(hh, all->by_tid);
-	for (struct log_retry *next = NULL; r != NULL; r = next) {
-		next = r->hh.next;
-		free(r);
+	for (struct caller *c = t->callers; c != NULL; c = c->hh.next) {
+		free(c->log_retry);
+		c->log_retry = NULL;
 	}
-	free(all);
+	free(retries_of(t));
 }
 
 /* Each record is: tid u32 | log u64 | topic. */
 void log_retry_save(struct tree *t, struct buf *out)
 {
-	for (const struct log_retry *r = NULL;
-	     (r = log_retry_next(t, r)) != NULL;) {
+	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next) {
+		const struct log_retry *r = c->log_retry;
+
+		if (r == NULL)
+			continue;
 		buf_u32(out, (uint32_t)r->tid);
 		buf_u64(out, r->log);
 		buf_string(out, r->topic);

@@ -16,8 +16,8 @@
 #define FS_VALUES_EVENTS_RETRY_H
 
 #include "fs/vfs/dir.h"
-#include "gossip/base/hash.h"
 
+/* It belongs to the struct caller of its thread. */
 struct log_retry {
 	pid_t tid;
 	uint64_t log; /* the current log that its last lookup has found, or 0 */
@@ -27,7 +27,6 @@ struct log_retry {
 	/* The rest is private. */
 	unsigned alias;
 	uint64_t alias_until_ms;
-	UT_hash_handle hh;
 };
 
 /* Return whether the open of the thread tid is known to be a first try, given that the thread
@@ -38,9 +37,6 @@ bool log_retry_is_certain(struct tree *t, pid_t tid);
 void log_retry_begin(struct tree *t, pid_t tid);
 /* Return the record of the thread tid, or NULL. */
 struct log_retry *log_retry_find(struct tree *t, pid_t tid);
-/* Return the record after r, the first one if r is NULL, or NULL at the end. */
-const struct log_retry *log_retry_next(struct tree *t,
-				       const struct log_retry *r);
 /* Free r, which may be NULL, and release its log. */
 void log_retry_end(struct tree *t, struct log_retry *r);
 

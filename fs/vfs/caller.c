@@ -37,14 +37,20 @@ void caller_reply_error(fuse_req_t req, int error)
 	fuse_reply_err(req, error);
 }
 
+bool caller_has_exited(const struct caller *c)
+{
+	return kill(c->tid, 0) != 0 && errno == ESRCH;
+}
+
 static bool is_in_use(const struct caller *c)
 {
-	return c->retry != NULL || kill(c->tid, 0) == 0 || errno != ESRCH;
+	return c->retry != NULL || c->log_retry != NULL ||
+	       !caller_has_exited(c);
 }
 
 static void free_caller(struct caller *c)
 {
-	assert(c->retry == NULL);
+	assert(c->retry == NULL && c->log_retry == NULL);
 	free(c->late_name);
 	free(c->tool);
 	free(c);

@@ -25,6 +25,9 @@ struct caller {
 	uint64_t shared_ms;
 	bool is_producer;
 
+	/* For values/events_retry.c. It holds a log, so the record is not freed while it is set. */
+	struct log_retry *log_retry;
+
 	/* For pages.c: the file whose GETATTR will follow the thread's lookup, or 0. */
 	fuse_ino_t looked_up;
 
@@ -69,6 +72,7 @@ struct caller *caller_of(struct tree *t, pid_t tid);
  * receive. */
 void caller_reply_error(fuse_req_t req, int error);
 
+bool caller_has_exited(const struct caller *c);
 /* Free the records of threads that have exited. Does nothing until the table has
  * doubled in size since the last sweep. */
 void caller_sweep(struct tree *t);
