@@ -127,9 +127,8 @@ static void list_verbs(FILE *out)
 	      "\n"
 	      "Examples:\n"
 	      "  ringfs mount /srv/ring && cd /srv/ring\n"
-	      "  touch keys/order-42\n"
-	      "  echo 'card charged' > owned/order-42\n"
-	      "  rm owned/order-42\n"
+	      "  flock -n keys/order-42 sh -c 'ship order-42 && rm owned/order-42'\n"
+	      "  ls recover\n"
 	      "  ringfs status\n",
 	      out);
 }
