@@ -42,7 +42,7 @@ struct caller {
 	 * assumed to be the kernel's retry after ESTALE. */
 	uint64_t reopen_until_ms;
 
-	/* For keys/worker.c: until this time, the thread's lookups of late_name
+	/* For keys/late.c: until this time, the thread's lookups of late_name
 	 * in recover/ succeed (fuse 12). */
 	uint64_t late_until_ms;
 	char *late_name; /* freed with the record */
