@@ -442,7 +442,7 @@ static void open_stale(fuse_req_t req, const struct node *n,
 	struct call *c = call_on(req, CALL_OPEN, n, NULL);
 
 	if (for_writing(fi->flags))
-		caller_of(c->tree, c->pid)->reopens_draft = true;
+		caller_set_reopen(c->tree, c->pid, REOPEN_DRAFT, true);
 	else
 		c->reply_error = scanner_open_or_fail;
 	call_reply(c, -ESTALE);

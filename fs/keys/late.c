@@ -7,21 +7,17 @@
 
 #include "gossip/base/util.h"
 
-enum {
-	LATE_ID = 0, /* of the file without a key */
-	/* The two lookups of one open(2) are microseconds apart. */
-	LATE_MS = 1000,
-};
+#define LATE_ID 0 /* of the file without a key */
 
 /* Record that tid is sent to look up name again, because the key was gone. */
-static void set_late(struct tree *t, pid_t tid, const char *name,
-		     uint64_t until_ms)
+static struct reopen *set_late(struct tree *t, pid_t tid, const char *name)
 {
-	struct caller *caller = caller_of(t, tid);
+	struct reopen *r = &caller_of(t, tid)->reopen;
 
-	free(caller->late_name);
-	caller->late_name = xstrdup(name);
-	caller->late_until_ms = until_ms;
+	caller_set_reopen(t, tid, REOPEN_LATE, true);
+	free(r->name);
+	r->name = xstrdup(name);
+	return r;
 }
 
 void late_create(struct call *c)
@@ -36,7 +32,7 @@ void late_create(struct call *c)
 		c->id = LATE_ID;
 		call_reply(c, 0);
 	} else {
-		set_late(c->tree, c->pid, c->name, boot_ms() + LATE_MS);
+		set_late(c->tree, c->pid, c->name);
 		call_reply(c, -ESTALE);
 	}
 }
@@ -44,34 +40,31 @@ void late_create(struct call *c)
 fuse_ino_t late_lookup(struct tree *t, const struct node *at, const char *name,
 		       pid_t tid)
 {
-	const struct caller *caller = caller_find(t, tid);
-
-	return caller != NULL && boot_ms() < caller->late_until_ms &&
-			       strcmp(caller->late_name, name) == 0
-		       ? tree_ino_of(at->dir->which, LATE_ID)
-		       : 0;
+	if (!caller_reopens(t, tid, REOPEN_LATE) ||
+	    strcmp(caller_find(t, tid)->reopen.name, name) != 0)
+		return 0;
+	return tree_ino_of(at->dir->which, LATE_ID);
 }
 
 void late_open(struct call *c)
 {
-	caller_of(c->tree, c->pid)->late_until_ms = 0;
+	caller_set_reopen(c->tree, c->pid, REOPEN_LATE, false);
 	call_reply(c, 0);
 }
 
 void late_save(struct tree *t, struct buf *out)
 {
-	uint64_t now_ms = boot_ms();
 	uint32_t n = 0;
 
 	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next)
-		n += now_ms < c->late_until_ms;
+		n += c->reopen.kind == REOPEN_LATE;
 	buf_u32(out, n);
 	for (const struct caller *c = t->callers; c != NULL; c = c->hh.next) {
-		if (now_ms >= c->late_until_ms)
+		if (c->reopen.kind != REOPEN_LATE)
 			continue;
 		buf_u32(out, (uint32_t)c->tid);
-		buf_u64(out, c->late_until_ms);
-		buf_string(out, c->late_name);
+		buf_u64(out, c->reopen.until_ms);
+		buf_string(out, c->reopen.name);
 	}
 }
 
@@ -82,7 +75,7 @@ void late_load(struct tree *t, struct bytes_in *in)
 		uint64_t until_ms = bytes_u64(in);
 		char *name = buf_string_of(in);
 
-		set_late(t, tid, name, until_ms);
+		set_late(t, tid, name)->until_ms = until_ms;
 		free(name);
 	}
 }

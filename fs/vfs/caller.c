@@ -6,8 +6,12 @@
 #include <stdlib.h>
 
 #include "fs/vfs/vfs.h"
+#include "gossip/base/util.h"
 
 #define SWEEP_MIN 256 /* minimum of new records between two sweeps */
+/* A retry can end at its lookup, and then leaves its record. If this is longer, more opens are
+ * mistaken for retries. If it is shorter, the retry of a stalled thread fails with ESTALE. */
+#define REOPEN_MS 1000
 
 struct caller *caller_find(const struct tree *t, pid_t tid)
 {
@@ -37,6 +41,29 @@ void caller_reply_error(fuse_req_t req, int error)
 	fuse_reply_err(req, error);
 }
 
+void caller_set_reopen(struct tree *t, pid_t tid, enum reopen_kind kind,
+		       bool on)
+{
+	struct caller *c = on ? caller_of(t, tid) : caller_find(t, tid);
+
+	if (on) {
+		c->reopen.kind = kind;
+		c->reopen.until_ms = kind == REOPEN_DRAFT
+					     ? UINT64_MAX
+					     : boot_ms() + REOPEN_MS;
+	} else if (c != NULL && c->reopen.kind == kind) {
+		c->reopen.kind = REOPEN_NONE;
+	}
+}
+
+bool caller_reopens(const struct tree *t, pid_t tid, enum reopen_kind kind)
+{
+	const struct caller *c = caller_find(t, tid);
+
+	return c != NULL && c->reopen.kind == kind &&
+	       boot_ms() < c->reopen.until_ms;
+}
+
 bool caller_has_exited(const struct caller *c)
 {
 	return kill(c->tid, 0) != 0 && errno == ESRCH;
@@ -51,7 +78,7 @@ static bool is_in_use(const struct caller *c)
 static void free_caller(struct caller *c)
 {
 	assert(c->retry == NULL && c->log_retry == NULL);
-	free(c->late_name);
+	free(c->reopen.name);
 	free(c->tool);
 	free(c);
 }

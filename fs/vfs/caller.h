@@ -12,11 +12,30 @@
 #include "fs/vfs/dir.h"
 #include "gossip/base/hash.h"
 
+/* Why an open(2) has got ESTALE, and so how to answer the kernel's retry. A thread is in one
+ * system call at a time, so the latest reason replaces that of an earlier call. */
+enum reopen_kind : uint8_t {
+	REOPEN_NONE,
+	/* For keys/views.c: a file of keys/ has gone. Do not catch up again. */
+	REOPEN_KEY,
+	/* For keys/late.c: lookups of the name in recover/ succeed (fuse 12). */
+	REOPEN_LATE,
+	/* For keys/draft.c: lookups in submit/ miss, so that a file is created. */
+	REOPEN_DRAFT,
+};
+
 struct caller {
 	pid_t tid;
 
-	/* After ESTALE, the kernel retries the system call, but only once (fuse 5). */
+	/* After ESTALE, the kernel retries the system call, but only once (fuse 5). This is set
+	 * together with any of reopen, retry, log_retry and found, and can outlast them. */
 	bool has_retried; /* got ESTALE since it last changed a key */
+
+	struct reopen {
+		enum reopen_kind kind;
+		uint64_t until_ms;
+		char *name; /* for REOPEN_LATE; freed with the record */
+	} reopen;
 
 	/* For sharing.c. The record is not freed while retry is set. */
 	struct retry *retry;
@@ -38,19 +57,8 @@ struct caller {
 		bool was_refused; /* got ESTALE in another directory */
 	} found;
 
-	/* For keys/views.c: until this time, the thread's next open in keys/ is
-	 * assumed to be the kernel's retry after ESTALE. */
-	uint64_t reopen_until_ms;
-
-	/* For keys/late.c: until this time, the thread's lookups of late_name
-	 * in recover/ succeed (fuse 12). */
-	uint64_t late_until_ms;
-	char *late_name; /* freed with the record */
-
-	/* For keys/draft.c: the sequence number and time of the thread's latest
-	 * submission, and whether the kernel is retrying its open after ESTALE. */
+	/* For keys/draft.c: the sequence number and time of the thread's latest submission. */
 	uint64_t draft_number, draft_ms;
-	bool reopens_draft;
 
 	/* For keys/queue_access.c: the queue that the thread made last, or 0. */
 	uint32_t made_queue;
@@ -71,6 +79,13 @@ struct caller *caller_of(struct tree *t, pid_t tid);
  * retry. Use this for every ESTALE that open(2), unlink(2) or rename(2) can
  * receive. */
 void caller_reply_error(fuse_req_t req, int error);
+
+/* If on, record that the open of the thread tid gets ESTALE for this reason. Otherwise end
+ * such a record, and leave one of another kind. */
+void caller_set_reopen(struct tree *t, pid_t tid, enum reopen_kind kind,
+		       bool on);
+/* Return whether the thread tid has such a record, which has not expired. */
+bool caller_reopens(const struct tree *t, pid_t tid, enum reopen_kind kind);
 
 bool caller_has_exited(const struct caller *c);
 /* Free the records of threads that have exited. Does nothing until the table has
