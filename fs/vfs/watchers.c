@@ -446,25 +446,20 @@ static void replay_record(void *tree, const struct journal_record *r)
 	}
 }
 
-static void inherit(struct tree *t, bool is_restart)
+void watchers_replay(struct tree *t, struct bytes_in records)
 {
 	struct watchers *w = t->watchers;
 
+	journal_replay(records, JOURNAL_WATCHERS, replay_record, t);
 	if (!(t->looked_up & (size_t)1 << TREE_RECOVER))
 		return;
-	watchers_core_inherit(&w->core, boot_ms(), is_restart);
+	watchers_core_inherit(&w->core, boot_ms());
 	if (w->has_records)
 		return;
 	/* Any offer may be in progress, and any name may be cached. */
 	see_all(t, RING_VIEW_KEYS);
 	w->core.has_strays = true;
 	record_mark(w, t->journal);
-}
-
-void watchers_replay(struct tree *t, struct bytes_in records)
-{
-	journal_replay(records, JOURNAL_WATCHERS, replay_record, t);
-	inherit(t, true);
 }
 
 /* state:1  is_inherited:1  n_refs:8  first_ms:8  announce_ms:8  lasting_ms:8  work_ms:8 */
@@ -520,10 +515,4 @@ void watchers_load(struct tree *t, struct bytes_in *in)
 				       t);
 		in->bad |= f.value.bad;
 	}
-}
-
-void watchers_on_loaded(struct tree *t)
-{
-	if (!t->watchers->has_records)
-		inherit(t, false);
 }

@@ -67,6 +67,5 @@ void watchers_on_change(struct tree *t, const struct ring_change *change);
 uint64_t watchers_tick(struct tree *t, uint64_t now_ms);
 void watchers_save(struct tree *t, struct buf *out);
 void watchers_load(struct tree *t, struct bytes_in *in);
-void watchers_on_loaded(struct tree *t);
 
 #endif

@@ -119,10 +119,9 @@ void watchers_core_on_work(struct watchers_core *c, uint64_t now_ms)
 	c->quiet_ms = now_ms + QUIET_MS;
 }
 
-void watchers_core_inherit(struct watchers_core *c, uint64_t now_ms,
-			   bool is_restart)
+void watchers_core_inherit(struct watchers_core *c, uint64_t now_ms)
 {
-	c->state = is_restart ? WATCHERS_UNSURE : WATCHERS_WATCHED;
+	c->state = WATCHERS_UNSURE;
 	c->is_inherited = c->needs_visit = true;
 	c->announce_ms = now_ms + UNSURE_MS;
 	plan_prune(c, now_ms, 0);

@@ -63,10 +63,9 @@ void watchers_core_on_use(struct watchers_core *c, uint64_t now_ms);
 /* A key was taken from the directory, or removed in it. */
 void watchers_core_on_work(struct watchers_core *c, uint64_t now_ms);
 
-/* Continue after a daemon that has left no lookup count. is_restart: watchers may have
- * missed events, so all keys are announced as soon as a watch is certain. */
-void watchers_core_inherit(struct watchers_core *c, uint64_t now_ms,
-			   bool is_restart);
+/* Continue after a restart, which leaves no lookup count. Watchers may have missed events, so
+ * all keys are announced as soon as a watch is certain. */
+void watchers_core_inherit(struct watchers_core *c, uint64_t now_ms);
 
 /* ---- Decisions ---- */
 

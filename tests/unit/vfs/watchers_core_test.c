@@ -148,7 +148,7 @@ static void test_pinned(void)
 static void restart(void)
 {
 	new_mount();
-	watchers_core_inherit(&core, now_ms, true);
+	watchers_core_inherit(&core, now_ms);
 	check_int(next_step(0), WATCHERS_SWEEP);
 	watchers_core_on_lookup(&core, now_ms, true);
 }
