@@ -65,11 +65,6 @@ void transit_set_patience(struct transit_request *t,
 	t->patient_expires_ms = v->log_ms != 0 ? v->log_ms + ms : 0;
 }
 
-void transit_end_patience(struct transit_request *t)
-{
-	t->patient_until_ms = 0;
-}
-
 bool transit_extend(struct transit_request *t, const struct transit_view *v)
 {
 	if (v->now_ms < t->deadline_ms || v->now_ms >= t->patient_until_ms)

@@ -57,9 +57,8 @@ struct transit_request {
 	/* UINT64_MAX after a timeout. The request is still repeated then, to learn its result. */
 	uint64_t deadline_ms;
 	uint64_t expires_ms; /* the deadline by the log's time; 0: unknown */
-	uint64_t patient_until_ms; /* it does not time out before this */
-	uint64_t
-		patient_expires_ms; /* the same by the log's time; never lowered */
+	uint64_t patient_until_ms;   /* it does not time out before this */
+	uint64_t patient_expires_ms; /* the same by the log's time */
 	bool has_fixed_expiry;
 	bool has_met_election; /* see transit_on_election() */
 	uint8_t n_repeats;  /* because it seemed lost, since its last result */
@@ -123,8 +122,6 @@ void transit_begin(struct transit_request *t, const struct transit_view *v,
 /* Let t wait for ms from now, even without a leader. With 0, t is not patient. */
 void transit_set_patience(struct transit_request *t,
 			  const struct transit_view *v, uint32_t ms);
-/* The caller has left, so t times out at its next deadline. */
-void transit_end_patience(struct transit_request *t);
 /* If t is patient and has reached its deadline, give it a new one, and return true. */
 bool transit_extend(struct transit_request *t, const struct transit_view *v);
 /* Get the log's time after which a copy of t has no effect; 0: unknown. */
