@@ -154,7 +154,6 @@ configure() { # K
 		state = n$1.state
 		bind = 127.0.0.1:${ports[$1 - 1]}
 		preset = local
-		lease = 10s
 		log-level = notice
 	EOT
 	(($1 == 1)) || cat >>"$D/n$1.conf" <<-EOT
