@@ -105,6 +105,10 @@ flow() { # SCENARIO: see tests/sim/node_flow.c
 	grep -qE '^# [1-9][0-9]* of [0-9]+ locked keys were kept' <<<"$output"
 }
 
+@test "each key has one holder, and each election one leader, while the lease changes" {
+	run -0 nodes --leases "1-${SEEDS:-30}"
+}
+
 # The checks themselves: each of these faults is planted, and must be found.
 caught() { # NAME SENTENCE FAMILIES SEEDS
 	run -1 nodes --break "$1" --only "$3" "$4"
@@ -118,6 +122,11 @@ caught() { # NAME SENTENCE FAMILIES SEEDS
 
 @test "planted: a lease that is held too long" {
 	caught lease 'is shown' cut 1-60
+}
+
+@test "planted: a shorter lease that counts at once" {
+	run -1 nodes --leases --break lowered --only cut 1-30
+	grep -E 'is shown|and so does|before its time' <<<"$output"
 }
 
 @test "planted: a lease that counts before the node has caught up" {

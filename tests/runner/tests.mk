@@ -10,7 +10,7 @@ SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
 	  disk_post wal_open wal_room store_open store_write store_copy_open \
 	  store_copy_seal store_swap store_remove machine_create \
 	  machine_destroy machine_apply placement_plan lease_create \
-	  lease_is_held lease_over_ms request_expedite
+	  lease_is_held lease_over_ms request_expedite machine_prolongation
 HASTY  = $O/tests/chaos/ringfs
 # libraft with its assertions, and the program with that library. The linker takes it
 # instead of the one in LIBS, because it comes first.

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.." || exit
 n_releases=$(grep -vc '^#' tests/compat/releases.tsv) || exit
 status=0
 for ((seed = n_releases * 1000000; SECONDS < $1; seed++)); do
-	for scenario in batch nodes 'nodes --'{queues,'queues --grace',reuse,live,elastic,locks}; do
+	for scenario in batch nodes 'nodes --'{queues,'queues --grace',reuse,live,elastic,locks,leases}; do
 		# shellcheck disable=SC2086 # a list of words
 		output=$(build/tests/sim/sim $scenario $seed 2>&1) || { echo "$output" && status=1; }
 	done

@@ -817,7 +817,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	bool reuses_names = world.reuses_names;
 	bool checks_liveness = world.checks_liveness;
 	bool is_elastic = world.is_elastic, is_slow = world.is_slow;
-	bool has_locks = world.has_locks;
+	bool has_locks = world.has_locks, changes_lease = world.changes_lease;
 	uint32_t grace_ms = world.grace_ms;
 	char dir[sizeof(world.dir)];
 
@@ -831,6 +831,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	world.grace_ms = grace_ms;
 	world.has_queues = has_queues;
 	world.has_locks = has_locks;
+	world.changes_lease = changes_lease;
 	world.reuses_names = reuses_names;
 	world.checks_liveness = checks_liveness;
 	world.seed = seed;

@@ -317,6 +317,7 @@ enum planted {
 	PLANTED_LAGGING, /* a node that cannot follow the log keeps its lease */
 	PLANTED_UNFORGIVEN, /* a handover does not reset the failures */
 	PLANTED_UNMARKED,   /* an obituary does not ask to wait for the locks */
+	PLANTED_LOWERED,    /* a shorter lease counts at once */
 	PLANTED_N
 };
 
@@ -329,7 +330,8 @@ struct world {
 	enum planted planted;
 	bool log;
 	bool has_queues;
-	bool has_locks; /* see node_locks.h */
+	bool has_locks;	    /* see node_locks.h */
+	bool changes_lease; /* the lease is raised and lowered among the faults */
 	bool is_slow; /* links and disks have a bandwidth, and notes are large */
 	bool is_elastic;   /* all nodes have --elastic, and a random --zone */
 	uint32_t grace_ms; /* the --restart-grace of all nodes */

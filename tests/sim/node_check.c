@@ -673,8 +673,7 @@ static void check_return(struct node *n)
 {
 	const struct lease *l = n->ring->life.lease;
 	bool is_leased = node_ms(n) < lease_until_ms(l);
-	uint64_t ago_us =
-		(l->lease_ms + RING_ELECTION_MS + CLOCKS_MS) * 1000ull;
+	uint64_t ago_us = (lease_held_length_ms(l) + CLOCKS_MS) * 1000ull;
 
 	if (is_leased && !n->was_leased)
 		n->least_index = world.sim.now_us > ago_us

@@ -11,7 +11,8 @@
  *
  * and after the faults no election is led by a life that is over.
  *
- * A third of all seeds have elections; the others run as if there were none. */
+ * A third of all seeds have elections, and all do with --leases. The others run as if there
+ * were none. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,7 +52,14 @@ static struct {
 
 static bool is_on(void)
 {
-	return world.seed % 3 == 0 && !world.has_queues;
+	return (world.seed % 3 == 0 || world.changes_lease) &&
+	       !world.has_queues;
+}
+
+/* If the lease changes, one election keeps the default ttl, which follows it. */
+static bool lacks_ttl(const struct ring_election *e, unsigned election)
+{
+	return e->ttl_ms != TTL_MS && !(world.changes_lease && election == 0);
 }
 
 static uint32_t draw(uint32_t n)
@@ -164,7 +172,9 @@ static void check_seat(const struct node *n, const struct seat *s)
 		c = begin(n, s, by->term);
 	c->until_us = sim_true_us(
 		&world.sim, sim_node(&world.sim, n->number),
-		node_us(n) + 1000 * (uint64_t)(left_ms + e->ttl_ms / 3));
+		node_us(n) +
+			1000 * (uint64_t)(left_ms +
+					  ring_lead_ttl_ms(n->ring, e) / 3));
 	check_alone(c);
 }
 
@@ -242,7 +252,7 @@ static void stand(struct node *n, struct seat *s, unsigned election)
 	if (e == NULL) {
 		ask(n, (struct ring_op){.type = RING_ELECT,
 					.name = names[election]});
-	} else if (e->n_candidates == 0 && e->ttl_ms != TTL_MS) {
+	} else if (e->n_candidates == 0 && lacks_ttl(e, election)) {
 		ask(n, (struct ring_op){.type = RING_SET_TTL,
 					.name = "",
 					.id = e->id,

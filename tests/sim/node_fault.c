@@ -391,6 +391,40 @@ static void all_at_once(void)
 	}
 }
 
+struct lease_change {
+	struct ring_request req;
+	struct ring_op op;
+};
+
+static void on_lease_changed(struct ring_request *req)
+{
+	free(req->data);
+}
+
+/* The longest lease exceeds the default ttl, so that elections follow it. */
+static void change_lease(struct node *n)
+{
+	if (n->state != NODE_UP || !has_founding(n))
+		return;
+	struct lease_change *c = calloc(1, sizeof(*c));
+	uint32_t ms = ONE_OF(400, 400, 1500, 5000, 20000);
+
+	say("%s asks for a lease of %u ms", n->name, ms);
+	c->op = (struct ring_op){.type = RING_SET_POLICY,
+				 .name = "",
+				 .id = RING_POLICY_LEASE,
+				 .token = ms,
+				 .as_owner = true,
+				 .args.queue = RING_TOP};
+	c->req = (struct ring_request){
+		.ops = &c->op, .n_ops = 1, .cb = on_lease_changed, .data = c};
+	world.now = n;
+	ring_submit(n->ring, node_ms(n), &c->req);
+	node_turn(n);
+	check_node(n);
+	world.now = NULL;
+}
+
 /* ---- Schedule ---- */
 
 static void fault(void)
@@ -490,6 +524,8 @@ void faults_run(struct event *e)
 		if (world.is_over)
 			break;
 		fault();
+		if (world.changes_lease && one_in(2))
+			change_lease(any());
 		post((struct event){.kind = EVENT_FAULT},
 		     1 + below(2 * world.plan.fault_us));
 		break;
@@ -569,6 +605,16 @@ uint64_t __real_lease_over_ms(const struct lease *l, const struct gossip_id *id,
 			      uint64_t boot, uint64_t ttl_ms);
 uint64_t __wrap_lease_over_ms(const struct lease *l, const struct gossip_id *id,
 			      uint64_t boot, uint64_t ttl_ms);
+
+uint64_t __real_machine_prolongation(const struct machine *k, uint32_t *ms);
+uint64_t __wrap_machine_prolongation(const struct machine *k, uint32_t *ms);
+
+uint64_t __wrap_machine_prolongation(const struct machine *k, uint32_t *ms)
+{
+	uint64_t index = __real_machine_prolongation(k, ms);
+
+	return world.planted == PLANTED_LOWERED ? 0 : index;
+}
 
 bool __wrap_lease_is_held(const struct lease *l, uint64_t now_ms)
 {

@@ -11,7 +11,8 @@
  * the users of queue/reuse.c; --live leaves a minority broken (queue/live.c),
  * and --lasting says how: hang, full, cut, crash or rare-crash.
  * --elastic gives the nodes zones, and lets them hand over their votes. --slow limits
- * the bandwidth of links and disks, and makes many notes large. */
+ * the bandwidth of links and disks, and makes many notes large. --leases changes the
+ * lease among the faults. */
 #include "tests/sim/node.h"
 
 #include <errno.h>
@@ -76,6 +77,7 @@ static const char *const planted_names[] = {
 	[PLANTED_LAGGING] = "lagging",
 	[PLANTED_UNFORGIVEN] = "unforgiven",
 	[PLANTED_UNMARKED] = "unmarked",
+	[PLANTED_LOWERED] = "lowered",
 };
 
 static const char *const family_names[] = {
@@ -337,7 +339,8 @@ static int usage(void)
 	fputs("usage: sim nodes [--log] [--twice] [--break NAME] "
 	      "[--only FAMILY,...] [--fleet N] [--queues | --reuse | --live "
 	      "[--lasting FAULT]] "
-	      "[--grace] [--locks] [--elastic] [--slow] SEED[-SEED]...\n",
+	      "[--grace] [--locks] [--elastic] [--slow] [--leases] "
+	      "SEED[-SEED]...\n",
 	      stderr);
 	return 64;
 }
@@ -369,6 +372,8 @@ int nodes_main(int argc, char **argv)
 			world.is_elastic = true;
 		else if (strcmp(argv[i], "--locks") == 0)
 			world.has_locks = true;
+		else if (strcmp(argv[i], "--leases") == 0)
+			world.changes_lease = true;
 		else if (strcmp(argv[i], "--slow") == 0)
 			world.is_slow = true;
 		else if (strcmp(argv[i], "--grace") == 0)
