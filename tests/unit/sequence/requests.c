@@ -259,6 +259,7 @@ static uint64_t policy_value(enum ring_policy policy, uint32_t value)
 	case RING_POLICY_TIMEOUT:
 	case RING_POLICY_HEARTBEAT:
 	case RING_POLICY_MAX_AGE:
+	case RING_POLICY_LEASE:
 		return value * SECOND_MS;
 	default:
 		return value;

@@ -387,6 +387,8 @@ static uint64_t pick_value(struct trace *t, enum ring_policy policy)
 	case RING_POLICY_MAX_AGE:
 	case RING_POLICY_UNATTENDED:
 		return ONE_OF(t, 0, 3, 5000);
+	case RING_POLICY_LEASE:
+		return ONE_OF(t, 0, 99, 100, 30000, 600000);
 	case RING_POLICY_PAUSED:
 	case RING_POLICY_CLOSED:
 		return one_in(t, 6);
@@ -415,6 +417,8 @@ static void make_keep(struct trace *t, struct ring_op *op)
 
 static uint32_t count_policies(const struct trace *t)
 {
+	if (t->last_level >= 14)
+		return 20;
 	if (t->last_level >= 12)
 		return 19;
 	return t->last_level >= 9 ? 18 : 16;
