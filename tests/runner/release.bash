@@ -35,10 +35,16 @@ stage_deb() { target "deb" check-deb check-dsc; }
 stage_fleet() { target "fleet" check-fleet; }
 stage_kernels() { target "kernels" check-kernels KERNELS='5.10 6.12-old'; }
 stage_overlap() { target "overlap" check-overlap; }
-stage_seeds() { target "new seeds" check-seeds; }
 stage_ssh() { target "ssh" check-second-runs check-ssh; }
 stage_suite() { target "previous suite" check-compat PARTS=changed; }
 stage_systemd() { target "systemd" check-systemd; }
+
+# Like the simulator, the model gets seeds that no release has run.
+stage_seeds() {
+	target "new seeds" check-seeds
+	SEED=$(($(grep -vc '^#' tests/compat/releases.tsv) * 1000000)) TMPDIR=$DISK \
+		TEST_FILES=tests/model/life.bats shell_part "model" build 1 +timed
+}
 
 stage_compat() {
 	target "compat" check-compat PARTS=long

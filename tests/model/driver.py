@@ -1,0 +1,306 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Usage: driver.py short SEED | driver.py long SEED | driver.py replay STEPS
+
+Make random calls and faults on the cluster of life.bats, and compare each result with
+table.md. A run has each fault once, and fails if it has not used every row."""
+import sys
+import time
+from collections import defaultdict
+from itertools import product
+from random import Random
+
+import model
+import progress
+from callers import Mismatch
+from cluster import Cluster
+from model import FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, Key, Step
+from subject import Subject
+from table import OWNED, ROWS
+
+SHORT_CALLS, LONG_CALLS = 40, 250  # random calls between two faults
+N_ACTIVE, N_RESTING = 6, 3  # keys between two faults
+SHRINK_S = 120
+
+
+class Failure(Exception):
+    def __init__(self, subject, mismatch):
+        super().__init__(f"{subject.name}: {mismatch}")
+        self.subject = subject
+
+
+class World:
+    """The cluster, and the keys that are under test."""
+
+    def __init__(self):
+        self.cluster = Cluster()
+        self.subjects = []
+        self.used = set()
+        self.n_steps = 0
+
+    def add(self, is_in_queue, home):
+        self.subjects.append(Subject(self.cluster, is_in_queue, home))
+        return self.subjects[-1]
+
+    def drop(self, subject):
+        self.subjects.remove(subject)
+        subject.abandon()
+
+    def clear(self):
+        self.cluster.bring_back()
+        for subject in list(self.subjects):
+            self.drop(subject)
+
+    def check(self, subject, action=lambda: None):
+        try:
+            action()
+            subject.compare()
+        except Mismatch as mismatch:
+            raise Failure(subject, mismatch) from None
+        self.used |= subject.used
+
+    def call(self, subject, step):
+        self.check(subject, lambda: self.end(subject, step, subject.begin(step)))
+
+    def end(self, subject, step, caller):
+        self.n_steps += 1
+        result = caller.result() if caller else "ok"
+        taken = next((s for s in self.subjects if s.name == result), None)
+        if taken in (None, subject):
+            subject.end(step, caller, "ok" if taken else result)
+            return
+        # `take` has returned another of the node's offers.
+        subject.history.pop()
+        taken.record(step)
+        if not model.can_move(taken.key) or taken.key.state != "offered":
+            raise Failure(taken, f"take has returned it, although it is {taken.key.state}")
+        self.check(taken, lambda: taken.end(step, caller, "ok"))
+
+    def fault(self, fault, node, calls=()):
+        """The calls, which are pairs of a subject and a step, are made during an outage."""
+        step = Step(fault, node)
+        others = [s for s in self.subjects if s not in dict(calls)]
+        for subject in others:
+            subject.record(step)
+        with self.cluster.fault(fault, node):
+            begun = [(subject, call, subject.begin(call)) for subject, call in calls]
+        for subject, call, caller in begun:
+            subject.has_seen_fault = True
+            self.check(subject, lambda: self.end(subject, call, caller))
+        for subject in others:
+            self.check(subject, lambda: subject.advance(step))
+
+    def place(self, step, node):
+        return step._replace(node=node, link=self.cluster.links[node])
+
+
+# ---- Choosing the steps ----
+
+class Run:
+    def __init__(self, world, seed):
+        self.world = world
+        self.random = Random(seed)
+
+    def call_at_random(self, subject):
+        """Choose a row first, so that the many calls that fail do not crowd out the others."""
+        steps, weights = defaultdict(list), {}
+        for step, rows, after in model.moves(subject.key, tuple(self.world.cluster.healthy())):
+            kind = step.call, *rows
+            steps[kind].append(step)
+            weights[kind] = (1 if after == subject.key else 8) * (
+                1 if self.world.used.issuperset(rows) else 10)
+        [kind] = self.random.choices(list(weights), list(weights.values()))
+        self.world.call(subject, self.random.choice(steps[kind]))
+
+    def call_many(self, n_calls):
+        """Some keys rest, so that the next fault finds them as the last one has left them."""
+        world = self.world
+        self.random.shuffle(world.subjects)
+        resting = ([s for s in world.subjects if s.key.is_kept] + world.subjects)[:N_RESTING]
+        active = [s for s in world.subjects if s not in resting]
+        for subject in active:
+            self.call_at_random(subject)
+        for subject in active[N_ACTIVE:]:
+            world.drop(subject)
+        del active[N_ACTIVE:]
+        while len(active) < N_ACTIVE:
+            active.append(world.add(self.random.random() < 0.4, self.random.randrange(N_NODES)))
+        for _ in range(n_calls):
+            self.call_at_random(self.random.choice(active))
+
+    def steer(self, is_in_queue, is_goal, node):
+        """Return a new key that calls have brought to the goal, or None."""
+        user = self.random.choice(USERS)
+        if model.way_to(Key(is_in_queue), is_goal, node, user, self.random) is None:
+            return None
+        subject = self.world.add(is_in_queue, node)
+        for _ in range(20):  # the cluster can move an offer, so look for the way each time
+            way = model.way_to(subject.key, is_goal, node, user, self.random)
+            if not way:
+                return subject if way == [] else None
+            self.world.call(subject, way[0])
+        return None
+
+    def use(self, row, subject):
+        """Use the row on the key, if a single call can."""
+        steps = [step for step, rows, _ in model.moves(subject.key) if row in rows]
+        if steps and row not in self.world.used:
+            self.world.call(subject, self.random.choice(steps))
+
+    def use_on_new_key(self, row):
+        def can_use(key):
+            return any(row in rows for _, rows, _ in model.moves(key, users=("ann", "bob")))
+
+        is_in_queue = "in a queue" in row.conditions or (
+            "at the top level" not in row.conditions and self.random.random() < 0.5)
+        if subject := self.steer(is_in_queue, can_use, self.random.randrange(N_NODES)):
+            self.use(row, subject)
+
+    def prepare_fault(self, node):
+        """Give the node a key in each state in which a fault can change it."""
+        for is_in_queue, state in product((False, True), sorted(OWNED)):
+            failures = self.random.choice((0, 0, 1, 2)) if is_in_queue else 0
+            self.steer(is_in_queue, lambda key: (key.state, key.node) == (state, node) and
+                       (key.failures == failures or state == "open"), node)
+        self.steer(False, lambda key: (key.state, key.node) == ("locked", node), node)
+
+    def calls_in_outage(self, node):
+        """Choose a change for most of the keys that the node holds."""
+        calls = []
+        for subject in self.world.subjects:
+            steps = [step._replace(link="outage")
+                     for step, rows, _ in model.moves(subject.key, (node,)) if rows[0].effects]
+            steps = [step for step in steps if model.is_possible(subject.key, step)]
+            if steps and self.random.random() < 0.8:
+                calls.append((subject, self.random.choice(steps)))
+        return calls
+
+    def cause(self, fault, node):
+        world = self.world
+        self.prepare_fault(node)
+        world.fault(fault, node, self.calls_in_outage(node) if fault == OUTAGE else ())
+        if fault not in LOSSES:
+            return
+        spare = world.add(False, node)
+        for call in sorted(model.WHILE_ISOLATED):
+            step = world.place(Step(call, node), node)
+            if model.is_possible(spare.key, step):
+                world.call(spare, step)
+        for subject in list(world.subjects):
+            self.call_at_random(subject)
+        world.fault(RETURN, node)
+
+    def run(self, is_long):
+        """No node crashes twice, because the cluster would treat it as flapping."""
+        a, b, c = self.random.sample(range(N_NODES), N_NODES)
+        faults = [*zip(LOSSES, (a, b)), (OUTAGE, self.random.randrange(N_NODES)),
+                  *((fault, c) for fault in RESTARTS)]
+        self.random.shuffle(faults)
+        if not is_long:  # a loss needs a short lease, and lowering the lease takes time
+            faults.sort(key=lambda fault: fault[0] not in LOSSES)
+        n_calls = LONG_CALLS if is_long else SHORT_CALLS
+        for fault, node in faults:
+            self.call_many(n_calls)
+            self.cause(fault, node)
+            for row, subject in product(ROWS, [s for s in self.world.subjects if s.key.is_kept]):
+                if "after a restart" in row.conditions:
+                    self.use(row, subject)
+        self.call_many(n_calls)
+        for row in ROWS * 3:  # a call can miss its row, if an offer has moved
+            if row not in self.world.used:
+                self.use_on_new_key(row)
+
+
+# ---- Repeating a failure ----
+
+def format_steps(is_in_queue, steps):
+    lines = (", ".join(map(str, step[:3] if step.link == "up" else step)) for step in steps)
+    return "; ".join(["queue" if is_in_queue else "top level", *lines])
+
+
+def parse_steps(text):
+    place, *lines = (line.split(", ") for line in text.split("; "))
+    return place == ["queue"], [Step(call, int(node), *rest) for call, node, *rest in lines]
+
+
+def replay(world, is_in_queue, steps):
+    """Make those of the steps that are possible on a new key. Return its failure, or None."""
+    world.clear()
+    subject = world.add(is_in_queue, 0)
+    try:
+        for step in steps:
+            node = (subject.node() + step.node) % N_NODES
+            is_whole = len(world.cluster.healthy()) == N_NODES
+            if step.link == "outage":
+                if is_whole and model.is_possible(subject.key, step._replace(node=node)):
+                    world.fault(OUTAGE, node, [(subject, step._replace(node=node))])
+                continue
+            step = world.place(step, node)
+            if step.call == RETURN or (step.call in FAULTS and is_whole):
+                world.fault(step.call, step.node)
+            elif step.call not in FAULTS and model.is_possible(subject.key, step):
+                world.call(subject, step)
+    except Failure as failure:
+        return failure
+    return None
+
+
+def shrink(world, subject):
+    """Return a short list of steps that fails like the subject's, or None."""
+    is_in_queue, steps, row = subject.key.is_in_queue, subject.history, subject.last_row
+    end = time.monotonic() + SHRINK_S
+
+    def fails(steps):
+        failure = replay(world, is_in_queue, steps)
+        return failure and failure.subject.last_row is row
+
+    without_faults = [step for step in steps if step.call not in (*FAULTS, RETURN)]
+    if fails(without_faults):
+        steps = without_faults
+    elif not fails(steps):
+        return None
+    size = len(steps)
+    while size > 1:
+        size = (size + 1) // 2
+        for i in reversed(range(0, len(steps) - 1, size)):
+            shorter = steps[:i] + steps[min(i + size, len(steps) - 1):]
+            if time.monotonic() < end and fails(shorter):
+                steps = shorter
+    return steps
+
+
+def report(world, failure):
+    subject = failure.subject
+    print(f"{failure}\nits steps: {format_steps(subject.key.is_in_queue, subject.history)}",
+          flush=True)
+    if steps := shrink(world, subject):
+        print(f"repeat it with: STEPS='{format_steps(subject.key.is_in_queue, steps)}' "
+              "bats -f 'given steps' tests/model/life.bats")
+    else:
+        print("these steps alone do not repeat it, so use the seed")
+
+
+def main(world, mode, argument):
+    if mode == "replay":
+        return replay(world, *parse_steps(argument))
+    print(f"SEED={argument}", flush=True)
+    try:
+        Run(world, int(argument)).run(mode == "long")
+    except Failure as failure:
+        report(world, failure)
+        return 1
+    if unused := [str(row) for row in ROWS if row not in world.used]:
+        return "\n".join(["these rows were never used:", *unused])
+    print(f"{world.n_steps} calls have used all {len(ROWS)} rows")
+    world.clear()
+    progress.check(world.cluster, Random(argument))
+    return 0
+
+
+if __name__ == "__main__":
+    the_world = World()
+    try:
+        status = main(the_world, *sys.argv[1:])
+    finally:
+        the_world.clear()
+    sys.exit(status)

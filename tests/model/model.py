@@ -1,0 +1,201 @@
+# SPDX-License-Identifier: MIT
+"""What the table says about one key. This file does no I/O."""
+from collections import namedtuple
+from dataclasses import dataclass, replace
+from functools import cache
+
+from table import FAILED, OWNED, ROWS, WORKING
+
+N_NODES = 3
+MAX_ATTEMPTS = 3
+USERS = ("root", "ann", "bob")
+WORKER = "worker"  # in the place of a user: the process that has the key open, or its command
+
+LOSSES = ("the node dies", "the node is cut off")  # these last until RETURN
+RETURN = "the node returns"
+OUTAGE = "a short outage"
+RESTARTS = ("ringfs upgrade", "the daemon restarts", "the daemon crashes and returns")
+FAULTS = (*LOSSES, OUTAGE, *RESTARTS)
+FAILURE = "an attempt fails"  # not a step, but a consequence
+BACKOFF = "the backoff ends"
+
+# The calls that only the worker can make, and the states in which it can.
+BY_WORKER = {
+    "flock FD": {"open"},
+    "flock -u FD": {"locked"},
+    "close FD": {"open", "locked", "taken"},
+    "kill -9 WORKER": WORKING | {"open"},
+    "exit 0": {"running"},
+    "exit 1": {"running"},
+    "rm ATTEMPT": WORKING,
+    "mv ATTEMPT submit/": {"locked", "taken"},
+}
+BY_OLD_WORKER = ("close OLD", "rm OLD")
+TAKES = ("read take", "ringfs work")  # would wait if the node had no offer
+WHILE_ISOLATED = {row.call for row in ROWS if "isolated" in row.conditions}
+
+# The names under which one row covers several calls.
+KINDS = {
+    "any fault": FAULTS,
+    "the worker ends": ("close FD", "flock -u FD", "kill -9 WORKER"),
+    "mv DIR/K DIR/": [row.call for row in ROWS if row.call.startswith("mv") and "/K" in row.call],
+}
+CALLS = sorted({*BY_WORKER, *(row.call for row in ROWS)} - {*FAULTS, FAILURE, *KINDS})
+
+
+@dataclass(frozen=True)
+class Key:
+    is_in_queue: bool
+    state: str = "none"
+    node: int | None = None  # its holder; for an offer, the driver looks it up
+    failures: int = 0
+    submitter: str | None = None
+    user: str | None = None  # who has claimed or last taken it
+    is_submitted: bool = False
+    is_kept: bool = False  # its lock has outlasted a daemon
+    result: str | None = None  # for `ringfs wait`: pending, succeeded or failed
+    old_worker: str | None = None  # the state in which a process that still lives has lost it
+
+
+# `link` is the state of the caller's node: "up", "isolated", "dead" or "outage".
+Step = namedtuple("Step", "call node user link", defaults=["root", "up"])
+
+
+def can_move(key):
+    """The cluster decides where a top-level key waits, and can change that at any time."""
+    return key.state in ("offered", "delayed") and not key.is_in_queue
+
+
+def directories(key, node):
+    """Return the directories of a healthy node that list the key."""
+    if key.state in ("none", "done"):
+        return {key.state} - {"none"}
+    if key.state == "parked":
+        return {"keys", "parked"}
+    if key.state == "delayed" or key.node not in (node, None):
+        return {"keys"}
+    return {"keys", "recover" if key.state == "offered" else "owned"}
+
+
+def directory_of(call):
+    """Return the directory in which the call names the key."""
+    return call.split("/K")[0].split()[-1].lstrip(">") if "/K" in call else None
+
+
+def is_other_user(key, user):
+    if user in ("root", WORKER) or key.state == "none":
+        return False
+    return user != key.user and (key.state in OWNED or user != key.submitter)
+
+
+CONDITIONS = {
+    "at the top level": lambda key, step: not key.is_in_queue,
+    "in a queue": lambda key, step: key.is_in_queue,
+    "on another node": lambda key, step: key.node not in (step.node, None),
+    "not listed": lambda key, step: directory_of(step.call) not in directories(key, step.node),
+    "by another user": lambda key, step: is_other_user(key, step.user),
+    "not by its worker": lambda key, step: step.user != WORKER,
+    "claimed": lambda key, step: not key.is_submitted,
+    "last attempt": lambda key, step: key.failures >= MAX_ATTEMPTS,
+    "first failure": lambda key, step: key.failures == 1,
+    "after a restart": lambda key, step: key.is_kept,
+    "isolated": lambda key, step: step.link == "isolated",
+}
+
+
+def is_possible(key, step):
+    if step.call in FAULTS:
+        return step.link == "up"
+    if step.link == "dead":
+        return False
+    if step.link == "isolated" and (step.call not in WHILE_ISOLATED or key.state != "none"):
+        return False
+    if step.link == "outage" and (key.state not in OWNED or step.node != key.node):
+        return False
+    if step.user == WORKER:
+        states = BY_WORKER.get(step.call, {"open", "locked", "taken"})
+        return (key.state in states and step.node == key.node and
+                (step.call in BY_WORKER or directory_of(step.call) in ("keys", "owned")))
+    if step.call in TAKES:
+        return "recover" in directories(key, step.node)
+    if step.call == BACKOFF:
+        return key.state == "delayed" and not is_other_user(key, step.user)
+    if step.call == "rm OLD":
+        return key.old_worker in ("locked", "taken")
+    if step.call == "close OLD":
+        return key.old_worker is not None
+    return step.call not in BY_WORKER
+
+
+@cache
+def rows_of(call):
+    return [row for row in ROWS if call == row.call or call in KINDS.get(row.call, ())]
+
+
+def find_row(key, step):
+    for row in rows_of(step.call):
+        if key.state in row.states and all(CONDITIONS[c](key, step) for c in row.conditions):
+            return row
+    raise LookupError(f"the table has no row for {step} and {key}")
+
+
+def enter(key, step, state):
+    """Return the key in its next state."""
+    user = key.user if step.user == WORKER else step.user
+    if key.state == "none":
+        key = replace(key, submitter=user, is_submitted=state == "offered")
+    has_ended = step.call in ("close FD", "kill -9 WORKER")
+    if key.state in ("open", "locked", "taken") and step.call != "flock FD" and not has_ended:
+        key = replace(key, old_worker=key.state)
+    if state in ("finished", "discarded", "none"):
+        result = {"finished": "succeeded", "discarded": "failed", "none": key.result}[state]
+        return Key(key.is_in_queue, result=result, old_worker=key.old_worker)
+    key = replace(key, state=state, failures=key.failures + (state in FAILED), is_kept=False,
+                  result={"done": "succeeded", "parked": "failed"}.get(state, "pending"))
+    if state in OWNED:
+        return replace(key, node=step.node, user=user)
+    if key.is_in_queue or state in ("parked", "done"):
+        return replace(key, node=None)
+    return replace(key, node=step.node if key.node is None else key.node)
+
+
+def apply(key, step):
+    """Return the rows that the step uses, and the key after it."""
+    row = find_row(key, step)
+    if step.call == "close OLD":
+        key = replace(key, old_worker=None)
+    for effect in row.effects:
+        if effect == "count reset":
+            key = replace(key, failures=0)
+        elif effect == "kept":
+            key = replace(key, is_kept=True)
+        elif effect != "new note":
+            key = enter(key, step, effect)
+    if key.state not in FAILED:
+        return [row], key
+    rows, key = apply(key, step._replace(call=FAILURE))
+    return [row, *rows], key
+
+
+@cache
+def moves(key, nodes=tuple(range(N_NODES)), users=USERS):
+    """Return each call that these users can make on these nodes, with its rows and the key
+    after it."""
+    steps = (Step(call, node, user) for call in CALLS for node in nodes
+             for user in (*users, WORKER))
+    return [(step, *apply(key, step)) for step in steps if is_possible(key, step)]
+
+
+def way_to(key, is_goal, node, user, random):
+    """Return a shortest list of the user's calls after which the key is as wanted, or None.
+    They are made on the key's node, or else on the given one."""
+    ways, seen = [(key, [])], {key}
+    for key, way in ways:
+        if is_goal(key):
+            return way
+        options = moves(key, (node if key.node is None else key.node,), (user,))
+        for step, _, after in random.sample(options, len(options)):
+            if after not in seen:
+                seen.add(after)
+                ways.append((after, [*way, step]))
+    return None
