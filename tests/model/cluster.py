@@ -140,8 +140,8 @@ class Cluster:
     def options(self, node, queue):
         return ["-m", self.mount(node), *(["-Q", queue] if queue else [])]
 
-    def remove(self, queue, name):
-        options = self.options(self.healthy()[0], queue)
+    def remove(self, name):
+        options = self.options(self.healthy()[0], None)
         start_ringfs("root", "finish", "--force", *options, name).wait()
 
     def cut(self, node):
@@ -219,6 +219,6 @@ class Cluster:
             self.bring_back()
             self.settle()
         if fault != RETURN:
-            self.remove(None, self.anchor)
+            self.remove(self.anchor)
             with contextlib.suppress(OSError):  # its mount can be gone
                 os.close(fd)

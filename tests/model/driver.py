@@ -3,7 +3,7 @@
 """Usage: driver.py short SEED | driver.py long SEED | driver.py replay STEPS
 
 Make random calls and faults on the cluster of life.bats, and compare each result with
-table.md. A run has each fault once, and fails if it has not used every row."""
+table.md. A long run has each fault once. A run fails if it has not used every row."""
 import sys
 import time
 from collections import defaultdict
@@ -14,7 +14,7 @@ import model
 import progress
 from callers import Mismatch
 from cluster import Cluster
-from model import FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, Key, Step
+from model import CRASH, FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, Key, Step
 from subject import Subject
 from table import OWNED, ROWS
 
@@ -97,7 +97,10 @@ class World:
 # ---- Choosing the steps ----
 
 class Run:
-    def __init__(self, world, seed):
+    """A short run leaves out what mostly waits, as far as no row needs it."""
+
+    def __init__(self, world, seed, is_long):
+        self.is_long = is_long
         self.world = world
         self.random = Random(seed)
 
@@ -178,6 +181,9 @@ class Run:
     def cause(self, fault, node):
         world = self.world
         self.prepare_fault(node)
+        if fault == CRASH and not self.is_long:  # these would be reserved for 6 seconds
+            for subject in [s for s in world.subjects if s.key.state == "running"]:
+                world.drop(subject)
         world.fault(fault, node, self.calls_in_outage(node) if fault == OUTAGE else ())
         if fault not in LOSSES:
             return
@@ -190,15 +196,17 @@ class Run:
             self.call_at_random(subject)
         world.fault(RETURN, node)
 
-    def run(self, is_long):
+    def run(self):
         """No node crashes twice, because the cluster would treat it as flapping."""
         a, b, c = self.random.sample(range(N_NODES), N_NODES)
         faults = [*zip(LOSSES, (a, b)), (OUTAGE, self.random.randrange(N_NODES)),
                   *((fault, c) for fault in RESTARTS)]
         self.random.shuffle(faults)
-        if not is_long:  # a loss needs a short lease, and lowering the lease takes time
+        if not self.is_long:
+            faults.remove(("the node dies", a))
+            # A loss needs a short lease, and lowering the lease takes time.
             faults.sort(key=lambda fault: fault[0] not in LOSSES)
-        n_calls = LONG_CALLS if is_long else SHORT_CALLS
+        n_calls = LONG_CALLS if self.is_long else SHORT_CALLS
         for fault, node in faults:
             self.call_many(n_calls)
             self.cause(fault, node)
@@ -285,7 +293,7 @@ def main(world, mode, argument):
         return replay(world, *parse_steps(argument))
     print(f"SEED={argument}", flush=True)
     try:
-        Run(world, int(argument)).run(mode == "long")
+        Run(world, int(argument), mode == "long").run()
     except Failure as failure:
         report(world, failure)
         return 1

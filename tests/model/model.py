@@ -14,7 +14,8 @@ WORKER = "worker"  # in the place of a user: the process that has the key open, 
 LOSSES = ("the node dies", "the node is cut off")  # these last until RETURN
 RETURN = "the node returns"
 OUTAGE = "a short outage"
-RESTARTS = ("ringfs upgrade", "the daemon restarts", "the daemon crashes and returns")
+CRASH = "the daemon crashes and returns"
+RESTARTS = ("ringfs upgrade", "the daemon restarts", CRASH)
 FAULTS = (*LOSSES, OUTAGE, *RESTARTS)
 FAILURE = "an attempt fails"  # not a step, but a consequence
 BACKOFF = "the backoff ends"
@@ -37,6 +38,7 @@ WHILE_ISOLATED = {row.call for row in ROWS if "isolated" in row.conditions}
 # The names under which one row covers several calls.
 KINDS = {
     "any fault": FAULTS,
+    "the node dies or is cut off": LOSSES,
     "the worker ends": ("close FD", "flock -u FD", "kill -9 WORKER"),
     "mv DIR/K DIR/": [row.call for row in ROWS if row.call.startswith("mv") and "/K" in row.call],
 }

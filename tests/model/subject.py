@@ -251,7 +251,7 @@ class Subject:
             raise Mismatch(f"{e}, after {self.last_row}") from None
 
     def abandon(self):
-        """End the key and its processes, in whatever state they are."""
+        """End the key's processes, in whatever state they are."""
         for process in (self.worker, self.old_worker, self.ended_work):
             if process:
                 process.exit()
@@ -259,4 +259,5 @@ class Subject:
             self.waiter.kill()
             self.waiter.wait()
         self.worker = self.old_worker = self.ended_work = self.waiter = None
-        self.cluster.remove(self.queue, self.name)
+        if not self.queue:  # where it could meet other keys
+            self.cluster.remove(self.name)
