@@ -292,3 +292,16 @@ is_finishing() { # DIR KEY
 	calls_succeed
 	[ ! -s "$BATS_TEST_TMPDIR/errors" ]
 }
+
+@test "work --once and once --no-wait say why an outage ends them" {
+	begin follower
+	insist ringfs submit -Q q queued
+	printf 'offer offered\n' >"$M/ctl"
+	isolate
+	run -75 ringfs work --once -- true
+	[[ $output == *"cannot take it: "* ]]
+	run -75 ringfs work --once -Q q -- true
+	[[ $output == *"cannot take it: "* ]]
+	run -75 ringfs once --no-wait single -- true
+	[[ $output == *"cannot take it"* ]]
+}

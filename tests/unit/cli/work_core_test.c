@@ -127,6 +127,33 @@ static void test_late_reply(void)
 	ok("a late reply ends the job");
 }
 
+/* The command succeeds, and its result is refused with rc. Count the messages that follow the
+ * reply last_rc to the next try. */
+static unsigned n_messages_after(int rc, int last_rc)
+{
+	take_key();
+	tell((struct pool_event){.kind = POOL_ON_STARTED});
+	tell((struct pool_event){POOL_ON_EXITED, .end = JOB_SUCCEEDED});
+	tell((struct pool_event){.kind = POOL_ON_FLUSHED});
+	tell((struct pool_event){POOL_ON_SETTLED, .rc = rc});
+	step(job.due_ms);
+	check_int(job.state, JOB_SETTLES);
+	n_messages = 0;
+	tell((struct pool_event){POOL_ON_SETTLED, .rc = last_rc});
+	check_int(job.state, JOB_OVER);
+	pool_core_finish(&core);
+	return n_messages;
+}
+
+static void test_outage(void)
+{
+	check_int(n_messages_after(-EROFS, -ENOENT), 1);
+	check_int(n_messages_after(-ETIMEDOUT, -ENOENT), 1);
+	check_int(n_messages_after(-EROFS, 0), 0);
+	check_int(n_messages_after(-ENOSPC, -ENOENT), 0);
+	ok("a success that an outage has left unconfirmed is reported");
+}
+
 static size_t depth_after(uint64_t started_ms, uint64_t exited_ms)
 {
 	take_key();
@@ -237,5 +264,6 @@ int main(void)
 	test_stays();
 	test_restart();
 	test_late_reply();
+	test_outage();
 	return 0;
 }
