@@ -14,11 +14,11 @@ import model
 import progress
 from callers import Mismatch
 from cluster import Cluster
-from model import CRASH, FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, Key, Step
+from model import CRASH, FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, WORKER, Key, Step
 from subject import Subject
-from table import OWNED, ROWS
+from table import OWNED, ROWS, STATES
 
-SHORT_CALLS, LONG_CALLS = 40, 250  # random calls between two faults
+SHORT_CALLS, LONG_CALLS = 40, 150  # random calls between two faults
 N_ACTIVE, N_RESTING = 6, 3  # keys between two faults
 SHRINK_S = 120
 
@@ -159,6 +159,19 @@ class Run:
         if subject := self.steer(is_in_queue, can_use, self.random.randrange(N_NODES)):
             self.use(row, subject)
 
+    def try_refusals(self, is_in_queue, state):
+        """Make each call that changes nothing in this state, under each set of conditions."""
+        subject = self.steer(is_in_queue, lambda key: key.state == state, 0)
+        options = model.moves(subject.key)
+        steps = {(step.call, step.user == WORKER,
+                  *(holds(subject.key, step) for holds in model.CONDITIONS.values())): step
+                 for step, _, after in self.random.sample(options, len(options))
+                 if after == subject.key}
+        for step in steps.values():
+            if subject.key.state == state:  # a call can succeed, if an offer has moved
+                self.world.call(subject, step)
+        self.world.drop(subject)
+
     def prepare_fault(self, node):
         """Give the node a key in each state in which a fault can change it."""
         for is_in_queue, state in product((False, True), sorted(OWNED)):
@@ -214,6 +227,8 @@ class Run:
                 if "after a restart" in row.conditions:
                     self.use(row, subject)
         self.call_many(n_calls)
+        for is_in_queue, state in product((False, True), sorted(STATES) if self.is_long else ()):
+            self.try_refusals(is_in_queue, state)
         for row in ROWS * 3:  # a call can miss its row, if an offer has moved
             if row not in self.world.used:
                 self.use_on_new_key(row)
