@@ -153,7 +153,7 @@ offers() { # ID N
 
 # With this lease, polling it would not notice the restart.
 @test "work, once and lead stop their commands, however fast the daemon is back" {
-	for verb in 'work' 'once --no-wait job' 'lead name'; do
+	for verb in 'work' 'once --no-wait job' 'lead --ttl 10s name'; do
 		one_node --lease 60s
 		[ "$verb" != work ] || offer k
 		rm -f pid
