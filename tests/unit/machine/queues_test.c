@@ -222,6 +222,14 @@ static void test_disks(void)
 	end("a full node gets keys only when no node with room has workers");
 
 	begin();
+	set_disk(1, RING_DISK_LOW);
+	check_int(act(2, RING_CLAIM, "held"), 0);
+	want(1, 1);
+	add("a");
+	order_is("");
+	end("a claim on a node with room keeps no key from a worker");
+
+	begin();
 	policy("spread", "even");
 	set_disk(1, RING_DISK_BLOCKED);
 	want(1, 1);
