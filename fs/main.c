@@ -127,7 +127,7 @@ static void list_verbs(FILE *out)
 	      "\n"
 	      "Examples:\n"
 	      "  ringfs mount /srv/ring && cd /srv/ring\n"
-	      "  flock -n keys/order-42 sh -c 'ship order-42 && rm owned/order-42'\n"
+	      "  flock -n keys/order-42 sh -c 'ship && rm owned/order-42'\n"
 	      "  ls recover\n"
 	      "  ringfs status\n",
 	      out);

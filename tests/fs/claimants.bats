@@ -56,7 +56,7 @@ is_offered() { # KEY
 }
 
 owned_are() { # KEY...
-	[ "$(ls "$M/owned" | xargs)" = "$*" ]
+	[ "$(ls "$M/owned")" = "$(printf '%s\n' "$@")" ]
 }
 
 # Check that these keys, and no others, stay after all earlier closes have had their effect.
