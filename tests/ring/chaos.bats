@@ -312,6 +312,17 @@ cannot_be() { # RULE WHAT, and a history: that rule refuses it, once
 	cannot_be 7 "too long" <<-'EOT'
 		n1 claim k 1 50
 	EOT
+	may_be "a removal waits for the quorum, and a claim behind it" <<-'EOT'
+		n1 finish k 1 35 110
+		n1 claim j 2 36 30
+	EOT
+	cannot_be 7 "it waits for longer than the lease" <<-'EOT'
+		n1 finish k 1 37 110
+	EOT
+	cannot_be 7 "a claim waits as long on another node" <<-'EOT'
+		n1 finish k 1 35 110
+		n2 claim j 2 36 30
+	EOT
 	may_be "as much too long as the machine was busy" <<-'EOT'
 		n1 claim k 1 50
 		n1 stall - 10 20

@@ -41,7 +41,8 @@
  *	5 the end      all nodes have the same state, which agrees with the
  *	               lives; one node shows the key.
  *	6 hashes       there is only one hash for each index.
- *	7 times        no call took longer than the bound and the stalls meanwhile,
+ *	7 times        no call took longer than the bound, the stalls meanwhile
+ *	               and a wait for the quorum until the lease ends;
  *	               none is unfinished, and all errors are ones that the
  *	               tree may return. */
 #include <errno.h>
@@ -738,6 +739,32 @@ static uint64_t stalled_ns(const struct op *op)
 	return sum;
 }
 
+static bool may_wait_for_quorum(const struct op *op)
+{
+	return op->what == FINISH || op->what == LET || op->what == PARK ||
+	       op->what == GIVE || op->what == NOTE;
+}
+
+/* Get for how long op may have waited for a quorum: as a call on a held key, or behind one
+ * that has the lock of its directory. */
+static uint64_t quorum_wait_ns(const struct op *op)
+{
+	/* The longest lease of chaos.bash, and the second for an election. */
+	const uint64_t limit_ns = UINT64_C(5000000000);
+	uint64_t longest = 0;
+
+	for (size_t i = 0; i < n_ops; i++) {
+		const struct op *w = &ops[i];
+		uint64_t begin = w->begin > op->begin ? w->begin : op->begin;
+		uint64_t end = w->end < op->end ? w->end : op->end;
+
+		if (may_wait_for_quorum(w) && end > begin + longest &&
+		    strcmp(w->node, op->node) == 0)
+			longest = end - begin;
+	}
+	return longest < limit_ns ? longest : limit_ns;
+}
+
 static bool may_be_told(const struct op *op)
 {
 	switch (op->err) {
@@ -786,7 +813,8 @@ static void check_times(void)
 			bad("7: nothing that the tree may say", op, NULL);
 		else if (op->what != INCOMPLETE &&
 			 op->end - op->begin > bound_ns &&
-			 op->end - op->begin > bound_ns + stalled_ns(op))
+			 op->end - op->begin >
+				 bound_ns + stalled_ns(op) + quorum_wait_ns(op))
 			bad("7: it took too long", op, NULL);
 	}
 }
