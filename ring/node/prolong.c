@@ -54,10 +54,3 @@ uint32_t ring_longest_lease_ms(const struct ring *r)
 	return (uint32_t)most(ring_settings(r)->lease_ms,
 			      machine_longest_lease_ms(r->keys));
 }
-
-uint32_t ring_lease_ms(const struct ring *r, uint64_t now_ms)
-{
-	uint64_t until_ms = lease_until_ms(r->life.lease);
-
-	return until_ms > now_ms ? (uint32_t)(until_ms - now_ms) : 0;
-}

@@ -66,7 +66,7 @@ calls_succeed() {
 SAVED=(write rename attempt-write)
 KEPT=(touch at)
 FINISHED=(rm rm-keys finish attempt-rm)
-DONE=(done attempt-done)
+DONE=("done" attempt-done)
 
 # Claim a key for each call. Its name ends in the suffix.
 prepare_calls() { # DIR SUFFIX

@@ -153,7 +153,8 @@ static void half_a_lease(void)
 	for (enum outage outage = 0; outage < N_OUTAGES; outage++)
 		for (uint64_t at_ms = 0; at_ms <= TERM_MS / 2; at_ms += 625)
 			ride_out(outage, at_ms);
-	ok("an outage of half the lease fails no change of a held key");
+	ok("holes 46: an outage of half the lease fails no change of a held "
+	   "key");
 	end_cluster();
 }
 
