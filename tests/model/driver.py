@@ -187,9 +187,9 @@ class Run:
             steps = [step._replace(link="outage")
                      for step, rows, _ in model.moves(subject.key, (node,)) if rows[0].effects]
             steps = [step for step in steps if model.is_possible(subject.key, step)]
-            if steps and self.random.random() < 0.8:
+            if steps:
                 calls.append((subject, self.random.choice(steps)))
-        return calls
+        return self.random.sample(calls, len(calls) * 3 // 4)
 
     def cause(self, fault, node):
         world = self.world
