@@ -158,6 +158,17 @@ is_offered() { # KEY ID...
 	gone "$(<pid.k)"
 }
 
+@test "a long lease delays no failover for which there is evidence" {
+	cluster 3
+	set_lease n1 10m
+	wait_for 10 has_left n3 -gt 500000
+	can_claim n3 claimed
+	run -1 flock -n n3/mnt/keys/locked false
+	wait_for 20 is_offered locked n1 n2 n3
+	kill_node n3
+	wait_for 20 is_offered claimed n1 n2
+}
+
 @test "the default ttl is the lease, but at least 10 s, and a ttl that was set stays" {
 	one_node --lease 2s
 	touch "$M"/leaders/{usual,short,pinned}
