@@ -47,6 +47,7 @@
 #	loss P, copy P        of 1000 frames, P are lost or duplicated
 #	delay US              each frame is delayed
 #	rate KBIT             each node can send only so many kbit/s
+#	lease K MS            it changes the lease of the cluster
 # K is a number, or L for the current leader of the log. Faults of a node that
 # is already down are skipped.
 # shellcheck disable=SC2034,SC2154 # they belong to the loaded files
@@ -91,6 +92,7 @@ DISK=$( ((SEED % 7 % 3)) && echo uneven || echo ok)
 DELAY_US=${DELAY_US:-$((SEED % 4 ? 0 : 5000))}
 HISTORY=$D/history
 RUNS=()   # pids of the load
+CHANGES=() # pids of the processes that change the lease
 BROKEN=() # reasons of failure
 declare -A UP=() STOPPED=() TARGET=() CUTS=() LEAVES=() BEGAN=() HERALDS=() NAMED=()
 declare -A DRAINS=() # pids of the processes that write `drain`, by fault number
@@ -176,6 +178,9 @@ plan() {
 		srand(seed)
 		for (at = 1000; at < lasts * 1000; at += between(200, 3000))
 			fault()
+		# Changes of the lease overlap the faults.
+		for (at = 2000; only == "" && at < lasts * 1000; at += between(3000, 9000))
+			add(at, 0, "lease " someone() " " between(600, 3000))
 	}'
 }
 
@@ -322,6 +327,22 @@ next_new_node() { # K: prints K, or else the next node that runs this program
 	done
 }
 
+# The change may fail, as it does without a quorum, or while a node runs an old release.
+change_lease() { # K MS
+	local k=$1
+	[ "$k" != L ] || k=$(leader_now) || return 0
+	[ -n "${UP[$k]-}" ] && [ -z "${STOPPED[$k]-}" ] || return 0
+	spawn timeout -s KILL 10 setfattr -n user.ring.lease -v "$2ms" "$(mnt "n$k")" \
+		{WIRE_IN}>&- {WIRE_OUT}>&- 2>>"$D/log/leases"
+	CHANGES+=($!)
+}
+
+end_lease_changes() {
+	local pid n=0
+	for pid in "${CHANGES[@]}"; do wait "$pid" && ((++n)); done
+	say "the lease was changed $n times"
+}
+
 begin_fault() { # NUMBER FAULT ARG...
 	local n=$1 fault=$2 k=${3-} pid
 	shift 2
@@ -329,6 +350,7 @@ begin_fault() { # NUMBER FAULT ARG...
 	loss | copy) wire "$fault" "$1" && return ;;
 	rate) BEGAN[$n]=$(uptime_ns) && wire rate "$1" && return ;;
 	delay) wire delay "$1" "$1" && return ;;
+	lease) change_lease "$@" && return ;;
 	oneway | split) ;;
 	all)
 		begin_all "$n"
@@ -774,6 +796,7 @@ main() {
 		begin_work
 		play
 		end_leaves
+		end_lease_changes
 		if all_well; then sleep 2; else tell_all; fi
 		end_work
 		siege_ends
