@@ -49,7 +49,7 @@ static uint64_t over_ms(struct ring *r, const struct term_end *known,
 {
 	const struct ring_node *n = machine_node(r->keys, c->node);
 	uint64_t at = lease_over_ms(r->life.lease, &n->id, c->boot,
-				    ring_ttl_ms(r, e));
+				    machine_ttl_ms(r->keys, e));
 
 	if (n->boot == c->boot || at == UINT64_MAX)
 		return at;
