@@ -87,8 +87,9 @@ markdown=$(awk -v dir="$(dirname "$1")" -v self="$page.md" '
 		# A number needs the heading of its column. Two blanks end a line.
 		printf "%s%s\n: ", (cell[2] ~ /^[0-9]/ && n > 3 ? head[2] ": " : ""), cell[2]
 		for (i = 3; i <= n; i++)
-			printf "%s%s%s", (n > 3 ? head[i] ": " : ""), cell[i],
-				(i < n ? "  \n  " : "\n\n")
+			if (cell[i] != "" || i == n)
+				printf "%s%s%s", (n > 3 ? head[i] ": " : ""), cell[i],
+					(i < n ? "  \n  " : "\n\n")
 	}
 ' "$1")
 roff=$(printf '%s\n' "$markdown" | lowdown -s -Tman --out-no-smarty --parse-no-autolink \

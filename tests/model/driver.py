@@ -224,7 +224,7 @@ class Run:
             self.call_many(n_calls)
             self.cause(fault, node)
             for row, subject in product(ROWS, [s for s in self.world.subjects if s.key.is_kept]):
-                if "after a restart" in row.conditions:
+                if "kept through a restart" in row.conditions:
                     self.use(row, subject)
         self.call_many(n_calls)
         for is_in_queue, state in product((False, True), sorted(STATES) if self.is_long else ()):

@@ -39,6 +39,7 @@ WHILE_ISOLATED = {row.call for row in ROWS if "isolated" in row.conditions}
 KINDS = {
     "any fault": FAULTS,
     "the node dies or is cut off": LOSSES,
+    "its process is killed": ("kill -9 WORKER",),
     "the worker ends": ("close FD", "flock -u FD", "kill -9 WORKER"),
     "mv DIR/K DIR/": [row.call for row in ROWS if row.call.startswith("mv") and "/K" in row.call],
 }
@@ -100,7 +101,7 @@ CONDITIONS = {
     "claimed": lambda key, step: not key.is_submitted,
     "last attempt": lambda key, step: key.failures >= MAX_ATTEMPTS,
     "first failure": lambda key, step: key.failures == 1,
-    "after a restart": lambda key, step: key.is_kept,
+    "kept through a restart": lambda key, step: key.is_kept,
     "isolated": lambda key, step: step.link == "isolated",
 }
 

@@ -39,7 +39,7 @@ def parse_row(number, line):
     states = frozenset().union(*(GROUPS.get(word, {word}) for word in words(state)))
     assert states <= STATES | FAILED, f"table.md:{number}: unknown state"
     return Row(number, tuple(cells), mark == "*", call.strip("`"), states,
-               frozenset(words(condition)), frozenset(words(result, " or ") or ["ok"]),
+               frozenset(words(condition, " and ")), frozenset(words(result, " or ") or ["ok"]),
                tuple(words(effect)))
 
 
@@ -52,9 +52,9 @@ def read_rows():
 ROWS = read_rows()
 
 if __name__ == "__main__":
-    print("| call or event | key | outcome |\n|---|---|---|")
+    print("| call or event | state | condition | outcome |\n|---|---|---|---|")
     for row in ROWS:
         call, state, condition, result, effect = row.cells
         if row.is_in_manual:
-            key = f"{state}; {condition}" if condition else state
-            print(f"| {call} | {key} | {result or effect or 'no change'} |")
+            outcome = result or effect or "no change"
+            print(f"| {call} | {state} | {condition} | {outcome} |".replace("|  |", "| |"))
