@@ -466,7 +466,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, ENOENT);
 	} else if (is_stale(req, &n)) {
 		open_stale(req, &n, fi);
-	} else if ((error = permit(req, &n, rights_for(fi->flags))) != 0) {
+	} else if ((error = permit_open(req, &n, rights_for(fi->flags))) != 0) {
 		fuse_reply_err(req, error);
 	} else if (t->draining && for_writing(fi->flags)) {
 		fuse_reply_err(req, EROFS);

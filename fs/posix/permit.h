@@ -15,6 +15,8 @@ enum permit_rights {
 
 /* To change the names in a directory needs PERMIT_WRITE. */
 int permit(fuse_req_t req, const struct node *n, unsigned rights);
+/* Like permit(), for open(2). */
+int permit_open(fuse_req_t req, const struct node *n, unsigned rights);
 /* Return whether the mount has a group, and the caller is neither a member, nor
  * root, nor the mount's owner. Such a user sees only health and counts. */
 bool permit_is_outsider(fuse_req_t req);

@@ -180,6 +180,19 @@ owner_of() { # FILE
 	refused 1 "Permission denied" as "$STRANGER" touch "$M/keys/k"
 }
 
+@test "a member's duplicate fails with EEXIST, whoever has the file" {
+	start_node a --group "$GROUP"
+	as_member "$MEMBER" touch "$M/keys/claim"
+	mv "$M/owned/claim" "$M/parked/"
+	refused 1 "File exists" as_member "$MEMBER" tee "$M/keys/claim"
+	exec 5>"$M/submit/open"
+	refused 1 "File exists" as_member "$MEMBER" tee "$M/submit/open"
+	refused 1 "Permission denied" as "$STRANGER" tee "$M/submit/open"
+	exec 5>&-
+	run -1 tee "$M/submit/open" </dev/null # its lookup makes the kernel cache the name
+	refused 1 "File exists" as_member "$MEMBER" tee "$M/submit/open"
+}
+
 @test "a member may not finish, move or write keys of others" {
 	start_node a --group "$GROUP"
 	as_member "$MEMBER" touch "$M/keys/k"
