@@ -16,9 +16,9 @@ from callers import Mismatch
 from cluster import Cluster
 from model import CRASH, FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, WORKER, Key, Step
 from subject import Subject
-from table import OWNED, ROWS, STATES
+from table import OWNED, ROWS, STATES, WORKING
 
-SHORT_CALLS, LONG_CALLS = 40, 150  # random calls between two faults
+SHORT_CALLS, LONG_CALLS = 12, 100  # random calls between two faults
 N_ACTIVE, N_RESTING = 6, 3  # keys between two faults
 SHRINK_S = 120
 
@@ -159,10 +159,9 @@ class Run:
         if subject := self.steer(is_in_queue, can_use, self.random.randrange(N_NODES)):
             self.use(row, subject)
 
-    def try_refusals(self, is_in_queue, state):
+    def try_refusals(self, subject, nodes=tuple(range(N_NODES)), users=USERS):
         """Make each call that changes nothing in this state, under each set of conditions."""
-        subject = self.steer(is_in_queue, lambda key: key.state == state, 0)
-        options = model.moves(subject.key)
+        state, options = subject.key.state, model.moves(subject.key, nodes, users)
         steps = {(step.call, step.user == WORKER,
                   *(holds(subject.key, step) for holds in model.CONDITIONS.values())): step
                  for step, _, after in self.random.sample(options, len(options))
@@ -170,7 +169,6 @@ class Run:
         for step in steps.values():
             if subject.key.state == state:  # a call can succeed, if an offer has moved
                 self.world.call(subject, step)
-        self.world.drop(subject)
 
     def prepare_fault(self, node):
         """Give the node a key in each state in which a fault can change it."""
@@ -198,6 +196,9 @@ class Run:
             for subject in [s for s in world.subjects if s.key.state == "running"]:
                 world.drop(subject)
         world.fault(fault, node, self.calls_in_outage(node) if fault == OUTAGE else ())
+        if fault in RESTARTS and self.is_long:  # the daemon must remember who the worker is
+            for subject in [s for s in world.subjects if s.key.state in WORKING]:
+                self.try_refusals(subject, (subject.node(),), ("root",))
         if fault not in LOSSES:
             return
         spare = world.add(False, node)
@@ -227,8 +228,12 @@ class Run:
                 if "kept through a restart" in row.conditions:
                     self.use(row, subject)
         self.call_many(n_calls)
+        for subject in [s for s in self.world.subjects if s.key.state in WORKING]:
+            self.world.call(subject, Step("kill -9 WORKER", subject.node(), WORKER))
         for is_in_queue, state in product((False, True), sorted(STATES) if self.is_long else ()):
-            self.try_refusals(is_in_queue, state)
+            subject = self.steer(is_in_queue, lambda key: key.state == state, a)
+            self.try_refusals(subject)
+            self.world.drop(subject)
         for row in ROWS * 3:  # a call can miss its row, if an offer has moved
             if row not in self.world.used:
                 self.use_on_new_key(row)
