@@ -122,7 +122,7 @@ class Cluster:
         place = self.place(0, queue)
         if queue:
             os.mkdir(place)
-        os.setxattr(place, "user.ring.attempts", str(MAX_ATTEMPTS).encode())
+        os.setxattr(place, "user.ring.attempts", b"%d" % (MAX_ATTEMPTS if queue else 0))
         os.setxattr(place, "user.ring.backoff", b"1h..1h")
         self.sync()
         for node in range(N_NODES):
@@ -143,6 +143,20 @@ class Cluster:
     def remove(self, name):
         options = self.options(self.healthy()[0], None)
         start_ringfs("root", "finish", "--force", *options, name).wait()
+
+    def succeed_on(self, node, queue):
+        """Take and finish a key, so that the failures before it do not get the node barred."""
+        place = self.place(node, queue)
+        owned = f"{place}/owned/success"
+        os.close(os.open(f"{place}/keys/success", os.O_WRONLY | os.O_CREAT, 0o644))
+        if not queue:  # where the success of a claim does not count
+            attempt = os.getxattr(owned, "user.ring.path").decode()
+            os.rename(f"{place}/{attempt}", f"{place}/submit/success")
+            try:
+                os.rename(f"{place}/recover/success", owned)
+            except FileNotFoundError:  # the offer has moved, and a single failure bars nobody
+                return self.remove("success")
+        return os.unlink(owned)
 
     def cut(self, node):
         others = [other + 1 for other in range(N_NODES) if other != node]

@@ -4,6 +4,7 @@
 
 Make random calls and faults on the cluster of life.bats, and compare each result with
 table.md. A long run has each fault once. A run fails if it has not used every row."""
+import subprocess
 import sys
 import time
 from collections import defaultdict
@@ -12,7 +13,7 @@ from random import Random
 
 import model
 import progress
-from callers import Mismatch
+from callers import RINGFS, Mismatch
 from cluster import Cluster
 from model import CRASH, FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, WORKER, Key, Step
 from subject import Subject
@@ -36,6 +37,7 @@ class World:
         self.cluster = Cluster()
         self.subjects = []
         self.used = set()
+        self.faults = []
         self.n_steps = 0
 
     def add(self, is_in_queue, home):
@@ -79,6 +81,7 @@ class World:
     def fault(self, fault, node, calls=()):
         """The calls, which are pairs of a subject and a step, are made during an outage."""
         step = Step(fault, node)
+        self.faults.append(f"n{node + 1}: {fault}")
         others = [s for s in self.subjects if s not in dict(calls)]
         for subject in others:
             subject.record(step)
@@ -154,10 +157,12 @@ class Run:
         def can_use(key):
             return any(row in rows for _, rows, _ in model.moves(key, users=("ann", "bob")))
 
-        is_in_queue = "in a queue" in row.conditions or (
-            "at the top level" not in row.conditions and self.random.random() < 0.5)
-        if subject := self.steer(is_in_queue, can_use, self.random.randrange(N_NODES)):
-            self.use(row, subject)
+        # A search in vain is slow, so begin where the row is more likely to apply.
+        is_for_queue = not row.conditions.isdisjoint({"in a queue", "last attempt"})
+        for is_in_queue in (is_for_queue, not is_for_queue):
+            if subject := self.steer(is_in_queue, can_use, self.random.randrange(N_NODES)):
+                self.use(row, subject)
+                return
 
     def try_refusals(self, subject, nodes=tuple(range(N_NODES)), users=USERS):
         """Make each call that changes nothing in this state, under each set of conditions."""
@@ -234,7 +239,7 @@ class Run:
             subject = self.steer(is_in_queue, lambda key: key.state == state, a)
             self.try_refusals(subject)
             self.world.drop(subject)
-        for row in ROWS * 3:  # a call can miss its row, if an offer has moved
+        for row in ROWS * 5:  # a call can miss its row, if an offer has moved
             if row not in self.world.used:
                 self.use_on_new_key(row)
 
@@ -301,6 +306,9 @@ def report(world, failure):
     subject = failure.subject
     print(f"{failure}\nits steps: {format_steps(subject.key.is_in_queue, subject.history)}",
           flush=True)
+    print("the faults:", *world.faults, sep="\n  ", flush=True)
+    for node in world.cluster.healthy():
+        subprocess.run([RINGFS, "show", *subject.options(node), subject.name])
     if steps := shrink(world, subject):
         print(f"repeat it with: STEPS='{format_steps(subject.key.is_in_queue, steps)}' "
               "bats -f 'given steps' tests/model/life.bats")

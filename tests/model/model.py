@@ -7,6 +7,8 @@ from functools import cache
 from table import FAILED, OWNED, ROWS, WORKING
 
 N_NODES = 3
+# In a queue. The top level gets no limit, because the workers of other keys can make a last
+# attempt there wait for another node.
 MAX_ATTEMPTS = 3
 USERS = ("root", "ann", "bob")
 WORKER = "worker"  # in the place of a user: the process that has the key open, or its command
@@ -99,7 +101,7 @@ CONDITIONS = {
     "by another user": lambda key, step: is_other_user(key, step.user),
     "not by its worker": lambda key, step: step.user != WORKER,
     "claimed": lambda key, step: not key.is_submitted,
-    "last attempt": lambda key, step: key.failures >= MAX_ATTEMPTS,
+    "last attempt": lambda key, step: key.is_in_queue and key.failures >= MAX_ATTEMPTS,
     "first failure": lambda key, step: key.failures == 1,
     "kept through a restart": lambda key, step: key.is_kept,
     "isolated": lambda key, step: step.link == "isolated",
@@ -198,7 +200,7 @@ def way_to(key, is_goal, node, user, random):
             return way
         options = moves(key, (node if key.node is None else key.node,), (user,))
         for step, _, after in random.sample(options, len(options)):
-            if after not in seen:
+            if after not in seen and after.failures <= MAX_ATTEMPTS:
                 seen.add(after)
                 ways.append((after, [*way, step]))
     return None

@@ -37,6 +37,7 @@ class Subject:
         self.ended_work = None  # stays until it has reported its result
         self.waiter = self.waiter_node = None
         self.result = None  # the last that `ringfs wait` was asked for
+        self.failed_on = None  # the node of an attempt that has just ended without a success
         self.last_row = None
         self.history = []  # the steps, each with its node's distance from the key
         self.used = set()  # of the table's rows
@@ -113,6 +114,8 @@ class Subject:
         rows, self.key = model.apply(before, step)
         self.used.update(rows)
         self.last_row = rows[0]
+        if before.state in OWNED and self.key.state in ("delayed", "parked"):
+            self.failed_on = before.node
         self.has_seen_fault |= step.call in model.FAULTS
         if "new note" in rows[0].effects or (before.state, self.key.state) == ("none", "offered"):
             self.note = self.next_note()
@@ -244,6 +247,9 @@ class Subject:
             if self.ended_work:
                 self.ended_work.exit()
                 self.ended_work = None
+            if self.failed_on in self.cluster.healthy():
+                self.cluster.succeed_on(self.failed_on, self.queue)
+            self.failed_on = None
             self.check_events_are_single()
             self.check_attempt()
             self.check_wait()
