@@ -165,12 +165,14 @@ offered_to_owner() { # KEY
 	exec 7<"$(mnt n1)/keys/k" 8<"$(mnt n2)/keys/k"
 	flock -n 7
 	run -1 flock -n "$(mnt n1)/owned/k" true
-	run -71 flock -n 8
+	run -75 flock -n -E 75 8
+	run -71 flock 8
 	[[ $output == *'No locks available' ]]
 	rm "$(mnt n1)/keys/k"
 	wait_for 10 hides n2 keys k
 	for fd in 7 8; do
-		run ! flock -n $fd
+		run -75 flock -n -E 75 $fd
+		run ! flock $fd
 		[[ $output == *'Stale file handle' ]]
 	done
 	exec 7<&- 8<&-
