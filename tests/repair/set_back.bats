@@ -40,11 +40,27 @@ compares_clocks() { # ID NAMES
 		"$(mnt "$1")/status/json")" = "$2" ]
 }
 
+settled_term() { # ID
+	wait_for 20 sync "$(mnt "$1")/status"
+	cat "$(mnt "$1")/status/term"
+}
+
+# The pause of n3 can cost n1 its quorum, and begin a new term. A snapshot without that
+# term would let the fork use its number again.
+snapshot_in_one_term() {
+	local term=none
+	until [ "$(settled_term n3)" = "$term" ]; do
+		term=$(settled_term n3)
+		rm -rf "$BATS_TEST_TMPDIR/snapshot"
+		snapshot n3
+	done
+}
+
 # Only n1 has `precious`; n2 and n3 have gone on without it.
 fork() {
 	cluster 3
 	stop_node n2
-	snapshot n3
+	snapshot_in_one_term
 	claim_noted n1 precious
 	stop_node n1
 	cut_power n3
