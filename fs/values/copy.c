@@ -310,7 +310,7 @@ static int begin_change(struct tree *t, struct copy *d, struct copy *target)
 		       : 0;
 }
 
-/* Let the file of d read what it has changed in target. 0 or -ENOSPC. */
+/* Let the file of d read what was changed in target. 0 or -ENOSPC. */
 static int end_change(struct tree *t, struct copy *d, const struct copy *target)
 {
 	const struct text *x = &target->handle->text;
@@ -467,6 +467,19 @@ static void on_closer_inspected(struct call *c, const struct closer *closer)
 		call_reply(c, 0);
 }
 
+/* Show the copy of d to the files that may inherit it, while close(2) still waits. RELEASE
+ * comes later, and a renewal at that time would make the kernel discard the size that
+ * an lseek(2) of the heir is fetching. */
+static void prepare_heirs(struct tree *t, const struct copy *d)
+{
+	if (!is_in_use(d))
+		return;
+	for (struct copy *heir = d->value->copies; heir; heir = heir->next)
+		if (heir->joined == d->handle->number &&
+		    end_change(t, heir, d) == 0)
+			pages_on_renewal(t, heir->handle);
+}
+
 /* A process that has only inherited the file must not publish a writer's unfinished
  * value, so its close does nothing. */
 void copy_flush(struct call *c)
@@ -474,6 +487,8 @@ void copy_flush(struct call *c)
 	const struct copy *d =
 		c->handle->data != NULL ? joined_copy(c->handle->data) : NULL;
 
+	if (d != NULL)
+		prepare_heirs(c->tree, c->handle->data);
 	if (d == NULL || !has_changes(d)) {
 		call_reply(c, 0);
 		return;

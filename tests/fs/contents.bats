@@ -71,6 +71,26 @@ leaves() { # TEXT SCRIPT
 	leaves 'an old text\n' 'exec 3>"$0"; stat "$0" >copy; python3 send.py "$0" >copy; cat copy >&3'
 }
 
+@test "a writer finds the end of a file just after another writer has closed it" {
+	need getfattr python3
+	cat >seek.py <<-'PYTHON'
+		import os, sys
+		for i in range(200):
+		    with open(sys.argv[1], "w") as f:
+		        f.write("an old text")
+		    first = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
+		    second = os.open(sys.argv[1], os.O_RDWR)
+		    os.write(second, b"new")
+		    os.ftruncate(first, i % 2)
+		    os.close(first)
+		    assert os.lseek(second, 0, os.SEEK_END) == i % 2
+		    os.close(second)
+	PYTHON
+	for path in $(paths); do
+		python3 seek.py "$path"
+	done
+}
+
 @test "a program can turn O_APPEND on and off in a redirected file, as make does" {
 	need getfattr
 	cat >make.pl <<-'PERL'
