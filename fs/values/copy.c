@@ -347,6 +347,13 @@ static int write_copy(const struct call *c, struct copy *d, const char *bytes,
 	return end_change(t, c->handle->data, d);
 }
 
+static bool takes_appends(const struct copy *d)
+{
+	const char *name = d->value->name;
+
+	return d->replaces || (name != NULL && name[0] == '.');
+}
+
 /* The error must not spoil a copy that another file has begun. */
 static int refuse_append(const struct call *c)
 {
@@ -365,7 +372,7 @@ void copy_write(struct call *c, const char *bytes, size_t n, off_t off)
 {
 	struct copy *d = target_of(c->handle->data);
 
-	if (d->error == 0 && c->fi.flags & O_APPEND && !d->replaces) {
+	if (d->error == 0 && c->fi.flags & O_APPEND && !takes_appends(d)) {
 		call_reply(c, refuse_append(c));
 		return;
 	}

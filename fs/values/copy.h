@@ -13,8 +13,9 @@
  * node, as the second one in `step >K 2>>K` does, and inherits it when that file is closed.
  * Among concurrent replacements, it joins the one that the same thread has opened.
  *
- * An append is accepted only as a part of such a replacement. Otherwise it fails with EPERM:
- * if two nodes added to the old value, one of the results would be lost.
+ * An append is accepted only as a part of such a replacement, or if the name begins with a dot,
+ * as that of a temporary file does. Otherwise it fails with EPERM: if two nodes added to the old
+ * value, one of the results would be lost.
  *
  * The close of a killed process drops its writes, and a truncation without writes. They
  * stay in the copy, because the file offset is behind them: if another process goes on

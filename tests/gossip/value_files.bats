@@ -43,6 +43,39 @@ is_refused() { # SCRIPT
 	grep -q 'cannot append to a value' a/mnt/status/log
 }
 
+@test "a temporary file that is built with appends replaces a value, also once it has spread" {
+	local tmp
+	join_node b a
+	echo old >"$V"
+	tmp=$(mktemp a/mnt/model/.XXXXXX)
+	echo one >>"$tmp"
+	wait_for 20 has "b/${tmp#a/}" one
+	echo two >>"$tmp"
+	mv "$tmp" "$V"
+	wait_for 10 has b/mnt/model/v $'one\ntwo'
+	is_refused 'echo more >>"$0"'
+}
+
+@test "an append creates a name with a dot, and is refused once that is renamed" {
+	exec 8>>a/mnt/model/.tmp
+	echo one >&8
+	mv a/mnt/model/.tmp "$V"
+	is_refused 'echo more >&8'
+	exec 8>&-
+	has "$V" one
+}
+
+@test "concurrent appends to a name with a dot keep all lines of one node" {
+	local pids=() i
+	for i in 1 2 3 4; do
+		spawn bash -c 'for n in {1..25}; do echo "$0 $n" >>a/mnt/model/.tmp; done' "$i"
+		pids+=($!)
+	done
+	for i in "${pids[@]}"; do wait "$i"; done
+	[ "$(sort -u a/mnt/model/.tmp | wc -l)" = 100 ]
+	[ "$(wc -l <a/mnt/model/.tmp)" = 100 ]
+}
+
 @test "an append cannot continue a truncation that another node has overwritten" {
 	join_node b a
 	exec 8>"$V"
