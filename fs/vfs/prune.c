@@ -46,6 +46,7 @@ enum check_step {
 struct cached_name {
 	uint64_t ino;	   /* if it is swept */
 	uint64_t retry_ms; /* if it is swept; 0: it is not pruned yet */
+	bool is_denied; /* the last request for it was a sweep's, and got ENOENT */
 	UT_hash_handle hh;
 	char name[];
 };
@@ -97,13 +98,17 @@ static void destroy_name(struct pruner *p, struct cached_name *c)
 
 bool prune_add_name(struct pruner *p, const char *name)
 {
-	if (p->support == PRUNE_ABSENT || strlen(name) > RING_NAME_MAX ||
-	    find_name(p, name) != NULL)
+	if (p->support == PRUNE_ABSENT || strlen(name) > RING_NAME_MAX)
 		return true;
+	struct cached_name *c = find_name(p, name);
+
+	if (c != NULL) {
+		c->is_denied = false; /* the kernel may get a file again */
+		return true;
+	}
 	if (prune_n_names(p) >= (size_t)2 * WATCHERS_NAMES_MAX)
 		return false;
-	struct cached_name *c = create_name(name);
-
+	c = create_name(name);
 	HASH_ADD_STR(p->names, name, c);
 	journal_add(p->tree->journal, JOURNAL_WATCHERS, 0, name, 1);
 	return true;
@@ -182,7 +187,8 @@ static void look_up_names(void *visit, size_t size)
 	v->is_done = dir >= 0 && look_up(dir, "", &st) == 0 &&
 		     makedev(st.stx_dev_major, st.stx_dev_minor) == v->device;
 	while (v->is_done && (name += strlen(name) + 1) < (char *)v + size)
-		look_up(dir, name, &st);
+		if (look_up(dir, name, &st) != 0 && errno == ENOENT)
+			look_up(dir, name, &st);
 	if (dir >= 0)
 		close(dir);
 	helper_tid = 0;
@@ -345,13 +351,25 @@ static void remove_swept(struct pruner *p, struct cached_name *c)
 	destroy_name(p, c);
 }
 
-/* The kernel asks twice for a name whose cached entry is outdated. */
+/* A missing name needs two answers, because we do not know what the kernel has cached:
+ *
+ *   cached    ENOENT                            EIO
+ *   a file    drops it; the kernel asks again   the same, but some kernels keep the file
+ *   no file   leaves a negative entry           leaves nothing
+ *
+ * So it gets ENOENT, and then EIO. If the ENOENT reaches the helper, that asks again.
+ * The kernel also asks twice for a name that has another inode by now. */
 void prune_answer_sweep(struct pruner *p, fuse_req_t req, const char *name,
 			const struct fuse_entry_param *e)
 {
 	struct cached_name *c = find_name(p, name);
 	struct cached_name *earlier = e != NULL ? find_swept(p, e->ino) : NULL;
 
+	if (e == NULL && c != NULL && !c->is_denied) {
+		c->is_denied = true;
+		fuse_reply_err(req, ENOENT);
+		return;
+	}
 	if (earlier != NULL)
 		remove_swept(p, earlier);
 	if (c != NULL) {

@@ -5,8 +5,8 @@
  * directory's lock, and harms no mount or working directory, unlike the other ways to drop a
  * name. But each name that the kernel caches in a directory keeps that directory in use,
  * even the name of a missing file. So those names are recorded, and are *swept* first: a
- * helper thread looks each of them up. A missing name is answered with EIO, which unlike
- * ENOENT leaves nothing in the cache. An existing one is pruned by its inode.
+ * helper thread looks each of them up. A missing name is answered so that nothing stays in the
+ * cache; see prune_answer_sweep(). An existing one is pruned by its inode.
  *
  * Nothing is pruned before a *check* has shown that a watch pins its inode. The helper looks
  * up two files that only it can see, and watches the first. Both are pruned. FORGETs arrive in

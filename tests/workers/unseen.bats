@@ -89,6 +89,30 @@ heard_once() { # KEY...: and no others
 	[ -e "$M/recover/.scratch" ]
 }
 
+@test "a lock on a key that is gone does not count as a watch" {
+	start_pruning
+	run -1 flock -n "$M/recover/gone" true
+	wait_for 20 is_unwatched a
+	ringfs submit job
+	listen
+	heard_once job
+}
+
+@test "keys that have moved away while the daemon was down do not count as a watch" {
+	start_pruning -o persistent=yes
+	ringfs submit {1..20}
+	exec {file}<"$M/recover/1" # no sweep can drop this name
+	stat "$M"/recover/{1..20} >/dev/null
+	join_node b a {file}<&-
+	join_node c a {file}<&-
+	wait_for 20 grep -qx 'voters 3' b/mnt/status/quorum
+	kill_node a
+	wait_for 20 test -e b/mnt/recover/1 -o -e c/mnt/recover/1
+	exec {file}<&-
+	one_node -o persistent=yes
+	wait_for 20 is_unwatched a
+}
+
 @test "a key that was listed or looked up gets no late event" {
 	start_pruning
 	ringfs submit listed
