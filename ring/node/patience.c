@@ -8,6 +8,7 @@
  * a lease needs no disk, so it can go on for ever while the log is stuck. */
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
+#include "ring/run.h"
 
 /* A wait ends this long before the lease does, so that its caller still finds the key. After
  * EROFS, rm(1) looks for the file again, and with -f it reports success if there is none. */
@@ -48,4 +49,12 @@ uint32_t patience_ms(const struct ring *r, const struct ring_request *req)
 				   keeps_ms - least(keeps_ms, req->notice_ms));
 	}
 	return (uint32_t)ms;
+}
+
+bool ring_has_patient_request(const struct ring *r)
+{
+	for (const struct ring_pending *p = r->requests.first; p; p = p->next)
+		if (p->req != NULL && p->transit.patient_until_ms > r->now_ms)
+			return true;
+	return false;
 }
