@@ -86,7 +86,7 @@ getent passwd ringfs >/dev/null ||
 %systemd_preun ringfs.service ringfs-queue@.service ringfs-work@.service ringfs-lead@.service ringfs-serve@.service ringfs-holder.socket
 # A persistent mount has outlived its daemon. systemd unmounts it, because rpm may run
 # this script in a mount namespace of its own.
-[ "$1" != 0 ] || [ -d /srv/ring/keys ] || ! grep -q ' /srv/ring fuse.ringfs ' /proc/mounts ||
+[ "$1" != 0 ] || [ -e /srv/ring/status/state ] || ! grep -q ' /srv/ring fuse.ringfs ' /proc/mounts ||
 	systemd-run -q --wait --collect fusermount3 -uz /srv/ring 2>/dev/null || :
 
 %postun

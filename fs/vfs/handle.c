@@ -31,6 +31,7 @@ struct handle *handle_make(fuse_req_t req, const struct files *files,
 
 	h->uid = uid;
 	h->opener = fuse_req_ctx(req)->pid;
+	h->opened_ms = boot_ms();
 	h->id = id;
 	h->flags = flags;
 	return h;

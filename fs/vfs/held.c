@@ -32,7 +32,6 @@ static struct {
 	struct heap waiting; /* struct held pointers, ordered by due_ms */
 	unsigned n_ending;
 	uint64_t longest_ms; /* for which a request may be held; 0: no limit */
-	bool is_handed_over;
 } requests;
 
 /* ---- The kernel's timeout ---- */
@@ -63,14 +62,18 @@ void held_read_timeout(void)
 	requests.longest_ms = usual * 1000 / 4 * 3;
 }
 
-/* Return the limit of a request that arrives now. One that was handed over may have used
+uint64_t held_longest_ms(void)
+{
+	return requests.longest_ms;
+}
+
+/* Return the limit of a request that arrives now. An old one may have used
  * three quarters of the timeout, and gets half of the rest. */
-static uint64_t new_limit_ms(void)
+static uint64_t new_limit_ms(bool is_old)
 {
 	if (requests.longest_ms == 0)
 		return UINT64_MAX;
-	return boot_ms() +
-	       requests.longest_ms / (requests.is_handed_over ? 6 : 1);
+	return boot_ms() + requests.longest_ms / (is_old ? 6 : 1);
 }
 
 /* ---- States ---- */
@@ -193,10 +196,11 @@ static void dispatch(const struct fuse_buf *message, uint64_t signal_ms,
 					     message->mem, message->size);
 }
 
-void held_dispatch(struct fuse_session *session, const struct fuse_buf *message)
+void held_dispatch(struct fuse_session *session, const struct fuse_buf *message,
+		   bool is_old)
 {
 	requests.session = session;
-	dispatch(message, 0, new_limit_ms());
+	dispatch(message, 0, new_limit_ms(is_old));
 }
 
 void held_redispatch(struct held *h)
@@ -317,11 +321,6 @@ bool held_is_busy(void)
 		    (!h->wait.may_repeat || held_is_interrupted(h)))
 			return true;
 	return false;
-}
-
-void held_set_handed_over(bool is_handed_over)
-{
-	requests.is_handed_over = is_handed_over;
 }
 
 void held_save(struct buf *out)

@@ -102,10 +102,14 @@ bool held_is_overdue(void);
 
 /* Read the kernel's request timeout. Call this before the first request. */
 void held_read_timeout(void);
+/* Return for how long a request may wait, in milliseconds; 0: there is no limit. */
+uint64_t held_longest_ms(void);
 
-/* Pass a message from /dev/fuse to libfuse, which calls its handler. */
-void held_dispatch(struct fuse_session *session,
-		   const struct fuse_buf *message);
+/* Pass a message from /dev/fuse to libfuse, which calls its handler. One that comes from
+ * held_save() or has waited in ringfs-holder is_old, and gets only a small part of the kernel's
+ * timeout. */
+void held_dispatch(struct fuse_session *session, const struct fuse_buf *message,
+		   bool is_old);
 
 /* Cancel the waits whose deadline or grace period has expired. Call this in each
  * loop iteration, and at held_due_ms(). */
@@ -124,9 +128,5 @@ bool held_is_busy(void);
 /* Serialize the kernel's messages of all held requests for an upgrade: a u32 count,
  * then each message with its length, oldest first. */
 void held_save(struct buf *out);
-
-/* Say whether the next messages come from held_save(). They may be old already, so they
- * get only a small part of the kernel's timeout. */
-void held_set_handed_over(bool is_handed_over);
 
 #endif

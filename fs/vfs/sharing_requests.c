@@ -192,7 +192,7 @@ static bool has_lost_election_race(const struct retry *r)
 	       is_election(r->call);
 }
 
-/* Fail the lookups of a retry from the previous daemon with ENOTCONN. Returns
+/* Fail the lookups of a retry from the previous daemon. Returns
  * whether req was answered. r is kept, because the kernel repeats a failed lookup
  * of a cached name. */
 static bool fail_inherited_lookup(fuse_req_t req, struct retry *r,
@@ -204,7 +204,7 @@ static bool fail_inherited_lookup(fuse_req_t req, struct retry *r,
 
 	if (!is_key && d != t->dirs[TREE_ATTEMPTS])
 		return false;
-	fuse_reply_err(req, ENOTCONN);
+	fuse_reply_err(req, -r->rc);
 	r->age++;
 	return true;
 }

@@ -268,6 +268,9 @@ static int run(struct cli *c)
 		 * changes nothing. If it fails, we look again after a while. */
 		inotify_add_watch(inotify, t.dir, IN_MODIFY | IN_CREATE);
 		rc = look(&t);
+		/* A lookup may have waited through a restart, which ended the open logs. */
+		if (rc == -EIO || rc == -ESTALE)
+			rc = look(&t);
 		has_failed = !goes_on(&t, rc);
 	} while (!has_failed &&
 		 wait_news(inotify, rc == 0 ? LOOK_MS : RETURN_MS));

@@ -8,6 +8,7 @@
 
 struct held_locks {
 	struct held_lock *by_handle, *by_name;
+	size_t n_open;
 };
 
 void held_locks_init(struct held_locks *all, struct bytes_in records);
@@ -15,8 +16,13 @@ void held_locks_finish(struct held_locks *all);
 
 /* Return whether the top-level key of this name has such a lock. */
 bool held_locks_has(const struct held_locks *all, const char *name);
-/* Record in j that the file with this handle was closed, if it had a lock. */
-void held_locks_release(const struct held_locks *all, uint64_t handle,
+/* The same for a lock that has not been released since; by the key's name, by the first token of
+ * its attempt, or for any key. */
+bool held_locks_keeps(const struct held_locks *all, const char *name);
+bool held_locks_keeps_attempt(const struct held_locks *all, uint64_t token);
+bool held_locks_keeps_any(const struct held_locks *all);
+/* Record in j that the file with this handle was closed or unlocked, if it had a lock. */
+void held_locks_release(struct held_locks *all, uint64_t handle,
 			struct journal *j);
 
 #endif

@@ -267,7 +267,7 @@ static inline int rig_deliver(struct rig *r, const void *msg, size_t n)
 	check_int(got, n);
 	exact.size = n;
 	exact.mem = memcpy(xmalloc(n), buf.mem, n);
-	held_dispatch(r->session, &exact);
+	held_dispatch(r->session, &exact, false);
 	memset(exact.mem, 0xdd, n);
 	free(exact.mem);
 	return 0;
