@@ -19,23 +19,59 @@ FAIL=(-c 'echo {} >>ran; false')
 	ran 3
 }
 
-@test "a failed command runs once more in another slot" {
+# Items 11 to 30 are bad. A second run would skip their half output, and succeed.
+SKIPS=(-c '[ -e {}.out ] || { echo half; [ {} -le 10 ] || [ {} -gt 30 ]; } >{}.out && echo {}')
+
+@test "a failed command does not run again in another slot, unless --attempts allows it" {
 	batch_node
-	run -1 ringfs map --slots GPU=0,1,2 -c ': {}; echo $GPU >>ran; false' ::: a
-	ran 2
-	(($(sort -u ran | wc -l) == 2))
-	run -0 ringfs map --slots GPU=bad,0,1 -c ': {}; [ $GPU != bad ]' ::: {1..20}
-	: >ran
-	run -1 ringfs map --slots GPU=0,1,2 --attempts 1 "${FAIL[@]}" ::: a
-	ran 1
+	run -1 --separate-stderr ringfs map -k --slots GPU=0,1,2 "${SKIPS[@]}" ::: {1..40}
+	printf '%s\n' {1..10} {31..40} | output_is
+	run -0 ringfs map --attempts 2 --slots GPU=bad,0,1 -c ': {}; [ $GPU != bad ]' ::: {1..20}
 }
 
-@test "a failed command waits for another slot while that is busy" {
+@test "a failed command does not run again on another node" {
+	three_nodes
+	mkfifo b.in
+	start b map -m b/mnt -Q q --resume -j1 "${SKIPS[@]}"
+	exec 8>b.in
+	wait_for 30 test -d a/mnt/queues/q
+	seq 40 >&8
+	exec 8>&-
+	run -1 --separate-stderr ringfs map -m a/mnt -Q q --resume -j1 -k "${SKIPS[@]}" ::: {1..40}
+	printf '%s\n' {1..10} {31..40} | output_is
+	ends b 1
+}
+
+@test "a broken slot rests, and the summary names it and how to retry its items" {
 	batch_node
-	# The long item outlasts two backoffs.
-	local job='echo {} $GPU >>ran; [ {} != long ] || exec sleep 4; false'
-	run -1 ringfs map --slots GPU=0,1 -c "$job" ::: long bad
-	[ "$(grep bad ran | sort | xargs)" = 'bad 0 bad 1' ]
+	local line=(-k --slots 'GPU=0,bad' -c 'if [ $GPU = bad -a ! -e fixed ]; then echo {} >>ran; exit 3; fi
+		until [ -e go ]; do sleep 0.1; done; echo {}' ::: {1..40})
+	start m map "${line[@]}"
+	wait_for 30 grep -q 'GPU=bad: commands fail in this slot' m.err
+	touch go
+	ends m 1
+	(($(wc -l <ran) < 20))
+	grep 'status 3 (GPU=bad; this slot has rested' m.err
+	touch fixed
+	run -0 --separate-stderr ringfs map "$(resume_option <m.err)" --retry-failed "${line[@]}"
+	seq 40 | output_is
+}
+
+@test "a broken node rests, and the summary names it and how to retry its items" {
+	three_nodes
+	local line=(-Q q --resume -j1 -c 'if [ $RINGFS_NODE = b ]; then echo {} >>ran; exit 3; fi
+		touch begun; until [ -e go ]; do sleep 0.1; done; echo {}' ::: {1..40})
+	start a map -m a/mnt "${line[@]}"
+	wait_for 30 test -e begun
+	start b map -m b/mnt "${line[@]}"
+	wait_for 30 grep -q 'commands fail on b .*status 3' a.err
+	touch go
+	ends a 1
+	ends b 1
+	(($(wc -l <ran) < 20))
+	tail -n 2 a.err | xargs -0 | grep -z 'the node b has rested.*--resume --retry-failed'
+	run -0 --separate-stderr ringfs map -m a/mnt -k --retry-failed "${line[@]}"
+	seq 40 | output_is
 }
 
 @test "--attempts allows more than the default limit in the batch's own queue" {

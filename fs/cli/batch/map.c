@@ -78,7 +78,7 @@ static const struct cli_option options[] = {
 	{"attempts", .value = "N", .number = &batch.pool.attempts, .least = 1,
 	 .most = 65535,
 	 .help = "give up on an item after N attempts (default: a failed "
-		 "command runs again only on another node or slot)"},
+		 "command does not run again, but an interrupted one does)"},
 	{"retries", .value = "N", .number = &n_retries, .most = 65535,
 	 .help = "the same as --attempts; 0: until it succeeds"},
 	{"max-args", 'n', .value = "1", .text = &max_args,

@@ -13,7 +13,7 @@ static uint64_t now_ms;
 static unsigned take(int key)
 {
 	places_step(p, now_ms += 1000);
-	return places_take(p, KEY(key), false, now_ms);
+	return places_take(p, KEY(key), now_ms);
 }
 
 static enum blame fail_in(unsigned slot, int key, struct blame_failure f)
@@ -33,7 +33,10 @@ static void succeed(unsigned slot, int key)
 }
 
 static const struct blame_failure early = {0}, last = {.is_last = true},
-				  only = {.is_last = true, .is_final = true};
+				  only = {.is_last = true, .is_final = true},
+				  item = {.is_last = true,
+					  .is_final = true,
+					  .is_final_item = true};
 
 static void test_dead_value(void)
 {
@@ -80,29 +83,51 @@ static void test_bad_keys(void)
 	ok("keys that fail everywhere block no slot, and get no extra attempt");
 }
 
-static void test_untried(void)
+/* Slot 1 is busy with key 0, and three items fail in slot 2. */
+static void rest_second_slot(void)
 {
 	p = places_create(2, (char *[]){zero, one});
 	check_int(take(0), 1);
-	for (int key = 1; key <= BLAME_STRIKES; key++)
-		fail_in(2, key, early);
-	places_release(p, 1);
-	check_int(take(1), 1);
-	succeed(1, 1); /* this bars slot 2 */
-	fail_in(1, 9, last);
-	check_int(take(0), 1);
-	check_int(take(8), 2);
-	places_release(p, 1);
-	check_int(places_find_untried(p, KEY(9)), PLACES_UNTRIED_BUSY);
-	check_int(places_find_untried(p, KEY(0)), PLACES_UNTRIED_FREE);
-	places_release(p, 2);
-	check_int(take(9), 1);
-	places_release(p, 1);
-	check_int(places_take(p, KEY(9), true, now_ms), 2);
-	places_on_failure(p, 2, KEY(9), last);
-	check_int(places_find_untried(p, KEY(9)), PLACES_NONE_UNTRIED);
+	for (int key = 1; key <= BLAME_STRIKES; key++) {
+		check_int(places_n_blocked_slots(p), 0);
+		check_int(fail_in(2, key, item), BLAME_KEY);
+	}
+	check(places_is_resting(p, 2), "slot 2 does not rest");
+}
+
+static void test_rest(void)
+{
+	bool is_barred = false;
+
+	rest_second_slot();
+	check(places_next_change(p, &is_barred) == 2 && is_barred, "reported");
+	for (int n = 1; n <= 16; n *= 4) {
+		for (int i = 0; i < n; i++) {
+			places_step(p, now_ms += 3600000);
+			check_int(places_n_blocked_slots(p), 1);
+			succeed(1, 0);
+			check_int(take(0), 1);
+		}
+		if (n < 16)
+			check_int(fail_in(2, 10 + n, item), BLAME_KEY);
+	}
+	succeed(take(9), 9);
+	check_int(places_n_blocked_slots(p), 0);
+	check_int(places_next_change(p, &is_barred), 0);
 	places_destroy(p);
-	ok("a key that needs an untried place gets even a barred one");
+	ok("a resting slot gets an item after 1, 4 and 16 successes elsewhere");
+}
+
+static void test_rest_ends(void)
+{
+	rest_second_slot();
+	places_release(p, 1);
+	for (int key = 4; key <= 9; key++) {
+		check_int(places_n_blocked_slots(p), key <= 6);
+		fail_in(1, key, item);
+	}
+	places_destroy(p);
+	ok("no slot rests if items fail in all of them");
 }
 
 static void test_share(void)
@@ -130,7 +155,8 @@ int main(void)
 {
 	test_dead_value();
 	test_bad_keys();
-	test_untried();
+	test_rest();
+	test_rest_ends();
 	test_share();
 	return 0;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The prefetch depth, a command that ends its own attempt, late replies and the slots of a
+/* The prefetch depth, a command that ends its own attempt, late replies and a
  * failed item, in virtual time. The simulator runs the rest of the worker pool's core. */
 #include <errno.h>
 
@@ -214,22 +214,8 @@ static void fail_command(void)
 	tell((struct pool_event){.kind = POOL_ON_SETTLED});
 }
 
-/* Other keys fail in slot 2, and one of them then succeeds in slot 1. */
-static void bar_second_slot(void)
-{
-	struct places *p = core.places;
-
-	check_int(places_take(p, 0, false, 0), 1);
-	for (uint64_t key = 1; key <= BLAME_STRIKES; key++) {
-		check_int(places_take(p, key << 32, false, 0), 2);
-		places_on_failure(p, 2, key << 32, (struct blame_failure){0});
-		places_release(p, 2);
-	}
-	places_on_success(p, 1, 1ULL << 32);
-	places_release(p, 1);
-}
-
-static void test_once_per_slot(void)
+/* The command fails at once in a pool with two --slots values and a backlog. */
+static void fail_item(bool is_map, unsigned attempts)
 {
 	static char zero[] = "0", one[] = "1";
 	static char *const values[] = {zero, one};
@@ -237,27 +223,35 @@ static void test_once_per_slot(void)
 	pool_core_init(&core,
 		       &(struct pool_config){.n_slots = 2,
 					     .values = values,
+					     .attempts = attempts,
 					     .look_ms = LONG_MS,
-					     .parks_failures = true},
+					     .parks_failures = is_map},
 		       0);
+	core.terms.short_ms = 100;
+	core.terms.n_ahead = core.terms.n_waiting = 16;
 	begin_job();
 	fail_command();
-	check_int(job.blame, BLAME_UNDECIDED);
-	bar_second_slot();
-	begin_job();
-	check_int(job.state, JOB_DEFERRED);
-	step(EXIT_MS);
-	check_int(job.slot, 2);
-	fail_command();
-	check_int(job.blame, BLAME_KEY);
+}
+
+static void test_failed_item(void)
+{
+	for (unsigned attempts = 0; attempts <= 2; attempts++) {
+		fail_item(true, attempts);
+		check_int(job.verdict, attempts < 2 ? JOB_PARK : JOB_GIVE);
+		check_int(job.blame, BLAME_KEY);
+		check_int(pool_prefetch_depth(&core) > 0, attempts == 2);
+		pool_core_finish(&core);
+	}
+	fail_item(false, 1);
+	check(pool_prefetch_depth(&core) > 0, "work takes no keys ahead");
 	pool_core_finish(&core);
-	ok("a failed item waits for its last untried slot, and a failure there "
-	   "counts even as a probe");
+	ok("without --attempts, a failed item is parked, and none is taken "
+	   "ahead");
 }
 
 int main(void)
 {
-	test_once_per_slot();
+	test_failed_item();
 	test_resume();
 	test_prefetch_depth();
 	test_exits();

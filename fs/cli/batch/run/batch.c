@@ -29,6 +29,7 @@ struct map {
 	bool is_closed; /* the queue is closed; see struct batch_facts */
 	/* When to check again for nodes that are barred from the queue. */
 	uint64_t barred_check_ms;
+	size_t n_checked_failures; /* results.n_failed at the last check */
 	/* The queue's keys at the start, and how many the input has named. */
 	uint64_t n_found, n_named;
 	bool is_marked;		   /* mark_open() has succeeded */
@@ -427,6 +428,18 @@ static void tell_delayed(struct map *m)
 	m->batch->caller->send_status(FRAME_DELAYED, counts->has_delayed);
 }
 
+/* A node is barred only when an item fails or succeeds, so check after results. */
+static void check_barred_nodes(struct map *m)
+{
+	if (boot_ms() < m->barred_check_ms)
+		return;
+	if (tracker_may_use_mount(&m->tracker)) {
+		messages_barred(&m->messages);
+		m->n_checked_failures = m->results.n_failed;
+	}
+	m->barred_check_ms = boot_ms() + SECOND_MS;
+}
+
 static void await_event(struct map *m)
 {
 	const struct batch_caller *caller = m->batch->caller;
@@ -439,8 +452,14 @@ static void await_event(struct map *m)
 		 .events = caller != NULL ? POLLIN : 0},
 		{.fd = printer_fd(&m->results.printer), .events = POLLOUT}};
 
+	/* The next result may come long after a failure has made a node rest. */
+	bool owes_check = m->n_checked_failures != m->results.n_failed;
+
 	tracker_wait(&m->tracker, p, m->core.phase == BATCH_DRAINING ? 0 : 4,
-		     batch_core_due(&m->core));
+		     least(batch_core_due(&m->core),
+			   owes_check ? m->barred_check_ms : UINT64_MAX));
+	if (owes_check)
+		check_barred_nodes(m);
 	if (caller != NULL)
 		tell_delayed(m);
 	if (caller != NULL && p[2].revents == POLLIN)
@@ -480,13 +499,7 @@ static void collect(struct map *m)
 {
 	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
 	results_collect(&m->results);
-	/* Check for barred nodes here, because a node is barred only when a key
-	 * that failed on it succeeds elsewhere. */
-	if (boot_ms() >= m->barred_check_ms &&
-	    tracker_may_use_mount(&m->tracker)) {
-		messages_barred(&m->messages);
-		m->barred_check_ms = boot_ms() + SECOND_MS;
-	}
+	check_barred_nodes(m);
 	if (m->results.lacks_room)
 		batch_core_disk_full(&m->core);
 	m->results.lacks_room = false;
@@ -672,6 +685,8 @@ static int report_summary(struct map *m)
 	messages_summary(&m->messages, &failed, &unfinished);
 	int status = tracker_report_failures(t);
 
+	if (m->results.n_failed > 0)
+		messages_rested(&m->messages);
 	/* --retry-failed retries only items of the input, so an empty input is
 	 * a usage error if failed keys exist. */
 	if (status == EX_OK && failed.n > 0 && t->tasks.n == 0)

@@ -317,8 +317,8 @@ static void report_barred_nodes(struct messages *m, const json_t *bars)
 		if (json_object_get(m->barred, node) != NULL)
 			continue;
 		json_object_set_new(m->barred, node, json_true());
-		notify(m, xasprintf("commands fail on %s but succeed "
-				    "elsewhere, so it gets only an occasional "
+		notify(m, xasprintf("commands fail on %s one after "
+				    "another, so it gets only an occasional "
 				    "command until one succeeds: %s",
 				    node, nodes_word(bar, "error")));
 	}
@@ -334,6 +334,18 @@ void messages_barred(struct messages *m)
 		m, json_object_get(instance_queue(status, queue_name(m)),
 				   "barred"));
 	json_decref(status);
+}
+
+void messages_rested(struct messages *m)
+{
+	const char *node;
+	json_t *unused;
+
+	json_object_foreach(m->barred, node, unused)
+		cli_say(begin_message(m),
+			"the node %s has rested after repeated failures, so "
+			"the items that failed there may be good",
+			node);
 }
 
 void messages_foreign_keys(struct messages *m, const struct foreign *keys)

@@ -50,6 +50,9 @@ void messages_lost(struct messages *m, const struct task *task,
 /* Ask the daemon which nodes are barred from the queue, and report each once. */
 void messages_barred(struct messages *m);
 
+/* Name those nodes again, after the failed items. */
+void messages_rested(struct messages *m);
+
 /* Report a fatal error: the queue has these unfinished keys. */
 void messages_foreign_keys(struct messages *m, const struct foreign *keys);
 
