@@ -172,3 +172,16 @@ refuses_named() {
 	wait $!
 	[ "$(sort out)" = "$(results 2)" ]
 }
+
+@test "a run without items leaves a kept batch of -Q alone, and one with items replaces it" {
+	logins 1
+	local line=(ringfs map -S n1 -Q q) script='echo {} >>starts; [ {} != 2 ]'
+	run -1 as_ann "${line[@]}" -c "$script" ::: 1 2
+	as_ann "${line[@]}" -c "$script" </dev/null
+	as_ann "${line[@]}" --fresh -c "$script" </dev/null
+	run -1 as_ann "${line[@]}" --resume -c "$script" ::: 1 2
+	[ "$(wc -l <starts)" = 2 ]
+	as_ann "${line[@]}" -c "$script" ::: 1
+	[ "$(wc -l <starts)" = 3 ]
+	are_bare 1
+}

@@ -335,6 +335,17 @@ bool caller_has_hosts(const struct cli *c, const struct remote *r)
 	return has_hosts;
 }
 
+/* Wait for the first item. Returns false if the input ends without one. */
+static bool has_items(void)
+{
+	struct pollfd p = {.fd = caller.input->fd, .events = POLLIN};
+
+	while (tasks->n == 0 && !caller.input->is_over)
+		if (poll(&p, 1, -1) > 0)
+			input_read(caller.input, tasks);
+	return tasks->n > 0;
+}
+
 int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue)
 {
@@ -378,6 +389,12 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	tracker_init(&caller.tracker, c);
 	printer_init(&caller.printer, b, &caller.tracker);
 	caller.printer.turn_bytes = TURN_BYTES;
+	/* The hosts discard a kept batch as soon as they hear of a new run. */
+	if (!b->owns_queue && !b->resumes && !has_items()) {
+		if (b->input->status != 0)
+			return b->input->status;
+		return printer_begin(&caller.printer) ? EX_OK : EX_OSERR;
+	}
 	int status = run_fleet(&f);
 
 	hide_progress();
