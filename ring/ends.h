@@ -27,8 +27,8 @@ struct ring_end {
 	enum ring_end_kind kind;
 	struct ring_verdict verdict;
 	uint32_t n_attempts; /* since the key's previous end or resubmission */
-	/* The UID plus 1 of the user who has closed the key by hand, that is by force or
-	 * while no attempt was running; or 0. */
+	/* The UID plus 1 of the user who has closed the key by hand, that is by force, while
+	 * no attempt was running, or in place of the worker of an item of `map`; or 0. */
 	uint32_t closer;
 	uint64_t claimed_us, ended_us;
 	uint64_t began_us; /* of the last attempt, or 0 */

@@ -198,3 +198,22 @@ leave_item() { # QUEUE
 	grep "'a': another program has finished it" m.err
 	[ "$(xargs <ran) $(<m.out)" = 'a b b' ]
 }
+
+@test "an item that finish --keep has ended runs again only with --retry-failed" {
+	batch_node
+	local line=(-Q q -j1 -k -c 'echo {} >>ran; [ {} = b ] || [ -e go ] || cat never; echo {}' ::: a b)
+	start m map "${line[@]}"
+	wait_for 30 ran 1
+	touch go
+	ringfs finish -Q q --keep a
+	ends m 1
+	grep "'a': another program has finished it" m.err
+	[ "$(xargs <ran) $(<m.out)" = 'a b b' ]
+	stop_node a
+	batch_node
+	run -1 ringfs map --resume "${line[@]}"
+	ran 2
+	[ "$(ringfs map --retry-failed "${line[@]}" | xargs)" = 'a b' ]
+	ringfs map --resume "${line[@]}"
+	ran 3
+}

@@ -289,7 +289,7 @@ park_all() { # QUEUE: submit the keys on stdin, and park them as a user would
 	[[ $stderr == $'99%\nringfs: '*"'early': the command has left a process behind"* ]]
 }
 
-@test "moving a running key to done/ leaves its output incomplete, and map runs it again" {
+@test "moving a running key to done/ leaves its output incomplete, and fails an item of map" {
 	batch_node
 	local job='echo begin; mkdir "$0.ran" 2>&- && read -r _ <never; echo end'
 	has_begun() { [ "$(ringfs output -Q "$1" "$1" 2>/dev/null)" = begin ]; }
@@ -305,8 +305,8 @@ park_all() { # QUEUE: submit the keys on stdin, and park them as a user would
 	start m map -Q m -- sh -c "$job"
 	wait_for 10 has_begun m
 	mv "$M/queues/m/owned/m" "$M/queues/m/done/"
-	ends m 0
-	[ "$(xargs <m.out)" = 'begin end' ]
+	ends m 1
+	[ "$(<m.out)" = begin ]
 }
 
 # Nothing else writes to the log meanwhile. The mark is what restarts `keep`.

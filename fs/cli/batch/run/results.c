@@ -322,7 +322,8 @@ static bool must_rerun(const struct results *r, const struct task *task)
 	const struct batch *b = r->batch;
 
 	return task->is_old && !is_delivered(r, task) &&
-	       (b->is_fresh || (b->retries_failed && task->is_parked));
+	       (b->is_fresh ||
+		(b->retries_failed && (task->is_parked || task->is_cut_short)));
 }
 
 /* Collect one group of ended tasks. Returns 0 or a negative errno. */
@@ -334,15 +335,14 @@ static int collect_ended(struct results *r)
 	int rc = 0;
 
 	for (size_t i = 0; i < n && rc == 0; i++) {
-		/* Its dependents have been released, so it must not run again. */
-		if (ended[i]->is_removed)
+		/* Its dependents have been released, so it runs again only on request. */
+		if (ended[i]->is_cut_short)
 			fail_task(r, ended[i],
-				  "another program has finished it, so it has "
-				  "no output");
+				  "another program has finished it, so its "
+				  "output is missing or incomplete");
 		if (must_rerun(r, ended[i]))
 			tasks_move(all, ended[i], TASK_LOST);
-		else if (ended[i]->has_begun && !ended[i]->is_removed &&
-			 !is_delivered(r, ended[i]))
+		else if (ended[i]->has_begun && !is_delivered(r, ended[i]))
 			begun[n_begun++] = ended[i];
 		else
 			rc = accept_task(r, ended[i],
