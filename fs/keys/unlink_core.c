@@ -31,6 +31,8 @@ enum unlink_meaning unlink_core_decide(const struct unlink_facts *f)
 
 	if (f->is_shown && ring_key_is_protected(f->queue, f->key))
 		return UNLINK_PROTECTED;
+	if (f->has_lost)
+		return UNLINK_OUTDATED;
 	if (f->is_stranger)
 		return UNLINK_FOREIGN;
 	if (is_in_keys && !ring_key_is_discarded(f->key) && is_waiting_job(f))

@@ -11,6 +11,7 @@ struct unlink_facts {
 	enum ring_view view;		/* of the file's directory */
 	bool is_shown;			/* the ring has key in that view */
 	bool has_worker_left; /* its worker has ended, and key is yet to be given back */
+	bool has_lost; /* the caller is part of a worker that has lost this name */
 	bool is_stranger; /* the caller may not report for its worker (reporter.h) */
 };
 
@@ -21,6 +22,7 @@ enum unlink_meaning {
 	UNLINK_ABORT,	/* it is dropped, but only a forced finish says so */
 	UNLINK_PROTECTED, /* the policy `protect` forbids it */
 	UNLINK_FOREIGN, /* it would report the success of somebody else's job */
+	UNLINK_OUTDATED, /* likewise, and it may not replace the note either */
 };
 
 enum unlink_meaning unlink_core_decide(const struct unlink_facts *f);

@@ -182,6 +182,8 @@ class Run:
             self.steer(is_in_queue, lambda key: (key.state, key.node) == (state, node) and
                        (key.failures == failures or state == "open"), node)
         self.steer(False, lambda key: (key.state, key.node) == ("locked", node), node)
+        self.steer(False, lambda key: (key.state, key.node, key.lost_on) == ("locked", node, node),
+                   node)
 
     def calls_in_outage(self, node):
         """Choose a change for most of the keys that the node holds."""

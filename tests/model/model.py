@@ -12,6 +12,7 @@ N_NODES = 3
 MAX_ATTEMPTS = 3
 USERS = ("root", "ann", "bob")
 WORKER = "worker"  # in the place of a user: the process that has the key open, or its command
+LOST = "lost worker"  # likewise: an earlier worker that has not succeeded, and has its file open
 
 LOSSES = ("the node dies", "the node is cut off")  # these last until RETURN
 RETURN = "the node returns"
@@ -60,6 +61,7 @@ class Key:
     is_kept: bool = False  # its lock has outlasted a daemon
     result: str | None = None  # for `ringfs wait`: pending, succeeded or failed
     old_worker: str | None = None  # the state in which a process that still lives has lost it
+    lost_on: int | None = None  # the node of that process, if it is a lost worker
 
 
 # `link` is the state of the caller's node: "up", "isolated", "dead" or "outage".
@@ -88,7 +90,7 @@ def directory_of(call):
 
 
 def is_other_user(key, user):
-    if user in ("root", WORKER) or key.state == "none":
+    if user in ("root", WORKER, LOST) or key.state == "none":
         return False
     return user != key.user and (key.state in OWNED or user != key.submitter)
 
@@ -100,6 +102,7 @@ CONDITIONS = {
     "not listed": lambda key, step: directory_of(step.call) not in directories(key, step.node),
     "by another user": lambda key, step: is_other_user(key, step.user),
     "not by its worker": lambda key, step: step.user != WORKER,
+    "by a lost worker": lambda key, step: step.user == LOST,
     "claimed": lambda key, step: not key.is_submitted,
     "last attempt": lambda key, step: key.is_in_queue and key.failures >= MAX_ATTEMPTS,
     "first failure": lambda key, step: key.failures == 1,
@@ -117,6 +120,9 @@ def is_possible(key, step):
         return False
     if step.link == "outage" and (key.state not in OWNED or step.node != key.node):
         return False
+    if step.user == LOST:
+        return (key.state in OWNED and step.node == key.node == key.lost_on and
+                (step.call == "rm keys/K" or directory_of(step.call) == "owned"))
     if step.user == WORKER:
         states = BY_WORKER.get(step.call, {"open", "locked", "taken"})
         return (key.state in states and step.node == key.node and
@@ -151,10 +157,12 @@ def enter(key, step, state):
         key = replace(key, submitter=user, is_submitted=state == "offered")
     has_ended = step.call in ("close FD", "kill -9 WORKER")
     if key.state in ("open", "locked", "taken") and step.call != "flock FD" and not has_ended:
-        key = replace(key, old_worker=key.state)
+        is_lost = (key.state != "open" and state not in ("finished", "done") and
+                   step.call != "the node dies")  # its mount is gone
+        key = replace(key, old_worker=key.state, lost_on=key.node if is_lost else None)
     if state in ("finished", "discarded", "none"):
         result = {"finished": "succeeded", "discarded": "failed", "none": key.result}[state]
-        return Key(key.is_in_queue, result=result, old_worker=key.old_worker)
+        return Key(key.is_in_queue, result=result, old_worker=key.old_worker, lost_on=key.lost_on)
     key = replace(key, state=state, failures=key.failures + (state in FAILED), is_kept=False,
                   result={"done": "succeeded", "parked": "failed"}.get(state, "pending"))
     if state in OWNED:
@@ -168,7 +176,9 @@ def apply(key, step):
     """Return the rows that the step uses, and the key after it."""
     row = find_row(key, step)
     if step.call == "close OLD":
-        key = replace(key, old_worker=None)
+        key = replace(key, old_worker=None, lost_on=None)
+    if step.call == "the node dies" and step.node == key.lost_on:
+        key = replace(key, lost_on=None)
     for effect in row.effects:
         if effect == "count reset":
             key = replace(key, failures=0)
@@ -187,7 +197,7 @@ def moves(key, nodes=tuple(range(N_NODES)), users=USERS):
     """Return each call that these users can make on these nodes, with its rows and the key
     after it."""
     steps = (Step(call, node, user) for call in CALLS for node in nodes
-             for user in (*users, WORKER))
+             for user in (*users, WORKER, LOST))
     return [(step, *apply(key, step)) for step in steps if is_possible(key, step)]
 
 

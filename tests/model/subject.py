@@ -8,7 +8,7 @@ from itertools import product
 import model
 from callers import Caller, Mismatch, Work, start_ringfs
 from cluster import WATCHED, eventually
-from model import N_NODES, WORKER
+from model import LOST, N_NODES, WORKER
 from table import OWNED, WORKING
 
 DIRECTORIES = ("keys", "owned", "recover", "parked", "done")
@@ -76,9 +76,10 @@ class Subject:
             self.old_worker.exit()
             self.old_worker = None
             return None
-        caller = self.old_worker if step.call == "rm OLD" else self.worker
-        if step.user != WORKER and step.call != "rm OLD":
-            caller = Caller(step.user)
+        if step.call == "rm OLD" or step.user == LOST:
+            caller = self.old_worker
+        else:
+            caller = self.worker if step.user == WORKER else Caller(step.user)
         here = replace(self.key, node=step.node) if model.can_move(self.key) else self.key
         keeps = "locked" in model.find_row(here, step).effects
         caller.begin(call=step.call, place=self.place(step.node), name=self.name,
