@@ -48,6 +48,11 @@ bool wait_leads_to_kept_keys(const char *dir, const char *name)
 			       is(name, ATTEMPTS_DIR));
 }
 
+bool wait_tells_liveness(const char *name)
+{
+	return is(name, "status") || is(name, "leading");
+}
+
 /* Return whether a worker needs the name for its kept key: as the target of a rename, as the
  * directory of its attempt, or as a scratch file for its next checkpoint. */
 static bool serves_kept_key(const struct held_locks *locks, const char *dir,

@@ -26,4 +26,7 @@ bool wait_names_kept_key(const struct held_locks *locks, const char *dir,
 /* Return whether such a file can be below the directory name in dir. */
 bool wait_leads_to_kept_keys(const char *dir, const char *name);
 
+/* Return whether the directory with this name says that the node is alive. */
+bool wait_tells_liveness(const char *name);
+
 #endif
