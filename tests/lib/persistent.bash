@@ -2,6 +2,10 @@
 # Helpers for tests of persistent mounts. Load this file after helper.bash.
 # shellcheck shell=bash
 
+kernel_resends() {
+	printf '%s\n' 6.9 "$(uname -r)" | sort -CV
+}
+
 holder_pid() { # prints the holders of this test
 	local pid
 	for pid in $(ours); do

@@ -7,6 +7,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/calls
 load ../lib/persistent
 
 # A start on a busy machine takes less than this.
@@ -35,13 +36,6 @@ end() { # KEY
 
 attribute() { # KEY NAME
 	getfattr --absolute-names --only-values -n "user.ring.$2" "$M/keys/$1"
-}
-
-# A stop waits for workers, unless it gets a second signal.
-stop_at_once() { # ID
-	kill -TERM "$(pid_of "$1")"
-	wait_for 10 is "$1" stopping
-	stop_node "$1"
 }
 
 # Check that the watcher has seen only the DELETE of the plain claim.

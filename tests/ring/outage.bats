@@ -7,6 +7,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/calls
 load ../lib/take
 load ../lib/session
 load commands
@@ -35,30 +36,6 @@ isolate() {
 claim() { # DIR KEY...
 	local key
 	for key in "${@:2}"; do insist touch "$1/keys/$key"; done
-}
-
-# Without shared commits, most calls wait for the lock of their directory.
-is_blocked() { # PID
-	in_request "$1" || [[ $(<"/proc/$1/stat") == *') D '* ]]
-}
-
-call() { # COMMAND...: in the background
-	spawn "$@" 2>>"$BATS_TEST_TMPDIR/errors"
-	CALLS+=($!)
-}
-
-calls_wait() {
-	local pid
-	for pid in "${CALLS[@]}"; do
-		wait_for 10 is_blocked "$pid" || fail "$(<"$BATS_TEST_TMPDIR/errors")"
-	done
-}
-
-calls_succeed() {
-	local pid
-	for pid in "${CALLS[@]}"; do
-		exits_with 0 "$pid" || fail "$(<"$BATS_TEST_TMPDIR/errors")"
-	done
 }
 
 # ---- Every call on a held key ----
