@@ -7,6 +7,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/calls
 load compat
 load use
 
@@ -131,4 +132,44 @@ have_begun() { # COUNT
 	run -0 reload n1
 	[[ $output == *"prevent a restart; correct $PWD/conf"*'is upgraded' ]]
 	grep 'conf:1: .*900ms' log/n1
+}
+
+# Run the package's script on standard input for n1, with a shell function as systemctl.
+run_script() { # SYSTEMCTL ARG
+	sed -e "s|/srv/ring|$M|g; s|/run/systemd/system|$PWD|; s|/var/lib/ringfs|$PWD/n1/state|" \
+		-e "s|/usr/lib/ringfs|$ROOT/fs/packaging|; s|/usr/bin/ringfs|$PWD/n1/ringfs|" \
+		-e 's|systemd-run -q --wait --collect ||; /^%/d' >script
+	sh -c "getent() { :; }; systemctl() { $1; }; . ./script" - "$2"
+}
+
+# bats test_tags=compat-short
+@test "postinst upgrades the daemon before the new unit applies" {
+	alone "$OLD"
+	install_on n1 "$NEW"
+	run_script "cp /proc/$(pid_of n1)/exe at-\$1" configure <"$ROOT/fs/packaging/debian/ringfs.postinst"
+	cmp at-daemon-reload "$NEW"
+}
+
+# The lock and the lease make calls wait for a next daemon until the test has ended.
+check_removal() { # ARG, and the script on standard input
+	cat >removal
+	alone "$NEW" --lease 5m
+	lock_keys k
+	run_script : "$1" <removal
+	is_mounted "$M" # a daemon that systemd has not started
+	stop_at_once n1
+	run_script : "$1" <removal
+	run ! is_mounted "$M"
+	kill "${LOCKERS[@]}"
+}
+
+# bats test_tags=compat-short
+@test "the removal of the deb just after the stop removes the mount" {
+	check_removal remove <"$ROOT/fs/packaging/debian/ringfs.prerm"
+}
+
+# bats test_tags=compat-short
+@test "the removal of the rpm just after the stop removes the mount" {
+	sed -n '/^%preun/,/^%postun/p' "$ROOT/fs/packaging/ringfs.spec" >preun
+	check_removal 0 <preun
 }
