@@ -53,40 +53,31 @@ is_listed() { # PATTERN
 	root_on 1 pgrep -x job
 }
 
-@test "a failed command runs once on another host, so a broken host fails no item" {
-	logins 3
-	make_job 1
-	echo '[ $1 != 0 ] && [ "$(uname -n)" != "$(cat broken)" ]' >>job
-	echo n2 >broken
-	start_as_ann /dev/null out ringfs map -S n1,n2,n3 -j1 ./job ::: {1..12}
-	wait_for 60 has_lines 3 starts
-	rm hold
-	wait $!
-	[ -z "$(sort starts | uniq -d)" ]
-
-	make_job 1
-	sed -i '$a [ $1 != 1 ]' job
-	start_as_ann /dev/null out ringfs map -S n1,n2,n3 -j1 ./job ::: 1 2 3
-	wait_for 60 has_lines 3 starts
-	rm hold
-	wait $! || (($? == 1))
-	[ "$(grep -c '^1 ' starts)" = 2 ]
-	[ -z "$(sort starts | uniq -d)" ]
-}
-
-@test "a failed command waits for a busy host, instead of finding what it has left on its own" {
+@test "a broken host fails few items, none runs twice, and the summary names the host" {
 	logins 2
-	make_job 1
-	# Item 1 outlasts two backoffs. Item 2 skips its work if its output exists.
-	echo '[ $1 != 1 ] || exec sleep 4
-		[ -e output-$(uname -n) ] || ! touch output-$(uname -n)' >>job
-	start_as_ann /dev/null out ringfs map -S n1,n2 -j1 ./job ::: 1 2
-	wait_for 60 has_lines 2 starts
-	rm hold
-	local status=0
-	wait $! || status=$?
-	((status == 1))
-	[ "$(grep '^2 ' starts | sort | xargs)" = '2 n1 2 n2' ]
+	install /dev/stdin job <<-'EOF'
+		#!/bin/sh
+		echo "$1" >>starts
+		if [ "$(uname -n)" = n2 ] && [ ! -e fixed ]; then
+			until [ -e begun ]; do sleep 0.1; done
+			exit 3
+		fi
+		touch begun
+		until [ -e go ]; do sleep 0.1; done
+		echo "$1"
+	EOF
+	local line=(-S 'n1,n2' -j1 -k ./job ::: {1..40}) status=0
+	start_as_ann /dev/null out ringfs map "${line[@]}"
+	local job=$!
+	wait_for 60 grep -q 'commands fail on n2' out.err
+	touch go
+	wait $job || status=$?
+	((status == 1 && $(wc -l <out) > 20))
+	sort -n starts | cmp - <(seq 40)
+	tail -n 2 out.err | xargs -0 | grep -z 'the node n2 has rested.*--retry-failed'
+	touch fixed
+	run -0 --separate-stderr as_ann ringfs map "$(resume_on 1)" --retry-failed "${line[@]}"
+	seq 40 | output_is
 }
 
 @test "a reader that takes over neither refuses nor repeats the items of a named batch" {
