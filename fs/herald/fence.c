@@ -31,6 +31,15 @@ int fence_hold(dev_t device)
 	return fd;
 }
 
+uint64_t fence_identity(void)
+{
+	struct stat st;
+
+	if (stat(FENCE_FILE, &st) != 0 || access(FENCE_FILE, R_OK) != 0)
+		return FENCE_MISSING;
+	return (uint64_t)st.st_dev << 32 | (uint32_t)st.st_ino;
+}
+
 static bool is_held(int file, unsigned minor_number)
 {
 	struct flock byte = lock_range_of(minor_number, F_WRLCK);

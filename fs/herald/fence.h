@@ -6,8 +6,9 @@
  * The fence must outlive the daemon and be available to every user. It is
  * therefore a shared lock on one byte of /dev/null, at the offset given by the
  * mount's device number. Holding the lock needlessly only makes other nodes
- * wait for the lease, as after a power failure. A container with its own /dev
- * has no fence.
+ * wait for the lease, as after a power failure. A worker with its own /dev, as in
+ * a container, locks another file, so the daemon itself asks the other nodes to
+ * wait (fs/vfs/unfenced.h).
  *
  * Thread: any. */
 #ifndef FS_HERALD_FENCE_H
@@ -26,6 +27,12 @@ static inline uint64_t stop_notice_ms(uint64_t keep_ms)
 /* Take the fence of a mount. Returns a descriptor that holds it until closed, or
  * -1. A failure to lock the byte is not reported. */
 int fence_hold(dev_t device);
+
+#define FENCE_MISSING 1
+
+/* Return a number that is equal for processes that see each other's fences, or
+ * FENCE_MISSING if this process can hold none. It is never 0. */
+uint64_t fence_identity(void);
 
 /* Return the device number of path, relative to fd, or of fd itself if path is
  * "". Returns 0 on error. For the root of a mount, this sends no request to the

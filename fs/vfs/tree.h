@@ -110,6 +110,9 @@ bool tree_has_listener(const struct tree *t);
 /* The same, but also true if that is unknown, as in a mount that 1.x has made. */
 bool tree_may_have_listener(const struct tree *t);
 
+/* Return whether a command may be running whose end the herald cannot see (unfenced.h). */
+bool tree_has_unfenced(const struct tree *t);
+
 /* While this is on, begin nothing that an upgrade could not save. */
 void tree_hold(struct tree *t, bool on);
 

@@ -26,6 +26,8 @@ write_table() {
 				options="--restart-grace $grace$persistent"
 				printf '@test "%s" {\n\tcheck_no_overlap "%s" %s\n}\n' \
 					"$way: $options" "$way" "$options"
+				[ "$grace" != 0 ] || printf '@test "%s" {\n\tOWN_DEV=1 check_no_overlap "%s" %s\n}\n' \
+					"$way: $options, own /dev" "$way" "$options"
 			done
 		done
 	done

@@ -38,6 +38,19 @@ start_runners() { # NODE SCRIPT
 	done
 }
 
+# Run a function that starts subcommands, and give each a /dev of its own.
+with_own_dev() { # FUNCTION ARG...
+	need unshare
+	cat >own-dev <<-EOF
+		#!/bin/sh
+		exec unshare -m --propagation slave sh -ec 'mount -t tmpfs none /dev
+			mknod -m 666 /dev/null c 1 3
+			exec "\$0" "\$@"' "$RINGFS_BIN" "\$@"
+	EOF
+	chmod +x own-dev
+	RINGFS_BIN=$PWD/own-dev "$@"
+}
+
 all_began() { # first|second
 	local runner kind
 	for runner in "${RUNNERS[@]}"; do
@@ -99,6 +112,7 @@ apply_fault() { # STEP
 	esac
 }
 
+# With OWN_DEV=1, the runners on c are as in containers.
 check_no_overlap() { # "STEP..." [OPTION]...: with these options for node c
 	local step
 	need root
@@ -110,7 +124,7 @@ check_no_overlap() { # "STEP..." [OPTION]...: with these options for node c
 	wait_for 20 grep -qx 'voters 3' c/mnt/status/quorum
 	ringfs submit -m c/mnt -Q q "${KINDS[@]/#/queue-}"
 	ringfs submit -m c/mnt "${KINDS[@]/#/work-}"
-	start_runners c "$FIRST"
+	${OWN_DEV:+with_own_dev} start_runners c "$FIRST"
 	wait_for 20 all_began first
 	start_runners b "$SECOND"
 	for step in $1; do apply_fault "$step"; done

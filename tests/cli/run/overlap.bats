@@ -21,3 +21,7 @@ load overlap
 @test "no overlap with a restart grace that is shorter than the lease" {
 	check_no_overlap term --restart-grace 2s
 }
+
+@test "no overlap if a daemon is killed whose workers have their own /dev" {
+	OWN_DEV=1 check_no_overlap kill
+}
