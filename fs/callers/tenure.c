@@ -151,12 +151,6 @@ void tenure_on_change(struct tree *t, const struct ring_change *change)
 	}
 }
 
-static bool is_tenant(const struct tenants *who, pid_t pid)
-{
-	return family_is_head(who->opener, pid) ||
-	       family_is_head(who->taker, pid);
-}
-
 void tenure_on_op(struct tree *t, const struct ring_op *op, pid_t tid)
 {
 	if (op->type != RING_CLAIM && op->type != RING_TAKE)
@@ -167,7 +161,7 @@ void tenure_on_op(struct tree *t, const struct ring_op *op, pid_t tid)
 
 	while (first != NULL && lineage_next(&l))
 		for (struct tenure *e = first; e; e = skip_others(e->next, key))
-			if (is_tenant(&e->who, l.pid)) {
+			if (tenants_include(&e->who, l.pid)) {
 				e->id = 0;
 				e->token = op->got_token;
 			}
@@ -176,17 +170,18 @@ void tenure_on_op(struct tree *t, const struct ring_op *op, pid_t tid)
 bool tenure_is_lost(const struct tree *t, const struct ring_key *key,
 		    const struct tenants *current, pid_t tid)
 {
-	bool has_worker = current->opener.head != 0 || current->taker.head != 0;
 	struct tenure *first = first_of(t, key);
 	struct lineage l = {.tid = tid};
 
 	while (first != NULL && first->id == key->id &&
 	       first->token == key->token)
 		first = skip_others(first->next, key);
-	while (first != NULL && lineage_next(&l) && !is_tenant(current, l.pid))
+	while (first != NULL && lineage_next(&l) &&
+	       !tenants_include(current, l.pid))
 		for (struct tenure *e = first; e; e = skip_others(e->next, key))
-			if (is_tenant(&e->who, l.pid))
-				return has_worker || e->token != key->token;
+			if (tenants_include(&e->who, l.pid))
+				return tenants_exist(current) ||
+				       e->token != key->token;
 	return false;
 }
 
@@ -224,8 +219,9 @@ void tenure_replay(struct tree *t, struct bytes_in records)
 	journal_replay(records, JOURNAL_LOCKER, replay_tenant, t);
 	for (struct tenure *e = first_of_all(t), *next; e != NULL; e = next) {
 		next = e->hh.next;
-		if (e->id == 0 && !is_tenant(&e->who, e->who.opener.head) &&
-		    !is_tenant(&e->who, e->who.taker.head))
+		if (e->id == 0 &&
+		    !tenants_include(&e->who, e->who.opener.head) &&
+		    !tenants_include(&e->who, e->who.taker.head))
 			drop(t, e);
 	}
 }

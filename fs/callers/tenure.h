@@ -25,6 +25,17 @@ struct tenants {
 	struct family opener, taker;
 };
 
+static inline bool tenants_exist(const struct tenants *who)
+{
+	return who->opener.head != 0 || who->taker.head != 0;
+}
+
+static inline bool tenants_include(const struct tenants *who, pid_t pid)
+{
+	return family_is_head(who->opener, pid) ||
+	       family_is_head(who->taker, pid);
+}
+
 /* The open file with this handle begins the current attempt of key. That replaces its
  * earlier tenure. */
 void tenure_begin(struct tree *t, uint64_t handle, const struct ring_key *key,

@@ -59,8 +59,17 @@ class Program:
             fcntl.flock(fd, fcntl.LOCK_UN)
             os.close(fd)
 
+    def finish(self, options, place, name):
+        mount, _, queue = place.partition("/queues/")
+        if "T" in options:
+            options[-1] = os.getxattr(f"{place}/keys/{name}", "user.ring.token").decode()
+        status = subprocess.call([RINGFS, "finish", *options, "-m", mount,
+                                  *(["-Q", queue] if queue else []), name],
+                                 stderr=subprocess.DEVNULL)
+        return {0: None, os.EX_NOPERM: "EPERM"}.get(status, f"status {status}")
+
     def run(self, call, place, name, note, variant, keeps, attempt):
-        """Make the call. Only a read of `take` returns something: the name of its key."""
+        """Make the call. A read of `take` returns the name of its key, and `finish` its error."""
         def path(word):
             if word in ("ATTEMPT", "OLD"):
                 return attempt
@@ -85,6 +94,8 @@ class Program:
             case ["read", "take"]:
                 self.fd = os.open(f"{place}/take", os.O_RDWR)
                 return os.path.basename(os.read(self.fd, 4096).decode().strip())
+            case ["finish", *options, "K"]:
+                return self.finish(options, place, name)
             case ["rm", word]:
                 os.unlink(path(word))
             case ["mv", source, target]:

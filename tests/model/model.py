@@ -35,6 +35,7 @@ BY_WORKER = {
     "mv ATTEMPT submit/": {"locked", "taken"},
 }
 BY_OLD_WORKER = ("close OLD", "rm OLD")
+FORCES = ("finish --force K", "finish --force --token T K")
 TAKES = ("read take", "ringfs work")  # would wait if the node had no offer
 WHILE_ISOLATED = {row.call for row in ROWS if "isolated" in row.conditions}
 
@@ -58,6 +59,7 @@ class Key:
     submitter: str | None = None
     user: str | None = None  # who has claimed or last taken it
     is_submitted: bool = False
+    is_first_claim: bool = False
     is_kept: bool = False  # its lock has outlasted a daemon
     result: str | None = None  # for `ringfs wait`: pending, succeeded or failed
     old_worker: str | None = None  # the state in which a process that still lives has lost it
@@ -102,6 +104,8 @@ CONDITIONS = {
     "not listed": lambda key, step: directory_of(step.call) not in directories(key, step.node),
     "by another user": lambda key, step: is_other_user(key, step.user),
     "not by its worker": lambda key, step: step.user != WORKER,
+    "by its worker": lambda key, step: step.user == WORKER,
+    "first attempt of a claim": lambda key, step: key.is_first_claim,
     "by a lost worker": lambda key, step: step.user == LOST,
     "claimed": lambda key, step: not key.is_submitted,
     "last attempt": lambda key, step: key.is_in_queue and key.failures >= MAX_ATTEMPTS,
@@ -120,13 +124,17 @@ def is_possible(key, step):
         return False
     if step.link == "outage" and (key.state not in OWNED or step.node != key.node):
         return False
+    if step.call in FORCES and (step.link == "outage" or
+                                ("--token" in step.call and key.state not in OWNED)):
+        return False
     if step.user == LOST:
         return (key.state in OWNED and step.node == key.node == key.lost_on and
                 (step.call == "rm keys/K" or directory_of(step.call) == "owned"))
     if step.user == WORKER:
         states = BY_WORKER.get(step.call, {"open", "locked", "taken"})
         return (key.state in states and step.node == key.node and
-                (step.call in BY_WORKER or directory_of(step.call) in ("keys", "owned")))
+                (step.call in (*BY_WORKER, *FORCES) or
+                 directory_of(step.call) in ("keys", "owned")))
     if step.call in TAKES:
         return "recover" in directories(key, step.node)
     if step.call == BACKOFF:
@@ -163,7 +171,9 @@ def enter(key, step, state):
     if state in ("finished", "discarded", "none"):
         result = {"finished": "succeeded", "discarded": "failed", "none": key.result}[state]
         return Key(key.is_in_queue, result=result, old_worker=key.old_worker, lost_on=key.lost_on)
+    is_first_claim = state in OWNED and key.state in ("none", "open")
     key = replace(key, state=state, failures=key.failures + (state in FAILED), is_kept=False,
+                  is_first_claim=is_first_claim,
                   result={"done": "succeeded", "parked": "failed"}.get(state, "pending"))
     if state in OWNED:
         return replace(key, node=step.node, user=user)
@@ -183,7 +193,7 @@ def apply(key, step):
         if effect == "count reset":
             key = replace(key, failures=0)
         elif effect == "kept":
-            key = replace(key, is_kept=True)
+            key = replace(key, is_kept=True, is_first_claim=False)
         elif effect != "new note":
             key = enter(key, step, effect)
     if key.state not in FAILED:

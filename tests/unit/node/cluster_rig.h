@@ -473,6 +473,11 @@ static inline void on_wake(void *data)
 	((struct host *)data)->woken = true;
 }
 
+static inline bool is_for_worker(void *data, const struct ring_key *)
+{
+	return ((struct host *)data)->has_workers;
+}
+
 static inline bool has_workers(void *data)
 {
 	return ((struct host *)data)->has_workers;
@@ -514,6 +519,7 @@ static inline int try_start(int i, char *errmsg)
 				     .on_log = on_log,
 				     .wake = on_wake,
 				     .has_workers = has_workers,
+				     .is_for_worker = is_for_worker,
 				     .send_now = send_now,
 				     .data = h};
 

@@ -101,6 +101,37 @@ static void test_refused(void)
 	end_cluster();
 }
 
+/* Return whether another node's forced finish discards the claim of a worker. */
+static bool force_discards(unsigned level)
+{
+	struct asked a = {.op = {.type = RING_FINISH, .name = "k"}};
+
+	cluster_at(level);
+	check_int(ask(0, RING_CLAIM, "k"), 0);
+	hosts[0].has_workers = true;
+	wait_until(5, all_even(), "all have the key");
+	a.op.id = ring_find(hosts[1].ring, "k")->id;
+	a.req = (struct ring_request){
+		.ops = &a.op, .n_ops = 1, .cb = on_asked, .data = &a};
+	ring_force(hosts[1].ring, now_ms(), &a.req);
+	hosts[1].due_ms = 0;
+	wait_until(5, a.done, "an answer");
+	check_int(a.rc, 0);
+	bool is_discarded =
+		ring_queue_id(hosts[1].ring, RING_TOP)->n_discarded == 1;
+
+	end_cluster();
+	return is_discarded;
+}
+
+static void test_force(void)
+{
+	check(!force_discards(RING_STOPS_WORKER_LEVEL - 1), "a success");
+	check(force_discards(RING_STOPS_WORKER_LEVEL), "a discard");
+	ok("a forced finish discards a worker's claim, and still ends it at "
+	   "the previous level");
+}
+
 static int ask_election(struct ring_op op)
 {
 	struct asked a = {.op = op};
@@ -303,9 +334,11 @@ static void test_floor_minority(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_new,	    test_rolling,    test_refused,
-		test_dead,	    test_way_back,   test_floor,
-		test_floor_rolling, test_floor_join, test_floor_minority,
+		test_new,	 test_rolling,
+		test_refused,	 test_force,
+		test_dead,	 test_way_back,
+		test_floor,	 test_floor_rolling,
+		test_floor_join, test_floor_minority,
 		test_exit};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
