@@ -8,8 +8,9 @@
 
 #define PROBE_PREFIX                                                           \
 	".ringfs-" /* of the names that our own processes look up */
-#define QUEUES	"queues/"
-#define DECIMAL 10
+#define QUEUES	 "queues/"
+#define ATTEMPTS (ATTEMPTS_DIR "/")
+#define DECIMAL	 10
 
 static bool is(const char *dir, const char *path)
 {
@@ -58,7 +59,7 @@ bool wait_tells_liveness(const char *name)
 static bool serves_kept_key(const struct held_locks *locks, const char *dir,
 			    const char *name)
 {
-	if (is(dir, ATTEMPTS_DIR "/"))
+	if (is(dir, ATTEMPTS))
 		return is_kept_attempt(locks, name);
 	if (is(dir, "owned/") && name[0] == '.')
 		return held_locks_keeps_any(locks);
@@ -71,7 +72,7 @@ enum wait_limit wait_limit_of(const struct held_locks *locks, const char *dir,
 			      const char *name)
 {
 	static const char *const never[] = {"status/", "leading/", "owned/",
-					    "release/", ATTEMPTS_DIR "/"};
+					    "release/", ATTEMPTS};
 
 	if (strncmp(name, PROBE_PREFIX, strlen(PROBE_PREFIX)) == 0)
 		return WAIT_NEVER;
