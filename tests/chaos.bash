@@ -13,7 +13,8 @@
 # their jobs may be lost (chaos/producer.py). Requests for the moving keys must arrive
 # whole or fail (chaos/requests.py). No order under `flock keys/K` may be lost, or stay
 # without its worker (chaos/locks.bash). Watchers of recover/ come and go, and must get each
-# event once (chaos/watchers.bash).
+# event once (chaos/watchers.bash). Calls must wait for the next daemon, but not for ever
+# (chaos/restarts.bash).
 #
 # Of seven nodes, two do not vote: they read the log from each other. With most
 # seeds, nodes take a snapshot every few seconds (chaos/ringfs.c), or their disks
@@ -28,6 +29,7 @@
 #
 # A line of the plan: NUMBER BEGIN_MS FOR_MS FAULT ARG...
 #	kill K, power K       kill -9 the daemon, or it and its herald; start it
+#	long K                kill -9 the daemon; start it when calls have given up
 #	herald K              kill -9 the herald alone
 #	freeze K              SIGSTOP, then kill -9; start it
 #	late K                stop its herald, kill -9 and start the daemon;
@@ -38,6 +40,7 @@
 #	stop K                SIGSTOP, SIGCONT
 #	disk K                its disk does not answer
 #	restart K             stop it with SIGTERM, start it
+#	planned K             the same with SIGUSR2
 #	leave K               it leaves; a new node joins in its place
 #	drain K               drain, resume
 #	upgrade K             another process takes over its mount
@@ -72,10 +75,12 @@ source ./helper.bash
 source ./hosts.bash
 source ./cluster.bash
 source ./siege.bash
+source ./lib/persistent.bash
 source ./lib/last_events.bash
 source ./chaos/values.bash
 source ./chaos/locks.bash
 source ./chaos/watchers.bash
+source ./chaos/restarts.bash
 cd "$D" || exit
 ulimit -c unlimited 2>/dev/null # core dumps are kept, too
 MEMBER_ARGS=(--claims "$CLAIMS" --group "$SIEGE_GROUP")
@@ -93,6 +98,7 @@ DELAY_US=${DELAY_US:-$((SEED % 4 ? 0 : 5000))}
 HISTORY=$D/history
 RUNS=()   # pids of the load
 CHANGES=() # pids of the processes that change the lease
+RETURNS=() # pids of the processes that wait for a daemon to answer
 BROKEN=() # reasons of failure
 declare -A UP=() STOPPED=() TARGET=() CUTS=() LEAVES=() BEGAN=() HERALDS=() NAMED=()
 declare -A DRAINS=() # pids of the processes that write `drain`, by fault number
@@ -141,7 +147,7 @@ plan() {
 			add(at, 100, only " " someone())
 			return
 		}
-		i = between(0, 40)
+		i = between(0, 45)
 		if (i < 3) add(at, between(100, 4000), "kill " someone())
 		else if (i < 4) add(at, between(100, 5000), "power " someone())
 		else if (i < 5) add(at, between(100, 5000), "older " someone())
@@ -169,8 +175,10 @@ plan() {
 		} else if (i < 36) add(at, 100, "upgrade " someone())
 		else if (i < 38) add(at, between(300, 6000), "disk " someone())
 		else if (i < 40) add(at, between(2000, 8000), "rate " between(1000, 10000))
+		else if (i < 43) add(at, between(0, 500), "planned " someone())
+		else if (i < 44) add(at, 0, "long " someone())
 		else for (k = 1; k <= nodes; k++) { # one after another
-			add(at, between(100, 500), "restart " k)
+			add(at, between(100, 500), (i < 45 ? "restart " : "planned ") k)
 			at += 1500
 		}
 	}
@@ -192,9 +200,20 @@ uptime_ns() {
 	echo "${up/./}0000000"
 }
 
-# Note that node K had no daemon that could answer, from SINCE_NS until now.
-was_away() { # K SINCE_NS
+note_return() { # K SINCE_NS
+	until [ -e "$(mnt "n$1")/status/state" ] || [ -e "$D/over" ]; do pause 0.05; done
 	echo "$1 $2 $(uptime_ns)" >>"$D/away"
+}
+
+# Note that node K had no daemon that could answer, from SINCE_NS until one does.
+was_away() { # K SINCE_NS
+	spawn note_return "$@" {WIRE_IN}>&- {WIRE_OUT}>&-
+	RETURNS+=($!)
+}
+
+end_returns() {
+	touch "$D/over"
+	((${#RETURNS[@]} == 0)) || wait "${RETURNS[@]}"
 }
 
 leader_now() { # prints the leader that the first healthy node knows
@@ -358,8 +377,8 @@ begin_fault() { # NUMBER FAULT ARG...
 		;;
 	*)
 		[ "$k" != L ] || k=$(leader_now) || return
-		# An old node would hand over to its own release.
-		[ "$fault" != upgrade ] || k=$(next_new_node "$k") || return
+		# An old node would hand over to its own release, and may die of SIGUSR2.
+		[[ $fault != @(upgrade|planned) ]] || k=$(next_new_node "$k") || return
 		[ -n "${UP[$k]-}" ] && [ -z "${STOPPED[$k]-}" ] || return
 		TARGET[$n]=$k
 		set -- "$k"
@@ -368,9 +387,10 @@ begin_fault() { # NUMBER FAULT ARG...
 	esac
 	BEGAN[$n]=$(uptime_ns)
 	case $fault in
-	kill)
-		kill -KILL "$pid"
+	kill | long)
+		signal_daemon "$k" KILL
 		reap "$k"
+		probe_outage "$k"
 		;;
 	power) power_off "$k" ;;
 	older)
@@ -412,8 +432,14 @@ begin_fault() { # NUMBER FAULT ARG...
 		STOPPED[$k]=$n
 		;;
 	restart)
-		kill -TERM "$pid"
+		signal_daemon "$k" TERM
 		STOPPED[$k]=$n
+		;;
+	planned)
+		signal_daemon "$k" USR2
+		STOPPED[$k]=$n
+		# This is only a lookup, so it cannot be cut in two.
+		probe "$k" stat "$(mnt "n$k")/keys/missing"
 		;;
 	leave)
 		RINGFS_BIN=$(program_of "$k") ringfs leave --timeout 10 -m "$(mnt "n$k")" \
@@ -470,6 +496,10 @@ end_fault() { # NUMBER FAULT
 		;;
 	herald) return ;;
 	kill | power | older) launch "$k" ;;
+	long)
+		outlast_waits "$k"
+		launch "$k"
+		;;
 	lose)
 		rm -r "$D/n$k/state"
 		launch "$k"
@@ -482,12 +512,13 @@ end_fault() { # NUMBER FAULT
 	late) kill -CONT "${HERALDS[$n]}" 2>/dev/null ;;
 	stop) kill -CONT "$(pid_of "n$k")" ;;
 	disk) disk "$k" "$DISK" ;;
-	restart)
+	restart | planned)
 		ends "$k" 15
 		reap "$k" || status=$?
-		# Status 143: SIGTERM came right after its start.
-		((status == 0 || status == 143)) ||
-			broken "n$k: status $status after TERM"
+		# The signal can come right after its start.
+		((status == 0)) || { [ -z "${SIGNALLED[$k]-}" ] && ((status == 140 || status == 143)); } ||
+			broken "n$k: status $status after the signal"
+		probe_outage "$k"
 		launch "$k"
 		;;
 	leave)
@@ -558,6 +589,8 @@ all_live() {
 
 play() {
 	local at way n fault args now zero=${EPOCHREALTIME/./}
+	# Otherwise the load delays each start for longer than calls wait.
+	renice -n -15 -p $$ >/dev/null
 	while read -r at way n fault args; do
 		now=$(((${EPOCHREALTIME/./} - zero) / 1000))
 		((at <= now)) || sleep "$(printf '%d.%03d' $(((at - now) / 1000)) \
@@ -723,6 +756,8 @@ compare() {
 		ids+=("n$k")
 		mounts+=("$(mnt "n$k")")
 	done
+	end_returns
+	check_probes
 	check_orders "${mounts[@]}"
 	wait_for 20 agree "${ids[@]}" || broken "they do not agree"
 	wait_for 20 note_last "${ids[@]}" || broken "they do not come to rest"
@@ -762,6 +797,7 @@ check_health() {
 finish() {
 	local pid rc=0
 	trap '' INT TERM HUP
+	touch "$D/over"
 	((${#RUNS[@]} == 0)) || kill -KILL "${RUNS[@]}" 2>/dev/null
 	siege_ends
 	end_last_events "${!LAST_EVENT_WATCHERS[@]}"
@@ -787,7 +823,7 @@ main() {
 	say "seed $SEED, $LASTS s, $NODES nodes, claims=$CLAIMS"
 	if [ -n "${PLAN-}" ]; then cat "$PLAN"; else plan; fi >"$D/plan"
 	sed 's/^/# /' "$D/plan"
-	touch "$D/away" "$D/orders" "$HISTORY"
+	touch "$D"/{away,orders,exits,probes} "$HISTORY"
 	choose_watched_node
 	setup
 	trap 'broken interrupted; finish' INT TERM HUP

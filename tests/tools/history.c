@@ -571,20 +571,25 @@ static void look(struct worker *w)
 	sleep_us(10000 + dice(w, 20000));
 }
 
+/* Make one step in each outage, so that calls wait for the next daemon. More would mostly fail,
+ * and their unknown outcomes would weaken the check. */
 static void *run_worker(void *data)
 {
 	struct worker *w = data;
+	bool was_served = false;
 
 	while (!stopping) {
 		struct stat st;
 		char path[PATH_MAX];
 
-		snprintf(path, sizeof(path), "%s/keys", mnt);
+		path_of("status", "state", path);
 		begin(w, "stat", "-");
-		int rc = stat(path, &st);
+		int err = stat(path, &st) == 0 ? 0 : errno;
+		bool may_call = err == 0 || (err == ENOTCONN && was_served);
 
 		discard(w);
-		if (rc != 0) /* nothing is mounted there */
+		was_served = err == 0;
+		if (!may_call)
 			sleep_us(50000);
 		else if (w->id == 0)
 			look(w);
