@@ -14,6 +14,9 @@ WAYS=(term 'term interrupt' leave kill hang 'hang kill-herald kill'
 	'upgrade force' 'stop start detach' 'kill start kill'
 	'hang kill-herald kill start term' 'detach stop start kill'
 	'cover pause uncover pause detach')
+# For runners with their own /dev. They have a copy of the mount, which a mere detach leaves.
+OWN_DEV_WAYS=(term 'term interrupt' leave kill force 'detach kill' 'upgrade force'
+	'stop start detach' 'kill start kill')
 GRACES=(0 2s 15s) # none, and shorter and longer than the lease
 
 write_table() {
@@ -26,9 +29,13 @@ write_table() {
 				options="--restart-grace $grace$persistent"
 				printf '@test "%s" {\n\tcheck_no_overlap "%s" %s\n}\n' \
 					"$way: $options" "$way" "$options"
-				[ "$grace" != 0 ] || printf '@test "%s" {\n\tOWN_DEV=1 check_no_overlap "%s" %s\n}\n' \
-					"$way: $options, own /dev" "$way" "$options"
 			done
+		done
+	done
+	for way in "${OWN_DEV_WAYS[@]}"; do
+		for persistent in '' ' -o persistent=no'; do
+			printf '@test "%s" {\n\tOWN_DEV=1 check_no_overlap "%s"%s\n}\n' \
+				"$way: own /dev$persistent" "$way" "$persistent"
 		done
 	done
 }
