@@ -39,8 +39,8 @@ ask() { # NAME LINE
 }
 
 # The shell "old" becomes the worker of k.
-start_old() { # [DIR]
-	D=${1-$M}
+start_old() {
+	D=$M
 	start_shell old "$D"
 	ask old 'exec 9>keys/k && flock 9'
 }
