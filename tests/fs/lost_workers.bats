@@ -22,11 +22,11 @@ local_teardown() {
 # Start a shell that runs each line that ask() sends it, in DIR. All share a process group.
 start_shell() { # NAME DIR
 	mkfifo "$1.ask"
-	spawn bash -c 'cd "$1" && while read -r line <"$0.ask"; do
+	spawn bash -c 'cd "$1" && while read -r line <&7; do
 		eval "$line" >"$0.out" 2>&1
 		echo $? >"$0.tmp"
 		mv "$0.tmp" "$0.status"
-	done' "$PWD/$1" "$2"
+	done 7<>"$0.ask"' "$PWD/$1" "$2"
 	SHELLS+=($!)
 }
 
