@@ -82,6 +82,7 @@ class Cluster:
         self.events = Events()
         self.anchor = None  # the name of a key that is locked during a fault
         self.unmounted = None  # the node whose machine has died
+        self.fault_began = 0  # by time.monotonic()
         self.n_names = 0
         self.prepare(None)
 
@@ -207,16 +208,21 @@ class Cluster:
         eventually(find_problem)
 
     @contextlib.contextmanager
-    def fault(self, fault, node):
-        """The body runs just after the fault has begun."""
+    def fault(self, fault, node, while_stopping):
+        """The body runs just after the fault has begun, so in a restart no daemon runs."""
         if fault != RETURN:
             self.set_lease(SHORT_LEASE_MS if fault in LOSSES else LONG_LEASE_MS, node)
             fd = self.lock_anchor(node)
+        self.fault_began = time.monotonic()
         match fault:
             case "ringfs upgrade":
                 self.shell("ringfs", "upgrade", "-m", self.mount(node))
             case "the daemon restarts":
-                self.stop(node, "stop_at_once")
+                self.shell("begin_to_stop", f"n{node + 1}")
+                while_stopping()
+                self.stop(node, "stop_node")  # its second signal ends the wait for workers
+            case "a planned restart":
+                self.stop(node, "stop_for_restart")
             case "the daemon crashes and returns":
                 self.stop(node, "kill_node")
             case "the node dies":

@@ -4,6 +4,8 @@
 
 Make random calls and faults on the cluster of life.bats, and compare each result with
 table.md. A long run has each fault once. A run fails if it has not used every row."""
+import platform
+import re
 import subprocess
 import sys
 import time
@@ -15,13 +17,18 @@ import model
 import progress
 from callers import RINGFS, Mismatch
 from cluster import Cluster
-from model import CRASH, FAULTS, LOSSES, N_NODES, OUTAGE, RESTARTS, RETURN, USERS, WORKER, Key, Step
+from model import (CRASH, FAULTS, LOSSES, N_NODES, OUTAGE, PLANNED, RESTARTS, RETURN, STOP, USERS,
+                   WORKER, Key, Step)
 from subject import Subject
 from table import OWNED, ROWS, STATES, WORKING
 
 SHORT_CALLS, LONG_CALLS = 12, 100  # random calls between two faults
 N_ACTIVE, N_RESTING = 6, 3  # keys between two faults
 SHRINK_S = 120
+BRIEF_WAIT_S = 3  # of a call that names no kept key
+CAN_WAIT = [*map(int, re.findall(r"\d+", platform.release())[:2])] >= [6, 9]
+FAULT_OF_LINK = {"outage": OUTAGE, "stopping": STOP, "down": STOP}  # for a replay
+[EXCUSED, COUNTED] = [row for row in ROWS if any("kept" in c for c in row.conditions)]
 
 
 class Failure(Exception):
@@ -78,18 +85,40 @@ class World:
             raise Failure(taken, f"take has returned it, although it is {taken.key.state}")
         self.check(taken, lambda: taken.end(step, caller, "ok"))
 
+    def end_after(self, fault, subject, step, caller, is_slow):
+        """End a call that has waited through the fault. After a slow restart, it may have failed."""
+        subject.advance(fault)
+        if step.link == "down" and subject.waiter_node == step.node:
+            subject.ask_again()  # it can miss the outcome while it reconnects
+        if step.link == "down" and subject.key.state == "none" and is_slow:
+            result = caller.result()
+            return caller.exit() if result == "ENOTCONN" else subject.end(step, caller, result)
+        return self.end(subject, step, caller)
+
     def fault(self, fault, node, calls=()):
-        """The calls, which are pairs of a subject and a step, are made during an outage."""
+        """The calls, which are pairs of a subject and a step, are made during the fault."""
         step = Step(fault, node)
         self.faults.append(f"n{node + 1}: {fault}")
         others = [s for s in self.subjects if s not in dict(calls)]
         for subject in others:
             subject.record(step)
-        with self.cluster.fault(fault, node):
-            begun = [(subject, call, subject.begin(call)) for subject, call in calls]
+        late = [(s, call) for s, call in calls if call.link == "outage" or model.waits(s.key, call)]
+        answered = []
+
+        def call_at_once(link):
+            for subject, call in calls:
+                if call.link == link and (subject, call) not in late:
+                    caller = subject.begin(call)
+                    answered.append((subject, call, caller, caller.result()))
+
+        with self.cluster.fault(fault, node, lambda: call_at_once("stopping")):
+            call_at_once("down")
+            begun = [(subject, call, subject.begin(call)) for subject, call in late]
+        is_slow = time.monotonic() > self.cluster.fault_began + BRIEF_WAIT_S
+        for subject, call, caller, result in answered:
+            self.check(subject, lambda: (subject.end(call, caller, result), subject.advance(step)))
         for subject, call, caller in begun:
-            subject.has_seen_fault = True
-            self.check(subject, lambda: self.end(subject, call, caller))
+            self.check(subject, lambda: self.end_after(step, subject, call, caller, is_slow))
         for subject in others:
             self.check(subject, lambda: subject.advance(step))
 
@@ -106,6 +135,8 @@ class Run:
         self.is_long = is_long
         self.world = world
         self.random = Random(seed)
+        self.rows = [row for row in ROWS if (is_long or row is not COUNTED) and
+                     (CAN_WAIT or row.call != model.WAIT)]  # those that it must use
 
     def call_at_random(self, subject):
         """Choose a row first, so that the many calls that fail do not crowd out the others."""
@@ -175,9 +206,9 @@ class Run:
             if subject.key.state == state:  # a call can succeed, if an offer has moved
                 self.world.call(subject, step)
 
-    def prepare_fault(self, node):
-        """Give the node a key in each state in which a fault can change it."""
-        for is_in_queue, state in product((False, True), sorted(OWNED)):
+    def prepare_fault(self, node, states):
+        """Give the node a key in each of these states, in which a fault can change it."""
+        for is_in_queue, state in product((False, True), states):
             failures = self.random.choice((0, 0, 1, 2)) if is_in_queue else 0
             self.steer(is_in_queue, lambda key: (key.state, key.node) == (state, node) and
                        (key.failures == failures or state == "open"), node)
@@ -196,13 +227,46 @@ class Run:
                 calls.append((subject, self.random.choice(steps)))
         return self.random.sample(calls, len(calls) * 3 // 4)
 
+    def calls_in_restart(self, fault, node):
+        """Make a key for each row on calls in a restart. Only a planned restart is sure to leave
+        the cluster a leader, which new keys need."""
+        def steer(state, call, user, link="down"):
+            subject = self.steer(False, lambda key: key.state == state and key.node in (node, None),
+                                 node)
+            return [(subject, Step(call, node, user, link))] if subject else []
+
+        calls = []
+        if self.is_long or fault == CRASH:
+            calls += steer("locked", "flock -u FD", WORKER) + steer("held", "rm owned/K", "root")
+        for call in self.random.sample(model.WAITING["locked"] * CAN_WAIT,
+                                       (4 if self.is_long else 1) * CAN_WAIT):
+            calls += steer("locked", call, WORKER)
+        new = {STOP: product(sorted(model.WHILE_STOPPING), ["stopping"]),
+               PLANNED: product(model.WAITING["none"] * CAN_WAIT, ["down"])}
+        for call, link in new.get(fault, ()):
+            calls += steer("none", call, self.random.choice(USERS), link)
+        return calls
+
+    def end_kept_worker(self, row):
+        for subject in [s for s in self.world.subjects if s.key.is_kept]:
+            if row is COUNTED and row not in self.world.used:
+                time.sleep(max(0, subject.excuse_ends[1] - time.monotonic()))
+                subject.note_time()
+            self.use(row, subject)
+
     def cause(self, fault, node):
         world = self.world
-        self.prepare_fault(node)
+        self.prepare_fault(node, ["held"] if fault == PLANNED else sorted(OWNED))
+        if fault == PLANNED:  # the daemon would wait for these
+            for subject in [s for s in world.subjects if s.key.state in WORKING | {"open"} and
+                            s.key.node == node and (s.queue or s.key.state != "locked")]:
+                world.drop(subject)
         if fault == CRASH and not self.is_long:  # these would be reserved for 6 seconds
             for subject in [s for s in world.subjects if s.key.state == "running"]:
                 world.drop(subject)
-        world.fault(fault, node, self.calls_in_outage(node) if fault == OUTAGE else ())
+        calls = self.calls_in_restart(fault, node) if fault in (STOP, PLANNED, CRASH) else ()
+        world.fault(fault, node, self.calls_in_outage(node) if fault == OUTAGE else calls)
+        self.end_kept_worker(EXCUSED)
         if fault in RESTARTS and self.is_long:  # the daemon must remember who the worker is
             for subject in [s for s in world.subjects if s.key.state in WORKING]:
                 self.try_refusals(subject, (subject.node(),), ("root",))
@@ -229,11 +293,11 @@ class Run:
             faults.sort(key=lambda fault: fault[0] not in LOSSES)
         n_calls = LONG_CALLS if self.is_long else SHORT_CALLS
         for fault, node in faults:
-            self.call_many(n_calls)
+            if self.is_long or fault != PLANNED:
+                self.call_many(n_calls)
             self.cause(fault, node)
-            for row, subject in product(ROWS, [s for s in self.world.subjects if s.key.is_kept]):
-                if "kept through a restart" in row.conditions:
-                    self.use(row, subject)
+            if self.is_long:
+                self.end_kept_worker(COUNTED)
         self.call_many(n_calls)
         for subject in [s for s in self.world.subjects if s.key.state in WORKING]:
             self.world.call(subject, Step("kill -9 WORKER", subject.node(), WORKER))
@@ -241,7 +305,7 @@ class Run:
             subject = self.steer(is_in_queue, lambda key: key.state == state, a)
             self.try_refusals(subject)
             self.world.drop(subject)
-        for row in ROWS * 5:  # a call can miss its row, if an offer has moved
+        for row in self.rows * 5:  # a call can miss its row, if an offer has moved
             if row not in self.world.used:
                 self.use_on_new_key(row)
 
@@ -266,9 +330,9 @@ def replay(world, is_in_queue, steps):
         for step in steps:
             node = (subject.node() + step.node) % N_NODES
             is_whole = len(world.cluster.healthy()) == N_NODES
-            if step.link == "outage":
+            if step.link in FAULT_OF_LINK:
                 if is_whole and model.is_possible(subject.key, step._replace(node=node)):
-                    world.fault(OUTAGE, node, [(subject, step._replace(node=node))])
+                    world.fault(FAULT_OF_LINK[step.link], node, [(subject, step._replace(node=node))])
                 continue
             step = world.place(step, node)
             if step.call == RETURN or (step.call in FAULTS and is_whole):
@@ -322,14 +386,15 @@ def main(world, mode, argument):
     if mode == "replay":
         return replay(world, *parse_steps(argument))
     print(f"SEED={argument}", flush=True)
+    run = Run(world, int(argument), mode == "long")
     try:
-        Run(world, int(argument), mode == "long").run()
+        run.run()
     except Failure as failure:
         report(world, failure)
         return 1
-    if unused := [str(row) for row in ROWS if row not in world.used]:
+    if unused := [str(row) for row in run.rows if row not in world.used]:
         return "\n".join(["these rows were never used:", *unused])
-    print(f"{world.n_steps} calls have used all {len(ROWS)} rows")
+    print(f"{world.n_steps} calls have used all {len(run.rows)} rows")
     world.clear()
     progress.check(world.cluster, Random(argument))
     return 0

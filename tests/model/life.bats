@@ -17,11 +17,18 @@ isolate() { # K OTHER...
 	split "$1" "${*:2}"
 }
 
-# The second signal ends the wait for workers, which would last 8 seconds.
-stop_at_once() { # ID
+begin_to_stop() { # ID
 	kill -TERM "$(pid_of "$1")"
 	wait_for 10 has_begun_to_stop "$1"
-	stop_node "$1"
+}
+
+stop_for_restart() { # ID
+	local before
+	before=$(wc -l <"$(log_of "$1")")
+	kill -USR2 "$(pid_of "$1")"
+	exits_with 0 "$(pid_of "$1")"
+	rm "$1.pid"
+	awk -v before="$before" 'NR > before && /although workers/ { exit 1 }' "$(log_of "$1")"
 }
 
 has_begun_to_stop() { # ID

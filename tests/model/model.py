@@ -18,10 +18,14 @@ LOSSES = ("the node dies", "the node is cut off")  # these last until RETURN
 RETURN = "the node returns"
 OUTAGE = "a short outage"
 CRASH = "the daemon crashes and returns"
-RESTARTS = ("ringfs upgrade", "the daemon restarts", CRASH)
+STOP = "the daemon restarts"
+PLANNED = "a planned restart"
+RESTARTS = ("ringfs upgrade", STOP, PLANNED, CRASH)
 FAULTS = (*LOSSES, OUTAGE, *RESTARTS)
 FAILURE = "an attempt fails"  # not a step, but a consequence
+WAIT = "a call waits for the next daemon"  # likewise
 BACKOFF = "the backoff ends"
+EXCUSED_S = 10
 
 # The calls that only the worker can make, and the states in which it can.
 BY_WORKER = {
@@ -38,6 +42,14 @@ BY_OLD_WORKER = ("close OLD", "rm OLD")
 FORCES = ("finish --force K", "finish --force --token T K")
 TAKES = ("read take", "ringfs work")  # would wait if the node had no offer
 WHILE_ISOLATED = {row.call for row in ROWS if "isolated" in row.conditions}
+WHILE_STOPPING = {row.call for row in ROWS if "stopping" in row.conditions}
+WITHOUT_DAEMON = {(row.call, state) for row in ROWS for state in row.states
+                  if "no daemon runs" in row.conditions}
+# The calls with which the driver tries the wait for the next daemon.
+WAITING = {"none": ("touch keys/K", "echo >submit/K"),
+           "locked": ("rm keys/K", "rm owned/K", "rm ATTEMPT", "mv ATTEMPT submit/",
+                      "mv owned/K done/", "mv owned/K parked/", "mv owned/K recover/",
+                      "echo >owned/K")}
 
 # The names under which one row covers several calls.
 KINDS = {
@@ -47,7 +59,7 @@ KINDS = {
     "the worker ends": ("close FD", "flock -u FD", "kill -9 WORKER"),
     "mv DIR/K DIR/": [row.call for row in ROWS if row.call.startswith("mv") and "/K" in row.call],
 }
-CALLS = sorted({*BY_WORKER, *(row.call for row in ROWS)} - {*FAULTS, FAILURE, *KINDS})
+CALLS = sorted({*BY_WORKER, *(row.call for row in ROWS)} - {*FAULTS, FAILURE, WAIT, *KINDS})
 
 
 @dataclass(frozen=True)
@@ -61,12 +73,14 @@ class Key:
     is_submitted: bool = False
     is_first_claim: bool = False
     is_kept: bool = False  # its lock has outlasted a daemon
+    is_excused: bool = False  # that was in the last EXCUSED_S
     result: str | None = None  # for `ringfs wait`: pending, succeeded or failed
     old_worker: str | None = None  # the state in which a process that still lives has lost it
     lost_on: int | None = None  # the node of that process, if it is a lost worker
 
 
-# `link` is the state of the caller's node: "up", "isolated", "dead" or "outage".
+# `link` is the state of the caller's node: "up", "isolated", "dead", "outage",
+# "stopping", or "down" between two daemons.
 Step = namedtuple("Step", "call node user link", defaults=["root", "up"])
 
 
@@ -110,15 +124,29 @@ CONDITIONS = {
     "claimed": lambda key, step: not key.is_submitted,
     "last attempt": lambda key, step: key.is_in_queue and key.failures >= MAX_ATTEMPTS,
     "first failure": lambda key, step: key.failures == 1,
-    "kept through a restart": lambda key, step: key.is_kept,
+    "kept in the last 10 s": lambda key, step: key.is_excused,
+    "kept earlier": lambda key, step: key.is_kept,
+    "stopping": lambda key, step: step.link == "stopping",
+    "no daemon runs": lambda key, step: step.link == "down",
     "isolated": lambda key, step: step.link == "isolated",
 }
+
+
+def waits(key, step):
+    """Return whether the next daemon carries out the call."""
+    return (step.link == "down" and step.call in WAITING.get(key.state, ()) and
+            not key.is_in_queue and (key.state == "none" or step.user == WORKER))
 
 
 def is_possible(key, step):
     if step.call in FAULTS:
         return step.link == "up"
     if step.link == "dead":
+        return False
+    if step.link == "stopping" and (step.call not in WHILE_STOPPING or key.state != "none"):
+        return False
+    if step.link == "down" and (key.node not in (step.node, None) or not (
+            waits(key, step) or (step.call, key.state) in WITHOUT_DAEMON)):
         return False
     if step.link == "isolated" and (step.call not in WHILE_ISOLATED or key.state != "none"):
         return False
@@ -173,7 +201,7 @@ def enter(key, step, state):
         return Key(key.is_in_queue, result=result, old_worker=key.old_worker, lost_on=key.lost_on)
     is_first_claim = state in OWNED and key.state in ("none", "open")
     key = replace(key, state=state, failures=key.failures + (state in FAILED), is_kept=False,
-                  is_first_claim=is_first_claim,
+                  is_excused=False, is_first_claim=is_first_claim,
                   result={"done": "succeeded", "parked": "failed"}.get(state, "pending"))
     if state in OWNED:
         return replace(key, node=step.node, user=user)
@@ -184,6 +212,9 @@ def enter(key, step, state):
 
 def apply(key, step):
     """Return the rows that the step uses, and the key after it."""
+    if waits(key, step):
+        rows, after = apply(key, step._replace(link="up"))
+        return [*rows, find_row(key, step._replace(call=WAIT))], after
     row = find_row(key, step)
     if step.call == "close OLD":
         key = replace(key, old_worker=None, lost_on=None)
@@ -193,7 +224,7 @@ def apply(key, step):
         if effect == "count reset":
             key = replace(key, failures=0)
         elif effect == "kept":
-            key = replace(key, is_kept=True, is_first_claim=False)
+            key = replace(key, is_kept=True, is_excused=True, is_first_claim=False)
         elif effect != "new note":
             key = enter(key, step, effect)
     if key.state not in FAILED:

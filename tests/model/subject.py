@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """One key under test: makes a step on the real key and on its model, and compares the two."""
 import os
+import time
 from collections import Counter
 from dataclasses import replace
 from itertools import product
@@ -44,6 +45,7 @@ class Subject:
         self.listed = set()
         self.n_appeared = Counter()
         self.has_seen_fault = False
+        self.excuse_ends = (0, 0)  # at the earliest and at the latest, by time.monotonic()
         if is_in_queue:
             cluster.prepare(self.queue)
 
@@ -61,9 +63,14 @@ class Subject:
 
     # ---- Making a step ----
 
+    def note_time(self):
+        if time.monotonic() >= self.excuse_ends[1]:
+            self.key = replace(self.key, is_excused=False)
+
     def begin(self, step):
         """Start the call, and return the process that makes it, if it needs an answer."""
         self.record(step)
+        self.note_time()
         if step.call == "ringfs work":
             only = [] if self.queue else ["--only", self.name]
             work = Work(step.user, self.name, self.options(step.node) + only)
@@ -89,7 +96,17 @@ class Subject:
     def next_note(self):
         return f"note {len(self.history)}\n".encode()
 
+    def look_up_excuse(self, step):
+        """If the worker has ended when its excuse did, take the daemon's word."""
+        if (self.key.is_excused and step.call in model.KINDS["the worker ends"] and
+                step.link != "down" and time.monotonic() > self.excuse_ends[0]):
+            path = f"{self.place(step.node)}/keys/{self.name}"
+            eventually(lambda: attribute(path, "state") == "held" and "the key stays held")
+            self.key = replace(self.key,
+                               is_excused=int(attribute(path, "attempts")) == self.key.failures)
+
     def end(self, step, caller, result):
+        self.look_up_excuse(step)
         row = self.find_row(step, result)
         self.advance(step, caller if result == "ok" else None)
         if caller not in (None, self.worker, self.old_worker, self.ended_work):
@@ -115,6 +132,11 @@ class Subject:
         rows, self.key = model.apply(before, step)
         self.used.update(rows)
         self.last_row = rows[0]
+        if step.call in model.RESTARTS and self.key.is_excused and step.node == self.key.node:
+            # An upgrade renews an excuse, but only one that has not ended.
+            earliest = self.cluster.fault_began + model.EXCUSED_S
+            self.excuse_ends = (earliest if "kept" in rows[0].effects else self.excuse_ends[0],
+                                time.monotonic() + model.EXCUSED_S)
         if before.state in OWNED and self.key.state in ("delayed", "parked"):
             self.failed_on = before.node
         self.has_seen_fault |= step.call in model.FAULTS
@@ -230,6 +252,13 @@ class Subject:
         if self.waiter:
             self.await_waiter(want)
 
+    def ask_again(self):
+        """Have the next comparison start a new `ringfs wait`."""
+        if self.waiter:
+            self.waiter.kill()
+            self.waiter.wait()
+        self.waiter = self.result = None
+
     def await_waiter(self, want):
         if self.cluster.links[self.waiter_node] != "up" and want is not None:
             self.waiter.kill()
@@ -262,9 +291,7 @@ class Subject:
         for process in (self.worker, self.old_worker, self.ended_work):
             if process:
                 process.exit()
-        if self.waiter:
-            self.waiter.kill()
-            self.waiter.wait()
-        self.worker = self.old_worker = self.ended_work = self.waiter = None
+        self.ask_again()
+        self.worker = self.old_worker = self.ended_work = None
         if not self.queue:  # where it could meet other keys
             self.cluster.remove(self.name)
