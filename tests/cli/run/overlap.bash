@@ -38,13 +38,15 @@ start_runners() { # NODE SCRIPT
 	done
 }
 
-# Run a function that starts subcommands, and give each a /dev of its own.
+# Run a function that starts subcommands, and give each a /dev/null of its own. The rest of
+# /dev stays, because the test's files may be in /dev/shm.
 with_own_dev() { # FUNCTION ARG...
 	need unshare
 	cat >own-dev <<-EOF
 		#!/bin/sh
-		exec unshare -m --propagation slave sh -ec 'mount -t tmpfs none /dev
-			mknod -m 666 /dev/null c 1 3
+		exec unshare -m --propagation slave sh -ec 'mount -t tmpfs none /mnt
+			mknod -m 666 /mnt/null c 1 3
+			mount --bind /mnt/null /dev/null
 			exec "\$0" "\$@"' "$RINGFS_BIN" "\$@"
 	EOF
 	chmod +x own-dev
