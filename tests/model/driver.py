@@ -86,7 +86,7 @@ class World:
         self.check(taken, lambda: taken.end(step, caller, "ok"))
 
     def end_after(self, fault, subject, step, caller, is_slow):
-        """End a call that has waited through the fault. After a slow restart, it may have failed."""
+        """End a call that has waited through the fault. A slow restart can make it fail."""
         subject.advance(fault)
         if step.link == "down" and subject.waiter_node == step.node:
             subject.ask_again()  # it can miss the outcome while it reconnects
@@ -332,7 +332,8 @@ def replay(world, is_in_queue, steps):
             is_whole = len(world.cluster.healthy()) == N_NODES
             if step.link in FAULT_OF_LINK:
                 if is_whole and model.is_possible(subject.key, step._replace(node=node)):
-                    world.fault(FAULT_OF_LINK[step.link], node, [(subject, step._replace(node=node))])
+                    world.fault(FAULT_OF_LINK[step.link], node,
+                                [(subject, step._replace(node=node))])
                 continue
             step = world.place(step, node)
             if step.call == RETURN or (step.call in FAULTS and is_whole):
