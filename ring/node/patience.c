@@ -8,7 +8,6 @@
  * a lease needs no disk, so it can go on for ever while the log is stuck. */
 #include "gossip/base/util.h"
 #include "ring/ring_impl.h"
-#include "ring/run.h"
 
 /* A wait ends this long before the lease does, so that its caller still finds the key. After
  * EROFS, rm(1) looks for the file again, and with -f it reports success if there is none. */
