@@ -28,7 +28,7 @@ begin() { # LOCKED-KEY...
 	attempt=$M/$(getfattr --absolute-names --only-values -n user.ring.path "$M/owned/attempt")
 	kill_node a
 	call sh -c 'echo half >"$0/owned/.note" && mv "$0/owned/.note" "$0/owned/note"' "$M"
-	call sh -c 'cd "$0" && rm owned/rm' "$M"
+	call bash -c 'cd "$0" && rm owned/rm' "$M"
 	call rm "$M/keys/keys"
 	call mv "$M/owned/done" "$M/done/"
 	call rm "$attempt"
@@ -142,6 +142,16 @@ begin() { # LOCKED-KEY...
 	ringfs umount "$M"
 	run ! is_mounted "$M"
 	calls_fail 'not connected'
+}
+
+@test "a ringfs umount that an open lock defeats ends no wait" {
+	begin job
+	kill_node a
+	call rm "$M/owned/job"
+	calls_wait
+	run -1 ringfs umount "$M"
+	start_node a
+	calls_succeed
 }
 
 # bats test_tags=kernels
