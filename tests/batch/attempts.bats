@@ -22,6 +22,30 @@ FAIL=(-c 'echo {} >>ran; false')
 # Items 11 to 30 are bad. A second run would skip their half output, and succeed.
 SKIPS=(-c '[ -e {}.out ] || { echo half; [ {} -le 10 ] || [ {} -gt 30 ]; } >{}.out && echo {}')
 
+@test "ringfs work runs a failed item of map once, unless it or the queue allows more" {
+	batch_node
+	local fail=(-- sh -c 'echo "$1" >>ran; false' -)
+	mkdir "$RINGFS/queues/q"
+	ringfs queue q backoff=0
+	spawn "$RINGFS_BIN" work -Q q "${fail[@]}" 2>/dev/null
+	local worker=$!
+	run -1 ringfs map -Q q ::: a
+	ran 1
+	ringfs submit -Q q job # no item, so it gets the default attempts
+	run -1 ringfs wait -Q q job
+	(($(grep -c job ran) > 1))
+	rm ran
+	ringfs queue q attempts=3
+	run -1 ringfs map -Q q ::: b
+	ran 3
+	setfattr -x user.ring.attempts "$RINGFS/queues/q"
+	kill "$worker"
+	wait "$worker" || true
+	spawn "$RINGFS_BIN" work -Q q --attempts 2 "${fail[@]}" 2>/dev/null
+	run -1 ringfs map -Q q ::: c
+	ran 5
+}
+
 @test "a failed command does not run again in another slot, unless --attempts allows it" {
 	batch_node
 	run -1 --separate-stderr ringfs map -k --slots GPU=0,1,2 "${SKIPS[@]}" ::: {1..40}
