@@ -20,7 +20,7 @@ begin() { # LOCKED-KEY...
 	lock_keys "$@"
 }
 
-# bats test_tags=check,kernels
+# bats test_tags=check,kernels,kernels-changed
 @test "the calls of a worker whose key is kept wait through a crash" {
 	need getfattr
 	begin note rm keys 'done' attempt
@@ -60,7 +60,7 @@ begin() { # LOCKED-KEY...
 	[ -e "$M/keys/other" ]
 }
 
-# bats test_tags=kernels
+# bats test_tags=kernels,kernels-changed
 @test "while a kept key waits for the lease, every other call ends" {
 	begin kept
 	touch "$M/keys/plain"
@@ -117,7 +117,7 @@ begin() { # LOCKED-KEY...
 	calls_succeed
 }
 
-# bats test_tags=kernels
+# bats test_tags=kernels,kernels-changed
 @test "a fatal signal ends a wait, and a handled one does not" {
 	begin job
 	kill_node a
@@ -154,7 +154,7 @@ begin() { # LOCKED-KEY...
 	calls_succeed
 }
 
-# bats test_tags=kernels
+# bats test_tags=kernels,kernels-changed
 @test "an unlock succeeds while no daemon runs, and its key is not kept" {
 	begin kept
 	exec 7>"$M/keys/unlocked"
@@ -172,12 +172,23 @@ is_blocked_thread_of() { # PID
 	grep -qs ') D ' "/proc/$1"/task/*/stat
 }
 
+# On some kernels, the holder's child cannot be killed while it waits for that lock.
+# bats test_tags=kernels,kernels-changed
 @test "a call that has the lock of owned/ does not keep the next daemon out" {
+	need python3
+	kernel_resends || return 0
 	begin job
 	touch "$M/keys/plain" # its DELETE event needs that lock
 	wait_for 10 has_announced "$M"
-	kill -STOP "$(pid_of a)"
-	call perl -e 'unlink shift or die $!' "$M/owned/job"
+	call python3 -c '
+import os, signal, sys
+os.stat(sys.argv[1])  # so that the directories are cached
+os.kill(int(sys.argv[2]), signal.SIGSTOP)
+while open(f"/proc/{sys.argv[2]}/stat").read().split()[2] != "T":
+    pass
+open("stopped", "w").close()
+os.unlink(sys.argv[1])' "$M/owned/job" "$(pid_of a)"
+	wait_for 10 test -e stopped
 	calls_wait
 	kill_node a
 	start_node a
@@ -242,27 +253,22 @@ open(f"/proc/self/fd/{path}")' "$M/owned/job"
 	RINGFS_BIN=$RINGFS_BIN unshare --mount --pid --fork --mount-proc bash -e script 3>&-
 }
 
-@test "tail goes on through restarts, and prints each event once" {
+@test "tail goes on if a restart comes while it has a log open, and prints each event once" {
+	need strace
 	one_node
 	echo 0 >>"$M/events/t"
-	local i tails=()
-	for i in 1 2 3 4; do
-		spawn "$RINGFS_BIN" tail -m "$M" -n 1 t >"out$i" 2>>errors
-		tails+=($!)
-		wait_for 10 grep -qx 0 "out$i"
-	done
-	spawn bash -c 'for ((i = 1; ; i++)); do echo $i >>"$0"; sleep 0.002; done' "$M/events/t" 2>/dev/null
-	local writer=$!
-	for i in 1 2 3 4 5 6 7 8; do
+	# It opens t.1 after t. This makes it spend most of its time in between.
+	spawn strace -D -o /dev/null -P t.1 -e inject=openat:delay_enter=300ms \
+		"$RINGFS_BIN" tail -m "$M" -n 1 t >out 2>errors
+	local i tail=$!
+	for i in 1 2 3; do
+		wait_for 20 grep -qx $((i - 1)) out || fail "$(<errors)"
+		echo wake$i >>"$M/events/t"
 		stop_node a
 		start_node a
-		echo "round $i" >>"$M/events/t"
-		wait_for 20 grep -qx "round $i" out1 || fail "$(<errors)"
+		echo $i >>"$M/events/t"
 	done
-	kill "$writer"
-	for i in 1 2 3 4; do
-		wait_for 20 grep -qx 'round 8' "out$i" || fail "$(<errors)"
-		[ -z "$(sort "out$i" | uniq -d)" ]
-	done
-	kill "${tails[@]}"
+	wait_for 20 grep -qx 3 out || fail "$(<errors)"
+	[ -z "$(sort out | uniq -d)" ]
+	kill "$tail"
 }

@@ -30,7 +30,7 @@ restart() { # ID
 	start_node "$1"
 }
 
-# bats test_tags=check,kernels
+# bats test_tags=check,kernels,kernels-changed
 @test "after SIGUSR2, the daemon does not wait for a locked key, and the next one keeps it" {
 	one_node --lease 5m
 	lock_keys long
