@@ -99,12 +99,16 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 }
 
 @test "an item whose output is never stored runs again a few times, and then fails" {
+	need getfattr
 	batch_node
 	mkdir "$M/queues/q"
 	start m map -Q q -a <(echo k)
 	# This worker keeps no output.
 	for _ in 1 2 3 4; do
-		{ mv "$M/queues/q/owned/k" "$M/queues/q/done/"; } 4<>"$M/queues/q/next"
+		{
+			attempt=$(getfattr --absolute-names --only-values -n user.ring.path "$M/queues/q/owned/k")
+			mv "$M/queues/q/$attempt" "$M/queues/q/done/"
+		} 4<>"$M/queues/q/next"
 	done
 	ends m 1
 	[ "$(grep -c "'k' had finished, but runs again" m.err)" = 3 ]
