@@ -221,6 +221,7 @@ static void start_helper(struct pruner *p, struct buf *visit,
 			 void (*run)(void *visit, size_t size),
 			 void (*done)(void *pruner, const void *visit))
 {
+	p->n_visits++;
 	inspector_start(p->tree->inspector,
 			&(struct inspection){.uid = p->tree->uid,
 					     .payload = visit->base,
@@ -247,8 +248,11 @@ static struct buf visit_of(const struct pruner *p, const char *suffix)
 /* ---- The check ---- */
 
 /* The result comes with a FORGET. */
-static void on_checked(void *, const void *)
+static void on_checked(void *pruner, const void *)
 {
+	struct pruner *p = pruner;
+
+	p->n_visits--;
 }
 
 bool prune_answer_check(struct pruner *p, fuse_req_t req, const char *name)
@@ -309,6 +313,7 @@ static void on_swept(void *pruner, const void *visit)
 	struct pruner *p = pruner;
 	const struct visit *v = visit;
 
+	p->n_visits--;
 	p->is_sweeping = false;
 	if (p->tree->draining)
 		return;

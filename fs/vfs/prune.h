@@ -35,6 +35,7 @@ struct pruner {
 	struct cached_name *swept; /* not forgotten yet; by inode */
 	size_t n_unanswered;	   /* names of the present sweep */
 	bool is_sweeping;
+	unsigned n_visits; /* of the helper, which have not ended */
 	bool has_failed;   /* the last sweep has */
 	bool is_checking;  /* the files of the check are pruned */
 	uint64_t check_ms; /* no check begins earlier */

@@ -395,6 +395,11 @@ static void ask_kernel(struct tree *t, uint64_t now_ms)
 		prune_directory(p);
 }
 
+bool watchers_is_busy(const struct tree *t)
+{
+	return t->watchers->pruner.n_visits > 0;
+}
+
 uint64_t watchers_tick(struct tree *t, uint64_t now_ms)
 {
 	struct watchers *w = t->watchers;

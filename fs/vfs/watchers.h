@@ -68,4 +68,8 @@ uint64_t watchers_tick(struct tree *t, uint64_t now_ms);
 void watchers_save(struct tree *t, struct buf *out);
 void watchers_load(struct tree *t, struct bytes_in *in);
 
+/* Return whether a helper thread is in the mount (prune.h). The daemon must keep reading FUSE
+ * requests for it to end. None starts while work is paused by tree_hold(). */
+bool watchers_is_busy(const struct tree *t);
+
 #endif

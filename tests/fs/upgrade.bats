@@ -572,3 +572,15 @@ has_events() { # ID N
 	install_program "$OTHER"
 	upgrade
 }
+
+# A helper thread looks the cached names up a moment after their use, and needs answers for that.
+@test "an upgrade is not refused just after the names in recover/ were looked up" {
+	local i
+	one_node
+	seq 300 | ringfs submit -m "$M" -
+	for i in {1..20}; do
+		stat "$M/recover/"{1..300} >/dev/null
+		pause "$(printf 0.%03d $((i * 5)))"
+		ringfs upgrade -m "$M"
+	done
+}
