@@ -123,14 +123,16 @@ void tenure_end(struct tree *t, uint64_t handle)
 }
 
 /* One change can stand for many entries of the log, so the success may be that of another
- * node. A move to done/ raises the token, and a removal does not. */
+ * node, or of a user who has closed the key later. A move to done/ raises the token, and a
+ * removal does not. */
 static bool has_succeeded(const struct tree *t, const struct tenure *e,
 			  const struct ring_change *change)
 {
 	const struct ring_key *key = change->key;
 
 	if (change->has_succeeded)
-		return key->from == ring_self(t->ring);
+		return key->from == ring_self(t->ring) &&
+		       ring_rare(key->extra)->closer == 0;
 	return change->removed && !change->is_skipped && !key->is_aborted &&
 	       ring_key_is_running(key) && key->token == e->token;
 }

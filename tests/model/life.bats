@@ -75,3 +75,12 @@ drive() { # ARG...
 	python3 -B "$BATS_TEST_DIRNAME/table.py" >want
 	sed -n '/^| call or event |/,/^$/{/./p}' "$ROOT/man/ringfs-tree.5.md" | diff want -
 }
+
+@test "a worker stays lost if a user has closed its key while its node was cut off" {
+	local steps='queue; flock keys/K, 0, bob; flock -u FD, 0, worker; mv recover/K owned/, 0, bob; '
+	steps+='mv owned/K recover/, 0, bob; the backoff ends, 0, bob; flock recover/K, 0, bob; '
+	steps+='the node is cut off, 0, root; mv parked/K done/, 2, bob; the node returns, 0, root; '
+	steps+='rm done/K, 1, root; echo >submit/K, 2, root; mv recover/K owned/, 0, root; '
+	steps+='mv owned/K recover/, 0, lost worker'
+	drive replay "$steps"
+}
