@@ -63,12 +63,38 @@ static const char *death_error(const struct machine *k, uint32_t node)
 	return error;
 }
 
+/* Say why another attempt has followed e, which has no text. The result lasts until the
+ * next call. */
+static const char *rerun_reason(const struct machine *k,
+				const struct ring_attempt *e)
+{
+	static const char *const reasons[RING_N_OUTCOMES] = {
+		[RING_OUTCOME_FAILED] = "it was given back",
+		[RING_OUTCOME_TIMEOUT] = "it timed out",
+		[RING_OUTCOME_WORKER_DIED] = "its worker ended",
+		[RING_OUTCOME_STOPPED] = "its daemon or its worker stopped",
+		[RING_OUTCOME_MOVED] = "it was handed over",
+		[RING_OUTCOME_POSTPONED] = "it was postponed",
+		[RING_OUTCOME_CANCELLED] = "it was cancelled",
+	};
+	static thread_local char reason[RING_ERROR_MAX + 1];
+	const char *node = node_name(k, e->node);
+
+	if (e->number == 0 || reasons[e->outcome] == NULL)
+		return NULL;
+	snprintf(reason, sizeof(reason), "%s%s%.200s", reasons[e->outcome],
+		 node[0] != '\0' ? " on " : "", node);
+	return reason;
+}
+
 /* The attempts of a key since its previous end or resubmission. */
 struct own_attempts {
 	uint32_t n;
 	/* With number 0, none is known, and the node is where the key last was. */
 	struct ring_attempt last;
-	const char *error; /* the last one that any of them gave, or NULL */
+	struct ring_attempt previous; /* the one before last, likewise */
+	/* The last one that any of them gave, or else how `previous` has ended; or NULL. */
+	const char *error;
 };
 
 static struct own_attempts own_attempts_of(const struct machine *k,
@@ -92,17 +118,22 @@ static struct own_attempts own_attempts_of(const struct machine *k,
 			own.n -= own.n > 0;
 			continue;
 		}
+		own.previous = own.last;
 		own.last = *e;
 		if (e->why != NULL)
 			own.error = e->why;
 		else if (e->outcome == RING_OUTCOME_NODE_DIED)
 			own.error = death_error(k, e->node);
 	}
-	if (ring_key_is_running(key) && !(key->flags & RING_FLAG_UNBEGUN))
+	if (ring_key_is_running(key) && !(key->flags & RING_FLAG_UNBEGUN)) {
+		own.previous = own.last;
 		own.last = (struct ring_attempt){
 			.number = n_earlier + ++own.n,
 			.node = key->holder,
 			.began_us = machine_began_us(k, key)};
+	}
+	if (own.error == NULL)
+		own.error = rerun_reason(k, &own.previous);
 	return own;
 }
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* The list merges two sources. The keys that have failed without ending are read first, and
- * wait in a heap for their turn. The ends of the record pass through that heap too, because
- * a failed run is closed later than its row is dated. The record can have a million ends,
- * so the oldest rows are printed when the heap is full. */
+/* The list merges two sources: the keys that have failed without ending, and the record of
+ * ends. A failed run can be closed at any time after its row is dated, so all rows wait in
+ * a heap until both are read. The size of the record limits their number. */
 #include "fs/cli/cron/past_ends.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -17,16 +17,24 @@
 #include "fs/text/item.h"
 #include "fs/text/quote.h"
 #include "fs/text/slot.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/heap.h"
 #include "gossip/base/util.h"
 
 #define PRINT_BYTES (64 << 10)
-#define HELD_MAX    50000 /* rows; about 20 MB of JSON */
 
 struct held_row {
 	uint64_t time_us;
 	size_t serial;
 	char *text;
+	bool is_message; /* for standard error, at this place in the table */
+};
+
+/* A failure that has a row. If its key is closed before the record is read, the record
+ * has it too. */
+struct listed_failure {
+	UT_hash_handle hh;
+	char id[]; /* see failure_id() */
 };
 
 struct ends_printer {
@@ -37,6 +45,7 @@ struct ends_printer {
 		*queue; /* whose failures are being read; NULL: the top level */
 	uint64_t last_us; /* the time of the newest end, or else since_us */
 	struct heap held;
+	struct listed_failure *failures;
 	struct text row; /* room to format one */
 	size_t n_rows, n_printed;
 	bool exists;	   /* the named key, and it has not ended */
@@ -101,23 +110,38 @@ static void hold_row(struct ends_printer *p, const struct ended_key *key,
 	p->row.len = 0;
 	put_row(p, key, queue, &p->row);
 	text_add(&p->row, "", 1);
-	heap_push(
-		&p->held, &by_time,
-		&(struct held_row){time_us, p->n_rows++, xstrdup(p->row.base)});
+	heap_push(&p->held, &by_time,
+		  &(struct held_row){.time_us = time_us,
+				     .serial = p->held.n,
+				     .text = xstrdup(p->row.base)});
+	p->n_rows++;
 }
 
-/* Print the rows up to time_us, as long as more than n_kept are held. */
-static void print_held(struct ends_printer *p, uint64_t time_us, size_t n_kept)
+/* Say message after the newest end so far. It must not interrupt a JSON document. */
+static void hold_message(struct ends_printer *p, const char *message)
 {
-	while (p->held.n > n_kept &&
-	       ((const struct held_row *)heap_first(&p->held))->time_us <=
-		       time_us) {
-		struct held_row row;
+	if (p->request.is_json) {
+		cli_say(p->c->verb, "%s", message);
+		return;
+	}
+	heap_push(&p->held, &by_time,
+		  &(struct held_row){.time_us = p->last_us,
+				     .serial = p->held.n,
+				     .text = xstrdup(message),
+				     .is_message = true});
+}
 
+static void print_held(struct ends_printer *p)
+{
+	for (struct held_row row; p->held.n > 0; free(row.text)) {
 		heap_pop(&p->held, &by_time, &row);
-		begin_row(p);
-		text_puts(&p->out, row.text);
-		free(row.text);
+		if (row.is_message) {
+			flush_ends(p);
+			cli_say(p->c->verb, "%s", row.text);
+		} else {
+			begin_row(p);
+			text_puts(&p->out, row.text);
+		}
 	}
 }
 
@@ -130,7 +154,7 @@ static void drop_held(struct ends_printer *p)
 
 static void print_rest(struct ends_printer *p)
 {
-	print_held(p, UINT64_MAX, 0);
+	print_held(p);
 	if (p->n_printed == 0)
 		put_heading(p);
 	if (!p->request.is_json)
@@ -139,6 +163,38 @@ static void print_rest(struct ends_printer *p)
 
 	text_printf(&p->out, "\n],\"gaps\":%s}\n", gaps);
 	free(gaps);
+}
+
+/* ---- Failures that have a row ---- */
+
+/* free() releases the result. A queue's name has no slash. */
+static char *failure_id(const struct ended_key *key, const char *queue)
+{
+	return xasprintf("%" PRIu64 "/%" PRIu64 "/%s/%s", key->claimed_us,
+			 key->failed_us, queue != NULL ? queue : "", key->item);
+}
+
+static void remember_failure(struct ends_printer *p,
+			     const struct ended_key *key, const char *queue)
+{
+	char *id = failure_id(key, queue);
+	size_t len = strlen(id);
+	struct listed_failure *f = xcalloc(1, sizeof(*f) + len + 1);
+
+	memcpy(f->id, id, len + 1);
+	HASH_ADD_KEYPTR(hh, p->failures, f->id, len, f);
+	free(id);
+}
+
+static bool is_listed(const struct ends_printer *p, const struct ended_key *key,
+		      const char *queue)
+{
+	char *id = failure_id(key, queue);
+	const struct listed_failure *f;
+
+	HASH_FIND_STR(p->failures, id, f);
+	free(id);
+	return f != NULL;
 }
 
 /* ---- Reading ---- */
@@ -190,6 +246,7 @@ static void on_failure(void *data, const struct record *r)
 		return;
 	p->has_failed |= is_named_key(p, key.item);
 	hold_row(p, &key, p->queue, key.ended_us);
+	remember_failure(p, &key, p->queue);
 }
 
 /* `once` moves a failed run to done/ when the job next runs or is retired. */
@@ -213,13 +270,13 @@ static void on_end(void *data, const struct ended_key *key)
 	p->last_us = most(p->last_us, key->ended_us);
 	if (!is_closed_failure(key)) {
 		hold_row(p, key, queue, p->last_us);
-	} else if (key->failed_us >= p->request.since_us) {
+	} else if (key->failed_us >= p->request.since_us &&
+		   !is_listed(p, key, queue)) {
 		struct ended_key failure = *key;
 
 		failure.ended_us = key->failed_us;
 		hold_row(p, &failure, queue, key->failed_us);
 	}
-	print_held(p, p->last_us, HELD_MAX);
 }
 
 static json_t *seconds_or_null(uint64_t us)
@@ -237,12 +294,9 @@ static void on_gap(void *data, struct ended_gap gap)
 			      json_pack("{so so}", "from",
 					seconds_or_null(gap.after_us), "until",
 					seconds_or_null(gap.until_us)));
-	if (!p->request.is_json) {
-		print_held(p, p->last_us, 0);
-		flush_ends(p);
-	}
 	ended_keys_put_gap(gap, &sentence);
-	cli_say(p->c->verb, "%.*s", (int)sentence.len, sentence.base);
+	text_add(&sentence, "", 1);
+	hold_message(p, sentence.base);
 	text_finish(&sentence);
 }
 
@@ -300,8 +354,8 @@ static int print_lag(struct ends_printer *p)
 		return p->request.catch_up_rc;
 	if (!p->has_open_gap)
 		on_gap(p, (struct ended_gap){.after_us = p->last_us});
-	cli_say(p->c->verb, "this node cannot catch up with the cluster; "
-			    "'ringfs status' says why");
+	hold_message(p, "this node cannot catch up with the cluster; "
+			"'ringfs status' says why");
 	return 0;
 }
 
@@ -349,7 +403,8 @@ int past_ends_print(const struct cli *c, struct past_ends_request request)
 		status = EX_CONFIG;
 	} else if (rc < 0) {
 		status = cli_refused(c->verb, c->m.keys_dir, rc, "");
-	} else if (p.n_printed + p.held.n == 0 && request.since_us == 0) {
+	} else if (p.n_rows == 0 && request.since_us == 0) {
+		print_held(&p);
 		cli_say(c->verb,
 			"'%s': no run of 'once --every' is on record, and no "
 			"end of such a key",
@@ -362,6 +417,7 @@ int past_ends_print(const struct cli *c, struct past_ends_request request)
 	if (rc == 0)
 		say_what_is_omitted(&p);
 	drop_held(&p);
+	HASH_FREE_ALL(p.failures);
 	text_finish(&p.row);
 	text_finish(&p.out);
 	json_decref(p.gaps);

@@ -50,6 +50,22 @@ has_same_rows() { # ARG...
 	done
 }
 
+@test "a job that ran twice without an error says why, and one that ran once has no cause" {
+	queue_node
+	ringfs claim given stopped
+	mv "$M/owned/given" "$M/recover/"
+	kill_node a
+	start_node a
+	wait_for 10 test -e "$M/recover/stopped" -a -e "$M/recover/given"
+	ringfs submit once
+	ringfs work --once -- true
+	local row='"\(.attempts):\(.error)"'
+	[ "$(rows "$row" given)" = '2:it was given back on a' ]
+	[ "$(rows "$row" stopped)" = '2:its daemon or its worker stopped on a' ]
+	[ "$(rows "$row" once)" = 1: ]
+	ringfs history stopped | grep -F $'2 stopped\tafter: its daemon'
+}
+
 @test "a job that is closed by hand has its user, and no node or duration" {
 	queue_node
 	park kept -Q q
@@ -167,6 +183,35 @@ has_same_rows() { # ARG...
 	[[ $(rows "$row" --since 1h) == "$before last:"* ]]
 	has_same_rows --since 1h
 	[ "$(rows .key --since "@$after_s")" = last ]
+}
+
+@test "a failed run that is closed while the list is being read has one row" {
+	need strace
+	batch_node
+	run -3 ringfs once --every 366d job -- sh -c "$FAIL"
+	# The last open of ctl is for the record, and follows the one for the failures.
+	local trace=(env "ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0" strace -f -o trace -P ctl -P "$M/ctl" -e trace=openat)
+	"${trace[@]}" "$RINGFS_BIN" history --json --since 1h
+	spawn "${trace[@]}" -e "inject=openat:signal=STOP:when=$(grep -c openat trace)" \
+		"$RINGFS_BIN" history --json --since 1h >list
+	local reader=$!
+	wait_for 10 grep -qs 'stopped by SIGSTOP' trace
+	ringfs history --retire job
+	succeed last
+	kill -CONT "$(awk '/stopped by/ { print $1; exit }' trace)"
+	wait "$reader"
+	[ "$(jq -r '[.ends[].result] | join(" ")' list)" = 'failed succeeded' ]
+	[ "$(jq -r '.ends[0].state' list)" != 'done' ]
+}
+
+@test "a failed run keeps its place although 50,000 keys end before it is closed" {
+	batch_node
+	run -3 ringfs once --every 366d job -- sh -c "$FAIL"
+	seq 50010 | succeed -
+	ringfs history --retire job
+	ringfs history --since 1h >list
+	[[ $(sed -n 2p list) == *' failed '*job@* ]]
+	[ "$(wc -l <list)" = 50012 ]
 }
 
 @test "a job that has survived the death of a node has that as its error" {
