@@ -39,6 +39,22 @@ restart() { # ID
 	run -1 flock -n "$M/keys/long" true
 }
 
+@test "a stopping daemon does not wait for an open take or next whose key has ended" {
+	one_node
+	mkdir "$M/queues/q"
+	local signal
+	for signal in USR2 TERM; do
+		touch "$M/submit/top" "$M/queues/q/submit/job"
+		exec 7<>"$M/take" 8<>"$M/queues/q/next"
+		read -ru 7
+		rm "$M/owned/top" "$M/queues/q/owned/job"
+		kill -"$signal" "$(pid_of a)"
+		has_exited a
+		exec 7<&- 8<&-
+		start_node a
+	done
+}
+
 # bats test_tags=timed
 @test "loops that claim, checkpoint and finish see no error in planned restarts" {
 	one_node --lease 5m
