@@ -49,10 +49,11 @@ static bool is_stopping(const struct health *h, struct text *details)
 	       str_equal(h->state, "leaving");
 }
 
+/* A drain or a stop is intended, and isolation has a condition of its own. */
 static bool is_not_writable(const struct health *h, struct text *details)
 {
-	(void)details;
-	return str_equal(h->state, "ready") && !h->is_writable;
+	return h->refuses_work &&
+	       (str_equal(h->state, "ready") || is_joining(h, details));
 }
 
 /* ---- Tests of the members ---- */
@@ -131,7 +132,7 @@ static bool has_full_disk(const struct health *h, struct text *details)
 	for (size_t i = 0; i < h->n_members; i++)
 		if (h->members[i].is_disk_full)
 			return true;
-	return false;
+	return h->is_store_full;
 }
 
 /* An isolated node cannot tell how many voters work. */
@@ -205,12 +206,13 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 			     "This node is stopping, or leaving the cluster. "
 			     "Wait until it has exited."},
 	[HEALTH_NOT_WRITABLE] =
-		{"not_writable", HEALTH_DEGRADED, HEALTH_OF_NODE, NULL,
+		{"not_writable", HEALTH_CRITICAL, HEALTH_OF_NODE, NULL,
 		 is_not_writable,
-		 "This node refuses changes, because a disk is "
-		 "full or has failed. Free some space. After a failure, save "
-		 "the keys with 'ringfs backup --stale FILE' unless other "
-		 "nodes have them; then repair the disk and restart the node."},
+		 "This node refuses all new keys; 'status/reason' says why. If "
+		 "a disk or the memory is full, make room. If a disk has "
+		 "failed, save the keys with 'ringfs backup --stale FILE' "
+		 "unless other nodes have them; then repair the disk and "
+		 "restart the node."},
 	[HEALTH_MEMBER_DOWN] =
 		{"member_down", HEALTH_DEGRADED, HEALTH_OF_CLUSTER, NULL,
 		 has_member_down,
@@ -412,15 +414,13 @@ void health_finish(struct health *h)
 
 const char *health_word(const struct health *h)
 {
-	static const char *const words[] = {[HEALTH_WARNING] = "ok",
-					    [HEALTH_DEGRADED] = "degraded",
-					    [HEALTH_CRITICAL] = "isolated"};
-	enum health_severity worst = HEALTH_WARNING;
-
+	if (h->details[HEALTH_ISOLATED] != NULL)
+		return "isolated";
 	for (size_t i = 0; i < HEALTH_N_CONDITIONS; i++)
-		if (h->details[i] != NULL && health_rows[i].severity > worst)
-			worst = health_rows[i].severity;
-	return words[worst];
+		if (h->details[i] != NULL &&
+		    health_rows[i].severity > HEALTH_WARNING)
+			return "degraded";
+	return "ok";
 }
 
 void health_put_field(const struct health *h, const char *field,

@@ -44,7 +44,8 @@ enum health_condition {
 };
 
 /* New conditions are warnings, because the others change the first word and the
- * exit status of plain `ringfs status`. */
+ * exit status of plain `ringfs status`. A condition is critical if the node refuses
+ * all new work, and nobody has asked for that. */
 enum health_severity {
 	HEALTH_WARNING,
 	HEALTH_DEGRADED,
@@ -66,7 +67,8 @@ struct health_member {
 /* Start from {0}, fill in the facts, and call health_evaluate(). */
 struct health {
 	const char *state; /* the word of status/state; borrowed */
-	bool is_writable; /* this node accepts changes, and has room for them */
+	bool refuses_work; /* this node accepts no claim, for whatever reason */
+	bool is_store_full; /* the disk of its store; the log may have room */
 	uint32_t n_voters, expect;
 	uint32_t n_tolerated; /* UINT32_MAX: not known */
 	uint64_t n_parked, n_once_failed;

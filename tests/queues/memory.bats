@@ -80,6 +80,27 @@ checks() { # STATUS
 	says 'reason this node serves'
 }
 
+@test "a full memory is critical only while the top level and every open queue refuse keys" {
+	small_node
+	seq -f j%.0f 60 >names
+	run ! ringfs submit --note-file note - <names
+	run -2 ringfs status --check
+	[[ $output == 'RINGFS CRITICAL: '*'[not_writable, memory_full]'* ]]
+	run -1 ringfs status
+	ringfs queue other closed=1
+	checks 2
+	ringfs queue other closed=0
+	checks 1
+	ringfs submit -Q other k
+	ringfs queue --remove --force other
+	checks 2
+	ringfs drain
+	checks 1
+	ringfs resume
+	echo memory 8 >"$M/ctl"
+	wait_for 10 checks 0
+}
+
 @test "the results of a map stay until it has delivered them" {
 	small_node
 	finish_jobs q 1 40
@@ -280,7 +301,7 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	seq -f j%.0f 200 | ringfs submit -Q 'a|b' --note-file note -
 	mv "$M/queues/a|b"/recover/j{1..200} "$M/queues/a|b/parked/"
 	echo memory 1 >"$M/ctl"
-	run -1 ringfs status --check
+	run -2 ringfs status --check
 	[[ $output == *"retry or finish its parked keys"*"parked in \$'a\\174b'; 200 parked | "* ]]
 	[[ ${output%|*} != *'|'* ]]
 	[ "$(jq -r .reason_code "$M/status/json")" = memory ]

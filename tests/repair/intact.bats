@@ -102,7 +102,7 @@ has_all_keys() {
 }
 
 warns_of_removal() {
-	ringfs status --check | grep 'WARNING.*was removed'
+	ringfs status --check | grep 'CRITICAL.*was removed'
 }
 
 @test "an idle node notices that its state was deleted" {

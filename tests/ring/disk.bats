@@ -96,8 +96,9 @@ can_claim() {
 	wait_for 10 eval '[ ! -e "$M/keys/k" ]'
 	run -1 ringfs status
 	[[ ${lines[0]} == degraded ]]
-	run -1 ringfs status --check
-	[[ $output == "RINGFS WARNING: "*"disk "*"full"* ]]
+	wait_for 10 grep -x 0 "$M/status/writable"
+	run -2 ringfs status --check
+	[[ $output == "RINGFS CRITICAL: "*"disk "*"full"*not_writable* ]]
 	rm "$S/filler"
 	sync "$S"
 	wait_for 10 eval 'ringfs status | grep -qx ok'

@@ -98,7 +98,8 @@ allow_leap() {
 
 @test "a ring that is meant to have two voters is healthy, also with a client" {
 	launch_node a --expect 2
-	wait_for 20 has_exactly a joining
+	wait_for 20 has_exactly a joining not_writable
+	run -2 ringfs status --check -m a/mnt
 	join_node b a --expect 2
 	wait_for 20 is_healed a b
 	join_node c a --expect 3 --client

@@ -109,7 +109,7 @@ static void set_case(enum health_condition c, bool is_fault)
 		f.status.n_tolerated = !is_fault;
 		break;
 	case HEALTH_JOINING:
-		set_state(RING_JOINING, is_fault);
+		f.status.awaits_vote = is_fault;
 		break;
 	case HEALTH_DRAINING:
 		set_state(RING_DRAINING, is_fault);
@@ -336,12 +336,39 @@ static void test_new_conditions(void)
 	ok("too_few_voters is raised unless --expect is low or met by clients");
 }
 
+static void test_refusals(void)
+{
+	set_case(HEALTH_JOINING, false);
+	f.status.health = RING_JOINING;
+	check_documents("joining, not_writable");
+	f.status.health = RING_FAILED;
+	f.status.is_shown = true;
+	check_documents("not_writable");
+	set_case(HEALTH_MEMORY_FULL, true);
+	f.memory.is_exhausted = true;
+	check_documents("not_writable, memory_full");
+	check(strcmp(word_of(&f), "degraded") == 0, "%s", word_of(&f));
+	ok("a node that refuses all new work is not_writable, but not "
+	   "isolated");
+
+	f.status.health = RING_DRAINING;
+	check_documents("draining, memory_full");
+	f.status.health = RING_STOPPING;
+	check_documents("stopping, memory_full");
+	make_healthy();
+	f.status.is_low = true;
+	check_documents("disk_full");
+	ok("a drain, a stop and a full store beside a log with room are not "
+	   "critical");
+}
+
 int main(void)
 {
 	test_start();
 	for (enum health_condition c = 0; c < HEALTH_N_CONDITIONS; c++)
 		test_condition(c);
 	test_new_conditions();
+	test_refusals();
 	free_facts(&f);
 	return 0;
 }
