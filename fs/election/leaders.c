@@ -208,7 +208,8 @@ static int fsync_election(struct tree *t, struct handle *h)
 /* ---- Extended attributes ---- */
 
 static const char ttl[] = "user.ring.ttl", seats[] = "user.ring.seats";
-static const char *const xattr_names[] = {ttl, seats, NULL};
+static const char service[] = "user.ring.service";
+static const char *const xattr_names[] = {ttl, seats, service, NULL};
 
 static int xattr(fuse_req_t req, uint64_t id, const char *name,
 		 struct text *out)
@@ -226,19 +227,25 @@ static int xattr(fuse_req_t req, uint64_t id, const char *name,
 		text_printf(out, "%" PRIu32, ring_ttl_ms(t->ring, e) / 1000);
 	else if (strcmp(name, seats) == 0)
 		text_printf(out, "%" PRIu32, e->n_seats);
+	else if (strcmp(name, service) == 0)
+		text_printf(out, "%d", e->is_service);
 	else
 		return -ENODATA;
 	return 0;
 }
 
+static enum ring_op_type op_to_set(const char *name)
+{
+	if (strcmp(name, service) == 0)
+		return RING_SET_SERVICE;
+	return strcmp(name, ttl) == 0 ? RING_SET_TTL : RING_SET_SEATS;
+}
+
 /* Set the attribute c->name of the election id to c->op.token. */
 static void commit_setting(struct call *c, uint64_t id)
 {
-	c->op = (struct ring_op){.type = strcmp(c->name, ttl) == 0
-						 ? RING_SET_TTL
-						 : RING_SET_SEATS,
-				 .id = id,
-				 .token = c->op.token};
+	c->op = (struct ring_op){
+		.type = op_to_set(c->name), .id = id, .token = c->op.token};
 	call_commit(c, NULL);
 }
 
@@ -278,13 +285,18 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	const struct ring_election *e = elect_find(c->tree, c->id);
 	const char *name = elect_name_of(c->tree, c->id);
 	bool is_ttl = strcmp(c->name, ttl) == 0;
+	bool is_service = strcmp(c->name, service) == 0;
 
 	if (strcmp(c->name, "user.ring.exit") == 0) {
 		call_reply(c, set_exit(c, e, value, len));
 		return;
 	}
-	if (!is_ttl && strcmp(c->name, seats) != 0) {
+	if (!is_ttl && !is_service && strcmp(c->name, seats) != 0) {
 		call_reply(c, -EOPNOTSUPP);
+		return;
+	}
+	if (is_service && (len != 1 || (value[0] != '0' && value[0] != '1'))) {
+		call_reply(c, -EINVAL);
 		return;
 	}
 	c->op.token = xattr_number(value, len) * (is_ttl ? 1000 : 1);

@@ -113,7 +113,7 @@ void facts_finish(struct facts *f)
 	f->crons = NULL;
 	free(f->services);
 	f->services = NULL;
-	f->n_services = 0;
+	f->n_services = f->n_vacant = 0;
 	free(f->nodes);
 	free(f->owners);
 	free(f->peers);

@@ -338,6 +338,22 @@ static void set_leads(struct json *j, const struct facts *f)
 	end(j, "]");
 }
 
+static void set_vacant_services(struct json *j, const struct facts *f)
+{
+	if (f->n_vacant == 0)
+		return;
+	begin(j, "vacant_services", "{");
+	set_count(j, "count", f->n_vacant);
+	begin(j, "first", "[");
+	for (size_t i = 0; i < f->n_vacant && i < FACTS_ROWS; i++) {
+		begin(j, NULL, "{");
+		set_node_name(j, "name", f->services[i].name);
+		end(j, "}");
+	}
+	end(j, "]");
+	end(j, "}");
+}
+
 /* Set the members about this node and its process. */
 static void set_self(struct json *j, const struct facts *f)
 {
@@ -637,6 +653,7 @@ static void set_work(struct json *j, const struct facts *f)
 	const struct ring_queue *top = f->top.queue;
 
 	set_crons(j, f);
+	set_vacant_services(j, f);
 	begin(j, "totals", "{");
 	set_states(j, &f->totals);
 	end(j, "}");

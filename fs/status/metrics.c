@@ -438,16 +438,48 @@ static void put_crons(const struct facts *f, struct text *out)
 	}
 }
 
-static void put_services(const struct facts *f, struct text *out)
+static void put_service(struct text *out, const char *metric,
+			const struct facts_service *s, uint32_t value)
 {
-	if (f->n_services > 0)
-		head(out, "election_failures", "gauge",
-		     "Consecutive failures of the command of ringfs lead.");
+	text_printf(out, "ringfs_%s{election=\"", metric);
+	put_users_label(out, s->name);
+	text_printf(out, "\"} %" PRIu32 "\n", value);
+}
+
+static void put_service_failures(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
 	for (size_t i = 0; i < f->n_services; i++) {
-		text_puts(out, "ringfs_election_failures{election=\"");
-		put_users_label(out, f->services[i].name);
-		text_printf(out, "\"} %" PRIu32 "\n",
-			    f->services[i].n_failures);
+		const struct facts_service *s = &f->services[i];
+
+		if (s->n_failures == 0)
+			continue;
+		if (n++ == 0)
+			head(out, "election_failures", "gauge",
+			     "Consecutive failures of the command of ringfs "
+			     "lead.");
+		put_service(out, "election_failures", s, s->n_failures);
+	}
+}
+
+/* Any user can make elections, and each label costs Prometheus a time series. */
+#define SERVICE_LABELS_MAX 100
+
+static void put_service_leaders(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_services && n < SERVICE_LABELS_MAX; i++) {
+		const struct facts_service *s = &f->services[i];
+
+		if (!s->is_marked)
+			continue;
+		if (n++ == 0)
+			head(out, "service_leaders", "gauge",
+			     "Leaders of a service of ringfs lead; 0 if it "
+			     "runs nowhere.");
+		put_service(out, "service_leaders", s, s->n_leaders);
 	}
 }
 
@@ -472,7 +504,8 @@ void facts_metrics(const struct facts *f, struct text *out)
 	      "Memory that keys may take on each node.");
 	gauge(out, "elections", f->n_elections, "Elections of the cluster.");
 	gauge(out, "elections_led", f->n_leads, "Elections this node leads.");
-	put_services(f, out);
+	put_service_failures(f, out);
+	put_service_leaders(f, out);
 	put_list(f, out, facts_list_events);
 	put_list(f, out, facts_list_herald);
 	if (!f->has_gossip)

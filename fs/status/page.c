@@ -486,7 +486,8 @@ static void put_leaders(const struct facts *f, struct text *out,
 			const struct ring_election *e)
 {
 	if (e->n_leaders == 0) {
-		text_puts(out, "nobody");
+		text_puts(out, e->is_service ? "<b class=bad>runs nowhere</b>"
+					     : "nobody");
 		return;
 	}
 	facts_put_xml(out, facts_node_name(f, e->candidates->node), 40);

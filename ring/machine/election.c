@@ -16,10 +16,14 @@
  *
  * From feature level 6 on, a new election that finds no room evicts those that
  * have been unused for longest. Only an election without candidates and with the
- * default settings is evicted, so making it again loses at most its count of failures.
+ * default settings is evicted, so making it again loses at most its count of failures,
+ * and its mark as a service.
  *
  * A leader that resigns may report how its command has exited. The election counts
- * consecutive failures, on whichever nodes they happen. */
+ * consecutive failures, on whichever nodes they happen.
+ *
+ * An election can be marked as a service, so that the lack of a leader is reported. If the
+ * command of its only leader succeeds, the work is done, and the mark is removed. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -35,6 +39,7 @@
 #define HAS_PAYER    0x8000u /* in a number of a record */
 #define HAS_FAILURES 0x4000U /* in the number of seats */
 #define HAS_TTL	     0x2000U /* likewise */
+#define IS_SERVICE   0x1000U /* likewise */
 
 /* The key under which a candidate is found. No process uses a number twice. */
 struct stand {
@@ -105,9 +110,10 @@ static struct candidate *find_stand(const struct machine *k, uint32_t node,
  *   failures   n u32 | last_us u64 | status u8, only if n_seats has the bit
  *              HAS_FAILURES (RING_LEADER_EXIT_LEVEL)
  *
- * n_seats has the bit HAS_TTL if a ttl of RING_TTL_MS was set (RING_LEASE_POLICY_LEVEL). */
+ * n_seats has the bit HAS_TTL if a ttl of RING_TTL_MS was set (RING_LEASE_POLICY_LEVEL),
+ * and the bit IS_SERVICE for a service (RING_SERVICE_LEVEL). */
 
-_Static_assert(RING_SEATS_MOST < HAS_TTL && RING_VALUE_MAX < HAS_PAYER,
+_Static_assert(RING_SEATS_MOST < IS_SERVICE && RING_VALUE_MAX < HAS_PAYER,
 	       "the bit is free");
 
 static uint32_t bit_of(uint32_t payer)
@@ -125,6 +131,7 @@ static void put_election(struct buf *b, const struct ring_election *e)
 	buf_u32(b,
 		e->n_seats | bit_of(payer) |
 			(e->has_ttl && e->ttl_ms == RING_TTL_MS ? HAS_TTL : 0) |
+			(e->is_service ? IS_SERVICE : 0) |
 			(e->failures.n > 0 ? HAS_FAILURES : 0));
 	if (payer != SHARE_NO_PAYER)
 		buf_u32(b, payer);
@@ -219,7 +226,7 @@ uint32_t ring_election_failures(const struct ring_election *e, uint64_t now_us)
 	return e->failures.n;
 }
 
-/* Update the failures for the end of a term. args: those of the leader's RING_RESIGN, or
+/* Update the election for the end of a term. args: those of the leader's RING_RESIGN, or
  * NULL. A term without an exit status is neither a success nor a failure. */
 static void count_term(struct machine *k, const struct candidate *leader,
 		       const struct ring_args *args)
@@ -231,6 +238,8 @@ static void count_term(struct machine *k, const struct candidate *leader,
 	    is_stable(&leader->pub, k->wall_us) ||
 	    (has_exited && args->status == 0))
 		e->failures = (struct ring_failures){0};
+	if (has_exited && args->status == 0 && e->n_leaders == 1)
+		e->is_service = false;
 	if (has_exited && args->status != 0)
 		e->failures = (struct ring_failures){
 			.last_us = k->wall_us,
@@ -519,6 +528,16 @@ static int op_rule(struct machine *k, struct election *e,
 	return 0;
 }
 
+static int op_service(struct machine *k, struct election *e,
+		      const struct entry_op *op)
+{
+	if (op->token > 1)
+		return -EINVAL;
+	e->pub.is_service = op->token == 1;
+	sum_election(k, e);
+	return 0;
+}
+
 static int standing(const struct candidate *c, struct machine_answer *answer)
 {
 	answer->token = c->pub.term;
@@ -594,6 +613,8 @@ static int run(struct machine *k, uint32_t node, const struct entry_op *op,
 	case RING_SET_TTL:
 	case RING_SET_SEATS:
 		return op_rule(k, e, op);
+	case RING_SET_SERVICE:
+		return op_service(k, e, op);
 	case RING_STAND:
 	case RING_TRY:
 		return op_stand(k, node, e, op, answer);
@@ -758,8 +779,9 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 	struct ring_failures failures = get_failures(r, &n_seats);
 	uint32_t n = bytes_u32(r);
 	bool has_ttl = (n_seats & HAS_TTL) != 0 || ttl_ms != RING_TTL_MS;
+	bool is_service = (n_seats & IS_SERVICE) != 0;
 
-	n_seats &= ~HAS_TTL;
+	n_seats &= ~(HAS_TTL | IS_SERVICE);
 	if (r->bad || name_check(name, len) != 0 || id == 0 || id > k->token ||
 	    find(k, id) != NULL || machine_election(k, name, len) != NULL ||
 	    n_seats == 0)
@@ -768,6 +790,7 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 
 	e->pub.ttl_ms = ttl_ms;
 	e->pub.has_ttl = has_ttl;
+	e->pub.is_service = is_service;
 	e->pub.n_seats = n_seats;
 	e->pub.failures = failures;
 	sum_election(k, e);

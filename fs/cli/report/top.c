@@ -78,6 +78,23 @@ static void put_counts(const json_t *document, bool is_screen, struct text *out)
 	text_puts(out, "\n");
 }
 
+static void put_vacant_services(const json_t *document, struct text *out)
+{
+	const json_t *vacant = json_object_get(document, "vacant_services");
+	const json_t *first = json_object_get(vacant, "first");
+	long long n_more = nodes_number(vacant, "count");
+
+	if (n_more == 0)
+		return;
+	text_puts(out, "services that run nowhere:");
+	for (size_t i = 0; i < json_array_size(first); i++, n_more--)
+		text_printf(out, "%s %s", i > 0 ? "," : "",
+			    nodes_word(json_array_get(first, i), "name"));
+	if (n_more > 0)
+		text_printf(out, " and %lld more", n_more);
+	text_puts(out, " ('rm leaders/NAME' retires one)\n");
+}
+
 static void put_state(const json_t *document, const char *dir, struct text *out)
 {
 	const json_t *conditions = json_object_get(document, "conditions");
@@ -99,6 +116,7 @@ static void put_state(const json_t *document, const char *dir, struct text *out)
 		text_puts(out,
 			  "all that follows may be out of date: it is what "
 			  "this node last heard of the cluster\n");
+	put_vacant_services(document, out);
 	text_printf(out, "node %s, leader %s, mount %s\n",
 		    nodes_word(document, "name"),
 		    nodes_word(document, "leader"), at);

@@ -484,6 +484,40 @@ static void test_failures(void)
 	ok("failures add up across nodes and snapshots, until a success");
 }
 
+static bool is_service(const struct machine *k)
+{
+	return machine_election(k, "e", 1)->is_service;
+}
+
+static void test_service(void)
+{
+	struct rig *g = with_election();
+
+	entry(g);
+	machine_put_level(&g->e, RING_SERVICE_LEVEL, machine_settings(g->k));
+	check_int(apply(g), 0);
+	uint64_t hash = machine_hash(g->k);
+
+	check_int(ask_seat(g, 0, RING_SET_SERVICE, 2), -EINVAL);
+	check_int(ask_seat(g, 0, RING_SET_SERVICE, 1), 0);
+	check(machine_hash(g->k) != hash, "the hash covers the mark");
+	struct machine *copy = copy_of(g);
+
+	check(is_service(copy), "a copy has the mark");
+	check_int(machine_election(copy, "e", 1)->n_seats, 1);
+	machine_destroy(copy);
+	run_term(g, 0, 0, 3);
+	run_term(g, 1, 0, STOPPED);
+	check_int(ask_seat(g, 0, RING_SET_SEATS, 2), 0);
+	check_int(ask_seat(g, 1, RING_STAND, 1), 0);
+	run_term(g, 0, 0, 0);
+	check(is_service(g->k), "another leader still runs");
+	check_int(resign_with(g, 1, 1, 0), 0);
+	check(!is_service(g->k), "the work is done");
+	rig_free(g);
+	ok("an election is a service until its last leader succeeds");
+}
+
 static void test_failures_end(void)
 {
 	struct rig *g = with_counting_election();
@@ -520,6 +554,7 @@ int main(int argc, char **argv)
 	test_no_eviction();
 	test_eviction();
 	test_failures();
+	test_service();
 	test_failures_end();
 	return 0;
 }
