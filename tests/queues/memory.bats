@@ -93,6 +93,7 @@ checks() { # STATUS
 	checks 1
 	ringfs submit -Q other k
 	ringfs queue --remove --force other
+	run ! ringfs submit --note-file note j60
 	checks 2
 	ringfs drain
 	checks 1

@@ -56,7 +56,7 @@ is_quiet() { # ID
 	stop_node b
 	join_node b a
 	wait_for 20 has_leaders b 0
-	retry_on EROFS,EAGAIN rm b/mnt/leaders/web
+	retry_on EROFS rm b/mnt/leaders/web
 	for id in a b; do wait_for 20 is_quiet $id; done
 }
 
