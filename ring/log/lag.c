@@ -18,8 +18,9 @@ void lag_update(struct lag *lag, const struct lag_view *view, uint64_t now_ms)
 {
 	uint64_t durable = least(view->applied, view->stored);
 	uint64_t progress = durable + view->n_snapshot_steps;
-	bool is_moving =
-		progress != lag->progress || durable >= view->committed;
+	bool is_moving = progress != lag->progress ||
+			 durable >= view->committed ||
+			 (view->is_candidate && !lag->is_stalled);
 
 	lag->progress = progress;
 	if (lag->progress_ms == 0 || (is_moving && !view->is_full))

@@ -14,6 +14,8 @@
  * Applying entries does not end a stall, though, because the node would receive
  * keys and fall behind again.
  *
+ * A candidate gets no entries until the election ends, so that time does not count.
+ *
  * This module does no I/O, and is private to ring/log/. */
 #ifndef RING_LOG_LAG_H
 #define RING_LOG_LAG_H
@@ -29,6 +31,7 @@ struct lag_view {
 	/* Increases while a snapshot is written or loaded. */
 	uint64_t n_snapshot_steps;
 	bool is_full; /* this log has no room, but a majority of the voters has */
+	bool is_candidate;
 };
 
 /* The initial value is all zeros. */

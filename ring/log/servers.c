@@ -285,7 +285,8 @@ void group_check_lag(struct group *g)
 		.stored = libraft_last_stored(g),
 		.n_snapshot_steps = g->n_snapshot_steps,
 		.is_full = g->was_full && !g->feed.sign.lacks_room &&
-			   !group_is_alone(g)};
+			   !group_is_alone(g),
+		.is_candidate = libraft_state(g) == RAFT_CANDIDATE};
 
 	lag_update(&g->lag, &view, g->now_ms);
 	if (g->lag.is_stalled && group_leads(g))

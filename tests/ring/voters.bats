@@ -151,3 +151,10 @@ simulate() { # SCENARIO...: see sim/node_stall.c
 @test "simulated: an idle ring, slow disks and a long snapshot cause no replacement" {
 	simulate idle slow snapshot
 }
+
+@test "simulated: a long election on slow disks does not count as a stall" {
+	local seed
+	for seed in 2 4 5 12; do
+		TMPDIR=$BATS_TEST_TMPDIR run -0 "$SIM" --seed "$seed" stall slow
+	done
+}

@@ -71,11 +71,25 @@ static void test_full(void)
 	ok("a full log is a stall even if no entry is missing");
 }
 
+static void test_election(void)
+{
+	begin(5);
+	view.is_candidate = true;
+	check_int(is_stalled_after(60), false);
+	view.is_candidate = false;
+	check_int(is_stalled_after(19), false);
+	check_int(is_stalled_after(1), true);
+	view.is_candidate = true;
+	check_int(is_stalled_after(60), true);
+	ok("an election neither begins a stall nor ends one");
+}
+
 int main(void)
 {
 	test_hang();
 	test_slow();
 	test_unstored();
 	test_full();
+	test_election();
 	return 0;
 }
