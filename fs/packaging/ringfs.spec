@@ -63,6 +63,8 @@ ln -sf ../bin/ringfs %{buildroot}%{_sbindir}/mount.ringfs
 install -d %{buildroot}%{_sharedstatedir}/ringfs
 install -D -p -m 644 fs/packaging/debian/updatedb.conf \
 	%{buildroot}%{_unitdir}/plocate-updatedb.service.d/ringfs.conf
+install -D -p -m 644 fs/packaging/needrestart.conf \
+	%{buildroot}%{_sysconfdir}/needrestart/conf.d/ringfs.conf
 install -D -p -t %{buildroot}%{_prefix}/lib/ringfs fs/packaging/reload
 %{?bundled:install -D -s -t %{buildroot}%{_prefix}/lib/ringfs build/ringfs-static}
 
@@ -93,12 +95,15 @@ getent passwd ringfs >/dev/null ||
 %systemd_postun ringfs.service
 
 %posttrans
-%{_prefix}/lib/ringfs/reload %{_bindir}/ringfs
+%{_prefix}/lib/ringfs/reload %{_bindir}/ringfs /usr/sbin/policy-rc.d
 
 %files
 %license LICENSE LICENSE.libraft %{?bundled:build/licenses}
 %doc CHANGES.md README.md man/examples
 %config(noreplace) %{_sysconfdir}/ringfs.conf
+%dir %{_sysconfdir}/needrestart
+%dir %{_sysconfdir}/needrestart/conf.d
+%config(noreplace) %{_sysconfdir}/needrestart/conf.d/ringfs.conf
 %{_bindir}/ringfs
 %{_sbindir}/mount.ringfs
 %{_datadir}/bash-completion/completions/ringfs

@@ -138,6 +138,8 @@ have_begun() { # COUNT
 run_script() { # SYSTEMCTL ARG
 	sed -e "s|/srv/ring|$M|g; s|/run/systemd/system|$PWD|; s|/var/lib/ringfs|$PWD/n1/state|" \
 		-e "s|/usr/lib/ringfs|$ROOT/fs/packaging|; s|/usr/bin/ringfs|$PWD/n1/ringfs|" \
+		-e "s|%{_prefix}/lib/ringfs|$ROOT/fs/packaging|; s|%{_bindir}|$PWD/n1|" \
+		-e "s|/usr/sbin/policy-rc.d|$PWD/policy|g" \
 		-e 's|systemd-run -q --wait --collect ||; /^%/d' >script
 	sh -c "getent() { :; }; systemctl() { $1; }; . ./script" - "$2"
 }
@@ -148,6 +150,79 @@ run_script() { # SYSTEMCTL ARG
 	install_on n1 "$NEW"
 	run_script "cp /proc/$(pid_of n1)/exe at-\$1" configure <"$ROOT/fs/packaging/debian/ringfs.postinst"
 	cmp at-daemon-reload "$NEW"
+}
+
+set_policy() { # STATUS
+	printf '#!/bin/sh\necho "$@" >asked\nexit %s\n' "$1" >policy
+	chmod +x policy
+}
+
+check_policy() { # SCRIPT ARG
+	alone "$OLD"
+	install_on n1 "$NEW"
+	set_policy 101
+	run -0 run_script : "$2" <"$1"
+	output_is <<<"ringfs: $PWD/policy forbids upgrading the daemon of $M; to do so, run: ringfs upgrade -m '$M'"
+	[ "$(<asked)" = 'ringfs.service reload' ]
+	runs n1 "$OLD"
+
+	set_policy 104
+	run_script : "$2" <"$1"
+	runs n1 "$NEW"
+}
+
+# bats test_tags=compat-short
+@test "the deb upgrades the daemon only if policy-rc.d allows it" {
+	check_policy "$ROOT/fs/packaging/debian/ringfs.postinst" configure
+}
+
+@test "the rpm upgrades the daemon only if policy-rc.d allows it" {
+	sed -n '/^%posttrans/,/^%files/p' "$ROOT/fs/packaging/ringfs.spec" >posttrans
+	check_policy posttrans 1
+}
+
+@test "the removal of the deb stops the services only if policy-rc.d allows it" {
+	alone "$NEW"
+	set_policy 101
+	run -0 run_script 'touch "did-$1"' remove <"$ROOT/fs/packaging/debian/ringfs.prerm"
+	[[ $output == *'forbids stopping services; to do so, run: systemctl stop '* ]]
+	[ ! -e did-stop ]
+	set_policy 0
+	run_script 'touch "did-$1"' remove <"$ROOT/fs/packaging/debian/ringfs.prerm"
+	[ -e did-stop ]
+}
+
+@test "a reload names a daemon once despite bind mounts, and no daemon that is stopped" {
+	need root
+	alone "$OLD"
+	ringfs queue q attempts=1
+	install_on n1 "$NEW"
+	set_policy 101
+	mkdir whole part
+	run -0 unshare -m sh -ec 'mount --bind "$1" whole; mount --bind "$1/queues/q" part; "$2" "$3" "$4"' \
+		- "$M" "$ROOT/fs/packaging/reload" "$PWD/n1/ringfs" "$PWD/policy"
+	[[ ${#lines[@]} = 1 && $output == *"forbids upgrading the daemon of $M;"* ]]
+
+	reload n1
+	stop_at_once n1
+	is_mounted "$M"
+	run -0 reload n1
+	[ -z "$output" ]
+	ringfs umount "$M"
+}
+
+@test "a reload without /proc says nothing" {
+	need root
+	run -0 unshare -m sh -ec 'mount -t tmpfs none /proc; "$1" "$2"' - "$ROOT/fs/packaging/reload" "$NEW"
+	[ -z "$output" ]
+}
+
+@test "needrestart leaves the units of the package alone, and no others" {
+	need perl
+	run -0 perl -le 'do shift; for $unit (@ARGV) { $unit =~ $_ && !$nrconf{override_rc}{$_} and print $unit
+		for keys %{$nrconf{override_rc}} }' "$ROOT/fs/packaging/needrestart.conf" \
+		ringfs.service ringfs-lead@web.service ringfsx.service cron.service
+	[ "${lines[*]}" = 'ringfs.service ringfs-lead@web.service' ]
 }
 
 # The lock and the lease make calls wait for a next daemon until the test has ended.
