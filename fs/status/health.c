@@ -281,6 +281,14 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 NULL,
 		 "This node cannot send inotify events. Look for the cause in "
 		 "'status/log'. Remove it, or restart the daemon."},
+	[HEALTH_CANNOT_RESTART] =
+		{"cannot_restart", HEALTH_WARNING, HEALTH_OF_NODE,
+		 "restart_reason", NULL,
+		 "This node could not start again, or has refused an upgrade; "
+		 "'status/log' says why. Correct the key file or the "
+		 "configuration before you stop it. After correcting a command "
+		 "line, restart it. After a refusal, run 'ringfs upgrade' "
+		 "again."},
 	[HEALTH_KEYS_UNATTENDED] =
 		{"keys_unattended", HEALTH_WARNING, HEALTH_OF_NODE,
 		 "unattended_reason", NULL,

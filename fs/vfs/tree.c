@@ -43,6 +43,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->has_fatal_signal = config->has_fatal_signal;
 	t->write_backup = config->write_backup;
 	t->is_displaced = config->is_displaced;
+	t->put_restart_reason = config->put_restart_reason;
 	t->data_of_owner = config->data;
 	t->cluster = config->cluster;
 	t->output = config->output;

@@ -28,6 +28,7 @@ struct herald;
 struct output_spool;
 struct dir;
 struct fuse_session;
+struct text;
 struct uv_loop_s;
 
 struct tree_config {
@@ -67,6 +68,8 @@ struct tree_config {
 	int (*write_backup)(void *data, int fd);
 	/* Return whether the mount has left its mountpoint. May be NULL. */
 	bool (*is_displaced)(void *data);
+	/* Append why the node could not start again, if that is so. May be NULL. */
+	void (*put_restart_reason)(struct text *out);
 	void *data;
 	struct tree *reserved; /* from tree_reserve(), and taken; or NULL */
 };

@@ -65,6 +65,13 @@ old() { RINGFS_BIN=$OLD ringfs "$@"; }
 	wait_for 10 grep -qx 'half and rest' "$M/recover/k"
 }
 
+@test "a number without a unit on the command line of 2.0.0 is reported after the upgrade" {
+	alone "$OLD" --calm 500
+	upgrade_through_2_1_0 n1
+	wait_for 30 has_condition n1 cannot_restart
+	wait_for 10 grep 'could not start again: .*--\(calm\|lease\) 1\?500' log/n1
+}
+
 @test "this program can be upgraded beside a member of 2.0.0" {
 	cluster_of "$OLD" "$NEW"
 	upgrade_to n2 "$NEW"

@@ -174,6 +174,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 					    "voter_reason",
 					    "events_reason",
 					    "bootstrap_reason",
+					    "restart_reason",
 					    "replica_reason",
 					    "age_reason",
 					    "unattended_reason"};

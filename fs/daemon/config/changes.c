@@ -42,8 +42,7 @@ void changes_save(const char *state, const char *record)
 	free(path);
 }
 
-/* Return the contents of STATE/config, or NULL if it is missing or invalid. */
-static char *read_record(const char *state)
+char *changes_load(const char *state)
 {
 	char *path = xasprintf("%s/config", state);
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -59,6 +58,56 @@ static char *read_record(const char *state)
 	}
 	close(fd);
 	return record;
+}
+
+char *changes_path_in(const char *record)
+{
+	return record == NULL
+		       ? NULL
+		       : xasprintf("%.*s", (int)strcspn(record, "\n"), record);
+}
+
+char *changes_saved_path(const char *state)
+{
+	char *record = changes_load(state);
+	char *path = changes_path_in(record);
+
+	free(record);
+	return path;
+}
+
+/* Return the index of the option in NAME=VALUE. */
+static size_t def_of_entry(const char *entry)
+{
+	char *name = xasprintf("%.*s", (int)strcspn(entry, "=\n"), entry);
+	size_t i = options_def_of(name);
+
+	free(name);
+	return i;
+}
+
+bool changes_has_entry(const char *record, const char *entry)
+{
+	const size_t i = def_of_entry(entry);
+	const char *value = entry + strcspn(entry, "=");
+
+	if (record == NULL || i == options_n_defs)
+		return false;
+	/* The file may spell a path or a list in another way. */
+	const bool is_literal = options_defs[i].data_suffix == NULL &&
+				options_defs[i].member.kind != CLI_LIST;
+
+	for (const char *line = record; (line = strchr(line, '\n')) != NULL;) {
+		line++;
+		const char *saved = line + strcspn(line, "=\n");
+
+		if (def_of_entry(line) == i &&
+		    (!is_literal ||
+		     (strcspn(saved, "\n") == strlen(value) &&
+		      strncmp(saved, value, strlen(value)) == 0)))
+			return true;
+	}
+	return false;
 }
 
 /* For each NAME=VALUE line that is in `these` but not in `those`, append NAME
@@ -134,14 +183,14 @@ static char *list_changed_options(const char *path, const char *before)
 
 char *changes_find(const char *state)
 {
-	char *record = read_record(state);
+	char *record = changes_load(state);
 	char *result = NULL;
 	struct stat st;
 
 	if (record == NULL)
 		return NULL;
 	const char *entries = strchr(record, '\n');
-	char *path = xasprintf("%.*s", (int)(entries - record), record);
+	char *path = changes_path_in(record);
 
 	/* Only a regular file can be read again; a pipe was consumed at startup. */
 	if (stat(path, &st) == 0 && S_ISREG(st.st_mode))

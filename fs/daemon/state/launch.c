@@ -184,6 +184,37 @@ bool launch_was_at(const char *state, const char *dir)
 	return was;
 }
 
+/* Undo shell_word() for the word at *at, and advance past it and its blank. */
+static char *take_word(const char **at)
+{
+	struct text word = {0};
+	char quote = '\0';
+
+	for (; **at != '\0' && (**at != ' ' || quote != '\0'); (*at)++)
+		if (**at == quote)
+			quote = '\0';
+		else if (quote == '\0' && (**at == '\'' || **at == '"'))
+			quote = **at;
+		else
+			text_add(&word, *at, 1);
+	*at += **at == ' ';
+	text_add(&word, "", 1);
+	return word.base;
+}
+
+char **launch_mount_words(const char *state, size_t *n)
+{
+	struct launch l;
+	const char *at = launch_load(state, &l) ? l.field[LAUNCH_MOUNT] : NULL;
+	char **words = (char **)xcalloc(at != NULL ? strlen(at) + 1 : 1,
+					sizeof(*words));
+
+	for (*n = 0; at != NULL && *at != '\0'; (*n)++)
+		words[*n] = take_word(&at);
+	launch_finish(&l);
+	return words;
+}
+
 void launch_finish(struct launch *l)
 {
 	free(l->bytes);

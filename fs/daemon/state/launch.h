@@ -7,6 +7,8 @@
 #ifndef FS_DAEMON_STATE_LAUNCH_H
 #define FS_DAEMON_STATE_LAUNCH_H
 
+#include <stddef.h>
+
 struct options;
 
 enum launch_field {
@@ -36,7 +38,7 @@ bool launch_is_by_up(const char *state);
 char *launch_program(void);
 
 /* Write STATE/launch for this process. After an upgrade, the recorded mount options are
- * kept. Errors are ignored, because the file is used only for advice, and for the
+ * kept. Errors are ignored, because the file is used only for advice, warnings, and the
  * defaults of `repair`. */
 void launch_save(const struct options *o);
 
@@ -44,6 +46,10 @@ void launch_save(const struct options *o);
  * either case. */
 bool launch_load(const char *state, struct launch *out);
 void launch_finish(struct launch *l);
+
+/* Return the *n words of LAUNCH_MOUNT, followed by NULL; none if it is unknown. free()
+ * releases each word, and the array. */
+char **launch_mount_words(const char *state, size_t *n);
 
 /* Return whether the record says that this state was last mounted at dir. */
 bool launch_was_at(const char *state, const char *dir);

@@ -13,17 +13,10 @@
 #include "fs/daemon/config/options.h"
 #include "gossip/base/apart.h"
 #include "gossip/base/util.h"
-#include "gossip/inquiry.h"
 
 #define LINE_SIZE 128
 
-struct key_ids {
-	uint64_t ids[GOSSIP_KEYS_MAX];
-	size_t n;
-	uint64_t used;
-};
-
-static bool has_key(const struct key_ids *keys, uint64_t id)
+static bool has_key(const struct keyfile_ids *keys, uint64_t id)
 {
 	for (size_t i = 0; i < keys->n; i++)
 		if (keys->ids[i] == id)
@@ -31,7 +24,7 @@ static bool has_key(const struct key_ids *keys, uint64_t id)
 	return false;
 }
 
-static void add_key(struct key_ids *keys, uint64_t id, bool is_used)
+static void add_key(struct keyfile_ids *keys, uint64_t id, bool is_used)
 {
 	keys->ids[keys->n++] = id;
 	if (is_used)
@@ -40,11 +33,11 @@ static void add_key(struct key_ids *keys, uint64_t id, bool is_used)
 
 /* Read the ids of the running daemon's secret keys. The result is empty if the
  * mount is no longer at its mountpoint. */
-static struct key_ids read_daemon_keys(const char *mountpoint)
+static struct keyfile_ids read_daemon_keys(const char *mountpoint)
 {
 	char *path = xasprintf("%s/status/keyring", mountpoint);
 	FILE *file = fopen(path, "re");
-	struct key_ids keys = {0};
+	struct keyfile_ids keys = {0};
 	char line[LINE_SIZE];
 
 	free(path);
@@ -73,12 +66,26 @@ static int refuse_mismatch(const char *path, uint64_t used, char *errmsg)
 		path, used);
 }
 
-/* The file must contain the key that the daemon uses, and the daemon must know
- * the file's first key. */
-static int compare_key_file(const char *path, const struct key_ids *running,
-			    char *errmsg)
+struct keyfile_ids keyfile_ids_in_use(const struct gossip *g)
 {
-	struct key_ids stored = {0};
+	struct keyfile_ids keys = {0};
+	struct gossip_key key;
+	size_t cursor = 0;
+
+	while (keys.n < GOSSIP_KEYS_MAX && gossip_key_next(g, &cursor, &key))
+		add_key(&keys, key.id, key.is_used);
+	return keys;
+}
+
+bool keyfile_ids_equal(const struct keyfile_ids *a, const struct keyfile_ids *b)
+{
+	return memcmp(a, b, sizeof(*a)) == 0;
+}
+
+int keyfile_compare(const char *path, const struct keyfile_ids *running,
+		    char *errmsg)
+{
+	struct keyfile_ids stored = {0};
 	int rc = gossip_keyfile_ids(path, stored.ids, &stored.n, errmsg);
 
 	if (rc != 0 || running->n == 0)
@@ -91,14 +98,14 @@ static int compare_key_file(const char *path, const struct key_ids *running,
 int keyfile_check_current(const char *path, const char *mountpoint,
 			  char *errmsg)
 {
-	const struct key_ids running = read_daemon_keys(mountpoint);
+	const struct keyfile_ids running = read_daemon_keys(mountpoint);
 
-	return compare_key_file(path, &running, errmsg);
+	return keyfile_compare(path, &running, errmsg);
 }
 
 struct comparison {
 	char path[PATH_MAX];
-	struct key_ids running;
+	struct keyfile_ids running;
 	uint64_t asked_ms; /* so that apart_run() never reuses a late result */
 };
 
@@ -107,7 +114,7 @@ static int compare_in_thread(const void *arg)
 	const struct comparison *c = arg;
 	char errmsg[GOSSIP_ERRMSG_SIZE];
 
-	return compare_key_file(c->path, &c->running, errmsg);
+	return keyfile_compare(c->path, &c->running, errmsg);
 }
 
 int keyfile_check_own(const struct options *o, const struct gossip *g,
@@ -115,16 +122,12 @@ int keyfile_check_own(const struct options *o, const struct gossip *g,
 {
 	if (o->seal == OPTIONS_CLEAR)
 		return 0;
-	struct comparison c = {.asked_ms = boot_ms()};
+	struct comparison c = {.running = keyfile_ids_in_use(g),
+			       .asked_ms = boot_ms()};
 	char *path = keyfile_path(o, o->state);
-	struct gossip_key key;
-	size_t cursor = 0;
 
 	snprintf(c.path, sizeof(c.path), "%s", path);
 	free(path);
-	while (c.running.n < GOSSIP_KEYS_MAX &&
-	       gossip_key_next(g, &cursor, &key))
-		add_key(&c.running, key.id, key.is_used);
 	int rc = apart_run(compare_in_thread, &c, sizeof(c));
 
 	if (rc == -EKEYREJECTED)

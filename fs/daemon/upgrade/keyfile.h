@@ -4,8 +4,26 @@
 #ifndef FS_DAEMON_UPGRADE_KEYFILE_H
 #define FS_DAEMON_UPGRADE_KEYFILE_H
 
+#include "gossip/inquiry.h"
+
 struct gossip;
 struct options;
+
+struct keyfile_ids {
+	uint64_t ids[GOSSIP_KEYS_MAX];
+	size_t n;
+	uint64_t used;
+};
+
+/* Get the ids of this daemon's secret keys. Thread: the loop. */
+struct keyfile_ids keyfile_ids_in_use(const struct gossip *g);
+bool keyfile_ids_equal(const struct keyfile_ids *a,
+		       const struct keyfile_ids *b);
+
+/* Check that the file at path contains the key that the daemon uses, and that the daemon
+ * knows the file's first key. 0, or a negative errno with errmsg. Blocks. */
+int keyfile_compare(const char *path, const struct keyfile_ids *running,
+		    char *errmsg);
 
 /* Return the path of the key file. free() releases it. */
 char *keyfile_path(const struct options *o, const char *state);

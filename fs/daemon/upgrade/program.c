@@ -22,11 +22,11 @@
 static char given[PATH_MAX], resolved[PATH_MAX];
 static struct buf links_at_start;
 
-/* Such a path names an open file, not a place where programs are installed. */
-static bool is_descriptor(const char *path)
+bool program_is_descriptor(const char *path)
 {
 	return strncmp(path, "/proc/", 6) == 0 ||
-	       strncmp(path, "/dev/fd/", 8) == 0;
+	       strncmp(path, "/dev/fd/", 8) == 0 ||
+	       strcmp(path, "/dev/stdin") == 0;
 }
 
 static void record_given(const char *path)
@@ -36,7 +36,7 @@ static void record_given(const char *path)
 		snprintf(given, sizeof(given), "%s%s%s", dir != NULL ? dir : "",
 			 dir != NULL ? "/" : "", path);
 
-	if (len >= PATH_MAX || given[0] != '/' || is_descriptor(given))
+	if (len >= PATH_MAX || given[0] != '/' || program_is_descriptor(given))
 		given[0] = '\0';
 	free(dir);
 }

@@ -79,6 +79,11 @@ static void set_overdue(bool is_fault)
 	f.overdue = &keys;
 }
 
+static void put_refusal(struct text *out)
+{
+	text_puts(out, "an upgrade was refused");
+}
+
 static void set_unattended(bool is_fault)
 {
 	static const struct ring_queue top = {.id = RING_TOP, .name = ""};
@@ -165,6 +170,9 @@ static void set_case(enum health_condition c, bool is_fault)
 	case HEALTH_NO_EVENTS:
 		f.herald.pid = 0; /* it is being replaced */
 		f.herald.is_failing = is_fault;
+		break;
+	case HEALTH_CANNOT_RESTART:
+		f.put_restart_reason = is_fault ? put_refusal : NULL;
 		break;
 	case HEALTH_KEYS_UNATTENDED:
 		set_unattended(is_fault);
