@@ -430,10 +430,11 @@ void history_add(const struct machine *k, struct ring_key *key,
 		set_stderr_tail(key, e->stderr_tail.base, e->stderr_tail.len);
 }
 
-void history_resume(const struct machine *k, struct ring_key *key)
+/* If the last event is a stopped attempt, remove it, and get its start time. */
+static bool reopen_attempt(struct ring_key *key, uint64_t *began_us)
 {
-	if (k->level < RING_LEVEL_1_2 || !has_history(key))
-		return;
+	if (!has_history(key))
+		return false;
 	struct ring_extra *x = key->extra;
 	struct ring_attempt *last = &x->history[x->n_history - 1];
 
@@ -441,14 +442,32 @@ void history_resume(const struct machine *k, struct ring_key *key)
 	 * ignores the attempt count if the history is empty. */
 	if (last->outcome != RING_OUTCOME_STOPPED || last->number == 0 ||
 	    (x->n_history == 1 && last->number > 1))
-		return;
-	uint64_t ran_us = k->wall_us - least(last->began_us, k->wall_us);
-
-	key->since_us = last->began_us;
-	key->since_ms -= least(ran_us / 1000, key->since_ms);
+		return false;
+	*began_us = last->began_us;
 	x->n_attempts = last->number - 1;
 	text_replace(&last->why, NULL, 0);
 	x->n_history--;
+	return true;
+}
+
+void history_resume(const struct machine *k, struct ring_key *key)
+{
+	uint64_t began_us;
+
+	if (k->level < RING_LEVEL_1_2 || !reopen_attempt(key, &began_us))
+		return;
+	uint64_t ran_us = k->wall_us - least(began_us, k->wall_us);
+
+	key->since_us = began_us;
+	key->since_ms -= least(ran_us / 1000, key->since_ms);
+}
+
+void history_resume_kept(struct ring_key *key)
+{
+	uint64_t began_us;
+
+	if (reopen_attempt(key, &began_us))
+		extra_rare_of(key)->began_us = began_us;
 }
 
 void history_restart_count(const struct machine *k, struct ring_key *key)

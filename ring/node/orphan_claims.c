@@ -81,14 +81,15 @@ bool request_is_unwanted(const struct ring *r, const struct ring_pending *p,
 
 /* Get the operation that undoes operation i of p, whose caller has not learned
  * the result. A new key is parked, not removed, because another caller may have got
- * EEXIST for it. A taken key is given back, or nobody would work on it.
+ * EEXIST for it. A taken key is given back, or nobody would work on it. The attempt
+ * of a kept key has run, so it must be recorded as stopped.
  * 0: there is nothing to undo. */
 static enum ring_op_type undo_of(const struct ring *r,
 				 const struct ring_pending *p, size_t i,
 				 const struct machine_answer *a)
 {
 	if (a->rc == 0 && p->ops[i].type == RING_TAKE)
-		return RING_RETURN;
+		return p->ops[i].args.is_kept ? RING_GIVE : RING_RETURN;
 	return request_is_unwanted(r, p, i, a) ? RING_PARK : 0;
 }
 
@@ -112,6 +113,7 @@ void orphan_undo(struct ring *r, struct ring_pending *p,
 				.args.is_producer = withdraws,
 				.args.first_token = withdraws ? a[i].token : 0,
 				.args.is_implicit = 1,
+				.args.is_excused = p->ops[i].args.is_kept,
 			};
 	}
 	if (n > 0)

@@ -53,6 +53,8 @@ static void add_take(struct ring *r, struct ring_locked_key *locked)
 		.uid = key->uid,
 		.gid = key->gid,
 		.args.is_unsupervised = true,
+		.args.is_kept =
+			machine_level(r->keys) >= RING_KEPT_ATTEMPT_LEVEL,
 	};
 }
 

@@ -125,6 +125,29 @@ keeps_locks() { # COMMAND: that ends the daemon
 	exec 7<&-
 }
 
+@test "a kept key has one attempt with its whole duration, and a second run counts" {
+	one_node "${LONG_LEASE[@]}"
+	work_on "$M" keys/once
+	local once=$! began before_us
+	work_on "$M" keys/twice
+	local twice=$!
+	began=$(attribute once history | tail -n 1)
+	before_us=${EPOCHREALTIME/./}
+	for _ in 1 2; do
+		kill_node a
+		start_node a
+	done
+	[ "$(attribute once history | tail -n 1)" = "$began" ]
+	local least_ms=$(((${EPOCHREALTIME/./} - before_us) / 1000))
+	end once
+	exits_with 0 "$once"
+	ringfs history --json once |
+		jq -e ".ends[0] | .attempts == 1 and .error == \"\" and .took_ms >= $least_ms - 1"
+	kill -KILL "$twice"
+	wait_for 10 flock -n "$M/recover/twice" rm "$M/owned/twice"
+	ringfs history --json twice | jq -e '.ends[0] | .attempts == 2 and .error != ""'
+}
+
 @test "a lock keeps no key that its worker has given back, and no later key of that name" {
 	one_node "${LONG_LEASE[@]}"
 	work_on "$M" keys/given
