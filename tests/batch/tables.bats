@@ -102,14 +102,19 @@ dry() { # ARG...
 	output_is <<<$'p 1 Ann\np 2 Bob'
 }
 
-@test "quoted cells under --colsep get the advice to add --csv" {
+@test "a table with quoted cells under --colsep is refused with the advice to add --csv" {
 	local table=$'"id"\t"dose"\n"a"\t5'
 	run -64 dry -C '\t' --header p '{id}' <<<"$table"
-	[[ $output == *'line 1 has a cell in quotes'*'add --csv'* ]]
+	[[ $output == *'line 1 has a cell in quotes'*'add --csv' ]]
 	run -0 dry -C '\t' --csv --header p '{id}' <<<"$table"
 	output_is <<<'p a'
-	run -0 dry -C '\t' --header p '{id}' <<<$'id\tdose\n"a, b"\t5'
-	[[ $output == *'line 2 has a cell in quotes'*'add --csv'* ]]
+	table=$'id\tdose\n"a, b"\t5'
+	run -64 dry -C '\t' --header p '{id}' <<<"$table"
+	[[ $output == *'line 2 has a cell in quotes'*'add --csv' ]]
+	run -0 dry -0 -C '\t' --header p '{id}' < <(tr '\n' '\0' <<<"$table")
+	output_is <<<"p '\"a, b\"'"
+	run -0 dry -C '\t' p '{1}' :::: <(echo "$table")
+	[[ $output == *'warning: '*'line 2 has a cell in quotes'* ]]
 	run -0 dry -C '\t' --header p '{id}' <<<$'id\tdose\n27"\t"'
 	output_is <<<"p '27\"'"
 }

@@ -132,10 +132,9 @@ void shape_check_quotes(const struct sources *s, const struct source *source)
 	     i++, value = sources_next_value(value))
 		if (strchr(value, '"') != NULL &&
 		    shape_of(s, value).has_quotes) {
-			cli_say(s->verb,
-				"warning: %s, line %u has a cell in quotes, "
-				"which are kept; to remove them, add --csv",
-				sources_name(source), source->lines[i]);
+			report_row(s, source, i,
+				   "has a cell in quotes, which --colsep alone "
+				   "does not remove; add --csv");
 			return;
 		}
 }

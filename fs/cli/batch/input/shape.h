@@ -8,7 +8,8 @@
 /* Maximum warnings about rows of unequal length, for each file. */
 #define SHAPE_WARNINGS_MAX 5
 
-/* Warn if a file that is split at --colsep, without --csv, has a cell in quotes. */
+/* Report a cell in quotes in a file that is split at --colsep, without --csv. With --header
+ * this exits with status 64. Otherwise it warns. */
 void shape_check_quotes(const struct sources *s, const struct source *source);
 
 /* Remove from a loaded file what its header, the value with the given index, shows not
