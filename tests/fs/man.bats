@@ -215,6 +215,21 @@ run_crontab() { # PATTERN
 	ringfs backup --verify backups/ringfs.??
 }
 
+@test "the nightly line of ringfs-programming(7) repeats a failed job, and not a successful one" {
+	mount_ring
+	export RINGFS=$HOME/ring
+	examples "$MAN/ringfs-programming.7.md" | sed -n '/^file nightly/,/^[^t]/s/^text //p' |
+		sed 's/--every 1d/--every 366d/' >entries
+	printf '#!/bin/sh\ntest -e database && echo ok >>ran && exit\necho failed >>ran; exit 3\n' >bin/export-orders
+	chmod +x bin/export-orders
+	for _ in first second third; do run -3 run_crontab export-orders <entries; done
+	wait_for 20 eval 'ringfs status --check | grep "WARNING.*export"'
+	touch database
+	for _ in first second third; do run_crontab export-orders <entries; done
+	printf '%s\n' failed failed failed ok | diff - ran
+	wait_for 20 ringfs status --check
+}
+
 @test "the monthly line of ringfs-programming(7) runs its job once in each calendar month" {
 	mount_ring
 	examples "$MAN/ringfs-programming.7.md" | sed -n '/^file crontab/,/^[^t]/s/^text //p' >entries
