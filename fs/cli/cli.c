@@ -70,6 +70,7 @@ int cli_status_of(int rc)
 	case EHOSTUNREACH:
 	case ECONNRESET:
 	case ENOLCK: /* an election that nobody can win here at the moment */
+	case ENOSPC: /* a disk or the memory; but see cli_refused_at_limit() */
 		return EX_TEMPFAIL;
 	case EPERM:
 	case EACCES:
@@ -118,6 +119,12 @@ int cli_refused(const char *verb, const char *key, int rc, const char *hint)
 	else
 		cli_say(verb, "'%s': %s%s", key, denied_strerror(rc), hint);
 	return cli_status_of(rc);
+}
+
+int cli_refused_at_limit(const char *verb, const char *key, const char *hint)
+{
+	cli_refused(verb, key, -ENOSPC, hint);
+	return EX_OSERR;
 }
 
 void cli_put(const char *verb, const char *bytes, size_t n)

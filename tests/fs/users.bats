@@ -302,7 +302,7 @@ park-at $token k3"
 		for i in {1..9}; do cp note "$0/keys/k$i" || exit; done' "$M"
 	[[ $(<"$M/status/reason") == *"user $MEMBER, "*" could not add more"* ]]
 	seq 200 >names
-	run -71 as_member "$MEMBER" ./ringfs submit -m "$M" - <names
+	run -75 as_member "$MEMBER" ./ringfs submit -m "$M" - <names
 	[[ $output == *"No space left on device (this node serves; keys take "* ]]
 	as_member "$COLLEAGUE" cp note "$M/keys/hers"
 	cp note "$M/keys/roots"

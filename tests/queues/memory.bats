@@ -55,7 +55,7 @@ checks() { # STATUS
 	ringfs queue app keep=7d
 	finish_jobs app 1 40
 	seq -f j%.0f 41 100 >names
-	run -71 ringfs submit -Q app --note-file note - <names
+	run -75 ringfs submit -Q app --note-file note - <names
 	[[ ${lines[0]} == *"the queue 'app' has 0.9 MiB: shorten its keep"*"echo memory 2 >ctl"* ]]
 	(($(grep -c "the queue 'app'" <<<"$output") == 1))
 	[[ ${lines[10]} == *'no room for 44 more keys' ]]
@@ -73,7 +73,7 @@ checks() { # STATUS
 @test "the warning of a full memory ends when the backlog is done" {
 	small_node
 	seq -f j%.0f 60 >names
-	run -71 ringfs submit -Q app --note-file note - <names
+	run -75 ringfs submit -Q app --note-file note - <names
 	checks 1
 	ringfs work -Q app --once -j4 -- true
 	checks 0
@@ -111,7 +111,7 @@ checks() { # STATUS
 	echo item >&$input
 	wait_for 20 grep -q item batch.out
 	seq -f j%.0f 41 60 >names
-	run -71 ringfs submit -Q q --at +1h --note-file note - <names
+	run -75 ringfs submit -Q q --at +1h --note-file note - <names
 	[[ $output == *'let its map end'* ]]
 	exec {input}>&-
 	ends batch 0
@@ -322,6 +322,6 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	seq -f j%.0f 32 | ringfs submit -Q app --note-file note -
 	[ "$(<"$M/status/reason")" = 'this node serves' ]
 	seq -f j%.0f 33 60 >names
-	run -71 ringfs submit -Q app --note-file note - <names
+	run -75 ringfs submit -Q app --note-file note - <names
 	[[ $(<"$M/status/reason") == *'keys take 0.9 of 1 MiB'* ]]
 }

@@ -277,14 +277,14 @@ submit_mismatched() { # USER DIR NAME ITEM
 @test "at a quota, the advice names a queue only if its keys count for that quota" {
 	note=$(printf %020000d 1)
 	echo memory 1 >"$M/ctl"
-	run -71 as ann ringfs submit -Q open --note "$note" a{1..20}
+	run -75 as ann ringfs submit -Q open --note "$note" a{1..20}
 	[[ $output == *"the queue 'open' has "* ]]
 	as root ringfs submit -Q large --note "$note" k{1..16}
-	run -71 as ann ringfs submit -Q open --note "$note" more
+	run -75 as ann ringfs submit -Q open --note "$note" more
 	[[ $output == *"remove the user's keys, or raise the limit"* ]]
 	wait_for 20 grep "^memory_full .* user $(as ann id -u) has reached the memory quota$" "$M/status/health"
-	run -71 as bob ringfs submit -Q second --note "$note" b{1..20}
-	run -71 as cat ringfs submit -Q second --note "$note" c{1..20}
+	run -75 as bob ringfs submit -Q second --note "$note" b{1..20}
+	run -75 as cat ringfs submit -Q second --note "$note" c{1..20}
 	[[ $output == *"shared quota: finish or remove their keys"* ]]
 	wait_for 20 grep "^memory_full .* their shared memory quota$" "$M/status/health"
 	rm "$M"/queues/open/keys/*

@@ -186,7 +186,7 @@ local_teardown() {
 	one_node
 	echo memory 1 >"$M/ctl"
 	head -c 30000 /dev/zero >note
-	run -71 ringfs submit -Q app --note-file note j{1..40}
+	run -75 ringfs submit -Q app --note-file note j{1..40}
 	[[ $output =~ raise\ the\ limit\ \(\'([^\']*)\' ]]
 	(cd "$M" && eval "${BASH_REMATCH[1]}")
 	ringfs submit -Q app --note-file note j40

@@ -91,7 +91,7 @@ can_claim() {
 	export RINGFS=$M
 	fill
 	claim_until_refused 60000 f
-	run -71 ringfs submit --note-file "$BATS_TEST_TMPDIR/note" k
+	run -75 ringfs submit --note-file "$BATS_TEST_TMPDIR/note" k
 	[[ $output == *"'k': No space left on device"* ]] || fail "said: $output"
 	wait_for 10 eval '[ ! -e "$M/keys/k" ]'
 	run -1 ringfs status

@@ -2,6 +2,7 @@
 #include "fs/cli/nodes.h"
 #include "fs/cli/verb.h"
 
+#include <errno.h>
 #include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
@@ -114,8 +115,13 @@ static int join(const struct cli *c, const char *given)
 	int rc = cli_write_ctl(c->m.fd, line);
 
 	free(line);
-	rc = rc < 0 ? cli_refused("join", addr, rc, "")
-		    : wait_heard(&c->m, addr);
+	if (rc == -ENOSPC)
+		rc = cli_refused_at_limit("join", addr,
+					  " (there are too many addresses)");
+	else if (rc < 0)
+		rc = cli_refused("join", addr, rc, "");
+	else
+		rc = wait_heard(&c->m, addr);
 	free(addr);
 	return rc;
 }

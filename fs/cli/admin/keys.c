@@ -238,13 +238,15 @@ static int refuse_add(int rc, unsigned line, const json_t *before)
 {
 	char hint[160];
 
-	if (rc == -EINVAL)
-		snprintf(hint, sizeof(hint),
-			 " (line %u is not a line of a key file)", line);
-	else if (rc == -ENOSPC && json_array_size(before) >= GOSSIP_KEYS_MAX)
+	if (rc == -ENOSPC && json_array_size(before) >= GOSSIP_KEYS_MAX) {
 		snprintf(hint, sizeof(hint),
 			 " (a cluster has at most %d secret keys; remove one)",
 			 GOSSIP_KEYS_MAX);
+		return cli_refused_at_limit("keys", "add", hint);
+	}
+	if (rc == -EINVAL)
+		snprintf(hint, sizeof(hint),
+			 " (line %u is not a line of a key file)", line);
 	else
 		snprintf(hint, sizeof(hint), "%s", hint_of(rc));
 	return cli_refused("keys", "add", rc, hint);

@@ -21,6 +21,8 @@ int mark_queue(const char *dir, const char *value)
 
 	if (rc == 0 || rc == -EBUSY)
 		return rc;
+	if (rc == -ENOSPC) /* a batch can go on without its mark */
+		return 0;
 	rc = cli_mount_error(dir, rc);
 	int status = cli_status_of(rc);
 
