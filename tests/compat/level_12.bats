@@ -69,7 +69,7 @@ old() { RINGFS_BIN=$OLD ringfs "$@"; }
 	alone "$OLD" --calm 500
 	upgrade_through_2_1_0 n1
 	wait_for 30 has_condition n1 cannot_restart
-	wait_for 10 grep 'could not start again: .*--\(calm\|lease\) 1\?500' log/n1
+	wait_for 10 grep 'could not start again: .*--calm 500' log/n1
 }
 
 @test "this program can be upgraded beside a member of 2.0.0" {

@@ -204,7 +204,7 @@ check_policy() { # SCRIPT ARG
 	[[ ${#lines[@]} = 1 && $output == *"forbids upgrading the daemon of $M;"* ]]
 
 	reload n1
-	stop_at_once n1
+	stop_node n1
 	is_mounted "$M"
 	run -0 reload n1
 	[ -z "$output" ]
