@@ -11,8 +11,17 @@ load ../lib/calls
 load compat
 load use
 
+# A reload looks at all mounts of the machine, and another test may have a daemon that hangs.
+ignoring_others() { # COMMAND...
+	local said status=0
+	said=$("$@" 2>&1) || status=$?
+	[ -z "$said" ] ||
+		awk -v ours="$BATS_TEST_TMPDIR/" '!/no daemon answers at/ || index($0, ours)' <<<"$said"
+	return $status
+}
+
 reload() { # ID
-	"$ROOT/fs/packaging/reload" "$BATS_TEST_TMPDIR/$1/ringfs"
+	ignoring_others "$ROOT/fs/packaging/reload" "$BATS_TEST_TMPDIR/$1/ringfs"
 }
 
 # On each node, the old release runs a job, a `once`, a `lead` and a locked key. All wait
@@ -141,7 +150,7 @@ run_script() { # SYSTEMCTL ARG
 		-e "s|%{_prefix}/lib/ringfs|$ROOT/fs/packaging|; s|%{_bindir}|$PWD/n1|" \
 		-e "s|/usr/sbin/policy-rc.d|$PWD/policy|g" \
 		-e 's|systemd-run -q --wait --collect ||; /^%/d' >script
-	sh -c "getent() { :; }; systemctl() { $1; }; . ./script" - "$2"
+	ignoring_others sh -c "getent() { :; }; systemctl() { $1; }; . ./script" - "$2"
 }
 
 # bats test_tags=compat-short
@@ -199,7 +208,7 @@ check_policy() { # SCRIPT ARG
 	install_on n1 "$NEW"
 	set_policy 101
 	mkdir whole part
-	run -0 unshare -m sh -ec 'mount --bind "$1" whole; mount --bind "$1/queues/q" part; "$2" "$3" "$4"' \
+	run -0 ignoring_others unshare -m sh -ec 'mount --bind "$1" whole; mount --bind "$1/queues/q" part; "$2" "$3" "$4"' \
 		- "$M" "$ROOT/fs/packaging/reload" "$PWD/n1/ringfs" "$PWD/policy"
 	[[ ${#lines[@]} = 1 && $output == *"forbids upgrading the daemon of $M;"* ]]
 
