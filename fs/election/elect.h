@@ -69,6 +69,20 @@ uid_t elect_user_of(const struct tree *t, const struct ring_candidate *c);
 /* Return whether a caller on this node was told that it leads an election. */
 bool elect_is_leading(const struct tree *t);
 
+/* What becomes of a seat that a draining node has. */
+struct elect_handover {
+	const char *name; /* of the election */
+	enum elect_fate {
+		ELECT_MOVING, /* it has notice (stop.h), or its resignation is under way */
+		ELECT_NO_STANDBY,
+		ELECT_LOCKED, /* it is not a service, or its leader takes no notice */
+	} fate;
+};
+
+/* Return the seats of this node if it drains, as a new array of *n that free() releases.
+ * The names are borrowed until the next turn of the loop. */
+struct elect_handover *elect_handovers(const struct tree *t, size_t *n);
+
 /* For struct dir of leaders/. */
 void elect_on_election(struct tree *t,
 		       const struct ring_election_change *change);

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Handing elections over before the daemon stops.
+/* Handing elections over before the daemon stops, or when the node drains.
  *
  * The daemon cannot resign for a leader, whose command may still run. So a candidate asks
  * for notice, by polling its file for POLLPRI alone, and the daemon then waits for it to
  * close the file. Other leaders keep their term until the ttl is over.
+ *
+ * On a node that drains, only the leader of a service gets notice, and only while a candidate
+ * of another node waits for its seat. That notice ends with its reason, so the leader polls
+ * again before it closes the file.
  *
  * Thread: the loop. */
 #ifndef FS_ELECTION_STOP_H

@@ -118,12 +118,14 @@ void facts_finish(struct facts *f)
 	free(f->owners);
 	free(f->peers);
 	free(f->leads);
+	free(f->handovers);
 	cluster_stats_finish(&f->gossip);
 	f->queues = NULL;
 	f->nodes = NULL;
 	f->owners = NULL;
 	f->peers = NULL;
 	f->leads = NULL;
+	f->handovers = NULL;
 }
 
 /* ---- Helpers of the renderers ---- */

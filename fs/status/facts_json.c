@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/election/elect.h"
 #include "fs/text/json.h"
 #include "gossip/base/util.h"
 
@@ -352,6 +353,24 @@ static void set_vacant_services(struct json *j, const struct facts *f)
 	}
 	end(j, "]");
 	end(j, "}");
+}
+
+static void set_handovers(struct json *j, const struct facts *f)
+{
+	static const char *const states[] = {[ELECT_MOVING] = "moving",
+					     [ELECT_NO_STANDBY] = "no-standby",
+					     [ELECT_LOCKED] = "locked"};
+
+	if (f->n_handovers == 0)
+		return;
+	begin(j, "handovers", "[");
+	for (size_t i = 0; i < f->n_handovers; i++) {
+		begin(j, NULL, "{");
+		set_node_name(j, "name", f->handovers[i].name);
+		set_word(j, "state", states[f->handovers[i].fate]);
+		end(j, "}");
+	}
+	end(j, "]");
 }
 
 /* Set the members about this node and its process. */
@@ -697,6 +716,7 @@ void facts_json(const struct facts *f, struct text *out)
 	set_list(&j, f, facts_list_counts);
 	set_count(&j, "elections", f->n_elections);
 	set_leads(&j, f);
+	set_handovers(&j, f);
 	set_word(&j, "claims",
 		 f->settings.claims == RING_CLAIMS_ANY ? "any" : "owner");
 	set_limits(&j, f);
