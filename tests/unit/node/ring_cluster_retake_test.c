@@ -102,9 +102,69 @@ static void test_grace(void)
 	   "restart grace");
 }
 
+static uint32_t attempt_of(int host, const char *name)
+{
+	return ring_key_attempt(ring_find(hosts[host].ring, name));
+}
+
+static uint32_t attempt_after_restart(unsigned level)
+{
+	char name[] = "k";
+
+	known_level = level;
+	int host = start_cluster(0);
+	struct ring_locked_key locked = claim(host, name);
+
+	restart(host, &locked, 1);
+	check_int(who_shows(name, RING_VIEW_OWNED), host);
+	uint32_t attempt = attempt_of(host, name);
+
+	end_cluster();
+	known_level = 0;
+	return attempt;
+}
+
+static void test_attempt(void)
+{
+	check_int(attempt_after_restart(RING_KEPT_ATTEMPT_LEVEL), 1);
+	check_int(attempt_after_restart(RING_KEPT_ATTEMPT_LEVEL - 1), 2);
+	ok("a kept key continues its attempt, and is still kept at the "
+	   "previous level");
+}
+
+static void test_late_take(void)
+{
+	int host = start_cluster(60000);
+
+	check_int(ask(host, RING_CLAIM, "k"), 0);
+	restart(host, NULL, 0);
+	const struct ring_key *key = ring_find(hosts[host].ring, "k");
+	uint64_t token = key->token;
+	struct asked a = {.op = {.type = RING_TAKE,
+				 .name = "k",
+				 .id = key->id,
+				 .args.is_unsupervised = true,
+				 .args.is_kept = true}};
+
+	a.req = (struct ring_request){
+		.ops = &a.op, .n_ops = 1, .cb = on_asked, .data = &a};
+	ring_submit(hosts[host].ring, now_ms(), &a.req);
+	hosts[host].due_ms = 0;
+	turn();
+	ring_abandon(hosts[host].ring, &a.req);
+	wait_until(20,
+		   a.done && key->token != token && key->state == RING_OFFERED,
+		   "it is taken and given back");
+	check_int(attempt_of(host, "k"), 2);
+	check_int(key->attempts, 0);
+	ok("a retake that comes too late leaves the stopped attempt on record");
+	end_cluster();
+}
+
 static void all(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_later_key, test_grace};
+	static void (*const tests[])(void) = {test_later_key, test_grace,
+					      test_attempt, test_late_take};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
