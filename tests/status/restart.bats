@@ -130,12 +130,31 @@ rotate() {
 	wait_for 30 is_quiet
 }
 
-@test "a key and a configuration that were passed by descriptors raise no warning" {
+@test "an upgrade that is refused after its check is reported while that program is installed" {
+	start
+	join_node b a
+	join_node c a
+	wait_for 20 voters a 3
+	replace program <"$RINGFS_BIN"
+	crash_node b
+	crash_node c
+	wait_for 20 is a isolated
+	run -1 ringfs upgrade
+	[[ $output == *'cannot reach a majority'* ]]
+	wait_for 30 warns 'an upgrade was refused'
+	replace program <"$RINGFS_BIN"
+	wait_for 30 warns null
+}
+
+@test "a key and a configuration that were passed without a lasting file raise no warning" {
 	ringfs keygen key
-	exec 7<key 8< <(echo 'weight = 2')
+	exec 7<key
 	rm key
-	start --new --key-file /dev/fd/7 --config /dev/fd/8
-	exec 7<&- 8<&-
+	mkfifo conf
+	spawn sh -c 'echo "weight = 2" >conf'
+	start --new --key-file /dev/fd/7 --config conf
+	exec 7<&-
+	rm conf
 	never_warned
 }
 
