@@ -8,7 +8,7 @@
  *
  * To measure the rate of the herald, mknod and unlink return success, but do
  * not change the listing. To measure producers, files can be created and written
- * in submit/, which stores nothing. */
+ * in submit/, which stores nothing, and lists k0 once for each of them. */
 #include <errno.h>
 #include <fuse_lowlevel.h>
 #include <stdbool.h>
@@ -34,7 +34,7 @@ struct entry {
 };
 
 static struct entry *entries, *by_name;
-static size_t n_entries;
+static size_t n_entries, n_created;
 
 static bool stat_of(fuse_ino_t ino, struct stat *st)
 {
@@ -129,11 +129,15 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		fuse_reply_err(req, ENOMEM);
 		return;
 	}
-	for (size_t i = (size_t)off; ino == KEYS_DIR && i < n_entries; i++) {
-		struct stat st = {.st_ino = entries[i].ino, .st_mode = S_IFREG};
-		size_t n =
-			fuse_add_direntry(req, buf + used, size - used,
-					  entries[i].name, &st, (off_t)(i + 1));
+	size_t n_names = ino == KEYS_DIR     ? n_entries
+			 : ino == SUBMIT_DIR ? n_created
+					     : 0;
+
+	for (size_t i = (size_t)off; i < n_names; i++) {
+		const struct entry *e = &entries[ino == KEYS_DIR ? i : 0];
+		struct stat st = {.st_ino = e->ino, .st_mode = S_IFREG};
+		size_t n = fuse_add_direntry(req, buf + used, size - used,
+					     e->name, &st, (off_t)(i + 1));
 		if (n > size - used)
 			break;
 		used += n;
@@ -164,6 +168,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 	(void)parent;
 	(void)name;
 	(void)mode;
+	n_created++;
 	stat_of(e.ino, &e.attr);
 	fi->direct_io = 1;
 	fuse_reply_create(req, &e, fi);

@@ -6,7 +6,7 @@ FLOOR=
 
 start_floor() { # N: the number of servers
 	mkdir -p "$D/floor/mnt"
-	spawn "$BENCH/floor" "$D/floor/mnt" "$D/floor" "$1" >>"$D/log/floor" 2>&1
+	spawn ${ON-} "$BENCH/floor" "$D/floor/mnt" "$D/floor" "$1" >>"$D/log/floor" 2>&1
 	FLOOR=$!
 	must wait_for 10 test -d "$D/floor/mnt/keys"
 }

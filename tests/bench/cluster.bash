@@ -79,6 +79,8 @@ export DEFAULT_LEASE=1 # instead of the short one of the tests
 . tests/bench/release.bash
 # shellcheck source=tests/bench/concurrent.bash
 . tests/bench/concurrent.bash
+# shellcheck source=tests/bench/idioms.bash
+. tests/bench/idioms.bash
 # shellcheck source=tests/bench/failover.bash
 . tests/bench/failover.bash
 # shellcheck source=tests/bench/bandwidth.bash
@@ -445,9 +447,10 @@ many() {
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 ON_ONE_RING=(serial batch isolated free_lock elect waiters events requests)
-ON_THEIR_OWN=(callers slow_callers producers handlers writers idioms takers listing failover idle grow
+ON_THEIR_OWN=(callers slow_callers producers handlers writers takers listing failover idle grow
 	behind work jobs_rate crowds latencies commands submissions large_notes large_outputs growth
-	options follower sessions fleet release_{claims,slow,files,script,queues,commands})
+	idioms_{real,slow,reading} options follower sessions fleet
+	release_{claims,slow,files,script,queues,commands})
 ON_HOSTS=(slow_link bandwidth release_failover kill script busy partition siege many)
 (($# > 0)) || set -- "${ON_ONE_RING[@]}" "${ON_THEIR_OWN[@]}" "${ON_HOSTS[@]}"
 trap clean_up EXIT

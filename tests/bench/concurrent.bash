@@ -214,56 +214,6 @@ writers() {
 	stop_ring
 }
 
-# The goal is twice etcd's rate, or 0.8 of that of empty.c if that is less.
-versus_goal() { # WHAT SAMPLE FORM ETCD-OPERATION
-	local by_etcd=">=2" by_empty=">=0.8"
-	if ((4 * $(median "empty $3") < 10 * $(median "etcd $4"))); then by_etcd=; else by_empty=; fi
-	versus "$1" "$2 $3" "etcd $4" /s etcd "$by_etcd"
-	versus "$1, and an empty server" "$2 $3" "empty $3" /s "an empty server" "$by_empty"
-}
-
-idioms_turn() { # N ID
-	local form
-	keys_turn plain "$1" "$2"
-	claim_on "$2" k "$1"
-	for form in scratch note-mv value-mv topic; do sample_callers plain $form "$1" "$2"; done
-	batch_on finish "$2" k "$1"
-	sample_callers queue scratch "$1" "$2" /queues/q
-	for form in claim note-mv finish take finish scratch value-mv topic; do
-		sample_crowd empty $form "$1" "$D/bare"
-	done
-	N_CONCURRENT=$1 etcd_turn
-}
-
-# What the manual recommends, on a slow disk, beside etcd and an empty FUSE server.
-idioms() {
-	local i id what CALLERS ON="$BENCH/delay 3"
-	start_beside n
-	id=$(follower_of "$(leader n1)")
-	must start_etcd
-	start_bare empty
-	must retry_on EPROTONOSUPPORT,EROFS mkdir "$(mnt "$id")/queues/q"
-	# Otherwise writers are throttled to 1000 lines a second.
-	must touch "$(mnt "$id")/events/k1"
-	must setfattr -n user.ring.retain -v 100000 "$(mnt "$id")/events/k1"
-	for CALLERS in 64 8; do
-		forget_samples
-		for ((i = 0; i < TURNS; i++)); do idioms_turn $((CALLERS == 64 ? 1920 : 480)) "$id"; done
-		what="idioms: $CALLERS callers"
-		versus_goal "$what claim" plain claim claim
-		versus_goal "$what take" plain take take
-		versus_goal "$what finish" plain finish finish
-		versus_goal "$what rename into submit/" plain scratch claim
-		versus_goal "$what rename into a queue" queue scratch claim
-		versus_goal "$what rename notes" plain note-mv take
-		versus_goal "$what rename values" plain value-mv take
-		versus_goal "$what append to one topic" plain topic claim
-	done
-	stop_peers
-	stop_etcd
-	stop_ring
-}
-
 # A node raises events in a directory once it has been looked up, so this comes last.
 takers_with_events() {
 	local i

@@ -37,8 +37,12 @@
  *
  * `worker-rm` and `worker-mv` are the worker of ringfs-programming(7), in a mount or
  * a queue. For each job, it opens and reads `take`, reads the note, removes the
- * job or moves it to done/, and closes `take`. */
+ * job or moves it to done/, and closes `take`.
+ *
+ * The program fails unless the jobs have had their effect, which it checks after the
+ * clock has stopped. Nobody else may change the target meanwhile. */
 #include <arpa/inet.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -86,12 +90,18 @@ struct form {
 	/* Submit or take the job with this number. A worker finishes the one
 	 * that it has; with LAST, it only does that. */
 	void (*step)(struct caller *c, size_t job);
+	/* Each job must change tally(c, of) by `change`. NULL if step() checks an answer
+	 * that confirms the effect. */
+	long (*tally)(const struct caller *c, const char *of);
+	const char *of;
+	long change;
 };
 
 #define LAST SIZE_MAX
 
 static int run_id; /* makes names and inboxes unique */
-static size_t n_jobs;
+static size_t n_jobs, n_callers;
+static char new_text[sizeof(NOTE)];
 static char (*attempts)[ATTEMPT_BYTES]; /* by job */
 static double deadline, times[TIMES_MAX];
 static atomic_size_t n_begun;
@@ -299,10 +309,7 @@ static void cycle_key(struct caller *c, size_t job)
 /* Writing the value that a name already has is not a change, so each run has its own. */
 static void write_new_text(const char *path)
 {
-	char text[sizeof(NOTE)];
-
-	snprintf(text, sizeof(text), "%0*d", (int)strlen(NOTE), run_id);
-	write_text(path, text);
+	write_text(path, new_text);
 }
 
 static void write_in(const struct caller *c, const char *dir, size_t job)
@@ -423,7 +430,7 @@ static void save_checkpoint(struct caller *c, size_t job)
 	path_of(c, job, attempts[job], path);
 	snprintf(scratch, sizeof(scratch), "%.*s/.tmp",
 		 (int)(strrchr(path, '/') - path), path);
-	write_note(scratch);
+	write_new_text(scratch);
 	if (rename(scratch, path) != 0)
 		die(path);
 }
@@ -627,8 +634,10 @@ static void request(struct caller *c, const char *subject, const char *body)
 
 static void publish(struct caller *c, size_t job)
 {
-	if (job != LAST)
-		request(c, "jobs", NOTE);
+	if (job == LAST)
+		return;
+	request(c, "jobs", NOTE);
+	expect(strstr(c->line, "\"seq\"") != NULL, c->line);
 }
 
 static void pull(struct caller *c, size_t job)
@@ -645,8 +654,13 @@ static void pull(struct caller *c, size_t job)
 		    c->number, next);
 	else
 		say(c, "%s", next);
-	for (int n = n_answers(c, job); n > 0; n--)
+	int n_notes = 0;
+
+	for (int n = n_answers(c, job); n > 0; n--) {
 		read_message(c);
+		n_notes += begins(c->line, NOTE);
+	}
+	expect(n_notes == (job != LAST), "pull");
 }
 
 /* A server that does not know a leader yet gives no answer. */
@@ -693,37 +707,156 @@ static void reserve(struct caller *c, size_t job)
 	}
 }
 
+/* ---- Effects ---- */
+
+static long count_names(const struct caller *c, const char *dir)
+{
+	char path[PATH_MAX];
+	long n = 0;
+
+	path_of(c, 0, dir, path);
+	DIR *list = opendir(path);
+
+	if (list == NULL)
+		die(path);
+	for (const struct dirent *e; (e = readdir(list)) != NULL;)
+		n += e->d_name[0] != '.';
+	closedir(list);
+	return n;
+}
+
+/* Read the start of a file into text. Returns false if it does not exist. */
+static bool read_text(const char *path, char text[LINE_BYTES])
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	if (fd < 0 && errno == ENOENT)
+		return false;
+	ssize_t n = fd >= 0 ? read(fd, text, LINE_BYTES - 1) : -1;
+
+	if (n < 0 || close(fd) != 0)
+		die(path);
+	text[n] = '\0';
+	return true;
+}
+
+static bool add_status(const struct caller *c, size_t queue, const char *name,
+		       long *sum)
+{
+	char entry[32], path[PATH_MAX], text[LINE_BYTES];
+
+	snprintf(entry, sizeof(entry), "status/%s", name);
+	path_of(c, queue, entry, path);
+	if (!read_text(path, text))
+		return false;
+	*sum += strtol(text, NULL, 10);
+	return true;
+}
+
+/* Count the keys that are in dir, or that came through it. ringfs is asked in status/,
+ * because a node starts to raise events in a directory when it is looked up. A queue has
+ * no status/keys, and the servers that store nothing have no status/ at all. */
+static long count_keys(const struct caller *c, const char *dir)
+{
+	const char *star = strrchr(c->target, '*');
+	size_t n_queues = star != NULL ? strtoul(star + 1, NULL, 10) : 1;
+	const char *name = strcmp(dir, "submit") == 0 ? "keys" : dir;
+	long n = 0;
+
+	for (size_t i = 0; i < n_queues; i++)
+		if (!add_status(c, i, name, &n) &&
+		    !(add_status(c, i, "waiting", &n) &&
+		      add_status(c, i, "running", &n)))
+			n += count_names(c, dir);
+	return n;
+}
+
+/* Count the files of the jobs so far that have this run's text. Without dir, they are
+ * the attempts. */
+static long count_texts(const struct caller *c, const char *dir)
+{
+	char path[PATH_MAX], text[LINE_BYTES];
+	long n = 0;
+
+	for (size_t job = 0; job < n_begun && job < n_jobs; job++) {
+		if (dir != NULL)
+			key_path(c, dir, job, path);
+		else
+			path_of(c, job, attempts[job], path);
+		n += read_text(path, text) && strcmp(text, new_text) == 0;
+	}
+	return n;
+}
+
+/* The topics must not be rotated meanwhile. */
+static long count_events(const struct caller *c, const char *dir)
+{
+	char path[PATH_MAX];
+	struct stat st;
+	long n = 0;
+
+	for (size_t topic = 0; topic < n_callers; topic++) {
+		key_path(c, dir, topic, path);
+		if (stat(path, &st) == 0)
+			n += st.st_size / (long)strlen(NOTE "\n");
+	}
+	return n;
+}
+
+static long tally(const struct caller *c)
+{
+	return c->form->tally != NULL ? c->form->tally(c, c->form->of) : 0;
+}
+
+/* The first target may apply the changes that came through the others a moment later. */
+static void check_effect(const struct caller *c, long before, size_t n)
+{
+	long wanted = c->form->change * (long)n, found;
+
+	for (double end = now() + 5; (found = tally(c) - before) != wanted;) {
+		if (now() > end) {
+			(void)fprintf(stderr,
+				      "crowd: %s: %zu jobs changed a count by "
+				      "%ld instead of %ld\n",
+				      c->form->name, n, found, wanted);
+			_exit(1);
+		}
+		usleep(10000);
+	}
+}
+
 /* ---- Measuring ---- */
 
 static const struct form *form_named(const char *name)
 {
 	static const struct form forms[] = {
-		{"file", NULL, submit_file},
-		{"scratch", NULL, submit_scratch},
-		{"next", NULL, take_next},
-		{"record", open_ctl, submit_record},
-		{"session", open_session, take_session},
-		{"publish", dial_nats, publish},
-		{"pull", dial_nats, pull},
-		{"put", dial, put},
-		{"reserve", dial, reserve},
-		{"claim", NULL, claim_key},
-		{"take", NULL, take_key},
-		{"finish", NULL, finish_key},
-		{"cycle", NULL, cycle_key},
-		{"ctl", NULL, claim_by_ctl},
-		{"checkpoint", find_attempts, save_checkpoint},
-		{"done", find_attempts, keep_attempt},
-		{"note", NULL, edit_note},
-		{"note-mv", NULL, rename_note},
-		{"value", NULL, write_value},
-		{"value-mv", NULL, rename_value},
-		{"topic", NULL, append_to_one},
-		{"topics", NULL, append_to_own},
-		{"lock", NULL, lock_new},
-		{"relock", NULL, lock_own},
-		{"worker-rm", NULL, work_and_remove},
-		{"worker-mv", NULL, work_and_move},
+		{"file", NULL, submit_file, count_keys, "submit", 1},
+		{"scratch", NULL, submit_scratch, count_keys, "submit", 1},
+		{"next", NULL, take_next, count_keys, "keys", -1},
+		{"record", open_ctl, submit_record, count_keys, "submit", 1},
+		{"session", open_session, take_session, count_keys, "keys", -1},
+		{"publish", dial_nats, publish, NULL, NULL, 0},
+		{"pull", dial_nats, pull, NULL, NULL, 0},
+		{"put", dial, put, NULL, NULL, 0},
+		{"reserve", dial, reserve, NULL, NULL, 0},
+		{"claim", NULL, claim_key, count_keys, "keys", 1},
+		{"take", NULL, take_key, count_keys, "owned", 1},
+		{"finish", NULL, finish_key, count_keys, "owned", -1},
+		{"cycle", NULL, cycle_key, count_keys, "keys", 0},
+		{"ctl", NULL, claim_by_ctl, count_keys, "keys", 1},
+		{"checkpoint", find_attempts, save_checkpoint, count_texts,
+		 NULL, 1},
+		{"done", find_attempts, keep_attempt, count_keys, "done", 1},
+		{"note", NULL, edit_note, count_texts, "owned", 1},
+		{"note-mv", NULL, rename_note, count_texts, "owned", 1},
+		{"value", NULL, write_value, count_texts, "model", 1},
+		{"value-mv", NULL, rename_value, count_texts, "model", 1},
+		{"topic", NULL, append_to_one, count_events, "events", 1},
+		{"topics", NULL, append_to_own, count_events, "events", 1},
+		{"lock", NULL, lock_new, count_names, "leaders", 1},
+		{"relock", NULL, lock_own, NULL, NULL, 0},
+		{"worker-rm", NULL, work_and_remove, count_keys, "keys", -1},
+		{"worker-mv", NULL, work_and_move, count_keys, "done", 1},
 	};
 
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)
@@ -794,11 +927,12 @@ static struct caller *gather(size_t n, const struct form *form, char **targets,
 	return callers;
 }
 
-static void measure_rate(const struct form *form, size_t n_callers,
-			 double seconds, char **targets)
+static void measure_rate(const struct form *form, double seconds,
+			 char **targets)
 {
 	alarm((unsigned)seconds + PATIENCE_S);
 	struct caller *callers = gather(n_callers, form, targets, call);
+	long before = tally(&callers[0]);
 	double begin = now();
 
 	deadline = begin + seconds;
@@ -808,6 +942,7 @@ static void measure_rate(const struct form *form, size_t n_callers,
 	size_t n = n_begun < n_jobs ? n_begun : n_jobs;
 	double rate = (double)n / (now() - begin);
 
+	check_effect(&callers[0], before, n);
 	printf("%.0f %zu %.0f\n", rate, n, percentile_us(n, 50));
 	free(callers);
 }
@@ -874,6 +1009,7 @@ static size_t count(const char *text)
 int main(int argc, char **argv)
 {
 	run_id = (int)((long long)(now() * 1e3) & INT_MAX);
+	snprintf(new_text, sizeof(new_text), "%0*d", (int)strlen(NOTE), run_id);
 	if (argc == 3 && strcmp(argv[1], "stream") == 0) {
 		make_stream(argv[2]);
 	} else if (argc == 7 && strcmp(argv[1], "wake") == 0) {
@@ -881,8 +1017,9 @@ int main(int argc, char **argv)
 		measure_waking(form_named(argv[2]), count(argv[3]), argv + 5);
 	} else if (argc >= 6) {
 		n_jobs = count(argv[4]);
-		measure_rate(form_named(argv[1]), count(argv[2]),
-			     strtod(argv[3], NULL), argv + 5);
+		n_callers = count(argv[2]);
+		measure_rate(form_named(argv[1]), strtod(argv[3], NULL),
+			     argv + 5);
 	} else {
 		fprintf(stderr, "crowd: see the head of tests/bench/crowd.c\n");
 		return 64;

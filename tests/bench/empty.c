@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* A FUSE server that keeps only names, in memory, and makes the kernel retry each change
- * as shared commits do (fs/vfs/sharing.c). Its rates are the most that the kernel allows
- * for the calls of crowd.c.
+/* A FUSE server that keeps only names and short texts, in memory, and makes the kernel retry
+ * each change as shared commits do (fs/vfs/sharing.c). It has the cache timeouts and open flags
+ * of ringfs's keys. Its rates are what the kernel allows a server that sleeps between requests.
  *
  *   empty MNT
  *
- * Each name in the root is a directory, and each name in recover/ exists. */
+ * Each name in the root is a directory. A file has the text of its last write. */
 #include <errno.h>
+#include <fcntl.h>
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -23,7 +25,10 @@
 /* The node id of an entry is its address. */
 struct entry {
 	char path[64];
-	bool is_dir, exists, has_all_names;
+	fuse_ino_t parent;
+	bool is_dir, exists;
+	size_t size;
+	char text[128];
 	UT_hash_handle hh;
 };
 
@@ -63,8 +68,8 @@ static struct entry *find_or_add(fuse_ino_t parent, const char *name)
 	if (e == nullptr)
 		abort();
 	*e = wanted;
-	e->exists = e->is_dir || entry_of(parent)->has_all_names;
-	e->has_all_names = strcmp(e->path, "/recover") == 0;
+	e->parent = parent;
+	e->exists = e->is_dir;
 	HASH_ADD_STR(entries, path, e);
 	return e;
 }
@@ -72,13 +77,15 @@ static struct entry *find_or_add(fuse_ino_t parent, const char *name)
 static struct fuse_entry_param describe(fuse_ino_t ino)
 {
 	bool is_dir = entry_of(ino)->is_dir;
+	double dir_timeout = ino == FUSE_ROOT_ID ? FOR_LONG : 0;
 
 	return (struct fuse_entry_param){
 		.ino = ino,
 		.entry_timeout = is_dir ? FOR_LONG : 0,
-		.attr_timeout = is_dir ? FOR_LONG : ONE_CALL,
+		.attr_timeout = is_dir ? dir_timeout : ONE_CALL,
 		.attr = {.st_ino = ino,
 			 .st_nlink = 1,
+			 .st_size = (off_t)entry_of(ino)->size,
 			 .st_mode = is_dir ? S_IFDIR | 0755 : S_IFREG | 0644}};
 }
 
@@ -111,10 +118,11 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 	if (name[0] != '.' && demands_retry(req))
 		return;
 	struct entry *e = find_or_add(parent, name);
+
+	e->exists = true;
+	e->size = 0;
 	const struct fuse_entry_param reply = describe((fuse_ino_t)e);
 
-	/* NOLINTNEXTLINE(clang-analyzer-core.FixedAddressDereference): e is not 1 */
-	e->exists = true;
 	fi->direct_io = 1;
 	fi->noflush = 1;
 	fuse_reply_create(req, &reply, fi);
@@ -140,8 +148,13 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	if (demands_retry(req))
 		return;
-	find_or_add(parent, name)->exists = entry_of(parent)->has_all_names;
-	find_or_add(new_parent, new_name)->exists = true;
+	struct entry *from = find_or_add(parent, name);
+	struct entry *to = find_or_add(new_parent, new_name);
+
+	from->exists = false;
+	to->exists = true;
+	to->size = from->size;
+	memcpy(to->text, from->text, sizeof(to->text));
 	fuse_reply_err(req, 0);
 }
 
@@ -158,10 +171,62 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *, int,
 	op_getattr(req, ino, fi);
 }
 
-static void op_write(fuse_req_t req, fuse_ino_t, const char *, size_t size,
-		     off_t, struct fuse_file_info *)
+static void op_write(fuse_req_t req, fuse_ino_t ino, const char *text,
+		     size_t size, off_t offset, struct fuse_file_info *fi)
 {
+	struct entry *e = entry_of(ino);
+
+	memcpy(e->text, text, MIN(size, sizeof(e->text)));
+	e->size = (fi->flags & O_APPEND ? e->size : (size_t)offset) + size;
 	fuse_reply_write(req, size);
+}
+
+static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
+		    struct fuse_file_info *)
+{
+	const struct entry *e = entry_of(ino);
+	size_t end = MIN(e->size, sizeof(e->text));
+	size_t begin = MIN((size_t)offset, end);
+
+	fuse_reply_buf(req, e->text + begin, MIN(size, end - begin));
+}
+
+/* An offset is the node id of the last entry that was returned. */
+static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size,
+		       off_t offset, struct fuse_file_info *)
+{
+	static char reply[1 << 17];
+	const struct entry *e =
+		offset == 0 ? entries : entry_of((fuse_ino_t)offset)->hh.next;
+	size_t n = 0;
+
+	for (size = MIN(size, sizeof(reply)); e != nullptr; e = e->hh.next) {
+		if (e->parent != ino || !e->exists)
+			continue;
+		const struct stat st = describe((fuse_ino_t)e).attr;
+		size_t added = fuse_add_direntry(req, reply + n, size - n,
+						 strrchr(e->path, '/') + 1, &st,
+						 (off_t)st.st_ino);
+
+		if (added > size - n)
+			break;
+		n += added;
+	}
+	fuse_reply_buf(req, reply, n);
+}
+
+/* Keys have extended attributes, so the kernel passes on the questions of `ls -l`. */
+static void op_getxattr(fuse_req_t req, fuse_ino_t, const char *, size_t)
+{
+	fuse_reply_err(req, ENODATA);
+}
+
+static void op_listxattr(fuse_req_t req, fuse_ino_t, size_t size)
+{
+	if (size == 0)
+		fuse_reply_xattr(req, 0);
+	else
+		fuse_reply_buf(req, nullptr, 0);
 }
 
 int main(int argc, char **argv)
@@ -175,6 +240,10 @@ int main(int argc, char **argv)
 		.getattr = op_getattr,
 		.setattr = op_setattr,
 		.write = op_write,
+		.read = op_read,
+		.readdir = op_readdir,
+		.getxattr = op_getxattr,
+		.listxattr = op_listxattr,
 	};
 	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
 

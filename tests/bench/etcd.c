@@ -9,7 +9,12 @@
  *   etcd many N CLIENTS ADDR:PORT...  calls per second: such puts, puts if the key
  *                                     exists, deletes; N of each, by CLIENTS at
  *                                     a time, each on its own connection
- *   etcd burst ADDR:PORT CLIENTS      how many fail if each puts 60 KB at once */
+ *   etcd cost N CLIENTS ADDR:PORT PID PID
+ *                                     the same. Each rate is followed by the microseconds
+ *                                     of processor time that each PID has used for a call
+ *   etcd burst ADDR:PORT CLIENTS      how many fail if each puts 60 KB at once
+ *
+ * Except with `burst`, the program fails unless each answer confirms its change. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -416,6 +421,17 @@ static void *call_many(void *data)
 	return NULL;
 }
 
+static double used_us(const char *pid)
+{
+	struct timespec ts;
+	clockid_t clock;
+
+	errno = clock_getcpuclockid((pid_t)strtol(pid, NULL, 10), &clock);
+	if (errno != 0 || clock_gettime(clock, &ts) != 0)
+		die(pid);
+	return (double)ts.tv_sec * 1e6 + (double)ts.tv_nsec / 1e3;
+}
+
 static double rate_of(void (*step)(struct client *c, const char *key),
 		      struct client *c, size_t n_clients)
 {
@@ -431,7 +447,22 @@ static double rate_of(void (*step)(struct client *c, const char *key),
 	return (double)(c->n * n_clients) / (now() - begin);
 }
 
-static void many(size_t n, size_t n_clients, char *const *addrs, int n_addrs)
+/* pids is NULL, or has two elements. */
+static void print_rate(void (*step)(struct client *c, const char *key),
+		       struct client *c, size_t n_clients, char *const *pids)
+{
+	double before[2];
+
+	for (size_t i = 0; pids != NULL && i < 2; i++)
+		before[i] = used_us(pids[i]);
+	printf("%.0f ", rate_of(step, c, n_clients));
+	for (size_t i = 0; pids != NULL && i < 2; i++)
+		printf("%.1f ", (used_us(pids[i]) - before[i]) /
+					(double)(c->n * n_clients));
+}
+
+static void many(size_t n, size_t n_clients, char *const *addrs, int n_addrs,
+		 char *const *pids)
 {
 	struct client *c = calloc(n_clients, sizeof(*c));
 
@@ -442,9 +473,10 @@ static void many(size_t n, size_t n_clients, char *const *addrs, int n_addrs)
 		c[i].n = n / n_clients;
 		open_client(&c[i]);
 	}
-	printf("%.0f ", rate_of(put_if_absent, c, n_clients));
-	printf("%.0f ", rate_of(put_if_present, c, n_clients));
-	printf("%.0f\n", rate_of(delete_key, c, n_clients));
+	print_rate(put_if_absent, c, n_clients, pids);
+	print_rate(put_if_present, c, n_clients, pids);
+	print_rate(delete_key, c, n_clients, pids);
+	putchar('\n');
 	for (size_t i = 0; i < n_clients; i++)
 		close(c[i].fd);
 	free(c);
@@ -473,7 +505,11 @@ int main(int argc, char **argv)
 	} else if (argc >= 5 && strcmp(argv[1], "many") == 0 &&
 		   atoi(argv[3]) > 0) {
 		many((size_t)atoi(argv[2]), (size_t)atoi(argv[3]), argv + 4,
-		     argc - 4);
+		     argc - 4, NULL);
+	} else if (argc == 7 && strcmp(argv[1], "cost") == 0 &&
+		   atoi(argv[3]) > 0) {
+		many((size_t)atoi(argv[2]), (size_t)atoi(argv[3]), argv + 4, 1,
+		     argv + 5);
 	} else if (argc == 4 && strcmp(argv[1], "burst") == 0 &&
 		   atoi(argv[3]) > 0) {
 		burst(argv[2], (size_t)atoi(argv[3]));

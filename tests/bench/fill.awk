@@ -6,6 +6,7 @@
 #   {other NAME}  the figure that the row compares it with
 #   @ LABEL | NAME | REFERENCE
 #                 a line of a table. REFERENCE, which is optional, describes the other figure.
+#   @goals        the next table has a column for the goals, which must be of the form ">=N"
 #   @problems     a list of repeated and incomplete parts
 
 function complain(text) {
@@ -60,13 +61,21 @@ function comparison(name,    gain) {
 	return bold(rounded(1 / gain) "×" NBSP "worse")
 }
 
+function goal(name,    words, text) {
+	if (split(phrases[name], words, " ") < 3 || verdicts[name] == "")
+		return ""
+	text = words[3] "×:" NBSP tolower(verdicts[name])
+	return verdicts[name] == "met" ? text : bold(text)
+}
+
 function print_table_line(line,    f) {
 	if (!in_table)
-		print "| | ringfs | reference | ringfs is |\n|---|--:|---|---|"
+		printf "| | ringfs | reference | ringfs is |%s\n|---|--:|---|---|%s\n",
+			(has_goals ? " goal |" : ""), (has_goals ? "---|" : "")
 	split(line, f, / *\| */)
-	printf "| %s | %s | %s | %s |\n", f[1], figure(ours, f[2]),
+	printf "| %s | %s | %s | %s |%s\n", f[1], figure(ours, f[2]),
 		(f[3] == "" ? "" : figure(other, f[2]) ": " f[3]),
-		(f[3] == "" ? "" : comparison(f[2]))
+		(f[3] == "" ? "" : comparison(f[2])), (has_goals ? " " goal(f[2]) " |" : "")
 }
 
 function expand(line,    name, text) {
@@ -98,7 +107,7 @@ FILENAME ~ /facts$/ && $1 == "seconds" { facts["minutes"] = int(((seconds += $2)
 FILENAME ~ /facts$/ { facts[$1] = $2; next }
 
 FILENAME ~ /\.rows$/ {
-	ours[$1] = $2; other[$1] = $3; units[$1] = $4
+	ours[$1] = $2; other[$1] = $3; units[$1] = $4; phrases[$1] = $6; verdicts[$1] = $7
 	next
 }
 
@@ -114,7 +123,8 @@ FILENAME ~ /\.missing$/ {
 }
 
 /^@problems$/ { printf "%s", (problems == "" ? "" : "\n" problems); next }
+/^@goals$/ { has_goals = 1; next }
 /^@ / { print_table_line(substr($0, 3)); in_table = 1; next }
-{ print expand($0); in_table = 0 }
+{ print expand($0); in_table = has_goals = 0 }
 
 END { exit status }

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/measure.bash [page|failover|growth|other] [resume]
+# Usage: tests/bench/measure.bash [page|failover|idioms|growth|other] [resume]
 # Runs a suite of benchmarks once, and saves their output in build/SUITE. It needs root
 # and a quiet machine. page.bash then writes README.md for the default suite `page`, and
-# growth.md for `growth`. `failover` is one section of `page`, and replaces only that. The
-# rows of `other` are only printed.
+# growth.md for `growth`. `failover` and `idioms` are sections of `page`, and each replaces
+# only itself. The rows of `other` are only printed.
 #
 # If a part fails, takes too long, or is interrupted, the page says so. `resume` runs
 # only those parts again, and the page names them. There is no way to repeat a complete
@@ -21,23 +21,24 @@ RUNNING='' INTERRUPTED=''
 . tests/bench/rows.bash
 
 FAILOVER=(cluster-{failover,idle,kill,script,many})
+IDIOMS=(cluster-idioms_{real,slow,reading})
 PAGE=(
 	cluster-{takers,handlers,jobs_rate,commands,follower,serial,callers,slow_callers}
 	cluster-{producers,listing} "${FAILOVER[@]}" cluster-{crowds,sessions,free_lock}
-	cluster-{writers,idioms,bandwidth} run-{memory,ls,ended} ssh-{first,short}
+	"${IDIOMS[@]}" cluster-{writers,bandwidth} run-{memory,ended} ssh-{first,short}
 	cluster-release_{claims,slow,files,script,queues,commands,failover}
 	run-release
 )
 GROWTH=(cluster-{grow,growth} run-{keys,snapshot,backlog,endure})
 OTHER=(
-	cluster-{batch,elect,events,requests,submissions,latencies} run-read net-10
+	cluster-{batch,elect,events,requests,submissions,latencies} run-{read,ls} net-10
 	cluster-{isolated,behind,slow_link,large_notes,large_outputs,work}
 	cluster-{busy,partition,siege,options,waiters,fleet} ssh-{many,large}
 	run-{durable,batch,herald,beside,grouped} run-stalls_{queue,after,chain,top,nodes,start}
 )
 
 usage() {
-	echo "usage: tests/bench/measure.bash [page|failover|growth|other] [resume]" >&2
+	echo "usage: tests/bench/measure.bash [page|failover|idioms|growth|other] [resume]" >&2
 	exit 64
 }
 
@@ -123,6 +124,7 @@ begin_run() {
 case $SUITE in
 page) PARTS=("${PAGE[@]}") ;;
 failover) PARTS=("${FAILOVER[@]}") ;;
+idioms) PARTS=("${IDIOMS[@]}") ;;
 growth) PARTS=("${GROWTH[@]}") ;;
 other) PARTS=("${OTHER[@]}") ;;
 *) usage ;;

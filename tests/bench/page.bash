@@ -1,11 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/page.bash [page|failover|growth|other]
+# Usage: tests/bench/page.bash [page|failover|idioms|growth|other]
 # Reports the output that measure.bash has saved for a suite, and measures nothing.
-# For `page`, it writes tests/bench/README.md and the figures in README.md. For `failover`,
-# it replaces that section and its rows, and names their run. For `growth`, it writes
-# growth.md and its plots. The texts are in the files *.in. If a part or a figure is
-# missing, the page says so, and the exit status is 1.
+# For `page`, it writes tests/bench/README.md and the figures in README.md. For `failover`
+# and `idioms`, it replaces that section and its rows, and names their run. For
+# `growth`, it writes growth.md and its plots. The texts are in the files *.in. If a
+# part or a figure is missing, the page says so, and the exit status is 1.
 set -u -o pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/../.." || exit
@@ -91,17 +91,18 @@ splice() { # FILE NEW FIRST NEXT
 		END { exit state != 2 }' "$1"
 }
 
-replace_failover() {
-	local note='^Failover is from a later run'
+# The headlines of a section are the lines of README.md's table that begin with HEADLINE.
+replace_section() { # TITLE HEADLINE SUBJECT
+	local note="$3 from a later run"
 	fill <(
-		sed '/^## Failover$/,/^## /!d' tests/bench/page.in | sed '$d'
-		cat tests/bench/failover.in
+		sed "/^## $1\$/,/^## /!d" tests/bench/page.in | sed '$d'
+		sed "s/{suite}/$SUITE/" tests/bench/later.in
 	) >"$OUT/section"
-	fill <(grep '^| failover' tests/bench/headlines.in) >"$OUT/headlines"
-	fill <(echo "${note#^}, at {commit}.") >"$OUT/note"
-	splice tests/bench/README.md "$OUT/section" '^## Failover$' '^## ' >"$OUT/page" &&
-		splice README.md "$OUT/headlines" '^[|] failover' '^[|] [^f]' |
-		sed "/$note/d" | sed "/^From one run of/{n;r $OUT/note
+	fill <(grep "^| $2" tests/bench/headlines.in) >"$OUT/headlines"
+	fill <(echo "$note, at {commit}: {machine}.") >"$OUT/note"
+	splice tests/bench/README.md "$OUT/section" "^## $1\$" '^## ' >"$OUT/page" &&
+		splice README.md "$OUT/headlines" "^[|] $2" "^[|] [^${2:0:1}]" |
+		sed "/^$note/d" | sed "/^From one run of/{n;r $OUT/note
 		}" >"$OUT/readme" &&
 		cp "$OUT/page" tests/bench/README.md && cp "$OUT/readme" README.md
 }
@@ -115,7 +116,8 @@ page)
 	fill tests/bench/page.in >tests/bench/README.md
 	print_readme >"$OUT/readme" && cp "$OUT/readme" README.md
 	;;
-failover) replace_failover || FAILED=1 ;;
+failover) replace_section Failover failover "Failover is" || FAILED=1 ;;
+idioms) replace_section "The safe idioms" "64 callers" "The row of 64 callers is" || FAILED=1 ;;
 growth) print_growth >tests/bench/growth.md ;;
 *) fill /dev/null ;; # It reports the incomplete parts.
 esac

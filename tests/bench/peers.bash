@@ -55,10 +55,10 @@ start_beanstalkd() {
 }
 
 start_bare() { # [empty]: the server of bare.c, or of empty.c
-	local size=10
-	[ -z "${1-}" ] || size=
+	local server=("$BENCH/bare" "$D/bare" 10)
+	[ -z "${1-}" ] || server=(nice -n -15 "$BENCH/empty" "$D/bare") # the priority of ringfs
 	mkdir -p "$D/bare"
-	spawn "$BENCH/${1-bare}" "$D/bare" $size >>"$D/log/bare" 2>&1
+	spawn "${server[@]}" >>"$D/log/bare" 2>&1
 	PEERS+=($!)
 	must wait_for 10 test -e "$D/bare/keys"
 }

@@ -81,7 +81,8 @@ quotient() {
 # Measurements that are taken in turns are collected by name.
 declare -A SAMPLES
 
-sample() { # NAME VALUE
+sample() { # NAME VALUE: a program that fails prints no value
+	[ -n "$2" ] || { echo "bench: $1 has failed" >&2 && exit 1; }
 	SAMPLES[$1]+=$2$'\n'
 	printf '%s\t%s\n' "$1" "$2" >>"${SAMPLE_LOG:-/dev/null}"
 }
