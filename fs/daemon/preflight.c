@@ -154,8 +154,10 @@ static bool check_options(void)
 	struct buf settings = {0};
 
 	ring_settings_put(&settings, &look.settings, RING_LEVEL);
-	int rc =
-		probe_run(program_path(), args, &settings, look.faults.options);
+	const char *installed = program_path();
+	int rc = probe_run(probe_is_protected(installed) ? installed
+							 : "/proc/self/exe",
+			   args, &settings, look.faults.options);
 
 	free(settings.base);
 	if (rc != EX_CONFIG)
@@ -168,8 +170,11 @@ static void repeat_refused_check(void)
 	char name[] = "ringfs", verb[] = "takeover", check[] = "--check";
 	char *args[] = {name, verb, check, NULL};
 	char said[PROBE_SAID_SIZE];
+	const char *installed = program_path();
 
-	if (probe_run(program_path(), args, &look.message, said) == 0)
+	if (!probe_is_protected(installed))
+		look.refusal = REFUSAL_LATE;
+	else if (probe_run(installed, args, &look.message, said) == 0)
 		look.refusal = REFUSAL_NONE;
 }
 

@@ -10,8 +10,11 @@
  *	a refused check  of an upgrade is repeated: `ringfs takeover --check`
  *
  * A check that has failed is also repeated once a minute, because its cause may lie
- * elsewhere. A program that is missing, or cannot be asked, refuses no options: it may be
- * in the middle of a build.
+ * elsewhere. A program that cannot be asked refuses no options: it may be in the middle of
+ * a build.
+ *
+ * Nobody has asked for these runs, so a program that another user could replace is never run.
+ * The running program then parses the options, as it does if the installed one is missing.
  *
  * There is one such state in a process. Thread: the loop, which never waits for a look. */
 #ifndef FS_DAEMON_PREFLIGHT_H

@@ -89,6 +89,22 @@ rotate() {
 	wait_for 30 is_quiet
 }
 
+@test "a program that another user could replace is not run, and the options are still checked" {
+	need root
+	echo 'op-timeout = 900ms' >conf
+	mkdir links theirs
+	ln -s ../theirs/link links/program
+	ln -s ../program theirs/link
+	replace program <"$RINGFS_BIN"
+	RINGFS_BIN=$PWD/links/program one_node --config conf
+	let_check
+	chown 12345 theirs
+	rm asked
+	echo 'op-timeout = 900' >conf
+	wait_for 30 warns 'a start would refuse .*'
+	[ ! -e asked ]
+}
+
 @test "a configuration that a start would refuse is reported, also after an upgrade" {
 	local reason="a start would refuse the command line or $PWD/conf"
 	echo 'op-timeout = 900ms' >conf

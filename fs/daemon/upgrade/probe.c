@@ -3,11 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,9 +21,57 @@
 
 #define ANSWER_MS 10000
 #define STEP_MS	  10 /* between two checks for its exit */
+#define LINKS_MAX 40 /* on one path, as in the kernel */
 
 static _Atomic pid_t running; /* its process group, or 0 */
 static atomic_bool is_cancelled;
+
+/* In a sticky directory, others cannot replace an entry that is ours. */
+static bool is_only_ours(const struct stat *st)
+{
+	mode_t others = S_IWOTH | (st->st_gid == getegid() ? 0 : S_IWGRP);
+
+	return (st->st_uid == 0 || st->st_uid == geteuid()) &&
+	       ((st->st_mode & others) == 0 || S_ISLNK(st->st_mode) ||
+		(S_ISDIR(st->st_mode) && st->st_mode & S_ISVTX));
+}
+
+/* Return the target of the link at path as an absolute path, or NULL. */
+static char *follow_link(const char *path)
+{
+	char target[PATH_MAX];
+	ssize_t n = readlink(path, target, sizeof(target));
+
+	if (n <= 0)
+		return NULL;
+	while (n > 1 && target[n - 1] == '/') /* lstat(2) would follow it */
+		n--;
+	ptrdiff_t n_dir = target[0] == '/' ? 0 : strrchr(path, '/') + 1 - path;
+
+	return xasprintf("%.*s%.*s", (int)n_dir, path, (int)n, target);
+}
+
+/* Each path is checked from its end to the root. A link on the way adds another path. */
+bool probe_is_protected(const char *path)
+{
+	char *paths[LINKS_MAX + 1] = {xstrdup(path)};
+	size_t n = 1;
+	bool is = path[0] == '/';
+
+	for (size_t i = 0; is && i < n; i++)
+		for (char *at = paths[i]; is && at[strspn(at, "/")] != '\0';
+		     at = dirname(at)) {
+			struct stat st;
+
+			is = lstat(at, &st) == 0 && is_only_ours(&st);
+			if (is && S_ISLNK(st.st_mode))
+				is = n <= LINKS_MAX &&
+				     (paths[n++] = follow_link(at)) != NULL;
+		}
+	while (n > 0)
+		free(paths[--n]);
+	return is;
+}
 
 /* Return the pid, or a negative errno. Unlike fork(2), this copies no page tables, which
  * would hold up the loop. */

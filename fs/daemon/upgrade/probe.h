@@ -10,6 +10,9 @@
 
 #define PROBE_SAID_SIZE 512
 
+/* Return whether only root and this user can change what the absolute path leads to. */
+bool probe_is_protected(const char *path);
+
 /* Run program with args. It must read all of message from
  * descriptor 3. said gets the first line of its standard error.
  *
