@@ -215,18 +215,10 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size,
 	fuse_reply_buf(req, reply, n);
 }
 
-/* Keys have extended attributes, so the kernel passes on the questions of `ls -l`. */
+/* Answer as ringfs does. `ls -l` then asks no other file for its ACL or label. */
 static void op_getxattr(fuse_req_t req, fuse_ino_t, const char *, size_t)
 {
-	fuse_reply_err(req, ENODATA);
-}
-
-static void op_listxattr(fuse_req_t req, fuse_ino_t, size_t size)
-{
-	if (size == 0)
-		fuse_reply_xattr(req, 0);
-	else
-		fuse_reply_buf(req, nullptr, 0);
+	fuse_reply_err(req, EOPNOTSUPP);
 }
 
 int main(int argc, char **argv)
@@ -243,7 +235,6 @@ int main(int argc, char **argv)
 		.read = op_read,
 		.readdir = op_readdir,
 		.getxattr = op_getxattr,
-		.listxattr = op_listxattr,
 	};
 	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
 
