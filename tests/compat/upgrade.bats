@@ -5,6 +5,7 @@
 load ../helper
 load ../hosts
 load ../cluster
+load ../lib/upgrade
 load compat
 load use
 
@@ -169,4 +170,9 @@ load use
 # bats test_tags=compat-short
 @test "the package's configuration file is unchanged since the old release" {
 	cmp "$ROOT/fs/packaging/units/ringfs.conf" "$(find "${OLD%/build/ringfs}/fs" -name ringfs.conf)"
+}
+
+@test "a watcher of model/ misses no event in an upgrade from the previous release" {
+	cluster_to_upgrade "$OLD"
+	check_value_events
 }

@@ -52,6 +52,10 @@ local_teardown() {
 	check_queue_events
 }
 
+@test "values that change during an upgrade raise events" {
+	check_value_events
+}
+
 join_through_n2() {
 	launch_again 4 --client --join "$(addr 2)"
 	started n4

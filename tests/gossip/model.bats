@@ -105,6 +105,26 @@ count_if_slow() { # COUNTER MS COMMAND...
 	watched n2
 }
 
+n_announced() { # ID
+	wait_for 10 has_announced "$1/mnt"
+	sed -n 's/^ringfs_herald_announced_total //p' "$1/mnt/status/metrics.prom"
+}
+
+@test "a node raises no events in model/ until that is looked up" {
+	local before
+	nodes 2
+	before=$(n_announced n2)
+	echo 1 | tee n1/mnt/model/v{1..200}
+	# A node that shows a key has the values that were written before its claim.
+	wait_for 20 touch n1/mnt/keys/after
+	wait_for 20 test -e n2/mnt/keys/after
+	(($(n_announced n2) - before < 100)) # those in status/ and peers/
+	watch n2
+	echo 2 >n1/mnt/model/v1
+	wait_for 10 grep -qx 'MODIFY v1' n2.events
+	watched n2
+}
+
 @test "the first removal that arrives after a restart is announced" {
 	nodes 2
 	echo 1 >n2/mnt/model/old

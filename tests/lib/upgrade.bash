@@ -69,3 +69,26 @@ check_queue_events() {
 	run -0 name_events
 	output_is <<<'CREATE last CREATE new DELETE taken'
 }
+
+change_values() { # through n2
+	rm "$(mnt n2)/model/removed"
+	echo new | tee "$(mnt n2)"/model/{changed,added}
+	wait_for 10 shows n3 model added
+}
+
+check_value_events() {
+	local name
+	for name in removed changed stays; do
+		echo old >"$(mnt n2)/model/$name"
+		wait_for 10 shows n1 model "$name"
+	done
+	watch n1 model
+	during_upgrade change_values
+	wait_for 10 heard n1 'model DELETE removed' 1
+	wait_for 10 heard n1 'model CREATE added' 1
+	wait_for 10 grep -q '^model MODIFY changed' n1.events
+	echo new >"$(mnt n2)/model/last"
+	wait_for 10 heard n1 'model CREATE last' 1
+	run -0 name_events
+	output_is <<<'CREATE added CREATE last DELETE removed'
+}
