@@ -196,10 +196,12 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size,
 		       off_t offset, struct fuse_file_info *)
 {
 	static char reply[1 << 17];
-	const struct entry *e =
-		offset == 0 ? entries : entry_of((fuse_ino_t)offset)->hh.next;
+	const struct entry *e = entries;
 	size_t n = 0;
 
+	if (offset > FUSE_ROOT_ID)
+		e = entry_of((fuse_ino_t)offset)->hh.next;
+	/* NOLINTNEXTLINE(clang-analyzer-core.FixedAddressDereference): e is not 1 */
 	for (size = MIN(size, sizeof(reply)); e != nullptr; e = e->hh.next) {
 		if (e->parent != ino || !e->exists)
 			continue;

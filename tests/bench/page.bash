@@ -99,7 +99,7 @@ replace_section() { # TITLE HEADLINE SUBJECT
 		sed "s/{suite}/$SUITE/" tests/bench/later.in
 	) >"$OUT/section"
 	fill <(grep "^| $2" tests/bench/headlines.in) >"$OUT/headlines"
-	fill <(echo "$note, at {commit}: {machine}.") >"$OUT/note"
+	fill <(echo "$note, at {commit}.") >"$OUT/note"
 	splice tests/bench/README.md "$OUT/section" "^## $1\$" '^## ' >"$OUT/page" &&
 		splice README.md "$OUT/headlines" "^[|] $2" "^[|] [^${2:0:1}]" |
 		sed "/^$note/d" | sed "/^From one run of/{n;r $OUT/note
