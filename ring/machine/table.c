@@ -18,7 +18,7 @@
 #define BUCKETS_MIN 64
 #define MOVES	    8 /* old buckets that are emptied with each change of a table */
 #define AHEAD	    ((size_t)4) /* keys between two steps of prefetch() */
-#define NEIGHBOURS  256 /* so many consecutive lives get consecutive buckets */
+#define NEIGHBOURS  256 /* so many consecutive lives share a range of buckets */
 
 static_assert(sizeof(struct key_slot) % alignof(struct ring_key) == 0,
 	      "a key can stand behind its slot");
@@ -46,12 +46,19 @@ void key_free(struct ring_key *key)
 
 /* ---- Tables ---- */
 
-/* Lives are numbered upwards, and keys are mostly looked for in that order: by
- * a listing, or after a node's death. So neighbours stay neighbours, and the
- * next bucket is mostly in the cache already. */
-static uint64_t hash_life(uint64_t id)
+/* Lives are numbered upwards, and each other key in a chain costs a cache miss. So
+ * the mask + 1 lives that differ only within mask all get different buckets. The
+ * secret shifts each such run, and rotates each block of NEIGHBOURS in it, so that
+ * equal patterns in two runs do not meet. A block stays together, because keys are
+ * mostly looked for in order: by a listing, or after a node's death. */
+static size_t place_life(uint64_t id, size_t mask)
 {
-	return hash_number(id / NEIGHBOURS) + id % NEIGHBOURS;
+	uint64_t hash = hash_number(id | mask);
+	uint64_t block = id / NEIGHBOURS;
+	uint64_t rotation = (2 * block + 1) * hash >> 56;
+
+	return ((block + hash) * NEIGHBOURS + (id + rotation) % NEIGHBOURS) &
+	       mask;
 }
 
 /* The same name in many queues must not fill one bucket. */
@@ -62,21 +69,14 @@ static uint64_t hash_name(uint32_t queue, const char *name, size_t len)
 	return queue == RING_TOP ? hash : hash ^ hash_number(queue);
 }
 
-static uint64_t hash_key(const struct table *t, const struct ring_key *key)
-{
-	return t->kind == TABLE_NAMES
-		       ? hash_name(key->queue, key->name, key->name_len)
-		       : hash_life(key->id);
-}
-
 static struct ring_key **next_of(const struct table *t,
 				 const struct ring_key *key)
 {
 	return &slot_of(key)->next[t->kind];
 }
 
-/* Get the one bucket in which keys with this hash are. */
-static struct ring_key **bucket_of(const struct table *t, uint64_t hash)
+/* Get the one bucket in which names with this hash are. */
+static struct ring_key **bucket_of_name(const struct table *t, uint64_t hash)
 {
 	bool has_moved = t->old.at == NULL || (hash & t->old.mask) < t->n_moved;
 	const struct buckets *b = has_moved ? &t->now : &t->old;
@@ -84,9 +84,29 @@ static struct ring_key **bucket_of(const struct table *t, uint64_t hash)
 	return &b->at[hash & b->mask];
 }
 
+static struct ring_key **bucket_of_life(const struct table *t, uint64_t id)
+{
+	if (t->old.at != NULL) {
+		size_t i = place_life(id, t->old.mask);
+
+		if (i >= t->n_moved)
+			return &t->old.at[i];
+	}
+	return &t->now.at[place_life(id, t->now.mask)];
+}
+
+static struct ring_key **bucket_of(const struct table *t,
+				   const struct ring_key *key)
+{
+	if (t->kind == TABLE_LIVES)
+		return bucket_of_life(t, key->id);
+	return bucket_of_name(t,
+			      hash_name(key->queue, key->name, key->name_len));
+}
+
 static void put(const struct table *t, struct ring_key *key)
 {
-	struct ring_key **bucket = bucket_of(t, hash_key(t, key));
+	struct ring_key **bucket = bucket_of(t, key);
 
 	*next_of(t, key) = *bucket;
 	*bucket = key;
@@ -137,7 +157,7 @@ void table_insert(struct table *t, struct ring_key *key)
 
 void table_remove(struct table *t, const struct ring_key *key)
 {
-	struct ring_key **at = bucket_of(t, hash_key(t, key));
+	struct ring_key **at = bucket_of(t, key);
 
 	while (*at != key) {
 		assert(*at != NULL);
@@ -154,7 +174,7 @@ struct ring_key *machine_find_in(const struct machine *k, uint32_t queue,
 				 const char *name, size_t len)
 {
 	struct ring_key *key =
-		*bucket_of(&k->by_name, hash_name(queue, name, len));
+		*bucket_of_name(&k->by_name, hash_name(queue, name, len));
 
 	while (key != NULL && (key->queue != queue || key->name_len != len ||
 			       memcmp(key->name, name, len) != 0))
@@ -177,11 +197,30 @@ struct ring_key *machine_find_meant(const struct machine *k, uint64_t id,
 
 struct ring_key *machine_find_id(const struct machine *k, uint64_t id)
 {
-	struct ring_key *key = *bucket_of(&k->by_id, hash_life(id));
+	struct ring_key *key = *bucket_of_life(&k->by_id, id);
 
 	while (key != NULL && key->id != id)
 		key = slot_of(key)->next[TABLE_LIVES];
 	return key;
+}
+
+/* The processor overlaps its waits only in a short loop, so hashing comes first. */
+void table_prefetch(const struct machine *k, const struct ids *ids, size_t from)
+{
+	struct ring_key **buckets[TABLE_PREFETCH];
+	size_t n = least(TABLE_PREFETCH, ids->n - from);
+
+	for (size_t i = 0; i < n; i++)
+		buckets[i] = bucket_of_life(&k->by_id, ids->at[from + i]);
+	for (size_t i = 0; i < n; i++) {
+		const struct ring_key *first = *buckets[i];
+
+		if (first == NULL)
+			continue;
+		__builtin_prefetch(first);
+		__builtin_prefetch(&first->holder);
+		__builtin_prefetch(first->name);
+	}
 }
 
 /* Most of the time of a start would be spent waiting for memory. So the key, its
@@ -195,9 +234,8 @@ static void prefetch(const struct machine *k, size_t i)
 	__builtin_prefetch(slot_of(k->loaded[i + 3 * AHEAD]));
 	__builtin_prefetch(&k->loaded[i + 3 * AHEAD]->queue);
 	__builtin_prefetch(k->loaded[i + 3 * AHEAD]->name);
-	__builtin_prefetch(bucket_of(t, hash_key(t, k->loaded[i + 2 * AHEAD])));
-	const struct ring_key *first =
-		*bucket_of(t, hash_key(t, k->loaded[i + AHEAD]));
+	__builtin_prefetch(bucket_of(t, k->loaded[i + 2 * AHEAD]));
+	const struct ring_key *first = *bucket_of(t, k->loaded[i + AHEAD]);
 
 	if (first == NULL)
 		return;

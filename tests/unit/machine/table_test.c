@@ -121,6 +121,7 @@ static void test_chosen(uint64_t gap)
 	}
 	check(cost_of(&k.by_name) < 2, "%.1f names", cost_of(&k.by_name));
 	check(cost_of(&k.by_id) < 2, "%.1f lives", cost_of(&k.by_id));
+	check(gap > 1 || cost_of(&k.by_id) == 1, "consecutive lives collide");
 	table_finish(&k);
 }
 
