@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -38,6 +40,7 @@ struct inputs {
 /* The log's text for each fault, or "". */
 struct faults {
 	char key[GOSSIP_ERRMSG_SIZE];
+	char key_file[PATH_MAX]; /* the path that key is about */
 	char options[PROBE_SAID_SIZE];
 };
 
@@ -51,7 +54,9 @@ enum refusal {
 /* The thread owns this while is_looking. */
 static struct {
 	char *state;
-	char *config, *key_file;       /* NULL: there is no file that lasts */
+	char *config, *key_file; /* NULL: there is no file that lasts */
+	char *own_key_file; /* likewise; key_file is that of the next start */
+	bool is_key_file_unseen; /* the configuration names another, which was missing */
 	struct ring_settings settings; /* of the cluster */
 	struct inputs now, before;
 	struct inputs checked; /* what faults is about */
@@ -139,10 +144,31 @@ static bool is_checkable(const char *path)
 
 static void check_key(void)
 {
-	if (!is_checkable(look.key_file) ||
+	if ((!look.is_key_file_unseen && !is_checkable(look.key_file)) ||
 	    keyfile_compare(look.key_file, &look.now.keys, look.faults.key) ==
 		    0)
 		look.faults.key[0] = '\0';
+	else
+		snprintf(look.faults.key_file, sizeof(look.faults.key_file),
+			 "%s", look.key_file);
+}
+
+/* Watch the key file that the program has named, or else that of this daemon. */
+static void follow_key_file(const char *said)
+{
+	const size_t n = strlen(PREFLIGHT_KEY_FILE);
+
+	if (look.own_key_file == NULL)
+		return;
+	const bool is_other = strncmp(said, PREFLIGHT_KEY_FILE, n) == 0 &&
+			      strlen(said) < PROBE_SAID_SIZE - 1 &&
+			      strcmp(said + n, look.own_key_file) != 0;
+
+	free(look.key_file);
+	look.key_file = keep_if_lasting(
+		xstrdup(is_other ? said + n : look.own_key_file));
+	look.is_key_file_unseen = is_other && look.key_file != NULL &&
+				  access(look.key_file, F_OK) != 0;
 }
 
 /* Returns whether to ask again later. A release without this question exits with EX_USAGE. */
@@ -160,6 +186,8 @@ static bool check_options(void)
 			   args, &settings, look.faults.options);
 
 	free(settings.base);
+	if (rc == 0 || rc == EX_USAGE)
+		follow_key_file(look.faults.options);
 	if (rc != EX_CONFIG)
 		look.faults.options[0] = '\0';
 	return rc != 0 && rc != EX_USAGE && rc != -ENOENT;
@@ -201,9 +229,9 @@ static bool check_inputs(uint64_t now_ms)
 
 	if (!is_due && !has_new_keys && !has_new_options)
 		return false;
-	check_key();
 	if (is_due || has_new_options)
 		repeats = check_options();
+	check_key();
 	if (look.refusal == REFUSAL_OF_CHECK)
 		repeat_refused_check();
 	repeats |=
@@ -247,6 +275,8 @@ void preflight_init(const struct options *o, bool is_parsed)
 						: changes_saved_path(o->state));
 	if (o->seal != OPTIONS_CLEAR)
 		look.key_file = keep_if_lasting(keyfile_path(o, o->state));
+	if (look.key_file != NULL)
+		look.own_key_file = xstrdup(look.key_file);
 	look.repeat_ms = is_parsed ? UINT64_MAX : 0;
 	stamp_inputs(&look.checked);
 }
@@ -320,13 +350,13 @@ static void put_clause(struct text *out, const char *words, const char *path)
 		quote_argument(out, path);
 }
 
-/* The paths never change, so the loop may read them during a look. */
+/* look.config never changes, so the loop may read it during a look. */
 void preflight_put_reason(struct text *out)
 {
 	if (known.faults.key[0] != '\0')
 		put_clause(out,
 			   "a start could not read the secret key in use from ",
-			   look.key_file);
+			   known.faults.key_file);
 	if (known.faults.options[0] != '\0')
 		put_clause(out,
 			   look.config != NULL

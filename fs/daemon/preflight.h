@@ -2,8 +2,8 @@
 /* Finds out, while the node runs, whether it could start again or be upgraded.
  *
  * Every few seconds, a short-lived thread calls stat(2) on three inputs: the installed
- * program, the configuration file and the key file. Only after an input has changed, and
- * has then stayed the same until the next look, is it checked:
+ * program, the configuration file and the key file that this names now. Only after an input
+ * has changed, and has then stayed the same until the next look, is it checked:
  *
  *	the key file     is compared with the keys in use, as before an upgrade
  *	the options      are parsed by the installed program: `ringfs takeover --options`
@@ -22,6 +22,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#define PREFLIGHT_KEY_FILE "key-file="
 
 struct buf;
 struct gossip;
@@ -52,7 +54,8 @@ void preflight_finish(void);
 /* Run `ringfs takeover --options STATE [CONFIG]`: parse the options with which the node of
  * state was started, and config as it is now, unless that is NULL. Descriptor 3 has the
  * cluster's settings. Returns EX_CONFIG after a message if a start would refuse the options,
- * and otherwise 0. */
+ * and otherwise 0. It then prints PREFLIGHT_KEY_FILE and the path on stderr, if it knows which
+ * key file a start with config would read. */
 int preflight_check_options(const char *state, const char *config);
 
 #endif

@@ -5,6 +5,7 @@
  * start, also if an earlier release wrote it, and STATE/config says which came from the file. */
 #include "fs/daemon/preflight.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -13,6 +14,7 @@
 #include "fs/daemon/config/changes.h"
 #include "fs/daemon/config/options.h"
 #include "fs/daemon/state/launch.h"
+#include "fs/daemon/upgrade/keyfile.h"
 #include "fs/daemon/upgrade/passed.h"
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
@@ -53,6 +55,18 @@ static int check_settings(const struct ring_settings *asked)
 	return is_refused ? EX_CONFIG : 0;
 }
 
+/* A relative path depends on the working directory of the next start, which is unknown. */
+static void name_key_file(const struct options *o, const char *state)
+{
+	if (o->seal == OPTIONS_CLEAR || o->is_key_file_relative)
+		return;
+	char *path = keyfile_path(o, state);
+
+	if (strchr(path, '\n') == NULL)
+		fprintf(stderr, PREFLIGHT_KEY_FILE "%s\n", path);
+	free(path);
+}
+
 static int parse_again(char *const *words, size_t n_words, const char *state,
 		       const char *config)
 {
@@ -68,6 +82,8 @@ static int parse_again(char *const *words, size_t n_words, const char *state,
 
 	if (rc == 0) {
 		rc = check_settings(&o.settings);
+		if (rc == 0 && config != NULL)
+			name_key_file(&o, state);
 		options_finish(&o);
 	}
 	free(option);

@@ -118,6 +118,32 @@ rotate() {
 	wait_for 30 is_quiet
 }
 
+@test "the key file that the configuration names now is checked" {
+	local reason="a start could not read the secret key in use from $PWD"
+	ringfs keygen first
+	ringfs keygen second
+	echo "key-file = $PWD/first" >conf
+	start --new --config conf
+	echo "key-file = $PWD/typo/first" >conf
+	wait_for 30 warns "$reason/typo/first"
+	echo "key-file = $PWD/second" >conf
+	wait_for 30 warns "$reason/second"
+	cp first second
+	rm first
+	wait_for 30 is_quiet
+	: >conf
+	wait_for 30 warns "$reason/a/state/key"
+	stop_node a
+	run -78 ringfs mount --config conf --state "$PWD/a/state" "$M"
+}
+
+@test "a relative key file in the configuration raises no warning" {
+	ringfs keygen key
+	echo 'key-file = key' >conf
+	start --new --config conf
+	never_warned
+}
+
 @test "a setting that differs from the cluster's is reported" {
 	echo 'calm = 600ms' >conf
 	start --config conf
