@@ -28,6 +28,10 @@ drain() { # NODE [OPTION...]
 	ringfs drain -m "$(mnt "$1")" "${@:2}"
 }
 
+pauses() { # NODE
+	wait_for 10 grep -q 'waiting for it to resume' "$RAN.$1.err"
+}
+
 # End the leads, so that no daemon waits for them.
 end_leads() { # PID...
 	kill -KILL "$@"
@@ -51,13 +55,39 @@ end_leads() { # PID...
 	end_leads "$new"
 }
 
+@test "a standby outlasts drains, and does not keep its node from leaving" {
+	cluster 3
+	stand n1 leader "$SERVICE"
+	local old=$!
+	stand n2 waiting "$SERVICE"
+	local new=$!
+	stand n3 waiting "$SERVICE"
+	drain n3 --wait
+	pauses n3
+	ringfs leave -m "$(mnt n3)"
+	wait_for 30 grep -q 'the daemon has exited' "$RAN.n3.err"
+	end_leads $!
+	drain n2 --wait
+	pauses n2
+	wait_for 10 grep -qx "draining 1" "$(mnt n1)/peers/n2"
+	ringfs resume -m "$(mnt n2)"
+	wait_for 10 has_line 'waiting n2'
+	run -0 drain n1 --wait
+	[ -z "$output" ]
+	exits_with 79 "$old"
+	wait_for 10 ran 2
+	end_leads "$new"
+}
+
 @test "a service without a standby is named, and moves when it gets one" {
 	cluster 3
 	stand n1 leader "$SERVICE"
 	local old=$! option
 	stand n2 waiting "$SERVICE"
 	drain n2
-	exits_with 75 $!
+	pauses n2
+	kill $!
+	exits_with 143 $!
 	wait_for 10 eval '! has_line "waiting n2"'
 	for option in '' --wait; do
 		run -0 drain n1 $option
@@ -77,9 +107,9 @@ end_leads() { # PID...
 	stand n1 waiting "$SERVICE"
 	run -0 drain n1 --wait
 	[[ $output == *"'web' has no standby"* ]]
-	exits_with 75 $!
+	pauses n1
 	ran 1
-	end_leads "$leader"
+	end_leads "$leader" $!
 }
 
 lock_stays() { # LOCKER...: runs its arguments while it has the lock on n1
@@ -163,12 +193,11 @@ end_handover() {
 @test "a service starts again if its standby's node drains during its handover" {
 	begin_handover
 	drain n2
-	exits_with 75 "$STANDBY"
+	pauses n2
 	wait_for 10 grep -qx "draining 1" "$(mnt n1)/peers/n2"
 	starts_again
 	ringfs resume -m "$(mnt n2)"
 	wait_for 10 grep -qx "draining 0" "$(mnt n1)/peers/n2"
-	stand n2 waiting "$SERVICE"
-	STANDBY=$!
+	wait_for 10 has_line 'waiting n2'
 	end_handover
 }

@@ -86,11 +86,12 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	[ "$(<err)" = "ringfs: lead: './gone': No such file or directory" ]
 }
 
-@test "a node that drains does not lead: status 75, as for claim" {
+@test "a node that drains does not lead: status 75 with -n, as for claim" {
 	one_node
 	ringfs drain
 	run -75 ringfs claim k
-	run -75 ringfs lead web -- true
+	run -124 ringfs lead --timeout 1s web -- true
+	run -75 ringfs lead -n web -- true
 	[[ $output == *"this node drains or stops)" ]]
 }
 
