@@ -95,6 +95,17 @@ const char *names_doubt(struct span name)
 	return json_is_utf8(name.at, name.len) ? NULL : "is not UTF-8";
 }
 
+const char *names_doubt_row(struct span row, const char *separator)
+{
+	if (separator != NULL && strcmp(separator, "\t") == 0) {
+		while (span_take(&row, "\t"))
+			continue;
+		while (row.len > 0 && row.at[row.len - 1] == '\t')
+			row.len--;
+	}
+	return names_doubt(row);
+}
+
 /* Remember the last added name as it was written, with its carriage return or
  * byte order mark. */
 static void save_raw_line(struct names *l, struct span raw)

@@ -43,6 +43,8 @@ void names_finish(struct names *l);
 /* Return a warning if name has surrounding blanks or is not UTF-8, or NULL. The
  * name is not corrected, because real file names can look like that. */
 const char *names_doubt(struct span name);
+/* The same for a row, whose first and last cells may be empty. separator may be NULL. */
+const char *names_doubt_row(struct span row, const char *separator);
 
 /* Return whether rest, the text after the last NUL of a list, is just a line
  * ending added by echo or an editor, rather than a name. */

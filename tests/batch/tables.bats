@@ -10,6 +10,18 @@ dry() { # ARG...
 	RINGFS=/nowhere ringfs map --dry-run "$@"
 }
 
+@test "a tab beside an empty outer cell is not a stray blank" {
+	local table=$'a\tb\r\n2\t\r\n\t3\r'
+	run -0 dry -C '\t' --header p '{a}' '{b}' <<<"$table"
+	output_is <<<$'p 2 \'\'\np \'\' 3'
+	run -0 dry -C '\t' p <<<"$table"
+	[[ $output != *warning* ]]
+	run -0 dry -C '\t' p <<<$'2\t '
+	[[ $output == *'begins or ends with a blank'* ]]
+	run -0 dry p <<<$'2\t'
+	[[ $output == *'begins or ends with a blank'* ]]
+}
+
 @test "--header names the columns of each kind of export" {
 	local table
 	for table in 'id,dose mg\r\na.x,"1,5"\r\n' '\xef\xbb\xbfdose mg; id\r1,5;a.x\r' \

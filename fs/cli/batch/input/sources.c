@@ -164,12 +164,15 @@ static void add_lines(const struct sources *s, struct source *source,
 			cli_usage(s->verb, "%s: line %u %s",
 				  sources_name(source), f.number,
 				  textfile_flaw(f.line));
-		if (!has_warned && names_doubt(f.line) != NULL) {
+		const char *doubt =
+			has_warned ? NULL
+				   : names_doubt_row(f.line, s->separator);
+
+		if (doubt != NULL) {
 			cli_say(s->verb,
 				"warning: %s, line %u %s; items are taken as "
 				"they are",
-				sources_name(source), f.number,
-				names_doubt(f.line));
+				sources_name(source), f.number, doubt);
 			has_warned = true;
 		}
 		add_value(s, source, f.line, f.number);

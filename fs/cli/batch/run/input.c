@@ -81,7 +81,10 @@ static void add_item(struct input *in, struct span item, struct tasks *all)
 
 static void add_line(struct input *in, struct span line, struct tasks *all)
 {
-	const char *warning = in->has_warned ? NULL : names_doubt(line);
+	const char *separator =
+		in->template != NULL ? in->template->format.separator : NULL;
+	const char *warning =
+		in->has_warned ? NULL : names_doubt_row(line, separator);
 
 	if (textfile_flaw(line) != NULL) {
 		refuse_line(in, "it has a carriage return before its end; "
