@@ -340,8 +340,9 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 	[HEALTH_ONCE_FAILED] =
 		{"once_failed", HEALTH_WARNING, HEALTH_OF_WORK, "cron_reason",
 		 has_failed_once,
-		 "A command of 'ringfs once' has failed, and no caller retries "
-		 "it. Run it again, or give it up."},
+		 "A command of 'ringfs once' has failed, and has not been "
+		 "retried "
+		 "yet. If no caller waits, run it again, or give it up."},
 	[HEALTH_SERVICE_FAILING] =
 		{"service_failing", HEALTH_WARNING, HEALTH_OF_WORK,
 		 "service_reason", NULL,

@@ -32,7 +32,8 @@ static const struct cli_option options[] = {
 	 .help = "print one line for Nagios and similar monitors, and use "
 		 "their exit statuses: 0 no condition is active; 1 a condition "
 		 "is active; 2 the node refuses all new work without being "
-		 "drained or stopped, is down, or is too old for this program; "
+		 "drained, is down (even by plan), or is too old for this "
+		 "program; "
 		 "3 usage error or permission denied"},
 	{"ignore", .value = "NAME", .words = &ignored,
 	 .help = "with --check, accept the condition NAME; may be repeated"},
