@@ -3,6 +3,7 @@
 #ifndef FS_VFS_SHARING_IMPL_H
 #define FS_VFS_SHARING_IMPL_H
 
+#include "fs/vfs/crowd.h"
 #include "fs/vfs/sharing.h"
 #include "fs/vfs/vfs.h"
 
@@ -12,15 +13,6 @@ enum state {
 	SUBMITTED,
 	DECIDED,
 	INHERITED, /* from the previous daemon; the outcome is unknown */
-};
-
-/* Callers that wait for each other. Producers are apart from those that change existing
- * keys or claim them, so that neither group delays a single caller of the other. */
-struct crowd {
-	unsigned n_retries;
-	/* Changes that batch_delay_ms() has counted towards the current batch. */
-	unsigned n_corked;
-	pid_t last_tid; /* thread that made the last change */
 };
 
 /* A system call that the kernel is retrying because this module asked for it. */
@@ -56,6 +48,8 @@ struct sharing {
 	bool (*renames_into)(pid_t tid, const char *dir);
 	bool is_on;
 	struct retry *retries; /* oldest first */
+	/* Producers are apart from those that change existing keys or claim them, so that
+	 * neither group delays a single caller of the other. */
 	struct crowd workers, producers;
 	uint64_t last_handle; /* of the latest sharing_submit() */
 	struct exits *exits;
