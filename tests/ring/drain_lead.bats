@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: MIT
 # A node that drains hands its services of `ringfs lead` to their standbys.
 # shellcheck disable=SC2016 # the commands' own variables
-# shellcheck disable=SC2030,SC2031 # run sets $output in the test that calls it
 
 load ../helper
 load ../hosts
