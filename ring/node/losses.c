@@ -45,6 +45,14 @@ static void add_lost(struct losses *l, const struct machine *k,
 	add_name(l, k, key);
 }
 
+/* A key keeps the reason of its last move when its next worker finishes or parks it. */
+static bool has_ended_here(const struct ring_key *key)
+{
+	return key->state == RING_DONE ||
+	       (key->state == RING_PARKED &&
+		ring_key_verdict(key).cause != RING_CAUSE_NODE_DIED);
+}
+
 void losses_on_key(struct ring *r, const struct ring_key *key,
 		   const struct machine_was *was)
 {
@@ -54,7 +62,7 @@ void losses_on_key(struct ring *r, const struct ring_key *key,
 
 	if ((reason != RING_DEAD && reason != RING_LEFT &&
 	     reason != RING_RESTART) ||
-	    !was->existed || ring_key_is_running(key) ||
+	    !was->existed || ring_key_is_running(key) || has_ended_here(key) ||
 	    (was->state != RING_HELD && was->state != RING_RELEASING))
 		return;
 	const struct ring_node *self = self_in(r, k);

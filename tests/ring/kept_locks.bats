@@ -249,6 +249,20 @@ has_no_offers() { # ID
 	wait_for 10 inherited k n1 n2
 }
 
+@test "a key that is finished or parked after a restart is not logged as lost" {
+	one_node "${LONG_LEASE[@]}"
+	lock_keys kept-done kept-parked
+	touch "$M/keys/taken-done" "$M/keys/taken-parked"
+	kill_node a
+	start_node a
+	wait_for 10 grep 'has lost 2 keys' "$(log_of a)"
+	mv "$M"/recover/taken-* "$M/owned/"
+	mv "$M"/owned/*-done "$M/done/"
+	mv "$M"/owned/*-parked "$M/parked/"
+	stop_node a
+	[ "$(grep -c 'has lost [0-9]' "$(log_of a)")" = 1 ]
+}
+
 @test "a node logs the keys that it has lost in a partition, once, and none of a private queue by name" {
 	three
 	mkdir -m 700 "$M/queues/secret"
