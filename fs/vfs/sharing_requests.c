@@ -258,6 +258,16 @@ static struct retry *retry_of(struct tree *t, fuse_req_t req)
 	return NULL;
 }
 
+/* No retry opens an existing file, so the thread has begun another call, such as the take of
+ * its next job. The lookups of that job's attempt must not fail. */
+static void drop_inherited(struct tree *t, pid_t tid)
+{
+	struct retry *r = retry_find(t, tid);
+
+	if (r != NULL && r->state == INHERITED)
+		retry_remove(t, r);
+}
+
 bool sharing_takes(fuse_req_t req, const struct request *request,
 		   sharing_reply_cb reply_dir)
 {
@@ -265,6 +275,8 @@ bool sharing_takes(fuse_req_t req, const struct request *request,
 			 request->type == REQUEST_UNLINK ||
 			 request->type == REQUEST_RENAME;
 
+	if (request->type == REQUEST_OPEN)
+		drop_inherited(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
 	if (!is_change && request->type != REQUEST_LOOKUP)
 		return false;
 	struct retry *r = retry_of(fuse_req_userdata(req), req);
