@@ -12,10 +12,10 @@ shown() { # LINE [OPTION]... KEY: a pattern for a line of `ringfs show`
 	grep -qx "$1" < <("$RINGFS_BIN" show "${@:2}")
 }
 
-warns() { # TEXT
+warns() { # TEXT [STATUS]
 	local output status=0
 	output=$("$RINGFS_BIN" status --check) || status=$?
-	[[ $status == 1 && $output == *"$1"* ]]
+	[[ $status == "${2-1}" && $output == *"$1"* ]]
 }
 
 fill_disk() { # ID
@@ -132,7 +132,7 @@ quit_workers() {
 		shown 'cause no-space' $key
 	done
 	wait_for 10 shown 'attempts 1' broken
-	wait_for 10 warns "'order' in work cannot start: it waits for a node with more disk space"
+	wait_for 10 warns "'order' in work cannot start: it waits for a node with more disk space" 2
 	wait_for 10 ran 4
 
 	resize_state a 300m
@@ -175,7 +175,7 @@ quit_workers() {
 	fill_disk a
 	start a work -j4 -- sh -c 'echo >>ran; echo step >"$RINGFS_NOTE"'
 	wait_for 30 ran 80
-	wait_for 10 warns 'cannot start: it waits for disk space on its ring owner, a'
+	wait_for 10 warns 'cannot start: it waits for disk space on its ring owner, a' 2
 	wait_for 10 eval '(($(ringfs list --state waiting | wc -l) == 80))'
 	[ -z "$(ls "$M/recover")" ]
 	shown 'waits_for disk space on its ring owner, a' k1
