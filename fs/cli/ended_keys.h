@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Reads the record of ended keys, through the requests `ends` and `all-ends` of ctl
- * (ringfs-ctl.5). The daemon fills its gaps from other members and from done/.
+ * (fs/README.md). The daemon fills its gaps from other members and from done/.
  * Thread: the main one. */
 #ifndef FS_CLI_ENDED_KEYS_H
 #define FS_CLI_ENDED_KEYS_H

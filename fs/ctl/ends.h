@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The requests `ends` and `all-ends` of the form `list` (ringfs-ctl.5), which list how keys
+/* The requests `ends` and `all-ends` of the form `list` (fs/README.md), which list how keys
  * have ended. They read this node's record, fill the gaps from those of other members
  * (fs/ended/merge.h), and what is left from done/. Thread: the loop. */
 #ifndef FS_CTL_ENDS_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The form `list` of ctl (ringfs-ctl.5): the keys of one queue, in the order in
+/* The form `list` of ctl (fs/README.md): the keys of one queue, in the order in
  * which they will start. ends.h answers the request for ended keys.
  *
  *   IDLE ---> SEARCHING (only for dependents) ---> SORTING ---> SENDING ---> DONE
