@@ -34,6 +34,7 @@ without_rings() {
 		[[ $output == *$'\nExit status'* ]]
 		n=$(sed '1,/^Examples:$/d' <<<"$output" | grep -c .)
 		((n == 3)) || fail "$verb has $n examples"
+		[[ $output != *'(null)'* ]] || fail "$verb lacks a text"
 	done
 }
 
