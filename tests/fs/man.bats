@@ -122,12 +122,6 @@ run_unit() { # UNIT COMMAND
 	done
 }
 
-@test "ringfs-tree(5)" {
-	mount_ring
-	cd ring
-	play ringfs-tree.5
-}
-
 @test "ringfs-coordination(5)" {
 	mount_ring
 	cd ring
@@ -142,7 +136,7 @@ run_unit() { # UNIT COMMAND
 
 @test "ringfs-programming(7), with the programs of the examples" {
 	need python3 getfattr
-	cp "$MAN"/examples/{answer.sh,worker.py,sessions.py} .
+	cp "$MAN"/examples/{answer.sh,worker.py} .
 	play ringfs-programming.7
 }
 
@@ -251,6 +245,17 @@ run_crontab() { # PATTERN
 	ringfs finish -Q report --force ann
 	ringfs queue report closed=1
 	run ! sh count.sh ann <<<'two words'
+}
+
+@test "the line of ringfs-programming(7) requeues a job with its note" {
+	mount_ring
+	export RINGFS=$HOME/ring
+	line=$(grep '^    ringfs submit --again' "$MAN/ringfs-programming.7.md")
+	wait_for 10 mkdir ring/queues/q
+	ringfs submit -Q q --note input a/b
+	ringfs work -Q q --once -- sh -c "$line"
+	[ "$(ringfs list -Q q --state delayed)" = a/b ]
+	[ "$(cat ring/queues/q/keys/*)" = input ]
 }
 
 # Prints the name under which a browser finds each heading.
