@@ -363,6 +363,19 @@ UNTIL_ENOUGH='echo $$ >>"$RAN"; [ -e "$RAN.enough" ] || exec sleep 600'
 	[ -e "$(mnt n1)/done/job" ]
 }
 
+@test "a success that an outage has kept from being recorded is not called a failure" {
+	MEMBER_ARGS=(--max-attempts 1)
+	cluster 3
+	once 1 job -- sh -c "$WAIT" </dev/null
+	wait_for 10 ran 1
+	split 1 "2 3"
+	{ echo >&9; wait_for 30 test -e "$(mnt n2)/parked/job"; } 9<>"$GO"
+	heal
+	ends 1 1
+	grep "'job': it has no result, because" "$BATS_TEST_TMPDIR/err1"
+	run ! grep failed "$BATS_TEST_TMPDIR/err1"
+}
+
 @test "a command that had input is not run again on the rest of it" {
 	cluster 3
 	echo order >"$BATS_TEST_TMPDIR/input"

@@ -270,8 +270,28 @@ is_finishing() { # DIR KEY
 	[ ! -s "$BATS_TEST_TMPDIR/errors" ]
 }
 
-@test "work --once and once --no-wait say why an outage ends them" {
+@test "lead, work --once and once --no-wait wait for the quorum if they start in an outage" {
 	begin follower
+	insist ringfs submit -Q q queued
+	printf 'offer offered\noffer named\n' >"$M/ctl"
+	insist touch "$M/leaders/nightly"
+	isolate
+	local note=(sh -c 'echo >>"$RAN"')
+	call "$RINGFS_BIN" work --once -- "${note[@]}"
+	call "$RINGFS_BIN" work --once --only named -- "${note[@]}"
+	call "$RINGFS_BIN" work --once -Q q -- "${note[@]}"
+	call "$RINGFS_BIN" once --no-wait single -- "${note[@]}"
+	call "$RINGFS_BIN" lead web -- "${note[@]}"
+	call "$RINGFS_BIN" lead -n nightly -- "${note[@]}"
+	run -124 ringfs lead --timeout 2s deploy -- false
+	heal
+	calls_succeed
+	ran 6
+	diff /dev/null "$BATS_TEST_TMPDIR/errors"
+}
+
+@test "lead, work --once and once --no-wait say why an outage of a whole lease ends them" {
+	begin follower 1500ms
 	insist ringfs submit -Q q queued
 	printf 'offer offered\n' >"$M/ctl"
 	isolate
@@ -279,6 +299,10 @@ is_finishing() { # DIR KEY
 	[[ $output == *"cannot take it: "* ]]
 	run -75 ringfs work --once -Q q -- true
 	[[ $output == *"cannot take it: "* ]]
+	run -75 ringfs work --once --only offered -- true
+	[[ $output == *"cannot take it: "* ]]
 	run -75 ringfs once --no-wait single -- true
 	[[ $output == *"cannot take it"* ]]
+	run -75 ringfs lead web -- true
+	[[ $output == *"'web': "* ]]
 }

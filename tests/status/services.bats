@@ -102,3 +102,19 @@ is_quiet() { # ID
 	setfattr -n user.ring.service -v 0 "$M"/leaders/{s*,web}
 	wait_for 20 is_quiet a
 }
+
+lead_with_error() { # ERRNO: with which the first attempt to record the service fails
+	ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 strace -f -o trace -e fsetxattr \
+		-e "inject=fsetxattr:error=$1:when=1" "$RINGFS_BIN" lead "$1" -- \
+		getfattr --absolute-names --only-values -n user.ring.service "$M/leaders/$1"
+}
+
+@test "lead records its service after an outage, and warns if it cannot" {
+	need strace getfattr
+	one_node
+	run -0 lead_with_error ETIMEDOUT
+	[ "$output" = 1 ]
+	run -0 lead_with_error ENOSPC
+	[[ ${lines[0]} == *"warning: 'ENOSPC': cannot record it as a service: No space left"* ]]
+	[ "${lines[1]}" = 0 ]
+}

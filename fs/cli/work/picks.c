@@ -70,11 +70,15 @@ static void list_offers(struct loop *l)
 		rc = l->list(l, &picks.names, &picks.n);
 	picks.is_stale = l->look_again;
 	l->has_missed = false;
-	if (rc == -ENOENT)
-		l->has_lost_daemon = true;
-	else if (rc < 0)
-		take_refused(l, l->what, rc);
 	picks.linger_ms = boot_ms();
+	if (l->pool.once && take_awaits_quorum(l, rc)) {
+		picks.is_last = false;
+		picks.linger_ms += POLL_INTERVAL_MS;
+	} else if (rc == -ENOENT) {
+		l->has_lost_daemon = true;
+	} else if (rc < 0) {
+		take_refused(l, l->what, rc);
+	}
 }
 
 /* With --once, the listing had no key to take. Exit, or decide when to list
