@@ -12,6 +12,9 @@
 #include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
+/* A waiting caller of `once` takes a failed key within this time after its backoff, even one
+ * that rests for 5 seconds because its daemon was restarted. */
+#define RETRY_MS (10 * SECOND_MS)
 #define SCAN_MAX 1000 /* most entries that are examined in one list */
 
 struct cron_key {
@@ -509,6 +512,12 @@ const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
 	return NULL;
 }
 
+static bool is_recent(const struct ring *r, const struct ring_key *key)
+{
+	return key->state == RING_DELAYED ||
+	       ring_log_ms(r) < key->since_ms + key->backoff_ms + RETRY_MS;
+}
+
 size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
 		     struct cron_failure out[CRON_FAILURES])
 {
@@ -526,9 +535,9 @@ size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
 		const struct cron_run *run;
 
 		HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
-		out[n++] = (struct cron_failure){is_hidden ? CRON_HIDDEN_NAME
-							   : key->name,
-						 q->name, run != NULL};
+		out[n++] = (struct cron_failure){
+			is_hidden ? CRON_HIDDEN_NAME : key->name, q->name,
+			run != NULL, is_recent(r, key)};
 	}
 	return n;
 }

@@ -44,7 +44,8 @@ struct cron_facts {
  * the next turn of the loop. */
 struct cron_failure {
 	const char *name, *queue;
-	bool is_slot; /* the key is a run of `once --every` */
+	bool is_slot;	/* the key is a run of `once --every` */
+	bool is_recent; /* a waiting caller need not have taken it yet */
 };
 
 /* Build the index from all keys, unless it already exists. */

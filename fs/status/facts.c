@@ -388,30 +388,52 @@ static void put_cron_trouble(const struct cron_facts *c, struct text *out)
 }
 
 /* Both commands work on any node, and neither counts as a success. */
-void facts_put_once_reason(const struct facts *f, struct text *out)
+static void put_once_remedy(const char *option, size_t n, size_t n_slots,
+			    struct text *out)
 {
-	const char *option = "";
-	size_t n_slots = 0;
-
-	if (f->n_failures == 0)
-		return;
-	for (size_t i = 0; i < f->n_failures; i++) {
-		if (f->failures[i].queue[0] != '\0')
-			option = " -Q QUEUE";
-		n_slots += f->failures[i].is_slot;
-		text_puts(out, i == 0 ? "once has failed for " : ", ");
-		put_name_in(out, f->failures[i].name, f->failures[i].queue);
-	}
-	text_printf(out,
-		    " ('ringfs show%s KEY' says why; run it again, or give it "
-		    "up with ",
-		    option);
-	if (n_slots < f->n_failures)
+	text_puts(out, "run it again, or give it up with ");
+	if (n_slots < n)
 		text_printf(out, "'ringfs finish%s --force KEY'%s", option,
 			    n_slots > 0 ? ", or a cron job with " : "");
 	if (n_slots > 0)
 		text_printf(out, "'ringfs history%s --retire NAME'", option);
+}
+
+/* Describe the recent failures, or the others. Returns whether there are any. */
+static bool put_failures(const struct facts *f, bool is_recent,
+			 const char *separator, struct text *out)
+{
+	const char *option = "";
+	size_t n = 0, n_slots = 0;
+
+	for (size_t i = 0; i < f->n_failures; i++) {
+		if (f->failures[i].is_recent != is_recent)
+			continue;
+		if (f->failures[i].queue[0] != '\0')
+			option = " -Q QUEUE";
+		n_slots += f->failures[i].is_slot;
+		if (n++ == 0)
+			text_printf(out, "%sonce has failed for ", separator);
+		else
+			text_puts(out, ", ");
+		put_name_in(out, f->failures[i].name, f->failures[i].queue);
+	}
+	if (n == 0)
+		return false;
+	text_printf(out, " ('ringfs show%s KEY' says why; ", option);
+	if (is_recent)
+		text_puts(out, "a waiting caller may still retry it");
+	else
+		put_once_remedy(option, n, n_slots, out);
 	text_puts(out, ")");
+	return true;
+}
+
+void facts_put_once_reason(const struct facts *f, struct text *out)
+{
+	bool has_old = put_failures(f, false, "", out);
+
+	put_failures(f, true, has_old ? "; " : "", out);
 }
 
 void facts_put_cron_reason(const struct facts *f, struct text *out)

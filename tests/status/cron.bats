@@ -336,3 +336,15 @@ day_of() { date -u -d "@$(($1))" +%F; }
 	: >hold
 	wait $job
 }
+
+@test "a run of once is not to be given up while a waiting caller may still retry it" {
+	batch_node
+	ringfs queue slow backoff=1h..1h
+	run -3 ringfs once -Q slow waits -- sh -c 'exit 3'
+	run -1 ringfs status --check
+	[[ $output == *'once has failed for waits in slow ('*'may still retry it)'* ]]
+	[[ $output != *'give it up'* ]]
+	run -3 ringfs once lasts -- sh -c 'exit 3'
+	wait_for 30 grep 'for lasts (.*give it up.*); once has failed for waits in slow (.*retry it)' \
+		"$M/status/health"
+}
