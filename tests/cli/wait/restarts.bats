@@ -29,6 +29,7 @@ check_followers() { # stop_node|crash_node [OPTION]...
 	start_followers
 	"$1" a
 	for name in tail track top wait; do wait_for 10 is_waiting $name; done
+	run ! grep 'trying again' wait.err
 	n=$(wc -l <top.out)
 	start_node a "${@:2}"
 	mv "$M/queues/q/recover/k" "$M/queues/q/owned/"
