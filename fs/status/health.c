@@ -342,7 +342,7 @@ const struct health_row health_rows[HEALTH_N_CONDITIONS] = {
 		 has_failed_once,
 		 "A command of 'ringfs once' has failed, and has not been "
 		 "retried "
-		 "yet. If no caller waits, run it again, or give it up."},
+		 "yet. If that lasts, run it again, or give it up."},
 	[HEALTH_SERVICE_FAILING] =
 		{"service_failing", HEALTH_WARNING, HEALTH_OF_WORK,
 		 "service_reason", NULL,

@@ -345,6 +345,6 @@ day_of() { date -u -d "@$(($1))" +%F; }
 	[[ $output == *'once has failed for waits in slow ('*'may still retry it)'* ]]
 	[[ $output != *'give it up'* ]]
 	run -3 ringfs once lasts -- sh -c 'exit 3'
-	wait_for 30 grep 'for lasts (.*give it up.*); once has failed for waits in slow (.*retry it)' \
+	wait_for 30 grep 'for lasts (.*give it up with.*); once has failed for waits in slow (.*retry it)' \
 		"$M/status/health"
 }

@@ -62,7 +62,7 @@ hold() { # [OPTION]...: start a run that goes on until `never` is written
 
 follow_advice() { # NAME [OPTION]...: give up a failed run as `status` suggests
 	local words
-	wait_for 30 grep -q 'give it up' "$M/status/health"
+	wait_for 30 grep -q 'give it up with' "$M/status/health"
 	run -1 ringfs status --check
 	[[ $output =~ "give it up with 'ringfs "([^\']*)\ (KEY|NAME)\' ]]
 	read -ra words <<<"${BASH_REMATCH[1]/QUEUE/${Q-}}"
