@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
 
@@ -117,7 +118,10 @@ static void *worker(void *arg)
 {
 	struct disk *d = arg;
 	struct queue batch;
+	sigset_t all;
 
+	sigfillset(&all); /* so that the loop can hold signals back */
+	pthread_sigmask(SIG_SETMASK, &all, NULL);
 	while (next_batch(d, &batch)) {
 		do_batch(d, &batch);
 		finish_batch(d, &batch);
