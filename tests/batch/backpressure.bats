@@ -196,6 +196,7 @@ abandon() {
 
 @test "a run that ends because TMPDIR is full says how to resume" {
 	small_tmpdir 100k
+	head -c 100k /dev/zero >"$SMALL/filler"
 	batch_node
 	local resume line=(-k -- sh -c 'head -c 1400k /dev/zero' ::: 1 2 3 4)
 	TMPDIR=$SMALL run -71 ringfs map "${line[@]}"
