@@ -208,7 +208,7 @@ void scope_mention_key(const struct cli *c, const char *key)
 	int rc = ended_keys_read(c->m.dir, &q);
 
 	mention_found(c, &s);
-	if (rc < 0 && rc != -EINVAL) /* EINVAL: the daemon is of 2.0.0 */
+	if (rc < 0)
 		cli_say(c->verb,
 			"cannot search the ended keys of the queues: %s",
 			strerror(-rc));

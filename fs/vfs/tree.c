@@ -232,11 +232,6 @@ bool tree_has_listener(const struct tree *t)
 	return t->has_listener;
 }
 
-bool tree_may_have_listener(const struct tree *t)
-{
-	return t->has_listener || tree_is_looked_up(t, RING_TOP, TREE_RECOVER);
-}
-
 void tree_count_idle_worker(struct tree *t, int n)
 {
 	bool had_workers = t->n_waiting > 0;

@@ -110,8 +110,6 @@ void tree_count_idle_worker(struct tree *t, int n);
 /* Return whether a process is known to have used the top-level recover/, or to have
  * asked for a top-level key. */
 bool tree_has_listener(const struct tree *t);
-/* The same, but also true if that is unknown, as in a mount that 1.x has made. */
-bool tree_may_have_listener(const struct tree *t);
 
 /* Return whether a command may be running whose end the herald cannot see (unfenced.h). */
 bool tree_has_unfenced(const struct tree *t);

@@ -152,15 +152,3 @@ upgrade_in_steps() {
 	run -0 upgrade_to n1 "$NEW"
 	[[ $output != *restart* ]]
 }
-
-@test "a dot file that 1.x has kept in memory refuses new contents, which would be lost" {
-	alone "$OLD"
-	echo local >"$M/model/.env"
-	upgrade_in_steps
-	run -1 cp /dev/null "$M/model/.env"
-	[[ $output == *"not permitted"* ]]
-	[ "$(<"$M/model/.env")" = local ]
-	rm "$M/model/.env"
-	echo secret >"$M/model/.env"
-	[ "$(<"$M/model/.env")" = secret ]
-}

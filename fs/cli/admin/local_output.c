@@ -25,18 +25,11 @@ struct tally {
 struct census {
 	struct tally tally;
 	int fd;		   /* from fetch_open() */
-	const char *node;  /* the name of this node */
 	const char *queue; /* NULL: the top level */
 	/* The queries that are not sent yet: one for each stream of each job. */
 	struct fetch fetches[OUTPUT_QUERIES_MAX];
 	size_t n_fetches;
 };
-
-/* A daemon of 2.0.0 ignores is_only_here, so compare the node too. */
-static bool has_bytes_here(const struct census *c, const struct fetch *f)
-{
-	return f->size > 0 && strcmp(f->node, c->node) == 0;
-}
 
 static void send_fetches(struct census *c)
 {
@@ -49,8 +42,8 @@ static void send_fetches(struct census *c)
 	for (size_t i = 0; i < c->n_fetches; i += OUTPUT_N_STREAMS) {
 		const struct fetch *job = &c->fetches[i];
 
-		c->tally.n_jobs += has_bytes_here(c, &job[OUTPUT_STDOUT]) ||
-				   has_bytes_here(c, &job[OUTPUT_STDERR]);
+		c->tally.n_jobs += job[OUTPUT_STDOUT].size > 0 ||
+				   job[OUTPUT_STDERR].size > 0;
 	}
 	for (size_t i = 0; i < c->n_fetches; i++) {
 		if (c->fetches[i].cursor.state == OUTPUT_UNREADABLE)
@@ -114,9 +107,7 @@ static void visit_queues(struct census *c, const char *dir,
 static struct tally count_jobs(const char *dir, const json_t *document)
 {
 	static struct census c;
-	char *node = nodes_name(document);
 
-	c.node = node;
 	c.fd = fetch_open(dir);
 	if (c.fd < 0) {
 		c.tally.rc = c.fd;
@@ -124,7 +115,6 @@ static struct tally count_jobs(const char *dir, const json_t *document)
 		visit_queues(&c, dir, document);
 		close(c.fd);
 	}
-	free(node);
 	return c.tally;
 }
 

@@ -308,10 +308,8 @@ static void on_exists(void *data, const char *)
 static int read_failures(struct ends_printer *p, const struct cli_mount *m)
 {
 	p->queue = m->queue;
-	/* A daemon of 2.0.0 ignores `failures`, and goes by the other two fields. */
-	int rc = channel_list(m->keys_dir,
-			      "keys failures=1:1 state=6:parked details=1:1\n",
-			      on_failure, p);
+	int rc =
+		channel_list(m->keys_dir, "keys failures=1:1\n", on_failure, p);
 
 	return rc == -ECANCELED ? -EAGAIN : rc;
 }
