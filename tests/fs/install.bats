@@ -127,18 +127,17 @@ hide_libraries() { # NAME...
 # Make ./raft, a copy of the script that pins good.tgz. Its only tool for downloads is a
 # curl that serves the files "mirror" and "upstream".
 pin_small_library() {
-	local contents archive
+	local contents
 	mkdir -p good/{src,include/raft}
 	touch good/{LICENSE,include/{raft.h.in,raft/a.h},src/{progress.h,{uv,compress,syscall}.c}}
 	printf '#include <assert.h>\nvoid NAME(int *p) { assert(*p); }\n' >good/src/a.c
 	tar -czf good.tgz good
 	contents=$(cd good && sha256sum LICENSE include/raft.h.in include/raft/* src/* | sha256sum)
-	archive=$(sha256sum <good.tgz)
-	sed -e "s/^CHECKSUM=.*/CHECKSUM=${contents%% *}/; s/_SHA256=.*/_SHA256=${archive%% *}/" \
+	sed -e "s/^CHECKSUM=.*/CHECKSUM=${contents%% *}/" \
 		-e 's/^URL=.*/URL=upstream/; s/^APT_HELPER=.*/APT_HELPER=false/' \
 		"$ROOT/fs/packaging/raft" | install /dev/stdin raft
 	mkdir bin
-	type -P cp rm sed sha256sum sort | xargs ln -st bin
+	type -P cp dirname gzip mkdir mktemp rm sed sha256sum sort tar | xargs ln -st bin
 	printf '#!/bin/sh\necho mirror\n' | install /dev/stdin bin/apt-get
 	printf '#!/bin/sh\ncp "${6%%%%/*}" "$5"\n' | install /dev/stdin bin/curl
 }
@@ -157,6 +156,33 @@ pin_small_library() {
 	mv upstream mirror
 	run -0 "${fetch[@]}"
 	output_is <<<''
+}
+
+@test "a download of libraft is judged by its contents, not by the bytes of the archive" {
+	local fetch=(env -u RAFT_ARCHIVE PATH="$T/bin" ./raft --fetch got)
+	pin_small_library
+	touch good/README
+	tar -cf upstream good
+	run -0 "${fetch[@]}"
+	cmp got upstream
+	echo '/* changed */' >>good/src/a.c
+	tar -czf upstream good
+	run -1 "${fetch[@]}"
+	[[ $output == *'wrong checksum'* && ! -e got ]]
+}
+
+@test "make hardens the program with either compiler, unless CFLAGS is set" {
+	local make=(env -u MAKEFLAGS -u CFLAGS make -s -C "$ROOT" RAFT_DIR="$ROOT/build/raft") cc
+	for cc in "$("$ROOT/fs/packaging/deps" --compiler)" $(type -P clang-22); do
+		"${make[@]}" -o "$ROOT/build/raft/libraft.a" O="$T/${cc##*/}" CC="$cc" \
+			"$T/${cc##*/}/fs/log/log.o"
+		run -0 nm -u "${cc##*/}/fs/log/log.o"
+		[[ $output == *__stack_chk_fail* && $output == *printf_chk* ]]
+	done
+	run -0 "${make[@]}" -n O="$T/build"
+	[[ $output == *'-z now'*-pie* ]]
+	run -0 "${make[@]}" -n O="$T/build" CFLAGS=-O1
+	[[ $output != *-fhardened* && $output != *FORTIFY* && $output != *'-z now'* ]]
 }
 
 @test "libraft gets the builder's flags, and assertions only with sanitizers" {
