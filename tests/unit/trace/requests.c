@@ -206,6 +206,7 @@ static void add_result(struct trace *t, struct ring_op *op,
 		return;
 	SET(t, op, is_forced, op->args.n_submissions > 0 && one_in(t, 4));
 	SET(t, op, is_unlink, one_in(t, 3));
+	SET(t, op, stops_worker, op->args.is_forced && t->index % 2 == 0);
 }
 
 static void add_level_12_arguments(struct trace *t, struct ring_op *op,
@@ -233,8 +234,10 @@ static void add_arguments(struct trace *t, struct request *r)
 		add_failure(t, op);
 	if (op->type == RING_SUBMIT || op->type == RING_SET)
 		add_attributes(t, r);
-	if (op->type == RING_TAKE)
+	if (op->type == RING_TAKE) {
 		SET(t, op, is_unsupervised, one_in(t, 4));
+		SET(t, op, is_kept, t->index % 3 == 0);
+	}
 	if (op->type == RING_GIVE || op->type == RING_RETURN ||
 	    (op->type == RING_LET && t->last_level >= 7))
 		SET(t, op, is_implicit, one_in(t, 4));
@@ -518,6 +521,14 @@ static void make_election_op(struct trace *t, struct request *r)
 		SET(t, op, has_exited, 1);
 		SET(t, op, status, (int16_t)ONE_OF(t, 0, 1, 1, 255));
 	}
+	if (t->last_level >= 14 && one_in(t, 10))
+		*op = (struct ring_op){.type = RING_SET_SERVICE,
+				       .name = op->name,
+				       .id = e->id,
+				       .token = below(t, 3),
+				       .uid = op->uid,
+				       .gid = op->gid,
+				       .as_owner = op->as_owner};
 }
 
 static void make_prolongation(struct trace *t, struct ring_op *op)
