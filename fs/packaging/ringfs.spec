@@ -6,7 +6,7 @@
 # the machine's own, because only it can look up hosts and groups in all places that
 # /etc/nsswitch.conf names.
 Name:           ringfs
-Version:        2.1.0
+Version:        2.2.0
 Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
 License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND (LGPL-3.0-or-later OR GPL-2.0-or-later) AND OLDAP-2.8 AND Zlib}
@@ -116,6 +116,9 @@ getent passwd ringfs >/dev/null ||
 %dir %attr(700, root, root) %{_sharedstatedir}/ringfs
 
 %changelog
+* Sun Jan 10 2027 The ringfs authors <maintainers@ringfs.example> - 2.2.0-1
+- See CHANGES.md.
+
 * Sat Jan 09 2027 The ringfs authors <maintainers@ringfs.example> - 2.1.0-1
 - See CHANGES.md.
 

@@ -221,6 +221,13 @@ fill_values() { # NAME
 	echo build-7 >>"$M/events/$1"
 }
 
+# The elections of fill_elections() are services. These two differ only in that a ttl was set.
+fill_lease() { # NAME SECONDS
+	ringfs queue / "lease=$2s"
+	touch "$M/leaders/$1"-{follows,fixed}
+	setfattr -n user.ring.ttl -v 10 "$M/leaders/$1-fixed"
+}
+
 fill() { # NAME
 	fill_policies "$1-overdue"
 	fill_queue "$1"
@@ -311,8 +318,10 @@ start_daemon
 fill_secret_keys
 fill_refused
 fill stored
+fill_lease stored 12
 take_snapshot
 fill logged
+fill_lease logged 15
 contents "$release" >"$release.contents"
 ringfs backup "$release.backup"
 sync "$M"/{model,events}/logged "$M/model/.logged"

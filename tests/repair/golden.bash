@@ -12,6 +12,7 @@ contents() ( # RELEASE
 	[[ $1 == 1.[2-7].0 ]] || queues+='|timeout' values=(model/{stored,logged})
 	[[ $1 == 1.* ]] || queues+='|unattended'
 	[[ $1 == 1.* || $1 == 2.0.0 ]] || keys+='|closed_by'
+	[[ $1 == 1.* || $1 == 2.[01].0 ]] || queues+='|lease|service'
 	shopt -s nullglob
 	cd "$M" || exit
 	# A key that a new submission would replace is only in parked/. 1.x had it in keys/.
