@@ -283,6 +283,25 @@ all_threads_use() { # LOG
 	[ "$(<"$M/status/state")" = ready ]
 }
 
+@test "mount waits for a daemon that is still stopping" {
+	start_node a
+	spawn flock -n --no-fork "$M/keys/k" sleep 600
+	local worker=$! old
+	old=$(pid_of a)
+	wait_for 10 grep -qx sleep "/proc/$worker/comm"
+	kill "$old" # it waits for the worker
+	wait_for 10 grep -qx stopping "$M/status/state"
+	spawn "$RINGFS_BIN" mount --state "$S" --name a --bind 127.0.0.1:0 "$M"
+	local mount=$!
+	sleep 2 # a daemon that runs on would have been refused
+	kill "$worker"
+	stop_node a
+	exits_with 0 "$mount"
+	BACKGROUND+=("$(<"$S/lock")")
+	[ "$(<"$S/lock")" != "$old" ]
+	[ "$(<"$M/status/state")" = ready ]
+}
+
 @test "if a port is in use, the message names it" {
 	start_node a
 	address=$(awk '$1 == "address" { print $2 }' "$M/peers/self")

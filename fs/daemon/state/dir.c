@@ -19,6 +19,8 @@
 
 #define LOCK_MS	     1000
 #define LOCK_STEP_MS 10
+#define SIGNAL_MS    300 /* for a daemon to handle a signal that was just sent */
+#define STOP_MS	     60000
 
 static int sync_parent(int dir_fd)
 {
@@ -244,6 +246,43 @@ int state_take_lock(const struct opening *o)
 err_fd:
 	close(fd);
 	return rc;
+}
+
+static const struct flock stop_mark = {.l_type = F_WRLCK,
+				       .l_start = 1,
+				       .l_len = 1};
+
+/* Without the mark, the next daemon is refused, and can be started again. */
+void state_mark_stopping(const struct state *s)
+{
+	(void)fcntl(s->lock_fd, F_OFD_SETLK, &stop_mark);
+}
+
+/* Compare the range, because NFS shows a flock as a lock of the whole file. */
+static bool is_stopping(int lock_fd)
+{
+	struct flock found = stop_mark;
+
+	return fcntl(lock_fd, F_OFD_GETLK, &found) == 0 &&
+	       found.l_type != F_UNLCK && found.l_start == stop_mark.l_start;
+}
+
+void state_await_stop(const char *dir)
+{
+	char *path = xasprintf("%s/lock", dir);
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	int limit_ms = SIGNAL_MS;
+
+	free(path);
+	if (fd < 0)
+		return;
+	for (int ms = 0; ms < limit_ms && flock(fd, LOCK_SH | LOCK_NB) < 0;
+	     ms += LOCK_STEP_MS) {
+		if (is_stopping(fd))
+			limit_ms = STOP_MS;
+		poll(NULL, 0, LOCK_STEP_MS);
+	}
+	close(fd);
 }
 
 static void guard_dir(const struct opening *o, const char *name,

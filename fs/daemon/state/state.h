@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The state directory: its lock, the node's identity, and the number of starts.
  *
- * DIR/lock        flocked while the daemon runs, close-on-exec; has its pid
+ * DIR/lock        flocked while the daemon runs, close-on-exec; has its pid.
+ *                 While the daemon stops, it also has an OFD lock on byte 1
  * DIR/identity    flat-keyed: format, cluster, node (32 hex digits each) and
  *                 check; cluster is all zeros until the node has joined one
  * DIR/boot        flat-keyed: the number of starts, raised and synced before
@@ -155,5 +156,11 @@ int state_mark_member(const char *dir, const char *address);
 void state_unmark_member(const char *dir);
 bool state_has_cluster(const struct state *s);
 void state_close(struct state *s);
+
+/* Tell the next daemon that this one is stopping. The mark lasts until state_close(). */
+void state_mark_stopping(const struct state *s);
+/* If the daemon that has the state in dir is stopping, wait until it has closed the state,
+ * but for a minute at most. */
+void state_await_stop(const char *dir);
 
 #endif
