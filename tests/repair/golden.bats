@@ -352,3 +352,31 @@ level_13_contents_work() {
 	level_12_contents_work
 	level_13_contents_work
 }
+
+# Only the election whose ttl was never set follows a new lease.
+level_14_contents_work() {
+	local name
+	ringfs queue / lease=30s
+	for name in stored logged; do
+		wait_for 20 has_ttl $name-follows 30
+		has_ttl $name-fixed 10
+	done
+}
+
+has_ttl() { # ELECTION SECONDS
+	[ "$(getfattr --only-values -n user.ring.ttl "$M/leaders/$1" 2>/dev/null)" = "$2" ]
+}
+
+@test "a state of 2.2.0 opens with all its contents, and its queues work" {
+	recent_state_works 2.2.0
+	level_12_contents_work
+	level_13_contents_work
+	level_14_contents_work
+}
+
+@test "a backup of 2.2.0 is restored with all its contents, and its queues work" {
+	recent_backup_works 2.2.0
+	level_12_contents_work
+	level_13_contents_work
+	level_14_contents_work
+}
