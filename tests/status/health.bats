@@ -70,6 +70,18 @@ allow_leap() {
 	wait_for 20 is_healed a b c
 }
 
+@test "the end of a voter's short pause is logged, although no member has changed" {
+	three_nodes --preset wan
+	local id other
+	id=$(leader a)
+	other=$([ "$id" = c ] && echo b || echo c)
+	pause 4 # News of the start would also cause a look at the conditions.
+	kill -STOP "$(pid_of "$other")"
+	wait_for 20 grep -q '^no_failover' "$id/mnt/status/health"
+	kill -CONT "$(pid_of "$other")"
+	wait_for 20 last_logged "$id" no_failover ended
+}
+
 @test "with --expect 3, two nodes warn after the third is forgotten, until another joins" {
 	three_nodes
 	crash_node c
