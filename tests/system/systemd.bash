@@ -406,7 +406,9 @@ for node in n2 n3; do enable_candidate "$node"; done
 check_restore restore true
 check_restore restore-on-new-machines 'rm /var/lib/ringfs.member'
 
-on n1 'cd /srv/ring/keys; sh -s remove' <fs/packaging/debian/ringfs.prerm
+# The containers share this machine's /usr, whose policy may forbid stopping services.
+sed 's|/usr/sbin/policy-rc.d|/run/no-policy|g' fs/packaging/debian/ringfs.prerm |
+	on n1 'cd /srv/ring/keys; sh -s remove'
 await n1 '! grep /srv/ring /proc/mounts && ! pgrep ringfs'
 echo 'ok removal'
 for node in "${NODES[@]}"; do halt "$node"; done
