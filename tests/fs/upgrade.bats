@@ -30,6 +30,18 @@ install_program() { # FILE
 	mv bin/new bin/ringfs
 }
 
+# Install a script that runs the commands on standard input before the program. They leave out
+# the check of the options, which the daemon may run at any time.
+install_wrapper() {
+	cat >other <<-EOT
+		#!/bin/sh
+		[ "\$2" != --options ] || exec "$OTHER" "\$@"
+		$(cat)
+		exec "$OTHER" "\$@"
+	EOT
+	install_program other
+}
+
 upgrade_node() { # ID
 	"$OTHER" upgrade -m "$BATS_TEST_TMPDIR/$1/mnt" && ! gone "$(pid_of "$1")"
 }
@@ -221,8 +233,7 @@ upgrade() {
 @test "a program that is gone after its check is no success" {
 	one_node
 	touch "$M/keys/k"
-	printf '#!/bin/sh\nrm %s/bin/ringfs\nexec "%s" "$@"\n' "$PWD" "$OTHER" >other
-	install_program other
+	install_wrapper <<<"rm $PWD/bin/ringfs"
 	run -1 upgrade
 	[[ $output == *"continues as before"*"cannot be started: No such file"* ]]
 	[ -e "$M/owned/k" ]
@@ -233,12 +244,9 @@ upgrade() {
 @test "a program that is held up for long as it starts takes over" {
 	one_node
 	touch "$M/keys/k"
-	cat >other <<-EOT
-		#!/bin/sh
+	install_wrapper <<-EOT
 		[ "\$2" = --check ] || sleep 11
-		exec "$OTHER" "\$@"
 	EOT
-	install_program other
 	upgrade
 	[ -e "$M/keys/k" ]
 }
@@ -256,12 +264,10 @@ upgrade() {
 	run -78 "$OTHER" takeover --check 3<message
 	[[ $output == *"does not understand"* ]]
 	run -64 "$OTHER" takeover --check 3</dev/null
-	cat >other <<-EOT
-		#!/bin/sh
+	install_wrapper <<-EOT
 		{ printf 'rrfs pas\143\0\0\0'; tail -c +13 <&3; } >"$PWD/message"
-		exec "$OTHER" "\$@" 3<"$PWD/message"
+		exec 3<"$PWD/message"
 	EOT
-	install_program other
 	run -1 upgrade
 	[[ $output == *"cannot take over from this release"* ]]
 	touch "$M/keys/k"
@@ -289,19 +295,15 @@ upgrade() {
 	touch "$M/keys/k"
 	local fill="cat /dev/zero >>$DISK/filler 2>/dev/null"
 	# The disk fills just before the check.
-	printf '#!/bin/sh\n%s\nexec "%s" "$@"\n' "$fill" "$OTHER" >other
-	install_program other
+	install_wrapper <<<"$fill"
 	run -1 upgrade
 	[[ $output == *"No space left"* ]]
 	[ -e "$M/owned/k" ]
 	rm "$DISK/filler"
 	# It fills when the old program has ended, and has freed some space.
-	cat >other <<-EOT
-		#!/bin/sh
+	install_wrapper <<-EOT
 		[ "\$2" = --check ] || $fill
-		exec "$OTHER" "\$@"
 	EOT
-	install_program other
 	upgrade
 	[ -e "$M/owned/k" ]
 	[ ! -e "$DISK/ballast" ]
@@ -313,12 +315,9 @@ upgrade() {
 ends_during() { # STATUS COMMAND [OPTION...]
 	local rc=0
 	one_node "${@:3}"
-	cat >other <<-EOT
-		#!/bin/sh
+	install_wrapper <<-EOT
 		[ "\$2" = --check ] || $2
-		exec "$OTHER" "\$@"
 	EOT
-	install_program other
 	run ! upgrade
 	wait_for 10 gone "$(pid_of a)"
 	wait "$(pid_of a)" || rc=$?
@@ -450,15 +449,12 @@ $id-3" ]
 	need root
 	cluster 3
 	claim_some n1 1
-	cat >other <<-EOT
-		#!/bin/sh
+	install_wrapper <<-EOT
 		if [ "\$2" != --check ]; then
 			touch "$PWD/begun"
 			until [ -e "$PWD/cut" ]; do sleep 0.01; done
 		fi
-		exec "$OTHER" "\$@"
 	EOT
-	install_program other
 	spawn wait_for 20 upgrade_node n1
 	wait_for 20 test -e begun
 	split 1 "2 3"
@@ -488,12 +484,9 @@ $id-3" ]
 		pids+=($!)
 		wait_for 20 test -e "$id.once" -a -e "$id.lead"
 	done
-	cat >other <<-EOT
-		#!/bin/sh
+	install_wrapper <<-EOT
 		[ "\$2" = --check ] || { sleep 4; touch "$PWD/slept"; }
-		exec "$OTHER" "\$@"
 	EOT
-	install_program other
 	wait_for 20 upgrade_node n1
 	[ -e slept ]
 	can_claim n2 after

@@ -42,7 +42,7 @@ has_handled_all() {
 begin_slow_upgrade() { # ID
 	cat >slow <<-EOT
 		#!/bin/sh
-		[ "\$2" = --check ] || {
+		[ "\$2" = --check ] || [ "\$2" = --options ] || {
 			touch "$PWD/paused"
 			until [ -e "$PWD/resume" ]; do sleep 0.05; done
 		}

@@ -20,7 +20,7 @@ during_upgrade() { # COMMAND...
 	local upgrade status=0
 	cat >bin/new <<-EOF
 		#!/bin/sh
-		[ "\$2" = --check ] || : >"$PWD/paused"
+		[ "\$2" = --check ] || [ "\$2" = --options ] || : >"$PWD/paused"
 		while [ -e "$PWD/paused" ]; do sleep 0.05; done
 		exec "$RINGFS_BIN" "\$@"
 	EOF
