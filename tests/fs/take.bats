@@ -401,7 +401,7 @@ for key in sorted(os.listdir("recover"), key=int)[::7]:
 		[[ $(cat <&7) == */reserved ]]
 		submit "$root" k1 k2 k3
 		wait_for 10 has_read blocked 'k[12]'
-		wait_for 10 test -e "$root/owned/k2"
+		wait_for 10 test -e "$root/owned/k1" -a -e "$root/owned/k2"
 		[ "$(ls "$root/recover")" = k3 ]
 		[[ $(cat <&8) == */k[12] ]]
 		[[ $(cat <&9) == */k3 ]]
